@@ -4,15 +4,15 @@
 #include "world/world.h"
 
 /* By how much the outage may exceed the disturbance. */
-#define DISTURBANCE_EXTRA span_ms(500)
+#define DISTURBANCE_OUTAGE_MARGIN span_ms(500)
 
-enum disturbance {
+enum disturbance_type {
         DISTURB_PAUSE,    /* the machines are paused */
         DISTURB_BLACKOUT, /* all packets of the machines are lost */
         DISTURB_CARRIER,  /* the machines lose the carrier of the client network */
         DISTURB_CABLES,   /* the machines lose the carrier of all networks */
-        DISTURBANCES
+        DISTURBANCE_TYPE_COUNT
 };
 
 /* Disturbs the machines in the mask `nodes`, and runs the simulation until the disturbance has ended. */
-void disturbance_run(struct world *w, enum disturbance kind, uint64_t nodes, span length);
+void disturbance_run(struct world *w, enum disturbance_type kind, uint64_t nodes, span length);

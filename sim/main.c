@@ -17,20 +17,20 @@
 
 #define JOBS_MAX 64
 
-#define NODES_USUAL 9 /* default maximum; the cost grows with the number of node pairs */
+#define DEFAULT_MAX_NODES 9 /* default maximum; the cost grows with the number of node pairs */
 
 struct options {
         struct schedule_options schedule;
-        uint64_t first, last;
+        uint64_t first_seed, last_seed;
         int jobs;
         bool stop; /* stop at the first violation */
         bool trace;
         bool scenarios;
         const char *scenario; /* NULL: all scenarios */
-        unsigned every;       /* run a scenario with every Nth seed */
+        unsigned seed_step;   /* run a scenario with every Nth seed */
 };
 
-static const char help[] =
+static const char help_text[] =
         "haven-sim [--seeds A:B | --forever] [--nodes N[:M]] [--arbiter KIND] [--data] [--jobs N] [--trace]\n"
         "haven-sim --scenario NAME|all [--every N] [--trace] | --list\n"
         "Runs the cluster brain in virtual time under random faults and checks the invariants at every "
@@ -62,12 +62,12 @@ static const char help[] =
         "Exit status: 0 no violation, 1 a violation (its seed and the end of its story are printed), 2 "
         "usage.\n";
 
-static volatile sig_atomic_t told_to_stop;
+static volatile sig_atomic_t stop_requested;
 
 static void on_signal(int number)
 {
         (void)number;
-        told_to_stop = 1;
+        stop_requested = 1;
 }
 
 /* --- The seeds of one process --- */
@@ -85,16 +85,16 @@ static void print_failure(const struct options *o, uint64_t seed, const struct s
                 return;
         schedule_run(&o->schedule, seed, memory);
         fclose(memory);
-        tally_print_end_of_story(story, stdout);
+        sim_print_trace_tail(story, stdout);
         free(story);
 }
 
-static void run_share(const struct options *o, int job, struct tally *t)
+static void run_job_seeds(const struct options *o, int job, struct sim_stats *t)
 {
-        for (uint64_t seed = o->first + (uint64_t)job;
-             seed <= o->last && !told_to_stop && !(o->stop && t->failed); seed += (uint64_t)o->jobs) {
+        for (uint64_t seed = o->first_seed + (uint64_t)job;
+             seed <= o->last_seed && !stop_requested && !(o->stop && t->failed); seed += (uint64_t)o->jobs) {
                 struct schedule_result r = schedule_run(&o->schedule, seed, o->trace ? stdout : NULL);
-                tally_add(t, &r);
+                sim_stats_add(t, &r);
                 if (r.failed && t->failed <= 3) {
                         print_failure(o, seed, &r);
                 } else if (r.failed) {
@@ -147,20 +147,20 @@ static int start_job(const struct options *o, int job, int *ret_fd)
                 *ret_fd = ends[0];
                 return 0;
         }
-        struct tally *t = calloc(1, sizeof(*t));
+        struct sim_stats *t = calloc(1, sizeof(*t));
         if (!t)
                 _exit(2);
-        run_share(o, job, t);
+        run_job_seeds(o, job, t);
         fflush(stdout);
         _exit(send_all(ends[1], t, sizeof(*t)) ? 0 : 2);
 }
 
 /* Runs the seeds in child processes, and adds their results to `all`. Returns false if a job fails to start
  * or to deliver its result. */
-static bool run_jobs(const struct options *o, struct tally *all)
+static bool run_jobs(const struct options *o, struct sim_stats *all)
 {
         int fd[JOBS_MAX] = {0}, status;
-        struct tally *t = calloc(1, sizeof(*t));
+        struct sim_stats *t = calloc(1, sizeof(*t));
         bool ok = t != NULL;
 
         for (int job = 0; job < o->jobs && ok; job++)
@@ -168,7 +168,7 @@ static bool run_jobs(const struct options *o, struct tally *all)
         for (int job = 0; job < o->jobs && ok; job++) {
                 ok = receive_all(fd[job], t, sizeof(*t));
                 if (ok)
-                        tally_merge(all, t);
+                        sim_stats_merge(all, t);
         }
         for (pid_t job; (job = wait(&status)) > 0 || errno == EINTR;)
                 ok &= job == -1 || (WIFEXITED(status) && WEXITSTATUS(status) == 0);
@@ -176,9 +176,9 @@ static bool run_jobs(const struct options *o, struct tally *all)
         return ok;
 }
 
-static int run(const struct options *o)
+static int run_schedules(const struct options *o)
 {
-        struct tally *t = calloc(1, sizeof(*t));
+        struct sim_stats *t = calloc(1, sizeof(*t));
         struct timespec from, to;
         bool ok = true;
 
@@ -186,14 +186,15 @@ static int run(const struct options *o)
                 return 2;
         clock_gettime(CLOCK_MONOTONIC, &from);
         if (o->jobs == 1)
-                run_share(o, 0, t);
+                run_job_seeds(o, 0, t);
         else
                 ok = run_jobs(o, t);
         clock_gettime(CLOCK_MONOTONIC, &to);
-        tally_print(t, o->first,
-                    (double)(to.tv_sec - from.tv_sec) + (double)(to.tv_nsec - from.tv_nsec) / 1e9, stdout);
+        sim_stats_print(t, o->first_seed,
+                        (double)(to.tv_sec - from.tv_sec) + (double)(to.tv_nsec - from.tv_nsec) / 1e9,
+                        stdout);
         if (o->schedule.jitter)
-                tally_print_jitter(t, stdout);
+                sim_stats_print_jitter(t, stdout);
         if (!ok)
                 fprintf(stderr, "haven-sim: a job ended before its time\n");
         bool failed = t->failed > 0 || !ok;
@@ -209,28 +210,28 @@ static bool parse_seeds(const char *text, struct options *o)
 
         if (sscanf(text, "%llu:%llu", &first, &last) != 2 || last < first)
                 return false;
-        o->first = first;
-        o->last = last;
+        o->first_seed = first;
+        o->last_seed = last;
         return true;
 }
 
 static bool parse_nodes(const char *text, struct schedule_options *s)
 {
-        int n = sscanf(text, "%d:%d", &s->nodes, &s->nodes_most);
+        int n = sscanf(text, "%d:%d", &s->nodes_min, &s->nodes_max);
 
         if (n == 1)
-                s->nodes_most = s->nodes;
-        return n >= 1 && s->nodes >= 2 && s->nodes_most >= s->nodes && s->nodes_most <= WORLD_NODES;
+                s->nodes_max = s->nodes_min;
+        return n >= 1 && s->nodes_min >= 2 && s->nodes_max >= s->nodes_min && s->nodes_max <= WORLD_NODES_MAX;
 }
 
 static bool parse_arbiter(const char *text, struct schedule_options *s)
 {
         s->every_arbiter = strcmp(text, "all") == 0;
-        s->arbiter = arbiter_find(text);
+        s->arbiter = arbiter_model_find(text);
         return s->every_arbiter || s->arbiter || strcmp(text, "absent") == 0;
 }
 
-static int parse(int argc, char **argv, struct options *o)
+static int parse_options(int argc, char **argv, struct options *o)
 {
         static const struct option longs[] = {
                 {"seeds", required_argument, NULL, 's'}, {"forever", no_argument, NULL, 'f'},
@@ -276,33 +277,34 @@ static int parse(int argc, char **argv, struct options *o)
                         o->scenario = strcmp(optarg, "all") == 0 ? NULL : optarg;
                         break;
                 case 'e':
-                        o->every = (unsigned)atoi(optarg);
-                        good = o->every >= 1;
+                        o->seed_step = (unsigned)atoi(optarg);
+                        good = o->seed_step >= 1;
                         break;
                 case 'l':
                         scenarios_list(stdout);
-                        arbiter_list(stdout);
+                        arbiter_model_print_all(stdout);
                         exit(0);
                 case 'S': o->stop = true; break;
                 case 't': o->trace = true; break;
-                case 'h': fputs(help, stdout); exit(0);
+                case 'h': fputs(help_text, stdout); exit(0);
                 default: good = false; break;
                 }
         }
         if (forever && !seeds)
-                o->first = (uint64_t)time(NULL) << 24;
+                o->first_seed = (uint64_t)time(NULL) << 24;
         if (forever)
-                o->last = UINT64_MAX / 2;
+                o->last_seed = UINT64_MAX / 2;
         return good && optind == argc ? 0 : 2;
 }
 
 int main(int argc, char **argv)
 {
-        struct options o = {.schedule = {.nodes = 2, .nodes_most = NODES_USUAL, .arbiter = &arbiter_none},
-                            .first = 1,
-                            .last = 200,
-                            .jobs = 1,
-                            .every = 1};
+        struct options o = {
+                .schedule = {.nodes_min = 2, .nodes_max = DEFAULT_MAX_NODES, .arbiter = &arbiter_none},
+                .first_seed = 1,
+                .last_seed = 200,
+                .jobs = 1,
+                .seed_step = 1};
         struct sigaction action = {.sa_handler = on_signal};
 
         /* Keep freed memory in the process, so that the simulation of the next seed reuses it without system
@@ -310,17 +312,17 @@ int main(int argc, char **argv)
         mallopt(M_MMAP_THRESHOLD, 32 << 20);
         mallopt(M_TRIM_THRESHOLD, 1 << 30);
         mallopt(M_TOP_PAD, 16 << 20);
-        if (parse(argc, argv, &o) != 0) {
-                fputs(help, stderr);
+        if (parse_options(argc, argv, &o) != 0) {
+                fputs(help_text, stderr);
                 return 2;
         }
         if (o.scenarios) {
-                int failed = scenarios_play(o.scenario, o.every, o.trace, o.stop);
+                int failed = scenarios_run(o.scenario, o.seed_step, o.trace, o.stop);
                 if (failed == -1)
                         fprintf(stderr, "haven-sim: no scenario '%s': see --list\n", o.scenario);
                 return failed == 0 ? 0 : failed > 0 ? 1 : 2;
         }
         sigaction(SIGINT, &action, NULL);
         sigaction(SIGTERM, &action, NULL);
-        return run(&o);
+        return run_schedules(&o);
 }

@@ -3,17 +3,17 @@
  * is outdated or that other nodes never received. */
 #include "scenarios/scenario.h"
 
-static const struct cluster_promise *promise_of(const struct stage *s, uint8_t node)
+static const struct cluster_shared_state *node_shared_state(const struct scenario_context *s, uint8_t node)
 {
-        static const struct cluster_promise none;
-        const struct cluster *brain = world_brain(s->w, node);
+        static const struct cluster_shared_state none;
+        const struct cluster *brain = world_node_cluster(s->w, node);
 
-        return brain ? cluster_promise(brain) : &none;
+        return brain ? cluster_get_shared_state(brain) : &none;
 }
 
-static struct version document_of(const struct stage *s, uint8_t node)
+static struct version node_document_version(const struct scenario_context *s, uint8_t node)
 {
-        const struct cluster *brain = world_brain(s->w, node);
+        const struct cluster *brain = world_node_cluster(s->w, node);
 
         return brain ? cluster_document(brain)->version : (struct version){0};
 }
@@ -21,343 +21,347 @@ static struct version document_of(const struct stage *s, uint8_t node)
 /* Sets up a test of rules 1 and 10. Node 0 still acts as the leader, and takes group1 away from node 1.
  * Meanwhile, another leader has been elected and is renewing node 1's lease. Node 0's decision is not
  * committed, but remains in the replicated state that the next leader inherits. */
-static void taken_but_not_committed(struct stage *s)
+static void set_up_uncommitted_failover(struct scenario_context *s)
 {
-        instant lease = promise_of(s, 0)->lease_end;
+        instant lease = node_shared_state(s, 0)->lease_end;
 
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        for (int i = 0; i < 200 && promise_of(s, 0)->lease_end.us == lease.us; i++)
-                stage_run(s, span_ms(1)); /* wait until a heartbeat has just been acknowledged */
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        for (int i = 0; i < 200 && node_shared_state(s, 0)->lease_end.us == lease.us; i++)
+                scenario_run_for(s, span_ms(1)); /* wait until a heartbeat has just been acknowledged */
         for (uint8_t i = 1; i < 3; i++) {
                 world_cut_pair(s->w, 0, i, true);
                 world_cut_pair(s->w, 3, i, true);
         }
-        stage_run(s, span_ms(100 + 4 * (int64_t)s->seed));
+        scenario_run_for(s, span_ms(100 + 4 * (int64_t)s->seed));
         world_cut_pair(s->w, 0, 4, true);
         world_cut_pair(s->w, 3, 4, true);
-        for (int i = 0; i < 20000 && !promise_of(s, 1)->leading && !promise_of(s, 2)->leading; i++)
-                stage_run(s, span_us(20));
-        world_disk(s->w, 4, span_ms(800), false);
-        struct version before = document_of(s, 0);
-        for (int i = 0; i < 400 && version_equal(document_of(s, 0), before); i++)
-                stage_run(s, span_ms(1));
-        stage_run(s, span_ms(10));
+        for (int i = 0;
+             i < 20000 && !node_shared_state(s, 1)->is_leader && !node_shared_state(s, 2)->is_leader; i++)
+                scenario_run_for(s, span_us(20));
+        world_set_disk_fault(s->w, 4, span_ms(800), false);
+        struct version before = node_document_version(s, 0);
+        for (int i = 0; i < 400 && version_equal(node_document_version(s, 0), before); i++)
+                scenario_run_for(s, span_ms(1));
+        scenario_run_for(s, span_ms(10));
         /* Node 4 loses the version that it had no time to save, but remembers its vote. */
         world_power_off(s->w, 4);
-        world_disk(s->w, 4, SPAN_ZERO, false);
-        world_isolate(s->w, 4, true);
-        stage_run(s, span_ms(5));
+        world_set_disk_fault(s->w, 4, SPAN_ZERO, false);
+        world_isolate_node(s->w, 4, true);
+        scenario_run_for(s, span_ms(5));
         world_power_on(s->w, 4);
         world_cut_pair(s->w, 0, 4, false);
         world_cut_pair(s->w, 3, 4, false);
 }
 
-static void taken_but_not_committed_is_inherited(struct stage *s)
+static void test_uncommitted_failover_inherited(struct scenario_context *s)
 {
-        taken_but_not_committed(s);
-        stage_run(s, span_s(2));
+        set_up_uncommitted_failover(s);
+        scenario_run_for(s, span_s(2));
         for (uint8_t i = 0; i < 5; i++)
-                world_isolate(s->w, i, false);
-        expect_settles(s, span_s(5));
+                world_isolate_node(s->w, i, false);
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Tests rule 11. The leader moves group1 to itself, and loses contact with the owner before the owner has
  * released the group. At the very end of its lease, the leader decides to stop waiting for the owner. It must
  * not act on that uncommitted decision, because another leader has been elected and is renewing the owner's
  * lease. */
-static void move_from_the_silent_is_not_committed(struct stage *s)
+static void test_uncommitted_move_from_lost_node(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        expect_holder(s, 1, 1);
-        stage_wait_some(s, span_ms(100));
-        world_trouble(s->w, 0, (struct trouble){.start_more = span_s(2)});
-        stage_order(s, ORDER_MOVE, 1, 0, SPAN_ZERO);
-        stage_run(s, span_ms(20));
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect_holder(s, 1, 1);
+        scenario_wait_up_to(s, span_ms(100));
+        world_set_service_faults(s->w, 0, (struct service_faults){.start_delay = span_s(2)});
+        scenario_issue_command(s, COMMAND_MOVE, 1, 0, SPAN_ZERO);
+        scenario_run_for(s, span_ms(20));
         world_cut_pair(s->w, 0, 1, true);
-        stage_run(s, span_ms(150));
+        scenario_run_for(s, span_ms(150));
         world_cut_pair(s->w, 0, 2, true);
-        stage_run(s, span_s(3));
-        expect(s, world_both_held(s->w, 1).us == 0, "two held group1");
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, world_split_brain_time(s->w, 1).us == 0, "two held group1");
 }
 
 /* Tests rule 10. Node 1 receives the assignment of group1, but has no lease to start it. The node is then cut
  * off, and the group is reassigned. A lease grant then reaches the node, but the message with the newer
  * replicated state is lost. The node must reject that lease, or it would start the group. */
-static void grant_without_its_document(struct stage *s)
+static void test_lease_grant_without_document(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
-        stage_wait_some(s, span_s(1));
-        world_delay(s->w, 0, 1, span_ms(450)); /* the leader is heard, but each lease expires in transit */
-        stage_run(s, span_s(1));
-        stage_order(s, ORDER_START, 1, NODE_NONE, SPAN_ZERO);
-        stage_run(s, span_ms(1500));
-        expect_holder(s, 1, NODE_NONE);
-        world_isolate(s->w, 1, true);
-        world_delay(s->w, 0, 1, SPAN_ZERO);
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
+        scenario_wait_up_to(s, span_s(1));
+        world_set_link_delay(s->w, 0, 1,
+                             span_ms(450)); /* the leader is heard, but each lease expires in transit */
+        scenario_run_for(s, span_s(1));
+        scenario_issue_command(s, COMMAND_START, 1, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_ms(1500));
+        scenario_expect_holder(s, 1, NODE_NONE);
+        world_isolate_node(s->w, 1, true);
+        world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
         for (uint8_t i = 0; i < 3; i += 2)
-                world_disk(s->w, i, span_ms(100), false);
-        struct version before = document_of(s, 0);
-        for (int i = 0; i < 700 && version_equal(document_of(s, 0), before); i++)
-                stage_run(s, span_ms(1));
-        stage_cut_way(s, 0, 1, false);
-        world_unfit(s->w, 0, 1, true); /* triggers an immediate message to all nodes */
-        stage_run(s, span_ms(1));
-        stage_cut_way(s, 0, 1, true);
-        stage_cut_way(s, 1, 0, false);
-        world_unfit(s->w, 1, 0, true);
-        stage_run(s, span_ms(1));
-        stage_cut_way(s, 0, 1, false);
-        world_unfit(s->w, 0, 1, false);
-        stage_run(s, span_ms(1));
-        world_isolate(s->w, 1, true);
+                world_set_disk_fault(s->w, i, span_ms(100), false);
+        struct version before = node_document_version(s, 0);
+        for (int i = 0; i < 700 && version_equal(node_document_version(s, 0), before); i++)
+                scenario_run_for(s, span_ms(1));
+        scenario_cut_one_way(s, 0, 1, false);
+        world_set_degraded(s->w, 0, 1, true); /* triggers an immediate message to all nodes */
+        scenario_run_for(s, span_ms(1));
+        scenario_cut_one_way(s, 0, 1, true);
+        scenario_cut_one_way(s, 1, 0, false);
+        world_set_degraded(s->w, 1, 0, true);
+        scenario_run_for(s, span_ms(1));
+        scenario_cut_one_way(s, 0, 1, false);
+        world_set_degraded(s->w, 0, 1, false);
+        scenario_run_for(s, span_ms(1));
+        world_isolate_node(s->w, 1, true);
         for (uint8_t i = 0; i < 3; i += 2)
-                world_disk(s->w, i, SPAN_ZERO, false);
-        stage_run(s, span_s(1));
-        world_isolate(s->w, 1, false);
-        expect_settles(s, span_s(5));
+                world_set_disk_fault(s->w, i, SPAN_ZERO, false);
+        scenario_run_for(s, span_s(1));
+        world_isolate_node(s->w, 1, false);
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Tests rule 10. A node releases a reassigned group as soon as it receives the reassignment, without waiting
  * for the commit. */
-static void taken_and_told_before_it_is_committed(struct stage *s)
+static void test_release_before_commit(struct scenario_context *s)
 {
         int waited = 0;
 
-        taken_but_not_committed(s);
-        uint32_t term = promise_of(s, 0)->term;
-        for (; waited < 450 && (promise_of(s, 0)->term == term || !promise_of(s, 0)->leading); waited++)
-                stage_run(s, span_ms(1));
+        set_up_uncommitted_failover(s);
+        uint32_t term = node_shared_state(s, 0)->term;
+        for (; waited < 450 && (node_shared_state(s, 0)->term == term || !node_shared_state(s, 0)->is_leader);
+             waited++)
+                scenario_run_for(s, span_ms(1));
         world_cut_pair(s->w, 0, 1, false);
-        stage_run(s, span_ms(480 - waited));
-        world_isolate(s->w, 1, true);
-        stage_run(s, span_s(2));
+        scenario_run_for(s, span_ms(480 - waited));
+        world_isolate_node(s->w, 1, true);
+        scenario_run_for(s, span_s(2));
         for (uint8_t i = 0; i < 5; i++)
-                world_isolate(s->w, i, false);
-        expect_settles(s, span_s(5));
+                world_isolate_node(s->w, i, false);
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Tests rule 1: a candidate's own vote counts only once it is on disk. Without the rule, node 2 becomes the
  * leader while its disk hangs, and has forgotten that term after a reboot. A second leader of the same term
  * would then create versions that are older than those of node 2. */
-static void own_vote_is_forgotten(struct stage *s)
+static void test_own_vote_lost_in_reboot(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         world_cut_pair(s->w, 0, 2, true);
-        world_disk(s->w, 2, span_s(20), false);
-        stage_run(s, span_ms(200));
-        stage_wait_some(s, span_ms(300));
-        world_isolate(s->w, 0, true);
-        stage_run(s, span_ms(1200));
+        world_set_disk_fault(s->w, 2, span_s(20), false);
+        scenario_run_for(s, span_ms(200));
+        scenario_wait_up_to(s, span_ms(300));
+        world_isolate_node(s->w, 0, true);
+        scenario_run_for(s, span_ms(1200));
         world_cut_pair(s->w, 1, 2, true);
-        world_disk(s->w, 2, SPAN_ZERO, false);
+        world_set_disk_fault(s->w, 2, SPAN_ZERO, false);
         world_power_off(s->w, 2); /* also erases the term in shared memory */
         world_power_on(s->w, 2);
         world_cut_pair(s->w, 0, 2, false);
-        stage_run(s, span_s(2));
-        stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
-        stage_run(s, span_s(1));
-        expect_holder(s, 1, NODE_NONE);
-        world_isolate(s->w, 0, true);
+        scenario_run_for(s, span_s(2));
+        scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_s(1));
+        scenario_expect_holder(s, 1, NODE_NONE);
+        world_isolate_node(s->w, 0, true);
         world_cut_pair(s->w, 1, 2, false);
-        stage_run(s, span_s(3));
-        expect_holder(s, 1, NODE_NONE); /* the committed stop command is still in effect */
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 1, NODE_NONE); /* the committed stop command is still in effect */
 }
 
 /* Tests rule 1: a node votes only once per term. Nodes 1 and 2 cannot reach each other, but both reach nodes
  * 3 and 4. The replies are so slow that both candidates request votes for the same term before either
  * wins. */
-static void two_ask_for_one_term(struct stage *s)
+static void test_two_candidates_in_one_term(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         world_cut_pair(s->w, 1, 2, true);
         for (uint8_t voter = 3; voter < 5; voter++)
                 for (uint8_t candidate = 1; candidate < 3; candidate++)
-                        world_delay(s->w, voter, candidate, span_ms(150));
-        stage_wait_some(s, span_ms(100));
+                        world_set_link_delay(s->w, voter, candidate, span_ms(150));
+        scenario_wait_up_to(s, span_ms(100));
         world_power_off(s->w, 0);
-        stage_run(s, span_s(10));
+        scenario_run_for(s, span_s(10));
         for (uint8_t voter = 3; voter < 5; voter++)
                 for (uint8_t candidate = 1; candidate < 3; candidate++)
-                        world_delay(s->w, voter, candidate, SPAN_ZERO);
+                        world_set_link_delay(s->w, voter, candidate, SPAN_ZERO);
         world_cut_pair(s->w, 1, 2, false);
-        expect_settles(s, span_s(5));
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Tests rule 11. The leader counts toward the quorum for a version only once it has that version on disk. */
-static void leader_forgets_what_it_decided(struct stage *s)
+static void test_leader_loses_unsaved_version(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        world_isolate(s->w, 2, true);
-        stage_run(s, span_s(1));
-        stage_wait_some(s, span_ms(100));
-        world_disk(s->w, 0, span_ms(300), false);
-        stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
-        stage_run(s, span_ms(100));
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        world_isolate_node(s->w, 2, true);
+        scenario_run_for(s, span_s(1));
+        scenario_wait_up_to(s, span_ms(100));
+        world_set_disk_fault(s->w, 0, span_ms(300), false);
+        scenario_issue_command(s, COMMAND_STOP, 1, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_ms(100));
         world_power_off(s->w, 0);
-        world_disk(s->w, 0, SPAN_ZERO, false);
-        world_isolate(s->w, 1, true);
+        world_set_disk_fault(s->w, 0, SPAN_ZERO, false);
+        world_isolate_node(s->w, 1, true);
         world_cut_pair(s->w, 0, 2, false);
         world_power_on(s->w, 0);
-        stage_run(s, span_s(3));
-        world_isolate(s->w, 1, false);
-        stage_run(s, span_s(3));
+        scenario_run_for(s, span_s(3));
+        world_isolate_node(s->w, 1, false);
+        scenario_run_for(s, span_s(3));
 }
 
 /* Tests rule 11. The new owner cannot reach the old owner, so the old owner keeps running the group. */
-static void new_owner_does_not_hear_the_old(struct stage *s)
+static void test_new_owner_cannot_reach_old(struct scenario_context *s)
 {
         world_cut_pair(s->w, 1, 2, true);
-        stage_wait_some(s, span_ms(100));
-        stage_move(s, 1, 2);
-        stage_run(s, span_s(3));
-        expect_holder(s, 1, 1);
+        scenario_wait_up_to(s, span_ms(100));
+        scenario_move_group(s, 1, 2);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 1, 1);
         world_cut_pair(s->w, 1, 2, false);
-        stage_run(s, span_s(3));
-        expect_holder(s, 1, 2);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 1, 2);
 }
 
 /* Tests rule 11. After a partition, the newer replicated state assigns group0 to node 1 and puts node 0 in
  * standby. Node 0 is slow to stop the group, and node 1 must not start it before that stop is complete. */
-static void split_heals_while_one_stops(struct stage *s)
+static void test_partition_heals_during_stop(struct scenario_context *s)
 {
-        world_refuse_probe(s->w, true);
-        stage_wait_some(s, span_ms(100));
-        world_isolate(s->w, 0, true);
-        stage_run(s, span_ms(1500));
-        expect_holder(s, 0, 0); /* node 1 assigned the group to itself, but did not start it */
-        world_order(s->w, 1, (struct order){.kind = ORDER_STANDBY, .id = 1, .node = 0});
-        world_trouble(s->w, 0, (struct trouble){.stop_more = span_s(8)});
-        stage_run(s, span_ms(100));
-        world_isolate(s->w, 0, false);
-        stage_run(s, span_ms(100));
-        world_refuse_probe(s->w, false);
-        stage_run(s, span_s(6));
-        expect_holder(s, 0, 0);
-        stage_run(s, span_s(4));
-        expect_holder(s, 0, 1);
+        world_set_conflict_detection(s->w, true);
+        scenario_wait_up_to(s, span_ms(100));
+        world_isolate_node(s->w, 0, true);
+        scenario_run_for(s, span_ms(1500));
+        scenario_expect_holder(s, 0, 0); /* node 1 assigned the group to itself, but did not start it */
+        world_issue_command(s->w, 1, (struct cluster_command){.type = COMMAND_STANDBY, .id = 1, .node = 0});
+        world_set_service_faults(s->w, 0, (struct service_faults){.stop_delay = span_s(8)});
+        scenario_run_for(s, span_ms(100));
+        world_isolate_node(s->w, 0, false);
+        scenario_run_for(s, span_ms(100));
+        world_set_conflict_detection(s->w, false);
+        scenario_run_for(s, span_s(6));
+        scenario_expect_holder(s, 0, 0);
+        scenario_run_for(s, span_s(4));
+        scenario_expect_holder(s, 0, 1);
 }
 
 /* Tests rule 6. Node 1 elects node 2 as the leader, and then loses its state. The previous leader, node 0,
  * needs node 1 for a quorum, and must not readmit it. Otherwise a quorum could form that knows nothing of the
  * decisions that node 1 took part in. */
-static void readmitted_by_the_leader_from_before(struct stage *s)
+static void test_old_leader_cannot_readmit(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         world_cut_pair(s->w, 0, 2, true);
-        stage_run(s, span_ms(400));
-        stage_wait_some(s, span_ms(100));
+        scenario_run_for(s, span_ms(400));
+        scenario_wait_up_to(s, span_ms(100));
         world_cut_pair(s->w, 0, 1, true);
-        for (int i = 0; i < 600 && !promise_of(s, 1)->leading && !promise_of(s, 2)->leading; i++)
-                stage_run(s, span_ms(1));
-        stage_run(s, span_ms(20));
+        for (int i = 0; i < 600 && !node_shared_state(s, 1)->is_leader && !node_shared_state(s, 2)->is_leader;
+             i++)
+                scenario_run_for(s, span_ms(1));
+        scenario_run_for(s, span_ms(20));
         world_power_off(s->w, 1);
         world_lose_state(s->w, 1);
         world_cut_pair(s->w, 1, 2, true);
-        stage_run(s, span_ms(2));
+        scenario_run_for(s, span_ms(2));
         world_power_on(s->w, 1);
-        stage_run(s, span_ms(480));
+        scenario_run_for(s, span_ms(480));
         world_cut_pair(s->w, 0, 1, false);
-        stage_run(s, span_ms(160));
+        scenario_run_for(s, span_ms(160));
         world_cut_pair(s->w, 0, 1, true);
         world_cut_pair(s->w, 1, 2, false);
-        stage_run(s, span_s(2));
-        world_isolate(s->w, 0, false);
-        expect_settles(s, span_s(8));
+        scenario_run_for(s, span_s(2));
+        world_isolate_node(s->w, 0, false);
+        scenario_expect_settles(s, span_s(8));
 }
 
 /* Tests rule 6. Node 1 returns with a state file from a backup, and has forgotten that it voted for node 0 in
  * a later term. Node 2 must not be elected with node 1's vote. Node 2 has a new core, so only the boot count
  * in the replicated state tells it that node 1's file is old. With `older`, the backup is also from an
  * earlier term, so that node 2 requests the vote before it sends the replicated state. */
-static void votes_with_an_old_copy(struct stage *s, bool older)
+static void check_vote_from_restored_state(struct scenario_context *s, bool older)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         if (older)
-                world_keep_state(s->w, 1);
+                world_back_up_state(s->w, 1);
         world_kill_core(s->w, 0, span_ms(20));
-        stage_run(s, span_s(1));
+        scenario_run_for(s, span_s(1));
         if (!older)
-                world_keep_state(s->w, 1);
+                world_back_up_state(s->w, 1);
         for (int i = 0; i < 3; i++) {
                 world_power_off(s->w, 1);
-                stage_run(s, span_ms(50));
+                scenario_run_for(s, span_ms(50));
                 world_power_on(s->w, 1);
-                stage_run(s, span_s(1));
+                scenario_run_for(s, span_s(1));
         }
-        world_isolate(s->w, 2, true);
+        world_isolate_node(s->w, 2, true);
         world_kill_core(s->w, 2, span_ms(20));
-        stage_wait_some(s, span_ms(300));
+        scenario_wait_up_to(s, span_ms(300));
         world_kill_core(s->w, 0, span_ms(20)); /* node 1 elects node 0 again */
-        stage_run(s, span_s(1));
+        scenario_run_for(s, span_s(1));
         world_power_off(s->w, 1);
         world_restore_state(s->w, 1);
-        world_isolate(s->w, 0, true);
+        world_isolate_node(s->w, 0, true);
         world_cut_pair(s->w, 1, 2, false);
-        stage_run(s, span_ms(5));
+        scenario_run_for(s, span_ms(5));
         world_power_on(s->w, 1);
-        stage_run(s, span_s(2));
-        expect(s, world_leader(s->w) == NODE_NONE, "elected by an old copy of a state");
-        world_isolate(s->w, 0, false);
-        stage_run(s, span_s(3));
-        expect_settles(s, span_s(5));
+        scenario_run_for(s, span_s(2));
+        scenario_expect(s, world_leader(s->w) == NODE_NONE, "elected by an old copy of a state");
+        world_isolate_node(s->w, 0, false);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_settles(s, span_s(5));
 }
 
-static void votes_with_an_old_copy_of_this_term(struct stage *s)
+static void test_state_restored_from_same_term(struct scenario_context *s)
 {
-        votes_with_an_old_copy(s, false);
+        check_vote_from_restored_state(s, false);
 }
 
-static void votes_with_an_old_copy_of_an_earlier_term(struct stage *s)
+static void test_state_restored_from_older_term(struct scenario_context *s)
 {
-        votes_with_an_old_copy(s, true);
+        check_vote_from_restored_state(s, true);
 }
 
-const struct scenario scenarios_documents[] = {
+const struct scenario scenarios_commits[] = {
         {"taken-but-not-committed-is-inherited",
          "rule 1: what is found so in the document is waited for too",
          {.nodes = 5},
-         taken_but_not_committed_is_inherited},
+         test_uncommitted_failover_inherited},
         {"move-from-the-silent-is-not-committed",
          "rule 11: the old owner is waited for until the majority knows better",
          {.nodes = 3},
-         move_from_the_silent_is_not_committed},
+         test_uncommitted_move_from_lost_node},
         {"grant-without-its-document",
          "rule 10: it may be about a group that was lost",
          {.nodes = 3},
-         grant_without_its_document},
+         test_lease_grant_without_document},
         {"taken-and-told-before-it-is-committed",
          "rule 10: the newest document decides who lets go",
          {.nodes = 5},
-         taken_and_told_before_it_is_committed},
-        {"two-ask-for-one-term", "rule 1: one vote in a term", {.nodes = 5}, two_ask_for_one_term},
+         test_release_before_commit},
+        {"two-ask-for-one-term", "rule 1: one vote in a term", {.nodes = 5}, test_two_candidates_in_one_term},
         {"own-vote-is-forgotten",
          "rule 1: a candidate's vote is on disk",
          {.nodes = 3},
-         own_vote_is_forgotten},
+         test_own_vote_lost_in_reboot},
         {"leader-forgets-what-it-decided",
          "rule 11: its own copy counts when it is on disk",
          {.nodes = 3},
-         leader_forgets_what_it_decided},
+         test_leader_loses_unsaved_version},
         {"new-owner-does-not-hear-the-old",
          "rule 11: nothing starts without the release",
          {.nodes = 3},
-         new_owner_does_not_hear_the_old},
+         test_new_owner_cannot_reach_old},
         {"split-heals-while-one-stops",
          "rule 11: who says that it holds it is believed",
          {.nodes = 2},
-         split_heals_while_one_stops},
+         test_partition_heals_during_stop},
         {"readmitted-by-the-leader-from-before",
          "rule 6: only by one that has its lease without it",
          {.nodes = 3, .groups = 3},
-         readmitted_by_the_leader_from_before},
+         test_old_leader_cannot_readmit},
         {"old-copy-of-a-state-votes",
          "rule 6: the document remembers its boots",
          {.nodes = 3},
-         votes_with_an_old_copy_of_this_term},
+         test_state_restored_from_same_term},
         {"old-copy-of-an-earlier-term-votes",
          "rule 6: and whoever has the document counts no vote of it",
          {.nodes = 3},
-         votes_with_an_old_copy_of_an_earlier_term},
+         test_state_restored_from_older_term},
         {0},
 };

@@ -11,268 +11,274 @@
 
 enum { ALPHA, BETA, GAMMA };
 
-static void detach(struct stage *s, uint8_t node)
+static void detach_node(struct scenario_context *s, uint8_t node)
 {
-        stage_wait_some(s, span_ms(100));
-        world_detach(s->w, node);
-        stage_run(s, span_s(1));
-        expect(s, world_is_detached(s->w, node), "node %u has not detached", node);
+        scenario_wait_up_to(s, span_ms(100));
+        world_detach_node(s->w, node);
+        scenario_run_for(s, span_s(1));
+        scenario_expect(s, world_is_detached(s->w, node), "node %u has not detached", node);
 }
 
-static void expect_refusal(struct stage *s, uint8_t node, span within, const char *text)
+static void expect_refusal(struct scenario_context *s, uint8_t node, span within, const char *text)
 {
-        world_detach(s->w, node);
-        stage_run(s, within);
-        const struct cluster *brain = world_brain(s->w, node);
-        expect(s, brain && cluster_detach(brain)->state == DETACH_NONE, "node %u has not refused", node);
+        world_detach_node(s->w, node);
+        scenario_run_for(s, within);
+        const struct cluster *brain = world_node_cluster(s->w, node);
+        scenario_expect(s, brain && cluster_detach_progress(brain)->state == DETACH_NONE,
+                        "node %u has not refused", node);
         if (brain)
-                expect_told(s, cluster_detach(brain)->refusal, text);
+                scenario_expect_logged(s, cluster_detach_progress(brain)->refusal, text);
 }
 
-static void expect_undisturbed(struct stage *s)
+static void expect_undisturbed(struct scenario_context *s)
 {
         for (uint8_t g = 0; g < 2; g++) {
-                expect_holder(s, g, g);
-                expect(s,
-                       world_starts(s->w, g) == 0 && world_unheld(s->w, g).us == 0 &&
-                               world_gate_closed(s->w, g).us == 0,
-                       "group%u was interrupted", g);
+                scenario_expect_holder(s, g, g);
+                scenario_expect(s,
+                                world_start_count(s->w, g) == 0 &&
+                                        world_time_without_holder(s->w, g).us == 0 &&
+                                        world_time_without_lease(s->w, g).us == 0,
+                                "group%u was interrupted", g);
         }
 }
 
-static void expect_failover_works(struct stage *s)
+static void expect_failover_works(struct scenario_context *s)
 {
-        world_isolate(s->w, ALPHA, true);
-        stage_run(s, span_s(8));
-        expect_holder(s, 0, BETA);
+        world_isolate_node(s->w, ALPHA, true);
+        scenario_run_for(s, span_s(8));
+        scenario_expect_holder(s, 0, BETA);
 }
 
 /* Detaches both nodes in turn, so that one of them is the leader when it detaches. */
-static void each_node_in_turn(struct stage *s)
+static void test_detach_each_node(struct scenario_context *s)
 {
         struct state_reason r;
 
         for (uint8_t node = ALPHA; node <= (uint8_t)BETA; node++) {
-                detach(s, node);
-                stage_run(s, span_s(10));
-                enum group_state state =
-                        cluster_group_status(world_brain(s->w, !node), node, (instant){INT64_MAX / 2}, &r);
-                expect(s, state == GROUP_UNKNOWN && r.code == CODE_NODE_DETACHED, "group%u is %s", node,
-                       group_state_name(state));
-                world_attach(s->w, node);
-                stage_run(s, span_s(2));
+                detach_node(s, node);
+                scenario_run_for(s, span_s(10));
+                enum group_state state = cluster_group_status(world_node_cluster(s->w, !node), node,
+                                                              (instant){INT64_MAX / 2}, &r);
+                scenario_expect(s, state == GROUP_UNKNOWN && r.code == CODE_NODE_DETACHED, "group%u is %s",
+                                node, cluster_group_state_name(state));
+                world_attach_node(s->w, node);
+                scenario_run_for(s, span_s(2));
         }
         expect_undisturbed(s);
 }
 
-static void fails_over_afterwards(struct stage *s)
+static void test_failover_after_reattach(struct scenario_context *s)
 {
-        each_node_in_turn(s);
-        expect(s, world_starts(s->w, 2) == 0, "an instance of group2 was restarted");
+        test_detach_each_node(s);
+        scenario_expect(s, world_start_count(s->w, 2) == 0, "an instance of group2 was restarted");
         expect_failover_works(s);
 }
 
-static void returns_into_a_partition(struct stage *s)
+static void test_reattach_during_partition(struct scenario_context *s)
 {
-        detach(s, ALPHA);
-        world_isolate(s->w, ALPHA, true);
-        world_attach(s->w, ALPHA);
-        stage_run(s, span_s(10));
+        detach_node(s, ALPHA);
+        world_isolate_node(s->w, ALPHA, true);
+        world_attach_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(10));
         world_kill_core(s->w, ALPHA, span_s(1));
-        stage_run(s, span_s(10));
-        world_isolate(s->w, ALPHA, false);
-        stage_run(s, span_s(3));
+        scenario_run_for(s, span_s(10));
+        world_isolate_node(s->w, ALPHA, false);
+        scenario_run_for(s, span_s(3));
         expect_undisturbed(s);
 }
 
-static void peer_restarts_alone(struct stage *s)
+static void test_peer_restarts_alone(struct scenario_context *s)
 {
-        detach(s, ALPHA);
+        detach_node(s, ALPHA);
         world_power_off(s->w, BETA);
         world_power_on(s->w, BETA);
-        stage_run(s, span_s(15));
-        expect(s, !world_runs(s->w, BETA, 0) && world_is_detached(s->w, ALPHA), "beta has taken group0");
-        world_attach(s->w, ALPHA);
-        stage_run(s, span_s(3));
-        expect_holder(s, 0, ALPHA);
-        expect(s, world_starts(s->w, 0) == 0, "group0 was restarted");
+        scenario_run_for(s, span_s(15));
+        scenario_expect(s, !world_node_runs_group(s->w, BETA, 0) && world_is_detached(s->w, ALPHA),
+                        "beta has taken group0");
+        world_attach_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, ALPHA);
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "group0 was restarted");
 }
 
-static void is_not_fenced(struct stage *s)
+static void test_detached_node_is_not_fenced(struct scenario_context *s)
 {
-        detach(s, ALPHA);
+        detach_node(s, ALPHA);
         world_kill_core(s->w, BETA, span_ms(10));
-        stage_run(s, span_ms(50));
-        world_isolate(s->w, ALPHA, true);
-        world_attach(s->w, ALPHA);
-        stage_run(s, span_ms(1500));
-        stage_cut_way(s, ALPHA, BETA, false);
-        stage_run(s, span_s(15));
-        expect(s, world_up(s->w, ALPHA), "alpha was fenced");
+        scenario_run_for(s, span_ms(50));
+        world_isolate_node(s->w, ALPHA, true);
+        world_attach_node(s->w, ALPHA);
+        scenario_run_for(s, span_ms(1500));
+        scenario_cut_one_way(s, ALPHA, BETA, false);
+        scenario_run_for(s, span_s(15));
+        scenario_expect(s, world_is_powered(s->w, ALPHA), "alpha was fenced");
 }
 
-static void reboots(struct stage *s)
+static void test_detached_node_reboots(struct scenario_context *s)
 {
-        detach(s, ALPHA);
+        detach_node(s, ALPHA);
         world_power_off(s->w, ALPHA);
-        stage_run(s, span_s(10));
-        expect_holder(s, 0, NODE_NONE);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_holder(s, 0, NODE_NONE);
         world_power_on(s->w, ALPHA);
-        expect_settles(s, span_s(3));
-        stage_run(s, span_s(5));
+        scenario_expect_settles(s, span_s(3));
+        scenario_run_for(s, span_s(5));
         expect_failover_works(s);
 }
 
-static void release_by(struct stage *s, enum order_kind kind)
+static void expect_command_frees_group(struct scenario_context *s, enum cluster_command_type kind)
 {
-        stage_run(s, span_s(10));
-        expect(s, !world_runs(s->w, BETA, 0), "beta has taken group0");
-        stage_order(s, kind, 0, ALPHA, SPAN_ZERO);
-        stage_run(s, span_s(3));
-        expect_holder(s, 0, BETA);
+        scenario_run_for(s, span_s(10));
+        scenario_expect(s, !world_node_runs_group(s->w, BETA, 0), "beta has taken group0");
+        scenario_issue_command(s, kind, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, BETA);
 }
 
-static void confirmed_off(struct stage *s)
+static void test_confirm_off_frees_groups(struct scenario_context *s)
 {
-        detach(s, ALPHA);
+        detach_node(s, ALPHA);
         world_power_off(s->w, ALPHA);
-        release_by(s, ORDER_CONFIRM_OFF);
+        expect_command_frees_group(s, COMMAND_CONFIRM_OFF);
 }
 
-static void fenced_by_an_operator(struct stage *s)
+static void test_manual_fence_frees_groups(struct scenario_context *s)
 {
-        detach(s, ALPHA);
-        release_by(s, ORDER_FENCE);
+        detach_node(s, ALPHA);
+        expect_command_frees_group(s, COMMAND_FENCE);
 }
 
-static void commands_wait(struct stage *s)
+static void test_commands_wait_for_reattach(struct scenario_context *s)
 {
-        detach(s, ALPHA);
-        stage_move(s, 0, GAMMA);
-        stage_order(s, ORDER_NODE_MAINTENANCE_OFF, 0, ALPHA, SPAN_ZERO);
-        stage_order(s, ORDER_STANDBY, 0, ALPHA, SPAN_ZERO);
-        stage_run(s, span_s(3));
+        detach_node(s, ALPHA);
+        scenario_move_group(s, 0, GAMMA);
+        scenario_issue_command(s, COMMAND_NODE_MAINTENANCE_OFF, 0, ALPHA, SPAN_ZERO);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(3));
         expect_undisturbed(s);
         expect_refusal(s, BETA, SPAN_ZERO, "alpha is detached");
-        world_attach(s->w, ALPHA);
-        stage_run(s, span_s(2));
-        expect_holder(s, 0, BETA);
+        world_attach_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, BETA);
 }
 
-static void stops_just_after_its_return(struct stage *s)
+static void test_shutdown_after_reattach(struct scenario_context *s)
 {
-        detach(s, ALPHA);
-        world_attach(s->w, ALPHA);
-        for (int i = 0; i < 10000 && cluster_detach(world_brain(s->w, ALPHA))->state != DETACH_NONE; i++)
-                stage_run(s, span_us(100));
-        world_leave(s->w, ALPHA);
-        stage_run(s, span_s(3));
-        expect(s, !world_up(s->w, ALPHA), "havend has not stopped");
-        expect_holder(s, 0, BETA);
+        detach_node(s, ALPHA);
+        world_attach_node(s->w, ALPHA);
+        for (int i = 0;
+             i < 10000 && cluster_detach_progress(world_node_cluster(s->w, ALPHA))->state != DETACH_NONE; i++)
+                scenario_run_for(s, span_us(100));
+        world_shut_down_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, !world_is_powered(s->w, ALPHA), "havend has not stopped");
+        scenario_expect_holder(s, 0, BETA);
 }
 
-static void stops_while_returning(struct stage *s)
+static void test_shutdown_during_reattach(struct scenario_context *s)
 {
-        detach(s, ALPHA);
-        world_isolate(s->w, ALPHA, true);
-        world_attach(s->w, ALPHA);
-        world_leave(s->w, ALPHA);
-        stage_wait_some(s, span_s(2));
-        world_isolate(s->w, ALPHA, false);
-        stage_run(s, span_s(3));
-        expect(s, !world_up(s->w, ALPHA), "havend has not stopped");
-        expect_holder(s, 0, BETA);
+        detach_node(s, ALPHA);
+        world_isolate_node(s->w, ALPHA, true);
+        world_attach_node(s->w, ALPHA);
+        world_shut_down_node(s->w, ALPHA);
+        scenario_wait_up_to(s, span_s(2));
+        world_isolate_node(s->w, ALPHA, false);
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, !world_is_powered(s->w, ALPHA), "havend has not stopped");
+        scenario_expect_holder(s, 0, BETA);
 }
 
-static void stops_while_returning_alone(struct stage *s)
+static void test_shutdown_in_isolated_reattach(struct scenario_context *s)
 {
-        detach(s, ALPHA);
-        world_isolate(s->w, ALPHA, true);
-        world_attach(s->w, ALPHA);
-        world_leave(s->w, ALPHA);
-        stage_run(s, span_s(7));
-        expect(s, !world_up(s->w, ALPHA), "havend has not stopped");
-        release_by(s, ORDER_CONFIRM_OFF);
+        detach_node(s, ALPHA);
+        world_isolate_node(s->w, ALPHA, true);
+        world_attach_node(s->w, ALPHA);
+        world_shut_down_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(7));
+        scenario_expect(s, !world_is_powered(s->w, ALPHA), "havend has not stopped");
+        expect_command_frees_group(s, COMMAND_CONFIRM_OFF);
 }
 
-static void restart_beta_with(struct stage *s, uint32_t file)
+static void restart_beta_with_config(struct scenario_context *s, uint32_t file)
 {
-        world_configure(s->w, BETA, file, false);
+        world_configure_node(s->w, BETA, file, false);
         world_kill_core(s->w, BETA, span_ms(10));
-        stage_run(s, span_s(10));
+        scenario_run_for(s, span_s(10));
 }
 
-static void renamed_on_the_peer(struct stage *s)
+static void test_group_renamed_on_peer(struct scenario_context *s)
 {
         struct state_reason r;
 
-        detach(s, ALPHA);
-        restart_beta_with(s, FILE_RENAMED);
-        expect(s, !world_runs(s->w, BETA, 0), "beta runs group0 under its new name");
+        detach_node(s, ALPHA);
+        restart_beta_with_config(s, VARIANT_GROUP_RENAMED);
+        scenario_expect(s, !world_node_runs_group(s->w, BETA, 0), "beta runs group0 under its new name");
         enum group_state state =
-                cluster_group_status(world_brain(s->w, BETA), 0, (instant){INT64_MAX / 2}, &r);
-        expect(s, state == GROUP_BLOCKED && r.code == CODE_NODE_DETACHED, "the group is %s: %s",
-               group_state_name(state), r.text);
-        expect_told(s, r.text, "missing from the configuration");
-        world_attach(s->w, ALPHA);
-        stage_run(s, span_s(5));
-        expect(s, !world_runs(s->w, BETA, 0), "beta runs group0 under its new name after alpha's return");
-        world_configure(s->w, BETA, 0, true);
-        stage_run(s, span_s(3));
-        expect(s, !cluster_document(world_brain(s->w, BETA))->member[ALPHA].detached,
-               "alpha is still detached");
-        expect_holder(s, 0, ALPHA);
-        expect(s, world_starts(s->w, 0) == 0, "group0 was restarted");
+                cluster_group_status(world_node_cluster(s->w, BETA), 0, (instant){INT64_MAX / 2}, &r);
+        scenario_expect(s, state == GROUP_BLOCKED && r.code == CODE_NODE_DETACHED, "the group is %s: %s",
+                        cluster_group_state_name(state), r.text);
+        scenario_expect_logged(s, r.text, "missing from the configuration");
+        world_attach_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(5));
+        scenario_expect(s, !world_node_runs_group(s->w, BETA, 0),
+                        "beta runs group0 under its new name after alpha's return");
+        world_configure_node(s->w, BETA, 0, true);
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, !cluster_document(world_node_cluster(s->w, BETA))->member[ALPHA].detached,
+                        "alpha is still detached");
+        scenario_expect_holder(s, 0, ALPHA);
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "group0 was restarted");
 }
 
-static void dependent_moves(struct stage *s)
+static void test_dependent_moves(struct scenario_context *s)
 {
-        detach(s, ALPHA);
-        stage_move(s, 1, GAMMA);
-        stage_run(s, span_s(3));
-        expect_holder(s, 1, GAMMA);
-        world_break_group(s->w, GAMMA, 1);
-        stage_run(s, span_s(3));
-        expect_holder(s, 1, BETA);
-        uint32_t starts = world_starts(s->w, 1);
-        world_attach(s->w, ALPHA);
-        stage_run(s, span_s(3));
-        expect(s, world_starts(s->w, 0) == 0 && world_starts(s->w, 1) == starts, "a group was restarted");
+        detach_node(s, ALPHA);
+        scenario_move_group(s, 1, GAMMA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 1, GAMMA);
+        world_fail_group(s->w, GAMMA, 1);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 1, BETA);
+        uint32_t starts = world_start_count(s->w, 1);
+        world_attach_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, world_start_count(s->w, 0) == 0 && world_start_count(s->w, 1) == starts,
+                        "a group was restarted");
 }
 
-static void refusals(struct stage *s)
+static void test_detach_refusals(struct scenario_context *s)
 {
         world_power_off(s->w, GAMMA);
-        stage_run(s, span_s(2));
+        scenario_run_for(s, span_s(2));
         expect_refusal(s, ALPHA, SPAN_ZERO, "gamma is offline");
-        world_older_release(s->w, GAMMA);
+        world_use_old_release(s->w, GAMMA);
         world_power_on(s->w, GAMMA);
-        stage_run(s, span_s(2));
+        scenario_run_for(s, span_s(2));
         expect_refusal(s, ALPHA, SPAN_ZERO, "gamma runs an earlier release");
-        expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
+        scenario_expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
         expect_undisturbed(s);
 }
 
-static void one_node_does_not_save(struct stage *s)
+static void test_refused_unless_all_saved(struct scenario_context *s)
 {
-        world_disk(s->w, world_leader(s->w) == GAMMA ? BETA : GAMMA, span_s(7), false);
+        world_set_disk_fault(s->w, world_leader(s->w) == GAMMA ? BETA : GAMMA, span_s(7), false);
         expect_refusal(s, ALPHA, span_s(6), "not every node has saved the request");
         for (uint8_t i = BETA; i <= (uint8_t)GAMMA; i++)
-                world_disk(s->w, i, SPAN_ZERO, false);
-        stage_run(s, span_s(10));
+                world_set_disk_fault(s->w, i, SPAN_ZERO, false);
+        scenario_run_for(s, span_s(10));
         expect_undisturbed(s);
         expect_failover_works(s);
 }
 
-static void arbiter_is_missing(struct stage *s)
+static void test_refused_without_arbiter(struct scenario_context *s)
 {
         for (uint8_t i = ALPHA; i <= (uint8_t)BETA; i++)
-                world_arbiter_cut(s->w, i, true);
-        stage_run(s, span_s(5));
+                world_cut_arbiter_link(s->w, i, true);
+        scenario_run_for(s, span_s(5));
         expect_refusal(s, ALPHA, SPAN_ZERO, "would lose the quorum");
 }
 
-static void arbiter_is_fencing(struct stage *s)
+static void test_refused_with_fence_arbiter(struct scenario_context *s)
 {
         expect_refusal(s, ALPHA, span_s(1), "with 'arbiter fence'");
         expect_undisturbed(s);
@@ -282,74 +288,89 @@ const struct scenario scenarios_detach[] = {
         {"detach",
          "nothing stops, and failover works afterwards",
          {.nodes = 3, .groups = 3, .everywhere = true},
-         fails_over_afterwards},
+         test_failover_after_reattach},
         {"detach-weak-arbiter",
          "nothing stops or is fenced",
-         {.nodes = 2, .data = true, .fence = true},
-         each_node_in_turn},
+         {.nodes = 2, .exclusive_data = true, .fence = true},
+         test_detach_each_node},
         {"detach-witness",
          "the watchdog's time proves nothing",
-         {.nodes = 2, .data = true, .arbiter = &arbiter_witness, .watchdog = {2000000}},
-         each_node_in_turn},
+         {.nodes = 2, .exclusive_data = true, .arbiter = &arbiter_witness, .watchdog = {2000000}},
+         test_detach_each_node},
         {"detach-fence-arbiter",
          "refused, because a new core on the peer would fence the node",
-         {.nodes = 2, .data = true, .fence = true, .arbiter = &arbiter_fence},
-         arbiter_is_fencing},
+         {.nodes = 2, .exclusive_data = true, .fence = true, .arbiter = &arbiter_fence},
+         test_refused_with_fence_arbiter},
         {"detach-partition",
          "the groups keep running without a quorum",
-         {.nodes = 3, .data = true, .fence = true},
-         returns_into_a_partition},
+         {.nodes = 3, .exclusive_data = true, .fence = true},
+         test_reattach_during_partition},
         {"detach-peer-restarts",
          "a weak arbiter does not free the groups",
          {.nodes = 2},
-         peer_restarts_alone},
+         test_peer_restarts_alone},
         {"detach-not-fenced",
          "not even if it is heard one way",
-         {.nodes = 2, .data = true, .fence = true},
-         is_not_fenced},
-        {"detach-reboot", "the groups start again when the node is back", {.nodes = 3}, reboots},
-        {"detach-confirm-off", "frees the groups", {.nodes = 3, .data = true}, confirmed_off},
+         {.nodes = 2, .exclusive_data = true, .fence = true},
+         test_detached_node_is_not_fenced},
+        {"detach-reboot",
+         "the groups start again when the node is back",
+         {.nodes = 3},
+         test_detached_node_reboots},
+        {"detach-confirm-off",
+         "frees the groups",
+         {.nodes = 3, .exclusive_data = true},
+         test_confirm_off_frees_groups},
         {"detach-fence",
          "frees the groups",
-         {.nodes = 3, .data = true, .fence = true},
-         fenced_by_an_operator},
-        {"detach-commands", "take effect when the node is back", {.nodes = 3}, commands_wait},
+         {.nodes = 3, .exclusive_data = true, .fence = true},
+         test_manual_fence_frees_groups},
+        {"detach-commands",
+         "take effect when the node is back",
+         {.nodes = 3},
+         test_commands_wait_for_reattach},
         {"detach-then-stop",
          "an ordinary stop still moves the groups",
          {.nodes = 3},
-         stops_just_after_its_return},
+         test_shutdown_after_reattach},
         {"detach-stop-returning",
          "a stop before the first lease moves the groups too",
          {.nodes = 3},
-         stops_while_returning},
-        {"detach-stop-returning-pair", "likewise with a weak arbiter", {.nodes = 2}, stops_while_returning},
+         test_shutdown_during_reattach},
+        {"detach-stop-returning-pair",
+         "likewise with a weak arbiter",
+         {.nodes = 2},
+         test_shutdown_during_reattach},
         {"detach-stop-isolated",
          "the wait for the leader is limited",
          {.nodes = 3},
-         stops_while_returning_alone},
+         test_shutdown_in_isolated_reattach},
         {"detach-renamed",
          "a group does not start again under another name",
-         {.nodes = 2, .data = true, .arbiter = &arbiter_witness},
-         renamed_on_the_peer},
+         {.nodes = 2, .exclusive_data = true, .arbiter = &arbiter_witness},
+         test_group_renamed_on_peer},
         {"detach-renamed-weak-arbiter",
          "not even if fencing has recorded the new name",
-         {.nodes = 2, .data = true, .fence = true},
-         renamed_on_the_peer},
+         {.nodes = 2, .exclusive_data = true, .fence = true},
+         test_group_renamed_on_peer},
         {"detach-after",
          "a group on the node counts as started for its dependents",
-         {.nodes = 3, .words = WORDS_AFTER},
-         dependent_moves},
+         {.nodes = 3, .constraints = CONSTRAINT_AFTER},
+         test_dependent_moves},
         {"detach-restart-with",
          "likewise with restart-with",
-         {.nodes = 3, .words = WORDS_AFTER | WORDS_RESTART},
-         dependent_moves},
-        {"detach-refused", "while a node is offline or runs an earlier release", {.nodes = 3}, refusals},
+         {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART},
+         test_dependent_moves},
+        {"detach-refused",
+         "while a node is offline or runs an earlier release",
+         {.nodes = 3},
+         test_detach_refusals},
         {"detach-unsaved",
          "refused unless every node has saved the mark",
          {.nodes = 3},
-         one_node_does_not_save},
+         test_refused_unless_all_saved},
         {"detach-without-arbiter",
          "refused if the quorum depends on the node",
          {.nodes = 2, .arbiter = &arbiter_witness},
-         arbiter_is_missing},
+         test_refused_without_arbiter},
         {0}};

@@ -2,69 +2,72 @@
 #include "scenarios/scenario.h"
 
 /* The limit for a failover: the time with three nodes, plus the staggered delays of a few more candidates. */
-#define TAKEN_WITHIN span_ms(900)
+#define FAILOVER_TIME_MAX span_ms(900)
 
-static void leader_of_many_dies(struct stage *s)
+static void test_leader_fails(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w);
 
-        expect(s, leader != NODE_NONE, "nobody leads");
+        scenario_expect(s, leader != NODE_NONE, "nobody leads");
         if (leader == NODE_NONE)
                 return;
         world_power_off(s->w, leader);
-        stage_run(s, span_s(1));
+        scenario_run_for(s, span_s(1));
         uint8_t next = world_leader(s->w);
-        expect(s, next != NODE_NONE && next != leader, "nobody leads a second after the leader's death");
-        expect_settles(s, span_s(2));
+        scenario_expect(s, next != NODE_NONE && next != leader,
+                        "nobody leads a second after the leader's death");
+        scenario_expect_settles(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++)
-                expect_unheld_at_most(s, g, TAKEN_WITHIN);
+                scenario_expect_max_outage(s, g, FAILOVER_TIME_MAX);
         world_power_on(s->w, leader);
-        stage_run(s, span_s(3));
-        expect_settles(s, span_s(5));
+        scenario_run_for(s, span_s(3));
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Powers off just under half of the nodes. The remaining nodes must continue. */
-static void many_die_at_once(struct stage *s)
+static void test_many_nodes_fail_at_once(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 15; i += 2)
                 world_power_off(s->w, (uint8_t)(i == 14 ? 15 : i));
-        expect(s, world_leader(s->w) == NODE_NONE || world_up(s->w, world_leader(s->w)), "a dead node leads");
-        stage_run(s, span_s(2));
-        expect_settles(s, span_s(3));
+        scenario_expect(s, world_leader(s->w) == NODE_NONE || world_is_powered(s->w, world_leader(s->w)),
+                        "a dead node leads");
+        scenario_run_for(s, span_s(2));
+        scenario_expect_settles(s, span_s(3));
 }
 
 /* Checks that packets queued for powered-off nodes do not block packets to running nodes (rule 32). */
-static void many_stay_off(struct stage *s)
+static void test_many_nodes_stay_off(struct scenario_context *s)
 {
         int64_t unheld[4];
 
         for (uint8_t i = 9; i < 17; i++)
                 world_power_off(s->w, i);
-        stage_run(s, span_s(2));
-        expect_settles(s, span_s(3));
+        scenario_run_for(s, span_s(2));
+        scenario_expect_settles(s, span_s(3));
         for (uint8_t g = 0; g < 4; g++)
-                unheld[g] = world_unheld(s->w, g).us;
-        stage_run(s, span_s(20));
+                unheld[g] = world_time_without_holder(s->w, g).us;
+        scenario_run_for(s, span_s(20));
         for (uint8_t g = 0; g < 4; g++)
-                expect(s, world_unheld(s->w, g).us == unheld[g], "a group stopped though its node lives");
+                scenario_expect(s, world_time_without_holder(s->w, g).us == unheld[g],
+                                "a group stopped though its node lives");
 }
 
-const struct scenario scenarios_many[] = {
+const struct scenario scenarios_large_cluster[] = {
         {"sixty-four-nodes-lose-their-leader",
          "the largest cluster forms, loses its leader and goes on",
          {.nodes = 64, .groups = 4},
-         leader_of_many_dies},
+         test_leader_fails},
         {"sixteen-nodes-lose-their-leader",
          "as many as a configuration may have",
          {.nodes = 16, .groups = 4},
-         leader_of_many_dies},
+         test_leader_fails},
         {"seventeen-nodes-lose-eight",
          "the majority that is left takes what they had",
          {.nodes = 17, .groups = 4},
-         many_die_at_once},
+         test_many_nodes_fail_at_once},
         {"seventeen-nodes-and-eight-stay-off",
          "what waits in the kernel for the dead does not keep the living apart",
          {.nodes = 17, .groups = 4},
-         many_stay_off},
+         test_many_nodes_stay_off},
         {0},
 };

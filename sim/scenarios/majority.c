@@ -3,439 +3,447 @@
 
 /* The limit for a failover from a silent node: `dead` on a slow clock, plus the detection interval and the
  * start. */
-#define TAKEN_WITHIN span_ms(560)
+#define FAILOVER_TIME_MAX span_ms(560)
 
 /* Cuts either all incoming or all outgoing links of node 0. Its replicated state becomes outdated, and the
  * node then returns with that state. */
-static void one_way_cut(struct stage *s)
+static void test_one_way_cut(struct scenario_context *s)
 {
         bool deaf = s->seed % 2;
 
-        stage_wait_some(s, span_ms(100));
+        scenario_wait_up_to(s, span_ms(100));
         for (uint8_t other = 1; other < 3; other++)
                 for (uint8_t l = 0; l < 2; l++)
-                        world_cut(s->w, deaf ? other : 0, deaf ? 0 : other, l, true);
-        stage_run(s, span_ms(1500));
+                        world_cut_link(s->w, deaf ? other : 0, deaf ? 0 : other, l, true);
+        scenario_run_for(s, span_ms(1500));
         /* While the other nodes still hear the leader, they keep supporting it until it steps down after
          * `dead`. */
-        expect_unheld_at_most(s, 0, deaf ? span_ms(700) : TAKEN_WITHIN);
-        expect(s, world_holder(s->w, 0) != 0, "the node that is cut off still holds group0");
-        stage_move(s, 1, 2);
-        stage_run(s, span_ms(300));
-        struct version newer = cluster_document(world_brain(s->w, 1))->version;
-        world_isolate(s->w, 0, false);
-        stage_run(s, span_s(6));
+        scenario_expect_max_outage(s, 0, deaf ? span_ms(700) : FAILOVER_TIME_MAX);
+        scenario_expect(s, world_group_holder(s->w, 0) != 0, "the node that is cut off still holds group0");
+        scenario_move_group(s, 1, 2);
+        scenario_run_for(s, span_ms(300));
+        struct version newer = cluster_document(world_node_cluster(s->w, 1))->version;
+        world_isolate_node(s->w, 0, false);
+        scenario_run_for(s, span_s(6));
         for (uint8_t i = 0; i < 3; i++)
-                expect(s, version_compare(cluster_document(world_brain(s->w, i))->version, newer) >= 0,
-                       "node %u is left with an old document", i);
-        expect_holder(s, 0, 0); /* exactly one failback */
-        expect_holder(s, 1, 2);
-        expect(s, world_moves(s->w, 0) == 2, "group0 moved %u times", world_moves(s->w, 0));
-        expect_unheld_at_most(s, 1, deaf ? span_ms(700) : span_ms(10));
+                scenario_expect(
+                        s,
+                        version_compare(cluster_document(world_node_cluster(s->w, i))->version, newer) >= 0,
+                        "node %u is left with an old document", i);
+        scenario_expect_holder(s, 0, 0); /* exactly one failback */
+        scenario_expect_holder(s, 1, 2);
+        scenario_expect(s, world_move_count(s->w, 0) == 2, "group0 moved %u times",
+                        world_move_count(s->w, 0));
+        scenario_expect_max_outage(s, 1, deaf ? span_ms(700) : span_ms(10));
 }
 
 /* Tests rule 12. A released group never restarts under the same epoch, even if a reboot has erased the record
  * of the release. */
-static void released_then_rebooted(struct stage *s)
+static void test_reboot_after_release(struct scenario_context *s)
 {
-        struct epoch before = world_epoch(s->w, 0, 0);
+        struct epoch before = world_group_epoch(s->w, 0, 0);
 
-        stage_move(s, 0, 1);
-        stage_wait_some(s, span_ms(60));
+        scenario_move_group(s, 0, 1);
+        scenario_wait_up_to(s, span_ms(60));
         world_power_off(s->w, 0);
-        stage_run(s, span_ms(20));
+        scenario_run_for(s, span_ms(20));
         world_power_on(s->w, 0);
-        stage_run(s, span_s(4));
-        expect_settles(s, span_s(5));
-        uint8_t holder = world_holder(s->w, 0);
-        expect(s, holder != NODE_NONE && epoch_compare(world_epoch(s->w, holder, 0), before) > 0,
-               "group0 runs under an epoch that was over");
+        scenario_run_for(s, span_s(4));
+        scenario_expect_settles(s, span_s(5));
+        uint8_t holder = world_group_holder(s->w, 0);
+        scenario_expect(s,
+                        holder != NODE_NONE && epoch_compare(world_group_epoch(s->w, holder, 0), before) > 0,
+                        "group0 runs under an epoch that was over");
 }
 
 /* Tests rule 5. Each core continues from shared memory, so killing the core twice in quick succession changes
  * nothing. */
-static void two_core_kills(struct stage *s)
+static void test_core_killed_twice(struct scenario_context *s)
 {
         world_kill_core(s->w, 0, span_ms(20));
-        stage_run(s, span_ms(20));
-        stage_wait_some(s, span_ms(150));
+        scenario_run_for(s, span_ms(20));
+        scenario_wait_up_to(s, span_ms(150));
         world_kill_core(s->w, 0, span_ms(20));
-        stage_run(s, span_s(2));
+        scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++) {
-                expect_unheld_at_most(s, g, SPAN_ZERO);
-                expect(s, world_moves(s->w, g) == 0, "group%u moved", g);
+                scenario_expect_max_outage(s, g, SPAN_ZERO);
+                scenario_expect(s, world_move_count(s->w, g) == 0, "group%u moved", g);
         }
 }
 
-/* Like two_core_kills(), but the core stays down for so long that the leases expire in between. */
-static void two_long_core_kills(struct stage *s)
+/* Like test_core_killed_twice(), but the core stays down for so long that the leases expire in between. */
+static void test_two_long_core_outages(struct scenario_context *s)
 {
         world_kill_core(s->w, 0, span_ms(300));
-        stage_run(s, span_ms(300));
-        stage_wait_some(s, span_ms(50));
+        scenario_run_for(s, span_ms(300));
+        scenario_wait_up_to(s, span_ms(50));
         world_kill_core(s->w, 0, span_ms(300));
-        stage_run(s, span_s(6));
-        expect_settles(s, span_s(5));
+        scenario_run_for(s, span_s(6));
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Tests rule 5. Restarted cores must honor their predecessors' promises to the leader when they vote for
  * another node. */
-static void voters_killed(struct stage *s)
+static void test_voters_killed(struct scenario_context *s)
 {
-        stage_wait_some(s, span_ms(100));
-        world_isolate(s->w, 0, true);
+        scenario_wait_up_to(s, span_ms(100));
+        world_isolate_node(s->w, 0, true);
         for (uint8_t i = 1; i < 3; i++)
                 world_kill_core(s->w, i, span_ms(10));
-        stage_run(s, span_s(2));
-        expect_settles(s, SPAN_ZERO);
-        expect(s, world_holder(s->w, 0) != 0, "cut off, it still holds group0");
+        scenario_run_for(s, span_s(2));
+        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect(s, world_group_holder(s->w, 0) != 0, "cut off, it still holds group0");
 }
 
 /* Tests rule 5. The leader's new core does not know which leases its predecessor granted, and neither does
  * the voter that elects it again, which was cut off. The new core must therefore assume that such leases are
  * still valid. */
-static void leader_killed_between_voters(struct stage *s)
+static void test_leader_killed_as_quorum_shifts(struct scenario_context *s)
 {
-        world_isolate(s->w, 1, true);
-        stage_run(s, span_s(2));
-        stage_wait_some(s, span_ms(100));
+        world_isolate_node(s->w, 1, true);
+        scenario_run_for(s, span_s(2));
+        scenario_wait_up_to(s, span_ms(100));
         world_cut_pair(s->w, 0, 1, false);
         world_cut_pair(s->w, 0, 2, true);
         world_kill_core(s->w, 0, span_ms(5));
-        stage_run(s, span_s(2));
-        expect_settles(s, SPAN_ZERO);
-        expect(s, world_holder(s->w, 2) != 2, "cut off, it still holds group2");
+        scenario_run_for(s, span_s(2));
+        scenario_expect_settles(s, SPAN_ZERO);
+        scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
 }
 
-/* Like leader_killed_between_voters(), but the leader resigns. Its successor was cut off, and can learn of
+/* Like test_leader_killed_as_quorum_shifts(), but the leader resigns. Its successor was cut off, and can learn of
  * the granted lease only from the former leader's vote. */
-static void leader_resigns_between_voters(struct stage *s)
+static void test_leader_resigns_as_quorum_shifts(struct scenario_context *s)
 {
-        world_isolate(s->w, 1, true);
-        stage_run(s, span_s(2));
-        stage_wait_some(s, span_ms(100));
+        world_isolate_node(s->w, 1, true);
+        scenario_run_for(s, span_s(2));
+        scenario_wait_up_to(s, span_ms(100));
         world_cut_pair(s->w, 0, 1, false);
-        stage_run(s, span_ms(110));
+        scenario_run_for(s, span_ms(110));
         world_cut_pair(s->w, 0, 2, true);
-        world_leave(s->w, 0);
-        stage_run(s, span_s(2));
-        expect(s, world_holder(s->w, 2) != 2, "cut off, it still holds group2");
+        world_shut_down_node(s->w, 0);
+        scenario_run_for(s, span_s(2));
+        scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
 }
 
 /* Tests rule 2. A leader that resigns and votes immediately must report that the leases that it granted may
  * still be valid. */
-static void leader_steps_down(struct stage *s)
+static void test_leader_steps_down(struct scenario_context *s)
 {
-        world_isolate(s->w, 2, true);
-        stage_wait_some(s, span_ms(400));
-        world_leave(s->w, 0);
-        stage_run(s, span_ms(1200));
-        expect(s, world_holder(s->w, 2) != 2, "cut off, it still holds group2");
+        world_isolate_node(s->w, 2, true);
+        scenario_wait_up_to(s, span_ms(400));
+        world_shut_down_node(s->w, 0);
+        scenario_run_for(s, span_ms(1200));
+        scenario_expect(s, world_group_holder(s->w, 2) != 2, "cut off, it still holds group2");
         /* Only one of the three nodes remains, so no failover is allowed. */
-        world_isolate(s->w, 2, false);
-        expect_settles(s, span_s(5));
+        world_isolate_node(s->w, 2, false);
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Powers off the leader. The new leader must renew the leases of the other owners before they expire. */
-static void leader_dies(struct stage *s)
+static void test_leader_dies(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
-        stage_wait_some(s, span_ms(100));
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_wait_up_to(s, span_ms(100));
         world_power_off(s->w, 0);
-        stage_run(s, span_s(2));
-        expect_unheld_at_most(s, 1, SPAN_ZERO);
-        expect_unheld_at_most(s, 2, SPAN_ZERO);
-        expect(s, world_gate_closed(s->w, 1).us == 0 && world_gate_closed(s->w, 2).us == 0,
-               "a gate closed elsewhere");
-        expect_unheld_at_most(s, 0, TAKEN_WITHIN);
-        const char *story = world_story(s->w);
-        expect_told(s, story, "beta leader beta: elected cluster leader (election 2)\n");
-        expect_told(
+        scenario_run_for(s, span_s(2));
+        scenario_expect_max_outage(s, 1, SPAN_ZERO);
+        scenario_expect_max_outage(s, 2, SPAN_ZERO);
+        scenario_expect(
+                s, world_time_without_lease(s->w, 1).us == 0 && world_time_without_lease(s->w, 2).us == 0,
+                "a gate closed elsewhere");
+        scenario_expect_max_outage(s, 0, FAILOVER_TIME_MAX);
+        const char *story = world_drain_log(s->w);
+        scenario_expect_logged(s, story, "beta leader beta: elected cluster leader (election 2)\n");
+        scenario_expect_logged(
                 s, story,
                 "beta group-moved group0: alpha is unreachable and its permission to run groups has expired; starting failover\n"
                 "beta group-moved group0: assigned to beta: the first eligible node in order of preference");
 }
 
-static void leader_core_killed(struct stage *s)
+static void test_leader_core_killed(struct scenario_context *s)
 {
-        stage_wait_some(s, span_ms(100));
+        scenario_wait_up_to(s, span_ms(100));
         world_kill_core(s->w, 0, span_ms(20));
-        stage_run(s, span_s(2));
+        scenario_run_for(s, span_s(2));
         for (uint8_t g = 0; g < 3; g++) {
-                expect_unheld_at_most(s, g, SPAN_ZERO);
-                expect(s, world_gate_closed(s->w, g).us == 0, "the gate of group%u closed for %.3f ms", g,
-                       (double)world_gate_closed(s->w, g).us / 1000);
+                scenario_expect_max_outage(s, g, SPAN_ZERO);
+                scenario_expect(s, world_time_without_lease(s->w, g).us == 0,
+                                "the gate of group%u closed for %.3f ms", g,
+                                (double)world_time_without_lease(s->w, g).us / 1000);
         }
 }
 
 /* Tests rule 16: only one switchover of a group runs at a time. */
-static void move_retargeted(struct stage *s)
+static void test_move_retargeted(struct scenario_context *s)
 {
-        stage_move(s, 0, 1);
-        stage_wait_some(s, span_ms(250));
-        stage_move(s, 0, 2);
-        stage_wait_some(s, span_ms(250));
-        stage_move(s, 0, 0);
-        stage_run(s, span_ms(20));
-        stage_move(s, 0, 2);
-        stage_run(s, span_s(3));
-        expect_settles(s, span_s(2));
-        expect_holder(s, 0, 2);
+        scenario_move_group(s, 0, 1);
+        scenario_wait_up_to(s, span_ms(250));
+        scenario_move_group(s, 0, 2);
+        scenario_wait_up_to(s, span_ms(250));
+        scenario_move_group(s, 0, 0);
+        scenario_run_for(s, span_ms(20));
+        scenario_move_group(s, 0, 2);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_settles(s, span_s(2));
+        scenario_expect_holder(s, 0, 2);
 }
 
 /* Tests rules 12 and 18. An epoch that the supervisor has begun to release is never resumed. */
-static void supervisor_began(struct stage *s)
+static void test_supervisor_release_is_final(struct scenario_context *s)
 {
-        struct epoch before = world_epoch(s->w, 1, 1);
+        struct epoch before = world_group_epoch(s->w, 1, 1);
 
         world_kill_core(s->w, 1, span_ms(440 + 2 * (int64_t)s->seed));
-        stage_run(s, span_s(6));
-        expect_settles(s, span_s(2));
-        uint8_t holder = world_holder(s->w, 1);
-        expect(s, holder != NODE_NONE && epoch_compare(world_epoch(s->w, holder, 1), before) > 0,
-               "the released epoch of group1 lives on");
+        scenario_run_for(s, span_s(6));
+        scenario_expect_settles(s, span_s(2));
+        uint8_t holder = world_group_holder(s->w, 1);
+        scenario_expect(s,
+                        holder != NODE_NONE && epoch_compare(world_group_epoch(s->w, holder, 1), before) > 0,
+                        "the released epoch of group1 lives on");
 }
 
 /* Tests rule 14. A release by the second owner does not settle the debt of the first owner, which hangs. */
-static void frozen_owner(struct stage *s)
+static void test_hung_owner(struct scenario_context *s)
 {
-        struct epoch owed = world_epoch(s->w, 0, 0);
+        struct epoch owed = world_group_epoch(s->w, 0, 0);
         bool still_owed = false;
 
-        stage_wait_some(s, span_ms(100));
+        scenario_wait_up_to(s, span_ms(100));
         world_pause_machine(s->w, 0, span_s(4));
-        stage_run(s, span_s(1));
-        uint8_t second = world_holder(s->w, 0), third = second == 1 ? 2 : 1;
-        expect(s, second != NODE_NONE && second != 0, "nobody took group0");
-        stage_move(s, 0, third);
-        stage_run(s, span_s(1));
-        expect_holder(s, 0, third);
-        const struct assignment *a =
-                document_group_const(cluster_document(world_brain(s->w, third)), world_group_id(0));
-        for (uint8_t i = 0; i < a->debt_count; i++)
-                still_owed |= a->debt[i].node == 0 && epoch_equal(a->debt[i].epoch, owed);
-        expect(s, still_owed, "the frozen owner's debt was forgotten");
-        stage_run(s, span_s(4));
-        a = document_group_const(cluster_document(world_brain(s->w, third)), world_group_id(0));
-        expect(s, a->debt_count == 0, "a debt is left after its debtor answered");
+        scenario_run_for(s, span_s(1));
+        uint8_t second = world_group_holder(s->w, 0), third = second == 1 ? 2 : 1;
+        scenario_expect(s, second != NODE_NONE && second != 0, "nobody took group0");
+        scenario_move_group(s, 0, third);
+        scenario_run_for(s, span_s(1));
+        scenario_expect_holder(s, 0, third);
+        const struct assignment *a = document_find_group_const(
+                cluster_document(world_node_cluster(s->w, third)), world_group_id(0));
+        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
+                still_owed |= a->unconfirmed[i].node == 0 && epoch_equal(a->unconfirmed[i].epoch, owed);
+        scenario_expect(s, still_owed, "the frozen owner's debt was forgotten");
+        scenario_run_for(s, span_s(4));
+        a = document_find_group_const(cluster_document(world_node_cluster(s->w, third)), world_group_id(0));
+        scenario_expect(s, a->unconfirmed_count == 0, "a debt is left after its debtor answered");
 }
 
 /* Tests rule 15. A group with exclusive data does not fail over without proof that the owner has stopped it.
  * The reply of the owner after it resumes is such a proof. */
-static void frozen_owner_of_data(struct stage *s)
+static void test_hung_owner_of_exclusive_data(struct scenario_context *s)
 {
         world_pause_machine(s->w, 0, span_s(4));
-        stage_run(s, span_ms(3900));
-        expect_holder(s, 0, 0); /* the hung owner may still write to the data */
-        expect_told(
-                s, world_story(s->w),
+        scenario_run_for(s, span_ms(3900));
+        scenario_expect_holder(s, 0, 0); /* the hung owner may still write to the data */
+        scenario_expect_logged(
+                s, world_drain_log(s->w),
                 "group-blocked group0: cannot start: the previously active node has not confirmed that it "
                 "stopped the group; alpha might still be running the group");
-        stage_run(s, span_s(4));
-        expect_settles(s, span_s(2));
+        scenario_run_for(s, span_s(4));
+        scenario_expect_settles(s, span_s(2));
 }
 
 /* Tests rule 11. A report that was sent before the group was assigned is not a release of the group. */
-static void i_hold_nothing(struct stage *s)
+static void test_stale_report_is_not_a_release(struct scenario_context *s)
 {
-        world_delay(s->w, 1, 0, span_ms(10 * (int64_t)s->seed));
-        stage_run(s, span_ms(300));
-        stage_move(s, 0, 1);
-        stage_run(s, span_ms(40));
-        stage_move(s, 0, 2);
-        stage_wait_some(s, span_ms(400));
-        world_isolate(s->w, 1, true);
-        stage_run(s, span_s(2));
-        world_delay(s->w, 1, 0, SPAN_ZERO);
-        world_isolate(s->w, 1, false);
-        stage_run(s, span_s(3));
-        expect_settles(s, span_s(2));
+        world_set_link_delay(s->w, 1, 0, span_ms(10 * (int64_t)s->seed));
+        scenario_run_for(s, span_ms(300));
+        scenario_move_group(s, 0, 1);
+        scenario_run_for(s, span_ms(40));
+        scenario_move_group(s, 0, 2);
+        scenario_wait_up_to(s, span_ms(400));
+        world_isolate_node(s->w, 1, true);
+        scenario_run_for(s, span_s(2));
+        world_set_link_delay(s->w, 1, 0, SPAN_ZERO);
+        world_isolate_node(s->w, 1, false);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_settles(s, span_s(2));
 }
 
 /* Tests rule 6. A node that has lost its state could vote twice in one term, so it must not vote. */
-static void voter_lost_state(struct stage *s)
+static void test_voter_lost_state(struct scenario_context *s)
 {
         world_power_off(s->w, 1);
         world_lose_state(s->w, 1);
-        stage_wait_some(s, span_ms(100));
-        world_isolate(s->w, 0, true);
+        scenario_wait_up_to(s, span_ms(100));
+        world_isolate_node(s->w, 0, true);
         world_power_on(s->w, 1);
-        stage_run(s, span_s(3));
-        expect(s, world_leader(s->w) != 1 && world_leader(s->w) != 2, "elected by a voter without state");
+        scenario_run_for(s, span_s(3));
+        scenario_expect(s, world_leader(s->w) != 1 && world_leader(s->w) != 2,
+                        "elected by a voter without state");
         for (uint8_t g = 0; g < 2; g++)
-                expect_holder(s, g, NODE_NONE);
-        world_isolate(s->w, 0, false);
-        expect_settles(s, span_s(5));
-        expect_told(s, world_story(s->w), "right to vote was restored");
-        stage_run(s, span_s(3));
+                scenario_expect_holder(s, g, NODE_NONE);
+        world_isolate_node(s->w, 0, false);
+        scenario_expect_settles(s, span_s(5));
+        scenario_expect_logged(s, world_drain_log(s->w), "right to vote was restored");
+        scenario_run_for(s, span_s(3));
         world_power_off(s->w, 0); /* node 1's vote counts again */
-        stage_run(s, span_s(1));
-        expect_settles(s, span_ms(10));
+        scenario_run_for(s, span_s(1));
+        scenario_expect_settles(s, span_ms(10));
 }
 
-/* Like voter_lost_state(), but the state file is restored from a backup. Its boot count is lower than the one
+/* Like test_voter_lost_state(), but the state file is restored from a backup. Its boot count is lower than the one
  * that the other nodes have recorded. */
-static void voter_with_old_state(struct stage *s)
+static void test_voter_with_old_state(struct scenario_context *s)
 {
-        world_keep_state(s->w, 1);
+        world_back_up_state(s->w, 1);
         for (int i = 0; i < 3; i++) {
                 world_power_off(s->w, 1);
-                stage_run(s, span_ms(700));
+                scenario_run_for(s, span_ms(700));
                 world_power_on(s->w, 1);
-                stage_run(s, span_s(1));
+                scenario_run_for(s, span_s(1));
         }
         world_power_off(s->w, 1);
-        stage_run(s, span_ms(700));
+        scenario_run_for(s, span_ms(700));
         world_restore_state(s->w, 1);
-        world_isolate(s->w, 0, true);
-        stage_wait_some(s, span_ms(100));
+        world_isolate_node(s->w, 0, true);
+        scenario_wait_up_to(s, span_ms(100));
         world_power_on(s->w, 1);
-        stage_run(s, span_s(3));
-        expect_holder(s, 1, NODE_NONE);
-        world_isolate(s->w, 0, false);
-        expect_settles(s, span_s(5));
-        expect(s, world_holder(s->w, 1) != 1, "a node with an old state file took a group");
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 1, NODE_NONE);
+        world_isolate_node(s->w, 0, false);
+        scenario_expect_settles(s, span_s(5));
+        scenario_expect(s, world_group_holder(s->w, 1) != 1, "a node with an old state file took a group");
 }
 
-/* Like voter_lost_state(), but a vote that the node sent before it lost its state arrives only after the node
+/* Like test_voter_lost_state(), but a vote that the node sent before it lost its state arrives only after the node
  * has been readmitted as a voter. */
-static void vote_delayed_past_readmission(struct stage *s)
+static void test_vote_delayed_past_readmission(struct scenario_context *s)
 {
-        world_delay(s->w, 1, 2, span_ms(1500 + 40 * (int64_t)s->seed));
-        world_isolate(s->w, 0, true);
-        stage_run(s, span_ms(250));
-        stage_wait_some(s, span_ms(400));
+        world_set_link_delay(s->w, 1, 2, span_ms(1500 + 40 * (int64_t)s->seed));
+        world_isolate_node(s->w, 0, true);
+        scenario_run_for(s, span_ms(250));
+        scenario_wait_up_to(s, span_ms(400));
         world_power_off(s->w, 1);
         world_lose_state(s->w, 1);
-        stage_run(s, span_ms(50));
-        world_delay(s->w, 1, 2, SPAN_ZERO);
+        scenario_run_for(s, span_ms(50));
+        world_set_link_delay(s->w, 1, 2, SPAN_ZERO);
         world_power_on(s->w, 1);
-        world_isolate(s->w, 0, false);
-        stage_run(s, span_s(4));
-        expect_settles(s, span_s(5));
+        world_isolate_node(s->w, 0, false);
+        scenario_run_for(s, span_s(4));
+        scenario_expect_settles(s, span_s(5));
 }
 
 /* Tests the worst clock drift: the clocks of the owner and the leader are slow, and those of the other voters
  * are fast. The owner requests a lease when only 1 ms of the leader's lease remains. */
-static void edge_of_lease(struct stage *s)
+static void test_worst_clock_drift(struct scenario_context *s)
 {
-        expect(s, world_leader(s->w) == 0, "node 0 does not lead");
+        scenario_expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         for (int64_t phase = 0; phase < 20; phase++) {
-                stage_wait_some(s, span_ms(100));
+                scenario_wait_up_to(s, span_ms(100));
                 for (uint8_t near = 0; near < 2; near++)
                         for (uint8_t far = 2; far < 5; far++)
                                 world_cut_pair(s->w, near, far, true);
                 /* Delaying the leader's messages also delays the owner's requests. */
-                world_delay(s->w, 0, 1, span_ms(phase * 10));
-                stage_run(s, span_s(2));
-                expect(s, world_holder(s->w, 1) >= 2, "the majority did not take group1");
-                world_delay(s->w, 0, 1, SPAN_ZERO);
-                world_isolate(s->w, 0, false);
-                world_isolate(s->w, 1, false);
-                expect_settles(s, span_s(5));
-                stage_run(s, span_s(10));
-                stage_move(s, 1, 1);
-                stage_move(s, 0, 0);
-                stage_run(s, span_s(1));
+                world_set_link_delay(s->w, 0, 1, span_ms(phase * 10));
+                scenario_run_for(s, span_s(2));
+                scenario_expect(s, world_group_holder(s->w, 1) >= 2, "the majority did not take group1");
+                world_set_link_delay(s->w, 0, 1, SPAN_ZERO);
+                world_isolate_node(s->w, 0, false);
+                world_isolate_node(s->w, 1, false);
+                scenario_expect_settles(s, span_s(5));
+                scenario_run_for(s, span_s(10));
+                scenario_move_group(s, 1, 1);
+                scenario_move_group(s, 0, 0);
+                scenario_run_for(s, span_s(1));
         }
 }
 
 /* Tests rule 3. A leader that receives no acknowledgments steps down, so a one-way link cannot block
  * elections indefinitely. */
-static void leader_unheard(struct stage *s)
+static void test_leader_receives_no_acks(struct scenario_context *s)
 {
         for (uint8_t l = 0; l < 2; l++) {
-                world_cut(s->w, 1, 0, l, true);
-                world_cut(s->w, 2, 0, l, true);
+                world_cut_link(s->w, 1, 0, l, true);
+                world_cut_link(s->w, 2, 0, l, true);
         }
-        stage_run(s, span_ms(1500));
+        scenario_run_for(s, span_ms(1500));
         uint8_t leader = world_leader(s->w);
-        expect(s, leader == 1 || leader == 2, "no leader beside the one that hears nobody");
-        expect_settles(s, SPAN_ZERO);
+        scenario_expect(s, leader == 1 || leader == 2, "no leader beside the one that hears nobody");
+        scenario_expect_settles(s, SPAN_ZERO);
 }
 
-#define EDGE_CLOCKS                                                                                          \
+#define WORST_CLOCK_DRIFTS                                                                                   \
         {                                                                                                    \
                 -0.01, -0.01, 0.01, 0.01, 0.01                                                               \
         }
 
-const struct scenario scenarios_strong[] = {
+const struct scenario scenarios_majority[] = {
         {"one-way-cut-heals-with-old-document",
          "back with an old document, it disturbs nobody",
          {.nodes = 3},
-         one_way_cut},
+         test_one_way_cut},
         {"released-then-rebooted-same-epoch",
          "an epoch that was released is over for good",
          {.nodes = 3},
-         released_then_rebooted},
+         test_reboot_after_release},
         {"two-core-kills-in-a-row-on-the-leader",
          "the ledger carries what was promised",
          {.nodes = 3},
-         two_core_kills},
+         test_core_killed_twice},
         {"two-long-core-kills-on-the-leader",
          "the same where the leases run out",
          {.nodes = 3},
-         two_long_core_kills},
+         test_two_long_core_outages},
         {"voters-cores-killed-as-the-leader-is-cut-off",
          "a promise outlives the core that gave it",
          {.nodes = 3},
-         voters_killed},
+         test_voters_killed},
         {"leader-core-killed-between-voters",
          "leading was promising",
          {.nodes = 3, .groups = 3},
-         leader_killed_between_voters},
+         test_leader_killed_as_quorum_shifts},
         {"leader-resigns-between-voters",
          "a resigned leader's vote knows what it granted",
          {.nodes = 3, .groups = 3},
-         leader_resigns_between_voters},
+         test_leader_resigns_as_quorum_shifts},
         {"leader-steps-down-and-is-asked-to-vote",
          "a resigned leader's vote vouches for nothing",
          {.nodes = 3, .groups = 3},
-         leader_steps_down},
+         test_leader_steps_down},
         {"leader-dies-owner-elsewhere-must-not-blink",
          "elections are early, takings late",
          {.nodes = 3, .groups = 3},
-         leader_dies},
+         test_leader_dies},
         {"leader-core-killed-back-in-20ms-no-gate-closes",
          "the service does not notice",
          {.nodes = 3, .groups = 3},
-         leader_core_killed},
+         test_leader_core_killed},
         {"move-retargeted-while-source-stops",
          "one move at a time",
          {.nodes = 3, .stop_max = {200000}, .start_max = {100000}},
-         move_retargeted},
+         test_move_retargeted},
         {"supervisor-began-release-leader-thinks-done",
          "nothing revives what is being released",
          {.nodes = 3},
-         supervisor_began},
+         test_supervisor_release_is_final},
         {"frozen-owner-then-second-owner-releases",
          "a debt is paid by its debtor only",
          {.nodes = 3},
-         frozen_owner},
+         test_hung_owner},
         {"frozen-owner-of-data-blocks",
          "data starts nowhere else without proof",
-         {.nodes = 3, .data = true},
-         frozen_owner_of_data},
+         {.nodes = 3, .exclusive_data = true},
+         test_hung_owner_of_exclusive_data},
         {"i-hold-nothing-said-before-it-was-assigned",
          "old words are no release",
          {.nodes = 3},
-         i_hold_nothing},
+         test_stale_report_is_not_a_release},
         {"voter-lost-state-double-vote",
          "no state, no vote, until readmitted",
          {.nodes = 3},
-         voter_lost_state},
-        {"voter-with-old-state", "an old state file is no state", {.nodes = 3}, voter_with_old_state},
+         test_voter_lost_state},
+        {"voter-with-old-state", "an old state file is no state", {.nodes = 3}, test_voter_with_old_state},
         {"vote-delayed-past-readmission",
          "a vote of an earlier life is void",
          {.nodes = 3},
-         vote_delayed_past_readmission},
+         test_vote_delayed_past_readmission},
         {"edge-of-lease",
          "slow owner, fast voters, a grant asked at the last moment",
-         {.nodes = 5, .clock = EDGE_CLOCKS},
-         edge_of_lease},
+         {.nodes = 5, .clock = WORST_CLOCK_DRIFTS},
+         test_worst_clock_drift},
         {"leader-that-hears-nobody-gives-way",
          "a one-way link blocks no election for ever",
          {.nodes = 3},
-         leader_unheard},
+         test_leader_receives_no_acks},
         {0},
 };

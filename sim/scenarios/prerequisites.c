@@ -5,208 +5,221 @@
 
 #include <string.h>
 
-static void all_unable(struct stage *s, uint8_t nodes, bool unable)
+static void set_all_not_ready(struct scenario_context *s, uint8_t nodes, bool unable)
 {
         for (uint8_t i = 0; i < nodes; i++)
                 for (uint8_t g = 0; g < 2; g++)
-                        world_unable(s->w, i, g, unable);
+                        world_set_not_ready(s->w, i, g, unable);
 }
 
 /* Simulates a power failure after which all nodes boot before the network switch does. */
-static void boot_without_carrier(struct stage *s, uint8_t nodes)
+static void boot_without_carrier(struct scenario_context *s, uint8_t nodes)
 {
         for (uint8_t i = 0; i < nodes; i++)
                 world_power_off(s->w, i);
-        all_unable(s, nodes, true);
-        stage_run(s, span_s(1));
-        (void)world_story(s->w);
+        set_all_not_ready(s, nodes, true);
+        scenario_run_for(s, span_s(1));
+        (void)world_drain_log(s->w);
         for (uint8_t i = 0; i < nodes; i++) {
                 world_power_on(s->w, i);
-                stage_run(s, span_ms(world_random(s->w, 300)));
+                scenario_run_for(s, span_ms(world_random(s->w, 300)));
         }
-        world_reset_figures(s->w);
+        world_reset_stats(s->w);
 }
 
-static void expect_no_failure(struct stage *s, uint8_t nodes)
+static void expect_no_failure(struct scenario_context *s, uint8_t nodes)
 {
-        const char *story = world_story(s->w);
+        const char *story = world_drain_log(s->w);
 
-        expect(s, strstr(story, "group-failed") == NULL, "not yet was taken for a failure");
+        scenario_expect(s, strstr(story, "group-failed") == NULL, "not yet was taken for a failure");
         for (uint8_t g = 0; g < 2; g++)
                 for (uint8_t i = 0; i < nodes; i++)
-                        if (world_up(s->w, i))
-                                expect(s,
-                                       document_group_const(cluster_document(world_brain(s->w, i)),
-                                                            world_group_id(g))
-                                                       ->failed == 0,
-                                       "group%u is barred", g);
+                        if (world_is_powered(s->w, i))
+                                scenario_expect(s,
+                                                document_find_group_const(
+                                                        cluster_document(world_node_cluster(s->w, i)),
+                                                        world_group_id(g))
+                                                                ->failed == 0,
+                                                "group%u is barred", g);
 }
 
-static void carriers_come(struct stage *s, uint8_t nodes)
+static void restore_carriers(struct scenario_context *s, uint8_t nodes)
 {
         uint8_t first = (uint8_t)world_random(s->w, nodes);
 
         for (uint8_t i = 0; i < nodes; i++) {
                 for (uint8_t g = 0; g < 2; g++)
-                        world_unable(s->w, (uint8_t)((first + i) % nodes), g, false);
-                stage_run(s, span_ms(world_random(s->w, 300 / nodes)));
+                        world_set_not_ready(s->w, (uint8_t)((first + i) % nodes), g, false);
+                scenario_run_for(s, span_ms(world_random(s->w, 300 / nodes)));
         }
 }
 
-static void switch_boots_last(struct stage *s, uint8_t nodes)
+static void check_switch_boots_last(struct scenario_context *s, uint8_t nodes)
 {
         boot_without_carrier(s, nodes);
-        stage_run(s, span_s(3));
-        stage_wait_some(s, span_s(60));
+        scenario_run_for(s, span_s(3));
+        scenario_wait_up_to(s, span_s(60));
         for (uint8_t g = 0; g < 2; g++)
-                expect_holder(s, g, NODE_NONE);
+                scenario_expect_holder(s, g, NODE_NONE);
         char text[256];
         uint8_t leader = world_leader(s->w);
-        expect(s,
-               cluster_group(world_brain(s->w, leader), 0, (instant){INT64_MAX / 2}, text, sizeof(text)) ==
-                               GROUP_STOPPED &&
-                       strstr(text, "waiting for a network carrier") &&
-                       strstr(text, "on this node: no carrier"),
-               "what is waited for is not said, but: %s", text);
-        carriers_come(s, nodes);
-        expect_settles(s, span_s(1));
-        stage_run(s, span_s(5));
+        scenario_expect(s,
+                        cluster_group_state(world_node_cluster(s->w, leader), 0, (instant){INT64_MAX / 2},
+                                            text, sizeof(text)) == GROUP_STOPPED &&
+                                strstr(text, "waiting for a network carrier") &&
+                                strstr(text, "on this node: no carrier"),
+                        "what is waited for is not said, but: %s", text);
+        restore_carriers(s, nodes);
+        scenario_expect_settles(s, span_s(1));
+        scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++) {
-                expect_holder(s, g, g % nodes);
-                expect(s, world_moves(s->w, g) == 0, "group%u was elsewhere first", g);
+                scenario_expect_holder(s, g, g % nodes);
+                scenario_expect(s, world_move_count(s->w, g) == 0, "group%u was elsewhere first", g);
         }
         expect_no_failure(s, nodes);
 }
 
-static void switch_boots_last_of_two(struct stage *s)
+static void test_late_switch_two_nodes(struct scenario_context *s)
 {
-        switch_boots_last(s, 2);
+        check_switch_boots_last(s, 2);
 }
 
-static void switch_boots_last_of_three(struct stage *s)
+static void test_late_switch_three_nodes(struct scenario_context *s)
 {
-        switch_boots_last(s, 3);
+        check_switch_boots_last(s, 3);
 }
 
-static void alone_with_dhcp(struct stage *s)
+static void test_single_node_with_dhcp(struct scenario_context *s)
 {
-        switch_boots_last(s, 1);
+        check_switch_boots_last(s, 1);
 }
 
 /* Restores the network during the first election, or before the second node is up. */
-static void carrier_comes_any_time(struct stage *s)
+static void test_carrier_returns_during_startup(struct scenario_context *s)
 {
         boot_without_carrier(s, 2);
-        stage_wait_some(s, span_s(3));
-        carriers_come(s, 2);
-        stage_run(s, span_s(4));
-        expect_settles(s, SPAN_ZERO);
+        scenario_wait_up_to(s, span_s(3));
+        restore_carriers(s, 2);
+        scenario_run_for(s, span_s(4));
+        scenario_expect_settles(s, SPAN_ZERO);
         expect_no_failure(s, 2);
 }
 
-static void one_interface_is_late(struct stage *s)
+static void test_one_interface_is_late(struct scenario_context *s)
 {
         boot_without_carrier(s, 3);
         for (uint8_t i = 1; i < 3; i++)
                 for (uint8_t g = 0; g < 2; g++)
-                        world_unable(s->w, i, g, false);
-        expect_settles(s, span_s(3));
-        expect(s, world_holder(s->w, 0) != 0, "group0 is where it cannot be served");
-        stage_wait_some(s, span_s(20));
+                        world_set_not_ready(s->w, i, g, false);
+        scenario_expect_settles(s, span_s(3));
+        scenario_expect(s, world_group_holder(s->w, 0) != 0, "group0 is where it cannot be served");
+        scenario_wait_up_to(s, span_s(20));
         for (uint8_t g = 0; g < 2; g++)
-                world_unable(s->w, 0, g, false);
-        stage_run(s, span_s(6));
-        expect_holder(s, 0, 0); /* by failback */
-        expect(s, world_moves(s->w, 0) == 2, "group0 moved %u times", world_moves(s->w, 0));
-        expect(s, world_moves(s->w, 1) == 0, "group1 moved %u times", world_moves(s->w, 1));
+                world_set_not_ready(s->w, 0, g, false);
+        scenario_run_for(s, span_s(6));
+        scenario_expect_holder(s, 0, 0); /* by failback */
+        scenario_expect(s, world_move_count(s->w, 0) == 2, "group0 moved %u times",
+                        world_move_count(s->w, 0));
+        scenario_expect(s, world_move_count(s->w, 1) == 0, "group1 moved %u times",
+                        world_move_count(s->w, 1));
         expect_no_failure(s, 3);
 }
 
-static void one_fuse(struct stage *s)
+static void test_owner_and_switch_lose_power(struct scenario_context *s)
 {
         for (uint8_t i = 1; i < 3; i++)
                 for (uint8_t g = 0; g < 2; g++)
-                        world_unable(s->w, i, g, true);
+                        world_set_not_ready(s->w, i, g, true);
         world_power_off(s->w, 0);
-        stage_run(s, span_s(2));
-        stage_wait_some(s, span_s(20));
-        expect_holder(s, 0, NODE_NONE);
-        carriers_come(s, 3);
-        expect_settles(s, span_s(1));
+        scenario_run_for(s, span_s(2));
+        scenario_wait_up_to(s, span_s(20));
+        scenario_expect_holder(s, 0, NODE_NONE);
+        restore_carriers(s, 3);
+        scenario_expect_settles(s, span_s(1));
         expect_no_failure(s, 3);
 }
 
 /* Restarts the network switch. The groups must stay where they are, because no node is better and all nodes
  * recover together. */
-static void switch_restarts(struct stage *s)
+static void test_switch_restarts(struct scenario_context *s)
 {
         for (uint8_t g = 0; g < 2; g++)
                 for (uint8_t i = 0; i < 3; i++)
-                        if (i != world_holder(s->w, g))
-                                world_unable(s->w, i, g, true);
-        stage_run(s, span_ms(5));
-        all_unable(s, 3, true);
-        world_reset_figures(s->w);
-        stage_wait_some(s, span_s(20));
-        carriers_come(s, 3);
-        stage_run(s, span_s(5));
+                        if (i != world_group_holder(s->w, g))
+                                world_set_not_ready(s->w, i, g, true);
+        scenario_run_for(s, span_ms(5));
+        set_all_not_ready(s, 3, true);
+        world_reset_stats(s->w);
+        scenario_wait_up_to(s, span_s(20));
+        restore_carriers(s, 3);
+        scenario_run_for(s, span_s(5));
         for (uint8_t g = 0; g < 2; g++) {
-                expect_holder(s, g, g);
-                expect(s, world_moves(s->w, g) == 0, "group%u moved %u times", g, world_moves(s->w, g));
+                scenario_expect_holder(s, g, g);
+                scenario_expect(s, world_move_count(s->w, g) == 0, "group%u moved %u times", g,
+                                world_move_count(s->w, g));
         }
         expect_no_failure(s, 3);
 }
 
 /* Tests one node with a failed health check and another without a carrier. The group must run on the degraded
  * node. */
-static void unwell_is_better_than_unable(struct stage *s)
+static void test_degraded_beats_not_ready(struct scenario_context *s)
 {
         uint8_t other = (uint8_t)(s->seed % 2);
 
-        world_unfit(s->w, other, 0, true);
-        world_unable(s->w, !other, 0, true);
-        stage_run(s, span_s(1));
-        expect_holder(s, 0, other);
+        world_set_degraded(s->w, other, 0, true);
+        world_set_not_ready(s->w, !other, 0, true);
+        scenario_run_for(s, span_s(1));
+        scenario_expect_holder(s, 0, other);
 }
 
 /* Tests a switchover whose target does not catch up. The owner serves throughout, and the group moves once
  * the target has the files. */
-static void target_has_a_backlog(struct stage *s)
+static void test_target_has_backlog(struct scenario_context *s)
 {
-        uint8_t owner = world_holder(s->w, 0), target = stage_other(s, owner);
+        uint8_t owner = world_group_holder(s->w, 0), target = scenario_other_node(s, owner);
 
-        world_backlog(s->w, target, 0, true);
-        world_reset_figures(s->w);
-        stage_move(s, 0, target);
-        stage_run(s, span_s(2));
-        world_unable(s->w, target, 0, true);
-        stage_run(s, span_s(2));
-        expect_holder(s, 0, owner);
-        expect_unheld_at_most(s, 0, SPAN_ZERO);
-        world_backlog(s->w, target, 0, false);
-        world_unable(s->w, target, 0, false);
-        stage_run(s, span_s(2));
-        expect_holder(s, 0, target);
+        world_set_mirror_backlog(s->w, target, 0, true);
+        world_reset_stats(s->w);
+        scenario_move_group(s, 0, target);
+        scenario_run_for(s, span_s(2));
+        world_set_not_ready(s->w, target, 0, true);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, owner);
+        scenario_expect_max_outage(s, 0, SPAN_ZERO);
+        world_set_mirror_backlog(s->w, target, 0, false);
+        world_set_not_ready(s->w, target, 0, false);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, target);
 }
 
-const struct scenario scenarios_not_yet[] = {
-        {"carrier-comes-after-two-servers", "not yet is no failure", {.nodes = 2}, switch_boots_last_of_two},
-        {"carrier-comes-after-three-servers", "the same", {.nodes = 3}, switch_boots_last_of_three},
-        {"address-comes-after-the-only-server", "one node with DHCP", {.nodes = 1}, alone_with_dhcp},
-        {"carrier-comes-while-they-begin", "at any time", {.nodes = 2}, carrier_comes_any_time},
-        {"interface-comes-late-on-one", "the others serve until then", {.nodes = 3}, one_interface_is_late},
+const struct scenario scenarios_prerequisites[] = {
+        {"carrier-comes-after-two-servers",
+         "not yet is no failure",
+         {.nodes = 2},
+         test_late_switch_two_nodes},
+        {"carrier-comes-after-three-servers", "the same", {.nodes = 3}, test_late_switch_three_nodes},
+        {"address-comes-after-the-only-server",
+         "one node with DHCP",
+         {.nodes = 1},
+         test_single_node_with_dhcp},
+        {"carrier-comes-while-they-begin", "at any time", {.nodes = 2}, test_carrier_returns_during_startup},
+        {"interface-comes-late-on-one",
+         "the others serve until then",
+         {.nodes = 3},
+         test_one_interface_is_late},
         {"owner-and-switch-on-one-fuse",
          "taken when the switch is back, without the owner",
          {.nodes = 3},
-         one_fuse},
-        {"switch-restarts-under-what-runs", "nothing moves", {.nodes = 3}, switch_restarts},
+         test_owner_and_switch_lose_power},
+        {"switch-restarts-under-what-runs", "nothing moves", {.nodes = 3}, test_switch_restarts},
         {"unwell-is-better-than-unable",
          "no waiting for a carrier then",
          {.nodes = 2},
-         unwell_is_better_than_unable},
+         test_degraded_beats_not_ready},
         {"switchover-target-has-a-backlog",
          "the owner keeps the group until the target has caught up",
          {.nodes = 2},
-         target_has_a_backlog},
+         test_target_has_backlog},
         {0},
 };

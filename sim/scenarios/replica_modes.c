@@ -7,164 +7,165 @@
 #define BETA  1
 #define GAMMA 2
 
-#define THREE(...)                                                                                           \
+#define THREE_NODE_CONFIG(...)                                                                               \
         {                                                                                                    \
-                .nodes = 3, .copies = 1, .arbiter = &arbiter_witness, __VA_ARGS__                            \
+                .nodes = 3, .replicated = 1, .arbiter = &arbiter_witness, __VA_ARGS__                        \
         }
 
-static void expect_no_writes(struct stage *s, span length)
+static void expect_no_writes(struct scenario_context *s, span length)
 {
-        uint32_t before = world_acknowledged(s->w, 0);
+        uint32_t before = world_acked_write_count(s->w, 0);
 
-        stage_run(s, length);
-        expect(s, world_acknowledged(s->w, 0) == before, "writes were acknowledged");
+        scenario_run_for(s, length);
+        scenario_expect(s, world_acked_write_count(s->w, 0) == before, "writes were acknowledged");
 }
 
-static void expect_blocked(struct stage *s, const char *reason)
+static void expect_blocked(struct scenario_context *s, const char *reason)
 {
         uint8_t leader = world_leader(s->w);
-        char text[NOTE_TEXT] = "";
+        char text[CLUSTER_TEXT_SIZE] = "";
 
-        expect_holder(s, 0, NODE_NONE);
+        scenario_expect_holder(s, 0, NODE_NONE);
         if (leader != NODE_NONE)
-                cluster_group(world_brain(s->w, leader), 0, (instant){INT64_MAX / 2}, text, sizeof(text));
-        expect(s, strstr(text, reason), "the status is \"%s\"", text);
+                cluster_group_state(world_node_cluster(s->w, leader), 0, (instant){INT64_MAX / 2}, text,
+                                    sizeof(text));
+        scenario_expect(s, strstr(text, reason), "the status is \"%s\"", text);
 }
 
-static void reload_all(struct stage *s, uint32_t file)
+static void reload_all(struct scenario_context *s, uint32_t file)
 {
         for (uint8_t node = 0; node < 3; node++) {
-                world_configure(s->w, node, file, true);
-                stage_wait_some(s, span_ms(200));
+                world_configure_node(s->w, node, file, true);
+                scenario_wait_up_to(s, span_ms(200));
         }
-        stage_run(s, span_s(3));
+        scenario_run_for(s, span_s(3));
 }
 
-static void asynchronous_replica_fails(struct stage *s)
+static void test_async_replica_fails(struct scenario_context *s)
 {
-        expect_current(s, 3);
-        world_part_engines(s->w, ALPHA, GAMMA, true);
+        scenario_expect_sync_set(s, 3);
+        world_cut_replication(s->w, ALPHA, GAMMA, true);
         for (int i = 0; i < 10; i++)
-                expect_writes(s, span_ms(150));
-        world_part_engines(s->w, ALPHA, GAMMA, false);
+                scenario_expect_writes(s, span_ms(150));
+        world_cut_replication(s->w, ALPHA, GAMMA, false);
         world_power_off(s->w, BETA);
-        stage_run(s, span_s(3));
-        expect_current(s, 1);
-        expect_writes(s, span_ms(100));
+        scenario_run_for(s, span_s(3));
+        scenario_expect_sync_set(s, 1);
+        scenario_expect_writes(s, span_ms(100));
 }
 
 /* Makes the primary fail while beta is not synchronous, so that an operator has to promote gamma. */
-static void operator_promotes(struct stage *s, const char *reason)
+static void check_manual_promotion(struct scenario_context *s, const char *reason)
 {
-        stage_move(s, 0, GAMMA);
-        stage_run(s, span_s(2));
-        expect_holder(s, 0, ALPHA);
-        world_part_engines(s->w, ALPHA, BETA, true);
-        stage_run(s, span_s(2));
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, ALPHA);
+        world_cut_replication(s->w, ALPHA, BETA, true);
+        scenario_run_for(s, span_s(2));
         world_power_off(s->w, ALPHA);
-        stage_run(s, span_s(3));
+        scenario_run_for(s, span_s(3));
         expect_blocked(s, reason);
-        world_accept_loss(s->w);
-        stage_order(s, ORDER_ACCEPT, 0, GAMMA, SPAN_ZERO);
-        stage_run(s, span_s(3));
-        expect_holder(s, 0, GAMMA);
-        expect_writes(s, span_ms(100));
-        world_part_engines(s->w, ALPHA, BETA, false);
+        world_allow_data_loss(s->w);
+        scenario_issue_command(s, COMMAND_ACCEPT_LOSS, 0, GAMMA, SPAN_ZERO);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, GAMMA);
+        scenario_expect_writes(s, span_ms(100));
+        world_cut_replication(s->w, ALPHA, BETA, false);
         world_power_on(s->w, ALPHA);
-        stage_run(s, span_s(8));
-        expect_holder(s, 0, GAMMA);
-        expect_current(s, 7);
-        stage_move(s, 0, ALPHA);
-        stage_run(s, span_s(3));
-        expect_holder(s, 0, ALPHA);
+        scenario_run_for(s, span_s(8));
+        scenario_expect_holder(s, 0, GAMMA);
+        scenario_expect_sync_set(s, 7);
+        scenario_move_group(s, 0, ALPHA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, ALPHA);
 }
 
-static void asynchronous_replica_is_promoted(struct stage *s)
+static void test_async_replica_is_promoted(struct scenario_context *s)
 {
-        operator_promotes(
+        check_manual_promotion(
                 s,
                 "waiting for alpha, because no other node has the latest writes; to continue without those "
                 "writes, run 'haven move group0 gamma --accept-loss'");
-        expect_current(s, 3);
+        scenario_expect_sync_set(s, 3);
 }
 
-static void reserved_replica_is_promoted(struct stage *s)
+static void test_operator_overrides_never_promote(struct scenario_context *s)
 {
-        expect_current(s, 7);
-        operator_promotes(s, "gamma has all acknowledged writes, but is never promoted automatically");
-        expect_current(s, 7);
+        scenario_expect_sync_set(s, 7);
+        check_manual_promotion(s, "gamma has all acknowledged writes, but is never promoted automatically");
+        scenario_expect_sync_set(s, 7);
 }
 
-static void failover_skips_reserved_replica(struct stage *s)
+static void test_failover_skips_never_promoted(struct scenario_context *s)
 {
-        stage_wait_some(s, span_ms(300));
+        scenario_wait_up_to(s, span_ms(300));
         world_power_off(s->w, ALPHA);
-        stage_run(s, span_s(2));
-        expect_holder(s, 0, GAMMA);
-        expect_current(s, 6);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, GAMMA);
+        scenario_expect_sync_set(s, 6);
 }
 
-static void reload_changes_the_class(struct stage *s)
+static void test_reload_changes_replica_mode(struct scenario_context *s)
 {
-        reload_all(s, FILE_PLAIN);
-        expect_current(s, 7);
-        stage_move(s, 0, GAMMA);
-        stage_run(s, span_s(3));
+        reload_all(s, VARIANT_PLAIN_REPLICAS);
+        scenario_expect_sync_set(s, 7);
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for(s, span_s(3));
         reload_all(s, 0);
-        expect_holder(s, 0, GAMMA);
-        expect_writes(s, span_ms(100));
-        stage_move(s, 0, BETA);
-        stage_run(s, span_s(3));
-        expect_holder(s, 0, BETA);
-        expect_current(s, 3);
+        scenario_expect_holder(s, 0, GAMMA);
+        scenario_expect_writes(s, span_ms(100));
+        scenario_move_group(s, 0, BETA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, BETA);
+        scenario_expect_sync_set(s, 3);
 }
 
-static void strict_mode_holds(struct stage *s)
+static void test_strict_mode_blocks_writes(struct scenario_context *s)
 {
         world_power_off(s->w, BETA);
-        stage_run(s, span_ms(100));
+        scenario_run_for(s, span_ms(100));
         expect_no_writes(s, span_s(2));
-        expect_current(s, 1);
+        scenario_expect_sync_set(s, 1);
         world_kill_core(s->w, ALPHA, span_ms(20));
         expect_no_writes(s, span_s(3));
         world_power_on(s->w, BETA);
-        expect_writes(s, span_s(10));
-        stage_run(s, span_s(5));
-        expect_current(s, 3);
+        scenario_expect_writes(s, span_s(10));
+        scenario_run_for(s, span_s(5));
+        scenario_expect_sync_set(s, 3);
         world_power_off(s->w, ALPHA);
         expect_no_writes(s, span_s(3));
-        expect_holder(s, 0, BETA);
+        scenario_expect_holder(s, 0, BETA);
         world_power_on(s->w, ALPHA);
-        expect_writes(s, span_s(10));
+        scenario_expect_writes(s, span_s(10));
 }
 
-static void strict_mode_is_reloaded(struct stage *s)
+static void test_strict_mode_is_reloaded(struct scenario_context *s)
 {
-        world_part_engines(s->w, ALPHA, BETA, true);
-        world_part_engines(s->w, ALPHA, GAMMA, true);
-        stage_run(s, span_s(1));
+        world_cut_replication(s->w, ALPHA, BETA, true);
+        world_cut_replication(s->w, ALPHA, GAMMA, true);
+        scenario_run_for(s, span_s(1));
         expect_no_writes(s, span_s(1));
-        reload_all(s, FILE_PLAIN);
-        expect_writes(s, span_ms(100));
+        reload_all(s, VARIANT_PLAIN_REPLICAS);
+        scenario_expect_writes(s, span_ms(100));
         reload_all(s, 0);
         expect_no_writes(s, span_s(1));
-        world_part_engines(s->w, ALPHA, GAMMA, false);
-        expect_writes(s, span_s(10));
+        world_cut_replication(s->w, ALPHA, GAMMA, false);
+        scenario_expect_writes(s, span_s(10));
 }
 
-const struct scenario scenarios_replicas[] = {
-        {"replicas-asynchronous-one-fails", "K9: commits do not wait for it", THREE(.asynchronous = 4),
-         asynchronous_replica_fails},
-        {"replicas-asynchronous-one-is-promoted", "K10: only by an operator", THREE(.asynchronous = 4),
-         asynchronous_replica_is_promoted},
+const struct scenario scenarios_replica_modes[] = {
+        {"replicas-asynchronous-one-fails", "K9: commits do not wait for it",
+         THREE_NODE_CONFIG(.asynchronous = 4), test_async_replica_fails},
+        {"replicas-asynchronous-one-is-promoted", "K10: only by an operator",
+         THREE_NODE_CONFIG(.asynchronous = 4), test_async_replica_is_promoted},
         {"replicas-synchronous-one-is-promoted", "K10: only by an operator, although it has all writes",
-         THREE(.never_promoted = 4), reserved_replica_is_promoted},
+         THREE_NODE_CONFIG(.never_promoted = 4), test_operator_overrides_never_promote},
         {"replicas-failover-skips-one", "K10: the next node in the list takes over",
-         THREE(.never_promoted = 2), failover_skips_reserved_replica},
+         THREE_NODE_CONFIG(.never_promoted = 2), test_failover_skips_never_promoted},
         {"replicas-reload", "K9, K10: a primary that becomes asynchronous stays until it is moved",
-         THREE(.asynchronous = 4), reload_changes_the_class},
+         THREE_NODE_CONFIG(.asynchronous = 4), test_reload_changes_replica_mode},
         {"replicas-strict", "K11: through a replica's failure, a restart of the core and a failover",
-         THREE(.asynchronous = 4, .strict = true), strict_mode_holds},
-        {"replicas-strict-reload", "K11: turned off and on while there is no replica", THREE(.strict = true),
-         strict_mode_is_reloaded},
+         THREE_NODE_CONFIG(.asynchronous = 4, .strict = true), test_strict_mode_blocks_writes},
+        {"replicas-strict-reload", "K11: turned off and on while there is no replica",
+         THREE_NODE_CONFIG(.strict = true), test_strict_mode_is_reloaded},
         {0}};

@@ -1,45 +1,47 @@
 /* Implements the helpers for scenarios with replicated data. */
 #include "scenarios/replication_helpers.h"
 
-void expect_writes_of(struct stage *s, uint8_t group, span within)
+void scenario_expect_group_writes(struct scenario_context *s, uint8_t group, span within)
 {
-        uint32_t before = world_acknowledged(s->w, group);
+        uint32_t before = world_acked_write_count(s->w, group);
 
-        for (int64_t ms = 0; ms < within.us / 1000 && world_acknowledged(s->w, group) == before; ms++)
-                stage_run(s, span_ms(1));
-        expect(s, world_acknowledged(s->w, group) != before,
-               "no write of group%u is acknowledged within %.0f ms", group, (double)within.us / 1000);
+        for (int64_t ms = 0; ms < within.us / 1000 && world_acked_write_count(s->w, group) == before; ms++)
+                scenario_run_for(s, span_ms(1));
+        scenario_expect(s, world_acked_write_count(s->w, group) != before,
+                        "no write of group%u is acknowledged within %.0f ms", group,
+                        (double)within.us / 1000);
 }
 
-void expect_writes(struct stage *s, span within)
+void scenario_expect_writes(struct scenario_context *s, span within)
 {
-        expect_writes_of(s, 0, within);
+        scenario_expect_group_writes(s, 0, within);
 }
 
-uint64_t stage_current_of(const struct stage *s, uint8_t group)
+uint64_t scenario_group_sync_set(const struct scenario_context *s, uint8_t group)
 {
         uint8_t leader = world_leader(s->w);
 
-        return leader == NODE_NONE ? 0
-                                   : document_group_const(cluster_document(world_brain(s->w, leader)),
-                                                          world_group_id(group))
-                                             ->current;
+        return leader == NODE_NONE
+                       ? 0
+                       : document_find_group_const(cluster_document(world_node_cluster(s->w, leader)),
+                                                   world_group_id(group))
+                                 ->sync_set;
 }
 
-uint64_t stage_current(const struct stage *s)
+uint64_t scenario_sync_set(const struct scenario_context *s)
 {
-        return stage_current_of(s, 0);
+        return scenario_group_sync_set(s, 0);
 }
 
-void expect_current_of(struct stage *s, uint8_t group, uint64_t nodes)
+void scenario_expect_group_sync_set(struct scenario_context *s, uint8_t group, uint64_t nodes)
 {
-        uint64_t are = stage_current_of(s, group);
+        uint64_t are = scenario_group_sync_set(s, group);
 
-        expect(s, are == nodes, "current of group%u are %llx, not %llx", group, (unsigned long long)are,
-               (unsigned long long)nodes);
+        scenario_expect(s, are == nodes, "current of group%u are %llx, not %llx", group,
+                        (unsigned long long)are, (unsigned long long)nodes);
 }
 
-void expect_current(struct stage *s, uint64_t nodes)
+void scenario_expect_sync_set(struct scenario_context *s, uint64_t nodes)
 {
-        expect_current_of(s, 0, nodes);
+        scenario_expect_group_sync_set(s, 0, nodes);
 }

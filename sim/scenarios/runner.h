@@ -10,4 +10,4 @@ void scenarios_list(FILE *out);
 /* Runs the named scenario, or all scenarios if `name` is NULL. If `every` is N, only every Nth seed is used.
  * With `stop`, no scenario is run after the first failure. Returns the number of failed scenarios, or -1 if
  * the name is unknown. */
-int scenarios_play(const char *name, unsigned every, bool trace, bool stop);
+int scenarios_run(const char *name, unsigned every, bool trace, bool stop);

@@ -5,90 +5,92 @@
 
 #include <string.h>
 
-#define LONG span_s(3)
+#define SLOW_ACTION_TIME span_s(3)
 
-static void slow(struct stage *s, bool starts, bool stops)
+static void set_slow_actions(struct scenario_context *s, bool starts, bool stops)
 {
-        struct trouble t = {.start_more = starts ? LONG : SPAN_ZERO,
-                            .stop_more = stops ? LONG : SPAN_ZERO,
-                            .answers_late = true};
+        struct service_faults t = {.start_delay = starts ? SLOW_ACTION_TIME : SPAN_ZERO,
+                                   .stop_delay = stops ? SLOW_ACTION_TIME : SPAN_ZERO,
+                                   .reports_late = true};
 
         for (uint8_t i = 0; i < 3; i++)
-                world_trouble(s->w, i, t);
+                world_set_service_faults(s->w, i, t);
 }
 
-static void expect_well(struct stage *s, uint8_t node)
+static void expect_healthy(struct scenario_context *s, uint8_t node)
 {
-        slow(s, false, false);
-        stage_run(s, span_s(10));
-        expect_settles(s, SPAN_ZERO);
+        set_slow_actions(s, false, false);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_settles(s, SPAN_ZERO);
         if (node != NODE_NONE)
-                expect_holder(s, 0, node);
-        expect(s, strstr(world_story(s->w), "group-failed") == NULL, "long was taken for a failure");
+                scenario_expect_holder(s, 0, node);
+        scenario_expect(s, strstr(world_drain_log(s->w), "group-failed") == NULL,
+                        "long was taken for a failure");
 }
 
 /* Moves the group back before the service has started on the target. */
-static void moved_back_while_it_starts(struct stage *s)
+static void test_move_back_during_start(struct scenario_context *s)
 {
-        slow(s, true, false);
-        stage_move(s, 0, 1);
-        stage_wait_some(s, LONG);
-        stage_move(s, 0, 0);
-        stage_wait_some(s, LONG);
-        stage_run(s, span_s(4));
-        expect_well(s, 0);
+        set_slow_actions(s, true, false);
+        scenario_move_group(s, 0, 1);
+        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_move_group(s, 0, 0);
+        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_run_for(s, span_s(4));
+        expect_healthy(s, 0);
 }
 
-static void stopped_while_it_starts(struct stage *s)
+static void test_stop_during_start(struct scenario_context *s)
 {
-        slow(s, true, s->seed % 2);
-        stage_move(s, 0, 1);
-        stage_wait_some(s, LONG);
-        stage_order(s, ORDER_STOP, 0, NODE_NONE, SPAN_ZERO);
-        stage_run(s, span_ms(50));
-        (void)world_story(s->w);
-        stage_run(s, span_s(8));
-        expect_holder(s, 0, NODE_NONE);
-        expect(s, strstr(world_story(s->w), "group-started group0") == NULL, "started after it was stopped");
+        set_slow_actions(s, true, s->seed % 2);
+        scenario_move_group(s, 0, 1);
+        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_ms(50));
+        (void)world_drain_log(s->w);
+        scenario_run_for(s, span_s(8));
+        scenario_expect_holder(s, 0, NODE_NONE);
+        scenario_expect(s, strstr(world_drain_log(s->w), "group-started group0") == NULL,
+                        "started after it was stopped");
         for (uint8_t i = 0; i < 3; i++)
-                expect(s, !world_runs(s->w, i, 0), "node %u runs what was stopped", i);
-        stage_order(s, ORDER_START, 0, NODE_NONE, SPAN_ZERO);
-        expect_well(s, NODE_NONE);
+                scenario_expect(s, !world_node_runs_group(s->w, i, 0), "node %u runs what was stopped", i);
+        scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
+        expect_healthy(s, NODE_NONE);
 }
 
 /* Cuts off the node that is starting or stopping the group, so that its lease ends during the action. */
-static void lease_ends_meanwhile(struct stage *s)
+static void test_lease_expires_during_action(struct scenario_context *s)
 {
-        slow(s, s->seed % 2, s->seed % 3);
-        stage_move(s, 0, 1);
-        stage_wait_some(s, LONG);
-        world_isolate(s->w, (uint8_t)(s->seed % 4 < 2), true);
-        stage_run(s, span_s(2));
-        world_isolate(s->w, (uint8_t)(s->seed % 4 < 2), false);
-        expect_well(s, NODE_NONE);
+        set_slow_actions(s, s->seed % 2, s->seed % 3);
+        scenario_move_group(s, 0, 1);
+        scenario_wait_up_to(s, SLOW_ACTION_TIME);
+        world_isolate_node(s->w, (uint8_t)(s->seed % 4 < 2), true);
+        scenario_run_for(s, span_s(2));
+        world_isolate_node(s->w, (uint8_t)(s->seed % 4 < 2), false);
+        expect_healthy(s, NODE_NONE);
 }
 
 /* Kills the core during a slow start. The next core must continue the action. */
-static void core_ends_meanwhile(struct stage *s)
+static void test_core_killed_during_start(struct scenario_context *s)
 {
-        slow(s, true, s->seed % 2);
-        stage_move(s, 0, 1);
-        stage_wait_some(s, LONG);
+        set_slow_actions(s, true, s->seed % 2);
+        scenario_move_group(s, 0, 1);
+        scenario_wait_up_to(s, SLOW_ACTION_TIME);
         world_kill_core(s->w, 1, span_ms(s->seed % 3 ? 20 : 900));
-        stage_run(s, span_s(8));
-        slow(s, false, false);
-        stage_run(s, span_s(10));
-        expect_settles(s, SPAN_ZERO);
+        scenario_run_for(s, span_s(8));
+        set_slow_actions(s, false, false);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_settles(s, SPAN_ZERO);
 }
 
-const struct scenario scenarios_late[] = {
-        {"moved-back-while-it-starts", "done once it answers", {.nodes = 3}, moved_back_while_it_starts},
-        {"stopped-while-it-starts", "it does not go on", {.nodes = 3}, stopped_while_it_starts},
-        {"lease-ends-while-it-starts-or-stops", "one owner", {.nodes = 3}, lease_ends_meanwhile},
+const struct scenario scenarios_slow_actions[] = {
+        {"moved-back-while-it-starts", "done once it answers", {.nodes = 3}, test_move_back_during_start},
+        {"stopped-while-it-starts", "it does not go on", {.nodes = 3}, test_stop_during_start},
+        {"lease-ends-while-it-starts-or-stops", "one owner", {.nodes = 3}, test_lease_expires_during_action},
         {"lease-ends-while-data-starts-or-stops",
          "one owner",
-         {.nodes = 3, .data = true},
-         lease_ends_meanwhile},
-        {"core-ends-while-it-starts", "the next goes on", {.nodes = 3}, core_ends_meanwhile},
+         {.nodes = 3, .exclusive_data = true},
+         test_lease_expires_during_action},
+        {"core-ends-while-it-starts", "the next goes on", {.nodes = 3}, test_core_killed_during_start},
         {0},
 };

@@ -5,15 +5,15 @@
 #include "schedule/jitter_traces.h"
 
 /* A node's position in the recording. */
-struct late {
-        uint32_t row;
+struct jitter_cursor {
+        uint32_t sample;
         int64_t due; /* true time of the next delay */
 };
 
-static void next(const struct jitter *j, struct late *l)
+static void advance_cursor(const struct jitter_trace *j, struct jitter_cursor *l)
 {
-        l->row = (l->row + 1) % j->count;
-        l->due += j->row[l->row].after_ms * 1000LL;
+        l->sample = (l->sample + 1) % j->count;
+        l->due += j->sample[l->sample].after_ms * 1000LL;
 }
 
 void schedule_jitter_config(const struct schedule_options *o, struct world_config *c)
@@ -24,24 +24,25 @@ void schedule_jitter_config(const struct schedule_options *o, struct world_confi
         c->dead = span_ms(500);
         c->save_max = span_ms(5);
         c->buffers = true;
-        c->older = 0; /* an older release would not start a group with replicated data */
-        c->pace = o->fixed ? SPAN_ZERO : PACE_ROUND;
-        c->pace_least = span_max(schedule_pace_least(c), PACE_CHEAP);
+        c->old_release = 0; /* an older release would not start a group with replicated data */
+        c->tuning_round = o->fixed ? SPAN_ZERO : TUNING_ROUND_LENGTH;
+        c->tuning_min_dead = span_max(schedule_min_tuned_timeout(c), TUNING_LOW_RATE_TIMEOUT_MIN);
 }
 
 /* Pauses the cores according to recorded scheduling delays, for `length`. Each node replays the same
  * recording from a different random position. */
-void schedule_jitter(struct schedule *s, span length)
+void schedule_replay_jitter(struct schedule *s, span length)
 {
-        const struct jitter *j = &jitters[s->c.seed % jitter_count];
-        struct late late[WORLD_NODES] = {0};
+        const struct jitter_trace *j = &jitter_traces[s->c.seed % jitter_trace_count];
+        struct jitter_cursor late[WORLD_NODES_MAX] = {0};
         int64_t end = world_now(s->w).us + length.us;
 
         for (uint8_t i = 0; i < s->c.nodes; i++) {
-                late[i] = (struct late){.row = world_random(s->w, j->count), .due = world_now(s->w).us};
-                next(j, &late[i]);
+                late[i] = (struct jitter_cursor){.sample = world_random(s->w, j->count),
+                                                 .due = world_now(s->w).us};
+                advance_cursor(j, &late[i]);
         }
-        world_reset_figures(s->w);
+        world_reset_stats(s->w);
         for (;;) {
                 uint8_t first = 0;
                 for (uint8_t i = 1; i < s->c.nodes; i++)
@@ -51,8 +52,8 @@ void schedule_jitter(struct schedule *s, span length)
                         break;
                 if (late[first].due > world_now(s->w).us)
                         world_run(s->w, span_us(late[first].due - world_now(s->w).us));
-                world_pause_core(s->w, first, span_us(j->row[late[first].row].late_us));
-                next(j, &late[first]);
+                world_pause_core(s->w, first, span_us(j->sample[late[first].sample].late_us));
+                advance_cursor(j, &late[first]);
         }
         world_run(s->w, span_s(2));
 }

@@ -4,7 +4,7 @@
 #include "base/text.h"
 
 /* 15 minutes on a virtual machine with two processors that was continuously building and testing programs. */
-static const struct jitter_row busy[] = {
+static const struct jitter_sample busy_vm_samples[] = {
         /* clang-format off */
         {22478, 8356}, {500, 10157}, {14299, 19799}, {100, 20027}, {99, 9962}, {15100, 10058}, {100, 20044},
         {15499, 9672}, {181, 1335}, {5718, 18808}, {9341, 1028}, {58, 18633}, {99, 19976}, {99, 19945},
@@ -74,7 +74,7 @@ static const struct jitter_row busy[] = {
 
 /* 10 minutes of a process without real-time priority, in a container that may use 30 ms of CPU time per 0.7 s
  * and sometimes needs more. Delays of less than 10 ms are omitted. */
-static const struct jitter_row limited[] = {
+static const struct jitter_sample throttled_cpu_samples[] = {
         /* clang-format off */
         {21677, 21569}, {95, 25400}, {200, 10412}, {14748, 25550}, {218, 15779}, {100, 20553},
         {2403, 22495}, {3550, 26034}, {98, 22569}, {98, 14091}, {100, 18137}, {497, 10612}, {593, 12352},
@@ -108,5 +108,7 @@ static const struct jitter_row limited[] = {
         /* clang-format on */
 };
 
-const struct jitter jitters[] = {{"busy", COUNT(busy), busy}, {"limited", COUNT(limited), limited}};
-const size_t jitter_count = sizeof(jitters) / sizeof(jitters[0]);
+const struct jitter_trace jitter_traces[] = {
+        {"busy", ARRAY_SIZE(busy_vm_samples), busy_vm_samples},
+        {"limited", ARRAY_SIZE(throttled_cpu_samples), throttled_cpu_samples}};
+const size_t jitter_trace_count = sizeof(jitter_traces) / sizeof(jitter_traces[0]);

@@ -5,16 +5,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct jitter_row {
+struct jitter_sample {
         uint16_t after_ms; /* time since the previous row */
         uint32_t late_us;
 };
 
-struct jitter {
+struct jitter_trace {
         const char *name;
         uint32_t count;
-        const struct jitter_row *row;
+        const struct jitter_sample *sample;
 };
 
-extern const struct jitter jitters[];
-extern const size_t jitter_count;
+extern const struct jitter_trace jitter_traces[];
+extern const size_t jitter_trace_count;

@@ -1,8 +1,8 @@
 /* Checks what one disturbance of a healthy cluster costs the clients of each group.
  *
- * The outage must not exceed the disturbance by more than DISTURBANCE_EXTRA. If another node can take over, the
+ * The outage must not exceed the disturbance by more than DISTURBANCE_OUTAGE_MARGIN. If another node can take over, the
  * outage must not exceed an ordinary failover either. The time of the failback counts toward the outage. A
- * group that no other node has served must not be restarted. extra_starts() has the exceptions, which
+ * group that no other node has served must not be restarted. allowed_extra_starts() has the exceptions, which
  * docs/disturbances.md lists as limits. */
 #include "schedule/schedule_internal.h"
 
@@ -13,17 +13,17 @@
 #include <stdio.h>
 
 /* How long a switchover interrupts a group if the stop and the start take no time. */
-#define SWITCHOVER span_ms(30)
+#define SWITCHOVER_TIME span_ms(30)
 
-struct trial {
-        enum disturbance kind;
+struct disturbance_trial {
+        enum disturbance_type type;
         uint64_t nodes;
         span length;
         span slow_stop; /* added to every stop */
         span began;
-        span detection; /* as schedule_takeover_bound() */
+        span detection; /* as schedule_max_failover_time() */
         span failback;  /* how long the leader wants a returning node to be stable */
-        uint8_t holder[WORLD_GROUPS];
+        uint8_t holder[WORLD_GROUPS_MAX];
 };
 
 static span random_length(struct world *w)
@@ -35,31 +35,31 @@ static span random_length(struct world *w)
 
 static bool is_dependent(const struct schedule *s, uint8_t g)
 {
-        return s->c.words & WORDS_AFTER && g == 1;
+        return s->c.constraints & CONSTRAINT_AFTER && g == 1;
 }
 
-static bool has_copies(const struct schedule *s, uint8_t g)
+static bool is_replicated(const struct schedule *s, uint8_t g)
 {
-        return s->c.copies && (g == 0 || (g == 1 && s->c.words & WORDS_WITH));
+        return s->c.replicated && (g == 0 || (g == 1 && s->c.constraints & CONSTRAINT_WITH));
 }
 
 /* Returns the longest time that the group needs to start, including the group that it waits for. */
-static span start_time(const struct schedule *s, uint8_t g)
+static span max_start_duration(const struct schedule *s, uint8_t g)
 {
         span one = span_add(s->c.start_min, s->c.start_max);
 
-        if (s->c.copies)
-                one = span_add(one, span_ms(s->c.engines_slow ? 500 : 150));
-        return span_times(one, is_dependent(s, g) ? 2 : 1);
+        if (s->c.replicated)
+                one = span_add(one, span_ms(s->c.slow_databases ? 500 : 150));
+        return span_multiply(one, is_dependent(s, g) ? 2 : 1);
 }
 
-static bool fails_back(const struct schedule *s, uint8_t g)
+static bool has_auto_failback(const struct schedule *s, uint8_t g)
 {
-        return ((s->c.words & WORDS_WITH && g == 1 ? 0 : g) + s->c.first_file) % 2 == 0;
+        return ((s->c.constraints & CONSTRAINT_WITH && g == 1 ? 0 : g) + s->c.initial_variant) % 2 == 0;
 }
 
 /* Returns whether another node has begun to start the group. */
-static bool has_failed_over(const struct schedule *s, const struct trial *t, uint8_t g)
+static bool has_failed_over(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         for (uint8_t i = 0; i < s->c.nodes; i++)
                 if (i != t->holder[g] && world_started_at(s->w, i, g).us >= t->began.us)
@@ -68,40 +68,41 @@ static bool has_failed_over(const struct schedule *s, const struct trial *t, uin
 }
 
 /* Returns whether another node has finished starting the group. */
-static bool was_taken_over(const struct schedule *s, const struct trial *t, uint8_t g)
+static bool was_taken_over(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
-        return world_servers(s->w, g) & ~(1ULL << t->holder[g]);
+        return world_nodes_that_served(s->w, g) & ~(1ULL << t->holder[g]);
 }
 
-static bool loses_carrier(const struct trial *t, uint8_t g)
+static bool loses_carrier(const struct disturbance_trial *t, uint8_t g)
 {
-        return (t->kind == DISTURB_CARRIER || t->kind == DISTURB_CABLES) && t->nodes >> t->holder[g] & 1;
+        return (t->type == DISTURB_CARRIER || t->type == DISTURB_CABLES) && t->nodes >> t->holder[g] & 1;
 }
 
 /* Returns whether the frozen group may be stopped because of `freeze-timeout`. A paused node freezes the group
  * only when it wakes up. A node that needs the paused node's vote is frozen during the pause. */
-static bool may_time_out(const struct schedule *s, const struct trial *t, uint8_t g)
+static bool may_time_out(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
-        span waits = span_add(span_max(t->failback, span_times(t->detection, 2)), start_time(s, g));
-        bool lacks_vote = !(t->nodes >> t->holder[g] & 1) && !schedule_suffices(s, s->c.nodes - 1U);
-        span frozen = t->kind == DISTURB_PAUSE && !lacks_vote ? SPAN_ZERO : t->length;
+        span waits =
+                span_add(span_max(t->failback, span_multiply(t->detection, 2)), max_start_duration(s, g));
+        bool lacks_vote = !(t->nodes >> t->holder[g] & 1) && !schedule_is_quorum(s, s->c.nodes - 1U);
+        span frozen = t->type == DISTURB_PAUSE && !lacks_vote ? SPAN_ZERO : t->length;
 
         return span_add(frozen, waits).us >= s->c.freeze_timeout.us;
 }
 
 /* Returns how many stops and starts of the group may add to the bound. */
-static int extra_starts(const struct schedule *s, const struct trial *t, uint8_t g)
+static int allowed_extra_starts(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
-        bool with = s->c.words & WORDS_WITH && g < 2, back = fails_back(s, g);
-        bool cancels = !has_copies(s, g) && !(with && s->c.uses_epoch);
+        bool with = s->c.constraints & CONSTRAINT_WITH && g < 2, back = has_auto_failback(s, g);
+        bool cancels = !is_replicated(s, g) && !(with && s->c.uses_epoch);
         int waits = 0;
 
         /* A group that restarts with its provider does so when the provider leaves and when it returns. */
-        if (is_dependent(s, g) && s->c.words & WORDS_RESTART && !with &&
+        if (is_dependent(s, g) && s->c.constraints & CONSTRAINT_RESTART && !with &&
             (t->nodes >> t->holder[0] & 1 || has_failed_over(s, t, 0)))
                 return 2;
         /* A dependent cannot resume until its provider has started. */
-        if (is_dependent(s, g) && !with && (extra_starts(s, t, 0) > 0 || was_taken_over(s, t, 0)))
+        if (is_dependent(s, g) && !with && (allowed_extra_starts(s, t, 0) > 0 || was_taken_over(s, t, 0)))
                 waits = 1;
         /* The failover cannot be canceled. A group that has lost its carrier is stopped for it at once. */
         if (!cancels && (has_failed_over(s, t, 0) || has_failed_over(s, t, g) || loses_carrier(t, g)))
@@ -112,102 +113,104 @@ static int extra_starts(const struct schedule *s, const struct trial *t, uint8_t
         return waits + (s->c.uses_epoch && back && was_taken_over(s, t, g));
 }
 
-static span bound(const struct schedule *s, const struct trial *t, uint8_t g)
+static span max_allowed_outage(const struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
         unsigned left = s->c.nodes - (unsigned)__builtin_popcountll(t->nodes);
-        span start = start_time(s, g), most = span_add(t->length, DISTURBANCE_EXTRA);
-        span switchover = span_add(SWITCHOVER, span_add(s->c.stop_max, span_times(s->c.save_max, 2)));
+        span start = max_start_duration(s, g), most = span_add(t->length, DISTURBANCE_OUTAGE_MARGIN);
+        span switchover = span_add(SWITCHOVER_TIME, span_add(s->c.stop_max, span_multiply(s->c.save_max, 2)));
         /* A leader without a network keeps its quorum through the disk. */
         bool keeps_quorum = s->c.arbiter == &arbiter_disk &&
-                            (t->kind == DISTURB_BLACKOUT || t->kind == DISTURB_CABLES) &&
+                            (t->type == DISTURB_BLACKOUT || t->type == DISTURB_CABLES) &&
                             left * 2 <= s->c.nodes;
         /* Placement constraints can leave no node to take over. */
-        bool can_fail_over = left > 0 && schedule_suffices(s, left) && !keeps_quorum &&
-                             !(s->c.words & (WORDS_APART | WORDS_ROOM));
+        bool can_fail_over = left > 0 && schedule_is_quorum(s, left) && !keeps_quorum &&
+                             !(s->c.constraints & (CONSTRAINT_APART | CONSTRAINT_CAPACITY));
 
         if (can_fail_over)
-                most = span_min(most, span_add(span_add(t->detection, start), span_times(switchover, 2)));
-        return span_add(
-                most, span_times(span_add(span_add(start, t->slow_stop), switchover), extra_starts(s, t, g)));
+                most = span_min(most, span_add(span_add(t->detection, start), span_multiply(switchover, 2)));
+        return span_add(most, span_multiply(span_add(span_add(start, t->slow_stop), switchover),
+                                            allowed_extra_starts(s, t, g)));
 }
 
-static void judge(struct schedule *s, const struct trial *t, uint8_t g)
+static void check_group_outage(struct schedule *s, const struct disturbance_trial *t, uint8_t g)
 {
-        span lost = world_unserved(s->w, g), most = bound(s, t, g);
+        span lost = world_time_without_service(s->w, g), most = max_allowed_outage(s, t, g);
         bool restarted = world_started_at(s->w, t->holder[g], g).us >= t->began.us;
         char text[160];
 
         /* In strict mode, writes wait until a replica is synchronous again. A restarted primary waits until its
          * replicas have the unacknowledged writes, of which the simulated clients produce any number. */
-        if (g < s->c.copies && !s->c.strict && !may_time_out(s, t, g))
-                lost = span_max(lost, world_unwritten(s->w, g));
+        if (g < s->c.replicated && !s->c.strict && !may_time_out(s, t, g))
+                lost = span_max(lost, world_write_stall_time(s->w, g));
         snprintf(text, sizeof(text),
-                 "disturbance %d of nodes %#llx for %d ms cost group%u %d ms of %d allowed%s", t->kind,
+                 "disturbance %d of nodes %#llx for %d ms cost group%u %d ms of %d allowed%s", t->type,
                  (unsigned long long)t->nodes, (int)span_to_ms(t->length), g, (int)span_to_ms(lost),
                  (int)span_to_ms(most), restarted ? ", and a restart" : "");
         if (s->c.trace)
                 fprintf(s->c.trace, "--- %s\n", text);
         if (lost.us > most.us)
-                world_found(s->w, VIOLATION_NO_OWNER, text);
-        else if (restarted && extra_starts(s, t, g) == 0)
-                world_found(s->w, VIOLATION_MOVED, text);
+                world_record_violation(s->w, VIOLATION_NO_OWNER, text);
+        else if (restarted && allowed_extra_starts(s, t, g) == 0)
+                world_record_violation(s->w, VIOLATION_NEEDLESS_MOVE, text);
 }
 
 static void set_slow_stop(struct schedule *s, span more)
 {
         for (uint8_t i = 0; i < s->c.nodes; i++)
-                world_trouble(s->w, i, (struct trouble){.stop_more = more});
+                world_set_service_faults(s->w, i, (struct service_faults){.stop_delay = more});
 }
 
 /* Waits until the replicas have caught up and the groups have failed back. */
 static void wait_for_failback(struct schedule *s)
 {
-        for (int i = 0; i < 600 && !world_copies_are_level(s->w); i++)
+        for (int i = 0; i < 600 && !world_replicas_are_in_sync(s->w); i++)
                 world_run(s->w, span_ms(200));
-        world_run(s->w, span_max(span_ms(1500), span_times(schedule_takeover_bound(s), 3)));
-        world_settle(s->w, span_s(20));
+        world_run(s->w, span_max(span_ms(1500), span_multiply(schedule_max_failover_time(s), 3)));
+        world_run_until_settled(s->w, span_s(20));
 }
 
 static void run_trial(struct schedule *s)
 {
         struct world *w = s->w;
         uint8_t groups = (uint8_t)(s->c.groups - s->c.everywhere);
-        struct trial t = {.kind = world_random(w, DISTURBANCES), .length = random_length(w)};
+        struct disturbance_trial t = {.type = world_random(w, DISTURBANCE_TYPE_COUNT),
+                                      .length = random_length(w)};
 
-        assert(groups <= WORLD_GROUPS);
+        assert(groups <= WORLD_GROUPS_MAX);
         for (uint8_t g = 0; g < groups; g++)
-                t.holder[g] = world_holder(w, g);
+                t.holder[g] = world_group_holder(w, g);
         /* The first nodes run the groups, and the next one is a standby. */
         t.nodes = world_random(w, 4) ? 1ULL << world_random(w, groups + 1U) % s->c.nodes : world_all_nodes(w);
-        t.slow_stop = span_ms(world_random(w, 3) || s->c.copies || s->c.words ? 0 : 2000);
-        t.detection = schedule_takeover_bound(s);
+        t.slow_stop = span_ms(world_random(w, 3) || s->c.replicated || s->c.constraints ? 0 : 2000);
+        t.detection = schedule_max_failover_time(s);
         t.began = world_now(w);
         set_slow_stop(s, t.slow_stop);
-        world_reset_figures(w);
+        world_reset_stats(w);
         if (s->c.trace)
                 fprintf(s->c.trace, "--- the trial begins\n");
-        disturbance_run(w, t.kind, t.nodes, t.length);
-        world_settle(w, span_s(20));
-        t.detection = span_max(t.detection, schedule_takeover_bound(s));
+        disturbance_run(w, t.type, t.nodes, t.length);
+        world_run_until_settled(w, span_s(20));
+        t.detection = span_max(t.detection, schedule_max_failover_time(s));
         wait_for_failback(s);
-        t.failback = cluster_timing(world_brain(w, 0)).failback_settle;
+        t.failback = cluster_timing(world_node_cluster(w, 0)).failback_settle;
         set_slow_stop(s, SPAN_ZERO);
         /* A disturbance does not end by itself for a node that the fence arbiter powers off. */
-        for (uint8_t g = 0; g < groups && world_fencings(w) == 0; g++)
-                judge(s, &t, g);
+        for (uint8_t g = 0; g < groups && world_fence_attempt_count(w) == 0; g++)
+                check_group_outage(s, &t, g);
 }
 
-void schedule_check_bound(struct schedule *s)
+void schedule_check_outage_bound(struct schedule *s)
 {
-        if (s->c.data || s->c.older)
+        if (s->c.exclusive_data || s->c.old_release)
                 return;
-        world_calm(s->w);
-        world_settle(s->w, span_s(20));
+        world_disable_random_faults(s->w);
+        world_run_until_settled(s->w, span_s(20));
         wait_for_failback(s);
         world_run(s->w, span_ms(world_random(s->w, 200)));
-        if (world_settle(s->w, span_s(20)))
+        if (world_run_until_settled(s->w, span_s(20)))
                 run_trial(s);
         else
-                world_found(s->w, VIOLATION_NO_OWNER, "a new cluster without faults has not settled");
-        world_uncalm(s->w, &s->c);
+                world_record_violation(s->w, VIOLATION_NO_OWNER,
+                                       "a new cluster without faults has not settled");
+        world_enable_random_faults(s->w, &s->c);
 }

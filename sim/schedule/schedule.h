@@ -15,7 +15,7 @@
 #include "world/world.h"
 
 struct schedule_options {
-        int nodes, nodes_most;               /* range of cluster sizes, from which the seed chooses */
+        int nodes_min, nodes_max;            /* range of cluster sizes, from which the seed chooses */
         const struct arbiter_model *arbiter; /* NULL: no arbiter */
         bool every_arbiter;                  /* the seed chooses the arbiter */
         bool data;                           /* the groups have exclusive data */
@@ -41,14 +41,14 @@ struct schedule_result {
         int64_t virtual_us;
         uint64_t steps;
         uint32_t moves;
-        uint32_t takeovers;
-        bool admitted;       /* a split brain occurred that a weak arbiter cannot prevent */
-        int64_t admitted_us; /* duration of the longest such split brain */
-        int64_t takeover_us; /* the measured failover time; -1: not measured */
-        uint32_t said_most;
-        uint32_t needless;   /* with --jitter: changes of holder */
-        int64_t needless_us; /* with --jitter: total time that groups had no holder */
-        int64_t dead_us;     /* the failure timeout in effect at the end */
+        uint32_t failovers;
+        bool tolerated_split;       /* a split brain occurred that a weak arbiter cannot prevent */
+        int64_t tolerated_split_us; /* duration of the longest such split brain */
+        int64_t failover_us;        /* the measured failover time; -1: not measured */
+        uint32_t max_message_rate;
+        uint32_t needless_moves;    /* with --jitter: changes of holder */
+        int64_t needless_outage_us; /* with --jitter: total time that groups had no holder */
+        int64_t dead_us;            /* the failure timeout in effect at the end */
 };
 
 /* Runs the schedule for `seed`. Writes a detailed trace to `trace`, unless it is NULL. */

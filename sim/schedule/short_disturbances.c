@@ -5,11 +5,11 @@
 #include "world/arbiter_model.h"
 
 /* Disturbs the holder of group0, or all nodes, for `length`. */
-static void disturb(struct schedule *s, span length)
+static void disturb_holder_or_all(struct schedule *s, span length)
 {
-        uint8_t holder = world_holder(s->w, 0);
+        uint8_t holder = world_group_holder(s->w, 0);
         bool all = holder == NODE_NONE || world_random(s->w, 3) == 0;
-        enum disturbance kind = world_random(s->w, DISTURBANCES);
+        enum disturbance_type kind = world_random(s->w, DISTURBANCE_TYPE_COUNT);
 
         if (s->c.trace)
                 fprintf(s->c.trace, "--- disturbance %d of %s for %lld ms\n", kind,
@@ -17,9 +17,9 @@ static void disturb(struct schedule *s, span length)
         disturbance_run(s->w, kind, all ? world_all_nodes(s->w) : 1ULL << holder, length);
 }
 
-void schedule_disturb(struct schedule *s)
+void schedule_inject_disturbance(struct schedule *s)
 {
-        disturb(s, span_ms(world_random(s->w, 2500)));
+        disturb_holder_or_all(s, span_ms(world_random(s->w, 2500)));
         s->faults++;
         /* The next fault often follows so soon that it hits a step of the recovery. */
         world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 2) ? 200 : 3000)));
@@ -27,27 +27,27 @@ void schedule_disturb(struct schedule *s)
 
 /* Returns whether group0 must survive a disturbance of up to 1.2 s without a restart. Its start must take
  * longer than that. A replica is promoted sooner, and the fence arbiter powers a node off. */
-static bool must_survive(const struct schedule *s)
+static bool must_survive_disturbance(const struct schedule *s)
 {
-        return s->c.freeze_timeout.us && s->c.start_min.us && !s->c.data && !s->c.copies &&
+        return s->c.freeze_timeout.us && s->c.start_min.us && !s->c.exclusive_data && !s->c.replicated &&
                s->c.arbiter != &arbiter_fence;
 }
 
 void schedule_check_disturbance(struct schedule *s)
 {
-        if (!must_survive(s))
+        if (!must_survive_disturbance(s))
                 return;
-        uint8_t holder = world_holder(s->w, 0);
+        uint8_t holder = world_group_holder(s->w, 0);
         span length = span_ms(world_random(s->w, 1200));
         if (holder == NODE_NONE)
                 return;
-        struct epoch epoch = world_epoch(s->w, holder, 0);
-        world_reset_figures(s->w);
-        disturb(s, length);
+        struct epoch epoch = world_group_epoch(s->w, holder, 0);
+        world_reset_stats(s->w);
+        disturb_holder_or_all(s, length);
         world_run(s->w, span_s(10));
-        if (world_holder(s->w, 0) != holder || !epoch_equal(world_epoch(s->w, holder, 0), epoch))
-                world_found(s->w, VIOLATION_MOVED, "a short disturbance restarted group0");
-        else if (world_unserved(s->w, 0).us > span_add(length, DISTURBANCE_EXTRA).us)
-                world_found(s->w, VIOLATION_NO_OWNER,
-                            "the outage outlasted a short disturbance by over 0.5 s");
+        if (world_group_holder(s->w, 0) != holder || !epoch_equal(world_group_epoch(s->w, holder, 0), epoch))
+                world_record_violation(s->w, VIOLATION_NEEDLESS_MOVE, "a short disturbance restarted group0");
+        else if (world_time_without_service(s->w, 0).us > span_add(length, DISTURBANCE_OUTAGE_MARGIN).us)
+                world_record_violation(s->w, VIOLATION_NO_OWNER,
+                                       "the outage outlasted a short disturbance by over 0.5 s");
 }

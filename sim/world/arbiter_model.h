@@ -8,7 +8,7 @@
  *
  * A model may access the internals of the world (world_internal.h). It delivers replies to a node's core with
  * machine_step(), which drops them if the core is down or paused. For anything that takes time, the model
- * schedules an event with arbiter_later(). */
+ * schedules an event with arbiter_model_schedule(). */
 #pragma once
 
 #include "world/world_internal.h"
@@ -17,47 +17,47 @@
 
 struct arbiter_model {
         const char *name; /* as in `--arbiter NAME` */
-        const char *about;
-        enum cluster_arbiter kind; /* the arbiter type in the nodes' settings */
-        bool odd;                  /* also votes if the number of nodes is odd */
-        span slower;               /* time that the arbiter's operations add to a failover */
+        const char *description;
+        enum cluster_arbiter_type type; /* the arbiter type in the nodes' settings */
+        bool votes_if_odd;              /* also votes if the number of nodes is odd */
+        span failover_overhead;         /* time that the arbiter's operations add to a failover */
 
         /* Allocate and free the model's private state (`self`) together with the world. Both are NULL if the
          * model has no state. */
-        void *(*begin)(struct world *w);
-        void (*end)(struct world *w, void *self);
+        void *(*create)(struct world *w);
+        void (*destroy)(struct world *w, void *self);
         /* Adjusts a node's settings before they are passed to the state machine. May be NULL. */
-        void (*settings)(const struct world *w, struct cluster_settings *s);
+        void (*adjust_settings)(const struct world *w, struct cluster_settings *s);
 
         /* Handles the request in w->todo.question from the core of `node`. This is the last thing that is
          * done for a step, so the model may immediately call machine_step() for any node. The first such call
          * overwrites w->todo. */
-        void (*asked)(struct world *w, void *self, uint8_t node);
+        void (*on_request)(struct world *w, void *self, uint8_t node);
         /* Handles an event that the model has scheduled. If h->life differs from machine[node].life, the core
          * for which the event was scheduled is gone. h->data is freed afterwards, unless the model takes
          * ownership and sets it to NULL. */
-        void (*happens)(struct world *w, void *self, struct happening *h);
+        void (*on_event)(struct world *w, void *self, struct sim_event *h);
         /* Called after every step of a core, once shared memory has been updated. This is for an arbiter that
          * observes the nodes without being asked. May be NULL. */
-        void (*stepped)(struct world *w, void *self, uint8_t node);
-        /* starts() is called before the first step of a new core. dies() is called when the node loses power
+        void (*on_step)(struct world *w, void *self, uint8_t node);
+        /* on_core_start() is called before the first step of a new core. on_core_exit() is called when the node loses power
          * (`power` is true) or its core is killed. Either may be NULL. */
-        void (*starts)(struct world *w, void *self, uint8_t node);
-        void (*dies)(struct world *w, void *self, uint8_t node, bool power);
+        void (*on_core_start)(struct world *w, void *self, uint8_t node);
+        void (*on_core_exit)(struct world *w, void *self, uint8_t node, bool power);
 
-        /* fault() injects one random fault, and mend() repairs all faults. Both are NULL if the model has no
+        /* inject_fault() injects one random fault, and repair() repairs all faults. Both are NULL if the model has no
          * faults. */
-        void (*fault)(struct world *w, void *self);
-        void (*mend)(struct world *w, void *self);
+        void (*inject_fault)(struct world *w, void *self);
+        void (*repair)(struct world *w, void *self);
 
         /* Cuts or restores a node's connection to the arbiter. NULL if there is no such connection. */
-        void (*cut)(void *self, uint8_t node, bool cut);
+        void (*cut_link)(void *self, uint8_t node, bool cut);
         /* For strong arbiters only. Returns the newest version of the replicated state that the arbiter
          * stores. */
-        struct version (*kept)(const struct world *w, const void *self);
+        struct version (*stored_version)(const struct world *w, const void *self);
         /* Backs up, restores or deletes the arbiter's persistent state. NULL for the disk arbiter, whose
          * state consists of the nodes' own records. */
-        void (*memory)(struct world *w, void *self, enum arbiter_fate fate);
+        void (*change_state)(struct world *w, void *self, enum arbiter_state_op fate);
 };
 
 extern const struct arbiter_model arbiter_none;     /* weak: votes for every node that asks */
@@ -70,32 +70,33 @@ extern const struct arbiter_model arbiter_disk; /* disk_arbiter.c */
 
 extern const struct arbiter_model arbiter_fence; /* two nodes only, so not in `--arbiter all` */
 
-/* Returns the model with this name, or NULL. arbiter_list() prints the names. */
-const struct arbiter_model *arbiter_find(const char *name);
-void arbiter_list(FILE *out);
-size_t arbiter_count(void);
-const struct arbiter_model *arbiter_at(size_t i);
+/* Returns the model with this name, or NULL. arbiter_model_print_all() prints the names. */
+const struct arbiter_model *arbiter_model_find(const char *name);
+void arbiter_model_print_all(FILE *out);
+size_t arbiter_model_count(void);
+const struct arbiter_model *arbiter_model_at(size_t i);
 
-/* Schedules a call of the model's happens() after the delay `in`. `data` is NULL or comes from malloc(), and
+/* Schedules a call of the model's on_event() after the delay `in`. `data` is NULL or comes from malloc(), and
  * the agenda takes ownership of it. */
-void arbiter_later(struct world *w, span in, uint8_t node, uint32_t serial, void *data);
+void arbiter_model_schedule(struct world *w, span in, uint8_t node, uint32_t serial, void *data);
 
 /* The network path between the nodes and an arbiter on another machine. It has the same loss and delay as the
  * heartbeat links. */
-struct arbiter_way {
-        bool connected; /* TCP: a lost packet is retransmitted, and arrives late */
-        bool cut[WORLD_NODES];
-        span late[WORLD_NODES]; /* additional delay of each node's requests */
-        span back[WORLD_NODES]; /* additional delay of the replies to each node */
+struct arbiter_path {
+        bool is_tcp; /* TCP: a lost packet is retransmitted, and arrives late */
+        bool cut[WORLD_NODES_MAX];
+        span request_delay[WORLD_NODES_MAX]; /* additional delay of each node's requests */
+        span reply_delay[WORLD_NODES_MAX];   /* additional delay of the replies to each node */
 };
-/* Sends `data` from `node` to the arbiter if `there` is set, and in the other direction otherwise. happens()
+/* Sends `data` from `node` to the arbiter if `there` is set, and in the other direction otherwise. on_event()
  * is called when the data arrives. Returns false if the path is cut or the packet is lost; the caller then
  * still owns `data`. */
-bool arbiter_travel(struct world *w, const struct arbiter_way *way, uint8_t node, bool there, void *data);
+bool arbiter_model_transmit(struct world *w, const struct arbiter_path *way, uint8_t node, bool there,
+                            void *data);
 /* Delivers the arbiter's reply to the node's core. `asked` is the time of the request on the node's clock. */
-void arbiter_tell(struct world *w, uint8_t node, const struct witness_answer *a, instant asked);
+void arbiter_model_deliver_reply(struct world *w, uint8_t node, const struct witness_reply *a, instant asked);
 
 /* --- Called when the world is created and destroyed --- */
 
-void arbiter_begin(struct world *w);
-void arbiter_end(struct world *w);
+void arbiter_model_create(struct world *w);
+void arbiter_model_destroy(struct world *w);

@@ -1,684 +1,713 @@
 /* Simulates replicating database engines, and checks that no acknowledged write is lost (I6). */
 #include "world/database.h"
 
-#include "world/timeline.h"
 #include "world/replica_invariants.h"
+#include "world/timeline.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define REPORTS_MAX 32
-#define LATELY_US   150000 /* a replica counts as responding for this long after a confirmation */
-#define REPORT_US   200000 /* interval at which an unchanged report is repeated */
-#define SETS_MAX    16
-#define NEAR        4 /* a joining replica is waited for once it lags by at most this many writes */
+#define REPORTS_MAX           32
+#define RESPONSIVE_WINDOW_US  150000 /* a replica counts as responding for this long after a confirmation */
+#define REPORT_INTERVAL_US    200000 /* interval at which an unchanged report is repeated */
+#define SYNC_SET_HISTORY_SIZE 16
+#define JOIN_LAG_MAX          4 /* a joining replica is waited for once it lags by at most this many writes */
 
-struct mark {
-        bool there;
+struct data_marker {
+        bool exists;
         struct epoch epoch;
         uint32_t serial;
 };
 
-struct report {
-        struct copies_seen seen;
-        enum copy_state state;
-        struct place place;
-        bool leads;
+struct database_report {
+        struct primary_report replicas;
+        enum replica_data_state state;
+        struct timeline_position position;
+        bool is_primary;
         struct epoch epoch;
-        uint64_t life; /* `life` of the core that receives the report */
+        uint64_t incarnation; /* `incarnation` of the core that receives the report */
 };
 
 /* The database files on a node's disk. */
-struct data {
-        bool there;
-        struct place place;
-        struct mark mark;
+struct database_files {
+        bool exists;
+        struct timeline_position position;
+        struct data_marker marker;
 };
 
-struct engine {
-        struct engines *all; /* all engines of the group */
+struct sim_database {
+        struct sim_database_group *all; /* all engines of the group */
         uint8_t node;
-        struct data data, kept;
-        bool has_kept;
-        struct mark memory; /* the marker that the node records separately from the data (K7) */
+        struct database_files data, backup;
+        bool has_backup;
+        struct data_marker
+                recorded_marker; /* the marker that the node records separately from the data (K7) */
         /* The replication position that the node has recorded. It detects a restored backup whose marker is
          * still current. */
-        struct place reached;
-        struct version followed; /* newest version by which the replica chose a primary (K8) */
+        struct timeline_position recorded_position;
+        struct version upstream_version; /* newest version by which the replica chose a primary (K8) */
         /* The state of the database process. */
-        bool leads;
-        struct epoch epoch, left; /* `left`: the last epoch that ended, which is never resumed (K5) */
-        uint64_t waits;
-        uint32_t began[WORLD_NODES];
-        struct place confirmed[WORLD_NODES];
-        uint32_t session_of[WORLD_NODES];
-        int64_t heard[WORLD_NODES];
+        bool is_primary;
+        struct epoch epoch,
+                ended_epoch; /* `ended_epoch`: the last epoch that ended, which is never resumed (K5) */
+        uint64_t awaited;
+        uint32_t began[WORLD_NODES_MAX];
+        struct timeline_position confirmed[WORLD_NODES_MAX];
+        uint32_t session_of[WORLD_NODES_MAX];
+        int64_t heard[WORLD_NODES_MAX];
         uint32_t acknowledged;
-        uint32_t session; /* connection counter; confirmations of earlier connections are ignored */
-        int64_t looks;    /* time at which haven-data has first inspected the data */
-        uint64_t looks_life;
-        int64_t busy; /* end of the current startup or rollback */
-        /* The core's instructions: as requested (`wants`), in transit (`told`), and in effect (`obeys`). */
-        bool wants_lead, told_lead, obeys_lead;
-        struct epoch lead_epoch, told_epoch, obeys_epoch;
-        struct cluster_copies told, obeys;
-        int64_t told_at;
-        uint64_t told_life, obeys_life;
-        bool started_said;
+        uint32_t session;  /* connection counter; confirmations of earlier connections are ignored */
+        int64_t probed_at; /* time at which haven-data has first inspected the data */
+        uint64_t probe_incarnation;
+        int64_t busy_until; /* end of the current startup or rollback */
+        /* The core's instructions: as requested (`wants`), in transit (`sent`), and in effect (`applied`). */
+        bool wants_primary, sent_primary, applied_primary;
+        struct epoch wanted_epoch, sent_epoch, applied_epoch;
+        struct replication_instructions sent, applied;
+        int64_t arrives_at;
+        uint64_t sent_incarnation, applied_incarnation;
+        bool start_reported;
         /* Reports to the core. */
-        struct report report[REPORTS_MAX];
+        struct database_report report[REPORTS_MAX];
         uint32_t report_next;
         int64_t report_at, report_arrives;
 };
 
 /* The synchronous set in one version of the replicated state. */
-struct set {
+struct sync_set_version {
         struct version version;
         uint64_t nodes;
 };
 
-struct engines {
+struct sim_database_group {
         uint8_t group;
-        struct engine engine[WORLD_NODES];
-        struct history history;
-        bool any;                 /* some write has been acknowledged */
-        struct place truth;       /* the last acknowledged write */
-        struct epoch newest;      /* newest epoch in which an engine was the primary */
-        bool loss_accepted;       /* an operator has accepted a loss of writes */
-        struct set set[SETS_MAX]; /* ring buffer of the sets in recent versions, from any node */
+        struct sim_database database[WORLD_NODES_MAX];
+        struct timeline_tree history;
+        bool any_acked;                      /* some write has been acknowledged */
+        struct timeline_position last_acked; /* the last acknowledged write */
+        struct epoch newest;                 /* newest epoch in which an engine was the primary */
+        bool loss_accepted;                  /* an operator has accepted a loss of writes */
+        struct sync_set_version
+                set[SYNC_SET_HISTORY_SIZE]; /* ring buffer of the sets in recent versions, from any node */
         uint32_t set_count;
-        struct set current;                    /* the set in the newest committed version */
-        bool parted[WORLD_NODES][WORLD_NODES]; /* replication between two nodes is cut */
+        struct sync_set_version committed_set;      /* the set in the newest committed version */
+        bool cut[WORLD_NODES_MAX][WORLD_NODES_MAX]; /* replication between two nodes is cut */
 };
 
-static struct engine *engine_of(const struct world *w, uint8_t group, uint8_t node)
+static struct sim_database *get_database(const struct world *w, uint8_t group, uint8_t node)
 {
-        return &w->engines[group].engine[node];
+        return &w->databases[group].database[node];
 }
 
-/* Iterates over the node's engines: `for (e = NULL; (e = next_engine(w, node, e)) != NULL;)`. */
-static struct engine *next_engine(const struct world *w, uint8_t node, const struct engine *before)
+/* Iterates over the node's engines: `for (e = NULL; (e = next_database(w, node, e)) != NULL;)`. */
+static struct sim_database *next_database(const struct world *w, uint8_t node,
+                                          const struct sim_database *before)
 {
         uint8_t group = before ? (uint8_t)(before->all->group + 1) : 0;
 
-        return group < w->config.copies ? engine_of(w, group, node) : NULL;
+        return group < w->config.replicated ? get_database(w, group, node) : NULL;
 }
 
 /* Returns the maximum delay between a core and haven-data, in microseconds. */
-static uint32_t edge(const struct world *w)
+static uint32_t max_ipc_delay_us(const struct world *w)
 {
-        return w->config.engines_slow ? 120000 : 10000;
+        return w->config.slow_databases ? 120000 : 10000;
 }
 
-static uint64_t bit(uint8_t node)
+static uint64_t node_bit(uint8_t node)
 {
         return 1ULL << node;
 }
 
-static enum copy_state look(const struct engine *e)
+static enum replica_data_state probe_data_state(const struct sim_database *e)
 {
-        const struct mark *mark = &e->data.mark, *memory = &e->memory;
+        const struct data_marker *mark = &e->data.marker, *memory = &e->recorded_marker;
 
-        if (!e->data.there)
-                return memory->there ? COPY_STALE : COPY_NONE;
-        if (!mark->there || !memory->there)
-                return memory->there ? COPY_STALE : COPY_FOUND;
+        if (!e->data.exists)
+                return memory->exists ? REPLICA_DATA_STALE : REPLICA_DATA_NONE;
+        if (!mark->exists || !memory->exists)
+                return memory->exists ? REPLICA_DATA_STALE : REPLICA_DATA_UNMARKED;
         return epoch_equal(mark->epoch, memory->epoch) && mark->serial == memory->serial &&
-                               history_has(&e->all->history, e->data.place, e->reached)
-                       ? COPY_MARKED
-                       : COPY_STALE;
+                               timeline_contains(&e->all->history, e->data.position, e->recorded_position)
+                       ? REPLICA_DATA_MARKED
+                       : REPLICA_DATA_STALE;
 }
 
 /* --- Checks of I6 --- */
 
-static void story(const struct world *w, const struct engine *e, const char *what)
+static void trace_database(const struct world *w, const struct sim_database *e, const char *what)
 {
         if (w->config.trace)
                 fprintf(w->config.trace,
                         "[%10.3f] %s' engine of group%u %s (at %u.%u, epoch %u.%u, waits %llx)\n",
-                        (double)w->now / 1000, world_name(w, e->node), e->all->group, what,
-                        e->data.place.line, e->data.place.at, e->epoch.term, e->epoch.n,
-                        (unsigned long long)e->waits);
+                        (double)w->now / 1000, world_node_name(w, e->node), e->all->group, what,
+                        e->data.position.timeline, e->data.position.offset, e->epoch.term, e->epoch.n,
+                        (unsigned long long)e->awaited);
 }
 
-static void check_promoted(struct world *w, const struct engine *e)
+static void check_promotion(struct world *w, const struct sim_database *e)
 {
-        struct engines *all = e->all;
+        struct sim_database_group *all = e->all;
 
-        replicas_check_promotion(w, e->node, all->loss_accepted && e->obeys.begin == COPIES_CHOSEN);
+        world_check_promotion(w, e->node,
+                              all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN);
         /* An engine that hung until a newer primary took over is harmless, as no replica confirms its
          * writes. */
         if (epoch_compare(e->epoch, all->newest) < 0)
                 return;
         all->newest = e->epoch;
-        if (all->loss_accepted && e->obeys.begin == COPIES_CHOSEN) {
-                all->truth = e->data.place;
+        if (all->loss_accepted && e->applied.initial_data == INITIAL_DATA_CHOSEN) {
+                all->last_acked = e->data.position;
                 all->loss_accepted = false;
                 /* forget the committed set, whose version may rank above later ones */
-                all->current = (struct set){0};
-        } else if (all->any && !history_has(&all->history, e->data.place, all->truth)) {
-                world_violate(w, VIOLATION_LOST, "an acknowledged write is not where the group is", e->node,
-                              NODE_NONE);
+                all->committed_set = (struct sync_set_version){0};
+        } else if (all->any_acked && !timeline_contains(&all->history, e->data.position, all->last_acked)) {
+                world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                            "an acknowledged write is not where the group is", e->node,
+                                            NODE_NONE);
         }
 }
 
 /* Checks that every member of the committed synchronous set has all acknowledged writes, so that a failover
  * would be safe at any moment. Data that was restored or replaced is exempt (K7). */
-static void check_set(struct world *w, const struct engines *all)
+static void check_sync_set(struct world *w, const struct sim_database_group *all)
 {
-        for (uint64_t left = all->any && !all->loss_accepted ? all->current.nodes : 0; left;
+        for (uint64_t left = all->any_acked && !all->loss_accepted ? all->committed_set.nodes : 0; left;
              left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                const struct engine *e = &all->engine[node];
-                if (look(e) == COPY_MARKED && !history_has(&all->history, e->data.place, all->truth))
-                        world_violate(w, VIOLATION_LOST, "a copy counts that lacks an acknowledged write",
-                                      node, NODE_NONE);
+                const struct sim_database *e = &all->database[node];
+                if (probe_data_state(e) == REPLICA_DATA_MARKED &&
+                    !timeline_contains(&all->history, e->data.position, all->last_acked))
+                        world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                                    "a copy counts that lacks an acknowledged write", node,
+                                                    NODE_NONE);
         }
 }
 
-static void documented(struct world *w, struct engines *all, const struct document *d,
-                       struct version committed)
+static void record_sync_set(struct world *w, struct sim_database_group *all, const struct document *d,
+                            struct version committed)
 {
-        const struct assignment *a = document_group_const(d, world_group_id(all->group));
-        struct set newest = {d->version, a && a->begin == COPIES_KEPT ? a->current : 0};
+        const struct assignment *a = document_find_group_const(d, world_group_id(all->group));
+        struct sync_set_version newest = {d->version,
+                                          a && a->initial_data == INITIAL_DATA_MARKED ? a->sync_set : 0};
 
-        if (!version_equal(all->set[(all->set_count + SETS_MAX - 1) % SETS_MAX].version, d->version))
-                all->set[all->set_count++ % SETS_MAX] = newest;
-        for (uint32_t i = 0; i < SETS_MAX && version_compare(committed, all->current.version) > 0; i++)
+        if (!version_equal(
+                    all->set[(all->set_count + SYNC_SET_HISTORY_SIZE - 1) % SYNC_SET_HISTORY_SIZE].version,
+                    d->version))
+                all->set[all->set_count++ % SYNC_SET_HISTORY_SIZE] = newest;
+        for (uint32_t i = 0;
+             i < SYNC_SET_HISTORY_SIZE && version_compare(committed, all->committed_set.version) > 0; i++)
                 if (version_equal(all->set[i].version, committed)) {
-                        all->current = all->set[i];
-                        check_set(w, all);
+                        all->committed_set = all->set[i];
+                        check_sync_set(w, all);
                 }
 }
 
-void engines_documented(struct world *w, const struct document *d, struct version committed)
+void sim_db_record_sync_sets(struct world *w, const struct document *d, struct version committed)
 {
-        for (uint8_t g = 0; g < w->config.copies; g++)
-                documented(w, &w->engines[g], d, committed);
+        for (uint8_t g = 0; g < w->config.replicated; g++)
+                record_sync_set(w, &w->databases[g], d, committed);
 }
 
-static void acknowledge(struct world *w, struct engine *e, uint32_t at)
+static void acknowledge_write(struct world *w, struct sim_database *e, uint32_t at)
 {
-        struct engines *all = e->all;
-        struct place write = {e->data.place.line, at};
+        struct sim_database_group *all = e->all;
+        struct timeline_position write = {e->data.position.timeline, at};
 
         e->acknowledged = at;
-        world_note_write(w, all->group);
-        replicas_check_write(w, e->node, e->waits);
-        if (all->any && history_has(&all->history, all->truth, write))
+        world_record_acked_write(w, all->group);
+        world_check_strict_write(w, e->node, e->awaited);
+        if (all->any_acked && timeline_contains(&all->history, all->last_acked, write))
                 return;
-        if (all->any && !history_has(&all->history, write, all->truth) && !all->loss_accepted)
-                world_violate(w, VIOLATION_LOST, "a write is acknowledged beside another", e->node,
-                              NODE_NONE);
+        if (all->any_acked && !timeline_contains(&all->history, write, all->last_acked) &&
+            !all->loss_accepted)
+                world_record_node_violation(w, VIOLATION_LOST_WRITE, "a write is acknowledged beside another",
+                                            e->node, NODE_NONE);
         for (uint8_t i = 0; i < w->config.nodes; i++) {
-                const struct engine *other = &all->engine[i];
-                if (other != e && other->leads && epoch_compare(other->epoch, e->epoch) > 0 &&
-                    !history_has(&all->history, other->data.place, write))
-                        world_violate(w, VIOLATION_LOST,
-                                      "a former owner acknowledges what its successor lacks", e->node, i);
+                const struct sim_database *other = &all->database[i];
+                if (other != e && other->is_primary && epoch_compare(other->epoch, e->epoch) > 0 &&
+                    !timeline_contains(&all->history, other->data.position, write))
+                        world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                                    "a former owner acknowledges what its successor lacks",
+                                                    e->node, i);
         }
-        all->any = true;
-        all->truth = write;
-        check_set(w, all);
+        all->any_acked = true;
+        all->last_acked = write;
+        check_sync_set(w, all);
 }
 
 /* --- The primary --- */
 
-static void wait_for(struct engine *e, uint64_t nodes)
+static void set_awaited_replicas(struct sim_database *e, uint64_t nodes)
 {
-        for (uint64_t new = nodes & ~e->waits; new; new &= new - 1)
-                e->began[__builtin_ctzll(new)] = e->data.place.at;
-        e->waits = nodes;
+        for (uint64_t new = nodes & ~e->awaited; new; new &= new - 1)
+                e->began[__builtin_ctzll(new)] = e->data.position.offset;
+        e->awaited = nodes;
 }
 
-static bool answers(const struct world *w, const struct engine *e, uint8_t node)
+static bool is_replica_responsive(const struct world *w, const struct sim_database *e, uint8_t node)
 {
-        return w->now - e->heard[node] < LATELY_US;
+        return w->now - e->heard[node] < RESPONSIVE_WINDOW_US;
 }
 
-static uint32_t confirmed(const struct engine *e, uint8_t node)
+static uint32_t confirmed_position(const struct sim_database *e, uint8_t node)
 {
-        struct place p = e->confirmed[node];
+        struct timeline_position p = e->confirmed[node];
 
-        return e->heard[node] && history_has(&e->all->history, e->data.place, p) ? p.at : 0;
+        return e->heard[node] && timeline_contains(&e->all->history, e->data.position, p) ? p.offset : 0;
 }
 
 /* Updates the replicas for which the primary waits. A replica in `may_join` is added once it has nearly
  * caught up, and stays until the core removes it. */
-static void apply_wait(struct world *w, struct engine *e)
+static void update_awaited_replicas(struct world *w, struct sim_database *e)
 {
-        uint64_t nodes = e->obeys.wait & ~e->obeys.may_join;
+        uint64_t nodes = e->applied.wait & ~e->applied.may_join;
 
-        for (uint64_t left = e->obeys.wait & e->obeys.may_join; left; left &= left - 1) {
+        for (uint64_t left = e->applied.wait & e->applied.may_join; left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                if (e->waits & bit(node) ||
-                    (answers(w, e, node) && confirmed(e, node) + NEAR >= e->data.place.at))
-                        nodes |= bit(node);
+                if (e->awaited & node_bit(node) ||
+                    (is_replica_responsive(w, e, node) &&
+                     confirmed_position(e, node) + JOIN_LAG_MAX >= e->data.position.offset))
+                        nodes |= node_bit(node);
         }
-        replicas_check_wait(w, e->node, nodes);
-        wait_for(e, nodes);
+        world_check_awaited_replicas(w, e->node, nodes);
+        set_awaited_replicas(e, nodes);
 }
 
-static void write_some(struct world *w, struct engine *e)
+static void simulate_writes(struct world *w, struct sim_database *e)
 {
-        uint32_t kept = e->data.place.at + world_random(w, 4);
+        uint32_t kept = e->data.position.offset + world_random(w, 4);
 
-        e->data.place.at = kept;
-        for (uint64_t left = e->waits; left; left &= left - 1) {
-                uint32_t theirs = confirmed(e, (uint8_t)__builtin_ctzll(left));
+        e->data.position.offset = kept;
+        for (uint64_t left = e->awaited; left; left &= left - 1) {
+                uint32_t theirs = confirmed_position(e, (uint8_t)__builtin_ctzll(left));
                 kept = theirs < kept ? theirs : kept;
         }
-        if (kept > e->acknowledged && (e->waits || !e->obeys.strict))
-                acknowledge(w, e, kept);
+        if (kept > e->acknowledged && (e->awaited || !e->applied.strict))
+                acknowledge_write(w, e, kept);
 }
 
-static void halt(struct world *w, struct engine *e, const char *why)
+static void stop_primary(struct world *w, struct sim_database *e, const char *why)
 {
-        if (!e->leads)
+        if (!e->is_primary)
                 return;
-        story(w, e, why);
-        e->leads = false;
-        e->left = e->epoch;
-        e->waits = 0;
+        trace_database(w, e, why);
+        e->is_primary = false;
+        e->ended_epoch = e->epoch;
+        e->awaited = 0;
         e->session++;
 }
 
-static void write_mark(struct engine *e)
+static void write_marker(struct sim_database *e)
 {
-        e->data.mark = e->memory = (struct mark){true, e->obeys.epoch, e->obeys.serial};
-        e->reached = e->data.place;
+        e->data.marker = e->recorded_marker = (struct data_marker){true, e->applied.epoch, e->applied.serial};
+        e->recorded_position = e->data.position;
 }
 
 /* Makes the engine the primary. Returns false if the engine cannot be the primary in this epoch. */
-static bool promote(struct world *w, struct engine *e)
+static bool promote_to_primary(struct world *w, struct sim_database *e)
 {
-        if (epoch_compare(e->obeys_epoch, e->left) <= 0 ||
-            (e->obeys.begin == COPIES_KEPT && look(e) != COPY_MARKED))
+        if (epoch_compare(e->applied_epoch, e->ended_epoch) <= 0 ||
+            (e->applied.initial_data == INITIAL_DATA_MARKED && probe_data_state(e) != REPLICA_DATA_MARKED))
                 return false;
-        if (!e->data.there && e->obeys.begin == COPIES_EMPTY && e->memory.there)
+        if (!e->data.exists && e->applied.initial_data == INITIAL_DATA_EMPTY && e->recorded_marker.exists)
                 return false;
-        e->data.there = true;
+        e->data.exists = true;
         /* Write the marker before the first write, or a new, empty database could replace this one. */
-        if (e->obeys.mark)
-                write_mark(e);
+        if (e->applied.may_mark)
+                write_marker(e);
         memset(e->heard, 0, sizeof(e->heard));
-        e->waits = 0;
-        apply_wait(w, e); /* before the first write (K4) */
-        e->epoch = e->obeys_epoch;
-        e->acknowledged = e->data.place.at;
-        check_promoted(w, e);
-        history_branch(&e->all->history, &e->data.place);
-        e->leads = true;
-        story(w, e, "leads");
+        e->awaited = 0;
+        update_awaited_replicas(w, e); /* before the first write (K4) */
+        e->epoch = e->applied_epoch;
+        e->acknowledged = e->data.position.offset;
+        check_promotion(w, e);
+        timeline_fork(&e->all->history, &e->data.position);
+        e->is_primary = true;
+        trace_database(w, e, "leads");
         return true;
 }
 
-static struct held *held_of(const struct world *w, const struct engine *e)
+static struct sim_group_state *get_group_state(const struct world *w, const struct sim_database *e)
 {
         return &w->machine[e->node].held[e->all->group];
 }
 
-static void tell_group(struct world *w, const struct engine *e, enum cluster_event_kind kind, span more)
+static void report_group_result(struct world *w, const struct sim_database *e, enum cluster_event_type kind,
+                                span more)
 {
-        world_happen(w, span_add(more, span_us(world_random(w, 2000))),
-                     (struct happening){.kind = HAPPEN_GROUP,
-                                        .node = e->node,
-                                        .life = held_of(w, e)->job,
-                                        .serial = (uint32_t)w->machine[e->node].life,
-                                        .group = e->all->group,
-                                        .epoch = held_of(w, e)->epoch,
-                                        .result = kind});
+        world_schedule_event(w, span_add(more, span_us(world_random(w, 2000))),
+                             (struct sim_event){.type = SIM_EV_GROUP_RESULT,
+                                                .node = e->node,
+                                                .incarnation = get_group_state(w, e)->job,
+                                                .serial = (uint32_t)w->machine[e->node].incarnation,
+                                                .group = e->all->group,
+                                                .epoch = get_group_state(w, e)->epoch,
+                                                .result = kind});
 }
 
 /* Promotes the engine, and reports the result as that of the group's start. The group counts as started only
  * when all its resources have started, so the database may accept writes long before that. */
-static void try_to_lead(struct world *w, struct engine *e)
+static void try_promotion(struct world *w, struct sim_database *e)
 {
         /* the engine is still the primary under an earlier epoch */
-        if (e->leads && !epoch_equal(e->epoch, e->obeys_epoch)) {
-                halt(w, e, "ends its epoch for another");
-                e->busy = w->now + world_random(w, 20000);
+        if (e->is_primary && !epoch_equal(e->epoch, e->applied_epoch)) {
+                stop_primary(w, e, "ends its epoch for another");
+                e->busy_until = w->now + world_random(w, 20000);
         }
-        bool leads = e->leads || (w->now >= e->busy && promote(w, e));
-        if (e->started_said || (!leads && w->now < e->busy))
+        bool leads = e->is_primary || (w->now >= e->busy_until && promote_to_primary(w, e));
+        if (e->start_reported || (!leads && w->now < e->busy_until))
                 return;
-        e->started_said = true;
+        e->start_reported = true;
         if (leads)
-                tell_group(w, e, CLUSTER_EV_STARTED, w->machine[e->node].trouble.start_more);
+                report_group_result(w, e, CLUSTER_EV_STARTED, w->machine[e->node].faults.start_delay);
         else
-                tell_group(w, e, CLUSTER_EV_ENDED, SPAN_ZERO);
+                report_group_result(w, e, CLUSTER_EV_EPOCH_ENDED, SPAN_ZERO);
 }
 
 /* --- A replica --- */
 
-static bool reaches(const struct world *w, const struct engines *all, uint8_t from, uint8_t to)
+static bool is_reachable(const struct world *w, const struct sim_database_group *all, uint8_t from,
+                         uint8_t to)
 {
-        return !world_cut_off(w, from, to) && !world_cut_off(w, to, from) && !all->parted[from][to];
+        return !world_all_links_cut(w, from, to) && !world_all_links_cut(w, to, from) && !all->cut[from][to];
 }
 
-static bool stands_still(const struct machine *m)
+static bool is_off_or_paused(const struct machine *m)
 {
         return !m->powered || (m->paused && m->supervisor_paused);
 }
 
-static void follow(struct world *w, struct engine *e, uint8_t owner)
+static void replicate_from_primary(struct world *w, struct sim_database *e, uint8_t owner)
 {
-        const struct engine *o = &e->all->engine[owner];
+        const struct sim_database *o = &e->all->database[owner];
 
-        if (!o->leads || stands_still(&w->machine[owner]) || !reaches(w, e->all, e->node, owner) ||
-            w->now < e->busy)
+        if (!o->is_primary || is_off_or_paused(&w->machine[owner]) ||
+            !is_reachable(w, e->all, e->node, owner) || w->now < e->busy_until)
                 return;
         /* Ignore instructions that are older than those last followed. Returning to an earlier primary would
          * roll back writes that this replica has confirmed since (K8). */
-        if (version_compare(e->obeys.version, e->followed) < 0)
+        if (version_compare(e->applied.version, e->upstream_version) < 0)
                 return;
-        e->followed = e->obeys.version;
-        struct place both = history_meet(&e->all->history, e->data.place, o->data.place);
+        e->upstream_version = e->applied.version;
+        struct timeline_position both =
+                timeline_common_ancestor(&e->all->history, e->data.position, o->data.position);
         /* no data yet, or writes that the primary lacks (K8) */
-        if (!e->data.there || both.at < e->data.place.at) {
-                if (e->data.there)
-                        story(w, e, "takes back what only it has");
+        if (!e->data.exists || both.offset < e->data.position.offset) {
+                if (e->data.exists)
+                        trace_database(w, e, "takes back what only it has");
                 /* A valid marker stays valid after the rollback, because no acknowledged write is
                  * discarded. */
-                struct mark mark = look(e) == COPY_MARKED ? e->data.mark : (struct mark){0};
-                e->data = (struct data){.there = true, .place = both, .mark = mark};
-                if (mark.there)
-                        e->reached = both;
+                struct data_marker mark =
+                        probe_data_state(e) == REPLICA_DATA_MARKED ? e->data.marker : (struct data_marker){0};
+                e->data = (struct database_files){.exists = true, .position = both, .marker = mark};
+                if (mark.exists)
+                        e->recorded_position = both;
                 e->session++;
-                e->busy = w->now + world_random(w, 60000);
+                e->busy_until = w->now + world_random(w, 60000);
                 return;
         }
-        e->data.place = history_up_to(&e->all->history, o->data.place, e->data.place.at + world_random(w, 8));
-        world_happen(w, world_random_span(w, w->config.delay_min, w->config.delay_max),
-                     (struct happening){.kind = HAPPEN_CONFIRM,
-                                        .node = owner,
-                                        .from = e->node,
-                                        .group = e->all->group,
-                                        .serial = e->session,
-                                        .epoch = {e->data.place.line, e->data.place.at}});
+        e->data.position = timeline_position_at(&e->all->history, o->data.position,
+                                                e->data.position.offset + world_random(w, 8));
+        world_schedule_event(
+                w, world_random_span(w, w->config.delay_min, w->config.delay_max),
+                (struct sim_event){.type = SIM_EV_DB_CONFIRM,
+                                   .node = owner,
+                                   .from = e->node,
+                                   .group = e->all->group,
+                                   .serial = e->session,
+                                   .epoch = {e->data.position.timeline, e->data.position.offset}});
 }
 
-void engine_on_confirm(struct world *w, const struct happening *h)
+void sim_db_on_confirm(struct world *w, const struct sim_event *h)
 {
-        struct engine *e = engine_of(w, h->group, h->node);
+        struct sim_database *e = get_database(w, h->group, h->node);
 
-        if (!e->leads || !reaches(w, e->all, h->node, h->from) || h->serial < e->session_of[h->from])
+        if (!e->is_primary || !is_reachable(w, e->all, h->node, h->from) ||
+            h->serial < e->session_of[h->from])
                 return;
         e->session_of[h->from] = h->serial;
-        e->confirmed[h->from] = (struct place){h->epoch.term, h->epoch.n};
+        e->confirmed[h->from] = (struct timeline_position){h->epoch.term, h->epoch.n};
         e->heard[h->from] = w->now;
 }
 
 /* --- haven-data, between the core and the engine --- */
 
-static void told(struct world *w, const struct machine *m, struct engine *e)
+static void send_instructions(struct world *w, const struct machine *m, struct sim_database *e)
 {
-        if (machine_group(w, m, e->all->group) < 0)
+        if (machine_group_index(w, m, e->all->group) < 0)
                 return;
-        struct cluster_copies now = cluster_copies(m->brain, e->all->group);
-        if (e->told_life == m->life && e->told.revision == now.revision && e->told_lead == e->wants_lead &&
-            epoch_equal(e->told_epoch, e->lead_epoch))
+        struct replication_instructions now = cluster_replication_instructions(m->cluster, e->all->group);
+        if (e->sent_incarnation == m->incarnation && e->sent.revision == now.revision &&
+            e->sent_primary == e->wants_primary && epoch_equal(e->sent_epoch, e->wanted_epoch))
                 return;
-        if (e->told_at <= w->now)
-                e->told_at = w->now + world_random(w, edge(w));
-        e->told = now;
-        e->told_life = m->life;
-        e->told_lead = e->wants_lead;
-        e->told_epoch = e->lead_epoch;
+        if (e->arrives_at <= w->now)
+                e->arrives_at = w->now + world_random(w, max_ipc_delay_us(w));
+        e->sent = now;
+        e->sent_incarnation = m->incarnation;
+        e->sent_primary = e->wants_primary;
+        e->sent_epoch = e->wanted_epoch;
 }
 
-void engine_told(struct world *w, struct machine *m)
+void sim_db_send_instructions(struct world *w, struct machine *m)
 {
-        for (struct engine *e = NULL; (e = next_engine(w, machine_index(w, m), e)) != NULL;)
-                told(w, m, e);
+        for (struct sim_database *e = NULL; (e = next_database(w, machine_index(w, m), e)) != NULL;)
+                send_instructions(w, m, e);
 }
 
-static void obey(struct world *w, const struct machine *m, struct engine *e)
+static void apply_instructions(struct world *w, const struct machine *m, struct sim_database *e)
 {
-        if (!m->core_up || e->told_life != m->life || w->now < e->told_at)
+        if (!m->core_up || e->sent_incarnation != m->incarnation || w->now < e->arrives_at)
                 return; /* the previous instructions stay in effect */
-        if (e->obeys_lead && !e->told_lead)
-                e->busy = w->now + world_random(w, 30000);
+        if (e->applied_primary && !e->sent_primary)
+                e->busy_until = w->now + world_random(w, 30000);
         /* Each attempt to join has its own position, even if the primary never stopped waiting (K1). */
-        for (uint64_t new = e->told.may_join & ~e->obeys.may_join; new; new &= new - 1)
-                e->began[__builtin_ctzll(new)] = e->data.place.at;
-        e->obeys = e->told;
-        e->obeys_lead = e->told_lead;
-        e->obeys_epoch = e->told_epoch;
-        e->obeys_life = e->told_life;
-        if (!e->obeys_lead)
-                halt(w, e, "is told to follow");
-        if (e->obeys.mark && e->data.there && (e->leads || !e->obeys_lead)) {
-                write_mark(e);
-                check_set(w, e->all);
+        for (uint64_t new = e->sent.may_join & ~e->applied.may_join; new; new &= new - 1)
+                e->began[__builtin_ctzll(new)] = e->data.position.offset;
+        e->applied = e->sent;
+        e->applied_primary = e->sent_primary;
+        e->applied_epoch = e->sent_epoch;
+        e->applied_incarnation = e->sent_incarnation;
+        if (!e->applied_primary)
+                stop_primary(w, e, "is told to follow");
+        if (e->applied.may_mark && e->data.exists && (e->is_primary || !e->applied_primary)) {
+                write_marker(e);
+                check_sync_set(w, e->all);
         }
 }
 
-static bool is_same(const struct copies_seen *a, const struct copies_seen *b)
+static bool reports_equal(const struct primary_report *a, const struct primary_report *b)
 {
-        return a->revision == b->revision && a->waits == b->waits && a->complete == b->complete &&
-               a->answers == b->answers;
+        return a->revision == b->revision && a->awaited == b->awaited && a->caught_up == b->caught_up &&
+               a->responsive == b->responsive;
 }
 
-static void report(struct world *w, const struct machine *m, struct engine *e)
+static void send_report(struct world *w, const struct machine *m, struct sim_database *e)
 {
-        struct report *was = &e->report[(e->report_next + REPORTS_MAX - 1) % REPORTS_MAX];
-        struct report r = {.state = look(e), .place = e->data.place, .leads = e->leads, .epoch = e->epoch};
+        struct database_report *was = &e->report[(e->report_next + REPORTS_MAX - 1) % REPORTS_MAX];
+        struct database_report r = {.state = probe_data_state(e),
+                                    .position = e->data.position,
+                                    .is_primary = e->is_primary,
+                                    .epoch = e->epoch};
 
         if (!m->core_up)
                 return;
-        if (e->looks_life != m->life) {
-                e->looks_life = m->life;
-                e->looks = w->now + world_random(w, 300000);
+        if (e->probe_incarnation != m->incarnation) {
+                e->probe_incarnation = m->incarnation;
+                e->probed_at = w->now + world_random(w, 300000);
         }
-        if (w->now < e->looks)
+        if (w->now < e->probed_at)
                 return;
-        r.life = m->life;
-        r.seen.revision = e->obeys_life == m->life ? e->obeys.revision : 0;
-        r.seen.waits = e->waits;
+        r.incarnation = m->incarnation;
+        r.replicas.revision = e->applied_incarnation == m->incarnation ? e->applied.revision : 0;
+        r.replicas.awaited = e->awaited;
         for (uint8_t i = 0; i < w->config.nodes; i++) {
-                if (i == e->node || !answers(w, e, i))
+                if (i == e->node || !is_replica_responsive(w, e, i))
                         continue;
-                r.seen.answers |= bit(i);
-                if (e->waits & bit(i) && confirmed(e, i) >= e->began[i])
-                        r.seen.complete |= bit(i);
+                r.replicas.responsive |= node_bit(i);
+                if (e->awaited & node_bit(i) && confirmed_position(e, i) >= e->began[i])
+                        r.replicas.caught_up |= node_bit(i);
         }
-        bool same = was->life == r.life && was->state == r.state && was->leads == r.leads &&
-                    epoch_equal(was->epoch, r.epoch) && is_same(&was->seen, &r.seen);
-        if (same && w->now - e->report_at < REPORT_US)
+        bool same = was->incarnation == r.incarnation && was->state == r.state &&
+                    was->is_primary == r.is_primary && epoch_equal(was->epoch, r.epoch) &&
+                    reports_equal(&was->replicas, &r.replicas);
+        if (same && w->now - e->report_at < REPORT_INTERVAL_US)
                 return;
         e->report_at = w->now;
-        int64_t arrives = w->now + world_random(w, edge(w) / 2);
+        int64_t arrives = w->now + world_random(w, max_ipc_delay_us(w) / 2);
         e->report_arrives = arrives > e->report_arrives ? arrives : e->report_arrives;
         e->report[e->report_next % REPORTS_MAX] = r;
-        world_happen(w, span_us(e->report_arrives - w->now),
-                     (struct happening){.kind = HAPPEN_REPORT,
-                                        .node = e->node,
-                                        .group = e->all->group,
-                                        .life = m->life,
-                                        .serial = e->report_next++});
+        world_schedule_event(w, span_us(e->report_arrives - w->now),
+                             (struct sim_event){.type = SIM_EV_DB_REPORT,
+                                                .node = e->node,
+                                                .group = e->all->group,
+                                                .incarnation = m->incarnation,
+                                                .serial = e->report_next++});
 }
 
-void engine_on_report(struct world *w, const struct happening *h)
+void sim_db_on_report(struct world *w, const struct sim_event *h)
 {
         struct machine *m = &w->machine[h->node];
-        const struct engine *e = engine_of(w, h->group, h->node);
-        struct report r = e->report[h->serial % REPORTS_MAX];
+        const struct sim_database *e = get_database(w, h->group, h->node);
+        struct database_report r = e->report[h->serial % REPORTS_MAX];
 
-        if (!m->core_up || h->life != m->life || r.life != h->life || machine_group(w, m, h->group) < 0)
+        if (!m->core_up || h->incarnation != m->incarnation || r.incarnation != h->incarnation ||
+            machine_group_index(w, m, h->group) < 0)
                 return;
         if (m->paused) {
-                world_happen(w, span_ms(1), *h);
+                world_schedule_event(w, span_ms(1), *h);
                 return;
         }
         machine_step(w, m,
-                     &(struct cluster_event){.kind = CLUSTER_EV_COPY_STATE,
+                     &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
                                              .group = h->group,
-                                             .copy = r.state,
-                                             .position = r.place.at});
-        if (r.leads)
+                                             .replica_state = r.state,
+                                             .position = r.position.offset});
+        if (r.is_primary)
                 machine_step(w, m,
-                             &(struct cluster_event){.kind = CLUSTER_EV_COPIES,
+                             &(struct cluster_event){.type = CLUSTER_EV_PRIMARY_REPORT,
                                                      .group = h->group,
                                                      .epoch = r.epoch,
-                                                     .seen = r.seen});
+                                                     .primary_report = r.replicas});
 }
 
-void engine_on_turn(struct world *w, const struct happening *h)
+void sim_db_on_tick(struct world *w, const struct sim_event *h)
 {
         struct machine *m = &w->machine[h->node];
-        struct engine *e = engine_of(w, h->group, h->node);
+        struct sim_database *e = get_database(w, h->group, h->node);
 
-        world_happen(w, span_us(4000 + world_random(w, 16000)), *h);
-        if (stands_still(m))
+        world_schedule_event(w, span_us(4000 + world_random(w, 16000)), *h);
+        if (is_off_or_paused(m))
                 return;
-        obey(w, m, e);
-        if (e->obeys_lead && !e->started_said && !held_of(w, e)->waiting && m->core_up && w->now >= e->looks)
-                try_to_lead(w, e);
-        if (e->leads) {
-                apply_wait(w, e);
-                write_some(w, e);
-        } else if (!e->obeys_lead && e->obeys.follow != NODE_NONE && e->obeys.revision) {
-                follow(w, e, e->obeys.follow);
+        apply_instructions(w, m, e);
+        if (e->applied_primary && !e->start_reported && !get_group_state(w, e)->waiting && m->core_up &&
+            w->now >= e->probed_at)
+                try_promotion(w, e);
+        if (e->is_primary) {
+                update_awaited_replicas(w, e);
+                simulate_writes(w, e);
+        } else if (!e->applied_primary && e->applied.upstream != NODE_NONE && e->applied.revision) {
+                replicate_from_primary(w, e, e->applied.upstream);
         }
-        if (look(e) == COPY_MARKED)
-                e->reached = e->data.place;
-        report(w, m, e);
+        if (probe_data_state(e) == REPLICA_DATA_MARKED)
+                e->recorded_position = e->data.position;
+        send_report(w, m, e);
 }
 
 /* --- Requests from the core --- */
 
-void engine_lead(struct world *w, struct machine *m, uint8_t g, struct epoch epoch)
+void sim_db_request_promotion(struct world *w, struct machine *m, uint8_t g, struct epoch epoch)
 {
-        struct engine *e = engine_of(w, g, machine_index(w, m));
+        struct sim_database *e = get_database(w, g, machine_index(w, m));
 
-        e->wants_lead = true;
-        e->lead_epoch = epoch;
-        e->started_said = false;
+        e->wants_primary = true;
+        e->wanted_epoch = epoch;
+        e->start_reported = false;
 }
 
-void engine_leave(struct world *w, struct machine *m, uint8_t g)
+void sim_db_request_demotion(struct world *w, struct machine *m, uint8_t g)
 {
-        engine_of(w, g, machine_index(w, m))->wants_lead = false;
+        get_database(w, g, machine_index(w, m))->wants_primary = false;
 }
 
-void engine_stopped(struct world *w, struct machine *m, uint8_t g)
+void sim_db_on_group_stopped(struct world *w, struct machine *m, uint8_t g)
 {
-        struct engine *e = engine_of(w, g, machine_index(w, m));
+        struct sim_database *e = get_database(w, g, machine_index(w, m));
 
-        e->obeys_lead = false;
-        halt(w, e, "has stopped");
+        e->applied_primary = false;
+        stop_primary(w, e, "has stopped");
 }
 
 /* --- Startup and shutdown --- */
 
-void engine_power_off(struct world *w, struct machine *m)
+void sim_db_power_off(struct world *w, struct machine *m)
 {
-        for (struct engine *e = NULL; (e = next_engine(w, machine_index(w, m), e)) != NULL;) {
-                halt(w, e, "loses its power");
+        for (struct sim_database *e = NULL; (e = next_database(w, machine_index(w, m), e)) != NULL;) {
+                stop_primary(w, e, "loses its power");
                 e->session++;
-                e->wants_lead = e->obeys_lead = false;
-                e->obeys = (struct cluster_copies){.follow = NODE_NONE};
-                e->busy = w->now + LATELY_US * 2; /* a boot takes longer than failure detection */
+                e->wants_primary = e->applied_primary = false;
+                e->applied = (struct replication_instructions){.upstream = NODE_NONE};
+                e->busy_until =
+                        w->now + RESPONSIVE_WINDOW_US * 2; /* a boot takes longer than failure detection */
         }
 }
 
-static void begin(struct world *w, uint8_t g)
+static void init_database_group(struct world *w, uint8_t g)
 {
-        struct engines *all = &w->engines[g];
+        struct sim_database_group *all = &w->databases[g];
 
         all->group = g;
-        history_branch(&all->history, &(struct place){0, 0});
+        timeline_fork(&all->history, &(struct timeline_position){0, 0});
         for (uint8_t i = 0; i < w->config.nodes; i++) {
-                all->engine[i].all = all;
-                all->engine[i].node = i;
-                all->engine[i].obeys.follow = NODE_NONE;
-                world_happen(w, span_us(world_random(w, 20000)),
-                             (struct happening){.kind = HAPPEN_ENGINE, .node = i, .group = g});
+                all->database[i].all = all;
+                all->database[i].node = i;
+                all->database[i].applied.upstream = NODE_NONE;
+                world_schedule_event(w, span_us(world_random(w, 20000)),
+                                     (struct sim_event){.type = SIM_EV_DB_TICK, .node = i, .group = g});
         }
 }
 
-void engines_begin(struct world *w)
+void sim_db_create_all(struct world *w)
 {
-        if (!w->config.copies)
+        if (!w->config.replicated)
                 return;
-        w->engines = calloc(w->config.copies, sizeof(*w->engines));
-        assert(w->engines);
-        for (uint8_t g = 0; g < w->config.copies; g++)
-                begin(w, g);
+        w->databases = calloc(w->config.replicated, sizeof(*w->databases));
+        assert(w->databases);
+        for (uint8_t g = 0; g < w->config.replicated; g++)
+                init_database_group(w, g);
 }
 
-void engines_end(struct world *w)
+void sim_db_destroy_all(struct world *w)
 {
-        for (uint8_t g = 0; g < w->config.copies; g++)
-                history_end(&w->engines[g].history);
-        free(w->engines);
+        for (uint8_t g = 0; g < w->config.replicated; g++)
+                timeline_tree_free(&w->databases[g].history);
+        free(w->databases);
 }
 
 /* --- Faults --- */
 
-void world_break_engine(struct world *w, uint8_t node)
+void world_crash_database(struct world *w, uint8_t node)
 {
         struct machine *m = &w->machine[node];
-        struct engine *e;
+        struct sim_database *e;
 
-        if (!w->config.copies || !m->powered)
+        if (!w->config.replicated || !m->powered)
                 return;
-        e = engine_of(w, 0, node);
-        bool led = e->leads;
-        halt(w, e, "crashes");
+        e = get_database(w, 0, node);
+        bool led = e->is_primary;
+        stop_primary(w, e, "crashes");
         e->session++;
-        e->busy = w->now + world_random(w, 100000);
+        e->busy_until = w->now + world_random(w, 100000);
         if (led && m->core_up && (m->held[0].exclusive || m->held[0].frozen) && !m->held[0].stopping &&
             epoch_equal(e->epoch, m->held[0].epoch))
-                tell_group(w, e, CLUSTER_EV_ENDED, SPAN_ZERO);
+                report_group_result(w, e, CLUSTER_EV_EPOCH_ENDED, SPAN_ZERO);
 }
 
-void world_part_engines(struct world *w, uint8_t a, uint8_t b, bool parted)
+void world_cut_replication(struct world *w, uint8_t a, uint8_t b, bool parted)
 {
-        for (uint8_t g = 0; g < w->config.copies; g++)
-                w->engines[g].parted[a][b] = w->engines[g].parted[b][a] = parted;
+        for (uint8_t g = 0; g < w->config.replicated; g++)
+                w->databases[g].cut[a][b] = w->databases[g].cut[b][a] = parted;
 }
 
-void world_keep_copy(struct world *w, uint8_t node)
+void world_back_up_data(struct world *w, uint8_t node)
 {
-        if (!w->config.copies)
+        if (!w->config.replicated)
                 return;
-        engine_of(w, 0, node)->kept = engine_of(w, 0, node)->data;
-        engine_of(w, 0, node)->has_kept = true;
+        get_database(w, 0, node)->backup = get_database(w, 0, node)->data;
+        get_database(w, 0, node)->has_backup = true;
 }
 
-bool world_restore_copy(struct world *w, uint8_t node, bool nothing)
+bool world_restore_data(struct world *w, uint8_t node, bool nothing)
 {
-        struct engine *e = w->config.copies ? engine_of(w, 0, node) : NULL;
+        struct sim_database *e = w->config.replicated ? get_database(w, 0, node) : NULL;
 
-        if (!e || w->machine[node].powered || (!nothing && !e->has_kept))
+        if (!e || w->machine[node].powered || (!nothing && !e->has_backup))
                 return false;
-        e->data = e->kept;
+        e->data = e->backup;
         if (nothing)
-                e->data = (struct data){0};
-        story(w, e, nothing ? "has lost its data" : "has its data from a backup");
+                e->data = (struct database_files){0};
+        trace_database(w, e, nothing ? "has lost its data" : "has its data from a backup");
         return true;
 }
 
-void engine_forget(struct world *w, uint8_t node)
+void sim_db_erase_node_records(struct world *w, uint8_t node)
 {
-        for (struct engine *e = NULL; (e = next_engine(w, node, e)) != NULL;) {
-                e->memory = (struct mark){0};
-                e->followed = (struct version){0};
-                e->left = (struct epoch){0};
-                story(w, e, "is remembered by nobody");
+        for (struct sim_database *e = NULL; (e = next_database(w, node, e)) != NULL;) {
+                e->recorded_marker = (struct data_marker){0};
+                e->upstream_version = (struct version){0};
+                e->ended_epoch = (struct epoch){0};
+                trace_database(w, e, "is remembered by nobody");
         }
 }
 
-void world_accept_loss(struct world *w)
+void world_allow_data_loss(struct world *w)
 {
-        if (w->config.copies)
-                w->engines->loss_accepted = true;
+        if (w->config.replicated)
+                w->databases->loss_accepted = true;
 }
 
-uint32_t world_acknowledged(const struct world *w, uint8_t group)
+uint32_t world_acked_write_count(const struct world *w, uint8_t group)
 {
-        return w->engines[group].truth.at;
+        return w->databases[group].last_acked.offset;
 }

@@ -19,245 +19,245 @@ struct sector {
         uint8_t document[DOCUMENT_BYTES_MAX];
 };
 
-enum progress { PROGRESS_TICK, PROGRESS_LAND, PROGRESS_READ, PROGRESS_DONE };
+enum io_phase { IO_PHASE_TICK, IO_PHASE_WRITE, IO_PHASE_READ, IO_PHASE_DONE };
 
 /* The haven-disk process of one node. It performs one operation at a time, even if the core restarts. */
-struct station {
+struct disk_process {
         struct disk_voter voter;
-        uint64_t life; /* `life` of the core that owns the voter */
-        bool busy;     /* an operation is in progress, perhaps from an earlier core */
-        uint32_t number;
-        bool writing; /* the write has not reached the disk yet */
-        bool lands;   /* the write will reach the disk completely */
-        bool tears;   /* the write will leave a torn sector */
-        bool wrote;   /* the write will be reported as successful */
-        bool fails;   /* the read will fail */
-        struct sector on_its_way;
-        unsigned which;
+        uint64_t incarnation; /* `incarnation` of the core that owns the voter */
+        bool busy;            /* an operation is in progress, perhaps from an earlier core */
+        uint32_t operation_id;
+        bool writing;      /* the write has not reached the disk yet */
+        bool will_persist; /* the write will reach the disk completely */
+        bool will_tear;    /* the write will leave a torn sector */
+        bool wrote;        /* the write will be reported as successful */
+        bool read_fails;   /* the read will fail */
+        struct sector pending;
+        unsigned slot;
         struct voter_result result;
         /* the replicated state read from each node's sector */
-        uint8_t documents[WORLD_NODES][DOCUMENT_BYTES_MAX];
-        span slow; /* additional delay of each phase of an operation */
-        bool held; /* a scenario is holding back the write */
-        bool lost; /* the disk is unreachable, and operations hang until it is back */
+        uint8_t documents[WORLD_NODES_MAX][DOCUMENT_BYTES_MAX];
+        span delay;       /* additional delay of each phase of an operation */
+        bool held;        /* a scenario is holding back the write */
+        bool unreachable; /* the disk is unreachable, and operations hang until it is back */
 };
 
-struct disk_world {
-        struct sector sector[WORLD_NODES][2];
-        struct station station[WORLD_NODES];
-        double error; /* probability that a read or a write fails */
+struct disk_model {
+        struct sector sector[WORLD_NODES_MAX][2];
+        struct disk_process process[WORLD_NODES_MAX];
+        double error_rate; /* probability that a read or a write fails */
 };
 
-static void *disk_begin(struct world *w)
+static void *create_model(struct world *w)
 {
         (void)w;
-        return calloc(1, sizeof(struct disk_world));
+        return calloc(1, sizeof(struct disk_model));
 }
 
-static void disk_end(struct world *w, void *self)
+static void destroy_model(struct world *w, void *self)
 {
         (void)w;
         free(self);
 }
 
-static void later(struct world *w, span in, uint8_t node, enum progress what, uint32_t number)
+static void schedule_io_phase(struct world *w, span in, uint8_t node, enum io_phase what, uint32_t number)
 {
         uint32_t *data = malloc(sizeof(*data));
 
         assert(data);
         *data = number;
-        arbiter_later(w, in, node, what, data);
+        arbiter_model_schedule(w, in, node, what, data);
 }
 
-static span io_time(struct world *w, const struct station *s)
+static span random_io_time(struct world *w, const struct disk_process *s)
 {
-        return span_add(s->slow, world_random_span(w, span_us(100), span_ms(4)));
+        return span_add(s->delay, world_random_span(w, span_us(100), span_ms(4)));
 }
 
 /* --- Operations --- */
 
-static void write_prepare(struct world *w, struct disk_world *d, struct station *s,
+static void prepare_write(struct world *w, struct disk_model *d, struct disk_process *s,
                           const struct voter_operation *op)
 {
-        bool fails = world_chance(w, d->error);
+        bool fails = world_random_bool(w, d->error_rate);
 
         s->writing = true;
-        s->which = op->which;
-        s->on_its_way.state = SECTOR_GOOD;
-        s->on_its_way.record = op->record;
-        memcpy(s->on_its_way.document, op->record.document, op->record.document_n);
+        s->slot = op->index;
+        s->pending.state = SECTOR_GOOD;
+        s->pending.record = op->record;
+        memcpy(s->pending.document, op->record.document, op->record.document_n);
         s->wrote = !fails;
-        s->lands = !fails || world_random(w, 2);
-        s->tears = !s->lands && world_random(w, 2);
+        s->will_persist = !fails || world_random(w, 2);
+        s->will_tear = !s->will_persist && world_random(w, 2);
 }
 
-static void operation_begin(struct world *w, struct disk_world *d, uint8_t node)
+static void begin_operation(struct world *w, struct disk_model *d, uint8_t node)
 {
         struct machine *m = &w->machine[node];
-        struct station *s = &d->station[node];
+        struct disk_process *s = &d->process[node];
         struct voter_operation op;
 
-        if (s->busy || s->life != m->life || !m->core_up || m->paused ||
-            !disk_voter_begin(&s->voter, machine_clock(w, m), &op))
+        if (s->busy || s->incarnation != m->incarnation || !m->core_up || m->paused ||
+            !disk_voter_begin_operation(&s->voter, machine_clock(w, m), &op))
                 return;
         s->busy = true;
-        s->number++;
+        s->operation_id++;
         s->result.wrote = false;
-        s->fails = world_chance(w, d->error);
+        s->read_fails = world_random_bool(w, d->error_rate);
         if (op.write) {
-                write_prepare(w, d, s, &op);
-                later(w, io_time(w, s), node, PROGRESS_LAND, s->number);
+                prepare_write(w, d, s, &op);
+                schedule_io_phase(w, random_io_time(w, s), node, IO_PHASE_WRITE, s->operation_id);
         } else {
                 s->result.read_began = machine_clock(w, m);
-                later(w, io_time(w, s), node, PROGRESS_READ, s->number);
+                schedule_io_phase(w, random_io_time(w, s), node, IO_PHASE_READ, s->operation_id);
         }
 }
 
-static void land(struct disk_world *d, struct station *s, uint8_t node)
+static void apply_pending_write(struct disk_model *d, struct disk_process *s, uint8_t node)
 {
-        struct sector *to = &d->sector[node][s->which];
+        struct sector *to = &d->sector[node][s->slot];
 
         s->writing = false;
-        if (s->tears)
+        if (s->will_tear)
                 to->state = SECTOR_TORN;
-        if (!s->lands)
+        if (!s->will_persist)
                 return;
-        to->state = s->on_its_way.state;
-        to->record = s->on_its_way.record;
-        memcpy(to->document, s->on_its_way.document, to->record.document_n);
+        to->state = s->pending.state;
+        to->record = s->pending.record;
+        memcpy(to->document, s->pending.document, to->record.document_n);
         to->record.document = to->document;
 }
 
-static enum disk_refusal newest_of(const struct sector two[static 2], unsigned *ret_which)
+static enum disk_decode_result find_newest_sector(const struct sector two[static 2], unsigned *ret_which)
 {
         bool good[2] = {two[0].state == SECTOR_GOOD, two[1].state == SECTOR_GOOD};
 
         *ret_which = !good[0] || (good[1] && two[1].record.seq > two[0].record.seq);
         if (good[0] || good[1])
                 return DISK_OK;
-        return two[0].state == SECTOR_TORN && two[1].state == SECTOR_TORN ? DISK_TORN : DISK_BLANK;
+        return two[0].state == SECTOR_TORN && two[1].state == SECTOR_TORN ? DISK_TORN_WRITE : DISK_BLANK;
 }
 
-static void read_sectors(struct world *w, struct disk_world *d, struct station *s)
+static void read_sectors(struct world *w, struct disk_model *d, struct disk_process *s)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 unsigned which;
-                s->result.found[i].is = newest_of(d->sector[i], &which);
-                s->result.found[i].which = which;
+                s->result.found[i].status = find_newest_sector(d->sector[i], &which);
+                s->result.found[i].index = which;
                 s->result.found[i].record = d->sector[i][which].record;
                 memcpy(s->documents[i], d->sector[i][which].document, s->result.found[i].record.document_n);
                 s->result.found[i].record.document = s->documents[i];
         }
 }
 
-static void done(struct world *w, struct disk_world *d, uint8_t node)
+static void complete_operation(struct world *w, struct disk_model *d, uint8_t node)
 {
         struct machine *m = &w->machine[node];
-        struct station *s = &d->station[node];
-        struct arbiter_answer answer;
+        struct disk_process *s = &d->process[node];
+        struct arbiter_reply answer;
         instant asked;
 
         s->busy = false;
-        s->result.read = !s->fails;
-        bool of_this_core = s->voter.busy && s->life == m->life && m->core_up;
-        if (of_this_core && disk_voter_done(&s->voter, &s->result, &answer, &asked))
+        s->result.read = !s->read_fails;
+        bool of_this_core = s->voter.busy && s->incarnation == m->incarnation && m->core_up;
+        if (of_this_core && disk_voter_complete_operation(&s->voter, &s->result, &answer, &asked))
                 machine_step(w, m,
                              &(struct cluster_event){
-                                     .kind = CLUSTER_EV_ARBITER, .asked = asked, .arbiter = &answer});
-        operation_begin(w, d, node);
+                                     .type = CLUSTER_EV_ARBITER, .requested_at = asked, .arbiter = &answer});
+        begin_operation(w, d, node);
 }
 
-static void disk_happens(struct world *w, void *self, struct happening *h)
+static void on_event(struct world *w, void *self, struct sim_event *h)
 {
-        struct disk_world *d = self;
+        struct disk_model *d = self;
         struct machine *m = &w->machine[h->node];
-        struct station *s = &d->station[h->node];
+        struct disk_process *s = &d->process[h->node];
         uint32_t number = *(const uint32_t *)h->data;
 
-        if (h->serial == PROGRESS_TICK) {
-                if (h->life != m->life)
+        if (h->serial == IO_PHASE_TICK) {
+                if (h->incarnation != m->incarnation)
                         return;
-                operation_begin(w, d, h->node);
-                later(w, span_us(w->config.heartbeat.us / 4), h->node, PROGRESS_TICK, 0);
+                begin_operation(w, d, h->node);
+                schedule_io_phase(w, span_us(w->config.heartbeat.us / 4), h->node, IO_PHASE_TICK, 0);
                 return;
         }
-        if (number != s->number || !s->busy)
+        if (number != s->operation_id || !s->busy)
                 return;
-        if (s->held && h->serial == PROGRESS_LAND) {
-                later(w, span_us(50), h->node, PROGRESS_LAND, number);
+        if (s->held && h->serial == IO_PHASE_WRITE) {
+                schedule_io_phase(w, span_us(50), h->node, IO_PHASE_WRITE, number);
                 return;
         }
         /* Retry until the disk is reachable and the core has resumed. */
-        if (s->lost || (m->paused && h->serial == PROGRESS_DONE)) {
-                later(w, span_ms(5), h->node, (enum progress)h->serial, number);
+        if (s->unreachable || (m->paused && h->serial == IO_PHASE_DONE)) {
+                schedule_io_phase(w, span_ms(5), h->node, (enum io_phase)h->serial, number);
                 return;
         }
-        switch ((enum progress)h->serial) {
-        case PROGRESS_TICK: break;
-        case PROGRESS_LAND:
-                land(d, s, h->node);
+        switch ((enum io_phase)h->serial) {
+        case IO_PHASE_TICK: break;
+        case IO_PHASE_WRITE:
+                apply_pending_write(d, s, h->node);
                 s->result.wrote = s->wrote;
                 s->result.read_began = machine_clock(w, m);
-                later(w, io_time(w, s), h->node, PROGRESS_READ, number);
+                schedule_io_phase(w, random_io_time(w, s), h->node, IO_PHASE_READ, number);
                 break;
-        case PROGRESS_READ:
+        case IO_PHASE_READ:
                 read_sectors(w, d, s);
-                later(w, io_time(w, s), h->node, PROGRESS_DONE, number);
+                schedule_io_phase(w, random_io_time(w, s), h->node, IO_PHASE_DONE, number);
                 break;
-        case PROGRESS_DONE:
+        case IO_PHASE_DONE:
                 s->result.read_ended = machine_clock(w, m);
-                done(w, d, h->node);
+                complete_operation(w, d, h->node);
                 break;
         }
 }
 
 /* --- Start and failure of a node --- */
 
-static void disk_starts(struct world *w, void *self, uint8_t node)
+static void on_core_start(struct world *w, void *self, uint8_t node)
 {
-        struct disk_world *d = self;
+        struct disk_model *d = self;
         struct machine *m = &w->machine[node];
-        struct station *s = &d->station[node];
+        struct disk_process *s = &d->process[node];
 
-        s->life = m->life;
+        s->incarnation = m->incarnation;
         disk_voter_init(&s->voter, node, w->config.nodes,
                         (struct incarnation){.boot = m->boot, .core = m->core},
                         w->settings[node]->timing.heartbeat, machine_clock(w, m));
-        arbiter_later(w, SPAN_ZERO, node, PROGRESS_TICK, calloc(1, sizeof(uint32_t)));
+        arbiter_model_schedule(w, SPAN_ZERO, node, IO_PHASE_TICK, calloc(1, sizeof(uint32_t)));
 }
 
 /* Decides the outcome of an operation that was in progress when the power failed. The operation either
  * completes, in which case the next boot waits for it, or tears its sector, or is lost. */
-static void disk_dies(struct world *w, void *self, uint8_t node, bool power)
+static void on_core_exit(struct world *w, void *self, uint8_t node, bool power)
 {
-        struct disk_world *d = self;
-        struct station *s = &d->station[node];
+        struct disk_model *d = self;
+        struct disk_process *s = &d->process[node];
 
         if (!power || !s->busy || world_random(w, 2))
                 return;
         if (s->writing && world_random(w, 2)) {
-                s->lands = false;
-                s->tears = true;
-                land(d, s, node);
+                s->will_persist = false;
+                s->will_tear = true;
+                apply_pending_write(d, s, node);
         }
         s->busy = s->writing = false;
-        s->number++;
+        s->operation_id++;
 }
 
-static void disk_asked(struct world *w, void *self, uint8_t node)
+static void on_request(struct world *w, void *self, uint8_t node)
 {
-        struct disk_world *d = self;
-        struct arbiter_question q = w->todo.question;
+        struct disk_model *d = self;
+        struct arbiter_request q = w->output.arbiter_request;
 
-        disk_voter_ask(&d->station[node].voter, &q);
-        operation_begin(w, d, node);
+        disk_voter_submit_request(&d->process[node].voter, &q);
+        begin_operation(w, d, node);
 }
 
 /* --- Faults --- */
 
-static void disk_fault(struct world *w, void *self)
+static void inject_fault(struct world *w, void *self)
 {
-        struct disk_world *d = self;
+        struct disk_model *d = self;
 
         /* This delay applies to each of the two or three phases of an operation. It is long enough to make a
          * lease renewal miss its deadline occasionally. */
@@ -265,90 +265,90 @@ static void disk_fault(struct world *w, void *self)
 
         switch (world_random(w, 4)) {
         case 0:
-                d->station[world_random(w, w->config.nodes)].slow =
+                d->process[world_random(w, w->config.nodes)].delay =
                         span_ms(world_random(w, 2) ? 0 : world_random(w, (uint32_t)span_to_ms(slowest)));
                 break;
-        case 1: d->error = world_random(w, 2) ? 0 : 0.3; break;
+        case 1: d->error_rate = world_random(w, 2) ? 0 : 0.3; break;
         case 2:
-        case 3: d->station[world_random(w, w->config.nodes)].lost = world_random(w, 2); break;
+        case 3: d->process[world_random(w, w->config.nodes)].unreachable = world_random(w, 2); break;
         }
 }
 
-static void disk_mend(struct world *w, void *self)
+static void repair_faults(struct world *w, void *self)
 {
-        struct disk_world *d = self;
+        struct disk_model *d = self;
 
-        d->error = 0;
+        d->error_rate = 0;
         for (uint8_t i = 0; i < w->config.nodes; i++) {
-                d->station[i].lost = false;
-                d->station[i].slow = SPAN_ZERO;
+                d->process[i].unreachable = false;
+                d->process[i].delay = SPAN_ZERO;
         }
 }
 
-void world_disk_slow(struct world *w, uint8_t node, span more)
+void world_disk_set_delay(struct world *w, uint8_t node, span more)
 {
-        ((struct disk_world *)w->arbiter_memory)->station[node].slow = more;
+        ((struct disk_model *)w->arbiter_state)->process[node].delay = more;
 }
 
-static struct version disk_kept(const struct world *w, const void *self)
+static struct version stored_version(const struct world *w, const void *self)
 {
-        const struct disk_world *d = self;
+        const struct disk_model *d = self;
         struct version newest = {0};
         unsigned which;
 
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (newest_of(d->sector[i], &which) == DISK_OK &&
+                if (find_newest_sector(d->sector[i], &which) == DISK_OK &&
                     version_compare(d->sector[i][which].record.version, newest) > 0)
                         newest = d->sector[i][which].record.version;
         return newest;
 }
 
-static void disk_cut(void *self, uint8_t node, bool cut)
+static void cut_link(void *self, uint8_t node, bool cut)
 {
-        ((struct disk_world *)self)->station[node].lost = cut;
+        ((struct disk_model *)self)->process[node].unreachable = cut;
 }
 
-void world_disk_hold(struct world *w, uint8_t node, bool hold)
+void world_disk_hold_writes(struct world *w, uint8_t node, bool hold)
 {
-        ((struct disk_world *)w->arbiter_memory)->station[node].held = hold;
+        ((struct disk_model *)w->arbiter_state)->process[node].held = hold;
 }
 
-const struct disk_record *world_disk_writing(const struct world *w, uint8_t node)
+const struct disk_record *world_disk_pending_write(const struct world *w, uint8_t node)
 {
-        const struct station *s = &((struct disk_world *)w->arbiter_memory)->station[node];
+        const struct disk_process *s = &((struct disk_model *)w->arbiter_state)->process[node];
 
-        return s->busy && s->writing ? &s->on_its_way.record : NULL;
+        return s->busy && s->writing ? &s->pending.record : NULL;
 }
 
-void world_disk_arrive(struct world *w, uint8_t node)
+void world_disk_complete_write(struct world *w, uint8_t node)
 {
-        struct disk_world *d = w->arbiter_memory;
-        struct station *s = &d->station[node];
+        struct disk_model *d = w->arbiter_state;
+        struct disk_process *s = &d->process[node];
         struct machine *m = &w->machine[node];
 
         assert(s->busy && s->writing);
-        s->number++; /* invalidates the scheduled events of this operation */
-        land(d, s, node);
+        s->operation_id++; /* invalidates the scheduled events of this operation */
+        apply_pending_write(d, s, node);
         s->result.wrote = s->wrote;
         s->result.read_began = machine_clock(w, m);
         read_sectors(w, d, s);
         s->result.read_ended = machine_clock(w, m);
-        done(w, d, node);
+        complete_operation(w, d, node);
 }
 
 const struct arbiter_model arbiter_disk = {
         .name = "disk",
-        .about = "strong: a small area of a shared disk",
-        .kind = CLUSTER_ARBITER_STRONG,
-        .slower = {150000},
-        .begin = disk_begin,
-        .end = disk_end,
-        .asked = disk_asked,
-        .happens = disk_happens,
-        .starts = disk_starts,
-        .dies = disk_dies,
-        .fault = disk_fault,
-        .mend = disk_mend,
-        .cut = disk_cut,
-        .kept = disk_kept,
+        .description = "strong: a small area of a shared disk",
+        .type = CLUSTER_ARBITER_STRONG,
+        .failover_overhead = {150000},
+        .create = create_model,
+        .destroy = destroy_model,
+        .on_request = on_request,
+        .on_event = on_event,
+        .on_core_start = on_core_start,
+        .on_core_exit = on_core_exit,
+        .inject_fault = inject_fault,
+        .repair = repair_faults,
+        .cut_link = cut_link,
+        .stored_version = stored_version,
 };

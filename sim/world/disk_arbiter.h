@@ -6,11 +6,11 @@
 
 /* Sets an additional delay for each phase of the node's disk operations: the write, the read and the
  * completion. */
-void world_disk_slow(struct world *w, uint8_t node, span more);
+void world_disk_set_delay(struct world *w, uint8_t node, span more);
 /* Sets whether the node's writes are held back, so that they do not reach the disk. */
-void world_disk_hold(struct world *w, uint8_t node, bool hold);
+void world_disk_hold_writes(struct world *w, uint8_t node, bool hold);
 /* Completes the node's pending write, the read that follows it, and the delivery of the result, all at this
  * instant. A write must be pending. */
-void world_disk_arrive(struct world *w, uint8_t node);
+void world_disk_complete_write(struct world *w, uint8_t node);
 /* Returns the record of the node's pending write, or NULL if there is none. */
-const struct disk_record *world_disk_writing(const struct world *w, uint8_t node);
+const struct disk_record *world_disk_pending_write(const struct world *w, uint8_t node);

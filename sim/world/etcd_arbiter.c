@@ -13,127 +13,130 @@
 
 /* The number of consecutive renewals after which the leader renews by reading instead of writing (rule 24).
  * The leader reaches this number after a few seconds. */
-#define QUIET_AFTER 25
+#define QUIET_AFTER_RENEWALS 25
 
-struct exchange;
+struct sim_etcd_exchange;
 
 /* The etcd client of one node. It performs one exchange at a time. Of the requests that are made in the
  * meantime, only the newest is kept, in `next`. */
-struct reader_of_key {
-        struct register_arbiter view;
-        uint64_t life; /* `life` of the core that owns this client */
+struct sim_etcd_client {
+        struct cas_arbiter view;
+        uint64_t incarnation; /* `incarnation` of the core that owns this client */
         bool busy;
-        struct exchange *next;
+        struct sim_etcd_exchange *next;
 };
 
-struct etcd {
+struct etcd_model {
         bool up;
-        struct arbiter_way way;
-        struct store {
+        struct arbiter_path path;
+        struct etcd_store {
                 int64_t revision, key_revision; /* `key_revision` is 0 if the key does not exist */
                 bool quiet;                     /* the value is in the second (quiet) key */
                 size_t n;
-                uint8_t bytes[REGISTER_BYTES_MAX];
-        } store, copy;
-        struct reader_of_key reader[]; /* one per node */
+                uint8_t bytes[CAS_VALUE_SIZE_MAX];
+        } store, backup;
+        struct sim_etcd_client client[]; /* one per node */
 };
 
-enum step { STEP_READ, STEP_SWAP, STEP_READ_BACK, STEP_SWAPPED, STEP_NOT_SWAPPED, STEP_FAILED };
+enum exchange_step { STEP_READ, STEP_SWAP, STEP_READ_REPLY, STEP_SWAPPED, STEP_NOT_SWAPPED, STEP_FAILED };
 
-struct exchange {
-        enum step step;
-        uint64_t life;
+struct sim_etcd_exchange {
+        enum exchange_step step;
+        uint64_t incarnation;
         uint8_t tries;
-        instant asked;
-        struct witness_question q;
-        struct witness_answer answer;
+        instant requested_at;
+        struct witness_request request;
+        struct witness_reply reply;
         int64_t revision; /* the expected revision in a request; the key's revision in a reply */
         bool quiet;
         size_t n;
         /* The following buffers are large, and are initialized only as far as they are used. */
         uint8_t document[DOCUMENT_BYTES_MAX];
-        uint8_t bytes[REGISTER_BYTES_MAX];
+        uint8_t bytes[CAS_VALUE_SIZE_MAX];
 };
 
-static void *begin(struct world *w)
+static void *create_model(struct world *w)
 {
-        struct etcd *e = calloc(1, sizeof(*e) + w->config.nodes * sizeof(e->reader[0]));
+        struct etcd_model *e = calloc(1, sizeof(*e) + w->config.nodes * sizeof(e->client[0]));
 
         static const uint8_t empty[38] = {'H', 'V', 'R', 'G',
                                           1}; /* the value after the first readmission: no term yet */
 
         assert(e);
-        e->up = e->way.connected = true;
+        e->up = e->path.is_tcp = true;
         e->store.key_revision = e->store.revision = 1;
         e->store.n = sizeof(empty);
         memcpy(e->store.bytes, empty, sizeof(empty));
         return e;
 }
 
-static void end(struct world *w, void *self)
+static void destroy_model(struct world *w, void *self)
 {
-        struct etcd *e = self;
+        struct etcd_model *e = self;
 
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                free(e->reader[i].next);
+                free(e->client[i].next);
         free(e);
 }
 
-static bool goes_there(const struct exchange *x)
+static bool is_request(const struct sim_etcd_exchange *x)
 {
         return x->step == STEP_READ || x->step == STEP_SWAP;
 }
 
 /* Makes the exchange time out after `dead`, without a reply. */
-static void fail(struct world *w, uint8_t node, struct exchange *x)
+static void time_out_exchange(struct world *w, uint8_t node, struct sim_etcd_exchange *x)
 {
         x->step = STEP_FAILED;
-        arbiter_later(w, w->config.dead, node, 0, x);
+        arbiter_model_schedule(w, w->config.dead, node, 0, x);
 }
 
-static void travel(struct world *w, const struct etcd *e, uint8_t node, struct exchange *x)
+static void transmit_exchange(struct world *w, const struct etcd_model *e, uint8_t node,
+                              struct sim_etcd_exchange *x)
 {
-        if (!arbiter_travel(w, &e->way, node, goes_there(x), x))
-                fail(w, node, x);
+        if (!arbiter_model_transmit(w, &e->path, node, is_request(x), x))
+                time_out_exchange(w, node, x);
 }
 
-static void begin_next(struct world *w, struct etcd *e, uint8_t node)
+static void begin_next_exchange(struct world *w, struct etcd_model *e, uint8_t node)
 {
-        struct reader_of_key *r = &e->reader[node];
-        struct exchange *x = r->next;
+        struct sim_etcd_client *r = &e->client[node];
+        struct sim_etcd_exchange *x = r->next;
 
         r->busy = x != NULL;
         r->next = NULL;
         if (x)
-                travel(w, e, node, x);
+                transmit_exchange(w, e, node, x);
 }
 
-static void asked(struct world *w, void *self, uint8_t node)
+static void on_request(struct world *w, void *self, uint8_t node)
 {
         const struct machine *m = &w->machine[node];
-        struct reader_of_key *r = &((struct etcd *)self)->reader[node];
-        struct exchange *x = malloc(sizeof(*x));
+        struct sim_etcd_client *r = &((struct etcd_model *)self)->client[node];
+        struct sim_etcd_exchange *x = malloc(sizeof(*x));
 
         assert(x);
-        memset(x, 0, offsetof(struct exchange, document));
+        memset(x, 0, offsetof(struct sim_etcd_exchange, document));
         free(r->next);
-        if (r->life != m->life)
-                *r = (struct reader_of_key){.life = m->life, .view = {.quiet_after = QUIET_AFTER}};
-        x->life = m->life;
-        x->asked = machine_clock(w, m);
-        x->q = witness_question_of(&w->todo.question, world_name(w, node),
-                                   (struct incarnation){.boot = m->boot, .core = m->core}, x->document);
+        if (r->incarnation != m->incarnation)
+                *r = (struct sim_etcd_client){.incarnation = m->incarnation,
+                                              .view = {.quiet_after = QUIET_AFTER_RENEWALS}};
+        x->incarnation = m->incarnation;
+        x->requested_at = machine_clock(w, m);
+        x->request =
+                witness_convert_request(&w->output.arbiter_request, world_node_name(w, node),
+                                        (struct incarnation){.boot = m->boot, .core = m->core}, x->document);
         r->next = x;
         if (!r->busy)
-                begin_next(w, self, node);
+                begin_next_exchange(w, self, node);
 }
 
 /* --- At etcd --- */
 
-static void at_etcd(struct world *w, struct etcd *e, uint8_t node, struct exchange *x)
+static void execute_request(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
 {
-        if (!e->up || e->way.cut[node]) {
-                fail(w, node, x);
+        if (!e->up || e->path.cut[node]) {
+                time_out_exchange(w, node, x);
                 return;
         }
         if (x->step == STEP_SWAP && x->revision == e->store.key_revision) {
@@ -143,173 +146,173 @@ static void at_etcd(struct world *w, struct etcd *e, uint8_t node, struct exchan
                 memcpy(e->store.bytes, x->bytes, x->n);
                 x->step = STEP_SWAPPED;
         } else {
-                x->step = x->step == STEP_SWAP ? STEP_NOT_SWAPPED : STEP_READ_BACK;
+                x->step = x->step == STEP_SWAP ? STEP_NOT_SWAPPED : STEP_READ_REPLY;
                 x->quiet = e->store.quiet;
                 x->n = e->store.n;
                 memcpy(x->bytes, e->store.bytes, e->store.n);
         }
         x->revision = e->store.key_revision;
-        travel(w, e, node, x);
+        transmit_exchange(w, e, node, x);
 }
 
 /* --- Back at the node --- */
 
-static void tell(struct world *w, struct etcd *e, uint8_t node, struct exchange *x)
+static void deliver_reply(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
 {
-        arbiter_tell(w, node, &x->answer, x->asked);
+        arbiter_model_deliver_reply(w, node, &x->reply, x->requested_at);
         free(x);
-        begin_next(w, e, node);
+        begin_next_exchange(w, e, node);
 }
 
-static void give_up(struct world *w, struct etcd *e, uint8_t node, struct exchange *x)
+static void abandon_exchange(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
 {
         free(x);
-        begin_next(w, e, node);
+        begin_next_exchange(w, e, node);
 }
 
-static void judge(struct world *w, struct etcd *e, uint8_t node, struct exchange *x)
+static void evaluate_request(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
 {
         struct machine *m = &w->machine[node];
-        struct register_arbiter *r = &e->reader[node].view;
+        struct cas_arbiter *r = &e->client[node].view;
 
-        x->q.document = x->document;
-        enum register_verdict verdict =
-                register_judge(r, machine_clock(w, m), x->asked, &x->q, &x->answer, x->bytes, &x->n);
-        if (verdict == REGISTER_ANSWER) {
-                tell(w, e, node, x);
+        x->request.document = x->document;
+        enum cas_action verdict = cas_arbiter_evaluate_request(r, machine_clock(w, m), x->requested_at,
+                                                               &x->request, &x->reply, x->bytes, &x->n);
+        if (verdict == CAS_ACTION_REPLY) {
+                deliver_reply(w, e, node, x);
                 return;
         }
         if (x->tries++ == 3) {
-                give_up(w, e, node, x);
+                abandon_exchange(w, e, node, x);
                 return;
         }
         x->step = STEP_SWAP;
-        x->quiet = verdict == REGISTER_SWAP_QUIET;
+        x->quiet = verdict == CAS_ACTION_SWAP_QUIET;
         x->revision = r->revision;
-        travel(w, e, node, x);
+        transmit_exchange(w, e, node, x);
 }
 
-static void at_node(struct world *w, struct etcd *e, uint8_t node, struct exchange *x)
+static void handle_response(struct world *w, struct etcd_model *e, uint8_t node, struct sim_etcd_exchange *x)
 {
         struct machine *m = &w->machine[node];
-        struct register_arbiter *r = &e->reader[node].view;
+        struct cas_arbiter *r = &e->client[node].view;
 
-        if (x->life != m->life || x->life != e->reader[node].life) {
+        if (x->incarnation != m->incarnation || x->incarnation != e->client[node].incarnation) {
                 free(x);
         } else if (m->paused) { /* the reply waits until the core resumes */
-                arbiter_later(w, span_ms(5), node, 0, x);
+                arbiter_model_schedule(w, span_ms(5), node, 0, x);
         } else if (x->step == STEP_FAILED) {
-                give_up(w, e, node, x);
-        } else if (e->way.cut[node]) {
-                fail(w, node, x);
+                abandon_exchange(w, e, node, x);
+        } else if (e->path.cut[node]) {
+                time_out_exchange(w, node, x);
         } else if (x->step == STEP_SWAPPED) {
-                register_swapped(r, machine_clock(w, m), x->revision);
-                tell(w, e, node, x);
+                cas_arbiter_on_swapped(r, machine_clock(w, m), x->revision);
+                deliver_reply(w, e, node, x);
         } else {
-                bool ok = register_observed(r, machine_clock(w, m), x->revision, x->quiet, x->bytes, x->n);
+                bool ok = cas_arbiter_on_read(r, machine_clock(w, m), x->revision, x->quiet, x->bytes, x->n);
                 assert(ok);
-                judge(w, e, node, x);
+                evaluate_request(w, e, node, x);
         }
 }
 
-static void happens(struct world *w, void *self, struct happening *h)
+static void on_event(struct world *w, void *self, struct sim_event *h)
 {
-        struct exchange *x = h->data;
+        struct sim_etcd_exchange *x = h->data;
 
         h->data = NULL;
-        if (goes_there(x))
-                at_etcd(w, self, h->node, x);
+        if (is_request(x))
+                execute_request(w, self, h->node, x);
         else
-                at_node(w, self, h->node, x);
+                handle_response(w, self, h->node, x);
 }
 
 /* --- Faults --- */
 
-static void fault(struct world *w, void *self)
+static void inject_fault(struct world *w, void *self)
 {
-        struct etcd *e = self;
+        struct etcd_model *e = self;
 
         switch (world_random(w, 5)) {
         case 0:
-        case 1: e->way.cut[world_random(w, w->config.nodes)] = world_random(w, 2); break;
+        case 1: e->path.cut[world_random(w, w->config.nodes)] = world_random(w, 2); break;
         case 2: e->up = false; break;
         case 3: e->up = true; break;
         case 4:
-                e->way.late[world_random(w, w->config.nodes)] =
+                e->path.request_delay[world_random(w, w->config.nodes)] =
                         span_ms(world_random(w, 2) ? world_random(w, 150) : 0);
                 break;
         }
 }
 
-static void mend(struct world *w, void *self)
+static void repair_faults(struct world *w, void *self)
 {
-        struct etcd *e = self;
+        struct etcd_model *e = self;
 
         (void)w;
-        e->way = (struct arbiter_way){.connected = true};
+        e->path = (struct arbiter_path){.is_tcp = true};
         e->up = true;
 }
 
-static void cut_off(void *self, uint8_t node, bool cut)
+static void cut_link(void *self, uint8_t node, bool cut)
 {
-        ((struct etcd *)self)->way.cut[node] = cut;
+        ((struct etcd_model *)self)->path.cut[node] = cut;
 }
 
-static struct version kept(const struct world *w, const void *self)
+static struct version stored_version(const struct world *w, const void *self)
 {
-        static struct register_arbiter read;
-        const struct etcd *e = self;
+        static struct cas_arbiter read;
+        const struct etcd_model *e = self;
 
         (void)w;
         read.seen = false;
-        (void)register_observed(&read, INSTANT_LONG_AGO, e->store.key_revision, e->store.quiet,
-                                e->store.bytes, e->store.n);
-        return read.kept.version;
+        (void)cas_arbiter_on_read(&read, INSTANT_LONG_AGO, e->store.key_revision, e->store.quiet,
+                                  e->store.bytes, e->store.n);
+        return read.state.version;
 }
 
-void etcd_late(struct world *w, uint8_t node, span there, span back)
+void world_etcd_set_delay(struct world *w, uint8_t node, span there, span back)
 {
-        struct arbiter_way *way = &((struct etcd *)w->arbiter_memory)->way;
+        struct arbiter_path *way = &((struct etcd_model *)w->arbiter_state)->path;
 
-        way->late[node] = there;
-        way->back[node] = back;
+        way->request_delay[node] = there;
+        way->reply_delay[node] = back;
 }
 
-int64_t etcd_revision(const struct world *w)
+int64_t world_etcd_revision(const struct world *w)
 {
-        return ((const struct etcd *)w->arbiter_memory)->store.key_revision;
+        return ((const struct etcd_model *)w->arbiter_state)->store.key_revision;
 }
 
 /* Deletes the key, or makes or restores a backup of the store. After a restore, the revisions continue from
  * those of the backup, so the same numbers occur again. */
-static void memory(struct world *w, void *self, enum arbiter_fate fate)
+static void change_state(struct world *w, void *self, enum arbiter_state_op fate)
 {
-        struct etcd *e = self;
+        struct etcd_model *e = self;
 
         (void)w;
         switch (fate) {
-        case ARBITER_KEPT: e->copy = e->store; break;
-        case ARBITER_PUT_BACK: e->store = e->copy; break;
-        case ARBITER_LOST:
+        case ARBITER_STATE_BACK_UP: e->backup = e->store; break;
+        case ARBITER_STATE_RESTORE: e->store = e->backup; break;
+        case ARBITER_STATE_DELETE:
                 e->store.revision++;
                 e->store.key_revision = 0;
                 e->store.n = 0;
                 break;
-        case ARBITER_RESTARTED: break;
+        case ARBITER_STATE_RELOAD: break;
         }
 }
 
 const struct arbiter_model arbiter_etcd = {
         .name = "etcd",
-        .about = "strong: one key, compared and swapped",
-        .kind = CLUSTER_ARBITER_STRONG,
-        .begin = begin,
-        .end = end,
-        .asked = asked,
-        .happens = happens,
-        .fault = fault,
-        .mend = mend,
-        .cut = cut_off,
-        .kept = kept,
-        .memory = memory,
+        .description = "strong: one key, compared and swapped",
+        .type = CLUSTER_ARBITER_STRONG,
+        .create = create_model,
+        .destroy = destroy_model,
+        .on_request = on_request,
+        .on_event = on_event,
+        .inject_fault = inject_fault,
+        .repair = repair_faults,
+        .cut_link = cut_link,
+        .stored_version = stored_version,
+        .change_state = change_state,
 };

@@ -5,5 +5,5 @@
 
 /* Sets an additional delay for each request of the node (`there`) and for each reply (`back`). A lease
  * renewal takes two requests. */
-void etcd_late(struct world *w, uint8_t node, span there, span back);
-int64_t etcd_revision(const struct world *w); /* the revision of the key */
+void world_etcd_set_delay(struct world *w, uint8_t node, span there, span back);
+int64_t world_etcd_revision(const struct world *w); /* the revision of the key */

@@ -20,7 +20,7 @@ uint32_t world_random(struct world *w, uint32_t below)
         return below ? (uint32_t)(random_next(w) >> 33) % below : 0;
 }
 
-bool world_chance(struct world *w, double p)
+bool world_random_bool(struct world *w, double p)
 {
         return p > 0 && (double)(random_next(w) >> 11) / 9007199254740992.0 < p;
 }
@@ -37,7 +37,7 @@ instant machine_clock(const struct world *w, const struct machine *m)
         return (instant){m->clock_offset + (int64_t)((double)w->now * m->clock_rate)};
 }
 
-int64_t machine_truth(const struct machine *m, instant t)
+int64_t machine_to_world_time(const struct machine *m, instant t)
 {
         if (t.us > INT64_MAX / 4)
                 return INT64_MAX;
@@ -46,14 +46,15 @@ int64_t machine_truth(const struct machine *m, instant t)
 
 /* --- The agenda, a binary heap of future events --- */
 
-static bool earlier(const struct agenda_entry *a, const struct agenda_entry *b)
+static bool is_due_before(const struct event_queue_entry *a, const struct event_queue_entry *b)
 {
         if (a->at != b->at)
                 return a->at < b->at;
-        return a->since != b->since ? (int32_t)(a->since - b->since) < 0 : (int32_t)(a->order - b->order) < 0;
+        return a->scheduled_at != b->scheduled_at ? (int32_t)(a->scheduled_at - b->scheduled_at) < 0
+                                                  : (int32_t)(a->sequence - b->sequence) < 0;
 }
 
-static void *resize(void *old, size_t count, size_t size)
+static void *resize_array(void *old, size_t count, size_t size)
 {
         void *new = realloc(old, count * size);
 
@@ -61,43 +62,45 @@ static void *resize(void *old, size_t count, size_t size)
         return new;
 }
 
-static uint32_t take_slot(struct world *w, const struct happening *h)
+static uint32_t allocate_slot(struct world *w, const struct sim_event *h)
 {
-        if (w->slot_free_count == 0 && w->slot_used == w->slot_room) {
-                w->slot_room = w->slot_room * 2 + 512;
-                assert(w->slot_room < EVENTS_MAX);
-                w->agenda = resize(w->agenda, w->slot_room, sizeof(*w->agenda));
-                w->slot = resize(w->slot, w->slot_room, sizeof(*w->slot));
-                w->slot_free = resize(w->slot_free, w->slot_room, sizeof(*w->slot_free));
+        if (w->slot_free_count == 0 && w->slot_used == w->slot_capacity) {
+                w->slot_capacity = w->slot_capacity * 2 + 512;
+                assert(w->slot_capacity < EVENTS_MAX);
+                w->queue = resize_array(w->queue, w->slot_capacity, sizeof(*w->queue));
+                w->slot = resize_array(w->slot, w->slot_capacity, sizeof(*w->slot));
+                w->slot_free = resize_array(w->slot_free, w->slot_capacity, sizeof(*w->slot_free));
         }
         uint32_t slot = w->slot_free_count ? w->slot_free[--w->slot_free_count] : w->slot_used++;
         w->slot[slot] = *h;
         return slot;
 }
 
-static void put(struct world *w, struct happening *h)
+static void push_event(struct world *w, struct sim_event *h)
 {
-        struct agenda_entry e = {
-                .at = h->at, .since = h->since, .order = (uint32_t)w->order++, .slot = take_slot(w, h)};
+        struct event_queue_entry e = {.at = h->at,
+                                      .scheduled_at = h->scheduled_at,
+                                      .sequence = (uint32_t)w->sequence++,
+                                      .slot = allocate_slot(w, h)};
         size_t i = w->event_count++;
 
-        while (i > 0 && earlier(&e, &w->agenda[(i - 1) / 2])) {
-                w->agenda[i] = w->agenda[(i - 1) / 2];
+        while (i > 0 && is_due_before(&e, &w->queue[(i - 1) / 2])) {
+                w->queue[i] = w->queue[(i - 1) / 2];
                 i = (i - 1) / 2;
         }
-        w->agenda[i] = e;
+        w->queue[i] = e;
 }
 
-void world_happen(struct world *w, span in, struct happening h)
+void world_schedule_event(struct world *w, span in, struct sim_event h)
 {
         h.at = w->now + in.us;
-        h.since = (uint32_t)w->now;
-        put(w, &h);
+        h.scheduled_at = (uint32_t)w->now;
+        push_event(w, &h);
 }
 
-struct happening world_next_happening(struct world *w)
+struct sim_event world_pop_event(struct world *w)
 {
-        struct agenda_entry top = w->agenda[0], last = w->agenda[--w->event_count];
+        struct event_queue_entry top = w->queue[0], last = w->queue[--w->event_count];
         size_t i = 0;
 
         for (;;) {
@@ -105,34 +108,34 @@ struct happening world_next_happening(struct world *w)
                 if (child >= w->event_count)
                         break;
                 if (child + 1 < w->event_count)
-                        child += earlier(&w->agenda[child + 1], &w->agenda[child]);
-                if (!earlier(&w->agenda[child], &last))
+                        child += is_due_before(&w->queue[child + 1], &w->queue[child]);
+                if (!is_due_before(&w->queue[child], &last))
                         break;
-                w->agenda[i] = w->agenda[child];
+                w->queue[i] = w->queue[child];
                 i = child;
         }
-        w->agenda[i] = last;
+        w->queue[i] = last;
         w->slot_free[w->slot_free_count++] = top.slot;
         return w->slot[top.slot];
 }
 
 /* --- Packets that are queued for a paused core --- */
 
-#define LOOKS_US 200
+#define DELIVERY_RETRY_US 200
 
-void machine_keep(struct world *w, struct machine *m, const struct happening *h)
+void machine_defer_event(struct world *w, struct machine *m, const struct sim_event *h)
 {
         uint32_t *place = &m->waiting;
-        /* Keep the queue in the order in which the packets would arrive if each were retried every LOOKS_US.
+        /* Keep the queue in the order in which the packets would arrive if each were retried every DELIVERY_RETRY_US.
          * Some queued packets may be retried at the same instants as this one. This packet goes before them
          * if it was sent before their latest retry, because simultaneous events fire in the order of
          * scheduling. */
-        bool ahead = (int32_t)(h->since - (uint32_t)(h->at - LOOKS_US)) < 0;
-        uint32_t slot = take_slot(w, h);
+        bool ahead = (int32_t)(h->scheduled_at - (uint32_t)(h->at - DELIVERY_RETRY_US)) < 0;
+        uint32_t slot = allocate_slot(w, h);
 
         while (*place) {
-                struct happening *other = &w->slot[*place - 1];
-                if (ahead && other->at < h->at && (h->at - other->at) % LOOKS_US == 0)
+                struct sim_event *other = &w->slot[*place - 1];
+                if (ahead && other->at < h->at && (h->at - other->at) % DELIVERY_RETRY_US == 0)
                         break;
                 place = &other->next;
         }
@@ -140,18 +143,18 @@ void machine_keep(struct world *w, struct machine *m, const struct happening *h)
         *place = slot + 1;
 }
 
-void machine_wakes(struct world *w, struct machine *m, int64_t from)
+void machine_end_pause(struct world *w, struct machine *m, int64_t from)
 {
         m->paused = false;
         while (m->waiting) {
                 uint32_t slot = m->waiting - 1;
-                struct happening h = w->slot[slot];
-                int64_t looks = (from - h.at + LOOKS_US - 1) / LOOKS_US;
+                struct sim_event h = w->slot[slot];
+                int64_t looks = (from - h.at + DELIVERY_RETRY_US - 1) / DELIVERY_RETRY_US;
                 m->waiting = h.next;
                 w->slot_free[w->slot_free_count++] = slot;
-                h.at += (looks > 0 ? looks : 1) * LOOKS_US;
-                h.since = (uint32_t)(h.at - LOOKS_US);
+                h.at += (looks > 0 ? looks : 1) * DELIVERY_RETRY_US;
+                h.scheduled_at = (uint32_t)(h.at - DELIVERY_RETRY_US);
                 h.next = 0;
-                put(w, &h);
+                push_event(w, &h);
         }
 }

@@ -12,20 +12,20 @@ void world_power_off(struct world *w, uint8_t node)
 {
         struct machine *m = &w->machine[node];
 
-        world_account(w, w->now);
-        world_note_apart(w);
-        m->powered = m->core_up = m->writes = false;
-        machine_wakes(w, m, w->now + 1);
-        m->life++;
-        m->asks = false;
-        for (uint8_t g = 0; g < HELD_MAX; g++)
-                w->gone[g] = m->held[g].exclusive ? w->now : w->gone[g];
+        world_update_time_stats(w, w->now);
+        world_record_partition_time(w);
+        m->powered = m->core_up = m->saving = false;
+        machine_end_pause(w, m, w->now + 1);
+        m->incarnation++;
+        m->requests_lock = false;
+        for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
+                w->holder_lost_at[g] = m->held[g].exclusive ? w->now : w->holder_lost_at[g];
         memset(m->held, 0, sizeof(m->held));
-        guest_stop(w, m);
-        engine_power_off(w, m);
-        supervisor_watch(w, m);
-        if (w->config.arbiter && w->config.arbiter->dies)
-                w->config.arbiter->dies(w, w->arbiter_memory, node, true);
+        sim_guest_stop(w, m);
+        sim_db_power_off(w, m);
+        sim_supervisor_update_deadline(w, m);
+        if (w->config.arbiter && w->config.arbiter->on_core_exit)
+                w->config.arbiter->on_core_exit(w, w->arbiter_state, node, true);
 }
 
 void world_power_on(struct world *w, uint8_t node)
@@ -46,20 +46,22 @@ void world_restart_haven(struct world *w, uint8_t node, span back_after)
 
         if (!m->powered)
                 return;
-        world_account(w, w->now);
-        world_note_apart(w);
-        m->core_up = m->supervisor_paused = m->writes = m->detached = false;
-        machine_wakes(w, m, w->now + 1);
-        m->life++;
-        for (uint8_t g = 0; g < HELD_MAX; g++) {
-                m->held[g].job = ++w->order;
+        world_update_time_stats(w, w->now);
+        world_record_partition_time(w);
+        m->core_up = m->supervisor_paused = m->saving = m->detached = false;
+        machine_end_pause(w, m, w->now + 1);
+        m->incarnation++;
+        for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++) {
+                m->held[g].job = ++w->sequence;
                 m->held[g].orphan = m->held[g].exclusive;
         }
-        supervisor_watch(w, m);
-        if (w->config.arbiter && w->config.arbiter->dies)
-                w->config.arbiter->dies(w, w->arbiter_memory, node, false);
-        world_happen(w, back_after,
-                     (struct happening){.kind = HAPPEN_HAVEN_BACK, .node = node, .life = m->life});
+        sim_supervisor_update_deadline(w, m);
+        if (w->config.arbiter && w->config.arbiter->on_core_exit)
+                w->config.arbiter->on_core_exit(w, w->arbiter_state, node, false);
+        world_schedule_event(w, back_after,
+                             (struct sim_event){.type = SIM_EV_HAVEND_RESTART,
+                                                .node = node,
+                                                .incarnation = m->incarnation});
 }
 
 void world_pause_core(struct world *w, uint8_t node, span length)
@@ -68,9 +70,11 @@ void world_pause_core(struct world *w, uint8_t node, span length)
 
         if (!m->core_up || m->paused)
                 return;
-        world_account(w, w->now);
+        world_update_time_stats(w, w->now);
         m->paused = true;
-        world_happen(w, length, (struct happening){.kind = HAPPEN_RESUME, .node = node, .life = m->life});
+        world_schedule_event(
+                w, length,
+                (struct sim_event){.type = SIM_EV_RESUME, .node = node, .incarnation = m->incarnation});
 }
 
 void world_pause_supervisor(struct world *w, uint8_t node, span length)
@@ -83,8 +87,9 @@ void world_pause_supervisor(struct world *w, uint8_t node, span length)
         m->supervisor_pauses++;
         if (w->config.watchdog.us)
                 machine_watchdog_arm(w, m);
-        world_happen(w, length,
-                     (struct happening){.kind = HAPPEN_SUPERVISOR_BACK, .node = node, .life = m->boot});
+        world_schedule_event(
+                w, length,
+                (struct sim_event){.type = SIM_EV_SUPERVISOR_RESUME, .node = node, .incarnation = m->boot});
 }
 
 void world_pause_machine(struct world *w, uint8_t node, span length)
@@ -99,140 +104,140 @@ void world_lose_state(struct world *w, uint8_t node)
 {
         w->machine[node].state_valid = false;
         w->machine[node].disk = (struct cluster_state){.voted_for = NODE_NONE};
-        engine_forget(w, node);
+        sim_db_erase_node_records(w, node);
 }
 
-void world_keep_state(struct world *w, uint8_t node)
+void world_back_up_state(struct world *w, uint8_t node)
 {
         struct machine *m = &w->machine[node];
 
-        m->kept = m->disk;
-        m->kept_boot = m->boot;
+        m->backup = m->disk;
+        m->backup_boot = m->boot;
 }
 
 bool world_restore_state(struct world *w, uint8_t node)
 {
         struct machine *m = &w->machine[node];
 
-        if (m->kept_boot == 0)
+        if (m->backup_boot == 0)
                 return false;
-        m->disk = m->kept;
-        m->boot = m->kept_boot;
+        m->disk = m->backup;
+        m->boot = m->backup_boot;
         return true;
 }
 
-void world_disk(struct world *w, uint8_t node, span more, bool fails)
+void world_set_disk_fault(struct world *w, uint8_t node, span more, bool fails)
 {
         struct machine *m = &w->machine[node];
 
-        m->disk_more = more;
+        m->disk_delay = more;
         m->disk_fails = fails;
         if (fails && m->core_up && !m->paused)
-                machine_save(w, m); /* the real core also saves an unchanged state periodically */
+                machine_save_state(w, m); /* the real core also saves an unchanged state periodically */
 }
 
-void world_older_release(struct world *w, uint8_t node)
+void world_use_old_release(struct world *w, uint8_t node)
 {
-        w->machine[node].older = true;
+        w->machine[node].old_release = true;
 }
 
-void world_later_release(struct world *w, uint8_t node)
+void world_use_current_release(struct world *w, uint8_t node)
 {
-        if (!w->machine[node].older)
+        if (!w->machine[node].old_release)
                 return;
-        w->machine[node].older = false;
+        w->machine[node].old_release = false;
         world_kill_core(w, node, span_ms(5 + world_random(w, 25)));
 }
 
 /* --- Services --- */
 
-void world_trouble(struct world *w, uint8_t node, struct trouble trouble)
+void world_set_service_faults(struct world *w, uint8_t node, struct service_faults trouble)
 {
-        w->machine[node].trouble = trouble;
+        w->machine[node].faults = trouble;
 }
 
-void world_break_group(struct world *w, uint8_t node, uint8_t group)
+void world_fail_group(struct world *w, uint8_t node, uint8_t group)
 {
         struct machine *m = &w->machine[node];
-        int index = m->core_up ? machine_group(w, m, group) : -1;
+        int index = m->core_up ? machine_group_index(w, m, group) : -1;
 
         if (index < 0 || !m->held[group].exclusive || m->held[group].starting || m->held[group].stopping)
                 return;
         machine_step(w, m,
-                     &(struct cluster_event){.kind = CLUSTER_EV_FAILED,
+                     &(struct cluster_event){.type = CLUSTER_EV_FAILED,
                                              .group = (uint8_t)index,
                                              .epoch = m->held[group].epoch,
                                              .text = "broken"});
 }
 
-static void tell_restarting(struct world *w, struct machine *m, uint8_t group, bool restarting)
+static void report_restarting(struct world *w, struct machine *m, uint8_t group, bool restarting)
 {
-        int index = m->core_up && !m->paused ? machine_group(w, m, group) : -1;
+        int index = m->core_up && !m->paused ? machine_group_index(w, m, group) : -1;
 
         if (index >= 0)
                 machine_step(w, m,
-                             &(struct cluster_event){.kind = CLUSTER_EV_RESTARTING,
+                             &(struct cluster_event){.type = CLUSTER_EV_RESTARTING,
                                                      .group = (uint8_t)index,
                                                      .yes = restarting});
 }
 
 void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length)
 {
-        tell_restarting(w, &w->machine[node], group, true);
+        report_restarting(w, &w->machine[node], group, true);
         world_run(w, length);
         w->started[group] = w->now;
-        tell_restarting(w, &w->machine[node], group, false);
+        report_restarting(w, &w->machine[node], group, false);
 }
 
-void world_unfit(struct world *w, uint8_t node, uint8_t group, bool unfit)
+void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit)
 {
-        w->machine[node].unfit[group] = unfit;
-        machine_tell_fit(w, &w->machine[node], group);
+        w->machine[node].degraded[group] = unfit;
+        machine_report_eligibility(w, &w->machine[node], group);
 }
 
-void world_unable(struct world *w, uint8_t node, uint8_t group, bool unable)
+void world_set_not_ready(struct world *w, uint8_t node, uint8_t group, bool unable)
 {
-        world_account(w, w->now);
-        w->machine[node].unable[group] = unable;
-        machine_tell_fit(w, &w->machine[node], group);
+        world_update_time_stats(w, w->now);
+        w->machine[node].not_ready[group] = unable;
+        machine_report_eligibility(w, &w->machine[node], group);
 }
 
-void world_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog)
+void world_set_mirror_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog)
 {
         w->machine[node].backlog[group] = backlog;
 }
 
-void world_penalty(struct world *w, uint8_t node, uint16_t penalty)
+void world_set_penalty(struct world *w, uint8_t node, uint16_t penalty)
 {
         if (w->machine[node].core_up)
                 machine_step(w, &w->machine[node],
                              &(struct cluster_event){
-                                     .kind = CLUSTER_EV_PENALTY, .penalty = penalty, .text = "a check"});
+                                     .type = CLUSTER_EV_PENALTY, .penalty = penalty, .text = "a check"});
 }
 
-void world_storage(struct world *w, uint8_t node, bool access)
+void world_set_storage_access(struct world *w, uint8_t node, bool access)
 {
         w->machine[node].lacks_storage = !access;
         if (w->machine[node].core_up)
                 machine_step(w, &w->machine[node],
-                             &(struct cluster_event){.kind = CLUSTER_EV_STORAGE, .yes = access});
+                             &(struct cluster_event){.type = CLUSTER_EV_STORAGE, .yes = access});
 }
 
-void world_refuse_probe(struct world *w, bool refuse)
+void world_set_conflict_detection(struct world *w, bool refuse)
 {
-        w->probes_see = refuse;
+        w->detects_conflicts = refuse;
 }
 
 /* --- Operators --- */
 
-void world_leave(struct world *w, uint8_t node)
+void world_shut_down_node(struct world *w, uint8_t node)
 {
-        machine_step(w, &w->machine[node], &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
+        machine_step(w, &w->machine[node], &(struct cluster_event){.type = CLUSTER_EV_LEAVE});
 }
 
-void world_detach(struct world *w, uint8_t node)
+void world_detach_node(struct world *w, uint8_t node)
 {
-        machine_step(w, &w->machine[node], &(struct cluster_event){.kind = CLUSTER_EV_DETACH});
+        machine_step(w, &w->machine[node], &(struct cluster_event){.type = CLUSTER_EV_DETACH});
 }
 
 bool world_is_detached(const struct world *w, uint8_t node)
@@ -240,49 +245,50 @@ bool world_is_detached(const struct world *w, uint8_t node)
         return w->machine[node].powered && w->machine[node].detached;
 }
 
-void world_attach(struct world *w, uint8_t node)
+void world_attach_node(struct world *w, uint8_t node)
 {
         if (world_is_detached(w, node))
                 machine_boot_core(w, &w->machine[node], false);
 }
 
-void world_order(struct world *w, uint8_t node, struct order order)
+void world_issue_command(struct world *w, uint8_t node, struct cluster_command order)
 {
-        if (order.kind == ORDER_CONFIRM_OFF)
-                world_fence_confirmed(w, node, order.node);
-        machine_step(w, &w->machine[node], &(struct cluster_event){.kind = CLUSTER_EV_ORDER, .order = order});
+        if (order.type == COMMAND_CONFIRM_OFF)
+                world_report_confirmed_off(w, node, order.node);
+        machine_step(w, &w->machine[node],
+                     &(struct cluster_event){.type = CLUSTER_EV_COMMAND, .command = order});
 }
 
-void world_upgrade(struct world *w, uint8_t node, uint32_t release)
+void world_set_next_release(struct world *w, uint8_t node, uint32_t release)
 {
         w->machine[node].release = release;
 }
 
 /* --- The arbiter --- */
 
-void world_arbiter_fault(struct world *w)
+void world_inject_arbiter_fault(struct world *w)
 {
-        if (w->config.arbiter && w->config.arbiter->fault)
-                w->config.arbiter->fault(w, w->arbiter_memory);
+        if (w->config.arbiter && w->config.arbiter->inject_fault)
+                w->config.arbiter->inject_fault(w, w->arbiter_state);
 }
 
-void world_arbiter_mend(struct world *w)
+void world_repair_arbiter(struct world *w)
 {
-        if (w->config.arbiter && w->config.arbiter->mend)
-                w->config.arbiter->mend(w, w->arbiter_memory);
+        if (w->config.arbiter && w->config.arbiter->repair)
+                w->config.arbiter->repair(w, w->arbiter_state);
 }
 
-void world_arbiter_cut(struct world *w, uint8_t node, bool cut)
+void world_cut_arbiter_link(struct world *w, uint8_t node, bool cut)
 {
-        w->config.arbiter->cut(w->arbiter_memory, node, cut);
+        w->config.arbiter->cut_link(w->arbiter_state, node, cut);
 }
 
-void world_arbiter_memory(struct world *w, enum arbiter_fate fate)
+void world_change_arbiter_state(struct world *w, enum arbiter_state_op fate)
 {
-        w->config.arbiter->memory(w, w->arbiter_memory, fate);
+        w->config.arbiter->change_state(w, w->arbiter_state, fate);
 }
 
 struct version world_arbiter_version(const struct world *w)
 {
-        return w->config.arbiter->kept(w, w->arbiter_memory);
+        return w->config.arbiter->stored_version(w, w->arbiter_state);
 }

@@ -6,73 +6,74 @@
 
 #include <stdlib.h>
 
-struct fences {
-        struct arbiter_fence of[2];
+struct fence_arbiter_model {
+        struct arbiter_fence node[2];
 };
 
-static void *fence_begin(struct world *w)
+static void *create_model(struct world *w)
 {
-        return w->config.nodes == 2 ? calloc(1, sizeof(struct fences)) : NULL;
+        return w->config.nodes == 2 ? calloc(1, sizeof(struct fence_arbiter_model)) : NULL;
 }
 
-static void fence_end(struct world *w, void *self)
+static void destroy_model(struct world *w, void *self)
 {
         (void)w;
         free(self);
 }
 
-static void fence_starts(struct world *w, void *self, uint8_t node)
+static void on_core_start(struct world *w, void *self, uint8_t node)
 {
-        struct fences *f = self;
+        struct fence_arbiter_model *f = self;
 
-        f->of[node] =
+        f->node[node] =
                 (struct arbiter_fence){.dead = w->config.dead, .head_start = span_ms(2000 * (1 + node))};
 }
 
-static void fence_asked(struct world *w, void *self, uint8_t node)
+static void on_request(struct world *w, void *self, uint8_t node)
 {
-        struct fences *f = self;
+        struct fence_arbiter_model *f = self;
         struct machine *m = &w->machine[node];
-        struct arbiter_answer a;
+        struct arbiter_reply a;
         const char *text;
         instant now = machine_clock(w, m);
-        struct cluster_sight sight = cluster_sight(m->brain, !node);
-        f->of[node].dead = cluster_timing(m->brain).dead; /* the timeout can change at run time */
-        bool begin = arbiter_fence_ask(&f->of[node], &w->todo.question, &sight, now, &a, &text);
+        struct peer_liveness sight = cluster_get_peer_liveness(m->cluster, !node);
+        f->node[node].dead = cluster_timing(m->cluster).dead; /* the timeout can change at run time */
+        bool begin = arbiter_fence_handle_request(&f->node[node], &w->output.arbiter_request, &sight, now, &a,
+                                                  &text);
 
         if (begin)
-                machine_fence(w, m, !node);
+                machine_fence_node(w, m, !node);
         machine_step(w, m,
                      &(struct cluster_event){
-                             .kind = CLUSTER_EV_ARBITER, .asked = now, .arbiter = &a, .text = text});
+                             .type = CLUSTER_EV_ARBITER, .requested_at = now, .arbiter = &a, .text = text});
 }
 
-void world_fence_told(struct world *w, uint8_t node, bool off)
+void world_report_fence_result(struct world *w, uint8_t node, bool off)
 {
-        struct fences *f = w->arbiter_memory;
+        struct fence_arbiter_model *f = w->arbiter_state;
         instant now = machine_clock(w, &w->machine[node]);
 
         if (w->config.arbiter == &arbiter_fence)
-                arbiter_fence_ended(&f->of[node], off, now, now);
+                arbiter_fence_record_result(&f->node[node], off, now, now);
 }
 
-void world_fence_confirmed(struct world *w, uint8_t by, uint8_t node)
+void world_report_confirmed_off(struct world *w, uint8_t by, uint8_t node)
 {
-        struct fences *f = w->arbiter_memory;
+        struct fence_arbiter_model *f = w->arbiter_state;
         struct machine *m = &w->machine[by];
 
         if (w->config.arbiter != &arbiter_fence || !m->core_up || node == by)
                 return;
-        struct cluster_sight sight = cluster_sight(m->brain, node);
-        arbiter_fence_confirmed(&f->of[by], &sight, machine_clock(w, m));
+        struct peer_liveness sight = cluster_get_peer_liveness(m->cluster, node);
+        arbiter_fence_confirm_off(&f->node[by], &sight, machine_clock(w, m));
 }
 
 const struct arbiter_model arbiter_fence = {
         .name = "fence",
-        .about = "strong, two nodes: the other was powered off for certain",
-        .kind = CLUSTER_ARBITER_STRONG,
-        .begin = fence_begin,
-        .end = fence_end,
-        .starts = fence_starts,
-        .asked = fence_asked,
+        .description = "strong, two nodes: the other was powered off for certain",
+        .type = CLUSTER_ARBITER_STRONG,
+        .create = create_model,
+        .destroy = destroy_model,
+        .on_core_start = on_core_start,
+        .on_request = on_request,
 };

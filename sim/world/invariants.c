@@ -10,37 +10,37 @@
 static const char *const violation_names[] = {
         [VIOLATION_TWO_OWNERS] = "two owners",
         [VIOLATION_NO_OWNER] = "no owner",
-        [VIOLATION_MOVED] = "moved",
+        [VIOLATION_NEEDLESS_MOVE] = "moved",
         [VIOLATION_TWO_LEADERS] = "two leaders",
-        [VIOLATION_FORK] = "document forked",
-        [VIOLATION_COMPANY] = "company",
-        [VIOLATION_REVIVED] = "revived",
-        [VIOLATION_STORM] = "storm",
-        [VIOLATION_LOST] = "lost",
+        [VIOLATION_DOCUMENT_FORK] = "document forked",
+        [VIOLATION_CONSTRAINT] = "company",
+        [VIOLATION_EPOCH_REUSED] = "revived",
+        [VIOLATION_MESSAGE_STORM] = "storm",
+        [VIOLATION_LOST_WRITE] = "lost",
 };
 
-const char *violation_name(enum violation v)
+const char *world_violation_name(enum violation v)
 {
         return violation_names[v];
 }
 
-const char *world_name(const struct world *w, uint8_t node)
+const char *world_node_name(const struct world *w, uint8_t node)
 {
         return node < w->config.nodes ? w->settings[0][0].node_name[node] : "nobody";
 }
 
-void world_violate(struct world *w, enum violation v, const char *what, uint8_t a, uint8_t b)
+void world_record_node_violation(struct world *w, enum violation v, const char *what, uint8_t a, uint8_t b)
 {
         if (w->violations[v]++ == 0 && !w->violation[0])
                 snprintf(w->violation, sizeof(w->violation), "seed %llu at %.3fms: %s: %s and %s",
-                         (unsigned long long)w->config.seed, (double)w->now / 1000, what, world_name(w, a),
-                         world_name(w, b));
+                         (unsigned long long)w->config.seed, (double)w->now / 1000, what,
+                         world_node_name(w, a), world_node_name(w, b));
         if (w->config.trace)
                 fprintf(w->config.trace, "[%10.3f] VIOLATION %s: %s and %s\n", (double)w->now / 1000, what,
-                        world_name(w, a), world_name(w, b));
+                        world_node_name(w, a), world_node_name(w, b));
 }
 
-void world_found(struct world *w, enum violation v, const char *what)
+void world_record_violation(struct world *w, enum violation v, const char *what)
 {
         if (w->violations[v]++ == 0 && !w->violation[0])
                 snprintf(w->violation, sizeof(w->violation), "seed %llu at %.3fms: %s",
@@ -54,24 +54,24 @@ void world_found(struct world *w, enum violation v, const char *what)
 /* Returns whether the machine really holds the group. If the supervisor is paused or gone, a group with only
  * an address stays held until the eBPF lease filter blocks the address. A group with exclusive data stays
  * held indefinitely. */
-static bool holds(const struct world *w, const struct machine *m, uint8_t g)
+static bool holds_group(const struct world *w, const struct machine *m, uint8_t g)
 {
-        if (guest_is(w, g))
+        if (is_guest_group(w, g))
                 return m->guest.runs;
         if (!m->powered || !m->held[g].exclusive)
                 return false;
-        if (g == WORLD_LOCK) /* the program checks the lease's end itself */
-                return instant_before(machine_clock(w, m), m->held[g].gate);
-        return !(m->supervisor_paused || m->held[g].orphan) || m->held[g].everywhere || w->config.data ||
-               instant_before(machine_clock(w, m), m->held[g].gate);
+        if (g == WORLD_LOCK_INDEX) /* the program checks the lease's end itself */
+                return instant_before(machine_clock(w, m), m->held[g].lease_gate_end);
+        return !(m->supervisor_paused || m->held[g].orphan) || m->held[g].everywhere ||
+               w->config.exclusive_data || instant_before(machine_clock(w, m), m->held[g].lease_gate_end);
 }
 
-int world_holders(const struct world *w, uint8_t g, uint8_t *ret_first, uint8_t *ret_second)
+int world_count_holders(const struct world *w, uint8_t g, uint8_t *ret_first, uint8_t *ret_second)
 {
         int n = 0;
 
         for (uint8_t i = 0; i < w->config.nodes; i++) {
-                if (!holds(w, &w->machine[i], g))
+                if (!holds_group(w, &w->machine[i], g))
                         continue;
                 *(n == 0 ? ret_first : ret_second) = i;
                 n++;
@@ -81,20 +81,20 @@ int world_holders(const struct world *w, uint8_t g, uint8_t *ret_first, uint8_t 
 
 /* Returns whether every holder started the group as an `everywhere` group. Only then may there be several
  * holders. */
-static bool all_everywhere(const struct world *w, uint8_t g)
+static bool all_started_as_everywhere(const struct world *w, uint8_t g)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (holds(w, &w->machine[i], g) && !w->machine[i].held[g].everywhere)
+                if (holds_group(w, &w->machine[i], g) && !w->machine[i].held[g].everywhere)
                         return false;
         return true;
 }
 
 /* Returns for how long the node held the group without a lease, between the last accounting and `until`. */
-static int64_t closed_since_accounted(const struct world *w, const struct machine *m, uint8_t g,
-                                      int64_t until)
+static int64_t time_held_without_lease(const struct world *w, const struct machine *m, uint8_t g,
+                                       int64_t until)
 {
         bool held = m->powered && m->held[g].exclusive && !m->held[g].everywhere;
-        int64_t from = held ? machine_truth(m, m->ledger.lease_end) : INT64_MAX;
+        int64_t from = held ? machine_to_world_time(m, m->shared_state.lease_end) : INT64_MAX;
 
         from = from > w->accounted ? from : w->accounted;
         return from < until ? until - from : 0;
@@ -104,14 +104,14 @@ static bool is_served(const struct world *w, uint8_t g)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
-                if (holds(w, m, g) && !m->held[g].starting && !m->held[g].stopping && !m->paused &&
-                    !m->unable[g] && !m->hidden)
+                if (holds_group(w, m, g) && !m->held[g].starting && !m->held[g].stopping && !m->paused &&
+                    !m->not_ready[g] && !m->hidden)
                         return true;
         }
         return false;
 }
 
-span world_unserved(const struct world *w, uint8_t group)
+span world_time_without_service(const struct world *w, uint8_t group)
 {
         return span_us(w->unserved[group]);
 }
@@ -124,13 +124,13 @@ static int64_t write_gap(const struct world *w, uint8_t g)
         return gap > span_ms(150).us ? gap : 0;
 }
 
-void world_note_write(struct world *w, uint8_t g)
+void world_record_acked_write(struct world *w, uint8_t g)
 {
         w->unwritten[g] += write_gap(w, g);
         w->written_at[g] = w->now;
 }
 
-span world_unwritten(const struct world *w, uint8_t group)
+span world_write_stall_time(const struct world *w, uint8_t group)
 {
         return span_us(w->unwritten[group] + write_gap(w, group));
 }
@@ -140,12 +140,12 @@ span world_started_at(const struct world *w, uint8_t node, uint8_t group)
         return span_us(w->machine[node].held[group].started);
 }
 
-uint64_t world_servers(const struct world *w, uint8_t group)
+uint64_t world_nodes_that_served(const struct world *w, uint8_t group)
 {
         return w->servers[group];
 }
 
-uint32_t world_fencings(const struct world *w)
+uint32_t world_fence_attempt_count(const struct world *w)
 {
         return w->fencings;
 }
@@ -155,80 +155,82 @@ bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group)
         return w->machine[node].powered && w->machine[node].held[group].frozen;
 }
 
-void world_account(struct world *w, int64_t until)
+void world_update_time_stats(struct world *w, int64_t until)
 {
         if (until == w->accounted)
                 return;
         for (uint8_t g = 0; g < w->config.groups; g++) {
                 uint8_t a, b;
-                int n = world_holders(w, g, &a, &b);
-                bool both = n > 1 && !all_everywhere(w, g);
+                int n = world_count_holders(w, g, &a, &b);
+                bool both = n > 1 && !all_started_as_everywhere(w, g);
                 if (!is_served(w, g))
                         w->unserved[g] += until - w->accounted;
                 if (n == 0)
                         w->unheld[g] += until - w->accounted;
                 else if (both)
-                        w->both[g] += until - w->accounted;
-                w->both_since[g] = both ? w->both_since[g] + until - w->accounted : 0;
-                if (w->both_since[g] > w->both_longest)
-                        w->both_longest = w->both_since[g];
+                        w->split_time[g] += until - w->accounted;
+                w->split_since[g] = both ? w->split_since[g] + until - w->accounted : 0;
+                if (w->split_since[g] > w->longest_split)
+                        w->longest_split = w->split_since[g];
                 for (uint8_t i = 0; i < w->config.nodes; i++)
-                        w->closed[g] += closed_since_accounted(w, &w->machine[i], g, until);
+                        w->leaseless_time[g] += time_held_without_lease(w, &w->machine[i], g, until);
         }
         w->accounted = until;
 }
 
 /* Returns whether two voters have no link, because the configuration of one of them no longer lists the
  * other. */
-static bool parted_by_file(const struct world *w, uint8_t from, uint8_t to)
+static bool is_partitioned_by_config(const struct world *w, uint8_t from, uint8_t to)
 {
         const struct machine *m = &w->machine[from];
-        bool linked = m->named & 1ULL << to && w->machine[to].named & 1ULL << from;
+        bool linked = m->configured_nodes & 1ULL << to && w->machine[to].configured_nodes & 1ULL << from;
 
-        return !linked && m->core_up && cluster_votes(m->brain, from) && cluster_votes(m->brain, to);
+        return !linked && m->core_up && cluster_is_voter(m->cluster, from) &&
+               cluster_is_voter(m->cluster, to);
 }
 
 /* Returns the shortest heartbeat interval that the nodes may use. A longer delay counts as a missed
  * heartbeat. */
-static int64_t heartbeat_least_us(const struct world *w)
+static int64_t min_heartbeat_us(const struct world *w)
 {
-        return w->config.pace.us ? w->config.pace_least.us / 4 : w->config.heartbeat.us;
+        return w->config.tuning_round.us ? w->config.tuning_min_dead.us / 4 : w->config.heartbeat.us;
 }
 
-static bool somebody_apart(const struct world *w)
+static bool is_any_node_cut_off(const struct world *w)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 if (w->machine[i].powered && (w->machine[i].paused || !w->machine[i].core_up))
                         return true;
                 for (uint8_t j = 0; j < w->config.nodes; j++)
-                        if (i != j && (world_cut_off(w, i, j) || parted_by_file(w, i, j) ||
-                                       w->delay[i][j].us > heartbeat_least_us(w)))
+                        if (i != j && (world_all_links_cut(w, i, j) || is_partitioned_by_config(w, i, j) ||
+                                       w->delay[i][j].us > min_heartbeat_us(w)))
                                 return true;
         }
         return false;
 }
 
-void world_note_apart(struct world *w)
+void world_record_partition_time(struct world *w)
 {
-        if (somebody_apart(w))
-                w->apart = w->now;
+        if (is_any_node_cut_off(w))
+                w->last_partition = w->now;
 }
 
 /* Returns whether the current or the previous voter list has an even size, so that the arbiter has a vote. */
-static bool voters_even(const struct world *w, const struct document *d)
+static bool has_even_voter_count(const struct world *w, const struct document *d)
 {
-        uint64_t voters = d->voters ? d->voters : world_founders(w);
+        uint64_t voters = d->voters ? d->voters : world_initial_members(w);
 
-        return !__builtin_parityll(voters) || (d->before && !__builtin_parityll(d->before));
+        return !__builtin_parityll(voters) || (d->old_voters && !__builtin_parityll(d->old_voters));
 }
 
-static bool weak(const struct world *w)
+static bool uses_weak_arbiter(const struct world *w)
 {
         if (w->settings[0][0].arbiter != CLUSTER_ARBITER_WEAK)
                 return false;
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (voters_even(w, &w->machine[i].disk.document) ||
-                    (w->machine[i].core_up && voters_even(w, cluster_document(w->machine[i].brain))))
+                if (has_even_voter_count(w, &w->machine[i].disk.document) ||
+                    (w->machine[i].core_up &&
+                     has_even_voter_count(w, cluster_document(w->machine[i].cluster))))
                         return true;
         return false;
 }
@@ -236,30 +238,31 @@ static bool weak(const struct world *w)
 /* Returns whether a second holder of the group is tolerated now instead of being a violation. It is tolerated
  * during and just after a partition or a pause, because a weak arbiter cannot tell these from a node failure.
  * It is never tolerated for exclusive data. */
-static bool weak_admits(struct world *w, uint8_t g)
+static bool is_split_brain_tolerated(struct world *w, uint8_t g)
 {
-        world_note_apart(w);
-        return weak(w) && (!w->config.data || g == WORLD_LOCK) && w->apart >= 0 &&
-               w->now - w->apart <= w->dead_most.us;
+        world_record_partition_time(w);
+        return uses_weak_arbiter(w) && (!w->config.exclusive_data || g == WORLD_LOCK_INDEX) &&
+               w->last_partition >= 0 && w->now - w->last_partition <= w->max_dead.us;
 }
 
 /* Checks that the group has only one holder (I1), and counts its moves. `takes` means that a node has just
  * taken the group. A second holder is reported only at that moment, because a split brain that was tolerated
  * when it began may persist while one node cannot stop the group. */
-static void check_holders(struct world *w, uint8_t g, bool takes)
+static void check_single_holder(struct world *w, uint8_t g, bool takes)
 {
         uint8_t a = NODE_NONE, b = NODE_NONE;
-        int n = world_holders(w, g, &a, &b);
+        int n = world_count_holders(w, g, &a, &b);
 
-        if (n > 0 && all_everywhere(w, g)) {
+        if (n > 0 && all_started_as_everywhere(w, g)) {
                 w->moves[g] += takes;
                 return;
         }
-        if (n > 1 && takes && weak_admits(w, g))
-                w->admitted++;
+        if (n > 1 && takes && is_split_brain_tolerated(w, g))
+                w->tolerated_splits++;
         else if (n > 1 && takes)
-                world_violate(w, VIOLATION_TWO_OWNERS,
-                              g == WORLD_LOCK ? "the lock" : w->settings[0][0].group[g].name, a, b);
+                world_record_node_violation(
+                        w, VIOLATION_TWO_OWNERS,
+                        g == WORLD_LOCK_INDEX ? "the lock" : w->settings[0][0].group[g].name, a, b);
         if (n >= 1 && w->last_holder[g] != a) {
                 w->last_holder[g] = a;
                 w->moves[g]++;
@@ -268,139 +271,143 @@ static void check_holders(struct world *w, uint8_t g, bool takes)
 
 void world_check_resume(struct world *w, const struct machine *m, uint8_t g, struct epoch epoch)
 {
-        if ((w->config.uses_epoch || engine_has(w, g)) && !epoch_equal(epoch, m->held[g].first_epoch))
-                world_violate(w, VIOLATION_REVIVED,
-                              "a group that depends on its epoch resumes under another one",
-                              machine_index(w, m), NODE_NONE);
+        if ((w->config.uses_epoch || sim_db_is_replicated(w, g)) &&
+            !epoch_equal(epoch, m->held[g].first_epoch))
+                world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
+                                            "a group that depends on its epoch resumes under another one",
+                                            machine_index(w, m), NODE_NONE);
         /* With a weak arbiter, one side of a partition does not know what the other side has done. */
         if (w->settings[0][0].arbiter != CLUSTER_ARBITER_WEAK && epoch_compare(w->served[g], epoch) > 0)
-                world_violate(w, VIOLATION_REVIVED, "a frozen group resumes after another node has served it",
-                              machine_index(w, m), NODE_NONE);
+                world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
+                                            "a frozen group resumes after another node has served it",
+                                            machine_index(w, m), NODE_NONE);
 }
 
 /* --- Placement constraints --- */
 
-static bool holds_two(const struct machine *m, uint8_t a, uint8_t b)
+static bool holds_both_groups(const struct machine *m, uint8_t a, uint8_t b)
 {
         return m->powered && m->held[a].exclusive && m->held[b].exclusive;
 }
 
 /* Checks the `apart` constraint. The check is skipped with a weak arbiter, because one side of a partition
  * does not know what runs on the other. */
-static void check_apart(struct world *w, const struct machine *m)
+static void check_apart_constraint(struct world *w, const struct machine *m)
 {
-        if (w->config.words & WORDS_APART && !weak(w) && holds_two(m, 0, 2))
-                world_violate(w, VIOLATION_COMPANY, "group0 and group2 on one node", machine_index(w, m),
-                              NODE_NONE);
+        if (w->config.constraints & CONSTRAINT_APART && !uses_weak_arbiter(w) && holds_both_groups(m, 0, 2))
+                world_record_node_violation(w, VIOLATION_CONSTRAINT, "group0 and group2 on one node",
+                                            machine_index(w, m), NODE_NONE);
 }
 
-void world_check_order(struct world *w, const struct machine *m, uint8_t g)
+void world_check_start_order(struct world *w, const struct machine *m, uint8_t g)
 {
-        if (!(w->config.words & WORDS_AFTER) || g != 1 || weak(w))
+        if (!(w->config.constraints & CONSTRAINT_AFTER) || g != 1 || uses_weak_arbiter(w))
                 return;
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (w->machine[i].held[0].exclusive && !w->machine[i].held[0].starting)
                         return;
         /* No node can know whether group0 is still running on a detached node. */
-        const struct document *d = cluster_document(m->brain);
-        const struct assignment *a = document_group_const(d, world_group_id(0));
+        const struct document *d = cluster_document(m->cluster);
+        const struct assignment *a = document_find_group_const(d, world_group_id(0));
         if (a && a->owner != NODE_NONE && d->member[a->owner].detached)
                 return;
         /* If group0 stopped within about one failure timeout, this node could not have known of the stop. */
-        if (w->now - w->gone[0] > w->dead_most.us * 11 / 10)
-                world_violate(w, VIOLATION_COMPANY, "group1 started before group0", machine_index(w, m),
-                              NODE_NONE);
+        if (w->now - w->holder_lost_at[0] > w->max_dead.us * 11 / 10)
+                world_record_node_violation(w, VIOLATION_CONSTRAINT, "group1 started before group0",
+                                            machine_index(w, m), NODE_NONE);
 }
 
-bool world_keeps_company(const struct world *w)
+bool world_satisfies_constraints(const struct world *w)
 {
-        unsigned words = w->config.words;
+        unsigned words = w->config.constraints;
 
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
                 unsigned load = 0;
                 for (uint8_t g = 0; g < w->config.groups; g++)
                         load += m->powered && m->held[g].exclusive;
-                if (words & WORDS_WITH && m->powered && m->held[0].exclusive != m->held[1].exclusive)
+                if (words & CONSTRAINT_WITH && m->powered && m->held[0].exclusive != m->held[1].exclusive)
                         return false;
-                if ((words & WORDS_APART && holds_two(m, 0, 2)) || (words & WORDS_ROOM && load > 2))
+                if ((words & CONSTRAINT_APART && holds_both_groups(m, 0, 2)) ||
+                    (words & CONSTRAINT_CAPACITY && load > 2))
                         return false;
         }
-        return !(words & WORDS_RESTART) || weak(w) || w->started[1] >= w->started[0];
+        return !(words & CONSTRAINT_RESTART) || uses_weak_arbiter(w) || w->started[1] >= w->started[0];
 }
 
 void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool held)
 {
         bool takes = held && !m->held[g].exclusive;
 
-        world_account(w, w->now);
+        world_update_time_stats(w, w->now);
         if (m->held[g].exclusive && !held)
-                w->gone[g] = w->now;
+                w->holder_lost_at[g] = w->now;
         m->held[g].exclusive = held;
         m->held[g].releasing = false;
         m->held[g].orphan = false;
-        m->held[g].gate = m->ledger.lease_end;
-        check_holders(w, g, takes);
+        m->held[g].lease_gate_end = m->shared_state.lease_end;
+        check_single_holder(w, g, takes);
         if (takes)
-                check_apart(w, m);
-        supervisor_watch(w, m);
+                check_apart_constraint(w, m);
+        sim_supervisor_update_deadline(w, m);
 }
 
 /* --- Leaders and the replicated state --- */
 
 /* Checks that the term has no other leader. This is not checked with a weak arbiter, which may elect two
  * leaders in a partition. */
-static void check_leaders(struct world *w, const struct machine *m)
+static void check_single_leader(struct world *w, const struct machine *m)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *other = &w->machine[i];
-                if (other != m && other->core_up && other->ledger.leading &&
-                    other->ledger.term == m->ledger.term)
-                        world_violate(w, VIOLATION_TWO_LEADERS, "two leaders of one term",
-                                      machine_index(w, m), i);
+                if (other != m && other->core_up && other->shared_state.is_leader &&
+                    other->shared_state.term == m->shared_state.term)
+                        world_record_node_violation(w, VIOLATION_TWO_LEADERS, "two leaders of one term",
+                                                    machine_index(w, m), i);
         }
 }
 
-static uint64_t digest(const struct document *d)
+static uint64_t hash_document(const struct document *d)
 {
         uint64_t sum = 14695981039346656037ULL;
 
-#define MIX(value) (sum = (sum ^ (uint64_t)(value)) * 1099511628211ULL)
+#define HASH_VALUE(value) (sum = (sum ^ (uint64_t)(value)) * 1099511628211ULL)
         for (uint8_t i = 0; i < d->member_count; i++) {
-                MIX(d->member[i].boot);
-                MIX(d->member[i].standby);
-                MIX(d->member[i].detached);
-                MIX(d->member[i].name);
+                HASH_VALUE(d->member[i].boot);
+                HASH_VALUE(d->member[i].standby);
+                HASH_VALUE(d->member[i].detached);
+                HASH_VALUE(d->member[i].name);
         }
-        MIX(d->voters);
-        MIX(d->before);
+        HASH_VALUE(d->voters);
+        HASH_VALUE(d->old_voters);
         for (uint8_t g = 0; g < d->group_count; g++) {
                 const struct assignment *a = &d->group[g];
-                MIX(a->group);
-                MIX(a->owner);
-                MIX(a->epoch.term);
-                MIX(a->epoch.n);
-                MIX(a->from);
-                MIX(a->admin);
-                MIX(a->debt_count);
-                MIX(a->spread);
+                HASH_VALUE(a->group);
+                HASH_VALUE(a->owner);
+                HASH_VALUE(a->epoch.term);
+                HASH_VALUE(a->epoch.n);
+                HASH_VALUE(a->from);
+                HASH_VALUE(a->admin);
+                HASH_VALUE(a->unconfirmed_count);
+                HASH_VALUE(a->run_mode);
         }
-#undef MIX
+#undef HASH_VALUE
         return sum;
 }
 
 static void check_commit(struct world *w, const struct machine *m)
 {
-        const struct document *d = cluster_document(m->brain);
-        struct commit is = {.version = d->version, .digest = digest(d)};
+        const struct document *d = cluster_document(m->cluster);
+        struct commit_record is = {.version = d->version, .digest = hash_document(d)};
 
         for (uint32_t i = w->commit_count; i > 0; i--) {
-                const struct commit *was = &w->commit[(i - 1) % COMMITS_MAX];
+                const struct commit_record *was = &w->commit[(i - 1) % COMMITS_MAX];
                 if (!version_equal(was->version, is.version))
                         continue;
                 if (was->digest != is.digest)
-                        world_violate(w, VIOLATION_FORK, "one committed version, two contents",
-                                      machine_index(w, m), NODE_NONE);
+                        world_record_node_violation(w, VIOLATION_DOCUMENT_FORK,
+                                                    "one committed version, two contents",
+                                                    machine_index(w, m), NODE_NONE);
                 return;
         }
         if (w->commit_count < COMMITS_MAX)
@@ -411,65 +418,68 @@ static void check_commit(struct world *w, const struct machine *m)
 
 /* Checks that the node runs no sealed epoch (rule 12). Another node may already have started the group, or
  * may do so on this node's next message. */
-static void check_sealed(struct world *w, const struct machine *m)
+static void check_no_sealed_epoch_runs(struct world *w, const struct machine *m)
 {
-        for (uint8_t i = 0; i < m->ledger.tenure_count; i++) {
-                const struct cluster_tenure *t = &m->ledger.tenure[i];
-                bool runs = t->hold == HOLD_STARTING || t->hold == HOLD_STARTED || t->hold == HOLD_FAILED;
-                if (runs && !epoch_none(t->epoch) && epoch_compare(t->epoch, t->sealed) <= 0)
-                        world_violate(w, VIOLATION_REVIVED, "an epoch that is over runs again",
-                                      machine_index(w, m), NODE_NONE);
+        for (uint8_t i = 0; i < m->shared_state.ownership_count; i++) {
+                const struct cluster_ownership *t = &m->shared_state.ownership[i];
+                bool runs = t->state == OWNERSHIP_STARTING || t->state == OWNERSHIP_STARTED ||
+                            t->state == OWNERSHIP_FAILED;
+                if (runs && !epoch_is_none(t->epoch) && epoch_compare(t->epoch, t->sealed) <= 0)
+                        world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
+                                                    "an epoch that is over runs again", machine_index(w, m),
+                                                    NODE_NONE);
         }
 }
 
 /* Checks after each step that no ended epoch runs (I1), that each term has one leader, and that no committed
  * version is lost or changed (I3). */
-void world_check_step(struct world *w, struct machine *m)
+void world_check_invariants(struct world *w, struct machine *m)
 {
-        const struct document *d = cluster_document(m->brain);
-        bool leads = m->ledger.leading,
-             elected = leads && (!m->seen_leading || m->seen_term != m->ledger.term);
+        const struct document *d = cluster_document(m->cluster);
+        bool leads = m->shared_state.is_leader,
+             elected = leads && (!m->seen_leading || m->seen_term != m->shared_state.term);
 
-        check_sealed(w, m);
-        if (!weak(w)) {
+        check_no_sealed_epoch_runs(w, m);
+        if (!uses_weak_arbiter(w)) {
                 if (elected) {
-                        check_leaders(w, m);
+                        check_single_leader(w, m);
                         /* A new leader must have the newest committed version, with two exceptions. A fence
                          * arbiter does not store the replicated state. Also, a candidate whose votes were
                          * delayed may be elected after a higher term has committed; the first node that hears
                          * that candidate corrects it. */
                         if (version_compare(m->seen, w->committed) < 0 &&
-                            w->committed.term <= m->ledger.term && w->config.arbiter != &arbiter_fence)
-                                world_violate(w, VIOLATION_FORK, "elected without what was committed",
-                                              machine_index(w, m), NODE_NONE);
+                            w->committed.term <= m->shared_state.term && w->config.arbiter != &arbiter_fence)
+                                world_record_node_violation(w, VIOLATION_DOCUMENT_FORK,
+                                                            "elected without what was committed",
+                                                            machine_index(w, m), NODE_NONE);
                 }
-                struct version committed = cluster_committed(m->brain);
+                struct version committed = cluster_committed_version(m->cluster);
                 if (!version_equal(committed, m->seen_committed) && version_equal(committed, d->version))
                         check_commit(w, m);
-                engines_documented(w, d, committed);
+                sim_db_record_sync_sets(w, d, committed);
                 m->seen_committed = committed;
         }
         m->seen_leading = leads;
-        m->seen_term = m->ledger.term;
+        m->seen_term = m->shared_state.term;
         m->seen = d->version;
 }
 
 /* --- Queries --- */
 
-void world_explain(const struct world *w, FILE *out)
+void world_print_state(const struct world *w, FILE *out)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
-                fprintf(out, "--- %s in truth: %s, file %u%s%s;", world_name(w, i),
+                fprintf(out, "--- %s in truth: %s, file %u%s%s;", world_node_name(w, i),
                         !m->powered   ? "off"
                         : !m->core_up ? "without a core"
                         : m->paused   ? "stands still"
                                       : "up",
-                        m->file, m->file == m->file_used ? "" : " waits",
-                        m->asks ? ", asks for the lock" : "");
-                for (uint8_t g = 0; g < HELD_MAX; g++)
+                        m->variant, m->variant == m->loaded_variant ? "" : " waits",
+                        m->requests_lock ? ", asks for the lock" : "");
+                for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
                         if (m->held[g].exclusive)
-                                fprintf(out, " %s%u%s%s", g == WORLD_LOCK ? "lock" : "group", g,
+                                fprintf(out, " %s%u%s%s", g == WORLD_LOCK_INDEX ? "lock" : "group", g,
                                         m->held[g].starting ? " starting" : "",
                                         m->held[g].stopping ? " stopping" : "");
                 fputs("\n", out);
@@ -481,30 +491,30 @@ span world_now(const struct world *w)
         return span_us(w->now);
 }
 
-bool world_up(const struct world *w, uint8_t node)
+bool world_is_powered(const struct world *w, uint8_t node)
 {
         assert(node < w->config.nodes);
         return w->machine[node].powered;
 }
 
-uint8_t world_holder(const struct world *w, uint8_t group)
+uint8_t world_group_holder(const struct world *w, uint8_t group)
 {
         uint8_t a = NODE_NONE, b;
 
-        world_holders(w, group, &a, &b);
+        world_count_holders(w, group, &a, &b);
         return a;
 }
 
-bool world_runs(const struct world *w, uint8_t node, uint8_t group)
+bool world_node_runs_group(const struct world *w, uint8_t node, uint8_t group)
 {
         return w->machine[node].powered && w->machine[node].held[group].exclusive;
 }
 
-bool world_everywhere(const struct world *w, uint8_t group)
+bool world_is_everywhere_group(const struct world *w, uint8_t group)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
-                int index = m->core_up ? machine_group(w, m, group) : -1;
+                int index = m->core_up ? machine_group_index(w, m, group) : -1;
                 if (index >= 0 && !machine_settings(w, m)->group[index].everywhere)
                         return false;
         }
@@ -514,107 +524,107 @@ bool world_everywhere(const struct world *w, uint8_t group)
 uint8_t world_leader(const struct world *w)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (w->machine[i].core_up && !w->machine[i].paused && w->machine[i].ledger.leading &&
-                    instant_before(machine_clock(w, &w->machine[i]), w->machine[i].ledger.lease_end))
+                if (w->machine[i].core_up && !w->machine[i].paused && w->machine[i].shared_state.is_leader &&
+                    instant_before(machine_clock(w, &w->machine[i]), w->machine[i].shared_state.lease_end))
                         return i;
         return NODE_NONE;
 }
 
 /* Returns whether the group's synchronous set is as large as it can be. */
-static bool is_level(const struct world *w, const struct machine *leader, uint8_t g)
+static bool is_sync_set_complete(const struct world *w, const struct machine *leader, uint8_t g)
 {
-        int index = machine_group(w, leader, g);
+        int index = machine_group_index(w, leader, g);
 
         if (index < 0)
                 return true;
         const struct cluster_group *group = &machine_settings(w, leader)->group[index];
-        const struct assignment *a = document_group_const(cluster_document(leader->brain), group->id);
-        int up = 0, most = group->copies_max ? group->copies_max + 1 : group->node_count;
+        const struct assignment *a = document_find_group_const(cluster_document(leader->cluster), group->id);
+        int up = 0, most = group->sync_replicas_max ? group->sync_replicas_max + 1 : group->node_count;
         for (uint8_t i = 0; i < group->node_count; i++)
                 up += w->machine[group->node[i]].powered && !(group->asynchronous >> group->node[i] & 1);
-        return !a || __builtin_popcountll(a->current) >= (up < most ? up : most);
+        return !a || __builtin_popcountll(a->sync_set) >= (up < most ? up : most);
 }
 
-bool world_copies_are_level(const struct world *w)
+bool world_replicas_are_in_sync(const struct world *w)
 {
         uint8_t leader = world_leader(w);
 
-        for (uint8_t g = 0; g < w->config.copies; g++)
-                if (leader == NODE_NONE || !is_level(w, &w->machine[leader], g))
+        for (uint8_t g = 0; g < w->config.replicated; g++)
+                if (leader == NODE_NONE || !is_sync_set_complete(w, &w->machine[leader], g))
                         return false;
         return true;
 }
 
-const struct cluster *world_brain(const struct world *w, uint8_t node)
+const struct cluster *world_node_cluster(const struct world *w, uint8_t node)
 {
-        return w->machine[node].core_up ? w->machine[node].brain : NULL;
+        return w->machine[node].core_up ? w->machine[node].cluster : NULL;
 }
 
-struct epoch world_epoch(const struct world *w, uint8_t node, uint8_t group)
+struct epoch world_group_epoch(const struct world *w, uint8_t node, uint8_t group)
 {
         return w->machine[node].held[group].epoch;
 }
 
-span world_gate_closed(const struct world *w, uint8_t group)
+span world_time_without_lease(const struct world *w, uint8_t group)
 {
-        return span_us(w->closed[group]);
+        return span_us(w->leaseless_time[group]);
 }
 
-span world_unheld(const struct world *w, uint8_t group)
+span world_time_without_holder(const struct world *w, uint8_t group)
 {
         return span_us(w->unheld[group]);
 }
 
-span world_both_held(const struct world *w, uint8_t group)
+span world_split_brain_time(const struct world *w, uint8_t group)
 {
-        return span_us(w->both[group]);
+        return span_us(w->split_time[group]);
 }
 
-span world_both_longest(const struct world *w)
+span world_longest_split_brain(const struct world *w)
 {
-        return span_us(w->both_longest);
+        return span_us(w->longest_split);
 }
 
-uint32_t world_moves(const struct world *w, uint8_t group)
+uint32_t world_move_count(const struct world *w, uint8_t group)
 {
         return w->moves[group];
 }
 
-uint32_t world_starts(const struct world *w, uint8_t group)
+uint32_t world_start_count(const struct world *w, uint8_t group)
 {
         return w->starts[group];
 }
 
-uint32_t world_said_most(const struct world *w)
+uint32_t world_max_message_rate(const struct world *w)
 {
-        return w->said_most;
+        return w->max_message_rate;
 }
 
-uint64_t world_steps(const struct world *w)
+uint64_t world_step_count(const struct world *w)
 {
         return w->steps;
 }
 
-void world_reset_figures(struct world *w)
+void world_reset_stats(struct world *w)
 {
-        world_account(w, w->now);
+        world_update_time_stats(w, w->now);
         memset(w->unserved, 0, sizeof(w->unserved));
         memset(w->unwritten, 0, sizeof(w->unwritten));
         memset(w->servers, 0, sizeof(w->servers));
         w->fencings = 0;
         memset(w->unheld, 0, sizeof(w->unheld));
-        memset(w->both, 0, sizeof(w->both));
-        memset(w->closed, 0, sizeof(w->closed));
+        memset(w->split_time, 0, sizeof(w->split_time));
+        memset(w->leaseless_time, 0, sizeof(w->leaseless_time));
         memset(w->moves, 0, sizeof(w->moves));
         memset(w->starts, 0, sizeof(w->starts));
 }
 
-uint32_t world_admitted(const struct world *w)
+uint32_t world_tolerated_split_count(const struct world *w)
 {
-        return w->admitted;
+        return w->tolerated_splits;
 }
 
-uint32_t world_violations(const struct world *w, enum violation v)
+uint32_t world_violation_count(const struct world *w, enum violation v)
 {
         return w->violations[v];
 }
@@ -624,9 +634,9 @@ const char *world_violation_text(const struct world *w)
         return w->violation;
 }
 
-const char *world_story(struct world *w)
+const char *world_drain_log(struct world *w)
 {
-        w->story[w->story_length] = '\0';
-        w->story_length = 0;
-        return w->story;
+        w->log[w->log_length] = '\0';
+        w->log_length = 0;
+        return w->log;
 }

@@ -4,47 +4,49 @@
 
 #include "base/text.h"
 
-#define NAME "@lock"
+#define LOCK_NAME "@lock"
 
 uint32_t world_lock_id(void)
 {
-        return text_id(NAME);
+        return text_hash(LOCK_NAME);
 }
 
-void machine_tell_asks(struct world *w, struct machine *m)
+void machine_report_lock_request(struct world *w, struct machine *m)
 {
         if (w->config.locks)
                 machine_step(w, m,
-                             &(struct cluster_event){.kind = CLUSTER_EV_LOCK, .text = NAME, .yes = m->asks});
-        if (!m->asks)
-                world_give_back(w, machine_index(w, m));
+                             &(struct cluster_event){
+                                     .type = CLUSTER_EV_LOCK, .text = LOCK_NAME, .yes = m->requests_lock});
+        if (!m->requests_lock)
+                world_release_lock(w, machine_index(w, m));
 }
 
-void world_give_back(struct world *w, uint8_t node)
+void world_release_lock(struct world *w, uint8_t node)
 {
         struct machine *m = &w->machine[node];
-        const struct held *h = &m->held[WORLD_LOCK];
+        const struct sim_group_state *h = &m->held[WORLD_LOCK_INDEX];
 
         if (h->exclusive && !h->starting && !h->stopping)
                 machine_step(w, m,
-                             &(struct cluster_event){
-                                     .kind = CLUSTER_EV_ENDED, .lock = world_lock_id(), .epoch = h->epoch});
+                             &(struct cluster_event){.type = CLUSTER_EV_EPOCH_ENDED,
+                                                     .lock = world_lock_id(),
+                                                     .epoch = h->epoch});
 }
 
-void world_ask(struct world *w, uint8_t node, bool wants)
+void world_request_lock(struct world *w, uint8_t node, bool wants)
 {
         struct machine *m = &w->machine[node];
 
-        if (!m->powered || m->asks == wants)
+        if (!m->powered || m->requests_lock == wants)
                 return;
-        m->asks = wants;
-        machine_tell_asks(w, m);
+        m->requests_lock = wants;
+        machine_report_lock_request(w, m);
 }
 
-bool lock_settled(const struct world *w)
+bool world_is_lock_settled(const struct world *w)
 {
         uint8_t a = NODE_NONE, b;
-        int holders = world_holders(w, WORLD_LOCK, &a, &b);
+        int holders = world_count_holders(w, WORLD_LOCK_INDEX, &a, &b);
         bool asked = false;
 
         /* Locks are not available until the leader has seen all members together and raised the feature
@@ -52,7 +54,7 @@ bool lock_settled(const struct world *w)
         if (!w->config.locks || world_feature_level(w) < FEATURE_LOCKS)
                 return true;
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                asked |= w->machine[i].powered && w->machine[i].asks;
+                asked |= w->machine[i].powered && w->machine[i].requests_lock;
         return holders == asked &&
-               (!asked || (w->machine[a].asks && !w->machine[a].held[WORLD_LOCK].stopping));
+               (!asked || (w->machine[a].requests_lock && !w->machine[a].held[WORLD_LOCK_INDEX].stopping));
 }

@@ -2,44 +2,44 @@
  * release on each node. */
 #include "world/world_internal.h"
 
-struct timing world_file_timing(const struct world_config *c, uint32_t file)
+struct timing world_variant_timing(const struct world_config *c, uint32_t file)
 {
         int64_t heartbeat = c->heartbeat.us, dead = c->dead.us;
 
-        if (file & FILE_SLOW)
+        if (file & VARIANT_LONG_TIMEOUT)
                 dead *= 4;
-        if (file & FILE_QUICK && heartbeat > 50000) { /* no faster than a real machine can manage */
+        if (file & VARIANT_FAST_TIMING && heartbeat > 50000) { /* no faster than a real machine can manage */
                 heartbeat = heartbeat * 2 / 5;
                 dead = dead * 2 / 5;
         }
         return timing_derive(span_us(heartbeat), span_us(dead));
 }
 
-void world_restart_as(struct world *w, uint8_t node, uint32_t release)
+void world_restart_with_release(struct world *w, uint8_t node, uint32_t release)
 {
-        world_upgrade(w, node, release);
+        world_set_next_release(w, node, release);
         world_kill_core(w, node, span_ms(5 + world_random(w, 25)));
 }
 
-void world_upgrade_left_behind(struct world *w)
+void world_upgrade_outdated_nodes(struct world *w)
 {
         uint8_t most = 0;
 
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (w->machine[i].core_up && cluster_document(w->machine[i].brain)->feature_level > most)
-                        most = cluster_document(w->machine[i].brain)->feature_level;
+                if (w->machine[i].core_up && cluster_document(w->machine[i].cluster)->feature_level > most)
+                        most = cluster_document(w->machine[i].cluster)->feature_level;
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (w->machine[i].core_up && w->settings[i][w->machine[i].settings_used].feature_level < most)
-                        world_restart_as(w, i,
-                                         most > FEATURE_NEWEST ? (uint32_t)(most - FEATURE_NEWEST) : 0U);
+                        world_restart_with_release(
+                                w, i, most > FEATURE_NEWEST ? (uint32_t)(most - FEATURE_NEWEST) : 0U);
 }
 
 bool world_has_timing(const struct world *w, uint32_t file)
 {
-        struct timing wanted = world_file_timing(&w->config, file);
+        struct timing wanted = world_variant_timing(&w->config, file);
 
         for (uint8_t i = 0; i < w->config.nodes; i++) {
-                const struct document_timing *t = &cluster_document(w->machine[i].brain)->timing;
+                const struct document_timing *t = &cluster_document(w->machine[i].cluster)->timing;
                 if (w->machine[i].core_up &&
                     (t->heartbeat.us != wanted.heartbeat.us || t->dead.us != wanted.dead.us ||
                      t->lease_dead.us != wanted.dead.us))
@@ -53,8 +53,8 @@ uint8_t world_feature_level(const struct world *w)
         uint8_t least = UINT8_MAX;
 
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                if (w->machine[i].core_up && cluster_document(w->machine[i].brain)->feature_level < least)
-                        least = cluster_document(w->machine[i].brain)->feature_level;
+                if (w->machine[i].core_up && cluster_document(w->machine[i].cluster)->feature_level < least)
+                        least = cluster_document(w->machine[i].cluster)->feature_level;
         return least;
 }
 
@@ -63,25 +63,25 @@ uint64_t world_all_nodes(const struct world *w)
         return w->config.nodes == 64 ? UINT64_MAX : (1ULL << w->config.nodes) - 1;
 }
 
-uint64_t world_founders(const struct world *w)
+uint64_t world_initial_members(const struct world *w)
 {
         return w->config.founders ? w->config.founders : world_all_nodes(w);
 }
 
-void world_name_nodes(struct world *w, uint8_t node, uint64_t nodes)
+void world_set_node_list(struct world *w, uint8_t node, uint64_t nodes)
 {
-        if (w->machine[node].named == (nodes | 1ULL << node))
+        if (w->machine[node].configured_nodes == (nodes | 1ULL << node))
                 return;
-        world_note_apart(w);
-        w->machine[node].named = nodes | 1ULL << node;
+        world_record_partition_time(w);
+        w->machine[node].configured_nodes = nodes | 1ULL << node;
         if (w->machine[node].core_up && !w->machine[node].paused)
                 machine_kill_core(w, &w->machine[node], span_ms(5 + world_random(w, 25)));
 }
 
-void world_join(struct world *w, uint8_t node, uint64_t nodes)
+void world_add_node(struct world *w, uint8_t node, uint64_t nodes)
 {
         world_lose_state(w, node);
-        w->machine[node].named = nodes | 1ULL << node;
+        w->machine[node].configured_nodes = nodes | 1ULL << node;
         world_power_on(w, node);
 }
 
@@ -91,9 +91,9 @@ bool world_has_voters(const struct world *w, uint64_t nodes)
                 const struct machine *m = &w->machine[i];
                 if (!m->core_up || !(nodes & 1ULL << i))
                         continue;
-                const struct document *d = cluster_document(m->brain);
-                if (d->voters != nodes || d->before ||
-                    !version_equal(cluster_committed(m->brain), d->version))
+                const struct document *d = cluster_document(m->cluster);
+                if (d->voters != nodes || d->old_voters ||
+                    !version_equal(cluster_committed_version(m->cluster), d->version))
                         return false;
         }
         return true;

@@ -3,19 +3,19 @@
 
 #include "world/world_internal.h"
 
-static inline bool guest_is(const struct world *w, uint8_t g)
+static inline bool is_guest_group(const struct world *w, uint8_t g)
 {
         return w->config.migrates && g == 0;
 }
 
-void guest_act(struct world *w, struct machine *m, const struct cluster_action *a);
-void guest_happens(struct world *w, const struct happening *h);
+void sim_guest_run_action(struct world *w, struct machine *m, const struct cluster_action *a);
+void sim_guest_on_event(struct world *w, const struct sim_event *h);
 /* Starts the guest on the node, unless it is already running there. */
-void guest_start(struct world *w, struct machine *m);
+void sim_guest_start(struct world *w, struct machine *m);
 /* Checks whether the guest is running, as a health check or a new core does, and restarts it if that is
  * allowed. Returns false if the group has to stop. */
-bool guest_recover(struct world *w, struct machine *m);
+bool sim_guest_recover(struct world *w, struct machine *m);
 /* Kills the agent's migrate_to action. */
-void guest_kill_agent(struct machine *m);
+void sim_guest_kill_agent(struct machine *m);
 /* Stops the guest on the node, which also aborts any transfer from or to the node. */
-void guest_stop(struct world *w, struct machine *m);
+void sim_guest_stop(struct world *w, struct machine *m);

@@ -1,28 +1,32 @@
 /* Checks rules K9 to K11 of docs/rules.md for the simulated databases. */
 #include "world/replica_invariants.h"
 
-void replicas_check_wait(struct world *w, uint8_t node, uint64_t waits)
+void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits)
 {
         uint64_t wrong =
                 /* a former primary is exempt, because it leaves the set only gradually (K2) */
-                waits & w->config.asynchronous & ~w->chosen;
+                waits & w->config.asynchronous & ~w->manually_promoted;
 
         if (wrong && !w->was_plain)
-                world_violate(w, VIOLATION_LOST, "commits wait for an asynchronous replica", node,
-                              (uint8_t)__builtin_ctzll(wrong));
+                world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                            "commits wait for an asynchronous replica", node,
+                                            (uint8_t)__builtin_ctzll(wrong));
 }
 
-void replicas_check_promotion(struct world *w, uint8_t node, bool accepted)
+void world_check_promotion(struct world *w, uint8_t node, bool accepted)
 {
-        w->chosen |= (uint64_t)accepted << node;
-        if (((w->config.asynchronous | w->config.never_promoted) & ~w->chosen) >> node & 1 && !w->was_plain)
-                world_violate(w, VIOLATION_MOVED, "a replica that is never promoted has been promoted", node,
-                              NODE_NONE);
+        w->manually_promoted |= (uint64_t)accepted << node;
+        if (((w->config.asynchronous | w->config.never_promoted) & ~w->manually_promoted) >> node & 1 &&
+            !w->was_plain)
+                world_record_node_violation(w, VIOLATION_NEEDLESS_MOVE,
+                                            "a replica that is never promoted has been promoted", node,
+                                            NODE_NONE);
 }
 
-void replicas_check_write(struct world *w, uint8_t node, uint64_t confirmed)
+void world_check_strict_write(struct world *w, uint8_t node, uint64_t confirmed)
 {
         if (w->config.strict && !(confirmed & ~w->config.asynchronous) && !w->was_plain)
-                world_violate(w, VIOLATION_LOST, "a write is acknowledged without a replica in strict mode",
-                              node, NODE_NONE);
+                world_record_node_violation(w, VIOLATION_LOST_WRITE,
+                                            "a write is acknowledged without a replica in strict mode", node,
+                                            NODE_NONE);
 }

@@ -5,9 +5,9 @@
 #include "world/world_internal.h"
 
 /* Checks K9 when the primary on `node` waits for the nodes in `waits`. */
-void replicas_check_wait(struct world *w, uint8_t node, uint64_t waits);
+void world_check_awaited_replicas(struct world *w, uint8_t node, uint64_t waits);
 /* Checks K10 when the engine on `node` becomes the primary. `accepted` means that an operator has ordered the
  * promotion. */
-void replicas_check_promotion(struct world *w, uint8_t node, bool accepted);
+void world_check_promotion(struct world *w, uint8_t node, bool accepted);
 /* Checks K11 when the primary on `node` acknowledges a write that the nodes in `confirmed` have confirmed. */
-void replicas_check_write(struct world *w, uint8_t node, uint64_t confirmed);
+void world_check_strict_write(struct world *w, uint8_t node, uint64_t confirmed);

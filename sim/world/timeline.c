@@ -4,51 +4,55 @@
 #include <assert.h>
 #include <stdlib.h>
 
-struct line {
+struct timeline {
         uint32_t parent, fork;
 };
 
-static struct place parent(const struct history *h, struct place p)
+static struct timeline_position position_in_parent(const struct timeline_tree *h, struct timeline_position p)
 {
-        const struct line *l = &h->line[p.line];
+        const struct timeline *l = &h->timeline[p.timeline];
 
-        return (struct place){l->parent, l->fork < p.at ? l->fork : p.at};
+        return (struct timeline_position){l->parent, l->fork < p.offset ? l->fork : p.offset};
 }
 
-struct place history_meet(const struct history *h, struct place a, struct place b)
+struct timeline_position timeline_common_ancestor(const struct timeline_tree *h, struct timeline_position a,
+                                                  struct timeline_position b)
 {
-        while (a.line != b.line)
-                if (a.line > b.line)
-                        a = parent(h, a);
+        while (a.timeline != b.timeline)
+                if (a.timeline > b.timeline)
+                        a = position_in_parent(h, a);
                 else
-                        b = parent(h, b);
-        return (struct place){a.line, a.at < b.at ? a.at : b.at};
+                        b = position_in_parent(h, b);
+        return (struct timeline_position){a.timeline, a.offset < b.offset ? a.offset : b.offset};
 }
 
-bool history_has(const struct history *h, struct place all, struct place write)
+bool timeline_contains(const struct timeline_tree *h, struct timeline_position all,
+                       struct timeline_position write)
 {
-        return history_meet(h, all, write).at >= write.at;
+        return timeline_common_ancestor(h, all, write).offset >= write.offset;
 }
 
-struct place history_up_to(const struct history *h, struct place p, uint32_t at)
+struct timeline_position timeline_position_at(const struct timeline_tree *h, struct timeline_position p,
+                                              uint32_t at)
 {
-        while (p.at > at)
-                p = h->line[p.line].fork >= at ? parent(h, p) : (struct place){p.line, at};
+        while (p.offset > at)
+                p = h->timeline[p.timeline].fork >= at ? position_in_parent(h, p)
+                                                       : (struct timeline_position){p.timeline, at};
         return p;
 }
 
-void history_branch(struct history *h, struct place *p)
+void timeline_fork(struct timeline_tree *h, struct timeline_position *p)
 {
-        if (h->count == h->room) {
-                h->room = h->room * 2 + 64;
-                h->line = realloc(h->line, h->room * sizeof(*h->line));
-                assert(h->line);
+        if (h->count == h->capacity) {
+                h->capacity = h->capacity * 2 + 64;
+                h->timeline = realloc(h->timeline, h->capacity * sizeof(*h->timeline));
+                assert(h->timeline);
         }
-        h->line[h->count] = (struct line){p->line, p->at};
-        p->line = h->count++;
+        h->timeline[h->count] = (struct timeline){p->timeline, p->offset};
+        p->timeline = h->count++;
 }
 
-void history_end(struct history *h)
+void timeline_tree_free(struct timeline_tree *h)
 {
-        free(h->line);
+        free(h->timeline);
 }

@@ -6,22 +6,25 @@
 #include <stdint.h>
 
 /* A replication position: a timeline, and the number of writes from the beginning of the history. */
-struct place {
-        uint32_t line, at;
+struct timeline_position {
+        uint32_t timeline, offset;
 };
 
-struct history {
-        struct line *line;
-        uint32_t count, room;
+struct timeline_tree {
+        struct timeline *timeline;
+        uint32_t count, capacity;
 };
 
 /* Returns the last write that both positions contain. */
-struct place history_meet(const struct history *h, struct place a, struct place b);
+struct timeline_position timeline_common_ancestor(const struct timeline_tree *h, struct timeline_position a,
+                                                  struct timeline_position b);
 /* Returns whether a copy at position `all` contains `write`. */
-bool history_has(const struct history *h, struct place all, struct place write);
+bool timeline_contains(const struct timeline_tree *h, struct timeline_position all,
+                       struct timeline_position write);
 /* Returns the position of write number `at` in the history of `p`, or `p` itself if it has no more than `at`
  * writes. */
-struct place history_up_to(const struct history *h, struct place p, uint32_t at);
+struct timeline_position timeline_position_at(const struct timeline_tree *h, struct timeline_position p,
+                                              uint32_t at);
 /* Starts a new timeline at *p, and moves *p to that timeline. */
-void history_branch(struct history *h, struct place *p);
-void history_end(struct history *h);
+void timeline_fork(struct timeline_tree *h, struct timeline_position *p);
+void timeline_tree_free(struct timeline_tree *h);

@@ -10,59 +10,59 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct third {
-        bool up, writes;
+struct witness_model {
+        bool up, saving;
         int64_t clock_offset;
         double clock_rate;
-        uint64_t life;
+        uint64_t run_id;
         struct witness witness;
-        struct witness_kept disk, copy;
-        struct arbiter_way way;
-        span slow;                        /* additional delay of disk writes */
-        uint32_t seq[WORLD_NODES];        /* sequence number of each node's last request */
-        uint64_t known_life[WORLD_NODES]; /* the witness's `life` in its last reply to each node */
+        struct witness_state disk, backup;
+        struct arbiter_path path;
+        span disk_delay;                        /* additional delay of disk writes */
+        uint32_t seq[WORLD_NODES_MAX];          /* sequence number of each node's last request */
+        uint64_t known_run_id[WORLD_NODES_MAX]; /* the witness's `run_id` in its last reply to each node */
 };
 
-enum stage_of_inquiry { ON_THE_WAY, BEING_KEPT, ON_THE_WAY_BACK };
+enum exchange_stage { REQUEST_IN_TRANSIT, SAVING_STATE, REPLY_IN_TRANSIT };
 
 /* A request to the witness, and later the reply to it. */
-struct inquiry {
-        enum stage_of_inquiry stage;
-        struct witness_question question;
-        struct witness_answer answer;
-        instant asked;       /* on the requester's clock */
-        bool repeated;       /* already repeated once, because the witness's `life` had changed */
-        uint64_t asker_life; /* `life` of the requesting core */
-        uint64_t life;       /* BEING_KEPT: `life` of the witness that is saving */
+struct witness_exchange {
+        enum exchange_stage stage;
+        struct witness_request request;
+        struct witness_reply reply;
+        instant requested_at;      /* on the requester's clock */
+        bool repeated;             /* already repeated once, because the witness's `run_id` had changed */
+        uint64_t core_incarnation; /* `run_id` of the requesting core */
+        uint64_t run_id;           /* SAVING_STATE: `run_id` of the witness that is saving */
         uint8_t bytes[DOCUMENT_BYTES_MAX];
 };
 
-static instant third_clock(const struct world *w, const struct third *t)
+static instant witness_clock(const struct world *w, const struct witness_model *t)
 {
         return (instant){t->clock_offset + (int64_t)((double)w->now * t->clock_rate)};
 }
 
-static void boot(struct world *w, struct third *t)
+static void boot_witness(struct world *w, struct witness_model *t)
 {
         t->up = true;
-        t->writes = false;
-        t->life += 2; /* skips a value, because a witness without state adds 1 when its wait ends */
-        witness_init(&t->witness, &t->disk, t->life, third_clock(w, t));
+        t->saving = false;
+        t->run_id += 2; /* skips a value, because a witness without state adds 1 when its wait ends */
+        witness_init(&t->witness, &t->disk, t->run_id, witness_clock(w, t));
 }
 
-static void *begin(struct world *w)
+static void *create_model(struct world *w)
 {
-        struct third *t = calloc(1, sizeof(*t));
+        struct witness_model *t = calloc(1, sizeof(*t));
 
         assert(t);
         t->clock_offset = 1000000 + world_random(w, 100000000);
         t->clock_rate = 1 + w->config.drift * ((double)world_random(w, 2001) / 1000 - 1);
         t->disk.voter = true;
-        boot(w, t);
+        boot_witness(w, t);
         return t;
 }
 
-static void end(struct world *w, void *self)
+static void destroy_model(struct world *w, void *self)
 {
         (void)w;
         free(self);
@@ -70,206 +70,212 @@ static void end(struct world *w, void *self)
 
 /* --- Sending a request --- */
 
-static void ask(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
+static void send_request(struct world *w, struct witness_model *t, uint8_t node, struct witness_exchange *i)
 {
-        i->asked = machine_clock(w, &w->machine[node]);
-        i->stage = ON_THE_WAY;
-        i->question.seq = ++t->seq[node];
-        i->question.life = t->known_life[node];
-        if (!arbiter_travel(w, &t->way, node, true, i))
+        i->requested_at = machine_clock(w, &w->machine[node]);
+        i->stage = REQUEST_IN_TRANSIT;
+        i->request.seq = ++t->seq[node];
+        i->request.run_id = t->known_run_id[node];
+        if (!arbiter_model_transmit(w, &t->path, node, true, i))
                 free(i);
 }
 
-static void asked(struct world *w, void *self, uint8_t node)
+static void on_request(struct world *w, void *self, uint8_t node)
 {
         const struct machine *m = &w->machine[node];
-        struct inquiry *i = malloc(sizeof(*i));
+        struct witness_exchange *i = malloc(sizeof(*i));
 
         assert(i);
-        memset(i, 0, offsetof(struct inquiry, bytes));
-        i->asker_life = m->life;
-        i->question = witness_question_of(&w->todo.question, world_name(w, node),
-                                          (struct incarnation){.boot = m->boot, .core = m->core}, i->bytes);
-        ask(w, self, node, i);
+        memset(i, 0, offsetof(struct witness_exchange, bytes));
+        i->core_incarnation = m->incarnation;
+        i->request =
+                witness_convert_request(&w->output.arbiter_request, world_node_name(w, node),
+                                        (struct incarnation){.boot = m->boot, .core = m->core}, i->bytes);
+        send_request(w, self, node, i);
 }
 
 /* --- At the witness --- */
 
-static void answer(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
+static void send_reply(struct world *w, struct witness_model *t, uint8_t node, struct witness_exchange *i)
 {
-        if (i->answer.document) /* copy it as a packet would, because the witness's state may change */
-                memcpy(i->bytes, i->answer.document, i->answer.document_size);
-        i->stage = ON_THE_WAY_BACK;
-        if (!arbiter_travel(w, &t->way, node, false, i))
+        if (i->reply.document) /* copy it as a packet would, because the witness's state may change */
+                memcpy(i->bytes, i->reply.document, i->reply.document_size);
+        i->stage = REPLY_IN_TRANSIT;
+        if (!arbiter_model_transmit(w, &t->path, node, false, i))
                 free(i);
 }
 
-static void arrives(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
+static void on_request_arrived(struct world *w, struct witness_model *t, uint8_t node,
+                               struct witness_exchange *i)
 {
-        if (!t->up || t->way.cut[node]) {
+        if (!t->up || t->path.cut[node]) {
                 free(i);
                 return;
         }
-        if (t->writes) { /* the witness handles one request at a time */
-                arbiter_later(w, span_us(200), node, 0, i);
+        if (t->saving) { /* the witness handles one request at a time */
+                arbiter_model_schedule(w, span_us(200), node, 0, i);
                 return;
         }
-        if (witness_judge(&t->witness, third_clock(w, t), &i->question, &i->answer) == WITNESS_OLD) {
+        if (witness_evaluate_request(&t->witness, witness_clock(w, t), &i->request, &i->reply) ==
+            WITNESS_IGNORE_STALE) {
                 free(i);
                 return;
         }
         if (!t->witness.dirty) {
-                answer(w, t, node, i);
+                send_reply(w, t, node, i);
                 return;
         }
-        t->writes = true;
-        i->stage = BEING_KEPT;
-        i->life = t->life;
-        arbiter_later(w, span_add(world_random_span(w, w->config.save_min, w->config.save_max), t->slow),
-                      node, 0, i);
+        t->saving = true;
+        i->stage = SAVING_STATE;
+        i->run_id = t->run_id;
+        arbiter_model_schedule(
+                w, span_add(world_random_span(w, w->config.save_min, w->config.save_max), t->disk_delay),
+                node, 0, i);
 }
 
-static void is_kept(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
+static void on_state_saved(struct world *w, struct witness_model *t, uint8_t node, struct witness_exchange *i)
 {
-        if (!t->up || i->life != t->life) {
+        if (!t->up || i->run_id != t->run_id) {
                 free(i);
                 return;
         }
-        t->writes = false;
-        witness_kept_copy(&t->disk, &t->witness.kept);
+        t->saving = false;
+        witness_state_copy(&t->disk, &t->witness.state);
         t->witness.dirty = false;
-        answer(w, t, node, i);
+        send_reply(w, t, node, i);
 }
 
 /* --- Back at the node --- */
 
-static void comes_back(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
+static void on_reply_arrived(struct world *w, struct witness_model *t, uint8_t node,
+                             struct witness_exchange *i)
 {
         struct machine *m = &w->machine[node];
-        struct witness_answer *a = &i->answer;
+        struct witness_reply *a = &i->reply;
 
-        if (!m->core_up || m->paused || i->asker_life != m->life || t->way.cut[node]) {
+        if (!m->core_up || m->paused || i->core_incarnation != m->incarnation || t->path.cut[node]) {
                 free(i);
                 return;
         }
-        t->known_life[node] = a->life;
-        if (a->again && !i->repeated) {
+        t->known_run_id[node] = a->run_id;
+        if (a->retry && !i->repeated) {
                 i->repeated = true;
-                i->question.without = false; /* the leader's lease without the witness may have ended since */
-                ask(w, t, node, i);
+                i->request.may_readmit =
+                        false; /* the leader's lease without the witness may have ended since */
+                send_request(w, t, node, i);
                 return;
         }
         if (a->document)
                 a->document = i->bytes;
-        arbiter_tell(w, node, a, i->asked);
+        arbiter_model_deliver_reply(w, node, a, i->requested_at);
         free(i);
 }
 
-static void happens(struct world *w, void *self, struct happening *h)
+static void on_event(struct world *w, void *self, struct sim_event *h)
 {
-        struct inquiry *i = h->data;
+        struct witness_exchange *i = h->data;
 
         h->data = NULL;
         switch (i->stage) {
-        case ON_THE_WAY: arrives(w, self, h->node, i); break;
-        case BEING_KEPT: is_kept(w, self, h->node, i); break;
-        case ON_THE_WAY_BACK: comes_back(w, self, h->node, i); break;
+        case REQUEST_IN_TRANSIT: on_request_arrived(w, self, h->node, i); break;
+        case SAVING_STATE: on_state_saved(w, self, h->node, i); break;
+        case REPLY_IN_TRANSIT: on_reply_arrived(w, self, h->node, i); break;
         }
 }
 
 /* --- Faults --- */
 
-static void fault(struct world *w, void *self)
+static void inject_fault(struct world *w, void *self)
 {
-        struct third *t = self;
+        struct witness_model *t = self;
 
         switch (world_random(w, 7)) {
         case 0:
-        case 1: t->way.cut[world_random(w, w->config.nodes)] = world_random(w, 2); break;
+        case 1: t->path.cut[world_random(w, w->config.nodes)] = world_random(w, 2); break;
         case 2: t->up = false; break;
         case 3:
                 if (!t->up)
-                        boot(w, t);
+                        boot_witness(w, t);
                 break;
         case 5:
         case 6:
-                t->way.late[world_random(w, w->config.nodes)] =
+                t->path.request_delay[world_random(w, w->config.nodes)] =
                         span_ms(world_random(w, 3) ? world_random(w, 900) : 0);
                 break;
-        case 4: t->slow = span_ms(world_random(w, 2) ? world_random(w, 300) : 0); break;
+        case 4: t->disk_delay = span_ms(world_random(w, 2) ? world_random(w, 300) : 0); break;
         }
 }
 
-static void mend(struct world *w, void *self)
+static void repair_faults(struct world *w, void *self)
 {
-        struct third *t = self;
+        struct witness_model *t = self;
 
-        t->way = (struct arbiter_way){0};
-        t->slow = SPAN_ZERO;
+        t->path = (struct arbiter_path){0};
+        t->disk_delay = SPAN_ZERO;
         if (!t->up)
-                boot(w, t);
+                boot_witness(w, t);
 }
 
-static void cut_off(void *self, uint8_t node, bool cut)
+static void cut_link(void *self, uint8_t node, bool cut)
 {
-        ((struct third *)self)->way.cut[node] = cut;
+        ((struct witness_model *)self)->path.cut[node] = cut;
 }
 
-void witness_off(struct world *w)
+void world_witness_power_off(struct world *w)
 {
-        ((struct third *)w->arbiter_memory)->up = false;
+        ((struct witness_model *)w->arbiter_state)->up = false;
 }
 
-void witness_on(struct world *w)
+void world_witness_power_on(struct world *w)
 {
-        struct third *t = w->arbiter_memory;
+        struct witness_model *t = w->arbiter_state;
 
         if (!t->up)
-                boot(w, t);
+                boot_witness(w, t);
 }
 
 /* Backs up, restores or deletes the witness's state on disk. The witness reads its disk only at startup, so
  * it is restarted after a change. */
-static void memory(struct world *w, void *self, enum arbiter_fate fate)
+static void change_state(struct world *w, void *self, enum arbiter_state_op fate)
 {
-        struct third *t = self;
+        struct witness_model *t = self;
 
         switch (fate) {
-        case ARBITER_KEPT: t->copy = t->disk; return;
-        case ARBITER_PUT_BACK: t->disk = t->copy; break;
-        case ARBITER_LOST: t->disk = (struct witness_kept){0}; break;
-        case ARBITER_RESTARTED: break;
+        case ARBITER_STATE_BACK_UP: t->backup = t->disk; return;
+        case ARBITER_STATE_RESTORE: t->disk = t->backup; break;
+        case ARBITER_STATE_DELETE: t->disk = (struct witness_state){0}; break;
+        case ARBITER_STATE_RELOAD: break;
         }
-        boot(w, t);
+        boot_witness(w, t);
 }
 
-void witness_slow(struct world *w, span more)
+void world_witness_set_disk_delay(struct world *w, span more)
 {
-        ((struct third *)w->arbiter_memory)->slow = more;
+        ((struct witness_model *)w->arbiter_state)->disk_delay = more;
 }
 
-void witness_late(struct world *w, uint8_t node, span more)
+void world_witness_delay_requests(struct world *w, uint8_t node, span more)
 {
-        ((struct third *)w->arbiter_memory)->way.late[node] = more;
+        ((struct witness_model *)w->arbiter_state)->path.request_delay[node] = more;
 }
 
-static struct version kept(const struct world *w, const void *self)
+static struct version stored_version(const struct world *w, const void *self)
 {
         (void)w;
-        return ((const struct third *)self)->disk.version;
+        return ((const struct witness_model *)self)->disk.version;
 }
 
 const struct arbiter_model arbiter_witness = {
         .name = "witness",
-        .about = "strong: a third machine that votes and keeps the document",
-        .kind = CLUSTER_ARBITER_STRONG,
-        .begin = begin,
-        .end = end,
-        .asked = asked,
-        .happens = happens,
-        .fault = fault,
-        .mend = mend,
-        .cut = cut_off,
-        .kept = kept,
-        .memory = memory,
+        .description = "strong: a third machine that votes and keeps the document",
+        .type = CLUSTER_ARBITER_STRONG,
+        .create = create_model,
+        .destroy = destroy_model,
+        .on_request = on_request,
+        .on_event = on_event,
+        .inject_fault = inject_fault,
+        .repair = repair_faults,
+        .cut_link = cut_link,
+        .stored_version = stored_version,
+        .change_state = change_state,
 };

@@ -3,7 +3,9 @@
 
 #include "world/world.h"
 
-void witness_off(struct world *w);
-void witness_on(struct world *w);
-void witness_slow(struct world *w, span more); /* additional delay of the witness's disk writes */
-void witness_late(struct world *w, uint8_t node, span more); /* additional delay of the node's requests */
+void world_witness_power_off(struct world *w);
+void world_witness_power_on(struct world *w);
+void world_witness_set_disk_delay(struct world *w,
+                                  span more); /* additional delay of the witness's disk writes */
+void world_witness_delay_requests(struct world *w, uint8_t node,
+                                  span more); /* additional delay of the node's requests */

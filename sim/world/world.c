@@ -12,17 +12,17 @@
 
 /* --- Creation and destruction --- */
 
-static void make_machine(struct world *w, uint8_t i)
+static void init_machine(struct world *w, uint8_t i)
 {
         const struct world_config *c = &w->config;
         struct machine *m = &w->machine[i];
 
-        m->brain = malloc(cluster_size());
-        assert(m->brain);
+        m->cluster = malloc(cluster_size());
+        assert(m->cluster);
         m->state_valid = true;
         m->disk = (struct cluster_state){.voted_for = NODE_NONE};
-        m->named = world_founders(w);
-        m->older = c->older >> i & 1;
+        m->configured_nodes = world_initial_members(w);
+        m->old_release = c->old_release >> i & 1;
         m->boot = 1000;
         m->due = m->release_at = INT64_MAX;
         m->clock_offset = 1000000 + world_random(w, 100000000);
@@ -36,27 +36,27 @@ struct world *world_new(const struct world_config *config)
 {
         struct world *w = calloc(1, sizeof(*w));
 
-        assert(w && config->nodes <= WORLD_NODES && config->groups <= WORLD_GROUPS &&
-               config->links <= WORLD_LINKS);
+        assert(w && config->nodes <= WORLD_NODES_MAX && config->groups <= WORLD_GROUPS_MAX &&
+               config->links <= WORLD_LINKS_MAX);
         w->config = *config;
         w->machine = calloc(config->nodes, sizeof(*w->machine));
         w->settings = calloc(config->nodes, sizeof(*w->settings));
         assert(w->machine && w->settings);
         w->random = config->seed * 0x9e3779b97f4a7c15ULL + 1;
-        w->story = config->story ? calloc(1, STORY_MAX) : NULL;
-        w->apart = -1;
-        w->dead_most = config->pace.us ? span_max(config->dead, PACE_MOST) : config->dead;
-        for (uint8_t g = 0; g < HELD_MAX; g++)
-                w->gone[g] = INT64_MIN / 2;
+        w->log = config->collect_log ? calloc(1, EVENT_LOG_SIZE) : NULL;
+        w->last_partition = -1;
+        w->max_dead = config->tuning_round.us ? span_max(config->dead, TUNING_TIMEOUT_MAX) : config->dead;
+        for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
+                w->holder_lost_at[g] = INT64_MIN / 2;
         memset(w->last_holder, NODE_NONE, sizeof(w->last_holder));
         for (uint8_t i = 0; i < config->nodes; i++) {
-                make_machine(w, i);
-                w->machine[i].file = config->first_file;
+                init_machine(w, i);
+                w->machine[i].variant = config->initial_variant;
         }
-        arbiter_begin(w);
-        engines_begin(w);
+        arbiter_model_create(w);
+        sim_db_create_all(w);
         for (uint8_t i = 0; i < config->nodes; i++)
-                if (world_founders(w) & 1ULL << i)
+                if (world_initial_members(w) & 1ULL << i)
                         machine_boot(w, &w->machine[i]);
         return w;
 }
@@ -64,84 +64,86 @@ struct world *world_new(const struct world_config *config)
 void world_free(struct world *w)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                machine_wakes(w, &w->machine[i], w->now);
+                machine_end_pause(w, &w->machine[i], w->now);
         while (w->event_count) {
-                struct happening h = world_next_happening(w);
-                if (h.kind == HAPPEN_PACKET)
-                        packet_drop(w, h.packet);
-                else if (h.kind == HAPPEN_ARBITER)
+                struct sim_event h = world_pop_event(w);
+                if (h.type == SIM_EV_PACKET)
+                        world_unref_packet(w, h.packet);
+                else if (h.type == SIM_EV_ARBITER)
                         free(h.data);
         }
-        for (uint32_t i = 0; i < REPLAY_MAX; i++)
-                packet_drop(w, w->replay[i]);
-        packets_end(w);
-        arbiter_end(w);
-        engines_end(w);
+        for (uint32_t i = 0; i < REPLAY_PACKETS_MAX; i++)
+                world_unref_packet(w, w->replay[i]);
+        world_free_packet_pool(w);
+        arbiter_model_destroy(w);
+        sim_db_destroy_all(w);
         for (uint8_t i = 0; i < w->config.nodes; i++)
-                free(w->machine[i].brain);
+                free(w->machine[i].cluster);
         free(w->machine);
         free(w->settings);
-        free(w->agenda);
+        free(w->queue);
         free(w->slot);
         free(w->slot_free);
-        free(w->story);
+        free(w->log);
         free(w);
 }
 
 /* --- Event loop --- */
 
-static void on_saved(struct world *w, struct machine *m, const struct happening *h)
+static void on_saved(struct world *w, struct machine *m, const struct sim_event *h)
 {
-        if (!m->powered || h->life != m->life)
+        if (!m->powered || h->incarnation != m->incarnation)
                 return;
         if (m->paused) {
-                world_happen(w, span_ms(1), *h);
+                world_schedule_event(w, span_ms(1), *h);
                 return;
         }
-        m->writes = false;
+        m->saving = false;
         if (m->disk_fails) {
-                m->save_again = w->now + 1000000; /* the retry interval of src/daemon/core/state.c */
-                world_happen(w, span_s(1),
-                             (struct happening){.kind = HAPPEN_SAVE, .node = h->node, .life = h->life});
-                machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_UNSAVED, .error = ENOSPC});
+                m->save_retry_at = w->now + 1000000; /* the retry interval of src/daemon/core/state.c */
+                world_schedule_event(w, span_s(1),
+                                     (struct sim_event){.type = SIM_EV_SAVE_RETRY,
+                                                        .node = h->node,
+                                                        .incarnation = h->incarnation});
+                machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_SAVE_FAILED, .error = ENOSPC});
                 return;
         }
         cluster_state_copy(&m->disk, &m->writing);
         m->state_valid = m->writing.voter;
-        machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_SAVED, .serial = h->serial});
+        machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = h->serial});
 }
 
 /* Reports a successful start to the core, although the core has since requested another action, such as a
  * stop. */
-static void tell_late(struct world *w, struct machine *m, const struct happening *h)
+static void report_late_start(struct world *w, struct machine *m, const struct sim_event *h)
 {
-        int index = m->core_up ? machine_group(w, m, h->group) : -1;
+        int index = m->core_up ? machine_group_index(w, m, h->group) : -1;
 
         if (index >= 0)
                 machine_step(w, m,
-                             &(struct cluster_event){.kind = h->result,
+                             &(struct cluster_event){.type = h->result,
                                                      .group = (uint8_t)index,
                                                      .epoch = h->epoch,
                                                      .text = "late"});
 }
 
-static void on_group(struct world *w, struct machine *m, const struct happening *h)
+static void on_group_result(struct world *w, struct machine *m, const struct sim_event *h)
 {
-        struct held *held = &m->held[h->group];
+        struct sim_group_state *held = &m->held[h->group];
 
-        if (m->powered && m->trouble.answers_late && h->life != held->job &&
+        if (m->powered && m->faults.reports_late && h->incarnation != held->job &&
             h->result == CLUSTER_EV_STARTED &&
-            h->serial == (uint32_t)m->life) /* a core never gets its predecessor's results */
-                tell_late(w, m, h);
-        if (!m->powered || h->life != held->job)
+            h->serial == (uint32_t)m->incarnation) /* a core never gets its predecessor's results */
+                report_late_start(w, m, h);
+        if (!m->powered || h->incarnation != held->job)
                 return;
         if (m->paused) { /* The result is delivered when the core resumes. */
-                world_happen(w, span_ms(1), *h);
+                world_schedule_event(w, span_ms(1), *h);
                 return;
         }
         if (!m->core_up)
                 return;
-        world_account(w, w->now);
+        world_update_time_stats(w, w->now);
         if (h->result == CLUSTER_EV_STARTED && held->starting && !held->stopping &&
             epoch_compare(h->epoch, w->served[h->group]) > 0)
                 w->served[h->group] = h->epoch;
@@ -151,102 +153,103 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
         if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED || held->frozen ||
             h->result == CLUSTER_EV_RELEASED)
                 machine_set_exclusive(w, m, h->group, false);
-        if (guest_is(w, h->group) &&
+        if (is_guest_group(w, h->group) &&
             (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED))
-                guest_stop(w, m);
-        if (engine_has(w, h->group) &&
+                sim_guest_stop(w, m);
+        if (sim_db_is_replicated(w, h->group) &&
             (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED)) {
-                engine_leave(w, m, h->group);
-                engine_stopped(w, m, h->group);
+                sim_db_request_demotion(w, m, h->group);
+                sim_db_on_group_stopped(w, m, h->group);
         }
         if (h->result != CLUSTER_EV_MIGRATED && h->result != CLUSTER_EV_RELEASED)
                 held->starting = held->stopping = false;
-        if (h->group >= machine_settings(w, m)->group_count && h->group != WORLD_LOCK)
+        if (h->group >= machine_settings(w, m)->group_count && h->group != WORLD_LOCK_INDEX)
                 return;
         machine_step(w, m,
-                     &(struct cluster_event){.kind = h->result,
+                     &(struct cluster_event){.type = h->result,
                                              .group = h->group,
-                                             .lock = h->group == WORLD_LOCK ? world_lock_id() : 0,
+                                             .lock = h->group == WORLD_LOCK_INDEX ? world_lock_id() : 0,
                                              .epoch = h->epoch,
                                              .yes = h->yes,
                                              .text = "in the simulator"});
-        if (h->group == WORLD_LOCK && !m->asks) /* the program withdrew its request in the meantime */
-                world_give_back(w, h->node);
+        if (h->group == WORLD_LOCK_INDEX &&
+            !m->requests_lock) /* the program withdrew its request in the meantime */
+                world_release_lock(w, h->node);
 }
 
-static void on_resume(struct world *w, struct machine *m, const struct happening *h)
+static void on_resume(struct world *w, struct machine *m, const struct sim_event *h)
 {
-        if (h->life != m->life || !m->paused)
+        if (h->incarnation != m->incarnation || !m->paused)
                 return;
-        world_account(w, w->now);
-        world_note_apart(w);
-        machine_wakes(w, m, w->now);
-        machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
-        machine_tell_asks(w, m); /* lock requests were queued during the pause */
+        world_update_time_stats(w, w->now);
+        world_record_partition_time(w);
+        machine_end_pause(w, m, w->now);
+        machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
+        machine_report_lock_request(w, m); /* lock requests were queued during the pause */
 }
 
-static void dispatch(struct world *w, struct happening *h)
+static void dispatch_event(struct world *w, struct sim_event *h)
 {
         struct machine *m = &w->machine[h->node];
 
-        switch (h->kind) {
-        case HAPPEN_PACKET:
+        switch (h->type) {
+        case SIM_EV_PACKET:
                 if (m->paused && w->config.buffers) {
-                        machine_keep(w, m, h);
+                        machine_defer_event(w, m, h);
                         break;
                 }
-                world_deliver(w, h);
-                packet_drop(w, h->packet);
+                world_deliver_packet(w, h);
+                world_unref_packet(w, h->packet);
                 break;
-        case HAPPEN_SAVED: on_saved(w, m, h); break;
-        case HAPPEN_SAVE:
-                if (m->core_up && h->life == m->life && m->save_again <= w->now)
-                        machine_save(w, m);
+        case SIM_EV_SAVED: on_saved(w, m, h); break;
+        case SIM_EV_SAVE_RETRY:
+                if (m->core_up && h->incarnation == m->incarnation && m->save_retry_at <= w->now)
+                        machine_save_state(w, m);
                 break;
-        case HAPPEN_GROUP: on_group(w, m, h); break;
-        case HAPPEN_CORE_BACK:
+        case SIM_EV_GROUP_RESULT: on_group_result(w, m, h); break;
+        case SIM_EV_CORE_RESTART:
                 if (m->powered && m->supervisor_paused) /* a paused supervisor cannot start the core */
-                        world_happen(w, span_ms(5), *h);
-                else if (m->powered && !m->core_up && h->life == m->life)
+                        world_schedule_event(w, span_ms(5), *h);
+                else if (m->powered && !m->core_up && h->incarnation == m->incarnation)
                         machine_boot_core(w, m, false);
                 break;
-        case HAPPEN_RESUME: on_resume(w, m, h); break;
-        case HAPPEN_SUPERVISOR_BACK:
-                if (h->life == m->boot)
+        case SIM_EV_RESUME: on_resume(w, m, h); break;
+        case SIM_EV_SUPERVISOR_RESUME:
+                if (h->incarnation == m->boot)
                         m->supervisor_paused = false;
                 break;
-        case HAPPEN_HAVEN_BACK:
-                if (m->powered && h->life == m->life)
+        case SIM_EV_HAVEND_RESTART:
+                if (m->powered && h->incarnation == m->incarnation)
                         machine_boot_haven(w, m);
                 break;
-        case HAPPEN_FENCE: world_on_fence(w, h); break;
-        case HAPPEN_WATCHDOG: world_on_watchdog(w, h); break;
-        case HAPPEN_BOOT: world_power_on(w, h->node); break;
-        case HAPPEN_ARBITER:
-                if (w->config.arbiter->happens)
-                        w->config.arbiter->happens(w, w->arbiter_memory, h);
+        case SIM_EV_FENCE: world_on_fence(w, h); break;
+        case SIM_EV_WATCHDOG: world_on_watchdog(w, h); break;
+        case SIM_EV_BOOT: world_power_on(w, h->node); break;
+        case SIM_EV_ARBITER:
+                if (w->config.arbiter->on_event)
+                        w->config.arbiter->on_event(w, w->arbiter_state, h);
                 free(h->data); /* NULL if the model has taken ownership */
                 break;
-        case HAPPEN_FLAP: world_flap(w, h); break;
-        case HAPPEN_GUEST: guest_happens(w, h); break;
-        case HAPPEN_ENGINE: engine_on_turn(w, h); break;
-        case HAPPEN_CONFIRM: engine_on_confirm(w, h); break;
-        case HAPPEN_REPORT: engine_on_report(w, h); break;
+        case SIM_EV_FLAP: world_on_flap(w, h); break;
+        case SIM_EV_GUEST: sim_guest_on_event(w, h); break;
+        case SIM_EV_DB_TICK: sim_db_on_tick(w, h); break;
+        case SIM_EV_DB_CONFIRM: sim_db_on_confirm(w, h); break;
+        case SIM_EV_DB_REPORT: sim_db_on_report(w, h); break;
         }
 }
 
-static bool acts(const struct machine *m)
+static bool is_core_running(const struct machine *m)
 {
         return m->core_up && !m->paused;
 }
 
-static int64_t next_time(const struct world *w)
+static int64_t next_event_time(const struct world *w)
 {
-        int64_t at = w->event_count ? w->agenda[0].at : INT64_MAX;
+        int64_t at = w->event_count ? w->queue[0].at : INT64_MAX;
 
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
-                if (m->due < at && acts(m))
+                if (m->due < at && is_core_running(m))
                         at = m->due;
                 if (m->release_at < at && !m->supervisor_paused)
                         at = m->release_at;
@@ -259,31 +262,31 @@ void world_run(struct world *w, span length)
         int64_t end = w->now + length.us;
 
         for (;;) {
-                int64_t at = next_time(w);
+                int64_t at = next_event_time(w);
                 if (at > end)
                         break;
                 w->now = at > w->now ? at : w->now;
-                if (w->event_count && w->agenda[0].at <= w->now) {
-                        struct happening h = world_next_happening(w);
-                        dispatch(w, &h);
+                if (w->event_count && w->queue[0].at <= w->now) {
+                        struct sim_event h = world_pop_event(w);
+                        dispatch_event(w, &h);
                         continue; /* timers that are also due fire in a later iteration */
                 }
                 for (uint8_t i = 0; i < w->config.nodes; i++) {
                         struct machine *m = &w->machine[i];
                         if (m->release_at <= w->now && !m->supervisor_paused)
-                                supervisor_release(w, m);
-                        if (m->due <= w->now && acts(m))
-                                machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
+                                sim_supervisor_release_groups(w, m);
+                        if (m->due <= w->now && is_core_running(m))
+                                machine_step(w, m, &(struct cluster_event){.type = CLUSTER_EV_TIME});
                 }
         }
         w->now = end;
-        world_account(w, end);
+        world_update_time_stats(w, end);
 }
 
 /* Returns whether the node's own configuration lists it among the nodes of group `g`. */
-static bool lists_itself(const struct world *w, const struct machine *m, uint8_t g)
+static bool is_in_group_node_list(const struct world *w, const struct machine *m, uint8_t g)
 {
-        int index = machine_group(w, m, g);
+        int index = machine_group_index(w, m, g);
         const struct cluster_group *group = index < 0 ? NULL : &machine_settings(w, m)->group[index];
 
         return group && memchr(group->node, machine_index(w, m), group->node_count);
@@ -291,48 +294,49 @@ static bool lists_itself(const struct world *w, const struct machine *m, uint8_t
 
 /* Returns whether an `everywhere` group runs on every powered node in its list, up to the limit of instances,
  * and on no other node. */
-static bool settled_everywhere(const struct world *w, uint8_t g)
+static bool is_everywhere_group_settled(const struct world *w, uint8_t g)
 {
         int listed = 0, running = 0, limit = w->config.instances;
 
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
-                const struct held *h = &m->held[g];
+                const struct sim_group_state *h = &m->held[g];
                 if (!m->powered)
                         continue;
-                if (!m->core_up || h->starting || h->stopping || (h->exclusive && !lists_itself(w, m, g)))
+                if (!m->core_up || h->starting || h->stopping ||
+                    (h->exclusive && !is_in_group_node_list(w, m, g)))
                         return false;
-                listed += lists_itself(w, m, g);
+                listed += is_in_group_node_list(w, m, g);
                 running += h->exclusive;
         }
         return running == (limit && limit < listed ? limit : listed);
 }
 
-static bool settled(const struct world *w)
+static bool is_cluster_settled(const struct world *w)
 {
         for (uint8_t g = 0; g < w->config.groups; g++) {
                 uint8_t a = NODE_NONE, b;
-                if (world_everywhere(w, g)) {
-                        if (!settled_everywhere(w, g))
+                if (world_is_everywhere_group(w, g)) {
+                        if (!is_everywhere_group_settled(w, g))
                                 return false;
                         continue;
                 }
-                if (world_holders(w, g, &a, &b) != 1 || w->machine[a].held[g].starting ||
+                if (world_count_holders(w, g, &a, &b) != 1 || w->machine[a].held[g].starting ||
                     w->machine[a].held[g].stopping)
                         return false;
         }
-        return lock_settled(w);
+        return world_is_lock_settled(w);
 }
 
-bool world_settle(struct world *w, span most)
+bool world_run_until_settled(struct world *w, span most)
 {
         int64_t end = w->now + most.us;
 
-        if (settled(w))
+        if (is_cluster_settled(w))
                 return true;
         while (w->now < end) {
                 world_run(w, span_ms(10));
-                if (settled(w))
+                if (is_cluster_settled(w))
                         return true;
         }
         return false;

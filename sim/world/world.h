@@ -24,10 +24,10 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define WORLD_NODES  64
-#define WORLD_GROUPS 4
-#define WORLD_LINKS  3
-#define WORLD_LOCK   WORLD_GROUPS /* group index that stands for the lock */
+#define WORLD_NODES_MAX  64
+#define WORLD_GROUPS_MAX 4
+#define WORLD_LINKS_MAX  3
+#define WORLD_LOCK_INDEX WORLD_GROUPS_MAX /* group index that stands for the lock */
 
 struct arbiter_model;
 
@@ -38,19 +38,19 @@ struct world_config {
         uint8_t links;
         const struct arbiter_model *arbiter; /* see arbiter_model.h; NULL: no arbiter */
         span heartbeat, dead;
-        span pace;       /* round length for automatic tuning of the timing; 0: no tuning */
-        span pace_least; /* lower limit for `dead` with automatic tuning */
+        span tuning_round;    /* round length for automatic tuning of the timing; 0: no tuning */
+        span tuning_min_dead; /* lower limit for `dead` with automatic tuning */
         /* The timing is tuned only because the configuration sets none. A node with the older release then
          * uses the default timing instead. */
-        bool pace_unasked;
-        bool pace_restarts; /* restart times may raise the tuned timeout; false: as with `dead-least` */
-        bool buffers;       /* packets for a paused core are queued; false: they are lost */
-        span arbiter_dead;  /* the disk arbiter's own, longer failure timeout; 0: none */
+        bool tuning_by_default;
+        bool tuning_uses_restarts; /* restart times may raise the tuned timeout; false: as with `dead-least` */
+        bool buffers;              /* packets for a paused core are queued; false: they are lost */
+        span arbiter_dead;         /* the disk arbiter's own, longer failure timeout; 0: none */
         span delay_min, delay_max; /* network delay of a packet */
         double loss;               /* probability that a link loses a packet, 0 to 1 */
         double duplicate;
         double late;              /* probability that a packet is delayed by up to three seconds */
-        bool keeps;               /* keep some packets for world_replay() */
+        bool keep_for_replay;     /* keep some packets for world_replay_packets() */
         span save_min, save_max;  /* duration of a write to the state file */
         span start_max, stop_max; /* longest time to start and to stop a group */
         double start_fails;
@@ -59,56 +59,56 @@ struct world_config {
         bool uses_epoch;                     /* the groups have a process that gets HAVEN_EPOCH */
         bool remote_start;                   /* a cloud provider moves the addresses of the groups */
         double drift;                        /* maximum drift of a node's clock, normally 0.01 */
-        double clock[WORLD_NODES];           /* drift of each node's clock, -0.01 to 0.01; 0: random */
-        bool data;                           /* the groups have exclusive data */
+        double clock[WORLD_NODES_MAX];       /* drift of each node's clock, -0.01 to 0.01; 0: random */
+        bool exclusive_data;                 /* the groups have exclusive data */
         /* The number of groups, starting with group0, whose data is replicated to every node
-         * (database.h). Cannot be combined with `data`. */
-        uint8_t copies;
+         * (database.h). Cannot be combined with `exclusive_data`. */
+        uint8_t replicated;
         uint64_t asynchronous, never_promoted; /* bit i: node i; `asynchronous` implies `never_promoted` */
         bool strict;                           /* a primary acknowledges no write without a replica */
-        uint64_t older;     /* bit i: node i starts with the release of world_older_release() */
-        bool engines_slow;  /* messages between a core and its engine take up to 120 ms */
-        bool fence;         /* every node has a fence device */
-        bool fence_reboots; /* a fenced node is powered on again */
-        double fence_fails; /* probability that a fence device reports a failure */
-        bool unfence;       /* exclusive data requires storage access; see world_storage() */
-        span watchdog;      /* watchdog timeout of every node; 0: no watchdog */
-        unsigned words;     /* placement constraints, as a mask of WORDS_* */
-        bool locks;         /* a program on each node may request the lock */
-        /* The last group runs on all nodes. Requires at least two groups, and `words` must be 0. */
+        uint64_t old_release; /* bit i: node i starts with the release of world_use_old_release() */
+        bool slow_databases;  /* messages between a core and its engine take up to 120 ms */
+        bool fence;           /* every node has a fence device */
+        bool fence_reboots;   /* a fenced node is powered on again */
+        double fence_fails;   /* probability that a fence device reports a failure */
+        bool unfence;         /* exclusive data requires storage access; see world_set_storage_access() */
+        span watchdog;        /* watchdog timeout of every node; 0: no watchdog */
+        unsigned constraints; /* placement constraints, as a mask of WORDS_* */
+        bool locks;           /* a program on each node may request the lock */
+        /* The last group runs on all nodes. Requires at least two groups, and `constraints` must be 0. */
         bool everywhere;
         uint8_t instances;                  /* maximum instances of the `everywhere` group; 0: no limit */
-        enum cluster_initial initial;       /* initial state of group2 */
-        uint32_t first_file;                /* initial configuration, as for world_configure() */
+        enum cluster_initial_state initial; /* initial state of group2 */
+        uint32_t initial_variant;           /* initial configuration, as for world_configure_node() */
         uint64_t initial_standby;           /* bit i: node i starts in standby */
         enum cluster_on_failure on_failure; /* the setting `on-failure` of group0 */
-        bool migrates;                  /* group0 is a guest that supports live migration; requires `data` */
+        bool migrates; /* group0 is a guest that supports live migration; requires `exclusive_data` */
         bool fences_after_stop_failure; /* group0 has `on-stop-failure = fence` */
-        bool unforgiving;               /* failure records last until `haven clear` */
+        bool failures_persist;          /* failure records last until `haven clear` */
         uint64_t founders;              /* bit i: node i is an initial member; 0: all nodes are */
-        bool story;                     /* collect the event log for world_story() */
+        bool collect_log;               /* collect the event log for world_drain_log() */
         FILE *trace;                    /* destination of a detailed trace; NULL: none */
 };
 
-#define WORDS_WITH    1U  /* group1 runs on the same node as group0 */
-#define WORDS_APART   2U  /* group2 never runs on the same node as group0 */
-#define WORDS_AFTER   4U  /* group1 starts after group0 */
-#define WORDS_ROOM    8U  /* each node has the capacity for two groups */
-#define WORDS_RESTART 16U /* with WORDS_AFTER: group1 restarts with group0 */
+#define CONSTRAINT_WITH     1U  /* group1 runs on the same node as group0 */
+#define CONSTRAINT_APART    2U  /* group2 never runs on the same node as group0 */
+#define CONSTRAINT_AFTER    4U  /* group1 starts after group0 */
+#define CONSTRAINT_CAPACITY 8U  /* each node has the capacity for two groups */
+#define CONSTRAINT_RESTART  16U /* with CONSTRAINT_AFTER: group1 restarts with group0 */
 
 enum violation {
-        VIOLATION_TWO_OWNERS,  /* I1: two nodes hold one group */
-        VIOLATION_NO_OWNER,    /* I2: a group did not recover in time */
-        VIOLATION_MOVED,       /* I2, I4, I5: a group moved without cause, or too often */
-        VIOLATION_TWO_LEADERS, /* I3: two leaders in one term */
-        VIOLATION_FORK,        /* I3: a committed version has two contents, or was lost */
-        VIOLATION_COMPANY,     /* a placement or ordering constraint was broken */
-        VIOLATION_REVIVED,     /* I1: an epoch that has ended runs again (rule 12) */
-        VIOLATION_LOST,        /* I6: an acknowledged write was lost */
-        VIOLATION_STORM,       /* a node sent an excessive number of messages */
+        VIOLATION_TWO_OWNERS,    /* I1: two nodes hold one group */
+        VIOLATION_NO_OWNER,      /* I2: a group did not recover in time */
+        VIOLATION_NEEDLESS_MOVE, /* I2, I4, I5: a group moved without cause, or too often */
+        VIOLATION_TWO_LEADERS,   /* I3: two leaders in one term */
+        VIOLATION_DOCUMENT_FORK, /* I3: a committed version has two contents, or was lost */
+        VIOLATION_CONSTRAINT,    /* a placement or ordering constraint was broken */
+        VIOLATION_EPOCH_REUSED,  /* I1: an epoch that has ended runs again (rule 12) */
+        VIOLATION_LOST_WRITE,    /* I6: an acknowledged write was lost */
+        VIOLATION_MESSAGE_STORM, /* a node sent an excessive number of messages */
         VIOLATION_COUNT
 };
-const char *violation_name(enum violation v);
+const char *world_violation_name(enum violation v);
 
 struct world;
 
@@ -122,29 +122,29 @@ void world_run(struct world *w, span length);
 /* Runs the simulation until the cluster has settled, but at most for `most`. In a settled cluster, every
  * group is started on exactly one node, or on all of its nodes if it runs everywhere. Returns false on
  * timeout. */
-bool world_settle(struct world *w, span most);
+bool world_run_until_settled(struct world *w, span most);
 /* Returns the true time since the world was created. */
 span world_now(const struct world *w);
 /* Prints the real state of each node and the groups that it runs, as an aid to reading a trace. */
-void world_explain(const struct world *w, FILE *out);
+void world_print_state(const struct world *w, FILE *out);
 /* Returns whether all placement constraints are satisfied, as they must be once the cluster has settled. */
-bool world_keeps_company(const struct world *w);
+bool world_satisfies_constraints(const struct world *w);
 
 /* Turns off random packet loss, duplication, long delays and random start failures. */
-void world_calm(struct world *w);
-/* Undoes world_calm(), using the values in `config`. */
-void world_uncalm(struct world *w, const struct world_config *config);
+void world_disable_random_faults(struct world *w);
+/* Undoes world_disable_random_faults(), using the values in `config`. */
+void world_enable_random_faults(struct world *w, const struct world_config *config);
 
 /* --- Network faults --- */
-void world_cut(struct world *w, uint8_t from, uint8_t to, uint8_t link, bool cut); /* in one direction */
+void world_cut_link(struct world *w, uint8_t from, uint8_t to, uint8_t link, bool cut); /* in one direction */
 void world_cut_pair(struct world *w, uint8_t a, uint8_t b, bool cut); /* both directions, all links */
 /* Cuts or restores all links between `node` and the other nodes. */
-void world_isolate(struct world *w, uint8_t node, bool cut);
+void world_isolate_node(struct world *w, uint8_t node, bool cut);
 /* Sets the additional delay of all future packets from `from` to `to`. */
-void world_delay(struct world *w, uint8_t from, uint8_t to, span more);
-/* Sets whether clients cannot reach the node. This affects only world_unserved(). */
-void world_hide(struct world *w, uint8_t node, bool hidden);
-void world_replay(struct world *w); /* delivers some old packets again */
+void world_set_link_delay(struct world *w, uint8_t from, uint8_t to, span more);
+/* Sets whether clients cannot reach the node. This affects only world_time_without_service(). */
+void world_hide_from_clients(struct world *w, uint8_t node, bool hidden);
+void world_replay_packets(struct world *w); /* delivers some old packets again */
 void world_stop_flapping(struct world *w);
 /* Isolates and reconnects the node `times` times. Each phase lasts for `each`. */
 void world_flap_node(struct world *w, uint8_t node, uint32_t times, span each);
@@ -161,77 +161,77 @@ void world_pause_supervisor(struct world *w, uint8_t node, span length);
 /* Pauses both the core and the supervisor. The machine's clock and its watchdog keep running. */
 void world_pause_machine(struct world *w, uint8_t node, span length);
 void world_lose_state(struct world *w, uint8_t node);
-void world_keep_state(struct world *w, uint8_t node); /* makes a backup of the state file */
-/* Restores the backup that world_keep_state() made, including the boot counter. Returns false if there is no
+void world_back_up_state(struct world *w, uint8_t node); /* makes a backup of the state file */
+/* Restores the backup that world_back_up_state() made, including the boot counter. Returns false if there is no
  * backup. */
 bool world_restore_state(struct world *w, uint8_t node);
 /* Makes the node behave like an older release (commit 22ef7ed), which does not know that a node can be unable
  * to write its state or to run a group. */
-void world_older_release(struct world *w, uint8_t node);
+void world_use_old_release(struct world *w, uint8_t node);
 /* Upgrades a node from the older release while it is running, as `haven restart` does. */
-void world_later_release(struct world *w, uint8_t node);
+void world_use_current_release(struct world *w, uint8_t node);
 /* Makes each write of the node's state file take `more` longer, and fail if `fails` is set. */
-void world_disk(struct world *w, uint8_t node, span more, bool fails);
+void world_set_disk_fault(struct world *w, uint8_t node, span more, bool fails);
 
 /* --- Service faults --- */
-struct trouble {
+struct service_faults {
         double start_fails, stop_fails;           /* probabilities, added to those of the world */
-        span start_more, stop_more;               /* additional duration, to simulate an action that hangs */
-        span connect_more;                        /* migrate_to takes this much longer to reach the target */
-        enum cluster_action_kind migration_fails; /* a migration step that always fails; 0: none */
-        bool answers_late; /* a start reports success even after a stop was requested */
+        span start_delay, stop_delay;             /* additional duration, to simulate an action that hangs */
+        span connect_delay;                       /* migrate_to takes this much longer to reach the target */
+        enum cluster_action_type migration_fails; /* a migration step that always fails; 0: none */
+        bool reports_late; /* a start reports success even after a stop was requested */
 };
-void world_trouble(struct world *w, uint8_t node, struct trouble trouble);
+void world_set_service_faults(struct world *w, uint8_t node, struct service_faults trouble);
 /* Reports a failure of the group to the node's core, if the group is started there. */
-void world_break_group(struct world *w, uint8_t node, uint8_t group);
+void world_fail_group(struct world *w, uint8_t node, uint8_t group);
 /* Simulates a local restart of the group's resources, and runs the simulation for `length` while the restart
  * lasts. */
 void world_restart_in_place(struct world *w, uint8_t node, uint8_t group, span length);
 /* Sets whether a health check for the group fails on the node, so that other nodes are preferred. */
-void world_unfit(struct world *w, uint8_t node, uint8_t group, bool unfit);
+void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool unfit);
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A
  * start on the node waits for the prerequisite. */
-void world_unable(struct world *w, uint8_t node, uint8_t group, bool unable);
+void world_set_not_ready(struct world *w, uint8_t node, uint8_t group, bool unable);
 /* Sets whether the node's mirror has a backlog. With a backlog, the node does not become ready for a
- * switchover. If world_unable() is also in effect, the backlog is reported as the reason. */
-void world_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
+ * switchover. If world_set_not_ready() is also in effect, the backlog is reported as the reason. */
+void world_set_mirror_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
 /* Lowers the node's score for all groups, as a health check with a penalty does. */
-void world_penalty(struct world *w, uint8_t node, uint16_t penalty);
+void world_set_penalty(struct world *w, uint8_t node, uint16_t penalty);
 /* Sets whether the node has access to the storage. Initially, all nodes have access. */
-void world_storage(struct world *w, uint8_t node, bool access);
+void world_set_storage_access(struct world *w, uint8_t node, bool access);
 /* sets whether an address probe detects another holder */
-void world_refuse_probe(struct world *w, bool refuse);
+void world_set_conflict_detection(struct world *w, bool refuse);
 
 /* --- Programs that take a lock --- */
 /* Sets whether the simulated program on the node requests the lock. */
-void world_ask(struct world *w, uint8_t node, bool wants);
-void world_give_back(struct world *w, uint8_t node); /* releases the lock, but keeps the request */
+void world_request_lock(struct world *w, uint8_t node, bool wants);
+void world_release_lock(struct world *w, uint8_t node); /* releases the lock, but keeps the request */
 uint32_t world_lock_id(void);
 
 /* --- Database faults, which apply to group0 if it has replicated data --- */
-void world_break_engine(struct world *w, uint8_t node);
+void world_crash_database(struct world *w, uint8_t node);
 /* Cuts or restores the replication connections between two nodes, for all groups. Heartbeats are not
  * affected. */
-void world_part_engines(struct world *w, uint8_t a, uint8_t b, bool parted);
+void world_cut_replication(struct world *w, uint8_t a, uint8_t b, bool parted);
 /* Makes a backup of the node's data. */
-void world_keep_copy(struct world *w, uint8_t node);
+void world_back_up_data(struct world *w, uint8_t node);
 /* Restores the backup of the node's data, or deletes the data if `nothing` is set. Returns false if the
  * machine is on, or if the backup is needed and does not exist. */
-bool world_restore_copy(struct world *w, uint8_t node, bool nothing);
+bool world_restore_data(struct world *w, uint8_t node, bool nothing);
 /* Tells the invariant checks that an operator is about to accept the loss of writes. */
-void world_accept_loss(struct world *w);
+void world_allow_data_loss(struct world *w);
 /* Returns the number of the group's writes that were acknowledged to clients. */
-uint32_t world_acknowledged(const struct world *w, uint8_t group);
+uint32_t world_acked_write_count(const struct world *w, uint8_t group);
 
 /* --- Operator actions --- */
-void world_leave(struct world *w, uint8_t node);
+void world_shut_down_node(struct world *w, uint8_t node);
 /* Runs `haven detach` on the node, which may refuse. */
-void world_detach(struct world *w, uint8_t node);
+void world_detach_node(struct world *w, uint8_t node);
 /* Returns whether havend has exited on the node and left the groups running. */
 bool world_is_detached(const struct world *w, uint8_t node);
 /* Starts havend on the node if the node is detached. */
-void world_attach(struct world *w, uint8_t node);
-void world_order(struct world *w, uint8_t node, struct order order);
+void world_attach_node(struct world *w, uint8_t node);
+void world_issue_command(struct world *w, uint8_t node, struct cluster_command order);
 /* Replaces the node's configuration file. `file` selects a variant, and 0 is the default. Its bits are:
  *
  *     1   the failback settings are inverted
@@ -240,98 +240,102 @@ void world_order(struct world *w, uint8_t node, struct order order);
  *
  * The FILE_* flags below can be added. With `reload`, the running core reloads the file, but may reject it.
  * Otherwise the file takes effect when the next core starts. */
-void world_configure(struct world *w, uint8_t node, uint32_t file, bool reload);
+void world_configure_node(struct world *w, uint8_t node, uint32_t file, bool reload);
 /* Returns whether the running core still uses an earlier configuration, because a reload was rejected or not
  * requested. */
-bool world_file_waits(const struct world *w, uint8_t node);
+bool world_has_pending_config(const struct world *w, uint8_t node);
 /* Sets the nodes that the node's configuration file lists, and restarts the core as `haven reload` does. Two
  * nodes have links to each other only if each one lists the other. */
-void world_name_nodes(struct world *w, uint8_t node, uint64_t nodes);
+void world_set_node_list(struct world *w, uint8_t node, uint64_t nodes);
 /* Powers on a machine that has no state file, with a configuration that lists `nodes`. */
-void world_join(struct world *w, uint8_t node, uint64_t nodes);
+void world_add_node(struct world *w, uint8_t node, uint64_t nodes);
 uint64_t world_all_nodes(const struct world *w);
 /* Returns whether every running node in `nodes` has a committed voter list that equals `nodes`. */
 bool world_has_voters(const struct world *w, uint64_t nodes);
-#define FILE_SLOW   8  /* `dead` is four times as long */
-#define FILE_QUICK  16 /* `heartbeat` and `dead` are scaled to two fifths */
-#define FILE_PLAIN  64 /* without `asynchronous`, `never_promoted` and `strict` */
-#define FILE_TURNED 32 /* inverts the `everywhere` setting of the last group */
-#define FILES       64
-struct timing world_file_timing(const struct world_config *c, uint32_t file);
+#define VARIANT_LONG_TIMEOUT      8  /* `dead` is four times as long */
+#define VARIANT_FAST_TIMING       16 /* `heartbeat` and `dead` are scaled to two fifths */
+#define VARIANT_PLAIN_REPLICAS    64 /* without `asynchronous`, `never_promoted` and `strict` */
+#define VARIANT_TOGGLE_EVERYWHERE 32 /* inverts the `everywhere` setting of the last group */
+#define VARIANT_COUNT             64
+struct timing world_variant_timing(const struct world_config *c, uint32_t file);
 /* Returns whether the timing of configuration `file` is fully in effect on all running nodes. */
 bool world_has_timing(const struct world *w, uint32_t file);
 /* Returns the lowest feature level in the replicated state of any running node. */
 uint8_t world_feature_level(const struct world *w);
 /* Upgrades every running node that does not support the feature level that other nodes have reached. */
-void world_upgrade_left_behind(struct world *w);
+void world_upgrade_outdated_nodes(struct world *w);
 /* Simulates `haven restart`: a new core of the given release continues from shared memory. Release 0 is the
  * current one, and release N supports N more feature levels. */
-void world_restart_as(struct world *w, uint8_t node, uint32_t release);
-/* Sets the release with which the node's next core starts. settings_of_release() in machine.c defines
+void world_restart_with_release(struct world *w, uint8_t node, uint32_t release);
+/* Sets the release with which the node's next core starts. apply_release_settings() in machine.c defines
  * what each release supports. */
-void world_upgrade(struct world *w, uint8_t node, uint32_t release);
+void world_set_next_release(struct world *w, uint8_t node, uint32_t release);
 /* Injects one random fault into the arbiter. */
-void world_arbiter_fault(struct world *w);
+void world_inject_arbiter_fault(struct world *w);
 /* Repairs all faults of the arbiter. */
-void world_arbiter_mend(struct world *w);
-enum arbiter_fate {
-        ARBITER_KEPT,     /* a backup of the arbiter's state is made */
-        ARBITER_PUT_BACK, /* the backup is restored */
-        ARBITER_LOST,     /* the state is lost */
-        ARBITER_RESTARTED /* the arbiter restarts and reads its state again */
+void world_repair_arbiter(struct world *w);
+enum arbiter_state_op {
+        ARBITER_STATE_BACK_UP, /* a backup of the arbiter's state is made */
+        ARBITER_STATE_RESTORE, /* the backup is restored */
+        ARBITER_STATE_DELETE,  /* the state is lost */
+        ARBITER_STATE_RELOAD   /* the arbiter restarts and reads its state again */
 };
-void world_arbiter_memory(struct world *w, enum arbiter_fate fate); /* witness and etcd only */
+void world_change_arbiter_state(struct world *w, enum arbiter_state_op fate); /* witness and etcd only */
 /* Cuts or restores the node's connection to the arbiter, which must be a witness, a disk or etcd. */
-void world_arbiter_cut(struct world *w, uint8_t node, bool cut);
+void world_cut_arbiter_link(struct world *w, uint8_t node, bool cut);
 
 /* --- Queries about the real state of the world --- */
-bool world_up(const struct world *w, uint8_t node);
+bool world_is_powered(const struct world *w, uint8_t node);
 struct version world_arbiter_version(const struct world *w); /* the version that a strong arbiter stores */
-/* Returns the node that really holds the group (or WORLD_LOCK), or NODE_NONE. If several nodes hold it,
+/* Returns the node that really holds the group (or WORLD_LOCK_INDEX), or NODE_NONE. If several nodes hold it,
  * returns the one with the lowest index. */
-uint8_t world_holder(const struct world *w, uint8_t group);
-bool world_runs(const struct world *w, uint8_t node, uint8_t group);
+uint8_t world_group_holder(const struct world *w, uint8_t group);
+bool world_node_runs_group(const struct world *w, uint8_t node, uint8_t group);
 /* Returns whether the group runs everywhere according to the configuration of every running node. */
-bool world_everywhere(const struct world *w, uint8_t group);
-uint8_t world_leader(const struct world *w);        /* the first running leader with a lease, or NODE_NONE */
-bool world_copies_are_level(const struct world *w); /* every synchronous set is as large as possible */
+bool world_is_everywhere_group(const struct world *w, uint8_t group);
+uint8_t world_leader(const struct world *w); /* the first running leader with a lease, or NODE_NONE */
+bool world_replicas_are_in_sync(const struct world *w); /* every synchronous set is as large as possible */
 /* Returns the node's state machine, or NULL if its core is not running. */
-const struct cluster *world_brain(const struct world *w, uint8_t node);
+const struct cluster *world_node_cluster(const struct world *w, uint8_t node);
 uint32_t world_group_id(uint8_t group);
 /* Returns the epoch of the node's latest action on the group, such as its start. */
-struct epoch world_epoch(const struct world *w, uint8_t node, uint8_t group);
-span world_unheld(const struct world *w, uint8_t group);   /* total time without a holder */
-span world_unserved(const struct world *w, uint8_t group); /* total time in which no holder served clients */
+struct epoch world_group_epoch(const struct world *w, uint8_t node, uint8_t group);
+span world_time_without_holder(const struct world *w, uint8_t group); /* total time without a holder */
+span world_time_without_service(const struct world *w,
+                                uint8_t group); /* total time in which no holder served clients */
 /* Returns the total length of the noticeable gaps between acknowledged writes. Requires replicated data. */
-span world_unwritten(const struct world *w, uint8_t group);
+span world_write_stall_time(const struct world *w, uint8_t group);
 /* Returns when the node last started the group without resuming it. */
 span world_started_at(const struct world *w, uint8_t node, uint8_t group);
-uint64_t world_servers(const struct world *w, uint8_t group); /* the nodes that have finished a start */
-uint32_t world_fencings(const struct world *w);               /* attempts to power a node off */
+uint64_t world_nodes_that_served(const struct world *w,
+                                 uint8_t group);           /* the nodes that have finished a start */
+uint32_t world_fence_attempt_count(const struct world *w); /* attempts to power a node off */
 bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group);
-span world_gate_closed(const struct world *w, uint8_t group); /* total time that a holder had no lease */
-span world_both_held(const struct world *w, uint8_t group);   /* total time with several holders */
-span world_both_longest(const struct world *w); /* longest single period with several holders of any group */
+span world_time_without_lease(const struct world *w,
+                              uint8_t group);                      /* total time that a holder had no lease */
+span world_split_brain_time(const struct world *w, uint8_t group); /* total time with several holders */
+span world_longest_split_brain(
+        const struct world *w); /* longest single period with several holders of any group */
 /* Returns how often the group's holder has changed. For an `everywhere` group, returns the number of
  * starts. */
-uint32_t world_moves(const struct world *w, uint8_t group);
-uint32_t world_starts(const struct world *w, uint8_t group); /* starts on all nodes together */
+uint32_t world_move_count(const struct world *w, uint8_t group);
+uint32_t world_start_count(const struct world *w, uint8_t group); /* starts on all nodes together */
 /* Returns the highest rate at which any node has sent messages, per second and per peer. */
-uint32_t world_said_most(const struct world *w);
-uint64_t world_steps(const struct world *w); /* steps of all state machines */
+uint32_t world_max_message_rate(const struct world *w);
+uint64_t world_step_count(const struct world *w); /* steps of all state machines */
 /* Resets the per-group times and counters above. */
-void world_reset_figures(struct world *w);
-uint32_t world_violations(const struct world *w, enum violation v);
+void world_reset_stats(struct world *w);
+uint32_t world_violation_count(const struct world *w, enum violation v);
 /* Records a violation that the caller has detected. */
-void world_found(struct world *w, enum violation v, const char *what);
+void world_record_violation(struct world *w, enum violation v, const char *what);
 /* Returns how often a group got a second holder in a situation in which a weak arbiter cannot prevent that.
  * Such a situation exists while any node is cut off or paused, and for `dead` afterwards. These cases do not
  * count as violations. */
-uint32_t world_admitted(const struct world *w);
+uint32_t world_tolerated_split_count(const struct world *w);
 const char *world_violation_text(const struct world *w); /* the first violation; "" if none */
 /* Returns the event log entries of all nodes since the last call, one per line, as "NODE kind subject: text".
- * Requires `story` in the configuration. The string is valid until the simulation continues. */
-const char *world_story(struct world *w);
+ * Requires `collect_log` in the configuration. The string is valid until the simulation continues. */
+const char *world_drain_log(struct world *w);
 
 /* Returns a deterministic pseudorandom number that is less than `below`, or 0 if `below` is 0. */
 uint32_t world_random(struct world *w, uint32_t below);

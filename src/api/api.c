@@ -24,32 +24,32 @@
 #define TICK_MS 1000
 /* Delay between an event and the update that `watch` clients are sent, so that a burst of events produces
  * only one update. */
-#define SOON_MS 50
+#define DEBOUNCE_MS 50
 
 struct api {
         uv_pipe_t server;
         uv_timer_t tick; /* Fires every TICK_MS while there are clients. */
-        uv_timer_t soon;
+        uv_timer_t debounce;
         int handles; /* Number of libuv handles not yet closed. Closing the last one frees the api. */
         struct api_hooks hooks;
         void *user;
         struct journal *journal;
         char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
-        struct client *client[API_CLIENTS_MAX]; /* NULL marks a free slot. */
+        struct api_client *client[API_CLIENTS_MAX]; /* NULL marks a free slot. */
         int client_count;
         struct view view; /* Scratch space; a view is too large for the stack. */
         char text[API_TEXT_SIZE];
 };
 
-static json_t *consent(const char *text)
+static json_t *make_ok_response(const char *text)
 {
-        json_t *json = json_pack("{s:b, s:o}", "ok", 1, "text", text_to_json(text));
+        json_t *json = json_pack("{s:b, s:o}", "ok", 1, "text", view_json_string(text));
 
         assert(json);
         return json;
 }
 
-static json_t *wrapped(const char *key, json_t *value)
+static json_t *wrap_in_object(const char *key, json_t *value)
 {
         json_t *json = json_pack("{s:o}", key, value);
 
@@ -68,7 +68,7 @@ static void clear_view(struct view *v)
         memset((char *)v + rest, 0, offsetof(struct view, problem) - rest);
 }
 
-static json_t *present_view(struct api *api)
+static json_t *current_view_json(struct api *api)
 {
         clear_view(&api->view);
         api->hooks.view(api->user, &api->view);
@@ -77,32 +77,32 @@ static json_t *present_view(struct api *api)
 
 /* Sends the current view to all `watch` clients. A client that has not read the previous view is skipped,
  * because it needs only the latest state. */
-static void show_watchers(struct api *api)
+static void broadcast_view(struct api *api)
 {
         char *text = NULL;
         size_t n = 0;
 
         for (int i = 0; i < API_CLIENTS_MAX; i++) {
-                struct client *c = api->client[i];
-                if (!c || c->follows != FOLLOWS_VIEWS ||
+                struct api_client *c = api->client[i];
+                if (!c || c->subscription != SUBSCRIPTION_VIEWS ||
                     uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe) > 0)
                         continue;
                 if (!text) {
-                        json_t *json = wrapped("view", present_view(api));
+                        json_t *json = wrap_in_object("view", current_view_json(api));
                         text = json_dumps(json, JSON_COMPACT);
                         assert(text);
                         json_decref(json);
                         n = strlen(text);
                         text[n++] = '\n'; /* Overwrites the NUL; the text is sent by length. */
                 }
-                client_send_bytes(c, text, n);
+                api_client_send_bytes(c, text, n);
         }
         free(text);
 }
 
-static void on_soon(uv_timer_t *timer)
+static void on_debounce_timer(uv_timer_t *timer)
 {
-        show_watchers(timer->data);
+        broadcast_view(timer->data);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -111,19 +111,19 @@ static void on_tick(uv_timer_t *timer)
 
         for (int i = 0; i < API_CLIENTS_MAX; i++)
                 if (api->client[i])
-                        client_check_patience(api->client[i], span_ms(TICK_MS));
-        show_watchers(api);
+                        api_client_check_idle_timeout(api->client[i], span_ms(TICK_MS));
+        broadcast_view(api);
 }
 
 static void send_event(void *user, const struct view_event *e)
 {
-        client_send(user, wrapped("event", view_event_to_json(e)));
+        api_client_send(user, wrap_in_object("event", view_event_to_json(e)));
 }
 
 /* Creates the handle through which a hook later responds to the client's request. This is used for commands
  * and for queries that involve other nodes. The client's further requests wait until the response has been
  * sent. */
-static struct api_reply *owe(struct client *c)
+static struct api_reply *create_pending_reply(struct api_client *c)
 {
         c->reply = calloc(1, sizeof(*c->reply));
         assert(c->reply);
@@ -131,165 +131,168 @@ static struct api_reply *owe(struct client *c)
         return c->reply;
 }
 
-static void answer_events(struct api *api, struct client *c, const struct request *r)
+static void handle_events_request(struct api *api, struct api_client *c, const struct request *r)
 {
         if (r->all && (r->follow || r->after)) {
-                client_send(
+                api_client_send(
                         c,
-                        api_refusal(
+                        api_error_response(
                                 API_ERROR_INVALID_REQUEST,
                                 "in an 'events' request, 'all' cannot be combined with 'follow' or 'after'"));
                 return;
         }
-        if (r->all && api->hooks.gather) {
-                api->hooks.gather(api->user, r->count, owe(c));
+        if (r->all && api->hooks.gather_events) {
+                api->hooks.gather_events(api->user, r->count, create_pending_reply(c));
                 return;
         }
         if (!api->journal) {
-                client_send(
+                api_client_send(
                         c,
-                        api_refusal(
+                        api_error_response(
                                 API_ERROR_NOT_SUPPORTED,
                                 "this havend does not record events (it might be a witness, which only breaks quorum ties); run the command on a cluster node"));
                 return;
         }
         journal_read(api->journal, r->after, r->count, send_event, c);
         if (r->follow)
-                c->follows = FOLLOWS_EVENTS;
+                c->subscription = SUBSCRIPTION_EVENTS;
         else
-                client_send(c, json_pack("{s:b}", "ok", 1));
+                api_client_send(c, json_pack("{s:b}", "ok", 1));
 }
 
-static void answer_explain(struct api *api, struct client *c, const struct request *r)
+static void handle_explain_request(struct api *api, struct api_client *c, const struct request *r)
 {
         api->text[0] = '\0';
         int error = api->hooks.explain(api->user, r->group, api->text, sizeof(api->text));
-        client_send(c, error ? api_refusal(api_error_from_errno(error), api->text) : consent(api->text));
+        api_client_send(c, error ? api_error_response(api_error_from_errno(error), api->text)
+                                 : make_ok_response(api->text));
 }
 
-static void answer_foresee(struct api *api, struct client *c, const struct request *r)
+static void handle_simulate_request(struct api *api, struct api_client *c, const struct request *r)
 {
         json_t *cases = NULL;
 
         api->text[0] = '\0';
-        int error = api->hooks.foresee
-                            ? api->hooks.foresee(api->user, r, api->text, sizeof(api->text), &cases)
+        int error = api->hooks.simulate
+                            ? api->hooks.simulate(api->user, r, api->text, sizeof(api->text), &cases)
                             : -ENOSYS;
-        client_send(c, error ? api_refusal(api_error_from_errno(error), api->text)
-                             : json_pack("{s:b, s:o}", "ok", 1, "cases", cases));
+        api_client_send(c, error ? api_error_response(api_error_from_errno(error), api->text)
+                                 : json_pack("{s:b, s:o}", "ok", 1, "cases", cases));
 }
 
 /* Returns an error response if this client may not send the request, otherwise NULL. */
-static json_t *forbidden(const struct api *api, const struct client *c, const struct request *r)
+static json_t *check_permission(const struct api *api, const struct api_client *c, const struct request *r)
 {
-        if (!request_is_order(r))
+        if (!request_is_command(r))
                 return NULL;
-        if (c->right == API_MAY_MOVE && !request_is_daily(r))
-                return api_refusal(
+        if (c->access == API_ACCESS_ROUTINE && !request_is_routine_command(r))
+                return api_error_response(
                         API_ERROR_PERMISSION_DENIED,
                         "permission denied: the dashboard and the HTTP API accept only move (without accept_loss), stop, start, clear, "
                         "standby, online, maintenance, ack, enable, drain and undrain");
-        if (c->right == API_MAY_MOVE)
+        if (c->access == API_ACCESS_ROUTINE)
                 return r->who[0]
                                ? NULL
-                               : api_refusal(
+                               : api_error_response(
                                          API_ERROR_INVALID_REQUEST,
                                          "the request must contain the JSON member 'who', with the name of the dashboard user who gives the command");
-        if (c->right != API_MAY_ORDER)
-                return api_refusal(
+        if (c->access != API_ACCESS_FULL)
+                return api_error_response(
                         API_ERROR_PERMISSION_DENIED,
                         "permission denied: only root and the users listed under 'operators' in haven.conf may change the cluster");
-        if (api->hooks.looks_only)
-                return api_refusal(
+        if (api->hooks.read_only)
+                return api_error_response(
                         API_ERROR_READ_ONLY,
                         "this socket is read-only; send commands to haven.sock in the same directory");
         return NULL;
 }
 
-void api_answer(struct api *api, struct client *c, const char *line, size_t n)
+void api_handle_request(struct api *api, struct api_client *c, const char *line, size_t n)
 {
         char error[REQUEST_ERROR_SIZE];
         struct request r;
 
         enum api_error code = request_parse(line, n, &r, error);
         if (code != API_ERROR_NONE) {
-                client_send(c, api_refusal(code, error));
+                api_client_send(c, api_error_response(code, error));
                 return;
         }
         if (api->hooks.report) {
-                client_send(
+                api_client_send(
                         c,
-                        r.kind == REQUEST_STATUS
+                        r.type == REQUEST_STATUS
                                 ? json_pack("{s:b, s:o}", "ok", 1, api->hooks.report_name,
                                             api->hooks.report(api->user))
-                                : api_refusal(
+                                : api_error_response(
                                           API_ERROR_NOT_SUPPORTED,
                                           "this havend is not a cluster node (it might be a witness) and supports only 'status'; send other commands to havend on a cluster node"));
                 return;
         }
-        json_t *refusal = forbidden(api, c, &r);
+        json_t *refusal = check_permission(api, c, &r);
         if (refusal) {
-                client_send(c, refusal);
+                api_client_send(c, refusal);
                 return;
         }
-        switch (r.kind) {
+        switch (r.type) {
         case REQUEST_STATUS:
-                client_send(c, json_pack("{s:b, s:o, s:i}", "ok", 1, "view", present_view(api), "api",
-                                         API_VERSION));
+                api_client_send(c, json_pack("{s:b, s:o, s:i}", "ok", 1, "view", current_view_json(api),
+                                             "api", API_VERSION));
                 return;
         case REQUEST_CHECKS:
-                client_send(c, json_pack("{s:b, s:o}", "ok", 1, "checks",
-                                         api->hooks.checks ? api->hooks.checks(api->user) : json_object()));
+                api_client_send(c,
+                                json_pack("{s:b, s:o}", "ok", 1, "checks",
+                                          api->hooks.checks ? api->hooks.checks(api->user) : json_object()));
                 return;
         case REQUEST_WATCH:
-                c->follows = FOLLOWS_VIEWS;
-                client_send(c, wrapped("view", present_view(api)));
+                c->subscription = SUBSCRIPTION_VIEWS;
+                api_client_send(c, wrap_in_object("view", current_view_json(api)));
                 return;
-        case REQUEST_EVENTS: answer_events(api, c, &r); return;
-        case REQUEST_EXPLAIN: answer_explain(api, c, &r); return;
-        case REQUEST_FORESEE: answer_foresee(api, c, &r); return;
+        case REQUEST_EVENTS: handle_events_request(api, c, &r); return;
+        case REQUEST_EXPLAIN: handle_explain_request(api, c, &r); return;
+        case REQUEST_SIMULATE: handle_simulate_request(api, c, &r); return;
         case REQUEST_LVS:
-                client_send(c,
-                            api->hooks.lvs
-                                    ? json_pack("{s:b, s:o}", "ok", 1, "lvs", api->hooks.lvs(api->user))
-                                    : api_refusal(API_ERROR_NOT_SUPPORTED,
+                api_client_send(c,
+                                api->hooks.lvs
+                                        ? json_pack("{s:b, s:o}", "ok", 1, "lvs", api->hooks.lvs(api->user))
+                                        : api_error_response(
+                                                  API_ERROR_NOT_SUPPORTED,
                                                   "no director (load balancer) is configured on this node"));
                 return;
         default:
-                if (api->hooks.ordered && request_is_order(&r))
-                        api->hooks.ordered(api->user, &r, &c->peer);
-                api->hooks.command(api->user, &r, owe(c));
+                if (api->hooks.on_command && request_is_command(&r))
+                        api->hooks.on_command(api->user, &r, &c->peer);
+                api->hooks.command(api->user, &r, create_pending_reply(c));
         }
 }
 
 /* Frees `reply`, and returns the client that was waiting for it, or NULL if that client has disconnected. */
-static struct client *pay(struct api_reply *reply)
+static struct api_client *release_pending_reply(struct api_reply *reply)
 {
-        struct client *c = reply->client;
+        struct api_client *c = reply->client;
 
         free(reply);
         if (c) {
                 c->reply = NULL;
-                client_is_active(c);
+                api_client_reset_idle_time(c);
         }
         return c;
 }
 
 /* Sends `response`, and continues with the client's next request. Takes over the reference to `response`. */
-static void respond(struct api_reply *reply, json_t *response)
+static void send_response(struct api_reply *reply, json_t *response)
 {
-        struct client *c = pay(reply);
+        struct api_client *c = release_pending_reply(reply);
 
         if (!c) {
                 json_decref(response);
                 return;
         }
-        client_send(c, response);
+        api_client_send(c, response);
         if (!c->closing)
-                client_work(c);
+                api_client_process_input(c);
 }
 
-void api_reply_unchanged(struct api_reply *reply)
+void api_reply_mark_unchanged(struct api_reply *reply)
 {
         reply->unchanged = true;
 }
@@ -297,69 +300,70 @@ void api_reply_unchanged(struct api_reply *reply)
 void api_reply_send(struct api_reply *reply, int error, const char *text)
 {
         assert(error <= 0);
-        json_t *response = error ? api_refusal(api_error_from_errno(error), text[0] ? text : strerror(-error))
-                                 : consent(text);
+        json_t *response =
+                error ? api_error_response(api_error_from_errno(error), text[0] ? text : strerror(-error))
+                      : make_ok_response(text);
 
         if (!error && reply->unchanged)
                 json_object_set_new(response, "changed", json_false());
-        respond(reply, response);
+        send_response(reply, response);
 }
 
-void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text)
+void api_reply_error(struct api_reply *reply, enum api_error code, const char *text)
 {
-        respond(reply, api_refusal(code, text));
+        send_response(reply, api_error_response(code, text));
 }
 
 void api_reply_object(struct api_reply *reply, const char *key, json_t *value)
 {
-        respond(reply, json_pack("{s:b, s:o}", "ok", 1, key, value));
+        send_response(reply, json_pack("{s:b, s:o}", "ok", 1, key, value));
 }
 
 void api_reply_events(struct api_reply *reply, json_t *events, json_t *silent)
 {
-        struct client *c = pay(reply);
+        struct api_client *c = release_pending_reply(reply);
         json_t *event;
         size_t i;
 
         json_array_foreach(events, i, event)
         {
                 if (c)
-                        client_send(c, wrapped("event", json_incref(event)));
+                        api_client_send(c, wrap_in_object("event", json_incref(event)));
         }
         json_decref(events);
         if (c)
-                client_send(c, json_pack("{s:b, s:o}", "ok", 1, "silent", silent));
+                api_client_send(c, json_pack("{s:b, s:o}", "ok", 1, "silent", silent));
         else
                 json_decref(silent);
         if (c && !c->closing)
-                client_work(c);
+                api_client_process_input(c);
 }
 
-void api_event(struct api *api, const struct view_event *e)
+void api_broadcast_event(struct api *api, const struct view_event *e)
 {
         for (int i = 0; i < API_CLIENTS_MAX; i++) {
-                struct client *c = api->client[i];
-                if (c && c->follows == FOLLOWS_EVENTS)
+                struct api_client *c = api->client[i];
+                if (c && c->subscription == SUBSCRIPTION_EVENTS)
                         send_event(c, e);
         }
-        api_changed(api);
+        api_notify_view_changed(api);
 }
 
-bool api_is_watched(const struct api *api)
+bool api_has_view_subscribers(const struct api *api)
 {
         for (int i = 0; i < API_CLIENTS_MAX; i++)
-                if (api->client[i] && api->client[i]->follows == FOLLOWS_VIEWS)
+                if (api->client[i] && api->client[i]->subscription == SUBSCRIPTION_VIEWS)
                         return true;
         return false;
 }
 
-void api_changed(struct api *api)
+void api_notify_view_changed(struct api *api)
 {
-        if (api_is_watched(api) && !uv_is_active((uv_handle_t *)&api->soon))
-                uv_timer_start(&api->soon, on_soon, SOON_MS, 0);
+        if (api_has_view_subscribers(api) && !uv_is_active((uv_handle_t *)&api->debounce))
+                uv_timer_start(&api->debounce, on_debounce_timer, DEBOUNCE_MS, 0);
 }
 
-void api_forget(struct api *api, struct client *c)
+void api_remove_client(struct api *api, struct api_client *c)
 {
         for (int i = 0; i < API_CLIENTS_MAX; i++)
                 if (api->client[i] == c)
@@ -371,7 +375,7 @@ void api_forget(struct api *api, struct client *c)
 
 /* Accepts a connection beyond the client limit and sends an error, so that the client learns the reason
  * instead of waiting. */
-static void turn_away(uv_stream_t *server)
+static void reject_excess_connection(uv_stream_t *server)
 {
         static char text[] =
                 "{\"ok\":false,\"error\":\"the control socket has reached its limit of 32 clients; "
@@ -389,30 +393,30 @@ static void turn_away(uv_stream_t *server)
 
 /* Returns true if the number of read-only clients is within its limit. On a socket that accepts commands,
  * read-only clients may use only half of the client slots, so that operators can always connect. */
-static bool has_place(const struct api *api)
+static bool is_within_reader_limit(const struct api *api)
 {
         int looking = 0;
 
         for (int i = 0; i < API_CLIENTS_MAX; i++)
-                looking += api->client[i] && api->client[i]->right == API_MAY_LOOK;
-        return api->hooks.looks_only || looking <= API_CLIENTS_MAX / 2;
+                looking += api->client[i] && api->client[i]->access == API_ACCESS_READ;
+        return api->hooks.read_only || looking <= API_CLIENTS_MAX / 2;
 }
 
 /* Determines the permissions of a new client, and refuses the client if necessary. */
-static void judge(struct api *api, struct client *c)
+static void authorize_client(struct api *api, struct api_client *c)
 {
         uv_os_fd_t fd;
 
-        bool known = uv_fileno((uv_handle_t *)&c->pipe, &fd) == 0 && peer_of(fd, &c->peer) == 0;
-        c->right = !api->hooks.right ? API_MAY_ORDER
-                   : known           ? api->hooks.right(api->user, &c->peer)
-                                     : API_MAY_NOTHING;
-        if (c->right == API_MAY_NOTHING)
-                client_refuse(
+        bool known = uv_fileno((uv_handle_t *)&c->pipe, &fd) == 0 && peer_get_credentials(fd, &c->peer) == 0;
+        c->access = !api->hooks.get_access ? API_ACCESS_FULL
+                    : known                ? api->hooks.get_access(api->user, &c->peer)
+                                           : API_ACCESS_NONE;
+        if (c->access == API_ACCESS_NONE)
+                api_client_reject(
                         c, API_ERROR_PERMISSION_DENIED,
                         "permission denied: only root and the users listed under 'operators' or 'viewers' in haven.conf may query the cluster");
-        else if (c->right == API_MAY_LOOK && !has_place(api))
-                client_refuse(
+        else if (c->access == API_ACCESS_READ && !is_within_reader_limit(api))
+                api_client_reject(
                         c, API_ERROR_BUSY,
                         "too many read-only clients are connected; try again later, or close one (such as 'haven watch')");
 }
@@ -427,16 +431,16 @@ static void on_connection(uv_stream_t *server, int status)
         while (slot < API_CLIENTS_MAX && api->client[slot])
                 slot++;
         if (slot == API_CLIENTS_MAX) {
-                turn_away(server);
+                reject_excess_connection(server);
                 return;
         }
-        api->client[slot] = client_new(api, server);
+        api->client[slot] = api_client_accept(api, server);
         if (!api->client[slot])
                 return;
         api->client_count++;
         if (api->client_count == 1)
                 uv_timer_start(&api->tick, on_tick, TICK_MS, TICK_MS);
-        judge(api, api->client[slot]);
+        authorize_client(api, api->client[slot]);
 }
 
 static void on_handle_closed(uv_handle_t *handle)
@@ -448,7 +452,7 @@ static void on_handle_closed(uv_handle_t *handle)
 }
 
 /* Returns true if a process is listening on the socket `path`. */
-static bool somebody_listens(const char *path)
+static bool is_socket_in_use(const char *path)
 {
         struct sockaddr_un address = {.sun_family = AF_UNIX};
         int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -471,7 +475,7 @@ static int listen_on(struct api *api, const char *path)
                 api->path[0] = '\0';
                 return -ENAMETOOLONG;
         }
-        if (somebody_listens(path)) {
+        if (is_socket_in_use(path)) {
                 /* The socket belongs to another process, so api_free() must not remove it. */
                 api->path[0] = '\0';
                 return -EADDRINUSE;
@@ -501,9 +505,9 @@ int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, vo
         api->journal = journal;
         uv_pipe_init(loop, &api->server, 0);
         uv_timer_init(loop, &api->tick);
-        uv_timer_init(loop, &api->soon);
+        uv_timer_init(loop, &api->debounce);
         api->handles = 3;
-        api->server.data = api->tick.data = api->soon.data = api;
+        api->server.data = api->tick.data = api->debounce.data = api;
         /* libuv writes with write(2), so a client that has disconnected would otherwise kill the process. */
         signal(SIGPIPE, SIG_IGN);
         int error = listen_on(api, path);
@@ -515,7 +519,7 @@ int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, vo
         return 0;
 }
 
-void api_open_to_all(struct api *api, bool all)
+void api_set_world_accessible(struct api *api, bool all)
 {
         if (api->path[0] && chmod(api->path, all ? 0666 : 0660) == -1)
                 log_warning("cannot change the permissions of control socket %s: %s", api->path,
@@ -528,10 +532,10 @@ void api_free(struct api *api)
                 return;
         for (int i = 0; i < API_CLIENTS_MAX; i++)
                 if (api->client[i])
-                        client_drop(api->client[i]);
+                        api_client_close(api->client[i]);
         if (api->path[0])
                 unlink(api->path);
         uv_close((uv_handle_t *)&api->server, on_handle_closed);
         uv_close((uv_handle_t *)&api->tick, on_handle_closed);
-        uv_close((uv_handle_t *)&api->soon, on_handle_closed);
+        uv_close((uv_handle_t *)&api->debounce, on_handle_closed);
 }

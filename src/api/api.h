@@ -24,7 +24,7 @@
  * response, and blocks in send(2) once the buffers are full. A client cannot harm haven-core: the request
  * size, the number of clients and the amount of unread output are limited, and this module never blocks.
  *
- * If the hook `right` is not set, anyone who can open the socket (root and its group, mode 0660) may send any
+ * If the hook `get_access` is not set, anyone who can open the socket (root and its group, mode 0660) may send any
  * command. */
 #pragma once
 
@@ -42,22 +42,22 @@
 #define API_REQUEST_SIZE_MAX (64 * 1024)
 #define API_CLIENTS_MAX      32 /* Simultaneous clients. Further clients get an error and are disconnected. */
 /* Bytes of unread responses above which a client is disconnected. */
-#define API_UNREAD_MAX (4 * 1024 * 1024)
+#define API_UNREAD_BYTES_MAX (4 * 1024 * 1024)
 /* Timeout for a client that neither sends requests nor reads responses. */
-#define API_PATIENCE  span_s(30)
-#define API_TEXT_SIZE 16384 /* Size of the buffer for the text that the hook `explain` returns. */
+#define API_IDLE_TIMEOUT span_s(30)
+#define API_TEXT_SIZE    16384 /* Size of the buffer for the text that the hook `explain` returns. */
 
 struct api;
 struct api_reply;
 
 /* The permission level of a client. */
-enum api_right {
-        API_MAY_NOTHING,
-        API_MAY_LOOK,
-        /* May also send the routine commands that request_is_daily() accepts, even on a read-only socket.
+enum api_access {
+        API_ACCESS_NONE,
+        API_ACCESS_READ,
+        /* May also send the routine commands that request_is_routine_command() accepts, even on a read-only socket.
          * Each such command must name the user who issued it in its member `who`. */
-        API_MAY_MOVE,
-        API_MAY_ORDER,
+        API_ACCESS_ROUTINE,
+        API_ACCESS_FULL,
 };
 
 struct api_hooks {
@@ -78,10 +78,10 @@ struct api_hooks {
         json_t *(*lvs)(void *user);
         /* Simulates failures, and stores in `ret_cases` a new reference to an array with the outcome of each
          * simulated failure. Returns 0, or a negative errno with the error message in `text`. */
-        int (*foresee)(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
+        int (*simulate)(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
         /* Collects the last `count` events of all nodes. Responds with api_reply_events(), or with
          * api_reply_send() on error. */
-        void (*gather)(void *user, int count, struct api_reply *reply);
+        void (*gather_events)(void *user, int count, struct api_reply *reply);
         /* Set only by a daemon that is not a cluster node, such as the witness. Returns a new reference to
          * the daemon's status. The response to `status` contains this value under the key given in
          * `report_name`. Such a daemon supports no other request, and its other hooks are NULL. */
@@ -89,11 +89,11 @@ struct api_hooks {
         const char *report_name;
         /* Returns the permissions of a client that has connected. If the hook is NULL, every client may do
          * everything. */
-        enum api_right (*right)(void *user, const struct peer *who);
-        /* The socket is read-only: commands are refused even from clients with API_MAY_ORDER. */
-        bool looks_only;
+        enum api_access (*get_access)(void *user, const struct peer_credentials *who);
+        /* The socket is read-only: commands are refused even from clients with API_ACCESS_FULL. */
+        bool read_only;
         /* Called before `command` to report which client sent the command. May be NULL. */
-        void (*ordered)(void *user, const struct request *c, const struct peer *by);
+        void (*on_command)(void *user, const struct request *c, const struct peer_credentials *by);
 };
 
 /* Listens on `path`, replacing a stale socket. `hooks` is copied. `journal` may be NULL, and must otherwise
@@ -101,9 +101,9 @@ struct api_hooks {
  * another process listens on `path`. */
 int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, void *user,
             struct journal *journal, struct api **ret_api);
-/* If `all` is true, lets every user connect and leaves access control to the hook `right`. Otherwise only
+/* If `all` is true, lets every user connect and leaves access control to the hook `get_access`. Otherwise only
  * root and its group can connect, which is the initial setting. */
-void api_open_to_all(struct api *api, bool all);
+void api_set_world_accessible(struct api *api, bool all);
 /* Closes all connections and removes the socket. The event loop must run once more to free the memory.
  * Pending replies may still be sent afterwards, and are discarded. */
 void api_free(struct api *api);
@@ -114,11 +114,11 @@ void api_reply_send(struct api_reply *reply, int error, const char *text);
 
 /* Notes that the command had nothing to change, so that a successful response gets "changed": false. Call
  * this function before api_reply_send(). */
-void api_reply_unchanged(struct api_reply *reply);
+void api_reply_mark_unchanged(struct api_reply *reply);
 
 /* Responds to a command with an error, and frees `reply`. Unlike api_reply_send(), which derives the error
  * code from an errno, this function lets the caller choose the code. */
-void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text);
+void api_reply_error(struct api_reply *reply, enum api_error code, const char *text);
 
 /* Answers a command with `value` as the member `key`, and frees `reply`. Takes over the reference. */
 void api_reply_object(struct api_reply *reply, const char *key, json_t *value);
@@ -129,9 +129,9 @@ void api_reply_object(struct api_reply *reply, const char *key, json_t *value);
 void api_reply_events(struct api_reply *reply, json_t *events, json_t *silent);
 
 /* Sends an event to the clients that follow events. The event must already be in the journal. */
-void api_event(struct api *api, const struct view_event *e);
+void api_broadcast_event(struct api *api, const struct view_event *e);
 
 /* Returns true if any client has subscribed to the view with `watch`. */
-bool api_is_watched(const struct api *api);
+bool api_has_view_subscribers(const struct api *api);
 /* Schedules an update of the view for the clients that have subscribed to it. */
-void api_changed(struct api *api);
+void api_notify_view_changed(struct api *api);

@@ -9,10 +9,10 @@
 #include <string.h>
 
 /* Initial size of the input buffer, which is enough for nearly every request. */
-#define INPUT_ROOM_FIRST 1024
+#define INPUT_INITIAL_CAPACITY 1024
 
 /* Output that is queued for a client. */
-struct parcel {
+struct queued_write {
         uv_write_t request;
         size_t n;
         char bytes[];
@@ -20,13 +20,13 @@ struct parcel {
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct client *c = handle->data;
+        struct api_client *c = handle->data;
 
         free(c->input);
         free(c);
 }
 
-void client_drop(struct client *c)
+void api_client_close(struct api_client *c)
 {
         if (c->closing)
                 return;
@@ -34,58 +34,58 @@ void client_drop(struct client *c)
         if (c->reply)
                 c->reply->client = NULL;
         c->reply = NULL;
-        api_forget(c->api, c);
+        api_remove_client(c->api, c);
         uv_close((uv_handle_t *)&c->pipe, on_closed);
 }
 
-static bool client_fetched_all(const struct client *c)
+static bool is_write_queue_empty(const struct api_client *c)
 {
         return uv_stream_get_write_queue_size((const uv_stream_t *)&c->pipe) == 0;
 }
 
 /* Closes the connection if the client has finished sending and all of its responses have been written. */
-static void client_end(struct client *c)
+static void close_if_finished(struct api_client *c)
 {
-        if (c->ended && !c->reply && client_fetched_all(c))
-                client_drop(c);
+        if (c->ended && !c->reply && is_write_queue_empty(c))
+                api_client_close(c);
 }
 
-void client_is_active(struct client *c)
+void api_client_reset_idle_time(struct api_client *c)
 {
-        c->quiet = SPAN_ZERO;
+        c->idle_time = SPAN_ZERO;
 }
 
 static void on_written(uv_write_t *request, int status)
 {
-        struct client *c = request->handle->data;
+        struct api_client *c = request->handle->data;
 
         free(request->data);
         if (c->closing)
                 return;
         if (status < 0) {
-                client_drop(c);
+                api_client_close(c);
                 return;
         }
-        client_is_active(c);
-        client_end(c);
+        api_client_reset_idle_time(c);
+        close_if_finished(c);
 }
 
 /* Writes as much as the socket accepts immediately, and returns the number of bytes. Most clients are already
  * waiting for the response, so this usually saves an event loop iteration. */
-static size_t send_now(struct client *c, const char *bytes, size_t n)
+static size_t try_write(struct api_client *c, const char *bytes, size_t n)
 {
         uv_buf_t buffer = uv_buf_init((char *)bytes, (unsigned)n);
-        int sent = client_fetched_all(c) ? uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) : 0;
+        int sent = is_write_queue_empty(c) ? uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) : 0;
 
         /* An error is ignored here, because the caller's uv_write() will report it. */
         return sent > 0 ? (size_t)sent : 0;
 }
 
-void client_send_bytes(struct client *c, const char *bytes, size_t n)
+void api_client_send_bytes(struct api_client *c, const char *bytes, size_t n)
 {
         if (c->closing)
                 return;
-        size_t sent = send_now(c, bytes, n);
+        size_t sent = try_write(c, bytes, n);
         bytes += sent;
         n -= sent;
         if (n == 0)
@@ -93,13 +93,13 @@ void client_send_bytes(struct client *c, const char *bytes, size_t n)
         /* Disconnect a client that lets too much output pile up. The limit does not apply if nothing is
          * queued yet, because a single response can be larger, for example a table of 10 000 servers. */
         size_t unread = uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe);
-        if (unread > 0 && unread + n > API_UNREAD_MAX) {
+        if (unread > 0 && unread + n > API_UNREAD_BYTES_MAX) {
                 log_warning(
                         "control socket: disconnected a client that does not read its responses; the cluster is not affected");
-                client_drop(c);
+                api_client_close(c);
                 return;
         }
-        struct parcel *p = malloc(sizeof(*p) + n);
+        struct queued_write *p = malloc(sizeof(*p) + n);
         assert(p);
         p->n = n;
         p->request.data = p;
@@ -107,11 +107,11 @@ void client_send_bytes(struct client *c, const char *bytes, size_t n)
         uv_buf_t buffer = uv_buf_init(p->bytes, (unsigned)n);
         if (uv_write(&p->request, (uv_stream_t *)&c->pipe, &buffer, 1, on_written) != 0) {
                 free(p);
-                client_drop(c);
+                api_client_close(c);
         }
 }
 
-void client_send(struct client *c, json_t *json)
+void api_client_send(struct api_client *c, json_t *json)
 {
         if (json_object_get(json, "ok"))
                 json_object_set_new(json, "version", json_string(HAVEN_VERSION));
@@ -120,26 +120,26 @@ void client_send(struct client *c, json_t *json)
         assert(text);
         size_t n = strlen(text);
         text[n] = '\n'; /* Overwrites the NUL; the line is sent by length. */
-        client_send_bytes(c, text, n + 1);
+        api_client_send_bytes(c, text, n + 1);
         free(text);
         json_decref(json);
 }
 
-void client_check_patience(struct client *c, span passed)
+void api_client_check_idle_timeout(struct api_client *c, span passed)
 {
-        bool waits_for_us = c->reply || c->follows != FOLLOWS_NOTHING;
+        bool waits_for_us = c->reply || c->subscription != SUBSCRIPTION_NONE;
 
-        c->quiet = span_add(c->quiet, passed);
-        if (c->quiet.us < API_PATIENCE.us || (waits_for_us && client_fetched_all(c)))
+        c->idle_time = span_add(c->idle_time, passed);
+        if (c->idle_time.us < API_IDLE_TIMEOUT.us || (waits_for_us && is_write_queue_empty(c)))
                 return;
         log_debug("control socket: disconnected an idle client");
-        client_drop(c);
+        api_client_close(c);
 }
 
-static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
+static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer);
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer);
 
-void client_work(struct client *c)
+void api_client_process_input(struct api_client *c)
 {
         size_t done = 0;
 
@@ -159,7 +159,7 @@ void client_work(struct client *c)
                  * off, because a truncated JSON object fails to parse. */
                 size_t n = newline ? (size_t)(newline - line) : left;
                 done += newline ? n + 1 : n;
-                api_answer(c->api, c, line, n);
+                api_handle_request(c->api, c, line, n);
         }
         c->working = false;
         if (c->closing)
@@ -167,78 +167,79 @@ void client_work(struct client *c)
         c->input_used -= done;
         if (done > 0)
                 memmove(c->input, c->input + done, c->input_used);
-        if (done > 0 && c->stopped) {
-                c->stopped = false;
-                uv_read_start((uv_stream_t *)&c->pipe, on_room, on_read);
+        if (done > 0 && c->read_paused) {
+                c->read_paused = false;
+                uv_read_start((uv_stream_t *)&c->pipe, on_alloc, on_read);
         }
-        client_end(c);
+        close_if_finished(c);
 }
 
-void client_refuse(struct client *c, enum api_error code, const char *why)
+void api_client_reject(struct api_client *c, enum api_error code, const char *why)
 {
         c->input_used = 0;
         c->ended = true;
         uv_read_stop((uv_stream_t *)&c->pipe);
-        client_send(c, api_refusal(code, why));
-        client_end(c);
+        api_client_send(c, api_error_response(code, why));
+        close_if_finished(c);
 }
 
-static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
+static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
 {
-        struct client *c = handle->data;
+        struct api_client *c = handle->data;
 
-        if (c->input_used == c->input_room && c->input_room < API_REQUEST_SIZE_MAX) {
-                c->input_room = c->input_room ? c->input_room * 2 : INPUT_ROOM_FIRST;
-                c->input = realloc(c->input, c->input_room);
+        if (c->input_used == c->input_capacity && c->input_capacity < API_REQUEST_SIZE_MAX) {
+                c->input_capacity = c->input_capacity ? c->input_capacity * 2 : INPUT_INITIAL_CAPACITY;
+                c->input = realloc(c->input, c->input_capacity);
                 assert(c->input);
         }
-        *ret_buffer = uv_buf_init(c->input + c->input_used, (unsigned)(c->input_room - c->input_used));
+        *ret_buffer = uv_buf_init(c->input + c->input_used, (unsigned)(c->input_capacity - c->input_used));
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
 {
-        struct client *c = stream->data;
+        struct api_client *c = stream->data;
 
-        if (n == UV_EOF && c->follows == FOLLOWS_NOTHING) {
+        if (n == UV_EOF && c->subscription == SUBSCRIPTION_NONE) {
                 c->ended = true;
                 uv_read_stop(stream);
-                client_work(c);
+                api_client_process_input(c);
                 return;
         }
         if (n < 0 && n != UV_ENOBUFS) {
                 /* Drop the client after a read error. Also drop a client that has subscribed to events or
                  * views and has sent EOF. Otherwise its slot would stay occupied until the next write to it
                  * fails. */
-                client_drop(c);
+                api_client_close(c);
                 return;
         }
         if (n > 0) {
                 c->input_used += (size_t)n;
-                client_is_active(c);
-                client_work(c);
+                api_client_reset_idle_time(c);
+                api_client_process_input(c);
         }
         if (c->closing || c->input_used < API_REQUEST_SIZE_MAX)
                 return;
         /* The input buffer is full. If it holds complete lines, they are waiting for the response to an
          * earlier request, so pause reading. Otherwise a single line is too long. */
         if (memchr(c->input, '\n', c->input_used)) {
-                c->stopped = true;
+                c->read_paused = true;
                 uv_read_stop(stream);
         } else {
-                client_refuse(c, API_ERROR_INVALID_REQUEST, "a request must be one line of at most 64 KiB");
+                api_client_reject(c, API_ERROR_INVALID_REQUEST,
+                                  "a request must be one line of at most 64 KiB");
         }
 }
 
-struct client *client_new(struct api *api, uv_stream_t *server)
+struct api_client *api_client_accept(struct api *api, uv_stream_t *server)
 {
-        struct client *c = calloc(1, sizeof(*c));
+        struct api_client *c = calloc(1, sizeof(*c));
 
         assert(c);
         c->api = api;
         uv_pipe_init(server->loop, &c->pipe, 0);
         c->pipe.data = c;
         if (uv_accept(server, (uv_stream_t *)&c->pipe) != 0 ||
-            uv_read_start((uv_stream_t *)&c->pipe, on_room, on_read) != 0) {
+            uv_read_start((uv_stream_t *)&c->pipe, on_alloc, on_read) != 0) {
                 c->closing = true;
                 uv_close((uv_handle_t *)&c->pipe, on_closed);
                 return NULL;

@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 
-static const char *const names[] = {
+static const char *const error_names[] = {
         [API_ERROR_INVALID_REQUEST] = "invalid-request",
         [API_ERROR_UNKNOWN_COMMAND] = "unknown-command",
         [API_ERROR_UNKNOWN_MEMBER] = "unknown-member",
@@ -42,10 +42,10 @@ enum api_error api_error_from_errno(int error)
         }
 }
 
-json_t *api_refusal(enum api_error code, const char *text)
+json_t *api_error_response(enum api_error code, const char *text)
 {
-        json_t *json =
-                json_pack("{s:b, s:o, s:s}", "ok", 0, "error", text_to_json(text), "code", names[code]);
+        json_t *json = json_pack("{s:b, s:o, s:s}", "ok", 0, "error", view_json_string(text), "code",
+                                 error_names[code]);
 
         assert(json);
         return json;

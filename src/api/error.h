@@ -34,4 +34,4 @@ enum api_error {
 /* Returns the generic code for a negative errno. */
 enum api_error api_error_from_errno(int error);
 /* Returns a new error response: {"ok": false, "error": TEXT, "code": CODE}. */
-json_t *api_refusal(enum api_error code, const char *text);
+json_t *api_error_response(enum api_error code, const char *text);

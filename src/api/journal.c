@@ -16,8 +16,8 @@
 #include <sys/stat.h>
 
 /* Largest file that is read back. It allows for one line beyond the size limit. */
-#define FILE_SIZE_MAX (JOURNAL_SIZE_MAX + JOURNAL_LINE_MAX)
-#define ROOM_FIRST    (32 * 1024)
+#define FILE_SIZE_MAX    (JOURNAL_SIZE_MAX + JOURNAL_LINE_MAX)
+#define INITIAL_CAPACITY (32 * 1024)
 
 struct journal {
         struct journal_disk *disk;
@@ -25,17 +25,17 @@ struct journal {
         /* The newest lines, in the same format as in the file. When old lines are discarded to make room, the
          * last JOURNAL_READ_MAX lines are always kept. */
         char *text;
-        size_t used, room;
+        size_t used, capacity;
 };
 
 /* An iterator over lines, from the last to the first. */
-struct backwards {
+struct reverse_iterator {
         const char *start;
         const char *end; /* End of the part not yet visited, just after a newline. */
 };
 
 /* Steps to the previous line. Returns false if there is none. */
-static bool line_before(struct backwards *b, const char **ret_line, size_t *ret_n)
+static bool previous_line(struct reverse_iterator *b, const char **ret_line, size_t *ret_n)
 {
         if (b->end == b->start)
                 return false;
@@ -49,12 +49,12 @@ static bool line_before(struct backwards *b, const char **ret_line, size_t *ret_
 }
 
 /* Steps to the previous event, skipping lines that are not valid events. Returns false if there is none. */
-static bool event_before(struct backwards *b, struct view_event *ret_event)
+static bool previous_event(struct reverse_iterator *b, struct view_event *ret_event)
 {
         const char *line;
         size_t n;
 
-        while (line_before(b, &line, &n)) {
+        while (previous_line(b, &line, &n)) {
                 json_t *json = json_loadb(line, n, 0, NULL);
                 int error = json ? view_event_from_json(json, ret_event) : -EBADMSG;
                 json_decref(json);
@@ -64,35 +64,35 @@ static bool event_before(struct backwards *b, struct view_event *ret_event)
         return false;
 }
 
-static struct backwards all_of(const struct journal *j)
+static struct reverse_iterator iterate_from_end(const struct journal *j)
 {
-        return (struct backwards){j->text, j->text + j->used};
+        return (struct reverse_iterator){j->text, j->text + j->used};
 }
 
 /* Returns the start of the last JOURNAL_READ_MAX lines. */
 static const char *newest_lines(const char *text, size_t n)
 {
-        struct backwards b = {text, text + n};
+        struct reverse_iterator b = {text, text + n};
         const char *line;
 
-        for (int i = 0; i < JOURNAL_READ_MAX && line_before(&b, &line, &n); i++)
+        for (int i = 0; i < JOURNAL_READ_MAX && previous_line(&b, &line, &n); i++)
                 ;
         return b.end;
 }
 
 /* Appends complete lines to the buffer. If the buffer is full, old lines are discarded first. */
-static void keep(struct journal *j, const char *lines, size_t n)
+static void append_to_buffer(struct journal *j, const char *lines, size_t n)
 {
-        if (j->used + n > j->room) {
+        if (j->used + n > j->capacity) {
                 const char *newest = newest_lines(j->text, j->used);
                 j->used -= (size_t)(newest - j->text);
                 memmove(j->text, newest, j->used);
                 while (j->used + n >
                        /* Grow the buffer until a quarter of it is free. Otherwise nearly every append would
                         * have to discard old lines. */
-                       j->room / 4 * 3)
-                        j->room *= 2;
-                j->text = realloc(j->text, j->room);
+                       j->capacity / 4 * 3)
+                        j->capacity *= 2;
+                j->text = realloc(j->text, j->capacity);
                 assert(j->text);
         }
         memcpy(j->text + j->used, lines, n);
@@ -100,7 +100,7 @@ static void keep(struct journal *j, const char *lines, size_t n)
 }
 
 /* Loads the newest lines of the file `path`, if it exists. Returns 0 or a negative errno. */
-static int read_back(struct journal *j, const char *path, char *buffer)
+static int load_log_file(struct journal *j, const char *path, char *buffer)
 {
         struct stat st;
 
@@ -118,25 +118,25 @@ static int read_back(struct journal *j, const char *path, char *buffer)
         const char *newline = n ? memrchr(buffer, '\n', (size_t)n) : NULL;
         if (newline) {
                 const char *newest = newest_lines(buffer, (size_t)(newline + 1 - buffer));
-                keep(j, newest, (size_t)(newline + 1 - newest));
+                append_to_buffer(j, newest, (size_t)(newline + 1 - newest));
         }
         return 0;
 }
 
-static int read_both(struct journal *j, const char *path)
+static int load_log_files(struct journal *j, const char *path)
 {
         char old_path[PATH_MAX], *buffer = malloc(FILE_SIZE_MAX);
         struct view_event e;
 
         assert(buffer);
         int error = (size_t)snprintf(old_path, sizeof(old_path), "%s.old", path) < sizeof(old_path)
-                            ? read_back(j, old_path, buffer)
+                            ? load_log_file(j, old_path, buffer)
                             : -ENAMETOOLONG;
         if (!error)
-                error = read_back(j, path, buffer);
+                error = load_log_file(j, path, buffer);
         free(buffer);
-        struct backwards b = all_of(j);
-        if (!error && event_before(&b, &e))
+        struct reverse_iterator b = iterate_from_end(j);
+        if (!error && previous_event(&b, &e))
                 j->last = e.number;
         return error;
 }
@@ -146,10 +146,10 @@ int journal_open(const char *path, struct journal **ret_journal)
         struct journal *j = calloc(1, sizeof(*j));
 
         assert(j);
-        j->room = ROOM_FIRST;
-        j->text = malloc(j->room);
+        j->capacity = INITIAL_CAPACITY;
+        j->text = malloc(j->capacity);
         assert(j->text);
-        int error = read_both(j, path);
+        int error = load_log_files(j, path);
         if (!error)
                 error = journal_disk_open(path, &j->disk);
         if (error) {
@@ -188,7 +188,7 @@ int journal_append(struct journal *j, const struct journal_entry *entry, struct 
         json_decref(json);
         assert(n > 0 && n < sizeof(line));
         line[n++] = '\n';
-        keep(j, line, n);
+        append_to_buffer(j, line, n);
         return journal_disk_write(j->disk, line, n);
 }
 
@@ -196,10 +196,10 @@ void journal_read(struct journal *j, uint64_t after, int count, journal_read_fn 
 {
         int room = count > JOURNAL_READ_MAX ? JOURNAL_READ_MAX : count < 0 ? 0 : count, left = room;
         struct view_event *events = calloc((size_t)room + 1, sizeof(*events));
-        struct backwards b = all_of(j);
+        struct reverse_iterator b = iterate_from_end(j);
 
         assert(events);
-        while (left > 0 && event_before(&b, &events[left - 1]) && events[left - 1].number > after)
+        while (left > 0 && previous_event(&b, &events[left - 1]) && events[left - 1].number > after)
                 left--;
         for (int i = left; i < room; i++)
                 on_event(user, &events[i]);

@@ -19,8 +19,8 @@
 
 /* Requested capacity, in bytes, of the pipe in which events queue up while the disk hangs. The kernel may
  * grant less. */
-#define WAITING_MAX (1024 * 1024)
-#define PATIENCE_S  2 /* Seconds to wait for a hung disk when closing. */
+#define PIPE_CAPACITY   (1024 * 1024)
+#define CLOSE_TIMEOUT_S 2 /* Seconds to wait for a hung disk when closing. */
 
 /* The event loop passes lines to the worker thread through a pipe. The two therefore share no lock, and the
  * capacity of the pipe limits the size of the queue. */
@@ -31,7 +31,7 @@ struct journal_disk {
         atomic_int
                 /* Reference count. The caller of journal_disk_open() and the worker thread each hold one
                  * reference, because a hung disk can keep the thread running after journal_disk_close(). */
-                users;
+                refcount;
         /* The remaining fields belong to the thread. */
         char path[PATH_MAX];
         char old_path[PATH_MAX];
@@ -40,7 +40,7 @@ struct journal_disk {
         bool broken_line; /* The file ends with an incomplete line, so a newline must be written first. */
 };
 
-static bool ends_broken(const char *path, off_t size)
+static bool ends_with_partial_line(const char *path, off_t size)
 {
         char last = '\n';
         int fd = size > 0 ? open(path, O_RDONLY | O_CLOEXEC) : -1;
@@ -60,11 +60,11 @@ static int open_file(struct journal_disk *d)
         if (d->fd == -1)
                 return -errno;
         d->size = fstat(d->fd, &st) == 0 && S_ISREG(st.st_mode) ? st.st_size : 0;
-        d->broken_line = ends_broken(d->path, d->size);
+        d->broken_line = ends_with_partial_line(d->path, d->size);
         return 0;
 }
 
-static int rotate(struct journal_disk *d)
+static int rotate_file(struct journal_disk *d)
 {
         if (rename(d->path, d->old_path) == -1)
                 return -errno;
@@ -80,7 +80,7 @@ static int write_line(struct journal_disk *d, const char *line, size_t n)
         int error = d->fd == -1 ? open_file(d) : 0;
 
         if (!error && d->size + (off_t)n > JOURNAL_SIZE_MAX)
-                error = rotate(d);
+                error = rotate_file(d);
         if (error)
                 return error;
         if (d->broken_line) {
@@ -98,9 +98,9 @@ static int write_line(struct journal_disk *d, const char *line, size_t n)
 }
 
 /* Drops a reference, and frees `d` if it was the last one. */
-static void let_go(struct journal_disk *d)
+static void drop_reference(struct journal_disk *d)
 {
-        if (atomic_fetch_sub(&d->users, 1) > 1)
+        if (atomic_fetch_sub(&d->refcount, 1) > 1)
                 return;
         for (int i = 0; i < 2; i++)
                 if (d->pipe[i] != -1)
@@ -110,7 +110,7 @@ static void let_go(struct journal_disk *d)
         free(d);
 }
 
-static void *work(void *argument)
+static void *writer_thread_main(void *argument)
 {
         struct journal_disk *d = argument;
         /* Run at the lowest real-time priority, if permitted, so that events are written promptly even on a
@@ -132,11 +132,11 @@ static void *work(void *argument)
                 memmove(text, line, used);
                 assert(used < JOURNAL_LINE_MAX);
         }
-        let_go(d);
+        drop_reference(d);
         return NULL;
 }
 
-static int begin(struct journal_disk *d)
+static int start_writer_thread(struct journal_disk *d)
 {
         int error = open_file(d);
 
@@ -146,11 +146,11 @@ static int begin(struct journal_disk *d)
                 return -errno;
         if (fcntl(d->pipe[1], F_SETFL, O_NONBLOCK) == -1)
                 return -errno;
-        (void)fcntl(d->pipe[1], F_SETPIPE_SZ, WAITING_MAX);
-        d->users = 2;
-        error = -pthread_create(&d->thread, NULL, work, d);
+        (void)fcntl(d->pipe[1], F_SETPIPE_SZ, PIPE_CAPACITY);
+        d->refcount = 2;
+        error = -pthread_create(&d->thread, NULL, writer_thread_main, d);
         if (error)
-                d->users = 1;
+                d->refcount = 1;
         return error;
 }
 
@@ -161,14 +161,14 @@ int journal_disk_open(const char *path, struct journal_disk **ret_disk)
 
         assert(d);
         d->fd = d->pipe[0] = d->pipe[1] = -1;
-        d->users = 1;
+        d->refcount = 1;
         if (!text_copy(d->path, sizeof(d->path), path) ||
             (size_t)snprintf(d->old_path, sizeof(d->old_path), "%s.old", path) >= sizeof(d->old_path))
                 error = -ENAMETOOLONG;
         if (!error)
-                error = begin(d);
+                error = start_writer_thread(d);
         if (error) {
-                let_go(d);
+                drop_reference(d);
                 return error;
         }
         *ret_disk = d;
@@ -184,10 +184,10 @@ void journal_disk_close(struct journal_disk *d)
         close(d->pipe[1]);
         d->pipe[1] = -1;
         clock_gettime(CLOCK_REALTIME, &until);
-        until.tv_sec += PATIENCE_S;
+        until.tv_sec += CLOSE_TIMEOUT_S;
         if (pthread_timedjoin_np(d->thread, NULL, &until) != 0)
                 pthread_detach(d->thread);
-        let_go(d);
+        drop_reference(d);
 }
 
 int journal_disk_write(struct journal_disk *d, const char *line, size_t n)

@@ -13,7 +13,7 @@
 
 /* Returns the login user from /proc/PID/loginuid (proc(5)), or (uid_t)-1. The file is in kernel memory, so
  * reading it does not block. */
-static uid_t login_of(pid_t pid)
+static uid_t read_login_uid(pid_t pid)
 {
         char path[64];
         unsigned long uid = (uid_t)-1;
@@ -28,7 +28,7 @@ static uid_t login_of(pid_t pid)
         return (uid_t)uid;
 }
 
-int peer_of(int fd, struct peer *p)
+int peer_get_credentials(int fd, struct peer_credentials *p)
 {
         struct ucred who;
         socklen_t size = sizeof(who), groups = sizeof(p->group) - sizeof(p->group[0]);
@@ -38,14 +38,14 @@ int peer_of(int fd, struct peer *p)
                 return -errno;
         p->pid = who.pid;
         p->uid = who.uid;
-        p->login = login_of(who.pid);
+        p->login = read_login_uid(who.pid);
         if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, p->group, &groups) == 0)
                 p->group_count = groups / sizeof(p->group[0]);
         p->group[p->group_count++] = who.gid;
         return 0;
 }
 
-bool peer_in_group(const struct peer *p, gid_t group)
+bool peer_in_group(const struct peer_credentials *p, gid_t group)
 {
         for (size_t i = 0; i < p->group_count; i++)
                 if (p->group[i] == group)

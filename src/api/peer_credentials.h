@@ -8,7 +8,7 @@
 
 #define PEER_GROUPS_MAX 256 /* Maximum number of groups recorded for a peer. */
 
-struct peer {
+struct peer_credentials {
         pid_t pid;
         uid_t uid;
         /* The login user of the session, which sudo does not change; (uid_t)-1 if there is none. */
@@ -18,5 +18,5 @@ struct peer {
 };
 
 /* Reads the credentials of the peer of socket `fd`. Returns 0 or a negative errno. */
-int peer_of(int fd, struct peer *ret_peer);
-bool peer_in_group(const struct peer *p, gid_t group);
+int peer_get_credentials(int fd, struct peer_credentials *ret_peer);
+bool peer_in_group(const struct peer_credentials *p, gid_t group);

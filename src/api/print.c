@@ -6,33 +6,34 @@
 
 #include <string.h>
 
-static const char *const tint_start[] = {"", "\033[32m", "\033[33m", "\033[1;31m", "\033[1m"};
+static const char *const style_escapes[] = {"", "\033[32m", "\033[33m", "\033[1;31m", "\033[1m"};
 
 static const struct {
         const char *state;
-        enum tint tint;
-} state_tints[] = {
-        {"online", TINT_GOOD},    {"standby", TINT_WARN},  {"offline", TINT_BAD},     {"leaving", TINT_WARN},
-        {"started", TINT_GOOD},   {"starting", TINT_WARN}, {"stopping", TINT_WARN},   {"stopped", TINT_NONE},
-        {"failed", TINT_BAD},     {"blocked", TINT_BAD},   {"up", TINT_GOOD},         {"late", TINT_WARN},
-        {"one-way-in", TINT_BAD}, {"down", TINT_BAD},      {"one-way-out", TINT_BAD}, {"waiting", TINT_WARN},
-        {"unknown", TINT_WARN},
+        enum text_style tint;
+} state_styles[] = {
+        {"online", STYLE_GOOD},    {"standby", STYLE_WARN}, {"offline", STYLE_BAD},
+        {"leaving", STYLE_WARN},   {"started", STYLE_GOOD}, {"starting", STYLE_WARN},
+        {"stopping", STYLE_WARN},  {"stopped", STYLE_NONE}, {"failed", STYLE_BAD},
+        {"blocked", STYLE_BAD},    {"up", STYLE_GOOD},      {"late", STYLE_WARN},
+        {"one-way-in", STYLE_BAD}, {"down", STYLE_BAD},     {"one-way-out", STYLE_BAD},
+        {"waiting", STYLE_WARN},   {"unknown", STYLE_WARN},
 };
 
-enum tint tint_of(const char *state)
+enum text_style print_style_for_state(const char *state)
 {
-        for (size_t i = 0; i < COUNT(state_tints); i++)
-                if (strcmp(state, state_tints[i].state) == 0)
-                        return state_tints[i].tint;
-        return TINT_NONE;
+        for (size_t i = 0; i < ARRAY_SIZE(state_styles); i++)
+                if (strcmp(state, state_styles[i].state) == 0)
+                        return state_styles[i].tint;
+        return STYLE_NONE;
 }
 
-const char *role_text(const char *role)
+const char *print_role_label(const char *role)
 {
         return strcmp(role, "leads") == 0 ? "primary" : strcmp(role, "follows") == 0 ? "replica" : role;
 }
 
-const char *synchronous_text(const struct view_copy *c)
+const char *print_sync_mode_label(const struct view_replica *c)
 {
         if (strcmp(c->role, "leads") == 0)
                 return "";
@@ -41,51 +42,51 @@ const char *synchronous_text(const struct view_copy *c)
         return c->asynchronous ? ", asynchronous" : ", not synchronous";
 }
 
-void print_tinted(const struct page *p, enum tint tint, const char *text)
+void print_styled(const struct styled_output *p, enum text_style tint, const char *text)
 {
-        if (p->colour && tint != TINT_NONE)
-                fputs(tint_start[tint], p->to);
-        text_print(p->to, text);
-        if (p->colour && tint != TINT_NONE)
+        if (p->colour && tint != STYLE_NONE)
+                fputs(style_escapes[tint], p->to);
+        text_print_sanitized(p->to, text);
+        if (p->colour && tint != STYLE_NONE)
                 fputs("\033[0m", p->to);
 }
 
-void print_blanks(const struct page *p, int n)
+void print_spaces(const struct styled_output *p, int n)
 {
         fprintf(p->to, "%*s", n > 0 ? n : 0, "");
 }
 
-void print_cell(const struct page *p, enum tint tint, const char *text, int width)
+void print_cell(const struct styled_output *p, enum text_style tint, const char *text, int width)
 {
-        print_tinted(p, tint, text);
-        print_blanks(p, width - (int)strlen(text) + 2);
+        print_styled(p, tint, text);
+        print_spaces(p, width - (int)strlen(text) + 2);
 }
 
-void print_head(const struct page *p, const char *text)
+void print_heading(const struct styled_output *p, const char *text)
 {
-        print_tinted(p, TINT_HEAD, text);
+        print_styled(p, STYLE_HEADING, text);
         fputc('\n', p->to);
 }
 
-int wider(int width, const char *text)
+int print_widen_column(int width, const char *text)
 {
         int n = (int)strlen(text);
 
         return n > width ? n : width;
 }
 
-const char *age_format(int64_t us, char text[static AGE_TEXT])
+const char *view_format_age(int64_t us, char text[static AGE_TEXT_SIZE])
 {
-        return duration_readable(span_us(us), text);
+        return duration_format(span_us(us), text);
 }
 
-const char *heard_text(int64_t silent_us, char *text, size_t size)
+const char *print_format_last_heartbeat(int64_t silent_us, char *text, size_t size)
 {
-        char age[AGE_TEXT];
+        char age[AGE_TEXT_SIZE];
 
         if (silent_us < 0)
                 text_copy(text, size, "no heartbeat received");
         else
-                snprintf(text, size, "last heartbeat %s ago", age_format(silent_us, age));
+                snprintf(text, size, "last heartbeat %s ago", view_format_age(silent_us, age));
         return text;
 }

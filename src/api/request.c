@@ -1,4 +1,4 @@
-/* Parses and validates the requests of the control socket. The table `kinds` lists the required and optional
+/* Parses and validates the requests of the control socket. The table `request_types` lists the required and optional
  * members of each command. */
 #include "api/request.h"
 
@@ -9,79 +9,81 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The members that a request can have, as bit flags in the order of `part_names`. */
-enum part {
-        PART_GROUP = 1U << 0,
-        PART_NODE = 1U << 1,
-        PART_FOR = 1U << 2,
-        PART_TEXT = 1U << 3,
-        PART_ON = 1U << 4,
-        PART_FOLLOW = 1U << 5,
-        PART_COUNT = 1U << 6,
-        PART_AFTER = 1U << 7,
-        PART_ABOUT = 1U << 8,
-        PART_WHO = 1U << 9,
-        PART_SERVER = 1U << 10,
-        PART_ALL = 1U << 11,
-        PART_LOSS = 1U << 12,
-        PART_OPERATION = 1U << 13,
-        PART_RESOURCE = 1U << 14,
+/* The members that a request can have, as bit flags in the order of `param_names`. */
+enum request_param {
+        PARAM_GROUP = 1U << 0,
+        PARAM_NODE = 1U << 1,
+        PARAM_FOR = 1U << 2,
+        PARAM_TEXT = 1U << 3,
+        PARAM_ON = 1U << 4,
+        PARAM_FOLLOW = 1U << 5,
+        PARAM_COUNT = 1U << 6,
+        PARAM_AFTER = 1U << 7,
+        PARAM_ABOUT = 1U << 8,
+        PARAM_WHO = 1U << 9,
+        PARAM_SERVER = 1U << 10,
+        PARAM_ALL = 1U << 11,
+        PARAM_ACCEPT_LOSS = 1U << 12,
+        PARAM_OPERATION = 1U << 13,
+        PARAM_RESOURCE = 1U << 14,
 };
 
-static const char *const part_names[] = {"group",  "node",  "for",         "text",      "on",
-                                         "follow", "count", "after",       "about",     "who",
-                                         "server", "all",   "accept_loss", "operation", "resource"};
+static const char *const param_names[] = {"group",  "node",  "for",         "text",      "on",
+                                          "follow", "count", "after",       "about",     "who",
+                                          "server", "all",   "accept_loss", "operation", "resource"};
 
 static const struct {
         const char *name;
         unsigned must;
         unsigned may;
-} kinds[] = {
+} request_types[] = {
         [REQUEST_STATUS] = {"status", 0, 0},
         [REQUEST_WATCH] = {"watch", 0, 0},
-        [REQUEST_EVENTS] = {"events", 0, PART_FOLLOW | PART_COUNT | PART_AFTER | PART_ALL},
-        [REQUEST_EXPLAIN] = {"explain", PART_GROUP, 0},
-        [REQUEST_MOVE] = {"move", PART_GROUP, PART_NODE | PART_LOSS | PART_WHO},
-        [REQUEST_STOP] = {"stop", PART_GROUP, PART_WHO},
-        [REQUEST_START] = {"start", PART_GROUP, PART_WHO},
-        [REQUEST_CLEAR] = {"clear", PART_GROUP, PART_WHO},
-        [REQUEST_STANDBY] = {"standby", PART_NODE, PART_FOR | PART_WHO},
-        [REQUEST_ONLINE] = {"online", PART_NODE, PART_WHO},
-        [REQUEST_MAINTENANCE] = {"maintenance", PART_ON,
-                                 PART_GROUP | PART_RESOURCE | PART_NODE | PART_FOR | PART_TEXT | PART_WHO},
-        [REQUEST_RELOAD] = {"reload", 0, PART_FOR},
+        [REQUEST_EVENTS] = {"events", 0, PARAM_FOLLOW | PARAM_COUNT | PARAM_AFTER | PARAM_ALL},
+        [REQUEST_EXPLAIN] = {"explain", PARAM_GROUP, 0},
+        [REQUEST_MOVE] = {"move", PARAM_GROUP, PARAM_NODE | PARAM_ACCEPT_LOSS | PARAM_WHO},
+        [REQUEST_STOP] = {"stop", PARAM_GROUP, PARAM_WHO},
+        [REQUEST_START] = {"start", PARAM_GROUP, PARAM_WHO},
+        [REQUEST_CLEAR] = {"clear", PARAM_GROUP, PARAM_WHO},
+        [REQUEST_STANDBY] = {"standby", PARAM_NODE, PARAM_FOR | PARAM_WHO},
+        [REQUEST_ONLINE] = {"online", PARAM_NODE, PARAM_WHO},
+        [REQUEST_MAINTENANCE] = {"maintenance", PARAM_ON,
+                                 PARAM_GROUP | PARAM_RESOURCE | PARAM_NODE | PARAM_FOR | PARAM_TEXT |
+                                         PARAM_WHO},
+        [REQUEST_RELOAD] = {"reload", 0, PARAM_FOR},
         [REQUEST_CONFIRM] = {"confirm", 0, 0},
-        [REQUEST_FENCE] = {"fence", PART_NODE, PART_TEXT},
-        [REQUEST_CONFIRM_OFF] = {"confirm-off", PART_NODE, PART_TEXT},
-        [REQUEST_RESTART] = {"restart", 0, PART_GROUP | PART_RESOURCE},
-        [REQUEST_ACK] = {"ack", PART_ABOUT, PART_TEXT | PART_WHO},
-        [REQUEST_SILENCE] = {"silence", PART_ABOUT | PART_FOR, PART_TEXT | PART_WHO},
-        [REQUEST_DISABLE] = {"disable", PART_ABOUT, PART_TEXT | PART_WHO},
-        [REQUEST_ENABLE] = {"enable", PART_ABOUT, PART_WHO},
+        [REQUEST_FENCE] = {"fence", PARAM_NODE, PARAM_TEXT},
+        [REQUEST_CONFIRM_OFF] = {"confirm-off", PARAM_NODE, PARAM_TEXT},
+        [REQUEST_RESTART] = {"restart", 0, PARAM_GROUP | PARAM_RESOURCE},
+        [REQUEST_ACK] = {"ack", PARAM_ABOUT, PARAM_TEXT | PARAM_WHO},
+        [REQUEST_SILENCE] = {"silence", PARAM_ABOUT | PARAM_FOR, PARAM_TEXT | PARAM_WHO},
+        [REQUEST_DISABLE] = {"disable", PARAM_ABOUT, PARAM_TEXT | PARAM_WHO},
+        [REQUEST_ENABLE] = {"enable", PARAM_ABOUT, PARAM_WHO},
         [REQUEST_CHECKS] = {"checks", 0, 0},
         [REQUEST_LVS] = {"lvs", 0, 0},
-        [REQUEST_DRAIN] = {"drain", PART_SERVER, PART_WHO},
-        [REQUEST_UNDRAIN] = {"undrain", PART_SERVER, PART_WHO},
-        [REQUEST_DRILL] = {"drill", PART_GROUP, PART_TEXT | PART_FOR | PART_WHO},
-        [REQUEST_UNLOCK] = {"unlock", PART_GROUP, 0},
-        [REQUEST_FORESEE] = {"foresee", 0, PART_GROUP | PART_NODE},
+        [REQUEST_DRAIN] = {"drain", PARAM_SERVER, PARAM_WHO},
+        [REQUEST_UNDRAIN] = {"undrain", PARAM_SERVER, PARAM_WHO},
+        [REQUEST_DRILL] = {"drill", PARAM_GROUP, PARAM_TEXT | PARAM_FOR | PARAM_WHO},
+        [REQUEST_UNLOCK] = {"unlock", PARAM_GROUP, 0},
+        [REQUEST_SIMULATE] = {"foresee", 0, PARAM_GROUP | PARAM_NODE},
         [REQUEST_DETACH] = {"detach", 0, 0},
-        [REQUEST_DATABASE] = {"database", PART_GROUP | PART_OPERATION, PART_NODE | PART_FOR | PART_LOSS},
-        [REQUEST_ADMIN] = {"admin", PART_OPERATION, PART_FOR},
+        [REQUEST_DATABASE] = {"database", PARAM_GROUP | PARAM_OPERATION,
+                              PARAM_NODE | PARAM_FOR | PARAM_ACCEPT_LOSS},
+        [REQUEST_ADMIN] = {"admin", PARAM_OPERATION, PARAM_FOR},
 };
 
-static int find_kind(const char *name)
+static int find_request_type(const char *name)
 {
-        for (size_t i = 0; i < COUNT(kinds); i++)
-                if (strcmp(kinds[i].name, name) == 0)
+        for (size_t i = 0; i < ARRAY_SIZE(request_types); i++)
+                if (strcmp(request_types[i].name, name) == 0)
                         return (int)i;
         return -1;
 }
 
-static int find_part(const char *name)
+static int find_param(const char *name)
 {
-        for (size_t i = 0; i < COUNT(part_names); i++)
-                if (strcmp(part_names[i], name) == 0)
+        for (size_t i = 0; i < ARRAY_SIZE(param_names); i++)
+                if (strcmp(param_names[i], name) == 0)
                         return (int)i;
         return -1;
 }
@@ -89,16 +91,16 @@ static int find_part(const char *name)
 /* Validates `value` as a name, and copies it to `name`. Returns NULL on success, or a description of the
  * expected value for the error message. Most of the take_*() functions below report errors in the same
  * way. */
-static const char *take_name(const json_t *value, char name[NAME_SIZE])
+static const char *parse_name(const json_t *value, char name[NAME_SIZE])
 {
         const char *text = json_string_value(value);
 
-        if (!text || !text_is_name(text) || !text_copy(name, NAME_SIZE, text))
+        if (!text || !text_is_valid_name(text) || !text_copy(name, NAME_SIZE, text))
                 return "a name of up to 31 letters, digits, '.', '_' and '-'";
         return NULL;
 }
 
-static const char *take_span(const json_t *value, span *lasts)
+static const char *parse_duration(const json_t *value, span *lasts)
 {
         const char *text = json_string_value(value);
 
@@ -109,48 +111,48 @@ static const char *take_span(const json_t *value, span *lasts)
 
 /* Copies a string, but rejects control characters. The text appears in logs, emails and on other users'
  * terminals, and must not be able to manipulate them. */
-static bool take_clean(const json_t *value, char *text, size_t size)
+static bool copy_printable_string(const json_t *value, char *text, size_t size)
 {
         const char *string = json_string_value(value);
 
-        return string && text_is_clean(string) && text_copy(text, size, string);
+        return string && text_is_sanitized(string) && text_copy(text, size, string);
 }
 
-static const char *take_text(const json_t *value, char *text, size_t size)
+static const char *parse_text(const json_t *value, char *text, size_t size)
 {
-        return take_clean(value, text, size)
+        return copy_printable_string(value, text, size)
                        ? NULL
                        : "a text of up to 63 bytes, on one line and without control characters";
 }
 
-static const char *take_about(const json_t *value, char *text, size_t size)
+static const char *parse_monitored_object(const json_t *value, char *text, size_t size)
 {
-        return take_clean(value, text, size) && text[0]
+        return copy_printable_string(value, text, size) && text[0]
                        ? NULL
                        : "a monitored object: WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST";
 }
 
-static const char *take_who(const json_t *value, char *text, size_t size)
+static const char *parse_user_name(const json_t *value, char *text, size_t size)
 {
-        return take_clean(value, text, size)
+        return copy_printable_string(value, text, size)
                        ? NULL
                        : "a name of up to 31 bytes, on one line and without control characters";
 }
 
-static const char *take_resource(const json_t *value, char *text, size_t size)
+static const char *parse_resource_name(const json_t *value, char *text, size_t size)
 {
-        return take_clean(value, text, size) && text[0]
+        return copy_printable_string(value, text, size) && text[0]
                        ? NULL
                        : "the name of a resource, as 'haven status' shows it";
 }
 
-static const char *take_bool(const json_t *value, bool *ret_bool)
+static const char *parse_bool(const json_t *value, bool *ret_bool)
 {
         *ret_bool = json_is_true(value);
         return json_is_boolean(value) ? NULL : "true or false";
 }
 
-static const char *take_count(const json_t *value, int *count)
+static const char *parse_count(const json_t *value, int *count)
 {
         json_int_t n = json_integer_value(value);
 
@@ -160,7 +162,7 @@ static const char *take_count(const json_t *value, int *count)
         return NULL;
 }
 
-static const char *take_after(const json_t *value, uint64_t *after)
+static const char *parse_event_number(const json_t *value, uint64_t *after)
 {
         json_int_t n = json_integer_value(value);
 
@@ -170,30 +172,30 @@ static const char *take_after(const json_t *value, uint64_t *after)
         return NULL;
 }
 
-static const char *take(enum part part, const json_t *value, struct request *r)
+static const char *parse_param(enum request_param part, const json_t *value, struct request *r)
 {
         switch (part) {
-        case PART_GROUP: return take_name(value, r->group);
-        case PART_NODE: return take_name(value, r->node);
-        case PART_OPERATION: return take_name(value, r->operation);
-        case PART_RESOURCE: return take_resource(value, r->resource, sizeof(r->resource));
-        case PART_FOR: return take_span(value, &r->lasts);
-        case PART_TEXT: return take_text(value, r->text, sizeof(r->text));
-        case PART_ON: return take_bool(value, &r->on);
-        case PART_FOLLOW: return take_bool(value, &r->follow);
-        case PART_ALL: return take_bool(value, &r->all);
-        case PART_LOSS: return take_bool(value, &r->accept_loss);
-        case PART_COUNT: return take_count(value, &r->count);
-        case PART_AFTER: return take_after(value, &r->after);
-        case PART_ABOUT: return take_about(value, r->about, sizeof(r->about));
-        case PART_WHO: return take_who(value, r->who, sizeof(r->who));
-        case PART_SERVER: return take_text(value, r->server, sizeof(r->server));
+        case PARAM_GROUP: return parse_name(value, r->group);
+        case PARAM_NODE: return parse_name(value, r->node);
+        case PARAM_OPERATION: return parse_name(value, r->operation);
+        case PARAM_RESOURCE: return parse_resource_name(value, r->resource, sizeof(r->resource));
+        case PARAM_FOR: return parse_duration(value, &r->duration);
+        case PARAM_TEXT: return parse_text(value, r->text, sizeof(r->text));
+        case PARAM_ON: return parse_bool(value, &r->on);
+        case PARAM_FOLLOW: return parse_bool(value, &r->follow);
+        case PARAM_ALL: return parse_bool(value, &r->all);
+        case PARAM_ACCEPT_LOSS: return parse_bool(value, &r->accept_loss);
+        case PARAM_COUNT: return parse_count(value, &r->count);
+        case PARAM_AFTER: return parse_event_number(value, &r->after);
+        case PARAM_ABOUT: return parse_monitored_object(value, r->about, sizeof(r->about));
+        case PARAM_WHO: return parse_user_name(value, r->who, sizeof(r->who));
+        case PARAM_SERVER: return parse_text(value, r->server, sizeof(r->server));
         }
         assert(!"a part of a request");
         return NULL;
 }
 
-static enum api_error take_parts(json_t *json, struct request *r, char *error)
+static enum api_error parse_params(json_t *json, struct request *r, char *error)
 {
         unsigned seen = 0;
         const char *key, *right;
@@ -203,35 +205,35 @@ static enum api_error take_parts(json_t *json, struct request *r, char *error)
         {
                 if (strcmp(key, "command") == 0)
                         continue;
-                int i = find_part(key);
+                int i = find_param(key);
                 unsigned bit = i == -1 ? 0 : 1U << i;
-                if (!(bit & (kinds[r->kind].must | kinds[r->kind].may))) {
-                        snprintf(error, REQUEST_ERROR_SIZE, "%s takes no member '%.40s'", kinds[r->kind].name,
-                                 key);
+                if (!(bit & (request_types[r->type].must | request_types[r->type].may))) {
+                        snprintf(error, REQUEST_ERROR_SIZE, "%s takes no member '%.40s'",
+                                 request_types[r->type].name, key);
                         return API_ERROR_UNKNOWN_MEMBER;
                 }
-                right = take((enum part)bit, value, r);
+                right = parse_param((enum request_param)bit, value, r);
                 if (right) {
                         snprintf(error, REQUEST_ERROR_SIZE, "the member '%s' of %s must be %s", key,
-                                 kinds[r->kind].name, right);
+                                 request_types[r->type].name, right);
                         return API_ERROR_INVALID_REQUEST;
                 }
                 seen |= bit;
         }
-        for (size_t i = 0; i < COUNT(part_names); i++) {
-                if (!(kinds[r->kind].must & ~seen & 1U << i))
+        for (size_t i = 0; i < ARRAY_SIZE(param_names); i++) {
+                if (!(request_types[r->type].must & ~seen & 1U << i))
                         continue;
-                snprintf(error, REQUEST_ERROR_SIZE, "%s needs the member '%s'", kinds[r->kind].name,
-                         part_names[i]);
+                snprintf(error, REQUEST_ERROR_SIZE, "%s needs the member '%s'", request_types[r->type].name,
+                         param_names[i]);
                 return API_ERROR_INVALID_REQUEST;
         }
         if (r->resource[0] && !r->group[0])
                 snprintf(error, REQUEST_ERROR_SIZE, "%s needs the member 'group' together with 'resource'",
-                         kinds[r->kind].name);
-        else if (r->kind == REQUEST_RESTART && r->group[0] && !r->resource[0])
+                         request_types[r->type].name);
+        else if (r->type == REQUEST_RESTART && r->group[0] && !r->resource[0])
                 snprintf(error, REQUEST_ERROR_SIZE,
                          "restart needs the member 'resource' together with 'group'");
-        else if (r->kind == REQUEST_MAINTENANCE && r->group[0] && r->node[0])
+        else if (r->type == REQUEST_MAINTENANCE && r->group[0] && r->node[0])
                 snprintf(error, REQUEST_ERROR_SIZE,
                          "maintenance takes the member 'group' or 'node', but not both");
         else
@@ -248,7 +250,7 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
         enum api_error result = API_ERROR_INVALID_REQUEST;
 
         const char *name = json_string_value(json_object_get(json, "command"));
-        int kind = name ? find_kind(name) : -1;
+        int kind = name ? find_request_type(name) : -1;
         if (!json) {
                 snprintf(error, REQUEST_ERROR_SIZE, "the request is not valid JSON: %s at column %d",
                          why.text, why.column);
@@ -257,7 +259,7 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                         error, REQUEST_ERROR_SIZE,
                         "a request must be an object with a member 'command', such as {\"command\": \"status\"}");
         } else if (kind == -1) {
-                /* Do not reword "unknown command" here or " takes no member " in take_parts(). Older clients
+                /* Do not reword "unknown command" here or " takes no member " in parse_params(). Older clients
                  * recognize these errors by searching for those strings. */
                 result = API_ERROR_UNKNOWN_COMMAND;
                 snprintf(
@@ -268,8 +270,8 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                         "unlock foresee database detach",
                         name);
         } else {
-                r.kind = (enum request_kind)kind;
-                result = take_parts(json, &r, error);
+                r.type = (enum request_type)kind;
+                result = parse_params(json, &r, error);
         }
         json_decref(json);
         if (!result)
@@ -277,24 +279,24 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
         return result;
 }
 
-bool request_is_order(const struct request *r)
+bool request_is_command(const struct request *r)
 {
-        switch (r->kind) {
+        switch (r->type) {
         case REQUEST_STATUS:
         case REQUEST_WATCH:
         case REQUEST_EVENTS:
         case REQUEST_EXPLAIN:
         case REQUEST_CHECKS:
         case REQUEST_LVS:
-        case REQUEST_FORESEE: return false;
+        case REQUEST_SIMULATE: return false;
         case REQUEST_DATABASE: return strcmp(r->operation, "status") != 0;
         default: return true;
         }
 }
 
-bool request_is_daily(const struct request *r)
+bool request_is_routine_command(const struct request *r)
 {
-        switch (r->kind) {
+        switch (r->type) {
         case REQUEST_MOVE: return !r->accept_loss;
         case REQUEST_STOP:
         case REQUEST_START:
@@ -313,22 +315,22 @@ bool request_is_daily(const struct request *r)
 void request_describe(const struct request *r, char *text, size_t size)
 {
         const char *object = r->resource[0] ? "resource" : r->group[0] ? "group" : r->node[0] ? "node" : "";
-        const char *words[] = {r->kind == REQUEST_MAINTENANCE ? object : r->operation,
+        const char *words[] = {r->type == REQUEST_MAINTENANCE ? object : r->operation,
                                r->group,
                                r->resource,
                                r->node,
-                               r->kind == REQUEST_MAINTENANCE ? (r->on ? "on" : "off") : "",
+                               r->type == REQUEST_MAINTENANCE ? (r->on ? "on" : "off") : "",
                                r->server,
                                r->about,
                                r->accept_loss ? "--accept-loss" : ""};
-        char lasts[SPAN_TEXT];
-        size_t n = text_format(text, size, "%s", kinds[r->kind].name);
+        char lasts[SPAN_TEXT_SIZE];
+        size_t n = text_format(text, size, "%s", request_types[r->type].name);
 
-        for (size_t i = 0; i < COUNT(words); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(words); i++)
                 if (words[i][0])
                         n += text_format(text + n, size - n, " %s", words[i]);
-        if (r->lasts.us)
-                n += text_format(text + n, size - n, " for %s", span_format(r->lasts, lasts));
+        if (r->duration.us)
+                n += text_format(text + n, size - n, " for %s", span_format(r->duration, lasts));
         if (r->text[0])
                 text_format(text + n, size - n, ", %s", r->text);
 }

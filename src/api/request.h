@@ -16,7 +16,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum request_kind {
+enum request_type {
         REQUEST_STATUS,
         REQUEST_WATCH,
         REQUEST_EVENTS,
@@ -44,14 +44,14 @@ enum request_kind {
         REQUEST_UNDRAIN,
         REQUEST_DRILL,
         REQUEST_UNLOCK,   /* `group` holds the name of a lock. */
-        REQUEST_FORESEE,  /* Read-only, despite its position in this list. */
+        REQUEST_SIMULATE, /* Read-only, despite its position in this list. */
         REQUEST_DATABASE, /* Read-only if `operation` is "status". */
         REQUEST_ADMIN,    /* Sent by haven-admin. */
         REQUEST_DETACH,
 };
 
 struct request {
-        enum request_kind kind;
+        enum request_type type;
         /* The group that the request names, or "" if there is none. Likewise, `node` is "" if the request
          * names no node, which is allowed for move. */
         char group[NAME_SIZE];
@@ -59,7 +59,7 @@ struct request {
         char resource[96];
         /* The member "for": how long the command stays in effect; 0 means until it is undone. For reload, the
          * time within which the new configuration must be confirmed. */
-        span lasts;
+        span duration;
         char text[64];
         /* The monitored object, as in "web" (a watch), "web:http" (a service), "web:http@10.1.0.1" or
          * "@10.1.0.1" (a host). */
@@ -81,12 +81,12 @@ struct request {
 #define REQUEST_ERROR_SIZE     352
 
 /* Returns true if the request is a command that changes something, and false if it is a query. */
-bool request_is_order(const struct request *r);
+bool request_is_command(const struct request *r);
 /* Returns true if the request is a routine command, such as move or standby, whose effect another command can
  * undo. The dashboard may send only these commands. */
-bool request_is_daily(const struct request *r);
+bool request_is_routine_command(const struct request *r);
 /* Buffer size for request_describe(). */
-#define REQUEST_TEXT 240
+#define REQUEST_TEXT_SIZE 240
 /* Formats the request as an operator would type it, for example "move web beta". */
 void request_describe(const struct request *r, char *text, size_t size);
 

@@ -6,14 +6,15 @@
 #pragma once
 
 #include "base/instant.h"
+#include "base/problem/problem.h"
 #include "base/system/protection.h"
 #include "config/config.h"
-#include "base/problem/problem.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VIEW_CODE 32 /* Buffer size for a machine-readable reason code: a name from cluster/reason_code.h, or "". */
+#define VIEW_CODE_SIZE                                                                                       \
+        32 /* Buffer size for a machine-readable reason code: a name from cluster/reason_code.h, or "". */
 
 struct view_link {
         char name[64]; /* For example "eth0 10.0.0.2", or only the address. */
@@ -23,14 +24,15 @@ struct view_link {
         int64_t silent_us; /* Time since the last heartbeat; -1 if there has been none. */
 };
 
-#define VIEW_WATCHDOG 144
+#define VIEW_WATCHDOG_TEXT_SIZE 144
 
 struct view_node {
         char name[NAME_SIZE];
         char state[16]; /* online, standby, offline or leaving. */
-        char code[VIEW_CODE];
-        char text[256];               /* The reason for the state, and the remedy. */
-        char watchdog[VIEW_WATCHDOG]; /* For example "armed, 10s (Software Watchdog)"; "" if there is none. */
+        char code[VIEW_CODE_SIZE];
+        char text[256]; /* The reason for the state, and the remedy. */
+        char watchdog
+                [VIEW_WATCHDOG_TEXT_SIZE]; /* For example "armed, 10s (Software Watchdog)"; "" if there is none. */
         /* "fencing" while the node is being powered off, "off" once that is confirmed, otherwise "". */
         char power[8];
         bool self;
@@ -57,7 +59,7 @@ struct view_check {
 };
 
 /* The state, on one node, of a group that runs on all of its nodes at once (`everywhere = yes`). */
-struct view_place {
+struct view_group_instance {
         char node[NAME_SIZE];
         char state[16];           /* As in struct view_group. */
         int64_t since_us, age_us; /* As in struct view_group. */
@@ -73,14 +75,14 @@ struct view_drill {
 
 /* Statistics about the times that a group has moved to this node since haven-core started. In the arrays,
  * index 0 is for failovers after a node failure, and index 1 is for planned switchovers. */
-struct view_takeovers {
+struct view_failover_stats {
         int64_t count[2];
         int64_t total_us[2]; /* Total outage for clients, as far as the nodes can measure it. */
         int64_t last_us;
 };
 
 /* The state of one node's copy of a group's replicated data. */
-struct view_copy {
+struct view_replica {
         char node[NAME_SIZE];
         /* One of: leads (the primary), follows (a replica), starting, down, failed, none, offline,
          * unknown. */
@@ -105,13 +107,13 @@ struct view_copy {
 /* Whether a node is eligible to run a group. `code` holds the answer as a reason code. */
 struct view_eligibility {
         char node[NAME_SIZE];
-        char code[VIEW_CODE];
+        char code[VIEW_CODE_SIZE];
 };
 
-#define VIEW_UNVERIFIED 384
+#define VIEW_UNVERIFIED_TEXT_SIZE 384
 
 /* A prediction of whether the group would fail over successfully if its active node failed now. */
-struct view_survival {
+struct view_failover_forecast {
         enum {
                 SURVIVES_UNKNOWN,
                 SURVIVES_YES,
@@ -121,7 +123,7 @@ struct view_survival {
         char text[PROBLEM_TEXT_SIZE]; /* Why the answer is not SURVIVES_YES, or "". */
         /* Conditions that the failover depends on but that haven cannot test in advance, separated by "; ".
          * May be "". */
-        char unverified[VIEW_UNVERIFIED];
+        char unverified[VIEW_UNVERIFIED_TEXT_SIZE];
 };
 
 /* A prediction of whether a short disturbance would freeze the group on its active node, or restart it. */
@@ -134,7 +136,7 @@ struct view_freezing {
 struct view_group {
         char name[NAME_SIZE];
         char state[16]; /* started, starting, stopping, stopped, failed or blocked. */
-        char code[VIEW_CODE];
+        char code[VIEW_CODE_SIZE];
         char text[352]; /* The reason why the group is not started, and the command that fixes it; or "". */
         char node[NAME_SIZE]; /* The owner, or "". */
         char epoch[24]; /* Identifies the current assignment of the group to its owner: "TERM.N", or "". */
@@ -152,13 +154,13 @@ struct view_group {
         char maintenance[16]; /* The object that is in maintenance: "group", "resource", "node" or "". */
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
-        struct view_survival survival;
+        struct view_failover_forecast forecast;
         struct view_freezing freezing;
         struct view_drill drill;
-        struct view_takeovers takeovers; /* Not read by view_from_json(). */
-        bool everywhere; /* The group has no single owner; `place` has its state on each node. */
-        int place_count;
-        struct view_place place[NODES_MAX];
+        struct view_failover_stats takeovers; /* Not read by view_from_json(). */
+        bool everywhere; /* The group has no single owner; `instance` has its state on each node. */
+        int instance_count;
+        struct view_group_instance instance[NODES_MAX];
         int resource_count;
         struct view_resource
                 /* The state of each resource on this node; "unknown" if the group runs elsewhere. */
@@ -166,8 +168,8 @@ struct view_group {
         int check_count;
         struct view_check check[CHECKS_MAX];
         char copies_unit[16]; /* "bytes" or "transactions". */
-        int copy_count;       /* 0 if the group has no replicated data. */
-        struct view_copy copy[NODES_MAX];
+        int replica_count;    /* 0 if the group has no replicated data. */
+        struct view_replica replica[NODES_MAX];
 };
 
 /* The state of a `watch` section of the configuration (a set of monitored services), as reported by the node
@@ -189,7 +191,7 @@ struct view_lock {
 #define VIEW_LOCKS_MAX 32
 
 /* A count of the heartbeat packets that were refused for one reason. */
-struct view_refusal {
+struct view_rejected_packets {
         char reason[48];
         uint64_t count;
         char last_from[64];
@@ -198,7 +200,7 @@ struct view_refusal {
 /* The heartbeat interval and the failure timeout (`dead`) in effect. If they are tuned automatically, haven
  * keeps the timeout long enough to tolerate recently observed delays, and the structure also describes the
  * delay that prevents a shorter timeout. */
-struct view_speed {
+struct view_timing {
         int64_t heartbeat_us, dead_us;
         int64_t held_us;  /* Longest event loop iteration since haven-core started. */
         bool chosen;      /* The timing is auto-tuned. The remaining fields are valid only in that case. */
@@ -215,18 +217,19 @@ struct view_speed {
         char restart_cause[200];
 };
 
-#define VIEW_REFUSALS_MAX 24
+#define VIEW_REJECT_REASONS_MAX 24
 
 /* A protection or feature that this node lacks the privileges for. */
-struct view_unavailable {
+struct view_unavailable_feature {
         char name[24]; /* From protection_name(). */
-        char text[PROTECTION_TEXT];
+        char text[PROTECTION_TEXT_SIZE];
 };
 
 #define VIEW_UNAVAILABLE_MAX 16
 #define VIEW_PROBLEMS_MAX    256
 
-#define VIEW_SPLIT_WARNING "split brain is possible: a network partition can start a group on both sides"
+#define VIEW_SPLIT_BRAIN_WARNING                                                                             \
+        "split brain is possible: a network partition can start a group on both sides"
 
 struct view {
         char version[24];  /* The running release; "" if havend does not report it. */
@@ -237,8 +240,8 @@ struct view {
         uint32_t term;
         char document[32]; /* Version of the replicated state: "TERM.AUTHOR.N". */
         bool quorum_held;
-        char quorum_code[VIEW_CODE];
-        char arbiter_code[VIEW_CODE];
+        char quorum_code[VIEW_CODE_SIZE];
+        char arbiter_code[VIEW_CODE_SIZE];
         char arbiter[16];       /* Type of the arbiter, such as none or ping. */
         char strength[8];       /* weak or strong. */
         char arbiter_text[256]; /* A description of the arbiter's last response. */
@@ -255,7 +258,7 @@ struct view {
         /* A description of the heartbeat timing in effect, and of the configured timing if that differs. */
         char timing[200];
         bool timing_pending; /* The configured timing is not in effect yet. */
-        struct view_speed speed;
+        struct view_timing speed;
         bool maintenance;
         char maintenance_who[32];   /* The user who turned maintenance on. */
         char maintenance_why[64];   /* The reason that the user gave. */
@@ -271,9 +274,9 @@ struct view {
         int alerts_waiting;    /* Number of undelivered notifications. */
         char alerts_text[420]; /* The reason why they are undelivered, or "". */
         int refusal_count;
-        struct view_refusal refusal[VIEW_REFUSALS_MAX];
+        struct view_rejected_packets refusal[VIEW_REJECT_REASONS_MAX];
         int unavailable_count;
-        struct view_unavailable unavailable[VIEW_UNAVAILABLE_MAX];
+        struct view_unavailable_feature unavailable[VIEW_UNAVAILABLE_MAX];
         /* One of: ok, warning, critical, unknown. "" if havend is of a release that does not report
          * problems. */
         char health[12];
@@ -295,8 +298,8 @@ struct view_event {
         int64_t wall_us; /* CLOCK_REALTIME */
         /* For example node-up, node-down, leader, group-moved, group-failed or group-started. */
         char kind[24];
-        char code[VIEW_CODE];    /* "" in events that earlier releases recorded. */
-        char subject[NAME_SIZE]; /* Name of a node or group, or "". */
+        char code[VIEW_CODE_SIZE]; /* "" in events that earlier releases recorded. */
+        char subject[NAME_SIZE];   /* Name of a node or group, or "". */
         /* For group-started, the group's epoch (assignment number) as "TERM.N"; otherwise "". */
         char epoch[24];
         char text[448]; /* Description of the event and its cause. */

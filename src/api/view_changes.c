@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static const char *or_none(const char *text)
+static const char *text_or_none(const char *text)
 {
         return text[0] ? text : "none";
 }
@@ -28,16 +28,16 @@ static int print_node_changes(const struct view_node *old, const struct view_nod
         return n;
 }
 
-static int print_copy_changes(const struct view_group *old, const struct view_group *now, FILE *to)
+static int print_replica_changes(const struct view_group *old, const struct view_group *now, FILE *to)
 {
         int n = 0;
 
-        for (int i = 0; old && i < now->copy_count && i < old->copy_count; i++) {
-                const struct view_copy *was = &old->copy[i], *is = &now->copy[i];
+        for (int i = 0; old && i < now->replica_count && i < old->replica_count; i++) {
+                const struct view_replica *was = &old->replica[i], *is = &now->replica[i];
                 if (strcmp(was->role, is->role) == 0 && was->counts == is->counts)
                         continue;
-                fprintf(to, "group %s: copy on %s: %s%s\n", now->name, is->node, role_text(is->role),
-                        synchronous_text(is));
+                fprintf(to, "group %s: copy on %s: %s%s\n", now->name, is->node, print_role_label(is->role),
+                        print_sync_mode_label(is));
                 n++;
         }
         return n;
@@ -55,7 +55,7 @@ static int print_group_changes(const struct view_group *old, const struct view_g
         return 1;
 }
 
-static bool is_confirmed_in(const struct view *v, const struct problem *p)
+static bool has_confirmed_problem(const struct view *v, const struct problem *p)
 {
         for (int i = 0; i < v->problem_count; i++)
                 if (v->problem[i].confirmed && problem_compare(&v->problem[i], p) == 0)
@@ -67,16 +67,17 @@ static bool is_confirmed_in(const struct view *v, const struct problem *p)
  * `are_new` is set, and otherwise as gone. Returns the number of lines. */
 static int print_problem_changes(const struct view *v, const struct view *other, bool are_new, FILE *to)
 {
-        char place[PROBLEM_PLACE_SIZE], line[PROBLEM_CODE_SIZE + PROBLEM_PLACE_SIZE + PROBLEM_TEXT_SIZE + 16];
+        char place[PROBLEM_SUBJECT_SIZE],
+                line[PROBLEM_CODE_SIZE + PROBLEM_SUBJECT_SIZE + PROBLEM_TEXT_SIZE + 16];
         int n = 0;
 
         for (int i = 0; i < v->problem_count; i++) {
                 const struct problem *p = &v->problem[i];
-                if (!p->confirmed || is_confirmed_in(other, p))
+                if (!p->confirmed || has_confirmed_problem(other, p))
                         continue;
-                text_format(line, sizeof(line), "problem %s, %s: %s", p->code, problem_place(p, place),
-                            are_new ? p->cause : "no longer listed");
-                text_print(to, line);
+                text_format(line, sizeof(line), "problem %s, %s: %s", p->code,
+                            problem_format_subject(p, place), are_new ? p->cause : "no longer listed");
+                text_print_sanitized(to, line);
                 fputc('\n', to);
                 n++;
         }
@@ -88,7 +89,7 @@ int view_print_changes(const struct view *old, const struct view *now, FILE *to)
         int n = 0;
 
         if (strcmp(old->leader, now->leader) != 0) {
-                fprintf(to, "leader: %s, term %u\n", or_none(now->leader), now->term);
+                fprintf(to, "leader: %s, term %u\n", text_or_none(now->leader), now->term);
                 n++;
         }
         if (old->quorum_held != now->quorum_held) {
@@ -103,7 +104,7 @@ int view_print_changes(const struct view *old, const struct view *now, FILE *to)
                 n += print_node_changes(view_find_node(old, now->node[i].name), &now->node[i], to);
         for (int i = 0; i < now->group_count; i++)
                 n += print_group_changes(view_find_group(old, now->group[i].name), &now->group[i], to) +
-                     print_copy_changes(view_find_group(old, now->group[i].name), &now->group[i], to);
+                     print_replica_changes(view_find_group(old, now->group[i].name), &now->group[i], to);
         n += print_problem_changes(old, now, false, to);
         return n + print_problem_changes(now, old, true, to);
 }

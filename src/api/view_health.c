@@ -22,35 +22,35 @@ static int count_confirmed(const struct view *v)
         return n;
 }
 
-static void print_detail(const struct page *p, const char *label, const char *text)
+static void print_detail(const struct styled_output *p, const char *label, const char *text)
 {
         if (!text[0])
                 return;
-        print_blanks(p, INDENT);
+        print_spaces(p, INDENT);
         fputs(label, p->to);
-        text_print(p->to, text);
+        text_print_sanitized(p->to, text);
         fputc('\n', p->to);
 }
 
-static void print_problem(const struct page *p, const struct problem *problem, int64_t now_us)
+static void print_problem(const struct styled_output *p, const struct problem *problem, int64_t now_us)
 {
-        char place[PROBLEM_PLACE_SIZE], age[AGE_TEXT];
-        enum tint tint = problem->severity == SEVERITY_SERVICE_DOWN ? TINT_BAD : TINT_WARN;
+        char place[PROBLEM_SUBJECT_SIZE], age[AGE_TEXT_SIZE];
+        enum text_style tint = problem->severity == SEVERITY_SERVICE_DOWN ? STYLE_BAD : STYLE_WARN;
 
         fputs("  ", p->to);
-        print_cell(p, problem->confirmed ? tint : TINT_NONE,
+        print_cell(p, problem->confirmed ? tint : STYLE_NONE,
                    problem->confirmed ? severity_labels[problem->severity] : "unconfirmed", LABEL_WIDTH);
-        print_tinted(p, TINT_HEAD, problem_place(problem, place));
+        print_styled(p, STYLE_HEADING, problem_format_subject(problem, place));
         fprintf(p->to, ", for %s (",
-                age_format((now_us / 1000000 - problem->since_us / 1000000) * 1000000, age));
-        text_print(p->to, problem->code);
+                view_format_age((now_us / 1000000 - problem->since_us / 1000000) * 1000000, age));
+        text_print_sanitized(p->to, problem->code);
         fputs(")\n", p->to);
         print_detail(p, "cause: ", problem->cause);
         if (problem->confirmed)
                 print_detail(p, "remedy: ", problem->remedy);
 }
 
-static void print_list(const struct page *p, const struct view *v, int count, int64_t now_us)
+static void print_problem_list(const struct styled_output *p, const struct view *v, int count, int64_t now_us)
 {
         for (int i = 0; i < count; i++)
                 print_problem(p, &v->problem[i], now_us);
@@ -58,23 +58,23 @@ static void print_list(const struct page *p, const struct view *v, int count, in
                 fprintf(p->to, "  %d more not shown\n", v->problems_omitted);
 }
 
-void print_problems(const struct page *p, const struct view *v)
+void view_print_problems(const struct styled_output *p, const struct view *v)
 {
         int count = count_confirmed(v);
 
         if (count == 0)
                 return;
-        print_head(p, "problems");
-        print_list(p, v, count, wall_now_us());
+        print_heading(p, "problems");
+        print_problem_list(p, v, count, instant_wall_clock_us());
         fputc('\n', p->to);
 }
 
-enum view_health view_health_of(const struct view *v)
+enum view_health view_get_health(const struct view *v)
 {
         static const char *const names[] = {
                 [HEALTH_OK] = "ok", [HEALTH_WARNING] = "warning", [HEALTH_CRITICAL] = "critical"};
 
-        for (size_t i = 0; i < COUNT(names); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
                 if (strcmp(v->health, names[i]) == 0)
                         return (enum view_health)i;
         return HEALTH_UNKNOWN;
@@ -82,22 +82,22 @@ enum view_health view_health_of(const struct view *v)
 
 /* Prints the summary line. Monitoring systems often show only this line, so it names the most severe
  * problem. */
-static void print_summary(const struct page *p, const struct view *v)
+static void print_summary(const struct styled_output *p, const struct view *v)
 {
         static const struct {
                 const char *word;
-                enum tint tint;
-        } states[] = {[HEALTH_OK] = {"HAVEN OK", TINT_GOOD},
-                      [HEALTH_WARNING] = {"HAVEN WARNING", TINT_WARN},
-                      [HEALTH_CRITICAL] = {"HAVEN CRITICAL", TINT_BAD},
-                      [HEALTH_UNKNOWN] = {"HAVEN UNKNOWN", TINT_WARN}};
-        enum view_health health = view_health_of(v);
+                enum text_style tint;
+        } states[] = {[HEALTH_OK] = {"HAVEN OK", STYLE_GOOD},
+                      [HEALTH_WARNING] = {"HAVEN WARNING", STYLE_WARN},
+                      [HEALTH_CRITICAL] = {"HAVEN CRITICAL", STYLE_BAD},
+                      [HEALTH_UNKNOWN] = {"HAVEN UNKNOWN", STYLE_WARN}};
+        enum view_health health = view_get_health(v);
         int count = count_confirmed(v);
-        char place[PROBLEM_PLACE_SIZE];
+        char place[PROBLEM_SUBJECT_SIZE];
 
-        print_tinted(p, states[health].tint, states[health].word);
+        print_styled(p, states[health].tint, states[health].word);
         fputs(" - cluster ", p->to);
-        text_print(p->to, v->cluster);
+        text_print_sanitized(p->to, v->cluster);
         if (count == 0) {
                 fputs(health == HEALTH_OK ? " has no problems\n"
                                           : " has health checks whose result is not known yet\n",
@@ -107,16 +107,16 @@ static void print_summary(const struct page *p, const struct view *v)
         if (count == v->problem_count)
                 count += v->problems_omitted;
         fprintf(p->to, " has %d problem%s: ", count, count == 1 ? "" : "s, the most severe");
-        text_print(p->to, problem_place(&v->problem[0], place));
+        text_print_sanitized(p->to, problem_format_subject(&v->problem[0], place));
         fputs(": ", p->to);
-        text_print(p->to, v->problem[0].cause);
+        text_print_sanitized(p->to, v->problem[0].cause);
         fputc('\n', p->to);
 }
 
 void view_print_health(const struct view *v, int64_t now_us, bool colour, FILE *to)
 {
-        const struct page p = {to, colour};
+        const struct styled_output p = {to, colour};
 
         print_summary(&p, v);
-        print_list(&p, v, v->problem_count, now_us);
+        print_problem_list(&p, v, v->problem_count, now_us);
 }

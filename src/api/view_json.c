@@ -11,10 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-json_t *text_to_json(const char *text)
+json_t *view_json_string(const char *text)
 {
         json_t *json =
-                /* Try the text unchanged first. text_clean() would also replace newlines, which reload
+                /* Try the text unchanged first. text_sanitize() would also replace newlines, which reload
                  * reports and explanations contain. */
                 json_string(text);
 
@@ -22,14 +22,14 @@ json_t *text_to_json(const char *text)
                 return json;
         char *clean = strdup(text);
         assert(clean);
-        json = json_string(text_clean(clean));
+        json = json_string(text_sanitize(clean));
         assert(json);
         free(clean);
         return json;
 }
 
 /* Sets a member of `object`, and takes over the reference to `value`. */
-static void set(json_t *object, const char *key, json_t *value)
+static void set_member(json_t *object, const char *key, json_t *value)
 {
         int r = json_object_set_new(object, key, value);
         assert(r == 0);
@@ -37,7 +37,7 @@ static void set(json_t *object, const char *key, json_t *value)
 
 static void set_text(json_t *object, const char *key, const char *text)
 {
-        set(object, key, text_to_json(text));
+        set_member(object, key, view_json_string(text));
 }
 
 static json_t *add_array(json_t *object, const char *key)
@@ -45,7 +45,7 @@ static json_t *add_array(json_t *object, const char *key)
         json_t *array = json_array();
 
         assert(array);
-        set(object, key, array);
+        set_member(object, key, array);
         return array;
 }
 
@@ -59,25 +59,25 @@ static json_t *add_object(json_t *array)
         return object;
 }
 
-static json_t *speed_to_json(const struct view_speed *s)
+static json_t *timing_to_json(const struct view_timing *s)
 {
         json_t *json = json_object();
 
         assert(json);
-        set(json, "heartbeat_us", json_integer(s->heartbeat_us));
-        set(json, "dead_us", json_integer(s->dead_us));
-        set(json, "held_us", json_integer(s->held_us));
-        set(json, "chosen", json_boolean(s->chosen));
+        set_member(json, "heartbeat_us", json_integer(s->heartbeat_us));
+        set_member(json, "dead_us", json_integer(s->dead_us));
+        set_member(json, "held_us", json_integer(s->held_us));
+        set_member(json, "chosen", json_boolean(s->chosen));
         if (!s->chosen)
                 return json;
-        set(json, "least_us", json_integer(s->least_us));
-        set(json, "could_us", json_integer(s->could_us));
-        set(json, "without_us", json_integer(s->without_us));
-        set(json, "restart_least_us", json_integer(s->restart_least_us));
+        set_member(json, "least_us", json_integer(s->least_us));
+        set_member(json, "could_us", json_integer(s->could_us));
+        set_member(json, "without_us", json_integer(s->without_us));
+        set_member(json, "restart_least_us", json_integer(s->restart_least_us));
         set_text(json, "restart_cause", s->restart_cause);
         set_text(json, "cause", s->cause);
-        set(json, "late_us", json_integer(s->late_us));
-        set(json, "wall_us", json_integer(s->wall_us));
+        set_member(json, "late_us", json_integer(s->late_us));
+        set_member(json, "wall_us", json_integer(s->wall_us));
         return json;
 }
 
@@ -92,47 +92,47 @@ static void write_node(json_t *nodes, const struct view_node *n)
         set_text(node, "text", n->text);
         set_text(node, "watchdog", n->watchdog);
         set_text(node, "power", n->power);
-        set(node, "self", json_boolean(n->self));
-        set(node, "config_differs", json_boolean(n->config_differs));
+        set_member(node, "self", json_boolean(n->self));
+        set_member(node, "config_differs", json_boolean(n->config_differs));
         if (n->maintenance)
-                set(node, "maintenance", json_true());
+                set_member(node, "maintenance", json_true());
         /* Encoded as a string, because many JSON parsers keep only 53 bits of a number. */
         snprintf(boot, sizeof(boot), "%016llx", (unsigned long long)n->boot);
         set_text(node, "boot", boot);
-        set(node, "core", json_integer(n->core));
+        set_member(node, "core", json_integer(n->core));
         json_t *links = add_array(node, "links");
         for (int i = 0; i < n->link_count; i++) {
                 json_t *link = add_object(links);
                 set_text(link, "name", n->link[i].name);
                 set_text(link, "state", n->link[i].state);
-                set(link, "silent_us", json_integer(n->link[i].silent_us));
+                set_member(link, "silent_us", json_integer(n->link[i].silent_us));
         }
 }
 
-static void write_copies(json_t *group, const struct view_group *g)
+static void write_replicas(json_t *group, const struct view_group *g)
 {
-        json_t *copies = g->copy_count ? add_array(group, "copies") : NULL;
+        json_t *copies = g->replica_count ? add_array(group, "copies") : NULL;
 
-        for (int i = 0; i < g->copy_count; i++) {
-                const struct view_copy *c = &g->copy[i];
+        for (int i = 0; i < g->replica_count; i++) {
+                const struct view_replica *c = &g->replica[i];
                 json_t *copy = add_object(copies);
                 set_text(copy, "node", c->node);
                 set_text(copy, "role", c->role);
-                set(copy, "counts", json_boolean(c->counts));
-                set(copy, "position", json_integer((json_int_t)c->position));
-                set(copy, "behind", json_integer(c->behind));
+                set_member(copy, "counts", json_boolean(c->counts));
+                set_member(copy, "position", json_integer((json_int_t)c->position));
+                set_member(copy, "behind", json_integer(c->behind));
                 set_text(copy, "unit", g->copies_unit);
-                set(copy, "behind_seconds", json_integer(c->behind_seconds));
-                set(copy, "lag_us", json_integer(c->lag_us));
-                set(copy, "asynchronous", json_boolean(c->asynchronous));
-                set(copy, "never_promoted", json_boolean(c->never_promoted));
-                set(copy, "delay_us", json_integer(c->delay_us));
+                set_member(copy, "behind_seconds", json_integer(c->behind_seconds));
+                set_member(copy, "lag_us", json_integer(c->lag_us));
+                set_member(copy, "asynchronous", json_boolean(c->asynchronous));
+                set_member(copy, "never_promoted", json_boolean(c->never_promoted));
+                set_member(copy, "delay_us", json_integer(c->delay_us));
                 set_text(copy, "text", c->text);
         }
 }
 
 /* Adds the member "takeovers", unless the group has never moved to this node. */
-static void write_takeovers(json_t *group, const struct view_takeovers *t)
+static void write_failover_stats(json_t *group, const struct view_failover_stats *t)
 {
         static const char *const names[] = {"lost", "planned"};
 
@@ -141,11 +141,11 @@ static void write_takeovers(json_t *group, const struct view_takeovers *t)
         json_t *takeovers = json_object();
         assert(takeovers);
         for (int i = 0; i < 2; i++)
-                set(takeovers, names[i],
-                    json_pack("{s:I, s:I}", "count", (json_int_t)t->count[i], "total_us",
-                              (json_int_t)t->total_us[i]));
-        set(takeovers, "last_us", json_integer(t->last_us));
-        set(group, "takeovers", takeovers);
+                set_member(takeovers, names[i],
+                           json_pack("{s:I, s:I}", "count", (json_int_t)t->count[i], "total_us",
+                                     (json_int_t)t->total_us[i]));
+        set_member(takeovers, "last_us", json_integer(t->last_us));
+        set_member(group, "takeovers", takeovers);
 }
 
 static void write_eligibility(json_t *group, const struct view_group *g)
@@ -161,15 +161,15 @@ static void write_eligibility(json_t *group, const struct view_group *g)
 
 static void write_freezing(json_t *group, const struct view_freezing *f)
 {
-        set(group, "freeze_configured", json_boolean(f->configured));
-        set(group, "freeze_possible", json_boolean(f->possible));
+        set_member(group, "freeze_configured", json_boolean(f->configured));
+        set_member(group, "freeze_possible", json_boolean(f->possible));
         set_text(group, "freeze_text", f->text);
 }
 
-static void write_survival(json_t *group, const struct view_survival *s)
+static void write_failover_forecast(json_t *group, const struct view_failover_forecast *s)
 {
-        set(group, "survives",
-            s->answer == SURVIVES_UNKNOWN ? json_null() : json_boolean(s->answer == SURVIVES_YES));
+        set_member(group, "survives",
+                   s->answer == SURVIVES_UNKNOWN ? json_null() : json_boolean(s->answer == SURVIVES_YES));
         set_text(group, "failover_node", s->node);
         set_text(group, "survives_text", s->text);
         set_text(group, "survives_unverified", s->unverified);
@@ -183,8 +183,8 @@ static void write_group(json_t *groups, const struct view_group *g)
         set_text(group, "state", g->state);
         set_text(group, "node", g->node);
         set_text(group, "epoch", g->epoch);
-        set(group, "since_us", json_integer(g->since_us));
-        set(group, "age_us", json_integer(g->age_us));
+        set_member(group, "since_us", json_integer(g->since_us));
+        set_member(group, "age_us", json_integer(g->age_us));
         set_text(group, "code", g->code);
         set_text(group, "text", g->text);
         set_text(group, "failed_on", g->failed_on);
@@ -194,26 +194,26 @@ static void write_group(json_t *groups, const struct view_group *g)
         if (g->maintenance[0])
                 set_text(group, "maintenance", g->maintenance);
         write_eligibility(group, g);
-        write_survival(group, &g->survival);
+        write_failover_forecast(group, &g->forecast);
         write_freezing(group, &g->freezing);
         if (g->drill.since_us) {
                 json_t *drill = json_object();
                 assert(drill);
-                set(drill, "since_us", json_integer(g->drill.since_us));
-                set(drill, "age_us", json_integer(g->drill.age_us));
-                set(drill, "outage_us", json_integer(g->drill.outage_us));
+                set_member(drill, "since_us", json_integer(g->drill.since_us));
+                set_member(drill, "age_us", json_integer(g->drill.age_us));
+                set_member(drill, "outage_us", json_integer(g->drill.outage_us));
                 set_text(drill, "from", g->drill.from);
                 set_text(drill, "to", g->drill.to);
-                set(group, "drill", drill);
+                set_member(group, "drill", drill);
         }
-        write_takeovers(group, &g->takeovers);
+        write_failover_stats(group, &g->takeovers);
         json_t *places = g->everywhere ? add_array(group, "everywhere") : NULL;
-        for (int i = 0; places && i < g->place_count; i++) {
+        for (int i = 0; places && i < g->instance_count; i++) {
                 json_t *place = add_object(places);
-                set_text(place, "node", g->place[i].node);
-                set_text(place, "state", g->place[i].state);
-                set(place, "since_us", json_integer(g->place[i].since_us));
-                set(place, "age_us", json_integer(g->place[i].age_us));
+                set_text(place, "node", g->instance[i].node);
+                set_text(place, "state", g->instance[i].state);
+                set_member(place, "since_us", json_integer(g->instance[i].since_us));
+                set_member(place, "age_us", json_integer(g->instance[i].age_us));
         }
         json_t *resources = add_array(group, "resources");
         for (int i = 0; i < g->resource_count; i++) {
@@ -229,12 +229,12 @@ static void write_group(json_t *groups, const struct view_group *g)
                 set_text(check, "name", g->check[i].name);
                 set_text(check, "state", g->check[i].state);
                 set_text(check, "text", g->check[i].text);
-                set(check, "age_us", json_integer(g->check[i].age_us));
+                set_member(check, "age_us", json_integer(g->check[i].age_us));
         }
-        write_copies(group, g);
+        write_replicas(group, g);
 }
 
-static void write_unavailable(json_t *json, const struct view *v)
+static void write_unavailable_features(json_t *json, const struct view *v)
 {
         json_t *array = add_array(json, "unavailable");
 
@@ -257,33 +257,33 @@ json_t *view_to_json(const struct view *v)
         set_text(json, "self", v->self);
         view_problems_to_json(v, json);
         set_text(json, "leader", v->leader);
-        set(json, "term", json_integer(v->term));
+        set_member(json, "term", json_integer(v->term));
         set_text(json, "document", v->document);
-        set(quorum, "held", json_boolean(v->quorum_held));
+        set_member(quorum, "held", json_boolean(v->quorum_held));
         set_text(quorum, "code", v->quorum_code);
         set_text(quorum, "arbiter", v->arbiter);
         set_text(quorum, "arbiter_code", v->arbiter_code);
         set_text(quorum, "strength", v->strength);
         set_text(quorum, "text", v->arbiter_text);
-        set(quorum, "age_us", json_integer(v->arbiter_age_us));
-        set(quorum, "votes", json_integer(v->votes));
-        set(quorum, "needed", json_integer(v->votes_needed));
+        set_member(quorum, "age_us", json_integer(v->arbiter_age_us));
+        set_member(quorum, "votes", json_integer(v->votes));
+        set_member(quorum, "needed", json_integer(v->votes_needed));
         set_text(quorum, "survives", v->survives);
         set_text(quorum, "stops", v->stops);
-        set(json, "quorum", quorum);
+        set_member(json, "quorum", quorum);
         set_text(json, "promise", v->promise);
         set_text(json, "timing", v->timing);
-        set(json, "timing_pending", json_boolean(v->timing_pending));
-        set(json, "speed", speed_to_json(&v->speed));
+        set_member(json, "timing_pending", json_boolean(v->timing_pending));
+        set_member(json, "speed", timing_to_json(&v->speed));
         set_text(gate, "state", v->gate);
         set_text(gate, "text", v->gate_text);
-        set(json, "gate", gate);
-        write_unavailable(json, v);
-        set(maintenance, "on", json_boolean(v->maintenance));
+        set_member(json, "gate", gate);
+        write_unavailable_features(json, v);
+        set_member(maintenance, "on", json_boolean(v->maintenance));
         set_text(maintenance, "text", v->maintenance_text);
         set_text(maintenance, "who", v->maintenance_who);
         set_text(maintenance, "why", v->maintenance_why);
-        set(json, "maintenance", maintenance);
+        set_member(json, "maintenance", maintenance);
         json_t *nodes = add_array(json, "nodes");
         for (int i = 0; i < v->node_count; i++)
                 write_node(nodes, &v->node[i]);
@@ -303,21 +303,21 @@ json_t *view_to_json(const struct view *v)
                 json_t *watch = add_object(watches);
                 set_text(watch, "name", v->watch[i].name);
                 set_text(watch, "node", v->watch[i].node);
-                set(watch, "up", json_integer(v->watch[i].up));
-                set(watch, "down", json_integer(v->watch[i].down));
-                set(watch, "unknown", json_integer(v->watch[i].unknown));
+                set_member(watch, "up", json_integer(v->watch[i].up));
+                set_member(watch, "down", json_integer(v->watch[i].down));
+                set_member(watch, "unknown", json_integer(v->watch[i].unknown));
                 set_text(watch, "text", v->watch[i].text);
         }
         json_t *alerts = json_object();
         assert(alerts);
-        set(alerts, "waiting", json_integer(v->alerts_waiting));
+        set_member(alerts, "waiting", json_integer(v->alerts_waiting));
         set_text(alerts, "text", v->alerts_text);
-        set(json, "alerts", alerts);
+        set_member(json, "alerts", alerts);
         json_t *refused = add_array(json, "refused");
         for (int i = 0; i < v->refusal_count; i++) {
                 json_t *refusal = add_object(refused);
                 set_text(refusal, "reason", v->refusal[i].reason);
-                set(refusal, "count", json_integer((json_int_t)v->refusal[i].count));
+                set_member(refusal, "count", json_integer((json_int_t)v->refusal[i].count));
                 set_text(refusal, "last_from", v->refusal[i].last_from);
         }
         set_text(json, "version", v->version);
@@ -331,8 +331,8 @@ json_t *view_event_to_json(const struct view_event *e)
         json_t *json = json_object();
 
         assert(json);
-        set(json, "number", json_integer((json_int_t)e->number));
-        set(json, "wall_us", json_integer(e->wall_us));
+        set_member(json, "number", json_integer((json_int_t)e->number));
+        set_member(json, "wall_us", json_integer(e->wall_us));
         set_text(json, "kind", e->kind);
         if (e->code[0])
                 set_text(json, "code", e->code);
@@ -359,7 +359,7 @@ static int get_array(const json_t *object, const char *key, int room, json_t **r
         return n < (size_t)room ? (int)n : room;
 }
 
-static void read_speed(const json_t *json, struct view_speed *s)
+static void read_timing(const json_t *json, struct view_timing *s)
 {
         s->heartbeat_us = json_get_integer_or(json, "heartbeat_us", 0);
         s->dead_us = json_get_integer_or(json, "dead_us", 0);
@@ -401,14 +401,14 @@ static void read_node(const json_t *node, struct view_node *n)
         }
 }
 
-static void read_copies(const json_t *group, struct view_group *g)
+static void read_replicas(const json_t *group, struct view_group *g)
 {
         json_t *copies;
 
-        g->copy_count = get_array(group, "copies", NODES_MAX, &copies);
-        for (int i = 0; i < g->copy_count; i++) {
+        g->replica_count = get_array(group, "copies", NODES_MAX, &copies);
+        for (int i = 0; i < g->replica_count; i++) {
                 const json_t *copy = json_array_get(copies, (size_t)i);
-                struct view_copy *c = &g->copy[i];
+                struct view_replica *c = &g->replica[i];
                 GET_STRING(copy, "node", c->node);
                 GET_STRING(copy, "role", c->role);
                 GET_STRING(copy, "unit", g->copies_unit);
@@ -443,7 +443,7 @@ static void read_freezing(const json_t *group, struct view_freezing *f)
         GET_STRING(group, "freeze_text", f->text);
 }
 
-static void read_survival(const json_t *group, struct view_survival *s)
+static void read_failover_forecast(const json_t *group, struct view_failover_forecast *s)
 {
         const json_t *answer = json_object_get(group, "survives");
 
@@ -466,7 +466,7 @@ static void read_group(const json_t *group, struct view_group *g)
         GET_STRING(group, "running_on", g->running_on);
         GET_STRING(group, "maintenance", g->maintenance);
         read_eligibility(group, g);
-        read_survival(group, &g->survival);
+        read_failover_forecast(group, &g->forecast);
         read_freezing(group, &g->freezing);
         GET_STRING(group, "node", g->node);
         GET_STRING(group, "epoch", g->epoch);
@@ -481,13 +481,13 @@ static void read_group(const json_t *group, struct view_group *g)
         GET_STRING(drill, "from", g->drill.from);
         GET_STRING(drill, "to", g->drill.to);
         g->everywhere = json_is_array(json_object_get(group, "everywhere"));
-        g->place_count = get_array(group, "everywhere", NODES_MAX, &places);
-        for (int i = 0; i < g->place_count; i++) {
+        g->instance_count = get_array(group, "everywhere", NODES_MAX, &places);
+        for (int i = 0; i < g->instance_count; i++) {
                 const json_t *place = json_array_get(places, (size_t)i);
-                GET_STRING(place, "node", g->place[i].node);
-                GET_STRING(place, "state", g->place[i].state);
-                g->place[i].since_us = json_get_integer_or(place, "since_us", 0);
-                g->place[i].age_us = json_get_integer_or(place, "age_us", -1);
+                GET_STRING(place, "node", g->instance[i].node);
+                GET_STRING(place, "state", g->instance[i].state);
+                g->instance[i].since_us = json_get_integer_or(place, "since_us", 0);
+                g->instance[i].age_us = json_get_integer_or(place, "age_us", -1);
         }
         g->resource_count = get_array(group, "resources", RESOURCES_MAX, &resources);
         for (int i = 0; i < g->resource_count; i++) {
@@ -505,10 +505,10 @@ static void read_group(const json_t *group, struct view_group *g)
                 GET_STRING(check, "text", g->check[i].text);
                 g->check[i].age_us = json_get_integer_or(check, "age_us", -1);
         }
-        read_copies(group, g);
+        read_replicas(group, g);
 }
 
-static void read_unavailable(const json_t *json, struct view *v)
+static void read_unavailable_features(const json_t *json, struct view *v)
 {
         json_t *array;
 
@@ -554,10 +554,10 @@ int view_from_json(const json_t *json, struct view *v)
          * clause, after a semicolon, to the text in "timing". */
         v->timing_pending = json_object_get(json, "timing_pending") ? json_get_bool(json, "timing_pending")
                                                                     : strchr(v->timing, ';') != NULL;
-        read_speed(json_object_get(json, "speed"), &v->speed);
+        read_timing(json_object_get(json, "speed"), &v->speed);
         GET_STRING(gate, "state", v->gate);
         GET_STRING(gate, "text", v->gate_text);
-        read_unavailable(json, v);
+        read_unavailable_features(json, v);
         view_problems_from_json(json, v);
         v->maintenance = json_get_bool(maintenance, "on");
         GET_STRING(maintenance, "text", v->maintenance_text);
@@ -590,7 +590,7 @@ int view_from_json(const json_t *json, struct view *v)
         const json_t *alerts = json_object_get(json, "alerts");
         v->alerts_waiting = (int)json_get_integer_or(alerts, "waiting", 0);
         GET_STRING(alerts, "text", v->alerts_text);
-        v->refusal_count = get_array(json, "refused", VIEW_REFUSALS_MAX, &array);
+        v->refusal_count = get_array(json, "refused", VIEW_REJECT_REASONS_MAX, &array);
         for (int i = 0; i < v->refusal_count; i++) {
                 const json_t *refusal = json_array_get(array, (size_t)i);
                 GET_STRING(refusal, "reason", v->refusal[i].reason);

@@ -21,4 +21,4 @@ int view_from_json(const json_t *json, struct view *ret_view);
 int view_event_from_json(const json_t *json, struct view_event *ret_event);
 
 /* Returns a new JSON string for `text`, which need not be valid UTF-8. */
-json_t *text_to_json(const char *text);
+json_t *view_json_string(const char *text);

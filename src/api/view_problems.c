@@ -9,11 +9,11 @@
 
 static json_t *problem_to_json(const struct problem *p)
 {
-        json_t *json = json_pack("{s:o, s:s, s:o, s:o, s:o, s:I, s:o, s:o}", "code", text_to_json(p->code),
-                                 "severity", problem_severity_name(p->severity), "object",
-                                 text_to_json(p->object), "group", text_to_json(p->group), "node",
-                                 text_to_json(p->node), "since_us", (json_int_t)p->since_us, "cause",
-                                 text_to_json(p->cause), "remedy", text_to_json(p->remedy));
+        json_t *json = json_pack("{s:o, s:s, s:o, s:o, s:o, s:I, s:o, s:o}", "code",
+                                 view_json_string(p->code), "severity", problem_severity_name(p->severity),
+                                 "object", view_json_string(p->object), "group", view_json_string(p->group),
+                                 "node", view_json_string(p->node), "since_us", (json_int_t)p->since_us,
+                                 "cause", view_json_string(p->cause), "remedy", view_json_string(p->remedy));
 
         assert(json);
         return json;
@@ -43,7 +43,7 @@ static void read_problems(const json_t *array, bool confirmed, struct view *v)
                         continue;
                 }
                 struct problem *p = &v->problem[v->problem_count++];
-                *p = (struct problem){.severity = problem_severity_of(json_get_string(json, "severity")),
+                *p = (struct problem){.severity = problem_parse_severity(json_get_string(json, "severity")),
                                       .confirmed = confirmed,
                                       .since_us = json_integer_value(json_object_get(json, "since_us"))};
                 text_copy(p->code, sizeof(p->code), json_get_string(json, "code"));

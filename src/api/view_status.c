@@ -10,29 +10,30 @@
 #include <string.h>
 #include <time.h>
 
-#define WIDTH_MIN 6 /* Minimum width of the column of names. */
+#define NAME_COLUMN_WIDTH_MIN 6 /* Minimum width of the column of names. */
 
-static void print_count(const struct page *p, int64_t n, const char *one, const char *many)
+static void print_count(const struct styled_output *p, int64_t n, const char *one, const char *many)
 {
         fprintf(p->to, "%lld %s", (long long)n, n == 1 ? one : many);
 }
 
 /* Begins a line of the cluster section with its label. The caller prints the rest. */
-static void print_label(const struct page *p, const char *label)
+static void print_label(const struct styled_output *p, const char *label)
 {
         fputs("  ", p->to);
-        print_cell(p, TINT_NONE, label, 11);
+        print_cell(p, STYLE_NONE, label, 11);
 }
 
-static void print_row(const struct page *p, const char *label, enum tint tint, const char *text)
+static void print_row(const struct styled_output *p, const char *label, enum text_style tint,
+                      const char *text)
 {
         print_label(p, label);
-        print_tinted(p, tint, text);
+        print_styled(p, tint, text);
         fputc('\n', p->to);
 }
 
 /* Prints " at 02:14", and includes the weekday if the time is not today. */
-static void print_time(const struct page *p, int64_t wall_us)
+static void print_time(const struct styled_output *p, int64_t wall_us)
 {
         time_t then = (time_t)(wall_us / 1000000), now = time(NULL);
         struct tm tm, today;
@@ -45,34 +46,34 @@ static void print_time(const struct page *p, int64_t wall_us)
 }
 
 /* Ends the timing line with the restart time that determines the failure timeout. */
-static void print_restart_limit(const struct page *p, const struct view_speed *s)
+static void print_timeout_floor(const struct styled_output *p, const struct view_timing *s)
 {
-        char limit[SPAN_TEXT];
+        char limit[SPAN_TEXT_SIZE];
 
         if (s->dead_us == s->restart_least_us)
                 fputs(" (auto-tuned); the timeout is not shorter because ", p->to);
         else
                 fprintf(p->to, " (auto-tuned); once all nodes are online, the timeout rises to %s because ",
-                        duration_exact(span_us(s->restart_least_us), limit));
-        text_print(p->to, s->restart_cause);
+                        duration_format_exact(span_us(s->restart_least_us), limit));
+        text_print_sanitized(p->to, s->restart_cause);
         fputc('\n', p->to);
 }
 
 /* Prints the heartbeat interval and the failure timeout, and why an auto-tuned timeout is not shorter. */
-static void print_speed(const struct page *p, const struct view_speed *s)
+static void print_timing(const struct styled_output *p, const struct view_timing *s)
 {
-        char heartbeat[SPAN_TEXT], dead[SPAN_TEXT], other[SPAN_TEXT];
+        char heartbeat[SPAN_TEXT_SIZE], dead[SPAN_TEXT_SIZE], other[SPAN_TEXT_SIZE];
 
         print_label(p, "timing");
         fprintf(p->to, "heartbeat interval %s, failure timeout %s",
-                duration_exact(span_us(s->heartbeat_us), heartbeat),
-                duration_exact(span_us(s->dead_us), dead));
+                duration_format_exact(span_us(s->heartbeat_us), heartbeat),
+                duration_format_exact(span_us(s->dead_us), dead));
         if (!s->chosen) {
                 fputs(" (as configured)\n", p->to);
                 return;
         }
         if (s->dead_us <= s->restart_least_us) {
-                print_restart_limit(p, s);
+                print_timeout_floor(p, s);
                 return;
         }
         if (s->dead_us <= s->least_us) {
@@ -85,30 +86,30 @@ static void print_speed(const struct page *p, const struct view_speed *s)
         }
         if (s->cause[0]) {
                 fputs(" (auto-tuned); the timeout is not shorter because ", p->to);
-                text_print(p->to, s->cause);
+                text_print_sanitized(p->to, s->cause);
                 print_time(p, s->wall_us);
         }
         if (s->cause[0] && s->without_us < s->dead_us)
                 fprintf(p->to, "; without that delay, the timeout would be %s",
-                        duration_exact(span_us(s->without_us), other));
+                        duration_format_exact(span_us(s->without_us), other));
         fputc('\n', p->to);
 }
 
 /* Prints the state of the eBPF lease filter, which enforces the lease in the kernel. Without the filter, a
  * node on which all processes hang keeps answering for its virtual IPs until their lifetime in the kernel
  * expires. */
-static void print_gate(const struct page *p, const struct view *v)
+static void print_lease_gate(const struct styled_output *p, const struct view *v)
 {
         bool in_force = strcmp(v->gate, "in-force") == 0;
 
         print_label(p, "VIP filter");
-        print_tinted(p, in_force ? TINT_GOOD : TINT_WARN,
+        print_styled(p, in_force ? STYLE_GOOD : STYLE_WARN,
                      in_force                             ? "active"
                      : strcmp(v->gate, "impossible") == 0 ? "unavailable"
                                                           : v->gate);
         if (v->gate_text[0])
                 fputs(in_force ? " on " : ": ", p->to);
-        text_print(p->to, v->gate_text);
+        text_print_sanitized(p->to, v->gate_text);
         fputs(in_force
                       ? "; this packet filter blocks the node's virtual IPs if haven hangs"
                       : "; without this packet filter, a node on which haven hangs might keep its virtual IPs for up to 2 s after a failover",
@@ -118,7 +119,7 @@ static void print_gate(const struct page *p, const struct view *v)
 
 /* Prints only the names of the unavailable features. The log and the JSON output have the cause and the
  * remedy of each. */
-static void print_unavailable(const struct page *p, const struct view *v)
+static void print_unavailable_features(const struct styled_output *p, const struct view *v)
 {
         if (v->unavailable_count == 0)
                 return;
@@ -126,14 +127,14 @@ static void print_unavailable(const struct page *p, const struct view *v)
         fputs("havend is running, but lacks the privileges for these features: ", p->to);
         for (int i = 0; i < v->unavailable_count; i++) {
                 fputs(i > 0 ? ", " : "", p->to);
-                print_tinted(p, TINT_WARN, v->unavailable[i].name);
+                print_styled(p, STYLE_WARN, v->unavailable[i].name);
         }
         fputs("; 'haven status --json' shows the effects and remedies\n", p->to);
 }
 
-static void print_arbiter(const struct page *p, const struct view *v, bool weak)
+static void print_arbiter(const struct styled_output *p, const struct view *v, bool weak)
 {
-        char age[AGE_TEXT];
+        char age[AGE_TEXT_SIZE];
 
         if (strcmp(v->arbiter, "none") == 0) {
                 fputs("; no arbiter configured", p->to);
@@ -144,46 +145,46 @@ static void print_arbiter(const struct page *p, const struct view *v, bool weak)
                 return;
         }
         fputs(weak ? "; weak tiebreaker (arbiter " : "; tiebreaker (arbiter ", p->to);
-        text_print(p->to, v->arbiter);
+        text_print_sanitized(p->to, v->arbiter);
         fputc(')', p->to);
         if (!v->arbiter_text[0])
                 return;
         fputs(": ", p->to);
-        text_print(p->to, v->arbiter_text);
+        text_print_sanitized(p->to, v->arbiter_text);
         if (v->arbiter_age_us > 0)
-                fprintf(p->to, "; last response %s ago", age_format(v->arbiter_age_us, age));
+                fprintf(p->to, "; last response %s ago", view_format_age(v->arbiter_age_us, age));
 }
 
-static void print_cluster(const struct page *p, const struct view *v)
+static void print_cluster(const struct styled_output *p, const struct view *v)
 {
         bool weak = strcmp(v->strength, "strong") != 0;
 
-        print_tinted(p, TINT_HEAD, v->cluster);
+        print_styled(p, STYLE_HEADING, v->cluster);
         fputs(", as seen by ", p->to);
-        text_print(p->to, v->self);
+        text_print_sanitized(p->to, v->self);
         fputs("\n", p->to);
 
         print_label(p, "leader");
         if (v->leader[0])
-                text_print(p->to, v->leader);
+                text_print_sanitized(p->to, v->leader);
         else
-                print_tinted(p, TINT_BAD, "none");
+                print_styled(p, STYLE_BAD, "none");
         fprintf(p->to, ", term %u\n", v->term);
 
         print_label(p, "quorum");
-        print_tinted(p, v->quorum_held ? TINT_GOOD : TINT_BAD, v->quorum_held ? "held" : "lost");
+        print_styled(p, v->quorum_held ? STYLE_GOOD : STYLE_BAD, v->quorum_held ? "held" : "lost");
         print_arbiter(p, v, weak);
         fputc('\n', p->to);
 
         if (v->survives[0]) {
                 print_label(p, "tolerance");
-                print_tinted(p, v->votes > v->votes_needed && !v->stops[0] ? TINT_NONE : TINT_WARN,
+                print_styled(p, v->votes > v->votes_needed && !v->stops[0] ? STYLE_NONE : STYLE_WARN,
                              v->survives);
                 /* Append `stops` unless the message already contains it. An empty `stops` is skipped too,
                  * because strstr() always finds the empty string. */
                 if (!strstr(v->survives, v->stops)) {
-                        print_tinted(p, TINT_WARN, "; but ");
-                        print_tinted(p, TINT_WARN, v->stops);
+                        print_styled(p, STYLE_WARN, "; but ");
+                        print_styled(p, STYLE_WARN, v->stops);
                 }
                 fputc('\n', p->to);
         }
@@ -191,21 +192,21 @@ static void print_cluster(const struct page *p, const struct view *v)
         /* A weak arbiter does not prevent split brain. Always warn about that, with a default text if havend
          * sent none. */
         if (v->promise[0] || weak)
-                print_row(p, weak ? "warning" : "guarantee", weak ? TINT_WARN : TINT_NONE,
-                          v->promise[0] ? v->promise : VIEW_SPLIT_WARNING);
+                print_row(p, weak ? "warning" : "guarantee", weak ? STYLE_WARN : STYLE_NONE,
+                          v->promise[0] ? v->promise : VIEW_SPLIT_BRAIN_WARNING);
         if (v->timing_pending)
-                print_row(p, "timing", TINT_WARN, v->timing);
+                print_row(p, "timing", STYLE_WARN, v->timing);
         /* Earlier releases of havend do not report the timing values. */
         if (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending))
-                print_speed(p, &v->speed);
+                print_timing(p, &v->speed);
         if (v->gate[0]) /* Earlier releases of havend do not report the filter. */
-                print_gate(p, v);
-        print_unavailable(p, v);
+                print_lease_gate(p, v);
+        print_unavailable_features(p, v);
         if (v->maintenance) {
                 print_label(p, "maintenance");
-                print_tinted(p, TINT_WARN, "on");
+                print_styled(p, STYLE_WARN, "on");
                 fputs(v->maintenance_text[0] ? ": " : "", p->to);
-                text_print(p->to, v->maintenance_text);
+                text_print_sanitized(p->to, v->maintenance_text);
                 fputs("; no group is started, stopped or moved until you run 'haven maintenance "
                       "off'\n",
                       p->to);
@@ -220,33 +221,34 @@ static bool links_all_up(const struct view_node *n)
         return true;
 }
 
-static void print_node_links(const struct page *p, const struct view_node *n, int indent)
+static void print_node_links(const struct styled_output *p, const struct view_node *n, int indent)
 {
         char heard[48];
         int width = 0;
 
         for (int i = 0; i < n->link_count; i++)
-                width = wider(width, n->link[i].name);
+                width = print_widen_column(width, n->link[i].name);
         for (int i = 0; i < n->link_count; i++) {
-                print_blanks(p, indent);
-                print_cell(p, TINT_NONE, n->link[i].name, width);
-                print_tinted(p, tint_of(n->link[i].state), n->link[i].state);
-                fprintf(p->to, ", %s\n", heard_text(n->link[i].silent_us, heard, sizeof(heard)));
+                print_spaces(p, indent);
+                print_cell(p, STYLE_NONE, n->link[i].name, width);
+                print_styled(p, print_style_for_state(n->link[i].state), n->link[i].state);
+                fprintf(p->to, ", %s\n",
+                        print_format_last_heartbeat(n->link[i].silent_us, heard, sizeof(heard)));
         }
 }
 
-static void print_node(const struct page *p, const struct view_node *n, int width)
+static void print_node(const struct styled_output *p, const struct view_node *n, int width)
 {
         const char *before = "";
 
         fputs("  ", p->to);
-        print_cell(p, TINT_NONE, n->name, width);
+        print_cell(p, STYLE_NONE, n->name, width);
         if (!n->self && !n->text[0] && !n->watchdog[0] && !n->config_differs && n->link_count == 0) {
-                print_tinted(p, tint_of(n->state), n->state);
+                print_styled(p, print_style_for_state(n->state), n->state);
                 fputc('\n', p->to);
                 return;
         }
-        print_cell(p, tint_of(n->state), n->state, 8);
+        print_cell(p, print_style_for_state(n->state), n->state, 8);
         if (n->self) {
                 fputs("this node", p->to);
                 before = "; ";
@@ -263,18 +265,18 @@ static void print_node(const struct page *p, const struct view_node *n, int widt
         }
         if (n->text[0]) {
                 fputs(before, p->to);
-                text_print(p->to, n->text);
+                text_print_sanitized(p->to, n->text);
                 before = "; ";
         }
         if (n->watchdog[0]) {
                 fprintf(p->to, "%swatchdog ", before);
-                text_print(p->to, n->watchdog);
+                text_print_sanitized(p->to, n->watchdog);
                 before = "; ";
         }
         if (n->config_differs) {
                 fputs(before, p->to);
-                print_tinted(
-                        p, TINT_WARN,
+                print_styled(
+                        p, STYLE_WARN,
                         "its configuration differs from this node's; use the same file on both nodes and run 'haven reload'");
         }
         fputc('\n', p->to);
@@ -289,7 +291,7 @@ static bool is_state(const char *state, const char *name)
 
 /* Returns true if the view has the state of any of the group's resources. Only the group's owner knows these
  * states. */
-static bool resources_known(const struct view_group *g)
+static bool has_resource_states(const struct view_group *g)
 {
         for (int i = 0; i < g->resource_count; i++)
                 if (!is_state(g->resource[i].state, "unknown"))
@@ -297,7 +299,7 @@ static bool resources_known(const struct view_group *g)
         return false;
 }
 
-static void print_resources(const struct page *p, const struct view_group *g, int indent)
+static void print_resources(const struct styled_output *p, const struct view_group *g, int indent)
 {
         /* If every resource has the same state as the group and has no message, list only their names on one
          * line. */
@@ -306,201 +308,204 @@ static void print_resources(const struct page *p, const struct view_group *g, in
 
         for (int i = 0; i < g->resource_count; i++) {
                 quiet = quiet && is_state(g->resource[i].state, g->state) && !g->resource[i].text[0];
-                width = wider(width, g->resource[i].name);
+                width = print_widen_column(width, g->resource[i].name);
         }
         for (int i = 0; i < g->resource_count; i++) {
                 const struct view_resource *r = &g->resource[i];
                 if (!quiet && is_state(r->state, "unknown") && !r->text[0])
                         continue; /* Only the owner knows this resource's state. */
                 if (quiet) {
-                        print_blanks(p, i == 0 ? indent : 0);
+                        print_spaces(p, i == 0 ? indent : 0);
                         fputs(i == 0 ? "" : ", ", p->to);
-                        text_print(p->to, r->name);
+                        text_print_sanitized(p->to, r->name);
                         continue;
                 }
-                print_blanks(p, indent);
-                print_cell(p, TINT_NONE, r->name, width);
-                print_tinted(p, tint_of(r->state), role_text(r->state));
+                print_spaces(p, indent);
+                print_cell(p, STYLE_NONE, r->name, width);
+                print_styled(p, print_style_for_state(r->state), print_role_label(r->state));
                 fputs(r->text[0] ? ": " : "", p->to);
-                text_print(p->to, r->text);
+                text_print_sanitized(p->to, r->text);
                 fputc('\n', p->to);
         }
         if (quiet && g->resource_count > 0)
                 fputc('\n', p->to);
 }
 
-static void print_group_checks(const struct page *p, const struct view_group *g, int indent)
+static void print_group_checks(const struct styled_output *p, const struct view_group *g, int indent)
 {
-        char age[AGE_TEXT];
+        char age[AGE_TEXT_SIZE];
 
         for (int i = 0; i < g->check_count; i++) {
                 const struct view_check *c = &g->check[i];
-                print_blanks(p, indent);
+                print_spaces(p, indent);
                 fputs("check ", p->to);
-                text_print(p->to, c->name);
+                text_print_sanitized(p->to, c->name);
                 fputc(' ', p->to);
-                print_tinted(p, tint_of(c->state), c->state);
+                print_styled(p, print_style_for_state(c->state), c->state);
                 if (c->age_us >= 0)
-                        fprintf(p->to, " for %s", age_format(c->age_us, age));
+                        fprintf(p->to, " for %s", view_format_age(c->age_us, age));
                 fputs(c->text[0] ? ": " : "", p->to);
-                text_print(p->to, c->text);
+                text_print_sanitized(p->to, c->text);
                 fputc('\n', p->to);
         }
 }
 
 /* Prints a line such as "replica at 50323784, 8192 bytes and 2 s behind, not synchronous". */
-static void print_copy(const struct page *p, const struct view_group *g, const struct view_copy *c)
+static void print_replica(const struct styled_output *p, const struct view_group *g,
+                          const struct view_replica *c)
 {
         bool leads = strcmp(c->role, "leads") == 0, late = c->behind > 0 || c->behind_seconds > 0;
-        char age[AGE_TEXT];
-        enum tint lagging = c->asynchronous && strcmp(c->role, "follows") == 0 ? TINT_NONE : TINT_WARN;
+        char age[AGE_TEXT_SIZE];
+        enum text_style lagging =
+                c->asynchronous && strcmp(c->role, "follows") == 0 ? STYLE_NONE : STYLE_WARN;
 
-        print_tinted(p, leads || c->counts ? TINT_GOOD : lagging, role_text(c->role));
+        print_styled(p, leads || c->counts ? STYLE_GOOD : lagging, print_role_label(c->role));
         if (c->position)
                 fprintf(p->to, " at %llu", (unsigned long long)c->position);
         if (late && !leads) {
                 fprintf(p->to, ", %lld ", (long long)(c->behind > 0 ? c->behind : 0));
-                text_print(p->to, g->copies_unit);
+                text_print_sanitized(p->to, g->copies_unit);
                 if (c->behind_seconds > 0)
-                        fprintf(p->to, " and %s", age_format(c->behind_seconds * 1000000, age));
+                        fprintf(p->to, " and %s", view_format_age(c->behind_seconds * 1000000, age));
                 fputs(" behind", p->to);
         }
-        fputs(synchronous_text(c), p->to);
+        fputs(print_sync_mode_label(c), p->to);
         if (c->delay_us > 0 && !leads && !c->counts)
-                fprintf(p->to, ", delayed by %s", age_format(c->delay_us, age));
+                fprintf(p->to, ", delayed by %s", view_format_age(c->delay_us, age));
         if (c->text[0] && !leads && !c->counts) {
                 fputs(": ", p->to);
-                text_print(p->to, c->text);
+                text_print_sanitized(p->to, c->text);
         }
         fputc('\n', p->to);
 }
 
-static void print_copies(const struct page *p, const struct view_group *g, int indent)
+static void print_replicas(const struct styled_output *p, const struct view_group *g, int indent)
 {
         int width = 0;
 
-        for (int i = 0; i < g->copy_count; i++)
-                width = wider(width, g->copy[i].node);
-        for (int i = 0; i < g->copy_count; i++) {
-                print_blanks(p, indent);
+        for (int i = 0; i < g->replica_count; i++)
+                width = print_widen_column(width, g->replica[i].node);
+        for (int i = 0; i < g->replica_count; i++) {
+                print_spaces(p, indent);
                 fputs("copy on ", p->to);
-                print_cell(p, TINT_NONE, g->copy[i].node, width);
-                print_copy(p, g, &g->copy[i]);
+                print_cell(p, STYLE_NONE, g->replica[i].node, width);
+                print_replica(p, g, &g->replica[i]);
         }
 }
 
-static void print_drill(const struct page *p, const struct view_drill *d, int indent)
+static void print_drill(const struct styled_output *p, const struct view_drill *d, int indent)
 {
-        char age[AGE_TEXT], outage[AGE_TEXT];
+        char age[AGE_TEXT_SIZE], outage[AGE_TEXT_SIZE];
 
         if (!d->since_us)
                 return;
-        print_blanks(p, indent);
+        print_spaces(p, indent);
         fputs("last failover drill ", p->to);
-        fprintf(p->to, "%s ago, ", age_format(d->age_us, age));
-        text_print(p->to, d->from);
+        fprintf(p->to, "%s ago, ", view_format_age(d->age_us, age));
+        text_print_sanitized(p->to, d->from);
         fputs(" to ", p->to);
-        text_print(p->to, d->to);
-        fprintf(p->to, ": outage of %s\n", age_format(d->outage_us, outage));
+        text_print_sanitized(p->to, d->to);
+        fprintf(p->to, ": outage of %s\n", view_format_age(d->outage_us, outage));
 }
 
-static void print_failure(const struct page *p, const struct view_group *g, int indent)
+static void print_failure(const struct styled_output *p, const struct view_group *g, int indent)
 {
         if (!g->failed_on[0])
                 return;
-        print_blanks(p, indent);
+        print_spaces(p, indent);
         fputs("failed on ", p->to);
-        print_tinted(p, TINT_BAD, g->failed_on);
+        print_styled(p, STYLE_BAD, g->failed_on);
         fputs("; see 'haven events --all ", p->to);
-        text_print(p->to, g->name);
+        text_print_sanitized(p->to, g->name);
         fputs("', fix the cause, then run 'haven clear ", p->to);
-        text_print(p->to, g->name);
+        text_print_sanitized(p->to, g->name);
         fputs("'\n", p->to);
         if (!g->failure[0])
                 return;
-        print_blanks(p, indent);
+        print_spaces(p, indent);
         fputs("last error on this node: ", p->to);
-        text_print(p->to, g->failure);
+        text_print_sanitized(p->to, g->failure);
         fputc('\n', p->to);
 }
 
-static void print_survival(const struct page *p, const struct view_survival *s, int indent)
+static void print_failover_forecast(const struct styled_output *p, const struct view_failover_forecast *s,
+                                    int indent)
 {
         if (!s->node[0] && !s->text[0])
                 return;
-        print_blanks(p, indent);
+        print_spaces(p, indent);
         if (s->answer == SURVIVES_YES) {
                 fputs("would fail over to ", p->to);
-                text_print(p->to, s->node);
+                text_print_sanitized(p->to, s->node);
         } else {
-                print_tinted(p, TINT_WARN,
+                print_styled(p, STYLE_WARN,
                              s->answer == SURVIVES_NO ? "would not fail over: " : "failover is uncertain: ");
-                text_print(p->to, s->text);
+                text_print_sanitized(p->to, s->text);
         }
         fputc('\n', p->to);
         if (!s->unverified[0])
                 return;
-        print_blanks(p, indent);
+        print_spaces(p, indent);
         fputs("not verified: ", p->to);
-        text_print(p->to, s->unverified);
+        text_print_sanitized(p->to, s->unverified);
         fputc('\n', p->to);
 }
 
 /* Prints only an obstacle that the group's own section of the configuration does not reveal. `haven explain`
  * shows all obstacles. */
-static void print_freezing(const struct page *p, const struct view_freezing *f, int indent)
+static void print_freeze_obstacle(const struct styled_output *p, const struct view_freezing *f, int indent)
 {
         if (!f->configured || f->possible)
                 return;
-        print_blanks(p, indent);
+        print_spaces(p, indent);
         fputs("cannot be frozen, so a short disturbance restarts the group: ", p->to);
-        text_print(p->to, f->text);
+        text_print_sanitized(p->to, f->text);
         fputc('\n', p->to);
 }
 
 /* Returns true if the status should say that the group is "on" its assigned node. This is omitted when there
  * is no quorum, the node is unreachable or recovery is suspended, because the group might not actually be
  * running there. */
-static bool shows_owner(const struct view_group *g)
+static bool should_show_owner(const struct view_group *g)
 {
         return g->node[0] && strcmp(g->code, "no-quorum") != 0 && strcmp(g->code, "owner-unreachable") != 0 &&
                strcmp(g->code, "recovery-suspended") != 0;
 }
 
-static void print_group(const struct page *p, const struct view_group *g, int width)
+static void print_group(const struct styled_output *p, const struct view_group *g, int width)
 {
-        char age[AGE_TEXT];
+        char age[AGE_TEXT_SIZE];
         int indent = 2 + width + 2 + 8 + 2;
         bool rest = g->node[0] || g->text[0];
 
         fputs("  ", p->to);
-        print_cell(p, TINT_NONE, g->name, width);
-        print_tinted(p, tint_of(g->state), g->state);
+        print_cell(p, STYLE_NONE, g->name, width);
+        print_styled(p, print_style_for_state(g->state), g->state);
         if (rest)
-                print_blanks(p, 8 - (int)strlen(g->state) + 2);
-        if (shows_owner(g)) {
+                print_spaces(p, 8 - (int)strlen(g->state) + 2);
+        if (should_show_owner(g)) {
                 fputs("on ", p->to);
-                text_print(p->to, g->node);
+                text_print_sanitized(p->to, g->node);
                 if (g->age_us >= 0)
-                        fprintf(p->to, " for %s", age_format(g->age_us, age));
+                        fprintf(p->to, " for %s", view_format_age(g->age_us, age));
         }
         if (g->text[0]) {
-                fputs(shows_owner(g) ? "; " : "", p->to);
-                text_print(p->to, g->text);
+                fputs(should_show_owner(g) ? "; " : "", p->to);
+                text_print_sanitized(p->to, g->text);
         }
         fputc('\n', p->to);
         print_failure(p, g, indent);
         print_drill(p, &g->drill, indent);
-        if (resources_known(g)) {
+        if (has_resource_states(g)) {
                 print_resources(p, g, indent);
                 print_group_checks(p, g, indent);
         }
-        print_copies(p, g, indent);
-        print_survival(p, &g->survival, indent);
-        print_freezing(p, &g->freezing, indent);
+        print_replicas(p, g, indent);
+        print_failover_forecast(p, &g->forecast, indent);
+        print_freeze_obstacle(p, &g->freezing, indent);
 }
 
-const char *view_refusal_hint(const char *reason)
+const char *view_rejection_hint(const char *reason)
 {
         static const struct {
                 const char *reason, *hint;
@@ -526,64 +531,64 @@ const char *view_refusal_hint(const char *reason)
                  "the packet appears to date from before the sender's last restart; this is harmless if it is rare, and otherwise suggests that the sender has lost its state file"},
         };
 
-        for (size_t i = 0; i < COUNT(hints); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(hints); i++)
                 if (strcmp(hints[i].reason, reason) == 0)
                         return hints[i].hint;
         return NULL;
 }
 
-static void print_refusals(const struct page *p, const struct view *v)
+static void print_rejected_packets(const struct styled_output *p, const struct view *v)
 {
         int width = 0;
 
         for (int i = 0; i < v->refusal_count; i++)
-                width = wider(width, v->refusal[i].reason);
+                width = print_widen_column(width, v->refusal[i].reason);
         fputc('\n', p->to);
-        print_head(p, "refused packets");
+        print_heading(p, "refused packets");
         for (int i = 0; i < v->refusal_count; i++) {
                 fputs("  ", p->to);
-                print_cell(p, TINT_WARN, v->refusal[i].reason, width);
+                print_cell(p, STYLE_WARN, v->refusal[i].reason, width);
                 fprintf(p->to, "%8llu", (unsigned long long)v->refusal[i].count);
                 if (v->refusal[i].last_from[0]) {
                         fputs("  last from ", p->to);
-                        text_print(p->to, v->refusal[i].last_from);
+                        text_print_sanitized(p->to, v->refusal[i].last_from);
                 }
-                const char *hint = view_refusal_hint(v->refusal[i].reason);
+                const char *hint = view_rejection_hint(v->refusal[i].reason);
                 if (hint)
                         fprintf(p->to, "  (%s)", hint);
                 fputc('\n', p->to);
         }
 }
 
-static void print_locks(const struct page *p, const struct view *v, int width)
+static void print_locks(const struct styled_output *p, const struct view *v, int width)
 {
         if (v->lock_count > 0) {
                 fputc('\n', p->to);
-                print_head(p, "locks");
+                print_heading(p, "locks");
         }
         for (int i = 0; i < v->lock_count; i++) {
                 const struct view_lock *l = &v->lock[i];
                 fputs("  ", p->to);
-                print_cell(p, TINT_NONE, l->name, width);
+                print_cell(p, STYLE_NONE, l->name, width);
                 if (!v->quorum_held) {
                         fputs("unknown: no quorum\n", p->to);
                         continue;
                 }
                 fputs(l->node[0] ? "held on " : "free", p->to);
-                text_print(p->to, l->node);
+                text_print_sanitized(p->to, l->node);
                 if (l->waiting[0])
                         fputs("; programs are waiting for this lock on ", p->to);
-                text_print(p->to, l->waiting);
+                text_print_sanitized(p->to, l->waiting);
                 fputc('\n', p->to);
         }
 }
 
-static void print_watch(const struct page *p, const struct view_watch *w, int width)
+static void print_watch(const struct styled_output *p, const struct view_watch *w, int width)
 {
         fputs("  ", p->to);
-        print_cell(p, TINT_NONE, w->name, width);
+        print_cell(p, STYLE_NONE, w->name, width);
         if (w->node[0] == '\0') {
-                print_tinted(p, TINT_WARN, "not running on any node");
+                print_styled(p, STYLE_WARN, "not running on any node");
                 fputc('\n', p->to);
                 return;
         }
@@ -592,59 +597,59 @@ static void print_watch(const struct page *p, const struct view_watch *w, int wi
                 char down[24];
                 snprintf(down, sizeof(down), "%d down", w->down);
                 fputs(", ", p->to);
-                print_tinted(p, TINT_BAD, down);
+                print_styled(p, STYLE_BAD, down);
         }
         if (w->unknown > 0)
                 fprintf(p->to, ", %d unknown", w->unknown);
         fputs(", checked by ", p->to);
-        text_print(p->to, w->node);
+        text_print_sanitized(p->to, w->node);
         if (w->text[0]) {
                 fputc('\n', p->to);
-                print_blanks(p, 2 + width + 2);
-                text_print(p->to, w->text);
+                print_spaces(p, 2 + width + 2);
+                text_print_sanitized(p->to, w->text);
         }
         fputc('\n', p->to);
 }
 
-static void print_watches(const struct page *p, const struct view *v, int width)
+static void print_watches(const struct styled_output *p, const struct view *v, int width)
 {
         if (v->watch_count > 0) {
                 fputc('\n', p->to);
-                print_head(p, "watches");
+                print_heading(p, "watches");
         }
         for (int i = 0; i < v->watch_count; i++)
                 print_watch(p, &v->watch[i], width);
         if (v->alerts_text[0]) {
                 fputc('\n', p->to);
-                print_tinted(p, TINT_BAD, "alerts not delivered");
+                print_styled(p, STYLE_BAD, "alerts not delivered");
                 fputs(": ", p->to);
-                text_print(p->to, v->alerts_text);
+                text_print_sanitized(p->to, v->alerts_text);
                 fputc('\n', p->to);
         }
 }
 
 void view_print_status(const struct view *v, bool colour, FILE *to)
 {
-        const struct page p = {to, colour};
-        int width = WIDTH_MIN;
+        const struct styled_output p = {to, colour};
+        int width = NAME_COLUMN_WIDTH_MIN;
 
         for (int i = 0; i < v->node_count; i++)
-                width = wider(width, v->node[i].name);
+                width = print_widen_column(width, v->node[i].name);
         for (int i = 0; i < v->group_count; i++)
-                width = wider(width, v->group[i].name);
+                width = print_widen_column(width, v->group[i].name);
         for (int i = 0; i < v->lock_count; i++)
-                width = wider(width, v->lock[i].name);
+                width = print_widen_column(width, v->lock[i].name);
         for (int i = 0; i < v->watch_count; i++)
-                width = wider(width, v->watch[i].name);
+                width = print_widen_column(width, v->watch[i].name);
 
-        print_problems(&p, v);
+        view_print_problems(&p, v);
         print_cluster(&p, v);
         fputc('\n', to);
-        print_head(&p, "nodes");
+        print_heading(&p, "nodes");
         for (int i = 0; i < v->node_count; i++)
                 print_node(&p, &v->node[i], width);
         fputc('\n', to);
-        print_head(&p, "groups");
+        print_heading(&p, "groups");
         for (int i = 0; i < v->group_count; i++)
                 print_group(&p, &v->group[i], width);
         if (v->group_count == 0)
@@ -652,5 +657,5 @@ void view_print_status(const struct view *v, bool colour, FILE *to)
         print_locks(&p, v, width);
         print_watches(&p, v, width);
         if (v->refusal_count > 0)
-                print_refusals(&p, v);
+                print_rejected_packets(&p, v);
 }

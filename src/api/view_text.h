@@ -21,12 +21,13 @@ int view_print_changes(const struct view *old, const struct view *now, FILE *to)
 void view_event_print(const struct view_event *e, bool colour, FILE *to);
 /* Like view_event_print(), but adds the name of the recording node after the time, in a column of `width`
  * characters. */
-void view_event_print_of(const struct view_event *e, const char *node, int width, bool colour, FILE *to);
+void view_event_print_with_node(const struct view_event *e, const char *node, int width, bool colour,
+                                FILE *to);
 /* Returns an explanation, for the operator, of a reason why heartbeat packets were refused (`reason` in
- * struct view_refusal). Returns NULL if the reason is self-explanatory. */
-const char *view_refusal_hint(const char *reason);
+ * struct view_rejected_packets). Returns NULL if the reason is self-explanatory. */
+const char *view_rejection_hint(const char *reason);
 
-/* Buffer size for age_format(). */
-#define AGE_TEXT 32
+/* Buffer size for view_format_age(). */
+#define AGE_TEXT_SIZE 32
 /* Formats a duration, given in microseconds, as human-readable text. Returns `text`. */
-const char *age_format(int64_t us, char text[static AGE_TEXT]);
+const char *view_format_age(int64_t us, char text[static AGE_TEXT_SIZE]);

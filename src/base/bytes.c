@@ -6,12 +6,12 @@
 #include <assert.h>
 #include <string.h>
 
-void writer_init(struct writer *w, void *buffer, size_t size)
+void writer_init(struct state_writer *w, void *buffer, size_t size)
 {
-        *w = (struct writer){.at = buffer, .end = (uint8_t *)buffer + size};
+        *w = (struct state_writer){.at = buffer, .end = (uint8_t *)buffer + size};
 }
 
-void put_bytes(struct writer *w, const void *bytes, size_t n)
+void writer_put_bytes(struct state_writer *w, const void *bytes, size_t n)
 {
         if (w->failed || (size_t)(w->end - w->at) < n) {
                 w->failed = true;
@@ -22,51 +22,51 @@ void put_bytes(struct writer *w, const void *bytes, size_t n)
         w->at += n;
 }
 
-static void put_number(struct writer *w, uint64_t v, size_t n)
+static void put_big_endian(struct state_writer *w, uint64_t v, size_t n)
 {
         uint8_t bytes[8];
 
         for (size_t i = 0; i < n; i++)
                 bytes[i] = (uint8_t)(v >> (8 * (n - 1 - i)));
-        put_bytes(w, bytes, n);
+        writer_put_bytes(w, bytes, n);
 }
 
-void put_u8(struct writer *w, uint8_t v)
+void writer_put_u8(struct state_writer *w, uint8_t v)
 {
-        put_number(w, v, 1);
+        put_big_endian(w, v, 1);
 }
 
-void put_u16(struct writer *w, uint16_t v)
+void writer_put_u16(struct state_writer *w, uint16_t v)
 {
-        put_number(w, v, 2);
+        put_big_endian(w, v, 2);
 }
 
-void put_u32(struct writer *w, uint32_t v)
+void writer_put_u32(struct state_writer *w, uint32_t v)
 {
-        put_number(w, v, 4);
+        put_big_endian(w, v, 4);
 }
 
-void put_u64(struct writer *w, uint64_t v)
+void writer_put_u64(struct state_writer *w, uint64_t v)
 {
-        put_number(w, v, 8);
+        put_big_endian(w, v, 8);
 }
 
-void put_text(struct writer *w, const char *text)
+void writer_put_text(struct state_writer *w, const char *text)
 {
         size_t n = strlen(text);
 
         assert(n <= UINT8_MAX);
-        put_u8(w, (uint8_t)n);
-        put_bytes(w, text, n);
+        writer_put_u8(w, (uint8_t)n);
+        writer_put_bytes(w, text, n);
 }
 
-uint8_t *part_begin(struct writer *w)
+uint8_t *writer_begin_part(struct state_writer *w)
 {
-        put_u16(w, 0); /* A placeholder for the length, which part_end() fills in. */
+        writer_put_u16(w, 0); /* A placeholder for the length, which writer_end_part() fills in. */
         return w->at;
 }
 
-void part_end(struct writer *w, uint8_t *content)
+void writer_end_part(struct state_writer *w, uint8_t *content)
 {
         if (w->failed)
                 return;
@@ -76,10 +76,10 @@ void part_end(struct writer *w, uint8_t *content)
         content[-1] = (uint8_t)length;
 }
 
-uint8_t *field_begin(struct writer *w, uint8_t tag)
+uint8_t *writer_begin_field(struct state_writer *w, uint8_t tag)
 {
-        put_u8(w, tag);
-        return part_begin(w);
+        writer_put_u8(w, tag);
+        return writer_begin_part(w);
 }
 
 void reader_init(struct reader *r, const void *bytes, size_t size)
@@ -87,14 +87,14 @@ void reader_init(struct reader *r, const void *bytes, size_t size)
         *r = (struct reader){.at = bytes, .end = (const uint8_t *)bytes + size};
 }
 
-size_t reader_left(const struct reader *r)
+size_t reader_remaining(const struct reader *r)
 {
         return (size_t)(r->end - r->at);
 }
 
-const uint8_t *get_bytes(struct reader *r, size_t n)
+const uint8_t *reader_get_bytes(struct reader *r, size_t n)
 {
-        if (r->failed || reader_left(r) < n) {
+        if (r->failed || reader_remaining(r) < n) {
                 r->failed = true;
                 return NULL;
         }
@@ -103,9 +103,9 @@ const uint8_t *get_bytes(struct reader *r, size_t n)
         return bytes;
 }
 
-static uint64_t get_number(struct reader *r, size_t n)
+static uint64_t get_big_endian(struct reader *r, size_t n)
 {
-        const uint8_t *bytes = get_bytes(r, n);
+        const uint8_t *bytes = reader_get_bytes(r, n);
         uint64_t v = 0;
 
         for (size_t i = 0; bytes && i < n; i++)
@@ -113,30 +113,30 @@ static uint64_t get_number(struct reader *r, size_t n)
         return v;
 }
 
-uint8_t get_u8(struct reader *r)
+uint8_t reader_get_u8(struct reader *r)
 {
-        return (uint8_t)get_number(r, 1);
+        return (uint8_t)get_big_endian(r, 1);
 }
 
-uint16_t get_u16(struct reader *r)
+uint16_t reader_get_u16(struct reader *r)
 {
-        return (uint16_t)get_number(r, 2);
+        return (uint16_t)get_big_endian(r, 2);
 }
 
-uint32_t get_u32(struct reader *r)
+uint32_t reader_get_u32(struct reader *r)
 {
-        return (uint32_t)get_number(r, 4);
+        return (uint32_t)get_big_endian(r, 4);
 }
 
-uint64_t get_u64(struct reader *r)
+uint64_t reader_get_u64(struct reader *r)
 {
-        return get_number(r, 8);
+        return get_big_endian(r, 8);
 }
 
-void get_text(struct reader *r, char *text, size_t size)
+void reader_get_text(struct reader *r, char *text, size_t size)
 {
-        size_t n = get_u8(r);
-        const uint8_t *bytes = get_bytes(r, n);
+        size_t n = reader_get_u8(r);
+        const uint8_t *bytes = reader_get_bytes(r, n);
 
         text[0] = '\0';
         if (!bytes || n >= size || memchr(bytes, '\0', n)) {
@@ -145,13 +145,13 @@ void get_text(struct reader *r, char *text, size_t size)
         }
         memcpy(text, bytes, n);
         text[n] = '\0';
-        text_clean(text);
+        text_sanitize(text);
 }
 
-void get_part(struct reader *r, struct reader *ret_content)
+void reader_get_part(struct reader *r, struct reader *ret_content)
 {
-        size_t n = get_u16(r);
-        const uint8_t *bytes = get_bytes(r, n);
+        size_t n = reader_get_u16(r);
+        const uint8_t *bytes = reader_get_bytes(r, n);
 
         reader_init(ret_content, bytes ? bytes : r->at, bytes ? n : 0);
 }

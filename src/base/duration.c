@@ -15,26 +15,27 @@ static void format_one_unit(char *text, long long us, long long unit, const char
         long long whole = us / unit, tenths = us % unit * 10 / unit;
 
         if (whole < 10 && tenths > 0)
-                text_format(text, DURATION_TEXT, "%lld.%lld %s", whole, tenths, name);
+                text_format(text, DURATION_TEXT_SIZE, "%lld.%lld %s", whole, tenths, name);
         else
-                text_format(text, DURATION_TEXT, "%lld %s", whole, name);
+                text_format(text, DURATION_TEXT_SIZE, "%lld %s", whole, name);
 }
 
 static void format_two_units(char *text, long long large, const char *large_name, long long small,
                              const char *small_name)
 {
         if (small > 0)
-                text_format(text, DURATION_TEXT, "%lld %s %lld %s", large, large_name, small, small_name);
+                text_format(text, DURATION_TEXT_SIZE, "%lld %s %lld %s", large, large_name, small,
+                            small_name);
         else
-                text_format(text, DURATION_TEXT, "%lld %s", large, large_name);
+                text_format(text, DURATION_TEXT_SIZE, "%lld %s", large, large_name);
 }
 
-const char *duration_readable(span s, char text[static DURATION_TEXT])
+const char *duration_format(span s, char text[static DURATION_TEXT_SIZE])
 {
         long long us = s.us;
 
         if (us <= 0)
-                text_copy(text, DURATION_TEXT, "0 s");
+                text_copy(text, DURATION_TEXT_SIZE, "0 s");
         else if (us < MILLISECOND)
                 format_one_unit(text, us, 1, "us");
         else if (us < SECOND)
@@ -50,11 +51,11 @@ const char *duration_readable(span s, char text[static DURATION_TEXT])
         return text;
 }
 
-const char *duration_exact(span s, char text[static DURATION_TEXT])
+const char *duration_format_exact(span s, char text[static DURATION_TEXT_SIZE])
 {
         bool seconds = s.us >= SECOND;
 
-        text_format(text, DURATION_TEXT, "%g %s", (double)s.us / (double)(seconds ? SECOND : MILLISECOND),
-                    seconds ? "s" : "ms");
+        text_format(text, DURATION_TEXT_SIZE, "%g %s",
+                    (double)s.us / (double)(seconds ? SECOND : MILLISECOND), seconds ? "s" : "ms");
         return text;
 }

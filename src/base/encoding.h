@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* Returns the size of the UTF-8 byte-order mark at the start of the string, or 0 if there is none. */
-static inline size_t encoding_mark_size(const char *text)
+static inline size_t encoding_bom_size(const char *text)
 {
         return strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }

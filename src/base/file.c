@@ -61,7 +61,7 @@ int file_replace(const char *path, const void *bytes, size_t n, mode_t mode)
 
 /* Disables copy-on-write for a file. Otherwise btrfs allocates new blocks for every write. The flag takes
  * effect only if it is set while the file is empty. */
-static void write_where_it_is(int fd)
+static void disable_copy_on_write(int fd)
 {
         int flags;
 
@@ -73,7 +73,7 @@ static void write_where_it_is(int fd)
 
 /* Opens the spare file and, if there is space, reserves blocks for `room` bytes. Returns the descriptor or a
  * negative errno. */
-static int open_spare(const char *spare, size_t room, mode_t mode)
+static int open_spare_file(const char *spare, size_t room, mode_t mode)
 {
         int fd = open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
         struct stat st;
@@ -82,7 +82,7 @@ static int open_spare(const char *spare, size_t room, mode_t mode)
                 return -errno;
         if (fstat(fd, &st) == 0 && (size_t)st.st_blocks * 512 < room) {
                 if (st.st_size == 0)
-                        write_where_it_is(fd);
+                        disable_copy_on_write(fd);
                 /* A failure is ignored here. If the disk is too full for the new content, the later write()
                  * reports the error. */
                 (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)room);
@@ -93,7 +93,7 @@ static int open_spare(const char *spare, size_t room, mode_t mode)
 static int write_in_place(const char *spare, const void *bytes, size_t n, size_t room, mode_t mode)
 {
         struct stat st;
-        int fd = open_spare(spare, room, mode);
+        int fd = open_spare_file(spare, room, mode);
 
         if (fd < 0)
                 return fd;
@@ -110,7 +110,7 @@ static int write_in_place(const char *spare, const void *bytes, size_t n, size_t
         return error;
 }
 
-int file_rewrite(const char *path, const void *bytes, size_t n, size_t room, mode_t mode)
+int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t room, mode_t mode)
 {
         char spare[PATH_MAX];
 
@@ -129,7 +129,7 @@ int file_rewrite(const char *path, const void *bytes, size_t n, size_t room, mod
                 return error;
         }
         /* Reserve space for the next call while the disk still has some. */
-        int fd = open_spare(spare, room, mode);
+        int fd = open_spare_file(spare, room, mode);
         if (fd >= 0)
                 close(fd);
         return 0;

@@ -15,7 +15,7 @@ void loop_free_data(uv_handle_t *handle)
 
 struct loop_timer {
         uv_timer_t uv;
-        loop_timer_fn *on_time;
+        loop_timer_fn *on_expired;
         void *user;
 };
 
@@ -23,7 +23,7 @@ static void on_timer(uv_timer_t *uv)
 {
         struct loop_timer *t = uv->data;
 
-        t->on_time(t->user);
+        t->on_expired(t->user);
 }
 
 struct loop_timer *loop_timer_new(uv_loop_t *loop, loop_timer_fn *on_time, void *user)
@@ -32,7 +32,7 @@ struct loop_timer *loop_timer_new(uv_loop_t *loop, loop_timer_fn *on_time, void 
 
         if (!t)
                 return NULL;
-        t->on_time = on_time;
+        t->on_expired = on_time;
         t->user = user;
         uv_timer_init(loop, &t->uv);
         t->uv.data = t;
@@ -46,7 +46,7 @@ void loop_timer_set(struct loop_timer *t, span in)
         uv_timer_start(&t->uv, on_timer, (uint64_t)span_to_ms(in), 0);
 }
 
-void loop_timer_set_next(struct loop_timer *t)
+void loop_timer_set_soon(struct loop_timer *t)
 {
         uv_timer_start(&t->uv, on_timer, 1, 0);
 }
@@ -56,7 +56,7 @@ void loop_timer_start(struct loop_timer *t, span delay, span interval)
         uv_timer_start(&t->uv, on_timer, (uint64_t)span_to_ms(delay), (uint64_t)span_to_ms(interval));
 }
 
-void loop_timer_clear(struct loop_timer *t)
+void loop_timer_cancel(struct loop_timer *t)
 {
         uv_timer_stop(&t->uv);
 }
@@ -97,7 +97,7 @@ struct loop_watch *loop_watch_new(uv_loop_t *loop, int fd, int events, loop_watc
         return w;
 }
 
-void loop_watch_set(struct loop_watch *w, int events)
+void loop_watch_set_events(struct loop_watch *w, int events)
 {
         uv_poll_start(&w->uv, events, on_poll);
 }

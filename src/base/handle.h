@@ -29,11 +29,11 @@ void loop_timer_set(struct loop_timer *t, span in);
  * without polling for I/O, for as long as one of them is due according to that cached time. If the time were
  * updated, timers that reschedule themselves and together take longer than a millisecond would keep the
  * iteration from ever ending. */
-void loop_timer_set_next(struct loop_timer *t);
+void loop_timer_set_soon(struct loop_timer *t);
 /* Makes the timer fire after `delay`, and then every `interval` unless that is zero. As in uv_timer_start(),
  * the delay counts from the loop's cached time, which is not updated. */
 void loop_timer_start(struct loop_timer *t, span delay, span interval);
-void loop_timer_clear(struct loop_timer *t);
+void loop_timer_cancel(struct loop_timer *t);
 void loop_timer_free(struct loop_timer *t);
 
 struct loop_watch;
@@ -44,5 +44,5 @@ typedef void loop_watch_fn(void *user, int events);
 /* Polls `fd`. The caller keeps ownership of the descriptor, and must keep it open until loop_watch_free().
  * Returns NULL on failure. */
 struct loop_watch *loop_watch_new(uv_loop_t *loop, int fd, int events, loop_watch_fn *on_event, void *user);
-void loop_watch_set(struct loop_watch *w, int events);
+void loop_watch_set_events(struct loop_watch *w, int events);
 void loop_watch_free(struct loop_watch *w);

@@ -15,7 +15,7 @@ static const struct {
 } units[] = {
         {"d", 86400000000}, {"h", 3600000000}, {"m", 60000000}, {"s", 1000000}, {"ms", 1000}, {"us", 1},
 };
-#define UNITS (sizeof(units) / sizeof(units[0]))
+#define UNIT_COUNT (sizeof(units) / sizeof(units[0]))
 
 instant instant_now(void)
 {
@@ -26,7 +26,7 @@ instant instant_now(void)
         return (instant){ts.tv_sec * 1000000LL + ts.tv_nsec / 1000};
 }
 
-int64_t wall_now_us(void)
+int64_t instant_wall_clock_us(void)
 {
         struct timespec ts;
 
@@ -34,23 +34,23 @@ int64_t wall_now_us(void)
         return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
 }
 
-const char *span_format(span s, char text[static SPAN_TEXT])
+const char *span_format(span s, char text[static SPAN_TEXT_SIZE])
 {
         size_t i = 0;
 
         /* Use the largest unit that divides the span exactly. If that needs more than four digits, use the
          * largest unit that fits, with a fraction. */
-        while (i < UNITS - 1 && (s.us == 0 || s.us % units[i].us != 0))
+        while (i < UNIT_COUNT - 1 && (s.us == 0 || s.us % units[i].us != 0))
                 i++;
         if (s.us != 0 && llabs(s.us / units[i].us) < 10000) {
-                snprintf(text, SPAN_TEXT, "%lld%s", (long long)(s.us / units[i].us), units[i].name);
+                snprintf(text, SPAN_TEXT_SIZE, "%lld%s", (long long)(s.us / units[i].us), units[i].name);
                 return text;
         }
         if (s.us == 0)
                 return strcpy(text, "0s");
-        for (i = 0; i < UNITS - 1 && llabs(s.us) < units[i].us; i++)
+        for (i = 0; i < UNIT_COUNT - 1 && llabs(s.us) < units[i].us; i++)
                 ;
-        snprintf(text, SPAN_TEXT, "%.4g%s", (double)s.us / (double)units[i].us, units[i].name);
+        snprintf(text, SPAN_TEXT_SIZE, "%.4g%s", (double)s.us / (double)units[i].us, units[i].name);
         return text;
 }
 
@@ -65,7 +65,7 @@ int span_parse(const char *text, span *ret_span)
                 *ret_span = SPAN_ZERO;
                 return 0;
         }
-        for (size_t i = 0; i < UNITS; i++) {
+        for (size_t i = 0; i < UNIT_COUNT; i++) {
                 if (strcmp(end, units[i].name) != 0)
                         continue;
                 double us = number * (double)units[i].us;

@@ -55,7 +55,7 @@ static inline span span_sub(span a, span b)
         return (span){a.us - b.us};
 }
 
-static inline span span_times(span a, int64_t n)
+static inline span span_multiply(span a, int64_t n)
 {
         return (span){a.us * n};
 }
@@ -111,12 +111,12 @@ static inline instant instant_max(instant a, instant b)
  * function; it receives the time with each event. */
 instant instant_now(void);
 /* Returns the wall-clock time in microseconds since 1970. This clock can be set, and can therefore jump. */
-int64_t wall_now_us(void);
+int64_t instant_wall_clock_us(void);
 
 /* span_format() writes a span in the notation of the configuration file, such as "440ms", "1.5s", "10m" or
  * "2h", and returns `text`. */
-#define SPAN_TEXT 24
-const char *span_format(span s, char text[static SPAN_TEXT]);
+#define SPAN_TEXT_SIZE 24
+const char *span_format(span s, char text[static SPAN_TEXT_SIZE]);
 
 /* Parses NUMBER[.FRACTION](us|ms|s|m|h|d). The unit is required unless the number is 0. Returns 0 or
  * -EINVAL. */

@@ -12,7 +12,7 @@
 /* Restarts polling if libuv has stopped it because of an error. Call this function from the poll callback,
  * with the callback's `poll` and `status`. It does nothing if the handle is being closed. If the socket has
  * an error queue (IP_RECVERR), read the queue first, or the error is reported again immediately. */
-static inline void poll_go_on(uv_poll_t *poll, int status, int events, uv_poll_cb callback)
+static inline void poll_restart_after_error(uv_poll_t *poll, int status, int events, uv_poll_cb callback)
 {
         socklen_t size = sizeof(int);
         uv_os_fd_t fd;

@@ -19,7 +19,7 @@ struct secret {
 static struct secret *secrets[256];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
-static void insert(const char *secret, size_t length)
+static void insert_secret(const char *secret, size_t length)
 {
         struct secret **place = &secrets[(unsigned char)secret[0]];
 
@@ -35,19 +35,20 @@ static void insert(const char *secret, size_t length)
         *place = s;
 }
 
-void redact_add(const char *secret, size_t length)
+void redact_add_secret(const char *secret, size_t length)
 {
-        if (length < REDACT_MIN)
+        if (length < REDACT_LENGTH_MIN)
                 return;
         pthread_mutex_lock(&lock);
-        insert(secret, length);
+        insert_secret(secret, length);
         pthread_mutex_unlock(&lock);
 }
 
 /* Returns the length of the secret at the start of `text`, or 0 if there is none. */
-static size_t match(const char *text, size_t left)
+static size_t match_secret(const char *text, size_t left)
 {
-        for (const struct secret *s = secrets[(unsigned char)text[0]]; s && left >= REDACT_MIN; s = s->next) {
+        for (const struct secret *s = secrets[(unsigned char)text[0]]; s && left >= REDACT_LENGTH_MIN;
+             s = s->next) {
                 size_t n = s->length < left ? s->length : left;
                 if (memcmp(text, s->text, n) == 0)
                         return n;
@@ -55,17 +56,17 @@ static size_t match(const char *text, size_t left)
         return 0;
 }
 
-char *redact(char *text)
+char *redact_secrets(char *text)
 {
         const char *from = text, *end = text + strlen(text);
         char *to = text;
 
-        _Static_assert(sizeof(SECRET_SIGN) <= REDACT_MIN, "the text never grows");
+        _Static_assert(sizeof(REDACT_PLACEHOLDER) <= REDACT_LENGTH_MIN, "the text never grows");
         pthread_mutex_lock(&lock);
         while (from < end) {
-                size_t n = match(from, (size_t)(end - from));
+                size_t n = match_secret(from, (size_t)(end - from));
                 if (n > 0)
-                        to = stpcpy(to, SECRET_SIGN);
+                        to = stpcpy(to, REDACT_PLACEHOLDER);
                 else
                         *to++ = *from;
                 from += n > 0 ? n : 1;

@@ -7,15 +7,15 @@
 
 #include <stddef.h>
 
-#define SECRET_SIGN "***"
+#define REDACT_PLACEHOLDER "***"
 
 /* The minimum length of a secret, in bytes. Shorter secrets are not redacted, because they could also occur
  * in ordinary text. */
-#define REDACT_MIN 6
+#define REDACT_LENGTH_MIN 6
 
 /* Adds a copy of `secret` to the table. */
-/* Adds a copy of the secret, which has `length` bytes, to the list of strings that redact() replaces. */
-void redact_add(const char *secret, size_t length);
-/* Replaces each secret in `text` with SECRET_SIGN, in place. A secret that is cut off by the end of the text
- * is replaced too, if at least REDACT_MIN bytes of it remain. Returns `text`. */
-char *redact(char *text);
+/* Adds a copy of the secret, which has `length` bytes, to the list of strings that redact_secrets() replaces. */
+void redact_add_secret(const char *secret, size_t length);
+/* Replaces each secret in `text` with REDACT_PLACEHOLDER, in place. A secret that is cut off by the end of the text
+ * is replaced too, if at least REDACT_LENGTH_MIN bytes of it remain. Returns `text`. */
+char *redact_secrets(char *text);

@@ -6,11 +6,11 @@
 #include <assert.h>
 #include <string.h>
 
-const char *secret_line(char *text, size_t n, size_t size)
+const char *secret_extract_first_line(char *text, size_t n, size_t size)
 {
         assert(n < size);
         text[n] = '\0';
-        size_t mark = encoding_mark_size(text), end = strcspn(text, "\r\n");
+        size_t mark = encoding_bom_size(text), end = strcspn(text, "\r\n");
 
         if (encoding_is_utf16(text, n))
                 return "is encoded in UTF-16; save it as UTF-8";

@@ -8,4 +8,4 @@
  * bytes that holds `n` bytes of the file, and `n` must be less than `size`. Returns NULL on success.
  * Otherwise returns an error message that continues a sentence about the file, such as "is encoded in UTF-16;
  * save it as UTF-8". */
-const char *secret_line(char *text, size_t n, size_t size);
+const char *secret_extract_first_line(char *text, size_t n, size_t size);

@@ -8,7 +8,7 @@
 
 /* Returns the length of the UTF-8 character that begins with the byte `first`, or 0 if no character begins
  * with that byte. */
-static size_t length_of(unsigned char first)
+static size_t utf8_sequence_length(unsigned char first)
 {
         if (first < 0x80)
                 return 1;
@@ -20,9 +20,9 @@ static size_t length_of(unsigned char first)
 }
 
 /* Returns the length of the character at `s`, or 0 if it is not valid UTF-8 (RFC 3629, section 4). */
-static size_t character(const unsigned char *s)
+static size_t valid_utf8_length(const unsigned char *s)
 {
-        size_t n = length_of(s[0]);
+        size_t n = utf8_sequence_length(s[0]);
 
         for (size_t i = 1; i < n; i++)
                 if ((s[i] & 0xc0) != 0x80) /* The terminating NUL also fails this test. */
@@ -34,7 +34,7 @@ static size_t character(const unsigned char *s)
 
 /* Returns the replacement for the character of `n` bytes at `s`, or '\0' if the character is safe. `n` is 0
  * for an invalid byte. */
-static char instead(const unsigned char *s, size_t n)
+static char replacement_char(const unsigned char *s, size_t n)
 {
         if (n == 0)
                 return '?';
@@ -55,7 +55,7 @@ static char instead(const unsigned char *s, size_t n)
                        : '\0';
 }
 
-void text_cut(char *text)
+void text_trim_partial_utf8(char *text)
 {
         size_t n = strlen(text);
 
@@ -64,7 +64,7 @@ void text_cut(char *text)
 
                 if ((c & 0xc0) == 0x80)
                         continue;
-                if (length_of(c) > k)
+                if (utf8_sequence_length(c) > k)
                         text[n - k] = '\0';
                 return;
         }
@@ -80,7 +80,7 @@ bool text_copy(char *to, size_t size, const char *from)
         memcpy(to, from, n);
         to[n] = '\0';
         if (!whole)
-                text_cut(to);
+                text_trim_partial_utf8(to);
         return whole;
 }
 
@@ -95,18 +95,18 @@ size_t text_format(char *to, size_t size, const char *format, ...)
         assert(n >= 0);
         if ((size_t)n < size)
                 return (size_t)n;
-        text_cut(to);
+        text_trim_partial_utf8(to);
         return strlen(to);
 }
 
-char *text_clean(char *text)
+char *text_sanitize(char *text)
 {
         const unsigned char *from = (const unsigned char *)text;
         char *to = text;
 
         while (*from) {
-                size_t n = character(from);
-                char other = instead(from, n);
+                size_t n = valid_utf8_length(from);
+                char other = replacement_char(from, n);
 
                 if (n == 0)
                         n = 1;
@@ -122,27 +122,27 @@ char *text_clean(char *text)
         return text;
 }
 
-bool text_is_clean(const char *text)
+bool text_is_sanitized(const char *text)
 {
         const unsigned char *at = (const unsigned char *)text;
 
         while (*at) {
-                size_t n = character(at);
+                size_t n = valid_utf8_length(at);
 
-                if (instead(at, n) != '\0')
+                if (replacement_char(at, n) != '\0')
                         return false;
                 at += n;
         }
         return true;
 }
 
-void text_print(FILE *to, const char *text)
+void text_print_sanitized(FILE *to, const char *text)
 {
         const unsigned char *at = (const unsigned char *)text;
 
         while (*at) {
-                size_t n = character(at);
-                char other = instead(at, n);
+                size_t n = valid_utf8_length(at);
+                char other = replacement_char(at, n);
 
                 if (n == 0)
                         n = 1;
@@ -154,7 +154,7 @@ void text_print(FILE *to, const char *text)
         }
 }
 
-bool text_has_word(const char *list, const char *word)
+bool text_list_contains(const char *list, const char *word)
 {
         size_t n = strlen(word);
 
@@ -164,7 +164,7 @@ bool text_has_word(const char *list, const char *word)
         return false;
 }
 
-bool text_is_name(const char *text)
+bool text_is_valid_name(const char *text)
 {
         if (!isalnum((unsigned char)text[0]))
                 return false;
@@ -174,7 +174,7 @@ bool text_is_name(const char *text)
         return true;
 }
 
-uint32_t text_id(const char *text)
+uint32_t text_hash(const char *text)
 {
         uint32_t hash = 2166136261u;
 

@@ -1,6 +1,6 @@
 /* String functions that all modules use.
  *
- * Text from users and other programs is sanitized once, on input, with text_clean(). After that it is a
+ * Text from users and other programs is sanitized once, on input, with text_sanitize(). After that it is a
  * single line of valid UTF-8, which can neither control a terminal nor forge a log entry. text_copy() and
  * text_format() keep it valid, because they truncate only between characters. */
 #pragma once
@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define ARRAY_SIZE(array) (sizeof(array) / sizeof((array)[0]))
 
 /* Copies as many whole characters as fit, and always NUL-terminates `to`. Returns false if the string was
  * truncated. */
@@ -19,25 +19,25 @@ bool text_copy(char *to, size_t size, const char *from);
  * is always less than `size`. `size` must not be 0. */
 size_t text_format(char *to, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Removes an incomplete UTF-8 character from the end of a string that was truncated at a byte limit. */
-void text_cut(char *text);
+void text_trim_partial_utf8(char *text);
 
 /* Sanitizes untrusted text in place, and returns `text`. The string never grows. Each invalid UTF-8 byte
  * becomes '?', as do control characters and bidirectional formatting characters (U+202A to U+202E, U+2066 to
  * U+2069). Line breaks and tabs become spaces. */
-char *text_clean(char *text);
-/* Returns true if text_clean() would not change the string. Use this function for input that must be rejected
+char *text_sanitize(char *text);
+/* Returns true if text_sanitize() would not change the string. Use this function for input that must be rejected
  * instead of altered. */
-bool text_is_clean(const char *text);
-/* Prints the string as text_clean() would sanitize it. Use this function for the output of other programs. */
-void text_print(FILE *to, const char *text);
+bool text_is_sanitized(const char *text);
+/* Prints the string as text_sanitize() would sanitize it. Use this function for the output of other programs. */
+void text_print_sanitized(FILE *to, const char *text);
 
 /* Returns true if a comma-separated list such as "rw,noatime" contains `word`. */
-bool text_has_word(const char *list, const char *word);
+bool text_list_contains(const char *list, const char *word);
 
 /* Returns true if the string is a valid name for a node, group, cluster or resource. A name consists of
  * letters, digits, '.', '_' and '-', and begins with a letter or digit. */
-bool text_is_name(const char *text);
+bool text_is_valid_name(const char *text);
 
 /* Returns the 32-bit FNV-1a hash of a name, which identifies the name in network messages. The hash is stable
  * across machines and releases. */
-uint32_t text_id(const char *text);
+uint32_t text_hash(const char *text);

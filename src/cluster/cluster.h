@@ -10,7 +10,7 @@
  *     cluster_step(c, &event, &todo);
  *     write cluster_promise(c) to shared memory, before any message is sent (rule 5)
  *     carry out todo's actions, log its notes, and save the state if todo.save is set
- *     for each node in todo.speak_to: call cluster_speak(c, instant_now(), node, &message) and send it
+ *     for each node in todo.send_to: call cluster_build_message(c, instant_now(), node, &message) and send it
  *     call again with CLUSTER_EV_TIME no later than cluster_deadline(c)
  *
  * Terms that are used throughout src/cluster:
@@ -29,9 +29,9 @@
 
 #include "base/instant.h"
 #include "cluster/arbiter/arbiter.h"
-#include "cluster/reason_code.h"
 #include "cluster/document.h"
 #include "cluster/message.h"
+#include "cluster/reason_code.h"
 #include "cluster/timing/timing.h"
 
 #include <stdbool.h>
@@ -43,9 +43,9 @@
 /* Maximum number of locks that exist at the same time. Locks also count toward CLUSTER_GROUPS_MAX. */
 #define CLUSTER_LOCKS_MAX 32
 #define CLUSTER_LINKS_MAX 8
-#define CLUSTER_NAME      32
+#define CLUSTER_NAME_SIZE 32
 
-enum cluster_failback { FAILBACK_AT_ONCE, FAILBACK_NEVER, FAILBACK_LATER };
+enum cluster_failback { FAILBACK_IMMEDIATE, FAILBACK_NEVER, FAILBACK_DELAYED };
 
 /* What the leader does about a group that has failed while running, after any local restarts (groups/failure_policy.c). */
 enum cluster_on_failure {
@@ -57,41 +57,41 @@ enum cluster_on_failure {
 };
 
 /* The state in which the leader first records a group. */
-enum cluster_initial { CLUSTER_INITIAL_STARTED, CLUSTER_INITIAL_STOPPED, CLUSTER_INITIAL_MAINTENANCE };
+enum cluster_initial_state { CLUSTER_INITIAL_STARTED, CLUSTER_INITIAL_STOPPED, CLUSTER_INITIAL_MAINTENANCE };
 
 /* The configuration of one group. */
 struct cluster_group {
-        char name[CLUSTER_NAME];
-        uint32_t id; /* text_id(name) */
+        char name[CLUSTER_NAME_SIZE];
+        uint32_t id; /* text_hash(name) */
         uint8_t node_count;
         uint8_t node[CLUSTER_NODES_MAX];        /* node indices, in order of preference */
         uint16_t preference[CLUSTER_NODES_MAX]; /* score of each entry in `node`, before penalties */
         enum cluster_failback failback;
-        span failback_after; /* delay for FAILBACK_LATER */
+        span failback_after; /* delay for FAILBACK_DELAYED */
         span forgive_after;  /* how long a failure record lasts; 0: until `haven clear` */
         span freeze_timeout; /* how long the group may stay frozen (freeze/freeze.h); 0: it is stopped instead */
         span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
         bool mirrors;        /* the group replicates directories */
         bool uses_epoch;     /* a process gets HAVEN_EPOCH, so it must not resume under another epoch */
         bool remote_start;   /* a start sends requests that cannot be recalled, so a failback waits for it */
-        bool data;           /* the group has exclusive data, so rules 14 and 15 apply */
+        bool exclusive_data; /* the group has exclusive data, so rules 14 and 15 apply */
         bool accept_split;   /* setting `accept-split`: the operator accepts the risk of split brain */
         bool everywhere;     /* runs on all of its nodes at once, without a lease (groups/everywhere.c) */
         /* The group's `with` setting names another group. That group's node list and failback setting apply
          * to both. */
-        bool follows;
+        bool inherits_placement;
         bool lock;        /* a lock, which is in no configuration file (groups/lock.c) */
         uint16_t load;    /* how much of a node's capacity the group uses */
         int16_t priority; /* groups with a higher priority are placed first */
-        /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot also have `data`
+        /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot also have `exclusive_data`
          * or `everywhere` set. */
-        bool copies;
-        uint8_t copies_max;      /* maximum number of synchronous replicas; 0: no limit */
-        char copies_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
-        uint64_t asynchronous;   /* bit i: the primary never waits for node i (K9) */
+        bool replicated;
+        uint8_t sync_replicas_max; /* maximum number of synchronous replicas; 0: no limit */
+        char position_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
+        uint64_t asynchronous;     /* bit i: the primary never waits for node i (K9) */
         uint64_t never_promoted; /* bit i: only an operator promotes node i (K10); includes `asynchronous` */
         bool strict;             /* no write is acknowledged without a replica (K11) */
-        enum cluster_initial initial;
+        enum cluster_initial_state initial;
         enum cluster_on_failure on_failure;
         bool migrates; /* a switchover is a live migration, if possible (groups/migration.c) */
         bool fences_after_stop_failure;
@@ -104,35 +104,35 @@ struct cluster_group {
         uint64_t after; /* groups that start before this group and stop after it */
         /* Groups that run everywhere and that this group needs. This group avoids the nodes on which any of
          * them has failed. */
-        uint64_t company;
+        uint64_t with_everywhere;
         /* A subset of `after`. This group is restarted when one of these groups restarts or moves
          * (groups/restart_with.c). */
         uint64_t restart_with;
 };
 
-enum cluster_arbiter { CLUSTER_ARBITER_ABSENT, CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG };
+enum cluster_arbiter_type { CLUSTER_ARBITER_ABSENT, CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG };
 
 /* The parts of the configuration that the state machine needs. Nodes and groups are identified by their
  * indices. */
 struct cluster_settings {
         uint8_t self;
         uint8_t node_count;
-        char node_name[CLUSTER_NODES_MAX][CLUSTER_NAME];
-        uint32_t node_id[CLUSTER_NODES_MAX];  /* text_id(node_name) */
+        char node_name[CLUSTER_NODES_MAX][CLUSTER_NAME_SIZE];
+        uint32_t node_id[CLUSTER_NODES_MAX];  /* text_hash(node_name) */
         uint32_t capacity[CLUSTER_NODES_MAX]; /* 0: no limit */
         uint64_t initial_standby; /* bit i: node i is in standby when the leader first records it */
         uint8_t link_count;
         struct timing timing;
         /* Length of one measurement round for the automatic tuning of `heartbeat` and `dead` (timing/delay_stats.h),
-         * normally PACE_ROUND. With tuning, `timing` holds only the initial values. 0 turns the tuning off,
+         * normally TUNING_ROUND_LENGTH. With tuning, `timing` holds only the initial values. 0 turns the tuning off,
          * so that `timing` applies unchanged. */
-        span pace_round;
-        span pace_least;        /* lower limit for `dead` with automatic tuning */
-        bool pace_least_is_set; /* the user has chosen that limit, so restart times do not raise it */
+        span tuning_round;
+        span tuning_min_dead;   /* lower limit for `dead` with automatic tuning */
+        bool tuning_min_is_set; /* the user has chosen that limit, so restart times do not raise it */
         /* Set if the configuration file says nothing about the timing. The timing is then tuned automatically
          * only under two conditions: the cluster was created with such a file, and all voters run a release
          * that supports the tuning. */
-        bool pace_unasked;
+        bool tuning_by_default;
         span warn; /* a link that is silent for this long is reported as late */
         /* How long after the end of its lease a former owner might still answer for a virtual IP, if it has
          * not confirmed the stop (rule 29). 0: a failover does not wait for this. */
@@ -146,13 +146,13 @@ struct cluster_settings {
          * to imitate other releases. */
         uint8_t feature_level;
         /* The type of the arbiter, which has a vote only while the number of voters is even. */
-        enum cluster_arbiter arbiter;
-        bool arbiter_forgets; /* a strong arbiter that does not store the replicated state (fence) */
-        uint32_t arbiter_id;  /* digest that identifies the arbiter */
-        span arbiter_dead;    /* a strong arbiter's own, longer failure timeout (disk); 0: none */
-        uint64_t vacant;      /* bit i: index i belongs to no node in the configuration file */
-        uint64_t fenceable;   /* bit i: a fence device can power off node i */
-        uint64_t unfencing;   /* bit i: node i must be unfenced before it uses exclusive data */
+        enum cluster_arbiter_type arbiter;
+        bool arbiter_stateless; /* a strong arbiter that does not store the replicated state (fence) */
+        uint32_t arbiter_id;    /* digest that identifies the arbiter */
+        span arbiter_dead;      /* a strong arbiter's own, longer failure timeout (disk); 0: none */
+        uint64_t vacant;        /* bit i: index i belongs to no node in the configuration file */
+        uint64_t fenceable;     /* bit i: a fence device can power off node i */
+        uint64_t unfencing;     /* bit i: node i must be unfenced before it uses exclusive data */
         /* For each node, the unit of the delay before it is fenced. With a weak arbiter, the nodes wait for
          * different multiples of this delay, so that they do not power each other off at the same time. */
         span fence_delay[CLUSTER_NODES_MAX];
@@ -162,47 +162,47 @@ struct cluster_settings {
 
 /* What the primary's node has requested from the leader, and which replicas it has told the engine to wait
  * for (K6). */
-struct copies_promise {
-        uint64_t asked; /* the requested synchronous set, as in struct copy */
-        uint64_t wait;  /* replicas that must confirm each write before it is acknowledged */
+struct sync_set_request {
+        uint64_t requested; /* the requested synchronous set, as in struct replica_report */
+        uint64_t wait;      /* replicas that must confirm each write before it is acknowledged */
         uint32_t serial;
 };
 
 /* The state of one group in shared memory, which survives a restart of haven-core (rule 5). */
-struct cluster_tenure {
+struct cluster_ownership {
         uint32_t group;
-        enum hold_state hold;
+        enum ownership_state state;
         struct epoch epoch;
         struct epoch sealed;
         /* The owner's replication state in `epoch`. All zero for a group without replicated data. */
-        struct copies_promise copies;
-        /* Set if `hold` is HOLD_STARTING only because a new haven-core is adopting the group, which had
+        struct sync_set_request sync_request;
+        /* Set if `state` is OWNERSHIP_STARTING only because a new haven-core is adopting the group, which had
          * already started under the previous haven-core. */
-        bool goes_on;
-        /* The group is frozen. From the beginning of the freezing, `hold` is HOLD_STOPPING, so that a
+        bool was_started;
+        /* The group is frozen. From the beginning of the freezing, `state` is OWNERSHIP_STOPPING, so that a
          * restarted haven-core stops the group. */
         bool frozen;
-        char lock[CLUSTER_NAME]; /* the lock's name, with LOCK_MARK; "" for a group */
+        char lock[CLUSTER_NAME_SIZE]; /* the lock's name, with LOCK_NAME_PREFIX; "" for a group */
 };
 
 /* The values that the caller keeps in shared memory, so that a restarted haven-core does not contradict the
  * messages that this node has sent (rule 5). */
-struct cluster_promise {
+struct cluster_shared_state {
         uint32_t term;
-        instant last_answer; /* when this node last acknowledged a leader, was the leader, or started */
-        bool leading;
+        instant last_ack; /* when this node last acknowledged a leader, was the leader, or started */
+        bool is_leader;
         instant lease_end;
         bool detached;  /* the node's groups need no lease (rule 39) */
         uint64_t heard; /* bit i: a message from node i has arrived since the supervisor started */
         /* This node knows that its replicated state is the newest: no other node can have continued without
          * it (K3). */
-        bool abreast;
-        uint8_t tenure_count;
-        struct cluster_tenure tenure[CLUSTER_GROUPS_MAX];
+        bool has_newest_state;
+        uint8_t ownership_count;
+        struct cluster_ownership ownership[CLUSTER_GROUPS_MAX];
 };
 
 /* Returns the time at which the supervisor and the kernel must stop the node's resources. */
-static inline instant cluster_promise_deadline(const struct cluster_promise *p)
+static inline instant cluster_release_deadline(const struct cluster_shared_state *p)
 {
         return p->detached ? INSTANT_NEVER : p->lease_end;
 }
@@ -214,36 +214,36 @@ struct cluster_state {
         uint8_t voted_for; /* the vote in `term`; NODE_NONE: not cast */
         struct document document;
         struct version committed;
-        struct arbiter_memory told; /* what a strong arbiter has reported as stored */
+        struct arbiter_watermark arbiter_watermark; /* what a strong arbiter has reported as stored */
 };
 
 /* Copies the state, skipping the unused parts of the replicated state as document_copy() does. */
 void cluster_state_copy(struct cluster_state *to, const struct cluster_state *from);
 
-struct cluster_start {
+struct cluster_start_params {
         struct incarnation incarnation;
         bool state_valid;           /* false: the node has no vote until it is readmitted (rule 6) */
         struct cluster_state state; /* empty unless `state_valid` */
         bool first_core; /* first haven-core of this supervisor, so nothing has been promised or started */
-        /* Read from shared memory. For the first haven-core, `last_answer` is the start time of the
+        /* Read from shared memory. For the first haven-core, `last_ack` is the start time of the
          * supervisor. */
-        struct cluster_promise promise;
+        struct cluster_shared_state shared;
         instant now;
 };
 
-enum cluster_event_kind {
-        CLUSTER_EV_TIME,    /* only time has passed */
-        CLUSTER_EV_MESSAGE, /* the first copy of an authenticated message has arrived */
-        CLUSTER_EV_COPY,    /* a duplicate has arrived on another link, so that link works */
-        CLUSTER_EV_SAVED,   /* the state that cluster_state_to_save() returned with `serial` is on disk */
-        CLUSTER_EV_UNSAVED, /* saving failed with `error`; the caller retries on its own */
+enum cluster_event_type {
+        CLUSTER_EV_TIME,        /* only time has passed */
+        CLUSTER_EV_MESSAGE,     /* the first copy of an authenticated message has arrived */
+        CLUSTER_EV_DUPLICATE,   /* a duplicate has arrived on another link, so that link works */
+        CLUSTER_EV_SAVED,       /* the state that cluster_state_to_save() returned with `serial` is on disk */
+        CLUSTER_EV_SAVE_FAILED, /* saving failed with `error`; the caller retries on its own */
         /* This event and the following ones report results for a group, with the epoch to which they
          * belong. */
         CLUSTER_EV_WARMED,
         CLUSTER_EV_STARTED,
         CLUSTER_EV_START_FAILED, /* all resources of the group have been stopped again */
-        CLUSTER_EV_REFUSED,  /* not started, because another host uses the group's address; nothing runs */
-        CLUSTER_EV_RELEASED, /* the exclusive part has stopped; the warm part may still be stopping */
+        CLUSTER_EV_ADDRESS_CONFLICT, /* not started, because another host uses the group's address; nothing runs */
+        CLUSTER_EV_RELEASED,         /* the exclusive part has stopped; the warm part may still be stopping */
         CLUSTER_EV_STOPPED,
         CLUSTER_EV_STOP_FAILED,
         CLUSTER_EV_FAILED, /* the running group has failed and cannot be recovered on this node */
@@ -251,9 +251,9 @@ enum cluster_event_kind {
          * resumed. */
         CLUSTER_EV_FROZEN,
         /* Reports this node's eligibility for the group. If `yes` is set, the node is eligible. Otherwise
-         * `unable` decides: if it is set, the node cannot run the group at all; if not, the node is only
+         * `not_ready` decides: if it is set, the node cannot run the group at all; if not, the node is only
          * degraded, and other nodes are preferred. */
-        CLUSTER_EV_FIT,
+        CLUSTER_EV_ELIGIBILITY,
         CLUSTER_EV_RESTARTING, /* `yes`: this node is restarting resources of the started group */
         /* An ACTION_MIGRATE_* has ended, and `yes` means success. After a failure on the source, the resource
          * is still running there. */
@@ -261,7 +261,7 @@ enum cluster_event_kind {
         /* On the source of a live migration: the resource may be gone, and must not be restarted here. */
         CLUSTER_EV_MIGRATION_LOST,
         CLUSTER_EV_ARBITER, /* the reply to todo.question */
-        CLUSTER_EV_ORDER,   /* a command from an operator on this node */
+        CLUSTER_EV_COMMAND, /* a command from an operator on this node */
         CLUSTER_EV_LEAVE,   /* havend is stopping: hand over all groups, then exit */
         CLUSTER_EV_DETACH,  /* exit, and leave the groups running (groups/detach.h) */
         CLUSTER_EV_FENCED,  /* ACTION_FENCE has ended; `yes`: a status query confirmed that `node` is off */
@@ -273,37 +273,37 @@ enum cluster_event_kind {
         CLUSTER_EV_WATCHDOG,
         CLUSTER_EV_STORAGE, /* `yes`: this node has access to the storage that fencing protects */
         /* The next three events concern groups with replicated data. */
-        CLUSTER_EV_COPY_STATE, /* `copy`, `position`: the state of this node's copy of the data */
+        CLUSTER_EV_REPLICA_STATE, /* `copy`, `position`: the state of this node's copy of the data */
         /* `seen`, `epoch`: a report from the primary on this node, sent after each change and once a
          * second. */
-        CLUSTER_EV_COPIES,
+        CLUSTER_EV_PRIMARY_REPORT,
         /* The primary of `epoch` has exited, or could not be promoted. The group is stopped as after
          * CLUSTER_EV_FAILED, but no failure is recorded, so `haven clear` is not needed (K5). For a lock: the
          * program has released it. */
-        CLUSTER_EV_ENDED,
-        /* `text` is the name of a lock, with LOCK_MARK. `yes`: a program on this node requests or holds the
+        CLUSTER_EV_EPOCH_ENDED,
+        /* `text` is the name of a lock, with LOCK_NAME_PREFIX. `yes`: a program on this node requests or holds the
          * lock. */
         CLUSTER_EV_LOCK,
 };
 
 /* The state of the replicas, as reported by the primary on this node. The masks have one bit per node, and
  * never include this node. */
-struct copies_seen {
-        /* The `revision` of the instructions (struct cluster_copies) that the engine had applied when it made
+struct primary_report {
+        /* The `revision` of the instructions (struct replication_instructions) that the engine had applied when it made
          * this report. */
         uint32_t revision;
-        uint64_t waits; /* replicas that had to confirm each write at that time */
-        /* The replicas in `waits` that have confirmed everything that the primary had when it began to wait
+        uint64_t awaited; /* replicas that had to confirm each write at that time */
+        /* The replicas in `awaited` that have confirmed everything that the primary had when it began to wait
          * for them. */
-        uint64_t complete;
+        uint64_t caught_up;
         /* connected replicas that have confirmed a write recently, or had none to confirm */
-        uint64_t answers;
+        uint64_t responsive;
 };
 
 /* An input for cluster_step(). In the comments below, a name in capitals is an event type (CLUSTER_EV_*) that
  * uses the field. */
 struct cluster_event {
-        enum cluster_event_kind kind;
+        enum cluster_event_type type;
         instant now; /* read from the clock after the reported event happened (rule 19) */
         const struct message *message;
         uint8_t from; /* COPY */
@@ -311,36 +311,36 @@ struct cluster_event {
         uint32_t serial;
         uint8_t error; /* UNSAVED: errno */
         uint8_t group; /* index into settings.group */
-        /* If the event concerns a lock, this is text_id() of the lock's name, including LOCK_MARK, and
+        /* If the event concerns a lock, this is text_hash() of the lock's name, including LOCK_NAME_PREFIX, and
          * `group` is ignored. Otherwise 0. */
         uint32_t lock;
         struct epoch epoch;
-        bool yes;    /* FIT, FENCED, ARBITER (weak), and others as described above */
-        bool unable; /* FIT without `yes`: a carrier, an interface or the node's own address is missing */
-        bool files;  /* FIT without `yes`: the node lacks files that it needs first */
+        bool yes;       /* FIT, FENCED, ARBITER (weak), and others as described above */
+        bool not_ready; /* FIT without `yes`: a carrier, an interface or the node's own address is missing */
+        bool files_missing; /* FIT without `yes`: the node lacks files that it needs first */
         /* ARBITER: the time of the request, read from the clock before any part of the request was sent
          * (rules 21 and 24). */
-        instant asked;
+        instant requested_at;
         /* ARBITER (strong): the reply, or NULL if none arrived, in which case `text` gives the reason. */
-        const struct arbiter_answer *arbiter;
-        struct order order;
-        uint8_t node;            /* FENCED */
-        uint16_t penalty;        /* PENALTY */
-        span wait;               /* WATCHDOG */
-        enum copy_state copy;    /* COPY_STATE */
-        uint64_t position;       /* COPY_STATE; 0: unknown */
-        struct copies_seen seen; /* COPIES */
-        const char *text;        /* explanation for operators; may be NULL */
+        const struct arbiter_reply *arbiter;
+        struct cluster_command command;
+        uint8_t node;                          /* FENCED */
+        uint16_t penalty;                      /* PENALTY */
+        span wait;                             /* WATCHDOG */
+        enum replica_data_state replica_state; /* COPY_STATE */
+        uint64_t position;                     /* COPY_STATE; 0: unknown */
+        struct primary_report primary_report;  /* COPIES */
+        const char *text;                      /* explanation for operators; may be NULL */
 };
 
-enum cluster_action_kind {
+enum cluster_action_type {
         ACTION_WARM,
         ACTION_START,
         ACTION_STOP,
         ACTION_ADOPT,
         ACTION_ANNOUNCE,
-        ACTION_ASK,         /* probe whether another host uses the group's addresses, ahead of a failover */
-        ACTION_ASK_NO_MORE, /* cancel ACTION_ASK, because the owner is responding again */
+        ACTION_PROBE_ADDRESSES, /* probe whether another host uses the group's addresses, ahead of a failover */
+        ACTION_CANCEL_PROBE,    /* cancel ACTION_PROBE_ADDRESSES, because the owner is responding again */
         /* Prepare this node as the target of a live migration: mark the group as held, and check that the
          * resource could run here. `node` is the source. */
         ACTION_MIGRATE_PREPARE,
@@ -356,96 +356,96 @@ enum cluster_action_kind {
 };
 
 struct cluster_action {
-        enum cluster_action_kind kind;
+        enum cluster_action_type type;
         uint8_t group;
         uint8_t node;  /* FENCE, MIGRATE_* */
         uint32_t lock; /* the lock's ID if the group is a lock; otherwise 0 */
         struct epoch epoch;
         bool probe;  /* START: the old owner has not confirmed its stop, so probe the addresses first */
         bool parked; /* START: resume the group, which was frozen under an earlier epoch (rule 43) */
-        bool early; /* STOP: remove the addresses and report the release before stopping the rest (rule 45) */
+        bool release_early; /* STOP: remove the addresses and report the release before stopping the rest (rule 45) */
 };
 
 /* The types of logged events. Each type has a stable name that scripts may rely on. */
-enum note_kind {
-        NOTE_TRACE, /* log only */
-        NOTE_NODE_UP,
-        NOTE_NODE_DOWN,
-        NOTE_LINK,
-        NOTE_LEADER,
-        NOTE_QUORUM_LOST,
-        NOTE_QUORUM,
-        NOTE_LEASE_LOST,
-        NOTE_GROUP_MOVED,
-        NOTE_GROUP_STARTED,
-        NOTE_GROUP_STOPPED,
-        NOTE_GROUP_FAILED,
-        NOTE_GROUP_BLOCKED,
-        NOTE_SPLIT,
-        NOTE_PAUSED,
-        NOTE_ORDER,
-        NOTE_MEMBER,
-        NOTE_CONFIG,
-        NOTE_FENCE,
-        NOTE_DISK_DOWN, /* a node cannot write its state */
-        NOTE_DISK_UP,
-        NOTE_COPIES, /* which nodes have up-to-date data for a group */
-        NOTE_TIMING, /* automatic tuning has changed `heartbeat` and `dead` */
+enum log_event_type {
+        EVENT_TRACE, /* log only */
+        EVENT_NODE_UP,
+        EVENT_NODE_DOWN,
+        EVENT_LINK,
+        EVENT_LEADER,
+        EVENT_QUORUM_LOST,
+        EVENT_QUORUM,
+        EVENT_LEASE_LOST,
+        EVENT_GROUP_MOVED,
+        EVENT_GROUP_STARTED,
+        EVENT_GROUP_STOPPED,
+        EVENT_GROUP_FAILED,
+        EVENT_GROUP_BLOCKED,
+        EVENT_SPLIT_BRAIN,
+        EVENT_PAUSED,
+        EVENT_COMMAND,
+        EVENT_MEMBER,
+        EVENT_CONFIG,
+        EVENT_FENCE,
+        EVENT_DISK_DOWN, /* a node cannot write its state */
+        EVENT_DISK_UP,
+        EVENT_REPLICATION, /* which nodes have up-to-date data for a group */
+        EVENT_TIMING,      /* automatic tuning has changed `heartbeat` and `dead` */
 };
-const char *note_kind_name(enum note_kind kind);
+const char *cluster_log_event_type_name(enum log_event_type kind);
 
-#define NOTE_TEXT 352
-struct note {
-        enum note_kind kind;
-        enum code code;
-        struct epoch epoch;         /* NOTE_GROUP_STARTED only */
-        char subject[CLUSTER_NAME]; /* node or group; may be empty */
-        char text[NOTE_TEXT];
+#define CLUSTER_TEXT_SIZE 352
+struct cluster_log_entry {
+        enum log_event_type type;
+        enum reason_code code;
+        struct epoch epoch;              /* EVENT_GROUP_STARTED only */
+        char subject[CLUSTER_NAME_SIZE]; /* node or group; may be empty */
+        char text[CLUSTER_TEXT_SIZE];
 };
 
-#define TODO_NOTES_MAX   48
-#define TODO_ACTIONS_MAX (2 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
-#define TODO_ORDERS_MAX  4
+#define CLUSTER_LOG_ENTRIES_MAX 48
+#define CLUSTER_ACTIONS_MAX     (2 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
+#define CLUSTER_COMMANDS_MAX    4
 
 /* The result of an operator's command. */
-enum order_error {
-        ORDER_DONE,
-        ORDER_NO_LEADER,    /* there is no leader, or the leader did not reply in time */
-        ORDER_UNKNOWN,      /* the leader does not know that group or node */
-        ORDER_NOT_POSSIBLE, /* for example, the node is offline or not in the group's list */
-        ORDER_BUSY,         /* too many commands are pending */
-        ORDER_ALIVE,        /* the node sends heartbeats, so it is not off */
-        ORDER_NO_DEVICE,    /* no fence device can power off that node */
-        ORDER_SELF,         /* the leader cannot fence itself */
-        ORDER_SERVED,       /* the group runs on up-to-date data, so there is no loss to accept */
-        ORDER_EARLIER,      /* a node runs an older release that does not support the command */
-        ORDER_NO_DATA,      /* that node has no data for the group */
-        ORDER_FREE,         /* no program holds that lock */
+enum command_error {
+        COMMAND_OK,
+        COMMAND_ERR_NO_LEADER,       /* there is no leader, or the leader did not reply in time */
+        COMMAND_ERR_UNKNOWN_TARGET,  /* the leader does not know that group or node */
+        COMMAND_ERR_NOT_POSSIBLE,    /* for example, the node is offline or not in the group's list */
+        COMMAND_ERR_BUSY,            /* too many commands are pending */
+        COMMAND_ERR_NODE_ALIVE,      /* the node sends heartbeats, so it is not off */
+        COMMAND_ERR_NO_FENCE_DEVICE, /* no fence device can power off that node */
+        COMMAND_ERR_SELF_FENCE,      /* the leader cannot fence itself */
+        COMMAND_ERR_NO_DATA_LOSS,    /* the group runs on up-to-date data, so there is no loss to accept */
+        COMMAND_ERR_OLD_RELEASE,     /* a node runs an older release that does not support the command */
+        COMMAND_ERR_NO_DATA,         /* that node has no data for the group */
+        COMMAND_ERR_LOCK_NOT_HELD,   /* no program holds that lock */
 };
 
-struct order_done {
+struct completed_command {
         uint32_t id;
-        enum order_error error;
+        enum command_error error;
 };
 
 /* The output of one step: what the caller must do. The top of this file gives the order. */
-struct todo {
-        uint64_t speak_to; /* bit i: a message must be sent to node i now */
-        bool save;         /* the persistent state has changed; see cluster_state_to_save() */
-        bool exit;         /* this node has left the cluster: exit after sending the messages */
+struct cluster_output {
+        uint64_t send_to; /* bit i: a message must be sent to node i now */
+        bool save;        /* the persistent state has changed; see cluster_state_to_save() */
+        bool exit;        /* this node has left the cluster: exit after sending the messages */
         /* The replicated state on disk numbers the nodes differently than the settings, or has more nodes.
          * haven-core must be restarted with settings that use this numbering. */
-        bool rearrange;
-        /* The request to send to the arbiter after shared memory has been updated; ARBITER_NOTHING: none. A
+        bool renumber;
+        /* The request to send to the arbiter after shared memory has been updated; ARBITER_NO_REQUEST: none. A
          * weak arbiter (ping, none) ignores the type of the request, and only reports whether it supports
          * this node. */
-        struct arbiter_question question;
+        struct arbiter_request arbiter_request;
         uint8_t action_count;
-        struct cluster_action action[TODO_ACTIONS_MAX];
-        uint8_t note_count;
-        struct note note[TODO_NOTES_MAX];
-        uint8_t order_count;
-        struct order_done order[TODO_ORDERS_MAX];
+        struct cluster_action action[CLUSTER_ACTIONS_MAX];
+        uint8_t log_count;
+        struct cluster_log_entry log[CLUSTER_LOG_ENTRIES_MAX];
+        uint8_t completed_count;
+        struct completed_command completed[CLUSTER_COMMANDS_MAX];
 };
 
 struct cluster; /* opaque; the caller provides cluster_size() bytes */
@@ -454,22 +454,22 @@ size_t cluster_size(void);
 /* Initializes the state machine with a copy of `settings`. Fills `todo` with the actions that the shared
  * memory state requires: adopting the groups that are running, and completing the stops that had begun. */
 void cluster_init(struct cluster *c, const struct cluster_settings *settings,
-                  const struct cluster_start *start, struct todo *todo);
+                  const struct cluster_start_params *start, struct cluster_output *todo);
 /* Processes one event, and overwrites *ret_todo with what the caller must do. */
-void cluster_step(struct cluster *c, const struct cluster_event *event, struct todo *ret_todo);
+void cluster_step(struct cluster *c, const struct cluster_event *event, struct cluster_output *ret_todo);
 
 /* Returns the latest time at which the caller must deliver CLUSTER_EV_TIME. */
 instant cluster_deadline(const struct cluster *c);
 
 /* Builds the message to node `to` and assigns its sequence number. `now` must be read from the clock just
  * before the call (rule 19). */
-void cluster_speak(struct cluster *c, instant now, uint8_t to, struct message *ret_message);
+void cluster_build_message(struct cluster *c, instant now, uint8_t to, struct message *ret_message);
 
 /* Returns the values to write to shared memory. They are valid until the next step. */
-const struct cluster_promise *cluster_promise(const struct cluster *c);
+const struct cluster_shared_state *cluster_get_shared_state(const struct cluster *c);
 
 /* Returns the state to write to disk now. When it is on disk, the caller delivers CLUSTER_EV_SAVED with
- * *ret_serial. If the write fails, the caller delivers CLUSTER_EV_UNSAVED and calls this function again
+ * *ret_serial. If the write fails, the caller delivers CLUSTER_EV_SAVE_FAILED and calls this function again
  * later. Only one write may be in progress at a time. */
 void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, uint32_t *ret_serial);
 
@@ -480,9 +480,9 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
  *  - The existing locks do not fit next to the new groups, or one of them has the ID of a new group. */
 int cluster_reconfigure(struct cluster *c, const struct cluster_settings *settings);
 /* Returns whether any part of the group with this ID (not index) may be running on this node. */
-bool cluster_holds(const struct cluster *c, uint32_t group);
+bool cluster_holds_group(const struct cluster *c, uint32_t group);
 /* Returns whether this node only keeps the frozen processes of the group with this index, for a failback. */
-bool cluster_parks(const struct cluster *c, uint8_t group);
+bool cluster_is_group_parked(const struct cluster *c, uint8_t group);
 
 /* --- Queries for `haven status` and `haven explain` --- */
 
@@ -497,61 +497,66 @@ enum group_state {
         GROUP_BLOCKED,
         GROUP_UNKNOWN /* the group might be running on a detached node */
 };
-const char *node_state_name(enum node_state s);
-const char *link_state_name(enum link_state s);
-const char *group_state_name(enum group_state s);
-const char *order_error_text(enum order_error e);
+const char *cluster_node_state_name(enum node_state s);
+const char *cluster_link_state_name(enum link_state s);
+const char *cluster_group_state_name(enum group_state s);
+const char *cluster_command_error_text(enum command_error e);
 
 /* Why a node or a group is in its state. Both members are empty if there is nothing to explain. */
 struct state_reason {
-        enum code code;
-        char text[NOTE_TEXT];
+        enum reason_code code;
+        char text[CLUSTER_TEXT_SIZE];
 };
 enum node_state cluster_node_status(const struct cluster *c, uint8_t node, instant now,
                                     struct state_reason *ret_reason);
-/* Returns the state of the group and the reason for it. Unlike cluster_group(), this function does not report
+/* Returns the state of the group and the reason for it. Unlike cluster_group_state(), this function does not report
  * a group as starting while there is no quorum. */
 enum group_state cluster_group_status(const struct cluster *c, uint8_t group, instant now,
                                       struct state_reason *ret_reason);
 /* Returns a code for whether the node can run the group, and writes the explanation to `text`. */
-enum code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t node, char *text, size_t size);
+enum reason_code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t node, char *text,
+                                     size_t size);
 /* Returns the cause of the group's last failure on this node, or "" if this haven-core has seen none. */
-const char *cluster_failure(const struct cluster *c, uint8_t group);
+const char *cluster_last_group_failure(const struct cluster *c, uint8_t group);
 
-enum node_state cluster_node(const struct cluster *c, uint8_t node, instant now, char *text, size_t size);
+enum node_state cluster_node_state(const struct cluster *c, uint8_t node, instant now, char *text,
+                                   size_t size);
 /* Returns the state of a link to `node`. *ret_silent is the time since the last message on the link, and is
  * negative if none has arrived. */
-enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link, instant now,
-                             span *ret_silent);
-enum group_state cluster_group(const struct cluster *c, uint8_t group, instant now, char *text, size_t size);
+enum link_state cluster_link_state(const struct cluster *c, uint8_t node, uint8_t link, instant now,
+                                   span *ret_silent);
+enum group_state cluster_group_state(const struct cluster *c, uint8_t group, instant now, char *text,
+                                     size_t size);
 /* Returns the state on `node` of a group that runs everywhere. */
-enum group_state cluster_group_on(const struct cluster *c, uint8_t group, uint8_t node, instant now);
+enum group_state cluster_group_state_on_node(const struct cluster *c, uint8_t group, uint8_t node,
+                                             instant now);
 /* Returns whether a group with the setting `instances` has enough instances without this idle node. */
 bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node);
 /* Returns whether a live migration may have taken the resource to another node, so that this node must not
  * restart it. */
 bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group);
 /* Returns the value of the last CLUSTER_EV_RESTARTING for the group. */
-bool cluster_restarting(const struct cluster *c, uint8_t group);
+bool cluster_is_group_restarting(const struct cluster *c, uint8_t group);
 /* The instructions for the engine of a group with replicated data on this node, whether it is the primary or
  * a replica. The caller reads them after each step, and passes the whole structure to the engine if it has
  * changed. */
-struct cluster_copies {
+struct replication_instructions {
         uint32_t revision; /* increases with every change; 0: no instructions yet */
         /* The committed synchronous set; 0: none yet. Together with `epoch` and `serial`, it forms the marker
          * that is stored with the data. */
-        uint64_t current;
+        uint64_t sync_set;
         struct epoch epoch;
         uint32_t serial;
         /* The version of the replicated state in which these instructions first applied. A replica that has
          * chosen its primary by one version ignores older versions, even if the node's state was restored
          * from a backup (K8). */
         struct version version;
-        bool mark; /* this node is in the synchronous set, and its data may receive the marker (K7) */
-        enum copies_begin begin; /* Which data the first primary starts with, if it runs on this node. */
+        bool may_mark; /* this node is in the synchronous set, and its data may receive the marker (K7) */
+        enum initial_data
+                initial_data; /* Which data the first primary starts with, if it runs on this node. */
         /* The node to replicate from. NODE_NONE: none, as is always the case while this node holds the
          * group. */
-        uint8_t follow;
+        uint8_t upstream;
         /* These two masks apply to a primary on this node. From its first write on, the primary acknowledges
          * a write only after every node in `wait` has confirmed it (K4).
          *
@@ -561,92 +566,93 @@ struct cluster_copies {
         uint64_t wait;
         uint64_t may_join;
         bool strict; /* without a synchronous replica, the primary acknowledges nothing (K11) */
-        /* Nodes that are configured as asynchronous replicas and are not in `current` (K9). */
+        /* Nodes that are configured as asynchronous replicas and are not in `sync_set` (K9). */
         uint64_t asynchronous;
 };
-struct cluster_copies cluster_copies(const struct cluster *c, uint8_t group);
+struct replication_instructions cluster_replication_instructions(const struct cluster *c, uint8_t group);
 /* Returns what the node last reported about its copy of the data. For this node, returns the current
  * state. */
-struct copy cluster_copy_on(const struct cluster *c, uint8_t group, uint8_t node);
+struct replica_report cluster_replica_report(const struct cluster *c, uint8_t group, uint8_t node);
 /* Returns the number of groups and locks. The configured groups have the lowest indices, and the locks
  * follow. */
 uint8_t cluster_group_count(const struct cluster *c);
-struct cluster_lock {
-        char name[CLUSTER_NAME]; /* without LOCK_MARK */
-        uint8_t owner;           /* NODE_NONE: none */
+struct cluster_lock_info {
+        char name[CLUSTER_NAME_SIZE]; /* without LOCK_NAME_PREFIX */
+        uint8_t owner;                /* NODE_NONE: none */
         bool held; /* the owner holds or is releasing the lock; false: it has not acquired it yet */
         struct epoch epoch;
         uint64_t waiting; /* bit i: a program on node i requests the lock */
 };
 /* Describes the lock with index `group`. Returns false if that is not a lock, or if the lock is not in the
  * replicated state yet. */
-bool cluster_lock(const struct cluster *c, uint8_t group, struct cluster_lock *ret_lock);
-/* Returns true, with the reason in `text`, if a lock with this name (including LOCK_MARK) cannot be granted
+bool cluster_get_lock_info(const struct cluster *c, uint8_t group, struct cluster_lock_info *ret_lock);
+/* Returns true, with the reason in `text`, if a lock with this name (including LOCK_NAME_PREFIX) cannot be granted
  * now. */
-bool cluster_lock_refused(const struct cluster *c, const char *name, char *text, size_t size);
+bool cluster_is_lock_refused(const struct cluster *c, const char *name, char *text, size_t size);
 struct timing cluster_timing(const struct cluster *c); /* in effect; may differ from the settings */
 /* The measurements on which the automatic tuning of `dead` is based. */
-struct cluster_pace {
-        bool chosen; /* false: the timing is not tuned, and the other fields are meaningless */
-        span least;
-        span needs;   /* the shortest `dead` that the measured delays and restart times allow */
-        span without; /* the same as `needs`, if the worst source of delay were removed */
-        uint8_t at;   /* the node that measured the worst delay */
-        struct pace_view worst;
+struct cluster_tuning_status {
+        bool active; /* false: the timing is not tuned, and the other fields are meaningless */
+        span min_dead;
+        span required_dead;      /* the shortest `dead` that the measured delays and restart times allow */
+        span dead_without_worst; /* the same as `required_dead`, if the worst source of delay were removed */
+        uint8_t measured_by;     /* the node that measured the worst delay */
+        struct delay_summary worst;
 };
-struct cluster_pace cluster_pace(const struct cluster *c);
+struct cluster_tuning_status cluster_get_tuning_status(const struct cluster *c);
 const struct document *cluster_document(const struct cluster *c);
-struct version cluster_committed(const struct cluster *c); /* the newest version known to be committed */
-uint8_t cluster_leader(const struct cluster *c);           /* NODE_NONE: no leader is known */
+struct version cluster_committed_version(
+        const struct cluster *c);                /* the newest version known to be committed */
+uint8_t cluster_leader(const struct cluster *c); /* NODE_NONE: no leader is known */
 uint32_t cluster_term(const struct cluster *c);
 bool cluster_has_lease(const struct cluster *c, instant now);
 struct incarnation cluster_incarnation(const struct cluster *c, uint8_t node);
 /* What the fence arbiter needs to know about the peer. */
-struct cluster_sight {
-        bool met;            /* a message from the peer has arrived since this node's supervisor started */
+struct peer_liveness {
+        bool ever_heard;     /* a message from the peer has arrived since this node's supervisor started */
         instant heard;       /* when this haven-core last received a message from it; LONG_AGO: never */
         instant silent_from; /* start of the peer's silence, not counting pauses of this node */
         /* The peer has left the cluster cleanly, or reports that its state is invalid or cannot be written.
          * It can neither vote nor be elected, so the arbiter treats it as if it were off. */
-        bool voteless;
+        bool cannot_vote;
 };
-struct cluster_sight cluster_sight(const struct cluster *c, uint8_t node);
+struct peer_liveness cluster_get_peer_liveness(const struct cluster *c, uint8_t node);
 enum fence_state { FENCE_NONE, FENCE_RUNNING, FENCE_OFF /* confirmed off, and not back yet */ };
-enum fence_state cluster_fence(const struct cluster *c, uint8_t node);
+enum fence_state cluster_fence_state(const struct cluster *c, uint8_t node);
 /* Returns the time after the end of the node's lease within which its watchdog resets it, as recorded in the
  * replicated state. Returns 0 if the node's watchdog is not armed. */
-span cluster_watchdog(const struct cluster *c, uint8_t node);
+span cluster_watchdog_timeout(const struct cluster *c, uint8_t node);
 bool cluster_config_differs(const struct cluster *c, uint8_t node);
 /* Returns the type of arbiter that has a vote now. It is CLUSTER_ARBITER_ABSENT while the number of voters is
  * odd. */
-enum cluster_arbiter cluster_arbiter(const struct cluster *c);
+enum cluster_arbiter_type cluster_get_arbiter_type(const struct cluster *c);
 /* Returns whether the node is a voter in the newest replicated state. */
-bool cluster_votes(const struct cluster *c, uint8_t node);
+bool cluster_is_voter(const struct cluster *c, uint8_t node);
 /* Describes for operators why the state file cannot be written. `error` is an errno value. */
-const char *disk_error_text(uint8_t error);
+const char *cluster_disk_error_text(uint8_t error);
 /* Returns the remedy for the errno value `error`, worded to complete the sentence "it cannot vote until
  * ...". */
-const char *disk_error_remedy(uint8_t error);
+const char *cluster_disk_error_remedy(uint8_t error);
 /* How many more failures the quorum can tolerate, as seen from this node. */
-struct survival {
-        uint8_t votes;   /* votes of nodes and of the arbiter that are available now */
-        uint8_t answers; /* `votes`, plus nodes that cannot write their state but can still renew leases */
-        uint8_t needed;  /* votes required for a quorum */
-        bool arbiter_strong;           /* a strong arbiter is in use */
-        bool arbiter_present;          /* the strong arbiter's vote is available */
-        bool arbiter_lost;             /* the strong arbiter has lost its state */
-        bool arbiter_older;            /* the strong arbiter's state was restored from an old copy */
-        instant arbiter_answered;      /* time of the strong arbiter's last reply; LONG_AGO: none yet */
-        const char *forgetful;         /* a node that cannot write its state; NULL: all can */
-        uint8_t disk_error;            /* the errno value of that node's write error */
-        char absent[3 * CLUSTER_NAME]; /* names of the first voters that are offline */
+struct quorum_status {
+        uint8_t votes;       /* votes of nodes and of the arbiter that are available now */
+        uint8_t lease_votes; /* `votes`, plus nodes that cannot write their state but can still renew leases */
+        uint8_t needed;      /* votes required for a quorum */
+        bool arbiter_strong;         /* a strong arbiter is in use */
+        bool arbiter_present;        /* the strong arbiter's vote is available */
+        bool arbiter_lost;           /* the strong arbiter has lost its state */
+        bool arbiter_outdated;       /* the strong arbiter's state was restored from an old copy */
+        instant arbiter_answered;    /* time of the strong arbiter's last reply; LONG_AGO: none yet */
+        const char *unwritable_node; /* a node that cannot write its state; NULL: all can */
+        uint8_t disk_error;          /* the errno value of that node's write error */
+        char offline_names[3 * CLUSTER_NAME_SIZE]; /* names of the first voters that are offline */
 };
-struct survival cluster_survival(const struct cluster *c, instant now);
-enum code survival_code(const struct survival *s);
+struct quorum_status cluster_quorum_status(const struct cluster *c, instant now);
+enum reason_code quorum_status_code(const struct quorum_status *s);
 /* Returns the code for the reason why a strong arbiter cannot vote. Returns CODE_NONE if it can vote, or if
  * no strong arbiter is in use. */
-enum code survival_arbiter_code(const struct survival *s);
+enum reason_code quorum_status_arbiter_code(const struct quorum_status *s);
 /* Describes how many more failures the quorum tolerates. */
-void survival_text(const struct survival *s, char *text, size_t size);
+void quorum_status_text(const struct quorum_status *s, char *text, size_t size);
 /* Writes the output of `haven explain`: where the group should run and why, node by node. */
 void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *text, size_t size);

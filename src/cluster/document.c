@@ -25,49 +25,49 @@
  * releases keep an unknown field in place and pass it on (docs/rules.md, rule 27). A known field must have
  * exactly the content that is listed below. If ignoring a field would be unsafe, it is written only after the
  * document's feature level has reached that of the release that introduced it. */
-#define FORMAT 1
+#define FORMAT_VERSION 1
 
 enum document_field {
-        DOCUMENT_MAINTENANCE = 1, /* left */
-        DOCUMENT_NODES,           /* node, node, ... */
-        DOCUMENT_GROUPS,          /* group, group, ... */
-        DOCUMENT_TIMING,          /* heartbeat u64, dead u64, lease_dead u64, microseconds */
-        DOCUMENT_VOTERS,          /* voters u64, before u64 */
-        DOCUMENT_SELDOM, /* as DOCUMENT_TIMING, for timing that needs retransmission; see is_seldom() */
-        DOCUMENT_PACES,  /* no content */
-        DOCUMENT_FIELDS
+        DOCUMENT_FIELD_MAINTENANCE = 1, /* left */
+        DOCUMENT_FIELD_NODES,           /* node, node, ... */
+        DOCUMENT_FIELD_GROUPS,          /* group, group, ... */
+        DOCUMENT_FIELD_TIMING,          /* heartbeat u64, dead u64, lease_dead u64, microseconds */
+        DOCUMENT_FIELD_VOTERS,          /* voters u64, before u64 */
+        DOCUMENT_FIELD_RETRANSMIT_TIMING, /* as DOCUMENT_FIELD_TIMING, for timing that needs retransmission; see needs_retransmission() */
+        DOCUMENT_FIELD_AUTO_TUNING, /* no content */
+        DOCUMENT_FIELD_COUNT
 };
 
 enum node_field {
-        NODE_IN_STANDBY = 1, /* left */
-        NODE_WATCHDOG,       /* watchdog u64, microseconds */
-        NODE_FENCING,        /* no content */
-        NODE_FENCED,         /* fenced u64 */
-        NODE_NAME,           /* name u32 */
-        NODE_MAINTENANCE,    /* left; from level 4 on */
-        NODE_DETACHED,       /* no content; from level 6 on */
-        NODE_FIELDS
+        NODE_FIELD_STANDBY = 1, /* left */
+        NODE_FIELD_WATCHDOG,    /* watchdog u64, microseconds */
+        NODE_FIELD_FENCING,     /* no content */
+        NODE_FIELD_FENCED,      /* fenced u64 */
+        NODE_FIELD_NAME,        /* name u32 */
+        NODE_FIELD_MAINTENANCE, /* left; from level 4 on */
+        NODE_FIELD_DETACHED,    /* no content; from level 6 on */
+        NODE_FIELD_COUNT
 };
 
 enum group_field {
-        GROUP_OFF = 1,     /* no content */
-        GROUP_FROM,        /* from u8, from_epoch */
-        GROUP_WANTED,      /* wanted u8 */
-        GROUP_FAILED,      /* failed u64 */
-        GROUP_DEBTS,       /* node u8, boot u64, epoch; repeated for each debt */
-        GROUP_SPREAD,      /* spread u8, not GROUP_ON_ONE */
-        GROUP_COPIES,      /* current u64, serial u32, begin u8, not all 0; from level 2 on */
-        GROUP_LOCK,        /* the lock's name, 2 to 31 bytes; from level 3 on */
-        GROUP_MAINTENANCE, /* left, resource u32; from level 4 on */
-        GROUP_MIGRATION,   /* source u8, target u8, source_epoch, epoch; from level 5 on */
-        GROUP_FIELDS
+        GROUP_FIELD_DISABLED = 1,      /* no content */
+        GROUP_FIELD_FROM,              /* from u8, from_epoch */
+        GROUP_FIELD_MOVE_TARGET,       /* wanted u8 */
+        GROUP_FIELD_FAILED,            /* failed u64 */
+        GROUP_FIELD_UNCONFIRMED_STOPS, /* node u8, boot u64, epoch; repeated for each debt */
+        GROUP_FIELD_RUN_MODE,          /* spread u8, not GROUP_SINGLE_OWNER */
+        GROUP_FIELD_SYNC_SET,          /* current u64, serial u32, begin u8, not all 0; from level 2 on */
+        GROUP_FIELD_LOCK,              /* the lock's name, 2 to 31 bytes; from level 3 on */
+        GROUP_FIELD_MAINTENANCE,       /* left, resource u32; from level 4 on */
+        GROUP_FIELD_MIGRATION,         /* source u8, target u8, source_epoch, epoch; from level 5 on */
+        GROUP_FIELD_COUNT
 };
 
 void document_copy(struct document *to, const struct document *from)
 {
         memcpy(to, from, offsetof(struct document, group) + from->group_count * sizeof(from->group[0]));
-        to->kept_bytes = from->kept_bytes;
-        memcpy(to->kept, from->kept, from->kept_bytes);
+        to->unknown_size = from->unknown_size;
+        memcpy(to->unknown_fields, from->unknown_fields, from->unknown_size);
 }
 
 int version_compare(struct version a, struct version b)
@@ -86,7 +86,7 @@ int epoch_compare(struct epoch a, struct epoch b)
         return a.n == b.n ? 0 : a.n < b.n ? -1 : 1;
 }
 
-const struct assignment *document_group_const(const struct document *d, uint32_t group)
+const struct assignment *document_find_group_const(const struct document *d, uint32_t group)
 {
         for (size_t i = 0; i < d->group_count; i++)
                 if (d->group[i].group == group)
@@ -94,47 +94,48 @@ const struct assignment *document_group_const(const struct document *d, uint32_t
         return NULL;
 }
 
-const struct assignment *document_group_at(const struct document *d, uint32_t group, size_t place)
+const struct assignment *document_find_group_hinted(const struct document *d, uint32_t group, size_t place)
 {
         if (place < d->group_count && d->group[place].group == group)
                 return &d->group[place];
-        return document_group_const(d, group);
+        return document_find_group_const(d, group);
 }
 
-struct assignment *document_group(struct document *d, uint32_t group)
+struct assignment *document_find_group(struct document *d, uint32_t group)
 {
-        return (struct assignment *)document_group_const(d, group);
+        return (struct assignment *)document_find_group_const(d, group);
 }
 
 struct assignment *document_add_group(struct document *d, uint32_t group)
 {
-        struct assignment *a = document_group(d, group);
+        struct assignment *a = document_find_group(d, group);
 
         if (a || d->group_count == DOCUMENT_GROUPS_MAX)
                 return a;
         a = &d->group[d->group_count++];
-        *a = (struct assignment){.group = group, .owner = NODE_NONE, .from = NODE_NONE, .wanted = NODE_NONE};
+        *a = (struct assignment){
+                .group = group, .owner = NODE_NONE, .from = NODE_NONE, .move_target = NODE_NONE};
         return a;
 }
 
 /* `kept` holds the fields that this release does not know. Each entry consists of place u8, id u32 (the
  * group's ID or the node's index), and a part with the fields as they were received. */
-enum kept_place { KEPT_DOCUMENT, KEPT_NODE, KEPT_GROUP };
+enum field_scope { FIELD_SCOPE_DOCUMENT, FIELD_SCOPE_NODE, FIELD_SCOPE_GROUP };
 
 /* Finds an entry of `kept`, and returns its content, its start and its end. If there is no such entry, the
  * content is empty and both pointers are the end of `kept`. */
-static void kept_find(const struct document *d, enum kept_place place, uint32_t id,
-                      struct reader *ret_content, const uint8_t **ret_at, const uint8_t **ret_next)
+static void find_unknown_fields(const struct document *d, enum field_scope place, uint32_t id,
+                                struct reader *ret_content, const uint8_t **ret_at, const uint8_t **ret_next)
 {
         struct reader r;
 
-        reader_init(&r, d->kept, d->kept_bytes);
-        while (reader_left(&r) > 0) {
+        reader_init(&r, d->unknown_fields, d->unknown_size);
+        while (reader_remaining(&r) > 0) {
                 *ret_at = r.at;
-                uint8_t its_place = get_u8(&r);
-                uint32_t its_id = get_u32(&r);
-                get_part(&r, ret_content);
-                assert(!r.failed); /* Only keep_rest() writes these entries. */
+                uint8_t its_place = reader_get_u8(&r);
+                uint32_t its_id = reader_get_u32(&r);
+                reader_get_part(&r, ret_content);
+                assert(!r.failed); /* Only save_unknown_fields() writes these entries. */
                 *ret_next = r.at;
                 if (its_place == place && its_id == id)
                         return;
@@ -143,250 +144,252 @@ static void kept_find(const struct document *d, enum kept_place place, uint32_t 
         reader_init(ret_content, r.end, 0);
 }
 
-static void kept_drop(struct document *d, enum kept_place place, uint32_t id)
+static void drop_unknown_fields(struct document *d, enum field_scope place, uint32_t id)
 {
         const uint8_t *at, *next;
         struct reader content;
 
-        kept_find(d, place, id, &content, &at, &next);
-        memmove(d->kept + (at - d->kept), next, (size_t)(d->kept + d->kept_bytes - next));
-        d->kept_bytes = (uint16_t)(d->kept_bytes - (next - at));
+        find_unknown_fields(d, place, id, &content, &at, &next);
+        memmove(d->unknown_fields + (at - d->unknown_fields), next,
+                (size_t)(d->unknown_fields + d->unknown_size - next));
+        d->unknown_size = (uint16_t)(d->unknown_size - (next - at));
 }
 
 void document_remove_group(struct document *d, struct assignment *a)
 {
-        kept_drop(d, KEPT_GROUP, a->group);
+        drop_unknown_fields(d, FIELD_SCOPE_GROUP, a->group);
         *a = d->group[--d->group_count];
 }
 
 /* --- Encoding --- */
 
-static void put_kept(struct writer *w, const struct document *d, enum kept_place place, uint32_t id)
+static void put_unknown_fields(struct state_writer *w, const struct document *d, enum field_scope place,
+                               uint32_t id)
 {
         const uint8_t *at, *next;
         struct reader content;
 
-        kept_find(d, place, id, &content, &at, &next);
-        put_bytes(w, content.at, reader_left(&content));
+        find_unknown_fields(d, place, id, &content, &at, &next);
+        writer_put_bytes(w, content.at, reader_remaining(&content));
 }
 
-static void put_epoch(struct writer *w, struct epoch e)
+static void put_epoch(struct state_writer *w, struct epoch e)
 {
-        put_u32(w, e.term);
-        put_u32(w, e.n);
+        writer_put_u32(w, e.term);
+        writer_put_u32(w, e.n);
 }
 
-static void put_left(struct writer *w, uint8_t tag, span left)
+static void put_duration_field(struct state_writer *w, uint8_t tag, span left)
 {
-        uint8_t *content = field_begin(w, tag);
+        uint8_t *content = writer_begin_field(w, tag);
 
         assert(left.us >= 0);
-        put_u64(w, (uint64_t)left.us);
-        part_end(w, content);
+        writer_put_u64(w, (uint64_t)left.us);
+        writer_end_part(w, content);
 }
 
-static void put_from(struct writer *w, const struct assignment *a)
+static void put_previous_owner(struct state_writer *w, const struct assignment *a)
 {
-        uint8_t *content = field_begin(w, GROUP_FROM);
+        uint8_t *content = writer_begin_field(w, GROUP_FIELD_FROM);
 
-        put_u8(w, a->from);
+        writer_put_u8(w, a->from);
         put_epoch(w, a->from_epoch);
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_debts(struct writer *w, const struct assignment *a)
+static void put_unconfirmed_stops(struct state_writer *w, const struct assignment *a)
 {
-        uint8_t *content = field_begin(w, GROUP_DEBTS);
+        uint8_t *content = writer_begin_field(w, GROUP_FIELD_UNCONFIRMED_STOPS);
 
-        assert(a->debt_count <= DOCUMENT_DEBTS_MAX);
-        for (size_t i = 0; i < a->debt_count; i++) {
-                put_u8(w, a->debt[i].node);
-                put_u64(w, a->debt[i].boot);
-                put_epoch(w, a->debt[i].epoch);
+        assert(a->unconfirmed_count <= UNCONFIRMED_STOPS_MAX);
+        for (size_t i = 0; i < a->unconfirmed_count; i++) {
+                writer_put_u8(w, a->unconfirmed[i].node);
+                writer_put_u64(w, a->unconfirmed[i].boot);
+                put_epoch(w, a->unconfirmed[i].epoch);
         }
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_group_fields(struct writer *w, const struct assignment *a)
+static void put_group_fields(struct state_writer *w, const struct assignment *a)
 {
         uint8_t *content;
 
         if (a->admin == GROUP_DISABLED)
-                part_end(w, field_begin(w, GROUP_OFF));
+                writer_end_part(w, writer_begin_field(w, GROUP_FIELD_DISABLED));
         if (a->from != NODE_NONE)
-                put_from(w, a);
-        if (a->wanted != NODE_NONE) {
-                content = field_begin(w, GROUP_WANTED);
-                put_u8(w, a->wanted);
-                part_end(w, content);
+                put_previous_owner(w, a);
+        if (a->move_target != NODE_NONE) {
+                content = writer_begin_field(w, GROUP_FIELD_MOVE_TARGET);
+                writer_put_u8(w, a->move_target);
+                writer_end_part(w, content);
         }
         if (a->failed) {
-                content = field_begin(w, GROUP_FAILED);
-                put_u64(w, a->failed);
-                part_end(w, content);
+                content = writer_begin_field(w, GROUP_FIELD_FAILED);
+                writer_put_u64(w, a->failed);
+                writer_end_part(w, content);
         }
-        if (a->debt_count)
-                put_debts(w, a);
-        if (a->spread != GROUP_ON_ONE) {
-                content = field_begin(w, GROUP_SPREAD);
-                put_u8(w, (uint8_t)a->spread);
-                part_end(w, content);
+        if (a->unconfirmed_count)
+                put_unconfirmed_stops(w, a);
+        if (a->run_mode != GROUP_SINGLE_OWNER) {
+                content = writer_begin_field(w, GROUP_FIELD_RUN_MODE);
+                writer_put_u8(w, (uint8_t)a->run_mode);
+                writer_end_part(w, content);
         }
-        if (a->current || a->serial) {
-                content = field_begin(w, GROUP_COPIES);
-                put_u64(w, a->current);
-                put_u32(w, a->serial);
-                put_u8(w, (uint8_t)a->begin);
-                part_end(w, content);
+        if (a->sync_set || a->serial) {
+                content = writer_begin_field(w, GROUP_FIELD_SYNC_SET);
+                writer_put_u64(w, a->sync_set);
+                writer_put_u32(w, a->serial);
+                writer_put_u8(w, (uint8_t)a->initial_data);
+                writer_end_part(w, content);
         }
         if (a->lock[0]) {
-                content = field_begin(w, GROUP_LOCK);
-                put_bytes(w, a->lock, strlen(a->lock));
-                part_end(w, content);
+                content = writer_begin_field(w, GROUP_FIELD_LOCK);
+                writer_put_bytes(w, a->lock, strlen(a->lock));
+                writer_end_part(w, content);
         }
         if (a->maintenance.on) {
-                content = field_begin(w, GROUP_MAINTENANCE);
-                put_u64(w, (uint64_t)a->maintenance.left.us);
-                put_u32(w, a->maintenance.resource);
-                part_end(w, content);
+                content = writer_begin_field(w, GROUP_FIELD_MAINTENANCE);
+                writer_put_u64(w, (uint64_t)a->maintenance.remaining.us);
+                writer_put_u32(w, a->maintenance.resource);
+                writer_end_part(w, content);
         }
-        if (!epoch_none(a->migration.epoch)) {
-                content = field_begin(w, GROUP_MIGRATION);
-                put_u8(w, a->migration.source);
-                put_u8(w, a->migration.target);
+        if (!epoch_is_none(a->migration.epoch)) {
+                content = writer_begin_field(w, GROUP_FIELD_MIGRATION);
+                writer_put_u8(w, a->migration.source);
+                writer_put_u8(w, a->migration.target);
                 put_epoch(w, a->migration.source_epoch);
                 put_epoch(w, a->migration.epoch);
-                part_end(w, content);
+                writer_end_part(w, content);
         }
 }
 
-static void put_groups(struct writer *w, const struct document *d)
+static void put_groups(struct state_writer *w, const struct document *d)
 {
-        uint8_t *groups = field_begin(w, DOCUMENT_GROUPS);
+        uint8_t *groups = writer_begin_field(w, DOCUMENT_FIELD_GROUPS);
 
         for (size_t i = 0; i < d->group_count; i++) {
                 const struct assignment *a = &d->group[i];
-                uint8_t *group = part_begin(w);
-                put_u32(w, a->group);
-                put_u8(w, a->owner);
-                put_u64(w, a->owner_boot);
+                uint8_t *group = writer_begin_part(w);
+                writer_put_u32(w, a->group);
+                writer_put_u8(w, a->owner);
+                writer_put_u64(w, a->owner_boot);
                 put_epoch(w, a->epoch);
                 put_group_fields(w, a);
-                put_kept(w, d, KEPT_GROUP, a->group);
-                part_end(w, group);
+                put_unknown_fields(w, d, FIELD_SCOPE_GROUP, a->group);
+                writer_end_part(w, group);
         }
-        part_end(w, groups);
+        writer_end_part(w, groups);
 }
 
-static void put_node_fields(struct writer *w, const struct member *m)
+static void put_node_fields(struct state_writer *w, const struct member *m)
 {
         if (m->standby)
-                put_left(w, NODE_IN_STANDBY, m->standby_left);
+                put_duration_field(w, NODE_FIELD_STANDBY, m->standby_left);
         if (m->watchdog.us)
-                put_left(w, NODE_WATCHDOG, m->watchdog);
+                put_duration_field(w, NODE_FIELD_WATCHDOG, m->watchdog);
         if (m->fencing)
-                part_end(w, field_begin(w, NODE_FENCING));
+                writer_end_part(w, writer_begin_field(w, NODE_FIELD_FENCING));
         if (m->fenced) {
-                uint8_t *content = field_begin(w, NODE_FENCED);
-                put_u64(w, m->fenced);
-                part_end(w, content);
+                uint8_t *content = writer_begin_field(w, NODE_FIELD_FENCED);
+                writer_put_u64(w, m->fenced);
+                writer_end_part(w, content);
         }
         if (m->name) {
-                uint8_t *content = field_begin(w, NODE_NAME);
-                put_u32(w, m->name);
-                part_end(w, content);
+                uint8_t *content = writer_begin_field(w, NODE_FIELD_NAME);
+                writer_put_u32(w, m->name);
+                writer_end_part(w, content);
         }
         if (m->maintenance.on)
-                put_left(w, NODE_MAINTENANCE, m->maintenance.left);
+                put_duration_field(w, NODE_FIELD_MAINTENANCE, m->maintenance.remaining);
         if (m->detached)
-                part_end(w, field_begin(w, NODE_DETACHED));
+                writer_end_part(w, writer_begin_field(w, NODE_FIELD_DETACHED));
 }
 
-static void put_nodes(struct writer *w, const struct document *d)
+static void put_nodes(struct state_writer *w, const struct document *d)
 {
-        uint8_t *nodes = field_begin(w, DOCUMENT_NODES);
+        uint8_t *nodes = writer_begin_field(w, DOCUMENT_FIELD_NODES);
 
         for (size_t i = 0; i < d->member_count; i++) {
-                uint8_t *node = part_begin(w);
-                put_u64(w, d->member[i].boot);
+                uint8_t *node = writer_begin_part(w);
+                writer_put_u64(w, d->member[i].boot);
                 put_node_fields(w, &d->member[i]);
-                put_kept(w, d, KEPT_NODE, (uint32_t)i);
-                part_end(w, node);
+                put_unknown_fields(w, d, FIELD_SCOPE_NODE, (uint32_t)i);
+                writer_end_part(w, node);
         }
-        part_end(w, nodes);
+        writer_end_part(w, nodes);
 }
 
 /* Returns whether heartbeats are so infrequent that lost messages must be retransmitted (timing/timing.h). Older
- * releases cannot retransmit, so DOCUMENT_TIMING then gives them a shorter interval, and DOCUMENT_SELDOM has
+ * releases cannot retransmit, so DOCUMENT_FIELD_TIMING then gives them a shorter interval, and DOCUMENT_FIELD_RETRANSMIT_TIMING has
  * the real one. */
-static bool is_seldom(const struct document_timing *t)
+static bool needs_retransmission(const struct document_timing *t)
 {
-        struct timing derived = timing_between(t->heartbeat, t->dead, t->lease_dead);
+        struct timing derived = timing_derive_transitional(t->heartbeat, t->dead, t->lease_dead);
 
-        return timing_asks(&derived);
+        return timing_uses_retransmission(&derived);
 }
 
-static void put_timing_as(struct writer *w, enum document_field tag, span heartbeat,
-                          const struct document_timing *t)
+static void put_timing_field(struct state_writer *w, enum document_field tag, span heartbeat,
+                             const struct document_timing *t)
 {
-        uint8_t *content = field_begin(w, tag);
+        uint8_t *content = writer_begin_field(w, tag);
 
-        put_u64(w, (uint64_t)heartbeat.us);
-        put_u64(w, (uint64_t)t->dead.us);
-        put_u64(w, (uint64_t)t->lease_dead.us);
-        part_end(w, content);
+        writer_put_u64(w, (uint64_t)heartbeat.us);
+        writer_put_u64(w, (uint64_t)t->dead.us);
+        writer_put_u64(w, (uint64_t)t->lease_dead.us);
+        writer_end_part(w, content);
 }
 
-span document_heartbeat_before(const struct document_timing *t)
+span document_legacy_heartbeat(const struct document_timing *t)
 {
-        return is_seldom(t) ? span_us(t->lease_dead.us / 5) : t->heartbeat;
+        return needs_retransmission(t) ? span_us(t->lease_dead.us / 5) : t->heartbeat;
 }
 
-static void put_voters(struct writer *w, const struct document *d)
+static void put_voters(struct state_writer *w, const struct document *d)
 {
-        uint8_t *content = field_begin(w, DOCUMENT_VOTERS);
+        uint8_t *content = writer_begin_field(w, DOCUMENT_FIELD_VOTERS);
 
-        put_u64(w, d->voters);
-        put_u64(w, d->before);
-        part_end(w, content);
+        writer_put_u64(w, d->voters);
+        writer_put_u64(w, d->old_voters);
+        writer_end_part(w, content);
 }
 
-static void put_document_fields(struct writer *w, const struct document *d)
+static void put_document_fields(struct state_writer *w, const struct document *d)
 {
         if (d->maintenance)
-                put_left(w, DOCUMENT_MAINTENANCE, d->maintenance_left);
+                put_duration_field(w, DOCUMENT_FIELD_MAINTENANCE, d->maintenance_left);
         if (d->member_count)
                 put_nodes(w, d);
         if (d->group_count)
                 put_groups(w, d);
         if (d->timing.heartbeat.us)
-                put_timing_as(w, DOCUMENT_TIMING, document_heartbeat_before(&d->timing), &d->timing);
+                put_timing_field(w, DOCUMENT_FIELD_TIMING, document_legacy_heartbeat(&d->timing), &d->timing);
         if (d->voters)
                 put_voters(w, d);
-        if (d->timing.heartbeat.us && is_seldom(&d->timing))
-                put_timing_as(w, DOCUMENT_SELDOM, d->timing.heartbeat, &d->timing);
-        if (d->paces)
-                part_end(w, field_begin(w, DOCUMENT_PACES));
+        if (d->timing.heartbeat.us && needs_retransmission(&d->timing))
+                put_timing_field(w, DOCUMENT_FIELD_RETRANSMIT_TIMING, d->timing.heartbeat, &d->timing);
+        if (d->auto_tuning)
+                writer_end_part(w, writer_begin_field(w, DOCUMENT_FIELD_AUTO_TUNING));
 }
 
 int document_encode(const struct document *d, uint8_t *bytes, size_t size)
 {
-        struct writer w;
+        struct state_writer w;
 
         assert(d->member_count <= DOCUMENT_NODES_MAX && d->group_count <= DOCUMENT_GROUPS_MAX);
         writer_init(&w, bytes, size);
-        put_u8(&w, FORMAT);
-        put_u8(&w, d->feature_level);
-        put_u32(&w, d->members);
+        writer_put_u8(&w, FORMAT_VERSION);
+        writer_put_u8(&w, d->feature_level);
+        writer_put_u32(&w, d->members);
         version_put(&w, d->version);
         put_document_fields(&w, d);
-        put_kept(&w, d, KEPT_DOCUMENT, 0);
+        put_unknown_fields(&w, d, FIELD_SCOPE_DOCUMENT, 0);
         return w.failed ? -EMSGSIZE : (int)(w.at - bytes);
 }
 
 /* --- Decoding. A value that is out of range fails the reader, as missing data does. --- */
 
-static void refuse_unless(struct reader *r, bool good)
+static void fail_unless(struct reader *r, bool good)
 {
         if (!good)
                 r->failed = true;
@@ -396,7 +399,7 @@ static struct version get_version(struct reader *r)
 {
         struct version v = version_get(r);
 
-        refuse_unless(r, v.author < DOCUMENT_NODES_MAX || v.author == NODE_NONE);
+        fail_unless(r, v.author < DOCUMENT_NODES_MAX || v.author == NODE_NONE);
         return v;
 }
 
@@ -404,32 +407,32 @@ static struct epoch get_epoch(struct reader *r)
 {
         struct epoch e;
 
-        e.term = get_u32(r);
-        e.n = get_u32(r);
+        e.term = reader_get_u32(r);
+        e.n = reader_get_u32(r);
         return e;
 }
 
 static uint8_t get_node(struct reader *r)
 {
-        uint8_t node = get_u8(r);
+        uint8_t node = reader_get_u8(r);
 
-        refuse_unless(r, node < DOCUMENT_NODES_MAX);
+        fail_unless(r, node < DOCUMENT_NODES_MAX);
         return node;
 }
 
 static uint8_t get_node_or_none(struct reader *r)
 {
-        uint8_t node = get_u8(r);
+        uint8_t node = reader_get_u8(r);
 
-        refuse_unless(r, node < DOCUMENT_NODES_MAX || node == NODE_NONE);
+        fail_unless(r, node < DOCUMENT_NODES_MAX || node == NODE_NONE);
         return node;
 }
 
-static span get_left(struct reader *r)
+static span get_duration(struct reader *r)
 {
-        uint64_t left = get_u64(r);
+        uint64_t left = reader_get_u64(r);
 
-        refuse_unless(r, left <= (uint64_t)SPAN_FOREVER.us);
+        fail_unless(r, left <= (uint64_t)SPAN_FOREVER.us);
         return span_us(r->failed ? 0 : (int64_t)left);
 }
 
@@ -437,64 +440,64 @@ static span get_left(struct reader *r)
  * error. */
 static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_content)
 {
-        if (r->failed || reader_left(r) == 0)
+        if (r->failed || reader_remaining(r) == 0)
                 return 0;
-        uint8_t tag = get_u8(r);
-        get_part(r, ret_content);
-        refuse_unless(r, tag > before);
+        uint8_t tag = reader_get_u8(r);
+        reader_get_part(r, ret_content);
+        fail_unless(r, tag > before);
         return r->failed ? 0 : tag;
 }
 
 /* Fails the reader unless the content of a known field was read exactly to its end. */
 static void close_field(struct reader *r, const struct reader *content)
 {
-        refuse_unless(r, !content->failed && reader_left(content) == 0);
+        fail_unless(r, !content->failed && reader_remaining(content) == 0);
 }
 
 /* Saves the rest of the input, starting with the first unknown field at `from`. That field, whose tag is
  * `tag`, has already been read. */
-static void keep_rest(struct document *d, enum kept_place place, uint32_t id, struct reader *r, uint8_t tag,
-                      const uint8_t *from)
+static void save_unknown_fields(struct document *d, enum field_scope place, uint32_t id, struct reader *r,
+                                uint8_t tag, const uint8_t *from)
 {
         struct reader content;
-        struct writer w;
+        struct state_writer w;
 
         while ((tag = get_field(r, tag, &content)) != 0)
                 ;
         if (r->failed)
                 return;
-        writer_init(&w, d->kept + d->kept_bytes, sizeof(d->kept) - d->kept_bytes);
-        put_u8(&w, (uint8_t)place);
-        put_u32(&w, id);
-        uint8_t *kept = part_begin(&w);
-        put_bytes(&w, from, (size_t)(r->end - from));
-        part_end(&w, kept);
-        refuse_unless(r, !w.failed);
+        writer_init(&w, d->unknown_fields + d->unknown_size, sizeof(d->unknown_fields) - d->unknown_size);
+        writer_put_u8(&w, (uint8_t)place);
+        writer_put_u32(&w, id);
+        uint8_t *kept = writer_begin_part(&w);
+        writer_put_bytes(&w, from, (size_t)(r->end - from));
+        writer_end_part(&w, kept);
+        fail_unless(r, !w.failed);
         if (!w.failed)
-                d->kept_bytes = (uint16_t)(w.at - d->kept);
+                d->unknown_size = (uint16_t)(w.at - d->unknown_fields);
 }
 
-static void get_debts(struct reader *r, struct assignment *a)
+static void get_unconfirmed_stops(struct reader *r, struct assignment *a)
 {
-        refuse_unless(r, reader_left(r) > 0);
-        while (!r->failed && reader_left(r) > 0) {
-                if (a->debt_count == DOCUMENT_DEBTS_MAX) {
+        fail_unless(r, reader_remaining(r) > 0);
+        while (!r->failed && reader_remaining(r) > 0) {
+                if (a->unconfirmed_count == UNCONFIRMED_STOPS_MAX) {
                         r->failed = true;
                         return;
                 }
-                struct debt *debt = &a->debt[a->debt_count++];
+                struct unconfirmed_stop *debt = &a->unconfirmed[a->unconfirmed_count++];
                 debt->node = get_node(r);
-                debt->boot = get_u64(r);
+                debt->boot = reader_get_u64(r);
                 debt->epoch = get_epoch(r);
         }
 }
 
-static void get_lock(struct reader *r, struct assignment *a)
+static void get_lock_name(struct reader *r, struct assignment *a)
 {
-        size_t n = reader_left(r);
-        const uint8_t *name = get_bytes(r, n);
+        size_t n = reader_remaining(r);
+        const uint8_t *name = reader_get_bytes(r, n);
 
-        refuse_unless(r, n > 1 && n < sizeof(a->lock) && name[0] == LOCK_MARK && !memchr(name, 0, n));
+        fail_unless(r, n > 1 && n < sizeof(a->lock) && name[0] == LOCK_NAME_PREFIX && !memchr(name, 0, n));
         if (!r->failed)
                 memcpy(a->lock, name, n); /* The buffer is already zeroed, which terminates the name. */
 }
@@ -502,40 +505,40 @@ static void get_lock(struct reader *r, struct assignment *a)
 static void get_group_field(enum group_field tag, struct reader *r, struct assignment *a)
 {
         switch (tag) {
-        case GROUP_OFF: a->admin = GROUP_DISABLED; break;
-        case GROUP_FROM:
+        case GROUP_FIELD_DISABLED: a->admin = GROUP_DISABLED; break;
+        case GROUP_FIELD_FROM:
                 a->from = get_node(r);
                 a->from_epoch = get_epoch(r);
                 break;
-        case GROUP_WANTED: a->wanted = get_node(r); break;
-        case GROUP_FAILED:
-                a->failed = get_u64(r);
-                refuse_unless(r, a->failed != 0);
+        case GROUP_FIELD_MOVE_TARGET: a->move_target = get_node(r); break;
+        case GROUP_FIELD_FAILED:
+                a->failed = reader_get_u64(r);
+                fail_unless(r, a->failed != 0);
                 break;
-        case GROUP_DEBTS: get_debts(r, a); break;
-        case GROUP_SPREAD:
-                a->spread = get_u8(r);
-                refuse_unless(r, a->spread != GROUP_ON_ONE && a->spread < GROUP_SPREADS);
+        case GROUP_FIELD_UNCONFIRMED_STOPS: get_unconfirmed_stops(r, a); break;
+        case GROUP_FIELD_RUN_MODE:
+                a->run_mode = reader_get_u8(r);
+                fail_unless(r, a->run_mode != GROUP_SINGLE_OWNER && a->run_mode < GROUP_RUN_MODE_COUNT);
                 break;
-        case GROUP_COPIES:
-                a->current = get_u64(r);
-                a->serial = get_u32(r);
-                a->begin = get_u8(r);
-                refuse_unless(r, (a->current || a->serial) && a->begin < COPIES_BEGINS);
+        case GROUP_FIELD_SYNC_SET:
+                a->sync_set = reader_get_u64(r);
+                a->serial = reader_get_u32(r);
+                a->initial_data = reader_get_u8(r);
+                fail_unless(r, (a->sync_set || a->serial) && a->initial_data < INITIAL_DATA_COUNT);
                 break;
-        case GROUP_LOCK: get_lock(r, a); break;
-        case GROUP_MAINTENANCE:
-                a->maintenance = (struct maintenance){.on = true, .left = get_left(r)};
-                a->maintenance.resource = get_u32(r);
+        case GROUP_FIELD_LOCK: get_lock_name(r, a); break;
+        case GROUP_FIELD_MAINTENANCE:
+                a->maintenance = (struct maintenance){.on = true, .remaining = get_duration(r)};
+                a->maintenance.resource = reader_get_u32(r);
                 break;
-        case GROUP_MIGRATION:
+        case GROUP_FIELD_MIGRATION:
                 a->migration.source = get_node(r);
                 a->migration.target = get_node(r);
                 a->migration.source_epoch = get_epoch(r);
                 a->migration.epoch = get_epoch(r);
-                refuse_unless(r, !epoch_none(a->migration.epoch));
+                fail_unless(r, !epoch_is_none(a->migration.epoch));
                 break;
-        case GROUP_FIELDS: break;
+        case GROUP_FIELD_COUNT: break;
         }
 }
 
@@ -545,46 +548,48 @@ static void get_group(struct reader *r, struct document *d)
         struct reader content;
         uint8_t tag = 0;
 
-        *a = (struct assignment){.group = get_u32(r), .from = NODE_NONE, .wanted = NODE_NONE};
+        *a = (struct assignment){.group = reader_get_u32(r), .from = NODE_NONE, .move_target = NODE_NONE};
         a->owner = get_node_or_none(r);
-        a->owner_boot = get_u64(r);
+        a->owner_boot = reader_get_u64(r);
         a->epoch = get_epoch(r);
         /* A group that is listed twice could have two owners. */
-        refuse_unless(r, !document_group_const(d, a->group));
+        fail_unless(r, !document_find_group_const(d, a->group));
         d->group_count++;
         const uint8_t *at = r->at;
-        while ((tag = get_field(r, tag, &content)) != 0 && tag < GROUP_FIELDS) {
+        while ((tag = get_field(r, tag, &content)) != 0 && tag < GROUP_FIELD_COUNT) {
                 get_group_field((enum group_field)tag, &content, a);
                 close_field(r, &content);
                 at = r->at;
         }
         if (tag)
-                keep_rest(d, KEPT_GROUP, a->group, r, tag, at);
+                save_unknown_fields(d, FIELD_SCOPE_GROUP, a->group, r, tag, at);
 }
 
 static void get_node_field(enum node_field tag, struct reader *r, struct member *m)
 {
         switch (tag) {
-        case NODE_IN_STANDBY:
+        case NODE_FIELD_STANDBY:
                 m->standby = true;
-                m->standby_left = get_left(r);
+                m->standby_left = get_duration(r);
                 break;
-        case NODE_WATCHDOG:
-                m->watchdog = get_left(r);
-                refuse_unless(r, m->watchdog.us != 0);
+        case NODE_FIELD_WATCHDOG:
+                m->watchdog = get_duration(r);
+                fail_unless(r, m->watchdog.us != 0);
                 break;
-        case NODE_FENCING: m->fencing = true; break;
-        case NODE_FENCED:
-                m->fenced = get_u64(r);
-                refuse_unless(r, m->fenced != 0);
+        case NODE_FIELD_FENCING: m->fencing = true; break;
+        case NODE_FIELD_FENCED:
+                m->fenced = reader_get_u64(r);
+                fail_unless(r, m->fenced != 0);
                 break;
-        case NODE_NAME:
-                m->name = get_u32(r);
-                refuse_unless(r, m->name != 0);
+        case NODE_FIELD_NAME:
+                m->name = reader_get_u32(r);
+                fail_unless(r, m->name != 0);
                 break;
-        case NODE_MAINTENANCE: m->maintenance = (struct maintenance){.on = true, .left = get_left(r)}; break;
-        case NODE_DETACHED: m->detached = true; break;
-        case NODE_FIELDS: break;
+        case NODE_FIELD_MAINTENANCE:
+                m->maintenance = (struct maintenance){.on = true, .remaining = get_duration(r)};
+                break;
+        case NODE_FIELD_DETACHED: m->detached = true; break;
+        case NODE_FIELD_COUNT: break;
         }
 }
 
@@ -594,15 +599,15 @@ static void get_node_entry(struct reader *r, struct document *d)
         struct reader content;
         uint8_t tag = 0;
 
-        m->boot = get_u64(r);
+        m->boot = reader_get_u64(r);
         const uint8_t *at = r->at;
-        while ((tag = get_field(r, tag, &content)) != 0 && tag < NODE_FIELDS) {
+        while ((tag = get_field(r, tag, &content)) != 0 && tag < NODE_FIELD_COUNT) {
                 get_node_field((enum node_field)tag, &content, m);
                 close_field(r, &content);
                 at = r->at;
         }
         if (tag)
-                keep_rest(d, KEPT_NODE, d->member_count, r, tag, at);
+                save_unknown_fields(d, FIELD_SCOPE_NODE, d->member_count, r, tag, at);
         d->member_count++;
 }
 
@@ -612,10 +617,10 @@ static void get_list(struct reader *r, struct document *d, const uint8_t *count,
 {
         struct reader entry;
 
-        refuse_unless(r, reader_left(r) > 0);
-        while (!r->failed && reader_left(r) > 0) {
-                get_part(r, &entry);
-                refuse_unless(r, *count < max);
+        fail_unless(r, reader_remaining(r) > 0);
+        while (!r->failed && reader_remaining(r) > 0) {
+                reader_get_part(r, &entry);
+                fail_unless(r, *count < max);
                 if (r->failed)
                         return;
                 get(&entry, d);
@@ -625,23 +630,23 @@ static void get_list(struct reader *r, struct document *d, const uint8_t *count,
 
 static void get_timing(struct reader *r, struct document_timing *t)
 {
-        t->heartbeat = get_left(r);
-        t->dead = get_left(r);
-        t->lease_dead = get_left(r);
-        refuse_unless(r, !r->failed && timing_possible(t->heartbeat, t->dead, t->lease_dead));
+        t->heartbeat = get_duration(r);
+        t->dead = get_duration(r);
+        t->lease_dead = get_duration(r);
+        fail_unless(r, !r->failed && timing_is_feasible(t->heartbeat, t->dead, t->lease_dead));
 }
 
-/* Reads the real heartbeat interval from DOCUMENT_SELDOM, but only if that field matches DOCUMENT_TIMING. A
- * leader with an older release may have changed DOCUMENT_TIMING, and passed on the outdated DOCUMENT_SELDOM
+/* Reads the real heartbeat interval from DOCUMENT_FIELD_RETRANSMIT_TIMING, but only if that field matches DOCUMENT_FIELD_TIMING. A
+ * leader with an older release may have changed DOCUMENT_FIELD_TIMING, and passed on the outdated DOCUMENT_FIELD_RETRANSMIT_TIMING
  * as an unknown field. */
-static void get_seldom(struct reader *r, struct document_timing *t)
+static void get_retransmit_timing(struct reader *r, struct document_timing *t)
 {
         struct document_timing seldom;
 
         get_timing(r, &seldom);
-        if (!r->failed && is_seldom(&seldom) && seldom.dead.us == t->dead.us &&
+        if (!r->failed && needs_retransmission(&seldom) && seldom.dead.us == t->dead.us &&
             seldom.lease_dead.us == t->lease_dead.us &&
-            document_heartbeat_before(&seldom).us == t->heartbeat.us)
+            document_legacy_heartbeat(&seldom).us == t->heartbeat.us)
                 t->heartbeat = seldom.heartbeat;
 }
 
@@ -649,25 +654,27 @@ static void get_voters(struct reader *r, struct document *d)
 {
         uint64_t members = d->member_count == 64 ? UINT64_MAX : (1ULL << d->member_count) - 1;
 
-        d->voters = get_u64(r);
-        d->before = get_u64(r);
-        refuse_unless(r, d->voters != 0 && ((d->voters | d->before) & ~members) == 0);
+        d->voters = reader_get_u64(r);
+        d->old_voters = reader_get_u64(r);
+        fail_unless(r, d->voters != 0 && ((d->voters | d->old_voters) & ~members) == 0);
 }
 
 static void get_document_field(enum document_field tag, struct reader *r, struct document *d)
 {
         switch (tag) {
-        case DOCUMENT_MAINTENANCE:
+        case DOCUMENT_FIELD_MAINTENANCE:
                 d->maintenance = true;
-                d->maintenance_left = get_left(r);
+                d->maintenance_left = get_duration(r);
                 break;
-        case DOCUMENT_NODES: get_list(r, d, &d->member_count, DOCUMENT_NODES_MAX, get_node_entry); break;
-        case DOCUMENT_GROUPS: get_list(r, d, &d->group_count, DOCUMENT_GROUPS_MAX, get_group); break;
-        case DOCUMENT_TIMING: get_timing(r, &d->timing); break;
-        case DOCUMENT_VOTERS: get_voters(r, d); break;
-        case DOCUMENT_SELDOM: get_seldom(r, &d->timing); break;
-        case DOCUMENT_PACES: d->paces = true; break;
-        case DOCUMENT_FIELDS: break;
+        case DOCUMENT_FIELD_NODES:
+                get_list(r, d, &d->member_count, DOCUMENT_NODES_MAX, get_node_entry);
+                break;
+        case DOCUMENT_FIELD_GROUPS: get_list(r, d, &d->group_count, DOCUMENT_GROUPS_MAX, get_group); break;
+        case DOCUMENT_FIELD_TIMING: get_timing(r, &d->timing); break;
+        case DOCUMENT_FIELD_VOTERS: get_voters(r, d); break;
+        case DOCUMENT_FIELD_RETRANSMIT_TIMING: get_retransmit_timing(r, &d->timing); break;
+        case DOCUMENT_FIELD_AUTO_TUNING: d->auto_tuning = true; break;
+        case DOCUMENT_FIELD_COUNT: break;
         }
 }
 
@@ -678,18 +685,18 @@ int document_decode(const uint8_t *bytes, size_t n, struct document *ret_documen
         uint8_t tag = 0;
 
         reader_init(&r, bytes, n);
-        refuse_unless(&r, get_u8(&r) == FORMAT);
-        d.feature_level = get_u8(&r);
-        d.members = get_u32(&r);
+        fail_unless(&r, reader_get_u8(&r) == FORMAT_VERSION);
+        d.feature_level = reader_get_u8(&r);
+        d.members = reader_get_u32(&r);
         d.version = get_version(&r);
         const uint8_t *at = r.at;
-        while ((tag = get_field(&r, tag, &content)) != 0 && tag < DOCUMENT_FIELDS) {
+        while ((tag = get_field(&r, tag, &content)) != 0 && tag < DOCUMENT_FIELD_COUNT) {
                 get_document_field((enum document_field)tag, &content, &d);
                 close_field(&r, &content);
                 at = r.at;
         }
         if (tag)
-                keep_rest(&d, KEPT_DOCUMENT, 0, &r, tag, at);
+                save_unknown_fields(&d, FIELD_SCOPE_DOCUMENT, 0, &r, tag, at);
         if (r.failed)
                 return -EBADMSG;
         *ret_document = d;

@@ -12,12 +12,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DOCUMENT_NODES_MAX  64 /* limit of the protocol and the state machine; a configuration allows 16 */
-#define DOCUMENT_GROUPS_MAX 64
-#define DOCUMENT_DEBTS_MAX  8    /* former owners of one group whose stop is unconfirmed */
-#define DOCUMENT_KEPT_MAX   2048 /* bytes for fields that a later release has added */
-#define DOCUMENT_BYTES_MAX  24576
-#define DOCUMENT_NAME       32 /* size of a lock's name, including the terminating null byte */
+#define DOCUMENT_NODES_MAX         64 /* limit of the protocol and the state machine; a configuration allows 16 */
+#define DOCUMENT_GROUPS_MAX        64
+#define UNCONFIRMED_STOPS_MAX      8    /* former owners of one group whose stop is unconfirmed */
+#define DOCUMENT_UNKNOWN_BYTES_MAX 2048 /* bytes for fields that a later release has added */
+#define DOCUMENT_BYTES_MAX         24576
+#define DOCUMENT_NAME_SIZE         32 /* size of a lock's name, including the terminating null byte */
 
 /* Versions are ordered by `term`, then `author`, then `n`. With a strong arbiter, each term has one author.
  * After a network partition with a weak arbiter, a term may have two, and this order decides whose version is
@@ -37,7 +37,7 @@ struct epoch {
 
 /* A former owner that might still be running the group, because nothing proves that it has stopped it (rule
  * 14). */
-struct debt {
+struct unconfirmed_stop {
         uint8_t node;
         uint64_t boot; /* boot counter of the former owner's supervisor */
         struct epoch epoch;
@@ -45,28 +45,29 @@ struct debt {
 
 /* Whether the group runs on one node or on all. After the `everywhere` setting has changed, the leader
  * switches to the new mode only when no node still runs the group in the old one. */
-enum group_spread {
-        GROUP_ON_ONE,
-        GROUP_EVERYWHERE, /* the group has no owner (groups/everywhere.c) */
-        GROUP_ENDING,     /* it ran everywhere; no node may start it, but some may still be running it */
-        GROUP_SPREADS
+enum group_run_mode {
+        GROUP_SINGLE_OWNER,
+        GROUP_EVERYWHERE,         /* the group has no owner (groups/everywhere.c) */
+        GROUP_LEAVING_EVERYWHERE, /* it ran everywhere; no node may start it, but some may still be running it */
+        GROUP_RUN_MODE_COUNT
 };
-enum group_admin { GROUP_ENABLED, GROUP_DISABLED /* `haven stop` */ };
+enum group_admin_state { GROUP_ENABLED, GROUP_DISABLED /* `haven stop` */ };
 
 /* The data with which the first primary starts. The choice applies only until a replica has joined, or until
  * the data has received the marker, the value by which haven recognizes the data later (K7). */
-enum copies_begin {
-        COPIES_KEPT,   /* only the data that has the marker */
-        COPIES_EMPTY,  /* no node has data, so the primary creates an empty database */
-        COPIES_CHOSEN, /* whatever the node has: the only existing data, or an operator's choice */
-        COPIES_BEGINS
+enum initial_data {
+        INITIAL_DATA_MARKED, /* only the data that has the marker */
+        INITIAL_DATA_EMPTY,  /* no node has data, so the primary creates an empty database */
+        INITIAL_DATA_CHOSEN, /* whatever the node has: the only existing data, or an operator's choice */
+        INITIAL_DATA_COUNT
 };
 
 /* Maintenance of one group or node. Requires FEATURE_MAINTENANCE. */
 struct maintenance {
         bool on;
-        uint32_t resource; /* for a group: text_id() of the only resource in maintenance; 0: all resources */
-        span left;         /* remaining time; 0: until an operator ends it */
+        uint32_t
+                resource; /* for a group: text_hash() of the only resource in maintenance; 0: all resources */
+        span remaining;   /* remaining time; 0: until an operator ends it */
 };
 
 /* A live migration whose outcome is not final yet (rule 37). Requires FEATURE_MIGRATION. */
@@ -78,7 +79,7 @@ struct migration {
 
 /* The entry for one group or lock. */
 struct assignment {
-        uint32_t group;      /* text_id() of the group's name */
+        uint32_t group;      /* text_hash() of the group's name */
         uint8_t owner;       /* NODE_NONE: no owner */
         uint64_t owner_boot; /* the assignment is valid only for this boot of the owner (rule 13) */
         struct epoch epoch;
@@ -86,32 +87,32 @@ struct assignment {
          * before `owner` starts the group. */
         uint8_t from;
         struct epoch from_epoch;
-        uint8_t debt_count;
-        struct debt debt[DOCUMENT_DEBTS_MAX];
-        enum group_admin admin;
-        enum group_spread spread;
+        uint8_t unconfirmed_count;
+        struct unconfirmed_stop unconfirmed[UNCONFIRMED_STOPS_MAX];
+        enum group_admin_state admin;
+        enum group_run_mode run_mode;
         struct maintenance maintenance;
         struct migration migration;
         /* The target of `haven move`, or NODE_NONE. The group prefers this node until a failure there or
          * `haven clear`. */
-        uint8_t wanted;
+        uint8_t move_target;
         uint64_t failed; /* bit i: the group has failed on node i */
         /* The next three fields are for groups with replicated data (docs/rules.md, K1 to K8). */
-        /* The synchronous set: bit i is set if node i has every acknowledged write. If both `current` and
-         * `serial` are 0, the initial data has not been chosen yet. If only `current` is 0, it is unknown
+        /* The synchronous set: bit i is set if node i has every acknowledged write. If both `sync_set` and
+         * `serial` are 0, the initial data has not been chosen yet. If only `sync_set` is 0, it is unknown
          * which node has the latest data, and an operator must choose. */
-        uint64_t current;
-        /* number of the last change to `current`, such as an owner's request; only increases */
+        uint64_t sync_set;
+        /* number of the last change to `sync_set`, such as an owner's request; only increases */
         uint32_t serial;
-        enum copies_begin begin;
-        /* For a lock (groups/lock.c), its name with LOCK_MARK, which is in no configuration file. "" for a group. */
-        char lock[DOCUMENT_NAME];
+        enum initial_data initial_data;
+        /* For a lock (groups/lock.c), its name with LOCK_NAME_PREFIX, which is in no configuration file. "" for a group. */
+        char lock[DOCUMENT_NAME_SIZE];
 };
 
 /* The entry for one node. */
 struct member {
         struct maintenance maintenance;
-        uint32_t name; /* text_id() of the node's name; 0: no leader has recorded it yet */
+        uint32_t name; /* text_hash() of the node's name; 0: no leader has recorded it yet */
         uint64_t boot; /* highest known boot counter of the node's supervisor */
         bool detached; /* The node's groups may run without a lease (rule 39). Requires FEATURE_DETACH. */
         bool standby;
@@ -140,7 +141,7 @@ struct document_timing {
 
 /* Returns the heartbeat interval that is encoded for older releases, which do not retransmit unanswered
  * messages. */
-span document_heartbeat_before(const struct document_timing *t);
+span document_legacy_heartbeat(const struct document_timing *t);
 
 struct document {
         struct version version;
@@ -151,21 +152,21 @@ struct document {
         struct document_timing timing;
         /* The cluster was created without configured timing. It tunes the timing automatically (timing/delay_stats.h) for
          * as long as the configuration sets none. */
-        bool paces;
+        bool auto_tuning;
         bool maintenance;
         span maintenance_left; /* remaining time; 0: until an operator ends it */
-        /* The voters; bit i stands for member i. During a change, decisions need a majority of both `before`
+        /* The voters; bit i stands for member i. During a change, decisions need a majority of both `old_voters`
          * and `voters` (rule 26). A member keeps its number after it has lost its vote. */
-        uint64_t voters; /* 0: no leader has recorded the voters yet */
-        uint64_t before; /* 0: no change is in progress */
+        uint64_t voters;     /* 0: no leader has recorded the voters yet */
+        uint64_t old_voters; /* 0: no change is in progress */
         uint8_t member_count;
         struct member member[DOCUMENT_NODES_MAX];
         uint8_t group_count;
         struct assignment group[DOCUMENT_GROUPS_MAX];
-        /* Size of the fields in `kept`, which this release does not know and passes on unchanged. Only
+        /* Size of the fields in `unknown_fields`, which this release does not know and passes on unchanged. Only
          * document.c uses them. */
-        uint16_t kept_bytes;
-        uint8_t kept[DOCUMENT_KEPT_MAX];
+        uint16_t unknown_size;
+        uint8_t unknown_fields[DOCUMENT_UNKNOWN_BYTES_MAX];
 };
 
 /* Copies a document, but skips the unused entries of `group` and `kept`, which are most of its size. */
@@ -182,7 +183,7 @@ static inline bool epoch_equal(struct epoch a, struct epoch b)
 {
         return epoch_compare(a, b) == 0;
 }
-static inline bool epoch_none(struct epoch e)
+static inline bool epoch_is_none(struct epoch e)
 {
         return e.n == 0;
 }
@@ -191,7 +192,7 @@ static inline bool epoch_none(struct epoch e)
  * older releases can safely ignore needs no new level. A feature that all nodes must obey is used only after
  * the document's `feature_level` has reached the level that introduced it. */
 uint8_t release_feature_level(void);
-#define FEATURE_COPIES      2 /* synchronous sets; raised only if a group has replicated data */
+#define FEATURE_REPLICATION 2 /* synchronous sets; raised only if a group has replicated data */
 #define FEATURE_LOCKS       3 /* locks; raised only when a program requests one */
 #define FEATURE_MAINTENANCE 4 /* maintenance of one group, resource or node; raised at its first use */
 #define FEATURE_MIGRATION   5 /* live migration; raised only if a group uses it */
@@ -199,14 +200,14 @@ uint8_t release_feature_level(void);
 #define FEATURE_FREEZE      7 /* frozen groups; never raised, but all voters must support it */
 #define FEATURE_NEWEST      FEATURE_FREEZE
 
-#define LOCK_MARK '@' /* first character of every lock name, and of no group name */
+#define LOCK_NAME_PREFIX '@' /* first character of every lock name, and of no group name */
 
 /* Returns the entry of the group with this ID, or NULL if there is none. */
-struct assignment *document_group(struct document *d, uint32_t group);
-const struct assignment *document_group_const(const struct document *d, uint32_t group);
-/* As document_group_const(), but tries index `place` first. This speeds up loops over all groups, because
+struct assignment *document_find_group(struct document *d, uint32_t group);
+const struct assignment *document_find_group_const(const struct document *d, uint32_t group);
+/* As document_find_group_const(), but tries index `place` first. This speeds up loops over all groups, because
  * most groups have the same index in the document as in the settings. */
-const struct assignment *document_group_at(const struct document *d, uint32_t group, size_t place);
+const struct assignment *document_find_group_hinted(const struct document *d, uint32_t group, size_t place);
 /* Returns the group's entry, adding it if necessary. Returns NULL if the document is full. */
 struct assignment *document_add_group(struct document *d, uint32_t group);
 /* Removes the entry `a` and its unknown fields. The last entry takes its place. */

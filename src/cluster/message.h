@@ -24,14 +24,14 @@ struct incarnation {
 
 /* Names the newest message that the sender has received from the receiver. This proves that messages
  * currently pass in both directions. */
-struct echo {
-        struct incarnation of; /* the receiver's incarnation in that message */
+struct message_echo {
+        struct incarnation incarnation; /* the receiver's incarnation in that message */
         uint32_t seq;
 };
 
 /* A follower's acknowledgment to its leader (rule 4). Only acknowledgments support the leader's lease; echoes
  * never do. */
-struct answer {
+struct heartbeat_ack {
         bool present;
         uint32_t term;
         /* The acknowledged message, which the leader sent as the leader of `term`. The echo names the
@@ -41,18 +41,18 @@ struct answer {
 
 /* A lease that the leader grants (rules 9 and 10). The lease starts at the time at which the receiver sent
  * its message `seq`. */
-struct grant {
+struct lease_grant {
         bool present;
         uint32_t seq;
         span length;
         struct version version; /* the receiver must have this version of the replicated state */
 };
 
-enum ballot_kind { BALLOT_NONE, BALLOT_PREVOTE, BALLOT_VOTE };
+enum ballot_type { BALLOT_NONE, BALLOT_PREVOTE, BALLOT_VOTE };
 
 /* A candidate's vote request, or a voter's reply to one. */
 struct ballot {
-        enum ballot_kind kind;
+        enum ballot_type type;
         uint32_t term;
         bool reply;
         bool granted;
@@ -61,39 +61,39 @@ struct ballot {
         span age;
 };
 
-/* The state of a group on one node. The order matters: code compares states with HOLD_STARTING. */
-enum hold_state {
-        HOLD_NONE,     /* no part of the group runs */
-        HOLD_WARM,     /* only the warm part runs */
-        HOLD_STARTING, /* in this and all later states, exclusive resources may be running */
-        HOLD_STARTED,
-        HOLD_STOPPING,
-        HOLD_STUCK,  /* a stop has failed, so exclusive resources may keep running indefinitely */
-        HOLD_FAILED, /* the group had started, but has failed and cannot be recovered on this node */
+/* The state of a group on one node. The order matters: code compares states with OWNERSHIP_STARTING. */
+enum ownership_state {
+        OWNERSHIP_NONE,     /* no part of the group runs */
+        OWNERSHIP_WARM,     /* only the warm part runs */
+        OWNERSHIP_STARTING, /* in this and all later states, exclusive resources may be running */
+        OWNERSHIP_STARTED,
+        OWNERSHIP_STOPPING,
+        OWNERSHIP_STOP_FAILED, /* a stop has failed, so exclusive resources may keep running indefinitely */
+        OWNERSHIP_FAILED, /* the group had started, but has failed and cannot be recovered on this node */
 };
 
 /* The state of a node's copy of a group's replicated data, as found by examining the data. */
-enum copy_state {
-        COPY_UNKNOWN, /* not examined yet, so no decision is based on it */
-        COPY_NONE,    /* no data, and no record that the node ever had any */
-        COPY_FOUND,   /* data without haven's marker: from before haven managed it, or a new copy */
+enum replica_data_state {
+        REPLICA_DATA_UNKNOWN,  /* not examined yet, so no decision is based on it */
+        REPLICA_DATA_NONE,     /* no data, and no record that the node ever had any */
+        REPLICA_DATA_UNMARKED, /* data without haven's marker: from before haven managed it, or a new copy */
         /* the data has haven's marker, and the marker matches the node's last known synchronous set */
-        COPY_MARKED,
+        REPLICA_DATA_MARKED,
         /* The data does not match the node's record of it: it was restored, replaced or lost, or belongs
          * elsewhere (K7). */
-        COPY_STALE,
-        COPY_STATES
+        REPLICA_DATA_STALE,
+        REPLICA_DATA_STATE_COUNT
 };
 
 /* A node's report on its copy of a group's data and, from the primary's node, its request to the leader. */
-struct copy {
-        uint32_t group; /* text_id() of the group's name */
-        enum copy_state state;
-        uint64_t position; /* replication position, for comparison and display; 0: unknown */
-        bool ended;        /* the sealed epoch ended because the primary exited, so no failure is recorded */
-        /* The owner of `epoch` requests that `asked` become the synchronous set. It repeats the request until
+struct replica_report {
+        uint32_t group; /* text_hash() of the group's name */
+        enum replica_data_state state;
+        uint64_t position;   /* replication position, for comparison and display; 0: unknown */
+        bool primary_exited; /* the sealed epoch ended because the primary exited, so no failure is recorded */
+        /* The owner of `epoch` requests that `requested` become the synchronous set. It repeats the request until
          * the set is committed, or until a request with a higher `serial` replaces it. */
-        uint64_t asked; /* 0: no request */
+        uint64_t requested; /* 0: no request */
         uint32_t serial;
         struct epoch epoch;
 };
@@ -112,7 +112,7 @@ enum migration_phase {
         MIGRATION_EXPECTING,
         MIGRATION_RECEIVING,
         MIGRATION_RECEIVED, /* migrate_from has ended, successfully or not */
-        MIGRATION_PHASES
+        MIGRATION_PHASE_COUNT
 };
 
 static inline bool migration_is_incoming(enum migration_phase phase)
@@ -126,18 +126,19 @@ enum freeze_phase {
         FREEZE_PENDING, /* the group is being frozen, and may still be active */
         FREEZE_DONE,    /* the virtual IPs are removed, and the processes are frozen */
         FREEZE_YIELDED, /* in a handback: the node has given up the epoch `sealed` before serving the group */
-        FREEZE_PHASES
+        FREEZE_PHASE_COUNT
 };
 
 /* A node's report on one group. */
-struct hold {
-        uint32_t group; /* text_id() of the group's name */
-        enum hold_state state;
-        struct epoch epoch;  /* the epoch that the node holds; with HOLD_NONE, only `sealed` is meaningful */
+struct group_report {
+        uint32_t group; /* text_hash() of the group's name */
+        enum ownership_state state;
+        struct epoch
+                epoch; /* the epoch that the node holds; with OWNERSHIP_NONE, only `sealed` is meaningful */
         struct epoch sealed; /* the highest sealed epoch, which is never started again */
-        bool unfit;   /* other nodes are preferred for the group; for a lock: no program there requests it */
-        bool refused; /* the epoch `sealed` did not start, because another host uses the group's address */
-        /* This flag has two meanings. With HOLD_STARTED, the group is restarting on that node
+        bool degraded; /* other nodes are preferred for the group; for a lock: no program there requests it */
+        bool refused;  /* the epoch `sealed` did not start, because another host uses the group's address */
+        /* This flag has two meanings. With OWNERSHIP_STARTED, the group is restarting on that node
          * (groups/restart_with.c). In any other state, the epoch `sealed` ended because its start failed, which
          * counts as a failure. */
         bool start_failed;
@@ -148,65 +149,65 @@ struct hold {
 };
 
 /* The types of operator commands, which a node forwards to the leader. */
-enum order_kind {
-        ORDER_NONE,
-        ORDER_MOVE,
-        ORDER_STOP,
-        ORDER_START,
-        ORDER_CLEAR,
-        ORDER_STANDBY,
-        ORDER_ONLINE,
-        ORDER_MAINTENANCE_ON,
-        ORDER_MAINTENANCE_OFF,
-        ORDER_FENCE,       /* fence the node */
-        ORDER_CONFIRM_OFF, /* an operator confirms that the node is off */
-        /* Make that node's data the group's data, and accept any loss. Releases below FEATURE_COPIES do not
+enum cluster_command_type {
+        COMMAND_NONE,
+        COMMAND_MOVE,
+        COMMAND_STOP,
+        COMMAND_START,
+        COMMAND_CLEAR,
+        COMMAND_STANDBY,
+        COMMAND_ONLINE,
+        COMMAND_MAINTENANCE_ON,
+        COMMAND_MAINTENANCE_OFF,
+        COMMAND_FENCE,       /* fence the node */
+        COMMAND_CONFIRM_OFF, /* an operator confirms that the node is off */
+        /* Make that node's data the group's data, and accept any loss. Releases below FEATURE_REPLICATION do not
          * know this command. */
-        ORDER_ACCEPT,
+        COMMAND_ACCEPT_LOSS,
         /* A release below FEATURE_MAINTENANCE rejects any message that carries one of the following
          * commands. */
-        ORDER_GROUP_MAINTENANCE_ON,
-        ORDER_GROUP_MAINTENANCE_OFF,
-        ORDER_NODE_MAINTENANCE_ON,
-        ORDER_NODE_MAINTENANCE_OFF,
+        COMMAND_GROUP_MAINTENANCE_ON,
+        COMMAND_GROUP_MAINTENANCE_OFF,
+        COMMAND_NODE_MAINTENANCE_ON,
+        COMMAND_NODE_MAINTENANCE_OFF,
 };
 
-struct order {
-        enum order_kind kind;
+struct cluster_command {
+        enum cluster_command_type type;
         uint32_t id;    /* increases with each command of a haven-core; 0: none */
-        uint32_t group; /* text_id() of the name; 0: none */
+        uint32_t group; /* text_hash() of the name; 0: none */
         uint8_t node;   /* NODE_NONE: none */
-        span lasts;     /* duration; 0: until an operator ends it */
-        /* text_id() of a resource's name; 0: none. Used only by the commands for which
-         * order_is_scoped_maintenance() is true. */
+        span duration;  /* duration; 0: until an operator ends it */
+        /* text_hash() of a resource's name; 0: none. Used only by the commands for which
+         * command_is_scoped_maintenance() is true. */
         uint32_t resource;
 };
 
-static inline bool order_is_scoped_maintenance(enum order_kind kind)
+static inline bool command_is_scoped_maintenance(enum cluster_command_type kind)
 {
-        return kind >= ORDER_GROUP_MAINTENANCE_ON && kind <= ORDER_NODE_MAINTENANCE_OFF;
+        return kind >= COMMAND_GROUP_MAINTENANCE_ON && kind <= COMMAND_NODE_MAINTENANCE_OFF;
 }
 
-struct order_result {
+struct cluster_command_result {
         uint32_t id;  /* ID of the receiver's command that this answers; 0: none */
-        int8_t error; /* enum order_error in cluster.h; 0: success */
+        int8_t error; /* enum command_error in cluster.h; 0: success */
 };
 
 /* The sender's report of the delays that it has measured (timing/delay_stats.h). It is sent once a second, and in the first
  * message after a pause. */
-struct pace_word {
+struct delay_report {
         bool present;
-        bool repeats; /* the sender retransmits unanswered messages; older releases do not */
-        span stood;   /* length of the sender's pause before this report; 0: none */
-        span ago;     /* time since the worst delay; sent instead of `view.when` */
-        struct pace_view view;
+        bool retransmits; /* the sender retransmits unanswered messages; older releases do not */
+        span stall;       /* length of the sender's pause before this report; 0: none */
+        span worst_age;   /* time since the worst delay; sent instead of `summary.when` */
+        struct delay_summary summary;
 };
 
 /* The sender's report on groups that cannot be frozen (timing/restart_cost.h). It is sent once a second. */
 struct restart_report {
         bool present;
         uint64_t unfreezable; /* bit i: the sender cannot freeze a resource of group i of its configuration */
-        uint32_t group;       /* text_id() of the slowest group that the sender runs and cannot freeze */
+        uint32_t group;       /* text_hash() of the slowest group that the sender runs and cannot freeze */
         span cost;            /* the restart time of `group`; 0: no such group is slow */
         span gap;             /* a heartbeat gap that the sender has seen repeatedly; 0: none */
 };
@@ -214,25 +215,25 @@ struct restart_report {
 struct message {
         uint8_t from;
         uint8_t to;
-        /* text_id() of the sender's and the receiver's name. Unlike `from` and `to`, these values do not
+        /* text_hash() of the sender's and the receiver's name. Unlike `from` and `to`, these values do not
          * depend on how the nodes are numbered. 0: the sender runs an older release. */
         uint32_t from_id, to_id;
         struct incarnation incarnation;
-        uint32_t seq;      /* increases with each message of this incarnation to this receiver */
-        bool wants_answer; /* a leader's heartbeat, which followers acknowledge at once */
-        bool wants_grant;  /* a follower's acknowledgment, which the leader answers with a grant at once */
+        uint32_t seq;     /* increases with each message of this incarnation to this receiver */
+        bool wants_ack;   /* a leader's heartbeat, which followers acknowledge at once */
+        bool wants_grant; /* a follower's acknowledgment, which the leader answers with a grant at once */
         /* The leader has a lease without the receiver's support, and readmits the receiver as a voter (rule
          * 6). */
         bool readmits;
         uint32_t members;      /* digest of the membership; votes and state with another digest are ignored */
         uint64_t config;       /* digest of the configuration file; differences are reported to operators */
         uint8_t feature_level; /* the highest level that the sender supports (rule 27) */
-        uint8_t hears;         /* bit i: the sender has recently received the receiver's messages on link i */
+        uint8_t working_links; /* bit i: the sender has recently received the receiver's messages on link i */
         /* The sender has no valid state, so its votes and acknowledgments do not count (rule 6). */
         bool invalid_voter;
-        bool leaving;  /* the sender is shutting down, so its groups must move unless it is detached */
-        bool resigned; /* the sender has resigned as the leader, so an election can start at once */
-        bool leads;    /* the sender is the leader of `term` */
+        bool leaving;   /* the sender is shutting down, so its groups must move unless it is detached */
+        bool resigned;  /* the sender has resigned as the leader, so an election can start at once */
+        bool is_leader; /* the sender is the leader of `term` */
         bool left;     /* the last message: the sender exits now, and holds no groups unless it is detached */
         bool detached; /* the sender asks to be, or to remain, marked as detached (rule 39) */
         /* The watchdog wait (rule 15). If the sender still holds resources when its lease ends, its watchdog
@@ -242,31 +243,31 @@ struct message {
         uint8_t leader;        /* the leader of `term`; NODE_NONE: not known */
         struct version newest; /* version of the replicated state on the sender's disk */
         struct version committed;
-        struct echo echo; /* all zero if the sender has received nothing from the receiver */
-        struct answer answer;
-        struct grant grant;
+        struct message_echo echo; /* all zero if the sender has received nothing from the receiver */
+        struct heartbeat_ack ack;
+        struct lease_grant grant;
         struct ballot ballot;
-        struct order order;
-        struct order_result result;
+        struct cluster_command command;
+        struct cluster_command_result result;
         bool has_document; /* `document` holds the sender's newest replicated state */
         /* The errno value with which the sender fails to write its state; 0: no error. While the error lasts,
          * the sender does not vote. Older releases do not send this field. */
         uint8_t disk_error;
         /* Bit i: the sender cannot run the group of hold[i] yet, because it lacks a carrier, an interface or
-         * its own address. `unfit` is then set too. Older releases do not send this field. */
-        uint64_t unable;
+         * its own address. `degraded` is then set too. Older releases do not send this field. */
+        uint64_t not_ready;
         /* The amount by which failing health checks lower the sender's preference score. The sender remains
          * eligible. Older releases do not send this field. */
         uint16_t penalty;
-        struct pace_word pace;         /* older releases do not send this field */
+        struct delay_report delays;    /* older releases do not send this field */
         struct restart_report restart; /* older releases do not send this field */
         /* A lock that a program on the sender requests, and that is not in the sender's replicated state yet;
          * "" for none. Older releases do not send this field. */
-        char lock[DOCUMENT_NAME];
-        uint8_t hold_count;
-        uint8_t copy_count;
+        char lock[DOCUMENT_NAME_SIZE];
+        uint8_t group_count;
+        uint8_t replica_count;
         /* The remaining fields are large, and are valid only as far as the counts and `has_document` say. */
-        struct hold hold[DOCUMENT_GROUPS_MAX];
-        struct copy copy[DOCUMENT_GROUPS_MAX]; /* for groups with replicated data */
+        struct group_report group[DOCUMENT_GROUPS_MAX];
+        struct replica_report replica[DOCUMENT_GROUPS_MAX]; /* for groups with replicated data */
         struct document document;
 };

@@ -1,7 +1,7 @@
 /* The names of the codes in reason_code.h, as they appear in JSON output. */
 #include "cluster/reason_code.h"
 
-static const char *const names[CODE_COUNT] = {
+static const char *const code_names[CODE_COUNT] = {
         [CODE_NONE] = "",
         [CODE_NODE_ONLINE] = "node-online",
         [CODE_NODE_UNREACHABLE] = "node-unreachable",
@@ -164,7 +164,7 @@ static const char *const names[CODE_COUNT] = {
         [CODE_REPLICA_NEVER_PROMOTED] = "replica-never-promoted",
 };
 
-const char *code_name(enum code code)
+const char *reason_code_name(enum reason_code code)
 {
-        return names[code];
+        return code_names[code];
 }

@@ -4,7 +4,7 @@
  * describes every code, and tests/unit/api/reference_test.py checks that the page is complete. */
 #pragma once
 
-enum code {
+enum reason_code {
         CODE_NONE,
         /* Events. */
         CODE_NODE_ONLINE,
@@ -174,4 +174,4 @@ enum code {
 };
 
 /* Returns the name that appears in JSON. The name is empty for CODE_NONE. */
-const char *code_name(enum code code);
+const char *reason_code_name(enum reason_code code);

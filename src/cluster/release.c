@@ -3,7 +3,7 @@
 
 /* The feature levels are:
  *   1  the first release
- *   2  FEATURE_COPIES: groups with replicated data
+ *   2  FEATURE_REPLICATION: groups with replicated data
  *   3  FEATURE_LOCKS: locks
  *   4  FEATURE_MAINTENANCE: maintenance of one group, resource or node
  *   5  FEATURE_MIGRATION: live migration

@@ -4,8 +4,8 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "config/value/url.h"
 #include "config/schema/schema.h"
+#include "config/value/url.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -13,9 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WHY 256
+#define REASON_SIZE 256
 
-static const char *const kinds[CHECK_KINDS] = {
+static const char *const check_type_names[CHECK_TYPE_COUNT] = {
         [CHECK_TCP] = "tcp",
         [CHECK_HTTP] = "http",
         [CHECK_ICMP] = "icmp",
@@ -42,22 +42,22 @@ static const char *const kinds[CHECK_KINDS] = {
         [CHECK_MIRROR] = "mirror",
 };
 
-const char *check_kind_name(enum check_kind kind)
+const char *config_check_type_name(enum check_type kind)
 {
-        return kinds[kind];
+        return check_type_names[kind];
 }
 
-int check_kind_parse(const char *name, enum check_kind *ret_kind)
+int config_check_type_parse(const char *name, enum check_type *ret_kind)
 {
-        for (int k = 0; k < CHECK_KINDS; k++)
-                if (strcmp(kinds[k], name) == 0) {
-                        *ret_kind = (enum check_kind)k;
+        for (int k = 0; k < CHECK_TYPE_COUNT; k++)
+                if (strcmp(check_type_names[k], name) == 0) {
+                        *ret_kind = (enum check_type)k;
                         return 0;
                 }
         return -EINVAL;
 }
 
-bool check_kind_is_built(enum check_kind kind)
+bool config_check_type_is_supported(enum check_type kind)
 {
         switch (kind) {
 #ifndef HAVE_POSTGRESQL
@@ -72,60 +72,60 @@ bool check_kind_is_built(enum check_kind kind)
 
 /* Returns the NULL-terminated settings of a check type, including the common ones, in table order. The result
  * is cached, because thousands of checks may be built and sent at once. */
-static const struct word *const *words_of_kind(enum check_kind kind)
+static const struct config_setting *const *settings_for_type(enum check_type kind)
 {
-        static const struct word *found[CHECK_KINDS][WORDS_MAX + 1];
-        const struct word **to = found[kind];
+        static const struct config_setting *found[CHECK_TYPE_COUNT][SECTION_SETTINGS_MAX + 1];
+        const struct config_setting **to = found[kind];
         size_t n = 0;
 
         if (to[0])
                 return to;
-        for (size_t i = 0; i < check_words_count; i++)
-                if (word_is_of(&check_words[i], "check", kinds[kind])) {
-                        assert(n < WORDS_MAX);
-                        to[n++] = &check_words[i];
+        for (size_t i = 0; i < schema_check_setting_count; i++)
+                if (schema_setting_applies_to(&schema_check_settings[i], "check", check_type_names[kind])) {
+                        assert(n < SECTION_SETTINGS_MAX);
+                        to[n++] = &schema_check_settings[i];
                 }
         return to;
 }
 
-static bool is_common(const struct word *w)
+static bool is_common_setting(const struct config_setting *w)
 {
         return strcmp(w->section, "check") == 0;
 }
 
-void check_init(struct config_check *c, enum check_kind kind)
+void config_check_init(struct config_check *c, enum check_type kind)
 {
-        struct target to = {.object = c};
-        char why[WHY];
+        struct setting_target to = {.object = c};
+        char why[REASON_SIZE];
 
-        *c = (struct config_check){.kind = kind};
-        for (const struct word *const *each = words_of_kind(kind), *w; (w = *each); each++) {
-                if (!w->fallback || !w->fallback[0] || w->fallback[0] == '<')
+        *c = (struct config_check){.type = kind};
+        for (const struct config_setting *const *each = settings_for_type(kind), *w; (w = *each); each++) {
+                if (!w->default_value || !w->default_value[0] || w->default_value[0] == '<')
                         continue;
-                int error = w->type->set(w, &to, w->fallback, why, sizeof(why));
+                int error = w->type->parse(w, &to, w->default_value, why, sizeof(why));
                 assert(!error); /* A failure means that a default in the table is invalid. */
         }
         c->quick = c->interval;
 }
 
-void check_done(struct config_check *c)
+void config_check_destroy(struct config_check *c)
 {
-        struct target of = {.object = c};
+        struct setting_target of = {.object = c};
 
-        for (const struct word *const *each = words_of_kind(c->kind), *w; (w = *each); each++)
-                if (w->type->drop)
-                        w->type->drop(w, &of);
+        for (const struct config_setting *const *each = settings_for_type(c->type), *w; (w = *each); each++)
+                if (w->type->destroy)
+                        w->type->destroy(w, &of);
 }
 
-int check_copy(const struct config_check *from, struct config_check *ret_copy)
+int config_check_copy(const struct config_check *from, struct config_check *ret_copy)
 {
-        uint8_t bytes[CHECK_BYTES_MAX];
+        uint8_t bytes[CHECK_ENCODED_MAX];
         size_t rhythm;
-        int n = check_encode(from, bytes, &rhythm);
+        int n = config_check_encode(from, bytes, &rhythm);
 
         if (n < 0)
                 return n;
-        int error = check_decode(bytes, (size_t)n, ret_copy);
+        int error = config_check_decode(bytes, (size_t)n, ret_copy);
         assert(!error);
         memcpy(ret_copy->name, from->name, sizeof(from->name));
         ret_copy->place = from->place;
@@ -137,133 +137,137 @@ int check_copy(const struct config_check *from, struct config_check *ret_copy)
  * block, each setting consists of its name, the number of values, and each value as text preceded by its
  * length. */
 
-static void put_word(struct writer *to, const struct word *w, const struct target *from, bool *ret_missing)
+static void encode_setting(struct state_writer *to, const struct config_setting *w,
+                           const struct setting_target *from, bool *ret_missing)
 {
-        struct texts texts = {0};
+        struct value_strings texts = {0};
 
-        w->type->put(w, from, &texts);
+        w->type->format(w, from, &texts);
         if (texts.count == 0) {
                 *ret_missing |= w->required;
         } else {
-                put_text(to, w->name);
-                put_u8(to, (uint8_t)texts.count);
+                writer_put_text(to, w->name);
+                writer_put_u8(to, (uint8_t)texts.count);
         }
         for (size_t i = 0; i < texts.count; i++) {
-                uint8_t *part = part_begin(to);
-                put_bytes(to, texts.text[i], strlen(texts.text[i]));
-                part_end(to, part);
+                uint8_t *part = writer_begin_part(to);
+                writer_put_bytes(to, texts.text[i], strlen(texts.text[i]));
+                writer_end_part(to, part);
         }
-        texts_free(&texts);
+        value_strings_free(&texts);
 }
 
-static bool put_words(struct writer *to, const struct config_check *c, bool common)
+static bool encode_settings(struct state_writer *to, const struct config_check *c, bool common)
 {
-        struct target from = {.object = (void *)c};
+        struct setting_target from = {.object = (void *)c};
         bool missing = false;
-        uint8_t *part = part_begin(to);
+        uint8_t *part = writer_begin_part(to);
 
-        for (const struct word *const *each = words_of_kind(c->kind), *w; (w = *each); each++)
-                if (is_common(w) == common && strcmp(w->name, "name") != 0)
-                        put_word(to, w, &from, &missing);
-        part_end(to, part);
+        for (const struct config_setting *const *each = settings_for_type(c->type), *w; (w = *each); each++)
+                if (is_common_setting(w) == common && strcmp(w->name, "name") != 0)
+                        encode_setting(to, w, &from, &missing);
+        writer_end_part(to, part);
         return !missing;
 }
 
-int check_encode(const struct config_check *c, uint8_t bytes[static CHECK_BYTES_MAX], size_t *ret_rhythm)
+int config_check_encode(const struct config_check *c, uint8_t bytes[static CHECK_ENCODED_MAX],
+                        size_t *ret_rhythm)
 {
-        struct writer to;
+        struct state_writer to;
         bool whole;
 
-        writer_init(&to, bytes, CHECK_BYTES_MAX);
-        whole = put_words(&to, c, true);
+        writer_init(&to, bytes, CHECK_ENCODED_MAX);
+        whole = encode_settings(&to, c, true);
         *ret_rhythm = (size_t)(to.at - bytes);
-        put_text(&to, kinds[c->kind]);
-        whole = put_words(&to, c, false) && whole;
+        writer_put_text(&to, check_type_names[c->type]);
+        whole = encode_settings(&to, c, false) && whole;
         if (!whole)
                 return -EINVAL;
         return to.failed ? -E2BIG : (int)(to.at - bytes);
 }
 
-static const struct word *find_word(enum check_kind kind, const char *name)
+static const struct config_setting *find_setting(enum check_type kind, const char *name)
 {
-        for (const struct word *const *each = words_of_kind(kind), *w; (w = *each); each++)
+        for (const struct config_setting *const *each = settings_for_type(kind), *w; (w = *each); each++)
                 if (strcmp(w->name, name) == 0)
                         return w;
         return NULL;
 }
 
-static void get_value(struct reader *from, const struct word *w, struct config_check *c)
+static void decode_value(struct reader *from, const struct config_setting *w, struct config_check *c)
 {
-        struct target to = {.object = c};
+        struct setting_target to = {.object = c};
         struct reader part;
-        char text[1024], why[WHY];
+        char text[1024], why[REASON_SIZE];
 
-        get_part(from, &part);
-        size_t n = reader_left(&part);
-        const uint8_t *value = get_bytes(&part, n);
+        reader_get_part(from, &part);
+        size_t n = reader_remaining(&part);
+        const uint8_t *value = reader_get_bytes(&part, n);
         if (from->failed || !value || n >= sizeof(text) || memchr(value, '\0', n)) {
                 from->failed = true;
                 return;
         }
         memcpy(text, value, n);
         text[n] = '\0';
-        if (w->type->set(w, &to, text, why, sizeof(why)) != 0)
+        if (w->type->parse(w, &to, text, why, sizeof(why)) != 0)
                 from->failed = true;
 }
 
 /* Decodes one block of settings into `c`: the shared settings if `common` is true, otherwise those of the
  * check's type. Sets `from->failed` if a setting is invalid, appears twice, or does not belong in this
  * block. */
-static void get_words(struct reader *from, struct config_check *c, bool common)
+static void decode_settings(struct reader *from, struct config_check *c, bool common)
 {
-        const struct word *seen[WORDS_MAX];
+        const struct config_setting *seen[SECTION_SETTINGS_MAX];
         size_t count = 0;
 
-        while (!from->failed && reader_left(from) > 0) {
+        while (!from->failed && reader_remaining(from) > 0) {
                 char name[NAME_SIZE];
-                get_text(from, name, sizeof(name));
-                const struct word *w = from->failed ? NULL : find_word(c->kind, name);
-                unsigned values = get_u8(from);
+                reader_get_text(from, name, sizeof(name));
+                const struct config_setting *w = from->failed ? NULL : find_setting(c->type, name);
+                unsigned values = reader_get_u8(from);
                 bool twice = false;
                 for (size_t i = 0; i < count; i++)
                         twice |= seen[i] == w;
-                if (!w || twice || is_common(w) != common || values == 0 || (values > 1 && !w->list)) {
+                if (!w || twice || is_common_setting(w) != common || values == 0 ||
+                    (values > 1 && !w->is_list)) {
                         from->failed = true;
                         return;
                 }
                 seen[count++] = w;
                 for (unsigned i = 0; i < values && !from->failed; i++)
-                        get_value(from, w, c);
+                        decode_value(from, w, c);
         }
 }
 
 /* Returns true if a decoded check has all essential settings. Decoding validates only the values that are
  * present, so a missing setting would otherwise go unnoticed. */
-static bool is_whole(const struct config_check *c)
+static bool has_required_settings(const struct config_check *c)
 {
-        uint8_t bytes[CHECK_BYTES_MAX];
+        uint8_t bytes[CHECK_ENCODED_MAX];
         size_t rhythm;
 
         return c->interval.us > 0 && c->quick.us > 0 && c->timeout.us > 0 && c->rise > 0 && c->fall > 0 &&
-               check_encode(c, bytes, &rhythm) > 0;
+               config_check_encode(c, bytes, &rhythm) > 0;
 }
 
-int check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_check)
+int config_check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_check)
 {
         struct config_check c = {0};
         struct reader from, common, own;
         char kind[NAME_SIZE];
 
         reader_init(&from, bytes, size);
-        get_part(&from, &common);
-        get_text(&from, kind, sizeof(kind));
-        if (from.failed || check_kind_parse(kind, &c.kind) != 0)
+        reader_get_part(&from, &common);
+        reader_get_text(&from, kind, sizeof(kind));
+        if (from.failed || config_check_type_parse(kind, &c.type) != 0)
                 return -EBADMSG;
-        get_part(&from, &own);
-        get_words(&common, &c, true);
-        get_words(&own, &c, false);
-        if (from.failed || common.failed || own.failed || reader_left(&from) != 0 || !is_whole(&c)) {
-                check_done(&c);
+        reader_get_part(&from, &own);
+        decode_settings(&common, &c, true);
+        decode_settings(&own, &c, false);
+        if (from.failed || common.failed || own.failed || reader_remaining(&from) != 0 ||
+            !has_required_settings(&c)) {
+                config_check_destroy(&c);
                 return -EBADMSG;
         }
         *ret_check = c;
@@ -274,63 +278,64 @@ int check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_che
 
 /* Describes a command check by its program and hosts. The arguments are omitted, because they may contain a
  * password. */
-static void command_target(const struct check_command *k, char text[static CHECK_TARGET])
+static void format_command_target(const struct check_command *k, char text[static CHECK_TARGET_SIZE])
 {
         const char *program = k->argv ? k->argv[0] : "", *slash = strrchr(program, '/');
-        size_t n = (size_t)snprintf(text, CHECK_TARGET, "command %.100s", slash ? slash + 1 : program);
+        size_t n = (size_t)snprintf(text, CHECK_TARGET_SIZE, "command %.100s", slash ? slash + 1 : program);
 
-        for (char **h = k->hosts; h && *h && n < CHECK_TARGET; h++)
-                n += (size_t)snprintf(text + n, CHECK_TARGET - n, " %s", *h);
+        for (char **h = k->hosts; h && *h && n < CHECK_TARGET_SIZE; h++)
+                n += (size_t)snprintf(text + n, CHECK_TARGET_SIZE - n, " %s", *h);
 }
 
-static void url_target(const char *url, char text[static CHECK_TARGET])
+static void format_url_target(const char *url, char text[static CHECK_TARGET_SIZE])
 {
-        FILE *to = fmemopen(text, CHECK_TARGET, "w");
+        FILE *to = fmemopen(text, CHECK_TARGET_SIZE, "w");
 
         if (!to)
                 abort();
         url_print_masked(url, strlen(url), false, to);
         fclose(to);
-        text[CHECK_TARGET - 1] = '\0';
+        text[CHECK_TARGET_SIZE - 1] = '\0';
 }
 
 /* Writes the description for those check types whose target is not an address and port, for example a URL or
  * a file. Returns false, without writing anything, for all other types. */
-static bool own_target(const struct config_check *c, char text[static CHECK_TARGET])
+static bool format_non_address_target(const struct config_check *c, char text[static CHECK_TARGET_SIZE])
 {
-        switch (c->kind) {
-        case CHECK_HTTP: url_target(c->http.url ? c->http.url : "http", text); return true;
-        case CHECK_COMMAND: command_target(&c->command, text); return true;
+        switch (c->type) {
+        case CHECK_HTTP: format_url_target(c->http.url ? c->http.url : "http", text); return true;
+        case CHECK_COMMAND: format_command_target(&c->command, text); return true;
         case CHECK_FILE:
-                snprintf(text, CHECK_TARGET, "file %s", c->file.path ? c->file.path : "");
+                snprintf(text, CHECK_TARGET_SIZE, "file %s", c->file.path ? c->file.path : "");
                 return true;
         case CHECK_HEARTBEAT:
-                snprintf(text, CHECK_TARGET, "heartbeat %s", c->heartbeat.path ? c->heartbeat.path : "");
+                snprintf(text, CHECK_TARGET_SIZE, "heartbeat %s", c->heartbeat.path ? c->heartbeat.path : "");
                 return true;
         case CHECK_DISK:
-                snprintf(text, CHECK_TARGET, "disk %s", c->disk.path ? c->disk.path : "");
+                snprintf(text, CHECK_TARGET_SIZE, "disk %s", c->disk.path ? c->disk.path : "");
                 return true;
-        case CHECK_LOAD: snprintf(text, CHECK_TARGET, "load"); return true;
+        case CHECK_LOAD: snprintf(text, CHECK_TARGET_SIZE, "load"); return true;
         case CHECK_TRAP:
-                snprintf(text, CHECK_TARGET, "trap %s:%s", c->trap.group ? c->trap.group : "",
+                snprintf(text, CHECK_TARGET_SIZE, "trap %s:%s", c->trap.group ? c->trap.group : "",
                          c->trap.service ? c->trap.service : "");
                 return true;
         case CHECK_PROCESS:
-                snprintf(text, CHECK_TARGET, "process %s", c->process.program ? c->process.program : "");
+                snprintf(text, CHECK_TARGET_SIZE, "process %s", c->process.program ? c->process.program : "");
                 return true;
         case CHECK_INTERFACE:
-                snprintf(text, CHECK_TARGET, "interface %s", c->interface.device ? c->interface.device : "");
+                snprintf(text, CHECK_TARGET_SIZE, "interface %s",
+                         c->interface.device ? c->interface.device : "");
                 return true;
         default: return false;
         }
 }
 
-const char *check_target(const struct config_check *c, char text[static CHECK_TARGET])
+const char *config_check_format_target(const struct config_check *c, char text[static CHECK_TARGET_SIZE])
 {
-        char ip[IP_TEXT] = "", port[8] = "";
+        char ip[IP_TEXT_SIZE] = "", port[8] = "";
         const char *host = ip;
 
-        if (own_target(c, text))
+        if (format_non_address_target(c, text))
                 return text;
         if (c->ip.family != 0)
                 ip_format(&c->ip, ip);
@@ -338,11 +343,11 @@ const char *check_target(const struct config_check *c, char text[static CHECK_TA
                 host = c->host;
         if (c->port != 0)
                 snprintf(port, sizeof(port), ":%u", c->port);
-        snprintf(text, CHECK_TARGET, port[0] && c->ip.family == AF_INET6 ? "%s [%s]%s" : "%s %s%s",
-                 kinds[c->kind], host, port);
-        if (c->kind == CHECK_DNS && c->dns.name) {
+        snprintf(text, CHECK_TARGET_SIZE, port[0] && c->ip.family == AF_INET6 ? "%s [%s]%s" : "%s %s%s",
+                 check_type_names[c->type], host, port);
+        if (c->type == CHECK_DNS && c->dns.name) {
                 size_t n = strlen(text);
-                snprintf(text + n, CHECK_TARGET - n, " %s", c->dns.name);
+                snprintf(text + n, CHECK_TARGET_SIZE - n, " %s", c->dns.name);
         }
         return text;
 }

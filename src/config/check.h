@@ -1,8 +1,8 @@
 /* The configuration of one health check: its timing, its target, and the options of its type. haven-core
  * encodes this definition and sends it to haven-checker.
  *
- * To add a type of check, add a value to enum check_kind, a struct for its options to the union, its settings
- * to schema/check.c, a case to check_target(), and a probe (monitor/check/probe.h). Each option is one row in
+ * To add a type of check, add a value to enum check_type, a struct for its options to the union, its settings
+ * to schema/check.c, a case to config_check_format_target(), and a probe (monitor/check/probe.h). Each option is one row in
  * schema/check.c, which drives parsing, printing, comparison and encoding. */
 #pragma once
 
@@ -16,12 +16,12 @@
 #define NAME_SIZE 32 /* Size of the name of a cluster, node, group, resource or check, including the NUL. */
 
 /* A position in the configuration, for error messages. */
-struct config_place {
+struct config_location {
         int file; /* 0 is the main file; included files follow. */
         int line;
 };
 
-enum check_kind {
+enum check_type {
         CHECK_TCP,
         CHECK_HTTP,
         CHECK_ICMP,
@@ -47,7 +47,7 @@ enum check_kind {
         CHECK_HEARTBEAT,
         CHECK_MIRROR,
 };
-#define CHECK_KINDS (CHECK_MIRROR + 1)
+#define CHECK_TYPE_COUNT (CHECK_MIRROR + 1)
 
 struct check_tcp {
         char *send;   /* Data to send, or NULL. \r \n \t \0 and \xHH are escapes. */
@@ -62,13 +62,13 @@ struct status_ranges {
         } range[STATUS_RANGES_MAX];
 };
 
-enum check_method { METHOD_GET, METHOD_HEAD, METHOD_OPTIONS, METHOD_POST };
+enum check_http_method { METHOD_GET, METHOD_HEAD, METHOD_OPTIONS, METHOD_POST };
 enum http_redirect { HTTP_REDIRECT_STAY, HTTP_REDIRECT_FOLLOW };
 enum http_version { HTTP_VERSION_1_1, HTTP_VERSION_2 };
 
 struct check_http {
         char *url;
-        int method; /* An enum check_method. */
+        int method; /* An enum check_http_method. */
         char *host; /* Host header; NULL for the host in `url`. */
         char **header;
         char *body; /* Request body, or NULL. With a body, the request is a POST regardless of `method`. */
@@ -107,7 +107,7 @@ struct check_dns {
 };
 
 enum command_style { COMMAND_EXIT, COMMAND_NAGIOS, COMMAND_MON };
-enum command_warning { WARNING_WORKS, WARNING_FAILS };
+enum command_warning { WARNING_IS_SUCCESS, WARNING_IS_FAILURE };
 
 struct check_command {
         char **argv;
@@ -215,10 +215,10 @@ struct check_mirror {
 };
 
 struct config_check {
-        enum check_kind kind;
+        enum check_type type;
         char name[NAME_SIZE]; /* Unique within the enclosing section; defaults to the type's name. */
         uint32_t id;          /* Set for the checks of groups and nodes; see build/check_ids.h. */
-        struct config_place place;
+        struct config_location place;
         span interval;
         /* Used instead of `interval` while the latest result disagrees with the check's up or down state. */
         span quick;
@@ -233,7 +233,7 @@ struct config_check {
         struct ip ip;
         char *host; /* Host name that is resolved before each probe and replaces `ip`; or NULL. */
         uint16_t port;
-        union { /* Selected by `kind`. The check owns all memory that the members point to. */
+        union { /* Selected by `type`. The check owns all memory that the members point to. */
                 struct check_tcp tcp;
                 struct check_http http;
                 struct check_icmp icmp;
@@ -255,34 +255,35 @@ struct config_check {
         };
 };
 
-const char *check_kind_name(enum check_kind kind);
+const char *config_check_type_name(enum check_type kind);
 /* Looks up a type by name. Returns 0, or -EINVAL if the name is unknown. */
-int check_kind_parse(const char *name, enum check_kind *ret_kind);
+int config_check_type_parse(const char *name, enum check_type *ret_kind);
 
 /* Returns true if this build includes the libraries that the type needs. */
-bool check_kind_is_built(enum check_kind kind);
+bool config_check_type_is_supported(enum check_type kind);
 
 /* Initializes `c` with the defaults of its type, and zeroes all other fields. */
-void check_init(struct config_check *c, enum check_kind kind);
-/* Makes a deep copy, which the caller releases with check_done(). Returns 0, or an error of
- * check_encode(). */
-int check_copy(const struct config_check *from, struct config_check *ret_copy);
+void config_check_init(struct config_check *c, enum check_type kind);
+/* Makes a deep copy, which the caller releases with config_check_destroy(). Returns 0, or an error of
+ * config_check_encode(). */
+int config_check_copy(const struct config_check *from, struct config_check *ret_copy);
 /* Frees the memory that `c` points to, but not `c` itself. Accepts a zeroed struct. */
-void check_done(struct config_check *c);
+void config_check_destroy(struct config_check *c);
 
-/* Buffer size for check_target(). */
-#define CHECK_TARGET 400
+/* Buffer size for config_check_format_target(). */
+#define CHECK_TARGET_SIZE 400
 /* Describes the check's target, for example its URL or "tcp 10.0.0.1:80". Returns `text`. */
-const char *check_target(const struct config_check *c, char text[static CHECK_TARGET]);
+const char *config_check_format_target(const struct config_check *c, char text[static CHECK_TARGET_SIZE]);
 
 /* Maximum size of an encoded check. */
-#define CHECK_BYTES_MAX 6000
+#define CHECK_ENCODED_MAX 6000
 /* Serializes the check into `bytes`, without its name and its position in the file. Two checks can be
  * compared by comparing their encodings. The encoding starts with the settings that all types share, such as
  * the timing, and `*ret_rhythm` receives the length of that part. The type and its options follow. Returns
- * the total length, -E2BIG if it would exceed CHECK_BYTES_MAX, or -EINVAL if a required setting is
+ * the total length, -E2BIG if it would exceed CHECK_ENCODED_MAX, or -EINVAL if a required setting is
  * missing. */
-int check_encode(const struct config_check *c, uint8_t bytes[static CHECK_BYTES_MAX], size_t *ret_rhythm);
-/* Decodes the output of check_encode(). The caller releases the result with check_done(). Returns 0, or
+int config_check_encode(const struct config_check *c, uint8_t bytes[static CHECK_ENCODED_MAX],
+                        size_t *ret_rhythm);
+/* Decodes the output of config_check_encode(). The caller releases the result with config_check_destroy(). Returns 0, or
  * -EBADMSG if the bytes are malformed or contain a value that a configuration file could not contain. */
-int check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_check);
+int config_check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_check);

@@ -8,44 +8,46 @@
 
 #include <string.h>
 
-static const enum cluster_failback failback[] = {
-        [FAILBACK_AUTO] = FAILBACK_AT_ONCE,
+static const enum cluster_failback failback_map[] = {
+        [FAILBACK_AUTO] = FAILBACK_IMMEDIATE,
         [FAILBACK_MANUAL] = FAILBACK_NEVER,
-        [FAILBACK_AFTER] = FAILBACK_LATER,
+        [FAILBACK_AFTER] = FAILBACK_DELAYED,
 };
 
-static const enum cluster_on_failure on_failure[] = {
+static const enum cluster_on_failure failure_action_map[] = {
         [ON_FAILURE_RESTART] = CLUSTER_ON_FAILURE_MOVE,    [ON_FAILURE_MOVE] = CLUSTER_ON_FAILURE_MOVE,
         [ON_FAILURE_STOP] = CLUSTER_ON_FAILURE_STOP,       [ON_FAILURE_BLOCK] = CLUSTER_ON_FAILURE_BLOCK,
         [ON_FAILURE_IGNORE] = CLUSTER_ON_FAILURE_MOVE,     [ON_FAILURE_FENCE] = CLUSTER_ON_FAILURE_FENCE,
         [ON_FAILURE_STANDBY] = CLUSTER_ON_FAILURE_STANDBY,
 };
 
-static const enum cluster_initial initial[] = {
+static const enum cluster_initial_state initial_state_map[] = {
         [INITIAL_STARTED] = CLUSTER_INITIAL_STARTED,
         [INITIAL_STOPPED] = CLUSTER_INITIAL_STOPPED,
         [INITIAL_MAINTENANCE] = CLUSTER_INITIAL_MAINTENANCE,
 };
 
-static void set_copies(const struct config *c, const struct config_resource *copy, struct cluster_group *to)
+static void fill_replication_settings(const struct config *c, const struct config_resource *copy,
+                                      struct cluster_group *to)
 {
         if (!copy)
                 return;
-        to->copies = true;
+        to->replicated = true;
         /* MariaDB gets at most one synchronous replica, because its semi-synchronous replication waits for
          * only one acknowledgement. 0 means no limit. */
-        to->copies_max = copy->kind == RESOURCE_MARIADB ? 1 : 0;
-        text_copy(to->copies_unit, sizeof(to->copies_unit),
+        to->sync_replicas_max = copy->kind == RESOURCE_MARIADB ? 1 : 0;
+        text_copy(to->position_unit, sizeof(to->position_unit),
                   copy->kind == RESOURCE_MARIADB ? "transactions" : "bytes");
         to->strict = config_as_database(copy)->synchronous_strict;
         for (uint8_t i = 0; i < to->node_count; i++) {
-                struct config_replica replica = config_replica_on(copy, c->node[to->node[i]].name);
+                struct config_replica replica = config_replica_for_node(copy, c->node[to->node[i]].name);
                 to->asynchronous |= (uint64_t)replica.asynchronous << to->node[i];
                 to->never_promoted |= (uint64_t)replica.never_promote << to->node[i];
         }
 }
 
-static void set_group(const struct config *c, const struct config_group *from, struct cluster_group *to)
+static void fill_group_settings(const struct config *c, const struct config_group *from,
+                                struct cluster_group *to)
 {
         memset(to, 0, sizeof(*to));
         text_copy(to->name, sizeof(to->name), from->name);
@@ -53,29 +55,29 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->node_count = (uint8_t)from->node_count;
         memcpy(to->node, from->node, from->node_count);
         memcpy(to->preference, from->preference, from->preference_count * sizeof(from->preference[0]));
-        to->failback = failback[from->failback];
+        to->failback = failback_map[from->failback];
         to->failback_after = from->failback_after;
         to->forgive_after = from->forgive_after;
-        to->freeze_timeout = config_group_freezes(from) ? from->freeze_timeout : SPAN_ZERO;
+        to->freeze_timeout = config_group_can_freeze(from) ? from->freeze_timeout : SPAN_ZERO;
         to->uses_epoch = config_group_uses_epoch(from);
         to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);
         for (size_t i = 0; i < from->resource_count; i++)
-                to->remote_start |= config_as_address(&from->resource[i])->provider.kind != PROVIDER_NONE;
-        to->data = from->exclusive == EXCLUSIVE_DATA && !config_disks_shut_out(c, from);
+                to->remote_start |= config_as_address(&from->resource[i])->provider.type != PROVIDER_NONE;
+        to->exclusive_data = from->exclusive == EXCLUSIVE_DATA && !config_disks_fence_old_owner(c, from);
         to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;
         to->instances = (uint8_t)from->instances;
-        to->initial = initial[from->initial_state];
-        to->on_failure = on_failure[from->on_failure];
+        to->initial = initial_state_map[from->initial_state];
+        to->on_failure = failure_action_map[from->on_failure];
         to->fences_after_stop_failure = from->on_stop_failure == STOP_FAILURE_FENCE;
         to->load = (uint16_t)from->load;
         to->migrates = from->resource_count == 1 && config_as_ocf(&from->resource[0])->live_migration;
         to->priority = (int16_t)from->priority;
-        set_copies(c, config_copy(from), to);
+        fill_replication_settings(c, config_replicated_resource(from), to);
 }
 
-static uint64_t bits(const struct config *c, char *const *names)
+static uint64_t group_names_to_mask(const struct config *c, char *const *names)
 {
         uint64_t found = 0;
 
@@ -89,14 +91,14 @@ static uint64_t bits(const struct config *c, char *const *names)
 /* Records the `with` and `apart` constraints of group `g` in the bit masks of both groups involved, because
  * these constraints are symmetric. There is one exception: if `with` names an `everywhere` group, only `g` is
  * constrained, and that group is recorded in the mask `company` of `g`. */
-static void set_both(struct cluster_settings *s, uint8_t g, uint64_t with, uint64_t apart)
+static void add_symmetric_constraints(struct cluster_settings *s, uint8_t g, uint64_t with, uint64_t apart)
 {
         for (uint8_t o = 0; o < s->group_count; o++) {
                 uint64_t other = 1ULL << o;
                 if (with & other && s->group[o].everywhere) {
-                        s->group[g].company |= other;
+                        s->group[g].with_everywhere |= other;
                 } else if (with & other) {
-                        s->group[g].follows = true;
+                        s->group[g].inherits_placement = true;
                         s->group[g].with |= other;
                         s->group[o].with |= 1ULL << g;
                 }
@@ -108,7 +110,7 @@ static void set_both(struct cluster_settings *s, uint8_t g, uint64_t with, uint6
 }
 
 /* Computes the transitive closure of `with`. */
-static void close_with(struct cluster_settings *s)
+static void compute_colocation_closure(struct cluster_settings *s)
 {
         for (bool grew = true; grew;) {
                 grew = false;
@@ -126,19 +128,19 @@ static void close_with(struct cluster_settings *s)
 /* Computes the transitive closure of `company`, the set of `everywhere` groups that a group must run with. If
  * A needs the `everywhere` group B, and B needs the `everywhere` group C, then a failure of C stops B. A
  * therefore needs C too. */
-static void close_company(struct cluster_settings *s)
+static void compute_everywhere_closure(struct cluster_settings *s)
 {
         for (uint8_t via = 0; via < s->group_count; via++)
                 for (uint8_t g = 0; g < s->group_count; g++)
-                        if (s->group[g].company & 1ULL << via)
-                                s->group[g].company |= s->group[via].company & ~(1ULL << g);
+                        if (s->group[g].with_everywhere & 1ULL << via)
+                                s->group[g].with_everywhere |= s->group[via].with_everywhere & ~(1ULL << g);
 }
 
-void settings_groups(const struct config *c, struct cluster_settings *s)
+void config_to_cluster_settings(const struct config *c, struct cluster_settings *s)
 {
         s->node_count = (uint8_t)c->node_count;
         for (size_t i = 0; i < c->node_count; i++) {
-                text_copy(s->node_name[i], CLUSTER_NAME, c->node[i].name);
+                text_copy(s->node_name[i], CLUSTER_NAME_SIZE, c->node[i].name);
                 s->node_id[i] = c->node[i].id;
                 s->vacant |= c->node[i].name[0] ? 0 : 1ULL << i;
                 s->capacity[i] = (uint32_t)c->node[i].capacity;
@@ -146,12 +148,13 @@ void settings_groups(const struct config *c, struct cluster_settings *s)
         }
         s->group_count = (uint8_t)c->group_count;
         for (size_t i = 0; i < c->group_count; i++)
-                set_group(c, &c->group[i], &s->group[i]);
+                fill_group_settings(c, &c->group[i], &s->group[i]);
         for (uint8_t i = 0; i < s->group_count; i++) {
-                s->group[i].after = bits(c, c->group[i].after);
-                s->group[i].restart_with = bits(c, c->group[i].restart_with);
-                set_both(s, i, bits(c, c->group[i].with), bits(c, c->group[i].apart));
+                s->group[i].after = group_names_to_mask(c, c->group[i].after);
+                s->group[i].restart_with = group_names_to_mask(c, c->group[i].restart_with);
+                add_symmetric_constraints(s, i, group_names_to_mask(c, c->group[i].with),
+                                          group_names_to_mask(c, c->group[i].apart));
         }
-        close_with(s);
-        close_company(s);
+        compute_colocation_closure(s);
+        compute_everywhere_closure(s);
 }

@@ -7,4 +7,4 @@
 
 /* Fills the nodes, capacities and groups in `s`; the caller fills the rest. Unknown group names are ignored,
  * because validate/constraints.c reports them. */
-void settings_groups(const struct config *config, struct cluster_settings *s);
+void config_to_cluster_settings(const struct config *config, struct cluster_settings *s);

@@ -5,15 +5,15 @@
 #include "base/text.h"
 #include "cluster/timing/delay_stats.h"
 #include "config/build/build.h"
-#include "config/parser/argv.h"
-#include "config/output/digest.h"
-#include "config/validate/validate.h"
 #include "config/build/check_ids.h"
+#include "config/output/digest.h"
 #include "config/output/print_internal.h"
+#include "config/parser/argv.h"
 #include "config/parser/parser.h"
 #include "config/resource_type.h"
-#include "config/strict.h"
 #include "config/schema/schema.h"
+#include "config/strict.h"
+#include "config/validate/validate.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -21,19 +21,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const arbiter_kinds[] = {"none", "ping", "disk", "fence", "witness", "etcd", "majority"};
+static const char *const arbiter_type_names[] = {"none",    "ping", "disk",    "fence",
+                                                 "witness", "etcd", "majority"};
 
-static const char *const alert_kinds[] = {"exec", "mail", "webhook", "mon", "journal"};
+static const char *const alert_type_names[] = {"exec", "mail", "webhook", "mon", "journal"};
 
-const struct config_resource *config_copy(const struct config_group *g)
+const struct config_resource *config_replicated_resource(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (resource_kind_is_copy(g->resource[i].kind))
+                if (config_type_is_replicated(g->resource[i].kind))
                         return &g->resource[i];
         return NULL;
 }
 
-const struct config_resource *config_filesystem(const struct config_group *g)
+const struct config_resource *config_first_filesystem(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_FILESYSTEM)
@@ -63,23 +64,23 @@ bool config_node_lacks_ip(const struct config_node *n)
         return n->serial_count && !config_node_ip(n);
 }
 
-const char *alert_kind_name(enum alert_kind kind)
+const char *config_alert_type_name(enum alert_type kind)
 {
-        return alert_kinds[kind];
+        return alert_type_names[kind];
 }
 
-const char *alert_on_name(unsigned on)
+const char *config_alert_event_name(unsigned on)
 {
-        for (int i = 0; i < ALERT_EVENTS; i++)
+        for (int i = 0; i < ALERT_EVENT_COUNT; i++)
                 if (on == 1U << i)
-                        return alert_events[i];
+                        return schema_alert_events[i];
         assert(!"an alert about one thing has one bit");
         return NULL;
 }
 
-const char *arbiter_kind_name(enum arbiter_kind kind)
+const char *config_arbiter_type_name(enum arbiter_type kind)
 {
-        return arbiter_kinds[kind];
+        return arbiter_type_names[kind];
 }
 
 uint16_t config_admin_port(const struct config *c)
@@ -87,7 +88,7 @@ uint16_t config_admin_port(const struct config *c)
         return (uint16_t)(c->port < UINT16_MAX ? c->port + 1 : c->port - 1);
 }
 
-bool arbiter_kind_is_strong(enum arbiter_kind kind)
+bool config_arbiter_is_strong(enum arbiter_type kind)
 {
         switch (kind) {
         case ARBITER_NONE:
@@ -101,24 +102,24 @@ bool arbiter_kind_is_strong(enum arbiter_kind kind)
         return false;
 }
 
-bool config_may_split(const struct config *c)
+bool config_risks_split_brain(const struct config *c)
 {
-        return c->node_count > 0 && c->node_count % 2 == 0 && !arbiter_kind_is_strong(c->arbiter.kind);
+        return c->node_count > 0 && c->node_count % 2 == 0 && !config_arbiter_is_strong(c->arbiter.type);
 }
 
 /* Default duration of a lease on the arbiter disk. The lease must outlast a path switch of multipath storage,
  * which takes a few seconds; fast_io_fail_tmo is usually 5 s. */
-#define DISK_DEAD span_s(5)
+#define DISK_LEASE_DEFAULT span_s(5)
 
-span config_disk_dead(const struct config *c)
+span config_disk_lease_time(const struct config *c)
 {
-        return c->arbiter.disk_dead.us ? c->arbiter.disk_dead : DISK_DEAD;
+        return c->arbiter.disk_lease_time.us ? c->arbiter.disk_lease_time : DISK_LEASE_DEFAULT;
 }
 
 /* Estimates how long a reload blocks the event loop, so that no heartbeat is sent. The cost comes from the
  * directors: a reload processes all their virtual services and real servers in one iteration of the loop. The
  * measured time for 1000 services with ten servers each is 65 ms. */
-static span reload_holds(const struct config *c)
+static span estimate_reload_time(const struct config *c)
 {
         size_t rows = 0;
 
@@ -134,7 +135,7 @@ static span reload_holds(const struct config *c)
 
 /* Estimates how long a restarted haven-core needs to resume management of all existing virtual IPs. The new
  * process does not obtain a lease until it has finished. The measured time for 1000 addresses is 150 ms. */
-static span restart_holds(const struct config *c)
+static span estimate_restart_time(const struct config *c)
 {
         int64_t addresses = 0;
 
@@ -144,26 +145,27 @@ static span restart_holds(const struct config *c)
         return span_us(addresses * 150);
 }
 
-/* The bound starts at PACE_CHEAP, because a shorter timeout needs more than the default ten heartbeats per
+/* The bound starts at TUNING_LOW_RATE_TIMEOUT_MIN, because a shorter timeout needs more than the default ten heartbeats per
  * second. Only the `dead-least` setting can lower it. The bound is at least 500 ms if wrongly declaring a
  * node failed is expensive (fencing, a watchdog, a database), or if each vote of the arbiter requires a disk
  * write. */
-span config_dead_least(const struct config *c)
+span config_min_failure_timeout(const struct config *c)
 {
-        span cheap = c->dead_least.us > 0 ? c->dead_least : PACE_CHEAP;
-        bool slow = c->fence_count > 0 || c->watchdog.present || c->arbiter.kind == ARBITER_DISK ||
-                    c->arbiter.kind == ARBITER_ETCD || c->arbiter.kind == ARBITER_FENCE;
+        span cheap = c->dead_least.us > 0 ? c->dead_least : TUNING_LOW_RATE_TIMEOUT_MIN;
+        bool slow = c->fence_count > 0 || c->watchdog.present || c->arbiter.type == ARBITER_DISK ||
+                    c->arbiter.type == ARBITER_ETCD || c->arbiter.type == ARBITER_FENCE;
 
         for (size_t i = 0; i < c->group_count; i++)
                 /* A database server can pause briefly, and must not then be treated as a lost replica. */
-                slow |= !!config_copy(&c->group[i]);
+                slow |= !!config_replicated_resource(&c->group[i]);
         if (slow)
                 return span_max(cheap, span_ms(500));
         /* The timeout must outlast the pauses of a reload and of a restart of haven-core. If the user has set
          * `dead-least`, ignore the estimate for a restart, because the user may know that these nodes are
          * faster. */
-        span holds = c->dead_least.us > 0 ? reload_holds(c) : span_max(reload_holds(c), restart_holds(c));
-        return pace_shortest(holds, cheap, PACE_MOST, true);
+        span holds = c->dead_least.us > 0 ? estimate_reload_time(c)
+                                          : span_max(estimate_reload_time(c), estimate_restart_time(c));
+        return tuning_shortest_timeout(holds, cheap, TUNING_TIMEOUT_MAX, true);
 }
 
 int config_find_node(const struct config *c, const char *name)
@@ -174,7 +176,7 @@ int config_find_node(const struct config *c, const char *name)
         return -1;
 }
 
-bool config_is_host(const char *name, const char *host)
+bool config_hostname_matches(const char *name, const char *host)
 {
         size_t n = strcspn(name, ".");
 
@@ -184,14 +186,14 @@ bool config_is_host(const char *name, const char *host)
                (name[n] == '\0' || host[n] == '\0');
 }
 
-int config_find_host(const struct config *c, const char *host)
+int config_find_node_by_hostname(const struct config *c, const char *host)
 {
         int found = config_find_node(c, host);
 
         if (found >= 0)
                 return found;
         for (size_t i = 0; i < c->node_count; i++) {
-                if (!config_is_host(c->node[i].name, host))
+                if (!config_hostname_matches(c->node[i].name, host))
                         continue;
                 if (found >= 0)
                         return -1;
@@ -218,7 +220,7 @@ int config_find_watch(const struct config *c, const char *name)
 
 /* Searches an array of `count` structs of `size` bytes, each of which begins with a name. Returns the index
  * of the struct whose name equals the first `n` characters of `text`, or -1. */
-static int find_in(const void *names, size_t count, size_t size, const char *text, size_t n)
+static int find_index_by_name(const void *names, size_t count, size_t size, const char *text, size_t n)
 {
         for (size_t i = 0; i < count; i++) {
                 const char *name = (const char *)names + i * size;
@@ -228,19 +230,19 @@ static int find_in(const void *names, size_t count, size_t size, const char *tex
         return -1;
 }
 
-int config_find_watched(const struct config *c, const char *text, int *ret_watch, int *ret_service,
-                        int *ret_host)
+int config_find_watch_target(const struct config *c, const char *text, int *ret_watch, int *ret_service,
+                             int *ret_host)
 {
         size_t watch = strcspn(text, ":");
         const char *service = text[watch] ? text + watch + 1 : "";
         size_t n = strcspn(service, "@");
 
         *ret_host = -1;
-        *ret_watch = find_in(c->watch, c->watch_count, sizeof(*c->watch), text, watch);
+        *ret_watch = find_index_by_name(c->watch, c->watch_count, sizeof(*c->watch), text, watch);
         if (*ret_watch < 0)
                 return -EINVAL;
         const struct config_watch *w = &c->watch[*ret_watch];
-        *ret_service = find_in(w->service, w->service_count, sizeof(*w->service), service, n);
+        *ret_service = find_index_by_name(w->service, w->service_count, sizeof(*w->service), service, n);
         if (*ret_service < 0)
                 return -EINVAL;
         for (size_t i = 0; service[n] && i < w->host_count; i++)
@@ -256,18 +258,18 @@ static void free_watch(struct config_watch *w)
                 for (size_t i = 0; service->check && i < service->check_count; i++) {
                         for (size_t h = 0; h < w->host_count; h++) {
                                 if (service->check[i].check[h])
-                                        check_done(service->check[i].check[h]);
+                                        config_check_destroy(service->check[i].check[h]);
                                 free(service->check[i].check[h]);
                         }
                         free(service->check[i].check);
                         free(service->check[i].text);
                 }
                 free(service->check);
-                command_free(service->depends);
+                argv_free(service->depends);
         }
         free(w->service);
-        command_free(w->host);
-        command_free(w->depends);
+        argv_free(w->host);
+        argv_free(w->depends);
 }
 
 void config_free(struct config *c)
@@ -280,43 +282,43 @@ void config_free(struct config *c)
                         config_resource_free(&group->resource[i]);
                 free(group->resource);
                 for (size_t i = 0; group->check && i < group->check_count; i++)
-                        check_done(&group->check[i]);
+                        config_check_destroy(&group->check[i]);
                 free(group->check);
-                command_free(group->notify);
-                command_free(group->with);
-                command_free(group->apart);
-                command_free(group->after);
-                command_free(group->restart_with);
-                command_free(group->require);
-                command_free(group->prefer);
+                argv_free(group->notify);
+                argv_free(group->with);
+                argv_free(group->apart);
+                argv_free(group->after);
+                argv_free(group->restart_with);
+                argv_free(group->require);
+                argv_free(group->prefer);
         }
         for (size_t i = 0; c->fence && i < c->fence_count; i++) {
-                command_free(c->fence[i].option);
-                command_free(c->fence[i].plug);
+                argv_free(c->fence[i].option);
+                argv_free(c->fence[i].plug);
         }
         for (size_t i = 0; c->watch && i < c->watch_count; i++)
                 free_watch(&c->watch[i]);
         free(c->watch);
         for (size_t i = 0; c->alert && i < c->alert_count; i++) {
-                command_free(c->alert[i].argv);
-                command_free(c->alert[i].about);
-                command_free(c->alert[i].to);
-                command_free(c->alert[i].header);
+                argv_free(c->alert[i].argv);
+                argv_free(c->alert[i].subjects);
+                argv_free(c->alert[i].to);
+                argv_free(c->alert[i].header);
         }
-        command_free(c->arbiter.endpoint);
-        command_free(c->web.host);
-        command_free(c->gate_exclude);
+        argv_free(c->arbiter.endpoint);
+        argv_free(c->web.host);
+        argv_free(c->gate_exclude);
         for (size_t i = 0; c->node && i < c->node_count; i++) {
                 for (size_t k = 0; c->node[i].check && k < c->node[i].check_count; k++)
-                        check_done(&c->node[i].check[k]);
+                        config_check_destroy(&c->node[i].check[k]);
                 free(c->node[i].check);
-                command_free(c->node[i].attributes);
-                command_free(c->node[i].interfaces);
+                argv_free(c->node[i].attributes);
+                argv_free(c->node[i].interfaces);
         }
         free(c->node);
-        command_free(c->file);
+        argv_free(c->file);
         free(c->text);
-        free(c->notes);
+        free(c->warnings);
         free(c->fence);
         free(c->group);
         free(c->alert);
@@ -349,15 +351,15 @@ bool config_can_fence(const struct config *c, int node)
         return false;
 }
 
-static void renumber(uint8_t *node, size_t count, const uint8_t *to)
+static void renumber_node_list(uint8_t *node, size_t count, const uint8_t *to)
 {
         for (size_t i = 0; i < count; i++)
                 node[i] = to[node[i]];
 }
 
-int config_arrange(struct config *c, const uint32_t *ids, size_t count)
+int config_renumber_nodes(struct config *c, const uint32_t *ids, size_t count)
 {
-        struct config_node *node = memory_new(NODES_MAX + 1, sizeof(*node));
+        struct config_node *node = config_xcalloc(NODES_MAX + 1, sizeof(*node));
         uint8_t to[NODES_MAX];
         size_t next = count;
 
@@ -384,69 +386,69 @@ int config_arrange(struct config *c, const uint32_t *ids, size_t count)
         c->node = node;
         c->node_count = next;
         for (size_t g = 0; g < c->group_count; g++)
-                renumber(c->group[g].node, c->group[g].node_count, to);
+                renumber_node_list(c->group[g].node, c->group[g].node_count, to);
         for (size_t f = 0; f < c->fence_count; f++)
-                renumber(c->fence[f].node, c->fence[f].node_count, to);
-        config_links_make(c);
+                renumber_node_list(c->fence[f].node, c->fence[f].node_count, to);
+        config_build_links(c);
         return 0;
 }
 
-static struct config *finish(struct tree *t, const char *path, config_mistake_fn *on_mistake, void *user)
+static struct config *build_and_validate(struct config_tree *t, const char *path, config_error_fn *on_mistake,
+                                         void *user)
 {
-        struct config *c = memory_new(1, sizeof(*c));
+        struct config *c = config_xcalloc(1, sizeof(*c));
 
         text_copy(c->path, sizeof(c->path), path);
-        c->file = memory_new(t->file_count + 1, sizeof(*c->file));
+        c->file = config_xcalloc(t->file_count + 1, sizeof(*c->file));
         for (size_t i = 0; i < t->file_count; i++)
-                c->file[i] = memory_text(t->file[i]);
-        build(t, c);
-        judge(t, c);
-        tree_report(t, on_mistake, user);
-        if (t->mistake_count) {
+                c->file[i] = config_xstrdup(t->file[i]);
+        config_build(t, c);
+        config_validate(t, c);
+        config_report_errors(t, on_mistake, user);
+        if (t->error_count) {
                 config_free(c);
                 c = NULL;
         } else {
-                number_checks(c);
-                digest(c);
-                c->notes = t->notes;
-                t->notes = NULL;
+                config_assign_check_ids(c);
+                config_compute_digests(c);
+                c->warnings = t->warnings;
+                t->warnings = NULL;
         }
-        tree_done(t);
+        config_tree_destroy(t);
         return c;
 }
 
-static void ignore_mistake(void *user, const char *file, int line, const char *text)
+static void ignore_error(void *user, const char *file, int line, const char *text)
 {
 }
 
-struct config *config_load(const char *path, config_mistake_fn *on_mistake, void *user)
+struct config *config_load(const char *path, config_error_fn *on_mistake, void *user)
 {
-        struct tree t;
+        struct config_tree t;
 
-        tree_init(&t, "root");
-        read_path(&t, path);
-        return finish(&t, path, on_mistake, user);
+        config_tree_init(&t, "root");
+        config_tree_parse_file(&t, path);
+        return build_and_validate(&t, path, on_mistake, user);
 }
 
-struct config *config_load_at_start(const char *path, config_mistake_fn *on_mistake, void *user,
-                                    bool *ret_good)
+struct config *config_load_lenient(const char *path, config_error_fn *on_mistake, void *user, bool *ret_good)
 {
         struct config *c = config_load(path, on_mistake, user);
 
         *ret_good = c != NULL;
         if (c)
                 return c;
-        strict_set(false);
-        c = config_load(path, ignore_mistake, NULL);
-        strict_set(true);
+        config_set_strict(false);
+        c = config_load(path, ignore_error, NULL);
+        config_set_strict(true);
         return c;
 }
 
-struct config *config_parse(const char *text, const char *name, config_mistake_fn *on_mistake, void *user)
+struct config *config_parse(const char *text, const char *name, config_error_fn *on_mistake, void *user)
 {
-        struct tree t;
+        struct config_tree t;
 
-        tree_init(&t, "root");
-        read_text(&t, name, text);
-        return finish(&t, name, on_mistake, user);
+        config_tree_init(&t, "root");
+        config_tree_parse_text(&t, name, text);
+        return build_and_validate(&t, name, on_mistake, user);
 }

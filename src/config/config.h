@@ -1,7 +1,7 @@
 /* The parsed and validated configuration, with all defaults filled in.
  *
  * A struct config is built, compared, replaced and freed as a whole. It does not change after config_load(),
- * except through config_arrange() and config_localize(). Nodes and groups are sorted by name, so that all
+ * except through config_renumber_nodes() and config_apply_interface_names(). Nodes and groups are sorted by name, so that all
  * nodes agree on every index regardless of the order in the file. A group's nodes and resources keep the
  * user's order. Lists of strings are NULL-terminated, and an empty list may be NULL. */
 #pragma once
@@ -10,8 +10,8 @@
 #include "base/net/ip.h"
 #include "config/check.h"
 #include "config/maximums.h"
-#include "config/value/period.h"
 #include "config/resource.h"
+#include "config/value/period.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -26,25 +26,26 @@ struct config_serial {
         char device[128]; /* Names in /dev/serial/by-id are long. */
         int baud;
         char peer_name[NAME_SIZE]; /* Empty if not specified. */
-        int peer;                  /* Node at the other end, or -1; set by config_links_make(). */
+        int peer;                  /* Node at the other end, or -1; set by config_build_links(). */
 };
 
 enum node_initial_state { NODE_INITIAL_ONLINE, NODE_INITIAL_STANDBY };
 
 struct config_node {
-        /* Empty if this entry is only a placeholder for a removed node; see config_arrange(). */
+        /* Empty if this entry is only a placeholder for a removed node; see config_renumber_nodes(). */
         char name[NAME_SIZE];
-        uint32_t id; /* text_id(name); also set for a removed node. */
-        struct config_place place;
+        uint32_t id; /* text_hash(name); also set for a removed node. */
+        struct config_location place;
         int capacity;      /* Maximum total `load` of the groups on this node; 0 for no limit. */
         char **attributes; /* NAME=VALUE strings. */
         enum node_initial_state initial_state;
         size_t address_count;
         struct ip address[LINKS_MAX]; /* The i-th addresses of all nodes form one link. */
-        char address_text[LINKS_MAX][IP_TEXT];
-        size_t local_count;         /* 0, or equal to `address_count`. */
-        struct ip local[LINKS_MAX]; /* Behind NAT, what the node itself has for each address (node_overrides.h). */
-        char **interfaces;          /* NAME=OWN-NAME strings (node_overrides.h). */
+        char address_text[LINKS_MAX][IP_TEXT_SIZE];
+        size_t local_count; /* 0, or equal to `address_count`. */
+        struct ip local
+                [LINKS_MAX]; /* Behind NAT, what the node itself has for each address (node_overrides.h). */
+        char **interfaces;   /* NAME=OWN-NAME strings (node_overrides.h). */
         /* Local addresses that select the interfaces for multicast and broadcast heartbeats. */
         size_t multicast_count;
         struct ip multicast[LINKS_MAX];
@@ -58,11 +59,11 @@ struct config_node {
         struct config_check *check;
 };
 
-enum link_kind { LINK_UDP, LINK_MULTICAST, LINK_BROADCAST, LINK_SERIAL, LINK_DISK, LINK_KINDS };
+enum link_type { LINK_UDP, LINK_MULTICAST, LINK_BROADCAST, LINK_SERIAL, LINK_DISK, LINK_TYPE_COUNT };
 
 /* A heartbeat link. All nodes agree on the order of the links. */
 struct config_link {
-        enum link_kind kind;
+        enum link_type type;
         /* For a network link, the index into each node's `address`, `multicast` or `broadcast` list. For a
          * serial link, the index among the serial lines that connect the same two nodes. */
         int number;
@@ -70,7 +71,7 @@ struct config_link {
         uint32_t peers[NODES_MAX];
 };
 
-enum arbiter_kind {
+enum arbiter_type {
         ARBITER_NONE,
         ARBITER_PING,
         ARBITER_DISK,
@@ -81,16 +82,16 @@ enum arbiter_kind {
 };
 
 struct config_arbiter {
-        enum arbiter_kind kind;
-        struct config_place place; /* Line 0 if the file has no arbiter section. */
+        enum arbiter_type type;
+        struct config_location place; /* Line 0 if the file has no arbiter section. */
         size_t target_count;
-        struct ip target[TARGETS_MAX];          /* ping: the hosts to ping; witness: its addresses. */
-        uint16_t port;                          /* For witness. */
-        char device[256];                       /* For disk: a block device or file. */
-        bool disk_link;                         /* For disk: it also carries heartbeats. */
-        span disk_dead;                         /* For disk: lease duration, or 0; see config_disk_dead(). */
-        char **endpoint;                        /* For etcd: URLs. */
-        char key_prefix[128];                   /* For etcd. */
+        struct ip target[TARGETS_MAX]; /* ping: the hosts to ping; witness: its addresses. */
+        uint16_t port;                 /* For witness. */
+        char device[256];              /* For disk: a block device or file. */
+        bool disk_link;                /* For disk: it also carries heartbeats. */
+        span disk_lease_time;          /* For disk: lease duration, or 0; see config_disk_lease_time(). */
+        char **endpoint;               /* For etcd: URLs. */
+        char key_prefix[128];          /* For etcd. */
         char ca[256], cert[256], cert_key[256]; /* For etcd: file names, or empty. */
 };
 
@@ -98,7 +99,7 @@ struct config_arbiter {
  * run them. */
 struct config_watchdog {
         bool present;
-        struct config_place place;
+        struct config_location place;
         char device[256];
         span timeout; /* Time without a keepalive before the reset (W in the safety rules). */
         span reset;   /* Maximum duration of the reset. */
@@ -111,7 +112,7 @@ enum fence_action { FENCE_ACTION_REBOOT, FENCE_ACTION_OFF };
 /* A fence device, driven by an agent that follows the fence-agents convention. */
 struct config_fence {
         char name[NAME_SIZE];
-        struct config_place place;
+        struct config_location place;
         char agent[256]; /* A name in /usr/sbin, such as "fence_ipmilan", or an absolute path. */
         size_t node_count;
         uint8_t node[NODES_MAX]; /* The nodes that the device can fence. */
@@ -129,7 +130,7 @@ struct config_fence {
         bool unfence;    /* Each node enables its own storage access when havend starts. */
 };
 
-enum stop_failure { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET, STOP_FAILURE_FENCE };
+enum stop_failure_action { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET, STOP_FAILURE_FENCE };
 
 /* The reaction to a failed resource. Only ON_FAILURE_RESTART restarts the resource on the same node. */
 enum failure_action {
@@ -143,30 +144,30 @@ enum failure_action {
 };
 
 enum initial_state { INITIAL_STARTED, INITIAL_STOPPED, INITIAL_MAINTENANCE };
-enum failback_kind { FAILBACK_AUTO, FAILBACK_MANUAL, FAILBACK_AFTER };
-enum exclusive_kind { EXCLUSIVE_ADDRESS, EXCLUSIVE_DATA };
+enum failback_policy { FAILBACK_AUTO, FAILBACK_MANUAL, FAILBACK_AFTER };
+enum exclusive_mode { EXCLUSIVE_ADDRESS, EXCLUSIVE_DATA };
 
 struct config_group {
         char name[NAME_SIZE];
-        uint32_t id; /* text_id(name). */
-        struct config_place place;
+        uint32_t id; /* text_hash(name). */
+        struct config_location place;
         size_t node_count;
         uint8_t node[NODES_MAX]; /* Indices into config.node, in order of preference. */
         /* Number of scores in `preference`; if 0, only the order of `node` expresses preference. */
         size_t preference_count;
         uint16_t preference[NODES_MAX];
-        enum failback_kind failback;
+        enum failback_policy failback;
         span failback_after;
         int restart_max; /* Number of local restarts allowed in `restart_window`. */
         span restart_window;
         /* Time after which a recorded failure is forgotten; 0 keeps it until `haven clear`. */
         span forgive_after;
         span freeze_timeout, failover_delay;
-        enum exclusive_kind exclusive;
+        enum exclusive_mode exclusive;
         bool accept_split;
         enum initial_state initial_state;
         enum failure_action on_failure;
-        enum stop_failure on_stop_failure;
+        enum stop_failure_action on_stop_failure;
         char **require, **prefer; /* Conditions on node attributes, already applied to `node`. */
         int load;                 /* Share of a node's capacity. */
         int priority;             /* Higher priorities are placed first. */
@@ -189,7 +190,7 @@ struct config_group {
 
 /* A check of a monitored service, with one instance for each host. */
 struct config_watch_check {
-        enum check_kind kind;
+        enum check_type type;
         char name[NAME_SIZE];
         char *text;                  /* The settings in printed form, one per line. */
         struct config_check **check; /* Indexed like config_watch.host. */
@@ -197,7 +198,7 @@ struct config_watch_check {
 
 struct config_service {
         char name[NAME_SIZE];
-        struct config_place place;
+        struct config_location place;
         size_t check_count;
         struct config_watch_check *check;
         size_t period_count;
@@ -209,7 +210,7 @@ struct config_service {
 
 struct config_watch {
         char name[NAME_SIZE];
-        struct config_place place;
+        struct config_location place;
         char group[NAME_SIZE]; /* The checks run on this group's owner; if "", on the leader. */
         char **host;
         size_t host_count;
@@ -218,11 +219,11 @@ struct config_watch {
         struct config_service *service;
 };
 
-enum alert_kind { ALERT_EXEC, ALERT_MAIL, ALERT_WEBHOOK, ALERT_MON, ALERT_JOURNAL, ALERT_KINDS };
+enum alert_type { ALERT_EXEC, ALERT_MAIL, ALERT_WEBHOOK, ALERT_MON, ALERT_JOURNAL, ALERT_TYPE_COUNT };
 
 /* The events that an alert can report. These are the bits of config_alert.on, in the order of
- * alert_events. */
-enum alert_on {
+ * schema_alert_events. */
+enum alert_event {
         ALERT_DOWN = 1U << 0,         /* A node, a group's service or a monitored service failed. */
         ALERT_UP = 1U << 1,           /* The failed object has recovered. */
         ALERT_MOVED = 1U << 2,        /* A group has a new owner. */
@@ -237,10 +238,10 @@ enum alert_on {
         ALERT_PROBLEM = 1U << 11,     /* An entry in the list of problems was confirmed. */
         ALERT_RESOLVED = 1U << 12,    /* That entry has cleared. */
 };
-#define ALERT_EVENTS 13
+#define ALERT_EVENT_COUNT 13
 /* The events that an alert reports by default: all except ALERT_PROBLEM and ALERT_RESOLVED. Most problems
  * also cause one of the other events, and would be reported twice. */
-#define ALERT_DEFAULT (ALERT_PROBLEM - 1U)
+#define ALERT_DEFAULT_EVENTS (ALERT_PROBLEM - 1U)
 
 enum mail_tls { MAIL_TLS_TRY, MAIL_TLS_REQUIRE, MAIL_TLS_OFF };
 
@@ -256,14 +257,14 @@ enum webhook_style {
 
 /* Maximum value of `after_count` if `after_window` is set. The limit exists because the time of each failure
  * must then be stored. */
-#define AFTER_RATE_MAX 16
+#define ALERT_AFTER_COUNT_MAX 16
 
 struct config_alert {
-        enum alert_kind kind;
+        enum alert_type type;
         char name[NAME_SIZE]; /* Defaults to the type's name, numbered if there are several. */
-        struct config_place place;
+        struct config_location place;
         unsigned on;
-        char **about; /* WATCH, WATCH:SERVICE, group or node names; NULL for all. */
+        char **subjects; /* WATCH, WATCH:SERVICE, group or node names; NULL for all. */
         size_t period_count;
         struct config_period period[PERIODS_MAX];
         int after_count;   /* Failed checks before a notification; if 0, `after` applies. */
@@ -296,13 +297,13 @@ struct config_alert {
 /* Whether a node uses the eBPF lease filter (net/address/lease_gate/gate.h), which blocks its virtual IPs when its lease
  * expires. TRY uses the filter if it is available. REQUIRE lets a node hold a virtual IP only with the
  * filter. OFF never uses it. */
-enum gate_wish { GATE_WISH_TRY, GATE_WISH_REQUIRE, GATE_WISH_OFF };
+enum lease_gate_policy { LEASE_GATE_POLICY_TRY, LEASE_GATE_POLICY_REQUIRE, LEASE_GATE_POLICY_OFF };
 
 /* Maximum number of entries in each of the access lists `operators`, `viewers` and `lockers`. */
-#define PEOPLE_MAX 16
-#define PEOPLE_ALL "everybody"
-struct config_person {
-        char name[34]; /* A user name, "@GROUP" or PEOPLE_ALL. */
+#define ACCESS_LIST_MAX  16
+#define ACCESS_EVERYBODY "everybody"
+struct config_access_entry {
+        char name[34]; /* A user name, "@GROUP" or ACCESS_EVERYBODY. */
         int64_t id;    /* Local uid or gid when the file was read; -1 if not found. */
 };
 
@@ -315,7 +316,7 @@ struct config_network {
 /* The settings of haven-web, which serves the dashboard, health endpoints and metrics. */
 struct config_web {
         bool present;
-        struct config_place place;
+        struct config_location place;
         size_t address_count;
         struct ip address[WEB_ADDRESSES_MAX]; /* Listening addresses. */
         uint16_t port;
@@ -337,17 +338,17 @@ enum apply_setting { APPLY_YES, APPLY_NO };
 
 struct config {
         char path[256];
-        char **file; /* The files that were read, indexed by config_place.file. */
+        char **file; /* The files that were read, indexed by config_location.file. */
         char cluster[NAME_SIZE];
         char key_path[256];
-        bool pace; /* The timing is auto-tuned; `heartbeat` and `dead` are its initial values. */
+        bool auto_tuning; /* The timing is auto-tuned; `heartbeat` and `dead` are its initial values. */
         /* True if the file sets none of `profile`, `heartbeat`, `dead` and `warn`. A cluster that is created
-         * from such a file tunes its timing automatically, as with `pace`. This flag does not affect the
+         * from such a file tunes its timing automatically, as with `auto_tuning`. This flag does not affect the
          * digest: the file has the same digest as one that spells out the default values. */
-        bool no_times;
+        bool timing_unset;
         span heartbeat;
         span dead;
-        span dead_least; /* Configured lower bound for auto-tuning, or 0; see config_dead_least(). */
+        span dead_least; /* Configured lower bound for auto-tuning, or 0; see config_min_failure_timeout(). */
         span warn;       /* Time without heartbeats on a link before a warning. */
         span start_wait; /* With a weak arbiter, how long a starting node waits for the others. */
         uint16_t port;
@@ -355,23 +356,23 @@ struct config {
         size_t multicast_group_count;
         struct ip multicast_group[2]; /* One for each address family in use. */
         int multicast_ttl;
-        enum gate_wish gate;
+        enum lease_gate_policy gate;
         char **gate_exclude;   /* Patterns for the interfaces that do not get the eBPF filter. */
         bool no_nonlocal_bind; /* nonlocal-bind = no. */
         /* Extra delay before taking over a virtual IP from an unreachable node that might lack the eBPF
          * filter. */
         span ungated_wait;
         size_t operator_count;
-        struct config_person operators[PEOPLE_MAX];
+        struct config_access_entry operators[ACCESS_LIST_MAX];
         size_t viewer_count;
-        struct config_person viewers[PEOPLE_MAX];
+        struct config_access_entry viewers[ACCESS_LIST_MAX];
         size_t locker_count;
-        struct config_person lockers[PEOPLE_MAX];
+        struct config_access_entry lockers[ACCESS_LIST_MAX];
         struct config_web web;
         size_t node_count;
         struct config_node *node;
         size_t link_count;
-        struct config_link link[LINKS_MAX]; /* Derived from the nodes by config_links_make(). */
+        struct config_link link[LINKS_MAX]; /* Derived from the nodes by config_build_links(). */
         struct config_arbiter arbiter;
         struct config_watchdog watchdog;
         size_t fence_count;
@@ -386,54 +387,53 @@ struct config {
         uint32_t arbiter_digest; /* Hash of the arbiter's type and disk. */
         uint64_t digest;         /* Hash of the whole configuration; see output/digest.h. */
         char *text;              /* The canonical text, as config_print() writes it. */
-        char *notes; /* Warnings about valid but suspicious settings, as lines FILE:LINE: TEXT; or NULL. */
+        char *warnings; /* Warnings about valid but suspicious settings, as lines FILE:LINE: TEXT; or NULL. */
 };
 
 /* Called for each error, with its position and a message that includes the remedy. */
-typedef void config_mistake_fn(void *user, const char *file, int line, const char *text);
+typedef void config_error_fn(void *user, const char *file, int line, const char *text);
 
 /* Reads and validates `path`. Reports all errors in file order, although a syntax error may hide later ones.
  * Returns NULL if there was any error. The caller frees the result with config_free(). */
-struct config *config_load(const char *path, config_mistake_fn *on_mistake, void *user);
+struct config *config_load(const char *path, config_error_fn *on_mistake, void *user);
 /* Loads the configuration when havend starts or is upgraded. This function is more tolerant than
  * config_load(): a file that an earlier release accepted is loaded with its earlier meaning, even if this
  * release finds errors in it (strict.h). Any errors are still reported, and set `*ret_good` to false. Returns
  * NULL if the file is invalid under the earlier rules too. */
-struct config *config_load_at_start(const char *path, config_mistake_fn *on_mistake, void *user,
-                                    bool *ret_good);
+struct config *config_load_lenient(const char *path, config_error_fn *on_mistake, void *user, bool *ret_good);
 /* Like config_load(), but parses a string. `name` is the file name used in errors. */
-struct config *config_parse(const char *text, const char *name, config_mistake_fn *on_mistake, void *user);
+struct config *config_parse(const char *text, const char *name, config_error_fn *on_mistake, void *user);
 void config_free(struct config *c);
 
 /* Writes the full configuration, including defaults. config_load() reads the output back to an equal
- * configuration, except that `no_times` is lost, because the timing values are always printed. */
+ * configuration, except that `timing_unset` is lost, because the timing values are always printed. */
 void config_print(const struct config *c, FILE *to);
 /* Like config_print(), but prints *** for anything that may be a password. The output is for display only. */
-void config_print_for_all(const struct config *c, FILE *to);
-/* Returns a copy of `c->text`, the canonical configuration text. If `c->no_times` is set, the timing settings
- * are left out, so that parsing the copy sets `no_times` again. The caller frees the result. */
-char *config_text_as_meant(const struct config *c);
+void config_print_masked(const struct config *c, FILE *to);
+/* Returns a copy of `c->text`, the canonical configuration text. If `c->timing_unset` is set, the timing settings
+ * are left out, so that parsing the copy sets `timing_unset` again. The caller frees the result. */
+char *config_round_trip_text(const struct config *c);
 
 /* Prints "FILE:LINE: TEXT" and a newline. Line 0 refers to the whole file and is omitted. */
-void config_print_mistake(FILE *to, const char *file, int line, const char *text);
+void config_print_error(FILE *to, const char *file, int line, const char *text);
 
-/* Renumbers the nodes to match a running cluster, in which ids[i] is the text_id() of the name of node i. A
+/* Renumbers the nodes to match a running cluster, in which ids[i] is the text_hash() of the name of node i. A
  * node that was removed from the file keeps its index, but has no name or links. New nodes are appended.
  * Returns 0, or -E2BIG if there are too many nodes. */
-int config_arrange(struct config *c, const uint32_t *ids, size_t count);
+int config_renumber_nodes(struct config *c, const uint32_t *ids, size_t count);
 /* Returns the index of the named node, or -1. config_find_group() and config_find_watch() work alike. */
 int config_find_node(const struct config *c, const char *name);
 /* Returns true if the host name `host` matches the node name `name`. Case is ignored, and so is a domain that
  * only one of the two names has. */
-bool config_is_host(const char *name, const char *host);
+bool config_hostname_matches(const char *name, const char *host);
 /* Returns the index of the node that matches the host name, or -1 if none or several match. */
-int config_find_host(const struct config *c, const char *host);
+int config_find_node_by_hostname(const struct config *c, const char *host);
 int config_find_group(const struct config *c, const char *name);
 int config_find_watch(const struct config *c, const char *name);
 /* Resolves "WATCH:SERVICE[@HOST]" to indices; `*ret_host` is -1 if no host is given. Returns 0, or -EINVAL if
  * there is no match. */
-int config_find_watched(const struct config *c, const char *text, int *ret_watch, int *ret_service,
-                        int *ret_host);
+int config_find_watch_target(const struct config *c, const char *text, int *ret_watch, int *ret_service,
+                             int *ret_host);
 
 /* Returns true for `agent = disk`, which writes a poison pill to a shared disk. */
 bool config_fence_is_pill(const struct config_fence *f);
@@ -445,56 +445,56 @@ bool config_can_fence(const struct config *c, int node);
 /* Fills `c->link` from the nodes' settings. config_load() calls this function itself. Returns the number of
  * links that the settings define. This number may exceed LINKS_MAX, but only the first LINKS_MAX links are
  * stored. */
-size_t config_links_make(struct config *c);
+size_t config_build_links(struct config *c);
 /* Returns true if the two distinct nodes share the link. */
-bool config_link_shared(const struct config *c, int link, int node, int other);
+bool config_link_is_shared(const struct config *c, int link, int node, int other);
 /* Returns the node's address on the link; NULL for a serial line, a disk, or a node that is not on the
  * link. */
 const struct ip *config_link_ip(const struct config *c, int link, int node);
 /* Returns the link's multicast group or broadcast address; family 0 if it has neither. */
-struct ip config_link_all(const struct config *c, int link, int node);
+struct ip config_link_group_address(const struct config *c, int link, int node);
 /* Returns `node`'s end of the serial line to `other`. The two nodes must share the link. */
 const struct config_serial *config_link_serial(const struct config *c, int link, int node, int other);
 /* Returns how long a serial line at `baud` needs to transmit one heartbeat. The estimate is for a heartbeat
  * that does not carry the cluster's replicated state. */
-span config_serial_time(const struct config *c, int baud);
-#define LINK_NAME 48
+span config_serial_heartbeat_time(const struct config *c, int baud);
+#define LINK_NAME_SIZE 48
 /* Names the link from `self` to `node` as the file does, such as "10.0.0.2" or "serial ttyS0". */
 const char *config_link_name(const struct config *c, int link, int self, int node,
-                             char name[static LINK_NAME]);
+                             char name[static LINK_NAME_SIZE]);
 
 /* Returns the group's replicated resource, or NULL. A group has at most one. */
-const struct config_resource *config_copy(const struct config_group *g);
+const struct config_resource *config_replicated_resource(const struct config_group *g);
 /* Returns the group's first file system, or NULL. */
-const struct config_resource *config_filesystem(const struct config_group *g);
+const struct config_resource *config_first_filesystem(const struct config_group *g);
 /* Returns true if the group mirrors `path`, or any directory if `path` is NULL. */
 bool config_has_mirror(const struct config_group *g, const char *path);
 /* Returns the length of the prefix "/dev/GROUP/" or "/dev/mapper/GROUP-" if `device` is named like an LVM
  * volume, otherwise 0. */
-size_t config_volume_group(const char *device);
+size_t config_lvm_prefix_length(const char *device);
 /* Returns true if the group may fail over without proof that its former owner is powered off. Two conditions
  * must hold. First, the group's disks must reject writes from a former owner, by SCSI reservations. Second,
  * only one side of a network partition may be able to take the group. */
-bool config_disks_shut_out(const struct config *c, const struct config_group *g);
+bool config_disks_fence_old_owner(const struct config *c, const struct config_group *g);
 /* Returns an IP address at which the other nodes reach this node, or NULL if it has none. */
 const struct ip *config_node_ip(const struct config_node *n);
 /* Returns true if the node has serial lines but no IP address. Returns false for a node without any link,
  * which is reported as a different error. */
 bool config_node_lacks_ip(const struct config_node *n);
-const char *alert_kind_name(enum alert_kind kind);
-/* Returns the name of one bit of enum alert_on, such as "down". */
-const char *alert_on_name(unsigned on);
-const char *arbiter_kind_name(enum arbiter_kind kind);
+const char *config_alert_type_name(enum alert_type kind);
+/* Returns the name of one bit of enum alert_event, such as "down". */
+const char *config_alert_event_name(unsigned on);
+const char *config_arbiter_type_name(enum arbiter_type kind);
 /* Returns true if the arbiter is a real tie-breaking vote that prevents split brain. */
-bool arbiter_kind_is_strong(enum arbiter_kind kind);
+bool config_arbiter_is_strong(enum arbiter_type kind);
 /* Returns true if both sides of a network partition may continue: the number of nodes is even, and the
  * arbiter is weak. */
-bool config_may_split(const struct config *c);
+bool config_risks_split_brain(const struct config *c);
 /* Returns the TCP port for `haven apply`, which is adjacent to the heartbeat port. The TCP port with the
  * heartbeat port's own number is taken by `haven invite`. */
 uint16_t config_admin_port(const struct config *c);
 /* Returns the lower bound for the auto-tuned failure timeout. */
-span config_dead_least(const struct config *c);
+span config_min_failure_timeout(const struct config *c);
 /* Returns how long a lease that the leader has renewed on the arbiter disk stays valid. If the cluster's
  * current failure timeout is longer than the result, that timeout is used instead. */
-span config_disk_dead(const struct config *c);
+span config_disk_lease_time(const struct config *c);

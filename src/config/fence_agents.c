@@ -14,18 +14,19 @@ const char *fence_agent_name(const char *program)
 
 bool fence_agent_is_fabric(const char *program)
 {
-        return text_has_word("fence_aws_vpc_net,fence_brocade,fence_cisco_mds,fence_ifmib,fence_mcdata,"
-                             "fence_mpath,fence_sanbox2,fence_scsi,fence_vixel",
-                             fence_agent_name(program));
+        return text_list_contains("fence_aws_vpc_net,fence_brocade,fence_cisco_mds,fence_ifmib,fence_mcdata,"
+                                  "fence_mpath,fence_sanbox2,fence_scsi,fence_vixel",
+                                  fence_agent_name(program));
 }
 
 bool fence_agent_is_bmc(const char *program)
 {
-        return text_has_word("fence_alom,fence_amt,fence_amt_ws,fence_drac,fence_idrac,fence_ilo,fence_ilo2,"
-                             "fence_ilo3,fence_ilo3_ssh,fence_ilo4,fence_ilo4_ssh,fence_ilo5,fence_ilo5_ssh,"
-                             "fence_ilo_mp,fence_ilo_ssh,fence_imm,fence_ipmilan,fence_ipmilanplus,"
-                             "fence_redfish,fence_rsa,fence_rsb",
-                             fence_agent_name(program));
+        return text_list_contains(
+                "fence_alom,fence_amt,fence_amt_ws,fence_drac,fence_idrac,fence_ilo,fence_ilo2,"
+                "fence_ilo3,fence_ilo3_ssh,fence_ilo4,fence_ilo4_ssh,fence_ilo5,fence_ilo5_ssh,"
+                "fence_ilo_mp,fence_ilo_ssh,fence_imm,fence_ipmilan,fence_ipmilanplus,"
+                "fence_redfish,fence_rsa,fence_rsb",
+                fence_agent_name(program));
 }
 
 const char *fence_agent_plugin(const char *program)
@@ -33,25 +34,25 @@ const char *fence_agent_plugin(const char *program)
         return strncmp(program, "stonith:", strlen("stonith:")) == 0 ? program + strlen("stonith:") : NULL;
 }
 
-bool fence_plugin_is_name(const char *plugin)
+bool fence_plugin_name_is_valid(const char *plugin)
 {
         char first[64];
         const char *slash = strchr(plugin, '/');
 
         if (!slash)
-                return text_is_name(plugin);
+                return text_is_valid_name(plugin);
         text_format(first, sizeof(first), "%.*s", (int)(slash - plugin), plugin);
-        return text_is_name(first) && text_is_name(slash + 1);
+        return text_is_valid_name(first) && text_is_valid_name(slash + 1);
 }
 
 bool fence_agent_is_bmc_plugin(const char *program)
 {
-        return text_has_word("stonith:ipmilan,stonith:external/ipmi,stonith:external/drac5,"
-                             "stonith:external/ibmrsa,stonith:external/ibmrsa-telnet",
-                             program);
+        return text_list_contains("stonith:ipmilan,stonith:external/ipmi,stonith:external/drac5,"
+                                  "stonith:external/ibmrsa,stonith:external/ibmrsa-telnet",
+                                  program);
 }
 
-bool fence_agent_is_for_tests(const char *program)
+bool fence_agent_is_test_only(const char *program)
 {
-        return text_has_word("stonith:null,stonith:ssh,stonith:external/ssh", program);
+        return text_list_contains("stonith:null,stonith:ssh,stonith:external/ssh", program);
 }

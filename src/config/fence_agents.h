@@ -14,8 +14,8 @@ const char *fence_agent_name(const char *program);
 /* Returns "external/ipmi" for "stonith:external/ipmi", or NULL if the agent is not a STONITH plugin of
  * cluster-glue. */
 const char *fence_agent_plugin(const char *program);
-bool fence_plugin_is_name(const char *plugin);
+bool fence_plugin_name_is_valid(const char *plugin);
 /* Returns true if the agent is a STONITH plugin that talks to the management controller of one machine. */
 bool fence_agent_is_bmc_plugin(const char *program);
 /* Returns true if the agent is a STONITH plugin that can report success while the node is running. */
-bool fence_agent_is_for_tests(const char *program);
+bool fence_agent_is_test_only(const char *program);

@@ -3,8 +3,8 @@
 #include "config/node_overrides.h"
 
 #include "base/text.h"
-#include "config/validate/validate.h"
 #include "config/resource_type.h"
+#include "config/validate/validate.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -33,7 +33,7 @@ const struct ip *config_node_local_ip(const struct config_node *n)
 }
 
 /* Returns the text after "NAME=" in the list, or NULL. */
-static const char *find_pair(char *const *pairs, const char *name)
+static const char *find_pair_value(char *const *pairs, const char *name)
 {
         size_t length = strlen(name);
 
@@ -43,48 +43,50 @@ static const char *find_pair(char *const *pairs, const char *name)
         return NULL;
 }
 
-const char *config_interface(const struct config_node *n, const char *name)
+const char *config_local_interface(const struct config_node *n, const char *name)
 {
-        const char *own = find_pair(n->interfaces, name);
+        const char *own = find_pair_value(n->interfaces, name);
 
         return own ? own : name;
 }
 
-static int check_name(const char *text, char *why, size_t size)
+static int validate_interface_name(const char *text, char *why, size_t size)
 {
         char name[IFNAMSIZ];
 
-        return type_device.set(&(struct word){.most = sizeof(name)}, &(struct target){.object = name}, text,
-                               why, size);
+        return value_type_device.parse(&(struct config_setting){.max = sizeof(name)},
+                                       &(struct setting_target){.object = name}, text, why, size);
 }
 
-static int names_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_interface_mapping(const struct config_setting *w, const struct setting_target *to,
+                                   const char *text, char *why, size_t size)
 {
-        char ***list = FIELD(char **, w, to), name[2 * IFNAMSIZ];
+        char ***list = SETTING_FIELD(char **, w, to), name[2 * IFNAMSIZ];
         char *own = text_copy(name, sizeof(name), text) ? strchr(name, '=') : NULL;
 
         if (own)
                 *own++ = '\0';
-        if (!own || !name[0] || !own[0] || strchr(own, '=') || check_name(name, why, size) < 0 ||
-            check_name(own, why, size) < 0) {
+        if (!own || !name[0] || !own[0] || strchr(own, '=') || validate_interface_name(name, why, size) < 0 ||
+            validate_interface_name(own, why, size) < 0) {
                 text_format(
                         why, size,
                         "is not a pair of interface names; write the name that the configuration uses and "
                         "then the name on this node, as in \"eth0=ens18\"");
                 return -EINVAL;
         }
-        if (find_pair(*list, name)) {
+        if (find_pair_value(*list, name)) {
                 text_format(why, size, "gives the interface %s a second name; remove one of the values",
                             name);
                 return -EINVAL;
         }
-        return list_add(list, text, INTERFACES_MAX, why, size);
+        return config_list_add(list, text, INTERFACES_MAX, why, size);
 }
 
-const struct value_type type_interface_names = {"pairs of interface names", names_set, list_put};
+const struct value_type value_type_interface_names = {"pairs of interface names", parse_interface_mapping,
+                                                      config_list_format};
 
-static int patterns_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_interface_pattern(const struct config_setting *w, const struct setting_target *to,
+                                   const char *text, char *why, size_t size)
 {
         if (strpbrk(text, "/: \t")) {
                 text_format(why, size,
@@ -97,58 +99,60 @@ static int patterns_set(const struct word *w, const struct target *to, const cha
                         "matches lo, which always requires the filter; use a narrower pattern such as \"tap*\", or set 'gate = off'");
                 return -EINVAL;
         }
-        return type_texts.set(w, to, text, why, size);
+        return value_type_string_list.parse(w, to, text, why, size);
 }
 
-const struct value_type type_gate_patterns = {"patterns of interface names", patterns_set, list_put};
+const struct value_type value_type_gate_patterns = {"patterns of interface names", parse_interface_pattern,
+                                                    config_list_format};
 
-static void localize_name(const struct config_node *n, char name[static IFNAMSIZ])
+static void map_interface_name(const struct config_node *n, char name[static IFNAMSIZ])
 {
-        const char *own = find_pair(n->interfaces, name);
+        const char *own = find_pair_value(n->interfaces, name);
 
         if (own)
                 text_copy(name, IFNAMSIZ, own);
 }
 
-static void localize_checks(const struct config_node *n, struct config_check *check, size_t count)
+static void map_check_interfaces(const struct config_node *n, struct config_check *check, size_t count)
 {
         for (struct config_check *k = check; count > 0; k++, count--) {
-                const char *own =
-                        k->kind == CHECK_INTERFACE ? find_pair(n->interfaces, k->interface.device) : NULL;
+                const char *own = k->type == CHECK_INTERFACE
+                                          ? find_pair_value(n->interfaces, k->interface.device)
+                                          : NULL;
                 if (!own)
                         continue;
                 free(k->interface.device);
-                k->interface.device = memory_text(own);
+                k->interface.device = config_xstrdup(own);
         }
 }
 
-void config_localize(struct config *c, const char *node)
+void config_apply_interface_names(struct config *c, const char *node)
 {
         int self = config_find_node(c, node);
 
         if (self < 0)
                 return;
         struct config_node *n = &c->node[self];
-        localize_checks(n, n->check, n->check_count);
+        map_check_interfaces(n, n->check, n->check_count);
         for (size_t i = 0; i < c->group_count; i++) {
                 struct config_group *g = &c->group[i];
-                localize_checks(n, g->check, g->check_count);
+                map_check_interfaces(n, g->check, g->check_count);
                 for (size_t k = 0; k < g->resource_count; k++) {
                         size_t offset = resource_type_of(&g->resource[k])->interface_offset;
                         if (offset)
-                                localize_name(n, (char *)&g->resource[k] + offset);
+                                map_interface_name(n, (char *)&g->resource[k] + offset);
                         if (config_director_of(&g->resource[k]))
-                                localize_name(n, g->resource[k].director->sync_interface);
+                                map_interface_name(n, g->resource[k].director->sync_interface);
                 }
         }
 }
 
-static void validate_addresses(struct tree *t, const struct config_node *n)
+static void validate_addresses(struct config_tree *t, const struct config_node *n)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         if (n->local_count > 0 && n->local_count != n->address_count) {
-                tree_mistake(
+                config_error(
                         t, n->place,
                         "node %s: 'local-address' and 'address' have different lengths; list one local "
                         "address for each entry of 'address', and repeat an address that is not translated",
@@ -156,7 +160,7 @@ static void validate_addresses(struct tree *t, const struct config_node *n)
                 return;
         }
         for (size_t i = 0; i < n->local_count; i++) {
-                const char *why = address_unusable(&n->local[i]);
+                const char *why = config_host_address_error(&n->local[i]);
                 if (ip_equal(&n->local[i], &n->address[i]))
                         continue;
                 if (n->local[i].family != n->address[i].family)
@@ -165,18 +169,19 @@ static void validate_addresses(struct tree *t, const struct config_node *n)
                         if (k != i && ip_equal(&n->local[k], &n->local[i]))
                                 why = "is listed twice; each heartbeat link requires its own address";
                 if (why)
-                        tree_mistake(t, n->place, "node %s: local-address %s %s", n->name,
+                        config_error(t, n->place, "node %s: local-address %s %s", n->name,
                                      ip_format(&n->local[i], text), why);
         }
 }
 
-static void validate_resource(struct tree *t, const struct config_node *n, const struct config_resource *r)
+static void validate_resource(struct config_tree *t, const struct config_node *n,
+                              const struct config_resource *r)
 {
-        const char *device = config_interface(n, config_resource_interface(r));
-        char text[IP_TEXT];
+        const char *device = config_local_interface(n, config_resource_interface(r));
+        char text[IP_TEXT_SIZE];
 
         if (r->kind == RESOURCE_GLUSTER && n->local_count > 0 && !ip_equal(&n->local[0], &n->address[0]))
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "gluster %s: node %s is behind NAT, which GlusterFS does not support; use a mirror, "
                         "or connect the nodes with a tunnel",
@@ -186,19 +191,19 @@ static void validate_resource(struct tree *t, const struct config_node *n, const
         ip_format(&r->address.ip, text);
         for (size_t i = 0; i < n->local_count; i++)
                 if (ip_equal(&n->local[i], &r->address.ip) && !ip_equal(&n->address[i], &r->address.ip))
-                        tree_mistake(t, r->place,
+                        config_error(t, r->place,
                                      "address %s is the local address of node %s; a virtual IP must be a "
                                      "separate, unused address",
                                      text, n->name);
         if (device != r->address.device && r->address.label[0] &&
             strlen(device) + 1 + strlen(r->address.label) >= IFNAMSIZ)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: on node %s, the label %s:%s exceeds the Linux limit of 15 "
                              "characters; use a shorter label",
                              text, n->name, device, r->address.label);
 }
 
-void config_validate_local(struct tree *t, const struct config *c)
+void config_validate_node_overrides(struct config_tree *t, const struct config *c)
 {
         for (size_t i = 0; i < c->node_count; i++)
                 validate_addresses(t, &c->node[i]);

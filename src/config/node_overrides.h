@@ -4,7 +4,7 @@
 
 #include "config/schema/schema.h"
 
-extern const struct value_type type_interface_names, type_gate_patterns;
+extern const struct value_type value_type_interface_names, value_type_gate_patterns;
 
 /* Returns the address that the node itself has for `ip`, which is one of its configured addresses. That is
  * `ip`, unless the node is behind NAT. Returns NULL if `ip` is NULL. */
@@ -15,10 +15,10 @@ const struct ip *config_link_local_ip(const struct config *c, int link, int node
 const struct ip *config_node_local_ip(const struct config_node *n);
 
 /* Returns the node's own name for the interface that the configuration calls `name`. */
-const char *config_interface(const struct config_node *n, const char *name);
+const char *config_local_interface(const struct config_node *n, const char *name);
 /* Replaces the interface names in all resources and checks with those of the named node, if there is such a
  * node. `c->text` and the digests do not change. Call this function at most once for a configuration. */
-void config_localize(struct config *c, const char *node);
+void config_apply_interface_names(struct config *c, const char *node);
 
 /* Validates both settings. Called by judge(). */
-void config_validate_local(struct tree *t, const struct config *c);
+void config_validate_node_overrides(struct config_tree *t, const struct config *c);

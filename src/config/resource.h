@@ -9,20 +9,20 @@
 #endif
 
 /* The values are never stored or sent, so they may change between releases. */
-enum resource_kind {
+enum resource_type_id {
         RESOURCE_NONE = -1,
 #define RESOURCE_TYPE(constant, descriptor, driver) constant,
 #include RESOURCE_LIST
 #undef RESOURCE_TYPE
-        RESOURCE_KINDS
+        RESOURCE_TYPE_COUNT
 };
 
 #define RESOURCE_PRIVATE_SIZE 1536
 
 struct config_resource {
-        enum resource_kind kind;
+        enum resource_type_id kind;
         char name[96]; /* The section's title: "10.0.0.111/24", "nginx" or "web". */
-        struct config_place place;
+        struct config_location place;
         span start_timeout;
         span stop_timeout;
         span status_timeout;  /* Timeout of one status check. */
@@ -51,12 +51,12 @@ struct config_resource {
         };
 };
 
-const char *resource_kind_name(enum resource_kind kind);
+const char *config_resource_type_name(enum resource_type_id kind);
 /* Returns true if the resource has a copy of its data on every node: one primary and its replicas. */
-bool resource_kind_is_copy(enum resource_kind kind);
+bool config_type_is_replicated(enum resource_type_id kind);
 
 /* Returns true if the type's settings are a struct config_database_resource. */
-static inline bool resource_kind_is_database(enum resource_kind kind)
+static inline bool resource_kind_is_database(enum resource_type_id kind)
 {
         return kind == RESOURCE_POSTGRESQL || kind == RESOURCE_MARIADB;
 }

@@ -5,34 +5,34 @@
 
 #include <string.h>
 
-bool resource_parse_host_title(struct tree *t, const struct entry *e, struct config_resource *r,
+bool resource_parse_host_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
                                struct ip *ret_ip)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         if (!e->title || ip_parse(e->title, ret_ip) < 0) {
-                tree_mistake(t, e->place,
+                config_error(t, e->place,
                              "%s '%s' is not a valid IP address; write it without a prefix length, "
                              "for example 10.0.0.111 or 2001:db8::111",
-                             e->word, e->title ? e->title : "");
+                             e->keyword, e->title ? e->title : "");
                 return false;
         }
         text_copy(r->name, sizeof(r->name), ip_format(ret_ip, text));
         return true;
 }
 
-void resource_parse_directory_title(struct tree *t, const struct entry *e, struct config_resource *r,
-                                    const char *example)
+void resource_parse_directory_title(struct config_tree *t, const struct config_entry *e,
+                                    struct config_resource *r, const char *example)
 {
         const char *title = e->title ? e->title : "";
         size_t n = 0;
 
         if (title[0] != '/' || strstr(title, "/../") || strstr(title, "/./") ||
             strlen(title) >= sizeof(r->name)) {
-                tree_mistake(t, e->place,
+                config_error(t, e->place,
                              "%s '%s' is not a valid directory; use an absolute path of at most %zu "
                              "characters, without '.' or '..', as in %s",
-                             e->word, title, sizeof(r->name) - 1, example);
+                             e->keyword, title, sizeof(r->name) - 1, example);
                 return;
         }
         for (const char *c = title; *c; c++)

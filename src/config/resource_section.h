@@ -15,43 +15,50 @@
 #define RESOURCE_KERNEL_TIMEOUT span_s(20)
 
 /* A duration of at least one second that the first release did not have. */
-#define DURATION_WORD(section, word, field, longest, normal, text)                                           \
+#define DURATION_SETTING(section, word, field, longest, normal, text)                                        \
         {                                                                                                    \
-                section, word, &type_span, .offset = RESOURCE_FIELD(field), .least = SECOND,                 \
-                                           .most = (longest), .fallback = (normal), .at_first = "",          \
-                                           .help = (text)                                                    \
+                section, word, &value_type_span, .offset = RESOURCE_FIELD(field), .min = SECOND,             \
+                                                 .max = (longest), .default_value = (normal),                \
+                                                 .original_default = "", .help = (text)                      \
         }
 
 /* An optional setting that the first release did not have. */
-#define OPTIONAL_WORD(section, word, type, field, normal, ...)                                               \
+#define OPTIONAL_SETTING(section, word, type, field, normal, ...)                                            \
         {                                                                                                    \
-                section, word, &(type), .offset = RESOURCE_FIELD(field), .fallback = (normal),               \
-                                        .at_first = "", __VA_ARGS__                                          \
+                section, word, &(type), .offset = RESOURCE_FIELD(field), .default_value = (normal),          \
+                                        .original_default = "", __VA_ARGS__                                  \
         }
 
 /* The settings that services, processes and scripts have in common. */
-#define PROGRAM_WORDS(section)                                                                               \
-        {section,          "warm",                                                                           \
-         &type_bool,       .offset = RESOURCE_FIELD(warm),                                                   \
-         .fallback = "no", .help = "whether the resource may start before it has stopped on the old node"},  \
-                {section,           "start-timeout",                                                         \
-                 &type_span,        .offset = RESOURCE_FIELD(start_timeout),                                 \
-                 .least = 10 * MS,  .most = HOUR,                                                            \
-                 .fallback = "60s", .help = "timeout for starting"},                                         \
+#define PROGRAM_SETTINGS(section)                                                                            \
+        {section,                                                                                            \
+         "warm",                                                                                             \
+         &value_type_bool,                                                                                   \
+         .offset = RESOURCE_FIELD(warm),                                                                     \
+         .default_value = "no",                                                                              \
+         .help = "whether the resource may start before it has stopped on the old node"},                    \
+                {section,                                                                                    \
+                 "start-timeout",                                                                            \
+                 &value_type_span,                                                                           \
+                 .offset = RESOURCE_FIELD(start_timeout),                                                    \
+                 .min = 10 * MS,                                                                             \
+                 .max = HOUR,                                                                                \
+                 .default_value = "60s",                                                                     \
+                 .help = "timeout for starting"},                                                            \
         {                                                                                                    \
-                section, "stop-timeout", &type_span, .offset = RESOURCE_FIELD(stop_timeout),                 \
-                                                     .least = 10 * MS, .most = HOUR, .fallback = "60s",      \
-                                                     .help = "timeout for stopping"                          \
+                section, "stop-timeout", &value_type_span,                                                   \
+                        .offset = RESOURCE_FIELD(stop_timeout), .min = 10 * MS, .max = HOUR,                 \
+                        .default_value = "60s", .help = "timeout for stopping"                               \
         }
 
 /* Parses a title that is an IP address without a prefix length, and names the resource after its canonical
  * form. Records an error and returns false if the title is invalid. */
-bool resource_parse_host_title(struct tree *t, const struct entry *e, struct config_resource *r,
+bool resource_parse_host_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
                                struct ip *ret_ip);
 /* Stores a title that is a directory as the resource's name, without repeated and trailing slashes. The error
  * for an invalid title quotes the section `example`. */
-void resource_parse_directory_title(struct tree *t, const struct entry *e, struct config_resource *r,
-                                    const char *example);
+void resource_parse_directory_title(struct config_tree *t, const struct config_entry *e,
+                                    struct config_resource *r, const char *example);
 /* Compares two NULL-terminated lists of strings. NULL equals an empty list. */
 bool resource_lists_equal(char *const *a, char *const *b);
 /* The `same_instance` function of a type whose driver can apply every change. Returns true. */

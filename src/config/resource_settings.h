@@ -7,12 +7,12 @@
 #include "base/instant.h"
 #include "base/net/ip.h"
 #include "base/net/route.h"
-#include "config/resource/bgp.h"
 #include "config/check.h"
-#include "config/resource/director.h"
 #include "config/maximums.h"
-#include "config/resource/mirror.h"
+#include "config/resource/bgp.h"
 #include "config/resource/cloud_provider.h"
+#include "config/resource/director.h"
+#include "config/resource/mirror.h"
 
 /* SCRIPT_LSB calls /etc/init.d/NAME ACTION. SCRIPT_HEARTBEAT calls resource.d/NAME ARG... ACTION. */
 enum script_style { SCRIPT_LSB, SCRIPT_HEARTBEAT };
@@ -124,8 +124,8 @@ struct config_ocf_resource {
         char runs_in[96];
         bool live_migration;
         span migration_timeout;
-        char **parameters;                    /* Sorted NAME=VALUE strings. */
-        struct config_place *parameter_place; /* Position of each parameter; NULL in a driver's copy. */
+        char **parameters;                       /* Sorted NAME=VALUE strings. */
+        struct config_location *parameter_place; /* Position of each parameter; NULL in a driver's copy. */
 };
 
 /* A file system on a shared disk. The resource's name is the mount point. */

@@ -12,4 +12,4 @@ const struct resource_type *const resource_types[] = {
 #undef RESOURCE_TYPE
 };
 
-const size_t resource_type_count = RESOURCE_KINDS;
+const size_t resource_type_count = RESOURCE_TYPE_COUNT;

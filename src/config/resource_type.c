@@ -5,21 +5,21 @@
 
 #include <string.h>
 
-const char *resource_kind_name(enum resource_kind kind)
+const char *config_resource_type_name(enum resource_type_id kind)
 {
         return resource_types[kind]->name;
 }
 
-bool resource_kind_is_copy(enum resource_kind kind)
+bool config_type_is_replicated(enum resource_type_id kind)
 {
         return resource_types[kind]->is_replicated;
 }
 
-enum resource_kind resource_kind_of(const char *word)
+enum resource_type_id config_parse_resource_type(const char *word)
 {
         for (size_t k = 0; k < resource_type_count; k++)
                 if (strcmp(resource_types[k]->name, word) == 0)
-                        return (enum resource_kind)k;
+                        return (enum resource_type_id)k;
         return RESOURCE_NONE;
 }
 
@@ -35,7 +35,7 @@ void config_resource_free(struct config_resource *r)
         char ***list;
 
         for (size_t i = 0; (list = config_resource_list(r, i)); i++)
-                command_free(*list);
+                argv_free(*list);
         if (resource_type_of(r)->free_settings)
                 resource_type_of(r)->free_settings(r);
 }
@@ -60,12 +60,12 @@ const struct config_bgp *config_resource_bgp(const struct config_resource *r)
         return r->kind == RESOURCE_ANYCAST ? &r->anycast.bgp : &config_as_address(r)->bgp;
 }
 
-const char *config_copy_path(const struct config_resource *r)
+const char *config_replicated_path(const struct config_resource *r)
 {
         return r->kind == RESOURCE_DRBD ? r->drbd.device : config_as_database(r)->data;
 }
 
-int config_copy_port(const struct config_resource *r)
+int config_replication_port(const struct config_resource *r)
 {
         return r->kind == RESOURCE_DRBD ? r->drbd.port : config_as_database(r)->port;
 }

@@ -8,9 +8,9 @@
 
 #include "config/config.h"
 
-struct entry;
-struct tree;
-struct word;
+struct config_entry;
+struct config_tree;
+struct config_setting;
 
 #define RESOURCE_LISTS_MAX 2
 #define RESOURCE_PATH_SIZE 320
@@ -34,8 +34,8 @@ enum freeze_method {
 struct resource_type {
         const char *name; /* The keyword of the section. */
         /* The settings table (schema/schema.h), which drives parsing, printing, comparison and the digest. */
-        const struct word *words;
-        size_t word_count;
+        const struct config_setting *settings;
+        size_t setting_count;
 
         /* Locations of settings that shared code handles, as RESOURCE_FIELD(); 0 if the type has none. */
         size_t list_offsets[RESOURCE_LISTS_MAX]; /* String lists, which are copied for the driver and freed.
@@ -43,27 +43,27 @@ struct resource_type {
         size_t ip_offset;                        /* The struct ip that the resource adds or listens on. */
         size_t interface_offset; /* The name of a network interface, which can differ between nodes. */
 
-        /* Building. Errors are recorded with tree_mistake(). */
+        /* Building. Errors are recorded with config_error(). */
 
         /* Validates the section's title, and may normalize `r->name`. By default, the title must be a name.
          */
-        void (*parse_title)(struct tree *t, const struct entry *e, struct config_resource *r);
-        /* Stores the section's contents in `r`. By default, set_words() does so. */
-        void (*build)(struct tree *t, const struct entry *e, struct config_resource *r,
+        void (*parse_title)(struct config_tree *t, const struct config_entry *e, struct config_resource *r);
+        /* Stores the section's contents in `r`. By default, config_build_settings() does so. */
+        void (*build)(struct config_tree *t, const struct config_entry *e, struct config_resource *r,
                       const struct config_group *g, struct config *c);
         /* Fills in the values that are computed from the settings. */
         void (*finish)(struct config_resource *r);
         /* Stores a setting that is not in the table. By default, such a setting is an error. */
-        void (*add_parameter)(struct tree *t, const struct entry *e, struct config_resource *r);
+        void (*add_parameter)(struct config_tree *t, const struct config_entry *e, struct config_resource *r);
         /* Frees the allocated settings that are not in `list_offsets`. A driver's copy does not own them. */
         void (*free_settings)(struct config_resource *r);
 
         /* Validation. These functions must tolerate the incomplete values that a build error leaves. */
 
         /* Validates one resource. */
-        void (*validate)(struct tree *t, const struct config *c, const struct config_resource *r);
+        void (*validate)(struct config_tree *t, const struct config *c, const struct config_resource *r);
         /* Validates all resources of the type against their groups and each other. */
-        void (*validate_all)(struct tree *t, const struct config *c);
+        void (*validate_all)(struct config_tree *t, const struct config *c);
         /* Returns why two resources of the type cannot both be defined, or NULL. `share_node` is true if
          * their groups have a node in common. */
         const char *(*conflict)(const struct config_resource *a, const struct config_resource *b,
@@ -75,7 +75,7 @@ struct resource_type {
 
         /* Printing and comparison. Both resources of a comparison have this type. */
 
-        /* Prints the section's contents. By default, print_words() does so. */
+        /* Prints the section's contents. By default, config_print_settings() does so. */
         void (*print)(const struct config *c, const struct config_resource *r, FILE *to);
         /* Returns the number of differences that the settings table does not cover. Prints each one with the
          * prefix `who`, unless `to` is NULL. */
@@ -103,7 +103,7 @@ struct resource_type {
         bool notes_follow_name; /* The text of a note can continue a sentence after its name. */
 };
 
-/* All descriptors, indexed by enum resource_kind. */
+/* All descriptors, indexed by enum resource_type_id. */
 extern const struct resource_type *const resource_types[];
 extern const size_t resource_type_count;
 
@@ -114,7 +114,7 @@ static inline const struct resource_type *resource_type_of(const struct config_r
 }
 
 /* Returns the type for a section keyword, or RESOURCE_NONE. */
-enum resource_kind resource_kind_of(const char *word);
+enum resource_type_id config_parse_resource_type(const char *word);
 
 /* Returns the location of the i-th string list in `list_offsets`, or NULL past the last one. */
 char ***config_resource_list(struct config_resource *r, size_t i);
@@ -127,6 +127,6 @@ const char *config_resource_interface(const struct config_resource *r);
 /* Returns the BGP settings of an address or anycast resource, and all zeros for other types. */
 const struct config_bgp *config_resource_bgp(const struct config_resource *r);
 /* Returns the data directory of a database, the device of a DRBD resource, or "" for other types. */
-const char *config_copy_path(const struct config_resource *r);
+const char *config_replicated_path(const struct config_resource *r);
 /* Returns the `port` setting of a database or DRBD resource, or 0. */
-int config_copy_port(const struct config_resource *r);
+int config_replication_port(const struct config_resource *r);

@@ -1,14 +1,14 @@
 /* The thread-local flag that selects strict or lenient validation. */
 #include "config/strict.h"
 
-static _Thread_local bool tolerant;
+static _Thread_local bool lenient_mode;
 
-bool strict(void)
+bool config_is_strict(void)
 {
-        return !tolerant;
+        return !lenient_mode;
 }
 
-void strict_set(bool on)
+void config_set_strict(bool on)
 {
-        tolerant = !on;
+        lenient_mode = !on;
 }

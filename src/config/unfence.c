@@ -9,7 +9,7 @@
 
 #define KEY_DIGITS 16
 
-const char *fence_entry(char *const *entries, const char *name)
+const char *config_fence_find_value(char *const *entries, const char *name)
 {
         size_t n = strlen(name);
 
@@ -19,59 +19,59 @@ const char *fence_entry(char *const *entries, const char *name)
         return NULL;
 }
 
-static bool is_agent(const struct config_fence *f, const char *name)
+static bool uses_agent(const struct config_fence *f, const char *name)
 {
         return strcmp(fence_agent_name(f->agent), name) == 0;
 }
 
-bool fence_uses_reservations(const struct config_fence *f)
+bool config_fence_uses_reservations(const struct config_fence *f)
 {
-        return is_agent(f, "fence_scsi") || is_agent(f, "fence_mpath");
+        return uses_agent(f, "fence_scsi") || uses_agent(f, "fence_mpath");
 }
 
-const char *unfence_key(const struct config *c, const struct config_fence *f, int node,
-                        char generated[static UNFENCE_KEY])
+const char *config_reservation_key(const struct config *c, const struct config_fence *f, int node,
+                                   char generated[static UNFENCE_KEY_SIZE])
 {
-        const char *key = fence_entry(f->option, "key");
+        const char *key = config_fence_find_value(f->option, "key");
 
-        key = key ? key : fence_entry(f->plug, c->node[node].name);
+        key = key ? key : config_fence_find_value(f->plug, c->node[node].name);
         /* Generate a key only for fence_scsi. The key of fence_mpath must match multipath.conf. */
-        if (key || !is_agent(f, "fence_scsi"))
+        if (key || !uses_agent(f, "fence_scsi"))
                 return key;
         /* The agent compares keys as text, so the first digit must not be 0. */
-        text_format(generated, UNFENCE_KEY, "%08" PRIx32 "%08" PRIx32, text_id(c->cluster) | 0x10000000,
-                    text_id(c->node[node].name));
+        text_format(generated, UNFENCE_KEY_SIZE, "%08" PRIx32 "%08" PRIx32,
+                    text_hash(c->cluster) | 0x10000000, text_hash(c->node[node].name));
         return generated;
 }
 
-bool unfence_applies(const struct config_fence *f, int node)
+bool config_unfence_is_required(const struct config_fence *f, int node)
 {
         return f->unfence && memchr(f->node, node, f->node_count);
 }
 
-static bool selects_storage(const struct config_fence *f, const char *option)
+static bool is_storage_option(const struct config_fence *f, const char *option)
 {
         char name[64];
 
         text_format(name, sizeof(name), "%.*s", (int)strcspn(option, "="), option);
-        return fence_uses_reservations(f) ? text_has_word("devices,key,aptpl", name)
-                                          : strncmp(name, "passw", strlen("passw")) != 0;
+        return config_fence_uses_reservations(f) ? text_list_contains("devices,key,aptpl", name)
+                                                 : strncmp(name, "passw", strlen("passw")) != 0;
 }
 
-uint32_t unfence_digest(const struct config *c, const struct config_fence *f, int node)
+uint32_t config_unfence_digest(const struct config *c, const struct config_fence *f, int node)
 {
-        const char *plug = fence_entry(f->plug, c->node[node].name);
-        uint32_t digest = text_id(f->agent) + (plug ? 3 * text_id(plug) : 0);
+        const char *plug = config_fence_find_value(f->plug, c->node[node].name);
+        uint32_t digest = text_hash(f->agent) + (plug ? 3 * text_hash(plug) : 0);
 
         for (char **o = f->option; o && *o; o++)
-                if (selects_storage(f, *o))
-                        digest += text_id(*o);
+                if (is_storage_option(f, *o))
+                        digest += text_hash(*o);
         return digest;
 }
 
 /* Validation. */
 
-static bool is_key(const char *key)
+static bool is_valid_reservation_key(const char *key)
 {
         size_t n = strspn(key, "0123456789abcdef");
 
@@ -80,16 +80,17 @@ static bool is_key(const char *key)
 
 /* Returns the index of another node that also uses `key`, or -1. `key` belongs to the node at position
  * `index` in `f`. Only earlier nodes of `f` and earlier fence sections are searched. */
-static int other_owner(const struct config *c, const struct config_fence *f, size_t index, const char *key)
+static int find_node_with_same_key(const struct config *c, const struct config_fence *f, size_t index,
+                                   const char *key)
 {
-        char generated[UNFENCE_KEY];
+        char generated[UNFENCE_KEY_SIZE];
 
         for (const struct config_fence *e = c->fence; e <= f; e++) {
-                size_t count = !e->unfence || !fence_uses_reservations(e) ? 0
-                               : e == f                                   ? index
-                                                                          : e->node_count;
+                size_t count = !e->unfence || !config_fence_uses_reservations(e) ? 0
+                               : e == f                                          ? index
+                                                                                 : e->node_count;
                 for (size_t i = 0; i < count; i++) {
-                        const char *other = unfence_key(c, e, e->node[i], generated);
+                        const char *other = config_reservation_key(c, e, e->node[i], generated);
                         if (other && e->node[i] != f->node[index] && strcmp(key, other) == 0)
                                 return e->node[i];
                 }
@@ -97,24 +98,26 @@ static int other_owner(const struct config *c, const struct config_fence *f, siz
         return -1;
 }
 
-static void judge_key(struct tree *t, const struct config *c, const struct config_fence *f, size_t index)
+static void validate_reservation_key(struct config_tree *t, const struct config *c,
+                                     const struct config_fence *f, size_t index)
 {
-        char generated[UNFENCE_KEY];
-        const char *node = c->node[f->node[index]].name, *key = unfence_key(c, f, f->node[index], generated);
-        int other = key ? other_owner(c, f, index, key) : -1;
+        char generated[UNFENCE_KEY_SIZE];
+        const char *node = c->node[f->node[index]].name,
+                   *key = config_reservation_key(c, f, f->node[index], generated);
+        int other = key ? find_node_with_same_key(c, f, index, key) : -1;
 
         if (!key)
-                tree_mistake(
+                config_error(
                         t, f->place,
                         "fence %s: node %s has no reservation key; add \"%s=KEY\" to the 'plug' setting, with the reservation_key of that node's multipath.conf",
                         f->name, node, node);
-        else if (!is_key(key))
-                tree_mistake(
+        else if (!is_valid_reservation_key(key))
+                config_error(
                         t, f->place,
                         "fence %s: the reservation key '%s' of node %s is not valid; write up to 16 lowercase hexadecimal digits, without 0x or leading zeros",
                         f->name, key, node);
         else if (other >= 0)
-                tree_mistake(
+                config_error(
                         t, f->place,
                         "fence %s: nodes %s and %s have the same reservation key %s; give each node its own key in the 'plug' setting",
                         f->name, c->node[other].name, node, key);
@@ -131,14 +134,14 @@ static bool has_device(const char *devices, const char *device)
         return false;
 }
 
-static void judge_reservations(struct tree *t, const struct config *c, const struct config_fence *f)
+static void validate_reservations(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
-        const char *devices = fence_entry(f->option, "devices");
+        const char *devices = config_fence_find_value(f->option, "devices");
 
         for (size_t i = 0; i < f->node_count; i++)
-                judge_key(t, c, f, i);
+                validate_reservation_key(t, c, f, i);
         if (!devices || !devices[strspn(devices, ", ")]) {
-                tree_mistake(
+                config_error(
                         t, f->place,
                         "fence %s: unfence = yes requires the list of shared disks; add \"devices=/dev/disk/by-id/...\" to the 'option' setting",
                         f->name);
@@ -148,39 +151,39 @@ static void judge_reservations(struct tree *t, const struct config *c, const str
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
                         if (r->kind == RESOURCE_FILESYSTEM && r->filesystem.guard == DISK_GUARD_RESERVATION &&
                             has_device(devices, r->filesystem.device))
-                                tree_mistake(
+                                config_error(
                                         t, f->place,
                                         "fence %s: filesystem %s already reserves %s (guard = reservation), and a disk has only one reservation; remove the guard setting, or remove the disk from 'devices'",
                                         f->name, r->name, r->filesystem.device);
 }
 
-static bool has_other_device(const struct config *c, int level, int node)
+static bool level_has_power_device(const struct config *c, int level, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 if (f->level == level && memchr(f->node, node, f->node_count) && !f->unfence &&
-                    !fence_agent_is_fabric(f->agent) && !fence_agent_is_for_tests(f->agent))
+                    !fence_agent_is_fabric(f->agent) && !fence_agent_is_test_only(f->agent))
                         return true;
         return false;
 }
 
-static bool leaves_running(const struct config *c, const struct config_fence *f, int node)
+static bool leaves_node_running(const struct config *c, const struct config_fence *f, int node)
 {
-        return unfence_applies(f, node) && !has_other_device(c, f->level, node);
+        return config_unfence_is_required(f, node) && !level_has_power_device(c, f->level, node);
 }
 
-bool unfence_leaves_running(const struct config *c, int node)
+bool config_fences_storage_only(const struct config *c, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
-                if (leaves_running(c, f, node))
+                if (leaves_node_running(c, f, node))
                         return true;
         return false;
 }
 
-bool fence_only_isolates(const struct config *c, int node)
+bool config_fence_only_isolates(const struct config *c, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 if (memchr(f->node, node, f->node_count) && (f->unfence || fence_agent_is_fabric(f->agent)) &&
-                    !has_other_device(c, f->level, node))
+                    !level_has_power_device(c, f->level, node))
                         return true;
         return false;
 }
@@ -188,56 +191,57 @@ bool fence_only_isolates(const struct config *c, int node)
 /* Rejects a fencing level that only cuts off the storage, if both sides of a network partition can have a
  * quorum. The fenced node would keep running its groups, or would start them again once it has been
  * unfenced. */
-static void judge_quorum(struct tree *t, const struct config *c, const struct config_fence *f)
+static void validate_quorum(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
-        for (size_t i = 0; config_may_split(c) && i < f->node_count; i++) {
-                if (!leaves_running(c, f, f->node[i]))
+        for (size_t i = 0; config_risks_split_brain(c) && i < f->node_count; i++) {
+                if (!leaves_node_running(c, f, f->node[i]))
                         continue;
-                tree_mistake(
+                config_error(
                         t, f->place,
                         "fence %s: storage fencing leaves node %s running. With an even number of nodes and arbiter %s, both sides of a network partition would then run the same group (split brain). Do one of the following: add a node; use arbiter witness, disk or etcd; or add a fence section with level = %d that cuts the power",
-                        f->name, c->node[f->node[i]].name, arbiter_kind_name(c->arbiter.kind), f->level);
+                        f->name, c->node[f->node[i]].name, config_arbiter_type_name(c->arbiter.type),
+                        f->level);
                 return;
         }
 }
 
 /* Rejects storage fencing alone for replicated data. The node would count as fenced, although its own copy of
  * the data is still writable. */
-static void judge_replicas(struct tree *t, const struct config *c, const struct config_fence *f)
+static void validate_replicas(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
                 bool exposed = false;
                 for (size_t i = 0; i < g->node_count; i++)
-                        exposed |= leaves_running(c, f, g->node[i]);
+                        exposed |= leaves_node_running(c, f, g->node[i]);
                 for (size_t i = 0; exposed && i < g->resource_count; i++)
-                        if (resource_kind_is_copy(g->resource[i].kind))
-                                tree_mistake(
+                        if (config_type_is_replicated(g->resource[i].kind))
+                                config_error(
                                         t, f->place,
                                         "fence %s: storage fencing leaves the node running, so it does not protect the replicated data of group %s; add a fence section with level = %d that cuts the power",
                                         f->name, g->name, f->level);
         }
 }
 
-void judge_unfence(struct tree *t, const struct config *c)
+void config_validate_unfence(struct config_tree *t, const struct config *c)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
-                judge_quorum(t, c, f);
-                judge_replicas(t, c, f);
+                validate_quorum(t, c, f);
+                validate_replicas(t, c, f);
                 if (f->unfence &&
                     (config_fence_is_pill(f) || fence_agent_plugin(f->agent) || fence_agent_is_bmc(f->agent)))
-                        tree_mistake(
+                        config_error(
                                 t, f->place,
                                 "fence %s: unfence = yes is for agents that cut a node off from its storage, but agent %s resets or powers off the node; remove the setting",
                                 f->name, f->agent);
                 else if (f->unfence && !f->confirm)
-                        tree_mistake(
+                        config_error(
                                 t, f->place,
                                 "fence %s: unfence = yes requires the status query, to notice that a node has been fenced; remove confirm = no",
                                 f->name);
-                else if (f->unfence && fence_uses_reservations(f))
-                        judge_reservations(t, c, f);
-                else if (fence_uses_reservations(f))
-                        tree_note(
+                else if (f->unfence && config_fence_uses_reservations(f))
+                        validate_reservations(t, c, f);
+                else if (config_fence_uses_reservations(f))
+                        config_warning(
                                 t, f->place,
                                 "fence %s: %s can fence only nodes that have registered their keys; set unfence = yes, unless another program registers them",
                                 f->name, fence_agent_name(f->agent));

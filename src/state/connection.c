@@ -17,15 +17,15 @@
  * smaller. */
 #define INPUT_ROOM_MAX (16 * 1024 * 1024)
 
-void connection_close(struct connection *c)
+void connection_close(struct control_connection *c)
 {
         if (c->fd != -1)
                 close(c->fd);
         free(c->input);
-        *c = (struct connection){.fd = -1};
+        *c = (struct control_connection){.fd = -1};
 }
 
-void connection_set_patience(struct connection *c, int seconds)
+void connection_set_timeout(struct control_connection *c, int seconds)
 {
         struct timeval tv = {.tv_sec = seconds};
 
@@ -33,7 +33,7 @@ void connection_set_patience(struct connection *c, int seconds)
         assert(r == 0);
 }
 
-int connection_send(struct connection *c, json_t *request)
+int connection_send(struct control_connection *c, json_t *request)
 {
         char *text = json_dumps(request, JSON_COMPACT);
 
@@ -46,23 +46,23 @@ int connection_send(struct connection *c, json_t *request)
         return error;
 }
 
-int connection_fill(struct connection *c)
+int connection_receive(struct control_connection *c)
 {
-        if (c->used == c->room) {
-                if (c->room == INPUT_ROOM_MAX)
+        if (c->used == c->capacity) {
+                if (c->capacity == INPUT_ROOM_MAX)
                         return -EMSGSIZE;
-                c->room = c->room ? c->room * 2 : INPUT_ROOM_FIRST;
-                c->input = realloc(c->input, c->room);
+                c->capacity = c->capacity ? c->capacity * 2 : INPUT_ROOM_FIRST;
+                c->input = realloc(c->input, c->capacity);
                 assert(c->input);
         }
-        ssize_t r = recv(c->fd, c->input + c->used, c->room - c->used, 0);
+        ssize_t r = recv(c->fd, c->input + c->used, c->capacity - c->used, 0);
         if (r == -1)
                 return -errno;
         c->used += (size_t)r;
         return r == 0 ? -ENODATA : 0;
 }
 
-json_t *connection_next(struct connection *c, bool *ret_bad)
+json_t *connection_next_line(struct control_connection *c, bool *ret_bad)
 {
         const char *newline = c->used ? memchr(c->input, '\n', c->used) : NULL;
         json_t *json;
@@ -78,23 +78,23 @@ json_t *connection_next(struct connection *c, bool *ret_bad)
         return json;
 }
 
-int connection_receive(struct connection *c, json_t **ret_line)
+int connection_receive(struct control_connection *c, json_t **ret_line)
 {
         bool bad;
 
-        while (!(*ret_line = connection_next(c, &bad))) {
-                int error = bad ? -EBADMSG : connection_fill(c);
+        while (!(*ret_line = connection_next_line(c, &bad))) {
+                int error = bad ? -EBADMSG : connection_receive(c);
                 if (error)
                         return error;
         }
         return 0;
 }
 
-json_t *connection_request(struct connection *c, json_t *request, int timeout_s)
+json_t *connection_request(struct control_connection *c, json_t *request, int timeout_s)
 {
         json_t *response = NULL;
 
-        connection_set_patience(c, timeout_s);
+        connection_set_timeout(c, timeout_s);
         if (connection_send(c, request) == 0)
                 connection_receive(c, &response);
         return response;

@@ -6,32 +6,32 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-struct connection {
+struct control_connection {
         int fd; /* -1 if not connected */
         char *input;
         size_t used;
-        size_t room;
+        size_t capacity;
 };
 
 /* Closes the socket, if there is one, and frees the input buffer. */
-void connection_close(struct connection *c);
+void connection_close(struct control_connection *c);
 
 /* Sends a request, and consumes the reference. Returns 0 or a negative errno. */
-int connection_send(struct connection *c, json_t *request);
+int connection_send(struct control_connection *c, json_t *request);
 
 /* Waits for data, and appends it to the input buffer. Returns 0, -ENODATA if havend has closed the
- * connection, -EAGAIN if the timeout from connection_set_patience() has expired, or another negative
+ * connection, -EAGAIN if the timeout from connection_set_timeout() has expired, or another negative
  * errno. */
-int connection_fill(struct connection *c);
+int connection_receive(struct control_connection *c);
 /* Returns the next complete line of the buffer as a new reference, or NULL if there is none yet. If the line
  * is not valid JSON, returns NULL and sets *ret_bad. */
-json_t *connection_next(struct connection *c, bool *ret_bad);
-/* Sets the timeout of connection_fill(). 0 means no timeout. */
-void connection_set_patience(struct connection *c, int seconds);
+json_t *connection_next_line(struct control_connection *c, bool *ret_bad);
+/* Sets the timeout of connection_receive(). 0 means no timeout. */
+void connection_set_timeout(struct control_connection *c, int seconds);
 
 /* Waits for the next line, and stores it in *ret_line as a new reference, or NULL on failure. Returns 0,
- * -EBADMSG if the line is not valid JSON, or an error of connection_fill(). */
-int connection_receive(struct connection *c, json_t **ret_line);
+ * -EBADMSG if the line is not valid JSON, or an error of connection_receive(). */
+int connection_receive(struct control_connection *c, json_t **ret_line);
 /* Sends `request`, consumes the reference, and returns the response as a new reference. Returns NULL after
  * any error, or if havend sends nothing for `timeout_s` seconds. */
-json_t *connection_request(struct connection *c, json_t *request, int timeout_s);
+json_t *connection_request(struct control_connection *c, json_t *request, int timeout_s);

@@ -13,18 +13,18 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TRY_EACH_US 20000
+#define CONNECT_RETRY_US 20000
 
 /* This checks whether the PID in the lock file belongs to a process named havend. It deliberately does not
  * try to take the lock, not even briefly, because a havend that started at that moment would fail to get the
  * lock and exit. */
-bool havend_lives(const char *socket_path)
+bool havend_is_running(const char *socket_path)
 {
         char path[PATH_SIZE], directory[PATH_SIZE], name[16] = "";
         int pid = 0;
 
         if (!text_copy(directory, sizeof(directory), socket_path) ||
-            path_join(dirname(directory), PATH_LOCK, path) < 0)
+            path_join(dirname(directory), PATH_LOCK_FILE, path) < 0)
                 return false;
         FILE *lock = fopen(path, "re");
         if (!lock)
@@ -50,9 +50,9 @@ int havend_connect(int fd, const char *socket_path, span patience)
         while (connect(fd, (const struct sockaddr *)&to, sizeof(to)) == -1) {
                 int error = errno;
                 if ((error != ENOENT && error != ECONNREFUSED) || instant_reached(instant_now(), until) ||
-                    !havend_lives(socket_path))
+                    !havend_is_running(socket_path))
                         return error;
-                usleep(TRY_EACH_US);
+                usleep(CONNECT_RETRY_US);
         }
         return 0;
 }
@@ -64,5 +64,5 @@ bool havend_is_detached(const char *socket_path)
 
         return text_copy(directory, sizeof(directory), socket_path) &&
                path_join(dirname(directory), PATH_DETACHED, path) == 0 && lstat(path, &st) == 0 &&
-               !havend_lives(socket_path);
+               !havend_is_running(socket_path);
 }

@@ -8,7 +8,7 @@
 
 /* Returns whether a havend is using the run directory that contains `socket_path`. Only root can read the
  * lock file, so the result is false for other users. */
-bool havend_lives(const char *socket_path);
+bool havend_is_running(const char *socket_path);
 
 /* Connects `fd` to `socket_path`. If havend is running but not listening, because it is starting or
  * haven-core is being restarted, retries for up to `patience`. Returns 0 or a positive errno. */

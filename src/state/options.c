@@ -28,7 +28,7 @@ static const char usage[] =
 
 enum { OPTION_RUN_DIR = 256, OPTION_STATE_DIR, OPTION_VERSION, OPTION_TAKE_OVER };
 
-static const struct option longs[] = {
+static const struct option long_options[] = {
         {"config", required_argument, NULL, 'c'},
         {"node", required_argument, NULL, 'n'},
         {"foreground", no_argument, NULL, 'f'},
@@ -40,18 +40,18 @@ static const struct option longs[] = {
         {0},
 };
 
-static bool take_path(const char *given, const char *what, char path[static PATH_SIZE], FILE *errors)
+static bool parse_path_option(const char *given, const char *what, char path[static PATH_SIZE], FILE *errors)
 {
-        int error = given[0] == '\0' ? -ENOENT : path_absolute(given, path);
+        int error = given[0] == '\0' ? -ENOENT : path_make_absolute(given, path);
 
         if (error)
                 fprintf(errors, "havend: %s '%s': %s\n", what, given, strerror(-error));
         return error == 0;
 }
 
-static bool take_node(const char *given, char node[static NAME_SIZE], FILE *errors)
+static bool parse_node_option(const char *given, char node[static NAME_SIZE], FILE *errors)
 {
-        if (text_is_name(given) && text_copy(node, NAME_SIZE, given))
+        if (text_is_valid_name(given) && text_copy(node, NAME_SIZE, given))
                 return true;
         fprintf(errors,
                 "havend: '%s' is not a valid node name (up to %d letters, digits, '.', '_' or '-'); "
@@ -60,7 +60,7 @@ static bool take_node(const char *given, char node[static NAME_SIZE], FILE *erro
         return false;
 }
 
-static bool take_layout(const char *given, unsigned *ret_layout, FILE *errors)
+static bool parse_layout_option(const char *given, unsigned *ret_layout, FILE *errors)
 {
         char *end;
         unsigned long layout = strtoul(given, &end, 10);
@@ -75,7 +75,7 @@ static bool take_layout(const char *given, unsigned *ret_layout, FILE *errors)
         return false;
 }
 
-static enum options_result defaults(struct options *o, FILE *errors)
+static enum options_result apply_defaults(struct daemon_options *o, FILE *errors)
 {
         char host[HOST_NAME_MAX + 1] = "";
 
@@ -83,55 +83,59 @@ static enum options_result defaults(struct options *o, FILE *errors)
                 gethostname(host, sizeof(host) - 1); /* This fails only if the buffer is too small. */
                 if (strlen(host) >= NAME_SIZE)
                         host[strcspn(host, ".")] = '\0'; /* A node can be named without its domain. */
-                if (!take_node(host, o->node, errors))
-                        return OPTIONS_WRONG;
+                if (!parse_node_option(host, o->node, errors))
+                        return OPTIONS_INVALID;
         }
         return OPTIONS_RUN;
 }
 
-enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors, struct options *ret_options)
+enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors,
+                                  struct daemon_options *ret_options)
 {
-        struct options o = {
+        struct daemon_options o = {
                 .config = PATH_CONFIG_DEFAULT, .run_dir = PATH_RUN_DEFAULT, .state_dir = PATH_STATE_DEFAULT};
         bool good = true;
         int option;
 
         optind = 0; /* Resets glibc's parser, for tests that parse more than once. */
         opterr = 0;
-        while ((option = getopt_long(argc, argv, ":c:n:fh", longs, NULL)) != -1) {
+        while ((option = getopt_long(argc, argv, ":c:n:fh", long_options, NULL)) != -1) {
                 switch (option) {
-                case 'c': good = take_path(optarg, "configuration", o.config, errors) && good; break;
-                case 'n': good = take_node(optarg, o.node, errors) && good; break;
+                case 'c': good = parse_path_option(optarg, "configuration", o.config, errors) && good; break;
+                case 'n': good = parse_node_option(optarg, o.node, errors) && good; break;
                 case 'f': o.foreground = true; break;
                 case OPTION_RUN_DIR:
-                        good = take_path(optarg, "run directory", o.run_dir, errors) && good;
+                        good = parse_path_option(optarg, "run directory", o.run_dir, errors) && good;
                         break;
                 case OPTION_STATE_DIR:
-                        good = take_path(optarg, "state directory", o.state_dir, errors) && good;
+                        good = parse_path_option(optarg, "state directory", o.state_dir, errors) && good;
                         break;
-                case OPTION_TAKE_OVER: good = take_layout(optarg, &o.ledger_layout, errors) && good; break;
+                case OPTION_TAKE_OVER:
+                        good = parse_layout_option(optarg, &o.shared_state_version, errors) && good;
+                        break;
                 case 'h': fputs(usage, out); return OPTIONS_DONE;
                 case OPTION_VERSION: fprintf(out, "havend %s\n", HAVEN_VERSION); return OPTIONS_DONE;
                 case ':':
                         fprintf(errors, "havend: option '%s' requires a value; see havend --help\n",
                                 argv[optind - 1]);
-                        return OPTIONS_WRONG;
+                        return OPTIONS_INVALID;
                 default:
                         fprintf(errors, "havend: unknown option '%s'; see havend --help\n", argv[optind - 1]);
-                        return OPTIONS_WRONG;
+                        return OPTIONS_INVALID;
                 }
         }
         if (optind < argc) {
                 fprintf(errors, "havend: unexpected argument '%s'; see havend --help\n", argv[optind]);
-                return OPTIONS_WRONG;
+                return OPTIONS_INVALID;
         }
-        if (!good || defaults(&o, errors) == OPTIONS_WRONG)
-                return OPTIONS_WRONG;
+        if (!good || apply_defaults(&o, errors) == OPTIONS_INVALID)
+                return OPTIONS_INVALID;
         *ret_options = o;
         return OPTIONS_RUN;
 }
 
-void options_argv(const struct options *o, const char *program, char *argv[static OPTIONS_ARGV])
+void options_to_argv(const struct daemon_options *o, const char *program,
+                     char *argv[static OPTIONS_ARGV_SIZE])
 {
         static char layout[16];
         int n = 0;
@@ -147,8 +151,8 @@ void options_argv(const struct options *o, const char *program, char *argv[stati
         argv[n++] = (char *)o->state_dir;
         if (o->foreground)
                 argv[n++] = (char *)"-f";
-        if (o->ledger_layout) {
-                snprintf(layout, sizeof(layout), "%u", o->ledger_layout);
+        if (o->shared_state_version) {
+                snprintf(layout, sizeof(layout), "%u", o->shared_state_version);
                 argv[n++] = (char *)"--can-take-over";
                 argv[n++] = layout;
         }

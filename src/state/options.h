@@ -7,30 +7,31 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-struct options {
+struct daemon_options {
         char config[PATH_SIZE];
         char node[NAME_SIZE]; /* default: the host name */
         bool foreground;
         /* The argument of --can-take-over, or 0. If it is set, the program only tests whether it could take
          * over shared memory with this layout version. */
-        unsigned ledger_layout;
+        unsigned shared_state_version;
         char run_dir[PATH_SIZE];
         char state_dir[PATH_SIZE];
 };
 
 enum options_result {
         OPTIONS_RUN,
-        OPTIONS_DONE,  /* --help or --version has been handled; exit with status 0 */
-        OPTIONS_WRONG, /* an error was printed; exit with HAVEND_EXIT_CONFIG */
+        OPTIONS_DONE,    /* --help or --version has been handled; exit with status 0 */
+        OPTIONS_INVALID, /* an error was printed; exit with HAVEND_EXIT_CONFIG */
 };
 
 /* Parses the command line, and makes all paths absolute. Uses getopt_long(3), and therefore changes its
  * global variables. */
 enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors,
-                                  struct options *ret_options);
+                                  struct daemon_options *ret_options);
 
-/* Size of the array for options_argv(). */
-#define OPTIONS_ARGV 14
+/* Size of the array for options_to_argv(). */
+#define OPTIONS_ARGV_SIZE 14
 /* Builds a NULL-terminated argument vector from which options_parse() returns the same options. The elements
  * point into `o` or to static storage. */
-void options_argv(const struct options *o, const char *program, char *argv[static OPTIONS_ARGV]);
+void options_to_argv(const struct daemon_options *o, const char *program,
+                     char *argv[static OPTIONS_ARGV_SIZE]);

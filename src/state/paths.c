@@ -14,7 +14,7 @@ int path_join(const char *dir, const char *name, char path[static PATH_SIZE])
         return snprintf(path, PATH_SIZE, "%s/%s", dir, name) < PATH_SIZE ? 0 : -ENAMETOOLONG;
 }
 
-int path_data(const char *state_dir, char path[static PATH_SIZE])
+int path_database_state_dir(const char *state_dir, char path[static PATH_SIZE])
 {
         size_t n = strlen(state_dir);
 
@@ -23,7 +23,7 @@ int path_data(const char *state_dir, char path[static PATH_SIZE])
         return snprintf(path, PATH_SIZE, "%.*s-data", (int)n, state_dir) < PATH_SIZE ? 0 : -ENAMETOOLONG;
 }
 
-int path_absolute(const char *given, char path[static PATH_SIZE])
+int path_make_absolute(const char *given, char path[static PATH_SIZE])
 {
         char here[PATH_SIZE];
 
@@ -34,17 +34,17 @@ int path_absolute(const char *given, char path[static PATH_SIZE])
         return path_join(here, given, path);
 }
 
-void path_self(const char *argv0, char path[static PATH_SIZE])
+void path_own_executable(const char *argv0, char path[static PATH_SIZE])
 {
         ssize_t n;
 
-        if (strchr(argv0, '/') && path_absolute(argv0, path) == 0)
+        if (strchr(argv0, '/') && path_make_absolute(argv0, path) == 0)
                 return;
         n = readlink("/proc/self/exe", path, PATH_SIZE - 1);
         path[n > 0 ? n : 0] = '\0';
 }
 
-int path_program(const char *name, char path[static PATH_SIZE])
+int path_find_program(const char *name, char path[static PATH_SIZE])
 {
         char self[PATH_SIZE];
         ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);

@@ -30,112 +30,115 @@
  * A release extends the format by adding a field at the end of the enum. An older release skips an unknown
  * field, and drops it when it writes the file again. If the tag has the bit FIELD_REQUIRED, the older release
  * treats the whole state as invalid instead of using a part of it (docs/rules.md, rule 6). */
-#define STATE_MAGIC    0x48565354u
-#define STATE_VERSION  1
-#define STATE_HEADER   10
-#define STATE_HASH     16
-#define STATE_BLOCK    4096 /* Padding unit. A file whose length does not change can be written in place. */
-#define FIELD_REQUIRED 0x80
-#define STATE_BYTES    (STATE_HEADER + NAME_SIZE + 96 + DOCUMENT_BYTES_MAX + STATE_HASH)
+#define STATE_MAGIC         0x48565354u
+#define STATE_VERSION       1
+#define STATE_HEADER_SIZE   10
+#define STATE_HASH_SIZE     16
+#define STATE_BLOCK_SIZE    4096 /* Padding unit. A file whose length does not change can be written in place. */
+#define FIELD_REQUIRED      0x80
+#define STATE_FILE_SIZE_MAX (STATE_HEADER_SIZE + NAME_SIZE + 96 + DOCUMENT_BYTES_MAX + STATE_HASH_SIZE)
 
 enum state_field {
-        STATE_NODE = 1,       /* text */
-        STATE_VOTE,           /* valid u8, term u32, voted_for u8 */
-        STATE_COMMITTED,      /* term u32, author u8, n u32 */
-        STATE_DOCUMENT,       /* document_encode() */
-        STATE_TOLD,           /* optional, from the arbiter: term u32; version as in STATE_COMMITTED */
-        STATE_PADDING = 0x7f, /* zeros, up to a multiple of STATE_BLOCK */
+        STATE_FIELD_NODE = 1,          /* text */
+        STATE_FIELD_VOTE,              /* valid u8, term u32, voted_for u8 */
+        STATE_FIELD_COMMITTED,         /* term u32, author u8, n u32 */
+        STATE_FIELD_DOCUMENT,          /* document_encode() */
+        STATE_FIELD_ARBITER_WATERMARK, /* optional, from the arbiter: term u32; version as in STATE_FIELD_COMMITTED */
+        STATE_FIELD_PADDING = 0x7f, /* zeros, up to a multiple of STATE_BLOCK_SIZE */
 };
 
-#define STATE_NEEDED (1U << STATE_NODE | 1U << STATE_VOTE | 1U << STATE_COMMITTED | 1U << STATE_DOCUMENT)
+#define STATE_MANDATORY_FIELDS                                                                               \
+        (1U << STATE_FIELD_NODE | 1U << STATE_FIELD_VOTE | 1U << STATE_FIELD_COMMITTED |                     \
+         1U << STATE_FIELD_DOCUMENT)
 
-static void hash(const uint8_t *bytes, size_t n, uint8_t out[static STATE_HASH])
+static void compute_hash(const uint8_t *bytes, size_t n, uint8_t out[static STATE_HASH_SIZE])
 {
         /* This cannot fail for these sizes, and needs no sodium_init(). */
-        crypto_generichash(out, STATE_HASH, bytes, n, NULL, 0);
+        crypto_generichash(out, STATE_HASH_SIZE, bytes, n, NULL, 0);
 }
 
-static int put_document(struct writer *w, const struct document *d)
+static int put_document(struct state_writer *w, const struct document *d)
 {
-        uint8_t *content = field_begin(w, STATE_DOCUMENT);
+        uint8_t *content = writer_begin_field(w, STATE_FIELD_DOCUMENT);
         int n = w->failed ? -EMSGSIZE : document_encode(d, w->at, (size_t)(w->end - w->at));
 
         if (n < 0)
                 return n;
         w->at += n;
-        part_end(w, content);
+        writer_end_part(w, content);
         return 0;
 }
 
 /* Adds a padding field, so that the whole file including the hash fills whole blocks. */
-static void put_padding(struct writer *w, const uint8_t *start)
+static void put_padding(struct state_writer *w, const uint8_t *start)
 {
-        static const uint8_t zeros[STATE_BLOCK];
-        size_t n = (size_t)(w->at - start) + 3 + STATE_HASH;
-        size_t more = (STATE_BLOCK - n % STATE_BLOCK) % STATE_BLOCK;
+        static const uint8_t zeros[STATE_BLOCK_SIZE];
+        size_t n = (size_t)(w->at - start) + 3 + STATE_HASH_SIZE;
+        size_t more = (STATE_BLOCK_SIZE - n % STATE_BLOCK_SIZE) % STATE_BLOCK_SIZE;
 
         if (w->failed || more + 3 > (size_t)(w->end - w->at))
                 return; /* The state is too close to its maximum size for padding. */
-        uint8_t *content = field_begin(w, STATE_PADDING);
-        put_bytes(w, zeros, more);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, STATE_FIELD_PADDING);
+        writer_put_bytes(w, zeros, more);
+        writer_end_part(w, content);
 }
 
-static int state_encode(const struct state *s, uint8_t bytes[static STATE_BYTES])
+static int state_encode(const struct persistent_state *s, uint8_t bytes[static STATE_FILE_SIZE_MAX])
 {
-        uint8_t digest[STATE_HASH], *content;
-        struct writer body, header, tail;
+        uint8_t digest[STATE_HASH_SIZE], *content;
+        struct state_writer body, header, tail;
 
-        writer_init(&body, bytes + STATE_HEADER, STATE_BYTES - STATE_HEADER - STATE_HASH);
-        content = field_begin(&body, STATE_NODE);
-        put_text(&body, s->node);
-        part_end(&body, content);
-        content = field_begin(&body, STATE_VOTE);
-        put_u8(&body, s->valid);
-        put_u32(&body, s->term);
-        put_u8(&body, s->voted_for);
-        part_end(&body, content);
-        content = field_begin(&body, STATE_COMMITTED);
+        writer_init(&body, bytes + STATE_HEADER_SIZE,
+                    STATE_FILE_SIZE_MAX - STATE_HEADER_SIZE - STATE_HASH_SIZE);
+        content = writer_begin_field(&body, STATE_FIELD_NODE);
+        writer_put_text(&body, s->node);
+        writer_end_part(&body, content);
+        content = writer_begin_field(&body, STATE_FIELD_VOTE);
+        writer_put_u8(&body, s->valid);
+        writer_put_u32(&body, s->term);
+        writer_put_u8(&body, s->voted_for);
+        writer_end_part(&body, content);
+        content = writer_begin_field(&body, STATE_FIELD_COMMITTED);
         version_put(&body, s->committed);
-        part_end(&body, content);
-        if (s->told.term) {
-                content = field_begin(&body, STATE_TOLD);
-                put_u32(&body, s->told.term);
-                version_put(&body, s->told.version);
-                part_end(&body, content);
+        writer_end_part(&body, content);
+        if (s->arbiter_watermark.term) {
+                content = writer_begin_field(&body, STATE_FIELD_ARBITER_WATERMARK);
+                writer_put_u32(&body, s->arbiter_watermark.term);
+                version_put(&body, s->arbiter_watermark.version);
+                writer_end_part(&body, content);
         }
         int error = put_document(&body, &s->document);
         if (error || body.failed)
                 return error ? error : -EMSGSIZE;
         put_padding(&body, bytes);
         size_t length = (size_t)(body.at - bytes);
-        writer_init(&header, bytes, STATE_HEADER);
-        put_u32(&header, STATE_MAGIC);
-        put_u16(&header, STATE_VERSION);
-        put_u32(&header, (uint32_t)(length - STATE_HEADER));
-        hash(bytes, length, digest);
-        writer_init(&tail, bytes + length, STATE_HASH);
-        put_bytes(&tail, digest, STATE_HASH);
-        return (int)(length + STATE_HASH);
+        writer_init(&header, bytes, STATE_HEADER_SIZE);
+        writer_put_u32(&header, STATE_MAGIC);
+        writer_put_u16(&header, STATE_VERSION);
+        writer_put_u32(&header, (uint32_t)(length - STATE_HEADER_SIZE));
+        compute_hash(bytes, length, digest);
+        writer_init(&tail, bytes + length, STATE_HASH_SIZE);
+        writer_put_bytes(&tail, digest, STATE_HASH_SIZE);
+        return (int)(length + STATE_HASH_SIZE);
 }
 
 /* Decodes one field. Returns NULL, or a description of the error. */
-static const char *get_field(uint8_t tag, struct reader *r, struct state *s)
+static const char *decode_field(uint8_t tag, struct reader *r, struct persistent_state *s)
 {
         switch (tag) {
-        case STATE_NODE: get_text(r, s->node, sizeof(s->node)); break;
-        case STATE_VOTE:
-                s->valid = get_u8(r) != 0;
-                s->term = get_u32(r);
-                s->voted_for = get_u8(r);
+        case STATE_FIELD_NODE: reader_get_text(r, s->node, sizeof(s->node)); break;
+        case STATE_FIELD_VOTE:
+                s->valid = reader_get_u8(r) != 0;
+                s->term = reader_get_u32(r);
+                s->voted_for = reader_get_u8(r);
                 break;
-        case STATE_COMMITTED: s->committed = version_get(r); break;
-        case STATE_TOLD:
-                s->told.term = get_u32(r);
-                s->told.version = version_get(r);
+        case STATE_FIELD_COMMITTED: s->committed = version_get(r); break;
+        case STATE_FIELD_ARBITER_WATERMARK:
+                s->arbiter_watermark.term = reader_get_u32(r);
+                s->arbiter_watermark.version = version_get(r);
                 break;
-        case STATE_DOCUMENT:
-                return document_decode(r->at, reader_left(r), &s->document) == 0
+        case STATE_FIELD_DOCUMENT:
+                return document_decode(r->at, reader_remaining(r), &s->document) == 0
                                ? NULL
                                : "corrupt: cannot decode the replicated cluster state";
         default:
@@ -144,68 +147,69 @@ static const char *get_field(uint8_t tag, struct reader *r, struct state *s)
                                  "not support"
                                : NULL;
         }
-        return r->failed || reader_left(r) > 0 ? "corrupt: the content does not match the file format" : NULL;
+        return r->failed || reader_remaining(r) > 0 ? "corrupt: the content does not match the file format"
+                                                    : NULL;
 }
 
-static const char *get_fields(struct reader *r, struct state *s)
+static const char *decode_fields(struct reader *r, struct persistent_state *s)
 {
         const char *wrong = NULL;
         struct reader content;
         unsigned seen = 0;
 
-        while (!wrong && reader_left(r) > 0) {
-                uint8_t tag = get_u8(r);
-                get_part(r, &content);
+        while (!wrong && reader_remaining(r) > 0) {
+                uint8_t tag = reader_get_u8(r);
+                reader_get_part(r, &content);
                 if (r->failed)
                         return "corrupt: the content does not match the file format";
-                seen |= tag <= STATE_DOCUMENT ? 1U << tag : 0U;
-                wrong = get_field(tag, &content, s);
+                seen |= tag <= STATE_FIELD_DOCUMENT ? 1U << tag : 0U;
+                wrong = decode_field(tag, &content, s);
         }
-        if (!wrong && seen != STATE_NEEDED)
+        if (!wrong && seen != STATE_MANDATORY_FIELDS)
                 return "corrupt: a required field is missing";
         return wrong;
 }
 
 /* Decodes the whole file. Returns NULL, or a description of the error. */
-static const char *state_decode(const uint8_t *bytes, size_t n, struct state *ret_state)
+static const char *state_decode(const uint8_t *bytes, size_t n, struct persistent_state *ret_state)
 {
-        uint8_t digest[STATE_HASH];
-        struct state s = {0};
+        uint8_t digest[STATE_HASH_SIZE];
+        struct persistent_state s = {0};
         struct reader r, fields;
 
         reader_init(&r, bytes, n);
-        uint32_t magic = get_u32(&r);
-        uint16_t version = get_u16(&r);
-        uint32_t length = get_u32(&r);
+        uint32_t magic = reader_get_u32(&r);
+        uint16_t version = reader_get_u16(&r);
+        uint32_t length = reader_get_u32(&r);
         if (r.failed)
                 return "corrupt: the file is truncated";
         if (magic != STATE_MAGIC)
                 return "not a haven state file";
         if (version != STATE_VERSION)
                 return "unsupported format version";
-        if (reader_left(&r) < STATE_HASH || reader_left(&r) - STATE_HASH != length)
-                return reader_left(&r) < (size_t)length + STATE_HASH
+        if (reader_remaining(&r) < STATE_HASH_SIZE || reader_remaining(&r) - STATE_HASH_SIZE != length)
+                return reader_remaining(&r) < (size_t)length + STATE_HASH_SIZE
                                ? "corrupt: the file is truncated"
                                : "corrupt: unexpected data at the end of the file";
-        hash(bytes, n - STATE_HASH, digest);
-        if (memcmp(digest, bytes + n - STATE_HASH, STATE_HASH) != 0)
+        compute_hash(bytes, n - STATE_HASH_SIZE, digest);
+        if (memcmp(digest, bytes + n - STATE_HASH_SIZE, STATE_HASH_SIZE) != 0)
                 return "corrupt: checksum mismatch";
         reader_init(&fields, r.at, length);
-        const char *wrong = get_fields(&fields, &s);
+        const char *wrong = decode_fields(&fields, &s);
         if (!wrong)
                 *ret_state = s;
         return wrong;
 }
 
-int state_load(const char *dir, struct state *ret_state, char text[static STATE_TEXT])
+int state_load(const char *dir, struct persistent_state *ret_state, char text[static STATE_ERROR_SIZE])
 {
-        uint8_t bytes[STATE_BYTES];
+        uint8_t bytes[STATE_FILE_SIZE_MAX];
         char path[PATH_SIZE];
         const char *wrong;
 
-        int error = path_join(dir, PATH_CLUSTER, path);
+        int error = path_join(dir, PATH_CLUSTER_STATE, path);
         if (error) {
-                snprintf(text, STATE_TEXT, "%s: %s", dir, strerror(-error));
+                snprintf(text, STATE_ERROR_SIZE, "%s: %s", dir, strerror(-error));
                 return error;
         }
         ssize_t n = file_read(path, bytes, sizeof(bytes));
@@ -217,20 +221,20 @@ int state_load(const char *dir, struct state *ret_state, char text[static STATE_
                 wrong = state_decode(bytes, (size_t)n, ret_state);
         if (n >= 0 && !wrong)
                 return 0;
-        snprintf(text, STATE_TEXT, "%s: %s", path, wrong);
+        snprintf(text, STATE_ERROR_SIZE, "%s: %s", path, wrong);
         return n < 0 && n != -EFBIG ? (int)n : -EBADMSG;
 }
 
-int state_save(const char *dir, const struct state *state)
+int state_save(const char *dir, const struct persistent_state *state)
 {
-        uint8_t bytes[STATE_BYTES];
+        uint8_t bytes[STATE_FILE_SIZE_MAX];
         char path[PATH_SIZE];
 
-        int error = path_join(dir, PATH_CLUSTER, path);
+        int error = path_join(dir, PATH_CLUSTER_STATE, path);
         if (error)
                 return error;
         int n = state_encode(state, bytes);
-        return n < 0 ? n : file_rewrite(path, bytes, (size_t)n, sizeof(bytes), 0600);
+        return n < 0 ? n : file_replace_preallocated(path, bytes, (size_t)n, sizeof(bytes), 0600);
 }
 
 /* Returns whether `dir` has a state that `haven init` must not overwrite without --force. That is the state
@@ -238,8 +242,8 @@ int state_save(const char *dir, const struct state *state)
  * may be overwritten, because the cluster does not rely on it. */
 static bool state_exists(const char *dir)
 {
-        char text[STATE_TEXT];
-        struct state s = {.valid = true};
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s = {.valid = true};
         int error = state_load(dir, &s, text);
 
         return error ? error != -ENOENT : s.valid;
@@ -258,31 +262,32 @@ int state_lock(const char *dir)
         return error;
 }
 
-static int write_first(const char *dir, const char *node, char text[static STATE_TEXT])
+static int write_initial_state(const char *dir, const char *node, char text[static STATE_ERROR_SIZE])
 {
-        struct state s = {.valid = true, .voted_for = NODE_NONE};
+        struct persistent_state s = {.valid = true, .voted_for = NODE_NONE};
         uint64_t old, now = (uint64_t)time(NULL);
 
         text_copy(s.node, sizeof(s.node), node);
-        state_boot_read(dir, &old); /* If the file is missing or corrupt, `old` is 0 and the clock is used. */
+        state_read_boot_count(
+                dir, &old); /* If the file is missing or corrupt, `old` is 0 and the clock is used. */
         int error = state_save(dir, &s);
         if (!error) /* The boot count is written last, because only a complete state makes a voter. */
-                error = state_boot_write(dir, old + 1 > now ? old + 1 : now);
+                error = state_write_boot_count(dir, old + 1 > now ? old + 1 : now);
         if (error)
                 snprintf(
-                        text, STATE_TEXT,
+                        text, STATE_ERROR_SIZE,
                         "%s: cannot write the state: %s; check that the directory is writable and has free space",
                         dir, strerror(-error));
         return error;
 }
 
-static int forget_in(int parent, const char *name)
+static int remove_replica_state(int parent, const char *name)
 {
         int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), error = 0;
 
         if (fd == -1)
                 return errno == ENOTDIR || errno == ELOOP ? 0 : -errno;
-        if ((unlinkat(fd, PATH_MEMORY, 0) == -1 && errno != ENOENT) || fsync(fd) == -1)
+        if ((unlinkat(fd, PATH_REPLICA_STATE, 0) == -1 && errno != ENOENT) || fsync(fd) == -1)
                 error = -errno;
         close(fd);
         return error;
@@ -291,42 +296,42 @@ static int forget_in(int parent, const char *name)
 /* Deletes the node's records of its database copies, because epochs and versions start over after `haven
  * init`. With the old records, a database would refuse to become a primary or a replica, or an outdated copy
  * would count as up to date (K7). */
-static int forget_copies(const char *dir, char text[static STATE_TEXT])
+static int remove_all_replica_states(const char *dir, char text[static STATE_ERROR_SIZE])
 {
         char path[PATH_SIZE];
-        int error = path_data(dir, path);
+        int error = path_database_state_dir(dir, path);
         DIR *all = error ? NULL : opendir(path);
 
         if (!error && !all && errno != ENOENT)
                 error = -errno;
         for (struct dirent *e; !error && all && (e = readdir(all)) != NULL;)
                 if (e->d_name[0] != '.')
-                        error = forget_in(dirfd(all), e->d_name);
+                        error = remove_replica_state(dirfd(all), e->d_name);
         if (all)
                 closedir(all);
         if (error)
                 snprintf(
-                        text, STATE_TEXT,
+                        text, STATE_ERROR_SIZE,
                         "%s: cannot delete the saved database state: %s; the node was not initialized; make the directory writable, and run 'haven init' again",
                         path, strerror(-error));
         return error;
 }
 
-int state_init(const char *dir, const char *node, bool force, char text[static STATE_TEXT])
+int state_init(const char *dir, const char *node, bool force, char text[static STATE_ERROR_SIZE])
 {
         int error;
 
         if (mkdir(dir, 0700) == -1 && errno != EEXIST) {
                 error = -errno;
                 snprintf(
-                        text, STATE_TEXT,
+                        text, STATE_ERROR_SIZE,
                         "%s: cannot create the state directory: %s; run 'haven init' as root, and check that the parent directory exists and is writable",
                         dir, strerror(-error));
                 return error;
         }
         if (state_exists(dir) && !force) {
                 snprintf(
-                        text, STATE_TEXT,
+                        text, STATE_ERROR_SIZE,
                         "%s: this node is already initialized; --force would erase its saved state. Use --force only if havend is stopped here and the other nodes have a quorum without this node",
                         dir);
                 return -EEXIST;
@@ -334,14 +339,14 @@ int state_init(const char *dir, const char *node, bool force, char text[static S
         int lock = state_exists(dir) ? state_lock(dir) : -1;
         if (lock == -EWOULDBLOCK) {
                 snprintf(
-                        text, STATE_TEXT,
+                        text, STATE_ERROR_SIZE,
                         "%s: the state directory is in use by a running havend; stop it first ('systemctl stop havend')",
                         dir);
                 return -EBUSY;
         }
-        error = forget_copies(dir, text);
+        error = remove_all_replica_states(dir, text);
         if (!error)
-                error = write_first(dir, node, text);
+                error = write_initial_state(dir, node, text);
         if (lock >= 0)
                 close(lock);
         return error;

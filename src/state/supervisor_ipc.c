@@ -14,7 +14,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-static int take_fd(const char *name)
+static int take_fd_from_env(const char *name)
 {
         const char *text = getenv(name);
         char *end;
@@ -30,43 +30,44 @@ static int take_fd(const char *name)
         return (int)fd;
 }
 
-int inheritance_take(struct inheritance *ret_inheritance)
+int supervisor_ipc_open(struct supervisor_ipc *ret_inheritance)
 {
-        struct inheritance in = {.life_fd = take_fd(INHERIT_LIFE), .control_fd = take_fd(INHERIT_CONTROL)};
-        int ledger_fd = take_fd(INHERIT_LEDGER);
+        struct supervisor_ipc in = {.liveness_fd = take_fd_from_env(ENV_LIVENESS_FD),
+                                    .control_fd = take_fd_from_env(ENV_CONTROL_FD)};
+        int ledger_fd = take_fd_from_env(ENV_SHARED_STATE_FD);
 
-        if (ledger_fd < 0 || in.life_fd < 0 || in.control_fd < 0)
-                return ledger_fd < 0 ? ledger_fd : in.life_fd < 0 ? in.life_fd : in.control_fd;
-        int error = ledger_map(ledger_fd, &in.ledger);
+        if (ledger_fd < 0 || in.liveness_fd < 0 || in.control_fd < 0)
+                return ledger_fd < 0 ? ledger_fd : in.liveness_fd < 0 ? in.liveness_fd : in.control_fd;
+        int error = shared_state_map(ledger_fd, &in.shared);
         if (error)
                 return error;
-        if (in.ledger->watch_fd != -1 && fcntl(in.ledger->watch_fd, F_SETFD, FD_CLOEXEC) == -1)
+        if (in.shared->wake_fd != -1 && fcntl(in.shared->wake_fd, F_SETFD, FD_CLOEXEC) == -1)
                 return -errno;
-        in.ledger_fd = ledger_fd;
-        int lease_fd = take_fd(INHERIT_LEASE);
+        in.shared_fd = ledger_fd;
+        int lease_fd = take_fd_from_env(ENV_LEASE_FD);
         in.lease_fd = lease_fd < 0 ? -1 : lease_fd;
-        const char *program = getenv(INHERIT_PROGRAM);
+        const char *program = getenv(ENV_HAVEND_PATH);
         if (program)
                 text_copy(in.program, sizeof(in.program), program);
-        unsetenv(INHERIT_PROGRAM);
+        unsetenv(ENV_HAVEND_PATH);
         *ret_inheritance = in;
         return 0;
 }
 
-void inheritance_renew(const struct inheritance *in, instant lease_end)
+void supervisor_ipc_renew_lease(const struct supervisor_ipc *in, instant lease_end)
 {
-        bool was_detached = ledger_is_detached(in->ledger);
+        bool was_detached = shared_state_is_detached(in->shared);
 
         /* Store the lease before the timer is changed, because the supervisor reads the lease when the timer
          * wakes it. */
-        ledger_lease_set(in->ledger, lease_end);
+        shared_state_set_lease_end(in->shared, lease_end);
         if (was_detached) /* Wake the supervisor, which may be about to disarm the timer. */
-                eventfd_write(in->ledger->watch_fd, 1);
+                eventfd_write(in->shared->wake_fd, 1);
         if (in->lease_fd != -1)
-                timer_set(in->lease_fd, instant_add(lease_end, LEASE_OVERDUE));
+                supervisor_set_timerfd(in->lease_fd, instant_add(lease_end, FORCED_RELEASE_DELAY));
 }
 
-int inheritance_say(const struct inheritance *in, const char *line)
+int supervisor_ipc_send(const struct supervisor_ipc *in, const char *line)
 {
         char text[32];
         int n = snprintf(text, sizeof(text), "%s\n", line);
@@ -75,7 +76,7 @@ int inheritance_say(const struct inheritance *in, const char *line)
         return send(in->control_fd, text, (size_t)n, MSG_NOSIGNAL | MSG_DONTWAIT) == -1 ? -errno : 0;
 }
 
-void timer_set(int fd, instant due)
+void supervisor_set_timerfd(int fd, instant due)
 {
         struct itimerspec spec = {0};
 
@@ -86,7 +87,7 @@ void timer_set(int fd, instant due)
         timerfd_settime(fd, TFD_TIMER_ABSTIME, &spec, NULL);
 }
 
-void stdio_detach(void)
+void supervisor_detach_stdio(void)
 {
         int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 

@@ -18,43 +18,43 @@
  *   SIGUSR2   Exit with status 0 without stopping anything, because a new haven-core starts immediately. */
 #pragma once
 
-#include "state/shared_state.h"
 #include "state/paths.h"
+#include "state/shared_state.h"
 
-#define INHERIT_LEDGER  "HAVEN_LEDGER_FD"
-#define INHERIT_LIFE    "HAVEN_LIFE_FD"
-#define INHERIT_CONTROL "HAVEN_CONTROL_FD"
-#define INHERIT_LEASE   "HAVEN_LEASE_FD"
-#define INHERIT_PROGRAM "HAVEN_PROGRAM" /* not a descriptor, but the path of havend */
+#define ENV_SHARED_STATE_FD "HAVEN_LEDGER_FD"
+#define ENV_LIVENESS_FD     "HAVEN_LIFE_FD"
+#define ENV_CONTROL_FD      "HAVEN_CONTROL_FD"
+#define ENV_LEASE_FD        "HAVEN_LEASE_FD"
+#define ENV_HAVEND_PATH     "HAVEN_PROGRAM" /* not a descriptor, but the path of havend */
 /* The next three variables are set only for the trial run of `haven restart`.
  *
  * The groups that run on this node, separated by spaces. The new configuration must contain them. A group
  * that runs everywhere has the suffix '*'. */
-#define INHERIT_HELD "HAVEN_HELD"
-/* The databases on this node, in the format of core_copies_names(). */
-#define INHERIT_COPIES "HAVEN_COPIES"
+#define ENV_RUNNING_GROUPS "HAVEN_HELD"
+/* The databases on this node, in the format of core_list_database_names(). */
+#define ENV_DATABASE_NAMES "HAVEN_COPIES"
 /* Set if so few nodes are online that the new haven-core would need the arbiter's vote to be elected. */
-#define INHERIT_ALONE "HAVEN_ALONE"
+#define ENV_NEEDS_ARBITER "HAVEN_ALONE"
 
 /* haven-core has finished starting, and so has havend. Until this line, haven-core may write errors to
  * standard error. Afterwards, standard error is read only if havend runs in the foreground. */
-#define SAY_READY "READY"
+#define CORE_MSG_READY "READY"
 /* haven-core holds no resources and is about to exit with status 0. The supervisor then exits too. */
-#define SAY_STOPPED "STOPPED"
+#define CORE_MSG_STOPPED "STOPPED"
 /* haven-core is about to exit with status 0 and leave the groups running (rule 39). The supervisor then does
  * the same. */
-#define SAY_DETACHED "DETACHED"
+#define CORE_MSG_DETACHED "DETACHED"
 /* Sent repeatedly during a shutdown while a resource is still stopping within its own timeout. The supervisor
  * then keeps waiting. */
-#define SAY_STOPPING "STOPPING"
+#define CORE_MSG_STOPPING "STOPPING"
 /* An operator has run `haven restart`, and the trial run has shown that the installed havend can take
  * over. */
-#define SAY_RESTART "RESTART"
+#define CORE_MSG_RESTART "RESTART"
 
 /* haven-core must begin to release the resources when the lease expires. If it has not done so this much
  * later, the supervisor releases them by force. This delay is part of the release margin M (docs/safety.md,
  * "Durations"). The supervisor must kill the processes and remove the addresses within the rest of M. */
-#define LEASE_OVERDUE span_ms(20)
+#define FORCED_RELEASE_DELAY span_ms(20)
 
 /* Exit statuses of havend and haven-core. */
 enum havend_exit {
@@ -72,10 +72,10 @@ enum havend_exit {
 #define PRIORITY_SUPERVISOR 3
 #define PRIORITY_CORE       2
 
-struct inheritance {
-        struct ledger *ledger;
-        int ledger_fd; /* passed to haven-pill, which must work even if haven-core hangs */
-        int life_fd;
+struct supervisor_ipc {
+        struct shared_state *shared;
+        int shared_fd; /* passed to haven-pill, which must work even if haven-core hangs */
+        int liveness_fd;
         int control_fd;
         int lease_fd;            /* -1 if the supervisor passed none */
         char program[PATH_SIZE]; /* path of havend, or "" if it is unknown */
@@ -84,18 +84,18 @@ struct inheritance {
 /* Maps the shared memory, makes the descriptors close-on-exec and removes their variables from the
  * environment, so that services inherit neither. haven-core calls this once at startup. Returns 0, -ENOENT if
  * havend did not start this process, or another negative errno. */
-int inheritance_take(struct inheritance *ret_inheritance);
+int supervisor_ipc_open(struct supervisor_ipc *ret_inheritance);
 
-/* Records the new end of the lease in shared memory, and postpones the supervisor's timer to LEASE_OVERDUE
+/* Records the new end of the lease in shared memory, and postpones the supervisor's timer to FORCED_RELEASE_DELAY
  * after that time. */
-void inheritance_renew(const struct inheritance *in, instant lease_end);
+void supervisor_ipc_renew_lease(const struct supervisor_ipc *in, instant lease_end);
 
 /* Sends one of the SAY_* lines to the supervisor. Returns 0 or a negative errno. */
-int inheritance_say(const struct inheritance *in, const char *line);
+int supervisor_ipc_send(const struct supervisor_ipc *in, const char *line);
 
 /* Sets a timerfd of CLOCK_BOOTTIME to expire at `due`. INSTANT_NEVER disarms it. */
-void timer_set(int fd, instant due);
+void supervisor_set_timerfd(int fd, instant due);
 
 /* Redirects standard input, output and error to /dev/null, so that a daemon that has started does not keep
  * its terminal open. */
-void stdio_detach(void);
+void supervisor_detach_stdio(void);

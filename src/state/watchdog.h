@@ -12,29 +12,30 @@
 
 /* A value of ledger.watchdog_state: the watchdog is armed, but killing havend would disarm it. Other nodes
  * must not rely on it. */
-#define LEDGER_WATCHDOG_LOOSE 2
+#define WATCHDOG_STATE_UNRELIABLE 2
 
-enum watchdog_closing {
-        WATCHDOG_GOES_ON,  /* keeps running, regardless of what was written */
-        WATCHDOG_NEEDS_V,  /* keeps running, unless a 'V' (magic close) was written */
-        WATCHDOG_DISARMED, /* is disarmed, even if its process was killed */
+enum watchdog_close_behavior {
+        WATCHDOG_NOWAYOUT,         /* keeps running, regardless of what was written */
+        WATCHDOG_MAGIC_CLOSE,      /* keeps running, unless a 'V' (magic close) was written */
+        WATCHDOG_DISARMS_ON_CLOSE, /* is disarmed, even if its process was killed */
 };
 
 /* Returns what closing the device does. `no_way_out` means that the kernel or the driver has the option
  * nowayout. The IPMI driver supports the magic close, although it does not report WDIOF_MAGICCLOSE. */
-static inline enum watchdog_closing watchdog_closing(const struct watchdog_info *info, bool no_way_out)
+static inline enum watchdog_close_behavior watchdog_get_close_behavior(const struct watchdog_info *info,
+                                                                       bool no_way_out)
 {
         if (no_way_out)
-                return WATCHDOG_GOES_ON;
+                return WATCHDOG_NOWAYOUT;
         if (info->options & WDIOF_MAGICCLOSE || strcmp((const char *)info->identity, "IPMI") == 0)
-                return WATCHDOG_NEEDS_V;
-        return WATCHDOG_DISARMED;
+                return WATCHDOG_MAGIC_CLOSE;
+        return WATCHDOG_DISARMS_ON_CLOSE;
 }
 
 /* Returns the longest time from the last keepalive until the reset, for a watchdog with this timeout. The
  * result is twice the timeout, because the kernel sends one more keepalive when the last process that has the
  * device open is killed. */
-static inline span watchdog_longest(uint32_t seconds)
+static inline span watchdog_max_reset_delay(uint32_t seconds)
 {
-        return span_times(span_s(seconds), 2);
+        return span_multiply(span_s(seconds), 2);
 }

@@ -1,11 +1,11 @@
 /* What arrives from another node beside its heartbeats: any bytes as a post, as the record of a failure, of a
  * mark, of a notice, and as the file on the disk. What is taken is within its limits and can be read again.
  */
-#include "monitor/alert/notification.h"
 #include "monitor/alert/delivery_history.h"
+#include "monitor/alert/notification.h"
 #include "monitor/watch/alert_state.h"
-#include "monitor/watch/watch.h"
 #include "monitor/watch/trap_record.h"
+#include "monitor/watch/watch.h"
 
 #include <assert.h>
 #include <stdint.h>
@@ -23,36 +23,36 @@ static void on_mistake(void *user, const char *file, int line, const char *why)
         assert(!"the configuration is right");
 }
 
-static void on_changed(void *user, const struct board_record *r)
+static void on_changed(void *user, const struct alert_record *r)
 {
         struct watch_time time = {.now = {1000000}, .wall_us = 1000000};
-        struct watch_mark mark;
-        struct notice notice;
+        struct watch_suppression mark;
+        struct notification notice;
 
-        assert(r->n <= BOARD_VALUE_MAX && (!r->erased || r->n == 0));
-        (void)watch_learn(user, r->bytes, r->n, &time);
-        if (watch_mark_read(r->bytes, r->n, SPAN_ZERO, &time, &mark) == 0)
-                watches_mark(user, &mark);
-        (void)notice_decode(r->bytes, r->n, &notice);
+        assert(r->size <= ALERT_STATE_VALUE_MAX && (!r->erased || r->size == 0));
+        (void)watch_apply_target_record(user, r->bytes, r->size, &time);
+        if (watch_decode_suppression(r->bytes, r->size, SPAN_ZERO, &time, &mark) == 0)
+                watches_add_suppression(user, &mark);
+        (void)notification_decode(r->bytes, r->size, &notice);
 }
 
 /* What was read can be written, and is as it was. */
 static void try_records(const uint8_t *data, size_t n)
 {
-        uint8_t past_bytes[WATCH_PAST_MAX], sent_bytes[SENT_RECORD_MAX];
-        struct watch_past past;
-        struct sent sent;
+        uint8_t past_bytes[TRAP_RECORD_SIZE_MAX], sent_bytes[DELIVERY_HISTORY_RECORD_MAX];
+        struct trap_record past;
+        struct delivery_history sent;
 
-        if (watch_past_decode(data, n, &past) == 0)
-                assert(watch_past_encode(&past, past_bytes) <= n);
-        if (sent_decode(data, n, &sent) == 0) {
-                assert(sent_encode(&sent, sent_bytes) <= n);
-                sent_add(&sent, 5, span_s(1));
-                assert(sent.count <= SENT_MOMENTS);
+        if (trap_record_decode(data, n, &past) == 0)
+                assert(trap_record_encode(&past, past_bytes) <= n);
+        if (delivery_history_decode(data, n, &sent) == 0) {
+                assert(delivery_history_encode(&sent, sent_bytes) <= n);
+                delivery_history_add(&sent, 5, span_s(1));
+                assert(sent.count <= DELIVERY_HISTORY_ENTRIES);
         }
 }
 
-static void on_notice(void *user, const struct watch_notice *n)
+static void on_notice(void *user, const struct watch_notification *n)
 {
         assert(n->alert == 0);
 }
@@ -61,33 +61,33 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
         static struct config *config;
         struct watch_time time = {.now = {2000000}, .wall_us = 2000000};
-        struct board *b = board_new(1, 1), *file = board_new(1, 1);
+        struct alert_state *b = alert_state_new(1, 1), *file = alert_state_new(1, 1);
         uint8_t post[2000], record[WATCH_RECORD_MAX];
-        struct watch_mark mark;
-        struct notice notice;
+        struct watch_suppression mark;
+        struct notification notice;
 
         if (!config)
                 config = config_parse(text, "text", on_mistake, NULL);
         struct watches *w = watches_new(config);
         assert(b && file && w);
-        if (board_take(b, 3, data, n, on_changed, w) == 0) {
-                size_t answer = board_post(b, 3, post, sizeof(post));
+        if (alert_state_merge_update(b, 3, data, n, on_changed, w) == 0) {
+                size_t answer = alert_state_encode_update(b, 3, post, sizeof(post));
                 assert(answer <= sizeof(post));
         }
-        (void)board_decode(file, data, n);
+        (void)alert_state_decode(file, data, n);
         try_records(data, n);
-        if (watch_learn(w, data, n, &time) >= 0)
-                (void)watch_record(w, 0, record);
-        if (watch_mark_read(data, n, SPAN_ZERO, &time, &mark) == 0)
-                assert(watch_mark_record(&mark, &time, record) <= WATCH_RECORD_MAX);
-        if (notice_decode(data, n, &notice) == 0) {
-                uint8_t bytes[NOTICE_RECORD_MAX];
-                assert(notice_encode(&notice, bytes) <= NOTICE_RECORD_MAX);
+        if (watch_apply_target_record(w, data, n, &time) >= 0)
+                (void)watch_encode_target(w, 0, record);
+        if (watch_decode_suppression(data, n, SPAN_ZERO, &time, &mark) == 0)
+                assert(watch_encode_suppression(&mark, &time, record) <= WATCH_RECORD_MAX);
+        if (notification_decode(data, n, &notice) == 0) {
+                uint8_t bytes[NOTIFICATION_RECORD_MAX];
+                assert(notification_encode(&notice, bytes) <= NOTIFICATION_RECORD_MAX);
         }
-        watches_run(w, 0, true, &time);
-        (void)watches_step(w, &time, on_notice, NULL);
+        watches_set_run_locally(w, 0, true, &time);
+        (void)watches_send_due_notifications(w, &time, on_notice, NULL);
         watches_free(w);
-        board_free(b);
-        board_free(file);
+        alert_state_free(b);
+        alert_state_free(file);
         return 0;
 }

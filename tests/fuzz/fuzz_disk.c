@@ -10,9 +10,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static const uint8_t uuid[DISK_UUID] = {1};
+static const uint8_t uuid[DISK_UUID_SIZE] = {1};
 static const struct disk_keys no_keys;
-static uint8_t bytes[2][DISK_RECORD], again[DISK_RECORD];
+static uint8_t bytes[2][DISK_RECORD_SIZE], again[DISK_RECORD_SIZE];
 
 static void try_record(const uint8_t *from, size_t n)
 {
@@ -40,13 +40,13 @@ static void mend(uint8_t *record, size_t n, size_t head)
 
 static void try_pill(const uint8_t *block)
 {
-        struct disk_pills pills;
-        struct disk_life life;
+        struct pill_table pills;
+        struct pill_node_status life;
 
-        if (disk_life_decode(block, uuid, 0, &no_keys, &life) == DISK_OK)
-                disk_life_encode(&life, uuid, &no_keys, again);
-        if (disk_pills_decode(block, uuid, 0, &no_keys, &pills) == DISK_OK)
-                disk_pills_encode(&pills, uuid, &no_keys, again);
+        if (pill_status_decode(block, uuid, 0, &no_keys, &life) == DISK_OK)
+                pill_status_encode(&life, uuid, &no_keys, again);
+        if (pill_table_decode(block, uuid, 0, &no_keys, &pills) == DISK_OK)
+                pill_table_encode(&pills, uuid, &no_keys, again);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
@@ -63,26 +63,27 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                 return 0;
         for (int i = 0; i < 2; i++) {
                 size_t part = (n - 1) / 2;
-                memset(bytes[i], 0, DISK_RECORD);
-                memcpy(bytes[i], data + 1 + (size_t)i * part, part < DISK_RECORD ? part : DISK_RECORD);
+                memset(bytes[i], 0, DISK_RECORD_SIZE);
+                memcpy(bytes[i], data + 1 + (size_t)i * part,
+                       part < DISK_RECORD_SIZE ? part : DISK_RECORD_SIZE);
                 length[i] = disk_record_length(bytes[i]);
                 if (data[0] & 1)
-                        mend(bytes[i], length[i], DISK_RECORD_HEAD);
+                        mend(bytes[i], length[i], DISK_RECORD_HEADER_SIZE);
                 try_record(bytes[i], length[i]);
         }
-        if (disk_newest(both, length, uuid, 0, &no_keys, &newest, &which) == DISK_OK) {
+        if (disk_record_decode_newest(both, length, uuid, 0, &no_keys, &newest, &which) == DISK_OK) {
                 assert(which < 2);
                 (void)document_decode(newest.document, newest.document_n, &document);
         }
-        length[0] = disk_mail_length(bytes[0]);
+        length[0] = disk_message_length(bytes[0]);
         if (data[0] & 2)
-                mend(bytes[0], length[0], DISK_MAIL_HEAD);
-        if (disk_mail_decode(bytes[0], length[0], uuid, &number, &packet, &packet_n) == DISK_OK)
+                mend(bytes[0], length[0], DISK_MESSAGE_HEADER_SIZE);
+        if (disk_message_decode(bytes[0], length[0], uuid, &number, &packet, &packet_n) == DISK_OK)
                 assert(packet + packet_n <= bytes[0] + length[0]);
         if (data[0] & 4)
-                mend(bytes[1], DISK_BLOCK, DISK_BLOCK);
+                mend(bytes[1], DISK_BLOCK_SIZE, DISK_BLOCK_SIZE);
         try_pill(bytes[1]);
         if (disk_header_decode(bytes[1], &header) == DISK_OK)
-                assert(header.node_count >= 1 && strlen(header.cluster) < DISK_CLUSTER);
+                assert(header.node_count >= 1 && strlen(header.cluster) < DISK_CLUSTER_NAME_SIZE);
         return 0;
 }

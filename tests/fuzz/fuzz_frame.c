@@ -15,8 +15,8 @@ static bool feed(struct frame_reader *r, const uint8_t *bytes, size_t n, uint8_t
         bool found = false;
 
         for (size_t i = 0; i < n; i++)
-                if (frame_read(r, bytes[i], ret_n) == FRAME_PACKET) {
-                        assert(*ret_n > 0 && *ret_n <= r->most);
+                if (frame_reader_feed(r, bytes[i], ret_n) == FRAME_PACKET) {
+                        assert(*ret_n > 0 && *ret_n <= r->capacity);
                         memcpy(packet, r->bytes, *ret_n);
                         found = true;
                 }
@@ -33,12 +33,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                 return 0;
         frame_reader_init(r, MOST);
         if (feed(r, data, n, packet, &packet_n) && packet_n <= MOST) {
-                frame_n = frame_write(packet, packet_n, frame);
+                frame_n = frame_encode(packet, packet_n, frame);
                 bool again = feed(r, frame, frame_n, packet, &packet_n);
                 assert(again);
         }
         if (n > 0 && n <= MOST) {
-                frame_n = frame_write(data, n, frame);
+                frame_n = frame_encode(data, n, frame);
                 bool found = feed(r, frame, frame_n, packet, &packet_n);
                 assert(found && packet_n == n && memcmp(packet, data, n) == 0);
         }

@@ -1,7 +1,7 @@
 /* An ldirectord.cf of any bytes. Either the mistake is told, with words, or what was read is a plan whose
  * table is whole. */
-#include "resource/director/server_farm.h"
 #include "resource/director/ldirectord/parser.h"
+#include "resource/director/server_farm.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -32,33 +32,34 @@ static void warn(void *user, int line, const char *text)
         assert(line >= 0 && text[0] != '\0');
 }
 
-static void try_plan(const struct plan *p)
+static void try_plan(const struct director_plan *p)
 {
         struct farm *farm = farm_new(p);
         instant now = {1000000};
-        struct table table;
+        struct lb_table table;
 
         assert(farm);
         for (size_t i = 0; i < p->check_count; i++)
-                farm_hear(farm, i, i % 2 ? VERDICT_UP : VERDICT_DOWN, now);
-        assert(farm_table(farm, now, &table) == 0);
+                farm_record_check_result(farm, i, i % 2 ? CHECK_STATE_UP : CHECK_STATE_DOWN, now);
+        assert(farm_build_table(farm, now, &table) == 0);
         assert(table.count == p->service_count);
-        table_free(&table);
+        lb_table_free(&table);
         farm_free(farm);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-        const struct ldirectord_lookup lookup = {.host = host, .port = port, .append = append, .warn = warn};
-        struct ldirectord_mistake mistake = {0};
+        const struct ldirectord_callbacks lookup = {
+                .resolve_host = host, .resolve_port = port, .check_writable = append, .warn = warn};
+        struct ldirectord_error mistake = {0};
         struct ldirectord_file file;
-        struct plan plan = {0};
+        struct director_plan plan = {0};
         char *text = strndup((const char *)data, n);
 
         assert(text);
-        int error = ldirectord_read(text, &lookup, &file, &mistake);
+        int error = ldirectord_parse(text, &lookup, &file, &mistake);
         if (!error)
-                error = ldirectord_plan(&file, &lookup, &plan, &mistake);
+                error = ldirectord_build_plan(&file, &lookup, &plan, &mistake);
         assert(error == 0 || (error == -EINVAL && mistake.line > 0 && mistake.text[0] != '\0'));
         if (!error)
                 try_plan(&plan);

@@ -9,19 +9,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-        struct redis_answer whole = {0}, cut = {0};
-        struct ending a = {0}, b = {0};
+        struct redis_response_parser whole = {0}, cut = {0};
+        struct probe_result a = {0}, b = {0};
 
         if (n < 2)
                 return 0;
         const char *bytes = (const char *)data + 2;
         size_t size = n - 2, first = size == 0 ? 0 : data[1] % (size + 1);
 
-        whole.login = cut.login = (data[0] & 1) != 0;
-        bool over = redis_answer_read(&whole, bytes, size, &a);
-        bool cut_over = redis_answer_read(&cut, bytes, first, &b) ||
-                        redis_answer_read(&cut, bytes + first, size - first, &b);
-        assert(over == cut_over && a.reason == b.reason && strcmp(a.said, b.said) == 0);
-        assert(said_is_clean(a.said, strlen(a.said)));
+        whole.awaiting_auth = cut.awaiting_auth = (data[0] & 1) != 0;
+        bool over = redis_parse_response(&whole, bytes, size, &a);
+        bool cut_over = redis_parse_response(&cut, bytes, first, &b) ||
+                        redis_parse_response(&cut, bytes + first, size - first, &b);
+        assert(over == cut_over && a.reason == b.reason && strcmp(a.message, b.message) == 0);
+        assert(probe_message_is_valid(a.message, strlen(a.message)));
         return 0;
 }

@@ -11,11 +11,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
         struct trap t;
 
-        if (trap_read((const char *)data, n, &t) != 0)
+        if (trap_parse((const char *)data, n, &t) != 0)
                 return 0;
-        assert(strnlen(t.group, TRAP_NAME) < TRAP_NAME && strnlen(t.service, TRAP_NAME) < TRAP_NAME);
-        assert(strnlen(t.user, TRAP_NAME) < TRAP_NAME && strnlen(t.password, TRAP_NAME) < TRAP_NAME);
-        assert(strnlen(t.summary, SAID_TEXT) < SAID_TEXT && strpbrk(t.summary, "\r\n") == NULL);
+        assert(strnlen(t.group, TRAP_NAME_SIZE) < TRAP_NAME_SIZE &&
+               strnlen(t.service, TRAP_NAME_SIZE) < TRAP_NAME_SIZE);
+        assert(strnlen(t.user, TRAP_NAME_SIZE) < TRAP_NAME_SIZE &&
+               strnlen(t.password, TRAP_NAME_SIZE) < TRAP_NAME_SIZE);
+        assert(strnlen(t.summary, PROBE_MESSAGE_SIZE) < PROBE_MESSAGE_SIZE &&
+               strpbrk(t.summary, "\r\n") == NULL);
         assert(t.status >= 0 && t.status <= 255);
         return 0;
 }

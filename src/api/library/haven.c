@@ -21,36 +21,36 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SOCKET_DEFAULT "/run/haven/haven.sock"
-#define LOOK_AGAIN_US  500000 /* Retry interval while havend is not running. */
-#define POLL_US        100000 /* Polling interval if no inotify instance or watch is available. */
-#define GRACE_MS       10000
+#define SOCKET_DEFAULT    "/run/haven/haven.sock"
+#define RETRY_INTERVAL_US 500000 /* Retry interval while havend is not running. */
+#define POLL_US           100000 /* Polling interval if no inotify instance or watch is available. */
+#define DEFAULT_GRACE_MS  10000
 /* Maximum number of attempts to read a consistent snapshot. Retries are rare, because the file changes only a
  * few times a minute. */
-#define TRIES 100
+#define SNAPSHOT_ATTEMPTS_MAX 100
 
 struct haven {
         char path[PATH_MAX];
         int epoll, timer, notify;
-        int watch;               /* The inotify watch in `notify`, or -1. */
-        int fd;                  /* The status file, or -1. */
-        const struct page *page; /* The mapped status file, or NULL. */
-        size_t size;             /* Size of the mapping. */
-        struct lock *locks;
+        int watch;                             /* The inotify watch in `notify`, or -1. */
+        int fd;                                /* The status file, or -1. */
+        const struct status_file *status_file; /* The mapped status file, or NULL. */
+        size_t size;                           /* Size of the mapping. */
+        struct lock_connection *locks;
         int64_t wake_us; /* Expiry time of `timer`; 0 if it is not set. */
         /* The state of each group as haven_next() last reported it. */
-        struct page_group told[PAGE_GROUPS_MAX];
-        uint32_t told_count;
+        struct status_file_group reported[STATUS_FILE_GROUPS_MAX];
+        uint32_t reported_count;
 };
 
 /* A consistent snapshot of the status file. */
-struct copy {
+struct status_snapshot {
         /* The snapshot is valid: havend is running, or has stopped so recently that the times in the file
          * have not expired. */
-        bool here;
+        bool valid;
         int64_t now_us, until_us, awake_until_us;
         uint32_t count;
-        struct page_group group[PAGE_GROUPS_MAX];
+        struct status_file_group group[STATUS_FILE_GROUPS_MAX];
 };
 
 /* These structures are part of the library's ABI, so their layout must not change. */
@@ -65,20 +65,20 @@ static int64_t now_us(void)
         return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
 }
 
-static void page_drop(struct haven *h)
+static void unmap_status_file(struct haven *h)
 {
         if (h->watch != -1)
                 inotify_rm_watch(h->notify, h->watch);
-        if (h->page)
-                munmap((void *)h->page, h->size);
+        if (h->status_file)
+                munmap((void *)h->status_file, h->size);
         if (h->fd != -1)
                 close(h->fd);
-        h->page = NULL;
+        h->status_file = NULL;
         h->fd = h->watch = -1;
 }
 
 /* Returns false if the file is from an earlier boot, in which case its times and groups are meaningless. */
-static bool is_of_this_boot(const struct page *p)
+static bool is_from_current_boot(const struct status_file *p)
 {
         char boot[sizeof(p->boot)] = {0};
         int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
@@ -91,89 +91,92 @@ static bool is_of_this_boot(const struct page *p)
         return n <= 0 || strncmp(boot, p->boot, sizeof(boot)) == 0;
 }
 
-static bool page_is_ours(const struct haven *h)
+static bool is_status_file_valid(const struct haven *h)
 {
-        const struct page *p = h->page;
+        const struct status_file *p = h->status_file;
 
-        return p->magic == PAGE_MAGIC && p->group_size >= sizeof(struct page_group) &&
-               p->list_size >= offsetof(struct page_list, group) + (size_t)p->group_size * PAGE_GROUPS_MAX &&
-               h->size >= offsetof(struct page, list) + 2 * (size_t)p->list_size && is_of_this_boot(p);
+        return p->magic == STATUS_FILE_MAGIC && p->group_size >= sizeof(struct status_file_group) &&
+               p->list_size >= offsetof(struct status_file_group_list, group) +
+                                       (size_t)p->group_size * STATUS_FILE_GROUPS_MAX &&
+               h->size >= offsetof(struct status_file, list) + 2 * (size_t)p->list_size &&
+               is_from_current_boot(p);
 }
 
 /* Maps the status file if it exists, unless the current mapping is still valid. */
-static void page_find(struct haven *h)
+static void map_status_file(struct haven *h)
 {
         struct stat st;
 
         if (h->fd != -1 && fstat(h->fd, &st) == 0 && st.st_nlink > 0)
                 return;
-        page_drop(h);
+        unmap_status_file(h);
         h->fd = open(h->path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
         if (h->fd == -1)
                 return;
         void *map = MAP_FAILED;
-        if (fstat(h->fd, &st) == 0 && S_ISREG(st.st_mode) && (size_t)st.st_size >= sizeof(struct page))
+        if (fstat(h->fd, &st) == 0 && S_ISREG(st.st_mode) && (size_t)st.st_size >= sizeof(struct status_file))
                 map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, h->fd, 0);
-        h->page = map == MAP_FAILED ? NULL : map;
+        h->status_file = map == MAP_FAILED ? NULL : map;
         h->size = (size_t)st.st_size;
-        if (!h->page || !page_is_ours(h))
-                page_drop(h);
+        if (!h->status_file || !is_status_file_valid(h))
+                unmap_status_file(h);
         else if (h->notify != -1) /* Deleting the file also raises IN_ATTRIB, because its link count drops. */
                 h->watch = inotify_add_watch(h->notify, h->path, IN_ATTRIB | IN_DONT_FOLLOW);
 }
 
-static uint32_t copy_groups(const struct page *p, uint32_t serial, struct page_group *to)
+static uint32_t copy_groups(const struct status_file *p, uint32_t serial, struct status_file_group *to)
 {
         const char *list = (const char *)p->list + serial % 2 * (size_t)p->list_size;
-        uint32_t count = ((const struct page_list *)list)->count;
+        uint32_t count = ((const struct status_file_group_list *)list)->count;
 
-        count = count < PAGE_GROUPS_MAX ? count : PAGE_GROUPS_MAX;
+        count = count < STATUS_FILE_GROUPS_MAX ? count : STATUS_FILE_GROUPS_MAX;
         for (uint32_t i = 0; i < count; i++)
-                memcpy(&to[i], list + offsetof(struct page_list, group) + (size_t)i * p->group_size,
+                memcpy(&to[i],
+                       list + offsetof(struct status_file_group_list, group) + (size_t)i * p->group_size,
                        sizeof(to[i]));
         return count;
 }
 
 /* Copies the status file into `c`. The file has two lists of groups, and haven-core changes `serial` when it
  * makes the other list current. The copy is repeated if that happens while it is being made. */
-static void page_read(struct haven *h, struct copy *c)
+static void read_snapshot(struct haven *h, struct status_snapshot *c)
 {
-        struct page *p = (struct page *)h->page;
+        struct status_file *p = (struct status_file *)h->status_file;
 
-        c->here = false;
+        c->valid = false;
         c->count = 0;
         c->now_us = now_us();
-        for (int i = 0; p && !c->here && i < TRIES; i++) {
+        for (int i = 0; p && !c->valid && i < SNAPSHOT_ATTEMPTS_MAX; i++) {
                 uint32_t serial = atomic_load(&p->serial);
                 c->count = copy_groups(p, serial, c->group);
                 c->until_us = atomic_load(&p->until_us);
                 c->awake_until_us = atomic_load(&p->awake_until_us);
                 atomic_thread_fence(memory_order_acquire);
-                c->here = serial == atomic_load_explicit(&p->serial, memory_order_relaxed);
+                c->valid = serial == atomic_load_explicit(&p->serial, memory_order_relaxed);
         }
-        if (c->here && c->now_us >= c->until_us && c->now_us >= c->awake_until_us)
-                c->here = false;
-        if (!c->here)
+        if (c->valid && c->now_us >= c->until_us && c->now_us >= c->awake_until_us)
+                c->valid = false;
+        if (!c->valid)
                 c->count = 0;
         for (uint32_t i = 0; i < c->count; i++)
                 c->group[i].name[HAVEN_NAME_SIZE - 1] = c->group[i].node[HAVEN_NAME_SIZE - 1] = '\0';
 }
 
 /* Returns the time after which the group counts as not running here, whatever state the file shows. */
-static int64_t until(const struct copy *c, const struct page_group *g)
+static int64_t group_expiry_us(const struct status_snapshot *c, const struct status_file_group *g)
 {
         return g->everywhere ? c->awake_until_us : c->until_us;
 }
 
-/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by until() has passed. */
-static void settle(struct copy *c)
+/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by group_expiry_us() has passed. */
+static void expire_groups(struct status_snapshot *c)
 {
         for (uint32_t i = 0; i < c->count; i++)
-                if (c->now_us >= until(c, &c->group[i]))
+                if (c->now_us >= group_expiry_us(c, &c->group[i]))
                         c->group[i].state = HAVEN_AWAY;
 }
 
-static struct page_group *find(struct page_group *group, uint32_t count, const char *name)
+static struct status_file_group *find_group(struct status_file_group *group, uint32_t count, const char *name)
 {
         for (uint32_t i = 0; i < count; i++)
                 if (strcmp(group[i].name, name) == 0)
@@ -181,26 +184,27 @@ static struct page_group *find(struct page_group *group, uint32_t count, const c
         return NULL;
 }
 
-static void role_fill(const struct copy *c, const struct page_group *g, struct haven_role *role)
+static void fill_role(const struct status_snapshot *c, const struct status_file_group *g,
+                      struct haven_role *role)
 {
         *role = (struct haven_role){.state = g->state, .everywhere = g->everywhere, .token = g->token};
         if (g->state != HAVEN_AWAY)
-                role->until_us = until(c, g);
+                role->until_us = group_expiry_us(c, g);
         memcpy(role->node, g->node, sizeof(role->node));
 }
 
 int haven_role(struct haven *h, const char *group, struct haven_role *ret_role)
 {
-        struct copy c;
+        struct status_snapshot c;
 
         *ret_role = (struct haven_role){0};
-        page_find(h);
-        page_read(h, &c);
-        settle(&c);
-        const struct page_group *g = find(c.group, c.count, group);
+        map_status_file(h);
+        read_snapshot(h, &c);
+        expire_groups(&c);
+        const struct status_file_group *g = find_group(c.group, c.count, group);
         if (g)
-                role_fill(&c, g, ret_role);
-        return g ? 0 : c.here ? -ENOENT : -ENOTCONN;
+                fill_role(&c, g, ret_role);
+        return g ? 0 : c.valid ? -ENOENT : -ENOTCONN;
 }
 
 int haven_fd(const struct haven *h)
@@ -208,7 +212,7 @@ int haven_fd(const struct haven *h)
         return h->epoll;
 }
 
-static void wake_at(struct haven *h, int64_t us)
+static void set_wakeup_timer(struct haven *h, int64_t us)
 {
         struct itimerspec when = {.it_value = {.tv_sec = us / 1000000, .tv_nsec = us % 1000000 * 1000}};
 
@@ -219,20 +223,20 @@ static void wake_at(struct haven *h, int64_t us)
 /* Sets the timer to the next time at which a group's state expires, or at which a retry or poll is due.
  * inotify reports every change that haven-core makes. The timer is needed because a failure of haven-core
  * causes no notification: it shows only in that the times in the file expire. */
-static void wait_more(struct haven *h, const struct copy *c)
+static void schedule_next_wakeup(struct haven *h, const struct status_snapshot *c)
 {
-        int64_t due = !c->here ? c->now_us + LOOK_AGAIN_US : h->watch == -1 ? c->now_us + POLL_US : 0;
+        int64_t due = !c->valid ? c->now_us + RETRY_INTERVAL_US : h->watch == -1 ? c->now_us + POLL_US : 0;
 
         for (uint32_t i = 0; i < c->count; i++)
-                if (c->group[i].state != HAVEN_AWAY && (due == 0 || until(c, &c->group[i]) < due))
-                        due = until(c, &c->group[i]);
-        for (const struct lock *l = h->locks; l; l = l->next)
-                if (l->fd == -1 && !l->over && !l->refused && (due == 0 || l->retry_us < due))
+                if (c->group[i].state != HAVEN_AWAY && (due == 0 || group_expiry_us(c, &c->group[i]) < due))
+                        due = group_expiry_us(c, &c->group[i]);
+        for (const struct lock_connection *l = h->locks; l; l = l->next)
+                if (l->fd == -1 && !l->lost && !l->refused && (due == 0 || l->retry_us < due))
                         due = l->retry_us;
-        wake_at(h, due);
+        set_wakeup_timer(h, due);
 }
 
-static void serve(struct haven *h, struct lock *l)
+static void poll_lock(struct haven *h, struct lock_connection *l)
 {
         char directory[PATH_MAX];
 
@@ -240,10 +244,10 @@ static void serve(struct haven *h, struct lock *l)
         char *slash = strrchr(directory, '/');
         if (slash)
                 *slash = '\0';
-        lock_serve(l, slash ? directory : ".", h->epoll, now_us());
+        lock_connection_poll(l, slash ? directory : ".", h->epoll, now_us());
 }
 
-static void forget_wakes(struct haven *h)
+static void drain_notifications(struct haven *h)
 {
         char buffer[1024] __attribute__((aligned(8)));
         uint64_t ticks;
@@ -251,30 +255,30 @@ static void forget_wakes(struct haven *h)
         while (h->notify != -1 && read(h->notify, buffer, sizeof(buffer)) > 0)
                 continue;
         (void)!read(h->timer, &ticks, sizeof(ticks));
-        for (struct lock *l = h->locks; l; l = l->next)
-                serve(h, l);
+        for (struct lock_connection *l = h->locks; l; l = l->next)
+                poll_lock(h, l);
 }
 
-static bool tells_more(const struct page_group *a, const struct page_group *b)
+static bool has_group_changed(const struct status_file_group *a, const struct status_file_group *b)
 {
         return a->state != b->state || a->token != b->token || strcmp(a->node, b->node) != 0;
 }
 
 /* Reports as HAVEN_AWAY a group that has disappeared, because it was removed from the configuration or
  * because havend has stopped. Returns 1 if there was such a group, otherwise 0. */
-static int tell_gone(struct haven *h, struct copy *c, struct haven_event *e)
+static int report_removed_group(struct haven *h, struct status_snapshot *c, struct haven_event *e)
 {
-        for (uint32_t i = 0; i < h->told_count; i++) {
-                if (find(c->group, c->count, h->told[i].name))
+        for (uint32_t i = 0; i < h->reported_count; i++) {
+                if (find_group(c->group, c->count, h->reported[i].name))
                         continue;
-                struct page_group gone = h->told[i];
-                h->told[i] = h->told[--h->told_count];
+                struct status_file_group gone = h->reported[i];
+                h->reported[i] = h->reported[--h->reported_count];
                 if (gone.state == HAVEN_AWAY)
-                        return tell_gone(h, c, e);
+                        return report_removed_group(h, c, e);
                 memcpy(e->group, gone.name, sizeof(e->group));
                 gone.state = HAVEN_AWAY;
                 gone.node[0] = '\0';
-                role_fill(c, &gone, &e->role);
+                fill_role(c, &gone, &e->role);
                 return 1;
         }
         return 0;
@@ -282,34 +286,34 @@ static int tell_gone(struct haven *h, struct copy *c, struct haven_event *e)
 
 int haven_next(struct haven *h, struct haven_event *e)
 {
-        static const struct page_group never;
-        struct copy c;
+        static const struct status_file_group never;
+        struct status_snapshot c;
 
         *e = (struct haven_event){0};
         /* Clear the pending notifications before reading the file, so that any change after the read causes
          * another wakeup. */
-        forget_wakes(h);
-        page_find(h);
-        page_read(h, &c);
-        settle(&c);
-        wait_more(h, &c);
+        drain_notifications(h);
+        map_status_file(h);
+        read_snapshot(h, &c);
+        expire_groups(&c);
+        schedule_next_wakeup(h, &c);
         for (uint32_t i = 0; i < c.count; i++) {
-                struct page_group *told = find(h->told, h->told_count, c.group[i].name);
-                if (c.group[i].name[0] == '@' || !tells_more(told ? told : &never, &c.group[i]))
+                struct status_file_group *told = find_group(h->reported, h->reported_count, c.group[i].name);
+                if (c.group[i].name[0] == '@' || !has_group_changed(told ? told : &never, &c.group[i]))
                         continue; /* Names with '@' are locks, which haven_lock() reports. */
-                if (!told && h->told_count == PAGE_GROUPS_MAX)
+                if (!told && h->reported_count == STATUS_FILE_GROUPS_MAX)
                         break; /* `told` is full; report the groups that have disappeared first. */
-                *(told ? told : &h->told[h->told_count++]) = c.group[i];
+                *(told ? told : &h->reported[h->reported_count++]) = c.group[i];
                 memcpy(e->group, c.group[i].name, sizeof(e->group));
-                role_fill(&c, &c.group[i], &e->role);
+                fill_role(&c, &c.group[i], &e->role);
                 return 1;
         }
-        return tell_gone(h, &c, e);
+        return report_removed_group(h, &c, e);
 }
 
-static struct lock *find_lock(const struct haven *h, const char *name)
+static struct lock_connection *find_lock(const struct haven *h, const char *name)
 {
-        for (struct lock *l = h->locks; l; l = l->next)
+        for (struct lock_connection *l = h->locks; l; l = l->next)
                 if (strcmp(l->name + 1, name) == 0)
                         return l;
         return NULL;
@@ -317,12 +321,12 @@ static struct lock *find_lock(const struct haven *h, const char *name)
 
 int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct haven_role *ret_role)
 {
-        struct lock *l = find_lock(h, name);
-        struct copy c;
+        struct lock_connection *l = find_lock(h, name);
+        struct status_snapshot c;
 
         *ret_role = (struct haven_role){0};
         if (!l) {
-                l = lock_new(name, grace_ms ? grace_ms : GRACE_MS);
+                l = lock_connection_new(name, grace_ms ? grace_ms : DEFAULT_GRACE_MS);
                 if (!l)
                         return -EINVAL;
                 l->next = h->locks;
@@ -330,46 +334,46 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
         }
         /* Read havend's messages before the status file. havend records a grant in the file before it sends
          * the token, so any token received here is already in the file. */
-        serve(h, l);
-        page_find(h);
-        page_read(h, &c);
-        settle(&c);
-        const struct page_group *g = find(c.group, c.count, l->name);
-        bool ours = l->token && !l->over && g && g->token == l->token && g->state != HAVEN_AWAY;
+        poll_lock(h, l);
+        map_status_file(h);
+        read_snapshot(h, &c);
+        expire_groups(&c);
+        const struct status_file_group *g = find_group(c.group, c.count, l->name);
+        bool ours = l->token && !l->lost && g && g->token == l->token && g->state != HAVEN_AWAY;
         if (ours)
-                role_fill(&c, g, ret_role);
+                fill_role(&c, g, ret_role);
         else if (l->token)
                 /* The lock was granted, but the file does not show it as ours. Treat it as lost permanently,
                  * even if the file shows it again later, because another program may have held the lock in
                  * between. */
-                l->over = true;
+                l->lost = true;
         else if (!l->refused)
                 ret_role->state = HAVEN_STARTING;
-        if (l->over)
-                serve(h, l);
+        if (l->lost)
+                poll_lock(h, l);
         /* While the request is waiting, report the node of the current holder. That is "" if the lock is
          * being granted to this handle. */
         if (ret_role->state == HAVEN_STARTING)
                 memcpy(ret_role->node, l->token ? "" : l->node, l->token ? 1 : sizeof(ret_role->node));
-        if (l->fd == -1 && !l->over && !l->refused && (h->wake_us == 0 || l->retry_us < h->wake_us))
-                wake_at(h, l->retry_us);
+        if (l->fd == -1 && !l->lost && !l->refused && (h->wake_us == 0 || l->retry_us < h->wake_us))
+                set_wakeup_timer(h, l->retry_us);
         return l->refused ? -EPERM : l->fd == -1 && !l->token ? -ENOTCONN : 0;
 }
 
 void haven_unlock(struct haven *h, const char *name)
 {
-        for (struct lock **at = &h->locks; *at; at = &(*at)->next)
+        for (struct lock_connection **at = &h->locks; *at; at = &(*at)->next)
                 if (strcmp((*at)->name + 1, name) == 0) {
-                        struct lock *l = *at;
+                        struct lock_connection *l = *at;
                         *at = l->next;
-                        lock_free(l);
+                        lock_connection_free(l);
                         return;
                 }
 }
 
 const char *haven_lock_refusal(const struct haven *h, const char *name)
 {
-        const struct lock *l = find_lock(h, name);
+        const struct lock_connection *l = find_lock(h, name);
 
         return l ? l->text : "";
 }
@@ -386,17 +390,17 @@ int haven_beat(struct haven *h, const char *path)
         return 0;
 }
 
-static int find_path(struct haven *h, const char *directory)
+static int build_status_file_path(struct haven *h, const char *directory)
 {
         const char *socket = secure_getenv("HAVEN_SOCKET");
         int n;
 
         if (directory) {
-                n = snprintf(h->path, sizeof(h->path), "%s/" PAGE_FILE, directory);
+                n = snprintf(h->path, sizeof(h->path), "%s/" STATUS_FILE_NAME, directory);
         } else {
                 socket = socket && *socket ? socket : SOCKET_DEFAULT;
                 const char *slash = strrchr(socket, '/');
-                n = snprintf(h->path, sizeof(h->path), "%.*s" PAGE_FILE,
+                n = snprintf(h->path, sizeof(h->path), "%.*s" STATUS_FILE_NAME,
                              slash ? (int)(slash - socket) + 1 : 0, socket);
         }
         return n < (int)sizeof(h->path) ? 0 : -ENAMETOOLONG;
@@ -413,7 +417,7 @@ static int open_descriptors(struct haven *h)
             epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->timer, &readable) == -1 ||
             (h->notify != -1 && epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->notify, &readable) == -1))
                 return -errno;
-        wake_at(h, 1); /* Make the descriptor readable, so that the initial state is reported. */
+        set_wakeup_timer(h, 1); /* Make the descriptor readable, so that the initial state is reported. */
         return 0;
 }
 
@@ -425,7 +429,7 @@ int haven_open(const char *directory, struct haven **ret_haven)
         if (!h)
                 return -ENOMEM;
         h->epoll = h->timer = h->notify = h->watch = h->fd = -1;
-        int error = find_path(h, directory);
+        int error = build_status_file_path(h, directory);
         if (!error)
                 error = open_descriptors(h);
         if (error) {
@@ -442,7 +446,7 @@ void haven_close(struct haven *h)
                 return;
         while (h->locks)
                 haven_unlock(h, h->locks->name + 1);
-        page_drop(h);
+        unmap_status_file(h);
         if (h->notify != -1)
                 close(h->notify);
         if (h->timer != -1)

@@ -14,15 +14,16 @@
 #define SOCKET_NAME "locks.sock"
 /* Interval between connection attempts. It is short, because a restarted haven-core is ready within tens of
  * milliseconds. */
-#define RETRY_US   100000
-#define NAME_SIGNS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
+#define RETRY_US        100000
+#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 
-struct lock *lock_new(const char *name, uint32_t grace_ms)
+struct lock_connection *lock_connection_new(const char *name, uint32_t grace_ms)
 {
         size_t n = strlen(name);
-        struct lock *l = n > 0 && n < sizeof(l->name) - 1 && name[strspn(name, NAME_SIGNS)] == '\0'
-                                 ? calloc(1, sizeof(*l))
-                                 : NULL;
+        struct lock_connection *l =
+                n > 0 && n < sizeof(l->name) - 1 && name[strspn(name, NAME_CHARACTERS)] == '\0'
+                        ? calloc(1, sizeof(*l))
+                        : NULL;
 
         if (!l)
                 return NULL;
@@ -32,7 +33,7 @@ struct lock *lock_new(const char *name, uint32_t grace_ms)
         return l;
 }
 
-static void hang_up(struct lock *l)
+static void close_connection(struct lock_connection *l)
 {
         if (l->fd != -1)
                 close(l->fd); /* This also removes the descriptor from the epoll set. */
@@ -40,15 +41,15 @@ static void hang_up(struct lock *l)
         l->used = 0;
 }
 
-void lock_free(struct lock *l)
+void lock_connection_free(struct lock_connection *l)
 {
-        hang_up(l);
+        close_connection(l);
         free(l);
 }
 
 /* Extracts the string member `key` from a line, and returns false if it is missing. Handles only the JSON
  * that havend writes. */
-static bool value_of(const char *line, const char *key, char *text, size_t size)
+static bool get_json_string(const char *line, const char *key, char *text, size_t size)
 {
         char quoted[24];
         size_t n = 0;
@@ -65,24 +66,24 @@ static bool value_of(const char *line, const char *key, char *text, size_t size)
         return true;
 }
 
-static void hear(struct lock *l, const char *line)
+static void handle_message(struct lock_connection *l, const char *line)
 {
         char state[16] = "", token[24] = "";
 
-        if (value_of(line, "error", l->text, sizeof(l->text))) {
-                l->over = l->token != 0;
-                l->refused = !l->over;
+        if (get_json_string(line, "error", l->text, sizeof(l->text))) {
+                l->lost = l->token != 0;
+                l->refused = !l->lost;
                 return;
         }
-        value_of(line, "state", state, sizeof(state));
+        get_json_string(line, "state", state, sizeof(state));
         if (strcmp(state, "waiting") == 0)
-                value_of(line, "node", l->node, sizeof(l->node));
-        if (strcmp(state, "held") == 0 && value_of(line, "token", token, sizeof(token)))
+                get_json_string(line, "node", l->node, sizeof(l->node));
+        if (strcmp(state, "held") == 0 && get_json_string(line, "token", token, sizeof(token)))
                 l->token = strtoull(token, NULL, 10);
 }
 
 /* Reads and processes all pending lines. Returns false if the connection has ended. */
-static bool listen_to(struct lock *l)
+static bool read_messages(struct lock_connection *l)
 {
         for (;;) {
                 ssize_t n = read(l->fd, l->line + l->used, sizeof(l->line) - 1 - l->used);
@@ -92,7 +93,7 @@ static bool listen_to(struct lock *l)
                 l->line[l->used] = '\0';
                 for (char *end; (end = strchr(l->line, '\n')) != NULL;) {
                         *end = '\0';
-                        hear(l, l->line);
+                        handle_message(l, l->line);
                         l->used -= (size_t)(end + 1 - l->line);
                         memmove(l->line, end + 1, l->used + 1);
                 }
@@ -101,7 +102,7 @@ static bool listen_to(struct lock *l)
         }
 }
 
-static bool request(const struct lock *l)
+static bool send_lock_request(const struct lock_connection *l)
 {
         char text[128], token[40] = "";
 
@@ -112,7 +113,7 @@ static bool request(const struct lock *l)
         return send(l->fd, text, (size_t)n, MSG_NOSIGNAL) == n;
 }
 
-static void call(struct lock *l, const char *directory, int epoll)
+static void connect_and_request(struct lock_connection *l, const char *directory, int epoll)
 {
         struct epoll_event readable = {.events = EPOLLIN};
         struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -124,22 +125,22 @@ static void call(struct lock *l, const char *directory, int epoll)
         if (l->fd == -1)
                 return;
         if (connect(l->fd, (struct sockaddr *)&address, sizeof(address)) == -1 ||
-            epoll_ctl(epoll, EPOLL_CTL_ADD, l->fd, &readable) == -1 || !request(l))
-                hang_up(l);
+            epoll_ctl(epoll, EPOLL_CTL_ADD, l->fd, &readable) == -1 || !send_lock_request(l))
+                close_connection(l);
 }
 
-void lock_serve(struct lock *l, const char *directory, int epoll, int64_t now_us)
+void lock_connection_poll(struct lock_connection *l, const char *directory, int epoll, int64_t now_us)
 {
-        if (l->over || l->refused) {
-                hang_up(l);
+        if (l->lost || l->refused) {
+                close_connection(l);
                 return;
         }
         if (l->fd == -1 && now_us >= l->retry_us) {
-                call(l, directory, epoll);
+                connect_and_request(l, directory, epoll);
                 l->retry_us = now_us + RETRY_US;
         }
-        if (l->fd != -1 && !listen_to(l)) {
-                hang_up(l);
+        if (l->fd != -1 && !read_messages(l)) {
+                close_connection(l);
                 l->node[0] = '\0';
         }
 }

@@ -7,26 +7,26 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define LOCK_TEXT 256
+#define LOCK_TEXT_SIZE 256
 
-struct lock {
-        struct lock *next;
+struct lock_connection {
+        struct lock_connection *next;
         char name[HAVEN_NAME_SIZE]; /* The name as in the status file, with a leading '@'. */
         uint32_t grace_ms;
         int fd;           /* -1 if not connected. */
         int64_t retry_us; /* Time of the next connection attempt (CLOCK_BOOTTIME). */
         uint64_t token;   /* 0 until the lock is granted. */
-        bool over;        /* The lock was granted and has been lost permanently. */
+        bool lost;        /* The lock was granted and has been lost permanently. */
         bool refused;
         char node[HAVEN_NAME_SIZE]; /* The holder's node while this program waits, or "". */
-        char text[LOCK_TEXT];       /* havend's reason for a refusal. */
+        char text[LOCK_TEXT_SIZE];  /* havend's reason for a refusal. */
         size_t used;
-        char line[2 * LOCK_TEXT];
+        char line[2 * LOCK_TEXT_SIZE];
 };
 
 /* Returns a new lock request, or NULL if the name is invalid or memory is exhausted. */
-struct lock *lock_new(const char *name, uint32_t grace_ms);
-void lock_free(struct lock *l);
+struct lock_connection *lock_connection_new(const char *name, uint32_t grace_ms);
+void lock_connection_free(struct lock_connection *l);
 /* Connects to the socket in `directory` if an attempt is due, adds the connection to `epoll`, and reads any
  * pending messages. Never blocks. */
-void lock_serve(struct lock *l, const char *directory, int epoll, int64_t now_us);
+void lock_connection_poll(struct lock_connection *l, const char *directory, int epoll, int64_t now_us);

@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 
-#define RUNS_FILE "runs" /* In the run directory. */
+#define RUN_COMMANDS_LOCK_FILE "runs" /* In the run directory. */
 
 /* Writes to `path` the cgroup that contains all commands that run for `group` (a group, or a lock), or "" if
  * `root` is empty. The suffix "@run" keeps the name distinct from that of the group's own cgroup. */
-static inline void runs_cgroup(const char *root, const char *group, char path[static 1024])
+static inline void run_commands_cgroup_path(const char *root, const char *group, char path[static 1024])
 {
         snprintf(path, 1024, "%s%s%s%s", root, *root ? "/" : "", *root ? group : "", *root ? "@run" : "");
 }

@@ -3,8 +3,8 @@
  * and get an answer even while haven-core restarts. If havend dies, readers notice because the expiry time in
  * the file passes.
  *
- * Programs built with other releases read the file. Fields may only be added: at the end of struct page_group
- * or struct page_list, whose sizes are stored in the file, or in `room`. A change that an earlier library
+ * Programs built with other releases read the file. Fields may only be added: at the end of struct status_file_group
+ * or struct status_file_group_list, whose sizes are stored in the file, or in `spare`. A change that an earlier library
  * cannot understand requires a new magic number. */
 #pragma once
 
@@ -14,12 +14,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PAGE_FILE       "roles"
-#define PAGE_MAGIC      0x31656c6f72766168ULL /* "havrole1" */
-#define PAGE_GROUPS_MAX 64
-#define PAGE_PATH       512
+#define STATUS_FILE_NAME       "roles"
+#define STATUS_FILE_MAGIC      0x31656c6f72766168ULL /* "havrole1" */
+#define STATUS_FILE_GROUPS_MAX 64
+#define STATUS_FILE_PATH_SIZE  512
 
-struct page_group {
+struct status_file_group {
         char name[HAVEN_NAME_SIZE];
         char node[HAVEN_NAME_SIZE];
         uint32_t state; /* An enum haven_state. */
@@ -29,16 +29,16 @@ struct page_group {
         uint64_t token;
 };
 
-struct page_list {
+struct status_file_group_list {
         uint32_t count;
         uint32_t reserved;
-        struct page_group group[PAGE_GROUPS_MAX];
+        struct status_file_group group[STATUS_FILE_GROUPS_MAX];
 };
 
-struct page {
+struct status_file {
         uint64_t magic;
-        uint32_t group_size;     /* sizeof(struct page_group) in the release that wrote the file. */
-        uint32_t list_size;      /* sizeof(struct page_list) in the release that wrote the file. */
+        uint32_t group_size; /* sizeof(struct status_file_group) in the release that wrote the file. */
+        uint32_t list_size;  /* sizeof(struct status_file_group_list) in the release that wrote the file. */
         _Atomic uint32_t serial; /* list[serial % 2] is current; the other list is stale or being written. */
         char boot[40];           /* The kernel's boot ID. Times from another boot are meaningless. */
         char reserved[4];
@@ -49,11 +49,12 @@ struct page {
          * their state is valid until this time instead of `until_us`. */
         _Atomic int64_t awake_until_us;
         /* The cgroup whose descendants havend kills when the lease expires; "" if there is none. */
-        char cgroup_root[PAGE_PATH];
-        uint8_t room[256];
-        struct page_list list[2];
+        char cgroup_root[STATUS_FILE_PATH_SIZE];
+        uint8_t spare[256];
+        struct status_file_group_list list[2];
 };
 
-_Static_assert(sizeof(struct page_group) == 80 && sizeof(struct page_list) == 8 + 64 * 80,
+_Static_assert(sizeof(struct status_file_group) == 80 && sizeof(struct status_file_group_list) == 8 + 64 * 80,
                "read by other releases");
-_Static_assert(offsetof(struct page, list) == 64 + 16 + PAGE_PATH + 256, "read by other releases");
+_Static_assert(offsetof(struct status_file, list) == 64 + 16 + STATUS_FILE_PATH_SIZE + 256,
+               "read by other releases");

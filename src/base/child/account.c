@@ -43,8 +43,8 @@ static int look_up_group(const char *name, struct named_account *a, char *buffer
         return 0;
 }
 
-static bool find(lookup_fn *look_up, const char *what, const char *name, struct named_account *a,
-                 char error[static ACCOUNT_ERROR])
+static bool run_lookup(lookup_fn *look_up, const char *what, const char *name, struct named_account *a,
+                       char error[static ACCOUNT_ERROR_SIZE])
 {
         int status = ERANGE;
 
@@ -54,22 +54,24 @@ static bool find(lookup_fn *look_up, const char *what, const char *name, struct 
                 free(buffer);
         }
         if (status == NOT_FOUND)
-                text_format(error, ACCOUNT_ERROR, "%s %s does not exist", what, name);
+                text_format(error, ACCOUNT_ERROR_SIZE, "%s %s does not exist", what, name);
         else if (status)
-                text_format(error, ACCOUNT_ERROR, "cannot look up %s %s: %s", what, name, strerror(status));
+                text_format(error, ACCOUNT_ERROR_SIZE, "cannot look up %s %s: %s", what, name,
+                            strerror(status));
         return status == 0;
 }
 
-bool account_find(const char *name, struct named_account *ret_account, char error[static ACCOUNT_ERROR])
+bool account_find(const char *name, struct named_account *ret_account, char error[static ACCOUNT_ERROR_SIZE])
 {
         size_t length = strcspn(name, ":");
 
         text_format(ret_account->user, sizeof(ret_account->user), "%.*s", (int)length, name);
-        return find(look_up_user, "user", ret_account->user, ret_account, error) &&
-               (!name[length] || find(look_up_group, "user group", name + length + 1, ret_account, error));
+        return run_lookup(look_up_user, "user", ret_account->user, ret_account, error) &&
+               (!name[length] ||
+                run_lookup(look_up_group, "user group", name + length + 1, ret_account, error));
 }
 
-int account_enter(const struct named_account *a)
+int account_switch_to(const struct named_account *a)
 {
         if (geteuid() != 0)
                 return a->uid == geteuid() && a->gid == getegid() ? 0 : -EPERM;

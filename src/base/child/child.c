@@ -1,9 +1,9 @@
 /* Tracks a child process in the libuv event loop, from its creation (spawn.h, contained.h) to its exit. */
 #include "base/child/child.h"
 
-#include "base/child/spawn.h"
 #include "base/child/contained.h"
 #include "base/child/pre_exec.h"
+#include "base/child/spawn.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,15 +23,16 @@
 #define ERROR_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
 
 struct child {
-        struct birth *birth; /* NULL for a contained or adopted process, which does not use `born`. */
-        pid_t pid;           /* 0 until the process exists. */
+        struct async_spawn
+                *spawn; /* NULL for a contained or adopted process, which does not use `spawn_poll`. */
+        pid_t pid;      /* 0 until the process exists. */
         int pidfd;
-        uv_poll_t born, exited;
-        uv_timer_t grace;
-        int handles; /* How many of the three handles above are open; closing the last frees the struct. */
-        int signal;  /* A signal to send as soon as the process exists, or 0. */
-        bool released;
-        child_exit_fn *on_exit; /* NULL after child_forget() or child_release(). */
+        uv_poll_t spawn_poll, exit_poll;
+        uv_timer_t kill_timer;
+        int open_handles; /* How many of the three handles above are open; closing the last frees the struct. */
+        int pending_signal; /* A signal to send as soon as the process exists, or 0. */
+        bool detached;
+        child_exit_fn *on_exit; /* NULL after child_abandon_and_kill() or child_detach(). */
         void *user;
 };
 
@@ -56,7 +57,7 @@ static char **make_environment(const struct child_setup *setup)
 
 /* Resets the OOM score adjustment that the child has inherited. The parent does this on the child's behalf.
  * Errors are ignored, because an unprivileged haven-core has no OOM protection to pass on. */
-static void make_ordinary(pid_t pid)
+static void reset_oom_score(pid_t pid)
 {
         char path[48];
         int fd;
@@ -74,25 +75,25 @@ static void on_handle_closed(uv_handle_t *handle)
 {
         struct child *child = handle->data;
 
-        if (--child->handles > 0)
+        if (--child->open_handles > 0)
                 return;
         if (child->pidfd != -1)
                 close(child->pidfd);
-        if (child->birth)
-                birth_forget(child->birth);
+        if (child->spawn)
+                child_spawn_unref(child->spawn);
         free(child);
 }
 
 static void child_close(struct child *child)
 {
-        if (child->birth && !uv_is_closing((uv_handle_t *)&child->born))
-                uv_close((uv_handle_t *)&child->born, on_handle_closed);
+        if (child->spawn && !uv_is_closing((uv_handle_t *)&child->spawn_poll))
+                uv_close((uv_handle_t *)&child->spawn_poll, on_handle_closed);
         if (child->pidfd != -1)
-                uv_close((uv_handle_t *)&child->exited, on_handle_closed);
-        uv_close((uv_handle_t *)&child->grace, on_handle_closed);
+                uv_close((uv_handle_t *)&child->exit_poll, on_handle_closed);
+        uv_close((uv_handle_t *)&child->kill_timer, on_handle_closed);
 }
 
-static void end(struct child *child, int status)
+static void report_exit(struct child *child, int status)
 {
         child_close(child);
         if (child->on_exit != NULL)
@@ -105,57 +106,58 @@ static void on_exited(uv_poll_t *handle, int status, int events)
         siginfo_t info = {0};
         int wait_status;
         /* The PID of an adopted process can have been reused, so only its pidfd identifies it. */
-        int r = child->birth ? waitid(P_PID, (id_t)child->pid, &info, WEXITED | WNOHANG)
+        int r = child->spawn ? waitid(P_PID, (id_t)child->pid, &info, WEXITED | WNOHANG)
                              : waitid((idtype_t)P_PIDFD, (id_t)child->pidfd, &info, WEXITED | WNOHANG);
 
         if (r == -1)
                 /* The process was adopted, or other code has reaped it. */
-                wait_status = child->birth ? 0 : CHILD_STATUS_UNKNOWN;
+                wait_status = child->spawn ? 0 : CHILD_STATUS_UNKNOWN;
         else if (info.si_pid == 0)
                 return;
         else
                 wait_status = info.si_code == CLD_EXITED ? W_EXITCODE(info.si_status, 0) : info.si_status;
-        end(child, child->birth ? wait_status | birth_error(child->birth) << ERROR_SHIFT : wait_status);
+        report_exit(child, child->spawn ? wait_status | child_spawn_error(child->spawn) << ERROR_SHIFT
+                                        : wait_status);
 }
 
-static void on_grace_over(uv_timer_t *timer)
+static void on_grace_expired(uv_timer_t *timer)
 {
         child_signal(timer->data, SIGKILL);
 }
 
 /* Polls `pidfd` for the exit of the process. Takes ownership of the descriptor, even on failure. */
-static int watch(struct child *child, int pidfd)
+static int watch_for_exit(struct child *child, int pidfd)
 {
-        int error = uv_poll_init(child->grace.loop, &child->exited, pidfd);
+        int error = uv_poll_init(child->kill_timer.loop, &child->exit_poll, pidfd);
 
         if (error) {
                 close(pidfd);
                 return error;
         }
         child->pidfd = pidfd;
-        child->handles++;
-        child->exited.data = child;
-        return uv_poll_start(&child->exited, UV_READABLE, on_exited);
+        child->open_handles++;
+        child->exit_poll.data = child;
+        return uv_poll_start(&child->exit_poll, UV_READABLE, on_exited);
 }
 
 /* Called when the process has been created or its creation has failed. */
-static void on_born(uv_poll_t *handle, int status, int events)
+static void on_spawned(uv_poll_t *handle, int status, int events)
 {
         struct child *child = handle->data;
-        int pid = birth_pid(child->birth), error = pid < 0 ? pid : 0;
+        int pid = child_spawn_pid(child->spawn), error = pid < 0 ? pid : 0;
 
         uv_close((uv_handle_t *)handle, on_handle_closed);
         if (!error) {
                 child->pid = pid;
-                make_ordinary(pid);
-                if (child->signal)
-                        child_signal(child, child->signal);
-                if (child->released) {
+                reset_oom_score(pid);
+                if (child->pending_signal)
+                        child_signal(child, child->pending_signal);
+                if (child->detached) {
                         child_close(child);
                         return;
                 }
                 int pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* Always close-on-exec. */
-                error = pidfd == -1 ? -errno : watch(child, pidfd);
+                error = pidfd == -1 ? -errno : watch_for_exit(child, pidfd);
         }
         if (!error)
                 return;
@@ -163,7 +165,7 @@ static void on_born(uv_poll_t *handle, int status, int events)
                 child_signal(child, SIGKILL);
                 waitpid(child->pid, NULL, WNOHANG);
         }
-        end(child, W_EXITCODE(ORDINARY_NOT_RUN, 0) | -error << ERROR_SHIFT);
+        report_exit(child, W_EXITCODE(EXIT_EXEC_FAILED, 0) | -error << ERROR_SHIFT);
 }
 
 static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *user)
@@ -172,30 +174,30 @@ static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *us
 
         if (child == NULL)
                 return NULL;
-        *child = (struct child){.pidfd = -1, .handles = 1, .on_exit = on_exit, .user = user};
-        uv_timer_init(loop, &child->grace);
-        child->grace.data = child;
+        *child = (struct child){.pidfd = -1, .open_handles = 1, .on_exit = on_exit, .user = user};
+        uv_timer_init(loop, &child->kill_timer);
+        child->kill_timer.data = child;
         return child;
 }
 
 static int spawn_in_thread(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
 {
         char **environment = make_environment(setup);
-        struct birth *birth = NULL;
-        int error = environment ? birth_begin(setup->argv, environment, fd, count, &birth) : -ENOMEM;
+        struct async_spawn *birth = NULL;
+        int error = environment ? child_spawn_begin(setup->argv, environment, fd, count, &birth) : -ENOMEM;
 
         free(environment);
         if (error)
                 return error;
-        error = uv_poll_init(setup->loop, &child->born, birth_event(birth));
+        error = uv_poll_init(setup->loop, &child->spawn_poll, child_spawn_event_fd(birth));
         if (error) { /* This is very unlikely, because the descriptor is new. */
-                birth_forget(birth);
+                child_spawn_unref(birth);
                 return error;
         }
-        child->birth = birth;
-        child->handles++;
-        child->born.data = child;
-        uv_poll_start(&child->born, UV_READABLE, on_born);
+        child->spawn = birth;
+        child->open_handles++;
+        child->spawn_poll.data = child;
+        uv_poll_start(&child->spawn_poll, UV_READABLE, on_spawned);
         return 0;
 }
 
@@ -203,7 +205,7 @@ static int spawn_contained(struct child *child, const struct child_setup *setup,
 {
         int pidfd, error = contained_spawn(setup, fd, count, &child->pid, &pidfd);
 
-        if (error || watch(child, pidfd) == 0)
+        if (error || watch_for_exit(child, pidfd) == 0)
                 return error;
         child_signal(child, SIGKILL); /* The exit of the process cannot be monitored. */
         return -ENOMEM;
@@ -253,7 +255,7 @@ int child_adopt(uv_loop_t *loop, pid_t pid, int pidfd, child_exit_fn *on_exit, v
                 return -ENOMEM;
         }
         child->pid = pid;
-        if (watch(child, pidfd) != 0) {
+        if (watch_for_exit(child, pidfd) != 0) {
                 child_close(child);
                 return -ENOMEM;
         }
@@ -263,8 +265,8 @@ int child_adopt(uv_loop_t *loop, pid_t pid, int pidfd, child_exit_fn *on_exit, v
 
 void child_signal(struct child *child, int signal)
 {
-        if (child->pid == 0) { /* on_born() sends the signal once the process exists. */
-                child->signal = signal;
+        if (child->pid == 0) { /* on_spawned() sends the signal once the process exists. */
+                child->pending_signal = signal;
                 return;
         }
         /* Signal the child's process group, or only the child if that group does not exist yet. The signal
@@ -277,26 +279,26 @@ void child_signal(struct child *child, int signal)
 int child_signal_process(struct child *child, int signal)
 {
         if (child->pid == 0) {
-                child->signal = signal;
+                child->pending_signal = signal;
                 return 0;
         }
         return syscall(SYS_pidfd_send_signal, child->pidfd, signal, NULL, 0) == -1 ? -errno : 0;
 }
 
-void child_forget(struct child *child, uint64_t grace_ms)
+void child_abandon_and_kill(struct child *child, uint64_t grace_ms)
 {
         child->on_exit = NULL;
         if (grace_ms == 0)
                 child_signal(child, SIGKILL);
         else
-                uv_timer_start(&child->grace, on_grace_over, grace_ms, 0);
+                uv_timer_start(&child->kill_timer, on_grace_expired, grace_ms, 0);
 }
 
-void child_release(struct child *child)
+void child_detach(struct child *child)
 {
         child->on_exit = NULL;
         if (child->pid == 0)
-                child->released = true;
+                child->detached = true;
         else
                 child_close(child);
 }
@@ -306,19 +308,20 @@ int child_status_error(int status)
         return status >> ERROR_SHIFT;
 }
 
-const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT])
+const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT_SIZE])
 {
         if (child_status_error(status))
-                snprintf(text, CHILD_STATUS_TEXT, "cannot execute: %s", strerror(child_status_error(status)));
+                snprintf(text, CHILD_STATUS_TEXT_SIZE, "cannot execute: %s",
+                         strerror(child_status_error(status)));
         else if (WIFSIGNALED(status))
-                snprintf(text, CHILD_STATUS_TEXT, "killed by signal %d (%s)", WTERMSIG(status),
+                snprintf(text, CHILD_STATUS_TEXT_SIZE, "killed by signal %d (%s)", WTERMSIG(status),
                          strsignal(WTERMSIG(status)));
         else
-                snprintf(text, CHILD_STATUS_TEXT, "exit status %d", WEXITSTATUS(status));
+                snprintf(text, CHILD_STATUS_TEXT_SIZE, "exit status %d", WEXITSTATUS(status));
         return text;
 }
 
-const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT])
+const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT_SIZE])
 {
         int signal_number = 0;
 
@@ -327,10 +330,10 @@ const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT])
         else if (WEXITSTATUS(status) > 128 && sigabbrev_np(WEXITSTATUS(status) - 128))
                 signal_number = WEXITSTATUS(status) - 128;
         if (signal_number)
-                snprintf(text, CHILD_STATUS_TEXT, "was killed by SIG%s (%d)", sigabbrev_np(signal_number),
-                         signal_number);
+                snprintf(text, CHILD_STATUS_TEXT_SIZE, "was killed by SIG%s (%d)",
+                         sigabbrev_np(signal_number), signal_number);
         else
-                snprintf(text, CHILD_STATUS_TEXT, "exited with status %d", WEXITSTATUS(status));
+                snprintf(text, CHILD_STATUS_TEXT_SIZE, "exited with status %d", WEXITSTATUS(status));
         return text;
 }
 

@@ -66,18 +66,18 @@ void child_signal(struct child *child, int signal);
 int child_signal_process(struct child *child, int signal);
 /* Cancels the exit callback, and kills the child unless it exits within `grace_ms` (0 kills it immediately).
  * The `struct child` is freed when the process has exited, and keeps the event loop alive until then. */
-void child_forget(struct child *child, uint64_t grace_ms);
+void child_abandon_and_kill(struct child *child, uint64_t grace_ms);
 /* Cancels the exit callback and frees the `struct child`, but leaves the process running. */
-void child_release(struct child *child);
+void child_detach(struct child *child);
 
 /* Returns the errno with which the program failed to start, or 0 if it started. */
 int child_status_error(int status);
 
-#define CHILD_STATUS_TEXT 64
+#define CHILD_STATUS_TEXT_SIZE 64
 /* Describes a status, for example as "exit status 3", "killed by signal 9 (Killed)" or "cannot execute: No
  * such file or directory". Returns `text`. */
-const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT]);
+const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT_SIZE]);
 /* Describes the status of a contained process as a verb phrase, such as "exited with status 3" or "was killed
  * by SIGSEGV (11)". Exit status 128 + N counts as signal N, as shells and haven-guard report it. Returns
  * `text`. */
-const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT]);
+const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT_SIZE]);

@@ -14,7 +14,7 @@
 
 /* The descriptors are first duplicated to higher numbers. Otherwise, if one already had its target number,
  * dup2() would do nothing and leave the close-on-exec flag set. */
-static _Noreturn void execute(const char *program, char *const *argv, int socket_fd, int extra_fd)
+static _Noreturn void exec_command(const char *program, char *const *argv, int socket_fd, int extra_fd)
 {
         int socket_copy = fcntl(socket_fd, F_DUPFD_CLOEXEC, EXTRA_FD + 1);
         int extra_copy = extra_fd == -1 ? -1 : fcntl(extra_fd, F_DUPFD_CLOEXEC, EXTRA_FD + 1);
@@ -25,7 +25,7 @@ static _Noreturn void execute(const char *program, char *const *argv, int socket
         close_range(extra_copy == -1 ? EXTRA_FD : EXTRA_FD + 1, ~0U, 0);
         setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* version_check.c checks this variable. */
         execv(program, argv);
-        _exit(ORDINARY_NOT_RUN);
+        _exit(EXIT_EXEC_FAILED);
 }
 
 int child_connect(const char *program, char *const *argv, int type, int extra_fd, pid_t *ret_pid)
@@ -36,7 +36,7 @@ int child_connect(const char *program, char *const *argv, int type, int extra_fd
                 return -errno;
         *ret_pid = fork();
         if (*ret_pid == 0)
-                execute(program, argv, pair[1], extra_fd);
+                exec_command(program, argv, pair[1], extra_fd);
         int error = *ret_pid == -1 ? -errno : 0;
         close(pair[1]);
         if (error)

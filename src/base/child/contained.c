@@ -17,29 +17,29 @@
 
 /* Prints an error and exits. This runs in the child, where only async-signal-safe calls are allowed, because
  * another thread of haven-core might have held a lock at the time of the fork. */
-static void say_and_exit(const char *what, const char *path)
+static void print_error_and_exit(const char *what, const char *path)
 {
         const char *why = strerrordesc_np(errno);
 
         dprintf(STDERR_FILENO, "cannot %s %s: %s\n", what, path, why ? why : "unknown error");
-        _exit(ORDINARY_NOT_RUN);
+        _exit(EXIT_EXEC_FAILED);
 }
 
 static void __attribute__((noreturn))
-child(const struct child_setup *setup, const int *fd, size_t count, int cgroup_fd, bool inside)
+exec_child(const struct child_setup *setup, const int *fd, size_t count, int cgroup_fd, bool inside)
 {
         if (cgroup_fd != -1 && !inside) {
                 int procs = openat(cgroup_fd, "cgroup.procs", O_WRONLY | O_CLOEXEC);
                 if (procs == -1 || write(procs, "0", 1) == -1)
-                        say_and_exit("enter the cgroup", setup->containment->cgroup);
+                        print_error_and_exit("enter the cgroup", setup->containment->cgroup);
         }
-        ordinary_become(setup->containment->signals_blocked);
+        pre_exec_reset_process(setup->containment->signals_blocked);
         umask(022);
-        if (!ordinary_descriptors(fd, count))
-                _exit(ORDINARY_NOT_RUN);
+        if (!pre_exec_remap_fds(fd, count))
+                _exit(EXIT_EXEC_FAILED);
         execve(setup->argv[0], setup->argv, setup->environment);
-        say_and_exit("run", setup->argv[0]);
-        _exit(ORDINARY_NOT_RUN);
+        print_error_and_exit("run", setup->argv[0]);
+        _exit(EXIT_EXEC_FAILED);
 }
 
 static pid_t try_clone3(const struct child_setup *setup, int cgroup_fd, int *ret_pidfd)
@@ -95,7 +95,7 @@ int contained_spawn(const struct child_setup *setup, const int *fd, size_t count
         }
         error = pid == -1 ? -errno : 0;
         if (pid == 0)
-                child(setup, fd, count, cgroup_fd, inside);
+                exec_child(setup, fd, count, cgroup_fd, inside);
         pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (cgroup_fd != -1)
                 close(cgroup_fd);

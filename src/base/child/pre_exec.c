@@ -8,7 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-void ordinary_become(bool signals_blocked)
+void pre_exec_reset_process(bool signals_blocked)
 {
         struct sched_param ordinary = {0};
         sigset_t none;
@@ -23,9 +23,9 @@ void ordinary_become(bool signals_blocked)
                 sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-bool ordinary_descriptors(const int *fd, size_t count)
+bool pre_exec_remap_fds(const int *fd, size_t count)
 {
-        int high[ORDINARY_DESCRIPTORS];
+        int high[PRE_EXEC_FDS_MAX];
 
         /* Duplicate the descriptors to high numbers first, so that dup2() cannot overwrite one that is still
          * needed. */

@@ -11,10 +11,10 @@
 
 /* Starts a new session, and resets the scheduling class, the nice value and the signal handlers. Also
  * unblocks all signals, unless `signals_blocked` is true. */
-void ordinary_become(bool signals_blocked);
+void pre_exec_reset_process(bool signals_blocked);
 /* Makes fd[i] descriptor i, and closes all other descriptors. Returns false if a descriptor is invalid or the
  * descriptor limit is reached. */
-bool ordinary_descriptors(const int *fd, size_t count);
+bool pre_exec_remap_fds(const int *fd, size_t count);
 
-#define ORDINARY_DESCRIPTORS 8   /* The maximum `count` for ordinary_descriptors(). */
-#define ORDINARY_NOT_RUN     127 /* The exit status if the program cannot be executed, as in shells. */
+#define PRE_EXEC_FDS_MAX 8   /* The maximum `count` for pre_exec_remap_fds(). */
+#define EXIT_EXEC_FAILED 127 /* The exit status if the program cannot be executed, as in shells. */

@@ -1,9 +1,9 @@
 /* Forks a program, collects its output, and kills its process group if the time limit expires. */
 #include "base/child/run.h"
 
-#include "base/text.h"
 #include "base/child/environment.h"
 #include "base/child/pre_exec.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -46,7 +46,7 @@ static bool set_up_child(const struct child_run *run, int output)
 }
 
 /* Executes the program. If that fails, writes the errno to `failure`. */
-static _Noreturn void execute(const struct child_run *run, int output, int failure)
+static _Noreturn void exec_command(const struct child_run *run, int output, int failure)
 {
         char *const *env = run->env ? run->env : CHILD_DEFAULT_ENVIRONMENT;
         sigset_t none;
@@ -63,7 +63,7 @@ static _Noreturn void execute(const struct child_run *run, int output, int failu
         }
         int error = errno;
         (void)!write(failure, &error, sizeof(error));
-        _exit(ORDINARY_NOT_RUN);
+        _exit(EXIT_EXEC_FAILED);
 }
 
 /* --- The parent --- */
@@ -99,7 +99,7 @@ static bool read_available(struct child_run *run, int fd)
 }
 
 /* Collects output until the program exits. Returns false if the program must be killed. */
-static bool wait_for(struct child_run *run, int pidfd, int output)
+static bool wait_for_exit(struct child_run *run, int pidfd, int output)
 {
         instant end = instant_add(instant_now(), run->limit);
 
@@ -124,7 +124,7 @@ static int collect(struct child_run *run, pid_t pid, int output)
 {
         int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
         int error = pidfd == -1 ? -errno : 0, status = -1;
-        bool ended = !error && wait_for(run, pidfd, output);
+        bool ended = !error && wait_for_exit(run, pidfd, output);
 
         /* The process group does not exist unless the child has called setsid(). */
         if (!ended && kill(-pid, SIGKILL) == -1)
@@ -156,7 +156,7 @@ int child_run(struct child_run *run)
         }
         pid_t pid = fork();
         if (pid == 0)
-                execute(run, output[1], failure[1]);
+                exec_command(run, output[1], failure[1]);
         error = pid == -1 ? -errno : 0;
         close(output[1]);
         close(failure[1]);

@@ -19,7 +19,7 @@
 #define DESCRIPTORS_MAX 65536
 
 /* Looks for the users `haven` and `nobody` in /etc/passwd, and prefers `haven` if both exist. */
-int sandbox_user(uid_t *ret_uid, gid_t *ret_gid)
+int sandbox_find_user(uid_t *ret_uid, gid_t *ret_gid)
 {
         FILE *passwd = fopen("/etc/passwd", "re");
         const struct passwd *entry;
@@ -49,7 +49,7 @@ static int drop_root(unsigned long left)
 {
         uid_t uid = 0;
         gid_t gid = 0;
-        int r = sandbox_user(&uid, &gid);
+        int r = sandbox_find_user(&uid, &gid);
 
         if (r != 0)
                 return r;
@@ -84,7 +84,7 @@ void sandbox_set_limits(void)
         setrlimit(RLIMIT_NOFILE, &files);
 }
 
-static int become_ordinary(unsigned long left)
+static int drop_privileges(unsigned long left)
 {
         struct sched_param ordinary = {.sched_priority = 0};
         int r;
@@ -101,12 +101,12 @@ static int become_ordinary(unsigned long left)
 
 int sandbox_enter_for_commands(void)
 {
-        return become_ordinary(CAP_NET_RAW);
+        return drop_privileges(CAP_NET_RAW);
 }
 
 int sandbox_enter(void)
 {
-        int r = become_ordinary(NO_CAPABILITY);
+        int r = drop_privileges(NO_CAPABILITY);
 
         if (r != 0)
                 return r;

@@ -20,4 +20,4 @@ void sandbox_set_limits(void);
 
 /* Finds the user and group to which sandbox_enter() will switch, so that root can give that user the files
  * that it needs. Returns 0 or a negative errno. */
-int sandbox_user(uid_t *ret_uid, gid_t *ret_gid);
+int sandbox_find_user(uid_t *ret_uid, gid_t *ret_gid);

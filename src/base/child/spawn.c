@@ -16,23 +16,23 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define STACK       ((size_t)256 * 1024) /* The thread's stack; only touched pages use memory. */
-#define CHILD_STACK ((size_t)32 * 1024)  /* The child's stack, which is part of STACK. */
+#define THREAD_STACK_SIZE ((size_t)256 * 1024) /* The thread's stack; only touched pages use memory. */
+#define CHILD_STACK_SIZE  ((size_t)32 * 1024)  /* The child's stack, which is part of THREAD_STACK_SIZE. */
 
-struct birth {
+struct async_spawn {
         /* The reference count. The event loop holds one reference, and the spawning thread holds another
          * until the child has called execve(). */
-        atomic_int users;
+        atomic_int references;
         atomic_int pid; /* The child's PID, or a negative errno. */
         atomic_int error;
-        int event;
-        int fd[ORDINARY_DESCRIPTORS];
+        int event_fd;
+        int fd[PRE_EXEC_FDS_MAX];
         size_t count;
         char **argv, **environment;
 };
 
 /* Copies a NULL-terminated array of strings into a single allocation. Returns NULL if memory runs out. */
-static char **copy_texts(char *const *text)
+static char **copy_string_array(char *const *text)
 {
         size_t count = 0, size = 0;
 
@@ -50,7 +50,7 @@ static char **copy_texts(char *const *text)
         return copy;
 }
 
-static void close_descriptors(struct birth *b)
+static void close_descriptors(struct async_spawn *b)
 {
         for (size_t i = 0; i < b->count; i++)
                 if (b->fd[i] != -1)
@@ -58,55 +58,55 @@ static void close_descriptors(struct birth *b)
         b->count = 0;
 }
 
-void birth_forget(struct birth *b)
+void child_spawn_unref(struct async_spawn *b)
 {
-        if (atomic_fetch_sub(&b->users, 1) > 1)
+        if (atomic_fetch_sub(&b->references, 1) > 1)
                 return;
         close_descriptors(b);
-        if (b->event != -1)
-                close(b->event);
+        if (b->event_fd != -1)
+                close(b->event_fd);
         free(b->argv);
         free(b->environment);
         free(b);
 }
 
-static void tell(struct birth *b, int pid)
+static void report_pid(struct async_spawn *b, int pid)
 {
         atomic_store(&b->pid, pid);
-        eventfd_write(b->event, 1);
+        eventfd_write(b->event_fd, 1);
 }
 
 /* Runs in the new process, which shares the parent's memory until execve(). */
-static int become(void *argument)
+static int exec_child(void *argument)
 {
-        struct birth *b = argument;
-        int fd[ORDINARY_DESCRIPTORS];
+        struct async_spawn *b = argument;
+        int fd[PRE_EXEC_FDS_MAX];
         size_t count = b->count;
 
-        /* Copy the descriptors first, because the event loop closes them and resets `count` after tell(). */
+        /* Copy the descriptors first, because the event loop closes them and resets `count` after report_pid(). */
         memcpy(fd, b->fd, sizeof(fd));
-        tell(b, getpid());
-        ordinary_become(false);
-        if (ordinary_descriptors(fd, count))
+        report_pid(b, getpid());
+        pre_exec_reset_process(false);
+        if (pre_exec_remap_fds(fd, count))
                 execve(b->argv[0], b->argv, b->environment);
         atomic_store(&b->error, errno);
-        _exit(ORDINARY_NOT_RUN);
+        _exit(EXIT_EXEC_FAILED);
 }
 
-static void *bear(void *argument)
+static void *run_spawn_thread(void *argument)
 {
-        struct birth *b = argument;
-        _Alignas(16) char stack[CHILD_STACK];
+        struct async_spawn *b = argument;
+        _Alignas(16) char stack[CHILD_STACK_SIZE];
 
         /* Like vfork(2), but with a separate stack. The call returns when the child has executed the program
          * or exited. */
-        if (clone(become, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | SIGCHLD, b) == -1)
-                tell(b, -errno);
-        birth_forget(b);
+        if (clone(exec_child, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | SIGCHLD, b) == -1)
+                report_pid(b, -errno);
+        child_spawn_unref(b);
         return NULL;
 }
 
-static int start_thread(struct birth *b)
+static int start_thread(struct async_spawn *b)
 {
         pthread_attr_t attributes;
         sigset_t all, before;
@@ -116,34 +116,34 @@ static int start_thread(struct birth *b)
         if (error)
                 return -error;
         pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-        pthread_attr_setstacksize(&attributes, STACK);
+        pthread_attr_setstacksize(&attributes, THREAD_STACK_SIZE);
         /* Block all signals for the new thread, and thus for the child. The parent's handlers must not run in
          * the child, and signals sent to the child must stay pending. */
         sigfillset(&all);
         pthread_sigmask(SIG_SETMASK, &all, &before);
-        atomic_store(&b->users, 2);
-        error = pthread_create(&thread, &attributes, bear, b);
+        atomic_store(&b->references, 2);
+        error = pthread_create(&thread, &attributes, run_spawn_thread, b);
         if (error)
-                atomic_store(&b->users, 1);
+                atomic_store(&b->references, 1);
         pthread_sigmask(SIG_SETMASK, &before, NULL);
         pthread_attr_destroy(&attributes);
         return -error;
 }
 
-int birth_begin(char *const *argv, char *const *environment, const int *fd, size_t count,
-                struct birth **ret_birth)
+int child_spawn_begin(char *const *argv, char *const *environment, const int *fd, size_t count,
+                      struct async_spawn **ret_birth)
 {
-        struct birth *b = calloc(1, sizeof(*b));
+        struct async_spawn *b = calloc(1, sizeof(*b));
         int error = 0;
 
-        assert(count <= ORDINARY_DESCRIPTORS);
+        assert(count <= PRE_EXEC_FDS_MAX);
         if (!b)
                 return -ENOMEM;
-        atomic_store(&b->users, 1);
-        b->argv = copy_texts(argv);
-        b->environment = copy_texts(environment);
-        b->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        if (b->event == -1)
+        atomic_store(&b->references, 1);
+        b->argv = copy_string_array(argv);
+        b->environment = copy_string_array(environment);
+        b->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        if (b->event_fd == -1)
                 error = -errno;
         for (; b->count < count && !error; b->count++) {
                 b->fd[b->count] = fcntl(fd[b->count], F_DUPFD_CLOEXEC, 0);
@@ -155,24 +155,24 @@ int birth_begin(char *const *argv, char *const *environment, const int *fd, size
         if (!error)
                 error = start_thread(b);
         if (error)
-                birth_forget(b);
+                child_spawn_unref(b);
         else
                 *ret_birth = b;
         return error;
 }
 
-int birth_event(const struct birth *b)
+int child_spawn_event_fd(const struct async_spawn *b)
 {
-        return b->event;
+        return b->event_fd;
 }
 
-int birth_pid(struct birth *b)
+int child_spawn_pid(struct async_spawn *b)
 {
         close_descriptors(b); /* The child has its own copies. */
         return atomic_load(&b->pid);
 }
 
-int birth_error(const struct birth *b)
+int child_spawn_error(const struct async_spawn *b)
 {
         return atomic_load(&b->error);
 }

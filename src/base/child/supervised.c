@@ -121,7 +121,7 @@ void supervised_stop(struct supervised *s, uint64_t grace_ms)
 {
         if (!s->child)
                 return;
-        child_forget(s->child, grace_ms);
+        child_abandon_and_kill(s->child, grace_ms);
         forget_process(s);
 }
 
@@ -148,7 +148,7 @@ static void on_restart_due(uv_timer_t *timer)
 
 span supervised_next_delay(const struct supervised *s)
 {
-        return span_min(span_max(span_times(s->delay, 2), s->setup.backoff.first), s->setup.backoff.max);
+        return span_min(span_max(span_multiply(s->delay, 2), s->setup.backoff.first), s->setup.backoff.max);
 }
 
 void supervised_set_delay(struct supervised *s, span delay)
@@ -207,7 +207,7 @@ void supervised_done(struct supervised *s)
         if (!s->setup.loop)
                 return;
         if (s->child)
-                child_release(s->child);
+                child_detach(s->child);
         forget_process(s);
         if (s->timer)
                 uv_close((uv_handle_t *)s->timer, loop_free_handle);

@@ -5,8 +5,8 @@
  * No function blocks or invokes a callback. A callback may call any of the functions. */
 #pragma once
 
-#include "base/instant.h"
 #include "base/child/child.h"
+#include "base/instant.h"
 
 /* The restart policy. The delay begins at `first`, and doubles after each failure until it reaches `max`. */
 struct supervised_backoff {

@@ -19,7 +19,7 @@ static int is_socket(int fd)
 
 /* Runs as a constructor before main(), so that no program can omit the check. The C library passes the
  * arguments of main() to constructors. */
-__attribute__((constructor)) static void tell_release(int argc, char **argv)
+__attribute__((constructor)) static void check_helper_version(int argc, char **argv)
 {
         const char *release = getenv("HAVEN_RELEASE"); /* Set in child.c. */
 

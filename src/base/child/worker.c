@@ -12,14 +12,14 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-struct beside {
-        struct beside_setup setup;
+struct worker_thread {
+        struct worker_setup setup;
         pthread_t thread;
-        int ask, answer;
+        int request_fd, done_fd;
         uv_poll_t *poll; /* Freed after libuv has closed the handle. */
-        bool busy, end;
-        void (*release)(void *user); /* Set once the owner has called beside_leave(). */
-        bool left;                   /* The thread is detached and must free this struct. */
+        bool busy, stopping;
+        void (*release)(void *user); /* Set once the owner has called worker_abandon(). */
+        bool detached;               /* The thread is detached and must free this struct. */
 };
 
 static void signal_eventfd(int fd)
@@ -29,102 +29,102 @@ static void signal_eventfd(int fd)
         assert(n == 0);
 }
 
-static void end(struct beside *b)
+static void destroy_worker(struct worker_thread *b)
 {
-        if (b->ask != -1)
-                close(b->ask);
-        if (b->answer != -1)
-                close(b->answer);
+        if (b->request_fd != -1)
+                close(b->request_fd);
+        if (b->done_fd != -1)
+                close(b->done_fd);
         free(b);
 }
 
-static void *work_when_asked(void *argument)
+static void *run_worker_thread(void *argument)
 {
-        struct beside *b = argument;
+        struct worker_thread *b = argument;
         struct sched_param scheduling = {.sched_priority = b->setup.priority};
         eventfd_t count;
 
         pthread_setschedparam(pthread_self(), b->setup.policy, &scheduling);
-        while (eventfd_read(b->ask, &count) == 0 && !b->end) {
+        while (eventfd_read(b->request_fd, &count) == 0 && !b->stopping) {
                 b->setup.work(b->setup.user);
-                signal_eventfd(b->answer);
+                signal_eventfd(b->done_fd);
         }
-        if (b->left)
-                end(b);
+        if (b->detached)
+                destroy_worker(b);
         return NULL;
 }
 
-static void on_answer(uv_poll_t *poll, int status, int events)
+static void on_work_done(uv_poll_t *poll, int status, int events)
 {
-        struct beside *b = poll->data;
+        struct worker_thread *b = poll->data;
         eventfd_t count;
 
-        if (eventfd_read(b->answer, &count) != 0)
+        if (eventfd_read(b->done_fd, &count) != 0)
                 return;
         b->busy = false;
         if (b->release)
-                beside_leave(b, b->release);
+                worker_abandon(b, b->release);
         else
                 b->setup.on_done(b->setup.user);
 }
 
 /* Creates the poll handle and starts the thread. Both eventfds must be open. */
-static int begin(struct beside *b)
+static int start_worker(struct worker_thread *b)
 {
         int error;
 
         b->poll = malloc(sizeof(*b->poll));
         if (!b->poll)
                 return -ENOMEM;
-        error = uv_poll_init(b->setup.loop, b->poll, b->answer);
+        error = uv_poll_init(b->setup.loop, b->poll, b->done_fd);
         if (error) {
                 free(b->poll);
                 return error;
         }
         b->poll->data = b;
-        error = -pthread_create(&b->thread, NULL, work_when_asked, b);
+        error = -pthread_create(&b->thread, NULL, run_worker_thread, b);
         if (error)
                 uv_close((uv_handle_t *)b->poll, loop_free_handle);
         else
-                uv_poll_start(b->poll, UV_READABLE, on_answer);
+                uv_poll_start(b->poll, UV_READABLE, on_work_done);
         return error;
 }
 
-int beside_new(const struct beside_setup *setup, struct beside **ret_beside)
+int worker_new(const struct worker_setup *setup, struct worker_thread **ret_beside)
 {
-        struct beside *b = calloc(1, sizeof(*b));
+        struct worker_thread *b = calloc(1, sizeof(*b));
         int error;
 
         if (!b)
                 return -ENOMEM;
         b->setup = *setup;
-        b->ask = eventfd(0, EFD_CLOEXEC);
-        b->answer = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        error = b->ask == -1 || b->answer == -1 ? -errno : begin(b);
+        b->request_fd = eventfd(0, EFD_CLOEXEC);
+        b->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        error = b->request_fd == -1 || b->done_fd == -1 ? -errno : start_worker(b);
         if (error) {
-                end(b);
+                destroy_worker(b);
                 return error;
         }
         *ret_beside = b;
         return 0;
 }
 
-bool beside_free(struct beside *b)
+bool worker_free(struct worker_thread *b)
 {
         bool idle;
 
         if (!b)
                 return true;
         idle = !b->busy;
-        b->end = true;
-        signal_eventfd(b->ask);
+        b->stopping = true;
+        signal_eventfd(b->request_fd);
         pthread_join(b->thread, NULL);
         uv_close((uv_handle_t *)b->poll, loop_free_handle);
-        end(b);
+        destroy_worker(b);
         return idle;
 }
 
-void beside_leave(struct beside *b, void (*release)(void *user))
+void worker_abandon(struct worker_thread *b, void (*release)(void *user))
 {
         void *user = b->setup.user;
 
@@ -133,19 +133,19 @@ void beside_leave(struct beside *b, void (*release)(void *user))
                 return;
         uv_close((uv_handle_t *)b->poll, loop_free_handle);
         pthread_detach(b->thread);
-        b->end = b->left = true;
-        signal_eventfd(b->ask); /* The thread can free `b` at any time after this call. */
+        b->stopping = b->detached = true;
+        signal_eventfd(b->request_fd); /* The thread can free `b` at any time after this call. */
         release(user);
 }
 
-bool beside_busy(const struct beside *b)
+bool worker_is_busy(const struct worker_thread *b)
 {
         return b->busy;
 }
 
-void beside_ask(struct beside *b)
+void worker_request_run(struct worker_thread *b)
 {
         assert(!b->busy);
         b->busy = true;
-        signal_eventfd(b->ask);
+        signal_eventfd(b->request_fd);
 }

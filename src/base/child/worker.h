@@ -7,16 +7,16 @@
  * priority, so it could preempt the pool thread on the same CPU. The loop would then busy-wait for a second,
  * until the kernel throttles it.
  *
- * The data that the work function uses belongs to the worker thread while beside_busy() is true, and to the
+ * The data that the work function uses belongs to the worker thread while worker_is_busy() is true, and to the
  * event loop otherwise. Call all functions of this module from the event loop. */
 #pragma once
 
 #include <stdbool.h>
 #include <uv.h>
 
-struct beside;
+struct worker_thread;
 
-struct beside_setup {
+struct worker_setup {
         uv_loop_t *loop;
         int policy, priority; /* For sched_setscheduler(2); applied if permitted. */
         void (*work)(void *user);
@@ -26,16 +26,16 @@ struct beside_setup {
 };
 
 /* Starts the worker thread. Returns 0 or a negative errno. */
-int beside_new(const struct beside_setup *setup, struct beside **ret_beside);
+int worker_new(const struct worker_setup *setup, struct worker_thread **ret_beside);
 /* Waits for the work in progress, terminates the thread and frees `b`, which may be NULL. The event loop must
  * run once more to release a handle. Returns false if a request was outstanding; that request might not have
  * been carried out. */
-bool beside_free(struct beside *b);
+bool worker_free(struct worker_thread *b);
 /* Abandons the worker without waiting, because the work in progress might hang. `on_done` is not called
  * again. As soon as the thread no longer uses the `user` pointer of the setup, `release` is called with that
  * pointer in the event loop. */
-void beside_leave(struct beside *b, void (*release)(void *user));
+void worker_abandon(struct worker_thread *b, void (*release)(void *user));
 
-bool beside_busy(const struct beside *b);
-/* Requests one run of the work function. Must not be called while beside_busy() is true. */
-void beside_ask(struct beside *b);
+bool worker_is_busy(const struct worker_thread *b);
+/* Requests one run of the work function. Must not be called while worker_is_busy() is true. */
+void worker_request_run(struct worker_thread *b);

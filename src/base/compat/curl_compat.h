@@ -23,7 +23,7 @@
 /* Makes `easy` trust the certificates in `pem`. They are passed in memory because an unprivileged process
  * might be unable to read their file. If this function fails, the certificates are not trusted. A process can
  * use only one set of certificates at a time. */
-static inline void curl_trust_certificates(CURL *easy, const struct curl_blob *pem)
+static inline void compat_curl_trust_certificates(CURL *easy, const struct curl_blob *pem)
 {
 #if CURL_AT_LEAST_VERSION(7, 77, 0)
         curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, pem);

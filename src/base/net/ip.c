@@ -19,7 +19,7 @@ int ip_parse(const char *text, struct ip *ret_ip)
 
 int ip_parse_prefix(const char *text, struct ip *ret_ip, uint8_t *ret_bits)
 {
-        char address[IP_TEXT];
+        char address[IP_TEXT_SIZE];
         const char *slash = strchr(text, '/');
         size_t n = slash ? (size_t)(slash - text) : strlen(text);
         struct ip ip;
@@ -60,7 +60,7 @@ static int parse_port(const char *text, uint16_t *ret_port)
 
 int ip_parse_endpoint(const char *text, struct ip *ret_ip, uint16_t *ret_port)
 {
-        char address[IP_TEXT + 2];
+        char address[IP_TEXT_SIZE + 2];
         const char *colon = strrchr(text, ':'), *bracket = strrchr(text, ']');
         uint16_t port = 0;
 
@@ -81,9 +81,9 @@ int ip_parse_endpoint(const char *text, struct ip *ret_ip, uint16_t *ret_port)
         return ip_parse(address[0] == '[' ? address + 1 : address, ret_ip);
 }
 
-const char *ip_format(const struct ip *ip, char text[static IP_TEXT])
+const char *ip_format(const struct ip *ip, char text[static IP_TEXT_SIZE])
 {
-        if (!inet_ntop(ip->family, ip->bytes, text, IP_TEXT))
+        if (!inet_ntop(ip->family, ip->bytes, text, IP_TEXT_SIZE))
                 return strcpy(text, "none");
         return text;
 }

@@ -13,7 +13,7 @@ struct ip {
         uint8_t bytes[16];  /* In network byte order; IPv4 uses the first four bytes. */
 };
 
-#define IP_TEXT INET6_ADDRSTRLEN
+#define IP_TEXT_SIZE INET6_ADDRSTRLEN
 
 /* Parses a numeric address. Host names are not resolved. Returns 0 or -EINVAL. */
 int ip_parse(const char *text, struct ip *ret_ip);
@@ -27,7 +27,7 @@ int ip_parse_prefix(const char *text, struct ip *ret_ip, uint8_t *ret_bits);
 int ip_parse_endpoint(const char *text, struct ip *ret_ip, uint16_t *ret_port);
 
 /* Formats the address, or "none" if it is not set. Returns `text`. */
-const char *ip_format(const struct ip *ip, char text[static IP_TEXT]);
+const char *ip_format(const struct ip *ip, char text[static IP_TEXT_SIZE]);
 
 /* Compares two addresses. The function is inline and uses constant sizes, because it is used to search lists
  * of a thousand addresses. */

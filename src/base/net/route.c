@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int wrong(char *why, size_t size, const char *text)
+static int set_parse_error(char *why, size_t size, const char *text)
 {
         snprintf(why, size, "%s", text);
         return -EINVAL;
@@ -28,19 +28,19 @@ static int parse_metric(const char *text, uint32_t *ret_metric)
 static int parse_network(const char *text, struct route *r, char *why, size_t size)
 {
         struct ip network;
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
         if (strcmp(text, "default") == 0)
                 return 0; /* A default route gets its address family from the gateway. */
-        if (ip_parse_prefix(text, &r->to, &r->bits) < 0)
-                return wrong(
+        if (ip_parse_prefix(text, &r->destination, &r->prefix_length) < 0)
+                return set_parse_error(
                         why, size,
                         "does not begin with a network (the destination of the route); write \"default\" or a "
                         "network such as 10.9.0.0/16");
-        network = ip_network(&r->to, r->bits);
-        if (!ip_equal(&network, &r->to)) {
+        network = ip_network(&r->destination, r->prefix_length);
+        if (!ip_equal(&network, &r->destination)) {
                 snprintf(why, size, "has host bits set in its network address; write %s/%u",
-                         ip_format(&network, ip), r->bits);
+                         ip_format(&network, ip), r->prefix_length);
                 return -EINVAL;
         }
         return 0;
@@ -48,7 +48,7 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
 
 /* Returns the error message for an unsupported keyword. The other keywords of `ip route` are either implied
  * by the virtual IP or have a setting of their own. */
-static const char *reason_not(const char *word)
+static const char *explain_unsupported_keyword(const char *word)
 {
         if (strcmp(word, "dev") == 0)
                 return "must not contain 'dev'; the route always uses the interface of the virtual IP";
@@ -60,62 +60,65 @@ static const char *reason_not(const char *word)
         return "is not a valid route; write NETWORK via GATEWAY, optionally followed by metric NUMBER";
 }
 
-static int parse_pair(const char *word, const char *value, struct route *r, char *why, size_t size)
+static int parse_keyword_value(const char *word, const char *value, struct route *r, char *why, size_t size)
 {
         if (strcmp(word, "via") == 0 && value) {
                 if (ip_parse(value, &r->via) < 0)
-                        return wrong(why, size, "has no valid gateway after 'via'; write an IP address");
+                        return set_parse_error(why, size,
+                                               "has no valid gateway after 'via'; write an IP address");
                 return 0;
         }
         if (strcmp(word, "metric") == 0 && value) {
                 if (parse_metric(value, &r->metric) < 0)
-                        return wrong(why, size,
-                                     "has a metric that is not a number; write, for example, metric 100");
+                        return set_parse_error(
+                                why, size,
+                                "has a metric that is not a number; write, for example, metric 100");
                 return 0;
         }
-        return wrong(why, size, reason_not(word));
+        return set_parse_error(why, size, explain_unsupported_keyword(word));
 }
 
 int route_parse(const char *text, struct route *ret_route, char *why, size_t size)
 {
-        char copy[ROUTE_TEXT], *rest = copy;
+        char copy[ROUTE_TEXT_SIZE], *rest = copy;
         struct route r = {0};
         const char *word[8] = {0};
         size_t count = 0;
 
         if (!text_copy(copy, sizeof(copy), text))
-                return wrong(why, size, "is too long");
+                return set_parse_error(why, size, "is too long");
         for (const char *w; (w = strsep(&rest, " \t"));)
-                if (w[0] != '\0' && count < COUNT(word) - 1)
+                if (w[0] != '\0' && count < ARRAY_SIZE(word) - 1)
                         word[count++] = w;
         if (count == 0)
-                return wrong(why, size, "is empty; write NETWORK via GATEWAY");
+                return set_parse_error(why, size, "is empty; write NETWORK via GATEWAY");
         if (parse_network(word[0], &r, why, size) < 0)
                 return -EINVAL;
         for (size_t i = 1; i < count; i += 2)
-                if (parse_pair(word[i], word[i + 1], &r, why, size) < 0)
+                if (parse_keyword_value(word[i], word[i + 1], &r, why, size) < 0)
                         return -EINVAL;
-        if (r.bits == 0 && r.via.family == 0)
-                return wrong(why, size, "has no gateway; write default via ADDRESS");
-        if (r.to.family == 0)
-                r.to.family = r.via.family;
-        if (r.via.family != 0 && r.via.family != r.to.family)
-                return wrong(why, size,
-                             "mixes IPv4 and IPv6; the network and the gateway must have the same "
-                             "address family");
+        if (r.prefix_length == 0 && r.via.family == 0)
+                return set_parse_error(why, size, "has no gateway; write default via ADDRESS");
+        if (r.destination.family == 0)
+                r.destination.family = r.via.family;
+        if (r.via.family != 0 && r.via.family != r.destination.family)
+                return set_parse_error(why, size,
+                                       "mixes IPv4 and IPv6; the network and the gateway must have the same "
+                                       "address family");
         *ret_route = r;
         return 0;
 }
 
-const char *route_format(const struct route *r, char text[static ROUTE_TEXT])
+const char *route_format(const struct route *r, char text[static ROUTE_TEXT_SIZE])
 {
-        char to[IP_TEXT], via[IP_TEXT];
-        int n = r->bits == 0 ? snprintf(text, ROUTE_TEXT, "default")
-                             : snprintf(text, ROUTE_TEXT, "%s/%u", ip_format(&r->to, to), r->bits);
+        char to[IP_TEXT_SIZE], via[IP_TEXT_SIZE];
+        int n = r->prefix_length == 0 ? snprintf(text, ROUTE_TEXT_SIZE, "default")
+                                      : snprintf(text, ROUTE_TEXT_SIZE, "%s/%u",
+                                                 ip_format(&r->destination, to), r->prefix_length);
 
         if (r->via.family)
-                n += snprintf(text + n, ROUTE_TEXT - (size_t)n, " via %s", ip_format(&r->via, via));
+                n += snprintf(text + n, ROUTE_TEXT_SIZE - (size_t)n, " via %s", ip_format(&r->via, via));
         if (r->metric)
-                snprintf(text + n, ROUTE_TEXT - (size_t)n, " metric %u", r->metric);
+                snprintf(text + n, ROUTE_TEXT_SIZE - (size_t)n, " metric %u", r->metric);
         return text;
 }

@@ -38,7 +38,7 @@ static bool is_vrf_kind(const struct rtattr *info, unsigned type)
                memcmp(RTA_DATA(kind), "vrf", sizeof("vrf")) == 0;
 }
 
-static unsigned vrf_in_reply(const struct nlmsghdr *reply, unsigned ifindex)
+static unsigned parse_vrf_from_reply(const struct nlmsghdr *reply, unsigned ifindex)
 {
         const struct rtattr *first = IFLA_RTA(NLMSG_DATA(reply));
         const struct rtattr *info = find_attribute(first, IFLA_PAYLOAD(reply), IFLA_LINKINFO);
@@ -75,12 +75,12 @@ static unsigned vrf_of_interface(const char *name)
         if (n < (ssize_t)sizeof(request) || reply.head.nlmsg_len < sizeof(request) ||
             reply.head.nlmsg_len > (size_t)n || reply.head.nlmsg_type != RTM_NEWLINK)
                 return 0;
-        return vrf_in_reply(&reply.head, (unsigned)request.link.ifi_index);
+        return parse_vrf_from_reply(&reply.head, (unsigned)request.link.ifi_index);
 }
 
 /* Returns the length of the prefix that the local address `a` shares with `ip`, or -1 if it does not
  * match. */
-static int match(const struct ifaddrs *a, const struct ip *ip, bool by_subnet)
+static int matching_prefix_length(const struct ifaddrs *a, const struct ip *ip, bool by_subnet)
 {
         struct ip here, mask;
 
@@ -93,7 +93,7 @@ static int match(const struct ifaddrs *a, const struct ip *ip, bool by_subnet)
 }
 
 /* Returns the VRF of the best matching interface, or NOT_FOUND. The default VRF wins a tie. */
-static long search(const struct ip *ip, bool by_subnet)
+static long find_vrf(const struct ip *ip, bool by_subnet)
 {
         const char *asked = "";
         struct ifaddrs *all;
@@ -104,7 +104,7 @@ static long search(const struct ip *ip, bool by_subnet)
         if (!may_have_vrfs() || getifaddrs(&all) == -1)
                 return NOT_FOUND;
         for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
-                int bits = match(a, ip, by_subnet);
+                int bits = matching_prefix_length(a, ip, by_subnet);
                 if (bits < best)
                         continue;
                 if (strcmp(a->ifa_name, asked) != 0)
@@ -117,7 +117,7 @@ static long search(const struct ip *ip, bool by_subnet)
         return found;
 }
 
-static long lookup(const struct ip *ip, bool by_subnet)
+static long find_vrf_cached(const struct ip *ip, bool by_subnet)
 {
         static _Thread_local struct result {
                 struct ip ip;
@@ -128,31 +128,31 @@ static long lookup(const struct ip *ip, bool by_subnet)
         struct result *oldest = cache;
         instant now = instant_now();
 
-        for (struct result *r = cache; r < cache + COUNT(cache); r++) {
+        for (struct result *r = cache; r < cache + ARRAY_SIZE(cache); r++) {
                 if (r->by_subnet == by_subnet && ip_equal(&r->ip, ip) && instant_before(now, r->until))
                         return r->vrf;
                 if (instant_before(r->until, oldest->until))
                         oldest = r;
         }
-        *oldest = (struct result){*ip, by_subnet, search(ip, by_subnet), instant_add(now, CACHE_MAX_AGE)};
+        *oldest = (struct result){*ip, by_subnet, find_vrf(ip, by_subnet), instant_add(now, CACHE_MAX_AGE)};
         return oldest->vrf;
 }
 
-unsigned vrf_of(const struct ip *own)
+unsigned vrf_for_local_address(const struct ip *own)
 {
-        long vrf = own && own->family ? lookup(own, false) : NOT_FOUND;
+        long vrf = own && own->family ? find_vrf_cached(own, false) : NOT_FOUND;
 
         return vrf == NOT_FOUND ? 0 : (unsigned)vrf;
 }
 
-unsigned vrf_toward(const struct ip *to, const struct ip *own)
+unsigned vrf_for_destination(const struct ip *to, const struct ip *own)
 {
-        long vrf = lookup(to, true);
+        long vrf = find_vrf_cached(to, true);
 
-        return vrf == NOT_FOUND ? vrf_of(own) : (unsigned)vrf;
+        return vrf == NOT_FOUND ? vrf_for_local_address(own) : (unsigned)vrf;
 }
 
-int vrf_watch(void)
+int vrf_open_link_monitor(void)
 {
         const struct sockaddr_nl links = {.nl_family = AF_NETLINK, .nl_groups = RTMGRP_LINK};
         int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
@@ -169,11 +169,11 @@ bool vrf_wait_readable(int fd, int watch, const struct ip *own, unsigned vrf)
         struct pollfd p[] = {{.fd = fd, .events = POLLIN}, {.fd = watch, .events = POLLIN}};
 
         for (;;) {
-                if (poll(p, COUNT(p), -1) == -1 || !p[1].revents)
+                if (poll(p, ARRAY_SIZE(p), -1) == -1 || !p[1].revents)
                         return true;
                 while (recv(watch, NULL, 0, 0) != -1 || errno == ENOBUFS)
                         ;
-                long now = search(own, false); /* A cached result might be older than the change. */
+                long now = find_vrf(own, false); /* A cached result might be older than the change. */
                 if (now != NOT_FOUND && now != (long)vrf)
                         return false;
         }

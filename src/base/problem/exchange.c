@@ -6,36 +6,36 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PIECE_MAX 512
+#define FRAGMENT_SIZE_MAX 512
 /* An unacknowledged piece is repeated only in every fourth heartbeat. If the network drops large packets, the
  * smaller heartbeats in between thus still arrive. */
-#define REPEAT_EVERY  4
-#define CONFIRM_EVERY span_s(5)
+#define RETRANSMIT_HEARTBEATS 4
+#define CONFIRM_INTERVAL      span_s(5)
 /* How often this node announces its report to a peer from which nothing has arrived yet, for example because
  * it runs an earlier release. */
-#define ANNOUNCE_EVERY span_s(1)
+#define ANNOUNCE_INTERVAL span_s(1)
 /* Minimum interval between reports that differ only in causes and remedies. */
-#define TEXTS_EVERY    span_s(5)
-#define DELIVERY_LIMIT span_s(10) /* a slow peer delays the next report at most this long */
+#define TEXT_UPDATE_INTERVAL span_s(5)
+#define DELIVERY_TIMEOUT     span_s(10) /* a slow peer delays the next report at most this long */
 
-enum { FLAG_WANTS_ACK = 1 };
+enum { FLAG_ACK_REQUESTED = 1 };
 
 /* A position in a report: which version of the report, and how many bytes from its start. The upper 32 bits
  * of `version` are the sender's random instance number, and the lower 32 bits count its reports. */
-struct position {
+struct report_position {
         uint64_t version;
         uint32_t bytes;
 };
 
 struct peer {
-        bool heard, ack_due;
-        struct position acked; /* how much of this node's report the peer has acknowledged */
-        struct position sent;  /* start of the last piece that was sent */
-        unsigned skipped;      /* heartbeats since that piece was sent */
+        bool has_responded, ack_due;
+        struct report_position acked; /* how much of this node's report the peer has acknowledged */
+        struct report_position sent;  /* start of the last piece that was sent */
+        unsigned skipped;             /* heartbeats since that piece was sent */
         instant written_at;
 
-        struct position received; /* how much of the peer's report has arrived */
-        uint8_t *incoming;        /* NULL once the report is complete */
+        struct report_position received; /* how much of the peer's report has arrived */
+        uint8_t *incoming;               /* NULL once the report is complete */
         uint32_t incoming_size;
         bool has_report;
         uint64_t report_version;
@@ -62,7 +62,7 @@ struct problem_exchange *problem_exchange_new(uint32_t instance)
         return x;
 }
 
-void problem_exchange_forget(struct problem_exchange *x, int peer)
+void problem_exchange_reset_peer(struct problem_exchange *x, int peer)
 {
         assert(peer >= 0 && peer < PROBLEM_PEERS_MAX);
         struct peer *p = &x->peer[peer];
@@ -77,7 +77,7 @@ void problem_exchange_free(struct problem_exchange *x)
         if (!x)
                 return;
         for (int i = 0; i < PROBLEM_PEERS_MAX; i++)
-                problem_exchange_forget(x, i);
+                problem_exchange_reset_peer(x, i);
         problem_list_free(&x->report);
         free(x->bytes);
         free(x);
@@ -91,16 +91,17 @@ static bool is_delivered(const struct problem_exchange *x, const struct peer *p)
 static bool is_being_delivered(const struct problem_exchange *x, instant now)
 {
         for (int i = 0; i < PROBLEM_PEERS_MAX; i++)
-                if (x->peer[i].heard && !is_delivered(x, &x->peer[i]))
-                        return instant_before(now, instant_add(x->published_at, DELIVERY_LIMIT));
+                if (x->peer[i].has_responded && !is_delivered(x, &x->peer[i]))
+                        return instant_before(now, instant_add(x->published_at, DELIVERY_TIMEOUT));
         return false;
 }
 
-enum difference { SAME, TEXTS_DIFFER, PROBLEMS_DIFFER };
+enum report_difference { REPORTS_EQUAL, TEXTS_DIFFER, PROBLEMS_DIFFER };
 
-static enum difference difference_of(const struct problem_list *before, const struct problem_list *after)
+static enum report_difference compare_reports(const struct problem_list *before,
+                                              const struct problem_list *after)
 {
-        enum difference result = SAME;
+        enum report_difference result = REPORTS_EQUAL;
 
         if (before->count != after->count)
                 return PROBLEMS_DIFFER;
@@ -120,11 +121,11 @@ static bool must_publish(const struct problem_exchange *x, const struct problem_
 {
         if (!x->published)
                 return true;
-        enum difference difference = difference_of(&x->report, report);
-        if (difference == SAME || is_being_delivered(x, now))
+        enum report_difference difference = compare_reports(&x->report, report);
+        if (difference == REPORTS_EQUAL || is_being_delivered(x, now))
                 return false;
         return difference == PROBLEMS_DIFFER ||
-               instant_reached(now, instant_add(x->published_at, TEXTS_EVERY));
+               instant_reached(now, instant_add(x->published_at, TEXT_UPDATE_INTERVAL));
 }
 
 int problem_exchange_publish(struct problem_exchange *x, const struct problem_list *report, instant now)
@@ -158,36 +159,38 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
 
 /* Returns whether this heartbeat carries the piece that begins at `offset`, and records the transmission if
  * so. */
-static bool takes_piece(const struct problem_exchange *x, struct peer *p, uint32_t offset)
+static bool schedule_fragment(const struct problem_exchange *x, struct peer *p, uint32_t offset)
 {
-        if (!p->heard || is_delivered(x, p))
+        if (!p->has_responded || is_delivered(x, p))
                 return false;
-        if (p->sent.version == x->version && p->sent.bytes == offset && ++p->skipped < REPEAT_EVERY)
+        if (p->sent.version == x->version && p->sent.bytes == offset && ++p->skipped < RETRANSMIT_HEARTBEATS)
                 return false;
-        p->sent = (struct position){x->version, offset};
+        p->sent = (struct report_position){x->version, offset};
         p->skipped = 0;
         return true;
 }
 
-bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct writer *w)
+bool problem_exchange_write(struct problem_exchange *x, int peer, instant now, struct state_writer *w)
 {
         struct peer *p = &x->peer[peer];
         uint32_t offset = p->acked.version == x->version && p->acked.bytes < x->size ? p->acked.bytes : 0;
 
         if (!x->published)
                 return false;
-        bool piece = takes_piece(x, p, offset);
+        bool piece = schedule_fragment(x, p, offset);
         if (!piece && !p->ack_due &&
-            instant_before(now, instant_add(p->written_at, p->heard ? CONFIRM_EVERY : ANNOUNCE_EVERY)))
+            instant_before(
+                    now, instant_add(p->written_at, p->has_responded ? CONFIRM_INTERVAL : ANNOUNCE_INTERVAL)))
                 return false;
-        put_u8(w, piece || !p->heard ? FLAG_WANTS_ACK : 0);
-        put_u64(w, x->version);
-        put_u32(w, (uint32_t)x->size);
-        put_u64(w, p->received.version);
-        put_u32(w, p->received.bytes);
-        put_u32(w, offset);
+        writer_put_u8(w, piece || !p->has_responded ? FLAG_ACK_REQUESTED : 0);
+        writer_put_u64(w, x->version);
+        writer_put_u32(w, (uint32_t)x->size);
+        writer_put_u64(w, p->received.version);
+        writer_put_u32(w, p->received.bytes);
+        writer_put_u32(w, offset);
         if (piece)
-                put_bytes(w, x->bytes + offset, x->size - offset < PIECE_MAX ? x->size - offset : PIECE_MAX);
+                writer_put_bytes(w, x->bytes + offset,
+                                 x->size - offset < FRAGMENT_SIZE_MAX ? x->size - offset : FRAGMENT_SIZE_MAX);
         p->ack_due = false;
         p->written_at = now;
         return true;
@@ -203,20 +206,20 @@ static bool begin_report(struct peer *p, uint64_t version, uint32_t size)
         p->incoming = incoming;
         p->incoming_size = size;
         p->has_report &= version >> 32 == p->report_version >> 32;
-        p->received = (struct position){version, 0};
+        p->received = (struct report_position){version, 0};
         p->ack_due = true;
         return true;
 }
 
 /* Returns whether the piece has completed the report. */
-static bool take_piece(struct peer *p, uint32_t offset, struct reader *r)
+static bool receive_fragment(struct peer *p, uint32_t offset, struct reader *r)
 {
-        size_t n = reader_left(r);
+        size_t n = reader_remaining(r);
 
         if (!p->incoming || offset != p->received.bytes || n > p->incoming_size - offset)
                 return false;
         if (n > 0)
-                memcpy(p->incoming + offset, get_bytes(r, n), n);
+                memcpy(p->incoming + offset, reader_get_bytes(r, n), n);
         p->received.bytes += (uint32_t)n;
         if (p->received.bytes < p->incoming_size)
                 return false;
@@ -230,29 +233,29 @@ static bool take_piece(struct peer *p, uint32_t offset, struct reader *r)
 bool problem_exchange_read(struct problem_exchange *x, int peer, instant now, struct reader *r)
 {
         struct peer *p = &x->peer[peer];
-        uint8_t flags = get_u8(r);
-        uint64_t version = get_u64(r);
-        uint32_t size = get_u32(r);
-        struct position acked = {.version = get_u64(r)};
+        uint8_t flags = reader_get_u8(r);
+        uint64_t version = reader_get_u64(r);
+        uint32_t size = reader_get_u32(r);
+        struct report_position acked = {.version = reader_get_u64(r)};
 
-        acked.bytes = get_u32(r);
-        uint32_t offset = get_u32(r);
+        acked.bytes = reader_get_u32(r);
+        uint32_t offset = reader_get_u32(r);
         bool outdated = version >> 32 == p->received.version >> 32 && version < p->received.version;
         if (r->failed || outdated || version == 0 || size > PROBLEM_REPORT_BYTES)
                 return false;
         if (version != p->received.version && !begin_report(p, version, size))
                 return false;
-        p->heard = true;
+        p->has_responded = true;
         p->acked = acked;
-        p->ack_due |= flags & FLAG_WANTS_ACK;
-        bool completed = take_piece(p, offset, r);
+        p->ack_due |= flags & FLAG_ACK_REQUESTED;
+        bool completed = receive_fragment(p, offset, r);
         if (p->has_report && p->report_version == version)
                 p->confirmed_at = now;
         return completed;
 }
 
-const struct problem_list *problem_exchange_report(const struct problem_exchange *x, int peer, instant now,
-                                                   span max_age)
+const struct problem_list *problem_exchange_peer_report(const struct problem_exchange *x, int peer,
+                                                        instant now, span max_age)
 {
         const struct peer *p = &x->peer[peer];
 

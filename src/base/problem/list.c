@@ -16,7 +16,7 @@ void problem_list_free(struct problem_list *list)
         *list = (struct problem_list){0};
 }
 
-static int insert(struct problem_list *list, size_t at, const struct problem *p)
+static int insert_at(struct problem_list *list, size_t at, const struct problem *p)
 {
         if (list->count == list->capacity) {
                 size_t capacity = list->capacity ? 2 * list->capacity : 4;
@@ -34,7 +34,7 @@ static int insert(struct problem_list *list, size_t at, const struct problem *p)
 
 int problem_list_append(struct problem_list *list, const struct problem *p)
 {
-        return insert(list, list->count, p);
+        return insert_at(list, list->count, p);
 }
 
 struct problem *problem_list_find(const struct problem_list *list, const struct problem *p)
@@ -60,7 +60,7 @@ static size_t lower_bound(const struct problem_list *list, const struct problem 
         return low;
 }
 
-static void combine(struct problem *known, const struct problem *other, const char *reporter)
+static void merge_problem(struct problem *known, const struct problem *other, const char *reporter)
 {
         struct problem before = *known;
 
@@ -79,14 +79,14 @@ int problem_list_merge(struct problem_list *cluster, const struct problem_list *
                 const struct problem *p = &report->item[i];
                 size_t at = lower_bound(cluster, p);
                 if (at < cluster->count && problem_compare(&cluster->item[at], p) == 0)
-                        combine(&cluster->item[at], p, reporter);
-                else if (insert(cluster, at, p) < 0)
+                        merge_problem(&cluster->item[at], p, reporter);
+                else if (insert_at(cluster, at, p) < 0)
                         return -ENOMEM;
         }
         return 0;
 }
 
-static int compare_rank(const void *left, const void *right)
+static int compare_by_priority(const void *left, const void *right)
 {
         const struct problem *a = left, *b = right;
 
@@ -99,34 +99,35 @@ static int compare_rank(const void *left, const void *right)
         return problem_compare(a, b);
 }
 
-void problem_list_rank(struct problem_list *list)
+void problem_list_sort_by_priority(struct problem_list *list)
 {
         if (list->count > 1)
-                qsort(list->item, list->count, sizeof(*list->item), compare_rank);
+                qsort(list->item, list->count, sizeof(*list->item), compare_by_priority);
 }
 
 int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n)
 {
         size_t size = list->count * (sizeof(struct problem) + 2) + 1;
         uint8_t *bytes = malloc(size);
-        struct writer w;
+        struct state_writer w;
 
         if (!bytes)
                 return -ENOMEM;
         writer_init(&w, bytes, size);
         for (size_t i = 0; i < list->count; i++) {
                 const struct problem *p = &list->item[i];
-                uint8_t *part = part_begin(&w);
-                put_u8(&w, (uint8_t)p->severity);
-                put_u8(&w, (p->confirmed ? FLAG_CONFIRMED : 0) | (p->disqualifies ? FLAG_DISQUALIFIES : 0));
-                put_u64(&w, (uint64_t)p->since_us);
-                put_text(&w, p->code);
-                put_text(&w, p->group);
-                put_text(&w, p->object);
-                put_text(&w, p->node);
-                put_text(&w, p->cause);
-                put_text(&w, p->remedy);
-                part_end(&w, part);
+                uint8_t *part = writer_begin_part(&w);
+                writer_put_u8(&w, (uint8_t)p->severity);
+                writer_put_u8(&w, (p->confirmed ? FLAG_CONFIRMED : 0) |
+                                          (p->disqualifies ? FLAG_DISQUALIFIES : 0));
+                writer_put_u64(&w, (uint64_t)p->since_us);
+                writer_put_text(&w, p->code);
+                writer_put_text(&w, p->group);
+                writer_put_text(&w, p->object);
+                writer_put_text(&w, p->node);
+                writer_put_text(&w, p->cause);
+                writer_put_text(&w, p->remedy);
+                writer_end_part(&w, part);
         }
         assert(!w.failed);
         *ret_bytes = bytes;
@@ -137,18 +138,18 @@ int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, si
 /* Decodes one problem. Any bytes after the known members come from a later release, and are ignored. */
 static bool decode_problem(struct reader *r, struct problem *p)
 {
-        uint8_t severity = get_u8(r), flags = get_u8(r);
+        uint8_t severity = reader_get_u8(r), flags = reader_get_u8(r);
 
         *p = (struct problem){.severity = severity < SEVERITY_SERVICE_DOWN ? severity : SEVERITY_SERVICE_DOWN,
                               .confirmed = flags & FLAG_CONFIRMED,
                               .disqualifies = flags & FLAG_DISQUALIFIES,
-                              .since_us = (int64_t)(get_u64(r) & INT64_MAX)};
-        get_text(r, p->code, sizeof(p->code));
-        get_text(r, p->group, sizeof(p->group));
-        get_text(r, p->object, sizeof(p->object));
-        get_text(r, p->node, sizeof(p->node));
-        get_text(r, p->cause, sizeof(p->cause));
-        get_text(r, p->remedy, sizeof(p->remedy));
+                              .since_us = (int64_t)(reader_get_u64(r) & INT64_MAX)};
+        reader_get_text(r, p->code, sizeof(p->code));
+        reader_get_text(r, p->group, sizeof(p->group));
+        reader_get_text(r, p->object, sizeof(p->object));
+        reader_get_text(r, p->node, sizeof(p->node));
+        reader_get_text(r, p->cause, sizeof(p->cause));
+        reader_get_text(r, p->remedy, sizeof(p->remedy));
         return !r->failed;
 }
 
@@ -160,8 +161,8 @@ int problem_list_decode(struct problem_list *list, const uint8_t *bytes, size_t 
 
         list->count = 0;
         reader_init(&r, bytes, n);
-        while (!error && reader_left(&r) > 0) {
-                get_part(&r, &part);
+        while (!error && reader_remaining(&r) > 0) {
+                reader_get_part(&r, &part);
                 bool valid = !r.failed && list->count < PROBLEM_REPORT_MAX && decode_problem(&part, &p);
                 error = valid ? problem_list_append(list, &p) : -EBADMSG;
         }

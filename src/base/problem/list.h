@@ -30,7 +30,7 @@ struct problem *problem_list_find(const struct problem_list *list, const struct 
 int problem_list_merge(struct problem_list *cluster, const struct problem_list *report, const char *reporter);
 /* Sorts the list for display: confirmed problems first, then by severity, then the oldest first. This
  * destroys the order that problem_list_merge() needs, so it must be called after the last merge. */
-void problem_list_rank(struct problem_list *list);
+void problem_list_sort_by_priority(struct problem_list *list);
 
 /* Encodes a report as docs/protocol.md describes. The caller frees *ret_bytes. Returns 0 or -ENOMEM. */
 int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n);

@@ -15,9 +15,9 @@ const char *problem_severity_name(enum problem_severity severity)
         return severity_names[severity];
 }
 
-enum problem_severity problem_severity_of(const char *name)
+enum problem_severity problem_parse_severity(const char *name)
 {
-        for (size_t i = 0; i < COUNT(severity_names); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(severity_names); i++)
                 if (strcmp(name, severity_names[i]) == 0)
                         return (enum problem_severity)i;
         return SEVERITY_SERVICE_DOWN;
@@ -41,12 +41,12 @@ void problem_set_remedy(struct problem *p, const char *format, ...)
         va_start(args, format);
         vsnprintf(p->remedy, sizeof(p->remedy), format, args);
         va_end(args);
-        text_cut(p->remedy);
-        text_clean(p->remedy);
+        text_trim_partial_utf8(p->remedy);
+        text_sanitize(p->remedy);
 }
 
 /* Returns whether the object is "TYPE NAME". */
-static bool object_is(const struct problem *p, const char *type, const char *name)
+static bool object_matches(const struct problem *p, const char *type, const char *name)
 {
         size_t n = strlen(type);
 
@@ -54,26 +54,26 @@ static bool object_is(const struct problem *p, const char *type, const char *nam
                strcmp(p->object + n + 1, name) == 0;
 }
 
-const char *problem_place(const struct problem *p, char text[static PROBLEM_PLACE_SIZE])
+const char *problem_format_subject(const struct problem *p, char text[static PROBLEM_SUBJECT_SIZE])
 {
-        const char *group = object_is(p, "group", p->group) ? "" : p->group;
-        const char *node = object_is(p, "node", p->node) ? "" : p->node;
+        const char *group = object_matches(p, "group", p->group) ? "" : p->group;
+        const char *node = object_matches(p, "node", p->node) ? "" : p->node;
 
         /* The node of an arbiter problem is the node that observes it, so say "as seen by" and not "on". */
         if (strncmp(p->object, "arbiter ", strlen("arbiter ")) == 0) {
-                text_format(text, PROBLEM_PLACE_SIZE, "%s arbiter%s%s", p->object + strlen("arbiter "),
+                text_format(text, PROBLEM_SUBJECT_SIZE, "%s arbiter%s%s", p->object + strlen("arbiter "),
                             node[0] ? " as seen by " : "", node);
                 return text;
         }
         /* The node of a failed fence device is the one to be fenced, not the one that has the fault. */
         if (node[0] && strncmp(p->object, "fence ", strlen("fence ")) == 0 &&
             strncmp(p->code, "fence-", strlen("fence-")) == 0) {
-                text_format(text, PROBLEM_PLACE_SIZE, "%s (used to fence %s)", p->object, node);
+                text_format(text, PROBLEM_SUBJECT_SIZE, "%s (used to fence %s)", p->object, node);
                 return text;
         }
         const char *link =
                 strncmp(p->object, "ping-target ", strlen("ping-target ")) == 0 ? " as seen by " : " on ";
-        text_format(text, PROBLEM_PLACE_SIZE, "%s%s%s%s%s", p->object, group[0] ? " of group " : "", group,
+        text_format(text, PROBLEM_SUBJECT_SIZE, "%s%s%s%s%s", p->object, group[0] ? " of group " : "", group,
                     node[0] ? link : "", node);
         return text;
 }

@@ -59,7 +59,7 @@ struct problem_sink {
         const char *node;
         instant now;
         int64_t wall_us;
-        uint32_t recheck; /* changes when all readiness checks must be repeated immediately */
+        uint32_t recheck_generation; /* changes when all readiness checks must be repeated immediately */
 };
 
 /* Reports a condition that currently holds; `format` gives the cause. If a problem is raised twice in one
@@ -72,12 +72,12 @@ void problem_set_remedy(struct problem *p, const char *format, ...) __attribute_
 
 /* Orders problems by identity; 0 means that both are the same problem. */
 int problem_compare(const struct problem *a, const struct problem *b);
-/* Buffer size for problem_place(). */
-#define PROBLEM_PLACE_SIZE (PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 16)
+/* Buffer size for problem_format_subject(). */
+#define PROBLEM_SUBJECT_SIZE (PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 16)
 /* Describes the object together with its group and node, unless the object already names them, for example
  * "service nginx of group web on beta". Returns `text`. */
-const char *problem_place(const struct problem *p, char text[static PROBLEM_PLACE_SIZE]);
+const char *problem_format_subject(const struct problem *p, char text[static PROBLEM_SUBJECT_SIZE]);
 /* Returns "warning", "redundancy-lost" or "service-down". */
 const char *problem_severity_name(enum problem_severity severity);
 /* Parses the name of a severity. A name that this release does not know counts as the highest severity. */
-enum problem_severity problem_severity_of(const char *name);
+enum problem_severity problem_parse_severity(const char *name);

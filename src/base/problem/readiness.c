@@ -18,68 +18,69 @@ static const struct problem_type readiness_unknown = {
         .remedy = "look for a hung disk, device or program on that node",
 };
 
-static span pause_of(const struct readiness *c)
+static span next_probe_delay(const struct readiness_check *c)
 {
         if (c->failures == 0)
                 return c->interval;
         if (c->failures < FAILURES_TO_CONFIRM)
                 return CONFIRM_AFTER;
-        return c->retry.us ? c->retry : DEFAULT_RETRY;
+        return c->retry_interval.us ? c->retry_interval : DEFAULT_RETRY;
 }
 
-bool readiness_due(struct readiness *c, const struct problem_sink *to)
+bool readiness_begin_if_due(struct readiness_check *c, const struct problem_sink *to)
 {
-        if (c->running || (c->has_result && c->recheck == to->recheck &&
-                           !instant_reached(to->now, instant_add(c->answered, pause_of(c)))))
+        if (c->running || (c->has_result && c->recheck_generation == to->recheck_generation &&
+                           !instant_reached(to->now, instant_add(c->result_at, next_probe_delay(c)))))
                 return false;
         c->running = true;
         c->started = to->now;
-        c->recheck = to->recheck;
+        c->recheck_generation = to->recheck_generation;
         return true;
 }
 
-static void record(struct readiness *c, instant now, unsigned failures)
+static void record_result(struct readiness_check *c, instant now, unsigned failures)
 {
         c->running = false;
         c->has_result = true;
-        c->answered = now;
+        c->result_at = now;
         c->failures = failures;
 }
 
-void readiness_passed(struct readiness *c, instant now)
+void readiness_record_success(struct readiness_check *c, instant now)
 {
-        record(c, now, 0);
+        record_result(c, now, 0);
 }
 
-void readiness_failed(struct readiness *c, instant now, const struct problem_type *type, const char *format,
-                      ...)
+void readiness_record_failure(struct readiness_check *c, instant now, const struct problem_type *type,
+                              const char *format, ...)
 {
-        bool slow = c->running && c->conclusive.us &&
-                    instant_reached(now, instant_add(c->started, c->conclusive));
+        bool slow = c->running && c->conclusive_after.us &&
+                    instant_reached(now, instant_add(c->started, c->conclusive_after));
         va_list args;
 
-        record(c, now, slow || c->failures >= FAILURES_TO_CONFIRM ? FAILURES_TO_CONFIRM : c->failures + 1);
+        record_result(c, now,
+                      slow || c->failures >= FAILURES_TO_CONFIRM ? FAILURES_TO_CONFIRM : c->failures + 1);
         c->type = type;
         va_start(args, format);
         vsnprintf(c->cause, sizeof(c->cause), format, args);
         va_end(args);
-        text_cut(c->cause);
+        text_trim_partial_utf8(c->cause);
 }
 
-void readiness_reset(struct readiness *c)
+void readiness_reset(struct readiness_check *c)
 {
-        *c = (struct readiness){.what = c->what,
-                                .interval = c->interval,
-                                .retry = c->retry,
-                                .conclusive = c->conclusive,
-                                .usual = c->usual};
+        *c = (struct readiness_check){.subject = c->subject,
+                                      .interval = c->interval,
+                                      .retry_interval = c->retry_interval,
+                                      .conclusive_after = c->conclusive_after,
+                                      .expected_duration = c->expected_duration};
 }
 
-struct problem *readiness_report(const struct readiness *c, const struct problem_sink *to)
+struct problem *readiness_report(const struct readiness_check *c, const struct problem_sink *to)
 {
         /* If the caller skips a probe that is due, the result ages as if the probe were hanging. */
-        instant expected = c->running      ? instant_add(c->started, c->usual)
-                           : c->has_result ? instant_add(c->answered, pause_of(c))
+        instant expected = c->running      ? instant_add(c->started, c->expected_duration)
+                           : c->has_result ? instant_add(c->result_at, next_probe_delay(c))
                                            : to->now;
         bool hangs = instant_reached(to->now, instant_add(expected, UNKNOWN_AFTER));
 
@@ -90,7 +91,7 @@ struct problem *readiness_report(const struct readiness *c, const struct problem
         }
         if (!c->has_result || instant_reached(to->now, instant_add(expected, OVERDUE_AFTER))) {
                 struct problem *p = problem_raise(
-                        to, &readiness_unknown, "the self-test of %s has %s", c->what,
+                        to, &readiness_unknown, "the self-test of %s has %s", c->subject,
                         hangs ? "returned no result for more than 30 s" : "not returned a result yet");
                 p->confirmed = hangs;
                 if (!hangs)

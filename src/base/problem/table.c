@@ -42,7 +42,7 @@ void problem_table_free(struct problem_table *t)
         free(t);
 }
 
-static void omit(struct problem_table *t, enum problem_severity severity)
+static void count_omitted(struct problem_table *t, enum problem_severity severity)
 {
         t->omitted++;
         if (severity > t->omitted_severity)
@@ -64,13 +64,13 @@ static struct entry *new_entry(struct problem_table *t, const struct problem_typ
                 if (e->type == &problems_omitted || e->type->severity >= type->severity)
                         continue;
                 if (e->raised)
-                        omit(t, e->problem.severity);
+                        count_omitted(t, e->problem.severity);
                 return e;
         }
         return NULL;
 }
 
-static struct entry *find_or_add(const struct problem_sink *to, const struct problem_type *type)
+static struct entry *find_or_add_entry(const struct problem_sink *to, const struct problem_type *type)
 {
         struct problem_table *t = to->table;
         struct problem key = {.since_us = to->wall_us};
@@ -78,7 +78,7 @@ static struct entry *find_or_add(const struct problem_sink *to, const struct pro
         text_copy(key.code, sizeof(key.code), type->code);
         text_copy(key.group, sizeof(key.group), to->group);
         text_copy(key.object, sizeof(key.object), to->object);
-        text_clean(key.object);
+        text_sanitize(key.object);
         text_copy(key.node, sizeof(key.node), to->node);
         for (size_t i = 0; i < t->count; i++)
                 if (problem_compare(&t->entry[i]->problem, &key) == 0)
@@ -87,14 +87,14 @@ static struct entry *find_or_add(const struct problem_sink *to, const struct pro
         if (e)
                 *e = (struct entry){.problem = key, .type = type, .since = to->now};
         else
-                omit(t, type->severity);
+                count_omitted(t, type->severity);
         return e;
 }
 
 struct problem *problem_raise(const struct problem_sink *to, const struct problem_type *type,
                               const char *format, ...)
 {
-        struct entry *e = find_or_add(to, type);
+        struct entry *e = find_or_add_entry(to, type);
         va_list args;
 
         if (!e || e->raised)
@@ -109,8 +109,8 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         va_start(args, format);
         vsnprintf(p->cause, sizeof(p->cause), format, args);
         va_end(args);
-        text_cut(p->cause);
-        text_clean(p->cause);
+        text_trim_partial_utf8(p->cause);
+        text_sanitize(p->cause);
         return p;
 }
 
@@ -119,7 +119,7 @@ static bool is_reported(const struct entry *e)
         return e->problem.confirmed || e->problem.severity > SEVERITY_WARNING || e->type->unknown;
 }
 
-int problem_table_finish(const struct problem_sink *to, struct problem_list *report)
+int problem_table_end_pass(const struct problem_sink *to, struct problem_list *report)
 {
         struct problem_table *t = to->table;
         size_t kept = 0;

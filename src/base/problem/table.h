@@ -1,7 +1,7 @@
 /* The problems that one node observes. The table remembers when each condition began.
  *
  * A pass consists of any number of calls to problem_raise(), followed by one call to
- * problem_table_finish(). */
+ * problem_table_end_pass(). */
 #pragma once
 
 #include "base/problem/list.h"
@@ -12,4 +12,4 @@ void problem_table_free(struct problem_table *t);
 /* Ends a pass: forgets the conditions that were not raised, and replaces the contents of `report` with the
  * rest. Unconfirmed warnings are left out, unless their type has `unknown` set. `to` is the sink for problems
  * of the node itself. Returns 0 or -ENOMEM. */
-int problem_table_finish(const struct problem_sink *to, struct problem_list *report);
+int problem_table_end_pass(const struct problem_sink *to, struct problem_list *report);

@@ -11,7 +11,7 @@
 #define STAT_SIZE   1024
 #define EVENTS_SIZE 256
 
-unsigned long long process_started(pid_t pid)
+unsigned long long liveness_process_start_time(pid_t pid)
 {
         char path[64], text[STAT_SIZE];
         unsigned long long ticks = 0;
@@ -27,7 +27,7 @@ unsigned long long process_started(pid_t pid)
         return at && sscanf(at, "%llu", &ticks) == 1 ? ticks : 0;
 }
 
-bool cgroup_populated(const char *path)
+bool liveness_cgroup_is_populated(const char *path)
 {
         char events[PATH_MAX], text[EVENTS_SIZE];
 

@@ -10,9 +10,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define PIECE 65536
+#define READ_CHUNK_SIZE 65536
 
-static char *read_text(const char *path, int *ret_error)
+static char *read_whole_file(const char *path, int *ret_error)
 {
         char *text = NULL;
         size_t used = 0, size = 0;
@@ -21,8 +21,8 @@ static char *read_text(const char *path, int *ret_error)
 
         *ret_error = fd == -1 ? -errno : 0;
         while (!*ret_error) {
-                if (used + PIECE + 1 > size) {
-                        size = 2 * size + PIECE + 1;
+                if (used + READ_CHUNK_SIZE + 1 > size) {
+                        size = 2 * size + READ_CHUNK_SIZE + 1;
                         text = realloc(text, size);
                         if (!text)
                                 abort();
@@ -46,7 +46,7 @@ static char *read_text(const char *path, int *ret_error)
 
 /* Decodes octal escapes such as \040 in place. The kernel uses them for spaces, tabs, newlines and
  * backslashes. */
-static char *unescape(char *text)
+static char *unescape_octal(char *text)
 {
         char *to = text;
 
@@ -63,7 +63,7 @@ static char *unescape(char *text)
 
 /* Parses one line of mountinfo, for example:
  *   36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue */
-static bool read_line(char *line, struct mount_entry *e)
+static bool parse_mountinfo_line(char *line, struct mount_entry *e)
 {
         char *word[6], *rest = line, *after;
         unsigned major, minor;
@@ -79,11 +79,11 @@ static bool read_line(char *line, struct mount_entry *e)
         *e = (struct mount_entry){.id = atoi(word[0]),
                                   .parent = atoi(word[1]),
                                   .device = makedev(major, minor),
-                                  .point = unescape(word[4]),
+                                  .point = unescape_octal(word[4]),
                                   .options = word[5],
                                   .type = type,
-                                  .source = source ? unescape(source) : "",
-                                  .super = super ? super : ""};
+                                  .source = source ? unescape_octal(source) : "",
+                                  .super_options = super ? super : ""};
         return true;
 }
 
@@ -94,7 +94,7 @@ int mount_table_read(const char *path, struct mount_table *ret_table)
         int error;
         char *rest, *line;
 
-        t.text = read_text(path, &error);
+        t.text = read_whole_file(path, &error);
         if (!t.text)
                 return error;
         for (const char *c = t.text; *c; c++)
@@ -104,7 +104,7 @@ int mount_table_read(const char *path, struct mount_table *ret_table)
                 abort();
         rest = t.text;
         while ((line = strsep(&rest, "\n")))
-                t.count += line[0] && read_line(line, &t.entry[t.count]);
+                t.count += line[0] && parse_mountinfo_line(line, &t.entry[t.count]);
         *ret_table = t;
         return 0;
 }
@@ -116,7 +116,7 @@ void mount_table_free(struct mount_table *t)
         *t = (struct mount_table){0};
 }
 
-bool mount_is_of(const struct mount_entry *e, dev_t device)
+bool mount_matches_device(const struct mount_entry *e, dev_t device)
 {
         struct stat st;
 
@@ -126,7 +126,7 @@ bool mount_is_of(const struct mount_entry *e, dev_t device)
                S_ISBLK(st.st_mode) && st.st_rdev == device;
 }
 
-const struct mount_entry *mount_at(const struct mount_table *t, const char *point)
+const struct mount_entry *mount_find_by_path(const struct mount_table *t, const char *point)
 {
         for (size_t i = t->count; i > 0; i--)
                 if (strcmp(t->entry[i - 1].point, point) == 0)
@@ -134,15 +134,15 @@ const struct mount_entry *mount_at(const struct mount_table *t, const char *poin
         return NULL;
 }
 
-const struct mount_entry *mount_of(const struct mount_table *t, dev_t device)
+const struct mount_entry *mount_find_by_device(const struct mount_table *t, dev_t device)
 {
         for (size_t i = t->count; i > 0; i--)
-                if (mount_is_of(&t->entry[i - 1], device))
+                if (mount_matches_device(&t->entry[i - 1], device))
                         return &t->entry[i - 1];
         return NULL;
 }
 
-bool mount_path_is_in(const char *path, const char *point)
+bool mount_path_is_within(const char *path, const char *point)
 {
         size_t n = strlen(point);
 

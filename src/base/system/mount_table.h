@@ -13,7 +13,7 @@ struct mount_entry {
         const char *options; /* The options of this mount, such as "rw,noatime". */
         const char *type;
         const char *source;
-        const char *super; /* The options of the file system, which all its mounts share. */
+        const char *super_options; /* The options of the file system, which all its mounts share. */
 };
 
 struct mount_table {
@@ -28,10 +28,10 @@ int mount_table_read(const char *path, struct mount_table *ret_table);
 void mount_table_free(struct mount_table *t);
 
 /* Returns true if the entry is a mount of this block device. */
-bool mount_is_of(const struct mount_entry *e, dev_t device);
+bool mount_matches_device(const struct mount_entry *e, dev_t device);
 /* Returns the topmost mount at `point`, or NULL if nothing is mounted there. */
-const struct mount_entry *mount_at(const struct mount_table *t, const char *point);
+const struct mount_entry *mount_find_by_path(const struct mount_table *t, const char *point);
 /* Returns the last mount of `device` in the table, or NULL. */
-const struct mount_entry *mount_of(const struct mount_table *t, dev_t device);
+const struct mount_entry *mount_find_by_device(const struct mount_table *t, dev_t device);
 /* Returns true if `path` is `point` or lies below it. */
-bool mount_path_is_in(const char *path, const char *point);
+bool mount_path_is_within(const char *path, const char *point);

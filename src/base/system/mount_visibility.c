@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static const struct mount_entry *parent_of(const struct mount_table *t, const struct mount_entry *e)
+static const struct mount_entry *find_parent_mount(const struct mount_table *t, const struct mount_entry *e)
 {
         for (size_t i = 0; e->parent != e->id && i < t->count; i++)
                 if (t->entry[i].id == e->parent)
@@ -18,13 +18,13 @@ static const struct mount_entry *parent_of(const struct mount_table *t, const st
  * it resolves `path`. Returns NULL if there is none. If `except` is not NULL, that mount is ignored, and so
  * are mounts whose mount point is exactly `path`. Mounts on "/" are always ignored, because path resolution
  * starts at the root of the process and never enters a mount on top of that root. */
-static const struct mount_entry *on_the_way(const struct mount_table *t, int parent, const char *path,
-                                            const struct mount_entry *except)
+static const struct mount_entry *find_child_mount_on_path(const struct mount_table *t, int parent,
+                                                          const char *path, const struct mount_entry *except)
 {
         for (size_t i = 0; i < t->count; i++) {
                 const struct mount_entry *m = &t->entry[i];
                 if (m != except && m->parent == parent && m->id != parent && strcmp(m->point, "/") != 0 &&
-                    mount_path_is_in(path, m->point) && (!except || strcmp(m->point, path) != 0))
+                    mount_path_is_within(path, m->point) && (!except || strcmp(m->point, path) != 0))
                         return m;
         }
         return NULL;
@@ -33,38 +33,39 @@ static const struct mount_entry *on_the_way(const struct mount_table *t, int par
 /* Looks for a mount on top of `e`, and then for a mount that hides `e` or one of its ancestors from higher up
  * in the path. The search follows the parent IDs, because the order of the table does not show which mount
  * hides which: a mount can be moved, and the root is often listed after /proc. */
-const struct mount_entry *cover_of(const struct mount_table *t, const struct mount_entry *e)
+const struct mount_entry *mount_find_overmount(const struct mount_table *t, const struct mount_entry *e)
 {
-        const struct mount_entry *cover = on_the_way(t, e->id, e->point, NULL);
+        const struct mount_entry *cover = find_child_mount_on_path(t, e->id, e->point, NULL);
 
         for (size_t depth = 0; !cover && e && depth < t->count; depth++) {
-                cover = on_the_way(t, e->parent, e->point, e);
-                e = parent_of(t, e);
+                cover = find_child_mount_on_path(t, e->parent, e->point, e);
+                e = find_parent_mount(t, e);
         }
         return cover;
 }
 
-const struct mount_entry *cover_visible_at(const struct mount_table *t, const char *path)
+const struct mount_entry *mount_find_visible_at(const struct mount_table *t, const char *path)
 {
         for (size_t i = t->count; i-- > 0;)
-                if (strcmp(t->entry[i].point, path) == 0 && !cover_of(t, &t->entry[i]))
+                if (strcmp(t->entry[i].point, path) == 0 && !mount_find_overmount(t, &t->entry[i]))
                         return &t->entry[i];
         return NULL;
 }
 
-static bool is_kernel_interface(const struct mount_entry *e)
+static bool is_pseudo_file_system(const struct mount_entry *e)
 {
-        return text_has_word("binfmt_misc,bpf,cgroup,cgroup2,configfs,debugfs,devpts,fusectl,nfsd,nsfs,proc,"
-                             "rpc_pipefs,securityfs,selinuxfs,sysfs,tracefs",
-                             e->type);
+        return text_list_contains(
+                "binfmt_misc,bpf,cgroup,cgroup2,configfs,debugfs,devpts,fusectl,nfsd,nsfs,proc,"
+                "rpc_pipefs,securityfs,selinuxfs,sysfs,tracefs",
+                e->type);
 }
 
-const struct mount_entry *cover_visible_below(const struct mount_table *t, const char *directory)
+const struct mount_entry *mount_find_visible_below(const struct mount_table *t, const char *directory)
 {
         for (size_t i = 0; i < t->count; i++) {
                 const struct mount_entry *e = &t->entry[i];
-                if (mount_path_is_in(e->point, directory) && strcmp(e->point, directory) != 0 &&
-                    !is_kernel_interface(e) && !cover_of(t, e))
+                if (mount_path_is_within(e->point, directory) && strcmp(e->point, directory) != 0 &&
+                    !is_pseudo_file_system(e) && !mount_find_overmount(t, e))
                         return e;
         }
         return NULL;

@@ -5,9 +5,9 @@
 #include "base/system/mount_table.h"
 
 /* Returns the mount that hides `e`, or NULL if the mount point of `e` leads to `e`. */
-const struct mount_entry *cover_of(const struct mount_table *t, const struct mount_entry *e);
+const struct mount_entry *mount_find_overmount(const struct mount_table *t, const struct mount_entry *e);
 /* Returns the mount that is visible at exactly this path, or NULL. */
-const struct mount_entry *cover_visible_at(const struct mount_table *t, const char *path);
+const struct mount_entry *mount_find_visible_at(const struct mount_table *t, const char *path);
 /* Returns a visible mount below `directory`, which mounting on the directory would hide, or NULL. Kernel
  * interfaces that hold no data, such as rpc_pipefs, do not count. */
-const struct mount_entry *cover_visible_below(const struct mount_table *t, const char *directory);
+const struct mount_entry *mount_find_visible_below(const struct mount_table *t, const char *directory);

@@ -8,10 +8,10 @@
 #include <linux/capability.h>
 #include <stdbool.h>
 
-#define PRIVILEGE_TEXT 192
+#define PRIVILEGE_TEXT_SIZE 192
 
 /* Returns true if the capability (CAP_*) is in the effective set. */
-bool privilege_has(int capability);
+bool privilege_has_capability(int capability);
 
 /* Returns true if this process runs outside the initial user namespace, as in unprivileged LXC or rootless
  * Podman. */
@@ -19,10 +19,10 @@ bool privilege_in_user_namespace(void);
 
 /* Formats the cause and the remedy for an operation that requires `capability` and failed with `error`, a
  * negative errno. An error that is unrelated to privileges yields strerror(3) alone. Returns `text`. */
-const char *privilege_explain(int capability, int error, char text[static PRIVILEGE_TEXT]);
+const char *privilege_explain_error(int capability, int error, char text[static PRIVILEGE_TEXT_SIZE]);
 
 /* If this process cannot switch to another user, formats the cause and the remedy and returns true. */
-bool privilege_user_switch_denied(char text[static PRIVILEGE_TEXT]);
+bool privilege_user_switch_denied(char text[static PRIVILEGE_TEXT_SIZE]);
 
-/* Like privilege_explain(), for a failed switch to another user. */
-const char *privilege_explain_user_switch(int error, char text[static PRIVILEGE_TEXT]);
+/* Like privilege_explain_error(), for a failed switch to another user. */
+const char *privilege_explain_user_switch(int error, char text[static PRIVILEGE_TEXT_SIZE]);

@@ -19,7 +19,7 @@
 
 static const struct {
         const char *name, *title, *consequence;
-} catalog[PROTECTION_COUNT] = {
+} protection_info[PROTECTION_COUNT] = {
         [PROTECTION_MEMORY_LOCK] = {"memory-lock", "memory locking",
                                     "heartbeats can be delayed when havend's memory is paged out"},
         [PROTECTION_REALTIME] = {"realtime-priority", "real-time priority", "CPU load can delay heartbeats"},
@@ -46,13 +46,13 @@ static const struct {
 
 const char *protection_name(enum protection which)
 {
-        return catalog[which].name;
+        return protection_info[which].name;
 }
 
-static void note(struct protections *p, enum protection which, const char *cause)
+static void record_unavailable(struct protections *p, enum protection which, const char *cause)
 {
-        text_format(p->unavailable[which], PROTECTION_TEXT, "%s is unavailable, so %s; cause: %s",
-                    catalog[which].title, catalog[which].consequence, cause);
+        text_format(p->unavailable[which], PROTECTION_TEXT_SIZE, "%s is unavailable, so %s; cause: %s",
+                    protection_info[which].title, protection_info[which].consequence, cause);
 }
 
 /* Returns true if this process can lock memory beyond RLIMIT_MEMLOCK, which requires CAP_IPC_LOCK. Having the
@@ -60,7 +60,7 @@ static void note(struct protections *p, enum protection which, const char *cause
  * a security module can deny it. The function therefore sets the limit to zero for a moment and tries
  * mlock(2), which then succeeds only if the capability takes effect. The system calls are made directly
  * because sanitizers replace mlock(3) with a stub that always succeeds. */
-static bool limit_is_waived(const struct rlimit *limit)
+static bool can_exceed_memlock_limit(const struct rlimit *limit)
 {
         const struct rlimit zero = {.rlim_cur = 0, .rlim_max = limit->rlim_max};
         char probe = 0;
@@ -76,7 +76,7 @@ static bool limit_is_waived(const struct rlimit *limit)
 
 /* Locks the file-backed segments of the executable or of one shared library in memory. This is a callback for
  * dl_iterate_phdr(). A segment that would exceed RLIMIT_MEMLOCK stays unlocked. */
-static int lock_object(struct dl_phdr_info *object, size_t size, void *user)
+static int lock_elf_segments(struct dl_phdr_info *object, size_t size, void *user)
 {
         for (size_t i = 0; i < object->dlpi_phnum; i++) {
                 const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
@@ -88,20 +88,20 @@ static int lock_object(struct dl_phdr_info *object, size_t size, void *user)
         return 0;
 }
 
-static void note_memory_limit(struct protections *p, rlim_t limit)
+static void record_memlock_limit(struct protections *p, rlim_t limit)
 {
-        char cause[PROTECTION_TEXT];
+        char cause[PROTECTION_TEXT_SIZE];
         bool confined = privilege_in_user_namespace();
 
         text_format(
                 cause, sizeof(cause),
                 "RLIMIT_MEMLOCK is %llu KiB and CAP_IPC_LOCK %s, so only program code is locked in memory, up to that limit; use --ulimit memlock=-1%s (Docker, Podman) or LimitMEMLOCK=infinity (systemd)",
                 (unsigned long long)limit / 1024,
-                confined                      ? "has no effect in a user namespace"
-                : privilege_has(CAP_IPC_LOCK) ? "is denied by a security policy"
-                                              : "is missing",
+                confined                                 ? "has no effect in a user namespace"
+                : privilege_has_capability(CAP_IPC_LOCK) ? "is denied by a security policy"
+                                                         : "is missing",
                 confined ? "" : " or --cap-add IPC_LOCK");
-        note(p, PROTECTION_MEMORY_LOCK, cause);
+        record_unavailable(p, PROTECTION_MEMORY_LOCK, cause);
 }
 
 int protection_lock_memory(struct protections *p)
@@ -109,11 +109,11 @@ int protection_lock_memory(struct protections *p)
         struct rlimit limit = {0};
 
         getrlimit(RLIMIT_MEMLOCK, &limit);
-        if (limit.rlim_cur != RLIM_INFINITY && !limit_is_waived(&limit)) {
+        if (limit.rlim_cur != RLIM_INFINITY && !can_exceed_memlock_limit(&limit)) {
                 /* Do not call mlockall(), not even with MCL_CURRENT alone: a locked stack cannot grow beyond
                  * the limit. */
-                dl_iterate_phdr(lock_object, NULL);
-                note_memory_limit(p, limit.rlim_cur);
+                dl_iterate_phdr(lock_elf_segments, NULL);
+                record_memlock_limit(p, limit.rlim_cur);
                 return 0;
         }
         /* The first call reads all program code into memory immediately, because the disk might be hung by
@@ -123,26 +123,26 @@ int protection_lock_memory(struct protections *p)
         if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0)
                 return 0;
         int error = -errno;
-        char cause[PRIVILEGE_TEXT];
-        note(p, PROTECTION_MEMORY_LOCK, privilege_explain(CAP_IPC_LOCK, error, cause));
+        char cause[PRIVILEGE_TEXT_SIZE];
+        record_unavailable(p, PROTECTION_MEMORY_LOCK, privilege_explain_error(CAP_IPC_LOCK, error, cause));
         return error;
 }
 
-static void note_realtime(struct protections *p, int error)
+static void record_realtime_error(struct protections *p, int error)
 {
-        char cause[PRIVILEGE_TEXT];
+        char cause[PRIVILEGE_TEXT_SIZE];
 
         if (error == -EPERM && privilege_in_user_namespace())
                 text_copy(cause, sizeof(cause),
                           "CAP_SYS_NICE has no effect in a user namespace; use --ulimit rtprio=99 (Docker, "
                           "Podman) or lxc.prlimit.rtprio (LXC)");
-        else if (error == -EPERM && privilege_has(CAP_SYS_NICE))
+        else if (error == -EPERM && privilege_has_capability(CAP_SYS_NICE))
                 text_copy(
                         cause, sizeof(cause),
                         "the kernel refuses real-time scheduling although CAP_SYS_NICE is granted; give the cgroup a real-time budget (cpu.rt_runtime_us), or check the security policy");
         else
-                privilege_explain(CAP_SYS_NICE, error, cause);
-        note(p, PROTECTION_REALTIME, cause);
+                privilege_explain_error(CAP_SYS_NICE, error, cause);
+        record_unavailable(p, PROTECTION_REALTIME, cause);
 }
 
 int protection_set_realtime(struct protections *p, int priority)
@@ -152,40 +152,41 @@ int protection_set_realtime(struct protections *p, int priority)
         if (sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &parameters) == 0)
                 return 0;
         int error = -errno;
-        note_realtime(p, error);
+        record_realtime_error(p, error);
         return error;
 }
 
-void protection_note_oom(struct protections *p, int error)
+void protection_record_oom_error(struct protections *p, int error)
 {
-        char cause[PRIVILEGE_TEXT];
+        char cause[PRIVILEGE_TEXT_SIZE];
 
-        note(p, PROTECTION_OOM, privilege_explain(CAP_SYS_RESOURCE, error ? error : -EACCES, cause));
+        record_unavailable(p, PROTECTION_OOM,
+                           privilege_explain_error(CAP_SYS_RESOURCE, error ? error : -EACCES, cause));
 }
 
-void protection_note_cgroup(struct protections *p, int error)
+void protection_record_cgroup_error(struct protections *p, int error)
 {
-        char cause[PROTECTION_TEXT];
+        char cause[PROTECTION_TEXT_SIZE];
 
         text_format(
                 cause, sizeof(cause),
                 "cannot create a cgroup (%s); provide a writable cgroup v2 hierarchy with --systemd=always "
                 "(Podman) or Delegate=yes (systemd)",
                 error ? strerror(-error) : "see the log of havend for the cause");
-        note(p, PROTECTION_CGROUP, cause);
+        record_unavailable(p, PROTECTION_CGROUP, cause);
 }
 
 static void check_capability(struct protections *p, enum protection which, int capability)
 {
-        char cause[PRIVILEGE_TEXT];
+        char cause[PRIVILEGE_TEXT_SIZE];
 
-        if (!privilege_has(capability))
-                note(p, which, privilege_explain(capability, -EPERM, cause));
+        if (!privilege_has_capability(capability))
+                record_unavailable(p, which, privilege_explain_error(capability, -EPERM, cause));
 }
 
 void protection_check_capabilities(struct protections *p)
 {
-        char cause[PRIVILEGE_TEXT];
+        char cause[PRIVILEGE_TEXT_SIZE];
 
         check_capability(p, PROTECTION_NETWORK_ADMIN, CAP_NET_ADMIN);
         check_capability(p, PROTECTION_PID_NAMESPACE, CAP_SYS_ADMIN);
@@ -196,7 +197,7 @@ void protection_check_capabilities(struct protections *p)
         check_capability(p, PROTECTION_BOUNDING_SET, CAP_SETPCAP);
         check_capability(p, PROTECTION_SIGNALS, CAP_KILL);
         if (privilege_user_switch_denied(cause))
-                note(p, PROTECTION_USER_SWITCH, cause);
+                record_unavailable(p, PROTECTION_USER_SWITCH, cause);
 }
 
 void protection_check_supervisor(struct protections *p, pid_t supervisor)
@@ -208,14 +209,14 @@ void protection_check_supervisor(struct protections *p, pid_t supervisor)
          * the supervisor's. */
         if (!p->unavailable[PROTECTION_REALTIME][0] &&
             (sched_getscheduler(supervisor) & ~SCHED_RESET_ON_FORK) != SCHED_RR)
-                note_realtime(p, -EPERM);
+                record_realtime_error(p, -EPERM);
         text_format(path, sizeof(path), "/proc/%d/oom_score_adj", (int)supervisor);
         ssize_t n = file_read(path, adjustment, sizeof(adjustment) - 1);
         if (n < 0 || strcmp(adjustment, "-1000\n") != 0)
-                protection_note_oom(p, n < 0 ? (int)n : 0);
+                protection_record_oom_error(p, n < 0 ? (int)n : 0);
 }
 
-void protection_log(const struct protections *p)
+void protection_log_unavailable(const struct protections *p)
 {
         for (size_t i = 0; i < PROTECTION_COUNT; i++)
                 if (p->unavailable[i][0])

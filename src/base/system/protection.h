@@ -21,12 +21,12 @@ enum protection {
         PROTECTION_COUNT,
 };
 
-#define PROTECTION_TEXT 400
+#define PROTECTION_TEXT_SIZE 400
 
 struct protections {
         /* For each protection, a message with the consequence, the cause and the remedy. The message is empty
          * if the protection is available. */
-        char unavailable[PROTECTION_COUNT][PROTECTION_TEXT];
+        char unavailable[PROTECTION_COUNT][PROTECTION_TEXT_SIZE];
 };
 
 /* Returns the stable identifier that the status JSON uses for the protection. */
@@ -44,8 +44,8 @@ int protection_set_realtime(struct protections *p, int priority);
 
 /* These two functions record that OOM protection or cgroup tracking is unavailable. `error` is a negative
  * errno, or 0 if the cause is unknown. */
-void protection_note_oom(struct protections *p, int error);
-void protection_note_cgroup(struct protections *p, int error);
+void protection_record_oom_error(struct protections *p, int error);
+void protection_record_cgroup_error(struct protections *p, int error);
 
 /* Records the features for which a capability is missing, so that operators learn of the problem before a
  * failover needs the feature. */
@@ -55,4 +55,4 @@ void protection_check_capabilities(struct protections *p);
 void protection_check_supervisor(struct protections *p, pid_t supervisor);
 
 /* Logs one warning for each unavailable protection. */
-void protection_log(const struct protections *p);
+void protection_log_unavailable(const struct protections *p);

@@ -10,27 +10,27 @@
 
 /* Returns whether the node has been silent for at least `silence`. Time during which this node was paused
  * does not count, because it could not have received heartbeats then. */
-static bool silent_for(const struct cluster *c, uint8_t node, span silence)
+static bool is_silent_for(const struct cluster *c, uint8_t node, span silence)
 {
         const struct peer *p = &c->peer[node];
 
         /* A running peer that has no vote, or a peer that has left, counts as silent at once. A peer with a
          * different membership does not, as long as its messages arrive. Otherwise two different
          * configuration files could lead to two owners. */
-        if (p->heard.us && (p->is.invalid_voter || p->is.left))
+        if (p->heard.us && (p->status.invalid_voter || p->status.left))
                 return true; /* The peer has no vote, so the arbiter cannot outvote it. */
         return span_between(p->silent_from, c->now).us >= silence.us;
 }
 
-bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool votes)
+bool arbiter_weak_vote_counts(const struct cluster *c, uint64_t set, span silence, bool votes)
 {
         uint8_t present = (set & 1ULL << c->settings->self) != 0, size = (uint8_t)__builtin_popcountll(set);
 
-        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK || size % 2 || c->arbiter_granted.us == 0)
+        if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK || size % 2 || c->arbiter_granted.us == 0)
                 return false;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && set & 1ULL << i && !silent_for(c, i, silence) &&
-                    !(votes && forgoes_vote(c, i)))
+                if (!is_self(c, i) && set & 1ULL << i && !is_silent_for(c, i, silence) &&
+                    !(votes && persistence_peer_forfeits_vote(c, i)))
                         present++;
         if (present * 2 > size)
                 return false;
@@ -41,7 +41,7 @@ bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool
 
 /* Returns whether a voter is missing, so that the nodes alone cannot renew the leader's lease, win an
  * election or commit a version. */
-static bool arbiter_needed(const struct cluster *c)
+static bool is_arbiter_needed(const struct cluster *c)
 {
         const struct timing *t = &c->timing;
         /* A voter counts as missing after it has been silent for `silence`. A candidate uses the election
@@ -54,22 +54,22 @@ static bool arbiter_needed(const struct cluster *c)
          * so that its renewal arrives before another node's vote request. */
         if (arbiter_is_strong(c) && c->role == ROLE_LEADER)
                 silence = span_min(span_us(t->heartbeat.us * 3 / 2),
-                                   span_add(t->heartbeat, span_us(t->again.us * 3 / 2)));
+                                   span_add(t->heartbeat, span_us(t->retransmit.us * 3 / 2)));
 
         if (c->role == ROLE_FOLLOWER)
                 return false;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && peer_counts(c, i) && peer_heard_within(c, i, silence) &&
-                    !cannot_write(c, i))
+                if (!is_self(c, i) && peer_is_valid_voter(c, i) && peer_heard_within(c, i, silence) &&
+                    !persistence_has_write_error(c, i))
                         present |= 1ULL << i;
-        return !votes_suffice(c, present, false);
+        return !voters_have_quorum(c, present, false);
 }
 
-void arbiter_watch(struct cluster *c)
+void arbiter_check_if_needed(struct cluster *c)
 {
-        if (arbiter_kind(c) == CLUSTER_ARBITER_ABSENT)
+        if (arbiter_active_type(c) == CLUSTER_ARBITER_ABSENT)
                 return;
-        if (arbiter_needed(c))
+        if (is_arbiter_needed(c))
                 c->arbiter_needed_until = instant_add(c->now, c->timing.dead);
         if (instant_reached(c->now, c->arbiter_needed_until)) {
                 c->arbiter_granted = INSTANT_LONG_AGO;
@@ -77,14 +77,14 @@ void arbiter_watch(struct cluster *c)
         }
         if (arbiter_is_strong(c) || !instant_reached(c->now, c->arbiter_due))
                 return;
-        c->arbiter_due = instant_add(c->now, c->timing.again);
-        c->todo->question.ask = ARBITER_RENEW;
+        c->arbiter_due = instant_add(c->now, c->timing.retransmit);
+        c->output->arbiter_request.type = ARBITER_RENEW;
 }
 
 /* Returns the age of a weak arbiter's vote, from which a new leader computes how long it must wait before a
  * failover (rule 1). The age is the shortest time for which any other voter has been silent. Until that voter
  * fell silent, it may have been the leader, supported by its own weak arbiter. */
-static span weak_age(const struct cluster *c)
+static span weak_arbiter_vote_age(const struct cluster *c)
 {
         span age = SPAN_FOREVER;
 
@@ -94,23 +94,24 @@ static span weak_age(const struct cluster *c)
         return age;
 }
 
-void arbiter_rests(struct cluster *c, instant asked)
+void arbiter_postpone_request(struct cluster *c, instant asked)
 {
-        c->arbiter_due = instant_max(c->arbiter_due, instant_add(asked, c->timing.apart));
+        c->arbiter_due = instant_max(c->arbiter_due, instant_add(asked, c->timing.peer_interval));
 }
 
 void arbiter_listen(struct cluster *c)
 {
-        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK || !freeze_is_supported(c))
+        if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK || !freeze_is_supported(c))
                 return;
         c->listen_until = instant_add(c->now, c->timing.election);
-        c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.apart));
+        c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.peer_interval));
 }
 
 bool arbiter_may_be_split(const struct cluster *c)
 {
-        for (uint8_t i = 0; arbiter_kind(c) == CLUSTER_ARBITER_WEAK && i < c->settings->node_count; i++)
-                if (is_voter(c, i) && !peer_present(c, i))
+        for (uint8_t i = 0; arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && i < c->settings->node_count;
+             i++)
+                if (is_voter(c, i) && !peer_is_online(c, i))
                         return true;
         return false;
 }
@@ -119,31 +120,31 @@ bool arbiter_may_be_split(const struct cluster *c)
  * arrives. An election at that moment would depose a working leader, so the node listens first (rule 47). */
 static void listen_after_isolation(struct cluster *c)
 {
-        bool heard_since = weak_age(c).us < span_between(c->arbiter_denied, c->now).us;
+        bool heard_since = weak_arbiter_vote_age(c).us < span_between(c->arbiter_denied, c->now).us;
 
         if (c->arbiter_refused && !heard_since && !cluster_has_lease(c, c->now))
                 arbiter_listen(c);
 }
 
-void arbiter_answered(struct cluster *c, const struct cluster_event *event)
+void arbiter_on_reply(struct cluster *c, const struct cluster_event *event)
 {
         if (arbiter_is_strong(c)) {
-                arbiter_strong_answered(c, event);
+                arbiter_strong_on_reply(c, event);
                 return;
         }
         if (event->yes) {
-                arbiter_rests(c, event->asked);
-                c->arbiter_granted = instant_max(c->arbiter_granted, event->asked);
-                c->arbiter_age = weak_age(c);
+                arbiter_postpone_request(c, event->requested_at);
+                c->arbiter_granted = instant_max(c->arbiter_granted, event->requested_at);
+                c->arbiter_age = weak_arbiter_vote_age(c);
                 listen_after_isolation(c);
         } else {
                 c->arbiter_denied = c->now;
         }
         if (event->yes == c->arbiter_refused)
-                note(c, NOTE_QUORUM, event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
-                     "%s%s%s",
-                     event->yes ? "the arbiter (quorum tiebreaker) votes for this node"
-                                : "the arbiter (quorum tiebreaker) does not vote for this node",
-                     event->text ? ": " : "", event->text ? event->text : "");
+                cluster_log(c, EVENT_QUORUM,
+                            event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "", "%s%s%s",
+                            event->yes ? "the arbiter (quorum tiebreaker) votes for this node"
+                                       : "the arbiter (quorum tiebreaker) does not vote for this node",
+                            event->text ? ": " : "", event->text ? event->text : "");
         c->arbiter_refused = !event->yes;
 }

@@ -6,7 +6,7 @@
  * the arbiter, and returns the reply as CLUSTER_EV_ARBITER. A reply may be lost, because the state machine
  * repeats the request for as long as it needs a reply.
  *
- * Every arbiter must implement the requests as follows. `known` is the highest term of any VOTE or RENEW that
+ * Every arbiter must implement the requests as follows. `highest_term` is the highest term of any VOTE or RENEW that
  * the arbiter has granted.
  *
  * WATCH promises nothing. In normal operation, every node sends it periodically to check that the arbiter is
@@ -18,8 +18,8 @@
  * VOTE is granted to only one candidate per term, and the vote is stored persistently before the reply is
  * sent. A repeated request from that candidate is granted again, because the first reply may have been lost.
  * The arbiter refuses its vote in these cases:
- *  - `known` is higher than `term`.
- *  - `term` equals `known`, and the vote of that term went to another node.
+ *  - `highest_term` is higher than `term`.
+ *  - `term` equals `highest_term`, and the vote of that term went to another node.
  *  - The arbiter renewed another node's lease less than `election` ago, so that leader is still active. The
  *    time is measured by the arbiter's clock, or by the requester's observation of the arbiter.
  *  - The arbiter stores a version of the replicated state that is newer than `newest`.
@@ -28,9 +28,9 @@
  * renewal binds the arbiter for `dead`, or for the `promise` that its request named. If an earlier request
  * named a longer time, `left` reports how much of that time remains.
  *
- * RENEW is granted unless `known` is higher than `term`. `known` then becomes `term`, and is stored before
+ * RENEW is granted unless `highest_term` is higher than `term`. `highest_term` then becomes `term`, and is stored before
  * the reply is sent. If the vote of that term has not been cast yet, it goes to the requester. If two nodes
- * may have claimed the same term (disk arbiter), neither lease is renewed, and the reply has `defeated` set.
+ * may have claimed the same term (disk arbiter), neither lease is renewed, and the reply has `vote_conflict` set.
  * The lease starts at cluster_event.asked, which the caller reads before it sends or writes any part of the
  * request. If the request carries the replicated state, a yes also means that the arbiter has stored that
  * state, unless it has a newer version or lacks the space (etcd). `stored` names the version that the arbiter
@@ -40,8 +40,8 @@
  * 7).
  *
  * An arbiter that has lost its persistent state grants no pre-vote, vote or renewal, and sets `lost` in every
- * reply. It first waits for `dead` from its start. A request with `without` that is sent after this wait then
- * gives it a term, a vote and the replicated state again (rule 6). The same applies if `known` or the
+ * reply. It first waits for `dead` from its start. A request with `may_readmit` that is sent after this wait then
+ * gives it a term, a vote and the replicated state again (rule 6). The same applies if `highest_term` or the
  * replicated state is older than what the arbiter has reported before, which means that it was restored from
  * an old copy.
  *
@@ -55,57 +55,57 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum arbiter_ask {
-        ARBITER_NOTHING, /* no request */
-        ARBITER_WATCH,
+enum arbiter_request_type {
+        ARBITER_NO_REQUEST, /* no request */
+        ARBITER_PROBE,
         ARBITER_PREVOTE,
         ARBITER_VOTE,
         ARBITER_RENEW,
 };
-const char *arbiter_ask_name(enum arbiter_ask ask);
+const char *arbiter_request_type_name(enum arbiter_request_type ask);
 
 /* The highest term and version that an arbiter has reported as stored. Both only increase. */
-struct arbiter_memory {
+struct arbiter_watermark {
         uint32_t term;
         struct version version; /* of the arbiter's replicated state */
 };
 
-struct arbiter_question {
-        enum arbiter_ask ask;
+struct arbiter_request {
+        enum arbiter_request_type type;
         /* PREVOTE: the term in which the requester would be a candidate. VOTE: the term in which it is a
          * candidate. RENEW: the term in which it is the leader. WATCH: its current term. */
         uint32_t term;
         struct version newest; /* version of the replicated state on the requester's disk */
         /* Set if the requester is the leader of `term` and has a lease even without the arbiter's vote. Only
          * such a request can give the vote back to an arbiter that has lost its state. */
-        bool without;
+        bool may_readmit;
         /* The replicated state that the arbiter is to store, or NULL if the arbiter is believed to have it
-         * already. It is sent only with RENEW, or with a request that has `without` set. The pointer is valid
+         * already. It is sent only with RENEW, or with a request that has `may_readmit` set. The pointer is valid
          * until the next step. */
         const struct document *document;
         /* The highest term and version that the arbiter has reported to the requester; 0: none. An arbiter
          * whose own values are lower must have been restored from an old copy. */
-        struct arbiter_memory told;
-        span election, dead; /* the cluster's election timeout (E) and failure timeout (D) */
-        span promise;        /* how long a renewal binds the arbiter: D, or longer for a slow arbiter */
+        struct arbiter_watermark watermark;
+        span election, dead;   /* the cluster's election timeout (E) and failure timeout (D) */
+        span promise_duration; /* how long a renewal binds the arbiter: D, or longer for a slow arbiter */
 };
 
-struct arbiter_answer {
-        enum arbiter_ask ask; /* type of the request */
-        uint32_t term;        /* term of the request */
-        bool yes;
-        bool lost; /* The arbiter has lost its state, and does not vote until a leader readmits it. */
+struct arbiter_reply {
+        enum arbiter_request_type type; /* type of the request */
+        uint32_t term;                  /* term of the request */
+        bool granted;
+        bool state_lost; /* The arbiter has lost its state, and does not vote until a leader readmits it. */
         /* The arbiter has discarded its state, because that state was older than what the arbiter had
          * reported before. */
-        bool older;
+        bool state_outdated;
         /* RENEW was refused because a vote for another node conflicts with it. No renewal can succeed in this
          * term, so the leader needs a higher one. */
-        bool defeated;
-        uint32_t known; /* highest term that the arbiter knows; 0: none */
-        span age;       /* granted VOTE: time since the arbiter last renewed a lease or was started */
+        bool vote_conflict;
+        uint32_t highest_term; /* highest term that the arbiter knows; 0: none */
+        span age;              /* granted VOTE: time since the arbiter last renewed a lease or was started */
         /* With a granted VOTE: how much longer the leases that the arbiter renewed earlier may last. Needed
          * only if that is longer than the failure timeout minus `age`. */
-        span left;
+        span lease_remaining;
         struct version stored; /* version of the replicated state that the arbiter stores */
         /* The arbiter's replicated state if it is newer than the requester's, otherwise NULL. cluster_step()
          * copies it. */

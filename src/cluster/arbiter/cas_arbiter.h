@@ -21,21 +21,21 @@
  *
  * These functions have no side effects. Only one exchange with the store may be in progress at a time:
  *
- *     read -> register_observed() -> register_judge() -> swap -> register_swapped(), answer
- *                                                 not swapped: register_observed(), judge again
- *                                                 refused:     register_unwritten() */
+ *     read -> cas_arbiter_on_read() -> cas_arbiter_evaluate_request() -> swap -> cas_arbiter_on_swapped(), answer
+ *                                                 not swapped: cas_arbiter_on_read(), judge again
+ *                                                 refused:     cas_arbiter_on_swap_failed() */
 #pragma once
 
 #include "cluster/arbiter/witness_vote.h"
 
-#define REGISTER_BYTES_MAX (64 + DOCUMENT_BYTES_MAX)
+#define CAS_VALUE_SIZE_MAX (64 + DOCUMENT_BYTES_MAX)
 
-struct register_arbiter {
-        bool there, seen;
+struct cas_arbiter {
+        bool key_exists, seen;
         int64_t revision;   /* of the key; 0: the key does not exist */
-        instant first_seen; /* when this node first saw the present values of `there` and `kept.voter` */
-        struct witness_kept kept;
-        uint32_t renewed_of;
+        instant first_seen; /* when this node first saw the present values of `key_exists` and `state.voter` */
+        struct witness_state state;
+        uint32_t lease_holder;
         uint64_t renewal; /* a value that is unique to each renewal; 0: none */
         instant renewed;  /* when this node first saw `renewal` */
         bool quiet;       /* the value is in the quiet key, so the leader renews its lease by reading */
@@ -43,42 +43,42 @@ struct register_arbiter {
         /* Set by the caller: the number of consecutive renewals after which the leader moves the value to the
          * quiet key; 0: never. */
         uint32_t quiet_after;
-        uint32_t in_a_row;
+        uint32_t consecutive_renewals;
         uint64_t ours;     /* this node's last `renewal` */
         instant confirmed; /* time of the last request that wrote `ours` or found it unchanged */
         struct witness witness;
         struct { /* the values that the swap in progress writes */
-                uint32_t renewed_of;
+                uint32_t lease_holder;
                 uint64_t renewal;
                 bool quiet;
-                bool ours;     /* the swap renews this node's lease */
-                instant asked; /* time of that request */
+                bool ours;            /* the swap renews this node's lease */
+                instant requested_at; /* time of that request */
         } next;
 };
 
 /* Records the result of a read that has just completed. `revision` is 0 if neither key exists, and `quiet`
- * means that only the quiet key exists. Returns false if the value is not in haven's format; register_judge()
+ * means that only the quiet key exists. Returns false if the value is not in haven's format; cas_arbiter_evaluate_request()
  * must then not be called. */
-bool register_observed(struct register_arbiter *r, instant now, int64_t revision, bool quiet,
-                       const uint8_t *bytes, size_t n);
+bool cas_arbiter_on_read(struct cas_arbiter *r, instant now, int64_t revision, bool quiet,
+                         const uint8_t *bytes, size_t n);
 
-enum register_verdict {
-        REGISTER_ANSWER, /* the answer may be used at once, and nothing has to be written */
+enum cas_action {
+        CAS_ACTION_REPLY, /* the answer may be used at once, and nothing has to be written */
         /* The answer is valid only after `bytes` have been written to the first key, by a compare-and-swap
          * against r->revision. */
-        REGISTER_SWAP,
-        /* As REGISTER_SWAP, but `bytes` go to the quiet key. Either swap also deletes the other key. */
-        REGISTER_SWAP_QUIET
+        CAS_ACTION_SWAP,
+        /* As CAS_ACTION_SWAP, but `bytes` go to the quiet key. Either swap also deletes the other key. */
+        CAS_ACTION_SWAP_QUIET
 };
 /* Decides a request that was made at `asked_at`, based on the last observed value. The answer points into
- * `r`. `bytes` must have room for REGISTER_BYTES_MAX bytes. */
-enum register_verdict register_judge(struct register_arbiter *r, instant now, instant asked_at,
-                                     const struct witness_question *q, struct witness_answer *ret_answer,
-                                     uint8_t *bytes, size_t *ret_n);
+ * `r`. `bytes` must have room for CAS_VALUE_SIZE_MAX bytes. */
+enum cas_action cas_arbiter_evaluate_request(struct cas_arbiter *r, instant now, instant asked_at,
+                                             const struct witness_request *q,
+                                             struct witness_reply *ret_answer, uint8_t *bytes, size_t *ret_n);
 /* Records that the swap has succeeded, and that the key now has this revision. */
-void register_swapped(struct register_arbiter *r, instant now, int64_t revision);
+void cas_arbiter_on_swapped(struct cas_arbiter *r, instant now, int64_t revision);
 /* Handles a swap that the store has rejected, or whose outcome is unknown. Returns true if the preceding read
- * has renewed the lease anyway. `answer`, which came from register_judge(), is then updated to name the
+ * has renewed the lease anyway. `answer`, which came from cas_arbiter_evaluate_request(), is then updated to name the
  * version that the store still has. */
-bool register_unwritten(struct register_arbiter *r, instant now, instant asked_at,
-                        const struct witness_question *q, struct witness_answer *answer);
+bool cas_arbiter_on_swap_failed(struct cas_arbiter *r, instant now, instant asked_at,
+                                const struct witness_request *q, struct witness_reply *answer);

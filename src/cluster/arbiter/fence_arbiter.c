@@ -7,7 +7,7 @@
 #define TRIES_WINDOW span_s(600)
 #define RETRY_AFTER  span_s(10)
 
-static bool is_off(const struct arbiter_fence *f, instant heard)
+static bool is_peer_off(const struct arbiter_fence *f, instant heard)
 {
         return f->off_at.us != 0 && instant_before(heard, f->off_at);
 }
@@ -17,7 +17,7 @@ bool arbiter_fence_limit_reached(const struct arbiter_fence *f, instant now)
         return f->tries >= TRIES_MAX && span_between(f->first_try, now).us <= TRIES_WINDOW.us;
 }
 
-static bool within_limit(struct arbiter_fence *f, instant now)
+static bool check_attempt_limit(struct arbiter_fence *f, instant now)
 {
         if (f->tries == 0 || span_between(f->first_try, now).us > TRIES_WINDOW.us) {
                 f->tries = 0;
@@ -27,15 +27,15 @@ static bool within_limit(struct arbiter_fence *f, instant now)
 }
 
 /* Returns whether the peer must be powered off now. If not, *ret_why gives the reason. */
-static bool wanted(struct arbiter_fence *f, const struct cluster_sight *other, instant now,
-                   const char **ret_why)
+static bool should_fence_peer(struct arbiter_fence *f, const struct peer_liveness *other, instant now,
+                              const char **ret_why)
 {
         *ret_why = "is being powered off";
         if (f->running)
                 return false;
         *ret_why =
                 "has not been seen since havend started on this node; if that node is powered off, run 'haven confirm-off' for it";
-        if (!other->met)
+        if (!other->ever_heard)
                 return false;
         *ret_why = "is not considered failed yet, because the failure timeout has not elapsed";
         if (span_between(other->silent_from, now).us < f->dead.us) {
@@ -43,28 +43,28 @@ static bool wanted(struct arbiter_fence *f, const struct cluster_sight *other, i
                 return false;
         }
         if (f->due.us == 0)
-                f->due = instant_add(now, f->led ? SPAN_ZERO : f->head_start);
+                f->due = instant_add(now, f->was_leader ? SPAN_ZERO : f->head_start);
         *ret_why = "is unreachable and will be powered off";
         if (!instant_reached(now, f->due))
                 return false;
         *ret_why = "could not be powered off; power it off manually, then run 'haven "
                    "confirm-off' for it";
-        return within_limit(f, now);
+        return check_attempt_limit(f, now);
 }
 
-bool arbiter_fence_ask(struct arbiter_fence *f, const struct arbiter_question *q,
-                       const struct cluster_sight *other, instant now, struct arbiter_answer *ret_answer,
-                       const char **ret_text)
+bool arbiter_fence_handle_request(struct arbiter_fence *f, const struct arbiter_request *q,
+                                  const struct peer_liveness *other, instant now,
+                                  struct arbiter_reply *ret_answer, const char **ret_text)
 {
-        bool off = is_off(f, other->heard), begin = false;
+        bool off = is_peer_off(f, other->heard), begin = false;
 
         *ret_text = off ? "is off" : "has left the cluster or cannot vote";
-        if (q->ask == ARBITER_WATCH) {
-                f->led = false;
+        if (q->type == ARBITER_PROBE) {
+                f->was_leader = false;
                 *ret_text = "is reachable and casts its own vote";
         } else {
-                f->led |= q->ask == ARBITER_RENEW;
-                begin = !off && !other->voteless && wanted(f, other, now, ret_text);
+                f->was_leader |= q->type == ARBITER_RENEW;
+                begin = !off && !other->cannot_vote && should_fence_peer(f, other, now, ret_text);
         }
         if (begin) {
                 f->tries++;
@@ -73,16 +73,16 @@ bool arbiter_fence_ask(struct arbiter_fence *f, const struct arbiter_question *q
         }
         /* A peer that is running and can vote stores the replicated state itself. The arbiter reports a
          * version as stored only while it stands in for the peer. */
-        bool absent = off || other->voteless;
-        *ret_answer = (struct arbiter_answer){.ask = q->ask,
-                                              .term = q->term,
-                                              .yes = absent || q->ask == ARBITER_WATCH,
-                                              .age = off ? span_between(f->off_at, now) : SPAN_ZERO,
-                                              .stored = absent ? q->newest : (struct version){0}};
+        bool absent = off || other->cannot_vote;
+        *ret_answer = (struct arbiter_reply){.type = q->type,
+                                             .term = q->term,
+                                             .granted = absent || q->type == ARBITER_PROBE,
+                                             .age = off ? span_between(f->off_at, now) : SPAN_ZERO,
+                                             .stored = absent ? q->newest : (struct version){0}};
         return begin;
 }
 
-void arbiter_fence_ended(struct arbiter_fence *f, bool off, instant asked, instant now)
+void arbiter_fence_record_result(struct arbiter_fence *f, bool off, instant asked, instant now)
 {
         f->running = false;
         f->due = off ? INSTANT_LONG_AGO : instant_add(now, RETRY_AFTER);
@@ -90,7 +90,7 @@ void arbiter_fence_ended(struct arbiter_fence *f, bool off, instant asked, insta
                 f->off_at = asked;
 }
 
-void arbiter_fence_confirmed(struct arbiter_fence *f, const struct cluster_sight *other, instant now)
+void arbiter_fence_confirm_off(struct arbiter_fence *f, const struct peer_liveness *other, instant now)
 {
         if (span_between(other->silent_from, now).us >= f->dead.us)
                 f->off_at = now;

@@ -32,21 +32,21 @@ struct arbiter_fence {
         /* When the peer was last confirmed to be off; LONG_AGO: never. Any later message from the peer
          * cancels the confirmation. */
         instant off_at;
-        bool running;   /* the peer is being powered off */
-        bool led;       /* this node was the leader when the peer fell silent */
-        instant due;    /* when to power the peer off; LONG_AGO: not scheduled */
-        unsigned tries; /* attempts since `first_try` */
+        bool running;    /* the peer is being powered off */
+        bool was_leader; /* this node was the leader when the peer fell silent */
+        instant due;     /* when to power the peer off; LONG_AGO: not scheduled */
+        unsigned tries;  /* attempts since `first_try` */
         instant first_try;
 };
 
 /* Answers the request `q`, made at `now`, from what is known about the peer (`other`). Returns true if the
- * caller must power the peer off now and then call arbiter_fence_ended(). *ret_text is a static explanation
+ * caller must power the peer off now and then call arbiter_fence_record_result(). *ret_text is a static explanation
  * for operators, worded to follow the peer's name. */
-bool arbiter_fence_ask(struct arbiter_fence *f, const struct arbiter_question *q,
-                       const struct cluster_sight *other, instant now, struct arbiter_answer *ret_answer,
-                       const char **ret_text);
+bool arbiter_fence_handle_request(struct arbiter_fence *f, const struct arbiter_request *q,
+                                  const struct peer_liveness *other, instant now,
+                                  struct arbiter_reply *ret_answer, const char **ret_text);
 /* Reports the result of a power-off. `asked` is when the status query that reported "off" was sent. */
-void arbiter_fence_ended(struct arbiter_fence *f, bool off, instant asked, instant now);
+void arbiter_fence_record_result(struct arbiter_fence *f, bool off, instant asked, instant now);
 /* Records an operator's confirmation that the peer is off. The confirmation is ignored unless the peer has
  * been silent for the failure timeout. */
-void arbiter_fence_confirmed(struct arbiter_fence *f, const struct cluster_sight *other, instant now);
+void arbiter_fence_confirm_off(struct arbiter_fence *f, const struct peer_liveness *other, instant now);

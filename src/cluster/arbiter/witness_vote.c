@@ -7,18 +7,19 @@
 #include <assert.h>
 #include <string.h>
 
-struct witness_question witness_question_of(const struct arbiter_question *q, const char *name,
-                                            struct incarnation self, uint8_t bytes[static DOCUMENT_BYTES_MAX])
+struct witness_request witness_convert_request(const struct arbiter_request *q, const char *name,
+                                               struct incarnation self,
+                                               uint8_t bytes[static DOCUMENT_BYTES_MAX])
 {
-        struct witness_question w = {.from = text_id(name),
-                                     .incarnation = self,
-                                     .ask = q->ask,
-                                     .term = q->term,
-                                     .newest = q->newest,
-                                     .without = q->without,
-                                     .election = q->election,
-                                     .dead = q->dead,
-                                     .told = q->told};
+        struct witness_request w = {.from = text_hash(name),
+                                    .incarnation = self,
+                                    .type = q->type,
+                                    .term = q->term,
+                                    .newest = q->newest,
+                                    .may_readmit = q->may_readmit,
+                                    .election = q->election,
+                                    .dead = q->dead,
+                                    .watermark = q->watermark};
 
         if (!q->document)
                 return w;
@@ -30,53 +31,53 @@ struct witness_question witness_question_of(const struct arbiter_question *q, co
         return w;
 }
 
-struct arbiter_answer witness_answer_for(const struct witness_answer *a, struct document *document)
+struct arbiter_reply witness_convert_reply(const struct witness_reply *a, struct document *document)
 {
-        struct arbiter_answer told = {.ask = a->ask,
-                                      .term = a->term,
-                                      .yes = a->yes,
-                                      .lost = a->lost,
-                                      .older = a->older,
-                                      .known = a->known,
-                                      .age = a->age,
-                                      .stored = a->stored};
+        struct arbiter_reply told = {.type = a->type,
+                                     .term = a->term,
+                                     .granted = a->granted,
+                                     .state_lost = a->state_lost,
+                                     .state_outdated = a->state_outdated,
+                                     .highest_term = a->highest_term,
+                                     .age = a->age,
+                                     .stored = a->stored};
 
         if (a->document && document_decode(a->document, a->document_size, document) == 0)
                 told.document = document;
         return told;
 }
 
-void witness_kept_copy(struct witness_kept *to, const struct witness_kept *from)
+void witness_state_copy(struct witness_state *to, const struct witness_state *from)
 {
-        memcpy(to, from, offsetof(struct witness_kept, document) + from->document_size);
+        memcpy(to, from, offsetof(struct witness_state, document) + from->document_size);
 }
 
-void witness_init(struct witness *w, const struct witness_kept *kept, uint64_t life, instant now)
+void witness_init(struct witness *w, const struct witness_state *kept, uint64_t life, instant now)
 {
         assert(life != 0);
-        memset(w, 0, offsetof(struct witness, kept.document));
+        memset(w, 0, offsetof(struct witness, state.document));
         if (kept->voter)
-                witness_kept_copy(&w->kept, kept);
-        w->life = life;
+                witness_state_copy(&w->state, kept);
+        w->run_id = life;
         w->started = now;
 }
 
-static struct witness_asker *asker_of(struct witness *w, uint32_t node)
+static struct witness_requester *find_or_add_requester(struct witness *w, uint32_t node)
 {
-        struct witness_asker *a = w->asker;
+        struct witness_requester *a = w->requester;
 
-        for (size_t i = 0; i < WITNESS_ASKERS_MAX; i++)
-                if (w->asker[i].node == node)
-                        return &w->asker[i];
-        for (size_t i = 1; i < WITNESS_ASKERS_MAX; i++)
-                if (instant_before(w->asker[i].at, a->at))
-                        a = &w->asker[i];
-        *a = (struct witness_asker){.node = node};
+        for (size_t i = 0; i < WITNESS_REQUESTERS_MAX; i++)
+                if (w->requester[i].node == node)
+                        return &w->requester[i];
+        for (size_t i = 1; i < WITNESS_REQUESTERS_MAX; i++)
+                if (instant_before(w->requester[i].at, a->at))
+                        a = &w->requester[i];
+        *a = (struct witness_requester){.node = node};
         return a;
 }
 
 /* Returns whether the request is no newer than the node's last one, as is the case for a replayed request. */
-static bool overtaken(const struct witness_asker *a, const struct witness_question *q)
+static bool is_stale_request(const struct witness_requester *a, const struct witness_request *q)
 {
         if (q->incarnation.boot != a->incarnation.boot)
                 return q->incarnation.boot < a->incarnation.boot;
@@ -85,34 +86,34 @@ static bool overtaken(const struct witness_asker *a, const struct witness_questi
         return q->seq <= a->seq;
 }
 
-static void keep_document(struct witness *w, const struct witness_question *q)
+static void store_document_if_newer(struct witness *w, const struct witness_request *q)
 {
-        if (q->version.n == 0 || version_compare(q->version, w->kept.version) <= 0)
+        if (q->version.n == 0 || version_compare(q->version, w->state.version) <= 0)
                 return;
-        assert(q->document_size <= sizeof(w->kept.document));
-        memcpy(w->kept.document, q->document, q->document_size);
-        w->kept.document_size = q->document_size;
-        w->kept.version = q->version;
+        assert(q->document_size <= sizeof(w->state.document));
+        memcpy(w->state.document, q->document, q->document_size);
+        w->state.document_size = q->document_size;
+        w->state.version = q->version;
         w->dirty = true;
 }
 
 static void enter_term(struct witness *w, uint32_t term, uint32_t vote)
 {
-        w->kept.term = term;
-        w->kept.vote = vote;
+        w->state.term = term;
+        w->state.vote = vote;
         w->dirty = true;
 }
 
 /* Detects a state that was restored from an old copy (rule 6). The witness reports only what is on its disk,
  * so a state that is older than an earlier report is outdated, and is discarded. That change is saved too, so
  * that the next start does not find the old copy again. */
-static void notice_older(struct witness *w, instant now, const struct witness_question *q)
+static void discard_outdated_state(struct witness *w, instant now, const struct witness_request *q)
 {
-        if (!w->kept.voter ||
-            (q->told.term <= w->kept.term && version_compare(q->told.version, w->kept.version) <= 0))
+        if (!w->state.voter || (q->watermark.term <= w->state.term &&
+                                version_compare(q->watermark.version, w->state.version) <= 0))
                 return;
-        w->kept = (struct witness_kept){0};
-        w->older = w->dirty = true;
+        w->state = (struct witness_state){0};
+        w->state_outdated = w->dirty = true;
         w->waited = false;
         w->started = now;
         w->renewed = INSTANT_LONG_AGO;
@@ -124,117 +125,117 @@ static void notice_older(struct witness *w, instant now, const struct witness_qu
  * leader can remain valid for up to `dead` after that vote, and that leader must not readmit the witness.
  * Only requests that were sent after the wait therefore count. The witness changes `life` here, so that it
  * can recognize them. */
-static void wait_out(struct witness *w, instant now, const struct witness_question *q)
+static void finish_readmission_wait(struct witness *w, instant now, const struct witness_request *q)
 {
         span silence = span_us(q->dead.us + q->dead.us * 2 * DRIFT_PERCENT / 100);
 
-        if (w->kept.voter || w->waited || span_between(w->started, now).us < silence.us)
+        if (w->state.voter || w->waited || span_between(w->started, now).us < silence.us)
                 return;
         w->waited = true;
-        if (++w->life == 0)
-                w->life = 1;
+        if (++w->run_id == 0)
+                w->run_id = 1;
 }
 
 /* Restores the witness's vote at the request of a leader that has a lease without it. The quorum behind that
  * lease knows everything that the witness had voted for or stored. */
-static void readmit(struct witness *w, const struct witness_question *q)
+static void accept_readmission(struct witness *w, const struct witness_request *q)
 {
-        if (w->kept.voter || !w->waited || !q->without || q->version.n == 0)
+        if (w->state.voter || !w->waited || !q->may_readmit || q->version.n == 0)
                 return;
-        w->kept.voter = true;
-        w->older = false;
+        w->state.voter = true;
+        w->state_outdated = false;
         enter_term(w, q->term, q->from);
-        keep_document(w, q);
+        store_document_if_newer(w, q);
 }
 
 /* Returns whether another node's lease may have been renewed within the election timeout. A witness that has
  * just started may have been renewing a lease until it stopped, and that leader needs time to ask again. */
-static bool leader_is_near(const struct witness *w, instant now, const struct witness_question *q)
+static bool has_active_leader(const struct witness *w, instant now, const struct witness_request *q)
 {
         instant renewed = instant_max(w->started, w->renewed);
 
-        return w->renewed_of != q->from && span_between(renewed, now).us < q->election.us;
+        return w->lease_holder != q->from && span_between(renewed, now).us < q->election.us;
 }
 
-static bool would_vote(const struct witness *w, instant now, const struct witness_question *q)
+static bool would_vote(const struct witness *w, instant now, const struct witness_request *q)
 {
-        const struct witness_kept *k = &w->kept;
+        const struct witness_state *k = &w->state;
 
         if (q->term < k->term || (q->term == k->term && k->vote != 0 && k->vote != q->from))
                 return false;
-        return !leader_is_near(w, now, q) && version_compare(q->newest, k->version) >= 0;
+        return !has_active_leader(w, now, q) && version_compare(q->newest, k->version) >= 0;
 }
 
-static bool vote(struct witness *w, instant now, const struct witness_question *q)
+static bool try_grant_vote(struct witness *w, instant now, const struct witness_request *q)
 {
         if (!would_vote(w, now, q))
                 return false;
-        if (q->term != w->kept.term || q->from != w->kept.vote)
+        if (q->term != w->state.term || q->from != w->state.vote)
                 enter_term(w, q->term, q->from);
         return true;
 }
 
-static bool renew(struct witness *w, instant now, const struct witness_question *q)
+static bool try_renew_lease(struct witness *w, instant now, const struct witness_request *q)
 {
-        if (q->term < w->kept.term)
+        if (q->term < w->state.term)
                 return false;
-        if (q->term > w->kept.term)
+        if (q->term > w->state.term)
                 enter_term(w, q->term, q->from);
-        keep_document(w, q);
+        store_document_if_newer(w, q);
         w->renewed = now;
-        w->renewed_of = q->from;
+        w->lease_holder = q->from;
         return true;
 }
 
-static bool judge(struct witness *w, instant now, const struct witness_question *q)
+static bool decide_request(struct witness *w, instant now, const struct witness_request *q)
 {
-        switch (q->ask) {
-        case ARBITER_NOTHING: return false;
-        case ARBITER_WATCH: return true;
+        switch (q->type) {
+        case ARBITER_NO_REQUEST: return false;
+        case ARBITER_PROBE: return true;
         case ARBITER_PREVOTE: return would_vote(w, now, q);
-        case ARBITER_VOTE: return vote(w, now, q);
-        case ARBITER_RENEW: return renew(w, now, q);
+        case ARBITER_VOTE: return try_grant_vote(w, now, q);
+        case ARBITER_RENEW: return try_renew_lease(w, now, q);
         }
         return false;
 }
 
-enum witness_verdict witness_judge(struct witness *w, instant now, const struct witness_question *q,
-                                   struct witness_answer *ret_answer)
+enum witness_action witness_evaluate_request(struct witness *w, instant now, const struct witness_request *q,
+                                             struct witness_reply *ret_answer)
 {
-        struct witness_answer *a = ret_answer;
+        struct witness_reply *a = ret_answer;
 
         assert(q->from != 0);
-        struct witness_asker *asker = asker_of(w, q->from);
-        if (overtaken(asker, q))
-                return WITNESS_OLD;
+        struct witness_requester *asker = find_or_add_requester(w, q->from);
+        if (is_stale_request(asker, q))
+                return WITNESS_IGNORE_STALE;
         asker->incarnation = q->incarnation;
         asker->seq = q->seq;
         asker->at = now;
-        wait_out(w, now, q);
-        *a = (struct witness_answer){.to = q->from,
-                                     .incarnation = q->incarnation,
-                                     .seq = q->seq,
-                                     .ask = q->ask,
-                                     .term = q->term,
-                                     .life = w->life,
-                                     .again = q->life != w->life};
+        finish_readmission_wait(w, now, q);
+        *a = (struct witness_reply){.to = q->from,
+                                    .incarnation = q->incarnation,
+                                    .seq = q->seq,
+                                    .type = q->type,
+                                    .term = q->term,
+                                    .run_id = w->run_id,
+                                    .retry = q->run_id != w->run_id};
         /* A request that names an earlier `life` may be a replay. It is not decided, but the answer gives the
          * current `life` for a new request. */
-        if (!a->again) {
-                notice_older(w, now, q);
-                readmit(w, q);
-                a->yes = w->kept.voter && judge(w, now, q);
+        if (!a->retry) {
+                discard_outdated_state(w, now, q);
+                accept_readmission(w, q);
+                a->granted = w->state.voter && decide_request(w, now, q);
                 /* For a vote, this is the time since the last renewal or the start. For a granted renewal, it
                  * is zero. */
                 a->age = span_between(instant_max(w->started, w->renewed), now);
         }
-        a->lost = !w->kept.voter;
-        a->older = w->older;
-        a->known = w->kept.term;
-        a->stored = w->kept.version;
-        if (!a->again && version_compare(w->kept.version, q->newest) > 0) {
-                a->document = w->kept.document;
-                a->document_size = w->kept.document_size;
+        a->state_lost = !w->state.voter;
+        a->state_outdated = w->state_outdated;
+        a->highest_term = w->state.term;
+        a->stored = w->state.version;
+        if (!a->retry && version_compare(w->state.version, q->newest) > 0) {
+                a->document = w->state.document;
+                a->document_size = w->state.document_size;
         }
-        return WITNESS_ANSWERS;
+        return WITNESS_SEND_REPLY;
 }

@@ -11,21 +11,21 @@
 
 /* By how much a node raises the term if it has the newest replicated state and holds an election without its
  * peer. next_term() explains why. */
-#define TERMS_AHEAD 16
+#define TERMS_TO_SKIP 16
 
 /* Returns whether another node is the leader and was heard within the election timeout. */
-static bool leader_is_near(const struct cluster *c)
+static bool has_active_leader(const struct cluster *c)
 {
         return c->leader != NODE_NONE && !is_self(c, c->leader) &&
                span_between(c->leader_heard, c->now).us < c->timing.election.us;
 }
 
-static span own_age(const struct cluster *c)
+static span time_since_last_ack(const struct cluster *c)
 {
-        return span_max(SPAN_ZERO, span_between(c->promise.last_answer, c->now));
+        return span_max(SPAN_ZERO, span_between(c->shared.last_ack, c->now));
 }
 
-static void set_role(struct cluster *c, enum role role)
+static void set_role(struct cluster *c, enum election_role role)
 {
         c->role = role;
         c->changed = true;
@@ -45,47 +45,48 @@ static void campaign_stop(struct cluster *c)
 static void campaign_schedule(struct cluster *c, instant from)
 {
         const struct timing *t = &c->timing;
-        span rank = span_times(t->stagger, c->settings->self * (1 + c->tries % 4));
+        span rank = span_multiply(t->stagger, c->settings->self * (1 + c->tries % 4));
 
         c->campaign_due = instant_add(from, span_add(t->election, rank));
 }
 
-void step_down(struct cluster *c, const char *why)
+void election_step_down(struct cluster *c, const char *why)
 {
         if (c->role == ROLE_LEADER) {
                 /* Votes report when this node last supported a leader. A leader supports itself and grants
                  * leases until it steps down, so record the present time (rule 2). */
-                c->promise.last_answer = c->now;
-                note(c, NOTE_LEADER, CODE_LEADER_STEPPED_DOWN, node_name(c, c->settings->self),
-                     "stepped down as cluster leader (election %u): %s", c->state.term, why);
+                c->shared.last_ack = c->now;
+                cluster_log(c, EVENT_LEADER, CODE_LEADER_STEPPED_DOWN,
+                            cluster_node_name(c, c->settings->self),
+                            "stepped down as cluster leader (election %u): %s", c->state.term, why);
         }
         campaign_stop(c);
-        c->lead_lease_end = INSTANT_LONG_AGO;
+        c->leader_lease_end = INSTANT_LONG_AGO;
         if (is_self(c, c->leader))
                 c->leader = NODE_NONE;
         set_role(c, ROLE_FOLLOWER);
         campaign_schedule(c, c->now);
 }
 
-void term_raise(struct cluster *c, uint32_t term)
+void election_raise_term(struct cluster *c, uint32_t term)
 {
         if (c->role != ROLE_FOLLOWER)
-                step_down(c, "another node has started a new leader election");
+                election_step_down(c, "another node has started a new leader election");
         assert(term > c->state.term); /* rule 4 */
         c->state.term = term;
         c->state.voted_for = NODE_NONE;
         c->leader = NODE_NONE;
         c->resigned = false;
-        save(c);
+        cluster_request_save(c);
 }
 
 /* Steps down and starts a new election at once. A leader does this when it cannot renew its lease in the
  * current term, so that it gets a higher term before the existing leases expire. */
-void stand_again(struct cluster *c, const char *why)
+void election_restart(struct cluster *c, const char *why)
 {
         if (c->role != ROLE_LEADER)
                 return;
-        step_down(c, why);
+        election_step_down(c, why);
         c->campaign_due = c->now;
 }
 
@@ -96,12 +97,12 @@ void stand_again(struct cluster *c, const char *why)
 void election_resume_term(struct cluster *c, uint32_t term)
 {
         if (c->valid && term > c->state.term)
-                term_raise(c, term);
+                election_raise_term(c, term);
 }
 
 /* Returns whether the candidate's replicated state is at least as new as this node's (rule 7). If it is
  * older, send.c sees this from the candidate's `newest`, and sends it the newer version. */
-static bool candidate_is_current(const struct cluster *c, const struct message *m)
+static bool is_candidate_up_to_date(const struct cluster *c, const struct message *m)
 {
         return version_compare(m->newest, c->state.document.version) >= 0;
 }
@@ -109,106 +110,107 @@ static bool candidate_is_current(const struct cluster *c, const struct message *
 /* Returns whether an active leader keeps this node from voting (rules 1 and 2). A request from the leader
  * itself is allowed, because it means that the leader has resigned or that its haven-core has restarted. A
  * follower may also vote against a leader that cannot write its state (rule 33). */
-static bool leader_forbids(const struct cluster *c, uint8_t candidate)
+static bool leader_prevents_vote(const struct cluster *c, uint8_t candidate)
 {
-        return leads_with_lease(c) ||
-               (leader_is_near(c) && c->leader != candidate && !cannot_write(c, c->leader));
+        return cluster_is_leader_with_lease(c) ||
+               (has_active_leader(c) && c->leader != candidate && !persistence_has_write_error(c, c->leader));
 }
 
 /* Repeats a granted vote or pre-vote at once, if the timing enables retransmission. The candidate has
  * repeated its request, so the reply was lost, and it must arrive before the leases of the owners expire.
  * Only followers do this, because their messages do not trigger further replies. */
-static void say_yes_again(struct cluster *c, uint8_t from)
+static void resend_granted_vote(struct cluster *c, uint8_t from)
 {
-        c->peer[from].speak |= timing_asks(&c->timing) && c->role == ROLE_FOLLOWER;
+        c->peer[from].send_pending |= timing_uses_retransmission(&c->timing) && c->role == ROLE_FOLLOWER;
 }
 
 /* Answers a pre-vote request. Every message of a candidate contains the request. The reply is sent at once if
  * it has changed, and otherwise with each heartbeat. Two candidates that answered every request at once would
  * answer each other forever. */
-static void judge_prevote(struct cluster *c, uint8_t from, const struct message *m)
+static void handle_prevote_request(struct cluster *c, uint8_t from, const struct message *m)
 {
         struct peer *p = &c->peer[from];
-        bool given = c->valid && !c->memory.error && m->ballot.term > c->state.term &&
-                     candidate_is_current(c, m) && !leader_forbids(c, from);
+        bool given = c->valid && !c->persistence.error && m->ballot.term > c->state.term &&
+                     is_candidate_up_to_date(c, m) && !leader_prevents_vote(c, from);
 
-        p->speak |= given != p->prevote_given || m->ballot.term != p->prevote_term;
+        p->send_pending |= given != p->prevote_given || m->ballot.term != p->prevote_term;
         if (given)
-                say_yes_again(c, from);
+                resend_granted_vote(c, from);
         p->prevote_term = m->ballot.term;
         p->prevote_given = given;
 }
 
-static void judge_vote(struct cluster *c, uint8_t from, const struct message *m)
+static void handle_vote_request(struct cluster *c, uint8_t from, const struct message *m)
 {
         if (m->ballot.term == c->saved_term && c->saved_vote == from)
-                say_yes_again(c, from);
+                resend_granted_vote(c, from);
         if (!c->valid || m->ballot.term != c->state.term || c->state.voted_for != NODE_NONE)
                 return;
-        if (!candidate_is_current(c, m)) {
-                c->peer[from].speak |= instant_reached(c->now, c->peer[from].document_due);
+        if (!is_candidate_up_to_date(c, m)) {
+                c->peer[from].send_pending |= instant_reached(c->now, c->peer[from].document_due);
                 return;
         }
-        if (leader_forbids(c, from) || c->role == ROLE_LEADER)
+        if (leader_prevents_vote(c, from) || c->role == ROLE_LEADER)
                 return;
-        note(c, NOTE_TRACE, CODE_NONE, node_name(c, from), "received this node's vote in leader election %u",
-             m->ballot.term);
+        cluster_log(c, EVENT_TRACE, CODE_NONE, cluster_node_name(c, from),
+                    "received this node's vote in leader election %u", m->ballot.term);
         assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote per term */
         c->state.voted_for = from;
         if (c->role == ROLE_CANDIDATE)
-                step_down(c, "this node voted for another candidate");
+                election_step_down(c, "this node voted for another candidate");
         campaign_schedule(c, c->now);
-        save(c); /* The vote is sent only when it is on disk. */
+        cluster_request_save(c); /* The vote is sent only when it is on disk. */
 }
 
-void raise_take_after_left(struct cluster *c, span left)
+void election_delay_failovers(struct cluster *c, span left)
 {
-        c->take_after = instant_max(
-                c->take_after, instant_add(c->now, span_us(left.us + left.us * 2 * DRIFT_PERCENT / 100)));
+        c->failover_after = instant_max(
+                c->failover_after, instant_add(c->now, span_us(left.us + left.us * 2 * DRIFT_PERCENT / 100)));
 }
 
-void raise_take_after(struct cluster *c, span age)
+void election_wait_for_old_leases(struct cluster *c, span age)
 {
-        raise_take_after_left(c, span_max(SPAN_ZERO, span_sub(c->timing.dead, age)));
+        election_delay_failovers(c, span_max(SPAN_ZERO, span_sub(c->timing.dead, age)));
 }
 
-static void count_reply(struct cluster *c, uint8_t from, const struct message *m)
+static void record_vote_reply(struct cluster *c, uint8_t from, const struct message *m)
 {
         struct peer *p = &c->peer[from];
 
-        if (!m->ballot.granted || m->ballot.kind != c->campaign || !peer_counts(c, from))
+        if (!m->ballot.granted || m->ballot.type != c->campaign || !peer_is_valid_voter(c, from))
                 return;
         if (c->campaign == BALLOT_PREVOTE && m->ballot.term == c->state.term + 1)
                 p->prevoted = true;
         if (c->campaign == BALLOT_VOTE && m->ballot.term == c->state.term && !p->voted) {
                 p->voted = true;
-                raise_take_after(c, m->ballot.age);
+                election_wait_for_old_leases(c, m->ballot.age);
         }
 }
 
-void election_heard(struct cluster *c, uint8_t from, const struct message *m)
+void election_on_message(struct cluster *c, uint8_t from, const struct message *m)
 {
         if (from == c->leader && (m->resigned || m->left)) {
-                note(c, NOTE_LEADER, CODE_LEADER_RESIGNED, node_name(c, from),
-                     "resigned as cluster leader (election %u); the remaining nodes elect a new leader",
-                     m->term);
+                cluster_log(
+                        c, EVENT_LEADER, CODE_LEADER_RESIGNED, cluster_node_name(c, from),
+                        "resigned as cluster leader (election %u); the remaining nodes elect a new leader",
+                        m->term);
                 c->leader = NODE_NONE;
-                c->campaign_due = instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
+                c->campaign_due = instant_add(c->now, span_multiply(c->timing.stagger, c->settings->self));
         }
         /* A pre-vote is repeated with each heartbeat. If it outlasted the return of the leader, the candidate
          * could use it to depose that leader at any later time. */
-        if (c->peer[from].prevote_given && leader_forbids(c, from))
+        if (c->peer[from].prevote_given && leader_prevents_vote(c, from))
                 c->peer[from].prevote_given = false;
-        if (m->ballot.kind == BALLOT_NONE)
+        if (m->ballot.type == BALLOT_NONE)
                 return;
         if (m->ballot.reply)
-                count_reply(c, from, m);
+                record_vote_reply(c, from, m);
         else if (m->invalid_voter)
                 return;
-        else if (m->ballot.kind == BALLOT_PREVOTE)
-                judge_prevote(c, from, m);
+        else if (m->ballot.type == BALLOT_PREVOTE)
+                handle_prevote_request(c, from, m);
         else
-                judge_vote(c, from, m);
+                handle_vote_request(c, from, m);
 }
 
 static void campaign_begin(struct cluster *c)
@@ -219,16 +221,16 @@ static void campaign_begin(struct cluster *c)
         c->resigned = false;
         c->campaign = BALLOT_PREVOTE;
         c->campaign_began = c->now;
-        c->campaign_end = instant_add(c->now, span_times(t->apart, 3));
+        c->campaign_end = instant_add(c->now, span_multiply(t->peer_interval, 3));
         c->leader = NODE_NONE;
         c->prevoted = true;
         c->arbiter_due = c->now;
         set_role(c, ROLE_CANDIDATE);
-        arbiter_watch(c);
+        arbiter_check_if_needed(c);
 }
 
 /* Returns the peers that have granted their vote (`real`) or their pre-vote to this node. */
-static uint64_t nodes_for_us(const struct cluster *c, bool real)
+static uint64_t supporting_peers(const struct cluster *c, bool real)
 {
         uint64_t nodes = 0;
 
@@ -238,9 +240,9 @@ static uint64_t nodes_for_us(const struct cluster *c, bool real)
         return nodes;
 }
 
-static bool peers_elect(const struct cluster *c, bool real)
+static bool has_quorum_without_arbiter(const struct cluster *c, bool real)
 {
-        return votes_suffice(c, nodes_for_us(c, real) | 1ULL << c->settings->self, false);
+        return voters_have_quorum(c, supporting_peers(c, real) | 1ULL << c->settings->self, false);
 }
 
 /* Returns the term for this node's candidacy, which is normally the next one (K3).
@@ -251,100 +253,103 @@ static bool peers_elect(const struct cluster *c, bool real)
  * version wins. */
 static uint32_t next_term(const struct cluster *c)
 {
-        bool alone = c->settings->arbiter_forgets && c->abreast && !peers_elect(c, false);
+        bool alone = c->settings->arbiter_stateless && c->has_newest_state &&
+                     !has_quorum_without_arbiter(c, false);
 
-        return c->state.term + (alone ? TERMS_AHEAD : 1);
+        return c->state.term + (alone ? TERMS_TO_SKIP : 1);
 }
 
-static void campaign_for_real(struct cluster *c)
+static void campaign_request_votes(struct cluster *c)
 {
         c->state.term = next_term(c);
         c->campaign = BALLOT_VOTE;
-        c->campaign_end = instant_add(c->now, span_times(c->timing.apart, 3));
+        c->campaign_end = instant_add(c->now, span_multiply(c->timing.peer_interval, 3));
         c->state.voted_for = c->settings->self;
-        c->take_after = INSTANT_LONG_AGO;
+        c->failover_after = INSTANT_LONG_AGO;
         c->changed = true;
-        save(c);
-        note(c, NOTE_TRACE, CODE_NONE, node_name(c, c->settings->self),
-             "starting leader election %u with this node as the candidate, because a majority of the nodes is ready to vote for it",
-             c->state.term);
+        cluster_request_save(c);
+        cluster_log(
+                c, EVENT_TRACE, CODE_NONE, cluster_node_name(c, c->settings->self),
+                "starting leader election %u with this node as the candidate, because a majority of the nodes is ready to vote for it",
+                c->state.term);
 }
 
-static bool quorum(struct cluster *c, bool own, bool real)
+static bool has_election_quorum(struct cluster *c, bool own, bool real)
 {
-        uint64_t nodes = nodes_for_us(c, real) | (own ? 1ULL << c->settings->self : 0);
+        uint64_t nodes = supporting_peers(c, real) | (own ? 1ULL << c->settings->self : 0);
         bool arbiter = real ? c->arbiter.voted : c->arbiter.prevoted;
 
         /* A node without a replicated state takes the voters from its configuration file, and other nodes may
          * have different files. A strong arbiter's vote therefore does not count in the first election of a
          * cluster, which needs a majority of the nodes (rule 20). */
-        if (votes_suffice(c, nodes, arbiter && c->state.document.voters != 0))
+        if (voters_have_quorum(c, nodes, arbiter && c->state.document.voters != 0))
                 return true;
         if (instant_before(c->now, c->listen_until))
                 return false;
         return !instant_before(c->arbiter_granted, c->campaign_began) &&
-               votes_suffice_with_weak(c, nodes, c->timing.election);
+               voters_have_weak_quorum(c, nodes, c->timing.election);
 }
 
-static void campaign_count(struct cluster *c)
+static void campaign_count_votes(struct cluster *c)
 {
-        if (c->campaign == BALLOT_PREVOTE && quorum(c, c->prevoted, false))
-                campaign_for_real(c);
+        if (c->campaign == BALLOT_PREVOTE && has_election_quorum(c, c->prevoted, false))
+                campaign_request_votes(c);
         if (c->campaign != BALLOT_VOTE)
                 return;
         if (c->saved_term == c->state.term && c->saved_vote == c->settings->self)
                 c->voted = true;
-        if (!c->voted || !arranged(c) || !quorum(c, true, true))
+        if (!c->voted || !cluster_numbering_matches(c) || !has_election_quorum(c, true, true))
                 return;
-        raise_take_after(c, own_age(c));
-        c->alone_elected = arbiter_kind(c) == CLUSTER_ARBITER_WEAK && !peers_elect(c, true);
-        c->abreast |= !c->settings->arbiter_forgets || peers_elect(c, true);
+        election_wait_for_old_leases(c, time_since_last_ack(c));
+        c->weakly_elected =
+                arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && !has_quorum_without_arbiter(c, true);
+        c->has_newest_state |= !c->settings->arbiter_stateless || has_quorum_without_arbiter(c, true);
         if (c->arbiter_granted.us != 0 && !instant_before(c->arbiter_granted, c->campaign_began))
-                raise_take_after(c, c->arbiter_age);
+                election_wait_for_old_leases(c, c->arbiter_age);
         campaign_stop(c);
         c->tries = 0;
         set_role(c, ROLE_LEADER);
-        leader_begin(c);
+        leader_start_term(c);
 }
 
 /* Returns when the candidacy is abandoned. An arbiter that is slower than the nodes gets additional time if
  * its vote would complete the quorum. */
-static instant campaign_over(const struct cluster *c)
+static instant campaign_deadline(const struct cluster *c)
 {
         bool real = c->campaign == BALLOT_VOTE;
-        span more = span_sub(arbiter_dead(c), c->timing.dead);
+        span more = span_sub(arbiter_failure_timeout(c), c->timing.dead);
 
-        if (more.us == 0 || c->arbiter.silent_told ||
-            !votes_suffice(c, nodes_for_us(c, real) | 1ULL << c->settings->self, true))
+        if (more.us == 0 || c->arbiter.outage_logged ||
+            !voters_have_quorum(c, supporting_peers(c, real) | 1ULL << c->settings->self, true))
                 return c->campaign_end;
         return instant_add(c->campaign_end, more);
 }
 
-instant election_due(const struct cluster *c)
+instant election_deadline(const struct cluster *c)
 {
         if (c->role == ROLE_FOLLOWER)
-                return c->valid && !c->leaving && !c->memory.error && is_voter(c, c->settings->self) &&
-                                       arranged(c)
-                               ? instant_min(c->campaign_due, relieve_due(c))
+                return c->valid && !c->leaving && !c->persistence.error && is_voter(c, c->settings->self) &&
+                                       cluster_numbering_matches(c)
+                               ? instant_min(c->campaign_due, persistence_reelection_deadline(c))
                                : INSTANT_NEVER;
-        return c->role == ROLE_CANDIDATE ? campaign_over(c) : INSTANT_NEVER;
+        return c->role == ROLE_CANDIDATE ? campaign_deadline(c) : INSTANT_NEVER;
 }
 
-void election_settle(struct cluster *c)
+void election_update(struct cluster *c)
 {
         if (c->role == ROLE_FOLLOWER) {
-                if (leader_is_near(c))
+                if (has_active_leader(c))
                         campaign_schedule(c, c->leader_heard);
-                if (!instant_reached(c->now, election_due(c)))
+                if (!instant_reached(c->now, election_deadline(c)))
                         return;
-                relieve_begin(c);
+                persistence_begin_reelection(c);
                 campaign_begin(c);
         }
         if (c->role != ROLE_CANDIDATE)
                 return;
-        campaign_count(c);
-        if (c->role == ROLE_CANDIDATE && instant_reached(c->now, campaign_over(c))) {
+        campaign_count_votes(c);
+        if (c->role == ROLE_CANDIDATE && instant_reached(c->now, campaign_deadline(c))) {
                 c->tries++;
-                step_down(c, "no quorum");
+                election_step_down(c, "no quorum");
         }
 }

@@ -6,22 +6,22 @@
  * in the replicated state, so that every later leader knows it. The watchdog wait begins when every lease
  * that the node may have had has expired, and each new leader starts the wait again. */
 #include "base/duration.h"
-#include "cluster/cluster_internal.h"
 #include "cluster/arbiter/fence_limit.h"
+#include "cluster/cluster_internal.h"
 #include "cluster/groups/maintenance.h"
 #include "cluster/groups/policies.h"
 
 #include <stdio.h>
 
 /* delay after the first failure, which may be a busy device or a lost packet */
-#define FENCE_AGAIN     span_s(1)
-#define FENCE_RETRY     span_s(10) /* delay after each further failure */
-#define FENCE_TRIES_MAX 3          /* automatic attempts per node within FENCE_WINDOW */
+#define FENCE_FIRST_RETRY_DELAY span_s(1)
+#define FENCE_RETRY_DELAY       span_s(10) /* delay after each further failure */
+#define FENCE_TRIES_MAX         3          /* automatic attempts per node within FENCE_WINDOW */
 /* the period in which attempts are counted; a node that keeps failing needs an operator */
 #define FENCE_WINDOW span_s(600)
 
 /* Returns the highest boot counter that is known for the node's supervisor, or 0 if none is known. */
-static uint64_t boot_known(const struct cluster *c, uint8_t node)
+static uint64_t highest_known_boot(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
         uint64_t boot = d->member[node].boot;
@@ -29,67 +29,68 @@ static uint64_t boot_known(const struct cluster *c, uint8_t node)
         if (c->peer[node].incarnation.boot > boot)
                 boot = c->peer[node].incarnation.boot;
         for (uint8_t g = 0; g < d->group_count; g++)
-                for (uint8_t i = 0; i < d->group[g].debt_count; i++)
-                        if (d->group[g].debt[i].node == node && d->group[g].debt[i].boot > boot)
-                                boot = d->group[g].debt[i].boot;
+                for (uint8_t i = 0; i < d->group[g].unconfirmed_count; i++)
+                        if (d->group[g].unconfirmed[i].node == node && d->group[g].unconfirmed[i].boot > boot)
+                                boot = d->group[g].unconfirmed[i].boot;
         return boot;
 }
 
 /* Returns the boot counter that is recorded in `fenced` when the node is confirmed to be off. The result is
  * at least 1, because 0 means "not fenced", and a node that has never been heard can still be powered off. */
-static uint64_t boot_to_end(const struct cluster *c, uint8_t node)
+static uint64_t boot_to_mark_fenced(const struct cluster *c, uint8_t node)
 {
-        uint64_t boot = boot_known(c, node);
+        uint64_t boot = highest_known_boot(c, node);
 
         return boot ? boot : 1;
 }
 
-bool fenced(const struct cluster *c, uint8_t node)
+bool fencing_is_node_off(const struct cluster *c, uint8_t node)
 {
         const struct member *m = &c->state.document.member[node];
 
-        return m->fenced != 0 && m->fenced >= boot_known(c, node);
+        return m->fenced != 0 && m->fenced >= highest_known_boot(c, node);
 }
 
 /* Returns whether the cluster may assume that the node's watchdog resets this boot of the node after its
  * lease has expired. With a weak arbiter it may not, because an isolated node can remain a leader and keep
  * sending keepalives to its watchdog. */
-static bool watchdog_counts(const struct cluster *c, uint8_t node, uint64_t boot)
+static bool can_rely_on_watchdog(const struct cluster *c, uint8_t node, uint64_t boot)
 {
         const struct member *m = &c->state.document.member[node];
 
-        return arbiter_kind(c) != CLUSTER_ARBITER_WEAK && m->watchdog.us != 0 && m->boot == boot;
+        return arbiter_active_type(c) != CLUSTER_ARBITER_WEAK && m->watchdog.us != 0 && m->boot == boot;
 }
 
-static instant watchdog_over(const struct cluster *c, uint8_t node)
+static instant watchdog_reset_time(const struct cluster *c, uint8_t node)
 {
-        return instant_add(leases_over(c, node), c->state.document.member[node].watchdog);
+        return instant_add(leader_node_lease_expiry(c, node), c->state.document.member[node].watchdog);
 }
 
-const char *debt_settled(const struct cluster *c, const struct debt *d)
+const char *fencing_proof_of_stop(const struct cluster *c, const struct unconfirmed_stop *d)
 {
-        if (fenced(c, d->node) && c->state.document.member[d->node].fenced >= d->boot)
+        if (fencing_is_node_off(c, d->node) && c->state.document.member[d->node].fenced >= d->boot)
                 return "was fenced or confirmed to be off";
-        if (watchdog_counts(c, d->node, d->boot) && !peer_present(c, d->node) &&
-            instant_reached(c->now, watchdog_over(c, d->node)))
+        if (can_rely_on_watchdog(c, d->node, d->boot) && !peer_is_online(c, d->node) &&
+            instant_reached(c->now, watchdog_reset_time(c, d->node)))
                 return "was reset by its watchdog";
         return NULL;
 }
 
-void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, char *text, size_t size)
+void fencing_unconfirmed_stop_advice(const struct cluster *c, uint8_t group, const struct unconfirmed_stop *d,
+                                     char *text, size_t size)
 {
-        const char *name = node_name(c, d->node);
-        char wait[SPAN_TEXT];
+        const char *name = cluster_node_name(c, d->node);
+        char wait[SPAN_TEXT_SIZE];
 
-        if (peer_present(c, d->node) && !is_self(c, d->node) && !c->facts[group][d->node].knows)
-                snprintf(text, size, "%s", UNNAMED_ADVICE);
+        if (peer_is_online(c, d->node) && !is_self(c, d->node) && !c->facts[group][d->node].configured)
+                snprintf(text, size, "%s", UNCONFIGURED_GROUP_ADVICE);
         else if (c->state.document.member[d->node].fencing)
                 snprintf(text, size, "%s is being fenced (powered off or reset)", name);
-        else if (watchdog_counts(c, d->node, d->boot))
+        else if (can_rely_on_watchdog(c, d->node, d->boot))
                 snprintf(
                         text, size,
                         "the watchdog will reset %s within %s; if you are sure that the node is off, run 'haven confirm-off %s' to start the group sooner",
-                        name, duration_readable(c->state.document.member[d->node].watchdog, wait), name);
+                        name, duration_format(c->state.document.member[d->node].watchdog, wait), name);
         else if (c->peer[d->node].fencing.failures)
                 snprintf(text, size,
                          "fencing failed; repair the fence device and run 'haven fence %s', or power "
@@ -107,9 +108,10 @@ void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, c
                         name, name);
 }
 
-static bool needs_data(const struct cluster *c, const struct cluster_group *g)
+static bool has_exclusive_data(const struct cluster *c, const struct cluster_group *g)
 {
-        return g->data && !g->everywhere && !(g->accept_split && arbiter_kind(c) == CLUSTER_ARBITER_WEAK);
+        return g->exclusive_data && !g->everywhere &&
+               !(g->accept_split && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK);
 }
 
 static bool uses_unfencing(const struct cluster *c, uint8_t node)
@@ -122,22 +124,22 @@ static bool uses_unfencing(const struct cluster *c, uint8_t node)
  *  - It has not been unfenced yet. Fencing a node without access to the storage revokes nothing, and the
  *    unfencing could complete afterwards.
  *  - It is recorded as fenced or as being fenced. That record would wrongly clear the node's next debt. */
-bool waits_for_storage(const struct cluster *c, uint8_t g)
+bool fencing_awaits_unfencing(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         uint8_t self = c->settings->self;
 
-        if (!uses_unfencing(c, self) || !group->data || group->everywhere || is_lock(c, g))
+        if (!uses_unfencing(c, self) || !group->exclusive_data || group->everywhere || is_lock(c, g))
                 return false;
-        return !c->has_storage || fenced(c, self) || c->state.document.member[self].fencing;
+        return !c->has_storage || fencing_is_node_off(c, self) || c->state.document.member[self].fencing;
 }
 
-static bool owes(const struct cluster *c, const struct cluster_group *g, uint8_t node)
+static bool has_unconfirmed_stop(const struct cluster *c, const struct cluster_group *g, uint8_t node)
 {
-        const struct assignment *a = document_group_const(&c->state.document, g->id);
+        const struct assignment *a = document_find_group_const(&c->state.document, g->id);
 
-        for (uint8_t i = 0; a && i < a->debt_count; i++)
-                if (a->debt[i].node == node)
+        for (uint8_t i = 0; a && i < a->unconfirmed_count; i++)
+                if (a->unconfirmed[i].node == node)
                         return true;
         return false;
 }
@@ -146,64 +148,65 @@ static bool owes(const struct cluster *c, const struct cluster_group *g, uint8_t
  * owner and has not released the group, the debt names the owner's epoch. Otherwise it names a new epoch, so
  * that reports that the node sent before it fell silent cannot clear the debt. The node must first learn of
  * the new epoch and seal it. */
-static void suspect(const struct cluster *c, uint8_t g, struct assignment *a, uint8_t node)
+static void add_unconfirmed_stop(const struct cluster *c, uint8_t g, struct assignment *a, uint8_t node)
 {
         struct version v = c->state.document.version;
         struct epoch epoch = {.term = v.term, .n = v.n << 6 | v.author};
 
-        if (a->debt_count == DOCUMENT_DEBTS_MAX)
+        if (a->unconfirmed_count == UNCONFIRMED_STOPS_MAX)
                 return;
-        if (a->owner == node && !peer_released(c, node, g, a->owner_boot, a->epoch))
+        if (a->owner == node && !peer_has_released(c, node, g, a->owner_boot, a->epoch))
                 epoch = a->epoch;
-        a->debt[a->debt_count++] = (struct debt){.node = node, .boot = boot_known(c, node), .epoch = epoch};
+        a->unconfirmed[a->unconfirmed_count++] =
+                (struct unconfirmed_stop){.node = node, .boot = highest_known_boot(c, node), .epoch = epoch};
 }
 
 /* Returns whether the group is still waiting for FEATURE_MAINTENANCE. Such a group is recorded only when all
- * nodes are online (govern_known()), and cannot start before that. */
-static bool waits_for_level(const struct cluster *c, uint8_t g)
+ * nodes are online (leader_find_or_add_group()), and cannot start before that. */
+static bool awaits_feature_level(const struct cluster *c, uint8_t g)
 {
-        return !assigned(c, g) && c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
+        return !group_assignment(c, g) && c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
                c->state.document.feature_level < FEATURE_MAINTENANCE;
 }
 
 /* Records debts for the node, on the assumption that it may be running any group with exclusive data that
  * this node is not running. Also discards the record that the node is off. */
-static void distrust(struct cluster *c, uint8_t node)
+static void assume_node_runs_groups(struct cluster *c, uint8_t node)
 {
         struct document *d = &c->state.document;
 
         d->member[node].fenced = 0;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
-                if (!needs_data(c, group) || !lists(group, node) || c->tenure[g].hold >= HOLD_STARTING ||
-                    waits_for_level(c, g))
+                if (!has_exclusive_data(c, group) || !is_in_node_list(group, node) ||
+                    c->ownership[g].state >= OWNERSHIP_STARTING || awaits_feature_level(c, g))
                         continue;
                 struct assignment *a = maintenance_add_group(d, group);
-                if (a && !owes(c, group, node))
-                        suspect(c, g, a, node);
+                if (a && !has_unconfirmed_stop(c, group, node))
+                        add_unconfirmed_stop(c, g, a, node);
         }
 }
 
 /* Records debts for all silent nodes, after an election in which a weak arbiter replaced their votes. This
  * node's replicated state may be long outdated, and a newer version may assign exclusive data to a silent
  * node. This node's records of which nodes are off are equally unreliable, and are discarded. */
-void fencing_distrust(struct cluster *c)
+void fencing_suspect_silent_nodes(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && !peer_present(c, i))
-                        distrust(c, i);
+                if (!is_self(c, i) && !peer_is_online(c, i))
+                        assume_node_runs_groups(c, i);
 }
 
 /* Records debts for the silent nodes among the former voters (`nodes`), after a membership change was
  * committed with a weak arbiter's vote in place of theirs. These nodes may continue with the old membership
  * and their own weak arbiter, even if the new membership has no arbiter. They would keep feeding their
  * watchdogs, so the records of those watchdogs are removed. */
-void fencing_distrust_former(struct cluster *c, uint64_t nodes)
+void fencing_suspect_former_voters(struct cluster *c, uint64_t nodes)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (nodes & 1ULL << i && !is_self(c, i) && !peer_present(c, i)) {
+                if (nodes & 1ULL << i && !is_self(c, i) && !peer_is_online(c, i)) {
                         document_edit(c)->member[i].watchdog = SPAN_ZERO;
-                        distrust(c, i);
+                        assume_node_runs_groups(c, i);
                 }
 }
 
@@ -211,39 +214,40 @@ void fencing_distrust_former(struct cluster *c, uint64_t nodes)
  * leader with its own weak arbiter. A node that has left cleanly cannot: if it returns alone, it records a
  * debt for this node, which blocks the start. The result is also false if the node is fenced or already has a
  * debt. */
-static bool may_take_unheard(const struct cluster *c, uint8_t g, uint8_t node)
+static bool may_start_unnoticed(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        return !is_self(c, node) && needs_data(c, group) && lists(group, node) && !c->peer[node].is.left &&
-               !fenced(c, node) && !owes(c, group, node);
+        return !is_self(c, node) && has_exclusive_data(c, group) && is_in_node_list(group, node) &&
+               !c->peer[node].status.left && !fencing_is_node_off(c, node) &&
+               !has_unconfirmed_stop(c, group, node);
 }
 
 /* Records debts for silent nodes after this leader has committed a version with a weak arbiter's vote. Such a
  * node may not know the committed version. Like this node, it may therefore assign to itself any group that
  * it has seen released. */
-void fencing_doubt(struct cluster *c)
+void fencing_suspect_after_commit(struct cluster *c)
 {
-        if (c->alone.n == 0 || arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
+        if (c->weak_commit.n == 0 || arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
                 return;
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                        if (peer_present(c, i) || c->tenure[g].hold >= HOLD_STARTING ||
-                            !may_take_unheard(c, g, i) || waits_for_level(c, g))
+                        if (peer_is_online(c, i) || c->ownership[g].state >= OWNERSHIP_STARTING ||
+                            !may_start_unnoticed(c, g, i) || awaits_feature_level(c, g))
                                 continue;
                         struct assignment *a =
                                 maintenance_add_group(document_edit(c), &c->settings->group[g]);
                         if (a)
-                                suspect(c, g, a, i);
+                                add_unconfirmed_stop(c, g, a, i);
                 }
 }
 
-bool fencing_in_doubt(const struct cluster *c, uint8_t g)
+bool fencing_has_split_brain_risk(const struct cluster *c, uint8_t g)
 {
-        if (c->alone.n == 0 || !version_equal(c->alone, c->committed.version))
+        if (c->weak_commit.n == 0 || !version_equal(c->weak_commit, c->committed.version))
                 return false;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (may_take_unheard(c, g, i))
+                if (may_start_unnoticed(c, g, i))
                         return true;
         return false;
 }
@@ -253,13 +257,14 @@ bool fencing_in_doubt(const struct cluster *c, uint8_t g)
 /* Returns whether the node might be using exclusive data. With a weak arbiter, this includes every node that
  * could take over such data, because the other side of a network partition will likewise try to fence this
  * node. */
-static bool stands_in_the_way(const struct cluster *c, uint8_t node)
+static bool may_use_exclusive_data(const struct cluster *c, uint8_t node)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
-                if (!needs_data(c, group) || is_suspended(c, g))
+                if (!has_exclusive_data(c, group) || maintenance_is_suspended(c, g))
                         continue;
-                if (owes(c, group, node) || (arbiter_kind(c) == CLUSTER_ARBITER_WEAK && lists(group, node)))
+                if (has_unconfirmed_stop(c, group, node) ||
+                    (arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && is_in_node_list(group, node)))
                         return true;
         }
         return false;
@@ -269,11 +274,11 @@ static bool stands_in_the_way(const struct cluster *c, uint8_t node)
  * the peer has been heard. A peer that has never been heard may be fenced only after `start-wait`. With a
  * weak arbiter, such a peer is never fenced, because two nodes that cannot reach each other would power each
  * other off at every boot. */
-static bool started_long_ago(const struct cluster *c, uint8_t node)
+static bool is_start_wait_over(const struct cluster *c, uint8_t node)
 {
-        if (c->peer[node].heard_at_all.us != 0)
+        if (c->peer[node].last_received.us != 0)
                 return true;
-        return arbiter_kind(c) != CLUSTER_ARBITER_WEAK &&
+        return arbiter_active_type(c) != CLUSTER_ARBITER_WEAK &&
                instant_reached(c->now, instant_add(c->started, c->settings->start_wait));
 }
 
@@ -281,75 +286,79 @@ static bool started_long_ago(const struct cluster *c, uint8_t node)
  * has arrived for the failure timeout. If its messages arrive but do not prove that it receives this node's
  * messages, it gets four failure timeouts to supply that proof. The limit is needed because the proof never
  * comes over a one-way link. */
-static bool silent(const struct cluster *c, uint8_t node)
+static bool is_unreachable(const struct cluster *c, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
         span dead = c->timing.dead;
 
-        if (peer_present(c, node))
+        if (peer_is_online(c, node))
                 return false;
-        return span_between(p->heard_at_all, c->now).us >= dead.us ||
-               span_between(instant_max(p->heard, p->met), c->now).us >= 4 * dead.us;
+        return span_between(p->last_received, c->now).us >= dead.us ||
+               span_between(instant_max(p->heard, p->first_heard), c->now).us >= 4 * dead.us;
 }
 
 /* Returns whether maintenance forbids fencing the node. With a weak arbiter, fencing is also forbidden while
  * this leader itself is in maintenance, because it could power off the only node that may run the groups. */
-static bool maintenance_forbids(const struct cluster *c, uint8_t node)
+static bool maintenance_forbids_fencing(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
 
         return d->maintenance || member_is_unmanaged(&d->member[node]) ||
-               (d->member[c->settings->self].maintenance.on && arbiter_kind(c) == CLUSTER_ARBITER_WEAK);
+               (d->member[c->settings->self].maintenance.on &&
+                arbiter_active_type(c) == CLUSTER_ARBITER_WEAK);
 }
 
-static bool wants_off(const struct cluster *c, uint8_t node)
+static bool should_fence(const struct cluster *c, uint8_t node)
 {
-        return !maintenance_forbids(c, node) && silent(c, node) && !c->peer[node].is.left &&
-               boot_known(c, node) != 0 && !fenced(c, node) && c->settings->fenceable & 1ULL << node &&
-               started_long_ago(c, node) && stands_in_the_way(c, node);
+        return !maintenance_forbids_fencing(c, node) && is_unreachable(c, node) &&
+               !c->peer[node].status.left && highest_known_boot(c, node) != 0 &&
+               !fencing_is_node_off(c, node) && c->settings->fenceable & 1ULL << node &&
+               is_start_wait_over(c, node) && may_use_exclusive_data(c, node);
 }
 
 /* Returns the delay that decides a fence race between the leaders on both sides of a network partition. Nodes
  * that hold exclusive data act first, and then the others, each in the order of their indices. With only two
  * nodes, shorter delays suffice: node 1 always waits for one `fence_delay`, and node 0 acts before it if node
  * 0 holds data, and otherwise after it. */
-static span race_delay(const struct cluster *c, uint8_t node)
+static span fence_race_delay(const struct cluster *c, uint8_t node)
 {
         span delay = c->settings->fence_delay[node];
         bool holds = false;
 
-        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
+        if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
                 return SPAN_ZERO; /* There is only one leader, so no race is possible. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
-                holds |= needs_data(c, &c->settings->group[g]) && c->tenure[g].hold >= HOLD_STARTING;
+                holds |= has_exclusive_data(c, &c->settings->group[g]) &&
+                         c->ownership[g].state >= OWNERSHIP_STARTING;
         int self = c->settings->self, count = c->settings->node_count;
-        return span_times(delay, holds ? self : count == 2 ? count - self : count + self);
+        return span_multiply(delay, holds ? self : count == 2 ? count - self : count + self);
 }
 
 bool cluster_fence_limit_reached(const struct cluster *c, uint8_t node, instant now)
 {
-        const struct fencing *f = &c->peer[node].fencing;
+        const struct peer_fencing_state *f = &c->peer[node].fencing;
 
         return f->tries >= FENCE_TRIES_MAX && span_between(f->first_try, now).us <= FENCE_WINDOW.us;
 }
 
-static bool within_limit(struct cluster *c, uint8_t node)
+static bool check_attempt_limit(struct cluster *c, uint8_t node)
 {
-        struct fencing *f = &c->peer[node].fencing;
+        struct peer_fencing_state *f = &c->peer[node].fencing;
 
         if (f->tries == 0 || span_between(f->first_try, c->now).us > FENCE_WINDOW.us) {
                 f->tries = 0;
                 f->first_try = c->now;
-                f->limit_told = false;
+                f->limit_logged = false;
         }
         if (f->tries < FENCE_TRIES_MAX)
                 return true;
-        if (!f->limit_told)
-                note(c, NOTE_GROUP_BLOCKED, CODE_FENCE_LIMIT, node_name(c, node),
-                     "fencing was attempted %u times within %u minutes and is no longer retried "
-                     "automatically; run 'haven fence %s' to try again",
-                     FENCE_TRIES_MAX, (unsigned)(FENCE_WINDOW.us / 60000000), node_name(c, node));
-        f->limit_told = true;
+        if (!f->limit_logged)
+                cluster_log(c, EVENT_GROUP_BLOCKED, CODE_FENCE_LIMIT, cluster_node_name(c, node),
+                            "fencing was attempted %u times within %u minutes and is no longer retried "
+                            "automatically; run 'haven fence %s' to try again",
+                            FENCE_TRIES_MAX, (unsigned)(FENCE_WINDOW.us / 60000000),
+                            cluster_node_name(c, node));
+        f->limit_logged = true;
         return false;
 }
 
@@ -359,56 +368,58 @@ static void set_fencing(struct cluster *c, uint8_t node, bool on)
                 document_edit(c)->member[node].fencing = on;
 }
 
-static void begin(struct cluster *c, uint8_t node)
+static void start_fencing(struct cluster *c, uint8_t node)
 {
-        struct fencing *f = &c->peer[node].fencing;
-        const char *failure = on_failure_fence_reason(c, node);
+        struct peer_fencing_state *f = &c->peer[node].fencing;
+        const char *failure = failure_policy_fence_reason(c, node);
 
-        note(c, NOTE_FENCE, CODE_FENCE_STARTED, node_name(c, node), "fencing the node: %s",
-             f->ordered ? "requested by an operator"
-             : failure
-                     ? failure
-                     : "the node is unreachable and might still be using data that another node must take over");
+        cluster_log(
+                c, EVENT_FENCE, CODE_FENCE_STARTED, cluster_node_name(c, node), "fencing the node: %s",
+                f->manual ? "requested by an operator"
+                : failure
+                        ? failure
+                        : "the node is unreachable and might still be using data that another node must take over");
         f->running = true;
         /* The first retry counts as part of the first attempt. */
-        f->tries += !f->ordered && f->failures != 1;
-        f->ordered = false;
-        f->boot = boot_to_end(c, node);
+        f->tries += !f->manual && f->failures != 1;
+        f->manual = false;
+        f->boot = boot_to_mark_fenced(c, node);
         set_fencing(c, node, true);
-        act_on_node(c, ACTION_FENCE, node);
+        cluster_add_node_action(c, ACTION_FENCE, node);
 }
 
 /* Detects a node that is recorded as off but sends heartbeats from the same boot, which means that the report
  * of the power-off was wrong. */
-static void notice_alive(struct cluster *c, uint8_t node)
+static void detect_fenced_node_alive(struct cluster *c, uint8_t node)
 {
-        const struct fencing *f = &c->peer[node].fencing;
+        const struct peer_fencing_state *f = &c->peer[node].fencing;
 
-        if (!peer_present(c, node) || !fenced(c, node) ||
+        if (!peer_is_online(c, node) || !fencing_is_node_off(c, node) ||
             !instant_before(instant_add(f->off_at, c->timing.dead), c->peer[node].heard))
                 return;
         document_edit(c)->member[node].fenced = 0;
-        note(c, NOTE_SPLIT, CODE_FENCED_NODE_ALIVE, node_name(c, node),
-             "the node sends heartbeats although it was fenced or reported to be off; %scheck that its fence device controls the right machine, and that 'haven confirm-off' was not run by mistake",
-             uses_unfencing(c, node) ? "this is normal after storage fencing; otherwise, " : "");
+        cluster_log(
+                c, EVENT_SPLIT_BRAIN, CODE_FENCED_NODE_ALIVE, cluster_node_name(c, node),
+                "the node sends heartbeats although it was fenced or reported to be off; %scheck that its fence device controls the right machine, and that 'haven confirm-off' was not run by mistake",
+                uses_unfencing(c, node) ? "this is normal after storage fencing; otherwise, " : "");
 }
 
 /* Clears this leader's own fencing record. A node survives storage fencing, and can become the leader while
  * it is recorded as fenced. */
-static void forget_own_fencing(struct cluster *c)
+static void clear_own_fencing_record(struct cluster *c)
 {
         uint8_t self = c->settings->self;
 
         if (!uses_unfencing(c, self))
                 return;
-        if (fenced(c, self))
+        if (fencing_is_node_off(c, self))
                 document_edit(c)->member[self].fenced = 0;
         set_fencing(c, self, false);
 }
 
-static void settle_result(struct cluster *c, uint8_t node)
+static void record_fencing_result(struct cluster *c, uint8_t node)
 {
-        struct fencing *f = &c->peer[node].fencing;
+        struct peer_fencing_state *f = &c->peer[node].fencing;
 
         if (f->off_boot == 0)
                 return;
@@ -417,81 +428,83 @@ static void settle_result(struct cluster *c, uint8_t node)
         f->off_boot = 0;
 }
 
-void fencing_settle(struct cluster *c)
+void fencing_update(struct cluster *c)
 {
-        forget_own_fencing(c);
+        clear_own_fencing_record(c);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                struct fencing *f = &c->peer[i].fencing;
+                struct peer_fencing_state *f = &c->peer[i].fencing;
                 if (is_self(c, i))
                         continue;
-                settle_result(c, i);
-                notice_alive(c, i);
+                record_fencing_result(c, i);
+                detect_fenced_node_alive(c, i);
                 if (f->running)
                         continue;
-                if (!f->ordered && !wants_off(c, i) && (fenced(c, i) || !on_failure_fence_reason(c, i))) {
+                if (!f->manual && !should_fence(c, i) &&
+                    (fencing_is_node_off(c, i) || !failure_policy_fence_reason(c, i))) {
                         set_fencing(c, i, false); /* The previous leader may have begun to fence it. */
                         f->due = INSTANT_LONG_AGO;
                         f->failures = 0;
                         continue;
                 }
-                if (!f->ordered && f->due.us == 0)
-                        f->due = instant_add(c->now, race_delay(c, i));
-                if (f->ordered || (instant_reached(c->now, f->due) && within_limit(c, i)))
-                        begin(c, i);
+                if (!f->manual && f->due.us == 0)
+                        f->due = instant_add(c->now, fence_race_delay(c, i));
+                if (f->manual || (instant_reached(c->now, f->due) && check_attempt_limit(c, i)))
+                        start_fencing(c, i);
                 else
                         set_fencing(c, i, false);
         }
 }
 
-void fencing_ended(struct cluster *c, const struct cluster_event *event)
+void fencing_on_result(struct cluster *c, const struct cluster_event *event)
 {
         const char *text = event->text ? event->text : "";
 
         if (event->node >= c->settings->node_count || is_self(c, event->node))
                 return;
-        struct fencing *f = &c->peer[event->node].fencing;
+        struct peer_fencing_state *f = &c->peer[event->node].fencing;
         if (!f->running) { /* This fencing was begun by the fence arbiter, not by the leader. */
-                if (!event->yes || !instant_before(c->peer[event->node].heard_at_all, event->asked))
+                if (!event->yes || !instant_before(c->peer[event->node].last_received, event->requested_at))
                         return;
-                f->boot = boot_to_end(c, event->node);
+                f->boot = boot_to_mark_fenced(c, event->node);
         }
         f->running = false;
         if (event->yes) {
                 f->failures = 0;
                 f->off_boot = f->boot;
                 f->off_at = c->now;
-                note(c, NOTE_FENCE, CODE_FENCE_SUCCEEDED, node_name(c, event->node), "the node was fenced %s",
-                     text);
+                cluster_log(c, EVENT_FENCE, CODE_FENCE_SUCCEEDED, cluster_node_name(c, event->node),
+                            "the node was fenced %s", text);
                 return;
         }
         f->failures += f->failures < 2;
-        f->due = instant_add(c->now, f->failures == 1 ? FENCE_AGAIN : FENCE_RETRY);
-        note(c, NOTE_GROUP_BLOCKED, CODE_FENCE_FAILED, node_name(c, event->node),
-             "fencing failed: %s; repair the fence device, or power the node off and run "
-             "'haven confirm-off %s'",
-             text, node_name(c, event->node));
+        f->due = instant_add(c->now, f->failures == 1 ? FENCE_FIRST_RETRY_DELAY : FENCE_RETRY_DELAY);
+        cluster_log(c, EVENT_GROUP_BLOCKED, CODE_FENCE_FAILED, cluster_node_name(c, event->node),
+                    "fencing failed: %s; repair the fence device, or power the node off and run "
+                    "'haven confirm-off %s'",
+                    text, cluster_node_name(c, event->node));
 }
 
-enum order_error fencing_order(struct cluster *c, const struct order *o)
+enum command_error fencing_apply_command(struct cluster *c, const struct cluster_command *o)
 {
-        struct fencing *f;
+        struct peer_fencing_state *f;
 
         if (o->node >= c->settings->node_count)
-                return ORDER_UNKNOWN;
+                return COMMAND_ERR_UNKNOWN_TARGET;
         f = &c->peer[o->node].fencing;
-        if (o->kind == ORDER_CONFIRM_OFF) {
-                if (peer_present(c, o->node))
-                        return ORDER_ALIVE;
+        if (o->type == COMMAND_CONFIRM_OFF) {
+                if (peer_is_online(c, o->node))
+                        return COMMAND_ERR_NODE_ALIVE;
                 f->off_at = c->now;
-                document_edit(c)->member[o->node].fenced = boot_to_end(c, o->node);
-                note(c, NOTE_FENCE, CODE_CONFIRMED_OFF, node_name(c, o->node),
-                     "an operator confirmed that the node is off; its groups can now start on other nodes");
-                return ORDER_DONE;
+                document_edit(c)->member[o->node].fenced = boot_to_mark_fenced(c, o->node);
+                cluster_log(
+                        c, EVENT_FENCE, CODE_CONFIRMED_OFF, cluster_node_name(c, o->node),
+                        "an operator confirmed that the node is off; its groups can now start on other nodes");
+                return COMMAND_OK;
         }
         if (is_self(c, o->node))
-                return ORDER_SELF;
+                return COMMAND_ERR_SELF_FENCE;
         if (!(c->settings->fenceable & 1ULL << o->node))
-                return ORDER_NO_DEVICE;
-        f->ordered = !f->running;
-        return ORDER_DONE;
+                return COMMAND_ERR_NO_FENCE_DEVICE;
+        f->manual = !f->running;
+        return COMMAND_OK;
 }

@@ -4,7 +4,7 @@
 
 /* Returns the feature level that the cluster needs, up to the level `known` that all members support. A
  * cluster that does not use a feature can thus still be downgraded to a release that lacks it. */
-static uint8_t used_level(const struct cluster *c, uint8_t known)
+static uint8_t required_feature_level(const struct cluster *c, uint8_t known)
 {
         bool copies = false;
 
@@ -13,44 +13,45 @@ static uint8_t used_level(const struct cluster *c, uint8_t known)
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (known >= FEATURE_MIGRATION && c->settings->group[g].migrates)
                         return FEATURE_MIGRATION;
-        if (known >= FEATURE_LOCKS && locks_wanted(c))
+        if (known >= FEATURE_LOCKS && locks_are_in_use(c))
                 return FEATURE_LOCKS;
         for (uint8_t g = 0; g < c->settings->group_count; g++)
-                copies |= has_copies(c, g);
-        return known >= FEATURE_COPIES && copies ? FEATURE_COPIES : 1;
+                copies |= is_replicated(c, g);
+        return known >= FEATURE_REPLICATION && copies ? FEATURE_REPLICATION : 1;
 }
 
 /* Returns the highest feature level that all voters support, or 0 if a voter is missing. The level is raised
  * only when all voters are online, so that no node is left behind (rule 27). */
-static uint8_t common_level(const struct cluster *c)
+static uint8_t common_feature_level(const struct cluster *c)
 {
-        uint8_t level = feature_level(c);
+        uint8_t level = cluster_supported_level(c);
 
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 if (!is_voter(c, i))
                         continue;
-                if (!peer_present(c, i) || (!is_self(c, i) && !peer_counts(c, i)))
+                if (!peer_is_online(c, i) || (!is_self(c, i) && !peer_is_valid_voter(c, i)))
                         return 0;
-                if (!is_self(c, i) && c->peer[i].is.feature_level < level)
-                        level = c->peer[i].is.feature_level;
+                if (!is_self(c, i) && c->peer[i].status.feature_level < level)
+                        level = c->peer[i].status.feature_level;
         }
         return level;
 }
 
-static void raise_level(struct cluster *c, uint8_t level)
+static void raise_feature_level(struct cluster *c, uint8_t level)
 {
         if (level <= c->state.document.feature_level)
                 return;
         document_edit(c)->feature_level = level;
-        note(c, NOTE_MEMBER, CODE_FEATURE_LEVEL_RAISED, "",
-             "all nodes support feature level %u, which is now in effect (the feature level is the version of the cluster protocol)",
-             level);
+        cluster_log(
+                c, EVENT_MEMBER, CODE_FEATURE_LEVEL_RAISED, "",
+                "all nodes support feature level %u, which is now in effect (the feature level is the version of the cluster protocol)",
+                level);
 }
 
-bool govern_require_level(struct cluster *c, uint8_t level)
+bool leader_require_feature_level(struct cluster *c, uint8_t level)
 {
-        if (common_level(c) >= level)
-                raise_level(c, level);
+        if (common_feature_level(c) >= level)
+                raise_feature_level(c, level);
         return c->state.document.feature_level >= level;
 }
 
@@ -58,26 +59,27 @@ bool govern_require_level(struct cluster *c, uint8_t level)
  * replicated state. The time is kept there so that the next leader can continue the countdown. It is updated
  * whenever an eighth of it, and at least a second, has passed. *ret_passed receives the time since
  * `since`. */
-static bool passed_an_eighth(const struct cluster *c, span left, instant since, span *ret_passed)
+static bool is_countdown_update_due(const struct cluster *c, span left, instant since, span *ret_passed)
 {
         *ret_passed = span_between(since, c->now);
         return left.us > 0 && ret_passed->us >= span_max(span_us(left.us / 8), span_s(1)).us &&
                ret_passed->us < left.us;
 }
 
-static void count_down(struct cluster *c)
+static void update_countdowns(struct cluster *c)
 {
         const struct document *d = &c->state.document;
         span passed;
 
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 const struct member *m = &d->member[i];
-                if (!m->standby || !passed_an_eighth(c, m->standby_left, c->standby_since[i], &passed))
+                if (!m->standby || !is_countdown_update_due(c, m->standby_left, c->standby_since[i], &passed))
                         continue;
                 document_edit(c)->member[i].standby_left = span_sub(m->standby_left, passed);
                 c->standby_since[i] = c->now;
         }
-        if (d->maintenance && passed_an_eighth(c, d->maintenance_left, c->maintenance_since, &passed)) {
+        if (d->maintenance &&
+            is_countdown_update_due(c, d->maintenance_left, c->maintenance_since, &passed)) {
                 document_edit(c)->maintenance_left = span_sub(d->maintenance_left, passed);
                 c->maintenance_since = c->now;
         }
@@ -88,22 +90,23 @@ static void expire_maintenance(struct cluster *c, struct maintenance *m, instant
 {
         span passed;
 
-        if (!m->on || m->left.us == 0)
+        if (!m->on || m->remaining.us == 0)
                 return;
         if (since->us == INSTANT_LONG_AGO.us)
                 *since = c->now;
-        if (passed_an_eighth(c, m->left, *since, &passed)) {
+        if (is_countdown_update_due(c, m->remaining, *since, &passed)) {
                 document_edit(c);
-                m->left = span_sub(m->left, passed);
+                m->remaining = span_sub(m->remaining, passed);
                 *since = c->now;
-        } else if (passed.us >= m->left.us) {
+        } else if (passed.us >= m->remaining.us) {
                 document_edit(c);
                 *m = (struct maintenance){0};
-                note(c, NOTE_ORDER, CODE_MAINTENANCE_ENDED, name, "the maintenance period has expired");
+                cluster_log(c, EVENT_COMMAND, CODE_MAINTENANCE_ENDED, name,
+                            "the maintenance period has expired");
         }
 }
 
-static void expire_maintenances(struct cluster *c)
+static void expire_all_maintenance(struct cluster *c)
 {
         struct document *d = &c->state.document;
 
@@ -111,19 +114,19 @@ static void expire_maintenances(struct cluster *c)
                 return;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 expire_maintenance(c, &d->member[i].maintenance, &c->node_maintenance_since[i],
-                                   node_name(c, i));
+                                   cluster_node_name(c, i));
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                struct assignment *a = document_group(d, c->settings->group[g].id);
+                struct assignment *a = document_find_group(d, c->settings->group[g].id);
                 if (a)
-                        expire_maintenance(c, &a->maintenance, &c->care[g].maintenance_since,
+                        expire_maintenance(c, &a->maintenance, &c->tracking[g].maintenance_since,
                                            c->settings->group[g].name);
         }
 }
 
 static bool may_have_left_running(const struct assignment *a, uint8_t node, uint64_t boot)
 {
-        for (uint8_t i = 0; i < a->debt_count; i++)
-                if (a->debt[i].node == node && a->debt[i].boot == boot)
+        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
+                if (a->unconfirmed[i].node == node && a->unconfirmed[i].boot == boot)
                         return true;
         return a->from == node || (a->owner == node && a->owner_boot != boot);
 }
@@ -136,10 +139,10 @@ static bool ignores_leftover_data(const struct cluster *c, uint8_t node)
         if (is_self(c, node) || c->peer[node].heard.us == 0)
                 return false;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                if (c->facts[g][node].knows || !c->settings->group[g].data || is_lock(c, g))
+                if (c->facts[g][node].configured || !c->settings->group[g].exclusive_data || is_lock(c, g))
                         continue;
-                const struct assignment *a = assigned(c, g);
-                if (a && may_have_left_running(a, node, boot_of(c, node)))
+                const struct assignment *a = group_assignment(c, g);
+                if (a && may_have_left_running(a, node, cluster_node_boot_count(c, node)))
                         return true;
         }
         return false;
@@ -148,29 +151,29 @@ static bool ignores_leftover_data(const struct cluster *c, uint8_t node)
 static void record_watchdog(struct cluster *c, uint8_t node)
 {
         const struct member *m = &c->state.document.member[node];
-        span watchdog = is_self(c, node) ? c->watchdog : c->peer[node].is.watchdog;
+        span watchdog = is_self(c, node) ? c->watchdog : c->peer[node].status.watchdog;
 
-        if (boot_of(c, node) != m->boot || (watchdog.us == 0 && m->watchdog.us == 0))
+        if (cluster_node_boot_count(c, node) != m->boot || (watchdog.us == 0 && m->watchdog.us == 0))
                 return;
         if (ignores_leftover_data(c, node))
                 watchdog = SPAN_ZERO;
-        else if (!peer_present(c, node))
+        else if (!peer_is_online(c, node))
                 return;
         if (watchdog.us != m->watchdog.us)
                 document_edit(c)->member[node].watchdog = watchdog;
 }
 
-void govern_members(struct cluster *c)
+void leader_update_members(struct cluster *c)
 {
-        uint8_t common = common_level(c);
+        uint8_t common = common_feature_level(c);
 
         if (common)
-                raise_level(c, used_level(c, common));
-        membership_govern(c);
+                raise_feature_level(c, required_feature_level(c, common));
+        membership_update_as_leader(c);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 const struct member *m = &c->state.document.member[i];
-                if (peer_present(c, i) && boot_of(c, i) > m->boot) {
-                        document_edit(c)->member[i].boot = boot_of(c, i);
+                if (peer_is_online(c, i) && cluster_node_boot_count(c, i) > m->boot) {
+                        document_edit(c)->member[i].boot = cluster_node_boot_count(c, i);
                         document_edit(c)->member[i].fenced = 0; /* The node has restarted. */
                 }
                 record_watchdog(c, i);
@@ -178,16 +181,16 @@ void govern_members(struct cluster *c)
                     !instant_reached(c->now, instant_add(c->standby_since[i], m->standby_left)))
                         continue;
                 document_edit(c)->member[i].standby = false;
-                note(c, NOTE_ORDER, CODE_STANDBY_ENDED, node_name(c, i),
-                     "the standby period has expired; the node is online again and can run groups");
+                cluster_log(c, EVENT_COMMAND, CODE_STANDBY_ENDED, cluster_node_name(c, i),
+                            "the standby period has expired; the node is online again and can run groups");
         }
-        count_down(c);
-        expire_maintenances(c);
+        update_countdowns(c);
+        expire_all_maintenance(c);
         const struct document *d = &c->state.document;
         if (d->maintenance && d->maintenance_left.us != 0 &&
             instant_reached(c->now, instant_add(c->maintenance_since, d->maintenance_left))) {
                 document_edit(c)->maintenance = false;
-                note(c, NOTE_ORDER, CODE_MAINTENANCE_ENDED, "",
-                     "maintenance mode has expired; haven manages groups again");
+                cluster_log(c, EVENT_COMMAND, CODE_MAINTENANCE_ENDED, "",
+                            "maintenance mode has expired; haven manages groups again");
         }
 }

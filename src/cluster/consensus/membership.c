@@ -15,51 +15,52 @@
 
 #include <stdio.h>
 
-#define TELL_AFTER span_s(2)
+#define DEFERRAL_LOG_DELAY span_s(2)
 
-void membership_apply(struct cluster *c)
+void membership_apply_timing(struct cluster *c)
 {
         const struct document_timing *t = &c->state.document.timing;
 
-        c->timing =
-                t->heartbeat.us ? timing_between(t->heartbeat, t->dead, t->lease_dead) : c->settings->timing;
+        c->timing = t->heartbeat.us ? timing_derive_transitional(t->heartbeat, t->dead, t->lease_dead)
+                                    : c->settings->timing;
 }
 
-static void begin_step(struct cluster *c)
+static void begin_timing_step(struct cluster *c)
 {
         c->timing_version = c->state.document.version;
         c->timing_known = 0;
         c->timing_common = INSTANT_NEVER;
 }
 
-void membership_begin(struct cluster *c)
+void membership_init_timing(struct cluster *c)
 {
         struct document_timing *t = &c->state.document.timing;
         const struct timing *file = &c->settings->timing;
 
         if (t->heartbeat.us == 0)
                 *t = (struct document_timing){file->heartbeat, file->dead, file->dead};
-        membership_apply(c);
-        c->timing_wanted = INSTANT_LONG_AGO;
-        pacing_begin(c);
-        begin_step(c);
+        membership_apply_timing(c);
+        c->deferred_since = INSTANT_LONG_AGO;
+        tuning_start(c);
+        begin_timing_step(c);
 }
 
-static bool has_it(const struct cluster *c, uint8_t node)
+static bool has_timing_version(const struct cluster *c, uint8_t node)
 {
-        const struct peer_facts *is = &c->peer[node].is;
+        const struct peer_status *is = &c->peer[node].status;
 
         /* The version must also be on the node's disk, or the node could restart with the previous timing. */
-        return peer_counts(c, node) && version_compare(is->committed, c->timing_version) >= 0 &&
+        return peer_is_valid_voter(c, node) && version_compare(is->committed, c->timing_version) >= 0 &&
                version_compare(is->newest, c->timing_version) >= 0;
 }
 
 /* Returns whether all voters have saved the latest step of the timing change, and know that it is committed.
  * A node's version only gets newer, so a node that was once seen to have the step still counts. */
-static bool all_have_it(struct cluster *c)
+static bool all_have_timing_version(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_self(c, i) ? version_compare(c->saved_version, c->timing_version) >= 0 : has_it(c, i))
+                if (is_self(c, i) ? version_compare(c->saved_version, c->timing_version) >= 0
+                                  : has_timing_version(c, i))
                         c->timing_known |= 1ULL << i;
         if (voters_all(c) & ~c->timing_known)
                 return false;
@@ -69,7 +70,7 @@ static bool all_have_it(struct cluster *c)
 
 /* Returns why one of `nodes` prevents the leader from applying its configuration, and that node in *ret_node.
  * Returns NULL if none does. */
-static const char *objection(const struct cluster *c, uint64_t nodes, uint8_t *ret_node)
+static const char *find_deferral_reason(const struct cluster *c, uint64_t nodes, uint8_t *ret_node)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 *ret_node = i;
@@ -77,30 +78,30 @@ static const char *objection(const struct cluster *c, uint64_t nodes, uint8_t *r
                         continue;
                 if (!peer_heard_within(c, i, c->timing.dead))
                         return "is offline";
-                if (!peer_counts(c, i))
+                if (!peer_is_valid_voter(c, i))
                         return "has a missing or invalid state file";
-                if (c->peer[i].is.config != c->settings->config)
+                if (c->peer[i].status.config != c->settings->config)
                         return "has a different configuration file or has not reloaded it";
         }
         return NULL;
 }
 
-static void tell(struct cluster *c, const struct document_timing *from, const struct document_timing *to,
-                 const char *what)
+static void log_timing_change(struct cluster *c, const struct document_timing *from,
+                              const struct document_timing *to, const char *what)
 {
-        char h[SPAN_TEXT], d[SPAN_TEXT], before[SPAN_TEXT];
+        char h[SPAN_TEXT_SIZE], d[SPAN_TEXT_SIZE], before[SPAN_TEXT_SIZE];
 
-        note(c, NOTE_CONFIG, CODE_TIMING_CHANGED, "",
-             "%s: heartbeat interval %s, failure timeout %s (the failure timeout was %s)", what,
-             duration_exact(to->heartbeat, h), duration_exact(to->dead, d),
-             duration_exact(from->dead, before));
+        cluster_log(c, EVENT_CONFIG, CODE_TIMING_CHANGED, "",
+                    "%s: heartbeat interval %s, failure timeout %s (the failure timeout was %s)", what,
+                    duration_format_exact(to->heartbeat, h), duration_format_exact(to->dead, d),
+                    duration_format_exact(from->dead, before));
 }
 
 /* Computes the next step toward the configured or tuned timing. Returns false if no step may be taken now. */
-static bool next_step(struct cluster *c, const struct document_timing *now, const struct timing *file,
-                      struct document_timing *ret_next)
+static bool next_timing_step(struct cluster *c, const struct document_timing *now, const struct timing *file,
+                             struct document_timing *ret_next)
 {
-        bool common = all_have_it(c);
+        bool common = all_have_timing_version(c);
 
         *ret_next = *now;
         if (file->dead.us > now->dead.us) {
@@ -118,75 +119,77 @@ static bool next_step(struct cluster *c, const struct document_timing *now, cons
         ret_next->dead = file->dead;
         /* The timeout may become shorter only when all voters use short leases, and the last long lease has
          * expired. */
-        return common && instant_reached(c->now, instant_add(c->timing_common, c->timing.wait));
+        return common && instant_reached(c->now, instant_add(c->timing_common, c->timing.dead_with_drift));
 }
 
-/* Logs why a change is deferred, once this has lasted for TELL_AFTER. Nodes are reloaded one after another,
+/* Logs why a change is deferred, once this has lasted for DEFERRAL_LOG_DELAY. Nodes are reloaded one after another,
  * so brief differences are normal. */
-static void tell_objection(struct cluster *c, const char *why, uint8_t node, const char *what)
+static void log_deferred_change(struct cluster *c, const char *why, uint8_t node, const char *what)
 {
-        if (c->timing_wanted.us == INSTANT_LONG_AGO.us) {
-                c->timing_wanted = c->now;
-                c->timing_objection = NULL;
+        if (c->deferred_since.us == INSTANT_LONG_AGO.us) {
+                c->deferred_since = c->now;
+                c->deferral_reason = NULL;
         }
-        if (!instant_reached(c->now, instant_add(c->timing_wanted, TELL_AFTER)) ||
-            (c->timing_objection == why && c->timing_objector == node))
+        if (!instant_reached(c->now, instant_add(c->deferred_since, DEFERRAL_LOG_DELAY)) ||
+            (c->deferral_reason == why && c->deferral_node == node))
                 return;
-        note(c, NOTE_CONFIG, CODE_CONFIG_CHANGE_DEFERRED, node_name(c, node),
-             "cannot change %s yet, because the node %s; haven makes the change automatically once this is resolved",
-             what, why);
-        c->timing_objection = why;
-        c->timing_objector = node;
+        cluster_log(
+                c, EVENT_CONFIG, CODE_CONFIG_CHANGE_DEFERRED, cluster_node_name(c, node),
+                "cannot change %s yet, because the node %s; haven makes the change automatically once this is resolved",
+                what, why);
+        c->deferral_reason = why;
+        c->deferral_node = node;
 }
 
 /* Returns whether automatic tuning wants only a shorter heartbeat interval. That change is safe even while a
  * voter is offline, and an older release that does not retransmit unanswered messages depends on it. */
-static bool only_more_often(const struct cluster *c, const struct timing *wanted)
+static bool only_shortens_heartbeat(const struct cluster *c, const struct timing *wanted)
 {
         const struct document_timing *now = &c->state.document.timing;
 
-        return pacing_chooses(c) && wanted->dead.us == now->dead.us &&
+        return tuning_is_active(c) && wanted->dead.us == now->dead.us &&
                wanted->dead.us == now->lease_dead.us && wanted->heartbeat.us < now->heartbeat.us;
 }
 
-static void govern_timing(struct cluster *c)
+static void advance_timing_change(struct cluster *c)
 {
         const struct document_timing now = c->state.document.timing;
         struct document_timing next;
         uint8_t node;
 
-        pacing_govern(c);
-        const struct timing wanted = timing_wanted(c), *file = &wanted;
+        tuning_update_as_leader(c);
+        const struct timing wanted = tuning_desired_timing(c), *file = &wanted;
         if (file->dead.us == now.dead.us && file->dead.us == now.lease_dead.us &&
             file->heartbeat.us == now.heartbeat.us) {
-                c->timing_wanted = INSTANT_LONG_AGO;
+                c->deferred_since = INSTANT_LONG_AGO;
                 return;
         }
-        const char *why = objection(c, voters_all(c), &node);
-        if (why && !only_more_often(c, file)) {
-                tell_objection(c, why, node, "the heartbeat timing (settings 'heartbeat' and 'dead')");
+        const char *why = find_deferral_reason(c, voters_all(c), &node);
+        if (why && !only_shortens_heartbeat(c, file)) {
+                log_deferred_change(c, why, node, "the heartbeat timing (settings 'heartbeat' and 'dead')");
                 return;
         }
-        if (!next_step(c, &now, file, &next))
+        if (!next_timing_step(c, &now, file, &next))
                 return;
         document_edit(c)->timing = next;
-        membership_apply(c);
-        begin_step(c);
+        membership_apply_timing(c);
+        begin_timing_step(c);
         bool last = next.dead.us == file->dead.us && next.lease_dead.us == file->dead.us;
-        if (!pacing_chooses(c)) /* pacing_govern() logs a tuned change itself. */
-                tell(c, &now, &next,
-                     last ? "the new heartbeat timing is in effect"
-                          : "the heartbeat timing is changing to the configured values in several steps, and is now");
+        if (!tuning_is_active(c)) /* tuning_update_as_leader() logs a tuned change itself. */
+                log_timing_change(
+                        c, &now, &next,
+                        last ? "the new heartbeat timing is in effect"
+                             : "the heartbeat timing is changing to the configured values in several steps, and is now");
 }
 
 /* --- The voters --- */
 
-static uint64_t bit(uint8_t node)
+static uint64_t node_bit(uint8_t node)
 {
         return 1ULL << node;
 }
 
-bool self_arranged(const struct cluster *c, const struct document *d)
+bool membership_own_index_matches(const struct cluster *c, const struct document *d)
 {
         uint8_t self = c->settings->self;
 
@@ -194,27 +197,29 @@ bool self_arranged(const struct cluster *c, const struct document *d)
                d->member[self].name == c->settings->node_id[self];
 }
 
-void membership_found(struct cluster *c)
+void membership_record_members(struct cluster *c)
 {
         struct document *d = &c->state.document;
-        struct voters v = voters_of(c); /* Without a replicated state, these are the configured nodes. */
+        struct voter_sets v =
+                voters_current_sets(c); /* Without a replicated state, these are the configured nodes. */
 
         if (d->version.n == 0) {
                 d->members = c->settings->members;
-                d->paces = c->settings->pace_unasked;
+                d->auto_tuning = c->settings->tuning_by_default;
         }
         if (d->voters == 0)
                 d->voters = v.set[0];
         if (d->member_count < c->settings->node_count)
                 d->member_count = c->settings->node_count;
         for (uint8_t i = 0; i < d->member_count; i++) {
-                if (d->member[i].name != c->settings->node_id[i] && c->settings->initial_standby & bit(i))
+                if (d->member[i].name != c->settings->node_id[i] &&
+                    c->settings->initial_standby & node_bit(i))
                         d->member[i].standby = true;
                 d->member[i].name = c->settings->node_id[i];
         }
 }
 
-bool names_us(const struct cluster *c, const struct document *d)
+bool membership_includes_self(const struct cluster *c, const struct document *d)
 {
         for (uint8_t i = 0; i < d->member_count; i++)
                 if (d->member[i].name == c->settings->node_id[c->settings->self])
@@ -224,130 +229,134 @@ bool names_us(const struct cluster *c, const struct document *d)
 
 void membership_join(struct cluster *c, const struct document *d, uint8_t from)
 {
-        if (!names_us(c, d))
+        if (!membership_includes_self(c, d))
                 return;
-        note(c, NOTE_MEMBER, CODE_CLUSTER_JOINED, node_name(c, from),
-             "%s belongs to an existing cluster whose configuration includes this node, so this node is joining that cluster",
-             node_name(c, from));
+        cluster_log(
+                c, EVENT_MEMBER, CODE_CLUSTER_JOINED, cluster_node_name(c, from),
+                "%s belongs to an existing cluster whose configuration includes this node, so this node is joining that cluster",
+                cluster_node_name(c, from));
         document_adopt(c, d, from);
 }
 
 /* Returns the prospective voters in `nodes` that are online and up to date. `nodes` may include this node,
  * because a node can be the leader without having a vote: it may have been elected during the change that
  * removed its vote. */
-static uint64_t ready(const struct cluster *c, uint64_t nodes)
+static uint64_t nodes_ready_to_vote(const struct cluster *c, uint64_t nodes)
 {
         uint64_t found = 0;
 
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (nodes & bit(i) &&
-                    (is_self(c, i) || (peer_heard_within(c, i, c->timing.dead) && peer_counts(c, i) &&
-                                       c->peer[i].is.config == c->settings->config &&
-                                       version_equal(c->peer[i].is.newest, c->state.document.version) &&
-                                       version_equal(c->peer[i].is.committed, c->committed.version))))
-                        found |= bit(i);
+                if (nodes & node_bit(i) &&
+                    (is_self(c, i) || (peer_heard_within(c, i, c->timing.dead) && peer_is_valid_voter(c, i) &&
+                                       c->peer[i].status.config == c->settings->config &&
+                                       version_equal(c->peer[i].status.newest, c->state.document.version) &&
+                                       version_equal(c->peer[i].status.committed, c->committed.version))))
+                        found |= node_bit(i);
         return found;
 }
 
 /* Returns whether no group is assigned to any of `nodes`, or is moving away from them. Debts may remain. */
-static bool relieved(const struct cluster *c, uint64_t nodes)
+static bool are_nodes_drained(const struct cluster *c, uint64_t nodes)
 {
         const struct document *d = &c->state.document;
 
         for (uint8_t g = 0; g < d->group_count; g++)
-                if ((d->group[g].owner != NODE_NONE && nodes & bit(d->group[g].owner)) ||
-                    (d->group[g].from != NODE_NONE && nodes & bit(d->group[g].from)))
+                if ((d->group[g].owner != NODE_NONE && nodes & node_bit(d->group[g].owner)) ||
+                    (d->group[g].from != NODE_NONE && nodes & node_bit(d->group[g].from)))
                         return false;
         return true;
 }
 
-static void tell_voters(struct cluster *c, uint64_t nodes, enum code code, const char *what)
+static void log_voter_changes(struct cluster *c, uint64_t nodes, enum reason_code code, const char *what)
 {
         for (; nodes; nodes &= nodes - 1)
-                note(c, NOTE_MEMBER, code, node_name(c, (uint8_t)__builtin_ctzll(nodes)), "%s", what);
+                cluster_log(c, EVENT_MEMBER, code, cluster_node_name(c, (uint8_t)__builtin_ctzll(nodes)),
+                            "%s", what);
 }
 
 /* Completes a change of the voters. Both majorities have stored the change, so from now on only the new
  * voters count. */
-static void end_change(struct cluster *c)
+static void finish_voter_change(struct cluster *c)
 {
         struct document *d = document_edit(c);
 
-        tell_voters(c, d->voters & ~d->before, CODE_VOTER_ADDED, "is now a voting member");
-        tell_voters(c, d->before & ~d->voters, CODE_VOTER_REMOVED,
-                    "was removed from the cluster and no longer votes");
-        if (c->alone.n != 0)
-                fencing_distrust_former(c, d->before);
-        d->before = 0;
-        leader_by_new_voters(c);
+        log_voter_changes(c, d->voters & ~d->old_voters, CODE_VOTER_ADDED, "is now a voting member");
+        log_voter_changes(c, d->old_voters & ~d->voters, CODE_VOTER_REMOVED,
+                          "was removed from the cluster and no longer votes");
+        if (c->weak_commit.n != 0)
+                fencing_suspect_former_voters(c, d->old_voters);
+        d->old_voters = 0;
+        leader_on_voters_changed(c);
 }
 
 /* Returns whether an old voter is online but lacks the membership change, which was committed with a weak
  * arbiter's vote in place of its own. The leader then delays the second step of the change, because that
  * voter will soon either receive the change or go offline. */
-static bool change_is_unheard(const struct cluster *c)
+static bool old_voter_lacks_change(const struct cluster *c)
 {
-        for (uint8_t i = 0; c->alone.n != 0 && i < c->settings->node_count; i++)
-                if (c->state.document.before & bit(i) && !is_self(c, i) && peer_present(c, i) &&
-                    !version_equal(c->peer[i].is.newest, c->committed.version))
+        for (uint8_t i = 0; c->weak_commit.n != 0 && i < c->settings->node_count; i++)
+                if (c->state.document.old_voters & node_bit(i) && !is_self(c, i) && peer_is_online(c, i) &&
+                    !version_equal(c->peer[i].status.newest, c->committed.version))
                         return true;
         return false;
 }
 
 /* Takes the next step in changing the voters. Returns false if the voters need no change. */
-static bool govern_voters(struct cluster *c)
+static bool advance_voter_change(struct cluster *c)
 {
-        uint64_t voters = c->state.document.voters, file = voters_named(c);
+        uint64_t voters = c->state.document.voters, file = voters_configured(c);
         uint64_t gone = voters & ~file, coming = file & ~voters;
         const char *why;
         uint8_t node;
 
-        if (c->state.document.before) {
-                if (!change_is_unheard(c))
-                        end_change(c);
+        if (c->state.document.old_voters) {
+                if (!old_voter_lacks_change(c))
+                        finish_voter_change(c);
                 return true;
         }
         if (!gone && !coming)
                 return false;
-        why = objection(c, voters & file, &node);
-        coming = ready(c, coming);
+        why = find_deferral_reason(c, voters & file, &node);
+        coming = nodes_ready_to_vote(c, coming);
         uint64_t after = (voters & ~gone) | coming;
         if (!why && __builtin_popcountll(after) < 2) {
                 why = "would be the only voting member left, and at least two are required";
                 node = c->settings->self;
         }
         if (why) {
-                tell_objection(c, why, node, "the list of voting members");
+                log_deferred_change(c, why, node, "the list of voting members");
                 return true;
         }
-        if (after == voters || !relieved(c, gone))
+        if (after == voters || !are_nodes_drained(c, gone))
                 return true;
         struct document *d = document_edit(c);
-        d->before = voters;
+        d->old_voters = voters;
         d->voters = after;
-        leader_by_new_voters(c);
+        leader_on_voters_changed(c);
         return true;
 }
 
-void membership_govern(struct cluster *c)
+void membership_update_as_leader(struct cluster *c)
 {
         /* The voters change before the timing, so only one deferred change is logged at a time. */
-        if (!govern_voters(c) && !c->edited)
-                govern_timing(c);
+        if (!advance_voter_change(c) && !c->edited)
+                advance_timing_change(c);
 }
 
 /* Requests a restart of haven-core if the replicated state has new or renumbered nodes. All followers learn
  * of a new node at the same time, so they restart one after another to preserve the leader's quorum. */
-void membership_settle(struct cluster *c)
+void membership_check_renumbering(struct cluster *c)
 {
-        if (arranged(c)) {
-                c->rearrange_due = INSTANT_LONG_AGO;
+        if (cluster_numbering_matches(c)) {
+                c->renumber_due = INSTANT_LONG_AGO;
                 return;
         }
-        if (c->rearrange_due.us == INSTANT_LONG_AGO.us)
-                c->rearrange_due = instant_add(
-                        c->now, span_times(c->timing.dead,
-                                           self_arranged(c, &c->state.document) ? c->settings->self : 0));
-        c->todo->rearrange = version_equal(c->saved_version, c->state.document.version) &&
-                             c->saved_serial == c->save_serial && instant_reached(c->now, c->rearrange_due);
+        if (c->renumber_due.us == INSTANT_LONG_AGO.us)
+                c->renumber_due =
+                        instant_add(c->now, span_multiply(c->timing.dead,
+                                                          membership_own_index_matches(c, &c->state.document)
+                                                                  ? c->settings->self
+                                                                  : 0));
+        c->output->renumber = version_equal(c->saved_version, c->state.document.version) &&
+                              c->saved_serial == c->save_serial && instant_reached(c->now, c->renumber_due);
 }

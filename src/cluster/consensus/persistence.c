@@ -8,16 +8,17 @@
 
 #include <errno.h>
 
-#define RELIEVE_EVERY span_s(2) /* interval between attempts, which the arbiter or other nodes may refuse */
+#define REELECTION_INTERVAL                                                                                  \
+        span_s(2) /* interval between attempts, which the arbiter or other nodes may refuse */
 
-const char *disk_error_remedy(uint8_t error)
+const char *cluster_disk_error_remedy(uint8_t error)
 {
         return error == ENOSPC || error == EDQUOT
                        ? "you free space on the file system of its state directory (by default /var/lib/haven)"
                        : "its state directory (by default /var/lib/haven) is writable again";
 }
 
-const char *disk_error_text(uint8_t error)
+const char *cluster_disk_error_text(uint8_t error)
 {
         switch (error) {
         case ENOSPC: return "the disk is full";
@@ -31,30 +32,31 @@ const char *disk_error_text(uint8_t error)
         }
 }
 
-static uint8_t disk_error(const struct cluster *c, uint8_t node)
+static uint8_t node_disk_error(const struct cluster *c, uint8_t node)
 {
-        return is_self(c, node) ? c->memory.error : c->peer[node].is.disk_error;
+        return is_self(c, node) ? c->persistence.error : c->peer[node].status.disk_error;
 }
 
-bool cannot_write(const struct cluster *c, uint8_t node)
+bool persistence_has_write_error(const struct cluster *c, uint8_t node)
 {
-        return disk_error(c, node) && (is_self(c, node) || peer_heard_within(c, node, c->timing.election));
+        return node_disk_error(c, node) &&
+               (is_self(c, node) || peer_heard_within(c, node, c->timing.election));
 }
 
-bool forgoes_vote(const struct cluster *c, uint8_t node)
+bool persistence_peer_forfeits_vote(const struct cluster *c, uint8_t node)
 {
-        const struct peer_facts *is = &c->peer[node].is;
+        const struct peer_status *is = &c->peer[node].status;
 
-        return cannot_write(c, node) && version_compare(is->newest, c->saved_version) <= 0 &&
+        return persistence_has_write_error(c, node) && version_compare(is->newest, c->saved_version) <= 0 &&
                version_compare(is->committed, c->saved_version) <= 0;
 }
 
-void memory_saved(struct cluster *c, uint32_t serial)
+void persistence_on_saved(struct cluster *c, uint32_t serial)
 {
-        c->changed |= c->memory.error != 0;
-        c->memory.error = 0;
+        c->changed |= c->persistence.error != 0;
+        c->persistence.error = 0;
         if (serial != c->save_serial)
-                c->todo->save = true;
+                c->output->save = true;
         if ((int32_t)(serial - c->saved_serial) <= 0)
                 return; /* This state had already been saved. */
         c->saved_serial = serial;
@@ -66,72 +68,77 @@ void memory_saved(struct cluster *c, uint32_t serial)
         }
 }
 
-void memory_failed(struct cluster *c, uint8_t error)
+void persistence_on_save_failed(struct cluster *c, uint8_t error)
 {
-        c->changed |= c->memory.error != error;
-        c->memory.error = error ? error : EIO;
-        if (term_is_unsaid(c)) { /* The new term was neither saved nor sent, so roll it back. */
+        c->changed |= c->persistence.error != error;
+        c->persistence.error = error ? error : EIO;
+        if (persistence_must_withhold_term(
+                    c)) { /* The new term was neither saved nor sent, so roll it back. */
                 c->state.term = c->saved_term;
                 c->state.voted_for = c->saved_vote;
         }
         if (c->role == ROLE_CANDIDATE)
-                step_down(c, "this node cannot write its election vote to its state directory");
+                election_step_down(c, "this node cannot write its election vote to its state directory");
 }
 
-instant relieve_due(const struct cluster *c)
+instant persistence_reelection_deadline(const struct cluster *c)
 {
         uint8_t leader = c->leader;
 
-        if (leader == NODE_NONE || is_self(c, leader) || c->memory.error || !forgoes_vote(c, leader))
+        if (leader == NODE_NONE || is_self(c, leader) || c->persistence.error ||
+            !persistence_peer_forfeits_vote(c, leader))
                 return INSTANT_NEVER;
-        return c->memory.relieve_due;
+        return c->persistence.replace_leader_due;
 }
 
-void relieve_begin(struct cluster *c)
+void persistence_begin_reelection(struct cluster *c)
 {
-        c->memory.relieving = instant_reached(c->now, relieve_due(c));
-        c->memory.relieve_due = instant_add(
-                c->now, span_add(RELIEVE_EVERY, span_times(c->timing.stagger, c->settings->self)));
+        c->persistence.replacing_leader = instant_reached(c->now, persistence_reelection_deadline(c));
+        c->persistence.replace_leader_due = instant_add(
+                c->now, span_add(REELECTION_INTERVAL, span_multiply(c->timing.stagger, c->settings->self)));
 }
 
-bool term_is_unsaid(const struct cluster *c)
+bool persistence_must_withhold_term(const struct cluster *c)
 {
-        return c->memory.relieving && c->campaign == BALLOT_VOTE && c->saved_term != c->state.term;
+        return c->persistence.replacing_leader && c->campaign == BALLOT_VOTE &&
+               c->saved_term != c->state.term;
 }
 
 /* Logs that a node cannot write its state, or can again, once this has lasted for `dead`. Shorter errors are
  * not worth reporting, and by then a leader that cannot write has been replaced. A new error also schedules
  * the attempt to replace such a leader. */
-static void tell(struct cluster *c, uint8_t node)
+static void log_disk_state_change(struct cluster *c, uint8_t node)
 {
-        uint8_t error = disk_error(c, node);
-        struct disk_told *told = &c->memory.told[node];
+        uint8_t error = node_disk_error(c, node);
+        struct logged_disk_state *told = &c->persistence.logged[node];
 
-        if (!peer_present(c, node) || (error != 0) == told->failed) {
+        if (!peer_is_online(c, node) || (error != 0) == told->failed) {
                 told->since = INSTANT_LONG_AGO;
                 return;
         }
         if (told->since.us == 0) {
                 told->since = c->now;
                 if (error) /* Stagger by node index, so that the first node usually wins. */
-                        c->memory.relieve_due =
-                                instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
+                        c->persistence.replace_leader_due =
+                                instant_add(c->now, span_multiply(c->timing.stagger, c->settings->self));
         }
         if (!instant_reached(c->now, instant_add(told->since, c->timing.dead)))
                 return;
         told->failed = error != 0;
         if (error)
-                note(c, NOTE_DISK_DOWN, CODE_STATE_UNWRITABLE, node_name(c, node),
-                     "node %s cannot write its state: %s; it cannot vote in leader elections until %s",
-                     node_name(c, node), disk_error_text(error), disk_error_remedy(error));
+                cluster_log(c, EVENT_DISK_DOWN, CODE_STATE_UNWRITABLE, cluster_node_name(c, node),
+                            "node %s cannot write its state: %s; it cannot vote in leader elections until %s",
+                            cluster_node_name(c, node), cluster_disk_error_text(error),
+                            cluster_disk_error_remedy(error));
         else
-                note(c, NOTE_DISK_UP, CODE_STATE_WRITABLE, node_name(c, node),
-                     "node %s can write its state again, and therefore votes in leader elections again",
-                     node_name(c, node));
+                cluster_log(
+                        c, EVENT_DISK_UP, CODE_STATE_WRITABLE, cluster_node_name(c, node),
+                        "node %s can write its state again, and therefore votes in leader elections again",
+                        cluster_node_name(c, node));
 }
 
-void memory_settle(struct cluster *c)
+void persistence_log_write_errors(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                tell(c, i);
+                log_disk_state_change(c, i);
 }

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define CONFIG_PATIENCE span_s(10)
+#define CONFIG_MISMATCH_GRACE span_s(10)
 
 static int incarnation_compare(struct incarnation a, struct incarnation b)
 {
@@ -19,45 +19,45 @@ static int incarnation_compare(struct incarnation a, struct incarnation b)
         return a.core < b.core ? -1 : a.core > b.core;
 }
 
-const struct sent *sent_find(const struct peer *p, uint32_t seq)
+const struct sent_message *peer_find_sent_message(const struct peer *p, uint32_t seq)
 {
-        const struct sent *s = &p->sent[seq % SENT_MAX];
+        const struct sent_message *s = &p->sent[seq % SENT_HISTORY_SIZE];
 
         return seq != 0 && s->seq == seq ? s : NULL;
 }
 
-static bool proves(const struct cluster *c, const struct peer *p, const struct message *m)
+static bool has_valid_echo(const struct cluster *c, const struct peer *p, const struct message *m)
 {
-        if (incarnation_compare(m->echo.of, c->self) != 0)
+        if (incarnation_compare(m->echo.incarnation, c->self) != 0)
                 return false;
-        const struct sent *s = sent_find(p, m->echo.seq);
+        const struct sent_message *s = peer_find_sent_message(p, m->echo.seq);
         return s && span_between(s->at, c->now).us < c->timing.dead.us;
 }
 
 /* Handles a restart of the peer's haven-core or supervisor. The sequence numbers, votes and pending replies
  * of the previous incarnation no longer apply. After a restart of the supervisor, neither do its reports. */
-static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation incarnation)
+static void handle_peer_restart(struct cluster *c, uint8_t from, struct incarnation incarnation)
 {
         struct peer *p = &c->peer[from];
         bool rebooted = p->incarnation.boot != incarnation.boot;
 
         if (p->incarnation.boot != 0 || p->incarnation.core != 0)
-                note(c, NOTE_TRACE, CODE_NONE, node_name(c, from),
-                     "restart detected: %s was restarted on that node",
-                     rebooted ? "havend" : "the haven-core process");
+                cluster_log(c, EVENT_TRACE, CODE_NONE, cluster_node_name(c, from),
+                            "restart detected: %s was restarted on that node",
+                            rebooted ? "havend" : "the haven-core process");
         p->incarnation = incarnation;
-        p->met = c->now;
-        p->heard_seq = p->proven_seq = p->lead_seq = 0;
+        p->first_heard = c->now;
+        p->heard_seq = p->proven_seq = p->leader_seq = 0;
         p->prevoted = p->voted = p->prevote_given = false;
-        p->result = (struct order_result){0};
-        p->speak = true;
-        pacing_forget(p);
-        restart_cost_forget(p);
+        p->result = (struct cluster_command_result){0};
+        p->send_pending = true;
+        tuning_reset_peer(p);
+        restart_cost_reset_peer(p);
         if (rebooted) {
                 p->heard = INSTANT_LONG_AGO;
-                p->is = (struct peer_facts){0};
+                p->status = (struct peer_status){0};
                 for (uint8_t g = 0; g < c->settings->group_count; g++)
-                        c->facts[g][from] = (struct group_facts){0};
+                        c->facts[g][from] = (struct peer_group_status){0};
                 /* Do not report the links as late for the time in which the node was down. */
                 memset(p->link, 0, sizeof(p->link));
         }
@@ -65,15 +65,15 @@ static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation
 
 /* Announces the group's addresses again if this node runs the group. After two nodes have held an address,
  * other hosts may have cached the MAC address of either one. */
-static void announce(struct cluster *c, uint8_t group)
+static void announce_addresses(struct cluster *c, uint8_t group)
 {
-        if (c->tenure[group].hold == HOLD_STARTED && !c->settings->group[group].everywhere)
-                act(c, ACTION_ANNOUNCE, group, c->tenure[group].epoch, false);
+        if (c->ownership[group].state == OWNERSHIP_STARTED && !c->settings->group[group].everywhere)
+                cluster_add_action(c, ACTION_ANNOUNCE, group, c->ownership[group].epoch, false);
 }
 
-static void read_facts(struct cluster *c, struct peer *p, const struct message *m)
+static void store_peer_status(struct cluster *c, struct peer *p, const struct message *m)
 {
-        struct peer_facts *is = &p->is;
+        struct peer_status *is = &p->status;
 
         is->members = m->members;
         is->config = m->config;
@@ -81,7 +81,7 @@ static void read_facts(struct cluster *c, struct peer *p, const struct message *
         is->invalid_voter = m->invalid_voter;
         is->leaving = m->leaving;
         is->resigned = m->resigned;
-        is->leads = m->leads;
+        is->is_leader = m->is_leader;
         is->left = m->left;
         is->detached = m->detached;
         is->term = m->term;
@@ -90,93 +90,95 @@ static void read_facts(struct cluster *c, struct peer *p, const struct message *
         is->watchdog = m->watchdog;
         is->disk_error = m->disk_error;
         if (m->penalty < is->penalty)
-                p->eased = c->now;
+                p->penalty_lowered_at = c->now;
         is->penalty = m->penalty;
 }
 
-static void read_group_facts(struct cluster *c, const struct message *m)
+static void store_group_reports(struct cluster *c, const struct message *m)
 {
-        lock_heard(c, m->lock); /* Add the lock first, so that the sender's report about it is not skipped. */
+        lock_on_peer_request(
+                c, m->lock); /* Add the lock first, so that the sender's report about it is not skipped. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
-                c->facts[g][m->from].knows = c->facts[g][m->from].unable = false;
-        for (uint8_t i = 0; i < m->hold_count; i++) {
-                int g = group_index(c, m->hold[i].group);
+                c->facts[g][m->from].configured = c->facts[g][m->from].not_ready = false;
+        for (uint8_t i = 0; i < m->group_count; i++) {
+                int g = cluster_group_index(c, m->group[i].group);
                 if (g < 0)
                         continue;
-                struct group_facts *is = &c->facts[g][m->from];
-                if (is->hold.state >= HOLD_STARTING && m->hold[i].state == HOLD_NONE)
-                        announce(c, (uint8_t)g);
-                if (!epoch_equal(is->hold.sealed, m->hold[i].sealed))
+                struct peer_group_status *is = &c->facts[g][m->from];
+                if (is->report.state >= OWNERSHIP_STARTING && m->group[i].state == OWNERSHIP_NONE)
+                        announce_addresses(c, (uint8_t)g);
+                if (!epoch_equal(is->report.sealed, m->group[i].sealed))
                         is->sealed_at = c->now;
-                is->knows = true;
-                is->unable = m->unable >> i & 1;
-                is->hold = m->hold[i];
-                flapping_track(c, (uint8_t)g, m->from, is->unable, is->hold.state >= HOLD_STARTING);
+                is->configured = true;
+                is->not_ready = m->not_ready >> i & 1;
+                is->report = m->group[i];
+                flapping_track(c, (uint8_t)g, m->from, is->not_ready, is->report.state >= OWNERSHIP_STARTING);
         }
-        for (uint8_t i = 0; i < m->copy_count; i++) {
-                int g = group_index(c, m->copy[i].group);
+        for (uint8_t i = 0; i < m->replica_count; i++) {
+                int g = cluster_group_index(c, m->replica[i].group);
                 if (g >= 0)
-                        c->facts[g][m->from].copy = m->copy[i];
+                        c->facts[g][m->from].replica = m->replica[i];
         }
 }
 
-static void link_heard(struct cluster *c, uint8_t from, uint8_t link)
+static void record_link_activity(struct cluster *c, uint8_t from, uint8_t link)
 {
         if (link < CLUSTER_LINKS_MAX)
                 c->peer[from].link[link].heard = c->now;
 }
 
-void hear_copy(struct cluster *c, uint8_t from, uint8_t link)
+void cluster_receive_duplicate(struct cluster *c, uint8_t from, uint8_t link)
 {
         if (from >= c->settings->node_count || is_self(c, from))
                 return;
-        pacing_copy(c, from, link);
-        link_heard(c, from, link);
+        tuning_on_duplicate(c, from, link);
+        record_link_activity(c, from, link);
 }
 
-static void hear_proven(struct cluster *c, uint8_t from, const struct message *m)
+static void process_proven_message(struct cluster *c, uint8_t from, const struct message *m)
 {
         struct peer *p = &c->peer[from];
 
         p->heard = c->now;
         p->proven_seq = m->seq;
         c->ever_heard = true;
-        read_facts(c, p, m);
-        read_group_facts(c, m);
+        store_peer_status(c, p, m);
+        store_group_reports(c, m);
         for (uint8_t i = 0; i < c->settings->link_count; i++)
-                p->link[i].they_hear = m->hears & 1U << i;
+                p->link[i].peer_receives = m->working_links & 1U << i;
         /* Votes, commands and leases from another membership do not count (rule 26). */
-        if (m->members != members(c)) {
+        if (m->members != cluster_membership_digest(c)) {
                 if (c->state.document.version.n == 0 && m->has_document)
                         membership_join(c, &m->document, from);
                 return;
         }
-        order_heard(c, from, m);
+        cluster_receive_command(c, from, m);
         if (m->term > c->state.term && !m->invalid_voter)
-                term_raise(c, m->term);
-        election_heard(c, from, m);
-        if (m->leads && m->term == c->state.term)
-                follower_heard_leader(c, from, m);
-        else if (m->has_document && !m->invalid_voter && !m->leads &&
+                election_raise_term(c, m->term);
+        election_on_message(c, from, m);
+        if (m->is_leader && m->term == c->state.term)
+                follower_on_leader_message(c, from, m);
+        else if (m->has_document && !m->invalid_voter && !m->is_leader &&
                  version_compare(m->document.version, c->state.document.version) > 0 &&
                  c->role != ROLE_LEADER)
                 /* A voter passes its newer replicated state on to a candidate (rule 7). */
                 document_adopt(c, &m->document, from);
         if (c->role == ROLE_LEADER)
-                leader_heard(c, from, m);
+                leader_on_message(c, from, m);
 }
 
 /* Returns whether a message to the peer was sent just now, in which case an unproven message gets no
  * immediate reply. If the round trip takes longer than `dead`, no message is ever proven, and without this
  * limit the nodes would answer each other's replies forever. */
-static bool has_just_spoken(const struct cluster *c, const struct peer *p)
+static bool has_just_sent(const struct cluster *c, const struct peer *p)
 {
-        const struct sent *s = sent_find(p, p->next_seq - 1);
+        const struct sent_message *s = peer_find_sent_message(p, p->next_seq - 1);
 
-        return timing_asks(&c->timing) && s && span_between(s->at, c->now).us < c->timing.apart.us / 2;
+        return timing_uses_retransmission(&c->timing) && s &&
+               span_between(s->at, c->now).us < c->timing.peer_interval.us / 2;
 }
 
-void hear_message(struct cluster *c, const struct message *m, uint8_t link)
+void cluster_receive_message(struct cluster *c, const struct message *m, uint8_t link)
 {
         uint8_t from = m->from;
 
@@ -187,22 +189,23 @@ void hear_message(struct cluster *c, const struct message *m, uint8_t link)
         if (order < 0 || (order == 0 && m->seq <= p->heard_seq))
                 return; /* The message is from an earlier incarnation (rule 13), or is outdated. */
         if (order > 0)
-                meet_incarnation(c, from, m->incarnation);
+                handle_peer_restart(c, from, m->incarnation);
         p->heard_seq = m->seq;
-        pacing_heard(c, m, link);
-        restart_cost_heard(c, m);
+        tuning_on_message(c, m, link);
+        restart_cost_on_message(c, m);
         /* The peer is running, even if it receives nothing from this node. */
-        p->heard_at_all = p->silent_from = c->now;
-        c->promise.heard |= 1ULL << from;
-        link_heard(c, from, link);
-        if (proves(c, p, m))
-                hear_proven(c, from, m);
-        else if (instant_reached(instant_add(c->now, span_us(c->timing.heartbeat.us / 2)), p->beat_due) &&
-                 !has_just_spoken(c, p))
-                p->speak = true;
+        p->last_received = p->silent_from = c->now;
+        c->shared.heard |= 1ULL << from;
+        record_link_activity(c, from, link);
+        if (has_valid_echo(c, p, m))
+                process_proven_message(c, from, m);
+        else if (instant_reached(instant_add(c->now, span_us(c->timing.heartbeat.us / 2)),
+                                 p->heartbeat_due) &&
+                 !has_just_sent(c, p))
+                p->send_pending = true;
 }
 
-static void notice_up(struct cluster *c, uint8_t node)
+static void mark_peer_up(struct cluster *c, uint8_t node)
 {
         struct peer *p = &c->peer[node];
 
@@ -211,19 +214,21 @@ static void notice_up(struct cluster *c, uint8_t node)
         p->up = true;
         p->up_since = c->now;
         for (uint8_t g = 0; g < c->settings->group_count; g++)
-                announce(c, g);
-        p->speak = true; /* Notify only this peer, because nothing has changed for the others. */
-        bool was_up = c->known & 1ULL << node && span_between(c->started, c->now).us < c->timing.dead.us;
-        note(c, was_up ? NOTE_TRACE : NOTE_NODE_UP, CODE_NODE_ONLINE, node_name(c, node),
-             "online: heartbeats pass in both directions%s",
-             p->is.invalid_voter ? "; the node cannot vote, because its state file is missing or invalid"
-                                 : "");
+                announce_addresses(c, g);
+        p->send_pending = true; /* Notify only this peer, because nothing has changed for the others. */
+        bool was_up =
+                c->heard_before & 1ULL << node && span_between(c->started, c->now).us < c->timing.dead.us;
+        cluster_log(c, was_up ? EVENT_TRACE : EVENT_NODE_UP, CODE_NODE_ONLINE, cluster_node_name(c, node),
+                    "online: heartbeats pass in both directions%s",
+                    p->status.invalid_voter
+                            ? "; the node cannot vote, because its state file is missing or invalid"
+                            : "");
 }
 
-static void notice_down(struct cluster *c, uint8_t node)
+static void mark_peer_down(struct cluster *c, uint8_t node)
 {
         struct peer *p = &c->peer[node];
-        char silent[SPAN_TEXT];
+        char silent[SPAN_TEXT_SIZE];
 
         if (!p->up)
                 return;
@@ -231,84 +236,89 @@ static void notice_down(struct cluster *c, uint8_t node)
         if (span_between(p->flapped, c->now).us > span_s(600).us)
                 p->flaps = 0;
         p->flapped = c->now;
-        if (!p->is.left && p->flaps < FLAPS_MAX)
+        if (!p->status.left && p->flaps < FLAPS_MAX)
                 p->flaps++;
-        if (p->is.left && p->is.detached)
-                note(c, NOTE_NODE_DOWN, CODE_NODE_DETACHED, node_name(c, node),
-                     "detached: havend was stopped on that node, and its groups were left running without monitoring");
-        else if (p->is.left)
-                note(c, NOTE_NODE_DOWN, CODE_NODE_LEFT, node_name(c, node),
-                     "offline: havend was stopped on that node");
-        else if (instant_before(p->heard, p->met) && span_between(p->met, c->now).us < c->timing.dead.us)
-                note(c, NOTE_NODE_DOWN, CODE_NODE_RESTARTED, node_name(c, node),
-                     "offline: havend was restarted on that node and has not yet received a heartbeat from this node");
-        else if (span_between(p->heard_at_all, c->now).us < c->timing.dead.us)
-                note(c, NOTE_NODE_DOWN, CODE_NODE_ONE_WAY, node_name(c, node),
-                     "offline: that node's heartbeats arrive here, but it does not receive this node's heartbeats on any link; check the firewalls");
+        if (p->status.left && p->status.detached)
+                cluster_log(
+                        c, EVENT_NODE_DOWN, CODE_NODE_DETACHED, cluster_node_name(c, node),
+                        "detached: havend was stopped on that node, and its groups were left running without monitoring");
+        else if (p->status.left)
+                cluster_log(c, EVENT_NODE_DOWN, CODE_NODE_LEFT, cluster_node_name(c, node),
+                            "offline: havend was stopped on that node");
+        else if (instant_before(p->heard, p->first_heard) &&
+                 span_between(p->first_heard, c->now).us < c->timing.dead.us)
+                cluster_log(
+                        c, EVENT_NODE_DOWN, CODE_NODE_RESTARTED, cluster_node_name(c, node),
+                        "offline: havend was restarted on that node and has not yet received a heartbeat from this node");
+        else if (span_between(p->last_received, c->now).us < c->timing.dead.us)
+                cluster_log(
+                        c, EVENT_NODE_DOWN, CODE_NODE_ONE_WAY, cluster_node_name(c, node),
+                        "offline: that node's heartbeats arrive here, but it does not receive this node's heartbeats on any link; check the firewalls");
         else
-                note(c, NOTE_NODE_DOWN, CODE_NODE_UNREACHABLE, node_name(c, node),
-                     "offline: no heartbeat on any link for %s; check its power, its network and "
-                     "havend",
-                     duration_readable(span_between(p->heard, c->now), silent));
+                cluster_log(c, EVENT_NODE_DOWN, CODE_NODE_UNREACHABLE, cluster_node_name(c, node),
+                            "offline: no heartbeat on any link for %s; check its power, its network and "
+                            "havend",
+                            duration_format(span_between(p->heard, c->now), silent));
 }
 
-/* Logs that the peer's configuration differs or matches again, once this has lasted for CONFIG_PATIENCE.
+/* Logs that the peer's configuration differs or matches again, once this has lasted for CONFIG_MISMATCH_GRACE.
  * Reloading all nodes takes a while, and differences are normal during that time. */
-static void watch_config(struct cluster *c, uint8_t node)
+static void check_config_mismatch(struct cluster *c, uint8_t node)
 {
         struct peer *p = &c->peer[node];
-        bool differs = p->is.config != c->settings->config;
+        bool differs = p->status.config != c->settings->config;
 
-        if (!p->up || p->is.config == 0 || differs == p->config_told) {
+        if (!p->up || p->status.config == 0 || differs == p->mismatch_logged) {
                 p->config_since = INSTANT_LONG_AGO;
                 return;
         }
         if (p->config_since.us == 0)
                 p->config_since = c->now;
-        if (!instant_reached(c->now, instant_add(p->config_since, CONFIG_PATIENCE)))
+        if (!instant_reached(c->now, instant_add(p->config_since, CONFIG_MISMATCH_GRACE)))
                 return;
-        p->config_told = differs;
+        p->mismatch_logged = differs;
         if (differs)
-                note(c, NOTE_CONFIG, CODE_CONFIG_DIFFERS, node_name(c, node),
-                     "its configuration file differs from this node's; copy the same file to all "
-                     "nodes and run 'haven reload'");
+                cluster_log(c, EVENT_CONFIG, CODE_CONFIG_DIFFERS, cluster_node_name(c, node),
+                            "its configuration file differs from this node's; copy the same file to all "
+                            "nodes and run 'haven reload'");
         else
-                note(c, NOTE_CONFIG, CODE_CONFIG_MATCHES, node_name(c, node),
-                     "its configuration file matches this node's file again");
+                cluster_log(c, EVENT_CONFIG, CODE_CONFIG_MATCHES, cluster_node_name(c, node),
+                            "its configuration file matches this node's file again");
 }
 
-static void watch_link(struct cluster *c, uint8_t node, uint8_t link)
+static void check_link_delay(struct cluster *c, uint8_t node, uint8_t link)
 {
         struct peer_link *l = &c->peer[node].link[link];
         span silent = span_between(l->heard, c->now);
-        char text[SPAN_TEXT];
+        char text[SPAN_TEXT_SIZE];
 
-        if (l->heard.us == 0 || c->peer[node].is.left)
+        if (l->heard.us == 0 || c->peer[node].status.left)
                 return;
         if (!l->late && silent.us >= c->settings->warn.us) {
                 l->late = true;
-                note(c, NOTE_LINK, CODE_LINK_LATE, node_name(c, node),
-                     "heartbeat link %d of %d is late: no heartbeat for %s; 'haven status --links' shows the state of each link",
-                     link + 1, c->settings->link_count, duration_readable(silent, text));
+                cluster_log(
+                        c, EVENT_LINK, CODE_LINK_LATE, cluster_node_name(c, node),
+                        "heartbeat link %d of %d is late: no heartbeat for %s; 'haven status --links' shows the state of each link",
+                        link + 1, c->settings->link_count, duration_format(silent, text));
         } else if (l->late && silent.us < c->settings->warn.us) {
                 l->late = false;
-                note(c, NOTE_LINK, CODE_LINK_UP, node_name(c, node),
-                     "heartbeat link %d of %d is up: heartbeats arrive again", link + 1,
-                     c->settings->link_count);
+                cluster_log(c, EVENT_LINK, CODE_LINK_UP, cluster_node_name(c, node),
+                            "heartbeat link %d of %d is up: heartbeats arrive again", link + 1,
+                            c->settings->link_count);
         }
 }
 
-void peers_watch(struct cluster *c)
+void peers_update_status(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 if (is_self(c, i))
                         continue;
                 if (peer_heard_within(c, i, c->timing.dead))
-                        notice_up(c, i);
+                        mark_peer_up(c, i);
                 else
-                        notice_down(c, i);
-                watch_config(c, i);
+                        mark_peer_down(c, i);
+                check_config_mismatch(c, i);
                 for (uint8_t l = 0; l < c->settings->link_count; l++)
-                        watch_link(c, i, l);
+                        check_link_delay(c, i, l);
         }
 }

@@ -9,28 +9,28 @@
  * A set with an even number of nodes also includes the arbiter's vote; a set with an odd number does not. */
 #include "cluster/cluster_internal.h"
 
-static uint64_t all_below(uint8_t count)
+static uint64_t low_bits_mask(uint8_t count)
 {
         return count == 64 ? UINT64_MAX : (1ULL << count) - 1;
 }
 
-uint64_t voters_named(const struct cluster *c)
+uint64_t voters_configured(const struct cluster *c)
 {
-        return all_below(c->settings->node_count) & ~c->settings->vacant;
+        return low_bits_mask(c->settings->node_count) & ~c->settings->vacant;
 }
 
-struct voters voters_of(const struct cluster *c)
+struct voter_sets voters_current_sets(const struct cluster *c)
 {
         const struct document *d = &c->state.document;
 
         if (d->voters)
-                return (struct voters){{d->voters, d->before}, d->before ? 2 : 1};
-        return (struct voters){{voters_named(c)}, 1};
+                return (struct voter_sets){{d->voters, d->old_voters}, d->old_voters ? 2 : 1};
+        return (struct voter_sets){{voters_configured(c)}, 1};
 }
 
 uint64_t voters_all(const struct cluster *c)
 {
-        struct voters v = voters_of(c);
+        struct voter_sets v = voters_current_sets(c);
 
         return v.set[0] | v.set[1];
 }
@@ -40,9 +40,9 @@ static bool has_arbiter(const struct cluster *c, uint64_t set)
         return c->settings->arbiter != CLUSTER_ARBITER_ABSENT && !__builtin_parityll(set);
 }
 
-enum cluster_arbiter arbiter_kind(const struct cluster *c)
+enum cluster_arbiter_type arbiter_active_type(const struct cluster *c)
 {
-        struct voters v = voters_of(c);
+        struct voter_sets v = voters_current_sets(c);
 
         for (uint8_t i = 0; i < v.count; i++)
                 if (has_arbiter(c, v.set[i]))
@@ -50,38 +50,38 @@ enum cluster_arbiter arbiter_kind(const struct cluster *c)
         return CLUSTER_ARBITER_ABSENT;
 }
 
-uint8_t votes_needed(const struct cluster *c, uint64_t set)
+uint8_t voters_quorum_size(const struct cluster *c, uint64_t set)
 {
         return (uint8_t)((__builtin_popcountll(set) + has_arbiter(c, set)) / 2 + 1);
 }
 
 /* Returns how many votes `nodes`, plus the strong arbiter if `strong` is set, lack for a quorum of `set`. */
-static int lacking(const struct cluster *c, uint64_t set, uint64_t nodes, bool strong)
+static int count_missing_votes(const struct cluster *c, uint64_t set, uint64_t nodes, bool strong)
 {
         int votes =
                 __builtin_popcountll(set & nodes) + (strong && arbiter_is_strong(c) && has_arbiter(c, set));
-        int needed = votes_needed(c, set);
+        int needed = voters_quorum_size(c, set);
 
         return votes < needed ? needed - votes : 0;
 }
 
-bool votes_suffice(const struct cluster *c, uint64_t nodes, bool strong)
+bool voters_have_quorum(const struct cluster *c, uint64_t nodes, bool strong)
 {
-        struct voters v = voters_of(c);
+        struct voter_sets v = voters_current_sets(c);
 
         for (uint8_t i = 0; i < v.count; i++)
-                if (lacking(c, v.set[i], nodes, strong))
+                if (count_missing_votes(c, v.set[i], nodes, strong))
                         return false;
         return true;
 }
 
-bool votes_suffice_with_weak(const struct cluster *c, uint64_t nodes, span silence)
+bool voters_have_weak_quorum(const struct cluster *c, uint64_t nodes, span silence)
 {
-        struct voters v = voters_of(c);
+        struct voter_sets v = voters_current_sets(c);
 
         for (uint8_t i = 0; i < v.count; i++) {
-                int lacks = lacking(c, v.set[i], nodes, false);
-                if (lacks > 1 || (lacks == 1 && !arbiter_stands_in(c, v.set[i], silence, true)))
+                int lacks = count_missing_votes(c, v.set[i], nodes, false);
+                if (lacks > 1 || (lacks == 1 && !arbiter_weak_vote_counts(c, v.set[i], silence, true)))
                         return false;
         }
         return true;
@@ -95,10 +95,10 @@ static instant lease_end(instant asked, span lease)
 }
 
 /* Returns the time until which a quorum of `set` supports this leader. */
-static instant supports_until(const struct cluster *c, uint64_t set, bool with_arbiter)
+static instant voter_set_lease_end(const struct cluster *c, uint64_t set, bool with_arbiter)
 {
         instant at[CLUSTER_NODES_MAX + 1];
-        uint8_t n = 0, needed = votes_needed(c, set);
+        uint8_t n = 0, needed = voters_quorum_size(c, set);
         span lease = c->timing.lease;
 
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -106,11 +106,12 @@ static instant supports_until(const struct cluster *c, uint64_t set, bool with_a
                         /* Collect the time until which each voter supports this leader. This node supports
                          * itself from now on. Its entry uses the arbiter's lease duration, so that it does
                          * not shorten a longer lease from a slow arbiter. */
-                        at[n++] = is_self(c, i) ? instant_add(c->now, needed == 1 ? lease : arbiter_lease(c))
-                                                : lease_end(c->peer[i].answered, lease);
+                        at[n++] = is_self(c, i) ? instant_add(c->now,
+                                                              needed == 1 ? lease : arbiter_lease_duration(c))
+                                                : lease_end(c->peer[i].acked_send_time, lease);
         if (with_arbiter && arbiter_is_strong(c) && has_arbiter(c, set))
-                at[n++] = lease_end(c->arbiter.renewed, arbiter_lease(c));
-        else if (with_arbiter && arbiter_stands_in(c, set, c->timing.arbiter_after, false))
+                at[n++] = lease_end(c->arbiter.renewed, arbiter_lease_duration(c));
+        else if (with_arbiter && arbiter_weak_vote_counts(c, set, c->timing.arbiter_after, false))
                 at[n++] = lease_end(c->arbiter_granted, lease);
         for (uint8_t i = 1; i < n; i++) /* Sort the times, latest first. */
                 for (uint8_t j = i; j > 0 && instant_before(at[j - 1], at[j]); j--) {
@@ -121,20 +122,20 @@ static instant supports_until(const struct cluster *c, uint64_t set, bool with_a
         return needed <= n ? at[needed - 1] : INSTANT_LONG_AGO;
 }
 
-instant quorum_supports_until(const struct cluster *c, bool with_arbiter)
+instant voters_quorum_lease_end(const struct cluster *c, bool with_arbiter)
 {
-        struct voters v = voters_of(c);
-        instant until = supports_until(c, v.set[0], with_arbiter);
+        struct voter_sets v = voters_current_sets(c);
+        instant until = voter_set_lease_end(c, v.set[0], with_arbiter);
 
-        return v.count == 2 ? instant_min(until, supports_until(c, v.set[1], with_arbiter)) : until;
+        return v.count == 2 ? instant_min(until, voter_set_lease_end(c, v.set[1], with_arbiter)) : until;
 }
 
-enum cluster_arbiter cluster_arbiter(const struct cluster *c)
+enum cluster_arbiter_type cluster_get_arbiter_type(const struct cluster *c)
 {
-        return arbiter_kind(c);
+        return arbiter_active_type(c);
 }
 
-bool cluster_votes(const struct cluster *c, uint8_t node)
+bool cluster_is_voter(const struct cluster *c, uint8_t node)
 {
         return is_voter(c, node);
 }

@@ -15,15 +15,15 @@
 bool freeze_is_supported(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) &&
-                    (is_self(c, i) ? feature_level(c) : c->peer[i].is.feature_level) < FEATURE_FREEZE)
+                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_level(c)
+                                                     : c->peer[i].status.feature_level) < FEATURE_FREEZE)
                         return false;
         return true;
 }
 
 /* Returns whether this node holds a group that `g` may depend on, and that cannot be frozen. Such a group is
  * stopped when the lease ends, so `g` must stop too. */
-static bool needs_unfreezable(const struct cluster *c, uint8_t g)
+static bool has_unfreezable_dependency(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *groups = c->settings->group;
         uint64_t needed = 1ULL << g, visited = 0;
@@ -31,7 +31,7 @@ static bool needs_unfreezable(const struct cluster *c, uint8_t g)
         while (needed & ~visited) {
                 int other = __builtin_ctzll(needed & ~visited);
                 visited |= 1ULL << other;
-                if (groups[other].everywhere || c->tenure[other].hold == HOLD_NONE)
+                if (groups[other].everywhere || c->ownership[other].state == OWNERSHIP_NONE)
                         continue;
                 if (groups[other].freeze_timeout.us == 0)
                         return true;
@@ -43,46 +43,48 @@ static bool needs_unfreezable(const struct cluster *c, uint8_t g)
 static bool can_freeze(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        const struct tenure *t = &c->tenure[g];
+        const struct group_ownership *t = &c->ownership[g];
 
-        if (group->freeze_timeout.us == 0 || group->data || c->leaving)
+        if (group->freeze_timeout.us == 0 || group->exclusive_data || c->leaving)
                 return false;
         /* A weak arbiter cannot prove that no other node has changed the data. */
-        if (group->copies && arbiter_kind(c) == CLUSTER_ARBITER_WEAK)
+        if (group->replicated && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK)
                 return false;
-        return t->hold == HOLD_STARTED && !needs_unfreezable(c, g) && freeze_is_supported(c);
+        return t->state == OWNERSHIP_STARTED && !has_unfreezable_dependency(c, g) && freeze_is_supported(c);
 }
 
 bool freeze_begin(struct cluster *c, uint8_t g, const char *why)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        struct tenure *t = &c->tenure[g];
-        char timeout[SPAN_TEXT];
+        struct group_ownership *t = &c->ownership[g];
+        char timeout[SPAN_TEXT_SIZE];
 
         if (!can_freeze(c, g))
                 return false;
-        t->freezing = (struct freezing){.phase = FREEZE_PENDING,
-                                        .since = c->now,
-                                        .ready_since = c->now,
-                                        .resumed = t->freezing.resumed};
+        t->freezing = (struct group_freeze_state){.phase = FREEZE_PENDING,
+                                                  .since = c->now,
+                                                  .ready_since = c->now,
+                                                  .resumed = t->freezing.resumed};
         t->adopted = false;
-        tenure_set_hold(c, g, HOLD_STARTING);
-        note(c, NOTE_GROUP_STOPPED, CODE_GROUP_FROZEN, group->name,
-             "virtual IPs removed and services paused (frozen) on %s, because %s; the group resumes if the node reconnects within %s and no other node has taken over",
-             node_name(c, c->settings->self), why, duration_readable(group->freeze_timeout, timeout));
-        act(c, ACTION_FREEZE, g, t->epoch, false);
+        ownership_set_state(c, g, OWNERSHIP_STARTING);
+        cluster_log(
+                c, EVENT_GROUP_STOPPED, CODE_GROUP_FROZEN, group->name,
+                "virtual IPs removed and services paused (frozen) on %s, because %s; the group resumes if the node reconnects within %s and no other node has taken over",
+                cluster_node_name(c, c->settings->self), why,
+                duration_format(group->freeze_timeout, timeout));
+        cluster_add_action(c, ACTION_FREEZE, g, t->epoch, false);
         return true;
 }
 
 bool freeze_begin_for_move(struct cluster *c, uint8_t g)
 {
-        return instant_before(c->now, c->tenure[g].freezing.disconnected_until) &&
+        return instant_before(c->now, c->ownership[g].freezing.disconnected_until) &&
                freeze_allows_handback(c, g) && freeze_begin(c, g, "the node has lost its network connection");
 }
 
-void freeze_event(struct cluster *c, uint8_t g, const struct cluster_event *event)
+void freeze_handle_event(struct cluster *c, uint8_t g, const struct cluster_event *event)
 {
-        struct tenure *t = &c->tenure[g];
+        struct group_ownership *t = &c->ownership[g];
 
         if (is_parked(c, g) ? event->yes
                             : t->freezing.phase == FREEZE_NONE || !epoch_equal(t->epoch, event->epoch))
@@ -92,53 +94,54 @@ void freeze_event(struct cluster *c, uint8_t g, const struct cluster_event *even
                 c->changed = true;
                 return;
         }
-        note(c, NOTE_GROUP_STOPPED, CODE_FREEZE_FAILED, c->settings->group[g].name,
-             "cannot keep the group frozen: %s; stopping the group instead", event->text ? event->text : "");
-        (is_parked(c, g) ? park_stop : tenure_stop)(c, g, "the group could not be kept frozen");
+        cluster_log(c, EVENT_GROUP_STOPPED, CODE_FREEZE_FAILED, c->settings->group[g].name,
+                    "cannot keep the group frozen: %s; stopping the group instead",
+                    event->text ? event->text : "");
+        (is_parked(c, g) ? park_stop : ownership_stop_group)(c, g, "the group could not be kept frozen");
 }
 
 /* Returns whether this node lacks the network for the group, or for one that runs with it. */
 static bool is_disconnected(const struct cluster *c, uint8_t g)
 {
-        for (uint64_t unit = freeze_unit(c, g); unit; unit &= unit - 1) {
-                const struct tenure *t = &c->tenure[__builtin_ctzll(unit)];
-                if (t->unable && !t->files)
+        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
+                const struct group_ownership *t = &c->ownership[__builtin_ctzll(unit)];
+                if (t->not_ready && !t->files_missing)
                         return true;
         }
         return false;
 }
 
-void freeze_track(struct cluster *c, uint8_t g, const struct assignment *a)
+void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct tenure *t = &c->tenure[g];
+        struct group_ownership *t = &c->ownership[g];
 
         /* The move that the loss of the network causes can begin and end after the network is back. */
         bool moves = a && is_self(c, a->from) && instant_before(c->now, t->freezing.disconnected_until);
-        if (t->hold == HOLD_STARTED && (moves || is_disconnected(c, g)))
-                t->freezing.disconnected_until = instant_add(c->now, span_times(c->timing.dead, 2));
-        if (t->hold == HOLD_STARTED)
+        if (t->state == OWNERSHIP_STARTED && (moves || is_disconnected(c, g)))
+                t->freezing.disconnected_until = instant_add(c->now, span_multiply(c->timing.dead, 2));
+        if (t->state == OWNERSHIP_STARTED)
                 t->freezing.unserved = (struct epoch){0};
-        else if (t->hold == HOLD_NONE && a && is_self(c, a->owner) && a->owner_boot == c->self.boot &&
+        else if (t->state == OWNERSHIP_NONE && a && is_self(c, a->owner) && a->owner_boot == c->self.boot &&
                  epoch_compare(a->epoch, t->sealed) > 0)
                 t->freezing.unserved = a->epoch;
 }
 
 static bool has_never_served(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return epoch_equal(c->tenure[g].freezing.unserved, a->from_epoch);
+        return epoch_equal(c->ownership[g].freezing.unserved, a->from_epoch);
 }
 
-enum freeze_phase freeze_reported(const struct cluster *c, uint8_t g)
+enum freeze_phase freeze_reported_phase(const struct cluster *c, uint8_t g)
 {
-        const struct freezing *f = &c->tenure[g].freezing;
+        const struct group_freeze_state *f = &c->ownership[g].freezing;
 
         if (is_parked(c, g))
                 return FREEZE_DONE;
-        if (epoch_none(f->unserved) || c->settings->group[g].freeze_timeout.us == 0)
+        if (epoch_is_none(f->unserved) || c->settings->group[g].freeze_timeout.us == 0)
                 return f->phase;
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
         bool yields = a && freeze_is_handback(a) && is_self(c, a->from) && has_never_served(c, g, a) &&
-                      epoch_equal(c->tenure[g].sealed, a->from_epoch);
+                      epoch_equal(c->ownership[g].sealed, a->from_epoch);
         return yields ? FREEZE_YIELDED : FREEZE_NONE;
 }
 
@@ -147,8 +150,8 @@ bool freeze_refuses_handback(const struct cluster *c, uint8_t g, const struct as
         if (!c->settings->group[g].freeze_timeout.us || !freeze_is_handback(a) || has_never_served(c, g, a))
                 return false;
         /* An owner that has kept running through a network partition does get the group back (rule 25). */
-        struct hold owner = hold_on(c, a->owner, g);
-        return freeze_is_reported(&owner) || owner.state == HOLD_STOPPING;
+        struct group_report owner = cluster_group_report(c, a->owner, g);
+        return freeze_is_reported(&owner) || owner.state == OWNERSHIP_STOPPING;
 }
 
 bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assignment *a)
@@ -157,17 +160,18 @@ bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assi
 
         /* A group that this group depends on could otherwise stop here before this group has stopped. */
         for (uint64_t left = group->after; left; left &= left - 1)
-                if (c->tenure[__builtin_ctzll(left)].hold != HOLD_NONE &&
+                if (c->ownership[__builtin_ctzll(left)].state != OWNERSHIP_NONE &&
                     !c->settings->group[__builtin_ctzll(left)].everywhere)
                         return false;
-        return group->freeze_timeout.us && !group->copies && !group->mirrors && a->owner != NODE_NONE &&
-               hold_on(c, a->owner, g).freeze == FREEZE_DONE;
+        return group->freeze_timeout.us && !group->replicated && !group->mirrors && a->owner != NODE_NONE &&
+               cluster_group_report(c, a->owner, g).freeze == FREEZE_DONE;
 }
 
-bool freeze_covers_debts(const struct cluster *c, uint8_t g, const struct assignment *a)
+bool freeze_covers_unconfirmed_stops(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return a->debt_count == 1 && peer_holds(c, a->debt[0].node, g, a->debt[0].epoch) &&
-               hold_on(c, a->debt[0].node, g).freeze == FREEZE_DONE;
+        return a->unconfirmed_count == 1 &&
+               peer_holds_epoch(c, a->unconfirmed[0].node, g, a->unconfirmed[0].epoch) &&
+               cluster_group_report(c, a->unconfirmed[0].node, g).freeze == FREEZE_DONE;
 }
 
 /* --- A frozen group --- */
@@ -176,33 +180,34 @@ bool freeze_covers_debts(const struct cluster *c, uint8_t g, const struct assign
 static bool is_taken_over(const struct cluster *c, uint8_t g)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                const struct hold *h = hold_of(c, i, g);
-                if (!is_self(c, i) && epoch_compare(h->epoch, c->tenure[g].epoch) > 0 &&
-                    (h->state == HOLD_STARTED || h->state == HOLD_FAILED || freeze_is_reported(h)))
+                const struct group_report *h = peer_group_report(c, i, g);
+                if (!is_self(c, i) && epoch_compare(h->epoch, c->ownership[g].epoch) > 0 &&
+                    (h->state == OWNERSHIP_STARTED || h->state == OWNERSHIP_FAILED || freeze_is_reported(h)))
                         return true;
         }
         return false;
 }
 
 /* Returns whether the entry assigns the frozen epoch to this node, or may do so again. */
-static bool may_get_back(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool may_regain_group(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (is_self(c, a->owner))
-                return epoch_equal(a->epoch, c->tenure[g].epoch);
+                return epoch_equal(a->epoch, c->ownership[g].epoch);
         return (freeze_allows_handback(c, g) || a->owner == NODE_NONE) && a->admin == GROUP_ENABLED &&
                !c->state.document.member[c->settings->self].standby &&
-               (a->wanted == NODE_NONE || is_self(c, a->wanted));
+               (a->move_target == NODE_NONE || is_self(c, a->move_target));
 }
 
-static bool needed_group_stops(const struct cluster *c, uint8_t g)
+static bool is_dependency_stopping(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = c->settings->group[g].with | c->settings->group[g].after; left;
              left &= left - 1) {
                 uint8_t other = (uint8_t)__builtin_ctzll(left);
-                const struct tenure *t = &c->tenure[other];
+                const struct group_ownership *t = &c->ownership[other];
                 /* The frozen group has never used a group whose start on this node is being canceled. */
-                bool canceled = !epoch_none(t->epoch) && epoch_equal(t->freezing.unserved, t->epoch);
-                if ((t->hold == HOLD_STOPPING || t->hold == HOLD_STUCK) && !is_parked(c, other) && !canceled)
+                bool canceled = !epoch_is_none(t->epoch) && epoch_equal(t->freezing.unserved, t->epoch);
+                if ((t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_STOP_FAILED) &&
+                    !is_parked(c, other) && !canceled)
                         return true;
         }
         return false;
@@ -210,11 +215,11 @@ static bool needed_group_stops(const struct cluster *c, uint8_t g)
 
 const char *freeze_end_reason(struct cluster *c, uint8_t g)
 {
-        const struct freezing *f = &c->tenure[g].freezing;
+        const struct group_freeze_state *f = &c->ownership[g].freezing;
 
         if (c->leaving)
                 return "havend is shutting down";
-        if (needed_group_stops(c, g))
+        if (is_dependency_stopping(c, g))
                 return "a group that it depends on is being stopped on this node";
         if (instant_reached(c->now, instant_add(f->since, c->settings->group[g].freeze_timeout)))
                 return "the group has been frozen for too long (setting 'freeze-timeout')";
@@ -227,7 +232,7 @@ const char *freeze_end_reason(struct cluster *c, uint8_t g)
  * side then stops the group (rule 25), so stopping it here too would leave no node to serve it. */
 static bool keeps_after_split(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return arbiter_kind(c) == CLUSTER_ARBITER_WEAK && c->role == ROLE_LEADER && a &&
+        return arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && c->role == ROLE_LEADER && a &&
                is_self(c, a->owner) && a->from == NODE_NONE && !c->settings->group[g].mirrors;
 }
 
@@ -236,36 +241,37 @@ static const char *epoch_end_reason(const struct cluster *c, uint8_t g, const st
 {
         if (is_taken_over(c, g) && !keeps_after_split(c, g, a))
                 return "another node has taken over the group";
-        if (!a || !may_get_back(c, g, a))
+        if (!a || !may_regain_group(c, g, a))
                 return "the group is no longer assigned to this node";
-        if (instant_reached(c->now, instant_add(c->tenure[g].freezing.ready_since, DECISION_TIMEOUT)))
+        if (instant_reached(c->now, instant_add(c->ownership[g].freezing.ready_since, DECISION_TIMEOUT)))
                 return "the cluster leader has not allowed this node to resume the frozen group";
         return NULL;
 }
 
 /* Parks or stops the frozen group if it cannot be resumed under its epoch. Returns whether that is the case. */
-static bool end_epoch(struct cluster *c, uint8_t g, const struct assignment *a)
+static bool end_epoch_if_unresumable(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const char *ended = epoch_end_reason(c, g, a), *must_stop = freeze_end_reason(c, g);
 
         if (!ended && !must_stop)
                 return false;
         if (must_stop || !park_is_useful(c, g))
-                tenure_stop(c, g, ended ? ended : must_stop);
-        else if (c->tenure[g].freezing.phase == FREEZE_DONE)
+                ownership_stop_group(c, g, ended ? ended : must_stop);
+        else if (c->ownership[g].freezing.phase == FREEZE_DONE)
                 park_begin(c, g);
         return true;
 }
 
 /* Returns whether only the leader's decision is missing for the group to resume. */
-static bool is_ready(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool is_ready_to_resume(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        bool successor_stops = a && freeze_is_handback(a) && peer_holds(c, a->from, g, a->from_epoch) &&
-                               hold_on(c, a->from, g).freeze == FREEZE_YIELDED;
+        bool successor_stops = a && freeze_is_handback(a) && peer_holds_epoch(c, a->from, g, a->from_epoch) &&
+                               cluster_group_report(c, a->from, g).freeze == FREEZE_YIELDED;
         /* A group cannot be frozen while it is resuming, so a lease that is about to end would cause a restart. */
         instant resumed = instant_add(c->now, span_us(c->timing.lease.us / 8));
 
-        return cluster_has_lease(c, resumed) && !c->tenure[g].unable && !successor_stops && !waits_for(c, g);
+        return cluster_has_lease(c, resumed) && !c->ownership[g].not_ready && !successor_stops &&
+               !start_order_pending_dependency(c, g);
 }
 
 /* Returns whether all other voters have saved this leader's newest version, so that none of them leads. */
@@ -273,7 +279,8 @@ static bool all_voters_follow(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (is_voter(c, i) && !is_self(c, i) &&
-                    !(peer_present(c, i) && version_equal(c->peer[i].is.newest, c->state.document.version)))
+                    !(peer_is_online(c, i) &&
+                      version_equal(c->peer[i].status.newest, c->state.document.version)))
                         return false;
         return true;
 }
@@ -285,27 +292,28 @@ static bool may_resume(const struct cluster *c, const struct assignment *a)
          * been taken from this node since, and a later leader may not know that it was given back. */
         if (!version_equal(c->committed.version, c->state.document.version))
                 return false;
-        if (c->role == ROLE_LEADER && c->alone_elected && instant_before(c->now, c->take_after) &&
+        if (c->role == ROLE_LEADER && c->weakly_elected && instant_before(c->now, c->failover_after) &&
             !all_voters_follow(c))
                 return false;
         return is_self(c, a->owner) && a->from == NODE_NONE;
 }
 
-void freeze_settle(struct cluster *c, uint8_t g, const struct assignment *a)
+void freeze_update_group(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct tenure *t = &c->tenure[g];
-        bool ready = is_ready(c, g, a);
+        struct group_ownership *t = &c->ownership[g];
+        bool ready = is_ready_to_resume(c, g, a);
 
         if (!ready)
                 t->freezing.ready_since = c->now;
-        if (end_epoch(c, g, a))
+        if (end_epoch_if_unresumable(c, g, a))
                 return;
-        if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) || tenure_start_obstacle(c, g, a))
+        if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) ||
+            ownership_start_obstacle(c, g, a))
                 return;
         if (instant_before(c->now, instant_add(t->freezing.resumed, RESUME_INTERVAL)))
                 return;
         t->freezing.resumed = c->now;
         t->freezing.phase = FREEZE_NONE;
         t->freezing.resuming = c->changed = true;
-        act(c, ACTION_START, g, t->epoch, arbiter_may_be_split(c));
+        cluster_add_action(c, ACTION_START, g, t->epoch, arbiter_may_be_split(c));
 }

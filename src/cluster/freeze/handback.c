@@ -14,54 +14,57 @@
 static bool report_is_current(const struct cluster *c, uint8_t node)
 {
         return is_self(c, node) ||
-               (peer_present(c, node) && version_equal(c->peer[node].is.newest, c->committed.version));
+               (peer_is_online(c, node) && version_equal(c->peer[node].status.newest, c->committed.version));
 }
 
 void freeze_record_successor(struct cluster *c, uint8_t g, const struct assignment *a, struct epoch former)
 {
-        c->care[g].handback.former = former;
-        c->care[g].handback.successor = a->epoch;
+        c->tracking[g].handback.former = former;
+        c->tracking[g].handback.successor = a->epoch;
 }
 
 bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         /* An older report does not suffice: the source may have resumed before it learned of the move. */
         return freeze_allows_handback(c, g) && report_is_current(c, a->from) &&
-               peer_holds(c, a->from, g, a->from_epoch) && hold_on(c, a->from, g).freeze == FREEZE_DONE;
+               peer_holds_epoch(c, a->from, g, a->from_epoch) &&
+               cluster_group_report(c, a->from, g).freeze == FREEZE_DONE;
 }
 
 bool freeze_handback_is_unproven(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (!c->settings->group[g].freeze_timeout.us || !freeze_is_handback(a))
                 return false;
-        struct hold owner = hold_on(c, a->owner, g), successor = hold_on(c, a->from, g);
+        struct group_report owner = cluster_group_report(c, a->owner, g),
+                            successor = cluster_group_report(c, a->from, g);
         if (successor.freeze == FREEZE_YIELDED && epoch_equal(successor.sealed, a->from_epoch))
                 return false;
         return !report_is_current(c, a->owner) || freeze_is_reported(&owner);
 }
 
-struct handback freeze_inherited(const struct cluster *c, uint8_t g)
+struct handback_state freeze_inherited_handback(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
-        struct handback h = c->care[g].handback;
+        const struct assignment *a = group_assignment(c, g);
+        struct handback_state h = c->tracking[g].handback;
 
         /* Without an owner, the epoch may have been served and ended under another leader. */
-        return a && a->owner != NODE_NONE && epoch_equal(a->epoch, h.successor) ? h : (struct handback){0};
+        return a && a->owner != NODE_NONE && epoch_equal(a->epoch, h.successor) ? h
+                                                                                : (struct handback_state){0};
 }
 
 /* Returns whether the reports prove that, since this node froze the group, no node has held it under any epoch
  * but the present one. A node seals each epoch that it gives up, and forgets that only in a restart. */
 static bool reports_prove_succession(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        instant frozen = c->tenure[g].freezing.since;
+        instant frozen = c->ownership[g].freezing.since;
 
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                const struct group_facts *is = &c->facts[g][i];
+                const struct peer_group_status *is = &c->facts[g][i];
                 if (is_self(c, i) || c->settings->vacant & 1ULL << i)
                         continue;
-                if (!report_is_current(c, i) || !instant_before(c->peer[i].met, frozen) || !is->knows ||
-                    !instant_before(is->sealed_at, frozen) ||
-                    (is->hold.state != HOLD_NONE && !epoch_equal(is->hold.epoch, a->epoch)))
+                if (!report_is_current(c, i) || !instant_before(c->peer[i].first_heard, frozen) ||
+                    !is->configured || !instant_before(is->sealed_at, frozen) ||
+                    (is->report.state != OWNERSHIP_NONE && !epoch_equal(is->report.epoch, a->epoch)))
                         return false;
         }
         return a->owner != NODE_NONE;
@@ -70,16 +73,16 @@ static bool reports_prove_succession(const struct cluster *c, uint8_t g, const s
 /* Finds the former owner that immediately precedes the present assignment. Returns false if there is none, or
  * if this leader cannot tell. */
 static bool find_predecessor(const struct cluster *c, uint8_t g, const struct assignment *a,
-                             struct debt *ret_former)
+                             struct unconfirmed_stop *ret_former)
 {
-        const struct handback *h = &c->care[g].handback;
+        const struct handback_state *h = &c->tracking[g].handback;
 
         if (a->from != NODE_NONE) {
-                *ret_former = (struct debt){.node = a->from, .epoch = a->from_epoch};
+                *ret_former = (struct unconfirmed_stop){.node = a->from, .epoch = a->from_epoch};
                 return epoch_compare(a->from_epoch, a->epoch) <= 0;
         }
-        for (uint8_t i = 0; i < a->debt_count; i++) {
-                *ret_former = a->debt[i];
+        for (uint8_t i = 0; i < a->unconfirmed_count; i++) {
+                *ret_former = a->unconfirmed[i];
                 if (epoch_equal(h->former, ret_former->epoch) && epoch_equal(h->successor, a->epoch))
                         return true;
                 if (is_self(c, ret_former->node) && reports_prove_succession(c, g, a))
@@ -93,16 +96,16 @@ static bool successor_can_yield(const struct cluster *c, uint8_t g, const struct
 {
         if (a->owner == NODE_NONE)
                 return true;
-        struct hold h = hold_on(c, a->owner, g);
-        return report_is_current(c, a->owner) && h.state <= HOLD_STARTING && !freeze_is_reported(&h) &&
+        struct group_report h = cluster_group_report(c, a->owner, g);
+        return report_is_current(c, a->owner) && h.state <= OWNERSHIP_STARTING && !freeze_is_reported(&h) &&
                epoch_compare(h.sealed, a->epoch) < 0;
 }
 
 bool freeze_awaits_successor(const struct cluster *c, uint8_t g, uint8_t frozen)
 {
-        uint8_t successor = assigned(c, g)->owner;
+        uint8_t successor = group_assignment(c, g)->owner;
 
-        return successor != NODE_NONE && successor != frozen && peer_present(c, successor) &&
+        return successor != NODE_NONE && successor != frozen && peer_is_online(c, successor) &&
                !report_is_current(c, successor);
 }
 
@@ -110,22 +113,23 @@ bool freeze_awaits_successor(const struct cluster *c, uint8_t g, uint8_t frozen)
 static bool may_stay_on(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         struct placement_query q;
-        uint64_t unit = freeze_unit(c, g);
+        uint64_t unit = freeze_colocated_groups(c, g);
 
-        placement_ask(c, &q);
-        enum place place = placement_place(&q, unit, node);
+        placement_build_query(c, &q);
+        enum eligibility place = placement_unit_eligibility(&q, unit, node);
         /* If the successor has lost its network too, a shared switch has probably failed. */
-        bool both_wait = place == PLACE_UNABLE && a->owner != NODE_NONE &&
-                         placement_place(&q, unit, a->owner) == PLACE_UNABLE;
+        bool both_wait = place == ELIGIBILITY_NOT_READY && a->owner != NODE_NONE &&
+                         placement_unit_eligibility(&q, unit, a->owner) == ELIGIBILITY_NOT_READY;
 
-        if ((place != PLACE_FIT && !both_wait) || (a->wanted != NODE_NONE && a->wanted != node) ||
-            placement_stopped(c->settings, &c->state.document) & unit)
+        if ((place != ELIGIBILITY_OK && !both_wait) ||
+            (a->move_target != NODE_NONE && a->move_target != node) ||
+            placement_stopped_groups(c->settings, &c->state.document) & unit)
                 return false;
-        return placement_room(&q, unit, govern_groups_on(c, node) & ~unit, node, NULL);
+        return placement_unit_fits(&q, unit, leader_groups_on_node(c, node) & ~unit, node, NULL);
 }
 
 /* Counts one handback. Returns false if the limit has been reached. */
-static bool count_handback(struct handback *h, instant now)
+static bool count_handback(struct handback_state *h, instant now)
 {
         if (instant_reached(now, instant_add(h->last, HANDBACK_WINDOW)))
                 h->count = 0;
@@ -140,10 +144,10 @@ static bool count_handback(struct handback *h, instant now)
  * have to restart, so a handback would only abort the successor's start. */
 static bool provider_has_moved(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        for (uint64_t left = c->settings->group[g].restart_with & ~freeze_unit(c, g); left;
+        for (uint64_t left = c->settings->group[g].restart_with & ~freeze_colocated_groups(c, g); left;
              left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
-                const struct assignment *p = assigned(c, provider);
+                const struct assignment *p = group_assignment(c, provider);
                 if (!c->settings->group[provider].everywhere &&
                     (!p || epoch_compare(p->epoch, a->epoch) >= 0))
                         return true;
@@ -154,60 +158,64 @@ static bool provider_has_moved(const struct cluster *c, uint8_t g, const struct 
 /* Returns whether the node can resume all groups that run with `g`, and none of them is in a switchover. */
 static bool unit_can_return(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        for (uint64_t unit = freeze_unit(c, g); unit; unit &= unit - 1) {
+        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
                 uint8_t member = (uint8_t)__builtin_ctzll(unit);
-                const struct assignment *a = assigned(c, member);
+                const struct assignment *a = group_assignment(c, member);
                 if (!a || a->owner == NODE_NONE || a->owner == node || a->from != NODE_NONE ||
-                    is_suspended(c, member) || hold_on(c, node, member).freeze != FREEZE_DONE)
+                    maintenance_is_suspended(c, member) ||
+                    cluster_group_report(c, node, member).freeze != FREEZE_DONE)
                         return false;
         }
         return true;
 }
 
 /* Assigns the group to the frozen owner again, under that owner's epoch (rule 42). */
-static void restore_epoch(struct cluster *c, uint8_t g, const struct assignment *a, struct debt former)
+static void restore_epoch(struct cluster *c, uint8_t g, const struct assignment *a,
+                          struct unconfirmed_stop former)
 {
-        struct assignment *edit = document_group(document_edit(c), a->group);
-        for (uint8_t i = edit->debt_count; i-- > 0;)
-                if (edit->debt[i].node == former.node && epoch_equal(edit->debt[i].epoch, former.epoch))
-                        edit->debt[i] = edit->debt[--edit->debt_count];
+        struct assignment *edit = document_find_group(document_edit(c), a->group);
+        for (uint8_t i = edit->unconfirmed_count; i-- > 0;)
+                if (edit->unconfirmed[i].node == former.node &&
+                    epoch_equal(edit->unconfirmed[i].epoch, former.epoch))
+                        edit->unconfirmed[i] = edit->unconfirmed[--edit->unconfirmed_count];
         edit->from = edit->owner;
         edit->from_epoch = edit->epoch;
         edit->owner = former.node;
-        edit->owner_boot = boot_of(c, former.node);
+        edit->owner_boot = cluster_node_boot_count(c, former.node);
         edit->epoch = former.epoch;
         freeze_record_successor(c, g, edit, (struct epoch){0});
 }
 
 /* Returns whether the group's data is still as the frozen owner left it, because the group has had no owner
  * since, and no operator has chosen other data. */
-static bool is_untouched(const struct assignment *a)
+static bool is_data_unchanged(const struct assignment *a)
 {
-        return a->owner == NODE_NONE && a->from == NODE_NONE && a->begin == COPIES_KEPT;
+        return a->owner == NODE_NONE && a->from == NODE_NONE && a->initial_data == INITIAL_DATA_MARKED;
 }
 
 bool freeze_hand_back(struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        struct debt former;
-        bool together = freeze_unit(c, g) != 1ULL << g && a->owner != NODE_NONE;
+        struct unconfirmed_stop former;
+        bool together = freeze_colocated_groups(c, g) != 1ULL << g && a->owner != NODE_NONE;
 
         if (!c->settings->group[g].freeze_timeout.us || !find_predecessor(c, g, a, &former) ||
-            former.node == a->owner || !peer_holds(c, former.node, g, former.epoch) ||
-            hold_on(c, former.node, g).freeze != FREEZE_DONE)
+            former.node == a->owner || !peer_holds_epoch(c, former.node, g, former.epoch) ||
+            cluster_group_report(c, former.node, g).freeze != FREEZE_DONE)
                 return false;
-        if (!is_untouched(a) && (!freeze_allows_handback(c, g) || provider_has_moved(c, g, a)))
+        if (!is_data_unchanged(a) && (!freeze_allows_handback(c, g) || provider_has_moved(c, g, a)))
                 return false;
         if (!successor_can_yield(c, g, a) || !may_stay_on(c, g, a, former.node) ||
             (together && !unit_can_return(c, g, former.node)))
                 return false;
-        if (a->owner != NODE_NONE && !count_handback(&c->care[g].handback, c->now))
+        if (a->owner != NODE_NONE && !count_handback(&c->tracking[g].handback, c->now))
                 return false;
-        for (uint64_t unit = together ? freeze_unit(c, g) : 0; unit; unit &= unit - 1)
-                govern_move(c, (uint8_t)__builtin_ctzll(unit), former.node, PLACEMENT_RESUMES);
+        for (uint64_t unit = together ? freeze_colocated_groups(c, g) : 0; unit; unit &= unit - 1)
+                leader_begin_switchover(c, (uint8_t)__builtin_ctzll(unit), former.node, PLACEMENT_RESUMES);
         if (!together)
                 restore_epoch(c, g, a, former);
-        note(c, NOTE_GROUP_MOVED, CODE_FAILOVER_CANCELED, c->settings->group[g].name,
-             "the failover is canceled, because %s can resume the frozen group sooner than another node can start it",
-             node_name(c, former.node));
+        cluster_log(
+                c, EVENT_GROUP_MOVED, CODE_FAILOVER_CANCELED, c->settings->group[g].name,
+                "the failover is canceled, because %s can resume the frozen group sooner than another node can start it",
+                cluster_node_name(c, former.node));
         return true;
 }

@@ -2,16 +2,16 @@
 #include "cluster/freeze/park.h"
 
 #include "cluster/freeze/freeze.h"
-#include "cluster/groups/policies.h"
 #include "cluster/groups/ownership.h"
+#include "cluster/groups/policies.h"
 
 #include <assert.h>
 
 bool park_is_possible(const struct cluster *c, uint8_t g)
 {
-        for (uint64_t unit = freeze_unit(c, g); unit; unit &= unit - 1) {
+        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
                 const struct cluster_group *group = &c->settings->group[__builtin_ctzll(unit)];
-                if (!group->freeze_timeout.us || group->uses_epoch || group->copies || group->mirrors)
+                if (!group->freeze_timeout.us || group->uses_epoch || group->replicated || group->mirrors)
                         return false;
         }
         return true;
@@ -24,13 +24,14 @@ static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
         struct placement p[CLUSTER_GROUPS_MAX];
         uint8_t self = c->settings->self;
 
-        placement_ask(c, &q);
+        placement_build_query(c, &q);
         q.penalty[self] = 0;
-        for (uint64_t unit = freeze_unit(c, g); unit; unit &= unit - 1) {
+        for (uint64_t unit = freeze_colocated_groups(c, g); unit; unit &= unit - 1) {
                 int member = __builtin_ctzll(unit);
-                if (q.place[member][self] == PLACE_UNABLE || q.place[member][self] == PLACE_UNFIT)
-                        q.place[member][self] = PLACE_FIT;
-                q.settled[member] |= 1ULL << self;
+                if (q.eligibility[member][self] == ELIGIBILITY_NOT_READY ||
+                    q.eligibility[member][self] == ELIGIBILITY_DEGRADED)
+                        q.eligibility[member][self] = ELIGIBILITY_OK;
+                q.stable[member] |= 1ULL << self;
         }
         placement_compute(&q, p);
         return p[g];
@@ -39,8 +40,8 @@ static struct placement place_after_recovery(const struct cluster *c, uint8_t g)
 /* Returns whether the leader may still cancel the failover of the groups that run with `g` (rule 44). */
 static bool unit_may_return(const struct cluster *c, uint8_t g)
 {
-        for (uint64_t others = freeze_unit(c, g) & ~(1ULL << g); others; others &= others - 1)
-                if (c->tenure[__builtin_ctzll(others)].freezing.phase != FREEZE_NONE)
+        for (uint64_t others = freeze_colocated_groups(c, g) & ~(1ULL << g); others; others &= others - 1)
+                if (c->ownership[__builtin_ctzll(others)].freezing.phase != FREEZE_NONE)
                         return true;
         return false;
 }
@@ -52,37 +53,38 @@ bool park_is_useful(const struct cluster *c, uint8_t g)
         if (unit_may_return(c, g))
                 return true;
         struct placement p = place_after_recovery(c, g);
-        const struct cluster_group *lead = &c->settings->group[p.lead];
+        const struct cluster_group *lead = &c->settings->group[p.main_group];
         if (!is_self(c, p.to))
                 return false;
-        if (p.why == PLACEMENT_FAILBACK)
+        if (p.reason == PLACEMENT_FAILBACK)
                 return lead->failback_after.us < c->settings->group[g].freeze_timeout.us;
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
         return lead->failback != FAILBACK_NEVER || p.unit != 1ULL << g || (a && is_self(c, a->owner));
 }
 
 void park_begin(struct cluster *c, uint8_t g)
 {
-        struct tenure *t = &c->tenure[g];
+        struct group_ownership *t = &c->ownership[g];
 
         assert(t->freezing.phase == FREEZE_DONE && park_is_possible(c, g));
-        tenure_seal(t, t->epoch);
+        ownership_seal_epoch(t, t->epoch);
         t->released = true;
         t->freezing.parked = t->epoch;
-        tenure_set_hold(c, g, HOLD_STOPPING);
-        note(c, NOTE_GROUP_STOPPED, CODE_GROUP_FROZEN, name_of(c, g),
-             "released by %s; the services stay frozen there, so that they need no restart when the group moves back",
-             node_name(c, c->settings->self));
+        ownership_set_state(c, g, OWNERSHIP_STOPPING);
+        cluster_log(
+                c, EVENT_GROUP_STOPPED, CODE_GROUP_FROZEN, group_name_at(c, g),
+                "released by %s; the services stay frozen there, so that they need no restart when the group moves back",
+                cluster_node_name(c, c->settings->self));
 }
 
 void park_stop(struct cluster *c, uint8_t g, const char *why)
 {
-        /* From HOLD_WARM, tenure_stop() keeps reporting the group as released. */
-        tenure_set_hold(c, g, HOLD_WARM);
-        tenure_stop(c, g, why);
+        /* From OWNERSHIP_WARM, ownership_stop_group() keeps reporting the group as released. */
+        ownership_set_state(c, g, OWNERSHIP_WARM);
+        ownership_stop_group(c, g, why);
 }
 
-void park_settle(struct cluster *c, uint8_t g)
+void park_update_group(struct cluster *c, uint8_t g)
 {
         const char *why = freeze_end_reason(c, g);
 
@@ -94,8 +96,8 @@ void park_settle(struct cluster *c, uint8_t g)
 
 void park_resume(struct cluster *c, uint8_t g)
 {
-        struct tenure *t = &c->tenure[g];
+        struct group_ownership *t = &c->ownership[g];
 
-        restart_with_continues(c, g, t->freezing.parked, t->epoch);
+        restart_with_on_provider_resumed(c, g, t->freezing.parked, t->epoch);
         t->freezing.resuming = true;
 }

@@ -2,8 +2,8 @@
  * processes because it expects to get the group back, for example by a failback. The start under the new epoch
  * then only resumes the processes.
  *
- * A parked group is in the state HOLD_STOPPING with `released` set, like a group whose stop has removed
- * everything exclusive. It is in the state HOLD_WARM once the leader has assigned it to this node again. The
+ * A parked group is in the state OWNERSHIP_STOPPING with `released` set, like a group whose stop has removed
+ * everything exclusive. It is in the state OWNERSHIP_WARM once the leader has assigned it to this node again. The
  * other nodes therefore see an ordinary release and an ordinary switchover. These functions are for use in
  * src/cluster only. */
 #pragma once
@@ -11,9 +11,9 @@
 #include "cluster/cluster_internal.h"
 
 /* Returns whether the report is about a parked group. */
-static inline bool park_is_reported(const struct hold *h)
+static inline bool park_is_reported(const struct group_report *h)
 {
-        return h->freeze == FREEZE_DONE && h->state < HOLD_STARTING;
+        return h->freeze == FREEZE_DONE && h->state < OWNERSHIP_STARTING;
 }
 
 /* Returns whether the settings let the group, and all groups that run with it, resume under a later epoch. */
@@ -23,7 +23,7 @@ bool park_is_useful(const struct cluster *c, uint8_t g);
 /* Ends the epoch of a group in FREEZE_DONE, but keeps its processes. */
 void park_begin(struct cluster *c, uint8_t g);
 /* Stops the parked group if it can no longer be resumed, or if this node no longer expects to get it back. */
-void park_settle(struct cluster *c, uint8_t g);
+void park_update_group(struct cluster *c, uint8_t g);
 /* Stops a parked group. `why` is for the event log. */
 void park_stop(struct cluster *c, uint8_t g, const char *why);
 /* Prepares the start that resumes the parked group. */

@@ -4,25 +4,25 @@
 
 void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable)
 {
-        c->tenure[group].restart.unfreezable = unfreezable;
+        c->ownership[group].restart.unfreezable = unfreezable;
 }
 
 /* A peer's report counts only if that peer has the same configuration, and thus the same group indices. */
 static bool is_unfreezable_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         if (is_self(c, node))
-                return c->tenure[g].restart.unfreezable;
-        return c->peer[node].is.config == c->settings->config &&
+                return c->ownership[g].restart.unfreezable;
+        return c->peer[node].status.config == c->settings->config &&
                c->peer[node].restart.unfreezable & 1ULL << g;
 }
 
-static enum freeze_obstacle own_obstacle(const struct cluster *c, uint8_t g, uint8_t node)
+static enum freeze_obstacle direct_freeze_obstacle(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        if (group->freeze_timeout.us == 0 || group->data)
+        if (group->freeze_timeout.us == 0 || group->exclusive_data)
                 return FREEZE_OBSTACLE_CONFIG;
-        if (group->copies && arbiter_kind(c) == CLUSTER_ARBITER_WEAK)
+        if (group->replicated && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK)
                 return FREEZE_OBSTACLE_ARBITER;
         return is_unfreezable_on(c, g, node) ? FREEZE_OBSTACLE_NODE : FREEZE_OBSTACLE_NONE;
 }
@@ -36,27 +36,27 @@ static int unfreezable_dependency(const struct cluster *c, uint8_t g, uint8_t no
         while (needed & ~visited) {
                 uint8_t other = (uint8_t)__builtin_ctzll(needed & ~visited);
                 visited |= 1ULL << other;
-                if (groups[other].everywhere || hold_on(c, node, other).state == HOLD_NONE)
+                if (groups[other].everywhere || cluster_group_report(c, node, other).state == OWNERSHIP_NONE)
                         continue;
-                if (own_obstacle(c, other, node) != FREEZE_OBSTACLE_NONE)
+                if (direct_freeze_obstacle(c, other, node) != FREEZE_OBSTACLE_NONE)
                         return other;
                 needed |= groups[other].with | groups[other].after;
         }
         return -1;
 }
 
-struct freeze_outlook cluster_freeze_outlook(const struct cluster *c, uint8_t group, uint8_t node)
+struct freeze_prediction cluster_predict_freeze(const struct cluster *c, uint8_t group, uint8_t node)
 {
-        enum freeze_obstacle own = own_obstacle(c, group, node);
+        enum freeze_obstacle own = direct_freeze_obstacle(c, group, node);
 
         if (own != FREEZE_OBSTACLE_NONE)
-                return (struct freeze_outlook){.obstacle = own};
+                return (struct freeze_prediction){.obstacle = own};
         int other = unfreezable_dependency(c, group, node);
         if (other >= 0)
-                return (struct freeze_outlook){FREEZE_OBSTACLE_DEPENDENCY, (uint8_t)other};
+                return (struct freeze_prediction){FREEZE_OBSTACLE_DEPENDENCY, (uint8_t)other};
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) &&
-                    (is_self(c, i) ? feature_level(c) : c->peer[i].is.feature_level) < FEATURE_FREEZE)
-                        return (struct freeze_outlook){FREEZE_OBSTACLE_RELEASE, i};
-        return (struct freeze_outlook){.obstacle = FREEZE_OBSTACLE_NONE};
+                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_level(c)
+                                                     : c->peer[i].status.feature_level) < FEATURE_FREEZE)
+                        return (struct freeze_prediction){FREEZE_OBSTACLE_RELEASE, i};
+        return (struct freeze_prediction){.obstacle = FREEZE_OBSTACLE_NONE};
 }

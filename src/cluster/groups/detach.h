@@ -14,33 +14,33 @@
 
 enum detach_state { DETACH_NONE, DETACH_REQUESTED, DETACH_EXITING, DETACH_RETURNING };
 
-struct detach {
+struct detach_progress {
         enum detach_state state;
-        instant give_up;         /* REQUESTED: when the request times out */
-        enum order_error error;  /* the error of the last refused request */
-        char refusal[NOTE_TEXT]; /* the cause of that error, and the remedy */
+        instant deadline;                /* REQUESTED: when the request times out */
+        enum command_error error;        /* the error of the last refused request */
+        char refusal[CLUSTER_TEXT_SIZE]; /* the cause of that error, and the remedy */
 };
 
 /* Returns the outcome of CLUSTER_EV_DETACH. The request is pending in REQUESTED, granted in EXITING, and
  * refused in any other state. */
-const struct detach *cluster_detach(const struct cluster *c);
+const struct detach_progress *cluster_detach_progress(const struct cluster *c);
 
 /* The following functions are for use in src/cluster only. */
 
 /* Enters RETURNING if the shared memory state says that the node is detached. Must be called before
- * tenure_adopt(). */
+ * ownership_adopt_groups(). */
 void detach_resume(struct cluster *c);
 /* Handles CLUSTER_EV_DETACH. */
 void detach_request(struct cluster *c);
 /* Advances this node's request or its return. */
-void detach_settle(struct cluster *c);
+void detach_update(struct cluster *c);
 /* On the leader: sets and removes the marks of detached nodes. */
-void detach_govern(struct cluster *c);
+void detach_update_as_leader(struct cluster *c);
 /* Returns whether the node is a detached peer whose havend is not heard, so that the state of its groups is
  * unknown. */
-bool detach_hides(const struct cluster *c, uint8_t node, instant now);
-/* Returns whether detach_hides() is true for the node, and the group might be running there. */
-bool detach_hides_group(const struct cluster *c, uint8_t g, uint8_t node, instant now);
-/* Corrects the state and the reason of a group for which detach_hides_group() is true on any node. */
-enum group_state detach_status(const struct cluster *c, uint8_t g, instant now, enum group_state state,
-                               struct state_reason *r);
+bool detach_is_node_silent(const struct cluster *c, uint8_t node, instant now);
+/* Returns whether detach_is_node_silent() is true for the node, and the group might be running there. */
+bool detach_is_group_state_unknown(const struct cluster *c, uint8_t g, uint8_t node, instant now);
+/* Corrects the state and the reason of a group for which detach_is_group_state_unknown() is true on any node. */
+enum group_state detach_adjust_status(const struct cluster *c, uint8_t g, instant now, enum group_state state,
+                                      struct state_reason *r);

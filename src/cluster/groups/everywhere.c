@@ -15,54 +15,55 @@
 
 /* --- The leader --- */
 
-static void spread(struct cluster *c, uint8_t g, enum group_spread spread)
+static void set_run_mode(struct cluster *c, uint8_t g, enum group_run_mode spread)
 {
-        document_group(document_edit(c), c->settings->group[g].id)->spread = spread;
+        document_find_group(document_edit(c), c->settings->group[g].id)->run_mode = spread;
 }
 
-static bool starts_again(const struct hold *h, const struct assignment *a)
+static bool needs_new_epoch(const struct group_report *h, const struct assignment *a)
 {
-        return h->state == HOLD_NONE && !h->start_failed && epoch_compare(h->sealed, a->epoch) >= 0;
+        return h->state == OWNERSHIP_NONE && !h->start_failed && epoch_compare(h->sealed, a->epoch) >= 0;
 }
 
 bool everywhere_may_begin(const struct assignment *a)
 {
-        return a->spread != GROUP_ON_ONE ||
-               (a->owner == NODE_NONE && a->from == NODE_NONE && a->debt_count == 0);
+        return a->run_mode != GROUP_SINGLE_OWNER ||
+               (a->owner == NODE_NONE && a->from == NODE_NONE && a->unconfirmed_count == 0);
 }
 
-void everywhere_govern(struct cluster *c, uint8_t g)
+void everywhere_update_as_leader(struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
-        bool renew = a->spread != GROUP_EVERYWHERE;
+        const struct assignment *a = group_assignment(c, g);
+        bool renew = a->run_mode != GROUP_EVERYWHERE;
 
-        forgive(c, g, a);
+        leader_expire_failures(c, g, a);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                enum place p = fitness(c, g, i);
-                if (p != PLACE_FIT && p != PLACE_UNFIT)
+                enum eligibility p = eligibility_of_node(c, g, i);
+                if (p != ELIGIBILITY_OK && p != ELIGIBILITY_DEGRADED)
                         continue;
-                struct hold h = hold_on(c, i, g);
-                if (h.state == HOLD_FAILED)
-                        on_failure_blame(c, g, i);
-                else if (on_failure_blames_stuck(c, g, i))
-                        blame(c, g, i, "failed to stop on");
-                else if (h.start_failed && h.state == HOLD_NONE && epoch_compare(h.sealed, a->epoch) >= 0)
-                        blame(c, g, i, "failed to start on");
+                struct group_report h = cluster_group_report(c, i, g);
+                if (h.state == OWNERSHIP_FAILED)
+                        failure_policy_apply(c, g, i);
+                else if (failure_policy_fences_failed_stop(c, g, i))
+                        leader_record_failure(c, g, i, "failed to stop on");
+                else if (h.start_failed && h.state == OWNERSHIP_NONE &&
+                         epoch_compare(h.sealed, a->epoch) >= 0)
+                        leader_record_failure(c, g, i, "failed to start on");
                 else
-                        renew |= a->admin == GROUP_ENABLED && starts_again(&h, a);
+                        renew |= a->admin == GROUP_ENABLED && needs_new_epoch(&h, a);
         }
         if (!renew)
                 return;
-        spread(c, g, GROUP_EVERYWHERE);
-        everywhere_renew(c, g);
+        set_run_mode(c, g, GROUP_EVERYWHERE);
+        everywhere_renew_epoch(c, g);
 }
 
-void everywhere_renew(struct cluster *c, uint8_t g)
+void everywhere_renew_epoch(struct cluster *c, uint8_t g)
 {
-        if (assigned(c, g)->spread != GROUP_EVERYWHERE)
+        if (group_assignment(c, g)->run_mode != GROUP_EVERYWHERE)
                 return; /* The group does not run everywhere at present, so its epoch must not change here. */
-        struct epoch epoch = next_epoch(c);
-        document_group(&c->state.document, c->settings->group[g].id)->epoch = epoch;
+        struct epoch epoch = leader_next_epoch(c);
+        document_find_group(&c->state.document, c->settings->group[g].id)->epoch = epoch;
 }
 
 /* --- Changing from `everywhere` to a single owner --- */
@@ -73,56 +74,59 @@ void everywhere_renew(struct cluster *c, uint8_t g)
  *
  * It is not enough that a node is off, because it may be powered on again. The exception is a node that has
  * been removed from the configuration and is confirmed to be off. */
-static bool may_run(const struct cluster *c, uint8_t g, uint8_t node)
+static bool may_still_run_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
-        enum hold_state hold = hold_on(c, node, g).state;
+        enum ownership_state hold = cluster_group_report(c, node, g).state;
 
         if (is_self(c, node))
-                return hold > HOLD_WARM || version_compare(c->saved_version, c->state.document.version) < 0;
-        if (!peer_present(c, node))
-                return !(fenced(c, node) && c->settings->vacant & 1ULL << node);
-        return version_compare(p->is.newest, c->state.document.version) < 0 ||
-               (c->facts[g][node].knows && hold > HOLD_WARM);
+                return hold > OWNERSHIP_WARM ||
+                       version_compare(c->saved_version, c->state.document.version) < 0;
+        if (!peer_is_online(c, node))
+                return !(fencing_is_node_off(c, node) && c->settings->vacant & 1ULL << node);
+        return version_compare(p->status.newest, c->state.document.version) < 0 ||
+               (c->facts[g][node].configured && hold > OWNERSHIP_WARM);
 }
 
-uint8_t everywhere_runner(const struct cluster *c, uint8_t g)
+uint8_t everywhere_find_running_node(const struct cluster *c, uint8_t g)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (may_run(c, g, i))
+                if (may_still_run_on(c, g, i))
                         return i;
         return NODE_NONE;
 }
 
-void everywhere_end(struct cluster *c, uint8_t g)
+void everywhere_switch_to_one_owner(struct cluster *c, uint8_t g)
 {
         const char *name = c->settings->group[g].name;
 
-        if (assigned(c, g)->spread == GROUP_EVERYWHERE) {
-                spread(c, g, GROUP_ENDING);
-                note(c, NOTE_GROUP_BLOCKED, CODE_LEAVING_EVERYWHERE, name,
-                     "no longer configured to run on all its nodes (setting 'everywhere'); the group will start on a single node after all nodes have confirmed that they stopped it");
-        } else if (!c->edited && everywhere_runner(c, g) == NODE_NONE) {
-                spread(c, g, GROUP_ON_ONE);
-                note(c, NOTE_TRACE, CODE_NONE, name,
-                     "every node has stopped the group; because 'everywhere' is no longer set, the group now runs on one node at a time");
+        if (group_assignment(c, g)->run_mode == GROUP_EVERYWHERE) {
+                set_run_mode(c, g, GROUP_LEAVING_EVERYWHERE);
+                cluster_log(
+                        c, EVENT_GROUP_BLOCKED, CODE_LEAVING_EVERYWHERE, name,
+                        "no longer configured to run on all its nodes (setting 'everywhere'); the group will start on a single node after all nodes have confirmed that they stopped it");
+        } else if (!c->edited && everywhere_find_running_node(c, g) == NODE_NONE) {
+                set_run_mode(c, g, GROUP_SINGLE_OWNER);
+                cluster_log(
+                        c, EVENT_TRACE, CODE_NONE, name,
+                        "every node has stopped the group; because 'everywhere' is no longer set, the group now runs on one node at a time");
         }
 }
 
 /* --- This node --- */
 
-static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool should_run_here(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_group *group = &c->settings->group[g];
         uint8_t self = c->settings->self;
 
-        if (a->spread != GROUP_EVERYWHERE || !lists(group, self) || c->leaving)
+        if (a->run_mode != GROUP_EVERYWHERE || !is_in_node_list(group, self) || c->leaving)
                 return false;
-        if (member_is_unmanaged(&c->state.document.member[self]) || is_suspended(c, g))
-                return c->tenure[g].hold != HOLD_NONE;
+        if (member_is_unmanaged(&c->state.document.member[self]) || maintenance_is_suspended(c, g))
+                return c->ownership[g].state != OWNERSHIP_NONE;
         return !c->state.document.member[self].standby && !(a->failed & 1ULL << self) &&
-               !(placement_stopped(c->settings, &c->state.document) & 1ULL << g) &&
-               !company_failed(c, group->company, self) && instances_allow(c, g);
+               !(placement_stopped_groups(c->settings, &c->state.document) & 1ULL << g) &&
+               !eligibility_any_group_failed(c, group->with_everywhere, self) && instances_may_run_here(c, g);
 }
 
 /* Returns whether the group may stop on this node now. Otherwise it must wait until the groups that depend on
@@ -135,39 +139,39 @@ static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignm
  *  - The group has the setting `instances`, and no operator has stopped it. Dependents can use any instance. */
 static bool may_stop(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return c->tenure[g].hold == HOLD_FAILED || !a || a->spread != GROUP_EVERYWHERE ||
+        return c->ownership[g].state == OWNERSHIP_FAILED || !a || a->run_mode != GROUP_EVERYWHERE ||
                (c->settings->group[g].instances && a->admin == GROUP_ENABLED) ||
-               !dependents_hold(c, g, a->admin == GROUP_ENABLED);
+               !start_order_has_active_dependent(c, g, a->admin == GROUP_ENABLED);
 }
 
-void everywhere_settle(struct cluster *c, uint8_t g)
+void everywhere_update_local_state(struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
-        struct tenure *t = &c->tenure[g];
-        bool wanted = a && wanted_here(c, g, a);
+        const struct assignment *a = group_assignment(c, g);
+        struct group_ownership *t = &c->ownership[g];
+        bool wanted = a && should_run_here(c, g, a);
 
-        switch (t->hold) {
-        case HOLD_NONE:
-                if (wanted && epoch_compare(a->epoch, t->sealed) > 0 && !waits_for(c, g))
-                        tenure_start(c, g, a->epoch);
-                if (!a || a->spread != GROUP_ON_ONE)
+        switch (t->state) {
+        case OWNERSHIP_NONE:
+                if (wanted && epoch_compare(a->epoch, t->sealed) > 0 && !start_order_pending_dependency(c, g))
+                        ownership_start_group(c, g, a->epoch);
+                if (!a || a->run_mode != GROUP_SINGLE_OWNER)
                         return;
-                tenure_seal_unheld(c, g, a);
-                tenure_decline(c, g);
+                ownership_seal_unheld_epochs(c, g, a);
+                ownership_decline_assignment(c, g);
                 return;
-        case HOLD_STARTING:
-        case HOLD_STARTED:
-        case HOLD_FAILED:
+        case OWNERSHIP_STARTING:
+        case OWNERSHIP_STARTED:
+        case OWNERSHIP_FAILED:
                 if (!wanted && may_stop(c, g, a))
-                        tenure_stop(c, g, "the group should no longer run on this node");
+                        ownership_stop_group(c, g, "the group should no longer run on this node");
                 else
-                        restart_with_settle(c, g);
+                        restart_with_stop_if_needed(c, g);
                 return;
-        case HOLD_STUCK: tenure_stop_again(c, g); return;
-        case HOLD_WARM: /* This node was the target of a switchover under the previous configuration. */
-                tenure_stop(c, g,
-                            "the group is now configured to run on all its nodes (setting 'everywhere')");
+        case OWNERSHIP_STOP_FAILED: ownership_retry_stop(c, g); return;
+        case OWNERSHIP_WARM: /* This node was the target of a switchover under the previous configuration. */
+                ownership_stop_group(
+                        c, g, "the group is now configured to run on all its nodes (setting 'everywhere')");
                 return;
-        case HOLD_STOPPING: return;
+        case OWNERSHIP_STOPPING: return;
         }
 }

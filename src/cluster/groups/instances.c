@@ -6,40 +6,40 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"
 
-static bool runs(const struct cluster *c, uint8_t g, uint8_t node)
+static bool is_running_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        enum hold_state state = hold_on(c, node, g).state;
+        enum ownership_state state = cluster_group_report(c, node, g).state;
 
-        return peer_present(c, node) && (state == HOLD_STARTING || state == HOLD_STARTED);
+        return peer_is_online(c, node) && (state == OWNERSHIP_STARTING || state == OWNERSHIP_STARTED);
 }
 
 /* Returns 0 for a healthy node, 1 for a degraded one, and 2 for a node that cannot run the group. */
-static int rank(const struct cluster *c, uint8_t g, uint8_t node)
+static int eligibility_rank(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        enum place p = fitness(c, g, node);
+        enum eligibility p = eligibility_of_node(c, g, node);
 
-        return p == PLACE_FIT ? 0 : p == PLACE_UNFIT ? 1 : 2;
+        return p == ELIGIBILITY_OK ? 0 : p == ELIGIBILITY_DEGRADED ? 1 : 2;
 }
 
 /* Returns whether this node keeps its instance. If two nodes have started one at the same time, the later
  * node in the list stops it again. */
-static bool keeps_instance(const struct cluster *c, uint8_t g)
+static bool should_keep_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         uint8_t before = 0;
 
         for (uint8_t i = 0; i < group->node_count && !is_self(c, group->node[i]); i++)
-                before += runs(c, g, group->node[i]) && rank(c, g, group->node[i]) < 2;
+                before += is_running_on(c, g, group->node[i]) && eligibility_rank(c, g, group->node[i]) < 2;
         return before < group->instances;
 }
 
 /* Returns whether this node starts an instance. It does so if fewer than `instances` other nodes have one or
  * are ahead of this node in line for one. An instance that is still stopping is counted, so that a planned
  * change never exceeds the limit. */
-static bool gets_instance(const struct cluster *c, uint8_t g)
+static bool should_start_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        int own = rank(c, g, c->settings->self);
+        int own = eligibility_rank(c, g, c->settings->self);
         uint8_t taken = 0;
         bool earlier = true;
 
@@ -47,23 +47,25 @@ static bool gets_instance(const struct cluster *c, uint8_t g)
                 uint8_t node = group->node[i];
                 if (is_self(c, node))
                         earlier = false;
-                else if (peer_present(c, node))
-                        taken += hold_on(c, node, g).state != HOLD_NONE || rank(c, g, node) < own ||
-                                 (earlier && rank(c, g, node) == own);
+                else if (peer_is_online(c, node))
+                        taken += cluster_group_report(c, node, g).state != OWNERSHIP_NONE ||
+                                 eligibility_rank(c, g, node) < own ||
+                                 (earlier && eligibility_rank(c, g, node) == own);
         }
         return own < 2 && taken < group->instances;
 }
 
-bool instances_allow(const struct cluster *c, uint8_t g)
+bool instances_may_run_here(const struct cluster *c, uint8_t g)
 {
         if (c->settings->group[g].instances == 0)
                 return true;
-        if (c->tenure[g].hold != HOLD_NONE)
-                return c->state.document.maintenance || keeps_instance(c, g);
+        if (c->ownership[g].state != OWNERSHIP_NONE)
+                return c->state.document.maintenance || should_keep_instance(c, g);
         /* Start no instance during the first failure timeout, because a new haven-core does not know yet what
          * the other nodes run. */
         return cluster_has_lease(c, c->now) && !c->state.document.maintenance &&
-               instant_reached(c->now, instant_add(c->started, c->timing.dead)) && gets_instance(c, g);
+               instant_reached(c->now, instant_add(c->started, c->timing.dead)) &&
+               should_start_instance(c, g);
 }
 
 bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node)
@@ -72,7 +74,8 @@ bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node)
         uint8_t running = 0;
 
         for (uint8_t i = 0; g->instances && i < g->node_count; i++)
-                running += runs(c, group, g->node[i]);
-        return g->instances && running >= g->instances && hold_on(c, node, group).state == HOLD_NONE &&
-               fitness(c, group, node) != PLACE_FAILED;
+                running += is_running_on(c, group, g->node[i]);
+        return g->instances && running >= g->instances &&
+               cluster_group_report(c, node, group).state == OWNERSHIP_NONE &&
+               eligibility_of_node(c, group, node) != ELIGIBILITY_FAILED;
 }

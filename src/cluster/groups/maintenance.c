@@ -25,20 +25,20 @@ static uint8_t node_in_maintenance(const struct document *d, const struct assign
         return a->from != NODE_NONE && member_is_unmanaged(&d->member[a->from]) ? a->from : NODE_NONE;
 }
 
-struct suspension maintenance_suspension(const struct cluster_settings *s, const struct document *d,
-                                         uint8_t g)
+struct suspension maintenance_suspension_cause(const struct cluster_settings *s, const struct document *d,
+                                               uint8_t g)
 {
         struct suspension found = {SUSPENSION_NONE, 0};
 
         if (s->group[g].lock)
                 return found;
-        if (is_in_maintenance(&s->group[g], document_group_at(d, s->group[g].id, g)))
+        if (is_in_maintenance(&s->group[g], document_find_group_hinted(d, s->group[g].id, g)))
                 return (struct suspension){SUSPENSION_GROUP, g};
         if (d->feature_level < FEATURE_MAINTENANCE)
                 return found;
         for (uint64_t left = s->group[g].with | 1ULL << g; left; left &= left - 1) {
                 uint8_t other = (uint8_t)__builtin_ctzll(left);
-                const struct assignment *a = document_group_at(d, s->group[other].id, other);
+                const struct assignment *a = document_find_group_hinted(d, s->group[other].id, other);
                 if (!is_on_a_node(a))
                         continue;
                 if (is_in_maintenance(&s->group[other], a))
@@ -51,25 +51,25 @@ struct suspension maintenance_suspension(const struct cluster_settings *s, const
         return found;
 }
 
-uint64_t maintenance_suspended(const struct cluster_settings *s, const struct document *d)
+uint64_t maintenance_suspended_groups(const struct cluster_settings *s, const struct document *d)
 {
         uint64_t groups = 0;
 
         for (uint8_t g = 0; g < s->group_count; g++)
-                groups |= (uint64_t)(maintenance_suspension(s, d, g).cause != SUSPENSION_NONE) << g;
+                groups |= (uint64_t)(maintenance_suspension_cause(s, d, g).cause != SUSPENSION_NONE) << g;
         return groups;
 }
 
-bool maintenance_never_managed(const struct cluster_group *group, const struct document *d)
+bool maintenance_was_never_managed(const struct cluster_group *group, const struct document *d)
 {
-        const struct assignment *a = document_group_const(d, group->id);
+        const struct assignment *a = document_find_group_const(d, group->id);
 
-        return is_in_maintenance(group, a) && (!a || epoch_none(a->epoch));
+        return is_in_maintenance(group, a) && (!a || epoch_is_none(a->epoch));
 }
 
 struct assignment *maintenance_add_group(struct document *d, const struct cluster_group *group)
 {
-        struct assignment *a = document_group(d, group->id);
+        struct assignment *a = document_find_group(d, group->id);
 
         if (a || !(a = document_add_group(d, group->id)))
                 return a;
@@ -78,7 +78,7 @@ struct assignment *maintenance_add_group(struct document *d, const struct cluste
         return a;
 }
 
-bool maintenance_any(const struct document *d)
+bool maintenance_any_active(const struct document *d)
 {
         bool any = false;
 
@@ -91,41 +91,42 @@ bool maintenance_any(const struct document *d)
 
 /* --- This node --- */
 
-bool is_suspended(const struct cluster *c, uint8_t g)
+bool maintenance_is_suspended(const struct cluster *c, uint8_t g)
 {
-        return maintenance_suspension(c->settings, &c->state.document, g).cause != SUSPENSION_NONE;
+        return maintenance_suspension_cause(c->settings, &c->state.document, g).cause != SUSPENSION_NONE;
 }
 
-bool is_unmanaged_on(const struct cluster *c, uint8_t g, uint8_t node)
+bool maintenance_is_unmanaged_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         return c->state.document.maintenance || member_is_unmanaged(&c->state.document.member[node]) ||
-               is_suspended(c, g);
+               maintenance_is_suspended(c, g);
 }
 
-bool maintenance_stops_now(const struct cluster *c, uint8_t g)
+bool maintenance_must_stop_group(const struct cluster *c, uint8_t g)
 {
         return c->leaving &&
-               (c->state.document.maintenance || (is_suspended(c, g) && !dependents_hold(c, g, true)));
+               (c->state.document.maintenance ||
+                (maintenance_is_suspended(c, g) && !start_order_has_active_dependent(c, g, true)));
 }
 
-/* Returns the initial state of a group that no haven-core of this boot has known. This is HOLD_STOPPING, so
+/* Returns the initial state of a group that no haven-core of this boot has known. This is OWNERSHIP_STOPPING, so
  * that leftover resources are stopped, unless haven has never managed the group. A node without a valid state
  * file cannot know whether it has run the group, so it always stops them. */
-struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group *group)
+struct group_ownership ownership_initial_state(const struct cluster *c, const struct cluster_group *group)
 {
-        if (c->valid && maintenance_never_managed(group, &c->state.document))
-                return (struct tenure){.unmanaged_on_disk = true};
-        return (struct tenure){.hold = HOLD_STOPPING, .unasked = true};
+        if (c->valid && maintenance_was_never_managed(group, &c->state.document))
+                return (struct group_ownership){.unmanaged_on_disk = true};
+        return (struct group_ownership){.state = OWNERSHIP_STOPPING, .stop_pending = true};
 }
 
 /* Tracks whether the state file on disk still says that haven has never managed the group. While it does, the
- * group must not start here. After a crash, tenure_unknown() would trust that file and leave the group's
+ * group must not start here. After a crash, ownership_initial_state() would trust that file and leave the group's
  * resources running. */
-void maintenance_track(struct cluster *c, uint8_t g)
+void maintenance_track_never_managed(struct cluster *c, uint8_t g)
 {
-        struct tenure *t = &c->tenure[g];
+        struct group_ownership *t = &c->ownership[g];
 
-        if (maintenance_never_managed(&c->settings->group[g], &c->state.document))
+        if (maintenance_was_never_managed(&c->settings->group[g], &c->state.document))
                 t->unmanaged_on_disk = true;
         else if (t->unmanaged_on_disk)
                 t->unmanaged_on_disk = version_compare(c->saved_version, c->state.document.version) < 0;
@@ -136,91 +137,97 @@ void maintenance_track(struct cluster *c, uint8_t g)
 bool maintenance_is_unsupported(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && peer_present(c, i) && c->peer[i].is.feature_level < FEATURE_MAINTENANCE)
+                if (!is_self(c, i) && peer_is_online(c, i) &&
+                    c->peer[i].status.feature_level < FEATURE_MAINTENANCE)
                         return true;
         return false;
 }
 
-static struct maintenance requested(const struct order *o)
+static struct maintenance maintenance_from_command(const struct cluster_command *o)
 {
-        return (struct maintenance){.on = true, .resource = o->resource, .left = o->lasts};
+        return (struct maintenance){.on = true, .resource = o->resource, .remaining = o->duration};
 }
 
-static enum order_error order_node(struct cluster *c, const struct order *o)
+static enum command_error apply_node_command(struct cluster *c, const struct cluster_command *o)
 {
-        bool on = o->kind == ORDER_NODE_MAINTENANCE_ON;
+        bool on = o->type == COMMAND_NODE_MAINTENANCE_ON;
 
         if (o->node >= c->settings->node_count || o->resource != 0)
-                return ORDER_UNKNOWN;
-        if (on && !govern_require_level(c, FEATURE_MAINTENANCE))
-                return ORDER_EARLIER;
-        document_edit(c)->member[o->node].maintenance = on ? requested(o) : (struct maintenance){0};
+                return COMMAND_ERR_UNKNOWN_TARGET;
+        if (on && !leader_require_feature_level(c, FEATURE_MAINTENANCE))
+                return COMMAND_ERR_OLD_RELEASE;
+        document_edit(c)->member[o->node].maintenance =
+                on ? maintenance_from_command(o) : (struct maintenance){0};
         c->node_maintenance_since[o->node] = c->now;
-        return ORDER_DONE;
+        return COMMAND_OK;
 }
 
 /* Starts or ends the maintenance of a group or of one of its resources. A command for the whole group
  * replaces the maintenance of a single resource. A command for one resource is refused while the whole group
  * or another resource is in maintenance. */
-static enum order_error order_group(struct cluster *c, const struct order *o)
+static enum command_error apply_group_command(struct cluster *c, const struct cluster_command *o)
 {
-        struct assignment *a = document_group(&c->state.document, o->group);
-        bool on = o->kind == ORDER_GROUP_MAINTENANCE_ON;
-        int g = group_index(c, o->group);
+        struct assignment *a = document_find_group(&c->state.document, o->group);
+        bool on = o->type == COMMAND_GROUP_MAINTENANCE_ON;
+        int g = cluster_group_index(c, o->group);
 
         if (g < 0 || is_lock(c, (uint8_t)g))
-                return ORDER_UNKNOWN;
+                return COMMAND_ERR_UNKNOWN_TARGET;
         if (a && o->resource != 0 && a->maintenance.on && a->maintenance.resource != o->resource)
-                return ORDER_NOT_POSSIBLE;
-        if ((on || !a) && !govern_require_level(c, FEATURE_MAINTENANCE))
-                return ORDER_EARLIER;
-        if (!govern_known(c, (uint8_t)g))
-                return ORDER_UNKNOWN;
-        a = document_group(document_edit(c), o->group);
-        a->maintenance = on ? requested(o) : (struct maintenance){0};
-        c->care[g].maintenance_since = c->now;
-        return ORDER_DONE;
+                return COMMAND_ERR_NOT_POSSIBLE;
+        if ((on || !a) && !leader_require_feature_level(c, FEATURE_MAINTENANCE))
+                return COMMAND_ERR_OLD_RELEASE;
+        if (!leader_find_or_add_group(c, (uint8_t)g))
+                return COMMAND_ERR_UNKNOWN_TARGET;
+        a = document_find_group(document_edit(c), o->group);
+        a->maintenance = on ? maintenance_from_command(o) : (struct maintenance){0};
+        c->tracking[g].maintenance_since = c->now;
+        return COMMAND_OK;
 }
 
-enum order_error maintenance_order(struct cluster *c, const struct order *o)
+enum command_error maintenance_apply_command(struct cluster *c, const struct cluster_command *o)
 {
-        bool node = o->kind == ORDER_NODE_MAINTENANCE_ON || o->kind == ORDER_NODE_MAINTENANCE_OFF;
+        bool node = o->type == COMMAND_NODE_MAINTENANCE_ON || o->type == COMMAND_NODE_MAINTENANCE_OFF;
 
-        return node ? order_node(c, o) : order_group(c, o);
+        return node ? apply_node_command(c, o) : apply_group_command(c, o);
 }
 
 /* --- Status --- */
 
-static enum group_state report(struct state_reason *r, enum group_state state, enum code code,
-                               const char *before, const char *node, const char *after)
+static enum group_state state_with_reason(struct state_reason *r, enum group_state state,
+                                          enum reason_code code, const char *before, const char *node,
+                                          const char *after)
 {
         r->code = code;
         text_format(r->text, sizeof(r->text), "%s%s%s", before, node, after);
         return state;
 }
 
-enum group_state maintenance_status(const struct cluster *c, uint8_t g, enum group_state state,
-                                    struct state_reason *r)
+enum group_state maintenance_adjust_status(const struct cluster *c, uint8_t g, enum group_state state,
+                                           struct state_reason *r)
 {
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
 
-        if (!is_suspended(c, g))
+        if (!maintenance_is_suspended(c, g))
                 return state;
-        if (maintenance_never_managed(&c->settings->group[g], &c->state.document))
-                return report(r, GROUP_STOPPED, CODE_IN_MAINTENANCE, "", "",
-                              "haven has never started it, and leaves alone any resources that are running");
+        if (maintenance_was_never_managed(&c->settings->group[g], &c->state.document))
+                return state_with_reason(
+                        r, GROUP_STOPPED, CODE_IN_MAINTENANCE, "", "",
+                        "haven has never started it, and leaves alone any resources that are running");
         if (!a || c->settings->group[g].everywhere)
                 return state;
         if (a->owner == NODE_NONE)
                 return state != GROUP_STOPPED || r->code == CODE_STOPPED_BY_OPERATOR
                                ? state
-                               : report(r, state, CODE_IN_MAINTENANCE, "", "",
-                                        "does not start before maintenance ends");
+                               : state_with_reason(r, state, CODE_IN_MAINTENANCE, "", "",
+                                                   "does not start before maintenance ends");
         if (r->code == CODE_OWNER_UNREACHABLE)
-                return report(r, GROUP_BLOCKED, CODE_RECOVERY_SUSPENDED, "", node_name(c, a->owner),
-                              " is offline, and the group does not fail over before maintenance ends");
-        if (state == GROUP_STARTING && peer_released(c, a->owner, g, a->owner_boot, a->epoch))
-                return report(r, GROUP_STOPPED, CODE_RECOVERY_SUSPENDED, "has stopped on ",
-                              node_name(c, a->owner), ", and does not start again before maintenance ends");
+                return state_with_reason(
+                        r, GROUP_BLOCKED, CODE_RECOVERY_SUSPENDED, "", cluster_node_name(c, a->owner),
+                        " is offline, and the group does not fail over before maintenance ends");
+        if (state == GROUP_STARTING && peer_has_released(c, a->owner, g, a->owner_boot, a->epoch))
+                return state_with_reason(r, GROUP_STOPPED, CODE_RECOVERY_SUSPENDED, "has stopped on ",
+                                         cluster_node_name(c, a->owner),
+                                         ", and does not start again before maintenance ends");
         return state;
 }

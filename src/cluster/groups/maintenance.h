@@ -18,14 +18,14 @@ struct suspension {
 /* Returns the cause for which group `g` is suspended, or SUSPENSION_NONE. A group is suspended if it is in
  * maintenance, or if its node is in maintenance or detached. It is also suspended if it must run on the same
  * node as a suspended group that is assigned to a node. */
-struct suspension maintenance_suspension(const struct cluster_settings *s, const struct document *d,
-                                         uint8_t g);
+struct suspension maintenance_suspension_cause(const struct cluster_settings *s, const struct document *d,
+                                               uint8_t g);
 /* Returns a mask in which bit i is set if group i is suspended. */
-uint64_t maintenance_suspended(const struct cluster_settings *s, const struct document *d);
+uint64_t maintenance_suspended_groups(const struct cluster_settings *s, const struct document *d);
 /* Returns whether the group has been in maintenance from the beginning (setting `initial-state`). haven did
  * not start any running resources of such a group, so havend does not clean them up when it starts. */
-bool maintenance_never_managed(const struct cluster_group *group, const struct document *d);
+bool maintenance_was_never_managed(const struct cluster_group *group, const struct document *d);
 /* As document_add_group(), but a new entry gets the state that the setting `initial-state` names. */
 struct assignment *maintenance_add_group(struct document *d, const struct cluster_group *group);
 /* Returns whether any group, resource or node is in maintenance, or a node is detached. */
-bool maintenance_any(const struct document *d);
+bool maintenance_any_active(const struct document *d);

@@ -7,17 +7,17 @@
  * A source that keeps the resource reports FAILED or CANCELED instead of SENT, and the target then stops and releases the group. */
 #include "cluster/groups/migration.h"
 
-static bool is_recorded(const struct cluster *c, uint8_t g)
+static bool is_migration_recorded(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
 
-        return a && !epoch_none(a->migration.epoch) &&
-               epoch_equal(a->migration.epoch, c->tenure[g].migration.is.epoch);
+        return a && !epoch_is_none(a->migration.epoch) &&
+               epoch_equal(a->migration.epoch, c->ownership[g].migration.record.epoch);
 }
 
 /* Returns whether the newest replicated state is committed and on this node's disk. Both nodes must find the
  * record of the migration in their state file after a restart. */
-static bool is_durable(const struct cluster *c)
+static bool is_document_durable(const struct cluster *c)
 {
         return version_equal(c->committed.version, c->state.document.version) &&
                version_equal(c->saved_version, c->state.document.version);
@@ -25,22 +25,22 @@ static bool is_durable(const struct cluster *c)
 
 static void set_phase(struct cluster *c, uint8_t g, enum migration_phase phase)
 {
-        c->tenure[g].migration.phase = phase;
+        c->ownership[g].migration.phase = phase;
         c->changed = true;
 }
 
-static void act_with(struct cluster *c, enum cluster_action_kind kind, uint8_t g, uint8_t peer)
+static void add_migration_action(struct cluster *c, enum cluster_action_type kind, uint8_t g, uint8_t peer)
 {
-        act(c, kind, g, c->tenure[g].epoch, false);
-        c->todo->action[c->todo->action_count - 1].node = peer;
+        cluster_add_action(c, kind, g, c->ownership[g].epoch, false);
+        c->output->action[c->output->action_count - 1].node = peer;
 }
 
-enum migration_phase migration_reported(const struct cluster *c, uint8_t g)
+enum migration_phase migration_reported_phase(const struct cluster *c, uint8_t g)
 {
-        enum migration_phase phase = c->tenure[g].migration.phase;
+        enum migration_phase phase = c->ownership[g].migration.phase;
 
         return phase == MIGRATION_NONE || phase == MIGRATION_SENDING || migration_is_incoming(phase) ||
-                               is_recorded(c, g)
+                               is_migration_recorded(c, g)
                        ? phase
                        : MIGRATION_NONE;
 }
@@ -48,7 +48,7 @@ enum migration_phase migration_reported(const struct cluster *c, uint8_t g)
 enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, uint8_t g,
                                         const struct migration *m)
 {
-        struct hold h = hold_on(c, node, g);
+        struct group_report h = cluster_group_report(c, node, g);
 
         return epoch_equal(h.migration_epoch, m->epoch) ? h.migration : MIGRATION_NONE;
 }
@@ -58,31 +58,32 @@ bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct m
         enum migration_phase phase = migration_phase_on(c, m->source, g, m);
 
         return phase == MIGRATION_SENT || phase == MIGRATION_FAILED || phase == MIGRATION_CANCELED ||
-               peer_released(c, m->source, g, BOOT_ANY, m->source_epoch);
+               peer_has_released(c, m->source, g, BOOT_ANY, m->source_epoch);
 }
 
 /* --- The source --- */
 
 static bool is_source(const struct cluster *c, uint8_t g)
 {
-        const struct tenure *t = &c->tenure[g];
+        const struct group_ownership *t = &c->ownership[g];
 
-        return !epoch_none(t->migration.is.epoch) && is_self(c, t->migration.is.source) &&
-               epoch_equal(t->epoch, t->migration.is.source_epoch);
+        return !epoch_is_none(t->migration.record.epoch) && is_self(c, t->migration.record.source) &&
+               epoch_equal(t->epoch, t->migration.record.source_epoch);
 }
 
 static bool target_has_given_up(const struct cluster *c, uint8_t g, const struct migration *m)
 {
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
 
-        return !is_recorded(c, g) || !migration_is_current(a, m) || boot_of(c, m->target) > a->owner_boot ||
-               epoch_compare(hold_of(c, m->target, g)->sealed, m->epoch) >= 0;
+        return !is_migration_recorded(c, g) || !migration_is_current(a, m) ||
+               cluster_node_boot_count(c, m->target) > a->owner_boot ||
+               epoch_compare(peer_group_report(c, m->target, g)->sealed, m->epoch) >= 0;
 }
 
 /* Returns the target's phase, or MIGRATION_NONE if the target is unreachable or has given up. */
 static enum migration_phase target_phase(const struct cluster *c, uint8_t g, const struct migration *m)
 {
-        return peer_present(c, m->target) && !target_has_given_up(c, g, m)
+        return peer_is_online(c, m->target) && !target_has_given_up(c, g, m)
                        ? migration_phase_on(c, m->target, g, m)
                        : MIGRATION_NONE;
 }
@@ -95,82 +96,82 @@ static void begin_sending(struct cluster *c, uint8_t g, const struct migration *
                 set_phase(c, g, MIGRATION_CANCELED);
         } else if (target == MIGRATION_REFUSED) {
                 set_phase(c, g, MIGRATION_FAILED);
-        } else if (target == MIGRATION_EXPECTING && c->tenure[g].hold == HOLD_STARTED && is_durable(c) &&
-                   !tenure_dependents_go_too(c, g)) {
-                note(c, NOTE_GROUP_MOVED, CODE_MIGRATING, c->settings->group[g].name,
-                     "live migration from %s to %s has begun", node_name(c, m->source),
-                     node_name(c, m->target));
+        } else if (target == MIGRATION_EXPECTING && c->ownership[g].state == OWNERSHIP_STARTED &&
+                   is_document_durable(c) && !ownership_awaits_dependents(c, g)) {
+                cluster_log(c, EVENT_GROUP_MOVED, CODE_MIGRATING, c->settings->group[g].name,
+                            "live migration from %s to %s has begun", cluster_node_name(c, m->source),
+                            cluster_node_name(c, m->target));
                 set_phase(c, g, MIGRATION_SENDING);
-                act_with(c, ACTION_MIGRATE_TO, g, m->target);
+                add_migration_action(c, ACTION_MIGRATE_TO, g, m->target);
         }
 }
 
-static void settle_source(struct cluster *c, uint8_t g)
+static void update_source(struct cluster *c, uint8_t g)
 {
-        struct tenure *t = &c->tenure[g];
-        struct migrating *own = &t->migration;
-        enum migration_phase target = target_phase(c, g, &own->is);
+        struct group_ownership *t = &c->ownership[g];
+        struct migration_progress *own = &t->migration;
+        enum migration_phase target = target_phase(c, g, &own->record);
         bool awaited = target == MIGRATION_PREPARING || target == MIGRATION_EXPECTING;
 
-        if (t->hold != HOLD_STARTING && t->hold != HOLD_STARTED && t->hold != HOLD_FAILED)
+        if (t->state != OWNERSHIP_STARTING && t->state != OWNERSHIP_STARTED && t->state != OWNERSHIP_FAILED)
                 return;
         if (own->phase == MIGRATION_NONE) {
-                begin_sending(c, g, &own->is);
+                begin_sending(c, g, &own->record);
         } else if (own->phase == MIGRATION_SENDING && (own->inherited || !awaited) && !own->aborting &&
-                   t->hold == HOLD_STARTED) {
+                   t->state == OWNERSHIP_STARTED) {
                 own->aborting = true;
-                act_with(c, ACTION_MIGRATE_ABORT, g, own->is.target);
+                add_migration_action(c, ACTION_MIGRATE_ABORT, g, own->record.target);
         } else if (own->phase == MIGRATION_SENT && !awaited && target != MIGRATION_RECEIVING) {
-                tenure_stop(c, g, "the resource was migrated to another node");
+                ownership_stop_group(c, g, "the resource was migrated to another node");
         }
 }
 
-bool migration_keeps_source(const struct cluster *c, uint8_t g)
+bool migration_keeps_source_running(const struct cluster *c, uint8_t g)
 {
-        const struct migrating *own = &c->tenure[g].migration;
+        const struct migration_progress *own = &c->ownership[g].migration;
 
-        if (!is_source(c, g) || !migration_is_current(assigned(c, g), &own->is))
+        if (!is_source(c, g) || !migration_is_current(group_assignment(c, g), &own->record))
                 return false;
         return own->phase != MIGRATION_NONE ||
-               (!c->memory.error && migration_is_incoming(target_phase(c, g, &own->is)));
+               (!c->persistence.error && migration_is_incoming(target_phase(c, g, &own->record)));
 }
 
 bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group)
 {
-        enum migration_phase phase = c->tenure[group].migration.phase;
+        enum migration_phase phase = c->ownership[group].migration.phase;
 
         return phase == MIGRATION_SENDING || phase == MIGRATION_SENT ||
-               (phase == MIGRATION_FAILED && is_source(c, group) && is_recorded(c, group));
+               (phase == MIGRATION_FAILED && is_source(c, group) && is_migration_recorded(c, group));
 }
 
 /* --- The target --- */
 
-enum readiness { READY_FOR_RESTART, READY_LATER, READY_TO_RECEIVE };
+enum target_readiness { READY_FOR_RESTART, READY_LATER, READY_TO_RECEIVE };
 
 static bool is_held_by_a_third_node(const struct cluster *c, uint8_t g, const struct migration *m)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (i != m->source && !is_self(c, i) && peer_present(c, i) &&
-                    hold_of(c, i, g)->state >= HOLD_STARTING)
+                if (i != m->source && !is_self(c, i) && peer_is_online(c, i) &&
+                    peer_group_report(c, i, g)->state >= OWNERSHIP_STARTING)
                         return true;
         return false;
 }
 
-static enum readiness readiness(const struct cluster *c, uint8_t g)
+static enum target_readiness get_target_readiness(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
 
         if (!a || !c->settings->group[g].migrates || !is_self(c, a->migration.target) ||
-            !epoch_equal(a->migration.epoch, c->tenure[g].epoch) || a->from != a->migration.source ||
-            a->debt_count != 0 || c->memory.error ||
-            peer_released(c, a->from, g, BOOT_ANY, a->migration.source_epoch))
+            !epoch_equal(a->migration.epoch, c->ownership[g].epoch) || a->from != a->migration.source ||
+            a->unconfirmed_count != 0 || c->persistence.error ||
+            peer_has_released(c, a->from, g, BOOT_ANY, a->migration.source_epoch))
                 return READY_FOR_RESTART;
         /* Use an ordinary restart if this group waits for a dependency with a single owner. That dependency
          * may itself be waiting for the source to stop this group. */
-        const struct cluster_group *provider = waits_for(c, g);
+        const struct cluster_group *provider = start_order_pending_dependency(c, g);
         if (provider && !provider->everywhere)
                 return READY_FOR_RESTART;
-        return provider || !is_durable(c) || fencing_in_doubt(c, g) ||
+        return provider || !is_document_durable(c) || fencing_has_split_brain_risk(c, g) ||
                                is_held_by_a_third_node(c, g, &a->migration)
                        ? READY_LATER
                        : READY_TO_RECEIVE;
@@ -178,129 +179,135 @@ static enum readiness readiness(const struct cluster *c, uint8_t g)
 
 bool migration_delays_target(const struct cluster *c, uint8_t g)
 {
-        return readiness(c, g) != READY_FOR_RESTART;
+        return get_target_readiness(c, g) != READY_FOR_RESTART;
 }
 
-static void prepare(struct cluster *c, uint8_t g, const struct migration *m)
+static void prepare_target(struct cluster *c, uint8_t g, const struct migration *m)
 {
-        c->tenure[g].migration = (struct migrating){.is = *m, .expects = true};
+        c->ownership[g].migration = (struct migration_progress){.record = *m, .may_arrive = true};
         set_phase(c, g, MIGRATION_PREPARING);
-        act_with(c, ACTION_MIGRATE_PREPARE, g, m->source);
+        add_migration_action(c, ACTION_MIGRATE_PREPARE, g, m->source);
 }
 
 bool migration_begin_receiving(struct cluster *c, uint8_t g)
 {
-        if (readiness(c, g) != READY_TO_RECEIVE)
+        if (get_target_readiness(c, g) != READY_TO_RECEIVE)
                 return false;
-        prepare(c, g, &assigned(c, g)->migration);
+        prepare_target(c, g, &group_assignment(c, g)->migration);
         return true;
 }
 
 bool migration_awaits_start(const struct cluster *c, uint8_t g)
 {
-        const struct migrating *own = &c->tenure[g].migration;
+        const struct migration_progress *own = &c->ownership[g].migration;
 
-        return !own->expects && (own->phase == MIGRATION_EXPECTING || own->phase == MIGRATION_REFUSED ||
-                                 own->phase == MIGRATION_RECEIVED);
+        return !own->may_arrive && (own->phase == MIGRATION_EXPECTING || own->phase == MIGRATION_REFUSED ||
+                                    own->phase == MIGRATION_RECEIVED);
 }
 
-static void settle_target(struct cluster *c, uint8_t g)
+static void update_target(struct cluster *c, uint8_t g)
 {
-        struct migrating *own = &c->tenure[g].migration;
-        enum migration_phase source = migration_phase_on(c, own->is.source, g, &own->is);
+        struct migration_progress *own = &c->ownership[g].migration;
+        enum migration_phase source = migration_phase_on(c, own->record.source, g, &own->record);
 
-        if (migration_source_is_done(c, g, &own->is) ||
-            (!is_recorded(c, g) && !(source == MIGRATION_SENDING && peer_present(c, own->is.source))))
-                own->expects = false;
+        if (migration_source_is_done(c, g, &own->record) ||
+            (!is_migration_recorded(c, g) &&
+             !(source == MIGRATION_SENDING && peer_is_online(c, own->record.source))))
+                own->may_arrive = false;
         if (!migration_is_incoming(own->phase))
                 return;
         if (source == MIGRATION_FAILED || source == MIGRATION_CANCELED ||
-            !migration_is_current(assigned(c, g), &own->is)) {
-                tenure_stop(c, g, "the live migration to this node was not completed");
+            !migration_is_current(group_assignment(c, g), &own->record)) {
+                ownership_stop_group(c, g, "the live migration to this node was not completed");
         } else if (source == MIGRATION_SENT && own->phase == MIGRATION_EXPECTING) {
                 set_phase(c, g, MIGRATION_RECEIVING);
-                act_with(c, ACTION_MIGRATE_FROM, g, own->is.source);
+                add_migration_action(c, ACTION_MIGRATE_FROM, g, own->record.source);
         }
 }
 
 /* --- Both nodes --- */
 
-void migration_resume(struct cluster *c, uint8_t g, enum hold_state was)
+void migration_resume(struct cluster *c, uint8_t g, enum ownership_state was)
 {
-        const struct assignment *a = assigned(c, g);
-        struct tenure *t = &c->tenure[g];
+        const struct assignment *a = group_assignment(c, g);
+        struct group_ownership *t = &c->ownership[g];
 
-        if (!a || epoch_none(a->migration.epoch) || was < HOLD_STARTING)
+        if (!a || epoch_is_none(a->migration.epoch) || was < OWNERSHIP_STARTING)
                 return;
         const struct migration *m = &a->migration;
         if (is_self(c, m->source) && epoch_equal(t->epoch, m->source_epoch)) {
-                t->migration = (struct migrating){.is = *m, .phase = MIGRATION_SENDING, .inherited = true};
-        } else if (is_self(c, m->target) && was == HOLD_STARTING && epoch_equal(t->epoch, m->epoch)) {
-                prepare(c, g, m);
-        } else if (is_self(c, m->target) && was == HOLD_STOPPING) {
-                t->migration = (struct migrating){.is = *m, .expects = true};
+                t->migration = (struct migration_progress){
+                        .record = *m, .phase = MIGRATION_SENDING, .inherited = true};
+        } else if (is_self(c, m->target) && was == OWNERSHIP_STARTING && epoch_equal(t->epoch, m->epoch)) {
+                prepare_target(c, g, m);
+        } else if (is_self(c, m->target) && was == OWNERSHIP_STOPPING) {
+                t->migration = (struct migration_progress){.record = *m, .may_arrive = true};
                 if (epoch_compare(m->epoch, t->sealed) > 0)
                         /* The sealed epoch tells the source not to wait for this node. */
                         t->sealed = m->epoch;
         }
 }
 
-void migration_settle(struct cluster *c, uint8_t g)
+void migration_update(struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
-        struct tenure *t = &c->tenure[g];
-        struct migrating *own = &t->migration;
+        const struct assignment *a = group_assignment(c, g);
+        struct group_ownership *t = &c->ownership[g];
+        struct migration_progress *own = &t->migration;
 
-        if (own->expects || migration_is_incoming(own->phase)) {
-                settle_target(c, g);
+        if (own->may_arrive || migration_is_incoming(own->phase)) {
+                update_target(c, g);
                 return;
         }
-        if (t->hold == HOLD_NONE && (own->phase == MIGRATION_SENDING || own->phase == MIGRATION_SENT))
+        if (t->state == OWNERSHIP_NONE && (own->phase == MIGRATION_SENDING || own->phase == MIGRATION_SENT))
                 /* The source has released the group, so the other nodes no longer need its phase. */
                 set_phase(c, g, MIGRATION_NONE);
-        if (a && !epoch_none(a->migration.epoch) && is_self(c, a->migration.source) && !is_recorded(c, g) &&
-            own->phase != MIGRATION_SENDING && own->phase != MIGRATION_SENT)
-                *own = (struct migrating){.is = a->migration};
+        if (a && !epoch_is_none(a->migration.epoch) && is_self(c, a->migration.source) &&
+            !is_migration_recorded(c, g) && own->phase != MIGRATION_SENDING && own->phase != MIGRATION_SENT)
+                *own = (struct migration_progress){.record = a->migration};
         if (is_source(c, g))
-                settle_source(c, g);
+                update_source(c, g);
 }
 
-void migration_stopping(struct cluster *c, uint8_t g)
+void migration_on_group_stopping(struct cluster *c, uint8_t g)
 {
-        if (migration_is_incoming(c->tenure[g].migration.phase))
+        if (migration_is_incoming(c->ownership[g].migration.phase))
                 set_phase(c, g, MIGRATION_NONE);
 }
 
-void migration_event(struct cluster *c, uint8_t g, const struct cluster_event *event)
+void migration_handle_event(struct cluster *c, uint8_t g, const struct cluster_event *event)
 {
         const char *name = c->settings->group[g].name, *text = event->text ? event->text : "";
-        const struct migrating *own = &c->tenure[g].migration;
-        const char *source = node_name(c, own->is.source), *target = node_name(c, own->is.target);
+        const struct migration_progress *own = &c->ownership[g].migration;
+        const char *source = cluster_node_name(c, own->record.source),
+                   *target = cluster_node_name(c, own->record.target);
 
-        if (event->kind == CLUSTER_EV_MIGRATION_LOST) {
-                note(c, NOTE_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
-                     "live migration to %s failed, and the resource cannot continue on %s, so it will be restarted: %s",
-                     target, source, text);
-                tenure_stop(c, g, "the live migration failed");
+        if (event->type == CLUSTER_EV_MIGRATION_LOST) {
+                cluster_log(
+                        c, EVENT_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
+                        "live migration to %s failed, and the resource cannot continue on %s, so it will be restarted: %s",
+                        target, source, text);
+                ownership_stop_group(c, g, "the live migration failed");
         } else if (own->phase == MIGRATION_SENDING) {
                 if (!event->yes)
-                        note(c, NOTE_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
-                             "live migration to %s failed, and the resource is still running on %s: %s",
-                             target, source, text);
+                        cluster_log(
+                                c, EVENT_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
+                                "live migration to %s failed, and the resource is still running on %s: %s",
+                                target, source, text);
                 set_phase(c, g, event->yes ? MIGRATION_SENT : MIGRATION_FAILED);
         } else if (own->phase == MIGRATION_PREPARING) {
                 if (!event->yes)
-                        note(c, NOTE_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
-                             "%s cannot accept the live migration from %s: %s", target, source, text);
+                        cluster_log(c, EVENT_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
+                                    "%s cannot accept the live migration from %s: %s", target, source, text);
                 set_phase(c, g, event->yes ? MIGRATION_EXPECTING : MIGRATION_REFUSED);
         } else if (own->phase == MIGRATION_RECEIVING) {
                 if (event->yes)
-                        note(c, NOTE_GROUP_MOVED, CODE_MIGRATED, name,
-                             "migrated from %s to %s without a restart", source, target);
+                        cluster_log(c, EVENT_GROUP_MOVED, CODE_MIGRATED, name,
+                                    "migrated from %s to %s without a restart", source, target);
                 else
-                        note(c, NOTE_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
-                             "live migration from %s failed on %s, so the resource will be restarted: %s",
-                             source, target, text);
+                        cluster_log(
+                                c, EVENT_GROUP_MOVED, CODE_MIGRATION_FAILED, name,
+                                "live migration from %s failed on %s, so the resource will be restarted: %s",
+                                source, target, text);
                 set_phase(c, g, MIGRATION_RECEIVED);
         }
 }

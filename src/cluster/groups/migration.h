@@ -11,24 +11,24 @@ enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, u
 /* Returns whether the source has delivered the resource, or never will. */
 bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct migration *m);
 /* Returns the phase that this node reports. */
-enum migration_phase migration_reported(const struct cluster *c, uint8_t g);
+enum migration_phase migration_reported_phase(const struct cluster *c, uint8_t g);
 /* Continues, in a new haven-core, the migration that the state file records. `was` is the group's state in
  * shared memory. */
-void migration_resume(struct cluster *c, uint8_t g, enum hold_state was);
-void migration_settle(struct cluster *c, uint8_t g);
-void migration_event(struct cluster *c, uint8_t g, const struct cluster_event *event);
+void migration_resume(struct cluster *c, uint8_t g, enum ownership_state was);
+void migration_update(struct cluster *c, uint8_t g);
+void migration_handle_event(struct cluster *c, uint8_t g, const struct cluster_event *event);
 /* Ends the target's part in a migration. Must be called when the group is about to be stopped on this
  * node. */
-void migration_stopping(struct cluster *c, uint8_t g);
+void migration_on_group_stopping(struct cluster *c, uint8_t g);
 
 /* Returns whether this node, as the source, must keep the group running for a live migration instead of
  * stopping it for the switchover. */
-bool migration_keeps_source(const struct cluster *c, uint8_t g);
+bool migration_keeps_source_running(const struct cluster *c, uint8_t g);
 /* Returns whether this node, as the target, must not yet report that its warm part is ready. That report
  * would make the source stop the group instead of migrating it. */
 bool migration_delays_target(const struct cluster *c, uint8_t g);
 /* Prepares this node, as the target, to receive the resource. Returns false if that is not possible now.
- * After a result of true, the caller enters HOLD_STARTING. */
+ * After a result of true, the caller enters OWNERSHIP_STARTING. */
 bool migration_begin_receiving(struct cluster *c, uint8_t g);
 /* Returns whether this node, as the target, expects nothing more from the migration, and can complete the
  * start as soon as the source has released the group. */
@@ -37,9 +37,9 @@ bool migration_awaits_start(const struct cluster *c, uint8_t g);
 /* migration_leader.c */
 /* Records a live migration, if one is possible, after the leader has assigned the group to a node. `previous`
  * is the epoch before that assignment. */
-void migration_open(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous);
+void migration_begin_if_possible(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous);
 /* Ends the migration when that is safe. Returns whether the group must not be placed now. */
-bool migration_govern(struct cluster *c, uint8_t g, const struct assignment *a);
+bool migration_update_as_leader(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Describes a migration in progress for the status. */
 void migration_status(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r);
 

@@ -10,18 +10,19 @@ static bool can_migrate(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        return group->migrates && group->data && !(group->after & group->with) &&
+        return group->migrates && group->exclusive_data && !(group->after & group->with) &&
                c->state.document.feature_level >= FEATURE_MIGRATION;
 }
 
-void migration_open(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous)
+void migration_begin_if_possible(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous)
 {
         if (!can_migrate(c, g) || a->owner == NODE_NONE || a->from == NODE_NONE || a->from == a->owner ||
-            a->debt_count != 0 || !epoch_none(a->migration.epoch) ||
-            epoch_equal(previous, c->care[g].failed_migration) || !peer_holds(c, a->from, g, a->from_epoch))
+            a->unconfirmed_count != 0 || !epoch_is_none(a->migration.epoch) ||
+            epoch_equal(previous, c->tracking[g].failed_migration) ||
+            !peer_holds_epoch(c, a->from, g, a->from_epoch))
                 return;
-        enum hold_state source = hold_on(c, a->from, g).state;
-        if (source == HOLD_STARTING || source == HOLD_STARTED)
+        enum ownership_state source = cluster_group_report(c, a->from, g).state;
+        if (source == OWNERSHIP_STARTING || source == OWNERSHIP_STARTED)
                 a->migration = (struct migration){.source = a->from,
                                                   .target = a->owner,
                                                   .source_epoch = a->from_epoch,
@@ -29,16 +30,16 @@ void migration_open(struct cluster *c, uint8_t g, struct assignment *a, struct e
 }
 
 /* Returns whether the node might still hold the group under that epoch. */
-static bool may_hold(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
-                     struct epoch epoch)
+static bool may_still_hold_epoch(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
+                                 struct epoch epoch)
 {
-        for (uint8_t i = 0; i < a->debt_count; i++)
-                if (a->debt[i].node == node)
+        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
+                if (a->unconfirmed[i].node == node)
                         return true;
         if (a->from == node && epoch_equal(a->from_epoch, epoch))
                 return true;
         return a->owner == node && epoch_equal(a->epoch, epoch) &&
-               !peer_released(c, node, g, a->owner_boot, epoch);
+               !peer_has_released(c, node, g, a->owner_boot, epoch);
 }
 
 /* Makes the group prefer the source, as after `haven move`, so that failback does not repeat the attempt. The
@@ -47,41 +48,41 @@ static void prefer_source(struct cluster *c, uint8_t g, uint8_t source)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
                 struct assignment *a =
-                        document_group(document_edit(c), c->settings->group[__builtin_ctzll(unit)].id);
+                        document_find_group(document_edit(c), c->settings->group[__builtin_ctzll(unit)].id);
                 if (a)
-                        a->wanted = source;
+                        a->move_target = source;
         }
 }
 
-bool migration_govern(struct cluster *c, uint8_t g, const struct assignment *a)
+bool migration_update_as_leader(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct migration m = a->migration;
 
-        if (!epoch_none(m.epoch)) {
+        if (!epoch_is_none(m.epoch)) {
                 enum migration_phase source = migration_phase_on(c, m.source, g, &m);
                 bool kept = source == MIGRATION_FAILED || source == MIGRATION_CANCELED;
-                bool target_holds = may_hold(c, g, a, m.target, m.epoch);
-                if (may_hold(c, g, a, m.source, m.source_epoch) && (!kept || target_holds))
+                bool target_holds = may_still_hold_epoch(c, g, a, m.target, m.epoch);
+                if (may_still_hold_epoch(c, g, a, m.source, m.source_epoch) && (!kept || target_holds))
                         return !target_holds && migration_is_current(a, &m);
-                document_group(document_edit(c), a->group)->migration = (struct migration){0};
+                document_find_group(document_edit(c), a->group)->migration = (struct migration){0};
                 if (source == MIGRATION_FAILED && migration_is_current(a, &m) && a->from == m.source) {
-                        c->care[g].failed_migration = m.epoch;
-                        if (fitness(c, g, m.source) == PLACE_FIT)
+                        c->tracking[g].failed_migration = m.epoch;
+                        if (eligibility_of_node(c, g, m.source) == ELIGIBILITY_OK)
                                 prefer_source(c, g, m.source);
                 }
         }
         /* The next move waits until the target has completed this one. */
-        return a->owner != NODE_NONE && c->settings->group[g].migrates && peer_present(c, a->owner) &&
-               migration_is_incoming(hold_on(c, a->owner, g).migration);
+        return a->owner != NODE_NONE && c->settings->group[g].migrates && peer_is_online(c, a->owner) &&
+               migration_is_incoming(cluster_group_report(c, a->owner, g).migration);
 }
 
 void migration_status(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r)
 {
         const struct migration *m = &a->migration;
 
-        if (epoch_none(m->epoch) || !migration_is_current(a, m) || r->text[0] ||
+        if (epoch_is_none(m->epoch) || !migration_is_current(a, m) || r->text[0] ||
             !migration_is_incoming(migration_phase_on(c, m->target, g, m)))
                 return;
         r->code = CODE_MIGRATING;
-        text_format(r->text, sizeof(r->text), "live migration from %s", node_name(c, m->source));
+        text_format(r->text, sizeof(r->text), "live migration from %s", cluster_node_name(c, m->source));
 }

@@ -3,62 +3,63 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/migration.h"
 
-static bool known_to_this_boot(const struct cluster *c, uint32_t group)
+static bool is_in_shared_state(const struct cluster *c, uint32_t group)
 {
-        for (uint8_t i = 0; i < c->promise.tenure_count; i++)
-                if (c->promise.tenure[i].group == group)
+        for (uint8_t i = 0; i < c->shared.ownership_count; i++)
+                if (c->shared.ownership[i].group == group)
                         return true;
         return false;
 }
 
 /* Continues from the shared memory state (rules 5 and 18): adopts the groups that were running, and completes
  * the stops that had begun. */
-void tenure_adopt(struct cluster *c)
+void ownership_adopt_groups(struct cluster *c)
 {
         /* When this boot reports that it does not hold a group, the other nodes conclude that earlier boots
          * have released the group too (rule 13). Leftover resources must therefore be stopped before that
          * report. The first haven-core whose configuration has the group does this. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
-                if (!known_to_this_boot(c, c->settings->group[g].id)) {
-                        c->tenure[g] = tenure_unknown(c, &c->settings->group[g]);
-                        migration_resume(c, g, c->tenure[g].hold);
+                if (!is_in_shared_state(c, c->settings->group[g].id)) {
+                        c->ownership[g] = ownership_initial_state(c, &c->settings->group[g]);
+                        migration_resume(c, g, c->ownership[g].state);
                 }
-        for (uint8_t i = 0; i < c->promise.tenure_count; i++) {
-                const struct cluster_tenure *was = &c->promise.tenure[i];
-                if (was->lock[0] && !lock_resume(c, was))
+        for (uint8_t i = 0; i < c->shared.ownership_count; i++) {
+                const struct cluster_ownership *was = &c->shared.ownership[i];
+                if (was->lock[0] && !lock_restore(c, was))
                         continue;
-                int g = group_index(c, was->group);
+                int g = cluster_group_index(c, was->group);
                 if (g < 0) {
-                        unnamed_keep(c, was);
+                        unconfigured_add_group(c, was);
                         continue;
                 }
-                struct tenure *t = &c->tenure[g];
+                struct group_ownership *t = &c->ownership[g];
                 t->sealed = was->sealed;
                 t->epoch = was->epoch;
-                copies_resume(c, (uint8_t)g, &was->copies);
-                migration_resume(c, (uint8_t)g, was->hold);
-                switch (was->hold) {
-                case HOLD_NONE: break;
-                case HOLD_STARTING:
-                case HOLD_STARTED:
-                case HOLD_FAILED:
-                        t->hold = HOLD_STARTING;
-                        if (t->migration.expects)
+                replication_restore_request(c, (uint8_t)g, &was->sync_request);
+                migration_resume(c, (uint8_t)g, was->state);
+                switch (was->state) {
+                case OWNERSHIP_NONE: break;
+                case OWNERSHIP_STARTING:
+                case OWNERSHIP_STARTED:
+                case OWNERSHIP_FAILED:
+                        t->state = OWNERSHIP_STARTING;
+                        if (t->migration.may_arrive)
                                 break;
                         t->adopted = true;
-                        t->goes_on = was->hold == HOLD_STARTED;
-                        act(c, ACTION_ADOPT, (uint8_t)g, t->epoch, false);
+                        t->was_started = was->state == OWNERSHIP_STARTED;
+                        cluster_add_action(c, ACTION_ADOPT, (uint8_t)g, t->epoch, false);
                         break;
-                case HOLD_WARM:
-                        t->hold = HOLD_WARM;
-                        act(c, ACTION_WARM, (uint8_t)g, t->epoch, false);
+                case OWNERSHIP_WARM:
+                        t->state = OWNERSHIP_WARM;
+                        cluster_add_action(c, ACTION_WARM, (uint8_t)g, t->epoch, false);
                         break;
-                case HOLD_STOPPING:
-                case HOLD_STUCK:
-                        t->hold = HOLD_STARTING;
-                        tenure_stop(c, (uint8_t)g, "the stop had begun before haven-core was restarted");
+                case OWNERSHIP_STOPPING:
+                case OWNERSHIP_STOP_FAILED:
+                        t->state = OWNERSHIP_STARTING;
+                        ownership_stop_group(c, (uint8_t)g,
+                                             "the stop had begun before haven-core was restarted");
                         break;
                 }
         }
-        lease_expire(c);
+        ownership_check_lease_expiry(c);
 }

@@ -7,182 +7,186 @@
 #include "cluster/groups/migration.h"
 #include "cluster/groups/policies.h"
 
-static void end(struct cluster *c, uint8_t g)
+static void end_ownership(struct cluster *c, uint8_t g)
 {
-        struct tenure *t = &c->tenure[g];
+        struct group_ownership *t = &c->ownership[g];
 
-        tenure_seal(t, t->epoch);
+        ownership_seal_epoch(t, t->epoch);
         t->released = t->warm_ready = false;
-        tenure_set_hold(c, g, HOLD_NONE);
+        ownership_set_state(c, g, OWNERSHIP_NONE);
 }
 
 static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
 {
-        struct tenure *t = &c->tenure[g];
+        struct group_ownership *t = &c->ownership[g];
 
-        tenure_seal(t, t->epoch);
-        t->retry = instant_add(c->now, span_s(STUCK_RETRY_S));
-        if (t->hold != HOLD_STUCK)
-                note(c, NOTE_GROUP_BLOCKED, CODE_STOP_FAILED, name_of(c, g),
-                     "stop failed, because %s. The group cannot start elsewhere until it has stopped here. haven retries every %u s; if the stop keeps failing, stop the resource manually",
-                     text, STUCK_RETRY_S);
-        tenure_set_hold(c, g, HOLD_STUCK);
+        ownership_seal_epoch(t, t->epoch);
+        t->stop_retry_due = instant_add(c->now, span_s(STOP_RETRY_S));
+        if (t->state != OWNERSHIP_STOP_FAILED)
+                cluster_log(
+                        c, EVENT_GROUP_BLOCKED, CODE_STOP_FAILED, group_name_at(c, g),
+                        "stop failed, because %s. The group cannot start elsewhere until it has stopped here. haven retries every %u s; if the stop keeps failing, stop the resource manually",
+                        text, STOP_RETRY_S);
+        ownership_set_state(c, g, OWNERSHIP_STOP_FAILED);
 }
 
 static void on_not_started(struct cluster *c, uint8_t g, const struct cluster_event *event, const char *text)
 {
-        struct tenure *t = &c->tenure[g];
-        bool refused = event->kind == CLUSTER_EV_REFUSED;
+        struct group_ownership *t = &c->ownership[g];
+        bool refused = event->type == CLUSTER_EV_ADDRESS_CONFLICT;
 
         if (refused)
-                note(c, NOTE_SPLIT, CODE_ADDRESS_CONFLICT, name_of(c, g), "not started: %s", text);
+                cluster_log(c, EVENT_SPLIT_BRAIN, CODE_ADDRESS_CONFLICT, group_name_at(c, g),
+                            "not started: %s", text);
         else
-                note(c, NOTE_GROUP_FAILED, CODE_START_FAILED, name_of(c, g), "start failed, because %s",
-                     text);
-        end(c, g);
+                cluster_log(c, EVENT_GROUP_FAILED, CODE_START_FAILED, group_name_at(c, g),
+                            "start failed, because %s", text);
+        end_ownership(c, g);
         t->refused = refused;
-        t->conflict = refused;
+        t->address_conflict = refused;
         /* An `everywhere` group that stopped while no haven-core was running is started again, and does not
          * count as failed. */
         t->start_failed = !refused && !(t->adopted && c->settings->group[g].everywhere);
 }
 
-static void on_fit(struct cluster *c, uint8_t g, const struct cluster_event *event, const char *text)
+static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cluster_event *event,
+                                   const char *text)
 {
-        struct tenure *t = &c->tenure[g];
-        bool unfit = !event->yes, unable = unfit && event->unable;
+        struct group_ownership *t = &c->ownership[g];
+        bool unfit = !event->yes, unable = unfit && event->not_ready;
 
-        text_copy(t->lacks, sizeof(t->lacks), unfit ? text : "");
-        t->files = unfit && event->files;
-        if (t->unfit == unfit && t->unable == unable)
+        text_copy(t->degraded_reason, sizeof(t->degraded_reason), unfit ? text : "");
+        t->files_missing = unfit && event->files_missing;
+        if (t->degraded == unfit && t->not_ready == unable)
                 return;
-        if (t->unable && !unable && t->freezing.phase != FREEZE_NONE)
+        if (t->not_ready && !unable && t->freezing.phase != FREEZE_NONE)
                 arbiter_listen(c);
-        t->unfit = unfit;
-        t->unable = unable;
+        t->degraded = unfit;
+        t->not_ready = unable;
         c->changed = true;
-        note(c, NOTE_LINK, unfit ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE, name_of(c, g),
-             "%s; this node %s the group %s%s", text,
-             unable  ? "cannot run"
-             : unfit ? "runs"
-                     : "can run",
-             name_of(c, g),
-             unable  ? " until this changes"
-             : unfit ? " only if no other node can"
-                     : " now");
+        cluster_log(c, EVENT_LINK, unfit ? CODE_GROUP_INELIGIBLE : CODE_GROUP_ELIGIBLE, group_name_at(c, g),
+                    "%s; this node %s the group %s%s", text,
+                    unable  ? "cannot run"
+                    : unfit ? "runs"
+                            : "can run",
+                    group_name_at(c, g),
+                    unable  ? " until this changes"
+                    : unfit ? " only if no other node can"
+                            : " now");
 }
 
 /* Stops the group because its primary has exited, or because its lock was released. The epoch ends, but no
  * failure is recorded for this node (K5). */
-static void on_ended(struct cluster *c, uint8_t g, const char *text)
+static void on_epoch_ended(struct cluster *c, uint8_t g, const char *text)
 {
         if (is_lock(c, g)) {
-                tenure_stop(c, g, "the lock was released");
+                ownership_stop_group(c, g, "the lock was released");
                 return;
         }
-        const char *why = c->tenure[g].hold == HOLD_STARTING ? "the primary database server did not start"
-                                                             : "the primary database server has failed";
-        note(c, NOTE_GROUP_FAILED, CODE_PRIMARY_EXITED, name_of(c, g),
-             "%s (%s); a node with an up-to-date copy takes over", why, text);
-        tenure_stop(c, g, why);
-        c->tenure[g].ended = true;
+        const char *why = c->ownership[g].state == OWNERSHIP_STARTING
+                                  ? "the primary database server did not start"
+                                  : "the primary database server has failed";
+        cluster_log(c, EVENT_GROUP_FAILED, CODE_PRIMARY_EXITED, group_name_at(c, g),
+                    "%s (%s); a node with an up-to-date copy takes over", why, text);
+        ownership_stop_group(c, g, why);
+        c->ownership[g].primary_exited = true;
 }
 
-static void note_stopped(struct cluster *c, uint8_t g)
+static void log_group_stopped(struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = document_group_const(&c->state.document, c->settings->group[g].id);
-        const char *self = node_name(c, c->settings->self), *why = c->tenure[g].stop_why;
+        const struct assignment *a = document_find_group_const(&c->state.document, c->settings->group[g].id);
+        const char *self = cluster_node_name(c, c->settings->self), *why = c->ownership[g].stop_reason;
 
-        if (why == tenure_moving_away && a && a->owner != NODE_NONE && !is_self(c, a->owner))
-                note(c, NOTE_GROUP_STOPPED, CODE_GROUP_STOPPED, name_of(c, g),
-                     "stopped on %s: the group is moving to %s", self, node_name(c, a->owner));
+        if (why == ownership_switchover_reason && a && a->owner != NODE_NONE && !is_self(c, a->owner))
+                cluster_log(c, EVENT_GROUP_STOPPED, CODE_GROUP_STOPPED, group_name_at(c, g),
+                            "stopped on %s: the group is moving to %s", self, cluster_node_name(c, a->owner));
         else
-                note(c, NOTE_GROUP_STOPPED, CODE_GROUP_STOPPED, name_of(c, g), "stopped on %s%s%s", self,
-                     why ? ": " : "", why ? why : "");
+                cluster_log(c, EVENT_GROUP_STOPPED, CODE_GROUP_STOPPED, group_name_at(c, g),
+                            "stopped on %s%s%s", self, why ? ": " : "", why ? why : "");
 }
 
-static bool expected(const struct tenure *t, const struct cluster_event *event)
+static bool is_event_expected(const struct group_ownership *t, const struct cluster_event *event)
 {
-        switch (event->kind) {
-        case CLUSTER_EV_WARMED: return t->hold == HOLD_WARM && epoch_equal(t->epoch, event->epoch);
+        switch (event->type) {
+        case CLUSTER_EV_WARMED: return t->state == OWNERSHIP_WARM && epoch_equal(t->epoch, event->epoch);
         case CLUSTER_EV_STARTED:
-                return t->hold == HOLD_STARTING && t->freezing.phase == FREEZE_NONE &&
+                return t->state == OWNERSHIP_STARTING && t->freezing.phase == FREEZE_NONE &&
                        epoch_equal(t->epoch, event->epoch);
         case CLUSTER_EV_START_FAILED:
-        case CLUSTER_EV_REFUSED:
-                return (t->hold == HOLD_STARTING || t->hold == HOLD_WARM) &&
+        case CLUSTER_EV_ADDRESS_CONFLICT:
+                return (t->state == OWNERSHIP_STARTING || t->state == OWNERSHIP_WARM) &&
                        epoch_equal(t->epoch, event->epoch);
-        case CLUSTER_EV_ENDED:
+        case CLUSTER_EV_EPOCH_ENDED:
         case CLUSTER_EV_MIGRATED:
         case CLUSTER_EV_MIGRATION_LOST:
         case CLUSTER_EV_FAILED:
-                return (t->hold == HOLD_STARTED || t->hold == HOLD_STARTING) &&
+                return (t->state == OWNERSHIP_STARTED || t->state == OWNERSHIP_STARTING) &&
                        epoch_equal(t->epoch, event->epoch);
-        case CLUSTER_EV_RELEASED: return t->hold == HOLD_STOPPING;
-        case CLUSTER_EV_STOPPED: return t->hold == HOLD_STOPPING || t->hold == HOLD_STUCK;
-        case CLUSTER_EV_STOP_FAILED: return t->hold != HOLD_NONE;
+        case CLUSTER_EV_RELEASED: return t->state == OWNERSHIP_STOPPING;
+        case CLUSTER_EV_STOPPED: return t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_STOP_FAILED;
+        case CLUSTER_EV_STOP_FAILED: return t->state != OWNERSHIP_NONE;
         default: return true;
         }
 }
 
-void tenure_event(struct cluster *c, const struct cluster_event *event)
+void ownership_handle_event(struct cluster *c, const struct cluster_event *event)
 {
-        uint8_t g = event->lock ? (uint8_t)group_index(c, event->lock) : event->group;
+        uint8_t g = event->lock ? (uint8_t)cluster_group_index(c, event->lock) : event->group;
         const char *text = event->text ? event->text : "";
 
         if (g >= c->settings->group_count)
                 return;
-        struct tenure *t = &c->tenure[g];
-        if (!expected(t, event))
+        struct group_ownership *t = &c->ownership[g];
+        if (!is_event_expected(t, event))
                 /* The event is outdated, such as STARTED after a stop was requested. The result of the stop
                  * follows. */
                 return;
-        if (event->kind == CLUSTER_EV_START_FAILED || event->kind == CLUSTER_EV_FAILED)
+        if (event->type == CLUSTER_EV_START_FAILED || event->type == CLUSTER_EV_FAILED)
                 text_copy(t->failure, sizeof(t->failure), text);
-        switch (event->kind) {
+        switch (event->type) {
         case CLUSTER_EV_WARMED:
                 t->warm_ready = true;
-                tenure_set_hold(c, g, HOLD_WARM);
+                ownership_set_state(c, g, OWNERSHIP_WARM);
                 break;
         case CLUSTER_EV_STARTED:
                 /* An adopted group was never stopped, so do not report a start. */
                 if (t->adopted)
-                        note(c, NOTE_TRACE, CODE_NONE, name_of(c, g),
-                             "kept running on %s while haven-core restarted",
-                             node_name(c, c->settings->self));
+                        cluster_log(c, EVENT_TRACE, CODE_NONE, group_name_at(c, g),
+                                    "kept running on %s while haven-core restarted",
+                                    cluster_node_name(c, c->settings->self));
                 else
-                        note_started(c, g, t->epoch);
-                tenure_set_hold(c, g, HOLD_STARTED);
+                        cluster_log_group_started(c, g, t->epoch);
+                ownership_set_state(c, g, OWNERSHIP_STARTED);
                 break;
         case CLUSTER_EV_START_FAILED:
-        case CLUSTER_EV_REFUSED: on_not_started(c, g, event, text); break;
+        case CLUSTER_EV_ADDRESS_CONFLICT: on_not_started(c, g, event, text); break;
         case CLUSTER_EV_FAILED:
-                note(c, NOTE_GROUP_FAILED, CODE_RUN_FAILED, name_of(c, g), "failed on %s: %s",
-                     node_name(c, c->settings->self), text);
+                cluster_log(c, EVENT_GROUP_FAILED, CODE_RUN_FAILED, group_name_at(c, g), "failed on %s: %s",
+                            cluster_node_name(c, c->settings->self), text);
                 if (t->freezing.phase != FREEZE_NONE)
-                        tenure_stop(c, g, "the group has failed");
+                        ownership_stop_group(c, g, "the group has failed");
                 else
-                        tenure_set_hold(c, g, HOLD_FAILED);
+                        ownership_set_state(c, g, OWNERSHIP_FAILED);
                 break;
-        case CLUSTER_EV_FROZEN: freeze_event(c, g, event); break;
-        case CLUSTER_EV_ENDED: on_ended(c, g, text); break;
+        case CLUSTER_EV_FROZEN: freeze_handle_event(c, g, event); break;
+        case CLUSTER_EV_EPOCH_ENDED: on_epoch_ended(c, g, text); break;
         case CLUSTER_EV_RELEASED:
                 t->released = true;
                 c->changed = true;
                 break;
         case CLUSTER_EV_STOPPED:
-                if (!epoch_none(t->epoch))
-                        note_stopped(c, g);
-                end(c, g);
+                if (!epoch_is_none(t->epoch))
+                        log_group_stopped(c, g);
+                end_ownership(c, g);
                 break;
         case CLUSTER_EV_STOP_FAILED: on_stop_failed(c, g, text); break;
         case CLUSTER_EV_RESTARTING:
                 t->restarting = event->yes;
-                restart_with_announce(c, g);
+                restart_with_update_announcement(c, g);
                 break;
         case CLUSTER_EV_MIGRATED:
-        case CLUSTER_EV_MIGRATION_LOST: migration_event(c, g, event); break;
-        case CLUSTER_EV_FIT: on_fit(c, g, event, text); break;
+        case CLUSTER_EV_MIGRATION_LOST: migration_handle_event(c, g, event); break;
+        case CLUSTER_EV_ELIGIBILITY: on_eligibility_changed(c, g, event, text); break;
         default: break;
         }
 }

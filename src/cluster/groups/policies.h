@@ -6,36 +6,36 @@
 
 /* restart_with.c */
 /* Returns whether the provider has started and is not about to stop. */
-bool restart_with_ready(const struct cluster *c, uint8_t provider);
-struct providers restart_with_providers(const struct cluster *c, uint8_t g);
+bool restart_with_is_provider_ready(const struct cluster *c, uint8_t provider);
+struct provider_digests restart_with_provider_digests(const struct cluster *c, uint8_t g);
 /* Stops the running group if it has to restart. */
-void restart_with_settle(struct cluster *c, uint8_t g);
+void restart_with_stop_if_needed(struct cluster *c, uint8_t g);
 /* Returns why a frozen or parked group must be stopped instead of being resumed, or NULL. */
 const char *restart_with_frozen_reason(struct cluster *c, uint8_t g);
 /* Records that the provider, which was frozen in the epoch `was`, resumes in the epoch `is`. A dependent that was
  * frozen with it, and has no other provider, then needs no restart. */
-void restart_with_continues(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is);
+void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is);
 /* Returns whether a planned stop of the provider must wait for a dependent. */
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
-void restart_with_announce(struct cluster *c, uint8_t provider);
+void restart_with_update_announcement(struct cluster *c, uint8_t provider);
 
 /* instances.c */
 /* Returns whether the setting `instances` lets this node keep or start its instance of the group. */
-bool instances_allow(const struct cluster *c, uint8_t g);
+bool instances_may_run_here(const struct cluster *c, uint8_t g);
 
 /* failure_policy.c */
 /* Applies `on-failure` when the leader learns that the group has failed while running on the node. */
-void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node);
+void failure_policy_apply(struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether the group has failed to stop on the node, and has `on-stop-failure = fence`. The leader
  * then records a failure, so that the group does not return to the node after the node has been fenced. */
-bool on_failure_blames_stuck(const struct cluster *c, uint8_t g, uint8_t node);
+bool failure_policy_fences_failed_stop(const struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether the failed group stays on its owner until an operator acts. */
-bool on_failure_blocks(const struct cluster *c, uint8_t g, const struct assignment *a);
-/* Restarts a group for which on_failure_blocks() is true. */
-void on_failure_unblock(struct cluster *c, uint8_t g);
+bool failure_policy_blocks_group(const struct cluster *c, uint8_t g, const struct assignment *a);
+/* Restarts a group for which failure_policy_blocks_group() is true. */
+void failure_policy_unblock_group(struct cluster *c, uint8_t g);
 /* Returns whether a failure policy forbids moving the groups of `unit` now for the reason `why`. */
-bool on_failure_holds(const struct cluster *c, uint64_t unit, enum placement_reason why);
+bool failure_policy_forbids_move(const struct cluster *c, uint64_t unit, enum placement_reason why);
 /* Returns why a node that is online must be fenced, or NULL. */
-const char *on_failure_fence_reason(const struct cluster *c, uint8_t node);
+const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node);
 /* Makes the leader resign if it must be fenced itself. */
-void on_failure_resign(struct cluster *c);
+void failure_policy_resign_if_needed(struct cluster *c);

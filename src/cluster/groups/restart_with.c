@@ -9,113 +9,113 @@
 #include "cluster/groups/policies.h"
 
 /* The node and the epoch in which a provider with a single owner is running. */
-struct service {
+struct provider_location {
         uint8_t node; /* NODE_NONE: the provider has no owner */
         struct epoch epoch;
         bool moving; /* `node` is about to stop the provider for a switchover */
 };
 
-static bool is_restarting(const struct hold *h)
+static bool is_restarting(const struct group_report *h)
 {
-        return h->state == HOLD_STARTED && h->start_failed;
+        return h->state == OWNERSHIP_STARTED && h->start_failed;
 }
 
 /* Returns where the provider is running. During a switchover, this is the old owner until the target has
  * begun to start the provider, because the target may still decline. `moving` is set as soon as the target is
  * ready. A target that this node cannot reach is treated as ready; otherwise the old owner would wait forever
  * for this node's dependents to stop. */
-static struct service service_of(const struct cluster *c, uint8_t provider)
+static struct provider_location locate_provider(const struct cluster *c, uint8_t provider)
 {
         const struct assignment *a =
-                document_group_at(&c->committed, c->settings->group[provider].id, provider);
+                document_find_group_hinted(&c->committed, c->settings->group[provider].id, provider);
 
         if (!a || a->owner == NODE_NONE)
-                return (struct service){.node = NODE_NONE};
+                return (struct provider_location){.node = NODE_NONE};
         if (a->from == NODE_NONE || a->from == a->owner)
-                return (struct service){.node = a->owner, .epoch = a->epoch};
-        struct hold target = hold_on(c, a->owner, provider);
+                return (struct provider_location){.node = a->owner, .epoch = a->epoch};
+        struct group_report target = cluster_group_report(c, a->owner, provider);
         bool current = epoch_equal(target.epoch, a->epoch);
-        if (current && target.state >= HOLD_STARTING)
-                return (struct service){.node = a->owner, .epoch = a->epoch};
-        return (struct service){.node = a->from,
-                                .epoch = a->from_epoch,
-                                .moving =
-                                        !peer_present(c, a->owner) || (current && target.state == HOLD_WARM)};
+        if (current && target.state >= OWNERSHIP_STARTING)
+                return (struct provider_location){.node = a->owner, .epoch = a->epoch};
+        return (struct provider_location){.node = a->from,
+                                          .epoch = a->from_epoch,
+                                          .moving = !peer_is_online(c, a->owner) ||
+                                                    (current && target.state == OWNERSHIP_WARM)};
 }
 
 /* Returns whether the node reports that its instance is down or restarting. A new haven-core reports
- * HOLD_STARTING for a group that has kept running, so that state proves nothing. */
+ * OWNERSHIP_STARTING for a group that has kept running, so that state proves nothing. */
 static bool is_down_on(const struct cluster *c, uint8_t node, uint8_t provider)
 {
-        struct hold h = hold_on(c, node, provider);
+        struct group_report h = cluster_group_report(c, node, provider);
 
-        if (!peer_present(c, node) || (!is_self(c, node) && !c->facts[provider][node].knows))
+        if (!peer_is_online(c, node) || (!is_self(c, node) && !c->facts[provider][node].configured))
                 return false;
-        return is_restarting(&h) || (h.state != HOLD_STARTING && h.state != HOLD_STARTED);
+        return is_restarting(&h) || (h.state != OWNERSHIP_STARTING && h.state != OWNERSHIP_STARTED);
 }
 
-static bool is_down(const struct cluster *c, uint8_t provider)
+static bool is_provider_down(const struct cluster *c, uint8_t provider)
 {
         const struct cluster_group *group = &c->settings->group[provider];
 
         if (!group->everywhere) {
-                struct service s = service_of(c, provider);
+                struct provider_location s = locate_provider(c, provider);
                 return s.node == NODE_NONE || is_down_on(c, s.node, provider);
         }
-        return after_uses_local(c, provider) && is_down_on(c, c->settings->self, provider);
+        return start_order_needs_local_instance(c, provider) && is_down_on(c, c->settings->self, provider);
 }
 
 /* Returns whether the provider is about to be frozen, because it is moving away from a node without a network. */
-static bool is_cut_off(const struct cluster *c, uint8_t provider)
+static bool is_provider_disconnected(const struct cluster *c, uint8_t provider)
 {
-        const struct assignment *a = assigned(c, provider);
+        const struct assignment *a = group_assignment(c, provider);
 
-        return a && a->from != NODE_NONE && peer_holds(c, a->from, provider, a->from_epoch) &&
-               fitness(c, provider, a->from) == PLACE_UNABLE && freeze_allows_handback(c, provider) &&
-               freeze_is_supported(c);
+        return a && a->from != NODE_NONE && peer_holds_epoch(c, a->from, provider, a->from_epoch) &&
+               eligibility_of_node(c, provider, a->from) == ELIGIBILITY_NOT_READY &&
+               freeze_allows_handback(c, provider) && freeze_is_supported(c);
 }
 
-bool restart_with_ready(const struct cluster *c, uint8_t provider)
+bool restart_with_is_provider_ready(const struct cluster *c, uint8_t provider)
 {
-        if (is_down(c, provider) || is_cut_off(c, provider))
+        if (is_provider_down(c, provider) || is_provider_disconnected(c, provider))
                 return false;
         if (c->settings->group[provider].everywhere)
                 return true;
-        struct service s = service_of(c, provider);
-        return !s.moving && peer_holds(c, s.node, provider, s.epoch) &&
-               hold_on(c, s.node, provider).state == HOLD_STARTED;
+        struct provider_location s = locate_provider(c, provider);
+        return !s.moving && peer_holds_epoch(c, s.node, provider, s.epoch) &&
+               cluster_group_report(c, s.node, provider).state == OWNERSHIP_STARTED;
 }
 
-static uint64_t mix(uint64_t digest, uint64_t value)
+static uint64_t hash_value(uint64_t digest, uint64_t value)
 {
         return (digest ^ value) * 1099511628211ULL + 1;
 }
 
-static uint64_t mix_epoch(uint64_t digest, struct epoch e)
+static uint64_t hash_epoch(uint64_t digest, struct epoch e)
 {
-        return mix(digest, (uint64_t)e.term << 32 | e.n);
+        return hash_value(digest, (uint64_t)e.term << 32 | e.n);
 }
 
-struct providers restart_with_providers(const struct cluster *c, uint8_t g)
+struct provider_digests restart_with_provider_digests(const struct cluster *c, uint8_t g)
 {
-        struct providers p = {0};
+        struct provider_digests p = {0};
 
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
                 if (c->settings->group[provider].everywhere)
                         continue;
-                struct service s = service_of(c, provider);
+                struct provider_location s = locate_provider(c, provider);
                 if (s.node == NODE_NONE)
-                        return (struct providers){0};
-                p.groups = mix(p.groups, c->settings->group[provider].id);
-                p.epochs = mix_epoch(p.epochs, s.epoch);
+                        return (struct provider_digests){0};
+                p.groups = hash_value(p.groups, c->settings->group[provider].id);
+                p.epochs = hash_epoch(p.epochs, s.epoch);
         }
         return p;
 }
 
 static bool is_moving_away(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
 
         return a && a->from != NODE_NONE && is_self(c, a->from);
 }
@@ -123,22 +123,22 @@ static bool is_moving_away(const struct cluster *c, uint8_t g)
 /* Returns why this node must stop the running group, or NULL. */
 static const char *restart_reason(struct cluster *c, uint8_t g)
 {
-        struct providers *known = &c->tenure[g].providers;
+        struct provider_digests *known = &c->ownership[g].providers;
 
         /* Do nothing while no committed version is known, as is the case at first in a new haven-core. */
-        if (!c->settings->group[g].restart_with || is_unmanaged_on(c, g, c->settings->self) ||
+        if (!c->settings->group[g].restart_with || maintenance_is_unmanaged_on(c, g, c->settings->self) ||
             c->committed.version.n == 0)
                 return NULL;
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
-                if (is_down(c, provider))
+                if (is_provider_down(c, provider))
                         return "a group that it depends on has stopped or is restarting (setting 'restart-with')";
                 /* A dependent that is moving too keeps serving until its own target is ready. */
-                if (!c->settings->group[provider].everywhere && service_of(c, provider).moving &&
+                if (!c->settings->group[provider].everywhere && locate_provider(c, provider).moving &&
                     !is_moving_away(c, g))
                         return "a group that it depends on is moving to another node (setting 'restart-with')";
         }
-        struct providers now = restart_with_providers(c, g);
+        struct provider_digests now = restart_with_provider_digests(c, g);
         /* If the set of providers has changed, the recorded epochs cannot be compared, so record the present
          * ones. This happens if a reload has changed the setting, or if this haven-core has adopted the
          * group. */
@@ -149,12 +149,12 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
                        : "a group that it depends on has restarted (setting 'restart-with')";
 }
 
-void restart_with_settle(struct cluster *c, uint8_t g)
+void restart_with_stop_if_needed(struct cluster *c, uint8_t g)
 {
-        const char *why = c->tenure[g].hold == HOLD_FAILED ? NULL : restart_reason(c, g);
+        const char *why = c->ownership[g].state == OWNERSHIP_FAILED ? NULL : restart_reason(c, g);
 
         if (why)
-                tenure_stop(c, g, why);
+                ownership_stop_group(c, g, why);
 }
 
 const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
@@ -163,8 +163,8 @@ const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
          * yet. The dependent cannot resume before the provider has (setting `after`). */
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
-                const struct tenure *t = &c->tenure[provider];
-                bool freezes_next = t->hold == HOLD_STARTED && is_moving_away(c, provider);
+                const struct group_ownership *t = &c->ownership[provider];
+                bool freezes_next = t->state == OWNERSHIP_STARTED && is_moving_away(c, provider);
                 if (freezes_next || t->freezing.phase != FREEZE_NONE || t->freezing.resuming ||
                     is_parked(c, provider))
                         return NULL;
@@ -172,35 +172,35 @@ const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
         return restart_reason(c, g);
 }
 
-void restart_with_continues(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is)
+void restart_with_on_provider_resumed(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                struct providers *known = &c->tenure[g].providers;
+                struct provider_digests *known = &c->ownership[g].providers;
                 if (c->settings->group[g].restart_with == 1ULL << provider &&
-                    known->epochs == mix_epoch(0, was))
-                        known->epochs = mix_epoch(0, is);
+                    known->epochs == hash_epoch(0, was))
+                        known->epochs = hash_epoch(0, is);
         }
 }
 
-/* Returns a bit for the state of the group on the node. A frozen group has the bit FROZEN instead. */
-#define FROZEN (1U << 31)
+/* Returns a bit for the state of the group on the node. A frozen group has the bit FROZEN_STATE_BIT instead. */
+#define FROZEN_STATE_BIT (1U << 31)
 static unsigned state_bit(const struct cluster *c, uint8_t node, uint8_t g)
 {
-        struct hold h = hold_on(c, node, g);
+        struct group_report h = cluster_group_report(c, node, g);
 
-        return h.freeze == FREEZE_DONE && h.state == HOLD_STARTING ? FROZEN : 1U << h.state;
+        return h.freeze == FREEZE_DONE && h.state == OWNERSHIP_STARTING ? FROZEN_STATE_BIT : 1U << h.state;
 }
 
 /* Returns whether a dependent is in one of the `states` (a mask). Nodes with a different configuration are
  * skipped, because they might lack the setting. */
-static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned states)
+static bool has_dependent_in_states(const struct cluster *c, uint8_t provider, unsigned states)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (!(c->settings->group[g].restart_with & 1ULL << provider))
                         continue;
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
-                        if (peer_present(c, i) && !cluster_config_differs(c, i) &&
-                            !is_unmanaged_on(c, g, i) && states & state_bit(c, i, g))
+                        if (peer_is_online(c, i) && !cluster_config_differs(c, i) &&
+                            !maintenance_is_unmanaged_on(c, g, i) && states & state_bit(c, i, g))
                                 return true;
         }
         return false;
@@ -208,30 +208,33 @@ static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned
 
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
 {
-        const struct assignment *a = assigned(c, provider);
+        const struct assignment *a = group_assignment(c, provider);
 
         /* Do not wait if the owner is already running the provider, as it is after a split brain. The
          * dependents keep using that instance. */
-        if (a->owner != NODE_NONE && hold_on(c, a->owner, provider).state >= HOLD_STARTING)
+        if (a->owner != NODE_NONE && cluster_group_report(c, a->owner, provider).state >= OWNERSHIP_STARTING)
                 return false;
-        return has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED | 1U << HOLD_STOPPING);
+        return has_dependent_in_states(
+                c, provider, 1U << OWNERSHIP_STARTING | 1U << OWNERSHIP_STARTED | 1U << OWNERSHIP_STOPPING);
 }
 
 /* Decides whether this node tells its peers that the provider is restarting. A restart can be over before a
  * heartbeat gets through, so the node keeps reporting it until the dependents have begun to stop. */
-void restart_with_announce(struct cluster *c, uint8_t provider)
+void restart_with_update_announcement(struct cluster *c, uint8_t provider)
 {
-        struct tenure *t = &c->tenure[provider];
-        bool announces = (t->hold == HOLD_STARTED || (t->hold == HOLD_STARTING && t->adopted)) &&
+        struct group_ownership *t = &c->ownership[provider];
+        bool announces = (t->state == OWNERSHIP_STARTED || (t->state == OWNERSHIP_STARTING && t->adopted)) &&
                          (t->restarting ||
                           (t->announces_restart && !c->settings->group[provider].everywhere &&
-                           has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED | FROZEN)));
+                           has_dependent_in_states(c, provider,
+                                                   1U << OWNERSHIP_STARTING | 1U << OWNERSHIP_STARTED |
+                                                           FROZEN_STATE_BIT)));
 
         c->changed |= announces != t->announces_restart;
         t->announces_restart = announces;
 }
 
-bool cluster_restarting(const struct cluster *c, uint8_t group)
+bool cluster_is_group_restarting(const struct cluster *c, uint8_t group)
 {
-        return c->tenure[group].restarting;
+        return c->ownership[group].restarting;
 }

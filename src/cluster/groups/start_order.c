@@ -4,77 +4,78 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/policies.h"
 
-static bool started_on(const struct cluster *c, uint8_t node, uint8_t g)
+static bool is_started_on(const struct cluster *c, uint8_t node, uint8_t g)
 {
-        struct hold h = hold_on(c, node, g);
+        struct group_report h = cluster_group_report(c, node, g);
 
-        return peer_present(c, node) && h.state == HOLD_STARTED && h.migration != MIGRATION_SENDING &&
+        return peer_is_online(c, node) && h.state == OWNERSHIP_STARTED && h.migration != MIGRATION_SENDING &&
                h.migration != MIGRATION_SENT;
 }
 
-bool after_uses_local(const struct cluster *c, uint8_t g)
+bool start_order_needs_local_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
         uint8_t self = c->settings->self;
 
-        return group->everywhere && !group->instances && lists(group, self) &&
+        return group->everywhere && !group->instances && is_in_node_list(group, self) &&
                !(a && a->failed & 1ULL << self);
 }
 
 static bool is_started(const struct cluster *c, uint8_t g)
 {
-        if (after_uses_local(c, g))
-                return started_on(c, c->settings->self, g);
+        if (start_order_needs_local_instance(c, g))
+                return is_started_on(c, c->settings->self, g);
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (started_on(c, i, g))
+                if (is_started_on(c, i, g))
                         return true;
         return false;
 }
 
 /* Returns whether a detached node has left the group running. A node detaches only while the groups that it owns are
  * started. With `instances`, the node may have been a spare, and another node starts an instance in its place. */
-static bool runs_detached(const struct cluster *c, uint8_t g)
+static bool is_running_detached(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
         const struct cluster_group *group = &c->settings->group[g];
 
-        if (!a || a->admin == GROUP_DISABLED || group->instances || after_uses_local(c, g))
+        if (!a || a->admin == GROUP_DISABLED || group->instances || start_order_needs_local_instance(c, g))
                 return false;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (detach_hides_group(c, g, i, c->now) && !(a->failed & 1ULL << i) &&
+                if (detach_is_group_state_unknown(c, g, i, c->now) && !(a->failed & 1ULL << i) &&
                     !(group->everywhere && c->state.document.member[i].standby))
                         return true;
         return false;
 }
 
-const struct cluster_group *waits_for(const struct cluster *c, uint8_t g)
+const struct cluster_group *start_order_pending_dependency(const struct cluster *c, uint8_t g)
 {
         for (uint64_t after = c->settings->group[g].after; after; after &= after - 1) {
                 uint8_t first = (uint8_t)__builtin_ctzll(after);
-                if (runs_detached(c, first))
+                if (is_running_detached(c, first))
                         continue;
-                if (!is_started(c, first) ||
-                    (c->settings->group[g].restart_with & 1ULL << first && !restart_with_ready(c, first)))
+                if (!is_started(c, first) || (c->settings->group[g].restart_with & 1ULL << first &&
+                                              !restart_with_is_provider_ready(c, first)))
                         return &c->settings->group[first];
         }
         return NULL;
 }
 
-static bool holds(enum hold_state h)
+static bool is_held_state(enum ownership_state h)
 {
-        return h >= HOLD_STARTING;
+        return h >= OWNERSHIP_STARTING;
 }
 
-bool dependents_hold(const struct cluster *c, uint8_t g, bool here)
+bool start_order_has_active_dependent(const struct cluster *c, uint8_t g, bool here)
 {
         for (uint8_t o = 0; o < c->settings->group_count; o++) {
                 if (!(c->settings->group[o].after & 1ULL << g))
                         continue;
-                if (holds(tenure_hold(c, o).state))
+                if (is_held_state(ownership_build_report(c, o).state))
                         return true;
                 for (uint8_t i = 0; !here && i < c->settings->node_count; i++)
-                        if (!is_self(c, i) && peer_present(c, i) && holds(hold_of(c, i, o)->state))
+                        if (!is_self(c, i) && peer_is_online(c, i) &&
+                            is_held_state(peer_group_report(c, i, o)->state))
                                 return true;
         }
         return false;

@@ -11,55 +11,57 @@
 
 #include <assert.h>
 
-static bool runs(const struct cluster_tenure *t)
+static bool is_running(const struct cluster_ownership *t)
 {
-        return t->hold != HOLD_NONE && t->hold != HOLD_WARM;
+        return t->state != OWNERSHIP_NONE && t->state != OWNERSHIP_WARM;
 }
 
-void unnamed_keep(struct cluster *c, const struct cluster_tenure *t)
+void unconfigured_add_group(struct cluster *c, const struct cluster_ownership *t)
 {
-        if ((epoch_none(t->sealed) && !runs(t)) || c->unnamed_count == CLUSTER_GROUPS_MAX)
+        if ((epoch_is_none(t->sealed) && !is_running(t)) || c->unconfigured_count == CLUSTER_GROUPS_MAX)
                 return;
-        c->unnamed[c->unnamed_count++] = *t;
-        if (runs(t))
-                note(c, NOTE_GROUP_BLOCKED, CODE_GROUP_NOT_CONFIGURED, "",
-                     "a group that was removed from the configuration (internal ID %08x) still runs here. It cannot be stopped separately, so this node stops all of its groups. In the future, run 'haven stop GROUP' before you remove a group",
-                     t->group);
+        c->unconfigured[c->unconfigured_count++] = *t;
+        if (is_running(t))
+                cluster_log(
+                        c, EVENT_GROUP_BLOCKED, CODE_GROUP_NOT_CONFIGURED, "",
+                        "a group that was removed from the configuration (internal ID %08x) still runs here. It cannot be stopped separately, so this node stops all of its groups. In the future, run 'haven stop GROUP' before you remove a group",
+                        t->group);
 }
 
-void unnamed_resume(struct cluster *c, uint32_t group, struct tenure *t)
+void unconfigured_restore_group(struct cluster *c, uint32_t group, struct group_ownership *t)
 {
-        for (uint8_t i = 0; i < c->unnamed_count; i++) {
-                if (c->unnamed[i].group != group)
+        for (uint8_t i = 0; i < c->unconfigured_count; i++) {
+                if (c->unconfigured[i].group != group)
                         continue;
-                *t = (struct tenure){.sealed = c->unnamed[i].sealed};
-                c->unnamed[i] = c->unnamed[--c->unnamed_count];
+                *t = (struct group_ownership){.sealed = c->unconfigured[i].sealed};
+                c->unconfigured[i] = c->unconfigured[--c->unconfigured_count];
                 return;
         }
 }
 
-bool unnamed_runs(const struct cluster *c)
+bool unconfigured_any_running(const struct cluster *c)
 {
-        for (uint8_t i = 0; i < c->unnamed_count; i++)
-                if (runs(&c->unnamed[i]))
+        for (uint8_t i = 0; i < c->unconfigured_count; i++)
+                if (is_running(&c->unconfigured[i]))
                         return true;
         return false;
 }
 
-void unnamed_promise(const struct cluster *c, struct cluster_promise *p)
+void unconfigured_fill_shared_state(const struct cluster *c, struct cluster_shared_state *p)
 {
-        for (uint8_t i = 0; i < c->unnamed_count && p->tenure_count < CLUSTER_GROUPS_MAX; i++)
-                p->tenure[p->tenure_count++] = c->unnamed[i];
+        for (uint8_t i = 0; i < c->unconfigured_count && p->ownership_count < CLUSTER_GROUPS_MAX; i++)
+                p->ownership[p->ownership_count++] = c->unconfigured[i];
 }
 
-void unnamed_say(const struct cluster *c, struct message *m)
+void unconfigured_fill_message(const struct cluster *c, struct message *m)
 {
-        for (uint8_t i = 0; i < c->unnamed_count && m->hold_count < DOCUMENT_GROUPS_MAX; i++) {
-                const struct cluster_tenure *t = &c->unnamed[i];
-                m->hold[m->hold_count++] = (struct hold){.group = t->group,
-                                                         .state = runs(t) ? HOLD_STOPPING : HOLD_NONE,
-                                                         .epoch = runs(t) ? t->epoch : t->sealed,
-                                                         .sealed = t->sealed,
-                                                         .unfit = true};
+        for (uint8_t i = 0; i < c->unconfigured_count && m->group_count < DOCUMENT_GROUPS_MAX; i++) {
+                const struct cluster_ownership *t = &c->unconfigured[i];
+                m->group[m->group_count++] =
+                        (struct group_report){.group = t->group,
+                                              .state = is_running(t) ? OWNERSHIP_STOPPING : OWNERSHIP_NONE,
+                                              .epoch = is_running(t) ? t->epoch : t->sealed,
+                                              .sealed = t->sealed,
+                                              .degraded = true};
         }
 }

@@ -5,87 +5,88 @@
 
 /* A probe begins at most this long before the failure timeout expires. With a long `dead`, the result of an
  * earlier probe would be outdated by the time of the failover. */
-#define AHEAD span_s(1)
+#define PROBE_LEAD_TIME span_s(1)
 
-static span asks_after(const struct cluster *c)
+static span probe_start_delay(const struct cluster *c)
 {
-        return span_max(c->timing.election, span_sub(c->timing.dead, AHEAD));
+        return span_max(c->timing.election, span_sub(c->timing.dead, PROBE_LEAD_TIME));
 }
 
 static bool is_silent(const struct cluster *c, uint8_t node)
 {
-        return !is_self(c, node) && !peer_heard_within(c, node, asks_after(c));
+        return !is_self(c, node) && !peer_heard_within(c, node, probe_start_delay(c));
 }
 
 /* Returns the group's entry if the group could fail over to this node: another node owns it, and this node
  * holds no part of it. Otherwise returns NULL. This node need not be the leader, because a follower that
  * probed only after its election would delay the failover. */
-static const struct assignment *may_be_taken(const struct cluster *c, uint8_t g)
+static const struct assignment *failover_candidate(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = assigned(c, g);
+        const struct assignment *a = group_assignment(c, g);
 
-        if (!a || a->owner == NODE_NONE || is_self(c, a->owner) || c->tenure[g].hold != HOLD_NONE ||
+        if (!a || a->owner == NODE_NONE || is_self(c, a->owner) || c->ownership[g].state != OWNERSHIP_NONE ||
             is_lock(c, g))
                 return NULL;
         return a;
 }
 
 /* Starts probes for the groups that would fail over to this node if all silent nodes were offline. */
-static void ask(struct cluster *c)
+static void start_probes(struct cluster *c)
 {
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
 
-        placement_ask(c, &q);
+        placement_build_query(c, &q);
         for (uint8_t node = 0; node < c->settings->node_count; node++)
                 for (uint8_t g = 0; is_silent(c, node) && g < c->settings->group_count; g++)
-                        q.place[g][node] = PLACE_OFFLINE;
+                        q.eligibility[g][node] = ELIGIBILITY_OFFLINE;
         placement_compute(&q, p);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = may_be_taken(c, g);
-                if (!a || !is_silent(c, a->owner) || c->care[g].asked || !is_self(c, p[g].to))
+                const struct assignment *a = failover_candidate(c, g);
+                if (!a || !is_silent(c, a->owner) || c->tracking[g].probe_started || !is_self(c, p[g].to))
                         continue;
-                c->care[g].asked = true;
-                act(c, ACTION_ASK, g, a->epoch, false);
+                c->tracking[g].probe_started = true;
+                cluster_add_action(c, ACTION_PROBE_ADDRESSES, g, a->epoch, false);
         }
 }
 
-void foresee(struct cluster *c)
+void early_probe_update(struct cluster *c)
 {
         bool news = false;
 
         if (c->state.document.maintenance)
                 return;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = may_be_taken(c, g);
-                struct care *care = &c->care[g];
+                const struct assignment *a = failover_candidate(c, g);
+                struct group_tracking *care = &c->tracking[g];
                 if (a && is_silent(c, a->owner)) {
-                        if (!epoch_equal(care->foreseen, a->epoch)) {
-                                care->foreseen = a->epoch;
-                                care->asked = false;
+                        if (!epoch_equal(care->early_probe_epoch, a->epoch)) {
+                                care->early_probe_epoch = a->epoch;
+                                care->probe_started = false;
                                 news = true;
                         }
                         continue;
                 }
-                if (a && care->asked)
-                        act(c, ACTION_ASK_NO_MORE, g, a->epoch, false);
-                care->foreseen = (struct epoch){0}; /* Probe again when the owner next falls silent. */
-                care->asked = false;
+                if (a && care->probe_started)
+                        cluster_add_action(c, ACTION_CANCEL_PROBE, g, a->epoch, false);
+                care->early_probe_epoch =
+                        (struct epoch){0}; /* Probe again when the owner next falls silent. */
+                care->probe_started = false;
         }
         if (news)
-                ask(c);
+                start_probes(c);
 }
 
-instant foresee_due(const struct cluster *c)
+instant early_probe_deadline(const struct cluster *c)
 {
         instant due = INSTANT_NEVER;
 
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = may_be_taken(c, g);
+                const struct assignment *a = failover_candidate(c, g);
                 if (!a)
                         continue;
-                instant silent = instant_add(c->peer[a->owner].heard, asks_after(c));
-                if (instant_before(c->stepped, silent))
+                instant silent = instant_add(c->peer[a->owner].heard, probe_start_delay(c));
+                if (instant_before(c->last_step, silent))
                         due = instant_min(due, silent);
         }
         return due;

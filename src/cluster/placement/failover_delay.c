@@ -8,16 +8,16 @@
 /* If this node was without a lease too, the disturbance may have affected the whole cluster, and the owner may
  * be about to return. The wait is no longer than the time without a lease. That time is normally zero when
  * only the owner fails, except with the fence arbiter, which has then powered the owner off. */
-void failover_delay_track(struct cluster *c)
+void failover_delay_track_lease(struct cluster *c)
 {
-        if (!instant_before(c->now, c->promise.lease_end)) {
-                c->lease_lost_at = c->promise.lease_end;
+        if (!instant_before(c->now, c->shared.lease_end)) {
+                c->lease_lost_at = c->shared.lease_end;
                 return;
         }
-        if (c->lease_lost_at.us != 0 && !c->settings->arbiter_forgets)
-                c->reconnect_until =
-                        instant_add(c->now, span_min(span_between(c->lease_lost_at, c->now),
-                                                     span_times(c->timing.heartbeat, RECONNECT_HEARTBEATS)));
+        if (c->lease_lost_at.us != 0 && !c->settings->arbiter_stateless)
+                c->reconnect_until = instant_add(
+                        c->now, span_min(span_between(c->lease_lost_at, c->now),
+                                         span_multiply(c->timing.heartbeat, RECONNECT_HEARTBEATS)));
         c->lease_lost_at = INSTANT_LONG_AGO;
 }
 
@@ -27,7 +27,7 @@ instant failover_delay_end(const struct cluster *c, uint8_t g, uint8_t owner)
 
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1)
                 delay = span_max(delay, c->settings->group[__builtin_ctzll(unit)].failover_delay);
-        if (delay.us == 0 || fenced(c, owner))
+        if (delay.us == 0 || fencing_is_node_off(c, owner))
                 return INSTANT_LONG_AGO;
         return instant_add(instant_max(c->peer[owner].heard, c->started), delay);
 }

@@ -3,16 +3,16 @@
  * lease of this node. */
 #include "cluster/freeze/freeze.h"
 
-#define FIRST_DELAY span_s(2)   /* after the second disturbance; each further one doubles the delay */
-#define FORGET      span_s(600) /* the count starts over after this long without a disturbance */
+#define FIRST_DELAY       span_s(2)   /* after the second disturbance; each further one doubles the delay */
+#define COUNT_RESET_AFTER span_s(600) /* the count starts over after this long without a disturbance */
 
 void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds)
 {
-        struct flapping *f = &c->facts[g][node].flapping;
+        struct flapping_state *f = &c->facts[g][node].flapping;
 
         if (disturbed == f->disturbed)
                 return;
-        if (disturbed && instant_reached(c->now, instant_add(f->changed, FORGET)))
+        if (disturbed && instant_reached(c->now, instant_add(f->changed, COUNT_RESET_AFTER)))
                 f->count = 0;
         /* A disturbance of a standby node costs clients nothing, so it only restarts the delay. */
         if (disturbed && holds && f->count < FLAPS_MAX)
@@ -23,10 +23,10 @@ void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, 
 
 bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        const struct flapping *f = &c->facts[g][node].flapping;
+        const struct flapping_state *f = &c->facts[g][node].flapping;
 
         return f->count > 1 &&
                instant_before(c->now,
-                              instant_add(f->changed, span_times(FIRST_DELAY, 1 << (f->count - 2)))) &&
+                              instant_add(f->changed, span_multiply(FIRST_DELAY, 1 << (f->count - 2)))) &&
                freeze_is_supported(c);
 }

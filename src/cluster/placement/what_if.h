@@ -4,7 +4,7 @@
 
 #include "cluster/placement/placement.h"
 
-struct what_if {
+struct what_if_scenario {
         uint64_t lost;    /* bit i: node i fails */
         uint64_t standby; /* bit i: node i is put in standby */
         /* index of a group to move to `to`, with the groups that run with it; CLUSTER_GROUPS_MAX: none */
@@ -16,9 +16,9 @@ struct what_if {
  * because each move may free capacity for another. Fills one entry of `ret_group` for each group in the
  * settings, with the reason for its move. If `ret_place` is not NULL, it receives the eligibility of the node
  * what->to for the group what->group. */
-void what_if(const struct cluster *c, const struct what_if *what,
-             struct placement ret_group[static CLUSTER_GROUPS_MAX], enum place *ret_place);
+void what_if_simulate(const struct cluster *c, const struct what_if_scenario *what,
+                      struct placement ret_group[static CLUSTER_GROUPS_MAX], enum eligibility *ret_place);
 
 /* Returns whether the group would leave `node` by a switchover, because the node could keep running it.
  * Otherwise the move is a failover. */
-bool would_switch_over(const struct cluster *c, uint8_t group, uint8_t node);
+bool what_if_is_switchover(const struct cluster *c, uint8_t group, uint8_t node);

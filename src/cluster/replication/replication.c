@@ -13,170 +13,173 @@
 /* How long a replica may remain in the synchronous set while its data lacks the marker, the value by which
  * haven recognizes the data (K7). A replica normally writes the marker as soon as it learns that it has
  * joined the set. */
-#define MARK_PATIENCE span_s(5)
+#define MARKER_TIMEOUT span_s(5)
 
-static uint64_t bit(uint8_t node)
+static uint64_t node_bit(uint8_t node)
 {
         return 1ULL << node;
 }
 
-static uint64_t others(const struct cluster *c, uint64_t nodes)
+static uint64_t without_self(const struct cluster *c, uint64_t nodes)
 {
-        return nodes & ~bit(c->settings->self);
+        return nodes & ~node_bit(c->settings->self);
 }
 
 /* Returns the group's entry in the committed replicated state, or NULL. */
-static const struct assignment *agreed(const struct cluster *c, uint8_t g)
+static const struct assignment *committed_assignment(const struct cluster *c, uint8_t g)
 {
-        return document_group_at(&c->committed, c->settings->group[g].id, g);
+        return document_find_group_hinted(&c->committed, c->settings->group[g].id, g);
 }
 
-static bool holds(const struct cluster *c, uint8_t g)
+static bool holds_group(const struct cluster *c, uint8_t g)
 {
-        return c->tenure[g].hold >= HOLD_STARTING && !epoch_none(c->copies[g].epoch);
+        return c->ownership[g].state >= OWNERSHIP_STARTING && !epoch_is_none(c->replication[g].epoch);
 }
 
 /* --- The owner's requests --- */
 
 /* Sets up the replicas to wait for when this node becomes the primary. From its first write on, the primary
  * waits for all other members of the synchronous set (K4). */
-void copies_begin(struct cluster *c, uint8_t g)
+void replication_init_primary(struct cluster *c, uint8_t g)
 {
-        struct copies *k = &c->copies[g];
-        const struct assignment *a = agreed(c, g);
+        struct group_replication *k = &c->replication[g];
+        const struct assignment *a = committed_assignment(c, g);
 
-        if (!has_copies(c, g) || !a || !(a->current & bit(c->settings->self)))
+        if (!is_replicated(c, g) || !a || !(a->sync_set & node_bit(c->settings->self)))
                 return;
-        k->epoch = c->tenure[g].epoch;
-        k->own = (struct copies_promise){.asked = a->current,
-                                         .wait = others(c, a->current | assigned(c, g)->current),
-                                         .serial = a->serial};
+        k->epoch = c->ownership[g].epoch;
+        k->request = (struct sync_set_request){
+                .requested = a->sync_set,
+                .wait = without_self(c, a->sync_set | group_assignment(c, g)->sync_set),
+                .serial = a->serial};
         k->joining = 0;
-        k->seen = (struct copies_seen){0};
-        k->leads = false;
+        k->report = (struct primary_report){0};
+        k->primary_reported = false;
 }
 
 /* Repeats the previous haven-core's request for a synchronous set (K6). The leader may still accept the old
  * request, so the primary must wait for the replicas in that request, and for those that it was already
  * waiting for. The request gets a new serial number, so that it replaces the old one at whatever point the
  * previous haven-core exited. */
-void copies_resume(struct cluster *c, uint8_t g, const struct copies_promise *promise)
+void replication_restore_request(struct cluster *c, uint8_t g, const struct sync_set_request *promise)
 {
-        struct copies *k = &c->copies[g];
+        struct group_replication *k = &c->replication[g];
 
-        if (!has_copies(c, g) || promise->asked == 0)
+        if (!is_replicated(c, g) || promise->requested == 0)
                 return;
-        k->epoch = c->tenure[g].epoch;
-        k->own = *promise;
-        k->own.serial++;
-        k->own.wait |= others(c, promise->asked);
+        k->epoch = c->ownership[g].epoch;
+        k->request = *promise;
+        k->request.serial++;
+        k->request.wait |= without_self(c, promise->requested);
 }
 
-static void ask(struct cluster *c, uint8_t g, uint64_t set)
+static void request_sync_set(struct cluster *c, uint8_t g, uint64_t set)
 {
-        struct copies *k = &c->copies[g];
+        struct group_replication *k = &c->replication[g];
 
-        assert(set & bit(c->settings->self));
-        for (uint64_t new = others(c, set & ~k->own.asked); new; new &= new - 1)
-                k->well[__builtin_ctzll(new)] = k->marked[__builtin_ctzll(new)] = c->now;
-        k->own.asked = set;
-        k->own.wait |= others(c, set);
-        k->own.serial++;
+        assert(set & node_bit(c->settings->self));
+        for (uint64_t new = without_self(c, set & ~k->request.requested); new; new &= new - 1)
+                k->responded_at[__builtin_ctzll(new)] = k->marked_at[__builtin_ctzll(new)] = c->now;
+        k->request.requested = set;
+        k->request.wait |= without_self(c, set);
+        k->request.serial++;
         k->joining &= ~set;
         c->changed = true;
 }
 
 /* Applies the committed synchronous set. The primary may wait for fewer replicas only if the committed set
  * answers this node's newest request (K2). Returns true if no request is pending. */
-static bool take_committed(struct cluster *c, uint8_t g)
+static bool apply_committed_sync_set(struct cluster *c, uint8_t g)
 {
-        struct copies *k = &c->copies[g];
-        const struct assignment *a = agreed(c, g);
+        struct group_replication *k = &c->replication[g];
+        const struct assignment *a = committed_assignment(c, g);
 
-        if (!a || !is_self(c, a->owner) || !epoch_equal(a->epoch, k->epoch) || a->current == 0)
+        if (!a || !is_self(c, a->owner) || !epoch_equal(a->epoch, k->epoch) || a->sync_set == 0)
                 return false;
         /* The committed serial number can exceed this node's only after a network partition, if the other
          * side's replicated state is now in effect. Repeat the request with a higher number, or the leader
          * would ignore it. */
-        if (a->serial > k->own.serial) {
-                k->own.serial = a->serial;
-                ask(c, g, k->own.asked);
+        if (a->serial > k->request.serial) {
+                k->request.serial = a->serial;
+                request_sync_set(c, g, k->request.requested);
         }
-        if (a->serial != k->own.serial)
+        if (a->serial != k->request.serial)
                 return false;
-        k->own.asked = a->current;
-        k->own.wait = others(c, a->current);
+        k->request.requested = a->sync_set;
+        k->request.wait = without_self(c, a->sync_set);
         return true;
 }
 
-static bool is_listed(const struct cluster *c, uint8_t g, uint8_t node)
+static bool is_group_member(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        return lists(group, node) && !(c->settings->vacant & bit(node));
+        return is_in_node_list(group, node) && !(c->settings->vacant & node_bit(node));
 }
 
 /* Returns whether the node's replica is configured never to be synchronous (K9). */
 static bool is_asynchronous(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        return c->settings->group[g].asynchronous & bit(node);
+        return c->settings->group[g].asynchronous & node_bit(node);
 }
 
 static bool is_leaving(const struct cluster *c, uint8_t node)
 {
-        return c->peer[node].is.leaving || c->peer[node].is.left;
+        return c->peer[node].status.leaving || c->peer[node].status.left;
 }
 
 /* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
  * removed after the failure timeout. A replica whose data lacks the marker (K7) is removed after the failure
- * timeout or MARK_PATIENCE, whichever is longer. */
-static bool is_lost(const struct cluster *c, uint8_t g, uint8_t node)
+ * timeout or MARKER_TIMEOUT, whichever is longer. */
+static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        const struct copies *k = &c->copies[g];
+        const struct group_replication *k = &c->replication[g];
 
-        if (!is_listed(c, g, node) || is_asynchronous(c, g, node) || is_leaving(c, node))
+        if (!is_group_member(c, g, node) || is_asynchronous(c, g, node) || is_leaving(c, node))
                 return true;
         /* Do not wait for the previous owner, which must first stop its engine and restart it as a
          * replica. */
-        if (node == k->former && !(k->seen.answers & bit(node)))
+        if (node == k->former_owner && !(k->report.responsive & node_bit(node)))
                 return true;
-        return instant_reached(c->now, instant_add(k->well[node], c->timing.dead)) ||
+        return instant_reached(c->now, instant_add(k->responded_at[node], c->timing.dead)) ||
                instant_reached(c->now,
-                               instant_add(k->marked[node], span_max(c->timing.dead, MARK_PATIENCE))) ||
+                               instant_add(k->marked_at[node], span_max(c->timing.dead, MARKER_TIMEOUT))) ||
                instant_reached(c->now, instant_add(c->peer[node].silent_from, c->timing.dead));
 }
 
-static uint64_t lost(const struct cluster *c, uint8_t g)
+static uint64_t find_lost_replicas(const struct cluster *c, uint8_t g)
 {
         uint64_t found = 0;
 
-        for (uint64_t left = others(c, c->copies[g].own.asked); left; left &= left - 1) {
+        for (uint64_t left = without_self(c, c->replication[g].request.requested); left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                found |= is_lost(c, g, node) ? bit(node) : 0;
+                found |= is_replica_lost(c, g, node) ? node_bit(node) : 0;
         }
         return found;
 }
 
 /* Returns the replicas outside the synchronous set that the primary may begin to wait for, so that they can
- * join the set. The total stays within `copies_max`. Replicas that have already begun to join take
+ * join the set. The total stays within `sync_replicas_max`. Replicas that have already begun to join take
  * precedence. */
-static uint64_t may_join(const struct cluster *c, uint8_t g)
+static uint64_t find_join_candidates(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        const struct copies *k = &c->copies[g];
+        const struct group_replication *k = &c->replication[g];
         uint64_t joining = 0;
 
         for (int begun = 1; begun >= 0; begun--)
                 for (uint8_t i = 0; i < group->node_count; i++) {
                         uint8_t node = group->node[i];
-                        int waited = __builtin_popcountll(others(c, k->own.asked | k->own.wait) | joining);
-                        if (((k->joining & bit(node)) != 0) != (begun != 0) || is_self(c, node) ||
-                            (k->own.asked | k->own.wait | joining) & bit(node))
+                        int waited = __builtin_popcountll(
+                                without_self(c, k->request.requested | k->request.wait) | joining);
+                        if (((k->joining & node_bit(node)) != 0) != (begun != 0) || is_self(c, node) ||
+                            (k->request.requested | k->request.wait | joining) & node_bit(node))
                                 continue;
-                        if (!(k->seen.answers & bit(node)) || !peer_present(c, node) || is_leaving(c, node) ||
-                            is_asynchronous(c, g, node) || (group->copies_max && waited >= group->copies_max))
+                        if (!(k->report.responsive & node_bit(node)) || !peer_is_online(c, node) ||
+                            is_leaving(c, node) || is_asynchronous(c, g, node) ||
+                            (group->sync_replicas_max && waited >= group->sync_replicas_max))
                                 continue;
-                        joining |= bit(node);
+                        joining |= node_bit(node);
                 }
         return joining;
 }
@@ -187,47 +190,48 @@ static uint64_t may_join(const struct cluster *c, uint8_t g)
  *  - The replica has confirmed all earlier writes.
  *  - The replica's node has the committed version, and so knows that it was outside the set.
  *    Only then may its data receive a new marker (K7). */
-static uint64_t joined(const struct cluster *c, uint8_t g)
+static uint64_t find_caught_up_replicas(const struct cluster *c, uint8_t g)
 {
-        const struct copies *k = &c->copies[g];
+        const struct group_replication *k = &c->replication[g];
         uint64_t found = 0;
 
         /* Consider only replicas that the engine has already been told about. For a replica that began to
-         * join in this step, the entry in `joins` still belongs to an earlier attempt. */
-        uint64_t told = k->joining & k->said.may_join;
+         * join in this step, the entry in `join_revision` still belongs to an earlier attempt. */
+        uint64_t told = k->joining & k->instructions.may_join;
 
-        for (uint64_t left = told & k->seen.waits & k->seen.complete; left; left &= left - 1) {
+        for (uint64_t left = told & k->report.awaited & k->report.caught_up; left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                if (k->seen.revision >= k->joins[node] &&
-                    version_equal(c->peer[node].is.committed, c->committed.version))
-                        found |= bit(node);
+                if (k->report.revision >= k->join_revision[node] &&
+                    version_equal(c->peer[node].status.committed, c->committed.version))
+                        found |= node_bit(node);
         }
         return found;
 }
 
 /* Updates the owner's request: removes lost replicas from the synchronous set, and adds those that have
  * caught up. */
-static void lead(struct cluster *c, uint8_t g)
+static void update_sync_set_request(struct cluster *c, uint8_t g)
 {
-        struct copies *k = &c->copies[g];
-        bool settled = take_committed(c, g);
+        struct group_replication *k = &c->replication[g];
+        bool settled = apply_committed_sync_set(c, g);
 
-        if (!k->leads || c->tenure[g].hold == HOLD_STOPPING || c->tenure[g].hold == HOLD_STUCK)
+        if (!k->primary_reported || c->ownership[g].state == OWNERSHIP_STOPPING ||
+            c->ownership[g].state == OWNERSHIP_STOP_FAILED)
                 return;
         /* A frozen primary is cut off itself. If it dropped its replicas, it would return as the only node that can
          * run the group. */
-        if (c->tenure[g].freezing.phase != FREEZE_NONE) {
+        if (c->ownership[g].freezing.phase != FREEZE_NONE) {
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
-                        k->well[i] = k->marked[i] = c->now;
+                        k->responded_at[i] = k->marked_at[i] = c->now;
                 return;
         }
-        uint64_t gone = lost(c, g);
+        uint64_t gone = find_lost_replicas(c, g);
         if (gone)
-                ask(c, g, k->own.asked & ~gone);
-        k->joining = may_join(c, g);
-        uint64_t found = settled && !gone ? joined(c, g) : 0;
+                request_sync_set(c, g, k->request.requested & ~gone);
+        k->joining = find_join_candidates(c, g);
+        uint64_t found = settled && !gone ? find_caught_up_replicas(c, g) : 0;
         if (found)
-                ask(c, g, k->own.asked | found);
+                request_sync_set(c, g, k->request.requested | found);
 }
 
 /* --- This node's own copy --- */
@@ -238,64 +242,65 @@ static void lead(struct cluster *c, uint8_t g)
  * Only a version that a current leader has committed proves that the node is outside the set. The version on
  * this node's disk may date from before the node joined the set, and the data may have been replaced since. A
  * version that is merely proposed may never take effect. */
-static void see_oneself(struct cluster *c, uint8_t g)
+static void track_own_sync_state(struct cluster *c, uint8_t g)
 {
-        struct copies *k = &c->copies[g];
-        const struct assignment *a = agreed(c, g);
-        bool in = a && a->current & bit(c->settings->self);
-        bool led = c->leader != NODE_NONE && c->abreast;
+        struct group_replication *k = &c->replication[g];
+        const struct assignment *a = committed_assignment(c, g);
+        bool in = a && a->sync_set & node_bit(c->settings->self);
+        bool led = c->leader != NODE_NONE && c->has_newest_state;
 
-        if (led && version_equal(c->committed.version, c->state.document.version) && a && a->current && !in)
-                k->out = true;
-        else if (in && k->state == COPY_MARKED)
-                k->out = false;
+        if (led && version_equal(c->committed.version, c->state.document.version) && a && a->sync_set && !in)
+                k->was_out_of_sync = true;
+        else if (in && k->state == REPLICA_DATA_MARKED)
+                k->was_out_of_sync = false;
 }
 
-static void see_others(struct cluster *c, uint8_t g)
+static void track_peer_replicas(struct cluster *c, uint8_t g)
 {
-        struct copies *k = &c->copies[g];
+        struct group_replication *k = &c->replication[g];
 
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 if (is_self(c, i))
                         continue;
-                enum copy_state state = c->facts[g][i].copy.state;
-                if (k->seen.answers & bit(i))
-                        k->well[i] = c->now;
-                if (state == COPY_MARKED || state == COPY_UNKNOWN)
-                        k->marked[i] = c->now;
-                if (k->seen.answers & bit(i) && k->former == i)
-                        k->former = NODE_NONE;
-                if (!holds(c, g) && peer_present(c, i) && hold_of(c, i, g)->state >= HOLD_STARTING)
-                        k->former = i;
+                enum replica_data_state state = c->facts[g][i].replica.state;
+                if (k->report.responsive & node_bit(i))
+                        k->responded_at[i] = c->now;
+                if (state == REPLICA_DATA_MARKED || state == REPLICA_DATA_UNKNOWN)
+                        k->marked_at[i] = c->now;
+                if (k->report.responsive & node_bit(i) && k->former_owner == i)
+                        k->former_owner = NODE_NONE;
+                if (!holds_group(c, g) && peer_is_online(c, i) &&
+                    peer_group_report(c, i, g)->state >= OWNERSHIP_STARTING)
+                        k->former_owner = i;
         }
 }
 
 /* Returns whether the peer may become the leader, and change the replicated state, without this node's
  * knowledge. This happens only with the fence arbiter, which gives the peer the deciding vote while this node
  * cannot write its state. A peer that is fenced cannot become the leader. */
-static bool passed_over(const struct cluster *c)
+static bool peer_may_be_elected_alone(const struct cluster *c)
 {
-        bool matters = c->settings->arbiter_forgets && c->memory.error;
+        bool matters = c->settings->arbiter_stateless && c->persistence.error;
 
-        for (uint64_t left = matters ? others(c, voters_all(c)) : 0; left; left &= left - 1)
-                if (!fenced(c, (uint8_t)__builtin_ctzll(left)))
+        for (uint64_t left = matters ? without_self(c, voters_all(c)) : 0; left; left &= left - 1)
+                if (!fencing_is_node_off(c, (uint8_t)__builtin_ctzll(left)))
                         return true;
         return false;
 }
 
-void copies_settle(struct cluster *c)
+void replication_update_groups(struct cluster *c)
 {
-        c->abreast &= !passed_over(c);
+        c->has_newest_state &= !peer_may_be_elected_alone(c);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                if (!has_copies(c, g))
+                if (!is_replicated(c, g))
                         continue;
-                see_oneself(c, g);
-                see_others(c, g);
+                track_own_sync_state(c, g);
+                track_peer_replicas(c, g);
                 /* This node was already running the group when a reload added replicated data to it. */
-                if (c->tenure[g].hold == HOLD_STARTED && !holds(c, g))
-                        copies_begin(c, g);
-                if (holds(c, g))
-                        lead(c, g);
+                if (c->ownership[g].state == OWNERSHIP_STARTED && !holds_group(c, g))
+                        replication_init_primary(c, g);
+                if (holds_group(c, g))
+                        update_sync_set_request(c, g);
         }
 }
 
@@ -307,13 +312,13 @@ void copies_settle(struct cluster *c)
  * The replica switches to a new primary only when the version that names it is on this node's disk. If the
  * node forgot that version in a crash, it would return to the old primary and discard writes that it has
  * confirmed to the new one. */
-static uint8_t whom_to_follow(const struct cluster *c, uint8_t g, const struct assignment *a)
+static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct cluster_copies *said = &c->copies[g].said;
+        const struct replication_instructions *said = &c->replication[g].instructions;
 
         if (version_compare(c->saved_version, c->committed.version) < 0)
-                return said->revision ? said->follow : NODE_NONE;
-        if (a->from != NODE_NONE && !is_self(c, a->from) && peer_holds(c, a->from, g, a->from_epoch))
+                return said->revision ? said->upstream : NODE_NONE;
+        if (a->from != NODE_NONE && !is_self(c, a->from) && peer_holds_epoch(c, a->from, g, a->from_epoch))
                 return a->from;
         return is_self(c, a->owner) ? NODE_NONE : a->owner;
 }
@@ -322,151 +327,155 @@ static uint8_t whom_to_follow(const struct cluster *c, uint8_t g, const struct a
  * write that marker, while `begin` in the replicated state still allows it. This node must also hold the
  * group under the epoch of `a`. Otherwise the node may know the assignment only from its state file, and its
  * data may have been restored from a backup since. */
-static bool begins(const struct cluster *c, uint8_t g, const struct assignment *a)
+static bool may_write_first_marker(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        const struct copies *k = &c->copies[g];
+        const struct group_replication *k = &c->replication[g];
 
-        if (!holds(c, g) || !epoch_equal(a->epoch, k->epoch))
+        if (!holds_group(c, g) || !epoch_equal(a->epoch, k->epoch))
                 return false;
-        return a->begin == COPIES_CHOSEN || (a->begin == COPIES_EMPTY && k->state != COPY_STALE);
+        return a->initial_data == INITIAL_DATA_CHOSEN ||
+               (a->initial_data == INITIAL_DATA_EMPTY && k->state != REPLICA_DATA_STALE);
 }
 
-static struct cluster_copies conclusion(const struct cluster *c, uint8_t g)
+static struct replication_instructions build_instructions(const struct cluster *c, uint8_t g)
 {
-        const struct copies *k = &c->copies[g];
-        const struct assignment *a = agreed(c, g);
-        struct cluster_copies s = {.follow = NODE_NONE};
+        const struct group_replication *k = &c->replication[g];
+        const struct assignment *a = committed_assignment(c, g);
+        struct replication_instructions s = {.upstream = NODE_NONE};
 
-        if (a && copies_in_force(c)) {
-                bool ours = is_self(c, a->owner), in = a->current & bit(c->settings->self);
-                s.current = a->current;
+        if (a && replication_is_supported(c)) {
+                bool ours = is_self(c, a->owner), in = a->sync_set & node_bit(c->settings->self);
+                s.sync_set = a->sync_set;
                 s.epoch = a->epoch;
                 s.serial = a->serial;
                 s.version = c->committed.version;
-                s.begin = ours ? a->begin : COPIES_KEPT;
-                s.mark = in && (k->state == COPY_MARKED || k->out || begins(c, g, a));
-                s.follow = whom_to_follow(c, g, a);
+                s.initial_data = ours ? a->initial_data : INITIAL_DATA_MARKED;
+                s.may_mark = in && (k->state == REPLICA_DATA_MARKED || k->was_out_of_sync ||
+                                    may_write_first_marker(c, g, a));
+                s.upstream = choose_upstream_node(c, g, a);
         }
         s.strict = c->settings->group[g].strict;
-        s.asynchronous = c->settings->group[g].asynchronous & ~s.current;
-        if (holds(c, g)) {
+        s.asynchronous = c->settings->group[g].asynchronous & ~s.sync_set;
+        if (holds_group(c, g)) {
                 /* A node that holds the group must not become a replica, because clients still reach it at
                  * the group's address (K8). */
-                s.follow = NODE_NONE;
-                s.wait = k->own.wait | k->joining;
+                s.upstream = NODE_NONE;
+                s.wait = k->request.wait | k->joining;
                 s.may_join = k->joining;
         }
         return s;
 }
 
-static bool is_same(const struct cluster_copies *a, const struct cluster_copies *b)
+static bool instructions_equal(const struct replication_instructions *a,
+                               const struct replication_instructions *b)
 {
-        return a->current == b->current && epoch_equal(a->epoch, b->epoch) && a->serial == b->serial &&
-               a->mark == b->mark && a->begin == b->begin && a->follow == b->follow && a->wait == b->wait &&
-               a->may_join == b->may_join && a->strict == b->strict && a->asynchronous == b->asynchronous;
+        return a->sync_set == b->sync_set && epoch_equal(a->epoch, b->epoch) && a->serial == b->serial &&
+               a->may_mark == b->may_mark && a->initial_data == b->initial_data &&
+               a->upstream == b->upstream && a->wait == b->wait && a->may_join == b->may_join &&
+               a->strict == b->strict && a->asynchronous == b->asynchronous;
 }
 
-void copies_conclude(struct cluster *c)
+void replication_update_instructions(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                struct copies *k = &c->copies[g];
-                if (!has_copies(c, g))
+                struct group_replication *k = &c->replication[g];
+                if (!is_replicated(c, g))
                         continue;
-                if (c->tenure[g].hold < HOLD_STARTING) {
+                if (c->ownership[g].state < OWNERSHIP_STARTING) {
                         k->epoch = (struct epoch){0};
-                        k->own = (struct copies_promise){0};
+                        k->request = (struct sync_set_request){0};
                         /* Reports from an earlier epoch say nothing about the next one. */
-                        k->seen = (struct copies_seen){0};
+                        k->report = (struct primary_report){0};
                         k->joining = 0;
                 }
-                struct cluster_copies s = conclusion(c, g);
-                if (k->said.revision && is_same(&s, &k->said))
+                struct replication_instructions s = build_instructions(c, g);
+                if (k->instructions.revision && instructions_equal(&s, &k->instructions))
                         continue;
-                s.revision = k->said.revision + 1;
-                for (uint64_t new = s.may_join & ~k->said.may_join; new; new &= new - 1)
-                        k->joins[__builtin_ctzll(new)] = s.revision;
-                k->said = s;
+                s.revision = k->instructions.revision + 1;
+                for (uint64_t new = s.may_join & ~k->instructions.may_join; new; new &= new - 1)
+                        k->join_revision[__builtin_ctzll(new)] = s.revision;
+                k->instructions = s;
         }
 }
 
-struct cluster_copies cluster_copies(const struct cluster *c, uint8_t group)
+struct replication_instructions cluster_replication_instructions(const struct cluster *c, uint8_t group)
 {
-        return c->copies[group].said;
+        return c->replication[group].instructions;
 }
 
 /* --- Events from haven-core --- */
 
-static void on_copies(struct cluster *c, const struct cluster_event *event)
+static void on_primary_report(struct cluster *c, const struct cluster_event *event)
 {
-        struct copies *k = &c->copies[event->group];
+        struct group_replication *k = &c->replication[event->group];
 
-        if (!holds(c, event->group) || !epoch_equal(event->epoch, k->epoch))
+        if (!holds_group(c, event->group) || !epoch_equal(event->epoch, k->epoch))
                 return; /* The report is from the primary of an earlier epoch. */
-        if (!k->leads)
+        if (!k->primary_reported)
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
-                        k->well[i] = k->marked[i] = c->now;
-        k->leads = true;
-        k->seen = event->seen;
+                        k->responded_at[i] = k->marked_at[i] = c->now;
+        k->primary_reported = true;
+        k->report = event->primary_report;
 }
 
-void copies_event(struct cluster *c, const struct cluster_event *event)
+void replication_handle_event(struct cluster *c, const struct cluster_event *event)
 {
-        if (event->group >= c->settings->group_count || !has_copies(c, event->group))
+        if (event->group >= c->settings->group_count || !is_replicated(c, event->group))
                 return;
-        struct copies *k = &c->copies[event->group];
-        if (event->kind == CLUSTER_EV_COPIES) {
-                on_copies(c, event);
+        struct group_replication *k = &c->replication[event->group];
+        if (event->type == CLUSTER_EV_PRIMARY_REPORT) {
+                on_primary_report(c, event);
                 return;
         }
-        c->changed |= k->state != event->copy;
-        k->state = event->copy;
+        c->changed |= k->state != event->replica_state;
+        k->state = event->replica_state;
         k->position = event->position;
 }
 
 /* --- Reports to other nodes --- */
 
-struct copy copies_say(const struct cluster *c, uint8_t g)
+struct replica_report replication_build_report(const struct cluster *c, uint8_t g)
 {
-        const struct copies *k = &c->copies[g];
-        struct copy s = {.group = c->settings->group[g].id,
-                         .state = k->state,
-                         .position = k->position,
-                         .ended = c->tenure[g].ended};
+        const struct group_replication *k = &c->replication[g];
+        struct replica_report s = {.group = c->settings->group[g].id,
+                                   .state = k->state,
+                                   .position = k->position,
+                                   .primary_exited = c->ownership[g].primary_exited};
 
-        if (holds(c, g)) {
-                s.asked = k->own.asked;
-                s.serial = k->own.serial;
+        if (holds_group(c, g)) {
+                s.requested = k->request.requested;
+                s.serial = k->request.serial;
                 s.epoch = k->epoch;
         }
         return s;
 }
 
-struct copy copy_on(const struct cluster *c, uint8_t node, uint8_t g)
+struct replica_report replication_node_report(const struct cluster *c, uint8_t node, uint8_t g)
 {
-        return is_self(c, node) ? copies_say(c, g) : c->facts[g][node].copy;
+        return is_self(c, node) ? replication_build_report(c, g) : c->facts[g][node].replica;
 }
 
 /* Returns the next time at which a synchronous replica will have been silent for the failure timeout. */
-instant copies_due(const struct cluster *c)
+instant replication_deadline(const struct cluster *c)
 {
         instant due = INSTANT_NEVER;
 
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct copies *k = &c->copies[g];
-                if (!has_copies(c, g) || !holds(c, g) || !k->leads)
+                const struct group_replication *k = &c->replication[g];
+                if (!is_replicated(c, g) || !holds_group(c, g) || !k->primary_reported)
                         continue;
-                for (uint64_t left = others(c, k->own.asked); left; left &= left - 1) {
+                for (uint64_t left = without_self(c, k->request.requested); left; left &= left - 1) {
                         uint8_t node = (uint8_t)__builtin_ctzll(left);
-                        instant well = instant_min(k->well[node], c->peer[node].silent_from);
+                        instant well = instant_min(k->responded_at[node], c->peer[node].silent_from);
                         instant over = instant_add(well, c->timing.dead);
-                        if (instant_before(c->stepped, over))
+                        if (instant_before(c->last_step, over))
                                 due = instant_min(due, over);
                 }
         }
         return due;
 }
 
-struct copy cluster_copy_on(const struct cluster *c, uint8_t group, uint8_t node)
+struct replica_report cluster_replica_report(const struct cluster *c, uint8_t group, uint8_t node)
 {
-        return copy_on(c, node, group);
+        return replication_node_report(c, node, group);
 }

@@ -4,13 +4,13 @@
 
 #include "cluster/append.h"
 
-static const char *const copy_texts[COPY_STATES] = {
-        [COPY_UNKNOWN] = "has not reported the state of its data yet",
-        [COPY_NONE] = "has no data",
-        [COPY_FOUND] =
+static const char *const replica_state_texts[REPLICA_DATA_STATE_COUNT] = {
+        [REPLICA_DATA_UNKNOWN] = "has not reported the state of its data yet",
+        [REPLICA_DATA_NONE] = "has no data",
+        [REPLICA_DATA_UNMARKED] =
                 "has data from before haven managed the group; the data to start from has not been chosen yet",
-        [COPY_MARKED] = "has a copy of the data",
-        [COPY_STALE] = "has data that was restored or replaced outside haven, and might be outdated",
+        [REPLICA_DATA_MARKED] = "has a copy of the data",
+        [REPLICA_DATA_STALE] = "has data that was restored or replaced outside haven, and might be outdated",
 };
 
 static void append_nodes(const struct cluster *c, uint64_t nodes, char *text, size_t size)
@@ -18,14 +18,15 @@ static void append_nodes(const struct cluster *c, uint64_t nodes, char *text, si
         const char *before = "";
 
         for (; nodes; nodes &= nodes - 1) {
-                append(text, size, "%s%s", before, node_name(c, (uint8_t)__builtin_ctzll(nodes)));
+                append_formatted(text, size, "%s%s", before,
+                                 cluster_node_name(c, (uint8_t)__builtin_ctzll(nodes)));
                 before = nodes & (nodes - 1) & ((nodes & (nodes - 1)) - 1) ? ", " : " and ";
         }
 }
 
 /* Returns the node with the highest replication position among those that could take over the group if the
  * loss were accepted, or NODE_NONE. */
-static uint8_t best(const struct cluster *c, uint8_t g)
+static uint8_t most_advanced_replica(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         uint8_t found = NODE_NONE;
@@ -33,12 +34,14 @@ static uint8_t best(const struct cluster *c, uint8_t g)
 
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
-                struct copy copy = copy_on(c, node, g);
-                enum place p = fitness(c, g, node);
-                if ((p != PLACE_COPY && p != PLACE_RESERVED) || copy.state <= COPY_NONE)
+                struct replica_report copy = replication_node_report(c, node, g);
+                enum eligibility p = eligibility_of_node(c, g, node);
+                if ((p != ELIGIBILITY_OUT_OF_SYNC && p != ELIGIBILITY_NEVER_PROMOTED) ||
+                    copy.state <= REPLICA_DATA_NONE)
                         continue;
                 if (found == NODE_NONE || copy.position > furthest ||
-                    (copy.position == furthest && p == PLACE_COPY && group->never_promoted >> found & 1)) {
+                    (copy.position == furthest && p == ELIGIBILITY_OUT_OF_SYNC &&
+                     group->never_promoted >> found & 1)) {
                         found = node;
                         furthest = copy.position;
                 }
@@ -48,33 +51,34 @@ static uint8_t best(const struct cluster *c, uint8_t g)
 
 /* Describes the loss if the group continues on `node`. The estimate uses the last positions that the
  * synchronous nodes reported, and they may have advanced further before they fell silent. */
-static void append_loss(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
-                        char *text, size_t size)
+static void append_data_loss(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
+                             char *text, size_t size)
 {
-        uint64_t has = copy_on(c, node, g).position, most = 0;
-        const char *unit = c->settings->group[g].copies_unit;
+        uint64_t has = replication_node_report(c, node, g).position, most = 0;
+        const char *unit = c->settings->group[g].position_unit;
 
-        for (uint64_t left = a->current; left; left &= left - 1) {
-                uint64_t position = copy_on(c, (uint8_t)__builtin_ctzll(left), g).position;
+        for (uint64_t left = a->sync_set; left; left &= left - 1) {
+                uint64_t position = replication_node_report(c, (uint8_t)__builtin_ctzll(left), g).position;
                 most = position > most ? position : most;
         }
         if (has == 0 || most == 0)
-                append(text, size, "an unknown amount of recent writes would be lost");
+                append_formatted(text, size, "an unknown amount of recent writes would be lost");
         else if (most > has)
-                append(text, size, "at least %llu%s%s would be lost", (unsigned long long)(most - has),
-                       unit[0] ? " " : "", unit);
+                append_formatted(text, size, "at least %llu%s%s would be lost",
+                                 (unsigned long long)(most - has), unit[0] ? " " : "", unit);
         else
-                append(text, size,
-                       "no writes are known to be missing, but the most recent ones might be lost");
+                append_formatted(text, size,
+                                 "no writes are known to be missing, but the most recent ones might be lost");
 }
 
-static void append_order(const struct cluster *c, uint8_t g, uint8_t node, char *text, size_t size)
+static void append_accept_loss_command(const struct cluster *c, uint8_t g, uint8_t node, char *text,
+                                       size_t size)
 {
-        append(text, size, "'haven move %s %s --accept-loss'", c->settings->group[g].name,
-               node_name(c, node));
+        append_formatted(text, size, "'haven move %s %s --accept-loss'", c->settings->group[g].name,
+                         cluster_node_name(c, node));
 }
 
-static uint64_t listed(const struct cluster *c, uint8_t g)
+static uint64_t group_node_mask(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         uint64_t nodes = 0;
@@ -84,153 +88,160 @@ static uint64_t listed(const struct cluster *c, uint8_t g)
         return nodes & ~c->settings->vacant;
 }
 
-/* Explains why a group waits when it is unknown which node has its latest data. copies_doubt() has then
+/* Explains why a group waits when it is unknown which node has its latest data. replication_clear_sync_sets() has then
  * cleared the synchronous set. */
-static void tell_doubt(const struct cluster *c, uint8_t g, char *text, size_t size)
+static void explain_latest_data_unknown(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
-        uint8_t node = best(c, g);
+        uint8_t node = most_advanced_replica(c, g);
         uint64_t away = 0;
 
-        for (uint64_t left = listed(c, g); left; left &= left - 1)
-                if (!peer_present(c, (uint8_t)__builtin_ctzll(left)))
+        for (uint64_t left = group_node_mask(c, g); left; left &= left - 1)
+                if (!peer_is_online(c, (uint8_t)__builtin_ctzll(left)))
                         away |= left & -left;
         if (away) {
-                append(text, size, "waiting for ");
+                append_formatted(text, size, "waiting for ");
                 append_nodes(c, away, text, size);
-                append(text, size, ", which might hold newer data than the nodes that are online");
+                append_formatted(text, size, ", which might hold newer data than the nodes that are online");
         } else {
-                append(text, size,
-                       "it is unknown which node has the latest data of this group; an operator must choose which data to keep");
+                append_formatted(
+                        text, size,
+                        "it is unknown which node has the latest data of this group; an operator must choose which data to keep");
         }
         if (node == NODE_NONE)
                 return;
-        append(text, size, "; to continue with the data on %s, run ", node_name(c, node));
-        append_order(c, g, node, text, size);
+        append_formatted(text, size, "; to continue with the data on %s, run ", cluster_node_name(c, node));
+        append_accept_loss_command(c, g, node, text, size);
 }
 
 /* Explains a group whose initial data has not been chosen yet. */
-static enum code tell_undecided(const struct cluster *c, uint8_t g, char *text, size_t size)
+static enum reason_code explain_no_initial_data(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
         uint64_t unheard = 0, with = 0;
 
-        for (uint64_t left = listed(c, g); left; left &= left - 1) {
+        for (uint64_t left = group_node_mask(c, g); left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                enum copy_state state = copy_on(c, node, g).state;
-                if (!peer_present(c, node) || state == COPY_UNKNOWN)
+                enum replica_data_state state = replication_node_report(c, node, g).state;
+                if (!peer_is_online(c, node) || state == REPLICA_DATA_UNKNOWN)
                         unheard |= 1ULL << node;
-                else if (state != COPY_NONE)
+                else if (state != REPLICA_DATA_NONE)
                         with |= 1ULL << node;
         }
         if (unheard) {
-                append(text, size, "the group has never been started; waiting for ");
+                append_formatted(text, size, "the group has never been started; waiting for ");
                 append_nodes(c, unheard, text, size);
-                append(text, size, " to report any existing data");
+                append_formatted(text, size, " to report any existing data");
                 return CODE_WAITING_FOR_DATA_REPORT;
         }
-        append(text, size, "existing data was found on ");
+        append_formatted(text, size, "existing data was found on ");
         append_nodes(c, with, text, size);
-        append(text, size, "; choose the data to keep: ");
-        append_order(c, g, with ? (uint8_t)__builtin_ctzll(with) : 0, text, size);
+        append_formatted(text, size, "; choose the data to keep: ");
+        append_accept_loss_command(c, g, with ? (uint8_t)__builtin_ctzll(with) : 0, text, size);
         return CODE_DATA_CHOICE_REQUIRED;
 }
 
 /* Explains the case in which an online replica has all acknowledged writes, but only an operator may promote
  * it (K10). Returns false if there is no such replica. */
-static bool tell_reserved(const struct cluster *c, uint8_t g, const struct assignment *a, char *text,
-                          size_t size)
+static bool explain_manual_promotion(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                     char *text, size_t size)
 {
-        for (uint64_t left = a->current; left; left &= left - 1) {
+        for (uint64_t left = a->sync_set; left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                if (fitness(c, g, node) != PLACE_RESERVED || copy_on(c, node, g).state != COPY_MARKED)
+                if (eligibility_of_node(c, g, node) != ELIGIBILITY_NEVER_PROMOTED ||
+                    replication_node_report(c, node, g).state != REPLICA_DATA_MARKED)
                         continue;
-                append(text, size,
-                       "%s has all acknowledged writes, but is never promoted automatically; wait for another node with the latest writes, or promote it with ",
-                       node_name(c, node));
-                append_order(c, g, node, text, size);
+                append_formatted(
+                        text, size,
+                        "%s has all acknowledged writes, but is never promoted automatically; wait for another node with the latest writes, or promote it with ",
+                        cluster_node_name(c, node));
+                append_accept_loss_command(c, g, node, text, size);
                 return true;
         }
         return false;
 }
 
-bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment *a,
-                    struct state_reason *ret_reason)
+bool replication_explain_if_blocked(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                    struct state_reason *ret_reason)
 {
         char *text = ret_reason->text;
         size_t size = sizeof(ret_reason->text);
 
-        if (!has_copies(c, g))
+        if (!is_replicated(c, g))
                 return false;
-        if (!copies_in_force(c)) {
+        if (!replication_is_supported(c)) {
                 ret_reason->code = CODE_UPGRADE_REQUIRED;
-                append(text, size,
-                       "waiting until all nodes are upgraded to a release that supports replicated "
-                       "data");
+                append_formatted(text, size,
+                                 "waiting until all nodes are upgraded to a release that supports replicated "
+                                 "data");
                 return true;
         }
-        if (a->current == 0 && a->serial) {
+        if (a->sync_set == 0 && a->serial) {
                 ret_reason->code = CODE_DATA_IN_DOUBT;
-                tell_doubt(c, g, text, size);
+                explain_latest_data_unknown(c, g, text, size);
                 return true;
         }
-        if (a->current == 0) {
-                ret_reason->code = tell_undecided(c, g, text, size);
+        if (a->sync_set == 0) {
+                ret_reason->code = explain_no_initial_data(c, g, text, size);
                 return true;
         }
-        for (uint64_t left = a->current; left; left &= left - 1) {
-                enum place p = fitness(c, g, (uint8_t)__builtin_ctzll(left));
-                if (p != PLACE_OFFLINE && p != PLACE_COPY && p != PLACE_NO_VOTE && p != PLACE_RESERVED)
+        for (uint64_t left = a->sync_set; left; left &= left - 1) {
+                enum eligibility p = eligibility_of_node(c, g, (uint8_t)__builtin_ctzll(left));
+                if (p != ELIGIBILITY_OFFLINE && p != ELIGIBILITY_OUT_OF_SYNC && p != ELIGIBILITY_NO_VOTE &&
+                    p != ELIGIBILITY_NEVER_PROMOTED)
                         return false; /* A node with up-to-date data is ineligible for another reason. */
         }
         ret_reason->code = CODE_WAITING_FOR_LATEST_DATA;
-        if (tell_reserved(c, g, a, text, size))
+        if (explain_manual_promotion(c, g, a, text, size))
                 return true;
-        append(text, size, "waiting for ");
-        append_nodes(c, a->current, text, size);
-        append(text, size, ", because no other node has the latest writes");
-        uint8_t node = best(c, g);
+        append_formatted(text, size, "waiting for ");
+        append_nodes(c, a->sync_set, text, size);
+        append_formatted(text, size, ", because no other node has the latest writes");
+        uint8_t node = most_advanced_replica(c, g);
         if (node == NODE_NONE)
                 return true;
-        append(text, size, "; to continue without those writes, run ");
-        append_order(c, g, node, text, size);
-        append(text, size, " (");
-        append_loss(c, g, a, node, text, size);
-        append(text, size, ")");
+        append_formatted(text, size, "; to continue without those writes, run ");
+        append_accept_loss_command(c, g, node, text, size);
+        append_formatted(text, size, " (");
+        append_data_loss(c, g, a, node, text, size);
+        append_formatted(text, size, ")");
         return true;
 }
 
-void copies_explain(const struct cluster *c, uint8_t g, const struct assignment *a, char *text, size_t size)
+void replication_explain(const struct cluster *c, uint8_t g, const struct assignment *a, char *text,
+                         size_t size)
 {
-        if (!has_copies(c, g) || !a)
+        if (!is_replicated(c, g) || !a)
                 return;
-        append(text, size, "copies in sync: ");
-        if (a->current)
-                append_nodes(c, a->current, text, size);
+        append_formatted(text, size, "copies in sync: ");
+        if (a->sync_set)
+                append_nodes(c, a->sync_set, text, size);
         else
-                append(text, size, "not decided yet");
-        append(text, size, "\n");
-        for (uint64_t left = listed(c, g); left; left &= left - 1) {
+                append_formatted(text, size, "not decided yet");
+        append_formatted(text, size, "\n");
+        for (uint64_t left = group_node_mask(c, g); left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                struct copy copy = copy_on(c, node, g);
-                /* A copy that was just created also reports COPY_STALE until it joins the synchronous set. */
-                bool new = copy.state == COPY_STALE && a->current && !(a->current & 1ULL << node);
-                append(text, size, "  %s %s", node_name(c, node),
-                       !peer_present(c, node)                                  ? "is offline"
-                       : new && c->settings->group[g].asynchronous >> node & 1 ? "has an asynchronous copy"
-                       : new ? "has a copy that is not in sync yet"
-                             : copy_texts[copy.state]);
+                struct replica_report copy = replication_node_report(c, node, g);
+                /* A copy that was just created also reports REPLICA_DATA_STALE until it joins the synchronous set. */
+                bool new = copy.state == REPLICA_DATA_STALE && a->sync_set && !(a->sync_set & 1ULL << node);
+                append_formatted(text, size, "  %s %s", cluster_node_name(c, node),
+                                 !peer_is_online(c, node) ? "is offline"
+                                 : new && c->settings->group[g].asynchronous >> node & 1
+                                         ? "has an asynchronous copy"
+                                 : new ? "has a copy that is not in sync yet"
+                                       : replica_state_texts[copy.state]);
                 if (copy.position)
-                        append(text, size, ", at replication position %llu",
-                               (unsigned long long)copy.position);
-                append(text, size, "\n");
+                        append_formatted(text, size, ", at replication position %llu",
+                                         (unsigned long long)copy.position);
+                append_formatted(text, size, "\n");
         }
-        struct copy owner = {0};
+        struct replica_report owner = {0};
         if (a->owner != NODE_NONE)
-                owner = copy_on(c, a->owner, g);
-        if (owner.asked && owner.asked != a->current && epoch_equal(owner.epoch, a->epoch)) {
-                append(text, size,
-                       "waiting for the cluster leader to record which nodes are in sync; the primary %s reports: ",
-                       node_name(c, a->owner));
-                append_nodes(c, owner.asked, text, size);
-                append(text, size, "\n");
+                owner = replication_node_report(c, a->owner, g);
+        if (owner.requested && owner.requested != a->sync_set && epoch_equal(owner.epoch, a->epoch)) {
+                append_formatted(
+                        text, size,
+                        "waiting for the cluster leader to record which nodes are in sync; the primary %s reports: ",
+                        cluster_node_name(c, a->owner));
+                append_nodes(c, owner.requested, text, size);
+                append_formatted(text, size, "\n");
         }
 }

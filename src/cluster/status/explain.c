@@ -4,37 +4,40 @@
 #include "cluster/append.h"
 
 /* Appends the names of the groups in the mask `groups`, with `before` in front of the first. */
-static void append_names(const struct cluster *c, uint64_t groups, const char *before, char *text,
-                         size_t size)
+static void append_group_names(const struct cluster *c, uint64_t groups, const char *before, char *text,
+                               size_t size)
 {
         for (; groups; groups &= groups - 1) {
-                append(text, size, "%s%s", before, c->settings->group[__builtin_ctzll(groups)].name);
+                append_formatted(text, size, "%s%s", before,
+                                 c->settings->group[__builtin_ctzll(groups)].name);
                 before = ", ";
         }
 }
 
 /* Appends the node's eligibility for the group. The exact cause of ineligibility is known only for this
  * node. */
-static void append_place(const struct cluster *c, uint8_t g, uint8_t node, enum place p, char *text,
-                         size_t size)
+static void append_eligibility(const struct cluster *c, uint8_t g, uint8_t node, enum eligibility p,
+                               char *text, size_t size)
 {
-        const char *cause = is_self(c, node) ? c->tenure[g].lacks : "";
+        const char *cause = is_self(c, node) ? c->ownership[g].degraded_reason : "";
 
-        if (cause[0] && (p == PLACE_UNFIT || p == PLACE_UNABLE))
-                append(text, size, "%s: %s", p == PLACE_UNFIT ? "degraded" : "not ready", cause);
-        else if (cause[0] && (p == PLACE_COPY || p == PLACE_ENDED))
-                append(text, size, "%s; %s", place_text(p), cause);
+        if (cause[0] && (p == ELIGIBILITY_DEGRADED || p == ELIGIBILITY_NOT_READY))
+                append_formatted(text, size, "%s: %s", p == ELIGIBILITY_DEGRADED ? "degraded" : "not ready",
+                                 cause);
+        else if (cause[0] && (p == ELIGIBILITY_OUT_OF_SYNC || p == ELIGIBILITY_PRIMARY_EXITED))
+                append_formatted(text, size, "%s; %s", eligibility_text(p), cause);
         else
-                append(text, size, "%s", place_text(p));
+                append_formatted(text, size, "%s", eligibility_text(p));
 }
 
-enum code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t node, char *text, size_t size)
+enum reason_code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t node, char *text,
+                                     size_t size)
 {
-        enum place p = fitness(c, group, node);
+        enum eligibility p = eligibility_of_node(c, group, node);
 
         text[0] = '\0';
-        append_place(c, group, node, p, text, size);
-        return place_code(p);
+        append_eligibility(c, group, node, p, text, size);
+        return eligibility_code(p);
 }
 
 /* Describes the node's eligibility for the group, and whether it has capacity next to the other groups that
@@ -42,96 +45,104 @@ enum code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t no
 static void explain_node(const struct cluster *c, const struct placement_query *q, const struct placement *p,
                          uint8_t g, uint8_t node, char *text, size_t size)
 {
-        uint64_t unit = placement_unit(q, g), others = 0;
+        uint64_t unit = placement_colocated_groups(q, g), others = 0;
         uint32_t capacity = c->settings->capacity[node];
-        enum place own = (enum place)q->place[g][node], all = placement_place(q, unit, node);
+        enum eligibility own = (enum eligibility)q->eligibility[g][node],
+                         all = placement_unit_eligibility(q, unit, node);
         uint8_t stranger;
 
         for (uint8_t i = 0; i < c->settings->group_count; i++)
                 others |= p[i].to == node && !(unit & 1ULL << i) ? 1ULL << i : 0;
         if (own == all)
-                append_place(c, g, node, own, text, size);
+                append_eligibility(c, g, node, own, text, size);
         else
-                append(text, size, "%s (for another group that must run on the same node as this group)",
-                       place_text(all));
+                append_formatted(text, size,
+                                 "%s (for another group that must run on the same node as this group)",
+                                 eligibility_text(all));
         if (q->penalty[node])
-                append(text, size, ", preference lowered by %u because a node health check is failing",
-                       q->penalty[node]);
-        if (!placement_room(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
-                append(text, size, ", but group %s runs there, and the two groups must be kept apart",
-                       c->settings->group[stranger].name);
+                append_formatted(text, size,
+                                 ", preference lowered by %u because a node health check is failing",
+                                 q->penalty[node]);
+        if (!placement_unit_fits(q, unit, others, node, &stranger) && stranger < CLUSTER_GROUPS_MAX)
+                append_formatted(text, size,
+                                 ", but group %s runs there, and the two groups must be kept apart",
+                                 c->settings->group[stranger].name);
         else if (capacity && !c->settings->group[g].everywhere)
-                append(text, size, ", %u of %u capacity units used by other groups, %u needed",
-                       placement_load(q, others, node), capacity,
-                       placement_load(q, unit | others, node) - placement_load(q, others, node));
+                append_formatted(text, size, ", %u of %u capacity units used by other groups, %u needed",
+                                 placement_node_load(q, others, node), capacity,
+                                 placement_node_load(q, unit | others, node) -
+                                         placement_node_load(q, others, node));
 }
 
-static void explain_company(const struct cluster *c, const struct placement_query *q, uint8_t g, char *text,
-                            size_t size)
+static void explain_constraints(const struct cluster *c, const struct placement_query *q, uint8_t g,
+                                char *text, size_t size)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        uint64_t with = (placement_unit(q, g) & ~(1ULL << g)) | group->company;
+        uint64_t with = (placement_colocated_groups(q, g) & ~(1ULL << g)) | group->with_everywhere;
 
         if (with)
-                append_names(c, with, "runs with: ", text, size);
+                append_group_names(c, with, "runs with: ", text, size);
         if (with)
-                append(text, size, "\n");
+                append_formatted(text, size, "\n");
         if (group->after)
-                append_names(c, group->after, "starts after: ", text, size);
-        if (group->after && waits_for(c, g))
-                append(text, size, "; %s is not started", waits_for(c, g)->name);
+                append_group_names(c, group->after, "starts after: ", text, size);
+        if (group->after && start_order_pending_dependency(c, g))
+                append_formatted(text, size, "; %s is not started",
+                                 start_order_pending_dependency(c, g)->name);
         if (group->after)
-                append(text, size, "\n");
+                append_formatted(text, size, "\n");
         if (group->restart_with) {
-                append_names(c, group->restart_with, "restarts with: ", text, size);
-                append(text, size, "\n");
+                append_group_names(c, group->restart_with, "restarts with: ", text, size);
+                append_formatted(text, size, "\n");
         }
 }
 
 static void explain_owner(const struct cluster *c, const struct assignment *a, char *text, size_t size)
 {
         if (a->from != NODE_NONE)
-                append(text, size, "a move is in progress: waiting for %s to stop the group\n",
-                       node_name(c, a->from));
-        for (uint8_t i = 0; i < a->debt_count; i++)
-                append(text, size, "%s has not confirmed that it stopped this group\n",
-                       node_name(c, a->debt[i].node));
+                append_formatted(text, size, "a move is in progress: waiting for %s to stop the group\n",
+                                 cluster_node_name(c, a->from));
+        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
+                append_formatted(text, size, "%s has not confirmed that it stopped this group\n",
+                                 cluster_node_name(c, a->unconfirmed[i].node));
 }
 
 void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *text, size_t size)
 {
         const struct cluster_group *wanted = &c->settings->group[group];
-        const struct assignment *a = document_group_const(&c->state.document, wanted->id);
+        const struct assignment *a = document_find_group_const(&c->state.document, wanted->id);
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
         struct state_reason reason;
 
-        placement_ask(c, &q);
+        placement_build_query(c, &q);
         placement_compute(&q, p);
         enum group_state state = cluster_group_status(c, group, now, &reason);
         text[0] = '\0';
-        append(text, size, "group %s: %s%s%s\n", wanted->name, group_state_name(state),
-               reason.text[0] ? ", " : "", reason.text);
+        append_formatted(text, size, "group %s: %s%s%s\n", wanted->name, cluster_group_state_name(state),
+                         reason.text[0] ? ", " : "", reason.text);
         for (uint8_t i = 0; i < wanted->node_count; i++) {
                 uint8_t node = wanted->node[i];
-                append(text, size, "  %u. %s: ", i + 1, node_name(c, node));
+                append_formatted(text, size, "  %u. %s: ", i + 1, cluster_node_name(c, node));
                 explain_node(c, &q, p, group, node, text, size);
-                append(text, size, "%s\n", a && a->owner == node ? " (owner)" : "");
+                append_formatted(text, size, "%s\n", a && a->owner == node ? " (owner)" : "");
         }
-        if (p[group].why == PLACEMENT_SUSPENDED)
-                append(text, size, "placement: unchanged (%s)\n", placement_reason_text(p[group].why));
-        else if (p[group].why == PLACEMENT_EVERYWHERE && wanted->instances)
-                append(text, size, "placement: %u of its nodes (setting 'instances')\n", wanted->instances);
-        else if (p[group].why == PLACEMENT_EVERYWHERE)
-                append(text, size, "placement: all of its nodes (the group runs everywhere)\n");
+        if (p[group].reason == PLACEMENT_SUSPENDED)
+                append_formatted(text, size, "placement: unchanged (%s)\n",
+                                 placement_reason_text(p[group].reason));
+        else if (p[group].reason == PLACEMENT_EVERYWHERE && wanted->instances)
+                append_formatted(text, size, "placement: %u of its nodes (setting 'instances')\n",
+                                 wanted->instances);
+        else if (p[group].reason == PLACEMENT_EVERYWHERE)
+                append_formatted(text, size, "placement: all of its nodes (the group runs everywhere)\n");
         else
-                append(text, size, "placement: %s (%s)\n",
-                       p[group].to == NODE_NONE ? "no node" : node_name(c, p[group].to),
-                       placement_reason_text(p[group].why));
-        copies_explain(c, group, a, text, size);
-        explain_company(c, &q, group, text, size);
+                append_formatted(text, size, "placement: %s (%s)\n",
+                                 p[group].to == NODE_NONE ? "no node" : cluster_node_name(c, p[group].to),
+                                 placement_reason_text(p[group].reason));
+        replication_explain(c, group, a, text, size);
+        explain_constraints(c, &q, group, text, size);
         if (a)
                 explain_owner(c, a, text, size);
         if (c->state.document.maintenance)
-                append(text, size, "maintenance mode is on: no group is moved\n");
+                append_formatted(text, size, "maintenance mode is on: no group is moved\n");
 }

@@ -13,59 +13,61 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *const node_states[] = {"online", "standby", "offline", "leaving"};
-static const char *const link_states[] = {"up", "late", "one-way-in", "one-way-out", "down"};
-static const char *const group_states[] = {"started", "starting", "stopping", "stopped",
-                                           "failed",  "blocked",  "unknown"};
-static const char *const order_errors[] = {
-        [ORDER_DONE] = "done",
-        [ORDER_NO_LEADER] = "no leader responded within 5 s; check the quorum with 'haven status', then "
-                            "try again",
-        [ORDER_UNKNOWN] =
+static const char *const node_state_names[] = {"online", "standby", "offline", "leaving"};
+static const char *const link_state_names[] = {"up", "late", "one-way-in", "one-way-out", "down"};
+static const char *const group_state_names[] = {"started", "starting", "stopping", "stopped",
+                                                "failed",  "blocked",  "unknown"};
+static const char *const command_error_texts[] = {
+        [COMMAND_OK] = "done",
+        [COMMAND_ERR_NO_LEADER] =
+                "no leader responded within 5 s; check the quorum with 'haven status', then "
+                "try again",
+        [COMMAND_ERR_UNKNOWN_TARGET] =
                 "the cluster leader does not know the specified group or node; use the same configuration file on all nodes and run 'haven reload'",
-        [ORDER_NOT_POSSIBLE] = "the node cannot run the group now; see 'haven explain GROUP'",
-        [ORDER_BUSY] = "too many commands are in progress; try again",
-        [ORDER_ALIVE] =
+        [COMMAND_ERR_NOT_POSSIBLE] = "the node cannot run the group now; see 'haven explain GROUP'",
+        [COMMAND_ERR_BUSY] = "too many commands are in progress; try again",
+        [COMMAND_ERR_NODE_ALIVE] =
                 "the node is still sending heartbeats, so it is not off; power it off first, then run 'haven confirm-off' again",
-        [ORDER_NO_DEVICE] =
+        [COMMAND_ERR_NO_FENCE_DEVICE] =
                 "no fence device is configured for that node; add the node to a 'fence' section of haven.conf",
-        [ORDER_SELF] =
+        [COMMAND_ERR_SELF_FENCE] =
                 "the node is the cluster leader and cannot fence itself; run the command on another node",
-        [ORDER_SERVED] =
+        [COMMAND_ERR_NO_DATA_LOSS] =
                 "--accept-loss is not needed, because the group runs on an up-to-date copy of its data; move the group without --accept-loss",
-        [ORDER_EARLIER] = "a node runs an older release that does not support replicated data; upgrade "
-                          "all nodes",
-        [ORDER_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "
-                          "'haven explain GROUP'",
-        [ORDER_FREE] = "no program holds that lock",
+        [COMMAND_ERR_OLD_RELEASE] =
+                "a node runs an older release that does not support replicated data; upgrade "
+                "all nodes",
+        [COMMAND_ERR_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "
+                                "'haven explain GROUP'",
+        [COMMAND_ERR_LOCK_NOT_HELD] = "no program holds that lock",
 };
 
-const char *node_state_name(enum node_state s)
+const char *cluster_node_state_name(enum node_state s)
 {
-        return node_states[s];
+        return node_state_names[s];
 }
 
-const char *link_state_name(enum link_state s)
+const char *cluster_link_state_name(enum link_state s)
 {
-        return link_states[s];
+        return link_state_names[s];
 }
 
-const char *group_state_name(enum group_state s)
+const char *cluster_group_state_name(enum group_state s)
 {
-        return group_states[s];
+        return group_state_names[s];
 }
 
-const char *order_error_text(enum order_error e)
+const char *cluster_command_error_text(enum command_error e)
 {
-        if ((size_t)e >= COUNT(order_errors))
+        if ((size_t)e >= ARRAY_SIZE(command_error_texts))
                 return "the cluster leader refused the command for a reason that this release does not know; "
                        "run the command on the leader";
-        return order_errors[e];
+        return command_error_texts[e];
 }
 
-static void set_reason(struct state_reason *r, enum code code, const char *format, ...)
+static void set_reason(struct state_reason *r, enum reason_code code, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-static void set_reason(struct state_reason *r, enum code code, const char *format, ...)
+static void set_reason(struct state_reason *r, enum reason_code code, const char *format, ...)
 {
         va_list args;
 
@@ -75,39 +77,39 @@ static void set_reason(struct state_reason *r, enum code code, const char *forma
         va_end(args);
 }
 
-static bool present(const struct cluster *c, uint8_t node, instant now)
+static bool is_online(const struct cluster *c, uint8_t node, instant now)
 {
         const struct peer *p = &c->peer[node];
 
         return is_self(c, node) ||
-               (p->heard.us && !p->is.left && span_between(p->heard, now).us < c->timing.dead.us);
+               (p->heard.us && !p->status.left && span_between(p->heard, now).us < c->timing.dead.us);
 }
 
 /* Returns whether this node has waited for `start-wait` without receiving a message from any peer. A node
  * that was removed from the other nodes' configuration gets no messages, and so cannot be told of its
  * removal. */
-static bool nobody_speaks_to_us(const struct cluster *c, instant now)
+static bool is_isolated_since_start(const struct cluster *c, instant now)
 {
-        return c->promise.heard == 0 && voters_named(c) != 1ULL << c->settings->self &&
+        return c->shared.heard == 0 && voters_configured(c) != 1ULL << c->settings->self &&
                instant_reached(now, instant_add(c->started, c->settings->start_wait));
 }
 
 static void explain_offline(const struct cluster *c, uint8_t node, instant now, struct state_reason *r)
 {
         const struct peer *p = &c->peer[node];
-        char silent[DURATION_TEXT];
+        char silent[DURATION_TEXT_SIZE];
 
         if (c->state.document.member[node].fencing)
                 set_reason(r, CODE_FENCE_STARTED, "being fenced");
-        else if (fenced(c, node))
+        else if (fencing_is_node_off(c, node))
                 set_reason(r, CODE_NODE_OFF, "fenced, or confirmed to be off");
-        else if (detach_hides(c, node, now))
+        else if (detach_is_node_silent(c, node, now))
                 set_reason(
                         r, CODE_NODE_DETACHED,
                         "detached, so its groups are not monitored and do not fail over; start havend there");
-        else if (p->is.left)
+        else if (p->status.left)
                 set_reason(r, CODE_NODE_LEFT, "havend was stopped there");
-        else if (p->heard_at_all.us && span_between(p->heard_at_all, now).us < c->timing.dead.us)
+        else if (p->last_received.us && span_between(p->last_received, now).us < c->timing.dead.us)
                 set_reason(
                         r, CODE_NODE_ONE_WAY,
                         "its heartbeats arrive, but it does not receive this node's heartbeats; check the firewalls");
@@ -117,30 +119,30 @@ static void explain_offline(const struct cluster *c, uint8_t node, instant now, 
         else if (p->heard.us)
                 set_reason(r, CODE_NODE_UNREACHABLE,
                            "no heartbeat for %s; check its power, its network and havend",
-                           duration_readable(span_between(p->heard, now), silent));
+                           duration_format(span_between(p->heard, now), silent));
         else
                 set_reason(r, CODE_NODE_NEVER_SEEN,
                            "no heartbeat received yet; check that havend runs there and is reachable");
 }
 
-static void explain_present(const struct cluster *c, uint8_t node, instant now, struct state_reason *r)
+static void explain_online(const struct cluster *c, uint8_t node, instant now, struct state_reason *r)
 {
         const struct peer *p = &c->peer[node];
         bool self = is_self(c, node);
 
-        if (self ? !c->valid : p->is.invalid_voter)
+        if (self ? !c->valid : p->status.invalid_voter)
                 set_reason(
                         r, CODE_STATE_INVALID,
                         "the node cannot vote, because its state file is missing or invalid; in an existing cluster, haven repairs this automatically; in a new cluster, run 'haven init' and restart havend");
-        else if (!self && p->is.members != members(c))
+        else if (!self && p->status.members != cluster_membership_digest(c))
                 set_reason(
                         r, CODE_MEMBERS_DIFFER,
                         "ignored, because its configuration has a different node list or a different arbiter; use the same configuration file on all nodes");
-        else if (self && !is_voter(c, node) && nobody_speaks_to_us(c, now))
+        else if (self && !is_voter(c, node) && is_isolated_since_start(c, now))
                 set_reason(
                         r, CODE_VOTER_REMOVED,
                         "removed from the cluster; stop havend here, or add this node to the configuration of all nodes and run 'haven reload'");
-        else if (self && nobody_speaks_to_us(c, now))
+        else if (self && is_isolated_since_start(c, now))
                 set_reason(
                         r, CODE_NODE_ISOLATED,
                         "no contact with any other node since havend started; check the network and the cluster key, and that the other nodes are running and list this node in their configuration");
@@ -148,10 +150,10 @@ static void explain_present(const struct cluster *c, uint8_t node, instant now, 
                 set_reason(
                         r, CODE_VOTE_PENDING,
                         "has no vote yet; the node becomes a voting member after it has been added to the configuration of every voting node");
-        else if (cannot_write(c, node)) {
-                uint8_t error = self ? c->memory.error : p->is.disk_error;
+        else if (persistence_has_write_error(c, node)) {
+                uint8_t error = self ? c->persistence.error : p->status.disk_error;
                 set_reason(r, CODE_STATE_UNWRITABLE, "cannot write its state: %s; it cannot vote until %s",
-                           disk_error_text(error), disk_error_remedy(error));
+                           cluster_disk_error_text(error), cluster_disk_error_remedy(error));
         }
 }
 
@@ -159,26 +161,26 @@ enum node_state cluster_node_status(const struct cluster *c, uint8_t node, insta
                                     struct state_reason *ret_reason)
 {
         const struct member *m = &c->state.document.member[node];
-        char left[DURATION_TEXT];
+        char left[DURATION_TEXT_SIZE];
 
         ret_reason->code = CODE_NONE;
         ret_reason->text[0] = '\0';
-        if (!present(c, node, now)) {
+        if (!is_online(c, node, now)) {
                 explain_offline(c, node, now, ret_reason);
                 return NODE_OFFLINE;
         }
-        explain_present(c, node, now, ret_reason);
-        if (is_self(c, node) ? c->leaving : c->peer[node].is.leaving)
+        explain_online(c, node, now, ret_reason);
+        if (is_self(c, node) ? c->leaving : c->peer[node].status.leaving)
                 return NODE_LEAVING;
         if (!m->standby)
                 return NODE_ONLINE;
         if (m->standby_left.us)
-                set_reason(ret_reason, CODE_STANDBY_TIMED, "for %s",
-                           duration_readable(m->standby_left, left));
+                set_reason(ret_reason, CODE_STANDBY_TIMED, "for %s", duration_format(m->standby_left, left));
         return NODE_STANDBY;
 }
 
-enum node_state cluster_node(const struct cluster *c, uint8_t node, instant now, char *text, size_t size)
+enum node_state cluster_node_state(const struct cluster *c, uint8_t node, instant now, char *text,
+                                   size_t size)
 {
         struct state_reason reason;
         enum node_state state = cluster_node_status(c, node, now, &reason);
@@ -187,12 +189,12 @@ enum node_state cluster_node(const struct cluster *c, uint8_t node, instant now,
         return state;
 }
 
-enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link, instant now,
-                             span *ret_silent)
+enum link_state cluster_link_state(const struct cluster *c, uint8_t node, uint8_t link, instant now,
+                                   span *ret_silent)
 {
         const struct peer_link *l = &c->peer[node].link[link];
         bool we_hear = l->heard.us && span_between(l->heard, now).us < c->timing.dead.us;
-        bool they_hear = l->they_hear && present(c, node, now);
+        bool they_hear = l->peer_receives && is_online(c, node, now);
 
         *ret_silent = l->heard.us ? span_between(l->heard, now) : span_us(-1);
         if (we_hear && they_hear)
@@ -203,19 +205,20 @@ enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link
 }
 
 /* Returns the name of a dependency of the group that is stopped because of an operator's command, or "". */
-static const char *halted_by(const struct cluster *c, uint8_t g)
+static const char *stopped_dependency_name(const struct cluster *c, uint8_t g)
 {
-        uint64_t stopped = placement_stopped(c->settings, &c->state.document) & c->settings->group[g].after;
+        uint64_t stopped =
+                placement_stopped_groups(c->settings, &c->state.document) & c->settings->group[g].after;
 
         return stopped ? c->settings->group[__builtin_ctzll(stopped)].name : "";
 }
 
 /* Explains that an operator has stopped the group, and how to start it. Returns false if that is not the
  * case. */
-static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assignment *a,
-                         struct state_reason *r)
+static bool explain_stopped(const struct cluster *c, uint8_t g, const struct assignment *a,
+                            struct state_reason *r)
 {
-        if (a->admin == GROUP_DISABLED && epoch_none(a->epoch) &&
+        if (a->admin == GROUP_DISABLED && epoch_is_none(a->epoch) &&
             c->settings->group[g].initial == CLUSTER_INITIAL_STOPPED)
                 set_reason(r, CODE_STOPPED_BY_OPERATOR,
                            "starts out stopped (setting 'initial-state'); 'haven start %s' starts it",
@@ -223,10 +226,10 @@ static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assign
         else if (a->admin == GROUP_DISABLED)
                 set_reason(r, CODE_STOPPED_BY_OPERATOR, "stopped by an operator; 'haven start %s' starts it",
                            c->settings->group[g].name);
-        else if (halted_by(c, g)[0])
+        else if (stopped_dependency_name(c, g)[0])
                 set_reason(r, CODE_DEPENDENCY_STOPPED,
                            "stopped because it depends on %s, which an operator has stopped",
-                           halted_by(c, g));
+                           stopped_dependency_name(c, g));
         else
                 return false;
         return true;
@@ -234,40 +237,42 @@ static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assign
 
 /* Explains which nodes are not ready for the group and what they lack, with details for this node. Returns
  * false if no node is in that state. */
-static bool tell_unable(const struct cluster *c, uint8_t g, struct state_reason *r)
+static bool explain_not_ready(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        bool storage = !c->tenure[g].files && c->tenure[g].unable && waits_for_storage(c, g);
+        bool storage =
+                !c->ownership[g].files_missing && c->ownership[g].not_ready && fencing_awaits_unfencing(c, g);
         const char *before =
-                c->tenure[g].files ? "waiting for files on "
-                : storage          ? "waiting for access to the storage on "
-                : c->settings->unfencing && group->data
+                c->ownership[g].files_missing ? "waiting for files on "
+                : storage                     ? "waiting for access to the storage on "
+                : c->settings->unfencing && group->exclusive_data
                         ? "waiting for the network, or for access to the storage, on "
                         : "waiting for a network carrier, an interface or the node's own address on ";
         uint64_t unable = 0;
 
         for (uint8_t i = 0; i < group->node_count; i++)
-                if (fitness(c, g, group->node[i]) == PLACE_UNABLE)
+                if (eligibility_of_node(c, g, group->node[i]) == ELIGIBILITY_NOT_READY)
                         unable |= 1ULL << group->node[i];
         if (!unable)
                 return false;
-        r->code = c->tenure[g].files ? CODE_WAITING_FOR_FILES
-                  : storage          ? CODE_WAITING_FOR_STORAGE
-                                     : CODE_WAITING_FOR_NETWORK;
+        r->code = c->ownership[g].files_missing ? CODE_WAITING_FOR_FILES
+                  : storage                     ? CODE_WAITING_FOR_STORAGE
+                                                : CODE_WAITING_FOR_NETWORK;
         for (uint64_t left = unable; left; left &= left - 1) {
-                append(r->text, sizeof(r->text), "%s%s", before,
-                       node_name(c, (uint8_t)__builtin_ctzll(left)));
+                append_formatted(r->text, sizeof(r->text), "%s%s", before,
+                                 cluster_node_name(c, (uint8_t)__builtin_ctzll(left)));
                 before = ", ";
         }
-        if (unable & 1ULL << c->settings->self && c->tenure[g].lacks[0])
-                append(r->text, sizeof(r->text), "; on this node: %s", c->tenure[g].lacks);
+        if (unable & 1ULL << c->settings->self && c->ownership[g].degraded_reason[0])
+                append_formatted(r->text, sizeof(r->text), "; on this node: %s",
+                                 c->ownership[g].degraded_reason);
         return true;
 }
 
 /* Returns true if the last attempt to start the group found one of its addresses in use. */
-static bool tell_conflict(const struct cluster *c, uint8_t g, struct state_reason *r)
+static bool explain_address_conflict(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
-        if (!c->tenure[g].conflict)
+        if (!c->ownership[g].address_conflict)
                 return false;
         set_reason(
                 r, CODE_ADDRESS_CONFLICT,
@@ -276,16 +281,16 @@ static bool tell_conflict(const struct cluster *c, uint8_t g, struct state_reaso
         return true;
 }
 
-static enum group_state ownerless(const struct cluster *c, uint8_t g, const struct assignment *a,
-                                  struct state_reason *r)
+static enum group_state unowned_group_state(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                            struct state_reason *r)
 {
         const char *name = c->settings->group[g].name;
         struct placement_query q;
         struct placement p[CLUSTER_GROUPS_MAX];
 
-        if (tell_stopped(c, g, a, r))
+        if (explain_stopped(c, g, a, r))
                 return a->from == NODE_NONE ? GROUP_STOPPED : GROUP_STOPPING;
-        uint8_t runner = a->spread == GROUP_ON_ONE ? NODE_NONE : everywhere_runner(c, g);
+        uint8_t runner = a->run_mode == GROUP_SINGLE_OWNER ? NODE_NONE : everywhere_find_running_node(c, g);
         if (runner != NODE_NONE) {
                 if (c->settings->vacant & 1ULL << runner)
                         set_reason(
@@ -295,23 +300,23 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
                         set_reason(
                                 r, CODE_LEAVING_EVERYWHERE,
                                 "the group used to run on all nodes, and %s has not confirmed that it stopped the group; start havend on that node, or remove that node from the cluster",
-                                node_name(c, runner));
+                                cluster_node_name(c, runner));
                 return GROUP_BLOCKED;
         }
-        placement_ask(c, &q);
+        placement_build_query(c, &q);
         placement_compute(&q, p);
-        if (p[g].to == NODE_NONE && copies_blocked(c, g, a, r))
+        if (p[g].to == NODE_NONE && replication_explain_if_blocked(c, g, a, r))
                 return GROUP_BLOCKED;
         if (p[g].to != NODE_NONE) {
-                if (!tell_conflict(c, g, r))
+                if (!explain_address_conflict(c, g, r))
                         set_reason(r, CODE_WAITING_FOR_CAPACITY,
                                    "will start on %s as soon as that node has capacity",
-                                   node_name(c, p[g].to));
+                                   cluster_node_name(c, p[g].to));
                 return GROUP_STOPPED;
         }
-        if (p[g].why == PLACEMENT_WAITS && tell_unable(c, g, r))
+        if (p[g].reason == PLACEMENT_WAITS && explain_not_ready(c, g, r))
                 return GROUP_STOPPED;
-        if (p[g].why == PLACEMENT_NO_ROOM) {
+        if (p[g].reason == PLACEMENT_NO_CAPACITY) {
                 set_reason(r, CODE_NO_CAPACITY,
                            "no eligible node has capacity for it; see 'haven explain %s'", name);
                 return GROUP_STOPPED;
@@ -320,7 +325,7 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
                 set_reason(
                         r, CODE_MARKED_FAILED,
                         "failed on %s and stays stopped (setting 'on-failure = stop'); fix the cause, then run 'haven clear %s'",
-                        node_name(c, (uint8_t)__builtin_ctzll(a->failed)), name);
+                        cluster_node_name(c, (uint8_t)__builtin_ctzll(a->failed)), name);
                 return GROUP_FAILED;
         }
         if (a->failed) {
@@ -330,205 +335,213 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
                            name);
                 return GROUP_FAILED;
         }
-        if (!tell_conflict(c, g, r))
+        if (!explain_address_conflict(c, g, r))
                 set_reason(r, CODE_NO_ELIGIBLE_NODE, "no node can run it now; see 'haven explain %s'", name);
         return GROUP_STOPPED;
 }
 
 /* --- Groups that run everywhere --- */
 
-static enum group_state state_of(const struct hold *h)
+static enum group_state state_from_report(const struct group_report *h)
 {
         switch (h->state) {
-        case HOLD_NONE:
-        case HOLD_WARM: return h->start_failed ? GROUP_FAILED : GROUP_STOPPED;
-        case HOLD_STARTING: return GROUP_STARTING;
-        case HOLD_STARTED: return GROUP_STARTED;
-        case HOLD_STOPPING: return GROUP_STOPPING;
-        case HOLD_STUCK: return GROUP_BLOCKED;
-        case HOLD_FAILED: return GROUP_FAILED;
+        case OWNERSHIP_NONE:
+        case OWNERSHIP_WARM: return h->start_failed ? GROUP_FAILED : GROUP_STOPPED;
+        case OWNERSHIP_STARTING: return GROUP_STARTING;
+        case OWNERSHIP_STARTED: return GROUP_STARTED;
+        case OWNERSHIP_STOPPING: return GROUP_STOPPING;
+        case OWNERSHIP_STOP_FAILED: return GROUP_BLOCKED;
+        case OWNERSHIP_FAILED: return GROUP_FAILED;
         }
         return GROUP_STOPPED;
 }
 
-enum group_state cluster_group_on(const struct cluster *c, uint8_t group, uint8_t node, instant now)
+enum group_state cluster_group_state_on_node(const struct cluster *c, uint8_t group, uint8_t node,
+                                             instant now)
 {
-        const struct assignment *a = assigned(c, group);
-        struct hold h = hold_on(c, node, group);
+        const struct assignment *a = group_assignment(c, group);
+        struct group_report h = cluster_group_report(c, node, group);
 
-        if (!present(c, node, now))
-                return detach_hides_group(c, group, node, now) ? GROUP_UNKNOWN : GROUP_STOPPED;
-        return a && a->failed & 1ULL << node ? GROUP_FAILED : state_of(&h);
+        if (!is_online(c, node, now))
+                return detach_is_group_state_unknown(c, group, node, now) ? GROUP_UNKNOWN : GROUP_STOPPED;
+        return a && a->failed & 1ULL << node ? GROUP_FAILED : state_from_report(&h);
 }
 
 /* Appends "STATE on NODE, NODE". The state is left out if the group has started on all of its nodes. */
-static void name_nodes(const struct cluster *c, uint8_t g, enum group_state state, instant now, char *text,
-                       size_t size)
+static void append_nodes_in_state(const struct cluster *c, uint8_t g, enum group_state state, instant now,
+                                  char *text, size_t size)
 {
         const struct cluster_group *group = &c->settings->group[g];
         bool first = true;
 
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
-                if (!present(c, node, now) || c->state.document.member[node].standby ||
-                    cluster_group_on(c, g, node, now) != state || cluster_is_spare(c, g, node))
+                if (!is_online(c, node, now) || c->state.document.member[node].standby ||
+                    cluster_group_state_on_node(c, g, node, now) != state || cluster_is_spare(c, g, node))
                         continue;
                 if (first && (text[0] || state != GROUP_STARTED))
-                        append(text, size, "%s%s ", text[0] ? "; " : "", group_state_name(state));
-                append(text, size, "%s%s", first ? "on " : ", ", node_name(c, node));
+                        append_formatted(text, size, "%s%s ", text[0] ? "; " : "",
+                                         cluster_group_state_name(state));
+                append_formatted(text, size, "%s%s", first ? "on " : ", ", cluster_node_name(c, node));
                 first = false;
         }
 }
 
-static void tell_unconfirmed(const struct cluster *c, uint8_t g, const struct debt *debt,
-                             struct state_reason *r)
+static void explain_unconfirmed_stop(const struct cluster *c, uint8_t g, const struct unconfirmed_stop *debt,
+                                     struct state_reason *r)
 {
-        char advice[NOTE_TEXT];
+        char advice[CLUSTER_TEXT_SIZE];
 
-        debt_advice(c, g, debt, advice, sizeof(advice));
+        fencing_unconfirmed_stop_advice(c, g, debt, advice, sizeof(advice));
         set_reason(r, CODE_RELEASE_UNCONFIRMED, "%s has not confirmed that it stopped this group; %s",
-                   node_name(c, debt->node), advice);
+                   cluster_node_name(c, debt->node), advice);
 }
 
 /* Explains that a group that is changing to `everywhere` waits for its former owner to stop it. Returns false
  * if the group is not waiting for that. */
-static bool tell_owed(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r)
+static bool explain_former_owner_wait(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                      struct state_reason *r)
 {
         if (everywhere_may_begin(a))
                 return false;
-        if (a->debt_count == 0)
+        if (a->unconfirmed_count == 0)
                 set_reason(r, CODE_ENTERING_EVERYWHERE,
                            "will start on all of its nodes after %s has stopped it",
-                           node_name(c, a->from != NODE_NONE ? a->from : a->owner));
+                           cluster_node_name(c, a->from != NODE_NONE ? a->from : a->owner));
         else
-                tell_unconfirmed(c, g, &a->debt[0], r);
+                explain_unconfirmed_stop(c, g, &a->unconfirmed[0], r);
         return true;
 }
 
-static void tell_dependency(const struct cluster *c, uint8_t g, struct state_reason *r)
+static void explain_dependency_wait(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
-        if (!waits_for(c, g))
+        if (!start_order_pending_dependency(c, g))
                 return;
         r->code = CODE_WAITING_FOR_DEPENDENCY;
-        append(r->text, sizeof(r->text), "%swaiting for %s to start first", r->text[0] ? "; " : "",
-               waits_for(c, g)->name);
+        append_formatted(r->text, sizeof(r->text), "%swaiting for %s to start first", r->text[0] ? "; " : "",
+                         start_order_pending_dependency(c, g)->name);
 }
 
 /* Returns the worst state that the group has on any node that should run it. */
-static enum group_state everywhere_state(const struct cluster *c, uint8_t g, const struct assignment *a,
-                                         instant now, struct state_reason *r)
+static enum group_state everywhere_group_state(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                               instant now, struct state_reason *r)
 {
         static const enum group_state worst[] = {GROUP_BLOCKED,  GROUP_FAILED,  GROUP_STOPPING,
                                                  GROUP_STARTING, GROUP_STOPPED, GROUP_STARTED};
         enum group_state state = GROUP_STOPPED;
         bool found = false;
 
-        if (tell_owed(c, g, a, r))
+        if (explain_former_owner_wait(c, g, a, r))
                 return GROUP_BLOCKED;
         for (size_t i = 0; i < sizeof(worst) / sizeof(worst[0]); i++) {
-                name_nodes(c, g, worst[i], now, r->text, sizeof(r->text));
+                append_nodes_in_state(c, g, worst[i], now, r->text, sizeof(r->text));
                 if (!found && r->text[0]) {
                         found = true;
                         state = worst[i];
                 }
         }
-        if (state == GROUP_STOPPED && !tell_stopped(c, g, a, r))
-                tell_dependency(c, g, r);
+        if (state == GROUP_STOPPED && !explain_stopped(c, g, a, r))
+                explain_dependency_wait(c, g, r);
         if (state == GROUP_BLOCKED)
                 r->code = CODE_STOP_FAILED;
         if (state == GROUP_FAILED) {
                 r->code = CODE_MARKED_FAILED;
-                append(r->text, sizeof(r->text), "; fix the cause, then run 'haven clear %s'",
-                       c->settings->group[g].name);
+                append_formatted(r->text, sizeof(r->text), "; fix the cause, then run 'haven clear %s'",
+                                 c->settings->group[g].name);
         }
         return state;
 }
 
-static enum group_state owned(const struct cluster *c, uint8_t g, const struct assignment *a, instant now,
-                              struct state_reason *r)
+static enum group_state owned_group_state(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                          instant now, struct state_reason *r)
 {
-        struct hold h = hold_on(c, a->owner, g);
+        struct group_report h = cluster_group_report(c, a->owner, g);
 
-        if (!present(c, a->owner, now) && instant_before(now, failover_delay_end(c, g, a->owner))) {
+        if (!is_online(c, a->owner, now) && instant_before(now, failover_delay_end(c, g, a->owner))) {
                 set_reason(
                         r, CODE_FAILOVER_DELAYED,
                         "%s is unreachable; waiting for that node to return (setting 'failover-delay'); run 'haven move %s' to fail over now",
-                        node_name(c, a->owner), c->settings->group[g].name);
+                        cluster_node_name(c, a->owner), c->settings->group[g].name);
                 return GROUP_STARTING;
         }
-        if (!present(c, a->owner, now)) {
+        if (!is_online(c, a->owner, now)) {
                 set_reason(
                         r, CODE_OWNER_UNREACHABLE,
                         "%s is unreachable; the group fails over as soon as that node's permission to run groups expires (about one failure timeout)",
-                        node_name(c, a->owner));
+                        cluster_node_name(c, a->owner));
                 return GROUP_STARTING;
         }
-        if (h.state == HOLD_STUCK || (a->from != NODE_NONE && hold_on(c, a->from, g).state == HOLD_STUCK)) {
+        if (h.state == OWNERSHIP_STOP_FAILED ||
+            (a->from != NODE_NONE && cluster_group_report(c, a->from, g).state == OWNERSHIP_STOP_FAILED)) {
                 set_reason(r, CODE_STOP_FAILED,
                            "could not be stopped on %s; stop it there manually ('haven events --all %s' "
                            "shows the cause); haven retries every 10 s",
-                           node_name(c, h.state == HOLD_STUCK ? a->owner : a->from),
+                           cluster_node_name(c, h.state == OWNERSHIP_STOP_FAILED ? a->owner : a->from),
                            c->settings->group[g].name);
                 return GROUP_BLOCKED;
         }
-        if (fitness(c, g, a->owner) == PLACE_UNABLE)
-                tell_unable(c, g, r);
+        if (eligibility_of_node(c, g, a->owner) == ELIGIBILITY_NOT_READY)
+                explain_not_ready(c, g, r);
         bool current = epoch_equal(h.epoch, a->epoch);
         if (current && freeze_is_reported(&h) && !r->text[0])
                 set_reason(r, CODE_GROUP_FROZEN, "frozen on %s, and waiting to resume there",
-                           node_name(c, a->owner));
-        if (current && h.state == HOLD_STARTED)
+                           cluster_node_name(c, a->owner));
+        if (current && h.state == OWNERSHIP_STARTED)
                 return GROUP_STARTED;
-        if (a->from != NODE_NONE && !is_self(c, a->from) && present(c, a->from, now) &&
-            !c->facts[g][a->from].knows) {
+        if (a->from != NODE_NONE && !is_self(c, a->from) && is_online(c, a->from, now) &&
+            !c->facts[g][a->from].configured) {
                 set_reason(r, CODE_GROUP_NOT_CONFIGURED,
-                           "%s has not confirmed that it stopped this group; %s", node_name(c, a->from),
-                           UNNAMED_ADVICE);
+                           "%s has not confirmed that it stopped this group; %s",
+                           cluster_node_name(c, a->from), UNCONFIGURED_GROUP_ADVICE);
                 return GROUP_BLOCKED;
         }
-        if (on_failure_blocks(c, g, a))
+        if (failure_policy_blocks_group(c, g, a))
                 set_reason(
                         r, CODE_MARKED_FAILED,
                         "failed on %s and is left as it is (setting 'on-failure = block'); fix the cause, then run 'haven clear %s' to restart it",
-                        node_name(c, a->owner), c->settings->group[g].name);
-        if (current && h.state == HOLD_FAILED)
+                        cluster_node_name(c, a->owner), c->settings->group[g].name);
+        if (current && h.state == OWNERSHIP_FAILED)
                 return GROUP_FAILED;
-        if (current && h.state == HOLD_STOPPING)
+        if (current && h.state == OWNERSHIP_STOPPING)
                 return GROUP_STOPPING;
-        if (c->settings->group[g].data && a->debt_count && !c->settings->group[g].accept_split) {
-                tell_unconfirmed(c, g, &a->debt[0], r);
+        if (c->settings->group[g].exclusive_data && a->unconfirmed_count &&
+            !c->settings->group[g].accept_split) {
+                explain_unconfirmed_stop(c, g, &a->unconfirmed[0], r);
                 return GROUP_BLOCKED;
         }
-        if (!tell_conflict(c, g, r) && h.state < HOLD_STARTING)
-                tell_dependency(c, g, r);
+        if (!explain_address_conflict(c, g, r) && h.state < OWNERSHIP_STARTING)
+                explain_dependency_wait(c, g, r);
         migration_status(c, g, a, r);
-        if (is_self(c, a->owner) && h.state < HOLD_STARTING && waits_for_storage(c, g) && !r->text[0])
+        if (is_self(c, a->owner) && h.state < OWNERSHIP_STARTING && fencing_awaits_unfencing(c, g) &&
+            !r->text[0])
                 set_reason(r, CODE_WAITING_FOR_STORAGE, "waiting for access to the storage (unfencing)");
         return GROUP_STARTING;
 }
 
-static enum group_state group_state(const struct cluster *c, uint8_t group, instant now,
-                                    struct state_reason *r)
+static enum group_state compute_group_state(const struct cluster *c, uint8_t group, instant now,
+                                            struct state_reason *r)
 {
-        const struct assignment *a = assigned(c, group);
+        const struct assignment *a = group_assignment(c, group);
 
         r->code = CODE_NONE;
         r->text[0] = '\0';
-        if (!a && !copies_in_force(c) && copies_blocked(c, group, a, r))
+        if (!a && !replication_is_supported(c) && replication_explain_if_blocked(c, group, a, r))
                 return GROUP_BLOCKED; /* The leader may run an older release that does not know the group. */
         if (!a) {
                 set_reason(r, CODE_NOT_PLACED, "no cluster leader has assigned the group to a node yet");
                 return GROUP_STOPPED;
         }
         if (c->settings->group[group].everywhere)
-                return everywhere_state(c, group, a, now, r);
-        return a->owner == NODE_NONE ? ownerless(c, group, a, r) : owned(c, group, a, now, r);
+                return everywhere_group_state(c, group, a, now, r);
+        return a->owner == NODE_NONE ? unowned_group_state(c, group, a, r)
+                                     : owned_group_state(c, group, a, now, r);
 }
 
-enum group_state cluster_group(const struct cluster *c, uint8_t group, instant now, char *text, size_t size)
+enum group_state cluster_group_state(const struct cluster *c, uint8_t group, instant now, char *text,
+                                     size_t size)
 {
         struct state_reason reason;
-        enum group_state state = group_state(c, group, now, &reason);
+        enum group_state state = compute_group_state(c, group, now, &reason);
 
         text_copy(text, size, reason.text);
         return state;
@@ -538,18 +551,18 @@ static bool lacks_quorum(const struct cluster *c, instant now)
 {
         if (cluster_has_lease(c, now))
                 return false;
-        struct survival s = cluster_survival(c, now);
-        return survival_code(&s) == CODE_NO_QUORUM;
+        struct quorum_status s = cluster_quorum_status(c, now);
+        return quorum_status_code(&s) == CODE_NO_QUORUM;
 }
 
 enum group_state cluster_group_status(const struct cluster *c, uint8_t group, instant now,
                                       struct state_reason *ret_reason)
 {
-        const struct assignment *a = assigned(c, group);
-        enum group_state state =
-                maintenance_status(c, group, group_state(c, group, now, ret_reason), ret_reason);
+        const struct assignment *a = group_assignment(c, group);
+        enum group_state state = maintenance_adjust_status(
+                c, group, compute_group_state(c, group, now, ret_reason), ret_reason);
 
-        state = detach_status(c, group, now, state, ret_reason);
+        state = detach_adjust_status(c, group, now, state, ret_reason);
         bool pending = state == GROUP_STARTING || ret_reason->code == CODE_WAITING_FOR_CAPACITY;
 
         if (!pending || c->settings->group[group].everywhere || !lacks_quorum(c, now))
@@ -558,26 +571,26 @@ enum group_state cluster_group_status(const struct cluster *c, uint8_t group, in
                 /* The owner may still run the group on the other side of a partition. */
                 set_reason(ret_reason, CODE_NO_QUORUM,
                            "its active node %s is unreachable, and no failover is possible without a quorum",
-                           node_name(c, a->owner));
+                           cluster_node_name(c, a->owner));
                 return GROUP_BLOCKED;
         }
-        if (a->owner != NODE_NONE && hold_on(c, a->owner, group).freeze == FREEZE_DONE) {
+        if (a->owner != NODE_NONE && cluster_group_report(c, a->owner, group).freeze == FREEZE_DONE) {
                 set_reason(
                         ret_reason, CODE_NO_QUORUM,
                         "no quorum; the group is frozen on %s, and resumes when the quorum is restored unless another node has taken over",
-                        node_name(c, a->owner));
+                        cluster_node_name(c, a->owner));
                 return GROUP_STOPPED;
         }
         /* An owner that this node can reach may have a quorum with nodes that this node cannot reach. */
-        if (a->owner != NODE_NONE && hold_on(c, a->owner, group).state >= HOLD_STARTING)
+        if (a->owner != NODE_NONE && cluster_group_report(c, a->owner, group).state >= OWNERSHIP_STARTING)
                 return state;
         set_reason(ret_reason, CODE_NO_QUORUM, "no quorum; the group starts when the quorum is restored");
         return GROUP_STOPPED;
 }
 
-const char *cluster_failure(const struct cluster *c, uint8_t group)
+const char *cluster_last_group_failure(const struct cluster *c, uint8_t group)
 {
-        return c->tenure[group].failure;
+        return c->ownership[group].failure;
 }
 
 struct timing cluster_timing(const struct cluster *c)
@@ -590,7 +603,7 @@ const struct document *cluster_document(const struct cluster *c)
         return &c->state.document;
 }
 
-struct version cluster_committed(const struct cluster *c)
+struct version cluster_committed_version(const struct cluster *c)
 {
         return c->committed.version;
 }
@@ -607,7 +620,7 @@ uint32_t cluster_term(const struct cluster *c)
 
 bool cluster_has_lease(const struct cluster *c, instant now)
 {
-        return instant_before(now, c->promise.lease_end);
+        return instant_before(now, c->shared.lease_end);
 }
 
 struct incarnation cluster_incarnation(const struct cluster *c, uint8_t node)
@@ -615,32 +628,33 @@ struct incarnation cluster_incarnation(const struct cluster *c, uint8_t node)
         return is_self(c, node) ? c->self : c->peer[node].incarnation;
 }
 
-struct cluster_sight cluster_sight(const struct cluster *c, uint8_t node)
+struct peer_liveness cluster_get_peer_liveness(const struct cluster *c, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
 
-        return (struct cluster_sight){
-                .met = c->promise.heard & 1ULL << node,
-                .heard = p->heard_at_all,
+        return (struct peer_liveness){
+                .ever_heard = c->shared.heard & 1ULL << node,
+                .heard = p->last_received,
                 .silent_from = p->silent_from,
-                .voteless = p->is.left || forgoes_vote(c, node) ||
-                            (p->is.invalid_voter && peer_heard_within(c, node, c->timing.dead)),
+                .cannot_vote = p->status.left || persistence_peer_forfeits_vote(c, node) ||
+                               (p->status.invalid_voter && peer_heard_within(c, node, c->timing.dead)),
         };
 }
 
-enum fence_state cluster_fence(const struct cluster *c, uint8_t node)
+enum fence_state cluster_fence_state(const struct cluster *c, uint8_t node)
 {
         if (c->state.document.member[node].fencing)
                 return FENCE_RUNNING;
-        return fenced(c, node) ? FENCE_OFF : FENCE_NONE;
+        return fencing_is_node_off(c, node) ? FENCE_OFF : FENCE_NONE;
 }
 
-span cluster_watchdog(const struct cluster *c, uint8_t node)
+span cluster_watchdog_timeout(const struct cluster *c, uint8_t node)
 {
         return c->state.document.member[node].watchdog;
 }
 
 bool cluster_config_differs(const struct cluster *c, uint8_t node)
 {
-        return !is_self(c, node) && c->peer[node].heard.us && c->peer[node].is.config != c->settings->config;
+        return !is_self(c, node) && c->peer[node].heard.us &&
+               c->peer[node].status.config != c->settings->config;
 }

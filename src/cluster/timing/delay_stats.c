@@ -4,13 +4,13 @@
 
 /* The values of `dead` that tuning chooses from, in milliseconds. Round numbers are familiar to operators,
  * and keep the choice from changing with every fluctuation of the network. */
-static const uint16_t steps[] = {30, 40, 60, 80, 100, 150, 170, 200, 300, 500, 700, 1000};
+static const uint16_t timeout_steps_ms[] = {30, 40, 60, 80, 100, 150, 170, 200, 300, 500, 700, 1000};
 
-#define STEPS (sizeof(steps) / sizeof(steps[0]))
+#define TIMEOUT_STEP_COUNT (sizeof(timeout_steps_ms) / sizeof(timeout_steps_ms[0]))
 
-void pace_late(struct pace *p, uint8_t source, uint8_t node, span late, instant now)
+void delay_stats_record(struct delay_stats *p, uint8_t source, uint8_t node, span late, instant now)
 {
-        struct pace_source *s = &p->source[source];
+        struct delay_source *s = &p->source[source];
 
         if (late.us <= s->worst || late.us > UINT32_MAX)
                 return;
@@ -19,9 +19,9 @@ void pace_late(struct pace *p, uint8_t source, uint8_t node, span late, instant 
         s->when = now;
 }
 
-static void end_round(struct pace_source *s, uint32_t at)
+static void end_round(struct delay_source *s, uint32_t at)
 {
-        struct pace_spell *spell = &s->spell[at];
+        struct delay_period *spell = &s->period[at];
 
         spell->rounds++;
         spell->sum += s->worst;
@@ -34,24 +34,24 @@ static void end_round(struct pace_source *s, uint32_t at)
         s->worst = 0;
 }
 
-bool pace_pass(struct pace *p, instant now, span round)
+bool delay_stats_advance_round(struct delay_stats *p, instant now, span round)
 {
-        if (p->round.us == INSTANT_LONG_AGO.us)
-                p->round = now;
-        if (!instant_reached(now, instant_add(p->round, round)))
+        if (p->round_start.us == INSTANT_LONG_AGO.us)
+                p->round_start = now;
+        if (!instant_reached(now, instant_add(p->round_start, round)))
                 return false;
-        p->round = now;
-        for (unsigned i = 0; i < PACE_SOURCES; i++)
-                end_round(&p->source[i], p->at);
-        if (p->source[0].spell[p->at].rounds == PACE_SPELL) {
-                p->at = (p->at + 1) % PACE_SPELLS;
-                for (unsigned i = 0; i < PACE_SOURCES; i++)
-                        p->source[i].spell[p->at] = (struct pace_spell){0};
+        p->round_start = now;
+        for (unsigned i = 0; i < DELAY_SOURCE_COUNT; i++)
+                end_round(&p->source[i], p->current_period);
+        if (p->source[0].period[p->current_period].rounds == DELAY_ROUNDS_PER_PERIOD) {
+                p->current_period = (p->current_period + 1) % DELAY_PERIOD_COUNT;
+                for (unsigned i = 0; i < DELAY_SOURCE_COUNT; i++)
+                        p->source[i].period[p->current_period] = (struct delay_period){0};
         }
         return true;
 }
 
-static uint64_t root(uint64_t x)
+static uint64_t integer_sqrt(uint64_t x)
 {
         uint64_t r = x, next = x / 2 + 1;
 
@@ -62,19 +62,19 @@ static uint64_t root(uint64_t x)
         return r;
 }
 
-/* Returns the statistics of a source over all periods. expected() derives the worst expected delay from them
+/* Returns the statistics of a source over all periods. expected_worst_delay() derives the worst expected delay from them
  * as follows.
  *
  * The maxima of the rounds are assumed to follow a Gumbel distribution, whose tail resembles that of idle
  * networks and schedulers. Ten years have 3e7 rounds, so once in that time a round's maximum is 13 standard
  * deviations above the mean. If the real tail is heavier, it first shows up as a single outlier. The estimate
  * is therefore at least twice the worst delay that has been seen. */
-static struct pace_spell whole(const struct pace_source *s, uint32_t at)
+static struct delay_period merge_periods(const struct delay_source *s, uint32_t at)
 {
-        struct pace_spell all = {.worst = s->worst, .node = s->node, .when = s->when};
+        struct delay_period all = {.worst = s->worst, .node = s->node, .when = s->when};
 
-        for (unsigned i = 0; i < PACE_SPELLS; i++) {
-                const struct pace_spell *spell = &s->spell[i];
+        for (unsigned i = 0; i < DELAY_PERIOD_COUNT; i++) {
+                const struct delay_period *spell = &s->period[i];
                 if (i > at && spell->rounds == 0)
                         break; /* The later periods are unused too. */
                 all.rounds += spell->rounds;
@@ -89,34 +89,34 @@ static struct pace_spell whole(const struct pace_source *s, uint32_t at)
         return all;
 }
 
-static span expected(const struct pace_spell *all)
+static span expected_worst_delay(const struct delay_period *all)
 {
         span twice = span_us(2 * (int64_t)all->worst);
 
-        if (all->rounds < PACE_ENOUGH)
+        if (all->rounds < TUNING_ROUNDS_MIN)
                 return twice;
         uint64_t mean = all->sum / all->rounds, square = all->squares / all->rounds;
-        uint64_t deviation = square > mean * mean ? root(square - mean * mean) : 0;
+        uint64_t deviation = square > mean * mean ? integer_sqrt(square - mean * mean) : 0;
         return span_max(twice, span_us((int64_t)(mean + 13 * deviation)));
 }
 
-struct pace_view pace_look(const struct pace *p)
+struct delay_summary delay_stats_summarize(const struct delay_stats *p)
 {
-        struct pace_view v = {.source = PACE_SELF, .young = true};
+        struct delay_summary v = {.source = DELAY_SOURCE_SELF, .too_few_rounds = true};
 
-        for (uint8_t i = 0; i < PACE_SOURCES; i++) {
-                struct pace_spell all = whole(&p->source[i], p->at);
-                span needs = expected(&all);
-                v.young = all.rounds < PACE_ENOUGH;
-                if (needs.us <= v.needs.us) {
-                        v.without = span_max(v.without, needs);
+        for (uint8_t i = 0; i < DELAY_SOURCE_COUNT; i++) {
+                struct delay_period all = merge_periods(&p->source[i], p->current_period);
+                span needs = expected_worst_delay(&all);
+                v.too_few_rounds = all.rounds < TUNING_ROUNDS_MIN;
+                if (needs.us <= v.expected_max.us) {
+                        v.without_worst = span_max(v.without_worst, needs);
                         continue;
                 }
-                v.without = v.needs;
-                v.needs = needs;
+                v.without_worst = v.expected_max;
+                v.expected_max = needs;
                 v.source = i;
                 v.node = all.node;
-                v.late = span_us(all.worst);
+                v.worst_delay = span_us(all.worst);
                 v.when = all.when;
         }
         return v;
@@ -125,54 +125,54 @@ struct pace_view pace_look(const struct pace *p)
 /* Returns the heartbeat interval for the failure timeout `dead`. Each heartbeat costs CPU time, so the
  * interval is as long as is safe.
  *
- * If `dead` is at least PACE_CHEAP, a lost message can be retransmitted before the leases expire, and 100 ms
+ * If `dead` is at least TUNING_LOW_RATE_TIMEOUT_MIN, a lost message can be retransmitted before the leases expire, and 100 ms
  * suffices. Without retransmission, the interval is a fifth of `dead`, as in a manual configuration. It is at
  * most 100 ms, and at least the smaller of 20 ms and a quarter of `dead`. */
-span pace_heartbeat(span dead, bool repeats)
+span tuning_heartbeat_interval(span dead, bool repeats)
 {
-        if (repeats && dead.us >= PACE_CHEAP.us)
+        if (repeats && dead.us >= TUNING_LOW_RATE_TIMEOUT_MIN.us)
                 return span_ms(100);
         span often = span_min(span_ms(20), span_us(dead.us / 4));
 
         return span_min(span_ms(100), span_max(span_us(dead.us / 5), often));
 }
 
-bool pace_bears(const struct timing *t, span late)
+bool tuning_tolerates_delay(const struct timing *t, span late)
 {
-        span lost = span_min(t->heartbeat, span_times(t->again, 2));
+        span lost = span_min(t->heartbeat, span_multiply(t->retransmit, 2));
 
         return late.us <= span_sub(t->lease, span_add(t->heartbeat, lost)).us;
 }
 
-static bool would_bear(span dead, span late, bool repeats)
+static bool timeout_tolerates_delay(span dead, span late, bool repeats)
 {
-        struct timing t = timing_derive(pace_heartbeat(dead, repeats), dead);
+        struct timing t = timing_derive(tuning_heartbeat_interval(dead, repeats), dead);
 
-        return pace_bears(&t, late);
+        return tuning_tolerates_delay(&t, late);
 }
 
-span pace_shortest(span needs, span least, span most, bool repeats)
+span tuning_shortest_timeout(span needs, span least, span most, bool repeats)
 {
-        for (size_t i = 0; i < STEPS; i++) {
-                span dead = span_ms(steps[i]);
+        for (size_t i = 0; i < TIMEOUT_STEP_COUNT; i++) {
+                span dead = span_ms(timeout_steps_ms[i]);
                 if (dead.us >= least.us && dead.us <= most.us &&
-                    would_bear(dead, span_us(needs.us + needs.us / 4), repeats))
+                    timeout_tolerates_delay(dead, span_us(needs.us + needs.us / 4), repeats))
                         return dead;
         }
         return most;
 }
 
-span pace_choose(span now, span needs, bool calm, span least, span most, bool repeats)
+span tuning_next_timeout(span now, span needs, bool calm, span least, span most, bool repeats)
 {
-        if (now.us < least.us || !would_bear(now, needs, repeats))
-                return span_max(now, pace_shortest(needs, least, most, repeats));
+        if (now.us < least.us || !timeout_tolerates_delay(now, needs, repeats))
+                return span_max(now, tuning_shortest_timeout(needs, least, most, repeats));
         if (!calm)
                 return now;
-        span enough = pace_shortest(needs, least, most, repeats), shorter = enough;
+        span enough = tuning_shortest_timeout(needs, least, most, repeats), shorter = enough;
         if (enough.us >= now.us)
                 return now;
-        for (size_t i = 0; i < STEPS && span_ms(steps[i]).us < now.us; i++)
-                if (steps[i] * 1000 <= most.us)
-                        shorter = span_max(shorter, span_ms(steps[i]));
+        for (size_t i = 0; i < TIMEOUT_STEP_COUNT && span_ms(timeout_steps_ms[i]).us < now.us; i++)
+                if (timeout_steps_ms[i] * 1000 <= most.us)
+                        shorter = span_max(shorter, span_ms(timeout_steps_ms[i]));
         return shorter;
 }

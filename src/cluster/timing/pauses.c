@@ -5,41 +5,41 @@
 
 #include <string.h>
 
-#define GAP_MEMORY span_s(8 * 86400LL) /* as for the delays of delay_stats.h */
+#define GAP_RETENTION span_s(8 * 86400LL) /* as for the delays of delay_stats.h */
 
-static const uint16_t timeouts_ms[LONG_TIMEOUTS] = {1000, 1500, 2000, 3000, 5000, 7000, 10000};
+static const uint16_t timeouts_ms[LONG_TIMEOUT_COUNT] = {1000, 1500, 2000, 3000, 5000, 7000, 10000};
 
-span pauses_timeout_within(span most)
+span pauses_timeout_at_most(span most)
 {
         span found = SPAN_ZERO;
 
-        for (size_t i = 0; i < LONG_TIMEOUTS && span_ms(timeouts_ms[i]).us <= most.us; i++)
+        for (size_t i = 0; i < LONG_TIMEOUT_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
                 found = span_ms(timeouts_ms[i]);
         return found;
 }
 
-/* Returns the index of the timeout that the gap needs, or LONG_TIMEOUTS if none suffices. */
+/* Returns the index of the timeout that the gap needs, or LONG_TIMEOUT_COUNT if none suffices. */
 static size_t timeout_index(span gap)
 {
         size_t i = 0;
 
-        for (; i < LONG_TIMEOUTS; i++) {
+        for (; i < LONG_TIMEOUT_COUNT; i++) {
                 span dead = span_ms(timeouts_ms[i]);
-                struct timing t = timing_derive(pace_heartbeat(dead, true), dead);
-                if (pace_bears(&t, span_us(gap.us + gap.us / 4)))
+                struct timing t = timing_derive(tuning_heartbeat_interval(dead, true), dead);
+                if (tuning_tolerates_delay(&t, span_us(gap.us + gap.us / 4)))
                         break;
         }
         return i;
 }
 
-span pauses_timeout_for(span gap)
+span pauses_timeout_for_gap(span gap)
 {
         size_t i = timeout_index(gap);
 
-        return i < LONG_TIMEOUTS ? span_ms(timeouts_ms[i]) : SPAN_ZERO;
+        return i < LONG_TIMEOUT_COUNT ? span_ms(timeouts_ms[i]) : SPAN_ZERO;
 }
 
-static void push(struct interruption *list, size_t count, span length, instant now)
+static void push_interruption(struct interruption *list, size_t count, span length, instant now)
 {
         memmove(list + 1, list, (count - 1) * sizeof(*list));
         list[0] = (struct interruption){.end = now, .length = length};
@@ -50,29 +50,29 @@ static bool is_recent(const struct interruption *i, span window, instant now)
         return i->length.us > 0 && instant_before(now, instant_add(i->end, window));
 }
 
-void pauses_record_own(struct pauses *p, span length, instant now)
+void pauses_record_own(struct pause_history *p, span length, instant now)
 {
         if (!instant_before(instant_sub(now, length), p->own[0].end))
-                push(p->own, PAUSES_REPEATED, length, now);
+                push_interruption(p->own, PAUSES_REPEAT_THRESHOLD, length, now);
 }
 
-void pauses_record_gap(struct pauses *p, span length, instant now)
+void pauses_record_gap(struct pause_history *p, span length, instant now)
 {
         size_t i = timeout_index(length);
 
-        if (i == LONG_TIMEOUTS || instant_before(instant_sub(now, length), p->gap_end))
+        if (i == LONG_TIMEOUT_COUNT || instant_before(instant_sub(now, length), p->gap_end))
                 return;
         p->gap_end = now;
-        push(p->gap[i], 2, length, now);
+        push_interruption(p->gap[i], 2, length, now);
 }
 
-span pauses_repeated_gap(const struct pauses *p, span most, instant now)
+span pauses_repeated_gap(const struct pause_history *p, span most, instant now)
 {
         span longest = SPAN_ZERO, second = SPAN_ZERO;
 
-        for (size_t i = 0; i < LONG_TIMEOUTS && span_ms(timeouts_ms[i]).us <= most.us; i++)
+        for (size_t i = 0; i < LONG_TIMEOUT_COUNT && span_ms(timeouts_ms[i]).us <= most.us; i++)
                 for (size_t k = 0; k < 2; k++) {
-                        if (!is_recent(&p->gap[i][k], GAP_MEMORY, now))
+                        if (!is_recent(&p->gap[i][k], GAP_RETENTION, now))
                                 continue;
                         second = span_max(second, span_min(longest, p->gap[i][k].length));
                         longest = span_max(longest, p->gap[i][k].length);
@@ -84,7 +84,7 @@ span cluster_repeated_pause(const struct cluster *c, instant now)
 {
         span longest = SPAN_ZERO;
 
-        for (size_t i = 0; i < PAUSES_REPEATED; i++) {
+        for (size_t i = 0; i < PAUSES_REPEAT_THRESHOLD; i++) {
                 const struct interruption *pause = &c->restarts.pauses.own[i];
                 if (!is_recent(pause, PAUSES_WINDOW, now))
                         return SPAN_ZERO;

@@ -9,8 +9,9 @@
 
 #include "cluster/cluster.h"
 
-#define RESTART_CHEAP     span_s(2)  /* a faster restart does not affect the failure timeout */
-#define RESTART_DEAD_MOST span_s(10) /* the longest failure timeout that a restart time can justify */
+#define RESTART_SLOW_THRESHOLD span_s(2) /* a faster restart does not affect the failure timeout */
+#define RESTART_FAILURE_TIMEOUT_MAX                                                                          \
+        span_s(10) /* the longest failure timeout that a restart time can justify */
 
 /* --- restart_cost.c --- */
 
@@ -23,40 +24,40 @@ struct restart_times cluster_restart_times(const struct cluster *c, uint8_t grou
 void cluster_restart_times_restore(struct cluster *c, uint8_t group, struct restart_times times);
 
 /* The lower limit of the failure timeout that follows from restart times. */
-struct restart_limit {
+struct timeout_floor {
         span dead;           /* 0: there is no such limit, and the other fields are meaningless */
         uint8_t group, node; /* the slowest group that cannot be frozen, and the node that runs it */
         span cost;           /* the restart time of that group */
         span gap;            /* the repeated heartbeat gap that has raised `dead` further; 0: none */
 };
-struct restart_limit cluster_restart_limit(const struct cluster *c);
+struct timeout_floor cluster_timeout_floor(const struct cluster *c);
 /* Describes the cause of a limit, as a clause that can follow "because". */
-void cluster_restart_limit_text(const struct cluster *c, const struct restart_limit *limit, char *text,
+void cluster_timeout_floor_text(const struct cluster *c, const struct timeout_floor *limit, char *text,
                                 size_t size);
 
 /* --- freeze/prediction.c --- */
 
 enum freeze_obstacle {
         FREEZE_OBSTACLE_NONE,
-        FREEZE_OBSTACLE_CONFIG,     /* the group's own settings or resource types (config/resource/freeze.h) */
-        FREEZE_OBSTACLE_ARBITER,    /* the group has a database, and the arbiter is weak */
-        FREEZE_OBSTACLE_NODE,       /* the node cannot freeze one of the group's resources */
+        FREEZE_OBSTACLE_CONFIG,  /* the group's own settings or resource types (config/resource/freeze.h) */
+        FREEZE_OBSTACLE_ARBITER, /* the group has a database, and the arbiter is weak */
+        FREEZE_OBSTACLE_NODE,    /* the node cannot freeze one of the group's resources */
         FREEZE_OBSTACLE_DEPENDENCY, /* the group depends on one that cannot be frozen on the same node */
         FREEZE_OBSTACLE_RELEASE,    /* a voter runs an earlier or unknown release */
 };
-struct freeze_outlook {
+struct freeze_prediction {
         enum freeze_obstacle obstacle;
         uint8_t other; /* the group of FREEZE_OBSTACLE_DEPENDENCY, or the node of FREEZE_OBSTACLE_RELEASE */
 };
 /* Predicts whether `node` would freeze the group on losing its lease. freeze/freeze.c makes the actual decision. */
-struct freeze_outlook cluster_freeze_outlook(const struct cluster *c, uint8_t group, uint8_t node);
+struct freeze_prediction cluster_predict_freeze(const struct cluster *c, uint8_t group, uint8_t node);
 /* Records whether this node cannot freeze the group because of its kernel, its systemd or a unit. */
 void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable);
 
 /* --- pauses.c --- */
 
-#define PAUSES_REPEATED 3 /* this many pauses within PAUSES_WINDOW count as repeated */
-#define PAUSES_WINDOW   span_s(86400)
+#define PAUSES_REPEAT_THRESHOLD 3 /* this many pauses within PAUSES_WINDOW count as repeated */
+#define PAUSES_WINDOW           span_s(86400)
 
-/* Returns the longest of this node's last PAUSES_REPEATED pauses, or 0 unless all lie within PAUSES_WINDOW. */
+/* Returns the longest of this node's last PAUSES_REPEAT_THRESHOLD pauses, or 0 unless all lie within PAUSES_WINDOW. */
 span cluster_repeated_pause(const struct cluster *c, instant now);

@@ -15,18 +15,18 @@
 #define DRIFT_PERCENT 1
 
 struct timing {
-        span heartbeat; /* H: heartbeat interval */
-        span dead;      /* D: failure timeout, after which a silent node's promises have expired */
-        span lease;     /* L: lease duration, measured from when the lease was requested */
-        span margin;    /* M: time for releasing all resources after the lease has expired */
-        span election;  /* E: how long a leader must be silent before another may be elected */
-        span stagger;   /* S: delay between candidates with consecutive node indices */
-        span again;     /* R: retransmission interval; equal to H if there is no retransmission */
+        span heartbeat;  /* H: heartbeat interval */
+        span dead;       /* D: failure timeout, after which a silent node's promises have expired */
+        span lease;      /* L: lease duration, measured from when the lease was requested */
+        span margin;     /* M: time for releasing all resources after the lease has expired */
+        span election;   /* E: how long a leader must be silent before another may be elected */
+        span stagger;    /* S: delay between candidates with consecutive node indices */
+        span retransmit; /* R: retransmission interval; equal to H if there is no retransmission */
         /* Interval between messages to a peer with which this node exchanges no acknowledgments, such as
          * between two followers. */
-        span apart;
+        span peer_interval;
         span arbiter_after;   /* how long a voter must be silent before the arbiter replaces it */
-        span wait;            /* D plus the allowance for clock drift */
+        span dead_with_drift; /* D plus the allowance for clock drift */
         span failback_settle; /* how long a node must have been healthy before groups return to it */
 };
 
@@ -36,9 +36,9 @@ struct timing timing_derive(span heartbeat, span dead);
 
 /* Returns the timing during a change of `dead`. Leases are derived from `lease_dead`, which is at most
  * `dead`, and all waits for leases to expire are derived from `dead`. */
-struct timing timing_between(span heartbeat, span dead, span lease_dead);
+struct timing timing_derive_transitional(span heartbeat, span dead, span lease_dead);
 /* Returns whether the resulting timing passes timing_check(), and `dead` is at most an hour. */
-bool timing_possible(span heartbeat, span dead, span lease_dead);
+bool timing_is_feasible(span heartbeat, span dead, span lease_dead);
 
 /* Returns the duration of a lease that the arbiter has renewed, which is at least the normal lease duration.
  * A slow arbiter, such as a disk whose paths can fail over, has its own failure timeout `arbiter_dead`; 0
@@ -47,9 +47,9 @@ span timing_arbiter_lease(const struct timing *t, span arbiter_dead);
 
 /* Returns x(1+rho)/(1-rho), where rho is the maximum clock drift. When this much time has passed on one
  * clock, at least `x` has passed on every other clock. */
-span timing_stretched(span x);
+span timing_add_drift(span x);
 
 /* Returns whether nodes retransmit unanswered messages before the next heartbeat is due. */
-bool timing_asks(const struct timing *t);
+bool timing_uses_retransmission(const struct timing *t);
 /* Returns whether the inequalities in docs/safety.md hold. */
 bool timing_check(const struct timing *t);

@@ -6,205 +6,216 @@
 
 #include <stdio.h>
 
-_Static_assert(PACE_LINKS == CLUSTER_LINKS_MAX, "each link is a source");
+_Static_assert(DELAY_LINKS_MAX == CLUSTER_LINKS_MAX, "each link is a source");
 
-#define BREATH    span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
-#define BEGINNING span_s(5)  /* delays are ignored for this long after either haven-core has started */
-#define REPORTED  span_s(3)  /* a measured restart time has reached the leader after this long */
-#define OUTAGE    span_s(1)  /* longer delays are left to restart_cost.c */
-#define SAY_EVERY span_s(1)
-#define CALM      6         /* rounds without a change before `dead` may be lowered */
-#define MEANWHILE span_s(2) /* how long peers may still use the previous, longer heartbeat interval */
-#define WORDLESS  span_s(5) /* a peer that sends no delay report for this long does not support tuning */
+#define TIMER_RESOLUTION    span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
+#define STARTUP_GRACE       span_s(5) /* delays are ignored for this long after either haven-core has started */
+#define RESTART_REPORT_WAIT span_s(3) /* a measured restart time has reached the leader after this long */
+#define OUTAGE_THRESHOLD    span_s(1) /* longer delays are left to restart_cost.c */
+#define REPORT_INTERVAL     span_s(1)
+#define STABLE_ROUNDS       6 /* rounds without a change before `dead` may be lowered */
+#define OLD_INTERVAL_GRACE                                                                                   \
+        span_s(2)                /* how long peers may still use the previous, longer heartbeat interval */
+#define REPORT_TIMEOUT span_s(5) /* a peer that sends no delay report for this long does not support tuning */
 
-static bool is_pacing(const struct cluster *c)
+static bool is_tuning_enabled(const struct cluster *c)
 {
         const struct document *d = &c->state.document;
 
-        return c->settings->pace_round.us && (!c->settings->pace_unasked || d->paces || d->version.n == 0);
+        return c->settings->tuning_round.us &&
+               (!c->settings->tuning_by_default || d->auto_tuning || d->version.n == 0);
 }
 
 /* Returns whether the timing is tuned automatically. If the configuration file says nothing about the timing,
  * the tuning stays off while any voter sends no delay reports. Such a voter runs an older release, which
  * reads the same file as asking for the default values, so the whole cluster keeps those defaults. */
-bool pacing_chooses(const struct cluster *c)
+bool tuning_is_active(const struct cluster *c)
 {
-        for (uint8_t i = 0; c->settings->pace_unasked && i < c->settings->node_count; i++)
-                if (is_voter(c, i) && c->peer[i].wordless.us >= WORDLESS.us)
+        for (uint8_t i = 0; c->settings->tuning_by_default && i < c->settings->node_count; i++)
+                if (is_voter(c, i) && c->peer[i].time_without_report.us >= REPORT_TIMEOUT.us)
                         return false;
-        return is_pacing(c);
+        return is_tuning_enabled(c);
 }
 
-static void late(struct cluster *c, uint8_t source, uint8_t node, span by)
+static void record_delay(struct cluster *c, uint8_t source, uint8_t node, span by)
 {
-        instant began = is_self(c, node) ? c->started : instant_max(c->started, c->peer[node].met);
+        instant began = is_self(c, node) ? c->started : instant_max(c->started, c->peer[node].first_heard);
 
-        if (by.us < BREATH.us || by.us >= OUTAGE.us || instant_before(c->now, instant_add(began, BEGINNING)))
+        if (by.us < TIMER_RESOLUTION.us || by.us >= OUTAGE_THRESHOLD.us ||
+            instant_before(c->now, instant_add(began, STARTUP_GRACE)))
                 return;
-        pace_late(&c->pacing.pace, source, node, by, c->now);
-        c->pacing.look |= 2 * by.us > c->pacing.own.needs.us;
+        delay_stats_record(&c->tuning.stats, source, node, by, c->now);
+        c->tuning.summary_stale |= 2 * by.us > c->tuning.own_summary.expected_max.us;
 }
 
 /* Returns the time since `then`, minus the last pause of this node and the last pause that the peer has
  * reported, if they fell into that time. */
-static span since(const struct cluster *c, uint8_t node, instant then)
+static span elapsed_excluding_pauses(const struct cluster *c, uint8_t node, instant then)
 {
         const struct peer *p = &c->peer[node];
         span gap = span_between(then, c->now);
 
-        if (instant_before(then, c->pacing.stood_at))
-                gap = span_sub(gap, c->pacing.stood);
-        if (instant_before(then, p->stood_at))
-                gap = span_sub(gap, p->stood);
+        if (instant_before(then, c->tuning.stalled_at))
+                gap = span_sub(gap, c->tuning.stall);
+        if (instant_before(then, p->stalled_at))
+                gap = span_sub(gap, p->stall);
         return gap;
 }
 
-void pacing_wake(struct cluster *c)
+void tuning_measure_wakeup_delay(struct cluster *c)
 {
-        struct pacing *g = &c->pacing;
+        struct tuning_state *g = &c->tuning;
 
-        if (!(is_pacing(c) || timing_asks(&c->timing)) || span_between(c->stepped, c->now).us < BREATH.us)
+        if (!(is_tuning_enabled(c) || timing_uses_retransmission(&c->timing)) ||
+            span_between(c->last_step, c->now).us < TIMER_RESOLUTION.us)
                 return;
-        span by = span_between(instant_max(cluster_deadline(c), c->stepped), c->now);
-        if (by.us < 2 * BREATH.us)
+        span by = span_between(instant_max(cluster_deadline(c), c->last_step), c->now);
+        if (by.us < 2 * TIMER_RESOLUTION.us)
                 return;
-        g->stood_at = c->now;
-        g->stood = by;
-        if (is_pacing(c))
-                late(c, PACE_SELF, c->settings->self, by);
+        g->stalled_at = c->now;
+        g->stall = by;
+        if (is_tuning_enabled(c))
+                record_delay(c, DELAY_SOURCE_SELF, c->settings->self, by);
 }
 
 /* Records by how much the gap between two messages on a link exceeds two heartbeat intervals. One lost
- * heartbeat is thus not counted as a delay, because leases allow for it (pace_bears()) or it is
+ * heartbeat is thus not counted as a delay, because leases allow for it (tuning_tolerates_delay()) or it is
  * retransmitted. */
-static void end_silence(struct cluster *c, uint8_t node, uint8_t link)
+static void record_heartbeat_gap(struct cluster *c, uint8_t node, uint8_t link)
 {
         struct peer_link *l = &c->peer[node].link[link];
-        span heartbeat = span_max(c->timing.heartbeat, c->pacing.heartbeat);
+        span heartbeat = span_max(c->timing.heartbeat, c->tuning.heartbeat);
 
-        if (instant_before(c->now, c->pacing.slow_until))
-                heartbeat = span_max(heartbeat, c->pacing.slow);
-        if (l->paced.us != INSTANT_LONG_AGO.us)
-                late(c, link, node, span_sub(since(c, node, l->paced), span_times(heartbeat, 2)));
-        l->paced = c->now;
+        if (instant_before(c->now, c->tuning.old_interval_until))
+                heartbeat = span_max(heartbeat, c->tuning.old_interval);
+        if (l->measured_at.us != INSTANT_LONG_AGO.us)
+                record_delay(c, link, node,
+                             span_sub(elapsed_excluding_pauses(c, node, l->measured_at),
+                                      span_multiply(heartbeat, 2)));
+        l->measured_at = c->now;
 }
 
-void pacing_copy(struct cluster *c, uint8_t node, uint8_t link)
+void tuning_on_duplicate(struct cluster *c, uint8_t node, uint8_t link)
 {
-        if (!is_pacing(c) || link >= CLUSTER_LINKS_MAX)
+        if (!is_tuning_enabled(c) || link >= CLUSTER_LINKS_MAX)
                 return;
-        end_silence(c, node, link);
-        late(c, link, node, span_between(c->peer[node].heard_at_all, c->now));
+        record_heartbeat_gap(c, node, link);
+        record_delay(c, link, node, span_between(c->peer[node].last_received, c->now));
 }
 
-void pacing_heard(struct cluster *c, const struct message *m, uint8_t link)
+void tuning_on_message(struct cluster *c, const struct message *m, uint8_t link)
 {
         struct peer *p = &c->peer[m->from];
-        const struct pace_word *w = &m->pace;
+        const struct delay_report *w = &m->delays;
 
-        if (!is_pacing(c) || link >= CLUSTER_LINKS_MAX)
+        if (!is_tuning_enabled(c) || link >= CLUSTER_LINKS_MAX)
                 return;
         if (w->present) {
-                p->stood = w->stood;
-                p->stood_at = c->now;
-                p->pace = w->view;
-                p->pace.when = instant_sub(c->now, w->ago);
-                p->paces = true;
-                p->repeats = w->repeats;
-                p->wordless = SPAN_ZERO;
+                p->stall = w->stall;
+                p->stalled_at = c->now;
+                p->delays = w->summary;
+                p->delays.when = instant_sub(c->now, w->worst_age);
+                p->reports_delays = true;
+                p->retransmits = w->retransmits;
+                p->time_without_report = SPAN_ZERO;
         } else { /* Add up the time without delay reports. A gap between two messages adds at most one heartbeat interval. */
-                p->wordless = span_add(p->wordless,
-                                       span_min(span_between(p->heard_at_all, c->now), c->timing.heartbeat));
+                p->time_without_report =
+                        span_add(p->time_without_report,
+                                 span_min(span_between(p->last_received, c->now), c->timing.heartbeat));
         }
-        end_silence(c, m->from, link);
+        record_heartbeat_gap(c, m->from, link);
         /* An acknowledgment that was sent immediately measures the round-trip time. */
-        const struct sent *s = m->answer.present && m->wants_grant ? sent_find(p, m->answer.seq) : NULL;
+        const struct sent_message *s =
+                m->ack.present && m->wants_grant ? peer_find_sent_message(p, m->ack.seq) : NULL;
         /* Skip an acknowledgment that the peer repeats because no grant arrived. */
-        if (s && instant_before(p->answered, s->at))
-                late(c, link, m->from, since(c, m->from, s->at));
+        if (s && instant_before(p->acked_send_time, s->at))
+                record_delay(c, link, m->from, elapsed_excluding_pauses(c, m->from, s->at));
 }
 
-void pacing_arbiter(struct cluster *c, instant asked)
+void tuning_on_arbiter_reply(struct cluster *c, instant asked)
 {
-        if (is_pacing(c) && c->settings->arbiter_dead.us == 0)
-                late(c, PACE_ARBITER, c->settings->self, span_between(asked, c->now));
+        if (is_tuning_enabled(c) && c->settings->arbiter_dead.us == 0)
+                record_delay(c, DELAY_SOURCE_ARBITER, c->settings->self, span_between(asked, c->now));
 }
 
-void pacing_forget(struct peer *p)
+void tuning_reset_peer(struct peer *p)
 {
         for (unsigned i = 0; i < CLUSTER_LINKS_MAX; i++)
-                p->link[i].paced = INSTANT_LONG_AGO;
-        p->paces = false;
-        p->stood = SPAN_ZERO;
+                p->link[i].measured_at = INSTANT_LONG_AGO;
+        p->reports_delays = false;
+        p->stall = SPAN_ZERO;
 }
 
-void pacing_say(struct cluster *c, instant now, uint8_t to, struct pace_word *w)
+void tuning_fill_report(struct cluster *c, instant now, uint8_t to, struct delay_report *w)
 {
         struct peer *p = &c->peer[to];
-        const struct pacing *g = &c->pacing;
-        bool stood = instant_before(p->pace_said, g->stood_at);
+        const struct tuning_state *g = &c->tuning;
+        bool stood = instant_before(p->delay_report_sent, g->stalled_at);
 
-        if (!is_pacing(c) || (!stood && instant_before(now, p->pace_due)))
+        if (!is_tuning_enabled(c) || (!stood && instant_before(now, p->delay_report_due)))
                 return;
-        *w = (struct pace_word){
-                .present = true, .repeats = true, .view = g->own, .ago = span_between(g->own.when, now)};
+        *w = (struct delay_report){.present = true,
+                                   .retransmits = true,
+                                   .summary = g->own_summary,
+                                   .worst_age = span_between(g->own_summary.when, now)};
         if (stood)
-                w->stood = g->stood;
-        p->pace_said = now;
-        p->pace_due = instant_add(now, SAY_EVERY);
+                w->stall = g->stall;
+        p->delay_report_sent = now;
+        p->delay_report_due = instant_add(now, REPORT_INTERVAL);
 }
 
 /* --- Choosing the timing --- */
 
 /* Tracks changes of the timing, and logs them. After the heartbeat interval has been shortened, peers may
  * briefly keep using the longer one. */
-static void follow_timing(struct cluster *c)
+static void track_timing_changes(struct cluster *c)
 {
-        struct pacing *g = &c->pacing;
+        struct tuning_state *g = &c->tuning;
         const struct document_timing *t = &c->state.document.timing;
-        char h[SPAN_TEXT], d[SPAN_TEXT], before[SPAN_TEXT];
+        char h[SPAN_TEXT_SIZE], d[SPAN_TEXT_SIZE], before[SPAN_TEXT_SIZE];
 
         if (c->timing.heartbeat.us < g->heartbeat.us) {
-                g->slow = g->heartbeat;
-                g->slow_until = instant_add(c->now, MEANWHILE);
+                g->old_interval = g->heartbeat;
+                g->old_interval_until = instant_add(c->now, OLD_INTERVAL_GRACE);
         }
         g->heartbeat = c->timing.heartbeat;
-        if (t->dead.us != t->lease_dead.us || t->dead.us == g->told.us)
+        if (t->dead.us != t->lease_dead.us || t->dead.us == g->logged_dead.us)
                 return;
         /* The leader has already logged the change and its reason. */
-        if (g->told.us && c->role != ROLE_LEADER)
-                note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
-                     "auto-tuning has changed the timing: now using heartbeat interval %s and failure timeout %s (the failure timeout was %s)",
-                     duration_exact(t->heartbeat, h), duration_exact(t->dead, d),
-                     duration_exact(g->told, before));
-        g->told = t->dead;
+        if (g->logged_dead.us && c->role != ROLE_LEADER)
+                cluster_log(
+                        c, EVENT_TIMING, CODE_TIMING_TUNED, "",
+                        "auto-tuning has changed the timing: now using heartbeat interval %s and failure timeout %s (the failure timeout was %s)",
+                        duration_format_exact(t->heartbeat, h), duration_format_exact(t->dead, d),
+                        duration_format_exact(g->logged_dead, before));
+        g->logged_dead = t->dead;
 }
 
-void pacing_settle(struct cluster *c)
+void tuning_update(struct cluster *c)
 {
-        struct pacing *g = &c->pacing;
+        struct tuning_state *g = &c->tuning;
 
-        if (!is_pacing(c))
+        if (!is_tuning_enabled(c))
                 return;
-        follow_timing(c);
-        g->look |= g->pace.round.us == INSTANT_LONG_AGO.us;
-        if (!pace_pass(&g->pace, c->now, c->settings->pace_round) && !g->look)
+        track_timing_changes(c);
+        g->summary_stale |= g->stats.round_start.us == INSTANT_LONG_AGO.us;
+        if (!delay_stats_advance_round(&g->stats, c->now, c->settings->tuning_round) && !g->summary_stale)
                 return;
-        span before = g->own.needs;
-        g->own = pace_look(&g->pace);
-        g->look = false;
-        if (g->own.needs.us <= before.us)
+        span before = g->own_summary.expected_max;
+        g->own_summary = delay_stats_summarize(&g->stats);
+        g->summary_stale = false;
+        if (g->own_summary.expected_max.us <= before.us)
                 return;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                c->peer[i].pace_due = INSTANT_LONG_AGO;
+                c->peer[i].delay_report_due = INSTANT_LONG_AGO;
         /* If the current timing does not tolerate the expected delay, notify the peers at once, so that the
          * leader can raise `dead` in time. */
-        c->changed |= !pace_bears(&c->timing, g->own.needs);
+        c->changed |= !tuning_tolerates_delay(&c->timing, g->own_summary.expected_max);
 }
 
 /* Returns whether all voters retransmit unanswered messages, which allows a longer heartbeat interval. Older
  * releases do not. While a voter has not reported either way, the current choice is kept. */
-static bool all_repeat(const struct cluster *c)
+static bool all_voters_retransmit(const struct cluster *c)
 {
         const struct document_timing *t = &c->state.document.timing;
         bool known = true;
@@ -213,82 +224,88 @@ static bool all_repeat(const struct cluster *c)
                 const struct peer *p = &c->peer[i];
                 if (is_self(c, i) || !is_voter(c, i))
                         continue;
-                if (p->paces && !p->repeats)
+                if (p->reports_delays && !p->retransmits)
                         return false;
-                known &= p->paces;
+                known &= p->reports_delays;
         }
-        return known || t->heartbeat.us == pace_heartbeat(t->dead, true).us;
+        return known || t->heartbeat.us == tuning_heartbeat_interval(t->dead, true).us;
 }
 
 /* Returns the worst of the delays that this node and the online peers have reported. */
-static struct cluster_pace worst_of_all(const struct cluster *c)
+static struct cluster_tuning_status worst_reported_delay(const struct cluster *c)
 {
-        struct cluster_pace all = {.chosen = pacing_chooses(c),
-                                   .least = c->settings->pace_least,
-                                   .at = c->settings->self,
-                                   .worst = c->pacing.own};
+        struct cluster_tuning_status all = {.active = tuning_is_active(c),
+                                            .min_dead = c->settings->tuning_min_dead,
+                                            .measured_by = c->settings->self,
+                                            .worst = c->tuning.own_summary};
 
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 const struct peer *p = &c->peer[i];
-                if (is_self(c, i) || !peer_present(c, i))
+                if (is_self(c, i) || !peer_is_online(c, i))
                         continue;
-                bool young = all.worst.young || !p->paces || p->pace.young;
-                if (p->paces && p->pace.needs.us > all.worst.needs.us) {
-                        span without = span_max(all.worst.needs, p->pace.without);
-                        all.worst = p->pace;
-                        all.worst.without = without;
-                        all.at = i;
-                } else if (p->paces) {
-                        all.worst.without = span_max(all.worst.without, p->pace.needs);
+                bool young = all.worst.too_few_rounds || !p->reports_delays || p->delays.too_few_rounds;
+                if (p->reports_delays && p->delays.expected_max.us > all.worst.expected_max.us) {
+                        span without = span_max(all.worst.expected_max, p->delays.without_worst);
+                        all.worst = p->delays;
+                        all.worst.without_worst = without;
+                        all.measured_by = i;
+                } else if (p->reports_delays) {
+                        all.worst.without_worst = span_max(all.worst.without_worst, p->delays.expected_max);
                 }
-                all.worst.young = young;
+                all.worst.too_few_rounds = young;
         }
         return all;
 }
 
-struct cluster_pace cluster_pace(const struct cluster *c)
+struct cluster_tuning_status cluster_get_tuning_status(const struct cluster *c)
 {
-        struct cluster_pace all = worst_of_all(c);
+        struct cluster_tuning_status all = worst_reported_delay(c);
 
-        all.needs = pace_shortest(all.worst.needs, all.least, PACE_MOST, all_repeat(c));
-        all.without = pace_shortest(all.worst.without, all.least, PACE_MOST, all_repeat(c));
-        span limit = cluster_restart_limit(c).dead;
-        all.needs = span_max(all.needs, limit);
-        all.without = span_max(all.without, limit);
+        all.required_dead = tuning_shortest_timeout(all.worst.expected_max, all.min_dead, TUNING_TIMEOUT_MAX,
+                                                    all_voters_retransmit(c));
+        all.dead_without_worst = tuning_shortest_timeout(all.worst.without_worst, all.min_dead,
+                                                         TUNING_TIMEOUT_MAX, all_voters_retransmit(c));
+        span limit = cluster_timeout_floor(c).dead;
+        all.required_dead = span_max(all.required_dead, limit);
+        all.dead_without_worst = span_max(all.dead_without_worst, limit);
         return all;
 }
 
 /* Returns whether all voters are online, can vote and have the same configuration. The timing is changed only
  * then. */
-static bool all_there(const struct cluster *c)
+static bool all_voters_ready(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (is_voter(c, i) && !is_self(c, i) &&
-                    (!peer_heard_within(c, i, c->timing.dead) || !peer_counts(c, i) ||
-                     c->peer[i].is.config != c->settings->config))
+                    (!peer_heard_within(c, i, c->timing.dead) || !peer_is_valid_voter(c, i) ||
+                     c->peer[i].status.config != c->settings->config))
                         return false;
         return true;
 }
 
-static void source_text(const struct cluster *c, const struct cluster_pace *p, char text[static NOTE_TEXT])
+static void describe_delay_source(const struct cluster *c, const struct cluster_tuning_status *p,
+                                  char text[static CLUSTER_TEXT_SIZE])
 {
-        const struct pace_view *w = &p->worst;
-        char by[SPAN_TEXT];
+        const struct delay_summary *w = &p->worst;
+        char by[SPAN_TEXT_SIZE];
 
-        duration_readable(w->late, by);
-        if (w->source == PACE_SELF)
-                snprintf(text, NOTE_TEXT, "%s had a scheduling delay of %s", node_name(c, p->at), by);
-        else if (w->source == PACE_ARBITER)
-                snprintf(text, NOTE_TEXT, "the arbiter took %s to respond to %s", by, node_name(c, p->at));
+        duration_format(w->worst_delay, by);
+        if (w->source == DELAY_SOURCE_SELF)
+                snprintf(text, CLUSTER_TEXT_SIZE, "%s had a scheduling delay of %s",
+                         cluster_node_name(c, p->measured_by), by);
+        else if (w->source == DELAY_SOURCE_ARBITER)
+                snprintf(text, CLUSTER_TEXT_SIZE, "the arbiter took %s to respond to %s", by,
+                         cluster_node_name(c, p->measured_by));
         else
-                snprintf(text, NOTE_TEXT, "heartbeat link %d between %s and %s had a delay of %s",
-                         w->source + 1, node_name(c, p->at), node_name(c, w->node), by);
+                snprintf(text, CLUSTER_TEXT_SIZE, "heartbeat link %d between %s and %s had a delay of %s",
+                         w->source + 1, cluster_node_name(c, p->measured_by), cluster_node_name(c, w->node),
+                         by);
 }
 
-void pacing_begin(struct cluster *c)
+void tuning_start(struct cluster *c)
 {
-        c->pacing.dead = c->state.document.timing.dead;
-        c->pacing.changed = c->now;
+        c->tuning.dead = c->state.document.timing.dead;
+        c->tuning.changed = c->now;
 }
 
 /* Returns whether a timeout that was raised for a slow group must not be lowered yet. No node reports the
@@ -297,57 +314,60 @@ void pacing_begin(struct cluster *c)
 static bool awaits_restart_times(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = assigned(c, g);
-                if (a && a->owner != NODE_NONE && hold_on(c, a->owner, g).state == HOLD_STARTING)
-                        c->pacing.changed = c->now;
+                const struct assignment *a = group_assignment(c, g);
+                if (a && a->owner != NODE_NONE &&
+                    cluster_group_report(c, a->owner, g).state == OWNERSHIP_STARTING)
+                        c->tuning.changed = c->now;
         }
-        return instant_before(c->now, instant_add(c->pacing.changed, REPORTED));
+        return instant_before(c->now, instant_add(c->tuning.changed, RESTART_REPORT_WAIT));
 }
 
-void pacing_govern(struct cluster *c)
+void tuning_update_as_leader(struct cluster *c)
 {
-        struct pacing *g = &c->pacing;
+        struct tuning_state *g = &c->tuning;
         const struct document_timing *t = &c->state.document.timing;
-        char from[SPAN_TEXT], to[SPAN_TEXT], why[NOTE_TEXT];
+        char from[SPAN_TEXT_SIZE], to[SPAN_TEXT_SIZE], why[CLUSTER_TEXT_SIZE];
 
-        if (!pacing_chooses(c)) {
+        if (!tuning_is_active(c)) {
                 g->dead = SPAN_ZERO;
                 return;
         }
         if (g->dead.us == 0)
-                pacing_begin(c); /* A reload has enabled the tuning. */
-        if (!all_there(c))
+                tuning_start(c); /* A reload has enabled the tuning. */
+        if (!all_voters_ready(c))
                 return;
-        struct cluster_pace p = worst_of_all(c);
+        struct cluster_tuning_status p = worst_reported_delay(c);
         bool done = t->dead.us == g->dead.us && t->lease_dead.us == g->dead.us;
-        bool calm =
-                done && !p.worst.young &&
-                instant_reached(c->now, instant_add(g->changed, span_times(c->settings->pace_round, CALM)));
-        struct restart_limit limit = cluster_restart_limit(c);
-        if (g->dead.us > span_max(PACE_MOST, limit.dead).us && awaits_restart_times(c))
+        bool calm = done && !p.worst.too_few_rounds &&
+                    instant_reached(c->now, instant_add(g->changed, span_multiply(c->settings->tuning_round,
+                                                                                  STABLE_ROUNDS)));
+        struct timeout_floor limit = cluster_timeout_floor(c);
+        if (g->dead.us > span_max(TUNING_TIMEOUT_MAX, limit.dead).us && awaits_restart_times(c))
                 return;
-        span before = g->dead, dead = pace_choose(before, p.worst.needs, calm, span_max(p.least, limit.dead),
-                                                  span_max(PACE_MOST, limit.dead), all_repeat(c));
+        span before = g->dead,
+             dead = tuning_next_timeout(before, p.worst.expected_max, calm, span_max(p.min_dead, limit.dead),
+                                        span_max(TUNING_TIMEOUT_MAX, limit.dead), all_voters_retransmit(c));
         if (dead.us == before.us)
                 return;
         g->dead = dead;
         g->changed = c->now;
         if (dead.us == limit.dead.us)
-                cluster_restart_limit_text(c, &limit, why, sizeof(why));
-        else if (p.worst.late.us)
-                source_text(c, &p, why);
+                cluster_timeout_floor_text(c, &limit, why, sizeof(why));
+        else if (p.worst.worst_delay.us)
+                describe_delay_source(c, &p, why);
         else
                 snprintf(why, sizeof(why), "no heartbeat delay was observed");
-        bool low = dead.us < before.us && dead.us != limit.dead.us && p.worst.late.us;
-        note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
-             "failure timeout (setting 'dead') automatically changed from %s to %s: %s%s",
-             duration_exact(before, from), duration_exact(dead, to),
-             low ? "heartbeat delays are low; in the worst recent case, " : "", why);
+        bool low = dead.us < before.us && dead.us != limit.dead.us && p.worst.worst_delay.us;
+        cluster_log(c, EVENT_TIMING, CODE_TIMING_TUNED, "",
+                    "failure timeout (setting 'dead') automatically changed from %s to %s: %s%s",
+                    duration_format_exact(before, from), duration_format_exact(dead, to),
+                    low ? "heartbeat delays are low; in the worst recent case, " : "", why);
 }
 
-struct timing timing_wanted(const struct cluster *c)
+struct timing tuning_desired_timing(const struct cluster *c)
 {
-        return pacing_chooses(c)
-                       ? timing_derive(pace_heartbeat(c->pacing.dead, all_repeat(c)), c->pacing.dead)
+        return tuning_is_active(c)
+                       ? timing_derive(tuning_heartbeat_interval(c->tuning.dead, all_voters_retransmit(c)),
+                                       c->tuning.dead)
                        : c->settings->timing;
 }

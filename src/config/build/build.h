@@ -8,4 +8,4 @@
 
 /* Fills `ret_config`, including the defaults, and records errors in the tree. A setting with an error keeps
  * its default. */
-void build(struct tree *t, struct config *ret_config);
+void config_build(struct config_tree *t, struct config *ret_config);

@@ -6,4 +6,4 @@
 /* Gives each check of a group or a node a unique `id` from 1 to INT32_MAX. The ID is derived from the names,
  * so that a check's result can be found again after a reload or a restart of haven-core, even if other checks
  * were added. */
-void number_checks(struct config *c);
+void config_assign_check_ids(struct config *c);

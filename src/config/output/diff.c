@@ -3,19 +3,21 @@
 
 #include "config/node_overrides.h"
 #include "config/output/print_internal.h"
-#include "config/resource_type.h"
 #include "config/output/secret.h"
+#include "config/resource_type.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 /* Prints one changed setting. Secrets are masked, because the line is shown on terminals and logged. */
-static void tell_change(const struct word *w, const char *old, const char *fresh, const char *who, FILE *to)
+static void print_setting_change(const struct config_setting *w, const char *old, const char *fresh,
+                                 const char *who, FILE *to)
 {
         /* Some settings print an empty string when they have their default value. Show the default in that
          * case. */
-        const char *normal = w->fallback && w->fallback[0] != '<' ? w->fallback : "";
-        char *x = secret_hide(w, old[0] ? old : normal), *y = secret_hide(w, fresh[0] ? fresh : normal);
+        const char *normal = w->default_value && w->default_value[0] != '<' ? w->default_value : "";
+        char *x = secret_mask_setting(w, old[0] ? old : normal),
+             *y = secret_mask_setting(w, fresh[0] ? fresh : normal);
 
         if (strcmp(x, y) == 0)
                 fprintf(to, "%s: %s: changed\n", who, w->name);
@@ -27,18 +29,18 @@ static void tell_change(const struct word *w, const char *old, const char *fresh
 
 /* Compares the settings of one section in their printed form, and returns the number of differences. Prints
  * each difference unless `to` is NULL. */
-static int compare(const char *section, const char *kind, const struct target *a, const struct target *b,
-                   const char *who, FILE *to)
+static int diff_settings(const char *section, const char *kind, const struct setting_target *a,
+                         const struct setting_target *b, const char *who, FILE *to)
 {
-        const struct word *w;
+        const struct config_setting *w;
         int count = 0;
 
-        for (size_t i = 0; (w = word_next(section, kind, &i));) {
-                char *x = word_text(w, a), *y = word_text(w, b);
+        for (size_t i = 0; (w = schema_next_setting(section, kind, &i));) {
+                char *x = config_format_setting(w, a), *y = config_format_setting(w, b);
                 if (x && y && strcmp(x, y) != 0) {
                         count++;
                         if (to)
-                                tell_change(w, x, y, who, to);
+                                print_setting_change(w, x, y, who, to);
                 }
                 free(x);
                 free(y);
@@ -46,19 +48,19 @@ static int compare(const char *section, const char *kind, const struct target *a
         return count;
 }
 
-static struct target target_of(const void *object, const struct config *c)
+static struct setting_target make_setting_target(const void *object, const struct config *c)
 {
-        return (struct target){.object = (void *)object, .config = c};
+        return (struct setting_target){.object = (void *)object, .config = c};
 }
 
-static int compare_resource(const struct config_resource *a, const struct config_resource *b, const char *who,
-                            FILE *to)
+static int diff_resource(const struct config_resource *a, const struct config_resource *b, const char *who,
+                         FILE *to)
 {
         bool directors = a->kind == RESOURCE_DIRECTOR;
-        struct target x = target_of(directors ? (const void *)a->director : a, NULL),
-                      y = target_of(directors ? (const void *)b->director : b, NULL);
+        struct setting_target x = make_setting_target(directors ? (const void *)a->director : a, NULL),
+                              y = make_setting_target(directors ? (const void *)b->director : b, NULL);
 
-        int count = compare(resource_kind_name(a->kind), NULL, &x, &y, who, to);
+        int count = diff_settings(config_resource_type_name(a->kind), NULL, &x, &y, who, to);
 
         if (resource_type_of(a)->compare_extra)
                 count += resource_type_of(a)->compare_extra(a, b, who, to);
@@ -67,7 +69,7 @@ static int compare_resource(const struct config_resource *a, const struct config
 
 bool config_resource_equal(const struct config_resource *a, const struct config_resource *b)
 {
-        return a->kind == b->kind && strcmp(a->name, b->name) == 0 && compare_resource(a, b, "", NULL) == 0;
+        return a->kind == b->kind && strcmp(a->name, b->name) == 0 && diff_resource(a, b, "", NULL) == 0;
 }
 
 static const struct config_resource *find_resource(const struct config_group *g,
@@ -80,20 +82,21 @@ static const struct config_resource *find_resource(const struct config_group *g,
 }
 
 /* The checks of a group or a node. */
-struct checks {
+struct check_list {
         const struct config_check *check;
         size_t count;
 };
 
-static const struct config_check *find_check(const struct checks *in, const struct config_check *like)
+static const struct config_check *find_check(const struct check_list *in, const struct config_check *like)
 {
         for (size_t i = 0; i < in->count; i++)
-                if (in->check[i].kind == like->kind && strcmp(in->check[i].name, like->name) == 0)
+                if (in->check[i].type == like->type && strcmp(in->check[i].name, like->name) == 0)
                         return &in->check[i];
         return NULL;
 }
 
-static int tell(FILE *to, const char *group, const char *kind, const char *name, const char *what)
+static int print_resource_change(FILE *to, const char *group, const char *kind, const char *name,
+                                 const char *what)
 {
         if (to)
                 fprintf(to, "group %s: %s %s %s\n", group, kind, name, what);
@@ -101,7 +104,7 @@ static int tell(FILE *to, const char *group, const char *kind, const char *name,
 }
 
 /* Reports a change in the start order of the resources that both groups have. */
-static int compare_order(const struct config_group *a, const struct config_group *b, FILE *to)
+static int diff_start_order(const struct config_group *a, const struct config_group *b, FILE *to)
 {
         const struct config_resource *last = NULL;
 
@@ -110,35 +113,38 @@ static int compare_order(const struct config_group *a, const struct config_group
                 if (!old)
                         continue;
                 if (last && old < last)
-                        return tell(to, b->name, resource_kind_name(old->kind), old->name,
-                                    "moved in the start order");
+                        return print_resource_change(to, b->name, config_resource_type_name(old->kind),
+                                                     old->name, "moved in the start order");
                 last = old;
         }
         return 0;
 }
 
-static int compare_resources(const struct config_group *a, const struct config_group *b, FILE *to)
+static int diff_resources(const struct config_group *a, const struct config_group *b, FILE *to)
 {
         char who[2 * 96 + 32];
         int count = 0;
 
         for (size_t i = 0; i < a->resource_count; i++)
                 if (!find_resource(b, &a->resource[i]))
-                        count += tell(to, a->name, resource_kind_name(a->resource[i].kind),
-                                      a->resource[i].name, "removed");
+                        count += print_resource_change(to, a->name,
+                                                       config_resource_type_name(a->resource[i].kind),
+                                                       a->resource[i].name, "removed");
         for (size_t i = 0; i < b->resource_count; i++) {
                 const struct config_resource *r = &b->resource[i], *old = find_resource(a, r);
-                snprintf(who, sizeof(who), "group %s, %s %s", b->name, resource_kind_name(r->kind), r->name);
+                snprintf(who, sizeof(who), "group %s, %s %s", b->name, config_resource_type_name(r->kind),
+                         r->name);
                 if (!old)
-                        count += tell(to, b->name, resource_kind_name(r->kind), r->name, "added");
+                        count += print_resource_change(to, b->name, config_resource_type_name(r->kind),
+                                                       r->name, "added");
                 else
-                        count += compare_resource(old, r, who, to);
+                        count += diff_resource(old, r, who, to);
         }
-        return count + compare_order(a, b, to);
+        return count + diff_start_order(a, b, to);
 }
 
 /* Compares two lists of checks. `owner` is a label such as "group web" or "node alpha". */
-static int compare_checks(const struct checks *a, const struct checks *b, const char *owner, FILE *to)
+static int diff_checks(const struct check_list *a, const struct check_list *b, const char *owner, FILE *to)
 {
         char who[128];
         int count = 0;
@@ -157,33 +163,33 @@ static int compare_checks(const struct checks *a, const struct checks *b, const 
                         count++;
                         continue;
                 }
-                struct target x = target_of(old, NULL), y = target_of(k, NULL);
+                struct setting_target x = make_setting_target(old, NULL), y = make_setting_target(k, NULL);
                 snprintf(who, sizeof(who), "%s, check %s", owner, k->name);
-                count += compare("check", check_kind_name(k->kind), &x, &y, who, to);
+                count += diff_settings("check", config_check_type_name(k->type), &x, &y, who, to);
         }
         return count;
 }
 
-static int compare_group(const struct config *a, const struct config_group *x, const struct config *b,
-                         const struct config_group *y, FILE *to)
+static int diff_group(const struct config *a, const struct config_group *x, const struct config *b,
+                      const struct config_group *y, FILE *to)
 {
-        struct target from = target_of(x, a), with = target_of(y, b);
+        struct setting_target from = make_setting_target(x, a), with = make_setting_target(y, b);
         char who[64];
 
         snprintf(who, sizeof(who), "group %s", x->name);
-        return compare("group", NULL, &from, &with, who, to) + compare_resources(x, y, to) +
-               compare_checks(&(struct checks){x->check, x->check_count},
-                              &(struct checks){y->check, y->check_count}, who, to);
+        return diff_settings("group", NULL, &from, &with, who, to) + diff_resources(x, y, to) +
+               diff_checks(&(struct check_list){x->check, x->check_count},
+                           &(struct check_list){y->check, y->check_count}, who, to);
 }
 
 bool config_group_equal(const struct config *a, const struct config_group *x, const struct config *b,
                         const struct config_group *y)
 {
-        return compare_group(a, x, b, y, NULL) == 0;
+        return diff_group(a, x, b, y, NULL) == 0;
 }
 
 /* Searches an array of structs whose first member is a name. Returns NULL if there is no match. */
-static const void *find_named(const void *list, size_t count, size_t size, const char *name)
+static const void *find_by_name(const void *list, size_t count, size_t size, const char *name)
 {
         for (size_t i = 0; i < count; i++) {
                 const char *at = (const char *)list + i * size;
@@ -201,7 +207,7 @@ static const struct config_alert *find_alert(const struct config *c, const char 
         return NULL;
 }
 
-static int compare_alerts(const struct config *a, const struct config *b, FILE *to)
+static int diff_alerts(const struct config *a, const struct config *b, FILE *to)
 {
         char who[64];
         int count = 0;
@@ -209,17 +215,17 @@ static int compare_alerts(const struct config *a, const struct config *b, FILE *
         for (size_t i = 0; i < a->alert_count; i++) {
                 const struct config_alert *old = &a->alert[i], *fresh = find_alert(b, old->name);
                 snprintf(who, sizeof(who), "alert %s", old->name);
-                if (!fresh || fresh->kind != old->kind) {
+                if (!fresh || fresh->type != old->type) {
                         fprintf(to, "%s: removed\n", who);
                         count++;
                         continue;
                 }
-                struct target x = target_of(old, a), y = target_of(fresh, b);
-                count += compare("alert", alert_kind_name(old->kind), &x, &y, who, to);
+                struct setting_target x = make_setting_target(old, a), y = make_setting_target(fresh, b);
+                count += diff_settings("alert", config_alert_type_name(old->type), &x, &y, who, to);
         }
         for (size_t i = 0; i < b->alert_count; i++) {
                 const struct config_alert *old = find_alert(a, b->alert[i].name);
-                if (!old || old->kind != b->alert[i].kind) {
+                if (!old || old->type != b->alert[i].type) {
                         fprintf(to, "alert %s: added\n", b->alert[i].name);
                         count++;
                 }
@@ -227,18 +233,18 @@ static int compare_alerts(const struct config *a, const struct config *b, FILE *
         return count;
 }
 
-static bool same_checks(const struct config_service *a, const struct config_service *b)
+static bool has_same_checks(const struct config_service *a, const struct config_service *b)
 {
         bool same = a->check_count == b->check_count;
 
         for (size_t i = 0; i < a->check_count && same; i++)
-                same = a->check[i].kind == b->check[i].kind &&
+                same = a->check[i].type == b->check[i].type &&
                        strcmp(a->check[i].text, b->check[i].text) == 0;
         return same;
 }
 
-static int compare_services(const struct config *a, const struct config_watch *x, const struct config *b,
-                            const struct config_watch *y, FILE *to)
+static int diff_services(const struct config *a, const struct config_watch *x, const struct config *b,
+                         const struct config_watch *y, FILE *to)
 {
         char who[96];
         int count = 0;
@@ -246,26 +252,27 @@ static int compare_services(const struct config *a, const struct config_watch *x
         for (size_t i = 0; i < x->service_count; i++) {
                 const struct config_service *old = &x->service[i];
                 const struct config_service *fresh =
-                        find_named(y->service, y->service_count, sizeof(*old), old->name);
+                        find_by_name(y->service, y->service_count, sizeof(*old), old->name);
                 snprintf(who, sizeof(who), "watch %s, service %s", x->name, old->name);
-                if (!fresh || !same_checks(old, fresh)) {
+                if (!fresh || !has_same_checks(old, fresh)) {
                         fprintf(to, "%s: %s\n", who, fresh ? "checks changed" : "removed");
                         count++;
                 }
                 if (!fresh)
                         continue;
-                struct target from = target_of(old, a), with = target_of(fresh, b);
-                count += compare("watch service", NULL, &from, &with, who, to);
+                struct setting_target from = make_setting_target(old, a),
+                                      with = make_setting_target(fresh, b);
+                count += diff_settings("watch service", NULL, &from, &with, who, to);
         }
         for (size_t i = 0; i < y->service_count; i++)
-                if (!find_named(x->service, x->service_count, sizeof(*x->service), y->service[i].name)) {
+                if (!find_by_name(x->service, x->service_count, sizeof(*x->service), y->service[i].name)) {
                         fprintf(to, "watch %s, service %s: added\n", y->name, y->service[i].name);
                         count++;
                 }
         return count;
 }
 
-static int compare_watches(const struct config *a, const struct config *b, FILE *to)
+static int diff_watches(const struct config *a, const struct config *b, FILE *to)
 {
         char who[64];
         int count = 0;
@@ -279,9 +286,10 @@ static int compare_watches(const struct config *a, const struct config *b, FILE 
                         count++;
                         continue;
                 }
-                struct target x = target_of(old, a), y = target_of(&b->watch[w], b);
-                count += compare("watch", NULL, &x, &y, who, to);
-                count += compare_services(a, old, b, &b->watch[w], to);
+                struct setting_target x = make_setting_target(old, a),
+                                      y = make_setting_target(&b->watch[w], b);
+                count += diff_settings("watch", NULL, &x, &y, who, to);
+                count += diff_services(a, old, b, &b->watch[w], to);
         }
         for (size_t i = 0; i < b->watch_count; i++)
                 if (config_find_watch(a, b->watch[i].name) < 0) {
@@ -291,7 +299,7 @@ static int compare_watches(const struct config *a, const struct config *b, FILE 
         return count;
 }
 
-static int compare_nodes(const struct config *a, const struct config *b, FILE *to)
+static int diff_nodes(const struct config *a, const struct config *b, FILE *to)
 {
         char who[64];
         int count = 0;
@@ -304,10 +312,11 @@ static int compare_nodes(const struct config *a, const struct config *b, FILE *t
                         count++;
                         continue;
                 }
-                struct target x = target_of(&a->node[i], a), y = target_of(&b->node[n], b);
-                count += compare("node", NULL, &x, &y, who, to);
-                count += compare_checks(&(struct checks){a->node[i].check, a->node[i].check_count},
-                                        &(struct checks){b->node[n].check, b->node[n].check_count}, who, to);
+                struct setting_target x = make_setting_target(&a->node[i], a),
+                                      y = make_setting_target(&b->node[n], b);
+                count += diff_settings("node", NULL, &x, &y, who, to);
+                count += diff_checks(&(struct check_list){a->node[i].check, a->node[i].check_count},
+                                     &(struct check_list){b->node[n].check, b->node[n].check_count}, who, to);
         }
         for (size_t i = 0; i < b->node_count; i++)
                 if (config_find_node(a, b->node[i].name) < 0) {
@@ -325,7 +334,7 @@ static const struct config_fence *find_fence(const struct config *c, const char 
         return NULL;
 }
 
-static int compare_fences(const struct config *a, const struct config *b, FILE *to)
+static int diff_fence_devices(const struct config *a, const struct config *b, FILE *to)
 {
         char who[64];
         int count = 0;
@@ -338,8 +347,9 @@ static int compare_fences(const struct config *a, const struct config *b, FILE *
                         count++;
                         continue;
                 }
-                struct target x = target_of(&a->fence[i], a), y = target_of(fresh, b);
-                count += compare("fence", NULL, &x, &y, who, to);
+                struct setting_target x = make_setting_target(&a->fence[i], a),
+                                      y = make_setting_target(fresh, b);
+                count += diff_settings("fence", NULL, &x, &y, who, to);
         }
         for (size_t i = 0; i < b->fence_count; i++)
                 if (!find_fence(a, b->fence[i].name)) {
@@ -349,57 +359,58 @@ static int compare_fences(const struct config *a, const struct config *b, FILE *
         return count;
 }
 
-static int compare_web(const struct config *a, const struct config *b, FILE *to)
+static int diff_web(const struct config *a, const struct config *b, FILE *to)
 {
-        struct target x = target_of(&a->web, a), y = target_of(&b->web, b);
+        struct setting_target x = make_setting_target(&a->web, a), y = make_setting_target(&b->web, b);
 
         if (a->web.present && b->web.present)
-                return compare("web", NULL, &x, &y, "web", to);
+                return diff_settings("web", NULL, &x, &y, "web", to);
         if (a->web.present != b->web.present)
                 fprintf(to, "web: %s\n", b->web.present ? "added" : "removed");
         return a->web.present != b->web.present;
 }
 
-static bool same_times(const struct config *a, const struct config *b)
+static bool has_same_timing(const struct config *a, const struct config *b)
 {
-        return a->pace == b->pace && a->heartbeat.us == b->heartbeat.us && a->dead.us == b->dead.us &&
-               a->warn.us == b->warn.us;
+        return a->auto_tuning == b->auto_tuning && a->heartbeat.us == b->heartbeat.us &&
+               a->dead.us == b->dead.us && a->warn.us == b->warn.us;
 }
 
-int config_difference(const struct config *old, const struct config *fresh, FILE *to)
+int config_diff(const struct config *old, const struct config *fresh, FILE *to)
 {
-        struct target x = target_of(old, old), y = target_of(fresh, fresh);
-        int count = compare("cluster", NULL, &x, &y, "cluster", to);
+        struct setting_target x = make_setting_target(old, old), y = make_setting_target(fresh, fresh);
+        int count = diff_settings("cluster", NULL, &x, &y, "cluster", to);
 
-        if (old->no_times != fresh->no_times &&
-            /* Skip this line if the timing values differ too, because compare() has then printed them. */
-            same_times(old, fresh)) {
+        if (old->timing_unset != fresh->timing_unset &&
+            /* Skip this line if the timing values differ too, because diff_settings() has then printed them. */
+            has_same_timing(old, fresh)) {
                 fprintf(to, "cluster: heartbeat and dead are %s\n",
-                        fresh->no_times ? "no longer set explicitly" : "now set explicitly");
+                        fresh->timing_unset ? "no longer set explicitly" : "now set explicitly");
                 count++;
         }
         if (strcmp(old->cluster, fresh->cluster) != 0) {
                 fprintf(to, "cluster: name %s -> %s\n", old->cluster, fresh->cluster);
                 count++;
         }
-        count += compare_nodes(old, fresh, to);
-        if (old->arbiter.kind != fresh->arbiter.kind) {
-                fprintf(to, "arbiter: %s -> %s\n", arbiter_kind_name(old->arbiter.kind),
-                        arbiter_kind_name(fresh->arbiter.kind));
+        count += diff_nodes(old, fresh, to);
+        if (old->arbiter.type != fresh->arbiter.type) {
+                fprintf(to, "arbiter: %s -> %s\n", config_arbiter_type_name(old->arbiter.type),
+                        config_arbiter_type_name(fresh->arbiter.type));
                 count++;
         }
         x.object = (void *)&old->arbiter;
         y.object = (void *)&fresh->arbiter;
-        count += compare("arbiter", arbiter_kind_name(fresh->arbiter.kind), &x, &y, "arbiter", to);
-        count += compare_web(old, fresh, to);
-        count += compare_fences(old, fresh, to);
+        count += diff_settings("arbiter", config_arbiter_type_name(fresh->arbiter.type), &x, &y, "arbiter",
+                               to);
+        count += diff_web(old, fresh, to);
+        count += diff_fence_devices(old, fresh, to);
         for (size_t i = 0; i < old->group_count; i++) {
                 int g = config_find_group(fresh, old->group[i].name);
                 if (g < 0) {
                         fprintf(to, "group %s: removed\n", old->group[i].name);
                         count++;
                 } else {
-                        count += compare_group(old, &old->group[i], fresh, &fresh->group[g], to);
+                        count += diff_group(old, &old->group[i], fresh, &fresh->group[g], to);
                 }
         }
         for (size_t i = 0; i < fresh->group_count; i++)
@@ -407,25 +418,25 @@ int config_difference(const struct config *old, const struct config *fresh, FILE
                         fprintf(to, "group %s: added\n", fresh->group[i].name);
                         count++;
                 }
-        return count + compare_watches(old, fresh, to) + compare_alerts(old, fresh, to);
+        return count + diff_watches(old, fresh, to) + diff_alerts(old, fresh, to);
 }
 
 /* Changes that need special handling in a running cluster. */
 
 /* Returns true if the node has the same link settings in both configurations. */
-static bool same_links(const struct config *a, const struct config_node *x, const struct config *b,
-                       const struct config_node *y)
+static bool has_same_links(const struct config *a, const struct config_node *x, const struct config *b,
+                           const struct config_node *y)
 {
         static const char *const means[] = {"address", "local-address", "multicast", "broadcast", "serial"};
-        struct target from = target_of(x, a), with = target_of(y, b);
-        const struct word *w;
+        struct setting_target from = make_setting_target(x, a), with = make_setting_target(y, b);
+        const struct config_setting *w;
         bool same = true;
 
-        for (size_t i = 0; (w = word_at(i)); i++)
+        for (size_t i = 0; (w = schema_setting_at(i)); i++)
                 for (size_t k = 0; k < sizeof(means) / sizeof(means[0]); k++) {
-                        if (!word_is_of(w, "node", NULL) || strcmp(w->name, means[k]) != 0)
+                        if (!schema_setting_applies_to(w, "node", NULL) || strcmp(w->name, means[k]) != 0)
                                 continue;
-                        char *old = word_text(w, &from), *fresh = word_text(w, &with);
+                        char *old = config_format_setting(w, &from), *fresh = config_format_setting(w, &with);
                         same = same && strcmp(old, fresh) == 0;
                         free(old);
                         free(fresh);
@@ -437,20 +448,21 @@ bool config_links_equal(const struct config *a, const struct config *b)
 {
         for (size_t i = 0; i < a->node_count; i++) {
                 int n = a->node[i].name[0] ? config_find_node(b, a->node[i].name) : -1;
-                if (n >= 0 && !same_links(a, &a->node[i], b, &b->node[n]))
+                if (n >= 0 && !has_same_links(a, &a->node[i], b, &b->node[n]))
                         return false;
         }
         return true;
 }
 
-static bool same_end(const struct config *a, const struct config *b, int link, int node, int other)
+static bool is_same_link_endpoint(const struct config *a, const struct config *b, int link, int node,
+                                  int other)
 {
         const struct ip *x = config_link_ip(a, link, node), *y = config_link_ip(b, link, node);
 
         if (x && y)
                 return ip_equal(x, y) &&
                        ip_equal(config_link_local_ip(a, link, node), config_link_local_ip(b, link, node));
-        if (x || y || a->link[link].kind != LINK_SERIAL)
+        if (x || y || a->link[link].type != LINK_SERIAL)
                 return !x && !y;
         const struct config_serial *s = config_link_serial(a, link, node, other),
                                    *t = config_link_serial(b, link, node, other);
@@ -459,16 +471,19 @@ static bool same_end(const struct config *a, const struct config *b, int link, i
 
 /* Nodes identify a link to each other by its index, so the link must have the same index in both
  * configurations. */
-bool config_link_stays(const struct config *old, const struct config *fresh, int link, int self, int node)
+bool config_link_is_unchanged(const struct config *old, const struct config *fresh, int link, int self,
+                              int node)
 {
         return (size_t)link < old->link_count && (size_t)link < fresh->link_count &&
-               old->link[link].kind == fresh->link[link].kind && config_link_shared(old, link, self, node) &&
-               config_link_shared(fresh, link, self, node) && same_end(old, fresh, link, self, node) &&
-               same_end(old, fresh, link, node, self);
+               old->link[link].type == fresh->link[link].type &&
+               config_link_is_shared(old, link, self, node) &&
+               config_link_is_shared(fresh, link, self, node) &&
+               is_same_link_endpoint(old, fresh, link, self, node) &&
+               is_same_link_endpoint(old, fresh, link, node, self);
 }
 
 /* Counts the nodes of `a` that are not in `b`, and prints a line for each unless `to` is NULL. */
-static int missing(const struct config *a, const struct config *b, const char *what, FILE *to)
+static int report_missing_nodes(const struct config *a, const struct config *b, const char *what, FILE *to)
 {
         int count = 0;
 
@@ -482,12 +497,13 @@ static int missing(const struct config *a, const struct config *b, const char *w
         return count;
 }
 
-int config_nodes_difference(const struct config *old, const struct config *fresh, FILE *to)
+int config_diff_membership(const struct config *old, const struct config *fresh, FILE *to)
 {
-        return missing(old, fresh, "removed", to) + missing(fresh, old, "added", to);
+        return report_missing_nodes(old, fresh, "removed", to) +
+               report_missing_nodes(fresh, old, "added", to);
 }
 
-static bool same_multicast(const struct config *a, const struct config *b)
+static bool has_same_multicast(const struct config *a, const struct config *b)
 {
         bool same =
                 a->multicast_ttl == b->multicast_ttl && a->multicast_group_count == b->multicast_group_count;
@@ -497,28 +513,28 @@ static bool same_multicast(const struct config *a, const struct config *b)
         return same;
 }
 
-static bool same_watchdog(const struct config_watchdog *a, const struct config_watchdog *b)
+static bool is_same_watchdog(const struct config_watchdog *a, const struct config_watchdog *b)
 {
         return a->present == b->present && strcmp(a->device, b->device) == 0 &&
                a->timeout.us == b->timeout.us && a->reset.us == b->reset.us;
 }
 
-bool config_reload_possible(const struct config *old, const struct config *fresh,
-                            config_mistake_fn *on_mistake, void *user)
+bool config_can_reload(const struct config *old, const struct config *fresh, config_error_fn *on_mistake,
+                       void *user)
 {
         const struct {
                 bool same;
                 const char *what;
         } fixed[] = {
                 {strcmp(old->cluster, fresh->cluster) == 0, "the cluster name"},
-                {same_multicast(old, fresh), "the multicast group or its TTL"},
-                {old->arbiter.kind == fresh->arbiter.kind, "the arbiter"},
+                {has_same_multicast(old, fresh), "the multicast group or its TTL"},
+                {old->arbiter.type == fresh->arbiter.type, "the arbiter"},
                 {strcmp(old->arbiter.device, fresh->arbiter.device) == 0 &&
                          old->arbiter.disk_link == fresh->arbiter.disk_link &&
-                         old->arbiter.disk_dead.us == fresh->arbiter.disk_dead.us,
+                         old->arbiter.disk_lease_time.us == fresh->arbiter.disk_lease_time.us,
                  "the arbiter disk"},
                 {old->port == fresh->port, "the cluster port"},
-                {same_watchdog(&old->watchdog, &fresh->watchdog), "the watchdog"},
+                {is_same_watchdog(&old->watchdog, &fresh->watchdog), "the watchdog"},
         };
         char text[200];
         bool possible = true;

@@ -2,13 +2,13 @@
  * virtual service. */
 #include "config/output/digest.h"
 
-#include "config/output/print_internal.h"
 #include "config/output/line_iterator.h"
+#include "config/output/print_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define FNV64 14695981039346656037ULL
+#define FNV64_OFFSET_BASIS 14695981039346656037ULL
 
 static uint64_t fnv64(uint64_t hash, const char *text, size_t n)
 {
@@ -18,12 +18,12 @@ static uint64_t fnv64(uint64_t hash, const char *text, size_t n)
 }
 
 /* Returns true if the value is the setting's default. The default for an alert's `on` setting is the list of
- * events in ALERT_DEFAULT. */
-static bool is_default(const struct word *w, const char *value, size_t n)
+ * events in ALERT_DEFAULT_EVENTS. */
+static bool is_default_value(const struct config_setting *w, const char *value, size_t n)
 {
-        if (w->choices != alert_events)
-                return strlen(w->fallback) == n && memcmp(w->fallback, value, n) == 0;
-        for (size_t i = 0; ALERT_DEFAULT & 1U << i; i++) {
+        if (w->choices != schema_alert_events)
+                return strlen(w->default_value) == n && memcmp(w->default_value, value, n) == 0;
+        for (size_t i = 0; ALERT_DEFAULT_EVENTS & 1U << i; i++) {
                 size_t length = strlen(w->choices[i]);
                 value += i ? 2 : 1; /* Skip "{" or ", ". */
                 if (strncmp(value, w->choices[i], length) != 0)
@@ -34,19 +34,19 @@ static bool is_default(const struct word *w, const char *value, size_t n)
 }
 
 /* Adds one line of the canonical text to the hash. An unchanged file must keep its digest across releases, so
- * a setting at its default value is hashed as the first release printed it (`at_first`). If the first release
+ * a setting at its default value is hashed as the first release printed it (`original_default`). If the first release
  * did not have the setting, the line is skipped. */
-static void add_line(void *user, const struct walk_line *line)
+static void hash_line(void *user, const struct config_line *line)
 {
         uint64_t *hash = user;
-        const struct word *w = line->word;
+        const struct config_setting *w = line->setting;
         size_t before = w ? (size_t)(line->value - line->text) : 0;
 
-        if (!w || !w->at_first || !is_default(w, line->value, line->length - before)) {
+        if (!w || !w->original_default || !is_default_value(w, line->value, line->length - before)) {
                 *hash = fnv64(*hash, line->text, line->length);
-        } else if (w->at_first[0]) {
+        } else if (w->original_default[0]) {
                 *hash = fnv64(*hash, line->text, before);
-                *hash = fnv64(*hash, w->at_first, strlen(w->at_first));
+                *hash = fnv64(*hash, w->original_default, strlen(w->original_default));
         } else {
                 return;
         }
@@ -55,9 +55,9 @@ static void add_line(void *user, const struct walk_line *line)
 
 static uint64_t digest_text(const char *text)
 {
-        uint64_t hash = FNV64;
+        uint64_t hash = FNV64_OFFSET_BASIS;
 
-        walk(text, add_line, &hash);
+        config_for_each_line(text, hash_line, &hash);
         return hash;
 }
 
@@ -75,9 +75,9 @@ static void digest_director(const struct config *c, struct config_director *d)
                 bool is_pool = i < d->pool_count;
                 (void)fseek(to, 0, SEEK_SET);
                 if (is_pool)
-                        print_pool(c, &d->pool[i], to);
+                        config_print_pool(c, &d->pool[i], to);
                 else
-                        print_virtual(c, &d->virtual[i - d->pool_count], to);
+                        config_print_virtual_service(c, &d->virtual[i - d->pool_count], to);
                 fputc('\0', to);
                 fflush(to);
                 *(is_pool ? &d->pool[i].digest : &d->virtual[i - d->pool_count].digest) = digest_text(text);
@@ -88,8 +88,8 @@ static void digest_director(const struct config *c, struct config_director *d)
 
 static void digest_members(struct config *c)
 {
-        const char *arbiter = arbiter_kind_name(c->arbiter.kind);
-        uint64_t members = FNV64, vote = fnv64(FNV64, arbiter, strlen(arbiter));
+        const char *arbiter = config_arbiter_type_name(c->arbiter.type);
+        uint64_t members = FNV64_OFFSET_BASIS, vote = fnv64(FNV64_OFFSET_BASIS, arbiter, strlen(arbiter));
 
         for (size_t i = 0; i < c->node_count; i++)
                 members = fnv64(members, c->node[i].name, strlen(c->node[i].name) + 1);
@@ -101,7 +101,7 @@ static void digest_members(struct config *c)
         c->arbiter_digest = (uint32_t)(vote ^ vote >> 32);
 }
 
-void digest(struct config *c)
+void config_compute_digests(struct config *c)
 {
         size_t size = 0;
         FILE *to = open_memstream(&c->text, &size);

@@ -6,4 +6,4 @@
 #include "config/config.h"
 
 /* Sets `c->text` and all digests in `c`. The configuration must be valid. */
-void digest(struct config *c);
+void config_compute_digests(struct config *c);

@@ -5,15 +5,15 @@
 #include "config/schema/schema.h"
 
 /* One line, without its newline. */
-struct walk_line {
+struct config_line {
         const char *text;
         size_t length;
-        const struct word *word; /* NULL if the line is not a setting in the table. */
-        const char *value;       /* A setting's value, up to the end of the line; NULL for other lines. */
+        const struct config_setting *setting; /* NULL if the line is not a setting in the table. */
+        const char *value; /* A setting's value, up to the end of the line; NULL for other lines. */
 };
 
-typedef void walk_fn(void *user, const struct walk_line *line);
+typedef void config_line_fn(void *user, const struct config_line *line);
 
 /* Calls `on_line` for each line of `text`, which must be output of config_print() or one section of such
  * output. */
-void walk(const char *text, walk_fn *on_line, void *user);
+void config_for_each_line(const char *text, config_line_fn *on_line, void *user);

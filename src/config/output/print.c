@@ -12,42 +12,42 @@
 static void print_checks(const struct config *c, const struct config_check *check, size_t count, FILE *to)
 {
         for (size_t i = 0; i < count; i++) {
-                struct target from = {.object = (void *)&check[i], .config = c};
-                const char *kind = check_kind_name(check[i].kind);
+                struct setting_target from = {.object = (void *)&check[i], .config = c};
+                const char *kind = config_check_type_name(check[i].type);
 
                 fprintf(to, "    check %s {\n", kind);
-                print_words("check", kind, &from, "        ", to);
+                config_print_settings("check", kind, &from, "        ", to);
                 fputs("    }\n", to);
         }
 }
 
 static void print_node(const struct config *c, const struct config_node *n, FILE *to)
 {
-        struct target from = {.object = (void *)n, .config = c};
+        struct setting_target from = {.object = (void *)n, .config = c};
 
         fprintf(to, "node %s {\n", n->name);
-        print_words("node", NULL, &from, "    ", to);
+        config_print_settings("node", NULL, &from, "    ", to);
         print_checks(c, n->check, n->check_count, to);
         fputs("}\n", to);
 }
 
 static void print_group(const struct config *c, const struct config_group *g, FILE *to)
 {
-        struct target from = {.object = (void *)g, .config = c};
+        struct setting_target from = {.object = (void *)g, .config = c};
 
         fprintf(to, "\ngroup %s {\n", g->name);
-        print_words("group", NULL, &from, "    ", to);
+        config_print_settings("group", NULL, &from, "    ", to);
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                const char *kind = resource_kind_name(r->kind);
+                const char *kind = config_resource_type_name(r->kind);
                 from.object = (void *)r;
                 fprintf(to, "    %s ", kind);
-                quoted_print(r->name, to);
+                config_print_quoted(r->name, to);
                 fputs(" {\n", to);
                 if (resource_type_of(r)->print)
                         resource_type_of(r)->print(c, r, to);
                 else
-                        print_words(kind, NULL, &from, "        ", to);
+                        config_print_settings(kind, NULL, &from, "        ", to);
                 fputs("    }\n", to);
         }
         print_checks(c, g->check, g->check_count, to);
@@ -56,12 +56,12 @@ static void print_group(const struct config *c, const struct config_group *g, FI
 
 static void print_service(const struct config *c, const struct config_service *s, FILE *to)
 {
-        struct target from = {.object = (void *)s, .config = c};
+        struct setting_target from = {.object = (void *)s, .config = c};
 
         fprintf(to, "    service %s {\n", s->name);
-        print_words("watch service", NULL, &from, "        ", to);
+        config_print_settings("watch service", NULL, &from, "        ", to);
         for (size_t i = 0; i < s->check_count; i++) {
-                fprintf(to, "        check %s {\n", check_kind_name(s->check[i].kind));
+                fprintf(to, "        check %s {\n", config_check_type_name(s->check[i].type));
                 for (const char *line = s->check[i].text; line && *line; line += strcspn(line, "\n") + 1)
                         fprintf(to, "            %.*s\n", (int)strcspn(line, "\n"), line);
                 fputs("        }\n", to);
@@ -71,10 +71,10 @@ static void print_service(const struct config *c, const struct config_service *s
 
 static void print_watch(const struct config *c, const struct config_watch *w, FILE *to)
 {
-        struct target from = {.object = (void *)w, .config = c};
+        struct setting_target from = {.object = (void *)w, .config = c};
 
         fprintf(to, "\nwatch %s {\n", w->name);
-        print_words("watch", NULL, &from, "    ", to);
+        config_print_settings("watch", NULL, &from, "    ", to);
         for (size_t i = 0; i < w->service_count; i++)
                 print_service(c, &w->service[i], to);
         fputs("}\n", to);
@@ -85,16 +85,16 @@ static void print_watch(const struct config *c, const struct config_watch *w, FI
 static void print_section(const struct config *c, const char *section, const char *kind, const char *title,
                           const void *object, FILE *to)
 {
-        struct target from = {.object = (void *)object, .config = c};
+        struct setting_target from = {.object = (void *)object, .config = c};
 
         fprintf(to, "%s%s%s {\n", section, title ? " " : "", title ? title : "");
-        print_words(section, kind, &from, "    ", to);
+        config_print_settings(section, kind, &from, "    ", to);
         fputs("}\n", to);
 }
 
 void config_print(const struct config *c, FILE *to)
 {
-        const char *arbiter = arbiter_kind_name(c->arbiter.kind);
+        const char *arbiter = config_arbiter_type_name(c->arbiter.type);
 
         print_section(c, "cluster", NULL, c->cluster, c, to);
         for (size_t i = 0; i < c->node_count; i++)
@@ -111,20 +111,20 @@ void config_print(const struct config *c, FILE *to)
         for (size_t i = 0; i < c->watch_count; i++)
                 print_watch(c, &c->watch[i], to);
         for (size_t i = 0; i < c->alert_count; i++) {
-                const char *kind = alert_kind_name(c->alert[i].kind);
+                const char *kind = config_alert_type_name(c->alert[i].type);
                 fputs("\n", to);
                 print_section(c, "alert", kind, kind, &c->alert[i], to);
         }
 }
 
-char *config_text_as_meant(const struct config *c)
+char *config_round_trip_text(const struct config *c)
 {
         static const char *const times[] = {"\n    heartbeat = ", "\n    dead = ", "\n    warn = "};
         char *text = strdup(c->text);
 
         if (!text)
                 abort();
-        for (size_t i = 0; c->no_times && i < COUNT(times); i++) {
+        for (size_t i = 0; c->timing_unset && i < ARRAY_SIZE(times); i++) {
                 /* The cluster section is printed first, so the first match is its setting and not one of
                  * another section. */
                 char *line = strstr(text, times[i]);

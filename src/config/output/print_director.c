@@ -4,35 +4,35 @@
 #include <stdlib.h>
 #include <string.h>
 
-void print_words(const char *section, const char *kind, const struct target *from, const char *indent,
-                 FILE *to)
+void config_print_settings(const char *section, const char *kind, const struct setting_target *from,
+                           const char *indent, FILE *to)
 {
-        const struct word *w;
+        const struct config_setting *w;
 
-        for (size_t i = 0; (w = word_next(section, kind, &i));) {
-                char *text = word_text(w, from);
+        for (size_t i = 0; (w = schema_next_setting(section, kind, &i));) {
+                char *text = config_format_setting(w, from);
                 if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
                         fprintf(to, "%s%s = %s\n", indent, w->name, text);
                 free(text);
         }
 }
 
-void print_pool(const struct config *c, const struct config_pool *p, FILE *to)
+void config_print_pool(const struct config *c, const struct config_pool *p, FILE *to)
 {
-        struct target from = {.object = (void *)&p->all, .config = c};
+        struct setting_target from = {.object = (void *)&p->server_defaults, .config = c};
 
         fprintf(to, "        pool %s {\n", p->name);
-        print_words("pool", NULL, &from, "            ", to);
+        config_print_settings("pool", NULL, &from, "            ", to);
         for (size_t i = 0; i < p->server_count; i++) {
                 from.object = &p->server[i];
                 fputs("            real ", to);
-                quoted_print(p->server[i].name, to);
+                config_print_quoted(p->server[i].name, to);
                 fputs(" {\n", to);
-                print_words("real", NULL, &from, "                ", to);
+                config_print_settings("real", NULL, &from, "                ", to);
                 fputs("            }\n", to);
         }
         for (size_t i = 0; i < p->check_count; i++) {
-                fprintf(to, "            check %s {\n", check_kind_name(p->check[i].check[0]->kind));
+                fprintf(to, "            check %s {\n", config_check_type_name(p->check[i].check[0]->type));
                 for (const char *line = p->check[i].text; line && *line; line += strcspn(line, "\n") + 1)
                         fprintf(to, "                %.*s\n", (int)strcspn(line, "\n"), line);
                 fputs("            }\n", to);
@@ -40,24 +40,24 @@ void print_pool(const struct config *c, const struct config_pool *p, FILE *to)
         fputs("        }\n", to);
 }
 
-void print_virtual(const struct config *c, const struct config_virtual *v, FILE *to)
+void config_print_virtual_service(const struct config *c, const struct config_virtual_service *v, FILE *to)
 {
-        struct target from = {.object = (void *)v, .config = c};
+        struct setting_target from = {.object = (void *)v, .config = c};
 
         fputs("        virtual ", to);
-        quoted_print(v->name, to);
+        config_print_quoted(v->name, to);
         fputs(" {\n", to);
-        print_words("virtual", NULL, &from, "            ", to);
+        config_print_settings("virtual", NULL, &from, "            ", to);
         fputs("        }\n", to);
 }
 
-void print_director(const struct config *c, const struct config_director *d, FILE *to)
+void config_print_director(const struct config *c, const struct config_director *d, FILE *to)
 {
-        struct target from = {.object = (void *)d, .config = c};
+        struct setting_target from = {.object = (void *)d, .config = c};
 
-        print_words("director", NULL, &from, "        ", to);
+        config_print_settings("director", NULL, &from, "        ", to);
         for (size_t i = 0; i < d->pool_count; i++)
-                print_pool(c, &d->pool[i], to);
+                config_print_pool(c, &d->pool[i], to);
         for (size_t i = 0; i < d->virtual_count; i++)
-                print_virtual(c, &d->virtual[i], to);
+                config_print_virtual_service(c, &d->virtual[i], to);
 }

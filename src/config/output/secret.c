@@ -2,84 +2,85 @@
 #include "config/output/secret.h"
 
 #include "base/text.h"
-#include "config/resource/mirror.h"
 #include "config/output/line_iterator.h"
+#include "config/resource/mirror.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define PART_MIN 8
-#define QUOTES   "'\"\\"
+#define SECRET_PART_MIN 8
+#define QUOTES          "'\"\\"
 
-typedef void hide_fn(const char *text, FILE *to);
+typedef void mask_fn(const char *text, FILE *to);
 
-static void hide_all(const char *text, FILE *to)
+static void mask_whole_text(const char *text, FILE *to)
 {
-        fputs(text[0] ? SECRET_SIGN : "\"\"", to);
+        fputs(text[0] ? REDACT_PLACEHOLDER : "\"\"", to);
 }
 
 /* Masks the value in NAME=VALUE, or in a header of the form "Name: value". */
-static void hide_value(const char *text, FILE *to)
+static void mask_pair_value(const char *text, FILE *to)
 {
         size_t name = strcspn(text, "=:");
 
-        fprintf(to, "%.*s%s" SECRET_SIGN, (int)name, text, text[name] == ':' ? ": " : "=");
+        fprintf(to, "%.*s%s" REDACT_PLACEHOLDER, (int)name, text, text[name] == ':' ? ": " : "=");
 }
 
-static void hide_login(const char *text, FILE *to)
+static void mask_url_credentials(const char *text, FILE *to)
 {
         url_print_masked(text, strlen(text), false, to);
 }
 
 /* Masks the password in sip:USER:PASSWORD@HOST. */
-static void hide_sip_password(const char *text, FILE *to)
+static void mask_sip_password(const char *text, FILE *to)
 {
         const char *user = strchr(text, ':'), *colon = user ? strchr(user + 1, ':') : NULL;
         const char *at = colon ? strrchr(colon, '@') : NULL;
 
         if (at)
-                fprintf(to, "%.*s" SECRET_SIGN "%s", (int)(colon + 1 - text), text, at);
+                fprintf(to, "%.*s" REDACT_PLACEHOLDER "%s", (int)(colon + 1 - text), text, at);
         else
                 fputs(text, to);
 }
 
-static void hide_path(const char *text, FILE *to)
+static void mask_url_path(const char *text, FILE *to)
 {
         url_print_masked(text, strlen(text), true, to);
 }
 
-bool secret_is_named(const char *name)
+bool secret_is_sensitive_name(const char *name)
 {
         static const char *const names[] = {"pass",   "secret",  "token",   "pwd",        "community",
                                             "apikey", "api_key", "api-key", "access_key", "access-key"};
 
-        for (size_t i = 0; i < COUNT(names); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
                 if (strcasestr(name, names[i]))
                         return true;
         return false;
 }
 
 /* Returns the length of NAME if the text starts with "NAME=" and the name indicates a secret, otherwise 0. */
-static size_t secret_option(const char *text)
+static size_t secret_option_name_length(const char *text)
 {
         char name[64];
         size_t n = strcspn(text, "=,;& \t");
 
         snprintf(name, sizeof(name), "%.*s", (int)n, text);
-        return text[n] == '=' && secret_is_named(name) ? n : 0;
+        return text[n] == '=' && secret_is_sensitive_name(name) ? n : 0;
 }
 
 /* Masks a list of options such as "username=app,password=secret", or a URL with a login. Everything after the
  * first secret is hidden, because a password may itself contain the separator. */
-static void hide_options(const char *text, FILE *to)
+static void mask_options(const char *text, FILE *to)
 {
         while (*text) {
-                size_t n = secret_option(text), length = strcspn(text, "=,;&? \t");
+                size_t n = secret_option_name_length(text), length = strcspn(text, "=,;&? \t");
                 const char *host = memmem(text, length, "://", 3), *at = host ? strchr(host, '@') : NULL;
                 const char *colon = at ? memchr(host + 3, ':', (size_t)(at - host - 3)) : NULL;
                 if (n > 0 || colon) {
-                        fprintf(to, "%.*s" SECRET_SIGN, (int)(colon ? (size_t)(colon - text) : n) + 1, text);
+                        fprintf(to, "%.*s" REDACT_PLACEHOLDER, (int)(colon ? (size_t)(colon - text) : n) + 1,
+                                text);
                         return;
                 }
                 length += text[length] != '\0';
@@ -88,7 +89,7 @@ static void hide_options(const char *text, FILE *to)
         }
 }
 
-char *secret_parameter(const char *name, const char *value)
+char *secret_mask_parameter(const char *name, const char *value)
 {
         char *result = NULL;
         size_t size;
@@ -96,10 +97,10 @@ char *secret_parameter(const char *name, const char *value)
 
         if (!to)
                 abort();
-        if (secret_is_named(name))
-                fputs(SECRET_SIGN, to);
+        if (secret_is_sensitive_name(name))
+                fputs(REDACT_PLACEHOLDER, to);
         else
-                hide_options(value, to);
+                mask_options(value, to);
         fclose(to);
         return result;
 }
@@ -107,24 +108,24 @@ char *secret_parameter(const char *name, const char *value)
 /* Returns true if the command-line option at `option` (`n` bytes long) probably takes a secret as its
  * argument, as --password and --auth-token do. `value` is that argument. A number after -p is taken to be a
  * port, not a password. */
-static bool asks_for_secret(const char *option, size_t n, const char *value)
+static bool option_takes_secret(const char *option, size_t n, const char *value)
 {
         char name[64];
 
         snprintf(name, sizeof(name), "%.*s", (int)n, option);
-        if (name[0] == '-' && name[1] == '-' && secret_is_named(name))
+        if (name[0] == '-' && name[1] == '-' && secret_is_sensitive_name(name))
                 return true;
         /* Nagios plugins use -p PASSWORD (or a port), -C COMMUNITY (or a number of days) and -a
          * USER:PASSWORD. ipmitool uses -P, and curl uses -u. */
         size_t number = strspn(value, "0123456789"), length = strcspn(value, " \t");
         bool login = memchr(value, ':', length) != NULL;
         return number < length && !strchr(name, ',') &&
-               (text_has_word("-p,-P,-C", name) || (login && text_has_word("-a,-u,--user", name)));
+               (text_list_contains("-p,-P,-C", name) || (login && text_list_contains("-a,-u,--user", name)));
 }
 
 /* Returns the offset of a secret within an argument, or 0 if there is none. Recognizes -pPASSWORD,
  * --password=PASSWORD, PGPASSWORD=PASSWORD, and headers such as 'Authorization: ...'. */
-static size_t secret_offset(const char *word, size_t n)
+static size_t find_secret_offset(const char *word, size_t n)
 {
         size_t name = strcspn(word, "=:/ \t");
         char text[64];
@@ -132,16 +133,17 @@ static size_t secret_offset(const char *word, size_t n)
         if (n > 2 && word[0] == '-' && word[1] == 'p' && strspn(word + 2, "0123456789") < n - 2)
                 return 2;
         snprintf(text, sizeof(text), "%.*s", (int)name, word);
-        if (word[name] == '=' && (secret_is_named(text) || asks_for_secret(word, name, word + name + 1)))
+        if (word[name] == '=' &&
+            (secret_is_sensitive_name(text) || option_takes_secret(word, name, word + name + 1)))
                 return name + 1;
-        return word[name] == ':' && (secret_is_named(text) || strcasecmp(text, "Authorization") == 0)
+        return word[name] == ':' && (secret_is_sensitive_name(text) || strcasecmp(text, "Authorization") == 0)
                        ? name + 1
                        : 0;
 }
 
 /* Returns the end of an argument that may contain quoted spaces. A quote that is not closed belongs to an
  * enclosing argument. */
-static const char *argument_end(const char *word)
+static const char *find_argument_end(const char *word)
 {
         bool in_single = false, in_double = false;
 
@@ -156,7 +158,7 @@ static const char *argument_end(const char *word)
 }
 
 /* Prints an argument, and masks the secrets in it if it contains a URL. */
-static void hide_in_url(const char *word, size_t n, FILE *to)
+static void mask_url_argument(const char *word, size_t n, FILE *to)
 {
         const char *scheme_end = memmem(word, n, "://", 3);
         size_t length = n;
@@ -172,28 +174,29 @@ static void hide_in_url(const char *word, size_t n, FILE *to)
 
 /* Masks everything in a command line that looks like a password. The words of a quoted script, as in sh -c
  * '...', are examined too. */
-static void hide_arguments(const char *text, FILE *to)
+static void mask_arguments(const char *text, FILE *to)
 {
         bool secret = false; /* The next argument is a secret. */
 
         while (*text) {
                 const char *word = text + strspn(text, " \t"), *bare = word + strspn(word, QUOTES);
-                size_t n = strcspn(bare, " \t"), offset = secret_offset(bare, n);
+                size_t n = strcspn(bare, " \t"), offset = find_secret_offset(bare, n);
 
                 fprintf(to, "%.*s", (int)(word - text), text);
                 if (*word && (secret || offset > 0)) {
-                        fprintf(to, "%.*s" SECRET_SIGN, secret ? 0 : (int)(bare + offset - word), word);
-                        text = argument_end(word);
+                        fprintf(to, "%.*s" REDACT_PLACEHOLDER, secret ? 0 : (int)(bare + offset - word),
+                                word);
+                        text = find_argument_end(word);
                         secret = false;
                         continue;
                 }
                 text = bare + n;
-                secret = asks_for_secret(bare, n, text + strspn(text, " \t"));
-                hide_in_url(word, (size_t)(text - word), to);
+                secret = option_takes_secret(bare, n, text + strspn(text, " \t"));
+                mask_url_argument(word, (size_t)(text - word), to);
         }
 }
 
-static char *hidden_by(hide_fn *hide, const char *text)
+static char *masked_copy(mask_fn *hide, const char *text)
 {
         char *result = NULL;
         size_t size;
@@ -206,35 +209,36 @@ static char *hidden_by(hide_fn *hide, const char *text)
         return result;
 }
 
-char *secret_stray_word(const char *setting, const char *word)
+char *secret_mask_stray_token(const char *setting, const char *word)
 {
-        return hidden_by(secret_is_named(setting) ? hide_all : hide_arguments, word);
+        return masked_copy(secret_is_sensitive_name(setting) ? mask_whole_text : mask_arguments, word);
 }
 
-static hide_fn *hide_of(const struct word *w)
+static mask_fn *select_mask_function(const struct config_setting *w)
 {
         static const char *const secrets[] = {"password", "secret", "send", "body"};
 
-        for (size_t i = 0; i < COUNT(secrets); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(secrets); i++)
                 if (strcmp(w->name, secrets[i]) == 0)
-                        return hide_all;
-        if (strcmp(w->name, "header") == 0 || w->type == &type_environment)
-                return hide_value;
+                        return mask_whole_text;
+        if (strcmp(w->name, "header") == 0 || w->type == &value_type_environment)
+                return mask_pair_value;
         if (strcmp(w->name, "options") == 0)
-                return hide_options;
+                return mask_options;
         if (strcmp(w->section, "alert webhook") == 0 && strcmp(w->name, "url") == 0)
-                return hide_path; /* With many services, the URL's path is the credential. */
-        if (w->type == &type_own_url || w->type == &type_url || w->type == &type_endpoints ||
-            w->type == &type_mail_server)
-                return hide_login;
-        if (w->type == &type_sip_uri)
-                return hide_sip_password;
-        return w->type == &type_command || w->type == &type_mirror_command ? hide_arguments : NULL;
+                return mask_url_path; /* With many services, the URL's path is the credential. */
+        if (w->type == &value_type_allocated_url || w->type == &value_type_url ||
+            w->type == &value_type_endpoints || w->type == &value_type_mail_server)
+                return mask_url_credentials;
+        if (w->type == &value_type_sip_uri)
+                return mask_sip_password;
+        return w->type == &value_type_command || w->type == &value_type_mirror_command ? mask_arguments
+                                                                                       : NULL;
 }
 
-/* Copies one value in the format of quoted_print() to `raw`, without quotes and escapes. Returns the text
+/* Copies one value in the format of config_print_quoted() to `raw`, without quotes and escapes. Returns the text
  * that follows the value. */
-static const char *unquote(const char *text, char *raw)
+static const char *unquote_value(const char *text, char *raw)
 {
         bool quoted = *text == '"';
 
@@ -247,39 +251,39 @@ static const char *unquote(const char *text, char *raw)
         return text + (quoted && *text == '"');
 }
 
-char *secret_open(const struct word *w, const char *value)
+char *secret_mask_raw_value(const struct config_setting *w, const char *value)
 {
-        hide_fn *hide = hide_of(w);
+        mask_fn *hide = select_mask_function(w);
 
-        bool is_url = hide == hide_login || (hide == hide_path && !strstr(value, "://"));
-        if (!hide || (hide == hide_value && !strpbrk(value, "=:")) || (is_url && !strpbrk(value, "@?")))
-                return memory_text(value);
-        return hidden_by(hide, value);
+        bool is_url = hide == mask_url_credentials || (hide == mask_url_path && !strstr(value, "://"));
+        if (!hide || (hide == mask_pair_value && !strpbrk(value, "=:")) || (is_url && !strpbrk(value, "@?")))
+                return config_xstrdup(value);
+        return masked_copy(hide, value);
 }
 
-char *secret_hide(const struct word *w, const char *text)
+char *secret_mask_setting(const struct config_setting *w, const char *text)
 {
-        hide_fn *hide = hide_of(w);
+        mask_fn *hide = select_mask_function(w);
         char *result = NULL, *raw;
         size_t size;
 
         if (!hide)
-                return memory_text(text);
+                return config_xstrdup(text);
         FILE *to = open_memstream(&result, &size);
         if (!to)
                 abort();
-        raw = memory_new(strlen(text) + 1, 1);
+        raw = config_xcalloc(strlen(text) + 1, 1);
         while (*text) {
-                if (w->list && strchr("{}, ", *text)) {
+                if (w->is_list && strchr("{}, ", *text)) {
                         fputc(*text++, to);
                         continue;
                 }
-                text = unquote(text, raw);
-                char *hidden = hidden_by(hide, raw);
-                if (strstr(hidden, SECRET_SIGN))
+                text = unquote_value(text, raw);
+                char *hidden = masked_copy(hide, raw);
+                if (strstr(hidden, REDACT_PLACEHOLDER))
                         fputs(hidden, to); /* Unquoted, so that the parser rejects it. */
                 else
-                        quoted_print(raw, to);
+                        config_print_quoted(raw, to);
                 free(hidden);
         }
         fclose(to);
@@ -291,15 +295,15 @@ char *secret_hide(const struct word *w, const char *text)
 
 /* Prints a parameter of an OCF agent with its secret masked. Returns false, and prints nothing, if the
  * parameter has no secret. */
-static bool print_secret_parameter(const struct walk_line *line, FILE *to)
+static bool print_secret_parameter(const struct config_line *line, FILE *to)
 {
         size_t head = (size_t)(line->value - line->text);
         char *name = strndup(line->text, head), *value = strndup(line->value, line->length - head);
 
         if (!name || !value)
                 abort();
-        char *shown = secret_parameter(name, value + (value[0] == '"'));
-        bool secret = strcmp(shown, value + (value[0] == '"')) != 0 || secret_is_named(name);
+        char *shown = secret_mask_parameter(name, value + (value[0] == '"'));
+        bool secret = strcmp(shown, value + (value[0] == '"')) != 0 || secret_is_sensitive_name(name);
         if (secret)
                 fprintf(to, "%s%s\n", name, shown); /* Unquoted, so that the parser rejects it. */
         free(name);
@@ -308,18 +312,18 @@ static bool print_secret_parameter(const struct walk_line *line, FILE *to)
         return secret;
 }
 
-static void print_line(void *user, const struct walk_line *line)
+static void print_masked_line(void *user, const struct config_line *line)
 {
         FILE *to = user;
 
-        if (!line->word && line->value && print_secret_parameter(line, to))
+        if (!line->setting && line->value && print_secret_parameter(line, to))
                 return;
-        if (!line->word) {
+        if (!line->setting) {
                 fprintf(to, "%.*s\n", (int)line->length, line->text);
                 return;
         }
         char *value = strndup(line->value, line->length - (size_t)(line->value - line->text));
-        char *hidden = value ? secret_hide(line->word, value) : NULL;
+        char *hidden = value ? secret_mask_setting(line->setting, value) : NULL;
         if (!hidden)
                 abort();
         fprintf(to, "%.*s%s\n", (int)(line->value - line->text), line->text, hidden);
@@ -327,17 +331,17 @@ static void print_line(void *user, const struct walk_line *line)
         free(hidden);
 }
 
-void config_print_for_all(const struct config *c, FILE *to)
+void config_print_masked(const struct config *c, FILE *to)
 {
-        walk(c->text, print_line, to);
+        config_for_each_line(c->text, print_masked_line, to);
 }
 
 /* Registering the secrets that other programs might print. */
 
 /* Registers the parts of a secret, because a program may print only one part, such as the token in "Bearer
- * TOKEN". A part must have at least PART_MIN bytes, and must either come first or not look like an ordinary
+ * TOKEN". A part must have at least SECRET_PART_MIN bytes, and must either come first or not look like an ordinary
  * word. The host name after a login is not registered. */
-static void register_parts(const char *text, size_t length)
+static void register_secret_parts(const char *text, size_t length)
 {
         const char *at = memrchr(text, '@', length), *end = at ? at : text + length;
 
@@ -345,9 +349,9 @@ static void register_parts(const char *text, size_t length)
                 size_t n = strcspn(part, " \t\r\n&=,;/?:" QUOTES);
                 n = part + n < end ? n : (size_t)(end - part);
                 bool is_first = part == text && part[n] != '/';
-                if (n >= PART_MIN && part[n] != '=' &&
+                if (n >= SECRET_PART_MIN && part[n] != '=' &&
                     (is_first || strspn(part + 1, "abcdefghijklmnopqrstuvwxyz._-") < n - 1))
-                        redact_add(part, n);
+                        redact_add_secret(part, n);
                 part += n;
         }
 }
@@ -360,28 +364,28 @@ static void register_secret(const char *text, size_t length)
                 text++;
         while (length > 0 && strchr(padding, text[length - 1]))
                 length--;
-        redact_add(text, length);
-        register_parts(text, length);
+        redact_add_secret(text, length);
+        register_secret_parts(text, length);
 }
 
 /* Registers the secrets in `raw`. They are found by masking `raw` with `hide`, and then locating the text
  * that each *** has replaced. */
-static void register_hidden(hide_fn *hide, const char *raw)
+static void register_masked_parts(mask_fn *hide, const char *raw)
 {
-        char *hidden = hidden_by(hide, raw), *kept = hidden;
+        char *hidden = masked_copy(hide, raw), *kept = hidden;
 
-        for (char *sign; (sign = strstr(kept, SECRET_SIGN));) {
+        for (char *sign; (sign = strstr(kept, REDACT_PLACEHOLDER));) {
                 for (; kept < sign; kept++)
                         raw += *raw == *kept;
-                kept = sign + strlen(SECRET_SIGN);
-                const char *next = strstr(kept, SECRET_SIGN);
+                kept = sign + strlen(REDACT_PLACEHOLDER);
+                const char *next = strstr(kept, REDACT_PLACEHOLDER);
                 size_t left = strlen(raw), n = next ? (size_t)(next - kept) : strlen(kept);
                 const char *end = next ? memmem(raw, left, kept, n) : raw + (left > n ? left - n : 0);
                 if (!end)
                         end = raw + left;
                 /* Skip an absolute path, such as the argument of "mkdir -p", because error messages must be
                  * able to name the file. */
-                if (hide != hide_arguments || raw[strspn(raw, QUOTES)] != '/')
+                if (hide != mask_arguments || raw[strspn(raw, QUOTES)] != '/')
                         register_secret(raw, (size_t)(end - raw));
                 raw = end;
         }
@@ -391,45 +395,45 @@ static void register_hidden(hide_fn *hide, const char *raw)
 /* Registers the value of a variable, header or parameter if its name suggests a secret, and otherwise only
  * the secrets within the value. Most such values are not secret, and masking them would make a program's
  * output hard to understand. */
-static void register_named(const char *name, size_t length, const char *value)
+static void register_named_value(const char *name, size_t length, const char *value)
 {
         char text[64];
 
         snprintf(text, sizeof(text), "%.*s", (int)length, name);
-        if (secret_is_named(text) || strcasestr(text, "authorization") || strcasestr(text, "cookie") ||
-            strcasestr(text, "_key") || strcasestr(text, "-key")) {
+        if (secret_is_sensitive_name(text) || strcasestr(text, "authorization") ||
+            strcasestr(text, "cookie") || strcasestr(text, "_key") || strcasestr(text, "-key")) {
                 if (value[0] != '/')
                         register_secret(value, strlen(value));
         } else {
-                register_hidden(hide_options, value);
+                register_masked_parts(mask_options, value);
         }
 }
 
-static void register_line(void *user, const struct walk_line *line)
+static void register_line_secrets(void *user, const struct config_line *line)
 {
-        hide_fn *hide = line->word ? hide_of(line->word) : NULL;
+        mask_fn *hide = line->setting ? select_mask_function(line->setting) : NULL;
 
-        if (!line->value || (line->word && !hide))
+        if (!line->value || (line->setting && !hide))
                 return;
         size_t head = (size_t)(line->value - line->text);
-        char *value = strndup(line->value, line->length - head), *raw = memory_new(line->length + 1, 1);
+        char *value = strndup(line->value, line->length - head), *raw = config_xcalloc(line->length + 1, 1);
         if (!value)
                 abort();
         for (const char *at = value; *(at += strspn(at, "{}, "));) {
-                at = unquote(at, raw);
+                at = unquote_value(at, raw);
                 size_t name = strcspn(raw, "=:");
                 if (!hide)
-                        register_named(line->text, head, raw);
-                else if (hide == hide_value)
-                        register_named(raw, name, raw + name + (raw[name] != '\0'));
+                        register_named_value(line->text, head, raw);
+                else if (hide == mask_pair_value)
+                        register_named_value(raw, name, raw + name + (raw[name] != '\0'));
                 else
-                        register_hidden(hide, raw);
+                        register_masked_parts(hide, raw);
         }
         free(raw);
         free(value);
 }
 
-void secret_register(const struct config *c)
+void secret_register_all(const struct config *c)
 {
-        walk(c->text, register_line, NULL);
+        config_for_each_line(c->text, register_line_secrets, NULL);
 }

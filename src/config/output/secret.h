@@ -3,22 +3,22 @@
  * output cannot be loaded by accident. */
 #pragma once
 
-#include "config/value/url.h"
 #include "config/schema/schema.h"
+#include "config/value/url.h"
 
-/* Returns a copy of `text` with its secrets masked. `text` is the value of `w` as word_text() formats it. The
+/* Returns a copy of `text` with its secrets masked. `text` is the value of `w` as config_format_setting() formats it. The
  * caller frees the result. */
-char *secret_hide(const struct word *w, const char *text);
-/* Like secret_hide(), but for a single raw value from the file, which may be invalid. */
-char *secret_open(const struct word *w, const char *value);
+char *secret_mask_setting(const struct config_setting *w, const char *text);
+/* Like secret_mask_setting(), but for a single raw value from the file, which may be invalid. */
+char *secret_mask_raw_value(const struct config_setting *w, const char *value);
 /* Returns true if the name of a parameter suggests that its value is a secret. */
-bool secret_is_named(const char *name);
+bool secret_is_sensitive_name(const char *name);
 /* Returns the value of an OCF agent's parameter with its secrets masked, including those within a list of
  * options. The caller frees the result. */
-char *secret_parameter(const char *name, const char *value);
+char *secret_mask_parameter(const char *name, const char *value);
 /* Returns a masked copy of a word that a syntax error quotes. The word follows the value of `setting`, and
  * may be the rest of that value. The caller frees the result. */
-char *secret_stray_word(const char *setting, const char *word);
-/* Registers each secret in the configuration with redact_add(), so that the secret is masked if another
+char *secret_mask_stray_token(const char *setting, const char *word);
+/* Registers each secret in the configuration with redact_add_secret(), so that the secret is masked if another
  * program prints it. */
-void secret_register(const struct config *c);
+void secret_register_all(const struct config *c);

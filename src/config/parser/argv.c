@@ -1,9 +1,9 @@
 /* Parses and formats the command strings in a configuration file. */
 #include "config/parser/argv.h"
 
+#include "config/parser/syntax_tree.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
-#include "config/parser/syntax_tree.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -19,13 +19,13 @@ struct splitter {
         size_t why_size;
 };
 
-static bool refuse(struct splitter *s, const char *text)
+static bool set_split_error(struct splitter *s, const char *text)
 {
         snprintf(s->why, s->why_size, "%s", text);
         return false;
 }
 
-static bool refuse_shell(struct splitter *s, char c)
+static bool reject_shell_syntax(struct splitter *s, char c)
 {
         snprintf(s->why, s->why_size,
                  "contains '%c', but commands are not run by a shell; to pass the character literally, quote "
@@ -34,16 +34,16 @@ static bool refuse_shell(struct splitter *s, char c)
         return false;
 }
 
-#define DASHES "\u2010\0\u2011\0\u2012\0\u2013\0\u2014\0\u2212\0"
+#define TYPOGRAPHIC_DASHES "\u2010\0\u2011\0\u2012\0\u2013\0\u2014\0\u2212\0"
 
 /* Tests whether the current character is a typographic quote, a non-ASCII space, or a typographic dash at the
  * start of an argument. Editors and web pages insert such characters. If so, writes the error to `s->why` and
  * returns true. */
-static bool refuse_misleading(struct splitter *s)
+static bool reject_confusable(struct splitter *s)
 {
-        char trap[TRAP_TEXT];
+        char trap[CONFUSABLE_TEXT_SIZE];
 
-        for (const char *dash = DASHES; *dash && s->length == 0; dash += strlen(dash) + 1)
+        for (const char *dash = TYPOGRAPHIC_DASHES; *dash && s->length == 0; dash += strlen(dash) + 1)
                 if (strncmp(s->at, dash, strlen(dash)) == 0) {
                         snprintf(s->why, s->why_size,
                                  "has an option that starts with the typographic dash '%s'; use the ASCII "
@@ -51,7 +51,7 @@ static bool refuse_misleading(struct splitter *s)
                                  dash);
                         return true;
                 }
-        if (!character_misleads(s->at, trap))
+        if (!unicode_is_confusable(s->at, trap))
                 return false;
         snprintf(s->why, s->why_size,
                  "contains a misleading character: %s; replace the character with plain ASCII, or put quotes "
@@ -60,25 +60,26 @@ static bool refuse_misleading(struct splitter *s)
         return true;
 }
 
-static bool split_single(struct splitter *s)
+static bool parse_single_quoted(struct splitter *s)
 {
         const char *end = strchr(++s->at, '\'');
 
         if (!end)
-                return refuse(s, "has an unterminated single quote ('); add the closing quote");
+                return set_split_error(s, "has an unterminated single quote ('); add the closing quote");
         memcpy(s->word + s->length, s->at, (size_t)(end - s->at));
         s->length += (size_t)(end - s->at);
         s->at = end + 1;
         return true;
 }
 
-static bool split_double(struct splitter *s)
+static bool parse_double_quoted(struct splitter *s)
 {
         for (s->at++; *s->at != '"'; s->at++) {
                 if (*s->at == '\0')
-                        return refuse(s, "has an unterminated double quote (\"); add the closing quote");
+                        return set_split_error(
+                                s, "has an unterminated double quote (\"); add the closing quote");
                 if (*s->at == '$' || *s->at == '`')
-                        return refuse_shell(s, *s->at);
+                        return reject_shell_syntax(s, *s->at);
                 if (*s->at == '\\' && s->at[1] && strchr("\"\\$`", s->at[1]))
                         s->at++;
                 s->word[s->length++] = *s->at;
@@ -87,23 +88,23 @@ static bool split_double(struct splitter *s)
         return true;
 }
 
-static bool split_word(struct splitter *s)
+static bool parse_argument(struct splitter *s)
 {
         s->length = 0;
         while (*s->at && !isspace((unsigned char)*s->at)) {
                 if (*s->at == '\'') {
-                        if (!split_single(s))
+                        if (!parse_single_quoted(s))
                                 return false;
                 } else if (*s->at == '"') {
-                        if (!split_double(s))
+                        if (!parse_double_quoted(s))
                                 return false;
                 } else if (strchr("$`|&;<>", *s->at)) {
-                        return refuse_shell(s, *s->at);
+                        return reject_shell_syntax(s, *s->at);
                 } else if (*s->at == '\\' && s->at[1] == '\0') {
-                        return refuse(s,
-                                      "ends with a backslash; remove the backslash, or write two backslashes "
-                                      "for a literal backslash");
-                } else if ((unsigned char)*s->at >= 0x80 && strict() && refuse_misleading(s)) {
+                        return set_split_error(
+                                s, "ends with a backslash; remove the backslash, or write two backslashes "
+                                   "for a literal backslash");
+                } else if ((unsigned char)*s->at >= 0x80 && config_is_strict() && reject_confusable(s)) {
                         return false;
                 } else {
                         s->at += *s->at == '\\';
@@ -111,46 +112,46 @@ static bool split_word(struct splitter *s)
                 }
         }
         s->word[s->length] = '\0';
-        s->argv = memory_grow(s->argv, s->argc + 2, sizeof(char *));
-        s->argv[s->argc++] = memory_text(s->word);
+        s->argv = config_xreallocarray(s->argv, s->argc + 2, sizeof(char *));
+        s->argv[s->argc++] = config_xstrdup(s->word);
         s->argv[s->argc] = NULL;
         return true;
 }
 
-char **command_split(const char *text, char *why, size_t why_size)
+char **argv_split(const char *text, char *why, size_t why_size)
 {
         struct splitter s = {.at = text, .why = why, .why_size = why_size};
         bool good = true;
 
-        s.word = memory_new(strlen(text) + 1, 1);
-        s.argv = memory_new(1, sizeof(char *));
+        s.word = config_xcalloc(strlen(text) + 1, 1);
+        s.argv = config_xcalloc(1, sizeof(char *));
         while (good) {
                 while (isspace((unsigned char)*s.at))
                         s.at++;
                 if (*s.at == '\0')
                         break;
-                good = split_word(&s);
+                good = parse_argument(&s);
         }
         free(s.word);
         if (good && s.argc == 0)
-                good = refuse(
+                good = set_split_error(
                         &s, "is an empty command; specify the absolute path of a program and its arguments");
         else if (good && s.argv[0][0] != '/')
-                good = refuse(&s, "does not start with an absolute path, such as /usr/sbin/nginx");
+                good = set_split_error(&s, "does not start with an absolute path, such as /usr/sbin/nginx");
         if (good)
                 return s.argv;
-        command_free(s.argv);
+        argv_free(s.argv);
         return NULL;
 }
 
-void command_free(char **argv)
+void argv_free(char **argv)
 {
         for (char **a = argv; a && *a; a++)
                 free(*a);
         free(argv);
 }
 
-char *command_join(char *const *argv)
+char *argv_join(char *const *argv)
 {
         char *text = NULL;
         size_t size;

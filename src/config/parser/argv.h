@@ -7,10 +7,10 @@
 
 #include <stddef.h>
 
-/* Returns a NULL-terminated argument list, which the caller frees with command_free(). The first argument
+/* Returns a NULL-terminated argument list, which the caller frees with argv_free(). The first argument
  * must be an absolute path. On error, returns NULL and writes the reason to `why`. */
-char **command_split(const char *text, char *why, size_t why_size);
+char **argv_split(const char *text, char *why, size_t why_size);
 /* Frees any NULL-terminated list of allocated strings. Accepts NULL. */
-void command_free(char **argv);
-/* Returns a string that command_split() splits into `argv`. The caller frees it. */
-char *command_join(char *const *argv);
+void argv_free(char **argv);
+/* Returns a string that argv_split() splits into `argv`. The caller frees it. */
+char *argv_join(char *const *argv);

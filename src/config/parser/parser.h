@@ -8,6 +8,6 @@
 #include "config/parser/syntax_tree.h"
 
 /* Parses `text` and the files that it includes into the tree. `name` is the file name for errors. */
-void read_text(struct tree *t, const char *name, const char *text);
+void config_tree_parse_text(struct config_tree *t, const char *name, const char *text);
 /* Reads and parses `path`. A failure to open or read the file is recorded as an error on line 0. */
-void read_path(struct tree *t, const char *path);
+void config_tree_parse_file(struct config_tree *t, const char *path);

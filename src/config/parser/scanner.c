@@ -14,21 +14,21 @@ struct scanner {
         const char *text; /* The start of the text. */
         char *at;
         int line;
-        struct tree *tree;
+        struct config_tree *tree;
         int file;
-        bool good;
-        bool in_word; /* The previous character belongs to an unquoted word. */
-        int misled;   /* Last line with an error about a misleading character; one per line is enough. */
-        int noted;    /* Last line with a warning about an invisible character. */
+        bool valid;
+        bool in_word;        /* The previous character belongs to an unquoted word. */
+        int confusable_line; /* Last line with an error about a misleading character; one per line is enough. */
+        int invisible_char_line; /* Last line with a warning about an invisible character. */
         int depth;
-        int opened[SCAN_DEPTH_MAX]; /* The line of each open brace. */
-        int hidden;                 /* Last line on which a '#' within a word hides a '}', or 0. */
+        int open_brace_line[SCAN_DEPTH_MAX]; /* The line of each open brace. */
+        int hidden_brace_line;               /* Last line on which a '#' within a word hides a '}', or 0. */
 };
 
-static void refuse(struct scanner *s, int line, const char *format, ...)
+static void report_scan_error(struct scanner *s, int line, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
-static void refuse(struct scanner *s, int line, const char *format, ...)
+static void report_scan_error(struct scanner *s, int line, const char *format, ...)
 {
         va_list args;
         char text[512];
@@ -36,8 +36,8 @@ static void refuse(struct scanner *s, int line, const char *format, ...)
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        tree_mistake(s->tree, (struct config_place){s->file, line}, "%s", text);
-        s->good = false;
+        config_error(s->tree, (struct config_location){s->file, line}, "%s", text);
+        s->valid = false;
 }
 
 static void blank_to_line_end(struct scanner *s)
@@ -52,7 +52,7 @@ static void blank_c_comment(struct scanner *s)
         char *end = strstr(s->at + 2, "*/");
 
         if (!end)
-                refuse(s, line, "unterminated comment; close it with */");
+                report_scan_error(s, line, "unterminated comment; close it with */");
         for (end = end ? end + 2 : s->at + strlen(s->at); s->at < end; s->at++) {
                 if (*s->at == '\n')
                         s->line++;
@@ -71,20 +71,21 @@ static void scan_escape(struct scanner *s)
         if (c == '\n')
                 s->line++;
         else if (c != '\0' && !strchr("\"'\\$nt", c))
-                refuse(s, s->line, "'\\%c' is not a valid escape sequence; write \\\\ for a backslash", c);
+                report_scan_error(s, s->line,
+                                  "'\\%c' is not a valid escape sequence; write \\\\ for a backslash", c);
         s->at += c == '\0' ? 1 : 2;
 }
 
 /* Warns about an invisible character inside quotes, which is rarely intended. Visible characters such as
  * typographic quotes are accepted there. */
-static void note_unseen(struct scanner *s)
+static void warn_invisible_character(struct scanner *s)
 {
-        char trap[TRAP_TEXT];
+        char trap[CONFUSABLE_TEXT_SIZE];
 
-        if (s->noted != s->line && character_misleads(s->at, trap) && trap[0] == 'U') {
-                s->noted = s->line;
-                tree_note(
-                        s->tree, (struct config_place){s->file, s->line},
+        if (s->invisible_char_line != s->line && unicode_is_confusable(s->at, trap) && trap[0] == 'U') {
+                s->invisible_char_line = s->line;
+                config_warning(
+                        s->tree, (struct config_location){s->file, s->line},
                         "%s; this character is part of the quoted value, so remove the character unless you "
                         "intended it",
                         trap);
@@ -104,44 +105,47 @@ static void scan_quoted(struct scanner *s)
                 } else if (*s->at == '\n' || *s->at == '\\') {
                         break;
                 } else if (quote == '"' && s->at[0] == '$' && s->at[1] == '{') {
-                        refuse(s, s->line,
-                               "variable substitution is not supported; write \\$ for a literal dollar sign");
+                        report_scan_error(
+                                s, s->line,
+                                "variable substitution is not supported; write \\$ for a literal dollar sign");
                         s->at += 2;
                 } else {
                         if ((unsigned char)*s->at >= 0x80)
-                                note_unseen(s);
+                                warn_invisible_character(s);
                         s->at++;
                 }
         }
         if (*s->at != quote) {
-                refuse(s, line, "unterminated string; close it with %c on the same line", quote);
+                report_scan_error(s, line, "unterminated string; close it with %c on the same line", quote);
                 return;
         }
         s->at++;
 }
 
-static void scan_open(struct scanner *s)
+static void scan_open_brace(struct scanner *s)
 {
         if (s->depth == SCAN_DEPTH_MAX)
-                refuse(s, s->line, "braces are nested more than %d levels deep; check for a missing '}'",
-                       SCAN_DEPTH_MAX);
+                report_scan_error(s, s->line,
+                                  "braces are nested more than %d levels deep; check for a missing '}'",
+                                  SCAN_DEPTH_MAX);
         else
-                s->opened[s->depth] = s->line;
+                s->open_brace_line[s->depth] = s->line;
         s->depth++;
         s->at++;
 }
 
-static void scan_close(struct scanner *s)
+static void scan_close_brace(struct scanner *s)
 {
         if (s->depth == 0)
-                refuse(s, s->line, "this '}' has no matching '{'; remove the '}' or add the missing '{'");
+                report_scan_error(s, s->line,
+                                  "this '}' has no matching '{'; remove the '}' or add the missing '{'");
         else
                 s->depth--;
         s->at++;
 }
 
 /* Scans the parenthesized argument of include("FILE"). */
-static void scan_call(struct scanner *s)
+static void scan_include_argument(struct scanner *s)
 {
         int line = s->line;
 
@@ -154,21 +158,22 @@ static void scan_call(struct scanner *s)
         }
         if (good)
                 s->at++;
-        else if (s->good)
-                refuse(s, line, "parentheses must contain one quoted file name, as in include(\"FILE\")");
+        else if (s->valid)
+                report_scan_error(s, line,
+                                  "parentheses must contain one quoted file name, as in include(\"FILE\")");
 }
 
 /* Scans a non-ASCII byte outside quotes. */
-static void scan_letter(struct scanner *s)
+static void scan_non_ascii(struct scanner *s)
 {
-        char trap[TRAP_TEXT];
+        char trap[CONFUSABLE_TEXT_SIZE];
 
-        if (strict() && s->misled != s->line && character_misleads(s->at, trap)) {
-                s->misled = s->line;
-                refuse(s, s->line,
-                       "%s; replace the character with plain ASCII, or put the whole value in "
-                       "double quotes if the character is intended",
-                       trap);
+        if (config_is_strict() && s->confusable_line != s->line && unicode_is_confusable(s->at, trap)) {
+                s->confusable_line = s->line;
+                report_scan_error(s, s->line,
+                                  "%s; replace the character with plain ASCII, or put the whole value in "
+                                  "double quotes if the character is intended",
+                                  trap);
         }
         s->at++;
 }
@@ -185,7 +190,7 @@ static bool may_be_secret(const struct scanner *s, const char *word)
         for (name = end; name > s->text && !strchr(" \t\r\n{}", name[-1]);)
                 name--;
         snprintf(text, sizeof(text), "%.*s", (int)(end - name), name);
-        if (secret_is_named(text))
+        if (secret_is_sensitive_name(text))
                 return true;
         snprintf(text, sizeof(text), "%.*s", (int)strcspn(word, " \t\r\n"), word);
         return strstr(text, "://") && strpbrk(text, "@?");
@@ -193,7 +198,7 @@ static bool may_be_secret(const struct scanner *s, const char *word)
 
 /* Warns about a '#' within a word, as in `expect = Ticket#42`. It starts a comment, which is valid but rarely
  * intended. */
-static void note_cut_word(struct scanner *s)
+static void warn_comment_inside_word(struct scanner *s)
 {
         const char *word = s->at;
         size_t rest = strcspn(s->at, " \t\r\n}");
@@ -201,27 +206,29 @@ static void note_cut_word(struct scanner *s)
         while (word > s->text && !strchr(" \t\r\n\"'{}()=+,*", word[-1]))
                 word--;
         if (memchr(s->at, '}', strcspn(s->at, "\n")))
-                s->hidden = s->line;
+                s->hidden_brace_line = s->line;
         if (rest > 1 && may_be_secret(s, word))
-                tree_note(s->tree, (struct config_place){s->file, s->line},
-                          "'#' starts a comment even within a word, so the value ends there; to include the "
-                          "rest, put the whole value in double quotes");
+                config_warning(
+                        s->tree, (struct config_location){s->file, s->line},
+                        "'#' starts a comment even within a word, so the value ends there; to include the "
+                        "rest, put the whole value in double quotes");
         else if (rest > 1)
-                tree_note(s->tree, (struct config_place){s->file, s->line},
-                          "'#' starts a comment even within a word, so the value is only '%.*s'; to include "
-                          "the rest, write \"%.*s\"",
-                          (int)(s->at - word), word, (int)(s->at - word + (ptrdiff_t)rest), word);
+                config_warning(
+                        s->tree, (struct config_location){s->file, s->line},
+                        "'#' starts a comment even within a word, so the value is only '%.*s'; to include "
+                        "the rest, write \"%.*s\"",
+                        (int)(s->at - word), word, (int)(s->at - word + (ptrdiff_t)rest), word);
 }
 
 /* Scans the next character, comment or quoted string. */
-static void scan_plain(struct scanner *s)
+static void scan_next_element(struct scanner *s)
 {
         char c = *s->at;
         bool was_in_word = s->in_word;
 
         s->in_word = !strchr(" \t\r\n#\"'{}()=+,*", c);
         if (c == '#' && was_in_word)
-                note_cut_word(s);
+                warn_comment_inside_word(s);
         if (c == '#' || (c == '/' && s->at[1] == '/' && !was_in_word)) {
                 blank_to_line_end(s);
                 s->in_word = false;
@@ -231,30 +238,32 @@ static void scan_plain(struct scanner *s)
         } else if (c == '"' || c == '\'') {
                 scan_quoted(s);
         } else if (c == '(') {
-                scan_call(s);
+                scan_include_argument(s);
         } else if (c == '{') {
-                scan_open(s);
+                scan_open_brace(s);
         } else if (c == '}') {
-                scan_close(s);
+                scan_close_brace(s);
         } else if (c == '\n') {
                 s->line++;
                 s->at++;
         } else if (c == ';') {
-                refuse(s, s->line,
-                       "unexpected ';'; settings do not end with a semicolon, so remove it; if "
-                       "it is part of a value, put the whole value in quotes");
+                report_scan_error(s, s->line,
+                                  "unexpected ';'; settings do not end with a semicolon, so remove it; if "
+                                  "it is part of a value, put the whole value in quotes");
                 s->at++;
         } else if (strncmp(s->at, "***", 3) == 0) {
-                refuse(s, s->line,
-                       "*** is a placeholder for a hidden secret; replace *** with the real value, which "
-                       "'haven check --print --secrets' prints from the original configuration");
+                report_scan_error(
+                        s, s->line,
+                        "*** is a placeholder for a hidden secret; replace *** with the real value, which "
+                        "'haven check --print --secrets' prints from the original configuration");
                 blank_to_line_end(s);
         } else if (c == '*' || (c == '+' && s->at[1] != '=') || (c == '$' && s->at[1] == '{')) {
-                refuse(s, s->line,
-                       "'%c' is not allowed in an unquoted value; put the whole value in double quotes", c);
+                report_scan_error(
+                        s, s->line,
+                        "'%c' is not allowed in an unquoted value; put the whole value in double quotes", c);
                 blank_to_line_end(s);
         } else if ((unsigned char)c >= 0x80) {
-                scan_letter(s);
+                scan_non_ascii(s);
         } else {
                 s->at++;
         }
@@ -262,7 +271,7 @@ static void scan_plain(struct scanner *s)
 
 /* Rejects invalid UTF-8. This runs after comments have been blanked, so the remaining bytes belong to values,
  * which may appear in emails and messages. */
-static void scan_bytes(struct scanner *s, const char *text)
+static void validate_utf8(struct scanner *s, const char *text)
 {
         int line = 1, refused = 0;
         uint32_t code;
@@ -271,45 +280,48 @@ static void scan_bytes(struct scanner *s, const char *text)
                 line += *c == '\n';
                 if ((unsigned char)*c < 0x80)
                         continue;
-                size_t n = character_read(c, &code);
+                size_t n = unicode_decode_utf8(c, &code);
                 if (n) {
                         c += n - 1;
-                } else if (strict() && refused != line) {
+                } else if (config_is_strict() && refused != line) {
                         refused = line;
-                        refuse(s, line, "the byte 0x%02x is not valid UTF-8; convert the file to UTF-8",
-                               (unsigned char)*c);
+                        report_scan_error(s, line,
+                                          "the byte 0x%02x is not valid UTF-8; convert the file to UTF-8",
+                                          (unsigned char)*c);
                 }
         }
 }
 
-bool scan(char *text, struct tree *t, int file)
+bool config_scan_text(char *text, struct config_tree *t, int file)
 {
-        struct scanner s = {.text = text, .at = text, .line = 1, .tree = t, .file = file, .good = true};
+        struct scanner s = {.text = text, .at = text, .line = 1, .tree = t, .file = file, .valid = true};
         int line = 1;
 
         for (const char *c = text; *c; c++) {
                 if (*c == '\n')
                         line++;
                 else if (iscntrl((unsigned char)*c) && *c != '\t' && *c != '\r') {
-                        refuse(&s, line,
-                               "found the control character 0x%02x; the configuration must be a plain text "
-                               "file",
-                               *c);
+                        report_scan_error(
+                                &s, line,
+                                "found the control character 0x%02x; the configuration must be a plain text "
+                                "file",
+                                *c);
                         return false;
                 }
         }
         while (*s.at && s.depth <= SCAN_DEPTH_MAX)
-                scan_plain(&s);
-        scan_bytes(&s, text);
-        while (s.good && s.depth > 0) {
-                int opened = s.opened[--s.depth];
-                if (s.hidden)
-                        refuse(&s, opened,
-                               "this '{' is never closed; the '}' on line %d is ignored because the '#' "
-                               "before it starts a comment",
-                               s.hidden);
+                scan_next_element(&s);
+        validate_utf8(&s, text);
+        while (s.valid && s.depth > 0) {
+                int opened = s.open_brace_line[--s.depth];
+                if (s.hidden_brace_line)
+                        report_scan_error(
+                                &s, opened,
+                                "this '{' is never closed; the '}' on line %d is ignored because the '#' "
+                                "before it starts a comment",
+                                s.hidden_brace_line);
                 else
-                        refuse(&s, opened, "this '{' is never closed; add the missing '}'");
+                        report_scan_error(&s, opened, "this '{' is never closed; add the missing '}'");
         }
-        return s.good;
+        return s.valid;
 }

@@ -9,4 +9,4 @@
 
 /* Scans `text` and blanks its comments in place. Records errors in `t` for the file with index `file`, and
  * returns false if there are any. */
-bool scan(char *text, struct tree *t, int file);
+bool config_scan_text(char *text, struct config_tree *t, int file);

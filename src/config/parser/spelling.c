@@ -8,7 +8,7 @@
 
 /* Returns the edit distance between two words, where swapping adjacent characters counts as one edit
  * (Damerau). Returns SIZE_MAX for a word of more than 32 characters. */
-static size_t distance(const char *a, const char *b)
+static size_t edit_distance(const char *a, const char *b)
 {
         size_t d[34][34];
         size_t m = strlen(a), n = strlen(b);
@@ -35,13 +35,13 @@ static size_t distance(const char *a, const char *b)
         return d[m][n];
 }
 
-const char *nearest(const char *text, const char *const *known, size_t count)
+const char *config_suggest_spelling(const char *text, const char *const *known, size_t count)
 {
         const char *best = NULL;
         size_t best_distance = SIZE_MAX;
 
         for (size_t i = 0; i < count; i++) {
-                size_t d = strcasecmp(text, known[i]) == 0 ? 0 : distance(text, known[i]);
+                size_t d = strcasecmp(text, known[i]) == 0 ? 0 : edit_distance(text, known[i]);
                 if (d < best_distance) {
                         best = known[i];
                         best_distance = d;

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-size_t character_read(const char *text, uint32_t *ret_code)
+size_t unicode_decode_utf8(const char *text, uint32_t *ret_code)
 {
         /* Smallest code point for each length. */
         static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
@@ -26,7 +26,7 @@ size_t character_read(const char *text, uint32_t *ret_code)
         return n;
 }
 
-bool character_misleads(const char *text, char ret_trap[static TRAP_TEXT])
+bool unicode_is_confusable(const char *text, char ret_trap[static CONFUSABLE_TEXT_SIZE])
 {
         static const struct {
                 uint32_t from, to;
@@ -57,22 +57,22 @@ bool character_misleads(const char *text, char ret_trap[static TRAP_TEXT])
                 {0xff5d, 0xff5d, "a full-width brace", true},
         };
         uint32_t code = 0;
-        size_t n = (uint8_t)text[0] < 0x80 ? 0 : character_read(text, &code), i = 0;
+        size_t n = (uint8_t)text[0] < 0x80 ? 0 : unicode_decode_utf8(text, &code), i = 0;
 
-        while (n && i < COUNT(traps) && (code < traps[i].from || code > traps[i].to))
+        while (n && i < ARRAY_SIZE(traps) && (code < traps[i].from || code > traps[i].to))
                 i++;
-        if (n == 0 || i == COUNT(traps))
+        if (n == 0 || i == ARRAY_SIZE(traps))
                 return false;
         if (traps[i].is_seen)
-                snprintf(ret_trap, TRAP_TEXT, "'%.*s' is %s", (int)n, text, traps[i].what);
+                snprintf(ret_trap, CONFUSABLE_TEXT_SIZE, "'%.*s' is %s", (int)n, text, traps[i].what);
         else
-                snprintf(ret_trap, TRAP_TEXT, "U+%04X is %s", (unsigned)code, traps[i].what);
+                snprintf(ret_trap, CONFUSABLE_TEXT_SIZE, "U+%04X is %s", (unsigned)code, traps[i].what);
         return true;
 }
 
-bool text_misleads(const char *text, char ret_trap[static TRAP_TEXT])
+bool unicode_has_confusable(const char *text, char ret_trap[static CONFUSABLE_TEXT_SIZE])
 {
-        while (*text && !character_misleads(text, ret_trap))
+        while (*text && !unicode_is_confusable(text, ret_trap))
                 text++;
         return *text != '\0';
 }

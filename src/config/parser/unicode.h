@@ -8,12 +8,12 @@
 
 /* Decodes the first character into `ret_code`, and returns its length of 1 to 4 bytes. Returns 0 for invalid
  * UTF-8 and at the end of the string. */
-size_t character_read(const char *text, uint32_t *ret_code);
+size_t unicode_decode_utf8(const char *text, uint32_t *ret_code);
 
 /* Buffer size for the description of a misleading character. */
-#define TRAP_TEXT 64
+#define CONFUSABLE_TEXT_SIZE 64
 /* Returns true if the first character is invisible, or resembles a space, a quote or other punctuation of the
  * syntax. `ret_trap` then describes it, for example "'“' is a typographic quote". */
-bool character_misleads(const char *text, char ret_trap[static TRAP_TEXT]);
-/* Like character_misleads(), but examines every character of `text`. */
-bool text_misleads(const char *text, char ret_trap[static TRAP_TEXT]);
+bool unicode_is_confusable(const char *text, char ret_trap[static CONFUSABLE_TEXT_SIZE]);
+/* Like unicode_is_confusable(), but examines every character of `text`. */
+bool unicode_has_confusable(const char *text, char ret_trap[static CONFUSABLE_TEXT_SIZE]);

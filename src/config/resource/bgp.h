@@ -4,15 +4,15 @@
 #include <stdbool.h>
 #include <string.h>
 
-enum bgp_daemon_kind { BGP_NONE, BGP_BIRD, BGP_FRR };
+enum bgp_daemon_type { BGP_NONE, BGP_BIRD, BGP_FRR };
 
 struct config_bgp {
-        enum bgp_daemon_kind daemon;
+        enum bgp_daemon_type daemon;
         char socket[108];   /* The daemon's control socket; "" for its default. */
         char sessions[256]; /* The names of the sessions that count, separated by commas; "" for all. */
 };
 
-static inline const char *config_bgp_daemon_name(enum bgp_daemon_kind daemon)
+static inline const char *config_bgp_daemon_name(enum bgp_daemon_type daemon)
 {
         return daemon == BGP_BIRD ? "BIRD" : "FRR";
 }

@@ -8,7 +8,7 @@
 #define PROVIDER_TABLES_MAX   8
 #define PROVIDER_COMMAND_SIZE 1024 /* All words of the command, each with its NUL. */
 
-enum provider_kind {
+enum provider_type {
         PROVIDER_NONE,
         PROVIDER_HETZNER_FLOATING,
         PROVIDER_HETZNER_ALIAS,
@@ -17,12 +17,12 @@ enum provider_kind {
         PROVIDER_AWS_ROUTE,
         PROVIDER_OPENSTACK_FLOATING,
         PROVIDER_SCRIPT,
-        PROVIDER_KINDS
+        PROVIDER_TYPE_COUNT
 };
 
 /* A string or list that is not set is NULL. */
 struct config_provider {
-        enum provider_kind kind;
+        enum provider_type type;
         char *credentials; /* The path of a file that only root can read. */
         char *url;
         char *metadata_url;
@@ -35,16 +35,16 @@ struct config_provider {
 };
 
 struct config;
-struct tree;
+struct config_tree;
 struct value_type;
 
-extern const char *const provider_kind_names[]; /* Indexed by enum provider_kind; NULL-terminated. */
-extern const struct value_type type_provider_file, type_provider_region, type_provider_tables;
+extern const char *const provider_kind_names[]; /* Indexed by enum provider_type; NULL-terminated. */
+extern const struct value_type value_type_provider_file, type_provider_region, type_provider_tables;
 
 /* Returns the value of the setting `provider`, such as "aws-route". */
-const char *provider_kind_name(enum provider_kind kind);
+const char *config_provider_type_name(enum provider_type kind);
 /* Returns true if a readiness check can prove that the provider would permit the assignment. */
-bool provider_tests_permission(enum provider_kind kind);
-void provider_free(struct config_provider *p);
+bool config_provider_can_test_access(enum provider_type kind);
+void config_provider_free(struct config_provider *p);
 /* Validates the provider settings of all virtual IPs. Called by judge(). */
-void provider_validate(struct tree *t, const struct config *c);
+void config_validate_providers(struct config_tree *t, const struct config *c);

@@ -4,9 +4,9 @@
 #include "base/text.h"
 
 /* Returns an obstacle that does not depend on one particular resource, or NULL. */
-static const char *group_obstacle(const struct config_group *g)
+static const char *find_group_freeze_blocker(const struct config_group *g)
 {
-        bool has_address = false, has_server = config_copy(g) != NULL;
+        bool has_address = false, has_server = config_replicated_resource(g) != NULL;
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 has_address |= g->resource[i].kind == RESOURCE_ADDRESS;
@@ -25,24 +25,24 @@ static const char *group_obstacle(const struct config_group *g)
         return has_server ? NULL : "it has no service, process or database";
 }
 
-bool config_freeze_obstacle(const struct config_group *g, char *text, size_t size)
+bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t size)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (resource_type_of(&g->resource[i])->freeze == FREEZE_IMPOSSIBLE) {
                         text_format(text, size, "its resource %s is of type %s", g->resource[i].name,
-                                    resource_kind_name(g->resource[i].kind));
+                                    config_resource_type_name(g->resource[i].kind));
                         return true;
                 }
-        const char *why = group_obstacle(g);
+        const char *why = find_group_freeze_blocker(g);
         text_copy(text, size, why ? why : "");
         return why != NULL;
 }
 
-bool config_group_freezes(const struct config_group *g)
+bool config_group_can_freeze(const struct config_group *g)
 {
         char why[256];
 
-        return !config_freeze_obstacle(g, why, sizeof(why));
+        return !config_find_freeze_blocker(g, why, sizeof(why));
 }
 
 bool config_sets_freeze_timeout(const struct config_group *g)

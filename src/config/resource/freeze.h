@@ -10,9 +10,9 @@
         "it has a database, and an arbiter of type ping or none cannot rule out split brain"
 
 /* Returns whether the group is frozen when its node loses the lease. */
-bool config_group_freezes(const struct config_group *g);
+bool config_group_can_freeze(const struct config_group *g);
 /* Returns whether the group's own settings or resources rule out freezing, and describes the cause in `text`. */
-bool config_freeze_obstacle(const struct config_group *g, char *text, size_t size);
+bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t size);
 /* Returns whether `freeze-timeout` is neither 0s nor the default. The default does not count even if the file
  * states it, because the printed form of a configuration states all defaults. */
 bool config_sets_freeze_timeout(const struct config_group *g);

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-size_t config_volume_group(const char *device)
+size_t config_lvm_prefix_length(const char *device)
 {
         static const char *const others[] = {"disk/", "block/", "drbd/", "md/"};
         const char *name = strncmp(device, "/dev/", 5) == 0 ? device + 5 : "";

@@ -10,14 +10,15 @@
 
 #define MAC_SIZE 6
 
-static const uint8_t no_mac[MAC_SIZE];
+static const uint8_t zero_mac[MAC_SIZE];
 
 bool config_has_mac(const struct config_resource *r)
 {
-        return memcmp(config_as_address(r)->mac, no_mac, MAC_SIZE) != 0;
+        return memcmp(config_as_address(r)->mac, zero_mac, MAC_SIZE) != 0;
 }
 
-static int mac_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_mac(const struct config_setting *w, const struct setting_target *to, const char *text,
+                     char *why, size_t size)
 {
         uint8_t mac[MAC_SIZE];
 
@@ -31,27 +32,28 @@ static int mac_set(const struct word *w, const struct target *to, const char *te
                 }
                 mac[i] = (uint8_t)strtoul(at, NULL, 16);
         }
-        if (mac[0] & 1 || memcmp(mac, no_mac, MAC_SIZE) == 0) {
+        if (mac[0] & 1 || memcmp(mac, zero_mac, MAC_SIZE) == 0) {
                 text_format(why, size, "is not a unicast MAC address; use an address that starts with 02");
                 return -EINVAL;
         }
-        memcpy(FIELD(uint8_t, w, to), mac, MAC_SIZE);
+        memcpy(SETTING_FIELD(uint8_t, w, to), mac, MAC_SIZE);
         return 0;
 }
 
-static void mac_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_mac(const struct config_setting *w, const struct setting_target *from,
+                       struct value_strings *to)
 {
-        const uint8_t *m = FIELD(uint8_t, w, from);
+        const uint8_t *m = SETTING_FIELD(uint8_t, w, from);
 
-        if (memcmp(m, no_mac, MAC_SIZE) != 0)
-                texts_add(to, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5]);
+        if (memcmp(m, zero_mac, MAC_SIZE) != 0)
+                value_strings_add(to, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5]);
 }
 
-const struct value_type type_mac = {"a MAC address", mac_set, mac_put};
+const struct value_type value_type_mac = {"a MAC address", parse_mac, format_mac};
 
 /* Returns a group before `g` that might use the MAC address of `r` on the same network, or NULL. */
-static const struct config_group *other_user(const struct config *c, const struct config_group *g,
-                                             const struct config_resource *r)
+static const struct config_group *find_conflicting_group(const struct config *c, const struct config_group *g,
+                                                         const struct config_resource *r)
 {
         for (const struct config_group *o = c->group; o < g; o++)
                 for (size_t i = 0; i < o->resource_count; i++) {
@@ -64,35 +66,35 @@ static const struct config_group *other_user(const struct config *c, const struc
         return NULL;
 }
 
-static void validate_mac(struct tree *t, const struct config *c, const struct config_group *g,
+static void validate_mac(struct config_tree *t, const struct config *c, const struct config_group *g,
                          const struct config_resource *r)
 {
-        const struct config_group *other = other_user(c, g, r);
+        const struct config_group *other = find_conflicting_group(c, g, r);
 
-        if (c->gate == GATE_WISH_OFF)
-                tree_mistake(
+        if (c->gate == LEASE_GATE_POLICY_OFF)
+                config_error(
                         t, r->place,
                         "address %s: a virtual MAC address requires the packet filter that silences a hung "
                         "node; remove 'gate = off' or the 'mac' setting",
                         r->name);
         if (r->address.label[0])
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: 'label' cannot be combined with 'mac'; remove the label", r->name);
         if (g->everywhere)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "address %s: only one node at a time can use a MAC address, but group %s runs on all "
                         "nodes; remove the 'mac' setting",
                         r->name, g->name);
         if (other)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "address %s: group %s uses the same MAC address; give each group its own, or name "
                         "different interfaces in 'device'",
                         r->name, other->name);
 }
 
-void config_validate_macs(struct tree *t, const struct config *c)
+void config_validate_macs(struct config_tree *t, const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (size_t i = 0; i < g->resource_count; i++)

@@ -3,8 +3,8 @@
 
 #include "config/schema/schema.h"
 
-extern const struct value_type type_mac;
+extern const struct value_type value_type_mac;
 
 bool config_has_mac(const struct config_resource *r);
 /* Validates the virtual MAC addresses of all groups. Called by judge(). */
-void config_validate_macs(struct tree *t, const struct config *c);
+void config_validate_macs(struct config_tree *t, const struct config *c);

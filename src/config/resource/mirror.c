@@ -10,7 +10,7 @@
 
 #define EXCLUDES_MAX 512
 
-static size_t list_bytes(char *const *list)
+static size_t string_list_size(char *const *list)
 {
         size_t n = 0;
 
@@ -19,19 +19,19 @@ static size_t list_bytes(char *const *list)
         return n;
 }
 
-static void list_drop(const struct word *w, const struct target *of)
+static void free_list(const struct config_setting *w, const struct setting_target *of)
 {
-        command_free(*FIELD(char **, w, of));
-        *FIELD(char **, w, of) = NULL;
+        argv_free(*SETTING_FIELD(char **, w, of));
+        *SETTING_FIELD(char **, w, of) = NULL;
 }
 
-static int exclude_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_exclude_pattern(const struct config_setting *w, const struct setting_target *to,
+                                 const char *text, char *why, size_t size)
 {
-        char ***list = FIELD(char **, w, to);
+        char ***list = SETTING_FIELD(char **, w, to);
         const char *body = text + (text[0] == '!');
 
-        if (!text_is_clean(text)) {
+        if (!text_is_sanitized(text)) {
                 text_copy(why, size,
                           "contains a control character or is not UTF-8; use the wildcard '?' in place of "
                           "each such byte");
@@ -41,101 +41,108 @@ static int exclude_set(const struct word *w, const struct target *to, const char
                 text_copy(why, size, "matches nothing; write a pattern such as \"*.log\" or /cache/");
                 return -EINVAL;
         }
-        if (list_bytes(*list) + strlen(text) + 1 >= MIRROR_EXCLUDE_BYTES) {
+        if (string_list_size(*list) + strlen(text) + 1 >= MIRROR_EXCLUDE_BYTES) {
                 text_format(why, size,
                             "does not fit in the list; all patterns together must be shorter than %d bytes",
                             MIRROR_EXCLUDE_BYTES);
                 return -EINVAL;
         }
-        return list_add(list, text, EXCLUDES_MAX, why, size);
+        return config_list_add(list, text, EXCLUDES_MAX, why, size);
 }
 
-const struct value_type type_excludes = {"a pattern", exclude_set, list_put, list_drop};
+const struct value_type value_type_excludes = {"a pattern", parse_exclude_pattern, config_list_format,
+                                               free_list};
 
-static int command_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_command(const struct config_setting *w, const struct setting_target *to, const char *text,
+                         char *why, size_t size)
 {
-        if (!text_is_clean(text) || strlen(text) + 1 >= MIRROR_COMMAND_BYTES) {
+        if (!text_is_sanitized(text) || strlen(text) + 1 >= MIRROR_COMMAND_BYTES) {
                 text_format(
                         why, size,
                         "must be one line of UTF-8 text, shorter than %d bytes; move the command into a script",
                         MIRROR_COMMAND_BYTES - 1);
                 return -EINVAL;
         }
-        return type_command.set(w, to, text, why, size);
+        return value_type_command.parse(w, to, text, why, size);
 }
 
-static void command_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_command(const struct config_setting *w, const struct setting_target *from,
+                           struct value_strings *to)
 {
-        type_command.put(w, from, to);
+        value_type_command.format(w, from, to);
 }
 
-const struct value_type type_mirror_command = {"a command", command_set, command_put, list_drop};
+const struct value_type value_type_mirror_command = {"a command", parse_command, format_command, free_list};
 
 /* Returns true if the setting has its default value. Works only for settings that are stored in an eight-byte
  * field. */
-static bool is_default(const struct word *w, const struct target *from)
+static bool has_default_value(const struct config_setting *w, const struct setting_target *from)
 {
-        struct word at_start = *w;
+        struct config_setting at_start = *w;
         int64_t normal = 0;
         char why[256];
 
         at_start.offset = 0;
-        return w->type->set(&at_start, &(struct target){.object = &normal}, w->fallback, why, sizeof(why)) ==
-                       0 &&
-               memcmp(&normal, FIELD(char, w, from), sizeof(normal)) == 0;
+        return w->type->parse(&at_start, &(struct setting_target){.object = &normal}, w->default_value, why,
+                              sizeof(why)) == 0 &&
+               memcmp(&normal, SETTING_FIELD(char, w, from), sizeof(normal)) == 0;
 }
 
-static int span_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_span(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
-        return type_span.set(w, to, text, why, size);
+        return value_type_span.parse(w, to, text, why, size);
 }
 
-static void span_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_span(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to)
 {
-        if (!is_default(w, from))
-                type_span.put(w, from, to);
+        if (!has_default_value(w, from))
+                value_type_span.format(w, from, to);
 }
 
-const struct value_type type_later_span = {"a duration", span_set, span_put};
+const struct value_type value_type_optional_span = {"a duration", parse_span, format_span};
 
-static int interval_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_interval(const struct config_setting *w, const struct setting_target *to, const char *text,
+                          char *why, size_t size)
 {
         if (strcmp(text, "off") == 0) {
-                *FIELD(span, w, to) = span_us(0);
+                *SETTING_FIELD(span, w, to) = span_us(0);
                 return 0;
         }
-        int error = type_span.set(w, to, text, why, size);
+        int error = value_type_span.parse(w, to, text, why, size);
         if (error)
                 text_format(why + strlen(why), size - strlen(why), ", or off");
         return error;
 }
 
-static void interval_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_interval(const struct config_setting *w, const struct setting_target *from,
+                            struct value_strings *to)
 {
-        if (FIELD(span, w, from)->us == 0)
-                texts_add(to, "off");
+        if (SETTING_FIELD(span, w, from)->us == 0)
+                value_strings_add(to, "off");
         else
-                span_put(w, from, to);
+                format_span(w, from, to);
 }
 
-const struct value_type type_later_interval = {"a duration or off", interval_set, interval_put};
+const struct value_type value_type_optional_interval = {"a duration or off", parse_interval, format_interval};
 
-static int bytes_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_bytes(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
-        return type_bytes.set(w, to, text, why, size);
+        return value_type_bytes.parse(w, to, text, why, size);
 }
 
-static void bytes_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_bytes(const struct config_setting *w, const struct setting_target *from,
+                         struct value_strings *to)
 {
-        if (!is_default(w, from))
-                type_bytes.put(w, from, to);
+        if (!has_default_value(w, from))
+                value_type_bytes.format(w, from, to);
 }
 
-const struct value_type type_later_bytes = {"a number of bytes", bytes_set, bytes_put};
+const struct value_type value_type_optional_bytes = {"a number of bytes", parse_bytes, format_bytes};
 
-const char *config_mirror_receiver_name(const struct word *w)
+const char *config_receiver_setting_name(const struct config_setting *w)
 {
         size_t first = offsetof(struct config_resource, mirror.options);
 

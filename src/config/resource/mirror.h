@@ -10,7 +10,7 @@
 #define MIRROR_EXCLUDE_BYTES 8192 /* Total size of all patterns, with one separator byte each. */
 #define MIRROR_COMMAND_BYTES 1024 /* Total size of all arguments, with one separator byte each. */
 
-enum mirror_owners { MIRROR_OWNERS_NUMBER, MIRROR_OWNERS_NAME };
+enum mirror_owner_mapping { MIRROR_OWNERS_NUMBER, MIRROR_OWNERS_NAME };
 enum mirror_security { MIRROR_SECURITY_REPORT, MIRROR_SECURITY_REPLICATE };
 
 struct config_mirror {
@@ -21,18 +21,18 @@ struct config_mirror {
         int64_t keep_deleted_size;
         char **on_change; /* Argument list of the command, or NULL. */
         span on_change_delay;
-        enum mirror_owners owners;
+        enum mirror_owner_mapping owners;
         enum mirror_security security_attributes;
 };
 
-struct word;
+struct config_setting;
 struct value_type;
 
 /* Value types for the settings above. They print nothing for a default value, so adding such a setting to
  * haven does not change the canonical text of a file that does not use it. */
-extern const struct value_type type_excludes, type_mirror_command, type_later_interval, type_later_span,
-        type_later_bytes;
+extern const struct value_type value_type_excludes, value_type_mirror_command, value_type_optional_interval,
+        value_type_optional_span, value_type_optional_bytes;
 
 /* Returns the name that the mirror setting `w` has in the configuration file of a receiver, a server outside
  * the cluster that gets a copy of the directory. Returns NULL if receivers do not have the setting. */
-const char *config_mirror_receiver_name(const struct word *w);
+const char *config_receiver_setting_name(const struct config_setting *w);

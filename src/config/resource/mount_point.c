@@ -1,7 +1,7 @@
 /* Finds the mount point of a resource through the descriptor of its type. */
 #include "config/resource/mount_point.h"
 
-bool config_mount_point(const struct config_resource *r, char point[static MOUNT_POINT_TEXT])
+bool config_mount_point(const struct config_resource *r, char point[static MOUNT_POINT_SIZE])
 {
         point[0] = '\0';
         if (resource_type_of(r)->mount_point)

@@ -2,8 +2,8 @@
 #include "config/resource/nfs.h"
 
 #include "base/text.h"
-#include "config/validate/constraints.h"
 #include "config/strict.h"
+#include "config/validate/constraints.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -13,21 +13,23 @@
 
 /* Accepts only paths that can be written in the NFS server's own configuration file, which cannot represent a
  * quote. */
-static int export_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_export(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
         if (text[0] != '/' || strstr(text, "/../") || strstr(text, "//") || strpbrk(text, "\"'\\") ||
-            !text_is_clean(text) || strlen(text) > 255 || (text[1] && text[strlen(text) - 1] == '/')) {
+            !text_is_sanitized(text) || strlen(text) > 255 || (text[1] && text[strlen(text) - 1] == '/')) {
                 snprintf(why, size,
                          "is not a valid export path; use an absolute path such as /srv/data, without "
                          "quotes, backslashes or a trailing slash");
                 return -EINVAL;
         }
-        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
 }
 
-const struct value_type type_exports = {"directories", export_set, list_put};
+const struct value_type value_type_exports = {"directories", parse_export, config_list_format};
 
-static int client_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_client(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
         struct ip ip;
         uint8_t bits;
@@ -37,14 +39,14 @@ static int client_set(const struct word *w, const struct target *to, const char 
                          "is not a valid IP address or network; write, for example, 10.0.0.7 or 10.0.0.0/24");
                 return -EINVAL;
         }
-        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
 }
 
-const struct value_type type_clients = {"addresses and networks", client_set, list_put};
+const struct value_type value_type_clients = {"addresses and networks", parse_client, config_list_format};
 
 /* Validation. */
 
-static bool is_in(const char *path, const char *directory)
+static bool is_path_within(const char *path, const char *directory)
 {
         size_t n = strlen(directory);
 
@@ -54,30 +56,32 @@ static bool is_in(const char *path, const char *directory)
 /* Requires the exported directories and the clients' recovery state to be on storage that fails over with the
  * group. Otherwise the new node would have different files, and clients would get "stale file handle"
  * errors. */
-static void judge_places(struct tree *t, const struct config_group *g, const struct config_resource *r)
+static void validate_storage_paths(struct config_tree *t, const struct config_group *g,
+                                   const struct config_resource *r)
 {
-        const struct config_resource *disk = config_filesystem(g);
+        const struct config_resource *disk = config_first_filesystem(g);
 
         for (char **e = r->nfs.exports; e && *e; e++) {
                 bool moves = !disk;
                 for (size_t i = 0; i < g->resource_count && &g->resource[i] != r; i++)
-                        moves |= g->resource[i].kind == RESOURCE_FILESYSTEM && is_in(*e, g->resource[i].name);
+                        moves |= g->resource[i].kind == RESOURCE_FILESYSTEM &&
+                                 is_path_within(*e, g->resource[i].name);
                 if (!moves)
-                        tree_mistake(
+                        config_error(
                                 t, r->place,
                                 "nfs %s: export %s is not on a filesystem that group %s mounts before it starts "
                                 "the NFS server, so the exported files would differ between nodes; put a "
                                 "filesystem section that contains this directory before the nfs section",
                                 r->name, *e, g->name);
-                if (is_in(*e, "/run"))
-                        tree_mistake(
+                if (is_path_within(*e, "/run"))
+                        config_error(
                                 t, r->place,
                                 "nfs %s: cannot export %s, because the NFS server has a private /run directory; "
                                 "export a directory outside /run",
                                 r->name, *e);
         }
         if (!disk && !r->nfs.state_directory[0] && g->node_count > 1)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "nfs %s: group %s has no filesystem on which to store the client recovery state; set "
                         "'state' to a directory on storage that fails over with the group, such as "
@@ -87,58 +91,61 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
 
 /* Rejects an NFS server that listens on a virtual IP which comes later in the group. The address would not
  * yet exist when the server starts. */
-static void judge_address_order(struct tree *t, const struct config_group *g, const struct config_resource *r)
+static void validate_address_order(struct config_tree *t, const struct config_group *g,
+                                   const struct config_resource *r)
 {
-        char address[IP_TEXT];
+        char address[IP_TEXT_SIZE];
 
-        for (const struct config_resource *later = r + 1; strict() && later < g->resource + g->resource_count;
-             later++)
+        for (const struct config_resource *later = r + 1;
+             config_is_strict() && later < g->resource + g->resource_count; later++)
                 if (later->kind == RESOURCE_ADDRESS && r->nfs.ip.family &&
                     ip_equal(&later->address.ip, &r->nfs.ip))
-                        tree_mistake(
+                        config_error(
                                 t, r->place,
                                 "nfs %s listens on %s, but group %s adds that virtual IP only after the NFS server "
                                 "has started; put the address section before the nfs section",
                                 r->name, ip_format(&r->nfs.ip, address), g->name);
 }
 
-static void judge_nfsv3(struct tree *t, const struct config_group *g, const struct config_resource *r)
+static void validate_nfsv3(struct config_tree *t, const struct config_group *g,
+                           const struct config_resource *r)
 {
         bool has_virtual_ip = false;
 
         for (size_t i = 0; i < g->resource_count; i++)
                 has_virtual_ip |= g->resource[i].kind == RESOURCE_ADDRESS;
         if (!has_virtual_ip)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "nfs %s: NFSv3 clients are asked to reclaim their locks from the group's virtual IP, but group %s has none; add an address section after the nfs section",
                         r->name, g->name);
         if (r->nfs.ip.family)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "nfs %s: 'address' cannot be combined with 'nfsv3', because rpc.statd must reach the server on the loopback interface; remove 'address', and restrict access with 'clients'",
                         r->name);
 }
 
 /* Rejects two servers that can run on the same node and would compete for a port or for NFSv3. */
-static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
-                       const struct config_group *g, const struct config_resource *r)
+static void report_server_conflict(struct config_tree *t, const struct config_group *og,
+                                   const struct config_resource *o, const struct config_group *g,
+                                   const struct config_resource *r)
 {
         bool apart = o->nfs.ip.family && r->nfs.ip.family && !ip_equal(&o->nfs.ip, &r->nfs.ip);
 
-        if (o->nfs.nfsv3 && r->nfs.nfsv3 && judge_share_a_node(og, g))
-                tree_mistake(
+        if (o->nfs.nfsv3 && r->nfs.nfsv3 && config_groups_share_node(og, g))
+                config_error(
                         t, r->place,
                         "nfs %s and nfs %s of group %s could run on the same node, but a node can run only one NFSv3 server; list all exports in one nfs section, or remove 'nfsv3' from one of them",
                         r->name, o->name, og->name);
         else if (o->nfs.port == r->nfs.port && !apart && (o->nfs.nfsv3 || r->nfs.nfsv3) &&
-                 judge_share_a_node(og, g))
-                tree_mistake(
+                 config_groups_share_node(og, g))
+                config_error(
                         t, r->place,
                         "nfs %s and nfs %s of group %s could run on the same node, and a server with 'nfsv3' listens on port %d of all addresses; set another 'port' in one of them",
                         r->name, o->name, og->name, r->nfs.port);
-        else if (o->nfs.port == r->nfs.port && !apart && judge_share_a_node(og, g))
-                tree_mistake(
+        else if (o->nfs.port == r->nfs.port && !apart && config_groups_share_node(og, g))
+                config_error(
                         t, r->place,
                         "nfs %s and nfs %s of group %s could run on the same node, and both listen on port %d; "
                         "in each nfs section, set 'address' to the virtual IP of its group, and define that "
@@ -146,24 +153,25 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                         r->name, o->name, og->name, r->nfs.port);
 }
 
-static void judge_one(struct tree *t, const struct config *c, size_t group, size_t resource)
+static void validate_nfs_server(struct config_tree *t, const struct config *c, size_t group, size_t resource)
 {
         const struct config_resource *r = &c->group[group].resource[resource];
 
-        judge_places(t, &c->group[group], r);
-        judge_address_order(t, &c->group[group], r);
+        validate_storage_paths(t, &c->group[group], r);
+        validate_address_order(t, &c->group[group], r);
         if (r->nfs.nfsv3)
-                judge_nfsv3(t, &c->group[group], r);
+                validate_nfsv3(t, &c->group[group], r);
         for (size_t g = 0; g <= group; g++)
                 for (size_t i = 0; i < (g == group ? resource : c->group[g].resource_count); i++)
                         if (c->group[g].resource[i].kind == RESOURCE_NFS)
-                                judge_pair(t, &c->group[g], &c->group[g].resource[i], &c->group[group], r);
+                                report_server_conflict(t, &c->group[g], &c->group[g].resource[i],
+                                                       &c->group[group], r);
 }
 
-void judge_nfs(struct tree *t, const struct config *c)
+void config_validate_nfs(struct config_tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (c->group[g].resource[i].kind == RESOURCE_NFS)
-                                judge_one(t, c, g, i);
+                                validate_nfs_server(t, c, g, i);
 }

@@ -5,7 +5,7 @@
 #include "config/schema/schema.h"
 
 /* The exported directories, and the clients that may mount them. */
-extern const struct value_type type_exports;
-extern const struct value_type type_clients;
+extern const struct value_type value_type_exports;
+extern const struct value_type value_type_clients;
 
-void judge_nfs(struct tree *t, const struct config *c);
+void config_validate_nfs(struct config_tree *t, const struct config *c);

@@ -15,7 +15,7 @@
 
 /* The name must be valid as part of an environment variable's name, because agents are usually shell scripts
  * that receive their parameters in the environment. */
-bool parameter_is_name(const char *word)
+bool config_ocf_is_parameter_name(const char *word)
 {
         size_t n = 0;
 
@@ -34,7 +34,8 @@ static bool is_file_name(const char *text, size_t n)
         return n > 0;
 }
 
-static int agent_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_agent(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
         /* Pacemaker's tools write the prefix "ocf:". */
         const char *name = strncmp(text, "ocf:", 4) == 0 ? text + 4 : text;
@@ -51,24 +52,25 @@ static int agent_set(const struct word *w, const struct target *to, const char *
                          "is not a valid OCF agent name; write PROVIDER:TYPE, for example heartbeat:IPaddr2");
                 return -EINVAL;
         }
-        if (!text_copy(FIELD(char, w, to), (size_t)w->most, name)) {
-                snprintf(why, size, "is too long; the maximum is %lld characters", (long long)w->most - 1);
+        if (!text_copy(SETTING_FIELD(char, w, to), (size_t)w->max, name)) {
+                snprintf(why, size, "is too long; the maximum is %lld characters", (long long)w->max - 1);
                 return -EINVAL;
         }
         return 0;
 }
 
-static void agent_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_agent(const struct config_setting *w, const struct setting_target *from,
+                         struct value_strings *to)
 {
-        if (FIELD(char, w, from)[0])
-                texts_add(to, "%s", FIELD(char, w, from));
+        if (SETTING_FIELD(char, w, from)[0])
+                value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
 }
 
-const struct value_type type_ocf_agent = {"an OCF agent name", agent_set, agent_put};
+const struct value_type value_type_ocf_agent = {"an OCF agent name", parse_agent, format_agent};
 
 /* The agent's parameters. */
 
-static size_t count_of(const struct config_resource *r)
+static size_t count_parameters(const struct config_resource *r)
 {
         size_t n = 0;
 
@@ -77,13 +79,13 @@ static size_t count_of(const struct config_resource *r)
         return n;
 }
 
-void parameter_take(struct tree *t, const struct entry *e, struct config_resource *r)
+void config_ocf_add_parameter(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
 {
-        size_t n = count_of(r);
+        size_t n = count_parameters(r);
 
         if (e->value_count != 1) {
-                tree_mistake(
-                        t, e->place, "%s requires exactly one value, but has %zu values%s", e->word,
+                config_error(
+                        t, e->place, "%s requires exactly one value, but has %zu values%s", e->keyword,
                         e->value_count,
                         e->value_count
                                 ? "; to pass a list to the agent, write the list as one quoted string, as "
@@ -92,14 +94,15 @@ void parameter_take(struct tree *t, const struct entry *e, struct config_resourc
                 return;
         }
         if (n == PARAMETERS_MAX) {
-                tree_mistake(t, e->place, "too many agent parameters; the maximum is %d", PARAMETERS_MAX);
+                config_error(t, e->place, "too many agent parameters; the maximum is %d", PARAMETERS_MAX);
                 return;
         }
-        r->ocf.parameters = memory_grow(r->ocf.parameters, n + 2, sizeof(*r->ocf.parameters));
-        r->ocf.parameter_place = memory_grow(r->ocf.parameter_place, n + 1, sizeof(*r->ocf.parameter_place));
+        r->ocf.parameters = config_xreallocarray(r->ocf.parameters, n + 2, sizeof(*r->ocf.parameters));
+        r->ocf.parameter_place =
+                config_xreallocarray(r->ocf.parameter_place, n + 1, sizeof(*r->ocf.parameter_place));
         r->ocf.parameters[n + 1] = NULL;
         char *text = NULL;
-        if (asprintf(&text, "%s=%s", e->word, e->value[0].text) == -1)
+        if (asprintf(&text, "%s=%s", e->keyword, e->value[0].text) == -1)
                 abort();
         /* Keep the parameters sorted by name. Their order in the file has no meaning, so it must not affect
          * the comparison of two files. */
@@ -111,43 +114,44 @@ void parameter_take(struct tree *t, const struct entry *e, struct config_resourc
         r->ocf.parameter_place[n] = e->place;
 }
 
-void parameters_print(const struct config_resource *r, const char *indent, FILE *to)
+void config_ocf_print_parameters(const struct config_resource *r, const char *indent, FILE *to)
 {
-        for (size_t i = 0; i < count_of(r); i++) {
+        for (size_t i = 0; i < count_parameters(r); i++) {
                 const char *text = r->ocf.parameters[i], *value = strchr(text, '=') + 1;
                 fprintf(to, "%s%.*s = ", indent, (int)(value - text - 1), text);
-                quoted_print(value, to);
+                config_print_quoted(value, to);
                 fputc('\n', to);
         }
 }
 
 /* Returns the value of the parameter that the NAME=VALUE string `like` names, or NULL. */
-static const char *find(const struct config_resource *r, const char *like)
+static const char *find_parameter(const struct config_resource *r, const char *like)
 {
         size_t n = strcspn(like, "=") + 1;
 
-        for (size_t i = 0; i < count_of(r); i++)
+        for (size_t i = 0; i < count_parameters(r); i++)
                 if (strncmp(r->ocf.parameters[i], like, n) == 0)
                         return r->ocf.parameters[i] + n;
         return NULL;
 }
 
-static void tell(const char *text, const char *old, const char *fresh, const char *who, FILE *to)
+static void print_parameter_change(const char *text, const char *old, const char *fresh, const char *who,
+                                   FILE *to)
 {
         int n = (int)strcspn(text, "=");
         char *name = strndup(text, (size_t)n);
 
         if (!name)
                 abort();
-        char *before = secret_parameter(name, old ? old : ""),
-             *after = secret_parameter(name, fresh ? fresh : "");
+        char *before = secret_mask_parameter(name, old ? old : ""),
+             *after = secret_mask_parameter(name, fresh ? fresh : "");
         if (strcmp(before, after) == 0) {
                 fprintf(to, "%s: %s: changed\n", who, name);
         } else {
                 fprintf(to, "%s: %s ", who, name);
-                quoted_print(before, to);
+                config_print_quoted(before, to);
                 fputs(" -> ", to);
-                quoted_print(after, to);
+                config_print_quoted(after, to);
                 fputc('\n', to);
         }
         free(before);
@@ -155,26 +159,27 @@ static void tell(const char *text, const char *old, const char *fresh, const cha
         free(name);
 }
 
-int parameters_compare(const struct config_resource *a, const struct config_resource *b, const char *who,
-                       FILE *to)
+int config_ocf_diff_parameters(const struct config_resource *a, const struct config_resource *b,
+                               const char *who, FILE *to)
 {
         int count = 0;
 
-        for (size_t i = 0; i < count_of(a); i++) {
+        for (size_t i = 0; i < count_parameters(a); i++) {
                 const char *old = strchr(a->ocf.parameters[i], '=') + 1,
-                           *fresh = find(b, a->ocf.parameters[i]);
+                           *fresh = find_parameter(b, a->ocf.parameters[i]);
                 if (fresh && strcmp(old, fresh) == 0)
                         continue;
                 count++;
                 if (to)
-                        tell(a->ocf.parameters[i], old, fresh, who, to);
+                        print_parameter_change(a->ocf.parameters[i], old, fresh, who, to);
         }
-        for (size_t i = 0; i < count_of(b); i++) {
-                if (find(a, b->ocf.parameters[i]))
+        for (size_t i = 0; i < count_parameters(b); i++) {
+                if (find_parameter(a, b->ocf.parameters[i]))
                         continue;
                 count++;
                 if (to)
-                        tell(b->ocf.parameters[i], NULL, strchr(b->ocf.parameters[i], '=') + 1, who, to);
+                        print_parameter_change(b->ocf.parameters[i], NULL,
+                                               strchr(b->ocf.parameters[i], '=') + 1, who, to);
         }
         return count;
 }
@@ -211,10 +216,10 @@ static const char *const data_agents[] = {
         "heartbeat:vmware"};
 
 /* File system types that several nodes may mount at once. */
-static const char *const shared_types[] = {"nfs",       "nfs4", "cifs",  "smb3",   "smbfs", "ceph",
-                                           "glusterfs", "gfs2", "ocfs2", "lustre", "tmpfs"};
+static const char *const shared_filesystem_types[] = {"nfs",       "nfs4", "cifs",  "smb3",   "smbfs", "ceph",
+                                                      "glusterfs", "gfs2", "ocfs2", "lustre", "tmpfs"};
 
-static bool is_one_of(const char *agent, const char *const *list, size_t count)
+static bool is_in_list(const char *agent, const char *const *list, size_t count)
 {
         for (size_t i = 0; i < count; i++)
                 if (strcmp(agent, list[i]) == 0)
@@ -222,19 +227,20 @@ static bool is_one_of(const char *agent, const char *const *list, size_t count)
         return false;
 }
 
-bool ocf_owns_data(const struct config_resource *r)
+bool config_ocf_has_exclusive_data(const struct config_resource *r)
 {
-        const char *type = find(r, "fstype=");
+        const char *type = find_parameter(r, "fstype=");
 
         if (r->ocf.promotable || r->ocf.live_migration)
                 /* Only one node at a time may have the promoted instance, or run the migratable resource. */
                 return true;
-        for (size_t i = 0;
-             type && strcmp(r->ocf.agent, "heartbeat:Filesystem") == 0 && i < COUNT(shared_types); i++)
-                if (strcmp(type, shared_types[i]) == 0)
+        for (size_t i = 0; type && strcmp(r->ocf.agent, "heartbeat:Filesystem") == 0 &&
+                           i < ARRAY_SIZE(shared_filesystem_types);
+             i++)
+                if (strcmp(type, shared_filesystem_types[i]) == 0)
                         return false;
-        return is_one_of(r->ocf.agent, disk_agents, COUNT(disk_agents)) ||
-               is_one_of(r->ocf.agent, data_agents, COUNT(data_agents));
+        return is_in_list(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents)) ||
+               is_in_list(r->ocf.agent, data_agents, ARRAY_SIZE(data_agents));
 }
 
 /* Every file system of the group must use SCSI reservations, and no OCF agent may manage a disk or be
@@ -242,25 +248,26 @@ bool ocf_owns_data(const struct config_resource *r)
  *
  * The cluster must also be unable to split. If both sides of a partition continued, they would keep taking
  * the disks from each other, and clients would get I/O errors from the side that has just lost them. */
-bool config_disks_shut_out(const struct config *c, const struct config_group *g)
+bool config_disks_fence_old_owner(const struct config *c, const struct config_group *g)
 {
-        if (config_may_split(c))
+        if (config_risks_split_brain(c))
                 return false;
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 if ((r->kind == RESOURCE_FILESYSTEM && r->filesystem.guard != DISK_GUARD_RESERVATION) ||
                     config_as_ocf(r)->promotable ||
-                    (r->kind == RESOURCE_OCF && is_one_of(r->ocf.agent, disk_agents, COUNT(disk_agents))))
+                    (r->kind == RESOURCE_OCF &&
+                     is_in_list(r->ocf.agent, disk_agents, ARRAY_SIZE(disk_agents))))
                         return false;
         }
-        return config_filesystem(g) != NULL;
+        return config_first_filesystem(g) != NULL;
 }
 
-const struct config_resource *ocf_data_of(const struct config_group *g)
+const struct config_resource *config_find_data_resource(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_FILESYSTEM ||
-                    (g->resource[i].kind == RESOURCE_OCF && ocf_owns_data(&g->resource[i])))
+                    (g->resource[i].kind == RESOURCE_OCF && config_ocf_has_exclusive_data(&g->resource[i])))
                         return &g->resource[i];
         return NULL;
 }

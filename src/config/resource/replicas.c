@@ -7,28 +7,29 @@
 #include <stddef.h>
 #include <string.h>
 
-#define DELAY_LEAST span_s(1)
-#define DELAY_MOST  span_s(14 * 24 * 3600) /* PostgreSQL accepts less than 25 days. */
+#define REPLICA_DELAY_MIN span_s(1)
+#define REPLICA_DELAY_MAX span_s(14 * 24 * 3600) /* PostgreSQL accepts less than 25 days. */
 
-/* Validates a node name through type_nodes, so that the errors match those of every other list of nodes. */
-static int check_node(const struct target *to, const char *name, char *why, size_t size)
+/* Validates a node name through value_type_nodes, so that the errors match those of every other list of nodes. */
+static int validate_node_name(const struct setting_target *to, const char *name, char *why, size_t size)
 {
         struct list {
                 uint8_t node[1];
                 size_t count;
         } list = {.node = {0}, .count = 0};
-        const struct word w = {.count_offset = offsetof(struct list, count)};
+        const struct config_setting w = {.count_offset = offsetof(struct list, count)};
 
-        return type_nodes.set(&w, &(struct target){&list, to->config}, name, why, size);
+        return value_type_nodes.parse(&w, &(struct setting_target){&list, to->config}, name, why, size);
 }
 
 /* Finds or adds the entry of a node. Returns NULL if there is no such node. */
-static struct config_replica *entry_of(const struct target *to, const char *name, char *why, size_t size)
+static struct config_replica *find_or_add_replica(const struct setting_target *to, const char *name,
+                                                  char *why, size_t size)
 {
         struct config_resource *r = to->object;
         size_t at = 0;
 
-        if (check_node(to, name, why, size) != 0)
+        if (validate_node_name(to, name, why, size) != 0)
                 return NULL;
         while (at < r->database.replica_count && strcmp(r->database.replica[at].node, name) < 0)
                 at++;
@@ -41,7 +42,7 @@ static struct config_replica *entry_of(const struct target *to, const char *name
         return &r->database.replica[at];
 }
 
-static int set_once(bool *flag, char *why, size_t size)
+static int set_flag_once(bool *flag, char *why, size_t size)
 {
         if (*flag) {
                 text_copy(why, size, "is listed twice");
@@ -51,45 +52,48 @@ static int set_once(bool *flag, char *why, size_t size)
         return 0;
 }
 
-static int asynchronous_set(const struct word *w, const struct target *to, const char *text, char *why,
-                            size_t size)
+static int parse_asynchronous(const struct config_setting *w, const struct setting_target *to,
+                              const char *text, char *why, size_t size)
 {
-        struct config_replica *e = entry_of(to, text, why, size);
+        struct config_replica *e = find_or_add_replica(to, text, why, size);
 
-        return e ? set_once(&e->asynchronous, why, size) : -EINVAL;
+        return e ? set_flag_once(&e->asynchronous, why, size) : -EINVAL;
 }
 
-static void asynchronous_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_asynchronous(const struct config_setting *w, const struct setting_target *from,
+                                struct value_strings *to)
 {
         const struct config_resource *r = from->object;
 
         for (size_t i = 0; i < r->database.replica_count; i++)
                 if (r->database.replica[i].asynchronous)
-                        texts_add(to, "%s", r->database.replica[i].node);
+                        value_strings_add(to, "%s", r->database.replica[i].node);
 }
 
-const struct value_type type_asynchronous = {"nodes", asynchronous_set, asynchronous_put};
+const struct value_type value_type_asynchronous = {"nodes", parse_asynchronous, format_asynchronous};
 
-static int never_promote_set(const struct word *w, const struct target *to, const char *text, char *why,
-                             size_t size)
+static int parse_never_promote(const struct config_setting *w, const struct setting_target *to,
+                               const char *text, char *why, size_t size)
 {
-        struct config_replica *e = entry_of(to, text, why, size);
+        struct config_replica *e = find_or_add_replica(to, text, why, size);
 
-        return e ? set_once(&e->never_promote, why, size) : -EINVAL;
+        return e ? set_flag_once(&e->never_promote, why, size) : -EINVAL;
 }
 
-static void never_promote_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_never_promote(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
 {
         const struct config_resource *r = from->object;
 
         for (size_t i = 0; i < r->database.replica_count; i++)
                 if (r->database.replica[i].never_promote)
-                        texts_add(to, "%s", r->database.replica[i].node);
+                        value_strings_add(to, "%s", r->database.replica[i].node);
 }
 
-const struct value_type type_never_promote = {"nodes", never_promote_set, never_promote_put};
+const struct value_type value_type_never_promote = {"nodes", parse_never_promote, format_never_promote};
 
-static int delay_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_delay(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
         const char *equals = strchr(text, '=');
         char name[2 * NAME_SIZE];
@@ -100,51 +104,55 @@ static int delay_set(const struct word *w, const struct target *to, const char *
                           "is not a node and a duration; write, for example, delay = {\"gamma=1h\"}");
                 return -EINVAL;
         }
-        if (delay.us < DELAY_LEAST.us || delay.us > DELAY_MOST.us || delay.us % span_s(1).us != 0) {
+        if (delay.us < REPLICA_DELAY_MIN.us || delay.us > REPLICA_DELAY_MAX.us ||
+            delay.us % span_s(1).us != 0) {
                 text_copy(why, size, "is not a valid delay; use whole seconds in the range 1s to 336h");
                 return -EINVAL;
         }
         text_format(name, sizeof(name), "%.*s", (int)(equals - text), text);
-        struct config_replica *e = entry_of(to, name, why, size);
-        if (!e || set_once(&(bool){e->delay.us != 0}, why, size) != 0)
+        struct config_replica *e = find_or_add_replica(to, name, why, size);
+        if (!e || set_flag_once(&(bool){e->delay.us != 0}, why, size) != 0)
                 return -EINVAL;
         e->delay = delay;
         return 0;
 }
 
-static void delay_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_delay(const struct config_setting *w, const struct setting_target *from,
+                         struct value_strings *to)
 {
-        const struct word duration = {.offset = offsetof(struct config_replica, delay)};
+        const struct config_setting duration = {.offset = offsetof(struct config_replica, delay)};
         struct config_resource *r = from->object;
 
         for (size_t i = 0; i < r->database.replica_count; i++) {
-                struct texts text = {0};
+                struct value_strings text = {0};
 
                 if (r->database.replica[i].delay.us == 0)
                         continue;
-                type_span.put(&duration, &(struct target){.object = &r->database.replica[i]}, &text);
-                texts_add(to, "%s=%s", r->database.replica[i].node, text.text[0]);
-                texts_free(&text);
+                value_type_span.format(&duration, &(struct setting_target){.object = &r->database.replica[i]},
+                                       &text);
+                value_strings_add(to, "%s=%s", r->database.replica[i].node, text.text[0]);
+                value_strings_free(&text);
         }
 }
 
-const struct value_type type_delays = {"delays", delay_set, delay_put};
+const struct value_type value_type_delays = {"delays", parse_delay, format_delay};
 
-static int later_bool_set(const struct word *w, const struct target *to, const char *text, char *why,
-                          size_t size)
+static int parse_optional_bool(const struct config_setting *w, const struct setting_target *to,
+                               const char *text, char *why, size_t size)
 {
-        return type_bool.set(w, to, text, why, size);
+        return value_type_bool.parse(w, to, text, why, size);
 }
 
-static void later_bool_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_optional_bool(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
 {
-        if (*FIELD(bool, w, from))
-                type_bool.put(w, from, to);
+        if (*SETTING_FIELD(bool, w, from))
+                value_type_bool.format(w, from, to);
 }
 
-const struct value_type type_later_bool = {"yes or no", later_bool_set, later_bool_put};
+const struct value_type value_type_optional_bool = {"yes or no", parse_optional_bool, format_optional_bool};
 
-struct config_replica config_replica_on(const struct config_resource *database, const char *node)
+struct config_replica config_replica_for_node(const struct config_resource *database, const char *node)
 {
         struct config_replica found = {0};
 

@@ -7,8 +7,9 @@
 /* Value types for `asynchronous`, `delay`, `never-promote` and `synchronous-strict`. The first three fill the
  * array `replica` in the settings of a database. All four print nothing when the setting has its default
  * value. */
-extern const struct value_type type_asynchronous, type_delays, type_never_promote, type_later_bool;
+extern const struct value_type value_type_asynchronous, value_type_delays, value_type_never_promote,
+        value_type_optional_bool;
 
 /* Returns the effective settings for one node. A delayed replica is asynchronous, and an asynchronous one is
  * never promoted. All members are zero for an ordinary replica. */
-struct config_replica config_replica_on(const struct config_resource *database, const char *node);
+struct config_replica config_replica_for_node(const struct config_resource *database, const char *node);

@@ -6,14 +6,14 @@
 #include <errno.h>
 #include <stddef.h>
 
-#define SIZE(field) sizeof(((struct config_bgp *)0)->field)
+#define BGP_FIELD_SIZE(field) sizeof(((struct config_bgp *)0)->field)
 
 const char *const config_bgp_daemons[] = {"no", "bird", "frr", NULL};
 
-static int sessions_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_sessions(const struct config_setting *w, const struct setting_target *to, const char *text,
+                          char *why, size_t size)
 {
-        char *list = FIELD(char, w, to);
+        char *list = SETTING_FIELD(char, w, to);
         size_t used = strlen(list);
 
         if (!config_bgp_is_session_name(text)) {
@@ -22,43 +22,46 @@ static int sessions_set(const struct word *w, const struct target *to, const cha
                          "interface of an FRR neighbor");
                 return -EINVAL;
         }
-        if (text_has_word(list, text)) {
+        if (text_list_contains(list, text)) {
                 snprintf(why, size, "is listed twice");
                 return -EINVAL;
         }
-        if (used + strlen(text) + 2 > SIZE(sessions)) {
+        if (used + strlen(text) + 2 > BGP_FIELD_SIZE(sessions)) {
                 snprintf(why, size, "does not fit in the list, which is limited to %zu characters",
-                         SIZE(sessions) - 1);
+                         BGP_FIELD_SIZE(sessions) - 1);
                 return -EINVAL;
         }
-        text_format(list + used, SIZE(sessions) - used, "%s%s", used ? "," : "", text);
+        text_format(list + used, BGP_FIELD_SIZE(sessions) - used, "%s%s", used ? "," : "", text);
         return 0;
 }
 
-static void sessions_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_sessions(const struct config_setting *w, const struct setting_target *from,
+                            struct value_strings *to)
 {
-        for (const char *name = FIELD(char, w, from); *name; name += *name == ',') {
+        for (const char *name = SETTING_FIELD(char, w, from); *name; name += *name == ',') {
                 int length = (int)strcspn(name, ",");
-                texts_add(to, "%.*s", length, name);
+                value_strings_add(to, "%.*s", length, name);
                 name += length;
         }
 }
 
-const struct value_type type_bgp_sessions = {"session names", sessions_set, sessions_put};
+const struct value_type type_bgp_sessions = {"session names", parse_sessions, format_sessions};
 
 /* The type of a setting that must name a daemon, so that its choices begin with BGP_BIRD. */
-static int daemon_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_daemon(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
-        int error = type_choice.set(w, to, text, why, size);
+        int error = value_type_choice.parse(w, to, text, why, size);
 
         if (!error)
-                *FIELD(int, w, to) += BGP_BIRD;
+                *SETTING_FIELD(int, w, to) += BGP_BIRD;
         return error;
 }
 
-static void daemon_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_daemon(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
 {
-        texts_add(to, "%s", config_bgp_daemons[*FIELD(int, w, from)]);
+        value_strings_add(to, "%s", config_bgp_daemons[*SETTING_FIELD(int, w, from)]);
 }
 
-const struct value_type type_bgp_daemon = {"a keyword", daemon_set, daemon_put};
+const struct value_type type_bgp_daemon = {"a keyword", parse_daemon, format_daemon};

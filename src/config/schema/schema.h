@@ -5,25 +5,25 @@
  *
  * Nodes that run different releases compare digests of their configurations. A setting that the first release
  * (0.1.0) did not have must therefore not affect the digest while it has its default value. To achieve this,
- * give a new row `.at_first = ""`, and write its `fallback` exactly as the value is printed. If the default
- * of an existing row changes, set `at_first` to the default as the first release printed it. */
+ * give a new row `.original_default = ""`, and write its `fallback` exactly as the value is printed. If the default
+ * of an existing row changes, set `original_default` to the default as the first release printed it. */
 #pragma once
 
 #include "config/parser/syntax_tree.h"
 
 /* Maximum number of settings per section. For "check", the settings of all check types count together. */
-#define WORDS_MAX 96
+#define SECTION_SETTINGS_MAX 96
 
-struct word;
+struct config_setting;
 
 /* The object that a value is stored in, and the configuration that the value may refer to. */
-struct target {
+struct setting_target {
         void *object; /* The struct that the section fills. */
         const struct config *config;
 };
 
 /* A list of values as strings. */
-struct texts {
+struct value_strings {
         size_t count;
         char **text;
 };
@@ -32,103 +32,112 @@ struct texts {
 struct value_type {
         const char *name; /* Description for error messages, such as "a time". */
         /* Parses and stores one value. Returns 0, or -EINVAL with the reason and the remedy in `why`. */
-        int (*set)(const struct word *w, const struct target *to, const char *text, char *why, size_t size);
+        int (*parse)(const struct config_setting *w, const struct setting_target *to, const char *text,
+                     char *why, size_t size);
         /* Appends the stored values to `to`. NULL if the setting has no field of its own and only sets
          * others. */
-        void (*put)(const struct word *w, const struct target *from, struct texts *to);
+        void (*format)(const struct config_setting *w, const struct setting_target *from,
+                       struct value_strings *to);
         /* Frees and clears the stored value. May be NULL if the value is stored in the struct itself. */
-        void (*drop)(const struct word *w, const struct target *of);
+        void (*destroy)(const struct config_setting *w, const struct setting_target *of);
 };
 
-struct word {
+struct config_setting {
         const char *section; /* For example "group", or "check tcp" for a setting of one type only. */
         const char *name;
         const struct value_type *type;
-        bool list;
+        bool is_list;
         bool repeatable; /* A list whose values may also be given on several lines. */
         bool required;
-        bool is_host;               /* In a watch or pool, defaults to the host being checked. */
+        bool defaults_to_host;      /* In a watch or pool, defaults to the host being checked. */
         size_t offset;              /* Offset of the field in the section's struct. */
         size_t count_offset;        /* Offset of the number of values in a list. */
-        int64_t least, most;        /* Limits: microseconds, a number, or a string size including the NUL. */
+        int64_t min, max;           /* Limits: microseconds, a number, or a string size including the NUL. */
         const char *const *choices; /* In the order of the enum; NULL-terminated. */
         /* The default in file syntax, or NULL. Text in <> describes a computed default. */
-        const char *fallback;
+        const char *default_value;
         /* For the digest: the default as the first release printed it, or "" if that release lacked the
          * setting. NULL if the setting is unchanged since then. See the top of this file. */
-        const char *at_first;
+        const char *original_default;
         const char *help;
 };
 
 /* Returns the i-th of all rows in printing order, or NULL past the end. */
-const struct word *word_at(size_t i);
-/* Iterates over the rows that word_is_of() matches for this section. Start with `*i` = 0. Returns NULL at the
+const struct config_setting *schema_setting_at(size_t i);
+/* Iterates over the rows that schema_setting_applies_to() matches for this section. Start with `*i` = 0. Returns NULL at the
  * end. */
-const struct word *word_next(const char *section, const char *kind, size_t *i);
+const struct config_setting *schema_next_setting(const char *section, const char *kind, size_t *i);
 
 /* The settings of checks are a separate table, which haven-checker links without the others. */
-extern const struct word check_words[];
-extern const size_t check_words_count;
-extern const struct word group_words[];
-extern const size_t group_words_count;
+extern const struct config_setting schema_check_settings[];
+extern const size_t schema_check_setting_count;
+extern const struct config_setting schema_group_settings[];
+extern const size_t schema_group_setting_count;
 
-extern const char *const exclusive_kinds[];
-extern const char *const gate_wishes[];
-extern const char *const alert_events[];
-extern const char *const fence_actions[];
-extern const char *const stop_failures[];
-extern const char *const failure_actions[];
-extern const char *const scheduler_flags[];
-extern const char *const mail_tls[];
+extern const char *const schema_exclusive_modes[];
+extern const char *const schema_lease_gate_policies[];
+extern const char *const schema_alert_events[];
+extern const char *const schema_fence_actions[];
+extern const char *const schema_stop_failure_actions[];
+extern const char *const schema_failure_actions[];
+extern const char *const schema_scheduler_flags[];
+extern const char *const schema_mail_tls_modes[];
 
 /* Stores the distinct setting names of all types of `section` in `found`, and returns their number. */
-size_t words_of(const char *section, const char *found[static WORDS_MAX]);
+size_t schema_list_settings(const char *section, const char *found[static SECTION_SETTINGS_MAX]);
 /* Stores the keywords of the sections allowed inside `section`, and returns their number. "root" is the top
  * level. */
-size_t sections_of(const char *section, const char *found[static WORDS_MAX]);
+size_t schema_list_subsections(const char *section, const char *found[static SECTION_SETTINGS_MAX]);
 /* Returns the table's name for the section `word` inside `parent`. For example, a service in a watch differs
  * from a service in a group. */
-const char *section_inside(const char *parent, const char *word);
+const char *schema_subsection_name(const char *parent, const char *word);
 /* Returns false for a section that has no name because it can occur only once. */
-bool section_has_title(const char *section);
+bool schema_section_has_title(const char *section);
 /* Returns true if the row applies to `section`, either to all of its types or to the type `kind`, which may
  * be NULL. */
-bool word_is_of(const struct word *w, const char *section, const char *kind);
+bool schema_setting_applies_to(const struct config_setting *w, const char *section, const char *kind);
 /* Returns the closest entry of `known` if `text` is probably a misspelling of it, otherwise NULL. */
-const char *nearest(const char *text, const char *const *known, size_t count);
+const char *config_suggest_spelling(const char *text, const char *const *known, size_t count);
 
-void texts_add(struct texts *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void texts_free(struct texts *t);
+void value_strings_add(struct value_strings *t, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+void value_strings_free(struct value_strings *t);
 /* Returns the value in file syntax, such as "{a, b}" for a list, or NULL if there is none. The caller frees
  * the string. */
-char *word_text(const struct word *w, const struct target *from);
+char *config_format_setting(const struct config_setting *w, const struct setting_target *from);
 /* Writes `text`, in quotes if the scanner would not read it as a single token. */
-void quoted_print(const char *text, FILE *to);
+void config_print_quoted(const char *text, FILE *to);
 
 /* Both functions append a copy of `text` to a NULL-terminated list of strings, which is NULL while empty.
- * They return 0, or -EINVAL with the reason in `why` if the list already has `most` entries. list_add_once()
+ * They return 0, or -EINVAL with the reason in `why` if the list already has `most` entries. config_list_add_unique()
  * also rejects a duplicate. */
-int list_add(char ***list, const char *text, size_t most, char *why, size_t size);
-int list_add_once(char ***list, const char *text, size_t most, char *why, size_t size);
-void list_put(const struct word *w, const struct target *from, struct texts *to);
+int config_list_add(char ***list, const char *text, size_t most, char *why, size_t size);
+int config_list_add_unique(char ***list, const char *text, size_t most, char *why, size_t size);
+void config_list_format(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to);
 
 /* A pointer to the field of setting `w` in the target object. */
-#define FIELD(type, w, to) ((type *)((char *)(to)->object + (w)->offset))
+#define SETTING_FIELD(type, w, to) ((type *)((char *)(to)->object + (w)->offset))
 
-extern const struct value_type type_string, type_url, type_own_url, type_pattern, type_statuses, type_headers,
-        type_answers, type_host, type_hostnames, type_bytes, type_penalty, type_file, type_line,
-        type_interface, type_sip_uri, type_digest;                /* value/check.c */
-extern const struct value_type type_command, type_environment;    /* value/command.c */
-extern const struct value_type type_later_choice, type_later_int; /* value/basic.c */
-extern const struct value_type type_label, type_probe, type_repeat, type_routes,
-        type_table;                                                      /* value/address.c */
-extern const struct value_type type_endpoint;                            /* value/director.c */
-extern const struct value_type type_serials, type_broadcasts, type_hops; /* value/link.c */
-extern const struct value_type type_span, type_int, type_port, type_bool, type_choice, type_text, type_path,
-        type_name, type_device, type_ip, type_ips, type_endpoints, type_nodes, type_preferences, type_groups,
-        type_lag, type_failback, type_restart, type_events, type_signal, type_profile, type_user, type_agent;
-extern const struct value_type type_people;   /* value/access_list.c */
-extern const struct value_type type_networks; /* value/network.c */
+extern const struct value_type value_type_string, value_type_url, value_type_allocated_url, value_type_regex,
+        value_type_status_ranges, value_type_headers, value_type_dns_answers, value_type_host,
+        value_type_hostnames, value_type_bytes, value_type_penalty, value_type_file, value_type_line,
+        value_type_interface, value_type_sip_uri, value_type_digest;                /* value/check.c */
+extern const struct value_type value_type_command, value_type_environment;          /* value/command.c */
+extern const struct value_type value_type_optional_choice, value_type_optional_int; /* value/basic.c */
+extern const struct value_type value_type_label, value_type_inverted_bool, value_type_repeat_count,
+        value_type_routes, value_type_routing_table; /* value/address.c */
+extern const struct value_type value_type_endpoint;  /* value/director.c */
+extern const struct value_type value_type_serial_lines, value_type_broadcasts,
+        value_type_multicast_ttl; /* value/link.c */
+extern const struct value_type value_type_span, value_type_int, value_type_port, value_type_bool,
+        value_type_choice, value_type_text, value_type_path, value_type_name, value_type_device,
+        value_type_ip, value_type_ips, value_type_endpoints, value_type_nodes, value_type_preferences,
+        value_type_groups, value_type_lag, value_type_failback, value_type_restart_limit, value_type_events,
+        value_type_signal, value_type_profile, value_type_user, value_type_fence_agent;
+extern const struct value_type value_type_access_list; /* value/access_list.c */
+extern const struct value_type value_type_networks;    /* value/network.c */
 /* value/watch.c */
-extern const struct value_type type_hosts, type_names, type_texts, type_watched, type_periods, type_where,
-        type_after, type_rate, type_mail, type_mails, type_mail_server;
+extern const struct value_type value_type_hosts, value_type_names, value_type_string_list,
+        value_type_service_refs, value_type_periods, value_type_watch_placement, value_type_alert_threshold,
+        value_type_rate, value_type_mail_sender, value_type_mail_recipients, value_type_mail_server;

@@ -10,7 +10,7 @@
 static const struct {
         const char *section;
         const char *inside;
-} sections[] = {
+} section_nesting[] = {
         {"root", "cluster"},  {"root", "node"},        {"root", "arbiter"},
         {"root", "group"},    {"root", "alert"},       {"root", "watchdog"},
         {"root", "watch"},    {"watch", "service"},    {"watch service", "check"},
@@ -19,25 +19,25 @@ static const struct {
         {"pool", "check"},    {"root", "web"},
 };
 
-size_t sections_of(const char *section, const char *found[static WORDS_MAX])
+size_t schema_list_subsections(const char *section, const char *found[static SECTION_SETTINGS_MAX])
 {
         size_t count = 0;
 
         if (strcmp(section, "group") == 0)
                 for (size_t k = 0; k < resource_type_count; k++)
                         found[count++] = resource_types[k]->name;
-        for (size_t i = 0; i < COUNT(sections); i++)
-                if (strcmp(sections[i].section, section) == 0)
-                        found[count++] = sections[i].inside;
+        for (size_t i = 0; i < ARRAY_SIZE(section_nesting); i++)
+                if (strcmp(section_nesting[i].section, section) == 0)
+                        found[count++] = section_nesting[i].inside;
         return count;
 }
 
-const char *section_inside(const char *parent, const char *word)
+const char *schema_subsection_name(const char *parent, const char *word)
 {
         return strcmp(parent, "watch") == 0 && strcmp(word, "service") == 0 ? "watch service" : word;
 }
 
-bool section_has_title(const char *section)
+bool schema_section_has_title(const char *section)
 {
         return strcmp(section, "watchdog") != 0 && strcmp(section, "web") != 0;
 }

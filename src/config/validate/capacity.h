@@ -4,5 +4,6 @@
 #include "cluster/cluster.h"
 #include "config/parser/syntax_tree.h"
 
-/* `s` must be the result of settings_groups() for `c`. */
-void judge_room(struct tree *t, const struct config *c, const struct cluster_settings *s);
+/* `s` must be the result of config_to_cluster_settings() for `c`. */
+void config_validate_capacity(struct config_tree *t, const struct config *c,
+                              const struct cluster_settings *s);

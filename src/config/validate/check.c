@@ -7,27 +7,27 @@
 #include <ctype.h>
 #include <string.h>
 
-static const char *client_library(enum check_kind kind)
+static const char *client_library_name(enum check_type kind)
 {
         return kind == CHECK_POSTGRESQL ? "libpq" : "libmariadb";
 }
 
 /* Validates the `verify` and `ca` settings against each other and against the TLS mode. */
-static void judge_certificate(struct tree *t, const struct config_check *k, int tls, bool verify,
-                              const char *ca)
+static void validate_verify_and_ca(struct config_tree *t, const struct config_check *k, int tls, bool verify,
+                                   const char *ca)
 {
         if (verify && tls == LOGIN_TLS_NONE)
-                tree_mistake(t, k->place,
+                config_error(t, k->place,
                              "check %s: the 'verify' setting requires TLS, because it validates the server's "
                              "certificate; add tls = %s",
-                             k->name, k->kind == CHECK_REDIS ? "tls" : "starttls");
+                             k->name, k->type == CHECK_REDIS ? "tls" : "starttls");
         if (ca && !verify)
-                tree_mistake(
+                config_error(
                         t, k->place,
                         "check %s: the 'ca' setting has no effect unless the certificate is verified; add verify = yes",
                         k->name);
-        if (k->kind == CHECK_POSTGRESQL && verify && !ca)
-                tree_mistake(
+        if (k->type == CHECK_POSTGRESQL && verify && !ca)
+                config_error(
                         t, k->place,
                         "check %s: 'verify' requires the 'ca' setting, because libpq does not use the system's "
                         "CA certificates; add ca = /etc/ssl/certs/ca-certificates.crt or your own CA file",
@@ -35,7 +35,7 @@ static void judge_certificate(struct tree *t, const struct config_check *k, int 
 }
 
 /* Rejects TLS settings in a check that does not use TLS. */
-static void judge_unprotected(struct tree *t, const struct config_check *k)
+static void reject_unused_tls_settings(struct config_tree *t, const struct config_check *k)
 {
         const struct check_login *l = &k->login;
         const char *word = l->days > 0      ? "days"
@@ -45,12 +45,12 @@ static void judge_unprotected(struct tree *t, const struct config_check *k)
                                             : NULL;
 
         if (l->tls == LOGIN_TLS_NONE && word)
-                tree_mistake(t, k->place, "check %s: the '%s' setting requires TLS; add tls = %s", k->name,
-                             word, k->kind == CHECK_REDIS ? "tls" : "starttls");
+                config_error(t, k->place, "check %s: the '%s' setting requires TLS; add tls = %s", k->name,
+                             word, k->type == CHECK_REDIS ? "tls" : "starttls");
 }
 
 /* Returns true if the host in the URL is an IP address. Sets `*ret_tls` if the scheme is https. */
-static bool url_is_numeric(const char *url, bool *ret_tls)
+static bool url_has_numeric_host(const char *url, bool *ret_tls)
 {
         const char *host = strstr(url, "://");
         char authority[256];
@@ -69,54 +69,57 @@ static bool url_is_numeric(const char *url, bool *ret_tls)
         return ip_parse_endpoint(authority, &ip, &port) == 0;
 }
 
-static void judge_http(struct tree *t, const struct config_check *k)
+static void validate_http(struct config_tree *t, const struct config_check *k)
 {
         const struct check_http *h = &k->http;
         struct ip ip;
         bool tls = false;
-        bool numeric = h->url && url_is_numeric(h->url, &tls);
+        bool numeric = h->url && url_has_numeric_host(h->url, &tls);
 
         if (!h->url)
                 return;
-        if (!tls && h->redirect == HTTP_REDIRECT_STAY && (h->verify || h->certificate) && strict())
-                tree_mistake(
+        if (!tls && h->redirect == HTTP_REDIRECT_STAY && (h->verify || h->certificate) && config_is_strict())
+                config_error(
                         t, k->place,
                         "check %s: the '%s' setting requires TLS, but the URL starts with http://; use https://",
                         k->name, h->verify ? "verify" : "certificate");
         if (h->digest && h->method == METHOD_HEAD && !h->body)
-                tree_mistake(t, k->place,
+                config_error(t, k->place,
                              "check %s: the response to a HEAD request has no body to compare with 'digest'; "
                              "use method = GET",
                              k->name);
         if (tls && numeric && h->host && ip_parse(h->host, &ip) < 0)
-                tree_note(t, k->place,
-                          "check %s: the URL contains an IP address, so the host name %s is sent only in "
-                          "the Host header and not in the TLS handshake (SNI); if the server requires SNI, "
-                          "put the host name in 'url' and the IP address in the 'address' setting",
-                          k->name, h->host);
+                config_warning(
+                        t, k->place,
+                        "check %s: the URL contains an IP address, so the host name %s is sent only in "
+                        "the Host header and not in the TLS handshake (SNI); if the server requires SNI, "
+                        "put the host name in 'url' and the IP address in the 'address' setting",
+                        k->name, h->host);
 }
 
 /* Warns if the certificate is verified against an IP address, because few certificates are issued for one. */
-static void judge_name(struct tree *t, const struct config_check *k, bool verify, const char *name)
+static void warn_if_verifying_ip_address(struct config_tree *t, const struct config_check *k, bool verify,
+                                         const char *name)
 {
         if (verify && !name && k->ip.family)
-                tree_note(t, k->place,
-                          "check %s: with verify = yes, the server's certificate must be issued for the IP "
-                          "address that is checked; if the certificate is issued for a host name, set "
-                          "'server-name' to that name",
-                          k->name);
+                config_warning(
+                        t, k->place,
+                        "check %s: with verify = yes, the server's certificate must be issued for the IP "
+                        "address that is checked; if the certificate is issued for a host name, set "
+                        "'server-name' to that name",
+                        k->name);
 }
 
-static void judge_certificates(struct tree *t, const struct config_check *k)
+static void validate_tls_settings(struct config_tree *t, const struct config_check *k)
 {
-        switch (k->kind) {
+        switch (k->type) {
         case CHECK_HTTP:
-                judge_certificate(t, k, LOGIN_TLS_TLS, k->http.verify, k->http.ca);
-                judge_http(t, k);
+                validate_verify_and_ca(t, k, LOGIN_TLS_TLS, k->http.verify, k->http.ca);
+                validate_http(t, k);
                 break;
         case CHECK_TLS:
-                judge_certificate(t, k, LOGIN_TLS_TLS, k->tls.verify, k->tls.ca);
-                judge_name(t, k, k->tls.verify, k->tls.name);
+                validate_verify_and_ca(t, k, LOGIN_TLS_TLS, k->tls.verify, k->tls.ca);
+                warn_if_verifying_ip_address(t, k, k->tls.verify, k->tls.name);
                 break;
         case CHECK_REDIS:
         case CHECK_FTP:
@@ -124,12 +127,12 @@ static void judge_certificates(struct tree *t, const struct config_check *k)
         case CHECK_IMAP:
         case CHECK_POP3:
         case CHECK_LDAP:
-                judge_certificate(t, k, k->login.tls, k->login.verify, k->login.ca);
-                judge_unprotected(t, k);
-                judge_name(t, k, k->login.verify, k->login.name);
+                validate_verify_and_ca(t, k, k->login.tls, k->login.verify, k->login.ca);
+                reject_unused_tls_settings(t, k);
+                warn_if_verifying_ip_address(t, k, k->login.verify, k->login.name);
                 break;
         case CHECK_POSTGRESQL:
-        case CHECK_MYSQL: judge_certificate(t, k, k->sql.tls, k->sql.verify, k->sql.ca); break;
+        case CHECK_MYSQL: validate_verify_and_ca(t, k, k->sql.tls, k->sql.verify, k->sql.ca); break;
         case CHECK_TCP:
         case CHECK_ICMP:
         case CHECK_DNS:
@@ -149,7 +152,7 @@ static void judge_certificates(struct tree *t, const struct config_check *k)
 
 /* Warns if the host is appended to a Nagios plugin's arguments. Plugins take their host after an option, if
  * at all. Most would reject the extra argument or take it for a threshold. */
-static void judge_plugin(struct tree *t, const struct config_check *k)
+static void warn_about_nagios_host(struct config_tree *t, const struct config_check *k)
 {
         const struct check_command *c = &k->command;
         const char *last = "";
@@ -159,11 +162,12 @@ static void judge_plugin(struct tree *t, const struct config_check *k)
         for (char **a = c->argv; a && *a; a++)
                 last = *a;
         if (last[0] != '-')
-                tree_note(t, k->place,
-                          "check %s: the host %s is passed as the last argument, which most Nagios plugins "
-                          "do not expect; add -H %%h to the command, or set hosts = {} if the plugin checks "
-                          "the local machine",
-                          k->name, c->hosts[0]);
+                config_warning(
+                        t, k->place,
+                        "check %s: the host %s is passed as the last argument, which most Nagios plugins "
+                        "do not expect; add -H %%h to the command, or set hosts = {} if the plugin checks "
+                        "the local machine",
+                        k->name, c->hosts[0]);
 }
 
 static bool is_account_name(const char *name, size_t length)
@@ -176,13 +180,13 @@ static bool is_account_name(const char *name, size_t length)
         return true;
 }
 
-static void judge_user(struct tree *t, const struct config_check *k)
+static void validate_user(struct config_tree *t, const struct config_check *k)
 {
         const char *user = k->command.user, *group = strchr(user, ':');
 
         if (!is_account_name(user, strcspn(user, ":")) ||
             (group && !is_account_name(group + 1, strlen(group + 1))))
-                tree_mistake(
+                config_error(
                         t, k->place,
                         "check %s: '%s' is not a valid value for 'user'; write USER or USER:GROUP with names "
                         "rather than numbers, such as root or mysql:adm",
@@ -191,27 +195,28 @@ static void judge_user(struct tree *t, const struct config_check *k)
 
 /* An SMTP check with a timeout below this value gets a warning. Some mail servers delay their greeting to
  * deter spammers: Postfix's postscreen by 6 s, and sendmail by 5 s. */
-#define GREETING_LATE span_s(6)
+#define SMTP_GREETING_DELAY span_s(6)
 
-static void judge_rhythm(struct tree *t, const struct config_check *k, bool allows_long_timeout)
+static void validate_check_timing(struct config_tree *t, const struct config_check *k,
+                                  bool allows_long_timeout)
 {
-        char timeout[SPAN_TEXT], interval[SPAN_TEXT], delay[SPAN_TEXT];
+        char timeout[SPAN_TEXT_SIZE], interval[SPAN_TEXT_SIZE], delay[SPAN_TEXT_SIZE];
 
         if (k->timeout.us > k->interval.us && allows_long_timeout)
-                tree_note(
+                config_warning(
                         t, k->place,
                         "check %s: timeout %s is longer than interval %s, so a probe that hangs is detected only "
                         "after %s; decrease 'timeout' to detect the failure sooner",
                         k->name, span_format(k->timeout, timeout), span_format(k->interval, interval),
-                        span_format(span_times(k->timeout, k->fall), delay));
+                        span_format(span_multiply(k->timeout, k->fall), delay));
         else if (k->timeout.us > k->interval.us)
-                tree_mistake(
+                config_error(
                         t, k->place,
                         "check %s: timeout %s is longer than interval %s, so checks would overlap; decrease "
                         "'timeout' or increase 'interval'",
                         k->name, span_format(k->timeout, timeout), span_format(k->interval, interval));
         if (k->quick.us > k->interval.us)
-                tree_mistake(
+                config_error(
                         t, k->place,
                         "check %s: the recheck interval (quick = %s) is longer than the normal interval (%s); "
                         "decrease 'quick' or increase 'interval'",
@@ -221,103 +226,106 @@ static void judge_rhythm(struct tree *t, const struct config_check *k, bool allo
 /* Warns if the `timeout` or `quick` of a pool's check is longer than its `interval`. For a group's check
  * these are errors, but released versions accept them in a pool. Such a check still works, because a probe
  * starts only after the previous one has ended. */
-static void tell_of_rhythm(struct tree *t, const struct config_check *k)
+static void warn_about_pool_check_timing(struct config_tree *t, const struct config_check *k)
 {
-        char timeout[SPAN_TEXT], interval[SPAN_TEXT], out[SPAN_TEXT];
+        char timeout[SPAN_TEXT_SIZE], interval[SPAN_TEXT_SIZE], out[SPAN_TEXT_SIZE];
 
         if (k->timeout.us > k->interval.us)
-                tree_note(t, k->place,
-                          "check %s: timeout %s is longer than interval %s, so an unresponsive server is "
-                          "checked only every %s and stays in the pool for %s before it is marked down; "
-                          "decrease 'timeout' to detect the failure sooner",
-                          k->name, span_format(k->timeout, timeout), span_format(k->interval, interval),
-                          timeout, span_format(span_times(k->timeout, k->fall), out));
+                config_warning(
+                        t, k->place,
+                        "check %s: timeout %s is longer than interval %s, so an unresponsive server is "
+                        "checked only every %s and stays in the pool for %s before it is marked down; "
+                        "decrease 'timeout' to detect the failure sooner",
+                        k->name, span_format(k->timeout, timeout), span_format(k->interval, interval),
+                        timeout, span_format(span_multiply(k->timeout, k->fall), out));
         if (k->quick.us > k->interval.us)
-                tree_note(t, k->place,
-                          "check %s: the recheck interval (quick = %s) has no effect, because it is longer "
-                          "than the normal interval (%s); decrease or remove 'quick'",
-                          k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
+                config_warning(
+                        t, k->place,
+                        "check %s: the recheck interval (quick = %s) has no effect, because it is longer "
+                        "than the normal interval (%s); decrease or remove 'quick'",
+                        k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
-static void judge_words(struct tree *t, const struct config_check *k)
+static void validate_settings(struct config_tree *t, const struct config_check *k)
 {
-        char timeout[SPAN_TEXT], address[IP_TEXT];
+        char timeout[SPAN_TEXT_SIZE], address[IP_TEXT_SIZE];
 
-        if (!check_kind_is_built(k->kind))
-                tree_mistake(t, k->place,
+        if (!config_check_type_is_supported(k->type))
+                config_error(t, k->place,
                              "check %s: haven was built without %s; install the development package of that "
                              "library and rebuild haven",
-                             check_kind_name(k->kind), client_library(k->kind));
+                             config_check_type_name(k->type), client_library_name(k->type));
 #ifndef CURL_BEGINS_TLS_IN_LDAP
-        if (k->kind == CHECK_LDAP && k->login.tls == LOGIN_TLS_STARTTLS)
-                tree_mistake(t, k->place,
+        if (k->type == CHECK_LDAP && k->login.tls == LOGIN_TLS_STARTTLS)
+                config_error(t, k->place,
                              "check %s: STARTTLS for LDAP is broken in the libcurl that haven was built with "
                              "(7.87 to 8.5); use LDAPS instead, with the settings tls = tls and port = 636",
                              k->name);
 #endif
-        if (k->kind == CHECK_POSTGRESQL && k->source.family)
-                tree_mistake(
+        if (k->type == CHECK_POSTGRESQL && k->source.family)
+                config_error(
                         t, k->place,
                         "check %s: libpq does not support setting a source address; remove the 'source' setting",
                         k->name);
-        if (k->kind == CHECK_COMMAND)
-                judge_plugin(t, k);
-        if (k->kind == CHECK_COMMAND && k->command.user)
-                judge_user(t, k);
-        if (k->kind == CHECK_SMTP && k->timeout.us < GREETING_LATE.us)
-                tree_note(t, k->place,
-                          "check %s fails if the mail server's greeting takes longer than %s, and some "
-                          "servers delay it by 6s to deter spam; for such a server, set interval = 30s and "
-                          "timeout = 10s",
-                          k->name, span_format(k->timeout, timeout));
-        if (k->kind == CHECK_FTP && k->login.expect && !k->login.path)
-                tree_mistake(t, k->place,
+        if (k->type == CHECK_COMMAND)
+                warn_about_nagios_host(t, k);
+        if (k->type == CHECK_COMMAND && k->command.user)
+                validate_user(t, k);
+        if (k->type == CHECK_SMTP && k->timeout.us < SMTP_GREETING_DELAY.us)
+                config_warning(
+                        t, k->place,
+                        "check %s fails if the mail server's greeting takes longer than %s, and some "
+                        "servers delay it by 6s to deter spam; for such a server, set interval = 30s and "
+                        "timeout = 10s",
+                        k->name, span_format(k->timeout, timeout));
+        if (k->type == CHECK_FTP && k->login.expect && !k->login.path)
+                config_error(t, k->place,
                              "check %s: 'expect' is matched against a downloaded file, but no file is "
                              "specified; set 'path' to the file to download",
                              k->name);
-        judge_certificates(t, k);
-        if ((k->kind == CHECK_POSTGRESQL || k->kind == CHECK_MYSQL) && k->sql.password &&
+        validate_tls_settings(t, k);
+        if ((k->type == CHECK_POSTGRESQL || k->type == CHECK_MYSQL) && k->sql.password &&
             k->sql.password_file)
-                tree_mistake(t, k->place,
+                config_error(t, k->place,
                              "check %s: both 'password' and 'password-file' are set; remove one of them",
                              k->name);
-        if (k->ip.family && address_unusable(&k->ip) && !ip_is_loopback(&k->ip))
-                tree_mistake(t, k->place, "check %s: address %s %s", k->name, ip_format(&k->ip, address),
-                             address_unusable(&k->ip));
+        if (k->ip.family && config_host_address_error(&k->ip) && !ip_is_loopback(&k->ip))
+                config_error(t, k->place, "check %s: address %s %s", k->name, ip_format(&k->ip, address),
+                             config_host_address_error(&k->ip));
         if (k->ip.family && k->source.family && k->ip.family != k->source.family)
-                tree_mistake(
+                config_error(
                         t, k->place,
                         "check %s: the settings 'address' and 'source' must both be IPv4 or both be IPv6",
                         k->name);
 }
 
-static void judge_penalty(struct tree *t, const struct config_check *k)
+static void reject_penalty_setting(struct config_tree *t, const struct config_check *k)
 {
         if (k->penalty)
-                tree_mistake(
+                config_error(
                         t, k->place,
                         "check %s: 'penalty' applies only to checks in a node section; remove the setting",
                         k->name);
 }
 
-void judge_own_check(struct tree *t, const struct config_check *k)
+void config_validate_node_check(struct config_tree *t, const struct config_check *k)
 {
-        judge_rhythm(t, k, true);
-        judge_words(t, k);
+        validate_check_timing(t, k, true);
+        validate_settings(t, k);
 }
 
-void judge_check(struct tree *t, const struct config_check *k)
+void config_validate_check(struct config_tree *t, const struct config_check *k)
 {
-        judge_penalty(t, k);
-        judge_rhythm(t, k, false);
-        judge_words(t, k);
+        reject_penalty_setting(t, k);
+        validate_check_timing(t, k, false);
+        validate_settings(t, k);
 }
 
-void judge_pool_check(struct tree *t, const struct config_check *k)
+void config_validate_pool_check(struct config_tree *t, const struct config_check *k)
 {
-        tell_of_rhythm(t, k);
-        if (!strict())
+        warn_about_pool_check_timing(t, k);
+        if (!config_is_strict())
                 return;
-        judge_penalty(t, k);
-        judge_words(t, k);
+        reject_penalty_setting(t, k);
+        validate_settings(t, k);
 }

@@ -3,18 +3,18 @@
 #include "config/validate/constraints.h"
 
 #include "base/text.h"
+#include "config/cluster_settings.h"
+#include "config/schema/schema.h"
+#include "config/validate/capacity.h"
 #include "config/validate/failure_actions.h"
 #include "config/validate/freeze.h"
 #include "config/validate/live_migration.h"
 #include "config/validate/read_replicas.h"
-#include "config/validate/capacity.h"
-#include "config/cluster_settings.h"
-#include "config/schema/schema.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-bool judge_share_a_node(const struct config_group *a, const struct config_group *b)
+bool config_groups_share_node(const struct config_group *a, const struct config_group *b)
 {
         for (size_t i = 0; i < a->node_count; i++)
                 if (memchr(b->node, a->node[i], b->node_count))
@@ -22,27 +22,28 @@ bool judge_share_a_node(const struct config_group *a, const struct config_group 
         return false;
 }
 
-struct config_place judge_place(const struct tree *t, const struct config_group *g, const char *word)
+struct config_location config_setting_location(const struct config_tree *t, const struct config_group *g,
+                                               const char *word)
 {
         for (size_t i = 0; i < t->root->child_count; i++) {
-                const struct entry *e = t->root->child[i];
+                const struct config_entry *e = t->root->child[i];
                 if (e->place.file != g->place.file || e->place.line != g->place.line)
                         continue;
-                const struct entry *w = entry_find(e, word);
+                const struct config_entry *w = config_entry_find(e, word);
                 return w ? w->place : g->place;
         }
         return g->place;
 }
 
-static bool is_listed(const struct cluster_group *g, uint8_t node)
+static bool group_has_node(const struct cluster_group *g, uint8_t node)
 {
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
 /* Group names. */
 
-void judge_names(struct tree *t, const struct config *c, const struct config_group *g, const char *word,
-                 char *const *names)
+void config_validate_group_names(struct config_tree *t, const struct config *c, const struct config_group *g,
+                                 const char *word, char *const *names)
 {
         const char *known[GROUPS_MAX];
 
@@ -51,15 +52,15 @@ void judge_names(struct tree *t, const struct config *c, const struct config_gro
         for (; names && *names; names++) {
                 if (config_find_group(c, *names) >= 0)
                         continue;
-                const char *meant = nearest(*names, known, c->group_count);
-                tree_mistake(t, judge_place(t, g, word),
+                const char *meant = config_suggest_spelling(*names, known, c->group_count);
+                config_error(t, config_setting_location(t, g, word),
                              "group %s: the '%s' setting refers to the unknown group '%s'%s%s%s", g->name,
                              word, *names, meant ? "; did you mean " : "", meant ? meant : "",
                              meant ? "?" : "");
         }
 }
 
-static bool is_among(char *const *names, const char *name)
+static bool is_in_list(char *const *names, const char *name)
 {
         for (; names && *names; names++)
                 if (strcmp(*names, name) == 0)
@@ -69,48 +70,51 @@ static bool is_among(char *const *names, const char *name)
 
 /* Reports unknown groups in `after`. That list also contains the groups from `restart-with`, so each error
  * names the setting in which the user wrote the group. */
-static void judge_after_names(struct tree *t, const struct config *c, const struct config_group *g)
+static void validate_start_order_names(struct config_tree *t, const struct config *c,
+                                       const struct config_group *g)
 {
         for (char *const *name = g->after; name && *name; name++)
-                judge_names(t, c, g, is_among(g->restart_with, *name) ? "restart-with" : "after",
-                            (char *const[]){*name, NULL});
+                config_validate_group_names(t, c, g,
+                                            is_in_list(g->restart_with, *name) ? "restart-with" : "after",
+                                            (char *const[]){*name, NULL});
 }
 
 /* The settings `with` and `apart`. */
 
-static void judge_with(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
+static void validate_colocation(struct config_tree *t, const struct config *c,
+                                const struct cluster_settings *s, uint8_t g)
 {
         const struct config_group *group = &c->group[g];
-        struct config_place place = judge_place(t, group, "with");
+        struct config_location place = config_setting_location(t, group, "with");
         const struct cluster_group *own = &s->group[g];
         for (char *const *name = group->apart; name && *name; name++) {
                 int o = config_find_group(c, *name);
                 if (o >= 0 && own->with & 1ULL << o)
-                        tree_mistake(
-                                t, judge_place(t, group, "apart"),
+                        config_error(
+                                t, config_setting_location(t, group, "apart"),
                                 "group %s has contradictory constraints: it must run on the same node as "
                                 "group %s ('with', directly or through other groups) and also on a different "
                                 "node ('apart'); remove one of the constraints",
                                 group->name, *name);
         }
-        for (uint8_t o = 0; own->follows && o < s->group_count; o++) {
+        for (uint8_t o = 0; own->inherits_placement && o < s->group_count; o++) {
                 bool shared = false;
                 if (!(own->with & 1ULL << o))
                         continue;
                 for (uint8_t i = 0; i < own->node_count; i++)
-                        shared |= is_listed(&s->group[o], own->node[i]);
+                        shared |= group_has_node(&s->group[o], own->node[i]);
                 if (!shared)
-                        tree_mistake(
+                        config_error(
                                 t, place,
                                 "group %s must run with group %s, but they have no node in common; add the same "
                                 "node to the 'nodes' setting of both groups",
                                 group->name, c->group[o].name);
         }
-        for (uint64_t company = own->company; company; company &= company - 1) {
+        for (uint64_t company = own->with_everywhere; company; company &= company - 1) {
                 const struct cluster_group *o = &s->group[__builtin_ctzll(company)];
                 for (uint8_t i = 0; i < own->node_count; i++)
-                        if (!is_listed(o, own->node[i]))
-                                tree_mistake(
+                        if (!group_has_node(o, own->node[i]))
+                                config_error(
                                         t, place,
                                         "group %s must run with group %s, which is not allowed to run on node %s; add "
                                         "that node to the second group's 'nodes' setting, or remove it from the first "
@@ -119,7 +123,8 @@ static void judge_with(struct tree *t, const struct config *c, const struct clus
         }
 }
 
-static void judge_apart(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
+static void validate_anti_colocation(struct config_tree *t, const struct config *c,
+                                     const struct cluster_settings *s, uint8_t g)
 {
         const struct cluster_group *own = &s->group[g];
 
@@ -127,8 +132,8 @@ static void judge_apart(struct tree *t, const struct config *c, const struct clu
                 uint8_t o = (uint8_t)__builtin_ctzll(apart);
                 if (own->node_count == 1 && s->group[o].node_count == 1 &&
                     own->node[0] == s->group[o].node[0])
-                        tree_mistake(
-                                t, judge_place(t, &c->group[g], "apart"),
+                        config_error(
+                                t, config_setting_location(t, &c->group[g], "apart"),
                                 "groups %s and %s must run on different nodes ('apart'), but both are "
                                 "limited to the same node; add another node to the 'nodes' setting of one of "
                                 "the groups",
@@ -138,7 +143,7 @@ static void judge_apart(struct tree *t, const struct config *c, const struct clu
 
 /* The setting `after`. */
 
-struct circle {
+struct cycle_search {
         const struct cluster_settings *s;
         uint8_t path[GROUPS_MAX];
         size_t length;
@@ -147,7 +152,7 @@ struct circle {
 
 /* Searches depth-first along `after` for a way back to `root`. Returns true if there is a cycle, which `path`
  * then holds. */
-static bool find_circle(struct circle *c, uint8_t root, uint8_t g)
+static bool find_cycle(struct cycle_search *c, uint8_t root, uint8_t g)
 {
         c->path[c->length++] = g;
         for (uint64_t after = c->s->group[g].after; after; after &= after - 1) {
@@ -157,7 +162,7 @@ static bool find_circle(struct circle *c, uint8_t root, uint8_t g)
                 if (c->seen & 1ULL << next)
                         continue;
                 c->seen |= 1ULL << next;
-                if (find_circle(c, root, next))
+                if (find_cycle(c, root, next))
                         return true;
         }
         c->length--;
@@ -165,13 +170,14 @@ static bool find_circle(struct circle *c, uint8_t root, uint8_t g)
 }
 
 /* Reports a cycle in the start order. Each cycle is reported once, for its alphabetically first group. */
-static void judge_after(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
+static void validate_start_order(struct config_tree *t, const struct config *c,
+                                 const struct cluster_settings *s, uint8_t g)
 {
-        struct circle circle = {.s = s, .seen = 1ULL << g};
+        struct cycle_search circle = {.s = s, .seen = 1ULL << g};
         char text[256];
         size_t n = 0;
 
-        if (!find_circle(&circle, g, g))
+        if (!find_cycle(&circle, g, g))
                 return;
         for (size_t i = 0; i < circle.length; i++)
                 if (circle.path[i] < g)
@@ -180,15 +186,15 @@ static void judge_after(struct tree *t, const struct config *c, const struct clu
                 n += (size_t)snprintf(text + n, sizeof(text) - n, "%s, which starts after ",
                                       c->group[circle.path[i]].name);
         text[n < sizeof(text) ? n : sizeof(text) - 1] = '\0';
-        tree_mistake(t, judge_place(t, &c->group[g], "after"),
+        config_error(t, config_setting_location(t, &c->group[g], "after"),
                      "circular start order: group %s starts after %s%s; remove one of the 'after' settings",
                      c->group[g].name, n ? text : "", c->group[g].name);
 }
 
 /* The setting `everywhere`. */
 
-static void judge_everywhere(struct tree *t, const struct config *c, const struct cluster_settings *s,
-                             uint8_t g)
+static void validate_everywhere_group(struct config_tree *t, const struct config *c,
+                                      const struct cluster_settings *s, uint8_t g)
 {
         const struct config_group *group = &c->group[g];
 
@@ -196,7 +202,7 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
                 return;
         for (size_t i = 0; i < group->resource_count; i++)
                 if (group->resource[i].kind == RESOURCE_ADDRESS)
-                        tree_mistake(
+                        config_error(
                                 t, group->resource[i].place,
                                 "address %s: a virtual IP can be active on only one node, but group %s runs on "
                                 "all of its nodes (everywhere = yes); move the address to a separate group, and "
@@ -204,46 +210,46 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
                                 "to serve one address from all nodes",
                                 group->resource[i].name, group->name, group->name);
         if (group->exclusive == EXCLUSIVE_DATA)
-                tree_mistake(t, judge_place(t, group, "exclusive"),
+                config_error(t, config_setting_location(t, group, "exclusive"),
                              "group %s: exclusive = data lets the group run on only one node at a time, "
                              "whereas everywhere = yes runs it on all of its nodes; remove one of the two "
                              "settings",
                              group->name);
-        if (s->group[g].follows)
-                tree_mistake(
-                        t, judge_place(t, group, "with"),
+        if (s->group[g].inherits_placement)
+                config_error(
+                        t, config_setting_location(t, group, "with"),
                         "group %s runs on all of its nodes (everywhere = yes), so its 'with' setting "
                         "cannot tie it to the node of group %s; remove that setting, and set with = {%s} "
                         "in group %s instead",
                         group->name, group->with[0], group->name, group->with[0]);
         if (s->group[g].apart)
-                tree_mistake(
-                        t, judge_place(t, group, "apart"),
+                config_error(
+                        t, config_setting_location(t, group, "apart"),
                         "group %s runs on all of its nodes (everywhere = yes), so 'apart' cannot keep it away from group %s; remove the 'apart' setting. To separate the two groups, give them 'nodes' lists that have no node in common",
                         group->name, c->group[__builtin_ctzll(s->group[g].apart)].name);
 }
 
-void judge_company(struct tree *t, const struct config *c)
+void config_validate_constraints(struct config_tree *t, const struct config *c)
 {
-        struct cluster_settings *s = memory_new(1, sizeof(*s));
+        struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
 
-        settings_groups(c, s);
-        if (!t->cut_short) {
-                judge_room(t, c, s);
+        config_to_cluster_settings(c, s);
+        if (!t->incomplete) {
+                config_validate_capacity(t, c, s);
                 for (uint8_t g = 0; g < s->group_count; g++) {
                         const struct config_group *group = &c->group[g];
-                        judge_names(t, c, group, "with", group->with);
-                        judge_names(t, c, group, "apart", group->apart);
-                        judge_after_names(t, c, group);
-                        judge_with(t, c, s, g);
-                        judge_apart(t, c, s, g);
-                        judge_after(t, c, s, g);
-                        judge_everywhere(t, c, s, g);
-                        judge_reading(t, c, s, g);
-                        judge_failure(t, c, group);
-                        judge_freeze(t, c, s, g);
-                        judge_migration(t, c, group);
-                        judge_instances(t, c, group);
+                        config_validate_group_names(t, c, group, "with", group->with);
+                        config_validate_group_names(t, c, group, "apart", group->apart);
+                        validate_start_order_names(t, c, group);
+                        validate_colocation(t, c, s, g);
+                        validate_anti_colocation(t, c, s, g);
+                        validate_start_order(t, c, s, g);
+                        validate_everywhere_group(t, c, s, g);
+                        config_validate_read_replicas(t, c, s, g);
+                        config_validate_failure_actions(t, c, group);
+                        config_validate_freeze(t, c, s, g);
+                        config_validate_migration(t, c, group);
+                        config_validate_instances(t, c, group);
                 }
         }
         free(s);

@@ -5,5 +5,6 @@
 #include "config/config.h"
 #include "config/parser/syntax_tree.h"
 
-void judge_failure(struct tree *t, const struct config *c, const struct config_group *g);
-void judge_instances(struct tree *t, const struct config *c, const struct config_group *g);
+void config_validate_failure_actions(struct config_tree *t, const struct config *c,
+                                     const struct config_group *g);
+void config_validate_instances(struct config_tree *t, const struct config *c, const struct config_group *g);

@@ -20,19 +20,19 @@
         "ssl,ssl_insecure,ssl_secure,verbose,userid,interface,priv,passwd_method"
 
 /* A fence device together with one of the nodes that it fences. */
-struct target {
+struct fenced_node {
         const struct config_fence *fence;
         const char *node;
 };
 
-struct reporter {
+struct error_reporter {
         fence_error_fn *on_error;
         void *user;
 };
 
-__attribute__((format(printf, 3, 4))) static void report(const struct reporter *to,
-                                                         const struct config_fence *f, const char *format,
-                                                         ...)
+__attribute__((format(printf, 3, 4))) static void report_error(const struct error_reporter *to,
+                                                               const struct config_fence *f,
+                                                               const char *format, ...)
 {
         char text[512];
         va_list args;
@@ -40,7 +40,7 @@ __attribute__((format(printf, 3, 4))) static void report(const struct reporter *
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        text_cut(text);
+        text_trim_partial_utf8(text);
         to->on_error(to->user, f, text);
 }
 
@@ -49,12 +49,12 @@ static bool has_key(const char *entry, const char *keys)
         char key[64];
 
         text_format(key, sizeof(key), "%.*s", (int)strcspn(entry, "="), entry);
-        return text_has_word(keys, key);
+        return text_list_contains(keys, key);
 }
 
 /* Searches the KEY=VALUE strings in `entries` for any of the comma-separated `keys`. Returns the value of the
  * last match, because a fence agent also uses the last one. Returns NULL if there is no match. */
-static const char *value_of(char **entries, const char *keys)
+static const char *find_option_value(char **entries, const char *keys)
 {
         const char *value = NULL;
 
@@ -64,7 +64,7 @@ static const char *value_of(char **entries, const char *keys)
         return value;
 }
 
-static bool options_are_in(const struct config_fence *a, const struct config_fence *b)
+static bool is_option_subset(const struct config_fence *a, const struct config_fence *b)
 {
         for (char **o = a->option; o && *o; o++) {
                 bool found = has_key(*o, ADDRESS_KEYS "," PLUG_KEYS "," SESSION_KEYS) ||
@@ -79,69 +79,74 @@ static bool options_are_in(const struct config_fence *a, const struct config_fen
 
 static bool is_same_device(const struct config_fence *a, const struct config_fence *b)
 {
-        const char *address = value_of(a->option, ADDRESS_KEYS), *other = value_of(b->option, ADDRESS_KEYS);
+        const char *address = find_option_value(a->option, ADDRESS_KEYS),
+                   *other = find_option_value(b->option, ADDRESS_KEYS);
 
         return a == b || (address && other && strcasecmp(address, other) == 0 &&
                           strcmp(fence_agent_name(a->agent), fence_agent_name(b->agent)) == 0 &&
-                          options_are_in(a, b) && options_are_in(b, a));
+                          is_option_subset(a, b) && is_option_subset(b, a));
 }
 
 /* Returns the node's plugs as a comma-separated list. An agent that gets no plug uses the name of the
  * node. */
-static const char *plugs_of(struct target t)
+static const char *get_node_plugs(struct fenced_node t)
 {
-        const char *plugs = value_of(t.fence->plug, t.node);
+        const char *plugs = find_option_value(t.fence->plug, t.node);
 
         if (!plugs && !fence_agent_plugin(t.fence->agent)) /* A plugin's "port" is a network port. */
-                plugs = value_of(t.fence->option, PLUG_KEYS);
+                plugs = find_option_value(t.fence->option, PLUG_KEYS);
         return plugs ? plugs : t.node;
 }
 
-static void judge_pair(const struct reporter *to, struct target a, struct target b)
+static void validate_distinct_targets(const struct error_reporter *to, struct fenced_node a,
+                                      struct fenced_node b)
 {
         const struct config_fence *f = b.fence;
-        const char *address = value_of(f->option, ADDRESS_KEYS);
+        const char *address = find_option_value(f->option, ADDRESS_KEYS);
         char plug[256];
 
         if (address && (fence_agent_is_bmc(f->agent) ||
                         (fence_agent_is_bmc_plugin(f->agent) && a.fence != f && !f->list_nodes))) {
-                report(to, f,
-                       "fence %s: the BMC %s is used for both %s and %s, but a BMC controls only one machine; "
-                       "write one fence section for each node, with the address of that node's BMC",
-                       f->name, address, a.node, b.node);
+                report_error(
+                        to, f,
+                        "fence %s: the BMC %s is used for both %s and %s, but a BMC controls only one machine; "
+                        "write one fence section for each node, with the address of that node's BMC",
+                        f->name, address, a.node, b.node);
                 return;
         }
-        for (const char *at = plugs_of(a); *at; at += strspn(at, ",")) {
+        for (const char *at = get_node_plugs(a); *at; at += strspn(at, ",")) {
                 size_t n = strcspn(at, ",");
                 text_format(plug, sizeof(plug), "%.*s", (int)n, at);
                 at += n;
-                if (n == 0 || !text_has_word(plugs_of(b), plug))
+                if (n == 0 || !text_list_contains(get_node_plugs(b), plug))
                         continue;
-                report(to, f,
-                       "fence %s: plug %s is used for both %s and %s, so fencing one node could power off the "
-                       "other; give each node its own plug in the 'plug' setting",
-                       f->name, plug, a.node, b.node);
+                report_error(
+                        to, f,
+                        "fence %s: plug %s is used for both %s and %s, so fencing one node could power off the "
+                        "other; give each node its own plug in the 'plug' setting",
+                        f->name, plug, a.node, b.node);
                 return;
         }
 }
 
-static void judge_sections(const struct reporter *to, const struct config *c, const struct config_fence *a,
-                           const struct config_fence *b)
+static void validate_device_pair(const struct error_reporter *to, const struct config *c,
+                                 const struct config_fence *a, const struct config_fence *b)
 {
         if (config_fence_is_pill(a) || fence_agent_is_fabric(a->agent) || !is_same_device(a, b))
                 return;
         for (size_t i = 0; i < a->node_count; i++)
                 for (size_t k = a == b ? i + 1 : 0; k < b->node_count; k++)
                         if (a->node[i] != b->node[k])
-                                judge_pair(to, (struct target){a, c->node[a->node[i]].name},
-                                           (struct target){b, c->node[b->node[k]].name});
+                                validate_distinct_targets(to,
+                                                          (struct fenced_node){a, c->node[a->node[i]].name},
+                                                          (struct fenced_node){b, c->node[b->node[k]].name});
 }
 
-static bool level_switches_power(const struct config *c, int level, int node)
+static bool level_has_power_device(const struct config *c, int level, int node)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 if (f->level == level && memchr(f->node, node, f->node_count) && !f->unfence &&
-                    !fence_agent_is_fabric(f->agent) && !fence_agent_is_for_tests(f->agent))
+                    !fence_agent_is_fabric(f->agent) && !fence_agent_is_test_only(f->agent))
                         return true;
         return false;
 }
@@ -149,71 +154,74 @@ static bool level_switches_power(const struct config *c, int level, int node)
 /* With `arbiter fence`, requires each fencing level to include a device that cuts the node's power. A node
  * wins the tiebreaking vote as soon as any one level succeeds, so no level may leave the other node
  * running. */
-static void judge_tiebreaker(const struct reporter *to, const struct config *c, const struct config_fence *f)
+static void validate_fence_arbiter(const struct error_reporter *to, const struct config *c,
+                                   const struct config_fence *f)
 {
         for (size_t i = 0; i < f->node_count; i++) {
-                if (level_switches_power(c, f->level, f->node[i]))
+                if (level_has_power_device(c, f->level, f->node[i]))
                         continue;
-                if (fence_agent_is_for_tests(f->agent)) {
-                        report(to, f,
-                               "fence %s: %s can report success while the node is running, whereas 'arbiter fence' requires the node to be powered off; use a device that cuts the power, or another arbiter",
-                               f->name, f->agent);
+                if (fence_agent_is_test_only(f->agent)) {
+                        report_error(
+                                to, f,
+                                "fence %s: %s can report success while the node is running, whereas 'arbiter fence' requires the node to be powered off; use a device that cuts the power, or another arbiter",
+                                f->name, f->agent);
                         return;
                 }
-                report(to, f,
-                       "fence %s: %s disconnects node %s but leaves it running, whereas 'arbiter fence' "
-                       "requires the node to be powered off; add a fence section with level = %d that "
-                       "cuts the power, or use arbiter witness, disk or etcd",
-                       f->name, fence_agent_name(f->agent), c->node[f->node[i]].name, f->level);
+                report_error(
+                        to, f,
+                        "fence %s: %s disconnects node %s but leaves it running, whereas 'arbiter fence' "
+                        "requires the node to be powered off; add a fence section with level = %d that "
+                        "cuts the power, or use arbiter witness, disk or etcd",
+                        f->name, fence_agent_name(f->agent), c->node[f->node[i]].name, f->level);
                 return;
         }
 }
 
-void fence_targets_check(const struct config *c, fence_error_fn *on_error, void *user)
+void config_find_fence_target_errors(const struct config *c, fence_error_fn *on_error, void *user)
 {
-        const struct reporter to = {on_error, user};
+        const struct error_reporter to = {on_error, user};
 
         for (size_t i = 0; i < c->fence_count; i++) {
                 for (size_t k = 0; k <= i; k++)
-                        judge_sections(&to, c, &c->fence[k], &c->fence[i]);
-                if (c->arbiter.kind == ARBITER_FENCE)
-                        judge_tiebreaker(&to, c, &c->fence[i]);
+                        validate_device_pair(&to, c, &c->fence[k], &c->fence[i]);
+                if (c->arbiter.type == ARBITER_FENCE)
+                        validate_fence_arbiter(&to, c, &c->fence[i]);
         }
 }
 
-static void refuse(void *tree, const struct config_fence *f, const char *text)
+static void on_fence_target_error(void *tree, const struct config_fence *f, const char *text)
 {
-        tree_mistake(tree, f->place, "%s", text);
+        config_error(tree, f->place, "%s", text);
 }
 
 /* Validates the use of a STONITH plugin. Plugs must be plain names, because stonith(8) passes the host name
  * to a shell. */
-static void judge_plugin(struct tree *t, const struct config_fence *f)
+static void validate_stonith_plugin(struct config_tree *t, const struct config_fence *f)
 {
         for (char **p = f->plug; p && *p; p++)
-                if (!text_is_name(strchr(*p, '=') + 1))
-                        tree_mistake(
+                if (!text_is_valid_name(strchr(*p, '=') + 1))
+                        config_error(
                                 t, f->place,
                                 "fence %s: the 'plug' entry %s is not valid for a STONITH plugin; write NODE=NAME, with one name from the plugin's host list",
                                 f->name, *p);
-        if (fence_agent_is_for_tests(f->agent))
-                tree_note(
+        if (fence_agent_is_test_only(f->agent))
+                config_warning(
                         t, f->place,
                         "fence %s: %s is meant for tests and can report success while the node is running, which can corrupt shared data; use a device that cuts the power",
                         f->name, f->agent);
 }
 
-void judge_fence_targets(struct tree *t, const struct config *c)
+void config_validate_fence_targets(struct config_tree *t, const struct config *c)
 {
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
                 if (fence_agent_plugin(f->agent))
-                        judge_plugin(t, f);
+                        validate_stonith_plugin(t, f);
                 if (f->list_nodes && config_fence_is_pill(f))
-                        tree_mistake(t, f->place,
+                        config_error(t, f->place,
                                      "fence %s: agent = disk has no list of nodes; remove list-nodes",
                                      f->name);
         }
-        judge_unfence(t, c);
-        if (strict())
-                fence_targets_check(c, refuse, t);
+        config_validate_unfence(t, c);
+        if (config_is_strict())
+                config_find_fence_target_errors(c, on_fence_target_error, t);
 }

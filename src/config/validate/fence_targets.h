@@ -8,5 +8,5 @@ typedef void fence_error_fn(void *user, const struct config_fence *f, const char
 /* Checks which machines the fence devices would act on, and calls `on_error` for each error. Besides
  * validation, havend calls this function at run time: after an upgrade it may be running with a file that has
  * these errors, because an earlier release accepted the file. */
-void fence_targets_check(const struct config *c, fence_error_fn *on_error, void *user);
-void judge_fence_targets(struct tree *t, const struct config *c);
+void config_find_fence_target_errors(const struct config *c, fence_error_fn *on_error, void *user);
+void config_validate_fence_targets(struct config_tree *t, const struct config *c);

@@ -6,4 +6,5 @@
 #include "config/parser/syntax_tree.h"
 
 /* `s` holds the groups of `c`, and `group` is an index into both. */
-void judge_freeze(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t group);
+void config_validate_freeze(struct config_tree *t, const struct config *c, const struct cluster_settings *s,
+                            uint8_t group);

@@ -1,4 +1,4 @@
-/* Validates the heartbeat links: node addresses, multicast groups and serial lines. Called by judge(). */
+/* Validates the heartbeat links: node addresses, multicast groups and serial lines. Called by config_validate(). */
 #include "config/validate/validate.h"
 
 #include "config/schema/schema.h"
@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-const char *address_unusable(const struct ip *ip)
+const char *config_host_address_error(const struct ip *ip)
 {
         static const uint8_t zero[16];
         const uint8_t *b = ip->bytes;
@@ -37,69 +37,70 @@ const char *address_unusable(const struct ip *ip)
 /* Addresses. A node has three address lists: `address`, `multicast` and `broadcast`. In each list, the i-th
  * entries of all nodes form one heartbeat link. */
 
-struct list {
-        const char *word;
+struct node_address_list {
+        const char *setting;
         size_t count;
         const struct ip *ip;
 };
 
-enum { LISTS = 3 };
+enum { ADDRESS_LIST_COUNT = 3 };
 
-static struct list list_of(const struct config_node *n, int which)
+static struct node_address_list get_address_list(const struct config_node *n, int which)
 {
-        return which == 0   ? (struct list){"address", n->address_count, n->address}
-               : which == 1 ? (struct list){"multicast", n->multicast_count, n->multicast}
-                            : (struct list){"broadcast", n->broadcast_count, n->broadcast};
+        return which == 0   ? (struct node_address_list){"address", n->address_count, n->address}
+               : which == 1 ? (struct node_address_list){"multicast", n->multicast_count, n->multicast}
+                            : (struct node_address_list){"broadcast", n->broadcast_count, n->broadcast};
 }
 
 /* Returns true if entry `i` is a link-local IPv6 address in a position where such an address is allowed: in
  * the `address` list, but not first. Only the heartbeat code can determine the interface of a link-local
  * address. All other traffic between nodes uses each node's first address. */
-static bool is_for_heartbeats(const struct list *l, size_t i)
+static bool is_allowed_link_local(const struct node_address_list *l, size_t i)
 {
-        return strcmp(l->word, "address") == 0 && i > 0 && l->ip[i].family == AF_INET6 &&
+        return strcmp(l->setting, "address") == 0 && i > 0 && l->ip[i].family == AF_INET6 &&
                ip_is_link_local(&l->ip[i]);
 }
 
-static void judge_own(struct tree *t, const struct config *c, size_t node, int which)
+static void validate_node_addresses(struct config_tree *t, const struct config *c, size_t node, int which)
 {
         const struct config_node *n = &c->node[node];
-        struct list ours = list_of(n, which);
-        char text[IP_TEXT];
+        struct node_address_list ours = get_address_list(n, which);
+        char text[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < ours.count; i++) {
-                const char *why = is_for_heartbeats(&ours, i) ? NULL : address_unusable(&ours.ip[i]);
+                const char *why =
+                        is_allowed_link_local(&ours, i) ? NULL : config_host_address_error(&ours.ip[i]);
                 ip_format(&ours.ip[i], text);
                 if (why)
-                        tree_mistake(t, n->place, "node %s: %s %s %s", n->name, ours.word, text, why);
+                        config_error(t, n->place, "node %s: %s %s %s", n->name, ours.setting, text, why);
                 for (size_t m = 0; m < node; m++) {
-                        struct list theirs = list_of(&c->node[m], which);
+                        struct node_address_list theirs = get_address_list(&c->node[m], which);
                         for (size_t k = 0; k < theirs.count; k++)
                                 if (ip_equal(&ours.ip[i], &theirs.ip[k]))
-                                        tree_mistake(
+                                        config_error(
                                                 t, n->place,
                                                 "node %s: %s %s is already used by node %s; give each node its own address",
-                                                n->name, ours.word, text, c->node[m].name);
+                                                n->name, ours.setting, text, c->node[m].name);
                 }
         }
 }
 
 /* Verifies that a node's addresses match those of the first node in number, address family and broadcast
  * subnet. */
-static void judge_pairing(struct tree *t, const struct config *c, size_t node, int which)
+static void validate_address_pairing(struct config_tree *t, const struct config *c, size_t node, int which)
 {
         const struct config_node *n = &c->node[node], *first = &c->node[0];
-        struct list ours = list_of(n, which), theirs = list_of(first, which);
-        char text[IP_TEXT], other[IP_TEXT];
+        struct node_address_list ours = get_address_list(n, which), theirs = get_address_list(first, which);
+        char text[IP_TEXT_SIZE], other[IP_TEXT_SIZE];
 
         if (ours.count == 0 || theirs.count == 0)
                 return;
         if (ours.count != theirs.count) {
-                tree_mistake(
+                config_error(
                         t, n->place,
                         "node %s has %zu %s%s, but node %s has %zu; every node must list the same number "
                         "of addresses, one for each heartbeat link",
-                        n->name, ours.count, ours.word,
+                        n->name, ours.count, ours.setting,
                         which == 0 ? (ours.count == 1 ? "" : "es")
                                    : (ours.count == 1 ? " address" : " addresses"),
                         first->name, theirs.count);
@@ -107,16 +108,16 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
         }
         for (size_t i = 0; i < ours.count; i++)
                 if (ours.ip[i].family != theirs.ip[i].family)
-                        tree_mistake(
+                        config_error(
                                 t, n->place,
                                 "node %s: %s number %zu is %s, but the corresponding address of node %s is "
                                 "%s; the two addresses form one heartbeat link, so both must be IPv4 or both "
                                 "IPv6",
-                                n->name, ours.word, i + 1, ip_format(&ours.ip[i], text), first->name,
+                                n->name, ours.setting, i + 1, ip_format(&ours.ip[i], text), first->name,
                                 ip_format(&theirs.ip[i], other));
                 else if (which == 2 && (n->broadcast_bits[i] != first->broadcast_bits[i] ||
                                         !ip_same_network(&ours.ip[i], &theirs.ip[i], n->broadcast_bits[i])))
-                        tree_mistake(
+                        config_error(
                                 t, n->place,
                                 "node %s: entry %zu of 'broadcast' is %s/%u, but the corresponding entry of "
                                 "node %s is %s/%u; the two addresses form one heartbeat link, so both must "
@@ -129,7 +130,7 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
 
 /* Returns the reason why `ip` is not a usable multicast group, or NULL. See RFC 5771 and RFC 4291, section
  * 2.7. */
-static const char *no_group(const struct ip *ip)
+static const char *multicast_group_error(const struct ip *ip)
 {
         const uint8_t *b = ip->bytes;
 
@@ -146,21 +147,21 @@ static const char *no_group(const struct ip *ip)
         return NULL;
 }
 
-static void judge_groups(struct tree *t, const struct config *c)
+static void validate_multicast_groups(struct config_tree *t, const struct config *c)
 {
         const struct ip *g = c->multicast_group;
-        const struct entry *cluster = entry_find(t->root, "cluster");
-        const struct entry *word = cluster ? entry_find(cluster, "multicast-group") : NULL;
-        char text[IP_TEXT];
+        const struct config_entry *cluster = config_entry_find(t->root, "cluster");
+        const struct config_entry *word = cluster ? config_entry_find(cluster, "multicast-group") : NULL;
+        char text[IP_TEXT_SIZE];
 
         if (!word)
                 return;
         for (size_t i = 0; i < c->multicast_group_count; i++)
-                if (no_group(&g[i]))
-                        tree_mistake(t, word->place, "multicast-group: %s %s", ip_format(&g[i], text),
-                                     no_group(&g[i]));
+                if (multicast_group_error(&g[i]))
+                        config_error(t, word->place, "multicast-group: %s %s", ip_format(&g[i], text),
+                                     multicast_group_error(&g[i]));
         if (c->multicast_group_count == 2 && g[0].family == g[1].family)
-                tree_mistake(
+                config_error(
                         t, word->place,
                         "multicast-group: both multicast addresses have the same IP version; specify at most "
                         "one for IPv4 and one for IPv6");
@@ -168,7 +169,7 @@ static void judge_groups(struct tree *t, const struct config *c)
 
 /* Serial lines. */
 
-static const struct config_serial *other_end(const struct config *c, size_t node, size_t line)
+static const struct config_serial *find_serial_peer(const struct config *c, size_t node, size_t line)
 {
         const struct config_serial *s = &c->node[node].serial[line];
         const struct config_node *other = &c->node[s->peer];
@@ -184,13 +185,14 @@ static const struct config_serial *other_end(const struct config *c, size_t node
 
 /* Requires that two heartbeats fit into the failure timeout. Otherwise a single lost heartbeat would count as
  * a node failure. */
-static void judge_speed(struct tree *t, const struct config *c, size_t node, const struct config_serial *s)
+static void validate_baud_rate(struct config_tree *t, const struct config *c, size_t node,
+                               const struct config_serial *s)
 {
-        span takes = config_serial_time(c, s->baud);
-        char text[SPAN_TEXT], dead[SPAN_TEXT];
+        span takes = config_serial_heartbeat_time(c, s->baud);
+        char text[SPAN_TEXT_SIZE], dead[SPAN_TEXT_SIZE];
 
         if (2 * takes.us > c->dead.us)
-                tree_mistake(
+                config_error(
                         t, c->node[node].place,
                         "node %s: serial %s is too slow: at %d baud, sending a heartbeat takes %s, and two "
                         "heartbeats must fit into the failure timeout (dead = %s); increase the baud rate or "
@@ -199,23 +201,23 @@ static void judge_speed(struct tree *t, const struct config *c, size_t node, con
                         span_format(span_us(takes.us / 1000 * 1000), text), span_format(c->dead, dead));
 }
 
-static void judge_line(struct tree *t, const struct config *c, size_t node, size_t line)
+static void validate_serial_line(struct config_tree *t, const struct config *c, size_t node, size_t line)
 {
         const struct config_node *n = &c->node[node];
         const struct config_serial *s = &n->serial[line];
 
         if (s->peer_name[0] && s->peer < 0) {
-                tree_mistake(
+                config_error(
                         t, n->place,
                         "node %s: serial %s: '%s' is not a node of this cluster; name the node at the other end of the cable",
                         n->name, s->device, s->peer_name);
         } else if (s->peer == (int)node) {
-                tree_mistake(t, n->place,
+                config_error(t, n->place,
                              "node %s: serial %s connects the node to itself; specify the node at the other "
                              "end of the cable",
                              n->name, s->device);
         } else if (s->peer < 0) {
-                tree_mistake(t, n->place,
+                config_error(t, n->place,
                              c->node_count == 2
                                      ? "node %s: serial %s has no peer, because the other node has no serial "
                                        "setting; add a 'serial' setting to that node"
@@ -223,43 +225,43 @@ static void judge_line(struct tree *t, const struct config *c, size_t node, size
                                        "the cable; add its name to the setting, as in \"%s %d NODE\"",
                              n->name, s->device, s->device, s->baud);
         } else {
-                const struct config_serial *other = other_end(c, node, line);
+                const struct config_serial *other = find_serial_peer(c, node, line);
                 if (!other)
-                        tree_mistake(t, n->place,
+                        config_error(t, n->place,
                                      "node %s: serial %s connects to node %s, which has no matching serial "
                                      "line; add a 'serial' setting for this cable to that node",
                                      n->name, s->device, c->node[s->peer].name);
                 else if (other->baud != s->baud && s->peer < (int)node)
-                        tree_mistake(t, n->place,
+                        config_error(t, n->place,
                                      "node %s: serial %s uses %d baud, but its peer %s on node %s uses %d "
                                      "baud; both ends must use the same speed",
                                      n->name, s->device, s->baud, other->device, c->node[s->peer].name,
                                      other->baud);
-                judge_speed(t, c, node, s);
+                validate_baud_rate(t, c, node, s);
         }
 }
 
 /* All links together. */
 
-static bool have_a_link(const struct config *c, size_t a, size_t b)
+static bool nodes_share_link(const struct config *c, size_t a, size_t b)
 {
         for (size_t l = 0; l < c->link_count; l++)
-                if (config_link_shared(c, (int)l, (int)a, (int)b))
+                if (config_link_is_shared(c, (int)l, (int)a, (int)b))
                         return true;
         return false;
 }
 
-static bool has_no_link_word(const struct config_node *n)
+static bool has_no_links(const struct config_node *n)
 {
         return n->address_count + n->multicast_count + n->broadcast_count + n->serial_count == 0;
 }
 
-static void judge_sharing(struct tree *t, const struct config *c)
+static void validate_connectivity(struct config_tree *t, const struct config *c)
 {
         for (size_t n = 0; n < c->node_count; n++)
-                for (size_t m = 0; m < n && !has_no_link_word(&c->node[n]); m++)
-                        if (!has_no_link_word(&c->node[m]) && !have_a_link(c, n, m))
-                                tree_mistake(
+                for (size_t m = 0; m < n && !has_no_links(&c->node[n]); m++)
+                        if (!has_no_links(&c->node[m]) && !nodes_share_link(c, n, m))
+                                config_error(
                                         t, c->node[n].place,
                                         "nodes %s and %s have no heartbeat link in common; give both nodes "
                                         "the same type of link: 'address', 'multicast', 'broadcast' or "
@@ -267,26 +269,26 @@ static void judge_sharing(struct tree *t, const struct config *c)
                                         c->node[m].name, c->node[n].name);
 }
 
-void judge_links(struct tree *t, const struct config *c)
+void config_validate_links(struct config_tree *t, const struct config *c)
 {
-        size_t before = t->mistake_count;
+        size_t before = t->error_count;
         struct config copy = *c;
 
         for (size_t n = 0; n < c->node_count; n++) {
-                for (int which = 0; which < LISTS; which++) {
-                        judge_own(t, c, n, which);
+                for (int which = 0; which < ADDRESS_LIST_COUNT; which++) {
+                        validate_node_addresses(t, c, n, which);
                         if (n > 0)
-                                judge_pairing(t, c, n, which);
+                                validate_address_pairing(t, c, n, which);
                 }
                 for (size_t k = 0; k < c->node[n].serial_count; k++)
-                        judge_line(t, c, n, k);
+                        validate_serial_line(t, c, n, k);
         }
-        judge_groups(t, c);
-        size_t wanted = config_links_make(&copy);
+        validate_multicast_groups(t, c);
+        size_t wanted = config_build_links(&copy);
         if (wanted > LINKS_MAX)
-                tree_mistake(t, c->node[0].place,
+                config_error(t, c->node[0].place,
                              "the nodes have %zu heartbeat links, but the maximum is %d; remove some of them",
                              wanted, LINKS_MAX);
-        else if (t->mistake_count == before)
-                judge_sharing(t, c);
+        else if (t->error_count == before)
+                validate_connectivity(t, c);
 }

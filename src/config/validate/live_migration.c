@@ -1,9 +1,9 @@
-/* Rejects `live-migration` in groups that cannot be migrated while they run. Called by judge_company(). */
+/* Rejects `live-migration` in groups that cannot be migrated while they run. Called by config_validate_constraints(). */
 #include "config/validate/live_migration.h"
 
 #include <string.h>
 
-static bool lists(char *const *names, const char *name)
+static bool list_contains(char *const *names, const char *name)
 {
         for (; names && *names; names++)
                 if (strcmp(*names, name) == 0)
@@ -13,47 +13,47 @@ static bool lists(char *const *names, const char *name)
 
 /* Returns the name of a group that prevents the live migration of `g`, or NULL. Such a group must start
  * before `g` (`after`), must run on the same node (`with`), and runs on only one node at a time. */
-static const char *moving_provider(const struct config *c, const struct config_group *g)
+static const char *find_blocking_dependency(const struct config *c, const struct config_group *g)
 {
         for (char *const *name = g->after; name && *name; name++) {
                 int i = config_find_group(c, *name);
                 if (i >= 0 && !c->group[i].everywhere &&
-                    (lists(g->with, *name) || lists(c->group[i].with, g->name)))
+                    (list_contains(g->with, *name) || list_contains(c->group[i].with, g->name)))
                         return *name;
         }
         return NULL;
 }
 
-static void judge_resource(struct tree *t, const struct config *c, const struct config_group *g,
-                           const struct config_resource *r)
+static void validate_resource(struct config_tree *t, const struct config *c, const struct config_group *g,
+                              const struct config_resource *r)
 {
-        const char *provider = moving_provider(c, g);
+        const char *provider = find_blocking_dependency(c, g);
 
         if (config_as_ocf(r)->promotable || g->everywhere)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "ocf %s: a resource that runs on all nodes cannot be migrated; remove 'live-migration' or '%s'",
                         r->name, config_as_ocf(r)->promotable ? "promotable" : "everywhere");
         else if (g->resource_count > 1)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "ocf %s: live-migration = yes requires that group %s has no other resource; put the others in a separate group, and see haven-agents(5)",
                         r->name, g->name);
         else if (g->exclusive != EXCLUSIVE_DATA)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "ocf %s: live-migration = yes requires exclusive = data; remove 'exclusive' from group %s",
                         r->name, g->name);
         else if (provider)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "ocf %s cannot be migrated live, because it needs group %s, which runs on only one node at a time; give that group everywhere = yes, or remove 'live-migration'",
                         r->name, provider);
 }
 
-void judge_migration(struct tree *t, const struct config *c, const struct config_group *g)
+void config_validate_migration(struct config_tree *t, const struct config *c, const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (config_as_ocf(&g->resource[i])->live_migration)
-                        judge_resource(t, c, g, &g->resource[i]);
+                        validate_resource(t, c, g, &g->resource[i]);
 }

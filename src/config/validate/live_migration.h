@@ -4,4 +4,4 @@
 #include "config/config.h"
 #include "config/parser/syntax_tree.h"
 
-void judge_migration(struct tree *t, const struct config *c, const struct config_group *g);
+void config_validate_migration(struct config_tree *t, const struct config *c, const struct config_group *g);

@@ -5,4 +5,5 @@
 #include "cluster/cluster.h"
 #include "config/parser/syntax_tree.h"
 
-void judge_reading(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g);
+void config_validate_read_replicas(struct config_tree *t, const struct config *c,
+                                   const struct cluster_settings *s, uint8_t g);

@@ -3,114 +3,116 @@
 #include "config/validate/validate.h"
 
 #include "base/text.h"
-#include "config/validate/resource/address.h"
-#include "config/validate/resource/bgp.h"
-#include "config/validate/constraints.h"
-#include "config/validate/resource/replication.h"
-#include "config/validate/resource/director.h"
-#include "config/validate/resource/drbd.h"
-#include "config/validate/fence_targets.h"
-#include "config/validate/resource/filesystem.h"
-#include "config/validate/resource/runs_in.h"
-#include "config/validate/watch.h"
 #include "config/node_overrides.h"
 #include "config/resource/mac.h"
 #include "config/resource/ocf.h"
 #include "config/resource_type.h"
+#include "config/validate/constraints.h"
+#include "config/validate/fence_targets.h"
+#include "config/validate/resource/address.h"
+#include "config/validate/resource/bgp.h"
+#include "config/validate/resource/director.h"
+#include "config/validate/resource/drbd.h"
+#include "config/validate/resource/filesystem.h"
+#include "config/validate/resource/replication.h"
+#include "config/validate/resource/runs_in.h"
+#include "config/validate/watch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Returns the position of a setting, or of its section if the setting is absent. */
-static struct config_place place_of(const struct tree *t, const char *section, const char *word)
+static struct config_location setting_location(const struct config_tree *t, const char *section,
+                                               const char *word)
 {
-        const struct entry *e = entry_find(t->root, section);
-        const struct entry *w = e ? entry_find(e, word) : NULL;
+        const struct config_entry *e = config_entry_find(t->root, section);
+        const struct config_entry *w = e ? config_entry_find(e, word) : NULL;
 
-        return w ? w->place : e ? e->place : (struct config_place){0};
+        return w ? w->place : e ? e->place : (struct config_location){0};
 }
 
 /* Timing. */
 
-static void judge_durations(struct tree *t, const struct config *c)
+static void validate_heartbeat_timing(struct config_tree *t, const struct config *c)
 {
-        char dead[SPAN_TEXT], heartbeat[SPAN_TEXT], least[SPAN_TEXT], better[SPAN_TEXT], warn[SPAN_TEXT];
+        char dead[SPAN_TEXT_SIZE], heartbeat[SPAN_TEXT_SIZE], least[SPAN_TEXT_SIZE], better[SPAN_TEXT_SIZE],
+                warn[SPAN_TEXT_SIZE];
 
         span_format(c->dead, dead);
         span_format(c->heartbeat, heartbeat);
         if (c->dead.us < 3 * c->heartbeat.us)
-                tree_mistake(
-                        t, place_of(t, "cluster", "dead"),
+                config_error(
+                        t, setting_location(t, "cluster", "dead"),
                         "dead: the failure timeout of %s is less than three heartbeat intervals of %s, so a "
                         "single lost packet could cause a failover; set 'dead' to at least %s, preferably %s",
-                        dead, heartbeat, span_format(span_times(c->heartbeat, 3), least),
-                        span_format(span_times(c->heartbeat, 5), better));
+                        dead, heartbeat, span_format(span_multiply(c->heartbeat, 3), least),
+                        span_format(span_multiply(c->heartbeat, 5), better));
         else if (c->warn.us <= c->heartbeat.us || c->warn.us >= c->dead.us)
-                tree_mistake(
-                        t, place_of(t, "cluster", "warn"),
+                config_error(
+                        t, setting_location(t, "cluster", "warn"),
                         "warn: the delay before a missed-heartbeat warning (%s) must be longer than the "
                         "heartbeat interval (%s) and shorter than the failure timeout 'dead' (%s); change or remove 'warn'",
                         span_format(c->warn, warn), heartbeat, dead);
 }
 
-static void judge_least(struct tree *t, const struct config *c)
+static void validate_min_failure_timeout(struct config_tree *t, const struct config *c)
 {
-        struct config_place place = place_of(t, "cluster", "dead-least");
-        char wanted[SPAN_TEXT], possible[SPAN_TEXT];
+        struct config_location place = setting_location(t, "cluster", "dead-least");
+        char wanted[SPAN_TEXT_SIZE], possible[SPAN_TEXT_SIZE];
 
         if (c->dead_least.us == 0)
                 return;
         span_format(c->dead_least, wanted);
-        if (!c->pace)
-                tree_mistake(
+        if (!c->auto_tuning)
+                config_error(
                         t, place,
                         "dead-least applies only to automatic tuning of the failure timeout; set profile "
                         "= auto, or remove 'dead-least'");
         else if (c->dead_least.us < span_ms(30).us)
-                tree_mistake(t, place,
+                config_error(t, place,
                              "dead-least: %s is out of range; this lower limit of the "
                              "automatically tuned failure timeout must be 30ms to 1s",
                              wanted);
-        else if (config_dead_least(c).us > c->dead_least.us)
-                tree_mistake(t, place,
+        else if (config_min_failure_timeout(c).us > c->dead_least.us)
+                config_error(t, place,
                              "dead-least: %s is too short; this configuration needs a failure timeout of at "
                              "least %s, so increase 'dead-least' to that value. The minimum depends on the "
                              "arbiter, fencing, watchdog, databases and number of virtual services",
-                             wanted, span_format(config_dead_least(c), possible));
+                             wanted, span_format(config_min_failure_timeout(c), possible));
 }
 
 /* Minimum for `ungated-wait`. Without the eBPF filter, a hung node loses its virtual IPs only when their
  * kernel lifetime of one second runs out, and a failover must wait for that. The kernel removes such an
  * address late: after up to 1.24 s in measurements, and after up to 2 s according to the kernel source. */
-#define UNGATED_WAIT_LEAST span_ms(2500)
+#define UNGATED_WAIT_MIN span_ms(2500)
 
-static void judge_gate(struct tree *t, const struct config *c)
+static void validate_lease_gate(struct config_tree *t, const struct config *c)
 {
-        struct config_place place = place_of(t, "cluster", "ungated-wait");
-        char wait[SPAN_TEXT], least[SPAN_TEXT];
+        struct config_location place = setting_location(t, "cluster", "ungated-wait");
+        char wait[SPAN_TEXT_SIZE], least[SPAN_TEXT_SIZE];
 
         if (c->ungated_wait.us == 0)
                 return;
-        if (c->gate == GATE_WISH_REQUIRE)
-                tree_mistake(t, place,
+        if (c->gate == LEASE_GATE_POLICY_REQUIRE)
+                config_error(t, place,
                              "ungated-wait has no effect with gate = require; remove 'ungated-wait'. This "
                              "extra failover delay is only for nodes without haven's eBPF packet filter, and "
                              "gate = require makes that filter mandatory");
-        else if (c->ungated_wait.us < UNGATED_WAIT_LEAST.us)
-                tree_mistake(t, place,
+        else if (c->ungated_wait.us < UNGATED_WAIT_MIN.us)
+                config_error(t, place,
                              "ungated-wait: %s is too short; use at least %s, so that a hung node's virtual "
                              "IPs expire before another node takes them over. To disable this failover delay "
                              "and risk a duplicate IP address, use 0s",
-                             span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
+                             span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_MIN, least));
 }
 
 /* Resources. */
 
 /* Returns the reason why two resources conflict because they control the same underlying object, or NULL if
  * they do not conflict. */
-static const char *conflict(const struct config_group *g, const struct config_resource *r,
-                            const struct config_group *og, const struct config_resource *o)
+static const char *conflict_reason(const struct config_group *g, const struct config_resource *r,
+                                   const struct config_group *og, const struct config_resource *o)
 {
         bool both_run =
                 r->kind != o->kind && resource_type_of(r)->has_cgroup && resource_type_of(o)->has_cgroup;
@@ -120,30 +122,32 @@ static const char *conflict(const struct config_group *g, const struct config_re
                        "one of them";
         if (r->kind != o->kind || !resource_type_of(r)->conflict)
                 return NULL;
-        return resource_type_of(r)->conflict(r, o, judge_share_a_node(g, og));
+        return resource_type_of(r)->conflict(r, o, config_groups_share_node(g, og));
 }
 
 /* Reports a conflict at the position of `r`, which must be the later of the two resources in the files. */
-static void report_conflict(struct tree *t, const struct config_resource *r, const struct config_group *og,
-                            const struct config_resource *o, const char *why)
+static void report_conflict(struct config_tree *t, const struct config_resource *r,
+                            const struct config_group *og, const struct config_resource *o, const char *why)
 {
-        char place[PLACE_TEXT];
+        char place[LOCATION_TEXT_SIZE];
 
-        tree_place(t, r->place.file, o->place, place);
+        config_format_location(t, r->place.file, o->place, place);
         if (r->kind == o->kind)
-                tree_mistake(t, r->place, "%s %s is already defined in group %s on %s: %s",
-                             resource_kind_name(r->kind), r->name, og->name, place, why);
+                config_error(t, r->place, "%s %s is already defined in group %s on %s: %s",
+                             config_resource_type_name(r->kind), r->name, og->name, place, why);
         else
-                tree_mistake(t, r->place, "%s %s has the same name as the %s on %s: %s",
-                             resource_kind_name(r->kind), r->name, resource_kind_name(o->kind), place, why);
+                config_error(t, r->place, "%s %s has the same name as the %s on %s: %s",
+                             config_resource_type_name(r->kind), r->name, config_resource_type_name(o->kind),
+                             place, why);
 }
 
-static bool place_before(struct config_place a, struct config_place b)
+static bool is_location_before(struct config_location a, struct config_location b)
 {
         return a.file != b.file ? a.file < b.file : a.line < b.line;
 }
 
-static void judge_doubles(struct tree *t, const struct config *c, size_t group, size_t resource)
+static void validate_resource_conflicts(struct config_tree *t, const struct config *c, size_t group,
+                                        size_t resource)
 {
         const struct config_group *g = &c->group[group];
         const struct config_resource *r = &g->resource[resource];
@@ -152,15 +156,15 @@ static void judge_doubles(struct tree *t, const struct config *c, size_t group, 
                 for (size_t j = 0; j < (i == group ? resource : c->group[i].resource_count); j++) {
                         const struct config_group *og = &c->group[i];
                         const struct config_resource *o = &og->resource[j];
-                        const char *why = conflict(g, r, og, o);
-                        if (why && place_before(r->place, o->place))
+                        const char *why = conflict_reason(g, r, og, o);
+                        if (why && is_location_before(r->place, o->place))
                                 report_conflict(t, o, g, r, why);
                         else if (why)
                                 report_conflict(t, r, og, o, why);
                 }
 }
 
-static void judge_resource(struct tree *t, const struct config *c, size_t group, size_t resource)
+static void judge_resource(struct config_tree *t, const struct config *c, size_t group, size_t resource)
 {
         const struct config_resource *r = &c->group[group].resource[resource];
         const struct resource_type *type = resource_type_of(r);
@@ -168,16 +172,16 @@ static void judge_resource(struct tree *t, const struct config *c, size_t group,
         /* Report errors in the title first. For an address, the type validates the title. For other
          * resources, the only possible error in the title is a duplicate. */
         if (!type->is_address)
-                judge_doubles(t, c, group, resource);
+                validate_resource_conflicts(t, c, group, resource);
         if (type->validate)
                 type->validate(t, c, r);
         if (type->is_address)
-                judge_doubles(t, c, group, resource);
+                validate_resource_conflicts(t, c, group, resource);
 }
 
 /* Groups. */
 
-static bool all_can_be_fenced(const struct config *c, const struct config_group *g)
+static bool can_fence_all_nodes(const struct config *c, const struct config_group *g)
 {
         for (size_t i = 0; i < g->node_count; i++)
                 if (!config_can_fence(c, g->node[i]))
@@ -185,25 +189,25 @@ static bool all_can_be_fenced(const struct config *c, const struct config_group 
         return g->node_count > 0;
 }
 
-static void judge_group(struct tree *t, const struct config *c, size_t index)
+static void validate_group(struct config_tree *t, const struct config *c, size_t index)
 {
         const struct config_group *g = &c->group[index];
-        const struct config_resource *data = ocf_data_of(g);
+        const struct config_resource *data = config_find_data_resource(g);
 
         for (size_t o = 0; o < index; o++)
                 if (c->group[o].id == g->id)
-                        tree_mistake(t, g->place,
+                        config_error(t, g->place,
                                      "the group names %s and %s hash to the same internal ID; rename one of "
                                      "the groups",
                                      c->group[o].name, g->name);
-        if (g->resource_count == 0 && !t->cut_short)
-                tree_mistake(t, g->place,
+        if (g->resource_count == 0 && !t->incomplete)
+                config_error(t, g->place,
                              "group %s has no resources; add at least one, such as an address, service, "
                              "process or script",
                              g->name);
-        if (g->exclusive == EXCLUSIVE_DATA && !config_filesystem(g) && !g->accept_split &&
-            !all_can_be_fenced(c, g) && config_may_split(c))
-                tree_mistake(
+        if (g->exclusive == EXCLUSIVE_DATA && !config_first_filesystem(g) && !g->accept_split &&
+            !can_fence_all_nodes(c, g) && config_risks_split_brain(c))
+                config_error(
                         t, g->place,
                         "group %s has exclusive = data%s%s, so it must never run on two nodes at once. With "
                         "an even number of nodes and arbiter %s, a network partition could start the group "
@@ -211,14 +215,14 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                         "witness, disk or etcd; add fence devices for all nodes of the group; or set "
                         "accept-split = yes to accept the risk",
                         g->name, data ? " for ocf " : "", data ? data->name : "",
-                        arbiter_kind_name(c->arbiter.kind));
+                        config_arbiter_type_name(c->arbiter.type));
         if (g->preference_count && g->preference_count != g->node_count)
-                tree_mistake(t, g->place,
+                config_error(t, g->place,
                              "group %s: the number of values in 'preference' (%zu) differs from the number "
                              "of nodes (%zu); specify one value per node",
                              g->name, g->preference_count, g->node_count);
-        if (g->exclusive == EXCLUSIVE_ADDRESS && g->accept_split && !config_copy(g))
-                tree_mistake(t, g->place,
+        if (g->exclusive == EXCLUSIVE_ADDRESS && g->accept_split && !config_replicated_resource(g))
+                config_error(t, g->place,
                              "group %s: the 'accept-split' setting applies only to a group with exclusive = "
                              "data or a replicated database, where split brain could damage data; remove the "
                              "setting",
@@ -226,77 +230,78 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
         for (size_t i = 0; i < g->resource_count; i++)
                 judge_resource(t, c, index, i);
         if (data && data->kind == RESOURCE_OCF && g->everywhere)
-                tree_note(t, data->place,
-                          "ocf %s runs on all nodes of group %s at once; this is safe only if each node has "
-                          "its own data or the resource supports concurrent access",
-                          data->name, g->name);
+                config_warning(
+                        t, data->place,
+                        "ocf %s runs on all nodes of group %s at once; this is safe only if each node has "
+                        "its own data or the resource supports concurrent access",
+                        data->name, g->name);
         for (size_t i = 0; i < g->resource_count; i++)
                 if (config_as_ocf(&g->resource[i])->promotable && g->everywhere)
-                        tree_mistake(
+                        config_error(
                                 t, g->resource[i].place,
                                 "ocf %s: promotable = yes already runs the resource on all nodes of the group "
                                 "and promotes it on one; remove 'everywhere' from the group",
                                 g->resource[i].name);
         if (data && data->warm)
-                tree_mistake(
+                config_error(
                         t, data->place,
                         "ocf %s: warm = yes starts the resource on the new node before it has stopped on the "
                         "old node, which would corrupt its data; remove 'warm'",
                         data->name);
         for (size_t i = 0; i < g->check_count; i++)
-                judge_check(t, &g->check[i]);
+                config_validate_check(t, &g->check[i]);
 }
 
 /* Rejects an arbiter disk whose `dead` is shorter than the cluster's. A lease that was renewed through the
  * disk must last at least as long as one that was renewed by another node. */
-static void judge_disk_dead(struct tree *t, const struct config *c)
+static void validate_disk_lease_time(struct config_tree *t, const struct config *c)
 {
         const struct config_arbiter *a = &c->arbiter;
-        char own[SPAN_TEXT], dead[SPAN_TEXT];
+        char own[SPAN_TEXT_SIZE], dead[SPAN_TEXT_SIZE];
 
-        if (a->kind == ARBITER_DISK && a->disk_dead.us && a->disk_dead.us < c->dead.us)
-                tree_mistake(
+        if (a->type == ARBITER_DISK && a->disk_lease_time.us && a->disk_lease_time.us < c->dead.us)
+                config_error(
                         t, a->place,
                         "arbiter disk: the timeout in this section (dead = %s) is shorter than the cluster's failure timeout (dead = %s); use at least the cluster's value, or remove 'dead' from the arbiter section",
-                        span_format(a->disk_dead, own), span_format(c->dead, dead));
+                        span_format(a->disk_lease_time, own), span_format(c->dead, dead));
 }
 
-static void judge_arbiter(struct tree *t, const struct config *c)
+static void validate_arbiter(struct config_tree *t, const struct config *c)
 {
         const struct config_arbiter *a = &c->arbiter;
-        const char *word = a->kind == ARBITER_PING ? "target" : "address";
-        char text[IP_TEXT];
+        const char *word = a->type == ARBITER_PING ? "target" : "address";
+        char text[IP_TEXT_SIZE];
 
-        if (a->kind != ARBITER_NONE && c->node_count % 2 && c->node_count)
-                tree_mistake(t, a->place,
+        if (a->type != ARBITER_NONE && c->node_count % 2 && c->node_count)
+                config_error(t, a->place,
                              "arbiter %s cannot be used with %zu nodes, because an odd number of nodes needs "
                              "no tiebreaker and an extra vote would allow a tie; remove the arbiter section",
-                             arbiter_kind_name(a->kind), c->node_count);
-        for (size_t n = 0; a->kind == ARBITER_FENCE && n < c->node_count; n++)
+                             config_arbiter_type_name(a->type), c->node_count);
+        for (size_t n = 0; a->type == ARBITER_FENCE && n < c->node_count; n++)
                 if (!config_can_fence(c, (int)n))
-                        tree_mistake(
+                        config_error(
                                 t, a->place,
                                 "arbiter fence: no fence device can power off node %s; add a fence section for that node",
                                 c->node[n].name);
-        if (a->kind == ARBITER_MAJORITY && c->node_count == 2)
-                tree_mistake(
+        if (a->type == ARBITER_MAJORITY && c->node_count == 2)
+                config_error(
                         t, a->place,
                         "arbiter majority cannot be used with two nodes, because the failure of either node "
                         "would stop all groups; use another arbiter type, such as witness or fence");
-        if (a->kind == ARBITER_FENCE && c->node_count > 2)
-                tree_mistake(t, a->place,
+        if (a->type == ARBITER_FENCE && c->node_count > 2)
+                config_error(t, a->place,
                              "arbiter fence supports only two nodes, but the cluster has %zu; use an odd "
                              "number of nodes or another arbiter type, such as witness",
                              c->node_count);
         for (size_t i = 0; i < a->target_count; i++) {
-                const char *why = address_unusable(&a->target[i]);
+                const char *why = config_host_address_error(&a->target[i]);
                 ip_format(&a->target[i], text);
                 if (why)
-                        tree_mistake(t, a->place, "arbiter: %s %s %s", word, text, why);
+                        config_error(t, a->place, "arbiter: %s %s %s", word, text, why);
                 for (size_t n = 0; n < c->node_count; n++)
                         for (size_t l = 0; l < c->node[n].address_count; l++)
                                 if (ip_equal(&c->node[n].address[l], &a->target[i]))
-                                        tree_mistake(t, a->place,
+                                        config_error(t, a->place,
                                                      "arbiter: %s %s is an address of node %s; use a host "
                                                      "outside the cluster, such as the router",
                                                      word, text, c->node[n].name);
@@ -304,14 +309,14 @@ static void judge_arbiter(struct tree *t, const struct config *c)
                         for (size_t r = 0; r < c->group[g].resource_count; r++)
                                 if (c->group[g].resource[r].kind == RESOURCE_ADDRESS &&
                                     ip_equal(&c->group[g].resource[r].address.ip, &a->target[i]))
-                                        tree_mistake(t, a->place,
+                                        config_error(t, a->place,
                                                      "arbiter: %s %s is a virtual IP of group %s; use a host "
                                                      "outside the cluster",
                                                      word, text, c->group[g].name);
         }
 }
 
-static void judge_plugs(struct tree *t, const struct config *c, const struct config_fence *f)
+static void validate_fence_plugs(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
         char name[NAME_SIZE];
 
@@ -320,7 +325,7 @@ static void judge_plugs(struct tree *t, const struct config *c, const struct con
                 snprintf(name, sizeof(name), "%.*s", (int)n, *p);
                 int node = config_find_node(c, name);
                 if (node < 0 || !memchr(f->node, node, f->node_count))
-                        tree_mistake(
+                        config_error(
                                 t, f->place,
                                 "fence %s: the 'plug' entry %s refers to '%s', which is not in the node list of "
                                 "this device; correct the name, or add the node to the 'node' setting of this "
@@ -331,39 +336,39 @@ static void judge_plugs(struct tree *t, const struct config *c, const struct con
 
 /* Validates a poison pill device. All such devices must use the same disk, because a single process reads the
  * pills. A watchdog is required, because only it guarantees that a hung node is reset. */
-static void judge_pill(struct tree *t, const struct config *c, const struct config_fence *f)
+static void validate_poison_pill(struct config_tree *t, const struct config *c, const struct config_fence *f)
 {
         const char *device = config_pill_device(c), *own = c->arbiter.device;
-        span least = span_add(span_add(span_times(c->watchdog.timeout, 2), c->watchdog.reset), span_s(10));
-        char text[SPAN_TEXT], needed[SPAN_TEXT];
+        span least = span_add(span_add(span_multiply(c->watchdog.timeout, 2), c->watchdog.reset), span_s(10));
+        char text[SPAN_TEXT_SIZE], needed[SPAN_TEXT_SIZE];
 
         for (char **o = f->option; o && *o; o++)
                 if (strncmp(*o, "device=", 7) == 0)
                         own = *o + 7;
         if (device[0] != '/')
-                tree_mistake(t, f->place,
+                config_error(t, f->place,
                              "fence %s: agent = disk requires a shared disk; add option = "
                              "{\"device=/dev/disk/by-id/...\"} or an 'arbiter disk' section",
                              f->name);
         else if (strcmp(device, own) != 0)
-                tree_mistake(t, f->place,
+                config_error(t, f->place,
                              "fence %s uses the disk %s, but another fence section uses %s; all sections "
                              "with agent = disk must use the same disk",
                              f->name, own, device);
         if (!c->watchdog.present)
-                tree_mistake(
+                config_error(
                         t, f->place,
                         "fence %s: agent = disk relies on a watchdog to reset a node that cannot read its "
                         "poison pill (the reset request on the shared disk); add a watchdog { } section",
                         f->name);
         else if (f->timeout.us < least.us)
-                tree_mistake(t, f->place,
+                config_error(t, f->place,
                              "fence %s: timeout %s is too short for agent = disk; use at least %s (twice the "
                              "watchdog's timeout, plus the time that the watchdog needs to reset the "
                              "machine, plus 10s)",
                              f->name, span_format(f->timeout, text), span_format(least, needed));
-        if (f->action == FENCE_ACTION_OFF || c->arbiter.kind == ARBITER_FENCE)
-                tree_mistake(
+        if (f->action == FENCE_ACTION_OFF || c->arbiter.type == ARBITER_FENCE)
+                config_error(
                         t, f->place,
                         "fence %s: agent = disk reboots a node and cannot keep it powered off, but action "
                         "= off and 'arbiter fence' both require the node to stay off; use a fence agent "
@@ -371,26 +376,26 @@ static void judge_pill(struct tree *t, const struct config *c, const struct conf
                         f->name);
 }
 
-static void judge_fences(struct tree *t, const struct config *c)
+static void validate_fence_devices(struct config_tree *t, const struct config *c)
 {
         static const char *const passwords[] = {"passwd=", "password="};
 
         for (size_t i = 0; i < c->fence_count; i++) {
                 const struct config_fence *f = &c->fence[i];
-                judge_plugs(t, c, f);
+                validate_fence_plugs(t, c, f);
                 if (config_fence_is_pill(f))
-                        judge_pill(t, c, f);
+                        validate_poison_pill(t, c, f);
                 for (char **o = f->option; o && *o; o++)
-                        for (size_t k = 0; f->password_file[0] && k < COUNT(passwords); k++)
+                        for (size_t k = 0; f->password_file[0] && k < ARRAY_SIZE(passwords); k++)
                                 if (strncmp(*o, passwords[k], strlen(passwords[k])) == 0)
-                                        tree_mistake(
+                                        config_error(
                                                 t, f->place,
                                                 "fence %s: the password is set in both 'option' and 'password-file'; "
                                                 "remove the password from 'option'",
                                                 f->name);
                 for (char **o = f->option; o && *o; o++)
                         if (strncmp(*o, "action=", 7) == 0 || strncmp(*o, "option=", 7) == 0)
-                                tree_mistake(
+                                config_error(
                                         t, f->place,
                                         "fence %s: option %s is not allowed, because haven itself tells the "
                                         "agent which action to perform; remove the option",
@@ -409,7 +414,7 @@ static bool has_web_address(const struct config_web *w, const struct config_node
 
 /* Warns if the `address` list of the web section contains addresses of some nodes but not of all. All nodes
  * use the same list, so the dashboard would become unreachable when the listed nodes fail. */
-static void note_deaf_nodes(struct tree *t, const struct config *c)
+static void warn_nodes_without_web_address(struct config_tree *t, const struct config *c)
 {
         size_t named = 0;
 
@@ -417,63 +422,63 @@ static void note_deaf_nodes(struct tree *t, const struct config *c)
                 named += has_web_address(&c->web, &c->node[i]);
         for (size_t i = 0; i < c->node_count && named; i++)
                 if (c->node[i].address_count && !has_web_address(&c->web, &c->node[i]))
-                        tree_note(
-                                t, place_of(t, "web", "address"),
+                        config_warning(
+                                t, setting_location(t, "web", "address"),
                                 "address: the list contains no address of node %s, so the dashboard (haven-web) will be unreachable on that node; list one address of each node",
                                 c->node[i].name);
 }
 
-static void judge_web(struct tree *t, const struct config *c)
+static void validate_web(struct config_tree *t, const struct config *c)
 {
         const struct config_web *w = &c->web;
 
-        note_deaf_nodes(t, c);
+        warn_nodes_without_web_address(t, c);
 
         if (!w->certificate[0] && ((w->users[0] && !w->proxy_count) || w->key[0]))
-                tree_mistake(
-                        t, place_of(t, "web", w->key[0] ? "key" : "users"),
+                config_error(
+                        t, setting_location(t, "web", w->key[0] ? "key" : "users"),
                         "the '%s' setting requires TLS, because passwords and commands are never sent unencrypted; "
                         "add the 'certificate' setting to the web section%s",
                         w->key[0] ? "key" : "users",
                         w->key[0] ? "" : ", or list a reverse proxy that provides TLS under 'proxies'");
         if (w->certificate[0] && w->port == w->tls_port)
-                tree_mistake(t, place_of(t, "web", "tls-port"),
+                config_error(t, setting_location(t, "web", "tls-port"),
                              "tls-port: %u is already the port for plain HTTP; choose a different port",
                              w->port);
 }
 
-void judge(struct tree *t, const struct config *c)
+void config_validate(struct config_tree *t, const struct config *c)
 {
-        if (c->node_count == 0 && !t->cut_short)
-                tree_mistake(t, (struct config_place){0},
+        if (c->node_count == 0 && !t->incomplete)
+                config_error(t, (struct config_location){0},
                              "no nodes are defined; add node NAME { address = {10.0.0.1} } for each machine");
-        judge_durations(t, c);
-        judge_least(t, c);
-        judge_gate(t, c);
-        judge_links(t, c);
-        judge_arbiter(t, c);
-        judge_disk_dead(t, c);
+        validate_heartbeat_timing(t, c);
+        validate_min_failure_timeout(t, c);
+        validate_lease_gate(t, c);
+        config_validate_links(t, c);
+        validate_arbiter(t, c);
+        validate_disk_lease_time(t, c);
         for (size_t i = 0; i < c->node_count; i++)
                 for (size_t k = 0; k < c->node[i].check_count; k++)
-                        judge_own_check(t, &c->node[i].check[k]);
+                        config_validate_node_check(t, &c->node[i].check[k]);
         for (size_t g = 0; g < c->group_count; g++)
-                judge_group(t, c, g);
-        judge_address_links(t, c);
-        judge_bgp(t, c);
-        config_validate_local(t, c);
+                validate_group(t, c, g);
+        config_validate_vip_link_layer(t, c);
+        config_validate_bgp(t, c);
+        config_validate_node_overrides(t, c);
         config_validate_macs(t, c);
-        provider_validate(t, c);
-        judge_fences(t, c);
-        judge_fence_targets(t, c);
-        judge_copies(t, c);
-        judge_filesystems(t, c);
-        judge_drbd(t, c);
+        config_validate_providers(t, c);
+        validate_fence_devices(t, c);
+        config_validate_fence_targets(t, c);
+        config_validate_replication(t, c);
+        config_validate_filesystems(t, c);
+        config_validate_drbd(t, c);
         for (size_t k = 0; k < resource_type_count; k++)
                 if (resource_types[k]->validate_all)
                         resource_types[k]->validate_all(t, c);
-        judge_runs_in(t, c);
-        judge_company(t, c);
-        judge_directors(t, c);
-        judge_watches(t, c);
-        judge_web(t, c);
+        config_validate_runs_in(t, c);
+        config_validate_constraints(t, c);
+        config_validate_directors(t, c);
+        config_validate_watches(t, c);
+        validate_web(t, c);
 }

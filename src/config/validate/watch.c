@@ -1,24 +1,24 @@
 /* Finds unknown names, circular dependencies and contradictory settings in watches and alerts. Called by
- * judge(). */
+ * config_validate(). */
 #include "config/validate/watch.h"
 
 #include "base/text.h"
 #include "config/parser/argv.h"
-#include "config/validate/validate.h"
 #include "config/schema/schema.h"
+#include "config/validate/validate.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-static void judge_depends(struct tree *t, const struct config *c, char *const *depends,
-                          struct config_place place, const char *who)
+static void validate_dependency_names(struct config_tree *t, const struct config *c, char *const *depends,
+                                      struct config_location place, const char *who)
 {
         int watch, service, host;
 
         for (; depends && *depends; depends++)
-                if (config_find_watched(c, *depends, &watch, &service, &host) < 0)
-                        tree_mistake(t, place,
+                if (config_find_watch_target(c, *depends, &watch, &service, &host) < 0)
+                        config_error(t, place,
                                      "%s: 'depends' refers to '%s', which is not a service of any watch "
                                      "section; correct the name",
                                      who, *depends);
@@ -26,177 +26,181 @@ static void judge_depends(struct tree *t, const struct config *c, char *const *d
 
 /* Circular dependencies. */
 
-struct walk {
+struct cycle_search {
         const struct config *config;
         uint8_t state[WATCHES_MAX][SERVICES_MAX]; /* 0: not visited, 1: on the current path, 2: done. */
         size_t depth;
         struct {
                 int watch, service;
-        } way[WATCHES_MAX * SERVICES_MAX];
+        } path[WATCHES_MAX * SERVICES_MAX];
 };
 
-static bool walk_from(struct walk *w, struct tree *t, int watch, int service);
+static bool visit_service(struct cycle_search *w, struct config_tree *t, int watch, int service);
 
-static void complain_of_circle(const struct walk *w, struct tree *t, int watch, int service)
+static void report_cycle(const struct cycle_search *w, struct config_tree *t, int watch, int service)
 {
         const struct config *c = w->config;
         char text[400] = "";
         size_t n = 0, first = 0;
 
-        while (w->way[first].watch != watch || w->way[first].service != service)
+        while (w->path[first].watch != watch || w->path[first].service != service)
                 first++;
         for (size_t i = first; i < w->depth && n < sizeof(text) - 80; i++)
-                n += (size_t)snprintf(text + n, sizeof(text) - n, "%s:%s -> ", c->watch[w->way[i].watch].name,
-                                      c->watch[w->way[i].watch].service[w->way[i].service].name);
-        tree_mistake(
+                n += (size_t)snprintf(text + n, sizeof(text) - n, "%s:%s -> ",
+                                      c->watch[w->path[i].watch].name,
+                                      c->watch[w->path[i].watch].service[w->path[i].service].name);
+        config_error(
                 t, c->watch[watch].service[service].place,
                 "circular dependency, which would suppress all alerts for these services: %s%s:%s; remove one of the 'depends' settings",
                 text, c->watch[watch].name, c->watch[watch].service[service].name);
 }
 
-static bool walk_list(struct walk *w, struct tree *t, char *const *depends)
+static bool visit_dependencies(struct cycle_search *w, struct config_tree *t, char *const *depends)
 {
         int watch, service, host;
 
         for (; depends && *depends; depends++)
-                if (config_find_watched(w->config, *depends, &watch, &service, &host) == 0 &&
-                    !walk_from(w, t, watch, service))
+                if (config_find_watch_target(w->config, *depends, &watch, &service, &host) == 0 &&
+                    !visit_service(w, t, watch, service))
                         return false;
         return true;
 }
 
-static bool walk_from(struct walk *w, struct tree *t, int watch, int service)
+static bool visit_service(struct cycle_search *w, struct config_tree *t, int watch, int service)
 {
         const struct config_watch *from = &w->config->watch[watch];
 
         if (w->state[watch][service] == 2)
                 return true;
         if (w->state[watch][service] == 1) {
-                complain_of_circle(w, t, watch, service);
+                report_cycle(w, t, watch, service);
                 return false;
         }
         w->state[watch][service] = 1;
-        w->way[w->depth].watch = watch;
-        w->way[w->depth++].service = service;
-        bool good = walk_list(w, t, from->depends) && walk_list(w, t, from->service[service].depends);
+        w->path[w->depth].watch = watch;
+        w->path[w->depth++].service = service;
+        bool good = visit_dependencies(w, t, from->depends) &&
+                    visit_dependencies(w, t, from->service[service].depends);
         w->depth--;
         w->state[watch][service] = 2;
         return good;
 }
 
-static void judge_circles(struct tree *t, const struct config *c)
+static void reject_dependency_cycles(struct config_tree *t, const struct config *c)
 {
-        struct walk w = {.config = c};
+        struct cycle_search w = {.config = c};
 
         for (int i = 0; i < (int)c->watch_count; i++)
                 for (int k = 0; k < (int)c->watch[i].service_count; k++)
-                        if (!walk_from(&w, t, i, k))
+                        if (!visit_service(&w, t, i, k))
                                 /* Stop here, or the cycle would be reported for each of its services. */
                                 return;
 }
 
 /* Names. */
 
-static void judge_watch(struct tree *t, const struct config *c, const struct config_watch *w)
+static void validate_watch(struct config_tree *t, const struct config *c, const struct config_watch *w)
 {
         char who[3 * NAME_SIZE];
 
-        if (w->group[0] && config_find_group(c, w->group) < 0 && !t->cut_short)
-                tree_mistake(t, w->place,
+        if (w->group[0] && config_find_group(c, w->group) < 0 && !t->incomplete)
+                config_error(t, w->place,
                              "watch %s: the 'on' setting refers to the unknown group '%s'; name a "
                              "group that is defined in this configuration",
                              w->name, w->group);
-        else if (w->group[0] && !t->cut_short && c->group[config_find_group(c, w->group)].everywhere)
-                tree_mistake(
+        else if (w->group[0] && !t->incomplete && c->group[config_find_group(c, w->group)].everywhere)
+                config_error(
                         t, w->place,
                         "watch %s must run on a single node, but group %s runs on all of its nodes (everywhere = yes); name another group in the 'on' setting, or set on = leader to run the checks on the cluster leader",
                         w->name, w->group);
         snprintf(who, sizeof(who), "watch %s", w->name);
-        judge_depends(t, c, w->depends, w->place, who);
+        validate_dependency_names(t, c, w->depends, w->place, who);
         for (size_t i = 0; i < w->service_count; i++) {
                 snprintf(who, sizeof(who), "service %s", w->service[i].name);
-                judge_depends(t, c, w->service[i].depends, w->service[i].place, who);
+                validate_dependency_names(t, c, w->service[i].depends, w->service[i].place, who);
                 /* Each host has its own copy of the check. The copies differ only in their target, so
                  * validating the first is enough. */
                 for (size_t k = 0; k < w->service[i].check_count; k++)
                         if (w->host_count > 0 && w->service[i].check[k].check[0])
-                                judge_check(t, w->service[i].check[k].check[0]);
+                                config_validate_check(t, w->service[i].check[k].check[0]);
         }
 }
 
-static bool is_there(const struct config *c, const char *name)
+static bool alert_subject_exists(const struct config *c, const char *name)
 {
         int watch, service, host;
 
         return config_find_watch(c, name) >= 0 || config_find_group(c, name) >= 0 ||
-               config_find_node(c, name) >= 0 || config_find_watched(c, name, &watch, &service, &host) == 0;
+               config_find_node(c, name) >= 0 ||
+               config_find_watch_target(c, name, &watch, &service, &host) == 0;
 }
 
 /* Rejects two alerts with the same command, which each event would run twice. */
-static void judge_same_command(struct tree *t, const struct config *c, size_t i)
+static void reject_duplicate_command(struct config_tree *t, const struct config *c, size_t i)
 {
         const struct config_alert *a = &c->alert[i];
-        char place[PLACE_TEXT];
+        char place[LOCATION_TEXT_SIZE];
 
         for (size_t k = 0; k < c->alert_count; k++) {
                 const struct config_alert *other = &c->alert[k];
-                if (k == i || a->kind != other->kind || !a->argv || !other->argv || a->about ||
-                    other->about || a->unacknowledged.us != other->unacknowledged.us ||
+                if (k == i || a->type != other->type || !a->argv || !other->argv || a->subjects ||
+                    other->subjects || a->unacknowledged.us != other->unacknowledged.us ||
                     a->place.line < other->place.line || (a->place.line == other->place.line && k > i))
                         continue;
-                char *command = command_join(a->argv), *same = command_join(other->argv);
+                char *command = argv_join(a->argv), *same = argv_join(other->argv);
                 if (strcmp(command, same) == 0)
-                        tree_mistake(
+                        config_error(
                                 t, a->place,
                                 "alert %s: the alert defined on %s runs the same command; merge the two alerts and list all events in one section",
-                                alert_kind_name(a->kind), tree_place(t, a->place.file, other->place, place));
+                                config_alert_type_name(a->type),
+                                config_format_location(t, a->place.file, other->place, place));
                 free(command);
                 free(same);
         }
 }
 
-static void judge_alert(struct tree *t, const struct config *c, size_t i)
+static void validate_alert(struct config_tree *t, const struct config *c, size_t i)
 {
         const struct config_alert *a = &c->alert[i];
 
-        for (char **name = a->about; name && *name && !t->cut_short; name++)
-                if (!is_there(c, *name))
-                        tree_mistake(t, a->place,
+        for (char **name = a->subjects; name && *name && !t->incomplete; name++)
+                if (!alert_subject_exists(c, *name))
+                        config_error(t, a->place,
                                      "alert %s: the 'for' setting refers to '%s', which is not a watch, "
                                      "watched service, group or node; correct or remove the name",
                                      a->name, *name);
-        if (a->kind == ALERT_MAIL && (a->user[0] != '\0') != (a->secret_file[0] != '\0'))
-                tree_mistake(
+        if (a->type == ALERT_MAIL && (a->user[0] != '\0') != (a->secret_file[0] != '\0'))
+                config_error(
                         t, a->place,
                         "alert %s: the settings 'user' and 'password-file' must be used together; set both or neither",
                         a->name);
-        if (a->kind == ALERT_MAIL && a->secret_file[0] && a->tls != MAIL_TLS_REQUIRE &&
+        if (a->type == ALERT_MAIL && a->secret_file[0] && a->tls != MAIL_TLS_REQUIRE &&
             strncmp(a->server, "smtp://", 7) == 0)
-                tree_mistake(t, a->place,
+                config_error(t, a->place,
                              "alert %s: the SMTP password could be sent unencrypted; set tls = require",
                              a->name);
-        if (a->kind == ALERT_WEBHOOK && a->secret_file[0] && strncmp(a->url, "http://", 7) == 0)
-                tree_mistake(t, a->place,
+        if (a->type == ALERT_WEBHOOK && a->secret_file[0] && strncmp(a->url, "http://", 7) == 0)
+                config_error(t, a->place,
                              "alert %s: the bearer token would be sent unencrypted; use an https:// URL",
                              a->name);
-        judge_same_command(t, c, i);
+        reject_duplicate_command(t, c, i);
 }
 
-void judge_watches(struct tree *t, const struct config *c)
+void config_validate_watches(struct config_tree *t, const struct config *c)
 {
         size_t watched = 0;
 
         for (size_t i = 0; i < c->watch_count; i++) {
-                judge_watch(t, c, &c->watch[i]);
+                validate_watch(t, c, &c->watch[i]);
                 watched += c->watch[i].host_count * c->watch[i].service_count;
         }
         if (watched > WATCHED_MAX)
-                tree_mistake(
+                config_error(
                         t, c->watch[c->watch_count - 1].place,
                         "the watch sections monitor %zu combinations of host and service, but the maximum is "
                         "%d; remove some hosts or services",
                         watched, WATCHED_MAX);
-        judge_circles(t, c);
+        reject_dependency_cycles(t, c);
         for (size_t i = 0; i < c->alert_count; i++)
-                judge_alert(t, c, i);
+                validate_alert(t, c, i);
 }

@@ -3,4 +3,4 @@
 
 #include "config/parser/syntax_tree.h"
 
-void judge_watches(struct tree *t, const struct config *c);
+void config_validate_watches(struct config_tree *t, const struct config *c);

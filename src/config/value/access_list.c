@@ -15,7 +15,7 @@
 
 /* Returns the user's ID, or -1. Reads only /etc/passwd, so that a hung directory service cannot keep havend
  * from loading its configuration. */
-static int64_t user_id(const char *name)
+static int64_t lookup_uid(const char *name)
 {
         FILE *file = fopen("/etc/passwd", "re");
         const struct passwd *p = NULL;
@@ -28,7 +28,7 @@ static int64_t user_id(const char *name)
         return id;
 }
 
-static int64_t group_id(const char *name)
+static int64_t lookup_gid(const char *name)
 {
         FILE *file = fopen("/etc/group", "re");
         const struct group *g = NULL;
@@ -41,18 +41,20 @@ static int64_t group_id(const char *name)
         return id;
 }
 
-static int people_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_access_entry(const struct config_setting *w, const struct setting_target *to,
+                              const char *text, char *why, size_t size)
 {
         size_t *count = (size_t *)((char *)to->object + w->count_offset);
-        struct config_person *list = FIELD(struct config_person, w, to), *p = &list[*count];
+        struct config_access_entry *list = SETTING_FIELD(struct config_access_entry, w, to),
+                                   *p = &list[*count];
         const char *name = text + (text[0] == '@');
 
-        if (name[0] == '\0' || name[0] == '-' || strpbrk(name, "@/: \t") || !text_is_clean(name) ||
+        if (name[0] == '\0' || name[0] == '-' || strpbrk(name, "@/: \t") || !text_is_sanitized(name) ||
             strlen(text) >= sizeof(p->name)) {
                 snprintf(why, size, "is not a valid user or group; write USER, @GROUP, UID or @GID");
                 return -EINVAL;
         }
-        if (strcmp(text, PEOPLE_ALL) == 0 && strcmp(w->name, "operators") == 0) {
+        if (strcmp(text, ACCESS_EVERYBODY) == 0 && strcmp(w->name, "operators") == 0) {
                 snprintf(
                         why, size,
                         "is not allowed, because it would let every user control the cluster; list specific users or groups");
@@ -63,26 +65,27 @@ static int people_set(const struct word *w, const struct target *to, const char 
                         snprintf(why, size, "is listed twice");
                         return -EINVAL;
                 }
-        if (*count == PEOPLE_MAX) {
+        if (*count == ACCESS_LIST_MAX) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
-                         PEOPLE_MAX);
+                         ACCESS_LIST_MAX);
                 return -EINVAL;
         }
         text_copy(p->name, sizeof(p->name), text);
         if (name[strspn(name, "0123456789")] == '\0')
                 p->id = atoll(name) <= ID_MAX ? atoll(name) : -1;
         else
-                p->id = text[0] == '@' ? group_id(name) : user_id(name);
+                p->id = text[0] == '@' ? lookup_gid(name) : lookup_uid(name);
         ++*count;
         return 0;
 }
 
-static void people_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_access_list(const struct config_setting *w, const struct setting_target *from,
+                               struct value_strings *to)
 {
         size_t count = *(const size_t *)((const char *)from->object + w->count_offset);
 
         for (size_t i = 0; i < count; i++)
-                texts_add(to, "%s", FIELD(struct config_person, w, from)[i].name);
+                value_strings_add(to, "%s", SETTING_FIELD(struct config_access_entry, w, from)[i].name);
 }
 
-const struct value_type type_people = {"users and groups", people_set, people_put};
+const struct value_type value_type_access_list = {"users and groups", parse_access_entry, format_access_list};

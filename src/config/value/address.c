@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-static int label_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_label(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
         const char *colon = strchr(text, ':');
 
@@ -18,17 +19,19 @@ static int label_set(const struct word *w, const struct target *to, const char *
                          colon + 1);
                 return -EINVAL;
         }
-        return type_device.set(w, to, text, why, size);
+        return value_type_device.parse(w, to, text, why, size);
 }
 
-static void label_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_label(const struct config_setting *w, const struct setting_target *from,
+                         struct value_strings *to)
 {
-        type_device.put(w, from, to);
+        value_type_device.format(w, from, to);
 }
 
-const struct value_type type_label = {"a label", label_set, label_put};
+const struct value_type value_type_label = {"a label", parse_label, format_label};
 
-static int routes_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_routes(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
         struct config_resource *r = to->object;
         struct route route;
@@ -36,48 +39,51 @@ static int routes_set(const struct word *w, const struct target *to, const char 
         if (route_parse(text, &route, why, size) < 0)
                 return -EINVAL;
         for (size_t i = 0; i < r->address.route_count; i++)
-                if (ip_equal(&r->address.route[i].to, &route.to) && r->address.route[i].bits == route.bits &&
+                if (ip_equal(&r->address.route[i].destination, &route.destination) &&
+                    r->address.route[i].prefix_length == route.prefix_length &&
                     r->address.route[i].metric == route.metric) {
                         snprintf(why, size,
                                  "has the same destination and metric as another route; give the preferred "
                                  "route a lower metric");
                         return -EINVAL;
                 }
-        if (r->address.route_count == (size_t)w->most) {
+        if (r->address.route_count == (size_t)w->max) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->most);
+                         (long long)w->max);
                 return -EINVAL;
         }
         r->address.route[r->address.route_count++] = route;
         return 0;
 }
 
-static void routes_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_routes(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
 {
         const struct config_resource *r = from->object;
-        char text[ROUTE_TEXT];
+        char text[ROUTE_TEXT_SIZE];
 
         (void)w;
         for (size_t i = 0; i < r->address.route_count; i++)
-                texts_add(to, "%s", route_format(&r->address.route[i], text));
+                value_strings_add(to, "%s", route_format(&r->address.route[i], text));
 }
 
-const struct value_type type_routes = {"routes", routes_set, routes_put};
+const struct value_type value_type_routes = {"routes", parse_routes, format_routes};
 
 /* The kernel's reserved tables: default, main and local (linux/rtnetlink.h). */
-#define TABLE_OWN_FIRST 253
-#define TABLE_OWN_LAST  255
+#define RESERVED_TABLE_FIRST 253
+#define RESERVED_TABLE_LAST  255
 
-static int table_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_routing_table(const struct config_setting *w, const struct setting_target *to,
+                               const char *text, char *why, size_t size)
 {
-        if (type_int.set(w, to, text, why, size) < 0) {
+        if (value_type_int.parse(w, to, text, why, size) < 0) {
                 snprintf(why, size,
                          "is not a valid routing table number; use a number such as 100, because the names "
                          "in /etc/iproute2/rt_tables can differ between nodes");
                 return -EINVAL;
         }
-        int table = *FIELD(int, w, to);
-        if (table >= TABLE_OWN_FIRST && table <= TABLE_OWN_LAST) {
+        int table = *SETTING_FIELD(int, w, to);
+        if (table >= RESERVED_TABLE_FIRST && table <= RESERVED_TABLE_LAST) {
                 snprintf(why, size,
                          "is a reserved routing table; use another number, such as 100, or remove the "
                          "'table' setting");
@@ -86,18 +92,21 @@ static int table_set(const struct word *w, const struct target *to, const char *
         return 0;
 }
 
-static void table_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_routing_table(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
 {
-        if (*FIELD(int, w, from) != 0)
-                type_int.put(w, from, to);
+        if (*SETTING_FIELD(int, w, from) != 0)
+                value_type_int.format(w, from, to);
 }
 
-const struct value_type type_table = {"a routing table", table_set, table_put};
+const struct value_type value_type_routing_table = {"a routing table", parse_routing_table,
+                                                    format_routing_table};
 
-static int probe_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_inverted_bool(const struct config_setting *w, const struct setting_target *to,
+                               const char *text, char *why, size_t size)
 {
-        bool *skip = FIELD(bool, w, to);
-        int error = type_bool.set(w, to, text, why, size);
+        bool *skip = SETTING_FIELD(bool, w, to);
+        int error = value_type_bool.parse(w, to, text, why, size);
 
         if (!error)
                 *skip = !*skip;
@@ -105,23 +114,26 @@ static int probe_set(const struct word *w, const struct target *to, const char *
 }
 
 /* The default is not printed, so that the canonical text of a file without the setting stays the same in all releases. */
-static void probe_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_inverted_bool(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
 {
-        if (*FIELD(bool, w, from))
-                texts_add(to, "no");
+        if (*SETTING_FIELD(bool, w, from))
+                value_strings_add(to, "no");
 }
 
-const struct value_type type_probe = {"yes or no", probe_set, probe_put};
+const struct value_type value_type_inverted_bool = {"yes or no", parse_inverted_bool, format_inverted_bool};
 
-static int repeat_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_repeat_count(const struct config_setting *w, const struct setting_target *to,
+                              const char *text, char *why, size_t size)
 {
-        return type_int.set(w, to, text, why, size);
+        return value_type_int.parse(w, to, text, why, size);
 }
 
-static void repeat_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_repeat_count(const struct config_setting *w, const struct setting_target *from,
+                                struct value_strings *to)
 {
-        if (*FIELD(int, w, from) > 1)
-                type_int.put(w, from, to);
+        if (*SETTING_FIELD(int, w, from) > 1)
+                value_type_int.format(w, from, to);
 }
 
-const struct value_type type_repeat = {"a number", repeat_set, repeat_put};
+const struct value_type value_type_repeat_count = {"a number", parse_repeat_count, format_repeat_count};

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool word_is_of(const struct word *w, const char *section, const char *kind)
+bool schema_setting_applies_to(const struct config_setting *w, const char *section, const char *kind)
 {
         size_t n = strlen(section);
 
@@ -22,7 +22,7 @@ bool word_is_of(const struct word *w, const char *section, const char *kind)
                (kind && w->section[n] == ' ' && strcmp(w->section + n + 1, kind) == 0);
 }
 
-void texts_add(struct texts *t, const char *format, ...)
+void value_strings_add(struct value_strings *t, const char *format, ...)
 {
         va_list args;
         char *text;
@@ -32,19 +32,19 @@ void texts_add(struct texts *t, const char *format, ...)
         va_end(args);
         if (n == -1)
                 abort();
-        t->text = memory_grow(t->text, t->count + 1, sizeof(char *));
+        t->text = config_xreallocarray(t->text, t->count + 1, sizeof(char *));
         t->text[t->count++] = text;
 }
 
-void texts_free(struct texts *t)
+void value_strings_free(struct value_strings *t)
 {
         for (size_t i = 0; i < t->count; i++)
                 free(t->text[i]);
         free(t->text);
-        *t = (struct texts){0};
+        *t = (struct value_strings){0};
 }
 
-static bool is_plain(const char *text)
+static bool needs_no_quotes(const char *text)
 {
         bool plain = text[0] != '\0' && strncmp(text, "//", 2) != 0;
 
@@ -53,9 +53,9 @@ static bool is_plain(const char *text)
         return plain;
 }
 
-void quoted_print(const char *text, FILE *to)
+void config_print_quoted(const char *text, FILE *to)
 {
-        if (is_plain(text)) {
+        if (needs_no_quotes(text)) {
                 fputs(text, to);
                 return;
         }
@@ -68,40 +68,41 @@ void quoted_print(const char *text, FILE *to)
         fputc('"', to);
 }
 
-char *word_text(const struct word *w, const struct target *from)
+char *config_format_setting(const struct config_setting *w, const struct setting_target *from)
 {
-        struct texts texts = {0};
+        struct value_strings texts = {0};
         char *result = NULL;
         size_t size;
 
-        if (!w->type->put)
+        if (!w->type->format)
                 return NULL;
-        w->type->put(w, from, &texts);
-        if (!w->list && texts.count == 1 && is_plain(texts.text[0])) { /* Fast path for nearly all values. */
+        w->type->format(w, from, &texts);
+        if (!w->is_list && texts.count == 1 &&
+            needs_no_quotes(texts.text[0])) { /* Fast path for nearly all values. */
                 result = texts.text[0];
                 texts.count = 0;
-                texts_free(&texts);
+                value_strings_free(&texts);
                 return result;
         }
         FILE *to = open_memstream(&result, &size);
         if (!to)
                 abort();
-        if (w->list)
+        if (w->is_list)
                 fputc('{', to);
         for (size_t i = 0; i < texts.count; i++) {
                 if (i > 0)
                         fputs(", ", to);
-                quoted_print(texts.text[i], to);
+                config_print_quoted(texts.text[i], to);
         }
-        if (w->list)
+        if (w->is_list)
                 fputc('}', to);
         fclose(to);
-        texts_free(&texts);
+        value_strings_free(&texts);
         return result;
 }
 
 /* Formats a duration in the largest unit that divides it, so that it parses back to the same value. */
-static void put_exact_span(span s, struct texts *to)
+static void format_exact_span(span s, struct value_strings *to)
 {
         static const struct {
                 const char *name;
@@ -110,26 +111,27 @@ static void put_exact_span(span s, struct texts *to)
         size_t i = 0;
 
         if (s.us == 0) {
-                texts_add(to, "0s");
+                value_strings_add(to, "0s");
                 return;
         }
         while (s.us % units[i].us != 0)
                 i++;
-        texts_add(to, "%lld%s", (long long)(s.us / units[i].us), units[i].name);
+        value_strings_add(to, "%lld%s", (long long)(s.us / units[i].us), units[i].name);
 }
 
-static void span_name(int64_t us, char *text, size_t size)
+static void span_to_string(int64_t us, char *text, size_t size)
 {
-        struct texts t = {0};
+        struct value_strings t = {0};
 
-        put_exact_span(span_us(us), &t);
+        format_exact_span(span_us(us), &t);
         text_copy(text, size, t.text[0]);
-        texts_free(&t);
+        value_strings_free(&t);
 }
 
-static int span_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_span(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
-        char least[SPAN_TEXT], most[SPAN_TEXT];
+        char least[SPAN_TEXT_SIZE], most[SPAN_TEXT_SIZE];
         span s;
 
         if (span_parse(text, &s) < 0) {
@@ -137,28 +139,29 @@ static int span_set(const struct word *w, const struct target *to, const char *t
                          "is not a valid duration; write a number and a unit, such as 100ms, 10s or 5m");
                 return -EINVAL;
         }
-        span_name(w->least, least, sizeof(least));
-        span_name(w->most, most, sizeof(most));
-        if (s.us < w->least) {
+        span_to_string(w->min, least, sizeof(least));
+        span_to_string(w->max, most, sizeof(most));
+        if (s.us < w->min) {
                 snprintf(why, size, "is too short; the valid range is %s to %s", least, most);
                 return -EINVAL;
         }
-        if (s.us > w->most) {
+        if (s.us > w->max) {
                 snprintf(why, size, "is too long; the valid range is %s to %s", least, most);
                 return -EINVAL;
         }
-        *FIELD(span, w, to) = s;
+        *SETTING_FIELD(span, w, to) = s;
         return 0;
 }
 
-static void span_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_span(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to)
 {
-        put_exact_span(*FIELD(span, w, from), to);
+        format_exact_span(*SETTING_FIELD(span, w, from), to);
 }
 
-const struct value_type type_span = {"a duration", span_set, span_put};
+const struct value_type value_type_span = {"a duration", parse_span, format_span};
 
-static int parse_int(const char *text, int64_t least, int64_t most, int64_t *ret)
+static int parse_int_in_range(const char *text, int64_t least, int64_t most, int64_t *ret)
 {
         char *end;
 
@@ -170,65 +173,71 @@ static int parse_int(const char *text, int64_t least, int64_t most, int64_t *ret
         return 0;
 }
 
-static int int_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_integer(const struct config_setting *w, const struct setting_target *to, const char *text,
+                         char *why, size_t size)
 {
         int64_t v;
 
-        if (parse_int(text, w->least, w->most, &v) < 0) {
-                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->least,
-                         (long long)w->most);
+        if (parse_int_in_range(text, w->min, w->max, &v) < 0) {
+                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->min,
+                         (long long)w->max);
                 return -EINVAL;
         }
-        *FIELD(int, w, to) = (int)v;
+        *SETTING_FIELD(int, w, to) = (int)v;
         return 0;
 }
 
-static void int_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_integer(const struct config_setting *w, const struct setting_target *from,
+                           struct value_strings *to)
 {
-        texts_add(to, "%d", *FIELD(int, w, from));
+        value_strings_add(to, "%d", *SETTING_FIELD(int, w, from));
 }
 
-const struct value_type type_int = {"a number", int_set, int_put};
+const struct value_type value_type_int = {"a number", parse_integer, format_integer};
 
-static int port_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_port(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
         int64_t v;
 
-        if (parse_int(text, 1, 65535, &v) < 0) {
+        if (parse_int_in_range(text, 1, 65535, &v) < 0) {
                 snprintf(why, size, "is not a valid port; use a number from 1 to 65535");
                 return -EINVAL;
         }
-        *FIELD(uint16_t, w, to) = (uint16_t)v;
+        *SETTING_FIELD(uint16_t, w, to) = (uint16_t)v;
         return 0;
 }
 
-static void port_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_port(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to)
 {
-        if (*FIELD(uint16_t, w, from) != 0)
-                texts_add(to, "%u", *FIELD(uint16_t, w, from));
+        if (*SETTING_FIELD(uint16_t, w, from) != 0)
+                value_strings_add(to, "%u", *SETTING_FIELD(uint16_t, w, from));
 }
 
-const struct value_type type_port = {"a port", port_set, port_put};
+const struct value_type value_type_port = {"a port", parse_port, format_port};
 
-static int bool_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_bool(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
         if (strcmp(text, "yes") != 0 && strcmp(text, "no") != 0) {
                 snprintf(why, size, "is not valid; use yes or no");
                 return -EINVAL;
         }
-        *FIELD(bool, w, to) = text[0] == 'y';
+        *SETTING_FIELD(bool, w, to) = text[0] == 'y';
         return 0;
 }
 
-static void bool_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_bool(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to)
 {
-        texts_add(to, "%s", *FIELD(bool, w, from) ? "yes" : "no");
+        value_strings_add(to, "%s", *SETTING_FIELD(bool, w, from) ? "yes" : "no");
 }
 
-const struct value_type type_bool = {"yes or no", bool_set, bool_put};
+const struct value_type value_type_bool = {"yes or no", parse_bool, format_bool};
 
 /* Returns the index of `text` among the choices, or -EINVAL with the list of choices in `why`. */
-static int choose(const struct word *w, const char *text, char *why, size_t size)
+static int find_choice(const struct config_setting *w, const char *text, char *why, size_t size)
 {
         size_t used;
 
@@ -245,117 +254,126 @@ static int choose(const struct word *w, const char *text, char *why, size_t size
         return -EINVAL;
 }
 
-static int choice_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_choice(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
-        int i = choose(w, text, why, size);
+        int i = find_choice(w, text, why, size);
 
         if (i < 0)
                 return i;
-        *FIELD(int, w, to) = i; /* The enums of config.h have the size of an int. */
+        *SETTING_FIELD(int, w, to) = i; /* The enums of config.h have the size of an int. */
         return 0;
 }
 
-static void choice_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_choice(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
 {
-        texts_add(to, "%s", w->choices[*FIELD(int, w, from)]);
+        value_strings_add(to, "%s", w->choices[*SETTING_FIELD(int, w, from)]);
 }
 
-const struct value_type type_choice = {"a keyword", choice_set, choice_put};
+const struct value_type value_type_choice = {"a keyword", parse_choice, format_choice};
 
 /* Prints the keyword, unless it is the first choice, which is the default. This type is for settings that
  * were added after the first release. Omitting the default keeps the canonical text of a file without the
  * setting the same in all releases. */
-static void later_choice_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_optional_choice(const struct config_setting *w, const struct setting_target *from,
+                                   struct value_strings *to)
 {
-        if (*FIELD(int, w, from) != 0)
-                choice_put(w, from, to);
+        if (*SETTING_FIELD(int, w, from) != 0)
+                format_choice(w, from, to);
 }
 
-const struct value_type type_later_choice = {"a keyword", choice_set, later_choice_put};
+const struct value_type value_type_optional_choice = {"a keyword", parse_choice, format_optional_choice};
 
-/* Prints the number, unless it is the default 0. As with later_choice_put(), this keeps the canonical text
+/* Prints the number, unless it is the default 0. As with format_optional_choice(), this keeps the canonical text
  * the same in all releases. */
-static void later_int_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_optional_int(const struct config_setting *w, const struct setting_target *from,
+                                struct value_strings *to)
 {
-        if (*FIELD(int, w, from) != 0)
-                int_put(w, from, to);
+        if (*SETTING_FIELD(int, w, from) != 0)
+                format_integer(w, from, to);
 }
 
-const struct value_type type_later_int = {"a number", int_set, later_int_put};
+const struct value_type value_type_optional_int = {"a number", parse_integer, format_optional_int};
 
 #define PROFILE_AUTO 3
 
-/* Validates the profile and records whether it is "auto". set_profile() in build/build.c derives the timing
+/* Validates the profile and records whether it is "auto". apply_timing_profile() in build/build.c derives the timing
  * values. */
-static int profile_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_profile(const struct config_setting *w, const struct setting_target *to, const char *text,
+                         char *why, size_t size)
 {
-        int i = choose(w, text, why, size);
+        int i = find_choice(w, text, why, size);
 
         if (i < 0)
                 return i;
-        ((struct config *)to->object)->pace = i == PROFILE_AUTO;
+        ((struct config *)to->object)->auto_tuning = i == PROFILE_AUTO;
         return 0;
 }
 
 /* Prints only the profile "auto". The other profiles are fully expressed by `heartbeat` and `dead`. */
-static void profile_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_profile(const struct config_setting *w, const struct setting_target *from,
+                           struct value_strings *to)
 {
-        if (((const struct config *)from->object)->pace)
-                texts_add(to, "%s", w->choices[PROFILE_AUTO]);
+        if (((const struct config *)from->object)->auto_tuning)
+                value_strings_add(to, "%s", w->choices[PROFILE_AUTO]);
 }
 
-const struct value_type type_profile = {"a profile", profile_set, profile_put};
+const struct value_type value_type_profile = {"a profile", parse_profile, format_profile};
 
-static int events_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_events(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
-        int i = choose(w, text, why, size);
+        int i = find_choice(w, text, why, size);
 
         if (i < 0)
                 return i;
-        if (*FIELD(unsigned, w, to) & 1U << i) {
+        if (*SETTING_FIELD(unsigned, w, to) & 1U << i) {
                 snprintf(why, size, "is listed twice");
                 return -EINVAL;
         }
-        *FIELD(unsigned, w, to) |= 1U << i;
+        *SETTING_FIELD(unsigned, w, to) |= 1U << i;
         return 0;
 }
 
-static void events_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_events(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
 {
         for (int i = 0; w->choices[i]; i++)
-                if (*FIELD(unsigned, w, from) & 1U << i)
-                        texts_add(to, "%s", w->choices[i]);
+                if (*SETTING_FIELD(unsigned, w, from) & 1U << i)
+                        value_strings_add(to, "%s", w->choices[i]);
 }
 
-const struct value_type type_events = {"events", events_set, events_put};
+const struct value_type value_type_events = {"events", parse_events, format_events};
 
-static int text_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_text(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
-        if (!text_copy(FIELD(char, w, to), (size_t)w->most, text)) {
-                snprintf(why, size, "is longer than %lld characters", (long long)w->most - 1);
+        if (!text_copy(SETTING_FIELD(char, w, to), (size_t)w->max, text)) {
+                snprintf(why, size, "is longer than %lld characters", (long long)w->max - 1);
                 return -EINVAL;
         }
         return 0;
 }
 
-static void text_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_text(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to)
 {
-        texts_add(to, "%s", FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
 }
 
-const struct value_type type_text = {"a string", text_set, text_put};
+const struct value_type value_type_text = {"a string", parse_text, format_text};
 
 /* Recognizes an fstab-style disk name such as UUID=..., and returns the suffix of the equivalent directory
  * /dev/disk/by-*, or NULL. */
-static const char *disk_folder(const char *text, size_t *ret_skip)
+static const char *disk_tag_directory(const char *text, size_t *ret_skip)
 {
         static const char *const tag[][2] = {{"UUID=", "uuid"},
                                              {"LABEL=", "label"},
                                              {"PARTUUID=", "partuuid"},
                                              {"PARTLABEL=", "partlabel"}};
 
-        for (size_t i = 0; i < COUNT(tag); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(tag); i++)
                 if (strncmp(text, tag[i][0], strlen(tag[i][0])) == 0) {
                         *ret_skip = strlen(tag[i][0]);
                         return tag[i][1];
@@ -363,10 +381,11 @@ static const char *disk_folder(const char *text, size_t *ret_skip)
         return NULL;
 }
 
-static int path_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_path(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
         size_t skip;
-        const char *folder = disk_folder(text, &skip);
+        const char *folder = disk_tag_directory(text, &skip);
 
         if (folder) {
                 snprintf(why, size, "is not a path; use /dev/disk/by-%s/%.100s", folder, text + skip);
@@ -376,63 +395,66 @@ static int path_set(const struct word *w, const struct target *to, const char *t
                 snprintf(why, size, "is not an absolute path; start it with '/'");
                 return -EINVAL;
         }
-        return text_set(w, to, text, why, size);
+        return parse_text(w, to, text, why, size);
 }
 
-const struct value_type type_path = {"a path", path_set, text_put};
+const struct value_type value_type_path = {"a path", parse_path, format_text};
 
-static int name_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_name(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
-        if (!text_is_name(text)) {
+        if (!text_is_valid_name(text)) {
                 snprintf(why, size,
                          "is not a valid name; use only letters, digits, '.', '_' and '-', and start with a "
                          "letter or digit");
                 return -EINVAL;
         }
-        return text_set(w, to, text, why, size);
+        return parse_text(w, to, text, why, size);
 }
 
-const struct value_type type_name = {"a name", name_set, text_put};
+const struct value_type value_type_name = {"a name", parse_name, format_text};
 
 /* Stores a user or interface name. Misleading characters are rejected even in quotes, because no such name
  * contains them. */
-static int name_of_system_set(const struct word *w, const struct target *to, const char *text, char *why,
-                              size_t size)
+static int parse_system_name(const struct config_setting *w, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
 {
-        char trap[TRAP_TEXT];
+        char trap[CONFUSABLE_TEXT_SIZE];
 
-        if (strict() && text_misleads(text, trap)) {
+        if (config_is_strict() && unicode_has_confusable(text, trap)) {
                 snprintf(why, size, "contains a misleading character: %s", trap);
                 return -EINVAL;
         }
-        return text_set(w, to, text, why, size);
+        return parse_text(w, to, text, why, size);
 }
 
-static int user_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_user(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
         if (text[0] == '-' || strpbrk(text, "/: \t")) {
                 snprintf(why, size,
                          "is not a valid user name; it cannot start with '-' or contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return name_of_system_set(w, to, text, why, size);
+        return parse_system_name(w, to, text, why, size);
 }
 
-const struct value_type type_user = {"a user name", user_set, text_put};
+const struct value_type value_type_user = {"a user name", parse_user, format_text};
 
 /* Follows the kernel's rules in dev_valid_name() (net/core/dev.c). */
-static int device_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_device(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
         if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
                 snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return name_of_system_set(w, to, text, why, size);
+        return parse_system_name(w, to, text, why, size);
 }
 
-const struct value_type type_device = {"an interface name", device_set, text_put};
+const struct value_type value_type_device = {"an interface name", parse_device, format_text};
 
-static int read_ip(const char *text, struct ip *ret_ip, char *why, size_t size)
+static int parse_host_ip(const char *text, struct ip *ret_ip, char *why, size_t size)
 {
         struct ip ip;
         uint8_t bits;
@@ -449,43 +471,47 @@ static int read_ip(const char *text, struct ip *ret_ip, char *why, size_t size)
         return 0;
 }
 
-static int ip_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_ip(const struct config_setting *w, const struct setting_target *to, const char *text,
+                    char *why, size_t size)
 {
-        return read_ip(text, FIELD(struct ip, w, to), why, size);
+        return parse_host_ip(text, SETTING_FIELD(struct ip, w, to), why, size);
 }
 
-static void ip_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_ip(const struct config_setting *w, const struct setting_target *from,
+                      struct value_strings *to)
 {
-        const struct ip *ip = FIELD(struct ip, w, from);
-        char text[IP_TEXT];
+        const struct ip *ip = SETTING_FIELD(struct ip, w, from);
+        char text[IP_TEXT_SIZE];
 
         if (ip->family != 0)
-                texts_add(to, "%s", ip_format(ip, text));
+                value_strings_add(to, "%s", ip_format(ip, text));
 }
 
-const struct value_type type_ip = {"an IP address", ip_set, ip_put};
+const struct value_type value_type_ip = {"an IP address", parse_ip, format_ip};
 
 static bool is_same_ip(const void *a, const void *b)
 {
         return ip_equal(a, b);
 }
 
-static int ips_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_ip_list_item(const struct config_setting *w, const struct setting_target *to,
+                              const char *text, char *why, size_t size)
 {
         struct ip ip;
 
-        if (read_ip(text, &ip, why, size) < 0)
+        if (parse_host_ip(text, &ip, why, size) < 0)
                 return -EINVAL;
-        return list_append_unique(w, to, &ip, sizeof(ip), is_same_ip, why, size);
+        return config_array_add_unique(w, to, &ip, sizeof(ip), is_same_ip, why, size);
 }
 
-static void ips_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_ip_list(const struct config_setting *w, const struct setting_target *from,
+                           struct value_strings *to)
 {
         size_t count = *(const size_t *)((const char *)from->object + w->count_offset);
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < count; i++)
-                texts_add(to, "%s", ip_format(&FIELD(struct ip, w, from)[i], text));
+                value_strings_add(to, "%s", ip_format(&SETTING_FIELD(struct ip, w, from)[i], text));
 }
 
-const struct value_type type_ips = {"addresses", ips_set, ips_put};
+const struct value_type value_type_ips = {"addresses", parse_ip_list_item, format_ip_list};

@@ -18,47 +18,49 @@
 #define BYTES_MAX (1LL << 50)
 
 /* Stores an allocated copy of the string. An empty string is stored as NULL. */
-static int string_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_string(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
-        char **field = FIELD(char *, w, to);
+        char **field = SETTING_FIELD(char *, w, to);
 
-        if (strlen(text) >= (size_t)w->most) {
-                snprintf(why, size, "is longer than %lld characters", (long long)w->most - 1);
+        if (strlen(text) >= (size_t)w->max) {
+                snprintf(why, size, "is longer than %lld characters", (long long)w->max - 1);
                 return -EINVAL;
         }
         free(*field);
-        *field = text[0] == '\0' ? NULL : memory_text(text);
+        *field = text[0] == '\0' ? NULL : config_xstrdup(text);
         return 0;
 }
 
-static void string_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_string(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
 {
-        const char *text = *FIELD(char *, w, from);
+        const char *text = *SETTING_FIELD(char *, w, from);
 
         if (text)
-                texts_add(to, "%s", text);
+                value_strings_add(to, "%s", text);
 }
 
-static void string_drop(const struct word *w, const struct target *of)
+static void free_string(const struct config_setting *w, const struct setting_target *of)
 {
-        char **field = FIELD(char *, w, of);
+        char **field = SETTING_FIELD(char *, w, of);
 
         free(*field);
         *field = NULL;
 }
 
-const struct value_type type_string = {"a string", string_set, string_put, string_drop};
+const struct value_type value_type_string = {"a string", parse_string, format_string, free_string};
 
 /* Returns true if the URL has a valid scheme and host, and no spaces. The rest of the URL is validated by
  * libcurl in the helper process that uses it. Loading libcurl into this process only for validation is not
  * worthwhile. */
-static bool url_is_good(const char *text, char *why, size_t size)
+static bool is_valid_url(const char *text, char *why, size_t size)
 {
         size_t scheme = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
         size_t authority = strcspn(text + scheme, "/?#");
         const char *at = memrchr(text + scheme, '@', authority), *host = at ? at + 1 : text + scheme;
         size_t n = (size_t)(text + scheme + authority - host);
-        char trap[TRAP_TEXT];
+        char trap[CONFUSABLE_TEXT_SIZE];
 
         if (scheme == 0)
                 snprintf(why, size, "is not a valid URL; start it with http:// or https://");
@@ -68,36 +70,38 @@ static bool url_is_good(const char *text, char *why, size_t size)
                 return false;
         else if (strpbrk(text, " \t"))
                 snprintf(why, size, "contains a space; write %%20 instead");
-        else if (strict() && text_misleads(text, trap))
+        else if (config_is_strict() && unicode_has_confusable(text, trap))
                 snprintf(why, size, "contains a misleading character: %s", trap);
         else
                 return true;
         return false;
 }
 
-static int url_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_url(const struct config_setting *w, const struct setting_target *to, const char *text,
+                     char *why, size_t size)
 {
-        return url_is_good(text, why, size) ? type_text.set(w, to, text, why, size) : -EINVAL;
+        return is_valid_url(text, why, size) ? value_type_text.parse(w, to, text, why, size) : -EINVAL;
 }
 
-static void url_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_url(const struct config_setting *w, const struct setting_target *from,
+                       struct value_strings *to)
 {
-        type_text.put(w, from, to);
+        value_type_text.format(w, from, to);
 }
 
-const struct value_type type_url = {"a URL", url_set, url_put, NULL};
+const struct value_type value_type_url = {"a URL", parse_url, format_url, NULL};
 
-static int own_url_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_allocated_url(const struct config_setting *w, const struct setting_target *to,
+                               const char *text, char *why, size_t size)
 {
-        return url_is_good(text, why, size) ? string_set(w, to, text, why, size) : -EINVAL;
+        return is_valid_url(text, why, size) ? parse_string(w, to, text, why, size) : -EINVAL;
 }
 
-const struct value_type type_own_url = {"a URL", own_url_set, string_put, string_drop};
+const struct value_type value_type_allocated_url = {"a URL", parse_allocated_url, format_string, free_string};
 
 /* Returns false if the repetition counts are too large. glibc expands x{n}, so nested or large counts can
  * exhaust memory. */
-static bool regex_is_modest(const char *text)
+static bool has_safe_repeat_counts(const char *text)
 {
         long product = 1;
 
@@ -118,31 +122,32 @@ static bool regex_is_modest(const char *text)
         return true;
 }
 
-/* Validates and stores a Perl-compatible expression, which perl_is() has recognized by its prefix. */
-static int perl_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+/* Validates and stores a Perl-compatible expression, which perl_regex_has_prefix() has recognized by its prefix. */
+static int parse_perl_regex(const struct config_setting *w, const struct setting_target *to, const char *text,
+                            char *why, size_t size)
 {
         char message[160];
-        struct perl *perl = perl_new(text, message, sizeof(message));
+        struct perl_regex *perl = perl_regex_compile(text, message, sizeof(message));
 
         if (!perl) {
                 text_format(why, size, "is not a valid Perl regular expression: %s", message);
                 return -EINVAL;
         }
-        perl_free(perl);
-        return string_set(w, to, text, why, size);
+        perl_regex_free(perl);
+        return parse_string(w, to, text, why, size);
 }
 
-static int pattern_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_regex(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
         char message[128];
         regex_t regex;
 
-        if (strlen(text) >= (size_t)w->most)
-                return string_set(w, to, text, why, size);
-        if (perl_is(text))
-                return perl_set(w, to, text, why, size);
-        if (!regex_is_modest(text)) {
+        if (strlen(text) >= (size_t)w->max)
+                return parse_string(w, to, text, why, size);
+        if (perl_regex_has_prefix(text))
+                return parse_perl_regex(w, to, text, why, size);
+        if (!has_safe_repeat_counts(text)) {
                 snprintf(why, size,
                          "has {...} counts that expand to more than 1000 repetitions; use smaller counts, "
                          "or use * or + instead");
@@ -155,15 +160,15 @@ static int pattern_set(const struct word *w, const struct target *to, const char
                 return -EINVAL;
         }
         regfree(&regex);
-        return string_set(w, to, text, why, size);
+        return parse_string(w, to, text, why, size);
 }
 
-const struct value_type type_pattern = {"a regular expression", pattern_set, string_put, string_drop};
+const struct value_type value_type_regex = {"a regular expression", parse_regex, format_string, free_string};
 
-static int statuses_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_status_range(const struct config_setting *w, const struct setting_target *to,
+                              const char *text, char *why, size_t size)
 {
-        struct status_ranges *s = FIELD(struct status_ranges, w, to);
+        struct status_ranges *s = SETTING_FIELD(struct status_ranges, w, to);
         int from = 0, last = 0, used = 0;
 
         if (sscanf(text, "%3d-%3d%n", &from, &last, &used) != 2 || text[used] != '\0') {
@@ -188,24 +193,26 @@ static int statuses_set(const struct word *w, const struct target *to, const cha
         return 0;
 }
 
-static void statuses_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_status_ranges(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
 {
-        const struct status_ranges *s = FIELD(struct status_ranges, w, from);
+        const struct status_ranges *s = SETTING_FIELD(struct status_ranges, w, from);
 
         for (size_t i = 0; i < s->count; i++)
                 if (s->range[i].from == s->range[i].to)
-                        texts_add(to, "%u", s->range[i].from);
+                        value_strings_add(to, "%u", s->range[i].from);
                 else
-                        texts_add(to, "%u-%u", s->range[i].from, s->range[i].to);
+                        value_strings_add(to, "%u-%u", s->range[i].from, s->range[i].to);
 }
 
-const struct value_type type_statuses = {"status codes", statuses_set, statuses_put, NULL};
+const struct value_type value_type_status_ranges = {"status codes", parse_status_range, format_status_ranges,
+                                                    NULL};
 
 /* Lists of strings, which are NULL-terminated, or NULL if empty. */
 
-static void list_drop(const struct word *w, const struct target *of)
+static void free_list(const struct config_setting *w, const struct setting_target *of)
 {
-        char ***list = FIELD(char **, w, of);
+        char ***list = SETTING_FIELD(char **, w, of);
 
         for (char **text = *list; text && *text; text++)
                 free(*text);
@@ -215,7 +222,8 @@ static void list_drop(const struct word *w, const struct target *of)
 
 /* Validates an HTTP header and adds it to the list. The field name must be a token (RFC 9110, section 5.1).
  * The value must not contain control characters, which could start another header line. */
-static int header_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_http_header(const struct config_setting *w, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
 {
         size_t name = strcspn(text, ":");
         bool bad = name == 0 || text[name] != ':' || strlen(text) > 512;
@@ -228,7 +236,7 @@ static int header_set(const struct word *w, const struct target *to, const char 
                 snprintf(why, size, "is not a valid HTTP header; write \"Name: value\"");
                 return -EINVAL;
         }
-        if (strict() && strcmp(w->section, "alert webhook") == 0 &&
+        if (config_is_strict() && strcmp(w->section, "alert webhook") == 0 &&
             (strncasecmp(text, "Content-Length:", 15) == 0 ||
              strncasecmp(text, "Transfer-Encoding:", 18) == 0)) {
                 snprintf(why, size,
@@ -236,22 +244,23 @@ static int header_set(const struct word *w, const struct target *to, const char 
                          "list");
                 return -EINVAL;
         }
-        return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+        return config_list_add(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
 }
 
-const struct value_type type_headers = {"headers", header_set, list_put, list_drop};
+const struct value_type value_type_headers = {"headers", parse_http_header, config_list_format, free_list};
 
-static int answer_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_dns_answer(const struct config_setting *w, const struct setting_target *to, const char *text,
+                            char *why, size_t size)
 {
         if (text[0] == '\0' || strlen(text) > 255) {
                 snprintf(why, size,
                          "is empty or too long; an expected DNS answer must have 1 to 255 characters");
                 return -EINVAL;
         }
-        return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+        return config_list_add(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
 }
 
-const struct value_type type_answers = {"answers", answer_set, list_put, list_drop};
+const struct value_type value_type_dns_answers = {"answers", parse_dns_answer, config_list_format, free_list};
 
 /* Returns true if `text` is a host name according to RFC 1123, section 2.1. '_' is allowed too, because some
  * real names contain it. The last label must not be a number. A trailing dot marks a fully qualified name. */
@@ -273,17 +282,18 @@ static bool is_host_name(const char *text)
 }
 
 /* Stores an IP address in the check's `ip`, or a host name in its `host`. */
-static int host_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_host(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
         struct config_check *c = to->object;
 
         if (is_host_name(text)) {
                 free(c->host);
-                c->host = memory_text(text);
+                c->host = config_xstrdup(text);
                 c->ip = (struct ip){0};
                 return 0;
         }
-        if (type_ip.set(w, to, text, why, size) == 0) {
+        if (value_type_ip.parse(w, to, text, why, size) == 0) {
                 free(c->host);
                 c->host = NULL;
                 return 0;
@@ -295,17 +305,18 @@ static int host_set(const struct word *w, const struct target *to, const char *t
         return -EINVAL;
 }
 
-static void host_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_host(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to)
 {
         const struct config_check *c = from->object;
 
         if (c->host)
-                texts_add(to, "%s", c->host);
+                value_strings_add(to, "%s", c->host);
         else
-                type_ip.put(w, from, to);
+                value_type_ip.format(w, from, to);
 }
 
-static void host_drop(const struct word *w, const struct target *of)
+static void free_host(const struct config_setting *w, const struct setting_target *of)
 {
         struct config_check *c = of->object;
 
@@ -313,11 +324,11 @@ static void host_drop(const struct word *w, const struct target *of)
         c->host = NULL;
 }
 
-const struct value_type type_host = {"an IP address", host_set, host_put, host_drop};
+const struct value_type value_type_host = {"an IP address", parse_host, format_host, free_host};
 
 /* The host is passed to a command as an argument, so it must not look like an option. */
-static int hostname_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_hostname(const struct config_setting *w, const struct setting_target *to, const char *text,
+                          char *why, size_t size)
 {
         bool bad = text[0] == '\0' || text[0] == '-' || strlen(text) > 253;
 
@@ -329,53 +340,56 @@ static int hostname_set(const struct word *w, const struct target *to, const cha
                         "is not a valid host name or IP address; write, for example, www.example.org or 10.0.0.1");
                 return -EINVAL;
         }
-        return list_add(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+        return config_list_add(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
 }
 
-const struct value_type type_hostnames = {"hosts", hostname_set, list_put, list_drop};
+const struct value_type value_type_hostnames = {"hosts", parse_hostname, config_list_format, free_list};
 
-static int file_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_file_path(const struct config_setting *w, const struct setting_target *to, const char *text,
+                           char *why, size_t size)
 {
         if (text[0] != '/') {
                 snprintf(why, size, "is not an absolute path; start it with '/'");
                 return -EINVAL;
         }
-        return string_set(w, to, text, why, size);
+        return parse_string(w, to, text, why, size);
 }
 
-const struct value_type type_file = {"a path", file_set, string_put, string_drop};
+const struct value_type value_type_file = {"a path", parse_file_path, format_string, free_string};
 
-/* Like type_device in basic.c, but stores an allocated string. */
-static int interface_set(const struct word *w, const struct target *to, const char *text, char *why,
-                         size_t size)
+/* Like value_type_device in basic.c, but stores an allocated string. */
+static int parse_interface(const struct config_setting *w, const struct setting_target *to, const char *text,
+                           char *why, size_t size)
 {
         if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {
                 snprintf(why, size, "is not a valid interface name; it cannot contain '/', ':' or spaces");
                 return -EINVAL;
         }
-        return string_set(w, to, text, why, size);
+        return parse_string(w, to, text, why, size);
 }
 
-const struct value_type type_interface = {"an interface name", interface_set, string_put, string_drop};
+const struct value_type value_type_interface = {"an interface name", parse_interface, format_string,
+                                                free_string};
 
 /* The value is sent in a line-based protocol, so it must not contain control characters that could start
  * another line. */
-static int line_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_single_line(const struct config_setting *w, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
 {
         for (const char *c = text; *c; c++)
                 if (iscntrl((unsigned char)*c)) {
                         snprintf(why, size, "contains a control character; remove that character");
                         return -EINVAL;
                 }
-        return string_set(w, to, text, why, size);
+        return parse_string(w, to, text, why, size);
 }
 
-const struct value_type type_line = {"a string", line_set, string_put, string_drop};
+const struct value_type value_type_line = {"a string", parse_single_line, format_string, free_string};
 
 /* In a request, the URI is delimited by spaces or by <>, so it must not contain them (RFC 3261, section
  * 25.1). */
-static int sip_uri_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_sip_uri(const struct config_setting *w, const struct setting_target *to, const char *text,
+                         char *why, size_t size)
 {
         bool bad = strncmp(text, "sip:", 4) != 0 && strncmp(text, "sips:", 5) != 0;
 
@@ -385,14 +399,15 @@ static int sip_uri_set(const struct word *w, const struct target *to, const char
                 snprintf(why, size, "is not a valid SIP URI; write, for example, sip:user@example.org");
                 return -EINVAL;
         }
-        return string_set(w, to, text, why, size);
+        return parse_string(w, to, text, why, size);
 }
 
-const struct value_type type_sip_uri = {"a SIP URI", sip_uri_set, string_put, string_drop};
+const struct value_type value_type_sip_uri = {"a SIP URI", parse_sip_uri, format_string, free_string};
 
 static const char byte_units[] = "KMGT"; /* Each unit is 1024 times the previous one. */
 
-static int bytes_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_bytes(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
         const char *end = text + strspn(text, "0123456789"),
                    *unit = *end ? strchr(byte_units, toupper(*end)) : NULL;
@@ -404,43 +419,46 @@ static int bytes_set(const struct word *w, const struct target *to, const char *
                 snprintf(why, size, "is not a valid size; write, for example, 500M or 20G (at most 1024T)");
                 return -EINVAL;
         }
-        *FIELD(int64_t, w, to) = n << shift;
+        *SETTING_FIELD(int64_t, w, to) = n << shift;
         return 0;
 }
 
-static void bytes_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_bytes(const struct config_setting *w, const struct setting_target *from,
+                         struct value_strings *to)
 {
-        int64_t n = *FIELD(int64_t, w, from);
+        int64_t n = *SETTING_FIELD(int64_t, w, from);
         const char *unit = byte_units;
 
         if (n == 0 || n % 1024) {
-                texts_add(to, "%lld", (long long)n);
+                value_strings_add(to, "%lld", (long long)n);
                 return;
         }
         for (n /= 1024; n % 1024 == 0 && unit[1]; n /= 1024)
                 unit++;
-        texts_add(to, "%lld%c", (long long)n, *unit);
+        value_strings_add(to, "%lld%c", (long long)n, *unit);
 }
 
-const struct value_type type_bytes = {"a number of bytes", bytes_set, bytes_put};
+const struct value_type value_type_bytes = {"a number of bytes", parse_bytes, format_bytes};
 
-/* Parses `penalty` like any integer. The setting has its own type only so that penalty_put() can omit the
+/* Parses `penalty` like any integer. The setting has its own type only so that format_penalty() can omit the
  * default 0, because `penalty` is valid only in the checks of nodes. */
-static int penalty_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_penalty(const struct config_setting *w, const struct setting_target *to, const char *text,
+                         char *why, size_t size)
 {
-        return type_int.set(w, to, text, why, size);
+        return value_type_int.parse(w, to, text, why, size);
 }
 
-static void penalty_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_penalty(const struct config_setting *w, const struct setting_target *from,
+                           struct value_strings *to)
 {
-        if (*FIELD(int, w, from))
-                type_int.put(w, from, to);
+        if (*SETTING_FIELD(int, w, from))
+                value_type_int.format(w, from, to);
 }
 
-const struct value_type type_penalty = {"a number", penalty_set, penalty_put};
+const struct value_type value_type_penalty = {"a number", parse_penalty, format_penalty};
 
-static int digest_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_digest(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
         size_t n = strspn(text, "0123456789abcdefABCDEF");
 
@@ -451,10 +469,10 @@ static int digest_set(const struct word *w, const struct target *to, const char 
                         "that md5sum prints");
                 return -EINVAL;
         }
-        int error = string_set(w, to, text, why, size);
-        for (char *c = *FIELD(char *, w, to); c && *c; c++)
+        int error = parse_string(w, to, text, why, size);
+        for (char *c = *SETTING_FIELD(char *, w, to); c && *c; c++)
                 *c = (char)tolower((unsigned char)*c);
         return error;
 }
 
-const struct value_type type_digest = {"a digest", digest_set, string_put, string_drop};
+const struct value_type value_type_digest = {"a digest", parse_digest, format_string, free_string};

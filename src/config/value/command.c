@@ -8,44 +8,45 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int command_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_command(const struct config_setting *w, const struct setting_target *to, const char *text,
+                         char *why, size_t size)
 {
-        char **argv = command_split(text, why, size);
+        char **argv = argv_split(text, why, size);
 
         if (!argv)
                 return -EINVAL;
-        *FIELD(char **, w, to) = argv;
+        *SETTING_FIELD(char **, w, to) = argv;
         return 0;
 }
 
-static void command_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_command(const struct config_setting *w, const struct setting_target *from,
+                           struct value_strings *to)
 {
-        char **argv = *FIELD(char **, w, from);
-        char *text = argv ? command_join(argv) : NULL;
+        char **argv = *SETTING_FIELD(char **, w, from);
+        char *text = argv ? argv_join(argv) : NULL;
 
         if (!text)
                 return;
-        texts_add(to, "%s", text);
+        value_strings_add(to, "%s", text);
         free(text);
 }
 
-static void command_drop(const struct word *w, const struct target *of)
+static void free_command(const struct config_setting *w, const struct setting_target *of)
 {
-        char ***argv = FIELD(char **, w, of);
+        char ***argv = SETTING_FIELD(char **, w, of);
 
-        command_free(*argv);
+        argv_free(*argv);
         *argv = NULL;
 }
 
-const struct value_type type_command = {"a command", command_set, command_put, command_drop};
+const struct value_type value_type_command = {"a command", parse_command, format_command, free_command};
 
-#define SETTINGS_MAX 1024
+#define ENVIRONMENT_ENTRIES_MAX 1024
 
-static int environment_set(const struct word *w, const struct target *to, const char *text, char *why,
-                           size_t size)
+static int parse_environment(const struct config_setting *w, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
 {
-        char ***list = FIELD(char **, w, to);
+        char ***list = SETTING_FIELD(char **, w, to);
         size_t name = strcspn(text, "=");
         size_t n = 0;
 
@@ -62,21 +63,23 @@ static int environment_set(const struct word *w, const struct target *to, const 
                         return -EINVAL;
                 }
         }
-        if (n == SETTINGS_MAX) {
+        if (n == ENVIRONMENT_ENTRIES_MAX) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
-                         SETTINGS_MAX);
+                         ENVIRONMENT_ENTRIES_MAX);
                 return -EINVAL;
         }
-        *list = memory_grow(*list, n + 2, sizeof(char *));
-        (*list)[n] = memory_text(text);
+        *list = config_xreallocarray(*list, n + 2, sizeof(char *));
+        (*list)[n] = config_xstrdup(text);
         (*list)[n + 1] = NULL;
         return 0;
 }
 
-static void environment_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_environment(const struct config_setting *w, const struct setting_target *from,
+                               struct value_strings *to)
 {
-        for (char **e = *FIELD(char **, w, from); e && *e; e++)
-                texts_add(to, "%s", *e);
+        for (char **e = *SETTING_FIELD(char **, w, from); e && *e; e++)
+                value_strings_add(to, "%s", *e);
 }
 
-const struct value_type type_environment = {"settings", environment_set, environment_put, command_drop};
+const struct value_type value_type_environment = {"settings", parse_environment, format_environment,
+                                                  free_command};

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-static int endpoint_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_endpoint(const struct config_setting *w, const struct setting_target *to, const char *text,
+                          char *why, size_t size)
 {
-        struct config_real *r = FIELD(struct config_real, w, to);
+        struct config_real_server *r = SETTING_FIELD(struct config_real_server, w, to);
 
         if (ip_parse_endpoint(text, &r->ip, &r->port) < 0) {
                 snprintf(why, size,
@@ -19,18 +19,19 @@ static int endpoint_set(const struct word *w, const struct target *to, const cha
         return 0;
 }
 
-static void endpoint_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_endpoint(const struct config_setting *w, const struct setting_target *from,
+                            struct value_strings *to)
 {
-        const struct config_real *r = FIELD(const struct config_real, w, from);
-        char text[IP_TEXT];
+        const struct config_real_server *r = SETTING_FIELD(const struct config_real_server, w, from);
+        char text[IP_TEXT_SIZE];
 
         if (r->ip.family == 0)
-                texts_add(to, "%s", "");
+                value_strings_add(to, "%s", "");
         else if (r->port == 0)
-                texts_add(to, "%s", ip_format(&r->ip, text));
+                value_strings_add(to, "%s", ip_format(&r->ip, text));
         else
-                texts_add(to, r->ip.family == AF_INET6 ? "[%s]:%u" : "%s:%u", ip_format(&r->ip, text),
-                          r->port);
+                value_strings_add(to, r->ip.family == AF_INET6 ? "[%s]:%u" : "%s:%u", ip_format(&r->ip, text),
+                                  r->port);
 }
 
-const struct value_type type_endpoint = {"an address and port", endpoint_set, endpoint_put};
+const struct value_type value_type_endpoint = {"an address and port", parse_endpoint, format_endpoint};

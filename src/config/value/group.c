@@ -13,10 +13,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int nodes_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_nodes(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
         const char *known[NODES_MAX];
-        uint8_t *node = FIELD(uint8_t, w, to);
+        uint8_t *node = SETTING_FIELD(uint8_t, w, to);
         size_t *count = (size_t *)(void *)((char *)to->object + w->count_offset);
         int i = config_find_node(to->config, text);
 
@@ -28,8 +29,9 @@ static int nodes_set(const struct word *w, const struct target *to, const char *
                 for (size_t n = 0; n < to->config->node_count; n++)
                         known[n] = to->config->node[n].name;
                 /* For the hint, first look for a node whose name differs only in its domain or case. */
-                int host = config_find_host(to->config, text);
-                const char *meant = host >= 0 ? known[host] : nearest(text, known, to->config->node_count);
+                int host = config_find_node_by_hostname(to->config, text);
+                const char *meant = host >= 0 ? known[host]
+                                              : config_suggest_spelling(text, known, to->config->node_count);
                 snprintf(why, size, "is not a node of this cluster%s%s%s", meant ? "; did you mean " : "",
                          meant ? meant : "", meant ? "?" : "; add a node section for it");
                 return -EINVAL;
@@ -42,28 +44,29 @@ static int nodes_set(const struct word *w, const struct target *to, const char *
         return 0;
 }
 
-static void nodes_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_nodes(const struct config_setting *w, const struct setting_target *from,
+                         struct value_strings *to)
 {
-        const uint8_t *node = FIELD(uint8_t, w, from);
+        const uint8_t *node = SETTING_FIELD(uint8_t, w, from);
         size_t count = *(const size_t *)(const void *)((const char *)from->object + w->count_offset);
 
         for (size_t i = 0; i < count; i++)
-                texts_add(to, "%s", from->config->node[node[i]].name);
+                value_strings_add(to, "%s", from->config->node[node[i]].name);
 }
 
-const struct value_type type_nodes = {"nodes", nodes_set, nodes_put};
+const struct value_type value_type_nodes = {"nodes", parse_nodes, format_nodes};
 
-static int preferences_set(const struct word *w, const struct target *to, const char *text, char *why,
-                           size_t size)
+static int parse_preferences(const struct config_setting *w, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
 {
         size_t *count = (size_t *)(void *)((char *)to->object + w->count_offset);
         char *end;
         long n = strtol(text, &end, 10);
 
-        if (!isdigit((unsigned char)text[0]) || *end || n < w->least || n > w->most) {
+        if (!isdigit((unsigned char)text[0]) || *end || n < w->min || n > w->max) {
                 *count = 0; /* Avoid a second error about too few values. */
-                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->least,
-                         (long long)w->most);
+                snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->min,
+                         (long long)w->max);
                 return -EINVAL;
         }
         if (*count == NODES_MAX) {
@@ -71,23 +74,25 @@ static int preferences_set(const struct word *w, const struct target *to, const 
                          "is one value too many; specify one preference score for each entry in 'nodes'");
                 return -EINVAL;
         }
-        FIELD(uint16_t, w, to)[(*count)++] = (uint16_t)n;
+        SETTING_FIELD(uint16_t, w, to)[(*count)++] = (uint16_t)n;
         return 0;
 }
 
-static void preferences_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_preferences(const struct config_setting *w, const struct setting_target *from,
+                               struct value_strings *to)
 {
         size_t count = *(const size_t *)(const void *)((const char *)from->object + w->count_offset);
 
         for (size_t i = 0; i < count; i++)
-                texts_add(to, "%u", FIELD(uint16_t, w, from)[i]);
+                value_strings_add(to, "%u", SETTING_FIELD(uint16_t, w, from)[i]);
 }
 
-const struct value_type type_preferences = {"numbers", preferences_set, preferences_put};
+const struct value_type value_type_preferences = {"numbers", parse_preferences, format_preferences};
 
 /* Stores the name of another group. validate/constraints.c verifies that the group exists, once all groups have been
  * read. */
-static int groups_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_groups(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
         const struct config_group *g = to->object;
 
@@ -95,11 +100,11 @@ static int groups_set(const struct word *w, const struct target *to, const char 
                 snprintf(why, size, "is the name of this group itself; specify a different group");
                 return -EINVAL;
         }
-        return list_add_once(FIELD(char **, w, to), text, SIZE_MAX, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, SIZE_MAX, why, size);
 }
 
-static int endpoints_set(const struct word *w, const struct target *to, const char *text, char *why,
-                         size_t size)
+static int parse_endpoints(const struct config_setting *w, const struct setting_target *to, const char *text,
+                           char *why, size_t size)
 {
         const char *host = strstr(text, "://");
 
@@ -107,30 +112,32 @@ static int endpoints_set(const struct word *w, const struct target *to, const ch
                 snprintf(why, size, "is not a valid endpoint; write, for example, https://10.0.0.9:2379");
                 return -EINVAL;
         }
-        if (strict() && !url_host_is_valid(host + 3, why, size))
+        if (config_is_strict() && !url_host_is_valid(host + 3, why, size))
                 return -EINVAL;
-        return list_add(FIELD(char **, w, to), text, SIZE_MAX, why, size);
+        return config_list_add(SETTING_FIELD(char **, w, to), text, SIZE_MAX, why, size);
 }
 
-const struct value_type type_endpoints = {"endpoints", endpoints_set, list_put};
+const struct value_type value_type_endpoints = {"endpoints", parse_endpoints, config_list_format};
 
-const struct value_type type_groups = {"groups", groups_set, list_put};
+const struct value_type value_type_groups = {"groups", parse_groups, config_list_format};
 
-static int lag_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_lag(const struct config_setting *w, const struct setting_target *to, const char *text,
+                     char *why, size_t size)
 {
-        return type_span.set(w, to, text, why, size);
+        return value_type_span.parse(w, to, text, why, size);
 }
 
 /* Prints `lag` only if the group has `reads`, because it has no effect otherwise. */
-static void lag_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_lag(const struct config_setting *w, const struct setting_target *from,
+                       struct value_strings *to)
 {
         const struct config_group *g = from->object;
 
         if (g->reads[0])
-                type_span.put(w, from, to);
+                value_type_span.format(w, from, to);
 }
 
-const struct value_type type_lag = {"a duration", lag_set, lag_put};
+const struct value_type value_type_lag = {"a duration", parse_lag, format_lag};
 
 /* Returns `text` without its leading spaces and tabs. */
 static const char *skip_blanks(const char *text)
@@ -138,8 +145,8 @@ static const char *skip_blanks(const char *text)
         return text + strspn(text, " \t");
 }
 
-static int failback_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_failback(const struct config_setting *w, const struct setting_target *to, const char *text,
+                          char *why, size_t size)
 {
         struct config_group *g = to->object;
 
@@ -161,34 +168,35 @@ static int failback_set(const struct word *w, const struct target *to, const cha
         return -EINVAL;
 }
 
-static void put_span_after(const char *before, span s, struct texts *to)
+static void format_prefixed_span(const char *before, span s, struct value_strings *to)
 {
         struct {
                 span s;
         } object = {s};
-        struct word w = {.offset = 0};
-        struct texts t = {0};
+        struct config_setting w = {.offset = 0};
+        struct value_strings t = {0};
 
-        type_span.put(&w, &(struct target){.object = &object}, &t);
-        texts_add(to, "%s%s", before, t.text[0]);
-        texts_free(&t);
+        value_type_span.format(&w, &(struct setting_target){.object = &object}, &t);
+        value_strings_add(to, "%s%s", before, t.text[0]);
+        value_strings_free(&t);
 }
 
-static void failback_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_failback(const struct config_setting *w, const struct setting_target *from,
+                            struct value_strings *to)
 {
         const struct config_group *g = from->object;
 
         switch (g->failback) {
-        case FAILBACK_AUTO: texts_add(to, "auto"); break;
-        case FAILBACK_MANUAL: texts_add(to, "manual"); break;
-        case FAILBACK_AFTER: put_span_after("after ", g->failback_after, to); break;
+        case FAILBACK_AUTO: value_strings_add(to, "auto"); break;
+        case FAILBACK_MANUAL: value_strings_add(to, "manual"); break;
+        case FAILBACK_AFTER: format_prefixed_span("after ", g->failback_after, to); break;
         }
 }
 
-const struct value_type type_failback = {"a failback policy", failback_set, failback_put};
+const struct value_type value_type_failback = {"a failback policy", parse_failback, format_failback};
 
-static int restart_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_restart_limit(const struct config_setting *w, const struct setting_target *to,
+                               const char *text, char *why, size_t size)
 {
         struct config_group *g = to->object;
         char *end;
@@ -209,25 +217,27 @@ static int restart_set(const struct word *w, const struct target *to, const char
         return 0;
 }
 
-static void restart_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_restart_limit(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
 {
         const struct config_group *g = from->object;
         char before[24];
 
         snprintf(before, sizeof(before), "%d in ", g->restart_max);
-        put_span_after(before, g->restart_window, to);
+        format_prefixed_span(before, g->restart_window, to);
 }
 
-const struct value_type type_restart = {"a rate", restart_set, restart_put};
+const struct value_type value_type_restart_limit = {"a rate", parse_restart_limit, format_restart_limit};
 
-static int signal_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_signal(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
         const char *name = strncmp(text, "SIG", 3) == 0 ? text + 3 : text;
 
         for (int i = 1; i < 32; i++) {
                 const char *known = sigabbrev_np(i);
                 if (known && strcmp(known, name) == 0) {
-                        text_copy(FIELD(char, w, to),
+                        text_copy(SETTING_FIELD(char, w, to),
                                   sizeof(((struct config_process_resource *)0)->stop_signal), name);
                         return 0;
                 }
@@ -236,19 +246,21 @@ static int signal_set(const struct word *w, const struct target *to, const char 
         return -EINVAL;
 }
 
-static void signal_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_signal(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
 {
-        texts_add(to, "%s", FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
 }
 
-const struct value_type type_signal = {"a signal", signal_set, signal_put};
+const struct value_type value_type_signal = {"a signal", parse_signal, format_signal};
 
 /* Accepts the name of an agent in /usr/sbin, an absolute path, or a STONITH plugin. */
-static int agent_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_fence_agent(const struct config_setting *w, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
 {
         const char *plugin = fence_agent_plugin(text);
 
-        if (plugin && !fence_plugin_is_name(plugin)) {
+        if (plugin && !fence_plugin_name_is_valid(plugin)) {
                 snprintf(
                         why, size,
                         "is not a valid STONITH plugin; write stonith: and a name that 'stonith -L' lists, such as stonith:external/ipmi");
@@ -260,12 +272,13 @@ static int agent_set(const struct word *w, const struct target *to, const char *
                          "absolute path");
                 return -EINVAL;
         }
-        return type_text.set(w, to, text, why, size);
+        return value_type_text.parse(w, to, text, why, size);
 }
 
-static void agent_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_fence_agent(const struct config_setting *w, const struct setting_target *from,
+                               struct value_strings *to)
 {
-        texts_add(to, "%s", FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
 }
 
-const struct value_type type_agent = {"a fence agent", agent_set, agent_put};
+const struct value_type value_type_fence_agent = {"a fence agent", parse_fence_agent, format_fence_agent};

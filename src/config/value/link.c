@@ -9,25 +9,25 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const int bauds[] = {1200,  2400,   4800,   9600,   19200,  38400,
-                            57600, 115200, 230400, 460800, 921600, 1000000};
+static const int baud_rates[] = {1200,  2400,   4800,   9600,   19200,  38400,
+                                 57600, 115200, 230400, 460800, 921600, 1000000};
 
-static bool is_baud(int baud)
+static bool is_valid_baud_rate(int baud)
 {
-        for (size_t i = 0; i < COUNT(bauds); i++)
-                if (bauds[i] == baud)
+        for (size_t i = 0; i < ARRAY_SIZE(baud_rates); i++)
+                if (baud_rates[i] == baud)
                         return true;
         return false;
 }
 
 /* Parses "DEVICE [BAUD] [NODE]". */
-static int serial_read(const char *text, struct config_serial *s, char *why, size_t size)
+static int parse_serial_spec(const char *text, struct config_serial *s, char *why, size_t size)
 {
-        char copy[192], trap[TRAP_TEXT];
+        char copy[192], trap[CONFUSABLE_TEXT_SIZE];
         char *rest = copy;
 
         *s = (struct config_serial){.baud = SERIAL_BAUD, .peer = -1};
-        if (text_misleads(text, trap)) {
+        if (unicode_has_confusable(text, trap)) {
                 snprintf(why, size, "contains a misleading character: %s", trap);
                 return -EINVAL;
         }
@@ -46,14 +46,14 @@ static int serial_read(const char *text, struct config_serial *s, char *why, siz
                         continue;
                 if (s->peer_name[0] == '\0' && s->baud == SERIAL_BAUD && w[strspn(w, "0123456789")] == '\0') {
                         s->baud = atoi(w);
-                } else if (s->peer_name[0] != '\0' || !text_is_name(w) ||
+                } else if (s->peer_name[0] != '\0' || !text_is_valid_name(w) ||
                            !text_copy(s->peer_name, sizeof(s->peer_name), w)) {
                         snprintf(why, size,
                                  "has an unexpected field; the format is \"DEVICE [BAUD] [NODE]\"");
                         return -EINVAL;
                 }
         }
-        if (!is_baud(s->baud)) {
+        if (!is_valid_baud_rate(s->baud)) {
                 snprintf(why, size,
                          "has an unsupported baud rate; use a standard rate such as 9600, 19200, 38400, "
                          "57600 or 115200");
@@ -62,13 +62,13 @@ static int serial_read(const char *text, struct config_serial *s, char *why, siz
         return 0;
 }
 
-static int serials_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_serial_lines(const struct config_setting *w, const struct setting_target *to,
+                              const char *text, char *why, size_t size)
 {
         struct config_node *n = to->object;
         struct config_serial s;
 
-        if (serial_read(text, &s, why, size) < 0)
+        if (parse_serial_spec(text, &s, why, size) < 0)
                 return -EINVAL;
         for (size_t i = 0; i < n->serial_count; i++)
                 if (strcmp(n->serial[i].device, s.device) == 0) {
@@ -77,29 +77,30 @@ static int serials_set(const struct word *w, const struct target *to, const char
                                  "device");
                         return -EINVAL;
                 }
-        if (n->serial_count == (size_t)w->most) {
+        if (n->serial_count == (size_t)w->max) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->most);
+                         (long long)w->max);
                 return -EINVAL;
         }
         n->serial[n->serial_count++] = s;
         return 0;
 }
 
-static void serials_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_serial_lines(const struct config_setting *w, const struct setting_target *from,
+                                struct value_strings *to)
 {
         const struct config_node *n = from->object;
 
         for (size_t i = 0; i < n->serial_count; i++)
-                texts_add(to, "%s %d%s%s", n->serial[i].device, n->serial[i].baud,
-                          n->serial[i].peer_name[0] ? " " : "", n->serial[i].peer_name);
+                value_strings_add(to, "%s %d%s%s", n->serial[i].device, n->serial[i].baud,
+                                  n->serial[i].peer_name[0] ? " " : "", n->serial[i].peer_name);
 }
 
-const struct value_type type_serials = {"serial lines", serials_set, serials_put};
+const struct value_type value_type_serial_lines = {"serial lines", parse_serial_lines, format_serial_lines};
 
 /* Parses "ADDRESS/BITS", the node's own address, from which the broadcast address is derived. */
-static int broadcasts_set(const struct word *w, const struct target *to, const char *text, char *why,
-                          size_t size)
+static int parse_broadcasts(const struct config_setting *w, const struct setting_target *to, const char *text,
+                            char *why, size_t size)
 {
         struct config_node *n = to->object;
         struct ip ip;
@@ -112,9 +113,9 @@ static int broadcasts_set(const struct word *w, const struct target *to, const c
                          "address (not the broadcast address), as in 192.168.7.1/24");
                 return -EINVAL;
         }
-        if (n->broadcast_count == (size_t)w->most) {
+        if (n->broadcast_count == (size_t)w->max) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
-                         (long long)w->most);
+                         (long long)w->max);
                 return -EINVAL;
         }
         n->broadcast_bits[n->broadcast_count] = bits;
@@ -122,30 +123,34 @@ static int broadcasts_set(const struct word *w, const struct target *to, const c
         return 0;
 }
 
-static void broadcasts_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_broadcasts(const struct config_setting *w, const struct setting_target *from,
+                              struct value_strings *to)
 {
         const struct config_node *n = from->object;
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < n->broadcast_count; i++)
-                texts_add(to, "%s/%u", ip_format(&n->broadcast[i], text), n->broadcast_bits[i]);
+                value_strings_add(to, "%s/%u", ip_format(&n->broadcast[i], text), n->broadcast_bits[i]);
 }
 
-const struct value_type type_broadcasts = {"addresses with a prefix length", broadcasts_set, broadcasts_put};
+const struct value_type value_type_broadcasts = {"addresses with a prefix length", parse_broadcasts,
+                                                 format_broadcasts};
 
-static int hops_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_multicast_ttl(const struct config_setting *w, const struct setting_target *to,
+                               const char *text, char *why, size_t size)
 {
-        return type_int.set(w, to, text, why, size);
+        return value_type_int.parse(w, to, text, why, size);
 }
 
 /* Prints the TTL only if a node uses multicast, because it has no effect otherwise. */
-static void hops_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_multicast_ttl(const struct config_setting *w, const struct setting_target *from,
+                                 struct value_strings *to)
 {
         for (size_t i = 0; i < from->config->node_count; i++)
                 if (from->config->node[i].multicast_count) {
-                        type_int.put(w, from, to);
+                        value_type_int.format(w, from, to);
                         return;
                 }
 }
 
-const struct value_type type_hops = {"a number", hops_set, hops_put};
+const struct value_type value_type_multicast_ttl = {"a number", parse_multicast_ttl, format_multicast_ttl};

@@ -12,7 +12,7 @@
 
 /* Returns true for a plain address, which is passed to the mail server unchanged. The quoted forms of RFC
  * 5321 are not supported, because they are not used in practice. */
-static bool is_bare(const char *text, size_t n)
+static bool is_plain_address(const char *text, size_t n)
 {
         const char *at = memchr(text, '@', n);
 
@@ -27,29 +27,29 @@ static bool is_bare(const char *text, size_t n)
 /* Returns true if the email address contains a misleading character, which `trap` then describes. `open`
  * points to the '<' in "Name <address>", or is NULL. The display name before the '<' is free text, so only
  * invisible characters count there. */
-static bool address_misleads(const char *text, const char *open, char trap[static TRAP_TEXT])
+static bool address_has_confusable(const char *text, const char *open, char trap[static CONFUSABLE_TEXT_SIZE])
 {
         for (const char *c = text; open && c < open; c++)
-                if (character_misleads(c, trap) && trap[0] == 'U')
+                if (unicode_is_confusable(c, trap) && trap[0] == 'U')
                         return true;
-        return text_misleads(open ? open : text, trap);
+        return unicode_has_confusable(open ? open : text, trap);
 }
 
 /* Validates an address such as "ops@example.org", "root" or "Night Shift <night@example.org>". */
-static int check_address(const char *text, const char *several_is, char *why, size_t size)
+static int validate_mail_address(const char *text, const char *several_is, char *why, size_t size)
 {
         const char *open = strrchr(text, '<'), *end = text + strlen(text), *from = open ? open + 1 : text;
         const char *at = strchr(text, '@');
         bool several = at && strchr(at + 1, '@') && strpbrk(at, ",; ");
-        char trap[TRAP_TEXT];
+        char trap[CONFUSABLE_TEXT_SIZE];
 
-        if (!strict())
+        if (!config_is_strict())
                 return 0;
         if (several)
                 snprintf(why, size, "contains more than one address; %s", several_is);
-        else if (address_misleads(text, open, trap))
+        else if (address_has_confusable(text, open, trap))
                 snprintf(why, size, "contains a misleading character: %s", trap);
-        else if ((open && end[-1] != '>') || !is_bare(from, (size_t)(end - from) - (open ? 1 : 0)))
+        else if ((open && end[-1] != '>') || !is_plain_address(from, (size_t)(end - from) - (open ? 1 : 0)))
                 snprintf(why, size,
                          "is not a valid email address; write, for example, ops@example.org or \"Night Shift "
                          "<night@example.org>\"");
@@ -58,36 +58,41 @@ static int check_address(const char *text, const char *several_is, char *why, si
         return -EINVAL;
 }
 
-static int mails_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_recipients(const struct config_setting *w, const struct setting_target *to, const char *text,
+                            char *why, size_t size)
 {
-        return check_address(text, "use a list, as in {\"a@example.org\", \"b@example.org\"}", why, size)
+        return validate_mail_address(text, "use a list, as in {\"a@example.org\", \"b@example.org\"}", why,
+                                     size)
                        ? -EINVAL
-                       : type_texts.set(w, to, text, why, size);
+                       : value_type_string_list.parse(w, to, text, why, size);
 }
 
-static void mails_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_recipients(const struct config_setting *w, const struct setting_target *from,
+                              struct value_strings *to)
 {
-        type_texts.put(w, from, to);
+        value_type_string_list.format(w, from, to);
 }
 
-const struct value_type type_mails = {"email addresses", mails_set, mails_put};
+const struct value_type value_type_mail_recipients = {"email addresses", parse_recipients, format_recipients};
 
-static int mail_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_sender(const struct config_setting *w, const struct setting_target *to, const char *text,
+                        char *why, size_t size)
 {
-        return text[0] && check_address(text, "specify only one sender", why, size)
+        return text[0] && validate_mail_address(text, "specify only one sender", why, size)
                        ? -EINVAL
-                       : type_text.set(w, to, text, why, size);
+                       : value_type_text.parse(w, to, text, why, size);
 }
 
-static void mail_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_sender(const struct config_setting *w, const struct setting_target *from,
+                          struct value_strings *to)
 {
-        type_text.put(w, from, to);
+        value_type_text.format(w, from, to);
 }
 
-const struct value_type type_mail = {"an email address", mail_set, mail_put};
+const struct value_type value_type_mail_sender = {"an email address", parse_sender, format_sender};
 
-static int mail_server_set(const struct word *w, const struct target *to, const char *text, char *why,
-                           size_t size)
+static int parse_mail_server(const struct config_setting *w, const struct setting_target *to,
+                             const char *text, char *why, size_t size)
 {
         size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) == 0 ? 8 : 0;
 
@@ -96,14 +101,15 @@ static int mail_server_set(const struct word *w, const struct target *to, const 
                          "is not a valid mail server; write smtp://HOST[:PORT] or smtps://HOST[:PORT]");
                 return -EINVAL;
         }
-        if (strict() && !url_host_is_valid(text + scheme, why, size))
+        if (config_is_strict() && !url_host_is_valid(text + scheme, why, size))
                 return -EINVAL;
-        return type_text.set(w, to, text, why, size);
+        return value_type_text.parse(w, to, text, why, size);
 }
 
-static void mail_server_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_mail_server(const struct config_setting *w, const struct setting_target *from,
+                               struct value_strings *to)
 {
-        texts_add(to, "%s", FIELD(char, w, from));
+        value_strings_add(to, "%s", SETTING_FIELD(char, w, from));
 }
 
-const struct value_type type_mail_server = {"a mail server", mail_server_set, mail_server_put};
+const struct value_type value_type_mail_server = {"a mail server", parse_mail_server, format_mail_server};

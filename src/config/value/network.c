@@ -12,11 +12,11 @@ static bool is_same_network(const void *a, const void *b)
         return ip_equal(&x->ip, &y->ip) && x->bits == y->bits;
 }
 
-static int networks_set(const struct word *w, const struct target *to, const char *text, char *why,
-                        size_t size)
+static int parse_networks(const struct config_setting *w, const struct setting_target *to, const char *text,
+                          char *why, size_t size)
 {
         struct config_network n;
-        char first[IP_TEXT];
+        char first[IP_TEXT_SIZE];
 
         if (ip_parse_prefix(text, &n.ip, &n.bits) != 0) {
                 snprintf(
@@ -32,20 +32,21 @@ static int networks_set(const struct word *w, const struct target *to, const cha
                         ip_format(&network, first), n.bits, n.bits);
                 return -EINVAL;
         }
-        return list_append_unique(w, to, &n, sizeof(n), is_same_network, why, size);
+        return config_array_add_unique(w, to, &n, sizeof(n), is_same_network, why, size);
 }
 
-static void networks_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_networks(const struct config_setting *w, const struct setting_target *from,
+                            struct value_strings *to)
 {
         size_t count = *(const size_t *)((const char *)from->object + w->count_offset);
-        const struct config_network *list = FIELD(struct config_network, w, from);
-        char text[IP_TEXT];
+        const struct config_network *list = SETTING_FIELD(struct config_network, w, from);
+        char text[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < count; i++)
                 if (list[i].bits == 8 * ip_size(&list[i].ip))
-                        texts_add(to, "%s", ip_format(&list[i].ip, text));
+                        value_strings_add(to, "%s", ip_format(&list[i].ip, text));
                 else
-                        texts_add(to, "%s/%u", ip_format(&list[i].ip, text), list[i].bits);
+                        value_strings_add(to, "%s/%u", ip_format(&list[i].ip, text), list[i].bits);
 }
 
-const struct value_type type_networks = {"addresses", networks_set, networks_put};
+const struct value_type value_type_networks = {"addresses", parse_networks, format_networks};

@@ -7,30 +7,30 @@
 #include <string.h>
 #include <strings.h>
 
-#define DAYS     7
-#define ALL_DAYS 0x7f
-#define MINUTES  1440
+#define DAYS_PER_WEEK   7
+#define ALL_DAYS        0x7f
+#define MINUTES_PER_DAY 1440
 
-static const char *const days[DAYS] = {"sun", "mon", "tue", "wed", "thu", "fri", "sat"};
+static const char *const day_names[DAYS_PER_WEEK] = {"sun", "mon", "tue", "wed", "thu", "fri", "sat"};
 
-static int day_parse(const char *text, size_t n)
+static int parse_day(const char *text, size_t n)
 {
-        for (int i = 0; i < DAYS; i++)
-                if (n == 3 && strncasecmp(text, days[i], 3) == 0)
+        for (int i = 0; i < DAYS_PER_WEEK; i++)
+                if (n == 3 && strncasecmp(text, day_names[i], 3) == 0)
                         return i;
         return -EINVAL;
 }
 
 /* Parses a day or a range of days, such as "mon" or "sat-mon", and adds them to `bits`. */
-static int days_parse(const char *word, size_t n, uint8_t *bits)
+static int parse_day_range(const char *word, size_t n, uint8_t *bits)
 {
         const char *dash = memchr(word, '-', n);
-        int from = day_parse(word, dash ? (size_t)(dash - word) : n);
-        int to = dash ? day_parse(dash + 1, n - (size_t)(dash + 1 - word)) : from;
+        int from = parse_day(word, dash ? (size_t)(dash - word) : n);
+        int to = dash ? parse_day(dash + 1, n - (size_t)(dash + 1 - word)) : from;
 
         if (from < 0 || to < 0)
                 return -EINVAL;
-        for (int day = from;; day = (day + 1) % DAYS) {
+        for (int day = from;; day = (day + 1) % DAYS_PER_WEEK) {
                 *bits |= (uint8_t)(1U << day);
                 if (day == to)
                         return 0;
@@ -39,7 +39,7 @@ static int days_parse(const char *word, size_t n, uint8_t *bits)
 
 /* Parses a time such as "8:00" or "24:00", and sets `*ret_end` to the end of it. Returns the minutes since
  * midnight, or -EINVAL. */
-static int minute_parse(const char *text, const char **ret_end)
+static int parse_time_of_day(const char *text, const char **ret_end)
 {
         int hour = 0, minute = 0;
         size_t digits = strspn(text, "0123456789");
@@ -50,18 +50,20 @@ static int minute_parse(const char *text, const char **ret_end)
                 hour = hour * 10 + (text[i] - '0');
         minute = (text[digits + 1] - '0') * 10 + (text[digits + 2] - '0');
         *ret_end = text + digits + 3;
-        return hour <= 24 && minute < 60 && hour * 60 + minute <= MINUTES ? hour * 60 + minute : -EINVAL;
+        return hour <= 24 && minute < 60 && hour * 60 + minute <= MINUTES_PER_DAY ? hour * 60 + minute
+                                                                                  : -EINVAL;
 }
 
-static int time_parse(const char *word, size_t n, struct config_period *p)
+static int parse_time_range(const char *word, size_t n, struct config_period *p)
 {
         const char *end;
-        int from = minute_parse(word, &end), to;
+        int from = parse_time_of_day(word, &end), to;
 
         if (from < 0 || *end != '-')
                 return -EINVAL;
-        to = minute_parse(end + 1, &end);
-        if (to < 0 || end != word + n || from == to || from == MINUTES || p->time_count == PERIOD_TIMES_MAX)
+        to = parse_time_of_day(end + 1, &end);
+        if (to < 0 || end != word + n || from == to || from == MINUTES_PER_DAY ||
+            p->time_count == PERIOD_RANGES_MAX)
                 return -EINVAL;
         p->time[p->time_count].from = (uint16_t)from;
         p->time[p->time_count++].to = (uint16_t)to;
@@ -79,15 +81,15 @@ int period_parse(const char *text, struct config_period *ret_period, char *why, 
                 if (n == 0)
                         break;
                 if (isdigit((unsigned char)*at))
-                        good = time_parse(at, n, &p) == 0;
+                        good = parse_time_range(at, n, &p) == 0;
                 else /* Days must precede times. */
-                        good = p.time_count == 0 && days_parse(at, n, &p.days) == 0;
+                        good = p.time_count == 0 && parse_day_range(at, n, &p.days) == 0;
         }
         if (!good) {
                 snprintf(why, size,
                          "is not a valid period; write days followed by up to %d time ranges, such as "
                          "\"mon-fri 8:00-18:00\", \"sat sun\" or \"22:00-6:00\"",
-                         PERIOD_TIMES_MAX);
+                         PERIOD_RANGES_MAX);
                 return -EINVAL;
         }
         if (p.days == 0)
@@ -96,34 +98,36 @@ int period_parse(const char *text, struct config_period *ret_period, char *why, 
         return 0;
 }
 
-const char *period_format(const struct config_period *p, char text[static PERIOD_TEXT])
+const char *period_format(const struct config_period *p, char text[static PERIOD_TEXT_SIZE])
 {
         size_t n = 0;
 
         text[0] = '\0';
         /* List the days from Monday on, and merge consecutive days into ranges. If the period covers all
          * seven days and has time ranges, print only the time ranges. */
-        for (int i = 1; i <= DAYS && (p->days != ALL_DAYS || p->time_count == 0); i++) {
+        for (int i = 1; i <= DAYS_PER_WEEK && (p->days != ALL_DAYS || p->time_count == 0); i++) {
                 int last = i;
 
-                if (!(p->days & 1U << i % DAYS))
+                if (!(p->days & 1U << i % DAYS_PER_WEEK))
                         continue;
-                while (last < DAYS && p->days & 1U << (last + 1) % DAYS)
+                while (last < DAYS_PER_WEEK && p->days & 1U << (last + 1) % DAYS_PER_WEEK)
                         last++;
-                n += (size_t)snprintf(text + n, PERIOD_TEXT - n, "%s%s%s%s", n ? " " : "", days[i % DAYS],
-                                      last > i ? "-" : "", last > i ? days[last % DAYS] : "");
+                n += (size_t)snprintf(text + n, PERIOD_TEXT_SIZE - n, "%s%s%s%s", n ? " " : "",
+                                      day_names[i % DAYS_PER_WEEK], last > i ? "-" : "",
+                                      last > i ? day_names[last % DAYS_PER_WEEK] : "");
                 i = last;
         }
         for (int i = 0; i < p->time_count; i++)
-                n += (size_t)snprintf(text + n, PERIOD_TEXT - n, "%s%d:%02d-%d:%02d", n ? " " : "",
+                n += (size_t)snprintf(text + n, PERIOD_TEXT_SIZE - n, "%s%d:%02d-%d:%02d", n ? " " : "",
                                       p->time[i].from / 60, p->time[i].from % 60, p->time[i].to / 60,
                                       p->time[i].to % 60);
         return text;
 }
 
-static bool one_holds(const struct config_period *p, int weekday, int minute)
+static bool period_contains(const struct config_period *p, int weekday, int minute)
 {
-        bool today = p->days & 1U << weekday, yesterday = p->days & 1U << (weekday + DAYS - 1) % DAYS;
+        bool today = p->days & 1U << weekday,
+             yesterday = p->days & 1U << (weekday + DAYS_PER_WEEK - 1) % DAYS_PER_WEEK;
 
         if (p->time_count == 0)
                 return today;
@@ -138,10 +142,10 @@ static bool one_holds(const struct config_period *p, int weekday, int minute)
         return false;
 }
 
-bool period_holds(const struct config_period *p, size_t count, int weekday, int minute)
+bool period_list_contains(const struct config_period *p, size_t count, int weekday, int minute)
 {
         for (size_t i = 0; i < count; i++)
-                if (one_holds(&p[i], weekday, minute))
+                if (period_contains(&p[i], weekday, minute))
                         return true;
         return count == 0;
 }

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Returns the first of `characters` between `text` and `end`, or `end`. */
-static const char *find_any(const char *text, const char *end, const char *characters)
+static const char *find_first_of(const char *text, const char *end, const char *characters)
 {
         while (text < end && !strchr(characters, *text))
                 text++;
@@ -18,36 +18,36 @@ static const char *find_any(const char *text, const char *end, const char *chara
  * part of the password looks like an invalid port. */
 static bool has_unescaped_password(const char *host, const char *path, const char *end)
 {
-        const char *port = find_any(host, path, ":");
+        const char *port = find_first_of(host, path, ":");
 
         return *host != '[' && port < path && port + 1 + strspn(port + 1, "0123456789") < path &&
-               find_any(path, end, "@") < end;
+               find_first_of(path, end, "@") < end;
 }
 
 void url_print_masked(const char *url, size_t length, bool hide_path, FILE *to)
 {
         const char *end = url + length, *scheme_end = memmem(url, length, "://", 3);
-        const char *host = scheme_end ? scheme_end + 3 : url, *path = find_any(host, end, "/?#");
+        const char *host = scheme_end ? scheme_end + 3 : url, *path = find_first_of(host, end, "/?#");
         const char *at = memrchr(host, '@', (size_t)(path - host));
 
         if (!at && has_unescaped_password(host, path, end)) {
                 at = memrchr(path, '@', (size_t)(end - path));
-                path = find_any(at, end, "/?#");
+                path = find_first_of(at, end, "/?#");
         }
-        const char *query = find_any(path, end, "?#");
+        const char *query = find_first_of(path, end, "?#");
 
         fprintf(to, "%.*s", (int)(host - url), url);
         if (at) {
-                const char *colon = find_any(host, at, ":");
+                const char *colon = find_first_of(host, at, ":");
                 fprintf(to, "%.*s%s", colon + 1 < at ? (int)(colon + 1 - host) : 0, host,
-                        at > host ? SECRET_SIGN : "");
+                        at > host ? REDACT_PLACEHOLDER : "");
                 host = at;
         }
         if (hide_path && path < end)
-                fprintf(to, "%.*s/" SECRET_SIGN, (int)(path - host), host);
+                fprintf(to, "%.*s/" REDACT_PLACEHOLDER, (int)(path - host), host);
         else
                 fprintf(to, "%.*s%s", (int)(query - host), host,
-                        query < end && *query == '?' ? "?" SECRET_SIGN : "");
+                        query < end && *query == '?' ? "?" REDACT_PLACEHOLDER : "");
 }
 
 /* Returns true for an IPv4 address with a leading zero. The C library reads 127.0.0.010 as 127.0.0.8, whereas
@@ -68,7 +68,7 @@ static bool has_octal_part(const char *host, size_t n)
 
 /* Returns true for a mistyped address such as 1o.0.0.111. A host name cannot end in a number (RFC 1123,
  * section 2.1). */
-static bool is_spoilt_address(const char *host, size_t n)
+static bool is_mistyped_address(const char *host, size_t n)
 {
         const char *last = memrchr(host, '.', n);
         size_t rest = last ? n - (size_t)(last + 1 - host) : 0;
@@ -77,7 +77,7 @@ static bool is_spoilt_address(const char *host, size_t n)
 }
 
 /* Returns the text after the ':' that follows the host, or NULL. The colons in [2001:db8::1] do not count. */
-static const char *url_port(const char *host, size_t n)
+static const char *find_url_port(const char *host, size_t n)
 {
         const char *bracket = memrchr(host, ']', n);
         const char *from = bracket ? bracket : host;
@@ -86,7 +86,7 @@ static const char *url_port(const char *host, size_t n)
         return colon ? colon + 1 : NULL;
 }
 
-static bool is_port(const char *text, size_t n)
+static bool is_valid_port(const char *text, size_t n)
 {
         unsigned long port = 0;
 
@@ -103,14 +103,14 @@ bool url_host_is_valid(const char *rest, char *why, size_t size)
         size_t authority = strcspn(rest, "/?#");
         const char *at = memrchr(rest, '@', authority), *host = at ? at + 1 : rest;
         size_t n = (size_t)(rest + authority - host);
-        const char *port = url_port(host, n);
+        const char *port = find_url_port(host, n);
         size_t name = port ? (size_t)(port - 1 - host) : n;
 
-        if (port && !is_port(port, (size_t)(host + n - port)))
+        if (port && !is_valid_port(port, (size_t)(host + n - port)))
                 snprintf(why, size, "has an invalid port after the ':'; use a number from 1 to 65535");
-        else if (strict() && has_octal_part(host, name))
+        else if (config_is_strict() && has_octal_part(host, name))
                 snprintf(why, size, "has an IP address with leading zeros; write 10.0.0.8, not 10.0.0.008");
-        else if (strict() && is_spoilt_address(host, name))
+        else if (config_is_strict() && is_mistyped_address(host, name))
                 snprintf(
                         why, size,
                         "has a host that is neither a valid IP address nor a valid host name; correct the host");

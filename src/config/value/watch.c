@@ -9,11 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OTHER(type, w, to) ((type *)(void *)((char *)(to)->object + (w)->count_offset))
+#define SETTING_SECOND_FIELD(type, w, to) ((type *)(void *)((char *)(to)->object + (w)->count_offset))
 
 /* Accepts only hosts that are safe in a URL, in a program's argument, and after the '@' in
  * WATCH:SERVICE@HOST. */
-static int hosts_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_hosts(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
         size_t n = 0;
 
@@ -35,40 +36,42 @@ static int hosts_set(const struct word *w, const struct target *to, const char *
                                  : "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
                 return -EINVAL;
         }
-        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
 }
 
-const struct value_type type_hosts = {"hosts", hosts_set, list_put};
+const struct value_type value_type_hosts = {"hosts", parse_hosts, config_list_format};
 
-#define TEXTS_MAX 64
+#define STRING_LIST_MAX 64
 
-static int texts_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_string_list_item(const struct config_setting *w, const struct setting_target *to,
+                                  const char *text, char *why, size_t size)
 {
-        if (text[0] == '\0' || strlen(text) >= (size_t)w->most) {
-                snprintf(why, size, "is empty or longer than %lld characters", (long long)w->most - 1);
+        if (text[0] == '\0' || strlen(text) >= (size_t)w->max) {
+                snprintf(why, size, "is empty or longer than %lld characters", (long long)w->max - 1);
                 return -EINVAL;
         }
-        return list_add_once(FIELD(char **, w, to), text, TEXTS_MAX, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, STRING_LIST_MAX, why, size);
 }
 
-const struct value_type type_texts = {"texts", texts_set, list_put};
+const struct value_type value_type_string_list = {"texts", parse_string_list_item, config_list_format};
 
-static int names_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_names(const struct config_setting *w, const struct setting_target *to, const char *text,
+                       char *why, size_t size)
 {
-        if (!text_is_name(text) || strlen(text) >= NAME_SIZE) {
+        if (!text_is_valid_name(text) || strlen(text) >= NAME_SIZE) {
                 snprintf(why, size, "is not a valid name; use up to %d letters, digits, '.', '_' and '-'",
                          NAME_SIZE - 1);
                 return -EINVAL;
         }
-        return list_add_once(FIELD(char **, w, to), text, (size_t)w->most, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, (size_t)w->max, why, size);
 }
 
-const struct value_type type_names = {"names", names_set, list_put};
+const struct value_type value_type_names = {"names", parse_names, config_list_format};
 
 /* Stores a reference to a monitored service. validate/watch.c verifies that the service exists, once all watches
  * have been read. */
-static int watched_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_service_reference(const struct config_setting *w, const struct setting_target *to,
+                                   const char *text, char *why, size_t size)
 {
         const char *colon = strchr(text, ':');
 
@@ -77,38 +80,42 @@ static int watched_set(const struct word *w, const struct target *to, const char
                          "is not a valid service reference; write WATCH:SERVICE or WATCH:SERVICE@HOST");
                 return -EINVAL;
         }
-        return list_add_once(FIELD(char **, w, to), text, TEXTS_MAX, why, size);
+        return config_list_add_unique(SETTING_FIELD(char **, w, to), text, STRING_LIST_MAX, why, size);
 }
 
-const struct value_type type_watched = {"watched services", watched_set, list_put};
+const struct value_type value_type_service_refs = {"watched services", parse_service_reference,
+                                                   config_list_format};
 
-static int periods_set(const struct word *w, const struct target *to, const char *text, char *why,
-                       size_t size)
+static int parse_periods(const struct config_setting *w, const struct setting_target *to, const char *text,
+                         char *why, size_t size)
 {
-        size_t *count = OTHER(size_t, w, to);
+        size_t *count = SETTING_SECOND_FIELD(size_t, w, to);
 
         if (*count == PERIODS_MAX) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %d",
                          PERIODS_MAX);
                 return -EINVAL;
         }
-        int error = period_parse(text, &FIELD(struct config_period, w, to)[*count], why, size);
+        int error = period_parse(text, &SETTING_FIELD(struct config_period, w, to)[*count], why, size);
         *count += error == 0;
         return error;
 }
 
-static void periods_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_periods(const struct config_setting *w, const struct setting_target *from,
+                           struct value_strings *to)
 {
-        char text[PERIOD_TEXT];
+        char text[PERIOD_TEXT_SIZE];
 
-        for (size_t i = 0; i < *OTHER(size_t, w, from); i++)
-                texts_add(to, "%s", period_format(&FIELD(struct config_period, w, from)[i], text));
+        for (size_t i = 0; i < *SETTING_SECOND_FIELD(size_t, w, from); i++)
+                value_strings_add(to, "%s",
+                                  period_format(&SETTING_FIELD(struct config_period, w, from)[i], text));
 }
 
-const struct value_type type_periods = {"time periods", periods_set, periods_put};
+const struct value_type value_type_periods = {"time periods", parse_periods, format_periods};
 
 /* Parses "leader" or "group NAME". validate/watch.c verifies that the group exists. */
-static int where_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_watch_placement(const struct config_setting *w, const struct setting_target *to,
+                                 const char *text, char *why, size_t size)
 {
         struct config_watch *watch = to->object;
         char group[NAME_SIZE], end;
@@ -124,30 +131,32 @@ static int where_set(const struct word *w, const struct target *to, const char *
         return 0;
 }
 
-static void where_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_watch_placement(const struct config_setting *w, const struct setting_target *from,
+                                   struct value_strings *to)
 {
         const struct config_watch *watch = from->object;
 
         if (watch->group[0])
-                texts_add(to, "group %s", watch->group);
+                value_strings_add(to, "group %s", watch->group);
         else
-                texts_add(to, "leader");
+                value_strings_add(to, "leader");
 }
 
-const struct value_type type_where = {"leader or \"group NAME\"", where_set, where_put};
+const struct value_type value_type_watch_placement = {"leader or \"group NAME\"", parse_watch_placement,
+                                                      format_watch_placement};
 
-static void put_span(const char *before, span s, struct texts *to)
+static void format_prefixed_span(const char *before, span s, struct value_strings *to)
 {
-        struct word w = {.offset = 0};
-        struct texts t = {0};
+        struct config_setting w = {.offset = 0};
+        struct value_strings t = {0};
 
-        type_span.put(&w, &(struct target){.object = &s}, &t);
-        texts_add(to, "%s%s", before, t.text[0]);
-        texts_free(&t);
+        value_type_span.format(&w, &(struct setting_target){.object = &s}, &t);
+        value_strings_add(to, "%s%s", before, t.text[0]);
+        value_strings_free(&t);
 }
 
 /* Parses a rate such as "6 in 10m". Returns 0 or -EINVAL. The caller checks the range of the number. */
-static int rate_read(const char *text, long *ret_n, span *ret_window)
+static int parse_count_and_window(const char *text, long *ret_n, span *ret_window)
 {
         char *end;
         const char *at;
@@ -161,19 +170,20 @@ static int rate_read(const char *text, long *ret_n, span *ret_window)
         return ret_window->us <= 0 || ret_window->us > 365 * 86400000000LL ? -EINVAL : 0;
 }
 
-static int after_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_alert_threshold(const struct config_setting *w, const struct setting_target *to,
+                                 const char *text, char *why, size_t size)
 {
         struct config_alert *a = to->object;
         char *end;
         long n;
         span after, window;
 
-        if (rate_read(text, &n, &window) == 0) {
-                if (n < 1 || n > AFTER_RATE_MAX) {
+        if (parse_count_and_window(text, &n, &window) == 0) {
+                if (n < 1 || n > ALERT_AFTER_COUNT_MAX) {
                         snprintf(why, size,
                                  "is out of range; in a rate of the form \"NUMBER in TIME\", the number must "
                                  "be 1 to %d",
-                                 AFTER_RATE_MAX);
+                                 ALERT_AFTER_COUNT_MAX);
                         return -EINVAL;
                 }
                 a->after_count = (int)n;
@@ -199,7 +209,8 @@ static int after_set(const struct word *w, const struct target *to, const char *
         return 0;
 }
 
-static void after_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_alert_threshold(const struct config_setting *w, const struct setting_target *from,
+                                   struct value_strings *to)
 {
         const struct config_alert *a = from->object;
 
@@ -207,41 +218,44 @@ static void after_put(const struct word *w, const struct target *from, struct te
 
         snprintf(before, sizeof(before), "%d in ", a->after_count);
         if (a->after_window.us)
-                put_span(before, a->after_window, to);
+                format_prefixed_span(before, a->after_window, to);
         else if (a->after_count)
-                texts_add(to, "%d", a->after_count);
+                value_strings_add(to, "%d", a->after_count);
         else
-                put_span("", a->after, to);
+                format_prefixed_span("", a->after, to);
 }
 
-const struct value_type type_after = {"a number or a duration", after_set, after_put};
+const struct value_type value_type_alert_threshold = {"a number or a duration", parse_alert_threshold,
+                                                      format_alert_threshold};
 
 /* Parses a rate such as "6 in 10m". Stores the number in the field at `w->offset`, and the duration in the
  * field at `w->count_offset`. */
-static int rate_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
+static int parse_rate(const struct config_setting *w, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
 {
         long n;
         span window;
 
-        if (rate_read(text, &n, &window) < 0) {
-                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"", w->fallback);
+        if (parse_count_and_window(text, &n, &window) < 0) {
+                snprintf(why, size, "is not valid; write NUMBER in TIME, such as \"%s\"", w->default_value);
                 return -EINVAL;
         }
-        if (n < 1 || n > w->most) {
-                snprintf(why, size, "is out of range; the number must be 1 to %lld", (long long)w->most);
+        if (n < 1 || n > w->max) {
+                snprintf(why, size, "is out of range; the number must be 1 to %lld", (long long)w->max);
                 return -EINVAL;
         }
-        *FIELD(int, w, to) = (int)n;
-        *OTHER(span, w, to) = window;
+        *SETTING_FIELD(int, w, to) = (int)n;
+        *SETTING_SECOND_FIELD(span, w, to) = window;
         return 0;
 }
 
-static void rate_put(const struct word *w, const struct target *from, struct texts *to)
+static void format_rate(const struct config_setting *w, const struct setting_target *from,
+                        struct value_strings *to)
 {
         char before[24];
 
-        snprintf(before, sizeof(before), "%d in ", *FIELD(int, w, from));
-        put_span(before, *OTHER(span, w, from), to);
+        snprintf(before, sizeof(before), "%d in ", *SETTING_FIELD(int, w, from));
+        format_prefixed_span(before, *SETTING_SECOND_FIELD(span, w, from), to);
 }
 
-const struct value_type type_rate = {"a rate", rate_set, rate_put};
+const struct value_type value_type_rate = {"a rate", parse_rate, format_rate};

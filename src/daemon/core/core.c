@@ -24,24 +24,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static void on_mistake(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        config_print_mistake(stderr, file, line, text);
+        config_print_error(stderr, file, line, text);
 }
 
 static int read_config(struct core *core)
 {
         bool good;
 
-        core->config = config_load_at_start(core->options.config, on_mistake, NULL, &good);
+        core->config = config_load_lenient(core->options.config, on_config_error, NULL, &good);
         if (!core->config)
                 return HAVEND_EXIT_CONFIG;
-        secret_register(core->config);
+        secret_register_all(core->config);
         if (!good)
                 log_warning(
                         "%s: starting despite the errors above, because an earlier release accepted this file; fix the errors, or 'haven reload' will reject the file",
                         core->options.config);
-        core->self = config_find_host(core->config, core->options.node);
+        core->self = config_find_node_by_hostname(core->config, core->options.node);
         if (core->self < 0) {
                 fprintf(stderr,
                         "%s: node '%s' is not defined; give this machine's node name with 'havend -n "
@@ -50,25 +50,25 @@ static int read_config(struct core *core)
                 return HAVEND_EXIT_CONFIG;
         }
         text_copy(core->options.node, sizeof(core->options.node), core->config->node[core->self].name);
-        config_localize(core->config, core->options.node);
+        config_apply_interface_names(core->config, core->options.node);
         return 0;
 }
 
 /* Renumbers the nodes of the configuration so that each has the index that it has in the saved replicated
  * state. Without this, the indices would follow the order of the node names. Returns 0 or a negative
  * errno. */
-static int arrange(struct core *core)
+static int restore_node_indices(struct core *core)
 {
         uint32_t ids[DOCUMENT_NODES_MAX];
-        char text[STATE_TEXT];
-        struct state s;
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
 
         if (state_load(core->options.state_dir, &s, text) < 0 || s.document.voters == 0 ||
-            !config_is_host(s.node, core->options.node))
+            !config_hostname_matches(s.node, core->options.node))
                 return 0;
         for (uint8_t i = 0; i < s.document.member_count; i++)
                 ids[i] = s.document.member[i].name;
-        int error = config_arrange(core->config, ids, s.document.member_count);
+        int error = config_renumber_nodes(core->config, ids, s.document.member_count);
         if (error) {
                 fprintf(stderr,
                         "the cluster has had more than the maximum of %d nodes, counting removed nodes; stop havend on all nodes, run 'haven init --force' on each, and start havend again\n",
@@ -94,51 +94,52 @@ static void acquire_protections(struct core *core)
                 log_warning("in the haven-core process, %s", p->unavailable[PROTECTION_REALTIME]);
         protection_check_supervisor(p, supervisor);
         protection_check_capabilities(p);
-        if (core->inherited.ledger->cgroup_root[0] == '\0')
-                protection_note_cgroup(p, 0);
+        if (core->inherited.shared->cgroup_root[0] == '\0')
+                protection_record_cgroup_error(p, 0);
 }
 
 static void on_message(void *user, const struct message *m, int link, instant received)
 {
-        core_event(user,
-                   &(struct cluster_event){
-                           .kind = CLUSTER_EV_MESSAGE, .message = m, .link = (uint8_t)link, .now = received});
+        core_dispatch_event(user, &(struct cluster_event){.type = CLUSTER_EV_MESSAGE,
+                                                          .message = m,
+                                                          .link = (uint8_t)link,
+                                                          .now = received});
 }
 
-static void on_copy(void *user, int node, int link, instant received)
+static void on_duplicate_message(void *user, int node, int link, instant received)
 {
-        core_event(user, &(struct cluster_event){.kind = CLUSTER_EV_COPY,
-                                                 .from = (uint8_t)node,
-                                                 .link = (uint8_t)link,
-                                                 .now = received});
+        core_dispatch_event(user, &(struct cluster_event){.type = CLUSTER_EV_DUPLICATE,
+                                                          .from = (uint8_t)node,
+                                                          .link = (uint8_t)link,
+                                                          .now = received});
 }
 
-static void on_refused(void *user, int node, int link, enum packet_refusal why, const struct ip *from)
+static void on_packet_rejected(void *user, int node, int link, enum packet_result why, const struct ip *from)
 {
         struct core *core = user;
-        const char *hint = view_refusal_hint(packet_refusal_name(why));
-        char text[IP_TEXT];
+        const char *hint = view_rejection_hint(packet_result_name(why));
+        char text[IP_TEXT_SIZE];
 
         log_warning("heartbeat link %d: rejecting packets from %s (%s): %s%s%s%s", link + 1,
                     from ? ip_format(from, text) : "the peer",
                     node < 0 ? "not a cluster node" : core->config->node[node].name, hint ? hint : "",
-                    hint ? " (counted as '" : "", packet_refusal_name(why), hint ? "')" : "");
+                    hint ? " (counted as '" : "", packet_result_name(why), hint ? "')" : "");
         core_mismatch_record(core, node, why);
 }
 
-static void on_link(void *user, int node, int link, int error)
+static void on_link_change(void *user, int node, int link, int error)
 {
         struct core *core = user;
-        char name[LINK_NAME], cause[PRIVILEGE_TEXT];
+        char name[LINK_NAME_SIZE], cause[PRIVILEGE_TEXT_SIZE];
         const char *to = node < 0 ? "the other nodes" : core->config->node[node].name;
 
         config_link_name(core->config, link, core->self, node < 0 ? core->self : node, name);
         if (error == -EACCES && node < 0 && core->config->port < IPPORT_RESERVED &&
-            !privilege_has(CAP_NET_BIND_SERVICE))
+            !privilege_has_capability(CAP_NET_BIND_SERVICE))
                 log_error(
                         "heartbeat link %d (%s): cannot bind UDP port %u for heartbeats: %s; alternatively, set 'port' to a number above 1023",
                         link + 1, name, core->config->port,
-                        privilege_explain(CAP_NET_BIND_SERVICE, error, cause));
+                        privilege_explain_error(CAP_NET_BIND_SERVICE, error, cause));
         else if (error)
                 log_warning("heartbeat link %d (%s): cannot send to %s: %s", link + 1, name, to,
                             strerror(-error));
@@ -151,58 +152,58 @@ static void report_stopping(uv_timer_t *timer)
         struct core *core = timer->data;
 
         if (engine_is_stopping(core->engine))
-                inheritance_say(&core->inherited, SAY_STOPPING);
+                supervisor_ipc_send(&core->inherited, CORE_MSG_STOPPING);
 }
 
-static void on_term(uv_signal_t *signal, int number)
+static void on_sigterm(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
 
         uv_signal_stop(signal);
         uv_timer_start(&core->stop_timer, report_stopping, 1000, 1000);
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_LEAVE});
 }
 
 /* Exits without stopping any resource, because the supervisor is about to start a new haven-core. */
-static void on_usr2(uv_signal_t *signal, int number)
+static void on_sigusr2(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
 
         log_info(
                 "the haven-core process is exiting so that it can be restarted; running groups are not affected");
-        core->exiting = core->succeeded = true;
+        core->exiting = core->has_successor = true;
         uv_stop(core->loop);
 }
 
-static void on_hup(uv_signal_t *signal, int number)
+static void on_sighup(uv_signal_t *signal, int number)
 {
         core_reload(signal->data, SPAN_ZERO, NULL);
 }
 
 /* Leaves the cluster when the supervisor has exited. If this process then died too, nothing would release the
  * node's resources, so the groups are handed over while that is still possible. */
-static void on_life(uv_poll_t *poll, int status, int events)
+static void on_supervisor_exit(uv_poll_t *poll, int status, int events)
 {
         struct core *core = poll->data;
 
         uv_poll_stop(poll);
         log_error(
                 "the main havend process has exited, so this node is leaving the cluster; start havend again to rejoin");
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_LEAVE});
 }
 
 static int open_transport(struct core *core)
 {
         const struct transport_hooks hooks = {
                 .on_message = on_message,
-                .on_copy = on_copy,
-                .on_refused = on_refused,
-                .on_link = on_link,
-                .post = core_post,
-                .on_post = core_post_heard,
+                .on_duplicate = on_duplicate_message,
+                .on_rejected = on_packet_rejected,
+                .on_link_change = on_link_change,
+                .get_piggyback = core_piggyback_write,
+                .on_piggyback = core_piggyback_read,
                 .user = core,
         };
-        char reason[KEY_REASON];
+        char reason[KEY_ERROR_SIZE];
         struct keyring keys;
 
         if (key_load(core->config->key_path, &keys, reason) < 0) {
@@ -212,42 +213,45 @@ static int open_transport(struct core *core)
         int error = core_gather_open(core);
         if (!error)
                 error = transport_new(core->loop, core->config, core->self, &keys, &hooks, &core->transport);
-        if (!error && core->config->arbiter.kind == ARBITER_FENCE)
+        if (!error && core->config->arbiter.type == ARBITER_FENCE)
                 error = core_arbiter_fence_open(core);
-        if (!error && core->config->arbiter.kind == ARBITER_DISK)
+        if (!error && core->config->arbiter.type == ARBITER_DISK)
                 error = core_arbiter_disk_open(core, &keys);
         if (!error)
                 error = core_pill_open(core, &keys);
-        if (!error && core->config->arbiter.kind == ARBITER_WITNESS)
+        if (!error && core->config->arbiter.type == ARBITER_WITNESS)
                 error = core_arbiter_witness_open(core, &keys);
-        if (!error && core->config->arbiter.kind == ARBITER_ETCD)
+        if (!error && core->config->arbiter.type == ARBITER_ETCD)
                 error = core_arbiter_etcd_open(core);
-        core_copies_keys(core, &keys);
+        core_replication_set_keys(core, &keys);
         key_wipe(&keys);
         if (error)
                 log_error("heartbeat: cannot open the sockets for the heartbeat links: %s", strerror(-error));
         return error ? HAVEND_EXIT_FAILURE : 0;
 }
 
-static bool is_silent(void *user, int node)
+static bool is_node_offline(void *user, int node)
 {
         const struct core *core = user;
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
-        return cluster_node(core->brain, (uint8_t)node, instant_now(), text, sizeof(text)) == NODE_OFFLINE;
+        return cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text, sizeof(text)) ==
+               NODE_OFFLINE;
 }
 
 /* Returns whether the node's heartbeats are overdue. The threshold is shorter than the failure timeout, so
  * that the caller can still react to the silence before the node is declared offline and the other nodes
  * act. */
-static bool is_late(void *user, int node)
+static bool is_heartbeat_overdue(void *user, int node)
 {
         const struct core *core = user;
-        struct timing t = cluster_timing(core->brain);
-        span late = timing_asks(&t) ? t.arbiter_after
-                                    : span_max(span_times(t.heartbeat, 2), span_us(t.dead.us / 3));
+        struct timing t = cluster_timing(core->cluster);
+        span late = timing_uses_retransmission(&t)
+                            ? t.arbiter_after
+                            : span_max(span_multiply(t.heartbeat, 2), span_us(t.dead.us / 3));
 
-        return span_between(cluster_sight(core->brain, (uint8_t)node).heard, instant_now()).us > late.us;
+        return span_between(cluster_get_peer_liveness(core->cluster, (uint8_t)node).heard, instant_now()).us >
+               late.us;
 }
 
 /* Returns another node that might still run the group, or -1. `epoch` is the assignment under which this node
@@ -256,64 +260,66 @@ static bool is_late(void *user, int node)
  * - A former owner has not been proven to have stopped the group. The replicated state calls this a debt.
  * - A split brain has healed, and the group was given back to the node that owned it before. That node
  *   has its old epoch, which is lower than `epoch`. */
-static int earlier_holder(void *user, const char *group, struct engine_epoch epoch)
+static int find_previous_owner(void *user, const char *group, struct engine_epoch epoch)
 {
         const struct core *core = user;
         int g = config_find_group(core->config, group);
         const struct assignment *a =
-                g < 0 ? NULL : document_group_const(cluster_document(core->brain), core->config->group[g].id);
+                g < 0 ? NULL
+                      : document_find_group_const(cluster_document(core->cluster), core->config->group[g].id);
 
-        for (uint8_t i = 0; a && i < a->debt_count; i++)
-                if (a->debt[i].node != core->self)
-                        return a->debt[i].node;
+        for (uint8_t i = 0; a && i < a->unconfirmed_count; i++)
+                if (a->unconfirmed[i].node != core->self)
+                        return a->unconfirmed[i].node;
         bool back = a && a->owner != NODE_NONE && a->owner != core->self &&
                     epoch_compare(a->epoch, (struct epoch){.term = epoch.term, .n = epoch.n}) < 0;
         return back ? a->owner : -1;
 }
 
-static int open_rooms(struct core *core)
+static int open_modules(struct core *core)
 {
         const struct engine_setup setup = {
                 .loop = core->loop,
                 .config = core->config,
                 .self = core->self,
-                .takeover = core->takeover,
-                .cgroup_root = core->inherited.ledger->cgroup_root,
+                .vip_manager = core->vip_manager,
+                .cgroup_root = core->inherited.shared->cgroup_root,
                 .run_dir = core->options.run_dir,
-                .checker = core->checker_program,
-                .guard = core->guard_program,
-                .data = core->data_program,
+                .checker_path = core->checker_program,
+                .guard_path = core->guard_program,
+                .data_helper_path = core->data_program,
                 .data_dir = core->data_dir,
                 .data_secret = core->data_secret,
-                .life_fd = core->inherited.life_fd,
-                .on_report = core_report,
-                .is_silent = is_silent,
-                .is_late = is_late,
-                .checks = core_checks_result,
-                .earlier_holder = earlier_holder,
-                .notes = &core_notes,
-                .boot = core->inherited.ledger->boot,
+                .supervisor_fd = core->inherited.liveness_fd,
+                .on_report = core_on_engine_report,
+                .is_offline = is_node_offline,
+                .is_heartbeat_overdue = is_heartbeat_overdue,
+                .get_check_result = core_checks_result,
+                .find_previous_owner = find_previous_owner,
+                .notes = &core_attribute_ops,
+                .boot = core->inherited.shared->boot,
                 .user = core,
         };
         char path[PATH_SIZE];
         int error = path_join(core->options.state_dir, PATH_EVENTS, path);
 
         /* Errors are ignored here. A missing program is reported when a resource that needs it is started. */
-        path_program("haven-guard", core->guard_program);
-        path_program("haven-data", core->data_program);
-        if (path_program("haven-checker", core->checker_program) < 0)
+        path_find_program("haven-guard", core->guard_program);
+        path_find_program("haven-data", core->data_program);
+        if (path_find_program("haven-checker", core->checker_program) < 0)
                 /* A director reports the missing program when it needs it. */
                 core->checker_program[0] = '\0';
 
         if (!error)
-                error = path_data(core->options.state_dir, core->data_dir);
+                error = path_database_state_dir(core->options.state_dir, core->data_dir);
         if (!error)
                 error = journal_open(path, &core->journal);
         if (!error)
-                error = writer_new(core->loop, core->options.state_dir, core_saved, core, &core->writer);
+                error = state_writer_new(core->loop, core->options.state_dir, core_on_state_saved, core,
+                                         &core->writer);
         if (!error)
                 error = core_watch_open(core);
-        if (!error && core->config->arbiter.kind == ARBITER_PING)
+        if (!error && core->config->arbiter.type == ARBITER_PING)
                 error = pinger_new(core->loop, &core->pinger);
         if (core->pinger)
                 pinger_set_own_address(core->pinger, config_node_local_ip(&core->config->node[core->self]));
@@ -321,101 +327,101 @@ static int open_rooms(struct core *core)
                 error = core_fence_open(core);
         if (!error)
                 error = core_checks_open(core);
-        core_started_recall(core);
+        core_start_times_load(core);
         if (!error)
-                error = core_runs_open(core);
+                error = core_run_commands_open(core);
         if (!error)
                 error = core_locks_open(core);
         if (!error)
-                core_copies_recall(core);
+                core_restore_database_names(core);
         if (!error)
                 error = engine_new(&setup, &core->engine);
         if (!error)
                 error = core_problems_open(core);
-        core_page_open(core);
+        core_status_file_open(core);
         return error;
 }
 
-static void watch(struct core *core)
+static void init_loop_handles(struct core *core)
 {
         uv_timer_init(core->loop, &core->timer);
-        uv_timer_init(core->loop, &core->confirm);
+        uv_timer_init(core->loop, &core->confirm_timer);
         uv_timer_init(core->loop, &core->save_timer);
         uv_timer_init(core->loop, &core->stop_timer);
         core->stop_timer.data = core;
         uv_signal_init(core->loop, &core->term);
         uv_signal_init(core->loop, &core->hup);
         uv_signal_init(core->loop, &core->usr2);
-        uv_poll_init(core->loop, &core->life, core->inherited.life_fd);
-        core->timer.data = core->confirm.data = core->save_timer.data = core->term.data = core->hup.data =
-                core->usr2.data = core->life.data = core;
-        uv_signal_start(&core->term, on_term, SIGTERM);
-        uv_signal_start(&core->hup, on_hup, SIGHUP);
-        uv_signal_start(&core->usr2, on_usr2, SIGUSR2);
-        uv_poll_start(&core->life, UV_DISCONNECT | UV_READABLE, on_life);
+        uv_poll_init(core->loop, &core->supervisor_poll, core->inherited.liveness_fd);
+        core->timer.data = core->confirm_timer.data = core->save_timer.data = core->term.data =
+                core->hup.data = core->usr2.data = core->supervisor_poll.data = core;
+        uv_signal_start(&core->term, on_sigterm, SIGTERM);
+        uv_signal_start(&core->hup, on_sighup, SIGHUP);
+        uv_signal_start(&core->usr2, on_sigusr2, SIGUSR2);
+        uv_poll_start(&core->supervisor_poll, UV_DISCONNECT | UV_READABLE, on_supervisor_exit);
 }
 
 /* Returns whether this release can start with the node's state file. The result is false only if the file
  * requires a newer release. A missing or damaged file is acceptable, because the node then starts without a
  * vote. */
-static bool state_understood(const struct core *core)
+static bool is_state_file_supported(const struct core *core)
 {
-        char text[STATE_TEXT];
-        struct state s;
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
 
-        return state_load(core->options.state_dir, &s, text) != 0 || core_understands(&s);
+        return state_load(core->options.state_dir, &s, text) != 0 || core_is_state_supported(&s);
 }
 
-static int serve(struct core *core)
+static int run_daemon(struct core *core)
 {
         int status = open_transport(core);
 
         if (status)
                 return status;
-        int error = takeover_new(core->loop, &core->takeover);
-        if (!error && core->inherited.ledger->core == 1)
-                core_clear_leftovers(core);
+        int error = vip_manager_new(core->loop, &core->vip_manager);
+        if (!error && core->inherited.shared->core == 1)
+                core_remove_leftover_vips(core);
         if (!error) {
-                core_gate_open(core, NULL);
-                error = open_rooms(core);
+                core_lease_gate_configure(core, NULL);
+                error = open_modules(core);
         }
         if (error) {
                 log_error("cannot start haven-core: %s", strerror(-error));
                 return HAVEND_EXIT_FAILURE;
         }
-        watch(core);
-        core_held_open(core);
-        core_begin(core);
-        core_before_tell(core);
-        core_before_keep(core);
-        core_confirm_go_on(core);
+        init_loop_handles(core);
+        core_loop_latency_open(core);
+        core_init_cluster(core);
+        core_log_config_fallback(core);
+        core_saved_config_write(core);
+        core_confirm_resume(core);
         core_health_open(core, NULL);
         core_access_open(core);
         core_admin_open(core);
-        if (core_door_open(core) < 0)
+        if (core_control_socket_open(core) < 0)
                 return HAVEND_EXIT_FAILURE;
-        inheritance_say(&core->inherited, SAY_READY);
+        supervisor_ipc_send(&core->inherited, CORE_MSG_READY);
         if (!core->options.foreground)
-                stdio_detach();
+                supervisor_detach_stdio();
         uv_run(core->loop, UV_RUN_DEFAULT);
         return HAVEND_EXIT_OK;
 }
 
 /* Frees all modules without stopping any resource. Either the next haven-core adopts the resources, or none
  * is running. */
-static void close_rooms(struct core *core, int status)
+static void close_modules(struct core *core, int status)
 {
         bool nothing_held =
-                (core->exiting && !core->succeeded) || (status && core->inherited.ledger->core == 1);
+                (core->exiting && !core->has_successor) || (status && core->inherited.shared->core == 1);
 
-        if (core->takeover && nothing_held && !ledger_is_detached(core->inherited.ledger))
-                takeover_gate_close(core->takeover, core_gate_instance(core));
-        core_page_close(core, nothing_held);
-        core_runs_close(core);
+        if (core->vip_manager && nothing_held && !shared_state_is_detached(core->inherited.shared))
+                vip_gate_close(core->vip_manager, core_lease_gate_id(core));
+        core_status_file_close(core, nothing_held);
+        core_run_commands_close(core);
         core_locks_close(core);
         core_admin_close();
         core_reload_close(core);
-        core_door_close(core);
+        core_control_socket_close(core);
         core_problems_close(core);
         core_unfence_close(core);
         fencer_free(core->fencer);
@@ -426,14 +432,14 @@ static void close_rooms(struct core *core, int status)
         core_watch_close(core);
         core_pill_close(core);
         core_web_close(core);
-        core_takeovers_close(core);
-        disk_free(core->disk);
+        core_failover_stats_close(core);
+        disk_arbiter_free(core->disk);
         if (core->transport)
                 transport_free(core->transport);
         core_gather_close(core);
         core_arbiter_witness_close(core);
         core_arbiter_etcd_close(core);
-        writer_free(core->writer);
+        state_writer_free(core->writer);
         for (int i = 0; i < 3; i++)
                 uv_run(core->loop, UV_RUN_NOWAIT);
         journal_close(core->journal);
@@ -450,34 +456,34 @@ int main(int argc, char **argv)
         switch (options_parse(argc, argv, stdout, stderr, &core->options)) {
         case OPTIONS_RUN: break;
         case OPTIONS_DONE: return HAVEND_EXIT_OK;
-        case OPTIONS_WRONG: return HAVEND_EXIT_CONFIG;
+        case OPTIONS_INVALID: return HAVEND_EXIT_CONFIG;
         }
         status = read_config(core);
         if (status)
                 return status;
-        if (core->options.ledger_layout)
-                return core_rehearse(core);
-        int error = inheritance_take(&core->inherited);
+        if (core->options.shared_state_version)
+                return core_restart_dry_run(core);
+        int error = supervisor_ipc_open(&core->inherited);
         if (error || sodium_init() < 0) {
                 fprintf(stderr, "haven-core is started by havend and cannot be run directly\n");
                 return HAVEND_EXIT_FAILURE;
         }
         log_open("haven-core", core->options.foreground,
                  getenv("HAVEN_DEBUG") ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO);
-        if (!state_understood(core))
+        if (!is_state_file_supported(core))
                 /* A restart would not help; an operator must install a newer release. */
                 return HAVEND_EXIT_CONFIG;
-        core_before_choose(core);
-        if (arrange(core) < 0)
+        core_select_startup_config(core);
+        if (restore_node_indices(core) < 0)
                 return HAVEND_EXIT_CONFIG;
         core->loop = uv_default_loop();
         core->settings = malloc(sizeof(*core->settings));
-        core->brain = malloc(cluster_size());
-        if (!core->settings || !core->brain)
+        core->cluster = malloc(cluster_size());
+        if (!core->settings || !core->cluster)
                 return HAVEND_EXIT_FAILURE;
-        core_settings_make(core->config, core->self, core->settings);
+        core_build_cluster_settings(core->config, core->self, core->settings);
         acquire_protections(core);
-        status = serve(core);
-        close_rooms(core, status);
+        status = run_daemon(core);
+        close_modules(core, status);
         return status;
 }

@@ -3,12 +3,12 @@
  * resulting actions. All decisions about the cluster are made by the state machine.
  *
  * haven-core runs one event loop, and every function declared here is called from that thread. Worker threads
- * do only work that might block, such as writing the state file. Every event goes through core_event(). An
+ * do only work that might block, such as writing the state file. Every event goes through core_dispatch_event(). An
  * action can report its result immediately, so events that arise while another event is being handled are
  * queued.
  *
  * Conventions in src/daemon/core:
- *   turn       one call of core_event(), including the events that are queued during the call
+ *   turn       one call of core_dispatch_event(), including the events that are queued during the call
  *   *_turn()   is called in every turn, and must be fast
  *   *_view()   fills in a part of the status (struct view)
  *   *_open()   is called at startup, some also later; an int result is 0 or a negative errno
@@ -21,37 +21,37 @@
 
 #include "api/api.h"
 #include "api/journal.h"
-#include "base/system/protection.h"
 #include "base/child/supervised.h"
+#include "base/system/protection.h"
 #include "cluster/arbiter/fence_arbiter.h"
 #include "cluster/cluster.h"
 #include "config/config.h"
 #include "daemon/core/state_writer.h"
-#include "quorum/disk/disk_arbiter.h"
-#include "quorum/fence/fencer.h"
-#include "net/heartbeat/transport.h"
-#include "state/supervisor_ipc.h"
-#include "state/options.h"
-#include "state/state_file.h"
 #include "monitor/check/checker.h"
 #include "monitor/check/pinger.h"
-#include "resource/engine/engine.h"
 #include "net/address/vip.h"
+#include "net/heartbeat/transport.h"
+#include "quorum/disk/disk_arbiter.h"
+#include "quorum/fence/fencer.h"
+#include "resource/engine/engine.h"
+#include "state/options.h"
+#include "state/state_file.h"
+#include "state/supervisor_ipc.h"
 
 #include <stdbool.h>
 #include <uv.h>
 
 /* Maximum number of events that are queued in one turn. Every group may report several times. */
-#define CORE_QUEUE_MAX  256
-#define CORE_ORDERS_MAX TODO_ORDERS_MAX
+#define CORE_QUEUE_MAX    256
+#define CORE_COMMANDS_MAX CLUSTER_COMMANDS_MAX
 
-struct core_event {
+struct core_queued_event {
         struct cluster_event event;
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 };
 
 /* A client of the control socket that is waiting for the result of a command. */
-struct core_order {
+struct core_pending_command {
         uint32_t id; /* 0: unused entry */
         struct api_reply *reply;
         struct request command;
@@ -59,102 +59,102 @@ struct core_order {
 
 /* Why and when a node's heartbeats were last rejected because of a wrong key or cluster name. */
 struct core_mismatch {
-        enum packet_refusal why;
+        enum packet_result why;
         instant at;
         bool reported;
 };
 
 struct core {
-        struct options options;
-        struct inheritance inherited;
+        struct daemon_options options;
+        struct supervisor_ipc inherited;
         uv_loop_t *loop;
         struct config *config;
         int self; /* index into config->node */
         /* The configuration as the state machine sees it, and the state machine itself. */
         struct cluster_settings *settings;
-        struct cluster *brain;
+        struct cluster *cluster;
 
         struct transport *transport;
-        struct takeover *takeover;
+        struct vip_manager *vip_manager;
         struct engine *engine;
-        struct checker *checker;         /* NULL if no health check is configured */
-        char checker_program[PATH_SIZE]; /* path of haven-checker */
-        char guard_program[PATH_SIZE];   /* path of haven-guard */
-        char data_program[PATH_SIZE];    /* path of haven-data */
-        char data_dir[PATH_SIZE];        /* directory for the persistent state of databases */
-        char data_secret[KEY_FOR_DATA];  /* secret with which databases authenticate each other */
-        struct watching *watching;
-        struct gather *gather;
-        struct problems *problems;
-        struct drill *drill;          /* the running `haven drill`, or NULL */
-        struct cluster_promise found; /* the groups that the previous haven-core left running */
-        bool looked;                  /* true once `found` has been filled in */
+        struct checker *checker;             /* NULL if no health check is configured */
+        char checker_program[PATH_SIZE];     /* path of haven-checker */
+        char guard_program[PATH_SIZE];       /* path of haven-guard */
+        char data_program[PATH_SIZE];        /* path of haven-data */
+        char data_dir[PATH_SIZE];            /* directory for the persistent state of databases */
+        char data_secret[KEY_PASSWORD_SIZE]; /* secret with which databases authenticate each other */
+        struct monitoring *monitoring;
+        struct event_collector *gather;
+        struct problem_collector *problems;
+        struct failover_drill *drill;              /* the running `haven drill`, or NULL */
+        struct cluster_shared_state adopted_state; /* the groups that the previous haven-core left running */
+        bool has_adopted_state;                    /* true once `adopted_state` has been filled in */
         /* A health check of this node that has no `penalty` setting is down, so the node is eligible for no
          * group. */
-        bool unwell;
+        bool unhealthy;
         uint16_t penalty;          /* sum of the penalties of the failing node checks */
         struct notifier *notifier; /* NULL until a group has a `notify` program */
         /* Sets of group IDs, one for each reason why this node is unsuitable for a group (group/health.c). */
-        struct groups {
+        struct group_id_set {
                 size_t count;
                 uint32_t id[GROUPS_MAX];
         } unable,              /* the engine cannot run the group on this node */
-                full,          /* the group's database has run out of disk space */
-                lesser,        /* another node has newer data of the group */
-                behind,        /* the group reads from a local replica that lags too much */
-                written;       /* the group prefers a replica, but this node is the primary */
+                disk_full,     /* the group's database has run out of disk space */
+                outdated,      /* another node has newer data of the group */
+                lagging,       /* the group reads from a local replica that lags too much */
+                reads_primary; /* the group prefers a replica, but this node is the primary */
         struct pinger *pinger; /* NULL unless the arbiter is `ping` */
         struct fencer *fencer;
         struct core_unfence *unfence;
         struct arbiter_fence fence_arbiter;
-        uv_timer_t fence_timer; /* delivers `fence_answer` to the state machine */
-        struct arbiter_answer fence_answer;
-        instant fence_asked;
+        uv_timer_t fence_timer; /* delivers `fence_reply` to the state machine */
+        struct arbiter_reply fence_reply;
+        instant fence_requested_at;
         /* the watchdog's state (as in the shared memory) that was last reported to the state machine */
         int32_t watchdog_state;
-        struct group_started {
+        struct group_runtime {
                 /* Time of the last start or restart, possibly by an earlier haven-core; 0 if unknown. */
                 instant at;
-                bool adopted;   /* the group was started by an earlier haven-core */
-                uint8_t served; /* bit i: the group's check i has passed since the group was started */
+                bool adopted;          /* the group was started by an earlier haven-core */
+                uint8_t passed_checks; /* bit i: the group's check i has passed since the group was started */
                 /* bit i: an alert has reported check i as down, and none has reported its recovery yet */
-                uint8_t down;
+                uint8_t down_checks;
                 /* an alert has reported the group as down, and none has reported its recovery yet */
-                bool missed;
+                bool down_alerted;
                 /* The client that waits for `haven restart GROUP RESOURCE`, or NULL. */
                 struct api_reply *restart;
         } started[GROUPS_MAX];
         struct journal *journal;
         bool journal_lost; /* the latest event could not be written to the journal */
         struct api *api;
-        struct api *looks; /* the read-only socket; NULL if it could not be opened */
-        struct names *names;
-        struct takeovers *takeovers;
-        instant freezing_due;      /* when core_freezing_turn() next asks the resources */
+        struct api *readonly_api; /* the read-only socket; NULL if it could not be opened */
+        struct names *user_names;
+        struct failover_stats *failover_stats;
+        instant freezing_due;      /* when core_freezing_update() next asks the resources */
         int64_t restart_times_sum; /* sum of the saved restart times, to detect a change */
-        struct web_way *web;       /* NULL until a `web` section is configured */
+        struct web_process *web;   /* NULL until a `web` section is configured */
         /* Digest of the status at the last notification of clients. A different digest means that the status
          * has changed. */
-        uint32_t shown;
+        uint32_t status_digest;
 
         uv_timer_t timer;
         uv_timer_t stop_timer; /* runs during a shutdown */
         uv_signal_t term, hup, usr2;
-        uv_poll_t life;
+        uv_poll_t supervisor_poll;
 
-        bool turning;
-        struct todo todo;
+        bool dispatching;
+        struct cluster_output output;
         struct message message;
         size_t queued;
-        struct core_event queue[CORE_QUEUE_MAX];
+        struct core_queued_event queue[CORE_QUEUE_MAX];
 
-        struct writer *writer;
+        struct state_writer *writer;
         uv_timer_t save_timer;
         bool saving;
         int save_error;       /* result of the last write: 0 or a negative errno */
         uint32_t save_serial; /* serial number of the state that is being written */
 
-        char gate_text[TAKEOVER_REASON]; /* why the eBPF lease filter is unavailable, or "" */
+        char gate_text[VIP_GATE_TEXT_SIZE]; /* why the eBPF lease filter is unavailable, or "" */
         struct protections protections;
 
         struct disk *disk;      /* NULL unless the arbiter is `disk` */
@@ -163,42 +163,42 @@ struct core {
         struct disk_keys pill_keys;
         /* This node is founding a new cluster: it has a valid state file, but has not joined a cluster yet.
          * Its node index therefore comes from the configuration file. */
-        bool founds;
-        struct witness_way *witness; /* NULL unless the arbiter is `witness` */
-        struct etcd_way *etcd;       /* NULL unless the arbiter is `etcd` */
+        bool bootstrapping;
+        struct witness_client *witness; /* NULL unless the arbiter is `witness` */
+        struct etcd_arbiter *etcd;      /* NULL unless the arbiter is `etcd` */
         bool pinging;
         instant arbiter_answered; /* time of the last reply; INSTANT_LONG_AGO: none yet */
         char arbiter_text[208];
         struct core_mismatch mismatch[NODES_MAX];
 
-        uint32_t next_order;
-        struct core_order order[CORE_ORDERS_MAX];
+        uint32_t next_command_id;
+        struct core_pending_command pending[CORE_COMMANDS_MAX];
 
-        struct reload *reload; /* NULL until the first reload */
-        struct config *before; /* configuration that `haven reload --confirm` reverts to, or NULL */
-        instant before_at;     /* deadline for `haven confirm` */
+        struct reload_queue *reload;    /* NULL until the first reload */
+        struct config *rollback_config; /* configuration that `haven reload --confirm` reverts to, or NULL */
+        instant confirm_deadline;       /* deadline for `haven confirm` */
         /* This process started with the previous configuration, because a reload was not confirmed in
          * time. */
-        bool taken_back;
-        uv_timer_t confirm;
-        uv_timer_t door;          /* periodic check that the files in the run directory exist */
-        int door_error;           /* last result of recreating `api`: 0 or a negative errno */
-        int looks_error;          /* last result of recreating `looks` */
-        struct page_writer *page; /* the status file; NULL if it could not be created */
-        int page_error;           /* last logged error of the status file, or 0 */
-        struct runs *runs;
+        bool reload_reverted;
+        uv_timer_t confirm_timer;
+        uv_timer_t run_dir_timer;               /* periodic check that the files in the run directory exist */
+        int api_error;                          /* last result of recreating `api`: 0 or a negative errno */
+        int readonly_api_error;                 /* last result of recreating `readonly_api` */
+        struct status_file_writer *status_file; /* the status file; NULL if it could not be created */
+        int status_file_error;                  /* last logged error of the status file, or 0 */
+        struct run_commands *runs;
         /* Measures how long the event loop is delayed (loop_latency.c). NULL if that cannot be measured. */
-        struct held *held;
-        struct locks *locks;
+        struct held *loop_latency;
+        struct lock_server *locks;
         struct api_reply *detach_reply; /* the pending reply to `haven detach`, or NULL */
         bool exiting;
-        bool ends; /* core_again() has scheduled the exit of this process */
+        bool restart_scheduled; /* core_schedule_restart() has scheduled the exit of this process */
         /* This process started with the saved configuration instead of the configuration file, and has not
          * logged that yet (config/saved_config.c). */
         bool file_refused;
         /* Valid while `exiting` is set. If true, a new haven-core will follow and adopt the running
          * resources. */
-        bool succeeded;
+        bool has_successor;
 };
 
 /* dispatch.c */
@@ -208,28 +208,28 @@ struct core {
  * If it is called while another event is being handled, the event is queued together with a copy of its
  * `text`. Events with a message or an arbiter reply must not be passed in that situation, because the data
  * that they point to is not copied. */
-void core_event(struct core *core, const struct cluster_event *event);
+void core_dispatch_event(struct core *core, const struct cluster_event *event);
 /* Initializes the state machine from the state file and from what the previous haven-core left in shared
  * memory. Called once, before the event loop starts. */
-void core_begin(struct core *core);
+void core_init_cluster(struct core *core);
 
 /* group/group.c */
 /* If the action stops a group, marks the group and its addresses in shared memory as being released. When the
  * state machine returns several actions, this function must be called for all of them before the first one is
  * carried out. The reason is that the supervisor waits only 20 ms after the lease expires for this mark, and
  * then releases everything by force. Removing the many addresses of one group can take longer than that. */
-void core_act_begins(struct core *core, const struct cluster_action *action);
+void core_prepare_action(struct core *core, const struct cluster_action *action);
 /* Carries out one action of the state machine. */
-void core_act(struct core *core, const struct cluster_action *action);
+void core_execute_action(struct core *core, const struct cluster_action *action);
 /* Handles a report from the engine, for example that a group has started, stopped or failed. `user` is the
  * struct core. */
-void core_report(void *user, const struct engine_report *report);
+void core_on_engine_report(void *user, const struct engine_report *report);
 /* Creates the health checker, if any check is configured and the checker does not exist yet. */
 int core_checks_open(struct core *core);
 /* Implements `checks` of struct engine_setup. */
-enum engine_checks core_checks_result(void *user, const char *group);
+enum engine_check_result core_checks_result(void *user, const char *group);
 /* Returns whether the shared memory lists an address that is no longer in the configuration. */
-bool core_address_forgotten(const struct core *core);
+bool core_has_unconfigured_address(const struct core *core);
 /* Updates the addresses in shared memory after a reload, so that it lists exactly those of the running
  * groups. */
 void core_addresses_reload(struct core *core);
@@ -237,42 +237,42 @@ void core_addresses_reload(struct core *core);
  * changed ones if their group runs on this node. */
 void core_checks_reload(struct core *core, const struct config *old);
 /* Removes virtual IPs that an earlier run of havend left in the kernel. */
-void core_clear_leftovers(struct core *core);
+void core_remove_leftover_vips(struct core *core);
 /* Restarts the group's health checks that are currently down. A check reports only changes, so this makes it
  * report its failure again. Used when that failure was ignored the first time, for example during
  * maintenance. */
-void core_checks_repeat_failed(struct core *core, int group);
+void core_checks_restart_failed(struct core *core, int group);
 
 /* group/mirror.c */
 /* Tells the engine which node each mirror must replicate from. */
-void core_mirrors_turn(struct core *core);
+void core_mirrors_update(struct core *core);
 /* Tells the state machine when a group begins or ends a restart on this node. This is done only for groups
  * whose restart also restarts other groups. Defined in group/group.c. */
-void core_restarts_turn(struct core *core);
+void core_report_group_restarts(struct core *core);
 
 /* group/replication.c */
 /* Derives the databases' shared secret from the cluster key. */
-void core_copies_keys(struct core *core, const struct keyring *keys);
+void core_replication_set_keys(struct core *core, const struct keyring *keys);
 /* Passes the desired replication state to each database. Called after each step of the state machine, before
  * its actions are carried out. */
-void core_copies_turn(struct core *core);
+void core_replication_update(struct core *core);
 /* Forwards the latest report of the group's database to the state machine. */
-void core_copy_said(struct core *core, int group);
-void core_copies_view(const struct core *core, int group, struct view_group *ret_group);
+void core_replication_on_report(struct core *core, int group);
+void core_replication_view(const struct core *core, int group, struct view_group *ret_group);
 /* Returns a hash of the roles of the group's database servers, and of which replicas are synchronous. The
  * caller compares it with an earlier result to detect that the status has changed. */
-uint32_t core_copies_digest(const struct core *core, int group);
+uint32_t core_replication_digest(const struct core *core, int group);
 /* Detects databases that were renamed in the configuration file although this node has their data under the
  * old name. Logs a warning for each one, and puts the old name back into the loaded configuration. Called at
  * startup. */
-void core_copies_recall(struct core *core);
+void core_restore_database_names(struct core *core);
 /* Lists the local databases whose data haven has marked as belonging to this cluster, for
- * core_copies_keep_names(). Each line has the form "GROUP KIND NAME DATA", where DATA is the resource's
+ * core_validate_database_names(). Each line has the form "GROUP KIND NAME DATA", where DATA is the resource's
  * `data` setting. The caller frees the result. */
-char *core_copies_names(const struct core *core);
-/* Returns whether `fresh` keeps the name of every database in `names`, which comes from core_copies_names().
+char *core_list_database_names(const struct core *core);
+/* Returns whether `fresh` keeps the name of every database in `names`, which comes from core_list_database_names().
  * Prints a message to `to` for each renamed database. */
-bool core_copies_keep_names(const char *names, const struct config *fresh, FILE *to);
+bool core_validate_database_names(const char *names, const struct config *fresh, FILE *to);
 
 /* group/health.c */
 /* Starts the health checks of this node. After a reload, `old` is the previous configuration, and checks that
@@ -280,43 +280,43 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
 void core_health_open(struct core *core, const struct config *old);
 /* Handles the result of a health check of this node. Returns false, and does nothing, if `id` is another type
  * of check, such as that of a group. */
-bool core_health_result(struct core *core, uint32_t id, const struct check_result *result);
+bool core_health_on_check_result(struct core *core, uint32_t id, const struct check_result *result);
 /* Returns whether nothing on this node speaks against running the group here. The result is false, for
  * example, if a health check of the node is down, the database has no disk space, or another node has newer
  * data. */
-bool core_health_serves(const struct core *core, int group);
+bool core_health_is_eligible(const struct core *core, int group);
 /* Describes the first of this node's health checks that is down, or stores "" if none is. */
-void core_health_text(struct core *core, char *text, size_t size);
+void core_health_describe_failure(struct core *core, char *text, size_t size);
 /* Returns a JSON array of this node's health checks. The caller owns the reference. */
-json_t *core_health_report(const struct core *core);
+json_t *core_health_to_json(const struct core *core);
 /* Records whether the engine can run the group on this node, and informs the state machine. */
-void core_health_fit(struct core *core, int group, bool fit, const char *text);
+void core_health_set_runnable(struct core *core, int group, bool fit, const char *text);
 /* Records whether a reachable node has newer data of the group and should therefore be preferred. */
-void core_health_lesser(struct core *core, int group, bool lesser, const char *text);
+void core_health_set_outdated(struct core *core, int group, bool lesser, const char *text);
 /* Records whether the group's database has run out of disk space on this node. */
-void core_health_room(struct core *core, int group, bool full);
+void core_health_set_disk_full(struct core *core, int group, bool full);
 /* How suitable this node is for a group that reads another group's database (setting `reads`):
  *
- *   READS_WELL    The local replica is readable.
- *   READS_OWNER   This node is the primary, so nodes with a replica are preferred.
- *   READS_NOT     The local replica is unreadable or lags too much. */
-enum health_reading { READS_WELL, READS_OWNER, READS_NOT };
-enum health_reading core_health_reading(const struct core *core, int group);
-/* Sets the value that core_health_reading() returns, and informs the state machine if it has changed. */
-void core_health_read(struct core *core, int group, enum health_reading is, const char *text);
+ *   READ_SOURCE_REPLICA    The local replica is readable.
+ *   READ_SOURCE_PRIMARY   This node is the primary, so nodes with a replica are preferred.
+ *   READ_SOURCE_NONE     The local replica is unreadable or lags too much. */
+enum read_source { READ_SOURCE_REPLICA, READ_SOURCE_PRIMARY, READ_SOURCE_NONE };
+enum read_source core_health_get_read_source(const struct core *core, int group);
+/* Sets the value that core_health_get_read_source() returns, and informs the state machine if it has changed. */
+void core_health_set_read_source(struct core *core, int group, enum read_source is, const char *text);
 
-/* Determines for each group with a `reads` setting how suitable this node is (enum health_reading), and
+/* Determines for each group with a `reads` setting how suitable this node is (enum read_source), and
  * records the result. Called after a report from a database and after a reload. Defined in group/read_source.c. */
-void core_reading_look(struct core *core);
+void core_update_read_sources(struct core *core);
 
 /* group/notify.c */
 /* Runs the `notify` program of each group for which this node's role has changed since the last call of that
  * program. */
-void core_notify_turn(struct core *core);
+void core_notify_update(struct core *core);
 /* Runs the `notify` programs for the last time before this node leaves the cluster. Returns true if a program
  * is running. In that case `left` is called when all programs have exited, or after 5 s at the latest.
  * Returns false if there is nothing to wait for; `left` is then not called. */
-bool core_notify_leave(struct core *core, void (*left)(struct core *core));
+bool core_notify_shutdown(struct core *core, void (*left)(struct core *core));
 
 /* monitoring/watch.c */
 int core_watch_open(struct core *core);
@@ -324,212 +324,214 @@ void core_watch_close(struct core *core);
 /* Applies a reload. Watches that still exist keep their state. Returns 0 or -ENOMEM. */
 int core_watch_reload(struct core *core);
 /* Decides which watches run on this node, and whether this node delivers the alerts. */
-void core_watch_turn(struct core *core);
-/* Handles the result of a check whose ID has the bit WATCH_CHECKS. */
-void core_watch_result(struct core *core, uint32_t id, const struct check_result *result);
-/* These two functions exchange the replicated alert state, which is attached to heartbeats. core_watch_post()
- * writes at most `size` bytes for `node`, and returns their number. core_watch_heard() reads what `node` has
- * sent. They are called by core_post() and core_post_heard(). */
-size_t core_watch_post(void *user, int node, uint8_t *bytes, size_t size);
-void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n);
+void core_watch_update(struct core *core);
+/* Handles the result of a check whose ID has the bit WATCH_CHECK_ID_FLAG. */
+void core_watch_on_check_result(struct core *core, uint32_t id, const struct check_result *result);
+/* These two functions exchange the replicated alert state, which is attached to heartbeats. core_alert_state_write()
+ * writes at most `size` bytes for `node`, and returns their number. core_alert_state_read() reads what `node` has
+ * sent. They are called by core_piggyback_write() and core_piggyback_read(). */
+size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size);
+void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n);
 /* Queues a notification about a node or a group for every alert that subscribes to it. `on` is one bit of
- * enum alert_on. */
-void core_watch_raise(struct core *core, unsigned on, const char *kind, const char *subject,
+ * enum alert_event. */
+void core_raise_alert(struct core *core, unsigned on, const char *kind, const char *subject,
                       const char *text);
 
 /* monitoring/watch_view.c */
 void core_watch_view(const struct core *core, struct view *ret_view);
 /* Returns the JSON for `haven checks`. The caller owns the reference. */
-json_t *core_watch_report(void *user);
+json_t *core_watch_to_json(void *user);
 /* Carries out the commands ack, silence, disable and enable, and answers `reply`. */
-void core_watch_order(struct core *core, const struct request *c, struct api_reply *reply);
+void core_watch_command(struct core *core, const struct request *c, struct api_reply *reply);
 
 /* status/gather_events.c */
 int core_gather_open(struct core *core);
 /* Must be called after the transport has been closed. The event loop must run once more afterwards. */
 void core_gather_close(struct core *core);
 /* Collects the last `count` events of all reachable nodes, and then answers `reply`. */
-void core_gather(void *user, int count, struct api_reply *reply);
-/* Transport callbacks for the data that is attached to heartbeats. core_post() writes at most `size` bytes
- * for `node` and returns their number. core_post_heard() dispatches received data. */
-size_t core_post(void *user, int node, uint8_t *bytes, size_t size);
-void core_post_heard(void *user, int node, const uint8_t *bytes, size_t n);
+void core_gather_events(void *user, int count, struct api_reply *reply);
+/* Transport callbacks for the data that is attached to heartbeats. core_piggyback_write() writes at most `size` bytes
+ * for `node` and returns their number. core_piggyback_read() dispatches received data. */
+size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size);
+void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n);
 
 /* control/drill.c */
 /* Carries out one step of `haven drill`, and answers `reply`. */
-void core_drill(struct core *core, const struct request *c, struct api_reply *reply);
+void core_drill_command(struct core *core, const struct request *c, struct api_reply *reply);
 /* Returns whether a running failover drill (`haven drill`) makes this node ineligible for the group with this
  * ID. */
-bool core_drills(const struct core *core, uint32_t group);
+bool core_drill_is_running(const struct core *core, uint32_t group);
 /* Reports this node's current eligibility for the group to the state machine, with `text` as the reason.
  * Defined in group/health.c. */
-void core_health_tell(struct core *core, int group, const char *text);
+void core_report_eligibility(struct core *core, int group, const char *text);
 /* Advances the running drill, if there is one. */
-void core_drill_turn(struct core *core);
+void core_drill_update(struct core *core);
 /* Fills in the result of the group's last drill, if there was one. */
 void core_drill_view(const struct core *core, const char *group, struct view_drill *ret_drill);
 
 /* control/restart_resource.c */
 void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply);
 /* Answers the client of core_restart_resource() if the engine's report ends the restart. */
-void core_restart_resource_report(struct core *core, const struct engine_report *report);
+void core_restart_resource_on_report(struct core *core, const struct engine_report *report);
 
 /* status/group_uptime.c */
 /* Records the start time of each group that has started on this node. */
-void core_since_turn(struct core *core);
+void core_group_uptime_update(struct core *core);
 /* Returns when the node started the group in this epoch, as UTC in microseconds, or 0 if the time is
  * unknown. */
-int64_t core_since(const struct core *core, int group, int node, struct epoch epoch);
+int64_t core_group_start_time(const struct core *core, int group, int node, struct epoch epoch);
 
 /* group/maintenance_reason.c */
 /* Records who has turned maintenance on or off from this node, and why. The record is replicated to all
  * nodes. */
-void core_maintenance_ordered(struct core *core, const struct request *c);
+void core_maintenance_record_reason(struct core *core, const struct request *c);
 void core_maintenance_view(const struct core *core, struct view *ret_view);
 
 /* quorum/arbiter_fence.c */
 int core_arbiter_fence_open(struct core *core);
-void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q);
+void core_arbiter_fence_request(struct core *core, const struct arbiter_request *q);
 /* Reports the result of fencing a node to the fence arbiter. `off` is true if the node is certainly fenced.
  * `asked` is when the call of the fence agent that confirmed this was started. */
-void core_arbiter_fenced(struct core *core, int node, bool off, instant asked);
+void core_arbiter_on_fence_result(struct core *core, int node, bool off, instant asked);
 /* Tells the fence arbiter that an operator has declared the node to be off. */
-void core_arbiter_confirmed(struct core *core, int node);
+void core_arbiter_on_confirm_off(struct core *core, int node);
 
 /* quorum/fence.c */
 int core_fence_open(struct core *core);
 /* Starts to fence the node. The state machine receives the result as CLUSTER_EV_FENCED. */
-void core_fence(struct core *core, int node);
+void core_fence_node(struct core *core, int node);
 /* Asks the supervisor to arm the watchdog as soon as that is safe, and reports changes of the watchdog's
  * state to the state machine. */
-void core_watchdog(struct core *core);
+void core_watchdog_update(struct core *core);
 /* Describes the watchdog for the status, and returns `text`. The string is empty if no watchdog is
  * configured. */
-const char *core_watchdog_text(struct core *core, char text[static VIEW_WATCHDOG]);
+const char *core_watchdog_text(struct core *core, char text[static VIEW_WATCHDOG_TEXT_SIZE]);
 /* Handles a group that has failed to stop: requests a reset of this machine if the group has `on-stop-failure
  * = reset`. */
-void core_stop_failed(struct core *core, int group);
+void core_handle_stop_failure(struct core *core, int group);
 
 /* quorum/arbiter.c */
 /* Sends todo.question to the configured arbiter. The reply arrives as CLUSTER_EV_ARBITER. */
-void core_ask_arbiter(struct core *core);
+void core_arbiter_send_request(struct core *core);
 /* Returns the part of a status line that says whether a witness or etcd votes for this node, such as " and
  * votes for this node". The caller puts the arbiter's name before the returned string. `lost` means that the
  * arbiter has lost its state, and `older` that its state is out of date. */
-const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older);
+const char *core_arbiter_vote_text(enum arbiter_request_type ask, bool yes, bool lost, bool older);
 /* Stores a description of the arbiter's latest response for the status. */
-void core_arbiter_said(struct core *core, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void core_arbiter_set_status(struct core *core, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 
 /* quorum/arbiter_witness.c */
 int core_arbiter_witness_open(struct core *core, const struct keyring *keys);
-void core_arbiter_witness_ask(struct core *core, const struct arbiter_question *q);
-void core_arbiter_witness_keys(struct core *core, const struct keyring *keys);
+void core_arbiter_witness_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_witness_set_keys(struct core *core, const struct keyring *keys);
 void core_arbiter_witness_close(struct core *core);
 
 /* quorum/arbiter_etcd.c */
 int core_arbiter_etcd_open(struct core *core);
-void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q);
+void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *q);
 void core_arbiter_etcd_close(struct core *core);
-/* Size of the message buffer of core_arbiter_etcd_votes(). */
-#define ETCD_TEXT 160
+/* Size of the message buffer of core_arbiter_etcd_can_vote(). */
+#define ETCD_TEXT_SIZE 160
 /* Tests whether etcd could give a vote, and blocks until the answer arrives. Only for the trial run of `haven
  * restart`. If the result is false, `why` has the reason. */
-bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT]);
+bool core_arbiter_etcd_can_vote(struct core *core, char why[static ETCD_TEXT_SIZE]);
 
 /* quorum/lease_gate.c */
 /* Returns the ID that distinguishes this havend's eBPF lease filter from those of other instances on the
  * machine. */
-uint32_t core_gate_instance(const struct core *core);
+uint32_t core_lease_gate_id(const struct core *core);
 /* Installs or removes the eBPF lease filter, according to the setting `gate`. Addresses that an earlier run
  * left in the kernel must have been removed first. */
-void core_gate_open(struct core *core, const struct config *old); /* `old` is NULL at startup. */
-void core_gate_view(const struct core *core, struct view *ret_view);
+void core_lease_gate_configure(struct core *core, const struct config *old); /* `old` is NULL at startup. */
+void core_lease_gate_view(const struct core *core, struct view *ret_view);
 
 /* quorum/arbiter_disk.c */
 int core_arbiter_disk_open(struct core *core, const struct keyring *keys);
-void core_arbiter_disk_ask(struct core *core, const struct arbiter_question *q);
-void core_arbiter_disk_keys(struct core *core, const struct keyring *keys);
+void core_arbiter_disk_request(struct core *core, const struct arbiter_request *q);
+void core_arbiter_disk_set_keys(struct core *core, const struct keyring *keys);
 /* Derives the keys that protect the records on a shared disk. The caller must wipe them. */
-void core_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys);
+void core_derive_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys);
 /* Describes the disk arbiter's latest reply and the state of the disk. */
 void core_arbiter_disk_view(const struct core *core, char *text, size_t size);
 /* Returns whether this node's index is final. Only then can the node write to its slot on a shared disk
  * without overwriting the slot of another node. */
-bool core_numbered(const struct core *core);
+bool core_is_node_index_final(const struct core *core);
 
 /* quorum/pill.c: sending and receiving poison pills */
 int core_pill_open(struct core *core, const struct keyring *keys);
 /* Gives the fencer, if it exists yet, the program and the keys that it needs to write poison pills. */
-void core_pill_tell(struct core *core);
+void core_pill_configure_fencer(struct core *core);
 void core_pill_close(struct core *core);
-void core_pill_keys(struct core *core, const struct keyring *keys);
+void core_pill_set_keys(struct core *core, const struct keyring *keys);
 /* Starts, stops or restarts haven-pill as the configuration requires, and reports a received pill. */
-void core_pill_turn(struct core *core);
+void core_pill_update(struct core *core);
 
 /* status/key_mismatch.c */
 /* Records that the node's packets are rejected, and logs an event if the cause is a wrong key or cluster
  * name. */
-void core_mismatch_record(struct core *core, int node, enum packet_refusal why);
+void core_mismatch_record(struct core *core, int node, enum packet_result why);
 /* If the heartbeats of an offline node do arrive, but with the wrong key or cluster name, overwrites `reason`
  * with that explanation of why the node is offline. */
 void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason);
 
 /* event_log.c */
-/* Publishes an event of the state machine, as core_tell() does. */
-void core_note(struct core *core, const struct note *note);
+/* Publishes an event of the state machine, as core_log_event() does. */
+void core_log_cluster_event(struct core *core, const struct cluster_log_entry *note);
 /* Writes an event to the log and the journal, and sends it to subscribed clients. `alert` is the bit of enum
- * alert_on to raise, or 0 for no alert. */
-void core_tell(struct core *core, const char *kind, enum code code, const char *subject, unsigned alert,
-               const char *text);
+ * alert_event to raise, or 0 for no alert. */
+void core_log_event(struct core *core, const char *kind, enum reason_code code, const char *subject,
+                    unsigned alert, const char *text);
 
 /* state.c */
 /* Starts to write the state file in a worker thread. Does nothing while a write is in progress. */
-void core_save(struct core *core);
+void core_save_state(struct core *core);
 /* Schedules a write of the state file even if nothing has changed, to verify that the file is writable. */
-void core_save_soon(struct core *core);
+void core_schedule_state_save(struct core *core);
 /* Handles the end of a write. This is the writer's callback. */
-void core_saved(void *user, int error);
+void core_on_state_saved(void *user, int error);
 /* Reads the state file into `ret_start`. If the file is missing, damaged or belongs to another node, logs the
  * reason and returns the state of a node without a vote. */
-void core_load(struct core *core, struct cluster_start *ret_start);
+void core_load_state(struct core *core, struct cluster_start_params *ret_start);
 /* Returns whether this release can use the saved state. The result is false if the cluster has enabled
  * features of a newer release (docs/rules.md, rule 27); the reason is then printed to standard error. */
-bool core_understands(const struct state *state);
+bool core_is_state_supported(const struct persistent_state *state);
 
 /* config/settings.c */
-void core_settings_make(const struct config *config, int self, struct cluster_settings *ret_settings);
+void core_build_cluster_settings(const struct config *config, int self,
+                                 struct cluster_settings *ret_settings);
 
 /* control/restart.c */
 /* Handles `haven restart`, which replaces havend without stopping any resource. Starts a trial run of the
  * installed executable, and asks the supervisor to execute it if the trial succeeds. Answers `reply`. */
-void core_restart(struct core *core, struct api_reply *reply);
+void core_restart_daemon(struct core *core, struct api_reply *reply);
 /* Performs the trial run for `haven restart`. It runs in the newly installed haven-core, and tests whether
  * that program could take over with the present configuration and saved state. Returns the exit status for
  * the process. */
-int core_rehearse(struct core *core);
+int core_restart_dry_run(struct core *core);
 
 /* config/saved_config.c */
 /* Switches to the saved configuration if the configuration file does not match the running groups, or if an
  * unconfirmed reload has expired. Called at startup, after the shared memory has been mapped. */
-void core_before_choose(struct core *core);
-/* Records an event if core_before_choose() has rejected the configuration file. */
-void core_before_tell(struct core *core);
+void core_select_startup_config(struct core *core);
+/* Records an event if core_select_startup_config() has rejected the configuration file. */
+void core_log_config_fallback(struct core *core);
 /* Saves the configuration that is in effect, for the next haven-core. */
-void core_before_keep(struct core *core);
+void core_saved_config_write(struct core *core);
 /* Deletes the saved configuration. Called when all groups have stopped, so that the next havend may start
  * with any configuration. */
-void core_before_forget(const struct core *core);
+void core_saved_config_remove(const struct core *core);
 
 /* status/view.c */
-void core_view(void *user, struct view *ret_view);
+void core_build_view(void *user, struct view *ret_view);
 /* Notifies subscribed clients as soon as the status of this node or of any other node has changed. */
-void core_view_turn(struct core *core);
+void core_notify_status_change(struct core *core);
 /* Writes the text of `haven explain GROUP`. Returns 0, or -ENOENT with a message in `text`. */
-int core_explain(void *user, const char *group, char *text, size_t size);
+int core_explain_group(void *user, const char *group, char *text, size_t size);
 
 /* status/lvs.c */
-json_t *core_lvs(void *user);
-void core_drain(struct core *core, const struct request *c, struct api_reply *reply);
+json_t *core_lvs_to_json(void *user);
+void core_drain_command(struct core *core, const struct request *c, struct api_reply *reply);
 
 /* control/command.c */
 /* Returns the index of the named group, or -ENOENT with a message in `text` that may suggest a similar
@@ -543,17 +545,17 @@ bool core_resource_is_separable(const struct config_resource *r);
 int core_find_node(const struct core *core, const char *name, char *text, size_t size);
 /* Carries out a command from the control socket. `reply` is answered either immediately or when the command
  * has completed. */
-void core_command(void *user, const struct request *command, struct api_reply *reply);
+void core_handle_command(void *user, const struct request *command, struct api_reply *reply);
 /* Answers the client whose command the state machine has completed. */
-void core_order_done(struct core *core, const struct order_done *done);
+void core_on_command_done(struct core *core, const struct completed_command *done);
 
 /* config/reload.c */
 /* Makes this process exit after 20 ms, so that pending responses and messages are sent first. The supervisor
  * then starts a new haven-core, which adopts the running resources. `why` is logged. */
-void core_again(struct core *core, const char *why);
+void core_schedule_restart(struct core *core, const char *why);
 /* Reads the configuration file in a worker thread, and then applies the differences. Answers `reply` with the
  * changes, or with the reason why nothing was changed; if `reply` is NULL, the answer is logged. If `confirm`
- * is not zero, the reload is reverted unless core_confirm() is called within that time. */
+ * is not zero, the reload is reverted unless core_confirm_reload() is called within that time. */
 void core_reload(struct core *core, span confirm, struct api_reply *reply);
 /* Fails all pending reloads at shutdown. Does not wait for a read that is in progress. */
 void core_reload_close(struct core *core);
@@ -563,126 +565,127 @@ void core_reload_close(struct core *core);
  *
  * For a reload, `confirm` points to the time within which the operator must confirm it, which is zero if no
  * confirmation is needed. `confirm` is NULL if this call itself reverts an unconfirmed reload. */
-struct config *core_put_in_place(struct core *core, struct config *fresh, const span *confirm, FILE *to);
+struct config *core_apply_config(struct core *core, struct config *fresh, const span *confirm, FILE *to);
 /* Renumbers the nodes of `fresh` to match the running state machine. Returns 0 or a negative errno. */
-int core_number_alike(const struct core *core, struct config *fresh);
+int core_renumber_nodes(const struct core *core, struct config *fresh);
 
 /* config/confirm.c */
 /* Records that `old` is being replaced. If `confirm` is not zero, `old` is restored after that time unless
- * core_confirm() is called first. If it is zero, the change is permanent. But if a revert is already pending,
+ * core_confirm_reload() is called first. If it is zero, the change is permanent. But if a revert is already pending,
  * `confirm` is ignored: that revert keeps its deadline, and undoes this change too.
  *
  * Must be called before any module uses the new configuration, because applying it may terminate this
  * process. */
-void core_confirm_note(struct core *core, struct config *old, span confirm);
+void core_confirm_prepare_rollback(struct core *core, struct config *old, span confirm);
 /* Completes a successful reload, and starts the timer for the revert if there is one. Takes ownership of
  * `old`. Returns the response for the client. */
-const char *core_confirm_reloaded(struct core *core, struct config *old);
+const char *core_confirm_finish_reload(struct core *core, struct config *old);
 /* Makes the unconfirmed reload permanent. Returns 0, or -ENOENT if no reload is waiting for confirmation. */
-int core_confirm(struct core *core);
+int core_confirm_reload(struct core *core);
 /* Returns whether the configuration file holds a reload that was not confirmed before its deadline. If so,
  * `path` receives the name of the saved previous configuration, which must be used instead. */
-bool core_confirm_is_over(const struct core *core, char path[static PATH_SIZE]);
+bool core_confirm_has_expired(const struct core *core, char path[static PATH_SIZE]);
 /* Resumes the wait for `haven confirm` that the previous haven-core had begun. Called at startup. */
-void core_confirm_go_on(struct core *core);
+void core_confirm_resume(struct core *core);
 
 /* control/control_socket.c: the control sockets */
 /* Opens the control socket and the read-only socket. Logs any error. */
-int core_door_open(struct core *core);
+int core_control_socket_open(struct core *core);
 /* Updates the permissions of the control socket after a reload, which may have changed the operators. */
-void core_door_reload(struct core *core);
-void core_door_close(struct core *core);
+void core_control_socket_reload(struct core *core);
+void core_control_socket_close(struct core *core);
 
 /* config/ldirectord_diff.c */
-struct fresh;
+struct loaded_config;
 /* Returns whether any ldirectord configuration file of a director has changed, and prints one line for each
  * change to `to`. Sets *ret_wrong, and prints the reason, if a file is unusable. */
-bool core_files_difference(const struct core *core, const struct fresh *fresh, FILE *to, bool *ret_wrong);
+bool core_diff_ldirectord_files(const struct core *core, const struct loaded_config *fresh, FILE *to,
+                                bool *ret_wrong);
 
 /* control/access.c */
 void core_access_open(struct core *core);
 /* Returns the rights of a client of the control sockets. */
-enum api_right core_access(void *user, const struct peer *who);
-bool core_may_lock(const struct core *core, const struct peer *who);
+enum api_access core_access_get_rights(void *user, const struct peer_credentials *who);
+bool core_may_lock(const struct core *core, const struct peer_credentials *who);
 /* Records a command and its user in the event log. Called before the command is carried out. */
-void core_access_tell(struct core *core, const struct request *r, const struct peer *by);
+void core_access_log_command(struct core *core, const struct request *r, const struct peer_credentials *by);
 
 /* status/simulate.c */
 /* Answers the simulation request `foresee`. Returns 0 with a JSON array in *ret_cases, which the caller owns,
  * or a negative errno with a message in `text`. */
-int core_foresee(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
+int core_simulate(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
 /* Describes which running groups would stop if up to `failures` nodes failed, for example "if alpha fails,
  * web stops". At most two failures are simulated. Stores "" if no group would stop. */
-void core_foresee_stops(const struct core *core, int failures, char *text, size_t size);
+void core_describe_groups_at_risk(const struct core *core, int failures, char *text, size_t size);
 
 /* status/failover_stats.c */
-void core_takeovers_turn(struct core *core);
-void core_takeovers_view(const struct core *core, uint32_t group, struct view_takeovers *ret_sum);
-void core_takeovers_close(struct core *core);
+void core_failover_stats_update(struct core *core);
+void core_failover_stats_view(const struct core *core, uint32_t group, struct view_failover_stats *ret_sum);
+void core_failover_stats_close(struct core *core);
 
 /* web_server.c */
 /* Starts, stops or replaces haven-web as the configuration requires. */
-void core_web_turn(struct core *core);
+void core_web_update(struct core *core);
 void core_web_close(struct core *core);
 /* Returns whether the process is haven-web, or a replaced haven-web that may still be serving. */
-bool core_web_is(const struct core *core, pid_t pid);
+bool core_is_web_process(const struct core *core, pid_t pid);
 
 /* status/status_file.c: the memory-mapped status file */
-void core_page_open(struct core *core);
+void core_status_file_open(struct core *core);
 /* Unmaps the status file. `nothing_held` means that no group remains on this node; the file is then first
  * marked as expired, so that its readers stop relying on it. */
-void core_page_close(struct core *core, bool nothing_held);
+void core_status_file_close(struct core *core, bool nothing_held);
 /* Recreates the status file if it has been deleted. */
-void core_page_look(struct core *core);
+void core_status_file_ensure(struct core *core);
 /* Updates the status file. Called together with the update of the shared memory and before any action is
  * carried out, so that readers see a group as leaving before it is stopped. */
-void core_page_write(struct core *core);
+void core_status_file_write(struct core *core);
 /* Writes into the status file that the event loop will run again by `due`, plus a margin. Readers can thus
  * detect that haven-core has hung or exited. */
-void core_page_awake(struct core *core, instant due);
+void core_status_file_keepalive(struct core *core, instant due);
 
 /* group/start_times.c */
 /* Reads the start times that the previous haven-core has saved. */
-void core_started_recall(struct core *core);
+void core_start_times_load(struct core *core);
 /* Records that the group has just been started, or that one of its resources has been restarted. */
-void core_started(struct core *core, int group);
+void core_record_group_start(struct core *core, int group);
 /* Reorders core->started after a reload, which can change the indices of groups. */
-void core_started_renumber(struct core *core, const struct config *old);
+void core_start_times_reindex(struct core *core, const struct config *old);
 /* Returns whether the service that the check tests may still be starting, so that a refused connection must
  * not count as a failure. That is the case until the check first passes after the group's start, but at most
  * until the start timeout expires. */
-bool core_started_listens_later(const struct core *core, int group, int check);
+bool core_check_in_startup_grace(const struct core *core, int group, int check);
 
 /* group/run_commands.c */
-int core_runs_open(struct core *core);
-bool core_runs_any(const struct core *core, int group);
-void core_runs_close(struct core *core);
-/* Recreates the file in the run directory through which `haven run` commands register (RUNS_FILE), if it has
+int core_run_commands_open(struct core *core);
+bool core_has_run_commands(const struct core *core, int group);
+void core_run_commands_close(struct core *core);
+/* Recreates the file in the run directory through which `haven run` commands register (RUN_COMMANDS_LOCK_FILE), if it has
  * been deleted. */
-void core_runs_look(struct core *core);
+void core_run_commands_ensure_file(struct core *core);
 /* Stops the group as soon as its `haven run` commands have exited, or when the lease expires. */
-void core_runs_stop(struct core *core, int group);
+void core_stop_group_after_commands(struct core *core, int group);
 /* Freezes the group, unless a command of `haven run` is entitled to time for exiting. */
-void core_runs_freeze(struct core *core, int group, struct epoch epoch);
+void core_try_freeze_group(struct core *core, int group, struct epoch epoch);
 
 /* control/locks.c */
 int core_locks_open(struct core *core);
 void core_locks_close(struct core *core);
 /* Recreates the lock socket if it has been deleted. */
-void core_locks_look(struct core *core);
+void core_locks_ensure_socket(struct core *core);
 /* Carries out an action of the state machine that concerns a lock. */
-void core_locks_act(struct core *core, const struct cluster_action *action);
+void core_locks_execute_action(struct core *core, const struct cluster_action *action);
 /* For each client that is waiting for a lock, sends a notification if the lock's holder has changed. */
-void core_locks_turn(struct core *core);
+void core_locks_notify_waiters(struct core *core);
 /* Returns whether the lock has been taken away from the local program that held it. This does not imply that
  * another program can already acquire the lock. */
-bool core_lock_is_away(const struct core *core, uint32_t id);
+bool core_lock_is_revoked(const struct core *core, uint32_t id);
 
 /* config/lock_conflicts.c */
 /* Returns whether the configuration `fresh` can be applied while the present cluster locks are in use. Groups
  * and locks share one limit on their number. If the result is false and `to` is not NULL, prints the reason
  * with its file and line to `to`. */
-bool core_locks_leave_room(const struct core *core, const struct config *fresh, FILE *to);
+bool core_locks_allow_reload(const struct core *core, const struct config *fresh, FILE *to);
 
 /* group/ocf_attributes.c: the callbacks with which the engine shares the state of promotable OCF agents between nodes. */
-extern const struct engine_notes core_notes;
+extern const struct engine_note_store core_attribute_ops;

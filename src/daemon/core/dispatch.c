@@ -10,8 +10,8 @@
 #include "daemon/core/control/detach.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/maintenance.h"
-#include "daemon/core/problems/problems.h"
 #include "daemon/core/group/restart_times.h"
+#include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/unfence.h"
 #include "resource/engine/exec/cgroup.h"
 
@@ -19,34 +19,34 @@
 #include <string.h>
 
 /* Returns the value for `core_freezes` in shared memory. */
-static bool freezes_behind_gate(const struct core *core)
+static bool can_freeze_with_lease_gate(const struct core *core)
 {
         for (uint8_t g = 0; g < core->settings->group_count; g++)
                 if (core->settings->group[g].freeze_timeout.us)
-                        return core->config->gate != GATE_WISH_OFF && !core->gate_text[0];
+                        return core->config->gate != LEASE_GATE_POLICY_OFF && !core->gate_text[0];
         return false;
 }
 
-static void ledger_write(struct core *core)
+static void write_shared_state(struct core *core)
 {
-        const struct cluster_promise *p = cluster_promise(core->brain);
-        struct ledger *l = core->inherited.ledger;
+        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
+        struct shared_state *l = core->inherited.shared;
 
         l->term = p->term;
-        l->last_answer_us = p->last_answer.us;
-        l->leading = p->leading;
+        l->last_ack_us = p->last_ack.us;
+        l->is_leader = p->is_leader;
         l->heard = p->heard;
-        l->abreast = p->abreast;
-        atomic_store(&l->core_freezes, freezes_behind_gate(core));
-        for (uint8_t i = 0; i < p->tenure_count; i++) {
-                const struct cluster_tenure *t = &p->tenure[i];
-                struct ledger_group *g = ledger_group(l, t->group);
+        l->has_newest_state = p->has_newest_state;
+        atomic_store(&l->core_freezes, can_freeze_with_lease_gate(core));
+        for (uint8_t i = 0; i < p->ownership_count; i++) {
+                const struct cluster_ownership *t = &p->ownership[i];
+                struct shared_group *g = shared_group_find_or_add(l, t->group);
                 assert(g); /* The shared memory has an entry for every possible group. */
-                g->hold = t->hold;
-                *ledger_group_copies(l, g) =
-                        (struct ledger_copies){t->copies.asked, t->copies.wait, t->copies.serial};
+                g->ownership = t->state;
+                *shared_group_sync_request(l, g) = (struct shared_sync_request){
+                        t->sync_request.requested, t->sync_request.wait, t->sync_request.serial};
                 memcpy(l->lock[g - l->group], t->lock, sizeof(t->lock));
-                ledger_group_seal(g, t->sealed);
+                shared_group_seal_epoch(g, t->sealed);
         }
 }
 
@@ -55,25 +55,27 @@ static void ledger_write(struct core *core)
  * The filter has a single deadline for all addresses, so extending it unblocks all of them. That must not
  * happen to the addresses of a group that was lost when the previous lease expired, and that is still being
  * stopped. Such addresses are therefore blocked permanently first. */
-static void lease_pass_on(struct core *core)
+static void propagate_lease_expiry(struct core *core)
 {
-        struct ledger *l = core->inherited.ledger;
-        instant before = ledger_lease_end(l), end = cluster_promise_deadline(cluster_promise(core->brain));
+        struct shared_state *l = core->inherited.shared;
+        instant before = shared_state_lease_end(l),
+                end = cluster_release_deadline(cluster_get_shared_state(core->cluster));
 
         if (end.us == before.us)
                 return;
         bool ended = instant_reached(instant_now(), before);
         for (size_t i = 0; ended && i < core->config->group_count; i++) {
-                enum ledger_hold state = ledger_state(&ledger_group(l, core->config->group[i].id)->state);
-                if (state == LEDGER_RELEASING || state == LEDGER_FROZEN)
-                        engine_lapse(core->engine, (int)i);
+                enum shared_entry_state state = shared_entry_get_state(
+                        &shared_group_find_or_add(l, core->config->group[i].id)->state);
+                if (state == SHARED_ENTRY_RELEASING || state == SHARED_ENTRY_FROZEN)
+                        engine_on_lease_expired(core->engine, (int)i);
         }
-        inheritance_renew(&core->inherited, end);
-        takeover_lease(core->takeover, end);
-        engine_lease(core->engine, end);
+        supervisor_ipc_renew_lease(&core->inherited, end);
+        vip_set_lease_expiry(core->vip_manager, end);
+        engine_renew_lease(core->engine, end);
 }
 
-static bool group_named(const struct core *core, uint32_t group)
+static bool is_group_configured(const struct core *core, uint32_t group)
 {
         for (size_t i = 0; i < core->config->group_count; i++)
                 if (core->config->group[i].id == group)
@@ -87,245 +89,250 @@ static bool group_named(const struct core *core, uint32_t group)
  * haven-core cannot stop a group whose definition it lacks. The entry is therefore freed only after the lease
  * has expired, and the supervisor has removed the addresses and killed the processes. The entry of a group
  * with `exclusive = data` is not freed even then, because its resources may run outside haven's cgroup. */
-static bool let_go(struct core *core, size_t i)
+static bool try_free_removed_group(struct core *core, size_t i)
 {
-        struct ledger *l = core->inherited.ledger;
-        struct ledger_group *g = &l->group[i];
+        struct shared_state *l = core->inherited.shared;
+        struct shared_group *g = &l->group[i];
 
-        if (ledger_state(&g->state) == LEDGER_FREE)
+        if (shared_entry_get_state(&g->state) == SHARED_ENTRY_FREE)
                 return true;
-        if (l->group_data[i] || !instant_reached(instant_now(), ledger_lease_end(l)) ||
-            core_address_forgotten(core) || (l->cgroup_root[0] != '\0' && cgroup_populated(l->cgroup_root)))
+        if (l->exclusive_data[i] || !instant_reached(instant_now(), shared_state_lease_end(l)) ||
+            core_has_unconfigured_address(core) ||
+            (l->cgroup_root[0] != '\0' && liveness_cgroup_is_populated(l->cgroup_root)))
                 return false;
-        return ledger_group_free(g);
+        return shared_group_mark_free(g);
 }
 
-static void ledger_read(struct core *core, struct cluster_promise *ret_promise)
+static void read_shared_state(struct core *core, struct cluster_shared_state *ret_promise)
 {
-        struct ledger *l = core->inherited.ledger;
-        struct cluster_promise *p = ret_promise;
+        struct shared_state *l = core->inherited.shared;
+        struct cluster_shared_state *p = ret_promise;
 
         memset(p, 0, sizeof(*p));
         p->term = l->term;
-        p->last_answer = (instant){l->last_answer_us};
-        p->leading = l->leading;
+        p->last_ack = (instant){l->last_ack_us};
+        p->is_leader = l->is_leader;
         p->heard = l->heard;
-        p->abreast = l->abreast;
-        p->lease_end = ledger_lease_end(l);
-        p->detached = ledger_is_detached(l);
+        p->has_newest_state = l->has_newest_state;
+        p->lease_end = shared_state_lease_end(l);
+        p->detached = shared_state_is_detached(l);
         for (size_t i = 0; i < GROUPS_MAX; i++) {
-                struct ledger_group *g = &l->group[i];
+                struct shared_group *g = &l->group[i];
                 if (g->group == 0)
                         continue;
-                struct cluster_tenure *t = &p->tenure[p->tenure_count++];
-                if (ledger_state(&g->state) ==
-                    LEDGER_FROZEN) /* Only the haven-core that froze it can resume it. */
-                        ledger_group_release_begin(g);
-                bool gone = !group_named(core, g->group) && let_go(core, i);
-                bool releasing = ledger_state(&g->state) == LEDGER_RELEASING;
+                struct cluster_ownership *t = &p->ownership[p->ownership_count++];
+                if (shared_entry_get_state(&g->state) ==
+                    SHARED_ENTRY_FROZEN) /* Only the haven-core that froze it can resume it. */
+                        shared_group_begin_release(g);
+                bool gone = !is_group_configured(core, g->group) && try_free_removed_group(core, i);
+                bool releasing = shared_entry_get_state(&g->state) == SHARED_ENTRY_RELEASING;
                 t->group = g->group;
-                t->hold = gone ? HOLD_NONE : releasing ? HOLD_STOPPING : (enum hold_state)g->hold;
+                t->state = gone        ? OWNERSHIP_NONE
+                           : releasing ? OWNERSHIP_STOPPING
+                                       : (enum ownership_state)g->ownership;
                 t->epoch = (struct epoch){.term = g->epoch_term, .n = g->epoch_n};
-                t->sealed = ledger_group_sealed(g);
+                t->sealed = shared_group_sealed_epoch(g);
                 text_copy(t->lock, sizeof(t->lock), l->lock[i]);
-                const struct ledger_copies *k = ledger_group_copies(l, g);
-                t->copies = (struct copies_promise){.asked = k->asked, .wait = k->wait, .serial = k->serial};
+                const struct shared_sync_request *k = shared_group_sync_request(l, g);
+                t->sync_request = (struct sync_set_request){
+                        .requested = k->requested, .wait = k->wait, .serial = k->serial};
         }
 }
 
 /* Tells the engine, for each group, whether this node might have to take the group over, so that its
  * resources can prepare in advance. That is the case if the group is meant to run and this node is not in
  * standby. */
-static void get_ready(struct core *core)
+static void prepare_for_failover(struct core *core)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
         bool works = core->self >= d->member_count || !d->member[core->self].standby;
 
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a = document_group_at(d, g->id, i);
+                const struct assignment *a = document_find_group_hinted(d, g->id, i);
                 bool wanted = a ? a->admin == GROUP_ENABLED : g->initial_state == INITIAL_STARTED;
-                if (!maintenance_never_managed(&core->settings->group[i], d))
-                        engine_ready(core->engine, (int)i, works && wanted,
-                                     cluster_holds(core->brain, g->id) &&
-                                             !cluster_parks(core->brain, (uint8_t)i));
+                if (!maintenance_was_never_managed(&core->settings->group[i], d))
+                        engine_set_ready(core->engine, (int)i, works && wanted,
+                                         cluster_holds_group(core->cluster, g->id) &&
+                                                 !cluster_is_group_parked(core->cluster, (uint8_t)i));
         }
 }
 
-static void speak(struct core *core, uint64_t to)
+static void send_heartbeats(struct core *core, uint64_t to)
 {
         for (int node = 0; to; node++, to >>= 1) {
                 if (!(to & 1))
                         continue;
-                cluster_speak(core->brain, instant_now(), (uint8_t)node, &core->message);
+                cluster_build_message(core->cluster, instant_now(), (uint8_t)node, &core->message);
                 transport_send(core->transport, node, &core->message);
         }
 }
 
-static void end(void *user)
+static void finish_shutdown(void *user)
 {
         struct core *core = user;
 
-        inheritance_say(&core->inherited, SAY_STOPPED);
+        supervisor_ipc_send(&core->inherited, CORE_MSG_STOPPED);
         uv_stop(core->loop);
 }
 
 /* Stops the local database replicas cleanly, and then exits. Replicas keep running after this node's groups
  * have stopped, so this is the last step of a shutdown. */
-static void withdraw(struct core *core)
+static void stop_replicas_and_exit(struct core *core)
 {
-        if (!engine_withdraw(core->engine, end, core))
-                end(core);
+        if (!engine_begin_shutdown(core->engine, finish_shutdown, core))
+                finish_shutdown(core);
 }
 
-static void leave(struct core *core)
+static void leave_cluster(struct core *core)
 {
         core->exiting = true;
-        core_before_forget(core);
+        core_saved_config_remove(core);
         log_info("%s has stopped its groups and left the cluster", core->config->node[core->self].name);
-        if (!core_notify_leave(core, withdraw))
-                withdraw(core);
+        if (!core_notify_shutdown(core, stop_replicas_and_exit))
+                stop_replicas_and_exit(core);
 }
 
-static void do_todo(struct core *core)
+static void apply_cluster_output(struct core *core)
 {
-        const struct todo *todo = &core->todo;
+        const struct cluster_output *todo = &core->output;
 
-        ledger_write(core);
+        write_shared_state(core);
         for (uint8_t i = 0; i < todo->action_count; i++)
-                core_act_begins(core, &todo->action[i]);
-        lease_pass_on(core);
-        core_page_write(core);
-        for (uint8_t i = 0; i < todo->note_count; i++)
-                core_note(core, &todo->note[i]);
+                core_prepare_action(core, &todo->action[i]);
+        propagate_lease_expiry(core);
+        core_status_file_write(core);
+        for (uint8_t i = 0; i < todo->log_count; i++)
+                core_log_cluster_event(core, &todo->log[i]);
         for (uint8_t g = 0; g < (uint8_t)core->config->group_count; g++)
-                engine_forbid_start(core->engine, g, cluster_may_run_elsewhere(core->brain, g));
-        core_maintenance_turn(core);
-        core_copies_turn(core);
-        core_mirrors_turn(core);
+                engine_forbid_start(core->engine, g, cluster_may_run_elsewhere(core->cluster, g));
+        core_maintenance_update(core);
+        core_replication_update(core);
+        core_mirrors_update(core);
         for (uint8_t i = 0; i < todo->action_count; i++)
-                core_act(core, &todo->action[i]);
-        speak(core, todo->speak_to);
-        get_ready(core);
-        core_notify_turn(core);
-        for (uint8_t i = 0; i < todo->order_count; i++)
-                core_order_done(core, &todo->order[i]);
+                core_execute_action(core, &todo->action[i]);
+        send_heartbeats(core, todo->send_to);
+        prepare_for_failover(core);
+        core_notify_update(core);
+        for (uint8_t i = 0; i < todo->completed_count; i++)
+                core_on_command_done(core, &todo->completed[i]);
         if (todo->save)
-                core_save(core);
-        if (todo->question.ask != ARBITER_NOTHING)
-                core_ask_arbiter(core);
-        if (todo->rearrange)
-                core_again(core, "the cluster membership has changed");
-        if (todo->exit && cluster_detach(core->brain)->state == DETACH_EXITING)
+                core_save_state(core);
+        if (todo->arbiter_request.type != ARBITER_NO_REQUEST)
+                core_arbiter_send_request(core);
+        if (todo->renumber)
+                core_schedule_restart(core, "the cluster membership has changed");
+        if (todo->exit && cluster_detach_progress(core->cluster)->state == DETACH_EXITING)
                 core_detach_exit(core);
         else if (todo->exit)
-                leave(core);
+                leave_cluster(core);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-        core_event(timer->data, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
+        core_dispatch_event(timer->data, &(struct cluster_event){.type = CLUSTER_EV_TIME});
 }
 
-static void arm(struct core *core)
+static void arm_deadline_timer(struct core *core)
 {
-        instant due = cluster_deadline(core->brain);
+        instant due = cluster_deadline(core->cluster);
         int64_t ms = span_to_ms(span_between(instant_now(), due));
 
-        ledger_turn_set(core->inherited.ledger, due);
-        core_page_awake(core, due);
+        shared_state_set_next_wakeup(core->inherited.shared, due);
+        core_status_file_keepalive(core, due);
         uv_update_time(core->loop);
         uv_timer_start(&core->timer, on_timer, (uint64_t)(ms > 0 ? ms : 0), 0);
 }
 
-static void queue(struct core *core, const struct cluster_event *event)
+static void enqueue_event(struct core *core, const struct cluster_event *event)
 {
-        assert(core->queued < CORE_QUEUE_MAX && event->kind != CLUSTER_EV_MESSAGE && !event->arbiter);
-        struct core_event *e = &core->queue[core->queued++];
+        assert(core->queued < CORE_QUEUE_MAX && event->type != CLUSTER_EV_MESSAGE && !event->arbiter);
+        struct core_queued_event *e = &core->queue[core->queued++];
         e->event = *event;
         text_copy(e->text, sizeof(e->text), event->text ? event->text : "");
         e->event.text = e->text;
 }
 
-static void step(struct core *core, const struct cluster_event *event)
+static void process_event(struct core *core, const struct cluster_event *event)
 {
         struct cluster_event e = *event;
 
         if (core->exiting)
                 return;
         e.now = instant_now(); /* The clock is read after the event has occurred (rule 19). */
-        cluster_step(core->brain, &e, &core->todo);
-        do_todo(core);
+        cluster_step(core->cluster, &e, &core->output);
+        apply_cluster_output(core);
 }
 
-static void fence_turn(struct core *core)
+static void update_fencing(struct core *core)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
-        fencer_look(core->fencer, core->config);
-        core_unfence_turn(core);
+        fencer_refresh_cache(core->fencer, core->config);
+        core_unfence_update(core);
         for (uint8_t i = 0; i < (uint8_t)core->config->node_count; i++)
-                if (fencer_outcome(core->fencer, i)[0] && cluster_fence(core->brain, i) == FENCE_NONE &&
-                    cluster_node(core->brain, i, instant_now(), text, sizeof(text)) != NODE_OFFLINE)
-                        fencer_forget_outcome(core->fencer, i);
+                if (fencer_outcome(core->fencer, i)[0] &&
+                    cluster_fence_state(core->cluster, i) == FENCE_NONE &&
+                    cluster_node_state(core->cluster, i, instant_now(), text, sizeof(text)) != NODE_OFFLINE)
+                        fencer_clear_outcome(core->fencer, i);
 }
 
-void core_event(struct core *core, const struct cluster_event *event)
+void core_dispatch_event(struct core *core, const struct cluster_event *event)
 {
-        if (core->turning) {
-                queue(core, event);
+        if (core->dispatching) {
+                enqueue_event(core, event);
                 return;
         }
-        core->turning = true;
-        step(core, event);
+        core->dispatching = true;
+        process_event(core, event);
         for (size_t i = 0; i < core->queued; i++) {
-                struct core_event e = core->queue[i];
+                struct core_queued_event e = core->queue[i];
                 e.event.text = e.text;
-                step(core, &e.event);
+                process_event(core, &e.event);
         }
         core->queued = 0;
-        core->turning = false;
+        core->dispatching = false;
         if (!core->exiting)
-                core_watchdog(core);
-        core_restarts_turn(core);
-        core_detach_turn(core);
-        core_pill_turn(core);
-        core_web_turn(core);
+                core_watchdog_update(core);
+        core_report_group_restarts(core);
+        core_detach_update(core);
+        core_pill_update(core);
+        core_web_update(core);
         if (!core->exiting) {
-                core_locks_turn(core);
-                core_watch_turn(core);
-                core_since_turn(core);
-                fence_turn(core);
-                core_takeovers_turn(core);
-                core_freezing_turn(core);
-                core_restart_times_turn(core);
-                core_problems_turn(core);
-                core_view_turn(core);
-                core_drill_turn(core);
+                core_locks_notify_waiters(core);
+                core_watch_update(core);
+                core_group_uptime_update(core);
+                update_fencing(core);
+                core_failover_stats_update(core);
+                core_freezing_update(core);
+                core_restart_times_update(core);
+                core_problems_update(core);
+                core_notify_status_change(core);
+                core_drill_update(core);
         }
         if (!core->exiting)
-                arm(core);
+                arm_deadline_timer(core);
 }
 
-void core_begin(struct core *core)
+void core_init_cluster(struct core *core)
 {
-        struct ledger *l = core->inherited.ledger;
-        struct cluster_start start = {.incarnation = {.boot = l->boot, .core = l->core}};
+        struct shared_state *l = core->inherited.shared;
+        struct cluster_start_params start = {.incarnation = {.boot = l->boot, .core = l->core}};
 
-        core_load(core, &start);
-        core->founds = start.state_valid && start.state.document.version.n == 0;
+        core_load_state(core, &start);
+        core->bootstrapping = start.state_valid && start.state.document.version.n == 0;
         start.first_core = l->core == 1;
-        ledger_read(core, &start.promise);
+        read_shared_state(core, &start.shared);
         /* Pass the inherited lease to the engine before any group is adopted. Resources that the previous
          * haven-core left in the kernel must not stay active beyond the end of that lease. */
-        engine_lease(core->engine, start.promise.lease_end);
+        engine_renew_lease(core->engine, start.shared.lease_end);
         start.now = instant_now();
-        core->turning = true;
-        cluster_init(core->brain, core->settings, &start, &core->todo);
-        core_restart_times_recall(core);
-        do_todo(core);
+        core->dispatching = true;
+        cluster_init(core->cluster, core->settings, &start, &core->output);
+        core_restart_times_load(core);
+        apply_cluster_output(core);
         if (start.state_valid)
-                core_save_soon(core);
-        core->turning = false;
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
+                core_schedule_state_save(core);
+        core->dispatching = false;
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_TIME});
 }

@@ -2,10 +2,10 @@
  * state. */
 #include "daemon/core/file_saver.h"
 
+#include "base/child/worker.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "base/child/worker.h"
 #include "state/paths.h"
 
 #include <errno.h>
@@ -14,78 +14,78 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct keeper {
+struct file_saver {
         char path[PATH_SIZE];
-        keeper_bytes_fn *bytes_of;
+        file_saver_encode_fn *encode;
         void *user;
-        struct beside *beside;
+        struct worker_thread *worker;
         bool changed;
         /* `bytes`, `n` and `error` belong to the worker thread while it is busy. */
         uint8_t *bytes;
         size_t n;
         int error;
-        int error_told;
+        int logged_error;
 };
 
-static void write_bytes(void *user)
+static void write_in_worker(void *user)
 {
-        struct keeper *k = user;
+        struct file_saver *k = user;
 
         k->error = file_replace(k->path, k->bytes, k->n, 0600);
 }
 
-static bool make_bytes(struct keeper *k)
+static bool encode_contents(struct file_saver *k)
 {
-        int error = k->bytes_of(k->user, &k->bytes, &k->n);
+        int error = k->encode(k->user, &k->bytes, &k->n);
 
         if (error == 0)
                 k->changed = false;
         return error == 0;
 }
 
-static void write_next(struct keeper *k)
+static void start_write_if_dirty(struct file_saver *k)
 {
-        if (!beside_busy(k->beside) && k->changed && make_bytes(k))
-                beside_ask(k->beside);
+        if (!worker_is_busy(k->worker) && k->changed && encode_contents(k))
+                worker_request_run(k->worker);
 }
 
-static void written(struct keeper *k)
+static void finish_write(struct file_saver *k)
 {
         free(k->bytes);
         k->bytes = NULL;
-        if (k->error != k->error_told && k->error != 0)
+        if (k->error != k->logged_error && k->error != 0)
                 log_error(
                         "cannot write %s: %s; its contents are kept in memory only; check that the directory is writable and has free space",
                         k->path, strerror(-k->error));
-        k->error_told = k->error;
+        k->logged_error = k->error;
 }
 
-static void on_done(void *user)
+static void on_write_done(void *user)
 {
-        struct keeper *k = user;
+        struct file_saver *k = user;
 
-        written(k);
-        write_next(k);
+        finish_write(k);
+        start_write_if_dirty(k);
 }
 
-int keeper_new(uv_loop_t *loop, const char *path, keeper_bytes_fn *bytes, void *user,
-               struct keeper **ret_keeper)
+int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *bytes, void *user,
+                   struct file_saver **ret_keeper)
 {
-        struct keeper *k = calloc(1, sizeof(*k));
+        struct file_saver *k = calloc(1, sizeof(*k));
         int error;
 
         if (!k)
                 return -ENOMEM;
-        k->bytes_of = bytes;
+        k->encode = bytes;
         k->user = user;
         error = text_copy(k->path, sizeof(k->path), path) ? 0 : -ENAMETOOLONG;
         if (!error)
-                error = beside_new(&(struct beside_setup){.loop = loop,
+                error = worker_new(&(struct worker_setup){.loop = loop,
                                                           .policy = SCHED_OTHER,
-                                                          .work = write_bytes,
-                                                          .on_done = on_done,
+                                                          .work = write_in_worker,
+                                                          .on_done = on_write_done,
                                                           .user = k},
-                                   &k->beside);
+                                   &k->worker);
         if (error) {
                 free(k);
                 return error;
@@ -94,23 +94,23 @@ int keeper_new(uv_loop_t *loop, const char *path, keeper_bytes_fn *bytes, void *
         return 0;
 }
 
-void keeper_changed(struct keeper *k)
+void file_saver_mark_dirty(struct file_saver *k)
 {
         k->changed = true;
-        write_next(k);
+        start_write_if_dirty(k);
 }
 
-void keeper_free(struct keeper *k)
+void file_saver_free(struct file_saver *k)
 {
         if (!k)
                 return;
-        if (!beside_free(k->beside)) {
+        if (!worker_free(k->worker)) {
                 k->changed = true;
                 free(k->bytes);
         }
-        if (k->changed && make_bytes(k)) {
-                write_bytes(k);
-                written(k);
+        if (k->changed && encode_contents(k)) {
+                write_in_worker(k);
+                finish_write(k);
         }
         free(k);
 }

@@ -6,17 +6,17 @@
 #include <stdint.h>
 #include <uv.h>
 
-struct keeper;
+struct file_saver;
 
 /* Callback that produces the contents of the file. It stores a buffer from malloc() in *ret_bytes, which the
  * keeper frees, and its size in *ret_n. Returns 0 or a negative errno. */
-typedef int keeper_bytes_fn(void *user, uint8_t **ret_bytes, size_t *ret_n);
+typedef int file_saver_encode_fn(void *user, uint8_t **ret_bytes, size_t *ret_n);
 /* Creates a keeper for the file. Returns 0 or a negative errno. */
-int keeper_new(uv_loop_t *loop, const char *path, keeper_bytes_fn *bytes, void *user,
-               struct keeper **ret_keeper);
+int file_saver_new(uv_loop_t *loop, const char *path, file_saver_encode_fn *bytes, void *user,
+                   struct file_saver **ret_keeper);
 /* Reports that the data has changed. The file is written immediately, or after the write that is in
  * progress. */
-void keeper_changed(struct keeper *k);
+void file_saver_mark_dirty(struct file_saver *k);
 /* Waits for the write in progress, writes any later changes synchronously, and frees the keeper. The event
  * loop must run once more afterwards. */
-void keeper_free(struct keeper *k);
+void file_saver_free(struct file_saver *k);

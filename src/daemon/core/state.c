@@ -10,19 +10,20 @@
 #include <string.h>
 
 /* Retry interval. A full disk usually stays full for a while, so faster retries would be wasted. */
-#define SAVE_RETRY_MS 1000
-#define SAVE_SLOW_MS  10000 /* a write that takes longer is reported as failed */
+#define SAVE_RETRY_MS   1000
+#define SAVE_TIMEOUT_MS 10000 /* a write that takes longer is reported as failed */
 /* An unchanged state is written again after this time, so that a failing disk is noticed within a minute. */
-#define SAVE_AGAIN_MS 45000
+#define SAVE_INTERVAL_MS 45000
 
-static void tell_failure(struct core *core, int error)
+static void report_save_failure(struct core *core, int error)
 {
         if (core->save_error != error)
                 log_error("state: cannot write to the state directory %s: %s; retrying every second",
                           core->options.state_dir, strerror(-error));
         core->save_error = error;
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_UNSAVED,
-                                                 .error = (uint8_t)(-error < UINT8_MAX ? -error : EIO)});
+        core_dispatch_event(core,
+                            &(struct cluster_event){.type = CLUSTER_EV_SAVE_FAILED,
+                                                    .error = (uint8_t)(-error < UINT8_MAX ? -error : EIO)});
 }
 
 static void on_save_timer(uv_timer_t *timer)
@@ -30,52 +31,53 @@ static void on_save_timer(uv_timer_t *timer)
         struct core *core = timer->data;
 
         if (core->saving)
-                tell_failure(core, -ETIMEDOUT);
+                report_save_failure(core, -ETIMEDOUT);
         else
-                core_save(core);
+                core_save_state(core);
 }
 
-void core_saved(void *user, int error)
+void core_on_state_saved(void *user, int error)
 {
         struct core *core = user;
 
         core->saving = false;
-        uv_timer_start(&core->save_timer, on_save_timer, error ? SAVE_RETRY_MS : SAVE_AGAIN_MS, 0);
+        uv_timer_start(&core->save_timer, on_save_timer, error ? SAVE_RETRY_MS : SAVE_INTERVAL_MS, 0);
         if (error) {
                 /* Until a write succeeds, this node can neither vote nor store a new version of the
                  * replicated state. */
-                tell_failure(core, error);
+                report_save_failure(core, error);
                 return;
         }
         if (core->save_error)
                 log_info("state: %s can be written again", core->options.state_dir);
         core->save_error = 0;
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_SAVED, .serial = core->save_serial});
+        core_dispatch_event(core,
+                            &(struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = core->save_serial});
 }
 
-void core_save_soon(struct core *core)
+void core_schedule_state_save(struct core *core)
 {
         if (!core->saving)
                 uv_timer_start(&core->save_timer, on_save_timer, SAVE_RETRY_MS, 0);
 }
 
-void core_save(struct core *core)
+void core_save_state(struct core *core)
 {
         struct cluster_state from;
-        struct state s = {0};
+        struct persistent_state s = {0};
 
         if (core->saving)
                 return; /* The state machine asks again when the current write has ended. */
-        cluster_state_to_save(core->brain, &from, &core->save_serial);
+        cluster_state_to_save(core->cluster, &from, &core->save_serial);
         text_copy(s.node, sizeof(s.node), core->config->node[core->self].name);
         s.valid = from.voter;
         s.term = from.term;
         s.voted_for = from.voted_for;
         s.committed = from.committed;
-        s.told = from.told;
+        s.arbiter_watermark = from.arbiter_watermark;
         s.document = from.document;
-        core->saving = writer_write(core->writer, &s);
-        uv_timer_start(&core->save_timer, on_save_timer, SAVE_SLOW_MS, 0);
+        core->saving = state_writer_write(core->writer, &s);
+        uv_timer_start(&core->save_timer, on_save_timer, SAVE_TIMEOUT_MS, 0);
 }
 
 /* Discards the nodes and the group assignments of a saved state. The caller does this when the node list has
@@ -84,7 +86,7 @@ void core_save(struct core *core)
  * This is safe because such a change requires stopping all nodes, and each node stops its leftover resources
  * at startup. No group can therefore have an owner. The version number of the state is kept, so that future
  * versions are newer than any that was committed before. */
-static void forget_assignments(const struct core *core, struct document *d)
+static void discard_assignments(const struct core *core, struct document *d)
 {
         if (d->version.n)
                 log_warning(
@@ -94,7 +96,7 @@ static void forget_assignments(const struct core *core, struct document *d)
         memset(d->member, 0, sizeof(d->member));
 }
 
-bool core_understands(const struct state *state)
+bool core_is_state_supported(const struct persistent_state *state)
 {
         if (state->document.feature_level <= release_feature_level())
                 return true;
@@ -104,11 +106,11 @@ bool core_understands(const struct state *state)
         return false;
 }
 
-void core_load(struct core *core, struct cluster_start *ret_start)
+void core_load_state(struct core *core, struct cluster_start_params *ret_start)
 {
         struct cluster_state *to = &ret_start->state;
-        char text[STATE_TEXT];
-        struct state s;
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
 
         *to = (struct cluster_state){.voted_for = NODE_NONE};
         to->document.members = core->config->members_digest;
@@ -118,13 +120,13 @@ void core_load(struct core *core, struct cluster_start *ret_start)
                 log_warning("state: %s", text);
                 return;
         }
-        if (!config_is_host(s.node, core->config->node[core->self].name)) {
+        if (!config_hostname_matches(s.node, core->config->node[core->self].name)) {
                 log_warning(
                         "state: ignoring the saved state in %s, because it belongs to node %s and not to this node; check the node name (havend -n) and the state directory (--state-dir)",
                         core->options.state_dir, s.node);
                 return;
         }
-        if (core->inherited.ledger->boot == 0)
+        if (core->inherited.shared->boot == 0)
                 /* The supervisor could not count this start of havend, and has already logged that. Without
                  * the count, the node starts without a vote. */
                 return;
@@ -132,11 +134,11 @@ void core_load(struct core *core, struct cluster_start *ret_start)
         to->term = s.term;
         to->voted_for = s.voted_for;
         to->committed = s.committed;
-        to->told = s.told;
+        to->arbiter_watermark = s.arbiter_watermark;
         to->document = s.document;
         /* Early releases did not store the members in the replicated state (`voters` is 0), and numbered the
          * nodes according to the configuration file. The indices in such a state are meaningless if the node
          * list has changed since. */
         if (s.document.members != core->config->members_digest && s.document.voters == 0)
-                forget_assignments(core, &to->document);
+                discard_assignments(core, &to->document);
 }

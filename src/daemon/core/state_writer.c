@@ -8,48 +8,48 @@
 #include <sched.h>
 #include <stdlib.h>
 
-struct writer {
+struct state_writer {
         const char *dir;
-        writer_done_fn *on_done;
+        state_writer_done_fn *on_done;
         void *user;
-        struct beside *beside;
+        struct worker_thread *worker;
         /* The following fields belong to the worker thread while it is busy. */
-        struct state state;
+        struct persistent_state state;
         int error;
 };
 
-static void save(void *user)
+static void save_in_worker(void *user)
 {
-        struct writer *w = user;
+        struct state_writer *w = user;
 
         w->error = state_save(w->dir, &w->state);
 }
 
 static void on_saved(void *user)
 {
-        struct writer *w = user;
+        struct state_writer *w = user;
 
         w->on_done(w->user, w->error);
 }
 
-int writer_new(uv_loop_t *loop, const char *dir, writer_done_fn *on_done, void *user,
-               struct writer **ret_writer)
+int state_writer_new(uv_loop_t *loop, const char *dir, state_writer_done_fn *on_done, void *user,
+                     struct state_writer **ret_writer)
 {
-        struct writer *w = calloc(1, sizeof(*w));
+        struct state_writer *w = calloc(1, sizeof(*w));
         int error;
 
         if (!w)
                 return -ENOMEM;
-        *w = (struct writer){.dir = dir, .on_done = on_done, .user = user};
+        *w = (struct state_writer){.dir = dir, .on_done = on_done, .user = user};
         /* Use real-time priority if permitted. A vote is sent only after this write, and must not wait for a
          * CPU on a busy machine. */
-        error = beside_new(&(struct beside_setup){.loop = loop,
+        error = worker_new(&(struct worker_setup){.loop = loop,
                                                   .policy = SCHED_RR,
                                                   .priority = PRIORITY_CORE - 1,
-                                                  .work = save,
+                                                  .work = save_in_worker,
                                                   .on_done = on_saved,
                                                   .user = w},
-                           &w->beside);
+                           &w->worker);
         if (error) {
                 free(w);
                 return error;
@@ -58,19 +58,19 @@ int writer_new(uv_loop_t *loop, const char *dir, writer_done_fn *on_done, void *
         return 0;
 }
 
-void writer_free(struct writer *w)
+void state_writer_free(struct state_writer *w)
 {
         if (!w)
                 return;
-        beside_free(w->beside);
+        worker_free(w->worker);
         free(w);
 }
 
-bool writer_write(struct writer *w, const struct state *state)
+bool state_writer_write(struct state_writer *w, const struct persistent_state *state)
 {
-        if (beside_busy(w->beside))
+        if (worker_is_busy(w->worker))
                 return false;
         w->state = *state;
-        beside_ask(w->beside);
+        worker_request_run(w->worker);
         return true;
 }

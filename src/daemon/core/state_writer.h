@@ -6,18 +6,18 @@
 #include <stdbool.h>
 #include <uv.h>
 
-struct writer;
+struct state_writer;
 
 /* Called in the event loop with 0 when the state is on disk, or with a negative errno if it could not be
  * written. */
-typedef void writer_done_fn(void *user, int error);
+typedef void state_writer_done_fn(void *user, int error);
 
 /* Creates a writer. `dir` must outlive it. Returns 0 or a negative errno. */
-int writer_new(uv_loop_t *loop, const char *dir, writer_done_fn *on_done, void *user,
-               struct writer **ret_writer);
+int state_writer_new(uv_loop_t *loop, const char *dir, state_writer_done_fn *on_done, void *user,
+                     struct state_writer **ret_writer);
 /* Waits for the write in progress, and frees the writer, which may be NULL. */
-void writer_free(struct writer *w);
+void state_writer_free(struct state_writer *w);
 
 /* Copies `state` and starts to write it. Returns false if a write is already in progress; the caller should
  * retry after `on_done`. */
-bool writer_write(struct writer *w, const struct state *state);
+bool state_writer_write(struct state_writer *w, const struct persistent_state *state);

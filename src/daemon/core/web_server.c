@@ -2,29 +2,29 @@
  * command line. */
 #include "daemon/core/core.h"
 
+#include "base/child/supervised.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "base/child/supervised.h"
 #include "daemon/core/problems/problems.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define RETRY_FIRST  span_ms(50)
-#define RETRY_MAX    span_s(20)
-#define STABLE_AFTER span_s(10) /* a haven-web that has run this long has recovered */
+#define RESTART_DELAY_MIN span_ms(50)
+#define RESTART_DELAY_MAX span_s(20)
+#define STABLE_UPTIME     span_s(10) /* a haven-web that has run this long has recovered */
 /* haven-web counts as hung if it sends no report for this long. It normally reports every 5 s. */
-#define HUNG_AFTER span_s(20)
+#define HANG_TIMEOUT span_s(20)
 /* If haven-web could not open all its ports, it is replaced by a new process after this time, to try
  * again. */
-#define RETRY_PORTS span_s(30)
+#define PORT_RETRY_INTERVAL span_s(30)
 /* A replaced haven-web is killed after this time. This is longer than it waits for its successor by
  * itself. */
-#define HANDOVER_MS 15000
+#define HANDOVER_TIMEOUT_MS 15000
 
-#define WORDS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
+#define WEB_ARGUMENTS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
 
 static const struct problem_type web_server_failed = {
         .code = "web-server-failed",
@@ -33,132 +33,133 @@ static const struct problem_type web_server_failed = {
                 "fix the error that haven-web (the dashboard server) reports in that node's log; havend restarts haven-web automatically",
 };
 
-struct web_way {
+struct web_process {
         struct supervised helper; /* haven-web, which sends reports (tools/web/lifecycle.h) */
         pid_t predecessor;        /* a replaced haven-web, which serves until its successor listens */
         instant predecessor_until;
-        /* the configuration with which `words` was last compared; a different pointer means that a reload has
+        /* the configuration with which `arguments` was last compared; a different pointer means that a reload has
          * happened */
         const struct config *config;
-        char *words; /* arguments of the running haven-web, one per line */
+        char *arguments; /* arguments of the running haven-web, one per line */
         instant examined;
-        span silent;                     /* time since the latest report, excluding pauses of haven-core */
+        span since_report;               /* time since the latest report, excluding pauses of haven-core */
         bool healthy;                    /* the latest report of the running haven-web was "ok" */
         char error[PROBLEM_TEXT_SIZE];   /* the error that the running haven-web has reported, or "" */
         char failure[PROBLEM_TEXT_SIZE]; /* the cause of the problem; "": there is no problem */
 };
 
-static void forget(struct web_way *w)
+static void reset_process_state(struct web_process *w)
 {
-        w->silent = SPAN_ZERO;
+        w->since_report = SPAN_ZERO;
         w->healthy = false;
         w->error[0] = '\0';
 }
 
 static void read_reports(void *user)
 {
-        struct web_way *w = user;
+        struct web_process *w = user;
         char text[PROBLEM_TEXT_SIZE];
         size_t n;
 
         for (int i = 0; i < 16 && (n = supervised_receive(&w->helper, text, sizeof(text) - 1, 0)) > 0; i++) {
                 text[n] = '\0';
-                w->silent = SPAN_ZERO;
+                w->since_report = SPAN_ZERO;
                 w->healthy = strcmp(text, "ok") == 0;
                 text_copy(w->error, sizeof(w->error), w->healthy ? "" : text);
         }
 }
 
-static void restart_later(struct web_way *w, const char *what, const char *why)
+static void schedule_restart(struct web_process *w, const char *what, const char *why)
 {
-        char delay[DURATION_TEXT];
+        char delay[DURATION_TEXT_SIZE];
 
         text_format(w->failure, sizeof(w->failure), "haven-web %s: %s", what, why);
-        forget(w);
+        reset_process_state(w);
         span retry = supervised_restart_later(&w->helper);
         log_warning("web: the dashboard server %s; restarting it in %s", w->failure,
-                    duration_readable(retry, delay));
+                    duration_format(retry, delay));
 }
 
-static void on_exit_of(void *user, int status)
+static void on_web_exit(void *user, int status)
 {
-        struct web_way *w = user;
-        char how[CHILD_STATUS_TEXT];
+        struct web_process *w = user;
+        char how[CHILD_STATUS_TEXT_SIZE];
 
-        restart_later(w, "exited", w->error[0] ? w->error : child_status_format(status, how));
+        schedule_restart(w, "exited", w->error[0] ? w->error : child_status_format(status, how));
 }
 
-struct words {
+struct web_arguments {
         size_t count;
-        char *word[WORDS_MAX];
-        char text[WORDS_MAX][IP_TEXT + 4];
+        char *argv[WEB_ARGUMENTS_MAX];
+        char text[WEB_ARGUMENTS_MAX][IP_TEXT_SIZE + 4];
 };
 
-static void add(struct words *w, const char *option, const char *value)
+static void add_option(struct web_arguments *w, const char *option, const char *value)
 {
-        if (w->count + 3 > WORDS_MAX)
+        if (w->count + 3 > WEB_ARGUMENTS_MAX)
                 return;
-        w->word[w->count++] = (char *)option;
-        w->word[w->count++] = (char *)value;
+        w->argv[w->count++] = (char *)option;
+        w->argv[w->count++] = (char *)value;
 }
 
-static void add_ips(struct words *w, const char *option, const struct ip *ip, size_t count)
+static void add_ips(struct web_arguments *w, const char *option, const struct ip *ip, size_t count)
 {
         for (size_t i = 0; i < count; i++)
-                add(w, option, ip_format(&ip[i], w->text[w->count]));
+                add_option(w, option, ip_format(&ip[i], w->text[w->count]));
 }
 
-static void add_networks(struct words *w, const char *option, const struct config_network *list, size_t count)
+static void add_networks(struct web_arguments *w, const char *option, const struct config_network *list,
+                         size_t count)
 {
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
-        for (size_t i = 0; i < count && w->count < WORDS_MAX; i++) {
+        for (size_t i = 0; i < count && w->count < WEB_ARGUMENTS_MAX; i++) {
                 /* Pass a single host without a prefix length, because older releases of haven-web accept only
                  * plain addresses. An older haven-web can be started if a downgrade was installed while this
                  * process was running. */
                 bool is_host = list[i].bits == 8 * ip_size(&list[i].ip);
                 text_format(w->text[w->count], sizeof(w->text[0]), is_host ? "%s" : "%s/%u",
                             ip_format(&list[i].ip, ip), list[i].bits);
-                add(w, option, w->text[w->count]);
+                add_option(w, option, w->text[w->count]);
         }
 }
 
-static void add_port(struct words *w, const char *option, uint16_t port)
+static void add_port(struct web_arguments *w, const char *option, uint16_t port)
 {
-        snprintf(w->text[w->count], IP_TEXT, "%u", port);
-        add(w, option, w->text[w->count]);
+        snprintf(w->text[w->count], IP_TEXT_SIZE, "%u", port);
+        add_option(w, option, w->text[w->count]);
 }
 
 /* Builds the arguments of haven-web. The first element is left free for the program, and some elements point
  * into the configuration. */
-static void make_words(const struct core *core, struct words *w)
+static void build_arguments(const struct core *core, struct web_arguments *w)
 {
         const struct config_web *c = &core->config->web;
 
         w->count = 1;
-        add(w, "-d", core->options.run_dir);
+        add_option(w, "-d", core->options.run_dir);
         add_port(w, "-p", c->port);
         add_ips(w, "-a", c->address, c->address_count);
         add_networks(w, "-t", c->trusted, c->trusted_count);
         add_networks(w, "-x", c->proxy, c->proxy_count);
         if (!c->trust_local)
-                add(w, "-l", "no");
+                add_option(w, "-l", "no");
         if (c->certificate[0]) {
                 add_port(w, "-s", c->tls_port);
-                add(w, "-c", c->certificate);
-                add(w, "-k", c->key[0] ? c->key : c->certificate);
+                add_option(w, "-c", c->certificate);
+                add_option(w, "-k", c->key[0] ? c->key : c->certificate);
         }
         if (c->users[0])
-                add(w, "-u", c->users);
+                add_option(w, "-u", c->users);
         for (size_t i = 0; i < core->config->node_count; i++)
                 if (core->config->node[i].name[0])
-                        add(w, "-n", core->config->node[i].name);
+                        add_option(w, "-n", core->config->node[i].name);
         for (char **host = c->host; host && *host; host++)
-                add(w, "-n", *host);
+                add_option(w, "-n", *host);
 }
 
 /* Returns the arguments as one string, which the caller frees. */
-static char *join(const struct words *w)
+static char *join_arguments(const struct web_arguments *w)
 {
         char *text = NULL;
         size_t size;
@@ -167,75 +168,76 @@ static char *join(const struct words *w)
         if (!to)
                 abort(); /* Out of memory; the supervisor restarts this process. */
         for (size_t i = 1; i < w->count; i++)
-                fprintf(to, "%s\n", w->word[i]);
+                fprintf(to, "%s\n", w->argv[i]);
         fclose(to);
         return text;
 }
 
-static int run(struct core *core, struct web_way *w)
+static int spawn_web_server(struct core *core, struct web_process *w)
 {
         static char *environment[] = {NULL};
-        struct words words = {0};
+        struct web_arguments words = {0};
         char program[PATH_SIZE];
-        int error = path_program("haven-web", program);
+        int error = path_find_program("haven-web", program);
 
         if (error)
                 return error;
-        make_words(core, &words);
-        words.word[0] = program;
-        free(w->words);
-        w->words = join(&words);
-        const struct child_setup setup = {.argv = words.word, .environment = environment, .stdin_fd = -1};
+        build_arguments(core, &words);
+        words.argv[0] = program;
+        free(w->arguments);
+        w->arguments = join_arguments(&words);
+        const struct child_setup setup = {.argv = words.argv, .environment = environment, .stdin_fd = -1};
         return supervised_start(&w->helper, &setup);
 }
 
-static void start(struct core *core, struct web_way *w)
+static void start_web_server(struct core *core, struct web_process *w)
 {
-        int error = run(core, w);
+        int error = spawn_web_server(core, w);
 
         w->config = core->config;
         if (error)
-                restart_later(w, "cannot be started", strerror(-error));
+                schedule_restart(w, "cannot be started", strerror(-error));
 }
 
 /* Stops haven-web. If `replaced` is true, another haven-web will follow, and the old one keeps serving until
  * the new one listens. */
-static void stop(struct web_way *w, bool replaced)
+static void stop_web_server(struct web_process *w, bool replaced)
 {
         if (!replaced)
                 (void)supervised_send(&w->helper, "q", 1);
         if (w->helper.running && replaced) {
                 w->predecessor = supervised_pid(&w->helper);
-                w->predecessor_until = instant_add(instant_now(), span_ms(HANDOVER_MS));
+                w->predecessor_until = instant_add(instant_now(), span_ms(HANDOVER_TIMEOUT_MS));
         }
-        supervised_stop(&w->helper, replaced ? HANDOVER_MS : 1000);
-        forget(w);
+        supervised_stop(&w->helper, replaced ? HANDOVER_TIMEOUT_MS : 1000);
+        reset_process_state(w);
 }
 
 /* Returns whether the running haven-web has the configured settings. Most reloads do not change them, and
  * haven-web then keeps running so that dashboards stay connected. */
-static bool is_as_wanted(const struct core *core, struct web_way *w)
+static bool has_current_settings(const struct core *core, struct web_process *w)
 {
-        struct words words = {0};
+        struct web_arguments words = {0};
 
         if (w->config == core->config)
                 return true;
         w->config = core->config;
-        make_words(core, &words);
-        char *text = join(&words);
-        bool same = strcmp(text, w->words) == 0;
+        build_arguments(core, &words);
+        char *text = join_arguments(&words);
+        bool same = strcmp(text, w->arguments) == 0;
         free(text);
         return same;
 }
 
-static struct web_way *web_new(uv_loop_t *loop)
+static struct web_process *web_new(uv_loop_t *loop)
 {
-        struct web_way *w = calloc(1, sizeof(*w));
-        const struct supervised_setup helper = {.loop = loop,
-                                                .backoff = {.first = RETRY_FIRST, .max = RETRY_MAX},
-                                                .on_drain = read_reports,
-                                                .on_exit = on_exit_of,
-                                                .user = w};
+        struct web_process *w = calloc(1, sizeof(*w));
+        const struct supervised_setup helper = {
+                .loop = loop,
+                .backoff = {.first = RESTART_DELAY_MIN, .max = RESTART_DELAY_MAX},
+                .on_drain = read_reports,
+                .on_exit = on_web_exit,
+                .user = w};
 
         if (w && supervised_init(&w->helper, &helper) == 0)
                 return w;
@@ -243,7 +245,7 @@ static struct web_way *web_new(uv_loop_t *loop)
         return NULL;
 }
 
-void core_web_turn(struct core *core)
+void core_web_update(struct core *core)
 {
         bool wanted = core->config->web.present;
 
@@ -253,30 +255,30 @@ void core_web_turn(struct core *core)
                 core->web = web_new(core->loop);
         if (!core->web)
                 return;
-        if (core->web->helper.running && (!wanted || !is_as_wanted(core, core->web)))
-                stop(core->web, wanted);
+        if (core->web->helper.running && (!wanted || !has_current_settings(core, core->web)))
+                stop_web_server(core->web, wanted);
         if (wanted && !core->web->helper.running &&
             (core->web->config != core->config || supervised_may_start(&core->web->helper)))
-                start(core, core->web);
+                start_web_server(core, core->web);
         if (!wanted)
                 core->web->failure[0] = '\0';
 }
 
-static void examine(struct web_way *w, instant now)
+static void check_web_server(struct web_process *w, instant now)
 {
         span uptime = span_between(w->helper.started, now);
 
-        w->silent = span_add(w->silent, span_min(span_between(w->examined, now), span_s(2)));
+        w->since_report = span_add(w->since_report, span_min(span_between(w->examined, now), span_s(2)));
         w->examined = now;
         read_reports(w);
-        if (w->silent.us > HUNG_AFTER.us) {
+        if (w->since_report.us > HANG_TIMEOUT.us) {
                 supervised_stop(&w->helper, 0);
-                restart_later(w, "was killed", "it had not responded for 20 s");
+                schedule_restart(w, "was killed", "it had not responded for 20 s");
         } else if (w->error[0]) {
                 text_format(w->failure, sizeof(w->failure), "haven-web %s", w->error);
-                if (uptime.us > RETRY_PORTS.us)
-                        stop(w, true);
-        } else if (w->healthy && uptime.us > STABLE_AFTER.us) {
+                if (uptime.us > PORT_RETRY_INTERVAL.us)
+                        stop_web_server(w, true);
+        } else if (w->healthy && uptime.us > STABLE_UPTIME.us) {
                 w->failure[0] = '\0';
                 supervised_set_delay(&w->helper, SPAN_ZERO);
         }
@@ -284,21 +286,21 @@ static void examine(struct web_way *w, instant now)
 
 void core_web_problems(struct core *core, const struct problem_sink *to)
 {
-        struct web_way *w = core->web;
+        struct web_process *w = core->web;
         struct problem_sink about = *to;
 
         if (!w)
                 return;
         if (w->helper.running)
-                examine(w, to->now);
+                check_web_server(w, to->now);
         about.object = "process haven-web";
         if (w->failure[0])
                 problem_raise(&about, &web_server_failed, "%s", w->failure);
 }
 
-bool core_web_is(const struct core *core, pid_t pid)
+bool core_is_web_process(const struct core *core, pid_t pid)
 {
-        const struct web_way *w = core->web;
+        const struct web_process *w = core->web;
 
         return w && ((w->helper.running && supervised_pid(&w->helper) == pid) ||
                      (w->predecessor == pid && instant_before(instant_now(), w->predecessor_until)));
@@ -307,5 +309,5 @@ bool core_web_is(const struct core *core, pid_t pid)
 void core_web_close(struct core *core)
 {
         if (core->web)
-                stop(core->web, !core->exiting || core->succeeded);
+                stop_web_server(core->web, !core->exiting || core->has_successor);
 }

@@ -19,12 +19,12 @@
 
 #define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine with many containers has thousands of mounts */
 #define CGROUP_BYTES_MAX    8192
-/* Number of pauses of EMPTY_PAUSE_NS (two seconds in total) for which to wait until a cgroup is empty. */
-#define EMPTY_TRIES    200
-#define EMPTY_PAUSE_NS 10000000
+/* Number of pauses of DRAIN_POLL_NS (two seconds in total) for which to wait until a cgroup is empty. */
+#define DRAIN_ATTEMPTS_MAX 200
+#define DRAIN_POLL_NS      10000000
 
 /* Extracts the path from the line of the unified hierarchy, which begins with "0::" (cgroups(7)). */
-static bool own_cgroup(const char *cgroup, char *own, size_t size)
+static bool parse_unified_path(const char *cgroup, char *own, size_t size)
 {
         const char *line = strncmp(cgroup, "0::", 3) == 0 ? cgroup : strstr(cgroup, "\n0::");
 
@@ -40,7 +40,7 @@ static bool own_cgroup(const char *cgroup, char *own, size_t size)
 }
 
 /* Decodes the \ooo escapes that mountinfo uses for space, tab, newline and backslash (proc(5)). */
-static void unescape(char *text)
+static void unescape_octal(char *text)
 {
         char *to = text;
 
@@ -58,8 +58,8 @@ static void unescape(char *text)
 
 /* Parses one line of mountinfo, and returns whether it is a cgroup2 mount. The format is "ID PARENT
  * MAJOR:MINOR ROOT MOUNTPOINT OPTIONS... - TYPE SOURCE OPTIONS". */
-static bool cgroup2_mount(const char *line, size_t n, char root[static PATH_SIZE],
-                          char point[static PATH_SIZE])
+static bool parse_cgroup2_mount(const char *line, size_t n, char root[static PATH_SIZE],
+                                char point[static PATH_SIZE])
 {
         char text[2 * PATH_SIZE + 128];
         char *rest = text;
@@ -77,13 +77,13 @@ static bool cgroup2_mount(const char *line, size_t n, char root[static PATH_SIZE
         const char *root_text = strsep(&rest, " "), *point_text = strsep(&rest, " ");
         if (!rest || !text_copy(root, PATH_SIZE, root_text) || !text_copy(point, PATH_SIZE, point_text))
                 return false;
-        unescape(root);
-        unescape(point);
+        unescape_octal(root);
+        unescape_octal(point);
         return true;
 }
 
 /* Returns the part of `own` that is below the mount's root, or NULL if the mount does not contain `own`. */
-static const char *below(const char *root, const char *own)
+static const char *relative_to_mount_root(const char *root, const char *own)
 {
         size_t n = strcmp(root, "/") == 0 ? 0 : strlen(root);
 
@@ -96,12 +96,12 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
 {
         char own[PATH_SIZE], root[PATH_SIZE], point[PATH_SIZE];
 
-        if (!own_cgroup(cgroup, own, sizeof(own)))
+        if (!parse_unified_path(cgroup, own, sizeof(own)))
                 return -ENOENT;
         for (const char *line = mountinfo; *line;) {
                 size_t n = strcspn(line, "\n");
                 const char *rest;
-                if (cgroup2_mount(line, n, root, point) && (rest = below(root, own)))
+                if (parse_cgroup2_mount(line, n, root, point) && (rest = relative_to_mount_root(root, own)))
                         return (size_t)snprintf(path, size, "%s%s", point, rest) < size ? 0 : -ENAMETOOLONG;
                 line += n + (line[n] == '\n');
         }
@@ -110,7 +110,7 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
 
 /* Reads a file of /proc, which reports no size, into a buffer for `max` bytes. The caller frees the result.
  * Returns NULL and sets errno on failure. */
-static char *read_text(const char *path, size_t max)
+static char *read_proc_file(const char *path, size_t max)
 {
         char *text = malloc(max + 1);
 
@@ -126,14 +126,14 @@ static char *read_text(const char *path, size_t max)
         return text;
 }
 
-static int own_path(pid_t pid, char *path, size_t size)
+static int get_process_cgroup_path(pid_t pid, char *path, size_t size)
 {
         char proc[64] = "/proc/self/cgroup";
 
         if (pid)
                 snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
-        char *mountinfo = read_text("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX);
-        char *cgroup = mountinfo ? read_text(proc, CGROUP_BYTES_MAX) : NULL;
+        char *mountinfo = read_proc_file("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX);
+        char *cgroup = mountinfo ? read_proc_file(proc, CGROUP_BYTES_MAX) : NULL;
         int error = cgroup ? cgroup_path_find(mountinfo, cgroup, path, size) : -errno;
 
         free(cgroup);
@@ -141,15 +141,16 @@ static int own_path(pid_t pid, char *path, size_t size)
         return error;
 }
 
-bool cgroup_lives_on(const char *path, pid_t pid)
+bool cgroup_is_database_process(const char *path, pid_t pid)
 {
         char proc[64], own[PATH_SIZE], beside[PATH_SIZE];
         const char *name = strrchr(path, '/');
 
         snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
-        char *text = name ? read_text(proc, CGROUP_BYTES_MAX) : NULL;
-        bool found = text && own_cgroup(text, own, sizeof(own)) &&
-                     (size_t)snprintf(beside, sizeof(beside), "%s" CGROUP_DATA "/", name) < sizeof(beside) &&
+        char *text = name ? read_proc_file(proc, CGROUP_BYTES_MAX) : NULL;
+        bool found = text && parse_unified_path(text, own, sizeof(own)) &&
+                     (size_t)snprintf(beside, sizeof(beside), "%s" CGROUP_DATA_SUFFIX "/", name) <
+                             sizeof(beside) &&
                      strstr(own, beside);
         free(text);
         return found;
@@ -172,7 +173,7 @@ static int write_file(const char *dir, const char *name, const char *text)
 /* Kills the cgroup's processes one by one, for kernels before 5.14, which have no cgroup.kill. A process that
  * is forked in the meantime is killed in the caller's next round, or escapes. Such kernels offer no better
  * guarantee. */
-static void kill_listed(const char *dir)
+static void kill_each_process(const char *dir)
 {
         char path[PATH_SIZE + 64], line[32];
 
@@ -190,7 +191,7 @@ static void kill_listed(const char *dir)
 
 /* Calls `visit` for every directory of the tree, children before their parent. Returns the first error, or
  * 0. */
-static int each_directory(const char *path, int (*visit)(const char *dir))
+static int for_each_directory(const char *path, int (*visit)(const char *dir))
 {
         char *roots[] = {(char *)path, NULL};
         FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -212,7 +213,7 @@ static int each_directory(const char *path, int (*visit)(const char *dir))
 
 static int visit_kill(const char *dir)
 {
-        kill_listed(dir);
+        kill_each_process(dir);
         return 0;
 }
 
@@ -227,32 +228,32 @@ int cgroup_kill(const char *path)
 
         if (error != -ENOENT || access(path, F_OK) == -1)
                 return error;
-        return each_directory(path, visit_kill);
+        return for_each_directory(path, visit_kill);
 }
 
 /* A cgroup cannot be removed while it has processes, and killed processes take a moment to leave it. This
  * function therefore waits first. */
-int cgroup_clear(const char *path)
+int cgroup_kill_and_remove(const char *path)
 {
-        const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};
+        const struct timespec pause = {.tv_nsec = DRAIN_POLL_NS};
 
-        for (int i = 0; i < EMPTY_TRIES && cgroup_populated(path); i++) {
+        for (int i = 0; i < DRAIN_ATTEMPTS_MAX && liveness_cgroup_is_populated(path); i++) {
                 cgroup_kill(path);
                 nanosleep(&pause, NULL);
         }
-        return each_directory(path, visit_remove);
+        return for_each_directory(path, visit_remove);
 }
 
 /* Moves the processes of one cgroup. Repeats until the cgroup is empty, because a process may fork or exit in
  * the meantime. */
 static int move_processes(const char *from, const char *to)
 {
-        const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};
+        const struct timespec pause = {.tv_nsec = DRAIN_POLL_NS};
         char path[PATH_MAX], line[32];
 
         if ((size_t)snprintf(path, sizeof(path), "%s/cgroup.procs", from) >= sizeof(path))
                 return -ENAMETOOLONG;
-        for (int i = 0; i < EMPTY_TRIES; i++) {
+        for (int i = 0; i < DRAIN_ATTEMPTS_MAX; i++) {
                 FILE *procs = fopen(path, "re");
                 bool empty = true;
                 int error = 0;
@@ -304,28 +305,28 @@ int cgroup_move(const char *from, const char *to)
         int error = move_tree(from, to);
         if (error)
                 move_tree(to, from);
-        each_directory(error ? to : from, visit_remove);
+        for_each_directory(error ? to : from, visit_remove);
         return error;
 }
 
-int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size)
+int cgroup_root_path_for_pid(pid_t pid, const char *run_dir, char *path, size_t size)
 {
         char own[PATH_SIZE];
-        int error = own_path(pid, own, sizeof(own));
+        int error = get_process_cgroup_path(pid, own, sizeof(own));
 
-        if (!error && (size_t)snprintf(path, size, "%s/haven.%08x", own, text_id(run_dir)) >= size)
+        if (!error && (size_t)snprintf(path, size, "%s/haven.%08x", own, text_hash(run_dir)) >= size)
                 error = -ENAMETOOLONG;
         return error;
 }
 
-int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers)
+int cgroup_create_root(const char *run_dir, char *path, size_t size, bool *ret_leftovers)
 {
-        int error = cgroup_path_for(0, run_dir, path, size);
+        int error = cgroup_root_path_for_pid(0, run_dir, path, size);
 
         *ret_leftovers = false;
         if (!error && access(path, F_OK) == 0) {
-                *ret_leftovers = cgroup_populated(path);
-                error = cgroup_clear(path);
+                *ret_leftovers = liveness_cgroup_is_populated(path);
+                error = cgroup_kill_and_remove(path);
         }
         if (!error && mkdir(path, 0755) == -1)
                 error = -errno;

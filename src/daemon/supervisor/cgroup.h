@@ -13,7 +13,7 @@
 /* Suffix of the sibling cgroup for database servers, which survive a forced release. A database on a former
  * owner cannot endanger the data (docs/rules.md, K1 to K8), and killing it would only make crash recovery
  * necessary. */
-#define CGROUP_DATA ".data"
+#define CGROUP_DATA_SUFFIX ".data"
 
 /* Finds the directory of this process's cgroup from the contents of /proc/self/mountinfo and
  * /proc/self/cgroup. Returns 0, -ENOENT if no cgroup2 mount contains it, or -ENAMETOOLONG. */
@@ -23,21 +23,21 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
  * keep several havend instances on one machine apart. Processes that an earlier supervisor left in the cgroup
  * are killed first, and *ret_leftovers tells whether there were any. Returns 0, or a negative errno with
  * `path` set to "". */
-int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
+int cgroup_create_root(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
 
-/* Writes to `path` the cgroup that cgroup_claim() would choose in the process `pid`, or in this process if
+/* Writes to `path` the cgroup that cgroup_create_root() would choose in the process `pid`, or in this process if
  * `pid` is 0. Returns 0 or a negative errno. */
-int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size);
+int cgroup_root_path_for_pid(pid_t pid, const char *run_dir, char *path, size_t size);
 /* Moves every process in and below `from` to the same place below `to`, and removes `from`. Returns 0, or a
  * negative errno after moving the processes back. */
 int cgroup_move(const char *from, const char *to);
 
-/* Returns whether the process is in the CGROUP_DATA sibling of the supervisor's cgroup `path`, and must
+/* Returns whether the process is in the CGROUP_DATA_SUFFIX sibling of the supervisor's cgroup `path`, and must
  * therefore survive a release. */
-bool cgroup_lives_on(const char *path, pid_t pid);
+bool cgroup_is_database_process(const char *path, pid_t pid);
 
 /* Sends SIGKILL to every process in the cgroup and below it. Returns 0 or a negative errno. */
 int cgroup_kill(const char *path);
 /* Kills the remaining processes, waits for up to two seconds, and removes the cgroup with all its
  * descendants. Returns 0, -EBUSY if a process does not exit, or another negative errno. */
-int cgroup_clear(const char *path);
+int cgroup_kill_and_remove(const char *path);

@@ -20,7 +20,7 @@
 
 /* If haven-core has run for this long, its exit is not treated as a startup failure, and it is restarted
  * immediately. */
-#define CORE_SETTLED span_s(1)
+#define CORE_STABLE_UPTIME span_s(1)
 /* A clean shutdown is given up, and everything is released by force, if haven-core has not reported a
  * stopping resource for this long. systemd waits STOP_MARGIN longer; the sum matches TimeoutStopSec in
  * havend.service. */
@@ -31,7 +31,7 @@
  * start. The first delays are short enough for the restart to happen before the lease expires. */
 static const int64_t restart_delay_ms[] = {0, 10, 100, 1000};
 
-static void fd_inherit(int fd, const char *name)
+static void pass_fd_to_child(int fd, const char *name)
 {
         char text[16];
 
@@ -42,7 +42,7 @@ static void fd_inherit(int fd, const char *name)
         }
 }
 
-static void oom_restore(const struct supervisor *s)
+static void restore_oom_score(const struct supervisor *s)
 {
         if (s->oom_adjust[0] == '\0')
                 return;
@@ -56,35 +56,35 @@ static void oom_restore(const struct supervisor *s)
 
 /* Runs in the forked child: undoes the settings that are meant only for the supervisor, and executes
  * haven-core. */
-static _Noreturn void core_become(const struct supervisor *s, int control, pid_t supervisor)
+static _Noreturn void exec_core(const struct supervisor *s, int control, pid_t supervisor)
 {
-        char *argv[OPTIONS_ARGV];
+        char *argv[OPTIONS_ARGV_SIZE];
         sigset_t none;
 
         setsid(); /* Only the supervisor receives Ctrl-C, so haven-core is signaled once. */
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (getppid() != supervisor)
                 _exit(HAVEND_EXIT_FAILURE);
-        oom_restore(s);
-        fd_inherit(s->ledger_fd, INHERIT_LEDGER);
-        fd_inherit(s->life_read, INHERIT_LIFE);
-        fd_inherit(control, INHERIT_CONTROL);
-        fd_inherit(s->lease, INHERIT_LEASE);
-        fd_inherit(s->watch, NULL); /* Its number is in the shared memory. */
-        setenv(INHERIT_PROGRAM, s->program, 1);
+        restore_oom_score(s);
+        pass_fd_to_child(s->shared_fd, ENV_SHARED_STATE_FD);
+        pass_fd_to_child(s->liveness_read, ENV_LIVENESS_FD);
+        pass_fd_to_child(control, ENV_CONTROL_FD);
+        pass_fd_to_child(s->lease_timer, ENV_LEASE_FD);
+        pass_fd_to_child(s->wake_fd, NULL); /* Its number is in the shared memory. */
+        setenv(ENV_HAVEND_PATH, s->program, 1);
         /* Only the supervisor may send notifications to systemd, because the unit has NotifyAccess=main. */
         unsetenv("NOTIFY_SOCKET");
-        options_argv(&s->options, s->core_program, argv);
+        options_to_argv(&s->options, s->core_program, argv);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
-        if (s->use_former)
-                fexecve(s->former_core, argv, environ);
+        if (s->use_fallback)
+                fexecve(s->fallback_core_fd, argv, environ);
         execv(s->core_program, argv);
         log_error("cannot start the haven-core process: cannot run %s: %s", s->core_program, strerror(errno));
         _exit(HAVEND_EXIT_NO_CORE);
 }
 
-bool core_start(struct supervisor *s, instant now)
+bool supervisor_start_core(struct supervisor *s, instant now)
 {
         pid_t self = getpid();
         int pair[2];
@@ -96,11 +96,11 @@ bool core_start(struct supervisor *s, instant now)
                           strerror(errno));
                 return false;
         }
-        s->ledger->core++;
-        ledger_turn_set(s->ledger, INSTANT_LONG_AGO);
+        s->shared->core++;
+        shared_state_set_next_wakeup(s->shared, INSTANT_LONG_AGO);
         pid_t pid = fork();
         if (pid == 0)
-                core_become(s, pair[1], self);
+                exec_core(s, pair[1], self);
         close(pair[1]);
         if (pid == -1) {
                 log_error("cannot fork a process for haven-core: %s; retrying in 1 s", strerror(errno));
@@ -111,14 +111,14 @@ bool core_start(struct supervisor *s, instant now)
         s->control = pair[0];
         s->line_length = 0;
         s->core_ready = false;
-        s->core_said_stopped = s->core_said_detached = false;
+        s->core_sent_stopped = s->core_sent_detached = false;
         s->core_started = now;
         s->restart_at = INSTANT_NEVER;
-        lock_note_core(s);
+        lock_file_record_core_pid(s);
         return true;
 }
 
-static void extend_stop(struct supervisor *s)
+static void extend_stop_timeout(struct supervisor *s)
 {
         char text[64];
 
@@ -127,26 +127,26 @@ static void extend_stop(struct supervisor *s)
         s->stop_until = instant_add(instant_now(), STOP_TIMEOUT);
         text_format(text, sizeof(text), "EXTEND_TIMEOUT_USEC=%lld",
                     (long long)span_add(STOP_TIMEOUT, STOP_MARGIN).us);
-        notify(text);
+        supervisor_notify_systemd(text);
 }
 
-static void on_line(struct supervisor *s, const char *line)
+static void on_status_line(struct supervisor *s, const char *line)
 {
-        if (strcmp(line, SAY_READY) == 0) {
+        if (strcmp(line, CORE_MSG_READY) == 0) {
                 s->core_ready = true;
-                daemon_ready(s);
+                supervisor_report_ready(s);
                 /* During a shutdown, this haven-core was started only to stop the resources of its
                  * predecessor cleanly. Tell it to do so now that it is ready. */
                 if (s->stopping)
                         kill(s->core, SIGTERM);
-        } else if (strcmp(line, SAY_STOPPED) == 0) {
-                s->core_said_stopped = true;
-        } else if (strcmp(line, SAY_DETACHED) == 0) {
-                s->core_said_detached = true;
-        } else if (strcmp(line, SAY_STOPPING) == 0) {
-                extend_stop(s);
-        } else if (strcmp(line, SAY_RESTART) == 0) {
-                handover(s);
+        } else if (strcmp(line, CORE_MSG_STOPPED) == 0) {
+                s->core_sent_stopped = true;
+        } else if (strcmp(line, CORE_MSG_DETACHED) == 0) {
+                s->core_sent_detached = true;
+        } else if (strcmp(line, CORE_MSG_STOPPING) == 0) {
+                extend_stop_timeout(s);
+        } else if (strcmp(line, CORE_MSG_RESTART) == 0) {
+                supervisor_reexec(s);
         } else {
                 log_warning(
                         "the haven-core process sent the unknown request '%s' to havend, so the two are probably from different releases; run 'haven restart'",
@@ -154,7 +154,7 @@ static void on_line(struct supervisor *s, const char *line)
         }
 }
 
-bool core_hear(struct supervisor *s)
+bool supervisor_read_core_status(struct supervisor *s)
 {
         char bytes[64];
         ssize_t n = recv(s->control, bytes, sizeof(bytes), MSG_DONTWAIT);
@@ -174,12 +174,12 @@ bool core_hear(struct supervisor *s)
                 }
                 s->line[s->line_length] = '\0';
                 s->line_length = 0;
-                on_line(s, s->line);
+                on_status_line(s, s->line);
         }
         return true;
 }
 
-static const char *status_text(int status, char *text, size_t size)
+static const char *format_wait_status(int status, char *text, size_t size)
 {
         if (WIFSIGNALED(status))
                 snprintf(text, size, "killed by signal %d (%s)%s", WTERMSIG(status),
@@ -189,7 +189,7 @@ static const char *status_text(int status, char *text, size_t size)
         return text;
 }
 
-static void end(struct supervisor *s, int exit_status)
+static void request_exit(struct supervisor *s, int exit_status)
 {
         s->done = true;
         s->exit_status = exit_status;
@@ -197,21 +197,21 @@ static void end(struct supervisor *s, int exit_status)
 
 /* Handles a clean exit of haven-core. Any resource that the shared memory still lists has been overlooked,
  * and is released by force. */
-static void core_left(struct supervisor *s)
+static void handle_clean_exit(struct supervisor *s)
 {
-        if (release_wanted(s))
-                release_everything(
+        if (supervisor_needs_release(s))
+                supervisor_force_release(
                         s, "the haven-core process exited without stopping all resources of its groups");
-        end(s, HAVEND_EXIT_OK);
+        request_exit(s, HAVEND_EXIT_OK);
 }
 
 /* Handles the exit of haven-core after `haven detach`. If havend must stop or cannot detach, another
  * haven-core is started, which adopts the groups and rejoins the cluster. */
-static void core_detached(struct supervisor *s, instant now)
+static void handle_detach_exit(struct supervisor *s, instant now)
 {
-        s->detached = !s->stopping && !atomic_load(&s->ledger->reset_wanted) && detach_leave(s);
+        s->detached = !s->stopping && !atomic_load(&s->shared->reset_wanted) && supervisor_detach(s);
         if (s->detached)
-                end(s, HAVEND_EXIT_DETACHED);
+                request_exit(s, HAVEND_EXIT_DETACHED);
         else
                 s->restart_at = now;
 }
@@ -219,33 +219,33 @@ static void core_detached(struct supervisor *s, instant now)
 /* Decides whether to fall back to the previous haven-core executable, because the new one has failed right
  * after `haven restart`. The previous one is known to work, and can still adopt the running resources while
  * the lease lasts. */
-static bool former_returns(struct supervisor *s, const char *how, bool young)
+static bool try_fallback_executable(struct supervisor *s, const char *how, bool young)
 {
-        if (s->former_core == -1 || s->use_former)
+        if (s->fallback_core_fd == -1 || s->use_fallback)
                 return false;
         if (!young) { /* The new executable has run long enough to be trusted. */
-                close(s->former_core);
-                s->former_core = -1;
+                close(s->fallback_core_fd);
+                s->fallback_core_fd = -1;
                 return false;
         }
         log_error(
                 "restart: the new version of the haven-core process failed at startup (%s); reverting to the previous version",
                 how);
-        s->use_former = true;
+        s->use_fallback = true;
         return true;
 }
 
-static void restart_later(struct supervisor *s, const char *how, instant now)
+static void schedule_restart(struct supervisor *s, const char *how, instant now)
 {
-        char delay[DURATION_TEXT];
-        bool young = instant_before(now, instant_add(s->core_started, CORE_SETTLED));
+        char delay[DURATION_TEXT_SIZE];
+        bool young = instant_before(now, instant_add(s->core_started, CORE_STABLE_UPTIME));
 
-        if (former_returns(s, how, young)) {
+        if (try_fallback_executable(s, how, young)) {
                 s->restart_at = now;
                 return;
         }
-        s->quick_deaths = young ? s->quick_deaths + 1 : 0;
-        size_t last = COUNT(restart_delay_ms) - 1, step = s->quick_deaths ? s->quick_deaths - 1 : 0;
+        s->early_exits = young ? s->early_exits + 1 : 0;
+        size_t last = ARRAY_SIZE(restart_delay_ms) - 1, step = s->early_exits ? s->early_exits - 1 : 0;
         span wait = span_ms(restart_delay_ms[step > last ? last : step]);
         s->restart_at = instant_add(now, wait);
         if (wait.us == 0)
@@ -255,73 +255,73 @@ static void restart_later(struct supervisor *s, const char *how, instant now)
         else
                 log_error(
                         "the haven-core process ended unexpectedly (%s); it has exited %u times in a row within 1 s of starting; restarting it in %s",
-                        how, s->quick_deaths, duration_readable(wait, delay));
+                        how, s->early_exits, duration_format(wait, delay));
 }
 
-void core_died(struct supervisor *s, int status, instant now)
+void supervisor_on_core_exit(struct supervisor *s, int status, instant now)
 {
         char how[80];
         pid_t pid = s->core;
 
-        while (s->control != -1 && core_hear(s))
+        while (s->control != -1 && supervisor_read_core_status(s))
                 ; /* Read the remaining status lines. */
         if (s->control != -1)
                 close(s->control);
         s->control = -1;
         s->core = 0;
-        status_text(status, how, sizeof(how));
+        format_wait_status(status, how, sizeof(how));
         if (s->handing_over) {
                 log_info(
                         "restart: core pid %d %s; havend is starting a new haven-core process while services keep running",
                         (int)pid, how);
-                s->handing_over = s->use_former = false;
+                s->handing_over = s->use_fallback = false;
                 s->restart_at = now;
                 return;
         }
-        if (s->core_said_detached && !s->clearing) {
-                core_detached(s, now);
-        } else if (status == 0 && (s->stopping || s->core_said_stopped)) {
+        if (s->core_sent_detached && !s->killing) {
+                handle_detach_exit(s, now);
+        } else if (status == 0 && (s->stopping || s->core_sent_stopped)) {
                 log_info("the haven-core process (pid %d) exited normally", (int)pid);
-                core_left(s);
-        } else if (s->clearing) {
+                handle_clean_exit(s);
+        } else if (s->killing) {
                 /* A forced release has killed haven-core. It is restarted as soon as all killed processes are
                  * gone. */
                 s->restart_at = now;
-        } else if (s->stopping && !release_wanted(s)) {
+        } else if (s->stopping && !supervisor_needs_release(s)) {
                 log_info(
                         "the haven-core process ended during shutdown (%s); it was running no resources, so nothing needs to be cleaned up",
                         how);
-                end(s, HAVEND_EXIT_OK);
+                request_exit(s, HAVEND_EXIT_OK);
         } else if (!s->ready_once) {
                 /* haven-core has already printed the reason. */
                 log_error(
                         "havend cannot start, because its haven-core process ended during startup (%s); see the preceding messages for the cause",
                         how);
-                s->detached = ledger_is_detached(s->ledger) && detach_leave(s);
-                end(s, WIFEXITED(status) && status != 0 ? WEXITSTATUS(status) : HAVEND_EXIT_FAILURE);
+                s->detached = shared_state_is_detached(s->shared) && supervisor_detach(s);
+                request_exit(s, WIFEXITED(status) && status != 0 ? WEXITSTATUS(status) : HAVEND_EXIT_FAILURE);
         } else {
-                restart_later(s, how, now);
+                schedule_restart(s, how, now);
         }
 }
 
-void core_stop(struct supervisor *s, bool again, instant now)
+void supervisor_stop_core(struct supervisor *s, bool again, instant now)
 {
         if (again) {
-                release_everything(s, instant_reached(now, s->stop_until)
-                                              ? "the shutdown has made no progress for 90 s"
-                                              : "a second stop request was received");
-                end(s, HAVEND_EXIT_FAILURE);
+                supervisor_force_release(s, instant_reached(now, s->stop_until)
+                                                    ? "the shutdown has made no progress for 90 s"
+                                                    : "a second stop request was received");
+                request_exit(s, HAVEND_EXIT_FAILURE);
                 return;
         }
         log_info("stopping: handing over the groups to other nodes before exiting");
-        notify("STOPPING=1");
+        supervisor_notify_systemd("STOPPING=1");
         s->stopping = true;
         s->stop_until = instant_add(now, STOP_TIMEOUT);
         /* A haven-core that is not ready yet has no handler for SIGTERM, and would die without stopping
-         * anything. If there are resources to stop, leave it to on_line() to send the signal once haven-core
+         * anything. If there are resources to stop, leave it to on_status_line() to send the signal once haven-core
          * is ready. */
-        if (s->core && (s->core_ready || !release_wanted(s)))
+        if (s->core && (s->core_ready || !supervisor_needs_release(s)))
                 kill(s->core, SIGTERM);
-        else if (!s->core && !release_wanted(s))
-                end(s, HAVEND_EXIT_OK);
+        else if (!s->core && !supervisor_needs_release(s))
+                request_exit(s, HAVEND_EXIT_OK);
 }

@@ -16,7 +16,7 @@
 
 /* Runs in the parent: waits until the child is ready or has exited, and exits with the corresponding
  * status. */
-static _Noreturn void parent_wait(int from, pid_t child)
+static _Noreturn void wait_for_child_ready(int from, pid_t child)
 {
         char ready;
         ssize_t n;
@@ -31,7 +31,7 @@ static _Noreturn void parent_wait(int from, pid_t child)
         _exit(HAVEND_EXIT_FAILURE);
 }
 
-void daemon_begin(struct supervisor *s)
+void supervisor_daemonize(struct supervisor *s)
 {
         int fds[2];
 
@@ -46,7 +46,7 @@ void daemon_begin(struct supervisor *s)
         }
         if (child != 0) {
                 close(fds[1]);
-                parent_wait(fds[0], child);
+                wait_for_child_ready(fds[0], child);
         }
         close(fds[0]);
         s->parent = fds[1];
@@ -56,14 +56,14 @@ void daemon_begin(struct supervisor *s)
                 log_warning("cannot change the working directory to /: %s", strerror(errno));
 }
 
-void daemon_ready(struct supervisor *s)
+void supervisor_report_ready(struct supervisor *s)
 {
         if (s->ready_once)
                 return;
         s->ready_once = true;
         if (s->parent != -1) {
                 log_open("havend", false, LOG_LEVEL_INFO);
-                stdio_detach();
+                supervisor_detach_stdio();
                 if (write(s->parent, "", 1) != 1)
                         log_warning(
                                 "the parent process exited before havend could report its successful start; havend keeps running");
@@ -71,13 +71,13 @@ void daemon_ready(struct supervisor *s)
                 s->parent = -1;
         }
         log_info("started: core pid %d (the haven-core process), boot counter %llu", (int)s->core,
-                 (unsigned long long)s->ledger->boot);
-        notify("READY=1");
+                 (unsigned long long)s->shared->boot);
+        supervisor_notify_systemd("READY=1");
 }
 
 /* The protocol is described in sd_notify(3), "Notes": one datagram to $NOTIFY_SOCKET, in which a leading '@'
  * stands for the NUL of an abstract socket address. */
-void notify(const char *state)
+void supervisor_notify_systemd(const char *state)
 {
         const char *path = getenv("NOTIFY_SOCKET");
         struct sockaddr_un to = {.sun_family = AF_UNIX};

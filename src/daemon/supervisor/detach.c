@@ -9,9 +9,9 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "state/state_file.h"
 #include "daemon/supervisor/cgroup.h"
 #include "daemon/supervisor/fd_holder.h"
+#include "state/state_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,17 +22,17 @@
 #include <string.h>
 #include <unistd.h>
 
-#define HOLDER_START_MS 10000
-#define RECORD_SIZE     (LEDGER_PATH + 64)
+#define HOLDER_START_TIMEOUT_MS 10000
+#define RECORD_SIZE             (SHARED_STATE_PATH_SIZE + 64)
 
 /* The contents of STATE_DIR/detached, stored as "PID STARTTIME\nCGROUP\n". */
-struct record {
+struct detach_record {
         int pid;
         unsigned long long started;
-        char cgroup[LEDGER_PATH];
+        char cgroup[SHARED_STATE_PATH_SIZE];
 };
 
-static int record_write(const struct supervisor *s, const struct record *r)
+static int record_write(const struct supervisor *s, const struct detach_record *r)
 {
         char path[PATH_SIZE], copy[PATH_SIZE], text[RECORD_SIZE];
         size_t n = text_format(text, sizeof(text), "%d %llu\n%s\n", r->pid, r->started, r->cgroup);
@@ -48,7 +48,7 @@ static int record_write(const struct supervisor *s, const struct record *r)
 }
 
 /* Stores the name of the file in `path`. -ENOENT: the directory has no record. */
-static int record_read(const char *directory, char path[static PATH_SIZE], struct record *ret_record)
+static int record_read(const char *directory, char path[static PATH_SIZE], struct detach_record *ret_record)
 {
         char text[RECORD_SIZE];
         int head = 0, error = path_join(directory, PATH_DETACHED, path);
@@ -64,7 +64,7 @@ static int record_read(const char *directory, char path[static PATH_SIZE], struc
         if (sscanf(text, "%d %llu\n%n", &ret_record->pid, &ret_record->started, &head) != 2 ||
             ret_record->pid <= 1 || !text_copy(ret_record->cgroup, sizeof(ret_record->cgroup), text + head))
                 return -EBADMSG;
-        /* Accept only one of haven's cgroups, because discard() may kill its processes. */
+        /* Accept only one of haven's cgroups, because kill_detached_processes() may kill its processes. */
         const char *name = strrchr(ret_record->cgroup, '/');
         return name && strncmp(name, "/haven.", strlen("/haven.")) == 0 ? 0 : -EBADMSG;
 }
@@ -81,9 +81,9 @@ static void record_remove(const struct supervisor *s)
 
 /* --- Exiting --- */
 
-static _Noreturn void holder_become(const struct supervisor *s, char *program, int ready)
+static _Noreturn void exec_holder(const struct supervisor *s, char *program, int ready)
 {
-        int fds[] = {s->ledger_fd, s->life_write, ready};
+        int fds[] = {s->shared_fd, s->liveness_write, ready};
         char unit[64];
         /* The After= list gives the scope the same place in the shutdown order as havend.service. */
         char *argv[] = {
@@ -98,13 +98,13 @@ static _Noreturn void holder_become(const struct supervisor *s, char *program, i
                 program,
                 NULL};
         bool is_unit = getenv("INVOCATION_ID") && access("/run/systemd/system", F_OK) == 0;
-        char **command = is_unit ? argv : argv + COUNT(argv) - 2;
+        char **command = is_unit ? argv : argv + ARRAY_SIZE(argv) - 2;
 
         setsid();
-        for (size_t i = 0; i < COUNT(fds); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
                 fds[i] = fcntl(fds[i], F_DUPFD_CLOEXEC, HOLDER_FDS_END);
-        for (size_t i = 0; i < COUNT(fds); i++)
-                dup2(fds[i], HOLDER_LEDGER_FD + (int)i);
+        for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
+                dup2(fds[i], HOLDER_SHARED_STATE_FD + (int)i);
         text_format(unit, sizeof(unit), "--unit=" HOLDER_PROGRAM "-%d", (int)getpid());
         unsetenv("NOTIFY_SOCKET");
         execvp(command[0], command);
@@ -114,10 +114,10 @@ static _Noreturn void holder_become(const struct supervisor *s, char *program, i
 
 /* Starts the holder and waits until it is running. Sets r->pid as soon as a process exists, even if the
  * function then fails. */
-static int holder_start(const struct supervisor *s, struct record *r)
+static int holder_start(const struct supervisor *s, struct detach_record *r)
 {
         char program[PATH_SIZE], byte;
-        int ready[2], error = path_program(HOLDER_PROGRAM, program);
+        int ready[2], error = path_find_program(HOLDER_PROGRAM, program);
 
         if (error)
                 return error;
@@ -125,34 +125,35 @@ static int holder_start(const struct supervisor *s, struct record *r)
                 return -errno;
         r->pid = fork();
         if (r->pid == 0)
-                holder_become(s, program, ready[1]);
+                exec_holder(s, program, ready[1]);
         error = r->pid == -1 ? -errno : 0;
         close(ready[1]);
-        if (!error && poll(&(struct pollfd){.fd = ready[0], .events = POLLIN}, 1, HOLDER_START_MS) != 1)
+        if (!error &&
+            poll(&(struct pollfd){.fd = ready[0], .events = POLLIN}, 1, HOLDER_START_TIMEOUT_MS) != 1)
                 error = -ETIMEDOUT;
         if (!error && read(ready[0], &byte, 1) != 1)
                 error = -ESRCH;
         close(ready[0]);
-        r->started = error ? 0 : process_started(r->pid);
+        r->started = error ? 0 : liveness_process_start_time(r->pid);
         return error;
 }
 
-bool detach_leave(struct supervisor *s)
+bool supervisor_detach(struct supervisor *s)
 {
         const char *step = "start " HOLDER_PROGRAM;
-        struct record r = {0};
+        struct detach_record r = {0};
 
         watchdog_suspend(s);
         int error = holder_start(s, &r);
         if (!error)
-                error = cgroup_path_for(r.pid, s->options.run_dir, r.cgroup, sizeof(r.cgroup));
+                error = cgroup_root_path_for_pid(r.pid, s->options.run_dir, r.cgroup, sizeof(r.cgroup));
         if (!error) {
                 step = "write the file '" PATH_DETACHED "' in the state and run directories";
                 error = record_write(s, &r);
         }
         if (!error) {
                 step = "move the resources' processes to another cgroup";
-                error = cgroup_move(s->ledger->cgroup_root, r.cgroup);
+                error = cgroup_move(s->shared->cgroup_root, r.cgroup);
         }
         if (!error) {
                 log_info(
@@ -168,16 +169,16 @@ bool detach_leave(struct supervisor *s)
 
 /* --- Starting --- */
 
-static bool holder_runs(const struct record *r)
+static bool is_holder_running(const struct detach_record *r)
 {
         char path[64], name[32] = "";
 
         text_format(path, sizeof(path), "/proc/%d/comm", r->pid);
-        return process_started(r->pid) == r->started && file_read(path, name, sizeof(name) - 1) > 0 &&
-               strcmp(name, HOLDER_PROGRAM "\n") == 0;
+        return liveness_process_start_time(r->pid) == r->started &&
+               file_read(path, name, sizeof(name) - 1) > 0 && strcmp(name, HOLDER_PROGRAM "\n") == 0;
 }
 
-static int holder_open(const struct record *r, int number, int flags, int *ret_fd)
+static int open_holder_fd(const struct detach_record *r, int number, int flags, int *ret_fd)
 {
         char path[64];
 
@@ -188,64 +189,66 @@ static int holder_open(const struct record *r, int number, int flags, int *ret_f
 
 /* Returns whether the shared memory state is still valid: neither another havend nor `haven init` has run
  * here since the node detached. */
-static bool is_current(const struct supervisor *s, struct ledger *l)
+static bool is_shared_state_current(const struct supervisor *s, struct shared_state *l)
 {
         uint64_t boot;
 
-        return state_boot_read(s->options.state_dir, &boot) == 0 && boot == l->boot && ledger_is_detached(l);
+        return state_read_boot_count(s->options.state_dir, &boot) == 0 && boot == l->boot &&
+               shared_state_is_detached(l);
 }
 
 /* Takes over the shared memory state from the holder. Returns 0 or a negative errno; -ESTALE means that there
  * is nothing to resume. */
-static int take_ledger(struct supervisor *s, const struct record *r)
+static int adopt_shared_state(struct supervisor *s, const struct detach_record *r)
 {
-        int error = holder_runs(r) ? holder_open(r, HOLDER_LEDGER_FD, O_RDWR, &s->ledger_fd) : -ESTALE;
+        int error = is_holder_running(r) ? open_holder_fd(r, HOLDER_SHARED_STATE_FD, O_RDWR, &s->shared_fd)
+                                         : -ESTALE;
 
         if (error) /* A process that has exited has no descriptors. */
                 return error == -ENOENT ? -ESTALE : error;
-        error = ledger_map(s->ledger_fd, &s->ledger);
-        if (error || is_current(s, s->ledger))
+        error = shared_state_map(s->shared_fd, &s->shared);
+        if (error || is_shared_state_current(s, s->shared))
                 return error;
-        ledger_unmap(s->ledger);
-        close(s->ledger_fd);
-        s->ledger = NULL;
+        shared_state_unmap(s->shared);
+        close(s->shared_fd);
+        s->shared = NULL;
         return -ESTALE;
 }
 
-static int take_resources(struct supervisor *s, const struct record *r)
+static int adopt_resources(struct supervisor *s, const struct detach_record *r)
 {
-        char own[LEDGER_PATH];
-        int error = cgroup_path_for(0, s->options.run_dir, own, sizeof(own));
+        char own[SHARED_STATE_PATH_SIZE];
+        int error = cgroup_root_path_for_pid(0, s->options.run_dir, own, sizeof(own));
 
         if (!error && strcmp(strrchr(own, '/'), strrchr(r->cgroup, '/')) != 0)
                 return -EXDEV;
-        close(s->life_read);
-        close(s->life_write);
+        close(s->liveness_read);
+        close(s->liveness_write);
         if (!error)
-                error = holder_open(r, HOLDER_LIFE_FD, O_RDONLY | O_NONBLOCK, &s->life_read);
+                error = open_holder_fd(r, HOLDER_LIVENESS_FD, O_RDONLY | O_NONBLOCK, &s->liveness_read);
         if (!error)
-                error = holder_open(r, HOLDER_LIFE_FD, O_WRONLY, &s->life_write);
+                error = open_holder_fd(r, HOLDER_LIVENESS_FD, O_WRONLY, &s->liveness_write);
         if (!error)
                 error = cgroup_move(r->cgroup, own);
         if (!error)
-                text_copy(s->ledger->cgroup_root, sizeof(s->ledger->cgroup_root), own);
+                text_copy(s->shared->cgroup_root, sizeof(s->shared->cgroup_root), own);
         return error;
 }
 
 /* Kills the processes that the detached node left running. This start counts as a new incarnation, whose
  * first haven-core stops the other resources (rule 13). */
-static void discard(const struct record *r)
+static void kill_detached_processes(const struct detach_record *r)
 {
         log_warning(
                 "this node was detached, but it has rebooted, " HOLDER_PROGRAM
                 " has exited, or the state directory has changed since; stopping any resources that are still running");
-        cgroup_clear(r->cgroup);
+        cgroup_kill_and_remove(r->cgroup);
 }
 
-int detach_resume(struct supervisor *s)
+int supervisor_reattach(struct supervisor *s)
 {
         char path[PATH_SIZE];
-        struct record r = {0};
+        struct detach_record r = {0};
         int error = record_read(s->options.state_dir, path, &r);
         bool state_is_lost = error == -ENOENT;
 
@@ -261,9 +264,9 @@ int detach_resume(struct supervisor *s)
                         path, strerror(-error));
                 return HAVEND_EXIT_CONFIG;
         }
-        error = state_is_lost ? -ESTALE : take_ledger(s, &r);
+        error = state_is_lost ? -ESTALE : adopt_shared_state(s, &r);
         if (!error)
-                error = take_resources(s, &r);
+                error = adopt_resources(s, &r);
         if (error && error != -ESTALE) {
                 log_error(
                         "cannot adopt the running resources of this detached node: %s. Fix the cause, or give the resources up with 'kill -KILL %d'; then start havend again",
@@ -273,10 +276,10 @@ int detach_resume(struct supervisor *s)
                         r.pid);
                 return HAVEND_EXIT_CONFIG;
         }
-        if (holder_runs(&r))
+        if (is_holder_running(&r))
                 kill(r.pid, SIGKILL);
         if (error)
-                discard(&r);
+                kill_detached_processes(&r);
         record_remove(s);
         return 0;
 }

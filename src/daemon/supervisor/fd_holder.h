@@ -5,10 +5,10 @@
 #define HOLDER_PROGRAM "haven-detached"
 
 enum {
-        HOLDER_LEDGER_FD = 3,
+        HOLDER_SHARED_STATE_FD = 3,
         /* The write end of the pipe to the haven-guard processes. At end of file, each guard terminates its
          * command. */
-        HOLDER_LIFE_FD,
+        HOLDER_LIVENESS_FD,
         HOLDER_READY_FD, /* haven-detached writes one byte here once it is running */
         HOLDER_FDS_END
 };

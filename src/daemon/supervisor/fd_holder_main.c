@@ -12,14 +12,14 @@
 
 int main(int argc, char **argv)
 {
-        struct pollfd guards = {.fd = HOLDER_LIFE_FD};
+        struct pollfd guards = {.fd = HOLDER_LIVENESS_FD};
         sigset_t all, term;
         int number;
 
         sigfillset(&all);
         sigprocmask(SIG_SETMASK, &all, NULL);
-        if (argc > 1 || fcntl(HOLDER_LEDGER_FD, F_GET_SEALS) == -1 ||
-            fcntl(HOLDER_LIFE_FD, F_GETPIPE_SZ) == -1 || chdir("/") == -1 ||
+        if (argc > 1 || fcntl(HOLDER_SHARED_STATE_FD, F_GET_SEALS) == -1 ||
+            fcntl(HOLDER_LIVENESS_FD, F_GETPIPE_SZ) == -1 || chdir("/") == -1 ||
             write(HOLDER_READY_FD, "", 1) != 1) {
                 fprintf(stderr, HOLDER_PROGRAM " is started by havend and cannot be run directly\n");
                 return EXIT_FAILURE;

@@ -17,109 +17,112 @@
 
 /* Interval for retrying an address that could not be removed, and for checking on a release that haven-core
  * is still carrying out. */
-#define LOOK_AGAIN span_s(1)
-/* haven-core counts as hung if it has not woken up STANDSTILL after the time that it planned. Even a busy
+#define RECHECK_INTERVAL span_s(1)
+/* haven-core counts as hung if it has not woken up CORE_HANG_TIMEOUT after the time that it planned. Even a busy
  * machine delays a real-time process far less. A haven-core that has just started has no planned time yet,
- * and is allowed CORE_BEGINS, because it must read its files first. */
-#define STANDSTILL  span_s(1)
-#define CORE_BEGINS span_s(10)
+ * and is allowed CORE_STARTUP_TIMEOUT, because it must read its files first. */
+#define CORE_HANG_TIMEOUT    span_s(1)
+#define CORE_STARTUP_TIMEOUT span_s(10)
 /* How long the restart of haven-core waits for killed processes that do not exit, for example because they
  * are in uninterruptible sleep. */
-#define CLEAR_PATIENCE span_s(1)
+#define KILL_WAIT_TIMEOUT span_s(1)
 /* The most time that haven-core gets to freeze the groups after a pause of the machine. */
 #define PAUSE_GRACE span_ms(100)
 
 /* Removes the addresses that are being released from the kernel, and with `all` also those that are still
  * held. Adds the number of removed addresses to *removed. Returns the number that could not be removed. */
-static unsigned addresses_remove(struct ledger *l, bool all, unsigned *removed)
+static unsigned remove_addresses(struct shared_state *l, bool all, unsigned *removed)
 {
-        char text[IP_TEXT];
-        struct removal removal = {0};
+        char text[IP_TEXT_SIZE];
+        struct vip_remover removal = {0};
         unsigned left = 0;
 
-        for (size_t i = ledger_addresses(l); i > 0; i--) {
-                struct ledger_address *a = ledger_address(l, i - 1);
+        for (size_t i = shared_address_capacity(l); i > 0; i--) {
+                struct shared_address *a = shared_address_at(l, i - 1);
                 if (all)
-                        ledger_address_release_begin(a);
-                if (ledger_state(&a->state) != LEDGER_RELEASING)
+                        shared_address_begin_release(a);
+                if (shared_entry_get_state(&a->state) != SHARED_ENTRY_RELEASING)
                         continue;
-                int error = removal_do(&removal, &a->ip, a->prefix, a->ifindex);
+                int error = vip_remover_remove(&removal, &a->ip, a->prefix, a->ifindex);
                 if (error) {
                         log_error("address %s: cannot remove it from its interface: %s; retrying in 1 s",
                                   ip_format(&a->ip, text), strerror(-error));
                         left++;
                         continue;
                 }
-                ledger_address_free(a);
+                shared_address_mark_free(a);
                 ++*removed;
         }
-        removal_end(&removal);
+        vip_remover_close(&removal);
         return left;
 }
 
-static unsigned addresses_left(struct ledger *l)
+static unsigned count_remaining_addresses(struct shared_state *l)
 {
         unsigned n = 0;
 
-        for (size_t i = 0; i < ledger_addresses(l); i++)
-                n += ledger_state(&ledger_address(l, i)->state) != LEDGER_FREE;
+        for (size_t i = 0; i < shared_address_capacity(l); i++)
+                n += shared_entry_get_state(&shared_address_at(l, i)->state) != SHARED_ENTRY_FREE;
         return n;
 }
 
-static unsigned groups_in(struct ledger *l, enum ledger_hold state)
+static unsigned count_groups_in_state(struct shared_state *l, enum shared_entry_state state)
 {
         unsigned n = 0;
 
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                n += ledger_state(&l->group[i].state) == state;
+                n += shared_entry_get_state(&l->group[i].state) == state;
         return n;
 }
 
-static bool cgroup_used(const struct supervisor *s)
+static bool has_cgroup_processes(const struct supervisor *s)
 {
-        return s->ledger->cgroup_root[0] != '\0' && cgroup_populated(s->ledger->cgroup_root);
+        return s->shared->cgroup_root[0] != '\0' && liveness_cgroup_is_populated(s->shared->cgroup_root);
 }
 
 /* Returns whether a group is frozen or being released while the cgroup still has processes. */
-static bool release_unfinished(const struct supervisor *s)
+static bool is_release_unfinished(const struct supervisor *s)
 {
-        return groups_in(s->ledger, LEDGER_RELEASING) + groups_in(s->ledger, LEDGER_FROZEN) > 0 &&
-               cgroup_used(s);
+        return count_groups_in_state(s->shared, SHARED_ENTRY_RELEASING) +
+                               count_groups_in_state(s->shared, SHARED_ENTRY_FROZEN) >
+                       0 &&
+               has_cgroup_processes(s);
 }
 
-bool release_wanted(const struct supervisor *s)
+bool supervisor_needs_release(const struct supervisor *s)
 {
-        return ledger_holds(s->ledger) || addresses_left(s->ledger) > 0 || release_unfinished(s);
+        return shared_state_has_held_entry(s->shared) || count_remaining_addresses(s->shared) > 0 ||
+               is_release_unfinished(s);
 }
 
 /* Returns whether haven-core hangs. haven-core wakes for each heartbeat, and records its next wakeup time in
- * shared memory. It hangs if that time is STANDSTILL in the past, and the supervisor has also seen the same
+ * shared memory. It hangs if that time is CORE_HANG_TIMEOUT in the past, and the supervisor has also seen the same
  * value for that long. The second condition is needed because both processes may have been paused together,
  * for example with their virtual machine. */
-static bool core_stands_still(struct supervisor *s, instant now)
+static bool is_core_hung(struct supervisor *s, instant now)
 {
-        instant due = {atomic_load(&s->ledger->turn_due_us)};
+        instant due = {atomic_load(&s->shared->next_wakeup_us)};
 
         if (due.us == 0)
-                return instant_reached(now, instant_add(s->core_started, CORE_BEGINS));
-        if (due.us != s->turn_seen.us) {
-                s->turn_seen = due;
-                s->turn_since = now;
+                return instant_reached(now, instant_add(s->core_started, CORE_STARTUP_TIMEOUT));
+        if (due.us != s->wakeup_seen.us) {
+                s->wakeup_seen = due;
+                s->wakeup_seen_at = now;
         }
-        return instant_reached(now, instant_add(instant_max(due, s->turn_since), STANDSTILL));
+        return instant_reached(now, instant_add(instant_max(due, s->wakeup_seen_at), CORE_HANG_TIMEOUT));
 }
 
 /* Returns whether a release is unfinished and haven-core has exited or hangs. A release that is merely slow
  * is left to haven-core, which stops services cleanly and retries what fails. */
-static bool release_abandoned(struct supervisor *s, instant now)
+static bool is_release_abandoned(struct supervisor *s, instant now)
 {
-        return !s->clearing && release_unfinished(s) && (s->core == 0 || core_stands_still(s, now));
+        return !s->killing && is_release_unfinished(s) && (s->core == 0 || is_core_hung(s, now));
 }
 
-void release_everything(struct supervisor *s, const char *why)
+void supervisor_force_release(struct supervisor *s, const char *why)
 {
-        struct ledger *l = s->ledger;
-        unsigned groups = GROUPS_MAX - groups_in(l, LEDGER_FREE), removed = 0;
+        struct shared_state *l = s->shared;
+        unsigned groups = GROUPS_MAX - count_groups_in_state(l, SHARED_ENTRY_FREE), removed = 0;
         pid_t core = s->core;
 
         /* Kill haven-core first. If it resumed later, it could complete an action that it had begun before it
@@ -127,13 +130,13 @@ void release_everything(struct supervisor *s, const char *why)
         if (core)
                 kill(core, SIGKILL);
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                ledger_group_release_begin(&l->group[i]);
-        unsigned left = addresses_remove(l, true, &removed);
+                shared_group_begin_release(&l->group[i]);
+        unsigned left = remove_addresses(l, true, &removed);
         int error = l->cgroup_root[0] != '\0' ? cgroup_kill(l->cgroup_root) : 0;
-        s->clearing = true;
-        s->clear_until = instant_add(instant_now(), CLEAR_PATIENCE);
-        release_clear(s, instant_now());
-        atomic_fetch_add(&l->released, 1);
+        s->killing = true;
+        s->kill_deadline = instant_add(instant_now(), KILL_WAIT_TIMEOUT);
+        supervisor_kill_remaining(s, instant_now());
+        atomic_fetch_add(&l->forced_releases, 1);
         log_error("released by the supervisor: %s; havend stopped %u group%s by force: %u address%s "
                   "removed, %u remaining, processes killed%s%s",
                   why, groups, groups == 1 ? "" : "s", removed, removed == 1 ? "" : "es", left,
@@ -144,10 +147,10 @@ void release_everything(struct supervisor *s, const char *why)
                         l->cgroup_root, strerror(-error));
 }
 
-static bool holds_data(struct ledger *l)
+static bool holds_exclusive_data(struct shared_state *l)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (l->group_data[i] && ledger_state(&l->group[i].state) == LEDGER_HELD)
+                if (l->exclusive_data[i] && shared_entry_get_state(&l->group[i].state) == SHARED_ENTRY_HELD)
                         return true;
         return false;
 }
@@ -155,62 +158,62 @@ static bool holds_data(struct ledger *l)
 /* Returns when haven-core must have begun to release or freeze the groups. If the supervisor itself wakes up
  * late, the whole machine was probably paused, and haven-core has had no chance to act. The deadline is then
  * extended once, by no more than the supervisor's own delay (rule 40). */
-static instant release_due(struct supervisor *s, instant lease_end, instant now)
+static instant get_release_deadline(struct supervisor *s, instant lease_end, instant now)
 {
-        instant due = instant_add(lease_end, LEASE_OVERDUE);
+        instant due = instant_add(lease_end, FORCED_RELEASE_DELAY);
 
-        if (!instant_reached(now, due) || !s->core || !atomic_load(&s->ledger->core_freezes) ||
-            holds_data(s->ledger))
+        if (!instant_reached(now, due) || !s->core || !atomic_load(&s->shared->core_freezes) ||
+            holds_exclusive_data(s->shared))
                 return due;
-        if (s->excused_due.us != due.us) {
-                s->excused_due = due;
-                s->excused_until = instant_add(now, span_min(span_between(due, now), PAUSE_GRACE));
+        if (s->extended_from.us != due.us) {
+                s->extended_from = due;
+                s->extended_until = instant_add(now, span_min(span_between(due, now), PAUSE_GRACE));
         }
-        return s->excused_until;
+        return s->extended_until;
 }
 
-void release_watch(struct supervisor *s, instant now)
+void supervisor_enforce_lease(struct supervisor *s, instant now)
 {
-        struct ledger *l = s->ledger;
-        char why[128], late[DURATION_TEXT];
-        bool held = ledger_holds(l);
+        struct shared_state *l = s->shared;
+        char why[128], late[DURATION_TEXT_SIZE];
+        bool held = shared_state_has_held_entry(l);
         unsigned removed = 0;
 
         s->lease_due = INSTANT_NEVER;
-        if (!release_wanted(s))
+        if (!supervisor_needs_release(s))
                 return;
-        instant lease_end = ledger_lease_end(l), due = release_due(s, lease_end, now);
+        instant lease_end = shared_state_lease_end(l), due = get_release_deadline(s, lease_end, now);
         if (!instant_reached(now, due)) {
                 s->lease_due = due;
                 return;
         }
-        if (held || release_abandoned(s, now)) {
+        if (held || is_release_abandoned(s, now)) {
                 snprintf(why, sizeof(why),
                          "this node's permission to run groups expired %s ago and haven-core %s",
-                         duration_readable(span_ms(span_to_ms(span_between(lease_end, now))), late),
+                         duration_format(span_ms(span_to_ms(span_between(lease_end, now))), late),
                          held      ? "had not released its resources"
                          : s->core ? "hung while releasing its resources"
                                    : "exited while releasing its resources");
-                release_everything(s, why);
+                supervisor_force_release(s, why);
         } else {
-                addresses_remove(l, false, &removed);
+                remove_addresses(l, false, &removed);
                 if (removed)
                         log_warning(
                                 "address: havend removed %u virtual IPs from this node by force, because its haven-core process had not removed them in time",
                                 removed);
         }
-        if (addresses_left(l) > 0 || release_unfinished(s))
-                s->lease_due = instant_add(now, LOOK_AGAIN);
+        if (count_remaining_addresses(l) > 0 || is_release_unfinished(s))
+                s->lease_due = instant_add(now, RECHECK_INTERVAL);
 }
 
-void release_gate(struct supervisor *s)
+void supervisor_remove_lease_gate(struct supervisor *s)
 {
         /* Keep the filter if an address may still be in the kernel, because the filter must go on blocking
          * it. That is the case if one of this havend's addresses has not been removed. It is also the case if
          * this havend never finished starting, because an earlier havend may have left addresses behind. */
-        if (!s->ready_once || addresses_left(s->ledger) > 0)
+        if (!s->ready_once || count_remaining_addresses(s->shared) > 0)
                 return;
-        int error = gate_sweep(text_id(s->options.run_dir));
+        int error = lease_gate_detach_all(text_hash(s->options.run_dir));
         if (error)
                 log_warning(
                         "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at least one interface: %s",
@@ -231,7 +234,7 @@ static bool is_core_or_guard(int pid)
  * As process 1 of a container, the supervisor inherits every orphan, including those of unrelated programs.
  * It then kills only haven-core and the haven-guard processes, whose commands end with them. These must be
  * killed here, because such a container often has no cgroup through which they could be killed. */
-static unsigned children_kill(const struct supervisor *s)
+static unsigned kill_children(const struct supervisor *s)
 {
         char path[64];
         unsigned alive = 0;
@@ -242,7 +245,8 @@ static unsigned children_kill(const struct supervisor *s)
         if (!children)
                 return 0;
         while (fscanf(children, "%d", &pid) == 1) {
-                if ((getpid() == 1 && !is_core_or_guard(pid)) || cgroup_lives_on(s->ledger->cgroup_root, pid))
+                if ((getpid() == 1 && !is_core_or_guard(pid)) ||
+                    cgroup_is_database_process(s->shared->cgroup_root, pid))
                         continue;
                 kill(pid, SIGKILL);
                 alive++;
@@ -251,10 +255,10 @@ static unsigned children_kill(const struct supervisor *s)
         return alive;
 }
 
-void release_clear(struct supervisor *s, instant now)
+void supervisor_kill_remaining(struct supervisor *s, instant now)
 {
-        unsigned alive = children_kill(s);
+        unsigned alive = kill_children(s);
 
-        if ((alive == 0 && !cgroup_used(s)) || instant_reached(now, s->clear_until))
-                s->clearing = false;
+        if ((alive == 0 && !has_cgroup_processes(s)) || instant_reached(now, s->kill_deadline))
+                s->killing = false;
 }

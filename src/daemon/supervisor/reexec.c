@@ -19,121 +19,122 @@
 #include <string.h>
 #include <unistd.h>
 
-#define HANDOVER "HAVEN_TAKE_OVER"
+#define ENV_REEXEC_STATE "HAVEN_TAKE_OVER"
 /* Set when the new program has failed and executes the old one. */
-#define HANDOVER_FAILED "HAVEN_TAKE_OVER_FAILED"
-#define HANDOVER_WORDS  512
+#define ENV_REEXEC_FAILED "HAVEN_TAKE_OVER_FAILED"
+#define REEXEC_STATE_SIZE 512
 /* The old haven-core is killed if it does not exit within this time. The time is short because nothing renews
  * the lease meanwhile. Killing it does no harm, because the new haven-core adopts the resources either
  * way. */
-#define HANDOVER_PATIENCE span_ms(200)
+#define CORE_EXIT_TIMEOUT span_ms(200)
 
 /* The descriptors that are passed to the new program; -1 stands for one that is not open. Any new descriptor
  * that the supervisor must keep needs a row here. The signalfd and the timers are created again. */
 static const struct {
         const char *name;
         size_t at;
-} descriptors[] = {
+} inherited_fds[] = {
         {"lock", offsetof(struct supervisor, lock)},
         {"state_lock", offsetof(struct supervisor, state_lock)},
-        {"watch", offsetof(struct supervisor, watch)},
-        {"life_read", offsetof(struct supervisor, life_read)},
-        {"life_write", offsetof(struct supervisor, life_write)},
-        {"ledger", offsetof(struct supervisor, ledger_fd)},
+        {"watch", offsetof(struct supervisor, wake_fd)},
+        {"life_read", offsetof(struct supervisor, liveness_read)},
+        {"life_write", offsetof(struct supervisor, liveness_write)},
+        {"ledger", offsetof(struct supervisor, shared_fd)},
         {"control", offsetof(struct supervisor, control)},
         {"watchdog",
          /* Must stay open, or the watchdog could reset the machine. */
          offsetof(struct supervisor, watchdog)},
-        {"former_core", offsetof(struct supervisor, former_core)},
-        {"former", offsetof(struct supervisor, former)},
+        {"former_core", offsetof(struct supervisor, fallback_core_fd)},
+        {"former", offsetof(struct supervisor, fallback_exe_fd)},
 };
 
-static int *descriptor(struct supervisor *s, size_t i)
+static int *inherited_fd_field(struct supervisor *s, size_t i)
 {
-        return (int *)(void *)((char *)s + descriptors[i].at);
+        return (int *)(void *)((char *)s + inherited_fds[i].at);
 }
 
-static void inherit(struct supervisor *s, bool on)
+static void set_fds_inheritable(struct supervisor *s, bool on)
 {
-        for (size_t i = 0; i < COUNT(descriptors); i++)
-                if (*descriptor(s, i) != -1)
-                        fcntl(*descriptor(s, i), F_SETFD, on ? 0 : FD_CLOEXEC);
+        for (size_t i = 0; i < ARRAY_SIZE(inherited_fds); i++)
+                if (*inherited_fd_field(s, i) != -1)
+                        fcntl(*inherited_fd_field(s, i), F_SETFD, on ? 0 : FD_CLOEXEC);
 }
 
-static void describe(struct supervisor *s, char *text, size_t size)
+static void serialize_state(struct supervisor *s, char *text, size_t size)
 {
         int n = snprintf(text, size, "core=%d started=%" PRId64 " oom=%s", (int)s->core, s->core_started.us,
                          s->oom_adjust[0] ? s->oom_adjust : "none");
 
-        for (size_t i = 0; i < COUNT(descriptors) && n > 0 && (size_t)n < size; i++)
-                n += snprintf(text + n, size - (size_t)n, " %s=%d", descriptors[i].name, *descriptor(s, i));
+        for (size_t i = 0; i < ARRAY_SIZE(inherited_fds) && n > 0 && (size_t)n < size; i++)
+                n += snprintf(text + n, size - (size_t)n, " %s=%d", inherited_fds[i].name,
+                              *inherited_fd_field(s, i));
 }
 
 /* Opens the executables of the running supervisor and haven-core through /proc, so that they can be executed
  * again even if the files have been replaced. */
-static void former_open(struct supervisor *s)
+static void open_fallback_executables(struct supervisor *s)
 {
         char path[64];
 
-        if (s->former_core != -1)
-                close(s->former_core);
+        if (s->fallback_core_fd != -1)
+                close(s->fallback_core_fd);
         snprintf(path, sizeof(path), "/proc/%d/exe", (int)s->core);
-        s->former_core = open(path, O_RDONLY | O_CLOEXEC);
-        s->former = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
+        s->fallback_core_fd = open(path, O_RDONLY | O_CLOEXEC);
+        s->fallback_exe_fd = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
 }
 
-void handover(struct supervisor *s)
+void supervisor_reexec(struct supervisor *s)
 {
-        char *argv[OPTIONS_ARGV];
-        char text[HANDOVER_WORDS];
+        char *argv[OPTIONS_ARGV_SIZE];
+        char text[REEXEC_STATE_SIZE];
 
-        if (s->stopping || s->clearing || s->handing_over || s->reset_begun || s->watchdog_hungry ||
+        if (s->stopping || s->killing || s->handing_over || s->reset_begun || s->keepalives_stopped ||
             !s->core || !s->core_ready) {
                 log_warning("restart: refused because havend is starting, stopping or releasing "
                             "resources; try again later");
                 return;
         }
-        former_open(s);
-        describe(s, text, sizeof(text));
-        options_argv(&s->options, s->program, argv);
+        open_fallback_executables(s);
+        serialize_state(s, text, sizeof(text));
+        options_to_argv(&s->options, s->program, argv);
         log_info("restart: executing %s", s->program);
-        setenv(HANDOVER, text, 1);
-        inherit(s, true);
+        setenv(ENV_REEXEC_STATE, text, 1);
+        set_fds_inheritable(s, true);
         execv(s->program, argv);
         log_error("restart: cannot run %s: %s; the current havend keeps running", s->program,
                   strerror(errno));
-        inherit(s, false);
-        unsetenv(HANDOVER);
-        close(s->former);
-        s->former = -1;
+        set_fds_inheritable(s, false);
+        unsetenv(ENV_REEXEC_STATE);
+        close(s->fallback_exe_fd);
+        s->fallback_exe_fd = -1;
 }
 
-int handover_rehearse(struct supervisor *s)
+int supervisor_reexec_dry_run(struct supervisor *s)
 {
-        char *argv[OPTIONS_ARGV];
-        int error = path_program("haven-core", s->core_program);
+        char *argv[OPTIONS_ARGV_SIZE];
+        int error = path_find_program("haven-core", s->core_program);
 
         if (error)
                 fprintf(stderr, "havend %s: %s: %s; the installation is incomplete; reinstall haven\n",
                         HAVEN_VERSION, s->core_program, strerror(-error));
-        else if (s->options.ledger_layout > LEDGER_VERSION)
+        else if (s->options.shared_state_version > SHARED_STATE_VERSION)
                 fprintf(stderr,
                         "havend %s is older than the running havend and cannot replace it without an interruption (it supports shared memory layout %d, but layout %u is in use). Stop and start havend instead, which moves this node's groups to other nodes\n",
-                        HAVEN_VERSION, LEDGER_VERSION, s->options.ledger_layout);
-        if (error || s->options.ledger_layout > LEDGER_VERSION)
+                        HAVEN_VERSION, SHARED_STATE_VERSION, s->options.shared_state_version);
+        if (error || s->options.shared_state_version > SHARED_STATE_VERSION)
                 return HAVEND_EXIT_FAILURE;
-        options_argv(&s->options, s->core_program, argv);
+        options_to_argv(&s->options, s->core_program, argv);
         execv(s->core_program, argv);
         fprintf(stderr, "cannot run %s: %s\n", s->core_program, strerror(errno));
         return HAVEND_EXIT_FAILURE;
 }
 
-bool handover_found(void)
+bool supervisor_was_reexecuted(void)
 {
-        return getenv(HANDOVER) != NULL;
+        return getenv(ENV_REEXEC_STATE) != NULL;
 }
 
-static bool take_word(struct supervisor *s, const char *word)
+static bool parse_state_pair(struct supervisor *s, const char *word)
 {
         const char *value = strchr(word, '=');
         long long number;
@@ -153,82 +154,82 @@ static bool take_word(struct supervisor *s, const char *word)
                 s->core = (pid_t)number;
         else if (strncmp(word, "started", n) == 0 && n == 7)
                 s->core_started = (instant){number};
-        for (size_t i = 0; i < COUNT(descriptors); i++)
-                if (strlen(descriptors[i].name) == n && strncmp(word, descriptors[i].name, n) == 0)
-                        *descriptor(s, i) = (int)number;
+        for (size_t i = 0; i < ARRAY_SIZE(inherited_fds); i++)
+                if (strlen(inherited_fds[i].name) == n && strncmp(word, inherited_fds[i].name, n) == 0)
+                        *inherited_fd_field(s, i) = (int)number;
         return true;
 }
 
 /* Executes the previous supervisor, which resumes from the same environment variable. Returns only if that
  * fails too. */
-static void go_back(struct supervisor *s, const char *words)
+static void exec_previous_supervisor(struct supervisor *s, const char *words)
 {
-        char *argv[OPTIONS_ARGV];
+        char *argv[OPTIONS_ARGV_SIZE];
 
-        options_argv(&s->options, s->program, argv);
-        setenv(HANDOVER, words, 1);
-        setenv(HANDOVER_FAILED, "1", 1);
-        fexecve(s->former, argv, environ);
+        options_to_argv(&s->options, s->program, argv);
+        setenv(ENV_REEXEC_STATE, words, 1);
+        setenv(ENV_REEXEC_FAILED, "1", 1);
+        fexecve(s->fallback_exe_fd, argv, environ);
 }
 
-static int resume(struct supervisor *s, char *words)
+static int restore_state(struct supervisor *s, char *words)
 {
         char *rest = NULL;
 
-        s->lock = s->state_lock = s->watch = s->life_read = s->life_write = s->ledger_fd = -1;
+        s->lock = s->state_lock = s->wake_fd = s->liveness_read = s->liveness_write = s->shared_fd = -1;
         for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
-                if (!take_word(s, word))
+                if (!parse_state_pair(s, word))
                         return -EINVAL;
-        if (s->core <= 0 || s->lock < 0 || s->watch < 0 || s->life_read < 0 || s->life_write < 0 ||
-            s->ledger_fd < 0 || s->control < 0)
+        if (s->core <= 0 || s->lock < 0 || s->wake_fd < 0 || s->liveness_read < 0 || s->liveness_write < 0 ||
+            s->shared_fd < 0 || s->control < 0)
                 return -EINVAL;
-        int error = path_program("haven-core", s->core_program);
+        int error = path_find_program("haven-core", s->core_program);
         if (!error)
-                error = ledger_map(s->ledger_fd, &s->ledger);
+                error = shared_state_map(s->shared_fd, &s->shared);
         if (!error)
-                error = signals_open(s);
+                error = supervisor_setup_signals(s);
         if (error)
                 return error;
-        s->ledger->looks_at_more = 1;
-        s->ledger->can_detach = true;
-        inherit(s, false);
+        s->shared->has_extra_addresses = 1;
+        s->shared->can_detach = true;
+        set_fds_inheritable(s, false);
         return 0;
 }
 
-void handover_resume(struct supervisor *s)
+void supervisor_resume_after_reexec(struct supervisor *s)
 {
-        char words[HANDOVER_WORDS], parsed[HANDOVER_WORDS], oom[sizeof(s->oom_adjust)];
-        bool failed = getenv(HANDOVER_FAILED) != NULL;
+        char words[REEXEC_STATE_SIZE], parsed[REEXEC_STATE_SIZE], oom[sizeof(s->oom_adjust)];
+        bool failed = getenv(ENV_REEXEC_FAILED) != NULL;
 
-        text_copy(words, sizeof(words), getenv(HANDOVER));
+        text_copy(words, sizeof(words), getenv(ENV_REEXEC_STATE));
         memcpy(parsed, words, sizeof(parsed));
-        unsetenv(HANDOVER);
-        unsetenv(HANDOVER_FAILED);
+        unsetenv(ENV_REEXEC_STATE);
+        unsetenv(ENV_REEXEC_FAILED);
         s->core_ready = s->ready_once = true;
         log_open("havend", s->options.foreground, LOG_LEVEL_INFO);
-        int error = resume(s, parsed);
+        int error = restore_state(s, parsed);
         if (error) {
                 log_error("restart: cannot take over from the previous havend process: %s%s",
                           strerror(-error), failed ? "" : "; reverting to the previous havend");
-                if (!failed && s->former != -1)
-                        go_back(s, words);
+                if (!failed && s->fallback_exe_fd != -1)
+                        exec_previous_supervisor(s, words);
                 exit(HAVEND_EXIT_FAILURE);
         }
         text_copy(oom, sizeof(oom), s->oom_adjust);
-        privileges_take(s);
-        /* privileges_take() has saved the current oom_score_adj as the original value, but the previous
+        supervisor_acquire_protections(s);
+        /* supervisor_acquire_protections() has saved the current oom_score_adj as the original value, but the previous
          * supervisor had already changed it. Put back the true original, which that supervisor has passed
          * on. */
         text_copy(s->oom_adjust, sizeof(s->oom_adjust), oom);
-        if (s->former != -1)
-                close(s->former);
-        s->former = -1;
+        if (s->fallback_exe_fd != -1)
+                close(s->fallback_exe_fd);
+        s->fallback_exe_fd = -1;
         watchdog_resume(s, instant_now());
         if (failed)
                 return;
         log_info("restart: havend %s has taken over; next, it restarts its haven-core process",
                  HAVEN_VERSION);
         s->handing_over = true;
-        s->handover_until = instant_add(instant_now(), HANDOVER_PATIENCE);
+        s->handover_until = instant_add(instant_now(), CORE_EXIT_TIMEOUT);
         kill(s->core, SIGUSR2);
 }

@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "base/system/protection.h"
 #include "base/text.h"
-#include "state/state_file.h"
 #include "daemon/supervisor/cgroup.h"
+#include "state/state_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -37,7 +37,7 @@ static int oom_protect(struct supervisor *s)
         return error;
 }
 
-void privileges_take(struct supervisor *s)
+void supervisor_acquire_protections(struct supervisor *s)
 {
         struct protections protections = {0};
 
@@ -45,14 +45,14 @@ void privileges_take(struct supervisor *s)
         protection_lock_memory(&protections);
         int error = oom_protect(s);
         if (error)
-                protection_note_oom(&protections, error);
+                protection_record_oom_error(&protections, error);
         protection_check_capabilities(&protections);
-        protection_log(&protections);
+        protection_log_unavailable(&protections);
 }
 
 /* Seconds that are added to the wall clock time to form a new boot count. The lost count may itself have been
  * initialized from the clock recently and incremented since, and the new count must be higher. */
-#define BOOT_AHEAD 60
+#define BOOT_COUNT_MARGIN_S 60
 
 /* Creates and returns a new boot count after the old one was lost. Returns 0 if the count cannot be
  * written.
@@ -60,36 +60,36 @@ void privileges_take(struct supervisor *s)
  * Without the old count, there is no way to know whether the state file is current, so the file is renamed
  * and the node starts without state. The new count is based on the clock, like that of `haven init`, so that
  * it is higher than any that a peer remembers (docs/rules.md, rule 6). */
-static uint64_t boot_anew(const char *state_dir)
+static uint64_t recreate_boot_count(const char *state_dir)
 {
         char path[PATH_SIZE], aside[PATH_SIZE + 8];
-        uint64_t boot = (uint64_t)time(NULL) + BOOT_AHEAD;
+        uint64_t boot = (uint64_t)time(NULL) + BOOT_COUNT_MARGIN_S;
 
         mkdir(state_dir, 0700);
-        if (path_join(state_dir, PATH_CLUSTER, path) == 0) {
+        if (path_join(state_dir, PATH_CLUSTER_STATE, path) == 0) {
                 snprintf(aside, sizeof(aside), "%s.aside", path);
                 rename(path, aside);
         }
-        return state_boot_write(state_dir, boot) < 0 ? 0 : boot;
+        return state_write_boot_count(state_dir, boot) < 0 ? 0 : boot;
 }
 
-static uint64_t boot_next(const char *state_dir)
+static uint64_t increment_boot_count(const char *state_dir)
 {
         uint64_t boot;
-        int error = state_boot_next(state_dir, &boot);
+        int error = state_increment_boot_count(state_dir, &boot);
 
         if (boot)
                 return boot;
         log_error(
                 "%s/%s: %s; this node cannot vote in leader elections for now. An existing cluster repairs this automatically; for a new cluster, run 'haven init'",
-                state_dir, PATH_BOOT,
+                state_dir, PATH_BOOT_COUNT,
                 error == -EBADMSG ? "the file is corrupt"
                 : error           ? strerror(-error)
                                   : "file not found");
-        return error && error != -EBADMSG ? 0 : boot_anew(state_dir);
+        return error && error != -EBADMSG ? 0 : recreate_boot_count(state_dir);
 }
 
-int signals_open(struct supervisor *s)
+int supervisor_setup_signals(struct supervisor *s)
 {
         sigset_t ours;
 
@@ -101,44 +101,45 @@ int signals_open(struct supervisor *s)
         sigprocmask(SIG_BLOCK, &ours, NULL);
         s->signals = signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
         s->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-        s->lease = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-        return s->signals == -1 || s->timer == -1 || s->lease == -1 ? -errno : 0;
+        s->lease_timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+        return s->signals == -1 || s->timer == -1 || s->lease_timer == -1 ? -errno : 0;
 }
 
-static int descriptors(struct supervisor *s)
+static int open_descriptors(struct supervisor *s)
 {
         int life[2];
-        int error = signals_open(s);
+        int error = supervisor_setup_signals(s);
 
         if (error)
                 return error;
-        s->watch = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        if (s->watch == -1 || pipe2(life, O_CLOEXEC) == -1)
+        s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        if (s->wake_fd == -1 || pipe2(life, O_CLOEXEC) == -1)
                 return -errno;
-        s->life_read = life[0];
-        s->life_write = life[1];
+        s->liveness_read = life[0];
+        s->liveness_write = life[1];
         return prctl(PR_SET_CHILD_SUBREAPER, 1) == -1 ? -errno : 0;
 }
 
 static void cgroup_setup(struct supervisor *s)
 {
-        struct ledger *l = s->ledger;
+        struct shared_state *l = s->shared;
         bool leftovers;
-        int error = cgroup_claim(s->options.run_dir, l->cgroup_root, sizeof(l->cgroup_root), &leftovers);
+        int error =
+                cgroup_create_root(s->options.run_dir, l->cgroup_root, sizeof(l->cgroup_root), &leftovers);
 
         if (leftovers)
                 log_warning("cgroup: killed processes that an earlier havend had left running");
         if (error) {
                 struct protections protections = {0};
 
-                protection_note_cgroup(&protections, error);
-                protection_log(&protections);
+                protection_record_cgroup_error(&protections, error);
+                protection_log_unavailable(&protections);
         }
 }
 
 /* Warns if other users can write to the state directory, because they could undo the votes that this node has
  * cast. */
-static void warn_of_others(const char *state_dir)
+static void warn_if_state_dir_insecure(const char *state_dir)
 {
         struct stat st;
 
@@ -152,11 +153,11 @@ static void warn_of_others(const char *state_dir)
 
 /* Locks the state directory. Two havend instances that shared one state could cast contradictory votes as the
  * same node. */
-static int state_take(struct supervisor *s)
+static int lock_state_dir(struct supervisor *s)
 {
         int fd = state_lock(s->options.state_dir);
 
-        warn_of_others(s->options.state_dir);
+        warn_if_state_dir_insecure(s->options.state_dir);
         if (fd == -EWOULDBLOCK) {
                 log_error("%s: another havend is already using this state directory; stop that havend, or "
                           "specify another directory with --state-dir",
@@ -170,35 +171,36 @@ static int state_take(struct supervisor *s)
 
 int supervisor_setup(struct supervisor *s)
 {
-        int error = path_program("haven-core", s->core_program);
+        int error = path_find_program("haven-core", s->core_program);
 
         if (error) {
                 log_error("cannot run %s: %s; the installation of haven is incomplete; reinstall haven",
                           s->core_program, strerror(-error));
                 return HAVEND_EXIT_FAILURE;
         }
-        int status = lock_take(s);
+        int status = lock_file_acquire(s);
         if (status)
                 return status;
-        error = state_take(s);
+        error = lock_state_dir(s);
         if (!error)
-                error = descriptors(s);
-        status = error ? 0 : detach_resume(s);
+                error = open_descriptors(s);
+        status = error ? 0 : supervisor_reattach(s);
         if (status) {
-                lock_drop(s);
+                lock_file_release(s);
                 return status;
         }
-        bool resumed = s->ledger != NULL;
+        bool resumed = s->shared != NULL;
         if (!error && !resumed)
-                error = ledger_create(boot_next(s->options.state_dir), &s->ledger, &s->ledger_fd);
+                error = shared_state_create(increment_boot_count(s->options.state_dir), &s->shared,
+                                            &s->shared_fd);
         if (error) {
                 log_error("havend cannot start, because its initialization failed: %s", strerror(-error));
-                lock_drop(s);
+                lock_file_release(s);
                 return HAVEND_EXIT_FAILURE;
         }
-        s->ledger->watch_fd = s->watch;
+        s->shared->wake_fd = s->wake_fd;
         if (!resumed)
                 cgroup_setup(s);
-        privileges_take(s);
+        supervisor_acquire_protections(s);
         return 0;
 }

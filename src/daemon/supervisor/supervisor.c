@@ -15,34 +15,34 @@
 
 /* Polling interval during a forced release. SIGCHLD reports the exit of children, but not of descendants that
  * have not been reparented to the supervisor yet. */
-#define CLEAR_LOOK span_ms(10)
+#define KILL_POLL_INTERVAL span_ms(10)
 
-static void timers_set(const struct supervisor *s, instant now)
+static void arm_timers(const struct supervisor *s, instant now)
 {
-        instant due = watchdog_due(s);
+        instant due = watchdog_next_deadline(s);
 
-        if (!s->core && !s->clearing && !s->done)
+        if (!s->core && !s->killing && !s->done)
                 due = instant_min(due, s->restart_at);
         if (s->stopping && !s->done)
                 due = instant_min(due, s->stop_until);
         if (s->handing_over)
                 due = instant_min(due, s->handover_until);
-        if (s->clearing)
-                due = instant_min(due, instant_add(now, CLEAR_LOOK));
-        timer_set(s->timer, due);
+        if (s->killing)
+                due = instant_min(due, instant_add(now, KILL_POLL_INTERVAL));
+        supervisor_set_timerfd(s->timer, due);
         /* haven-core sets this timer too, and this call may overwrite a later time that it has just set. That
          * is harmless: the supervisor then wakes early and finds the lease renewed. */
-        timer_set(s->lease, s->lease_due);
+        supervisor_set_timerfd(s->lease_timer, s->lease_due);
 }
 
-static void children_reap(struct supervisor *s)
+static void reap_children(struct supervisor *s)
 {
         int status;
         pid_t pid;
 
         while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
                 if (pid == s->core)
-                        core_died(s, status, instant_now());
+                        supervisor_on_core_exit(s, status, instant_now());
 }
 
 static void on_signal(struct supervisor *s)
@@ -57,25 +57,25 @@ static void on_signal(struct supervisor *s)
                                 kill(s->core, SIGHUP);
                         break;
                 case SIGTERM:
-                case SIGINT: core_stop(s, s->stopping, instant_now()); break;
+                case SIGINT: supervisor_stop_core(s, s->stopping, instant_now()); break;
                 default: break;
                 }
         }
 }
 
-static void turn(struct supervisor *s)
+static void run_loop_iteration(struct supervisor *s)
 {
         uint64_t count;
         enum { SIGNALS, TIMER, LEASE, WATCH, CONTROL, FDS };
         struct pollfd fds[FDS] = {
                 [SIGNALS] = {.fd = s->signals, .events = POLLIN},
                 [TIMER] = {.fd = s->timer, .events = POLLIN},
-                [LEASE] = {.fd = s->lease, .events = POLLIN},
-                [WATCH] = {.fd = s->watch, .events = POLLIN},
+                [LEASE] = {.fd = s->lease_timer, .events = POLLIN},
+                [WATCH] = {.fd = s->wake_fd, .events = POLLIN},
                 [CONTROL] = {.fd = s->control, .events = POLLIN}, /* poll(2) ignores -1 */
         };
 
-        timers_set(s, instant_now());
+        arm_timers(s, instant_now());
         if (poll(fds, FDS, -1) == -1 && errno != EINTR) {
                 log_error("havend cannot wait for events, because the system call poll() failed: %s",
                           strerror(errno));
@@ -85,21 +85,21 @@ static void turn(struct supervisor *s)
                 /* The timer was set again after it fired, so there is nothing to read. That is not an
                  * error. */
                 count = 0;
-        if (fds[LEASE].revents && read(s->lease, &count, sizeof(count)) == -1)
+        if (fds[LEASE].revents && read(s->lease_timer, &count, sizeof(count)) == -1)
                 count = 0;
-        if (fds[WATCH].revents && read(s->watch, &count, sizeof(count)) == -1)
+        if (fds[WATCH].revents && read(s->wake_fd, &count, sizeof(count)) == -1)
                 count = 0;
         if (fds[CONTROL].revents)
-                core_hear(s);
+                supervisor_read_core_status(s);
         if (fds[SIGNALS].revents)
                 on_signal(s);
-        children_reap(s);
+        reap_children(s);
 
         instant now = instant_now();
-        release_watch(s, now);
-        watchdog_turn(s, now);
-        if (s->clearing)
-                release_clear(s, now);
+        supervisor_enforce_lease(s, now);
+        watchdog_update(s, now);
+        if (s->killing)
+                supervisor_kill_remaining(s, now);
         if (s->handing_over && s->core && instant_reached(now, s->handover_until)) {
                 kill(s->core, SIGKILL);
                 s->handover_until =
@@ -109,47 +109,47 @@ static void turn(struct supervisor *s)
                         INSTANT_NEVER;
         }
         if (s->stopping && !s->done && instant_reached(now, s->stop_until))
-                core_stop(s, true, now);
-        if (!s->core && !s->done && !s->clearing && instant_reached(now, s->restart_at))
-                core_start(s, now);
+                supervisor_stop_core(s, true, now);
+        if (!s->core && !s->done && !s->killing && instant_reached(now, s->restart_at))
+                supervisor_start_core(s, now);
 }
 
-static void finish(struct supervisor *s)
+static void clean_up_on_exit(struct supervisor *s)
 {
-        const char *root = s->ledger->cgroup_root;
+        const char *root = s->shared->cgroup_root;
 
         if (s->detached) {
-                lock_drop(s);
+                lock_file_release(s);
                 return;
         }
-        watchdog_end(s);
+        watchdog_shutdown(s);
         if (root[0] != '\0') {
-                int error = cgroup_clear(root);
+                int error = cgroup_kill_and_remove(root);
                 if (error)
                         log_warning(
                                 "cannot remove cgroup %s during shutdown: %s; check whether processes are still running in it",
                                 root, strerror(-error));
         }
-        release_gate(s);
-        lock_drop(s);
+        supervisor_remove_lease_gate(s);
+        lock_file_release(s);
         if (s->ready_once)
                 log_info("stopped");
 }
 
-static int serve(struct supervisor *s)
+static int run_event_loop(struct supervisor *s)
 {
-        while (!s->done || s->clearing)
-                turn(s);
-        finish(s);
+        while (!s->done || s->killing)
+                run_loop_iteration(s);
+        clean_up_on_exit(s);
         return s->exit_status;
 }
 
 /* Executes haven-witness with the same arguments. A witness needs no supervisor, because it holds no
  * resources. */
-static int become_witness(char **argv)
+static int exec_witness(char **argv)
 {
         char path[PATH_SIZE];
-        int error = path_program("haven-witness", path);
+        int error = path_find_program("haven-witness", path);
 
         if (!error) {
                 execv(path, argv);
@@ -167,8 +167,8 @@ int main(int argc, char **argv)
                 .state_lock = -1,
                 .parent = -1,
                 .control = -1,
-                .former_core = -1,
-                .former = -1,
+                .fallback_core_fd = -1,
+                .fallback_exe_fd = -1,
                 .restart_at = INSTANT_NEVER,
                 .lease_due = INSTANT_NEVER,
                 .watchdog = -1,
@@ -177,27 +177,27 @@ int main(int argc, char **argv)
 
         for (int i = 1; i < argc; i++)
                 if (strcmp(argv[i], "--witness") == 0)
-                        return become_witness(argv);
+                        return exec_witness(argv);
         switch (options_parse(argc, argv, stdout, stderr, &s.options)) {
         case OPTIONS_RUN: break;
         case OPTIONS_DONE: return HAVEND_EXIT_OK;
-        case OPTIONS_WRONG: return HAVEND_EXIT_CONFIG;
+        case OPTIONS_INVALID: return HAVEND_EXIT_CONFIG;
         }
-        path_self(argv[0], s.program);
-        if (s.options.ledger_layout)
-                return handover_rehearse(&s);
-        if (handover_found()) {
-                handover_resume(&s);
-                return serve(&s);
+        path_own_executable(argv[0], s.program);
+        if (s.options.shared_state_version)
+                return supervisor_reexec_dry_run(&s);
+        if (supervisor_was_reexecuted()) {
+                supervisor_resume_after_reexec(&s);
+                return run_event_loop(&s);
         }
         /* Until the startup is complete, log to the terminal. In the background, only warnings and errors are
          * shown. */
         log_open("havend", true, s.options.foreground ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING);
         if (!s.options.foreground)
-                daemon_begin(&s);
+                supervisor_daemonize(&s);
         int status = supervisor_setup(&s);
         if (status)
                 return status;
-        core_start(&s, instant_now());
-        return serve(&s);
+        supervisor_start_core(&s, instant_now());
+        return run_event_loop(&s);
 }

@@ -8,28 +8,28 @@
  * haven-core then leaves the cluster, and each haven-guard terminates its process. */
 #pragma once
 
-#include "state/supervisor_ipc.h"
-#include "state/shared_state.h"
 #include "state/options.h"
+#include "state/shared_state.h"
+#include "state/supervisor_ipc.h"
 
 #include <stdbool.h>
 #include <sys/types.h>
 
 struct supervisor {
-        struct options options;
+        struct daemon_options options;
         char program[PATH_SIZE]; /* path of havend, where an upgrade installs the new executable */
         char core_program[PATH_SIZE];
         char oom_adjust[16]; /* original oom_score_adj, restored for haven-core; "" if unknown */
 
         int lock;
-        int state_lock; /* lock on the state directory, or -1 */
-        int signals;    /* signalfd */
-        int timer;      /* timerfd of CLOCK_BOOTTIME for all deadlines except the lease */
-        int lease;      /* timerfd for `lease_due`; haven-core postpones it with each renewal */
-        int watch;      /* eventfd with which haven-core wakes the supervisor */
-        int life_read, life_write;
-        int ledger_fd;
-        struct ledger *ledger;
+        int state_lock;  /* lock on the state directory, or -1 */
+        int signals;     /* signalfd */
+        int timer;       /* timerfd of CLOCK_BOOTTIME for all deadlines except the lease */
+        int lease_timer; /* timerfd for `lease_due`; haven-core postpones it with each renewal */
+        int wake_fd;     /* eventfd with which haven-core wakes the supervisor */
+        int liveness_read, liveness_write;
+        int shared_fd;
+        struct shared_state *shared;
 
         int parent; /* pipe to the parent that waits for the startup, or -1 */
 
@@ -38,34 +38,34 @@ struct supervisor {
         char line[32];
         size_t line_length;
         instant core_started;
-        unsigned quick_deaths; /* consecutive haven-core processes that exited within CORE_SETTLED */
-        instant restart_at;    /* when to start haven-core; INSTANT_NEVER if no start is planned */
-        bool core_ready;       /* the current haven-core has sent SAY_READY */
+        unsigned early_exits; /* consecutive haven-core processes that exited within CORE_STABLE_UPTIME */
+        instant restart_at;   /* when to start haven-core; INSTANT_NEVER if no start is planned */
+        bool core_ready;      /* the current haven-core has sent SAY_READY */
         /* Some haven-core has sent SAY_READY, so havend has completed its startup. */
         bool ready_once;
-        bool core_said_stopped;
-        bool core_said_detached;
+        bool core_sent_stopped;
+        bool core_sent_detached;
         bool detached; /* the groups keep running when this process exits */
 
         bool handing_over;      /* haven-core was told to exit for `haven restart` */
         instant handover_until; /* when to kill it if it has not exited */
-        int former_core;        /* previous haven-core executable, as a fallback, or -1 */
-        bool use_former;
-        int former; /* previous havend executable during `haven restart`, or -1 */
+        int fallback_core_fd;   /* previous haven-core executable, as a fallback, or -1 */
+        bool use_fallback;
+        int fallback_exe_fd; /* previous havend executable during `haven restart`, or -1 */
 
-        instant lease_due;     /* next check of the lease; INSTANT_NEVER if nothing is held */
-        instant turn_seen;     /* haven-core's planned wakeup time, as last read */
-        instant turn_since;    /* when that value was first read */
-        instant excused_due;   /* the last deadline for haven-core that was extended because of a pause */
-        instant excused_until; /* the extended deadline */
+        instant lease_due;      /* next check of the lease; INSTANT_NEVER if nothing is held */
+        instant wakeup_seen;    /* haven-core's planned wakeup time, as last read */
+        instant wakeup_seen_at; /* when that value was first read */
+        instant extended_from;  /* the last deadline for haven-core that was extended because of a pause */
+        instant extended_until; /* the extended deadline */
         /* After a forced release, all descendants are being killed. haven-core is not restarted until they
-         * are gone or `clear_until` has passed. */
-        bool clearing;
-        instant clear_until;
+         * are gone or `kill_deadline` has passed. */
+        bool killing;
+        instant kill_deadline;
 
-        int watchdog;         /* the watchdog device, or -1 if it is not open */
-        bool watchdog_hungry; /* keepalives have stopped, and this has been logged */
-        instant watchdog_fed, watchdog_due;
+        int watchdog;            /* the watchdog device, or -1 if it is not open */
+        bool keepalives_stopped; /* keepalives have stopped, and this has been logged */
+        instant last_keepalive, watchdog_due;
         bool reset_begun;
         instant reset_at; /* when to reset the machine; INSTANT_NEVER: no reset is planned */
 
@@ -77,66 +77,66 @@ struct supervisor {
 
 /* core_process.c: running haven-core */
 /* Starts haven-core. Returns false if the process could not be created; the start is then retried later. */
-bool core_start(struct supervisor *s, instant now);
+bool supervisor_start_core(struct supervisor *s, instant now);
 /* Handles the exit of haven-core. `status` is from wait(2). */
-void core_died(struct supervisor *s, int status, instant now);
+void supervisor_on_core_exit(struct supervisor *s, int status, instant now);
 /* Reads and handles status lines from haven-core. Returns false if there was no data, or if the socket is
  * closed, in which case `control` becomes -1. */
-bool core_hear(struct supervisor *s);
+bool supervisor_read_core_status(struct supervisor *s);
 /* Begins a clean shutdown. With `again` (a second signal, or the stop timeout), releases everything by force
  * instead. */
-void core_stop(struct supervisor *s, bool again, instant now);
+void supervisor_stop_core(struct supervisor *s, bool again, instant now);
 
 /* reexec.c: replacing the supervisor's executable */
 /* Executes the installed havend in this process, without affecting any resource. Returns only on failure,
  * with the state unchanged. */
-void handover(struct supervisor *s);
+void supervisor_reexec(struct supervisor *s);
 /* Implements `havend --can-take-over`: tests whether this program and its haven-core could continue with the
  * given shared memory layout, the configuration and the state. Executes haven-core for the rest of the test,
  * or returns an exit status. The reason for a failure is printed to standard error. */
-int handover_rehearse(struct supervisor *s);
-/* Returns whether this program was executed by handover(). */
-bool handover_found(void);
+int supervisor_reexec_dry_run(struct supervisor *s);
+/* Returns whether this program was executed by supervisor_reexec(). */
+bool supervisor_was_reexecuted(void);
 /* Continues from the inherited state, instead of supervisor_setup(). If that state is unusable, executes the
  * previous program again, or exits. */
-void handover_resume(struct supervisor *s);
+void supervisor_resume_after_reexec(struct supervisor *s);
 
 /* detach.c */
 /* Prepares an exit that leaves the groups running. haven-core must not be running. On failure, logs the
  * reason and returns false. */
-bool detach_leave(struct supervisor *s);
+bool supervisor_detach(struct supervisor *s);
 /* Called at startup. If the node is detached, takes over its shared memory state, the pipe to the guards and
  * the cgroup; otherwise leaves s->ledger NULL. Returns 0, or logs the reason and returns an exit status. */
-int detach_resume(struct supervisor *s);
+int supervisor_reattach(struct supervisor *s);
 
 /* forced_release.c: enforcing the lease (level 2 in docs/safety.md, "Fencing") */
 /* Checks the lease, releases the resources by force if haven-core has failed to, and sets `lease_due`. */
-void release_watch(struct supervisor *s, instant now);
+void supervisor_enforce_lease(struct supervisor *s, instant now);
 /* Returns whether any resource is held or partly released. If so, havend must not exit before the release is
  * complete. */
-bool release_wanted(const struct supervisor *s);
+bool supervisor_needs_release(const struct supervisor *s);
 /* Releases everything immediately: kills haven-core and all other descendants except database servers, and
  * removes the addresses. `why` is logged. */
-void release_everything(struct supervisor *s, const char *why);
-/* Continues a forced release, and is called while `clearing` is set. Kills the supervisor's children,
- * including orphans that it has inherited. Clears `clearing` when no process is left or `clear_until` has
+void supervisor_force_release(struct supervisor *s, const char *why);
+/* Continues a forced release, and is called while `killing` is set. Kills the supervisor's children,
+ * including orphans that it has inherited. Clears `killing` when no process is left or `kill_deadline` has
  * passed. */
-void release_clear(struct supervisor *s, instant now);
+void supervisor_kill_remaining(struct supervisor *s, instant now);
 
 /* Removes the eBPF lease filter at shutdown, unless an address may still be configured. */
-void release_gate(struct supervisor *s);
+void supervisor_remove_lease_gate(struct supervisor *s);
 
 /* watchdog.c: the watchdog (level 4 in docs/safety.md, "Fencing") */
 /* Arms the watchdog when haven-core asks for it, sends keepalives while that is safe, and resets the machine
  * on request. */
-void watchdog_turn(struct supervisor *s, instant now);
-/* Returns when watchdog_turn() must be called next. */
-instant watchdog_due(const struct supervisor *s);
+void watchdog_update(struct supervisor *s, instant now);
+/* Returns when watchdog_update() must be called next. */
+instant watchdog_next_deadline(const struct supervisor *s);
 /* Takes over an armed watchdog after `haven restart`, and makes a keepalive due immediately. */
 void watchdog_resume(struct supervisor *s, instant now);
 /* Disarms the watchdog at shutdown. The watchdog stays armed if a reset has been requested, or if the node is
  * not detached and still holds an exclusive resource. */
-void watchdog_end(struct supervisor *s);
+void watchdog_shutdown(struct supervisor *s);
 /* Disarms the watchdog until the next haven-core requests it again. No other node relies on the watchdog of a
  * detached node. */
 void watchdog_suspend(struct supervisor *s);
@@ -144,29 +144,29 @@ void watchdog_suspend(struct supervisor *s);
 /* daemon.c: reporting the startup */
 /* Forks into the background, and returns only in the child. The parent waits until the startup has ended, and
  * exits with its status. */
-void daemon_begin(struct supervisor *s);
+void supervisor_daemonize(struct supervisor *s);
 /* Reports a successful startup to the waiting parent and to systemd (sd_notify(3)). Later calls do
  * nothing. */
-void daemon_ready(struct supervisor *s);
+void supervisor_report_ready(struct supervisor *s);
 /* Sends a notification to the service manager, if there is one. */
-void notify(const char *state);
+void supervisor_notify_systemd(const char *state);
 
 /* lock_file.c */
 /* Locks the run directory, so that only one havend uses it. Returns 0, or an exit status after logging the
  * reason. */
-int lock_take(struct supervisor *s);
+int lock_file_acquire(struct supervisor *s);
 /* Records the PID of haven-core in the lock file, so that a later supervisor can kill a haven-core that has
  * outlived this one. */
-void lock_note_core(struct supervisor *s);
-void lock_drop(struct supervisor *s);
+void lock_file_record_core_pid(struct supervisor *s);
+void lock_file_release(struct supervisor *s);
 
 /* setup.c */
 /* Acquires real-time priority, locked memory and OOM protection, and logs what is unavailable. */
-void privileges_take(struct supervisor *s);
+void supervisor_acquire_protections(struct supervisor *s);
 /* Blocks the signals that the supervisor handles, and creates the signalfd and the timers. Returns 0 or a
  * negative errno. */
-int signals_open(struct supervisor *s);
+int supervisor_setup_signals(struct supervisor *s);
 /* Takes the locks, increments the boot count, and creates the shared memory, the descriptors and the cgroup.
  * A detached node instead keeps its boot count, its shared memory and the processes of its cgroup
- * (detach_resume()). Returns 0, or an exit status after logging the reason. */
+ * (supervisor_reattach()). Returns 0, or an exit status after logging the reason. */
 int supervisor_setup(struct supervisor *s);

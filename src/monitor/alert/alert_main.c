@@ -11,16 +11,16 @@
  * be retried later.
  *
  * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
+#include "base/child/sandbox.h"
 #include "monitor/alert/helper_internal.h"
 #include "monitor/alert/system_log.h"
-#include "base/child/sandbox.h"
 
 #include "base/compat/curl_compat.h"
 #include "base/file.h"
 #include "base/json.h"
-#include "base/system/privilege.h"
 #include "base/redact.h"
 #include "base/secret.h"
+#include "base/system/privilege.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -36,23 +36,23 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MESSAGE_MAX (1024 * 1024)
-#define CA_MAX      (512 * 1024)
-#define ANSWER_MAX  (64 * 1024) /* Maximum size of a webhook's response body. */
-#define WORDS_MAX   200         /* Bytes of the response that are kept for the error message. */
+#define MESSAGE_MAX           (1024 * 1024)
+#define CA_FILE_SIZE_MAX      (512 * 1024)
+#define RESPONSE_SIZE_MAX     (64 * 1024) /* Maximum size of a webhook's response body. */
+#define RESPONSE_EXCERPT_SIZE 200         /* Bytes of the response that are kept for the error message. */
 
-const char *text_of(const struct message *m, const char *key)
+const char *alert_get_string(const struct alert_message *m, const char *key)
 {
         return json_get_string(m->json, key);
 }
 
-int fail(const char *what, const char *why)
+int alert_print_failure(const char *what, const char *why)
 {
         printf("%s: %s\n", what, why);
-        return TELL_LATER;
+        return ALERT_EXIT_RETRY_LATER;
 }
 
-const char *origin_of(const char *url, char text[static ORIGIN_TEXT])
+const char *alert_format_url_origin(const char *url, char text[static URL_ORIGIN_SIZE])
 {
         const char *host = strstr(url, "://");
         size_t n = host ? strcspn(host + 3, "/?#") : 0;
@@ -61,51 +61,51 @@ const char *origin_of(const char *url, char text[static ORIGIN_TEXT])
         if (host == NULL)
                 return strcpy(text, "the configured URL");
         host += 3;
-        text_format(text, ORIGIN_TEXT, "%.*s%.*s", (int)(host - url), url,
+        text_format(text, URL_ORIGIN_SIZE, "%.*s%.*s", (int)(host - url), url,
                     (int)(at ? host + n - at - 1 : (long)n), at ? at + 1 : host);
         return text;
 }
 
 /* --- Files that are read before privileges are dropped --- */
 
-static bool read_secret(struct message *m)
+static bool read_secret(struct alert_message *m)
 {
-        const char *path = text_of(m, "secret_file");
+        const char *path = alert_get_string(m, "secret_file");
         ssize_t n;
 
         if (path[0] == '\0')
                 return true;
         n = file_read(path, m->secret, SECRET_MAX);
         if (n < 0) {
-                fail(path, strerror((int)-n));
+                alert_print_failure(path, strerror((int)-n));
                 return false;
         }
-        const char *wrong = secret_line(m->secret, (size_t)n, sizeof(m->secret));
+        const char *wrong = secret_extract_first_line(m->secret, (size_t)n, sizeof(m->secret));
         if (wrong)
-                fail(path, wrong);
+                alert_print_failure(path, wrong);
         else
-                redact_add(m->secret, strlen(m->secret));
+                redact_add_secret(m->secret, strlen(m->secret));
         return !wrong;
 }
 
-static bool read_ca(struct message *m)
+static bool read_ca_file(struct alert_message *m)
 {
-        const char *path = text_of(m, "ca");
+        const char *path = alert_get_string(m, "ca");
         ssize_t n;
 
         if (path[0] == '\0')
                 return true;
-        m->ca = malloc(CA_MAX);
-        n = m->ca ? file_read(path, m->ca, CA_MAX) : -ENOMEM;
+        m->ca = malloc(CA_FILE_SIZE_MAX);
+        n = m->ca ? file_read(path, m->ca, CA_FILE_SIZE_MAX) : -ENOMEM;
         if (n < 0) {
-                fail(path, strerror((int)-n));
+                alert_print_failure(path, strerror((int)-n));
                 return false;
         }
         m->ca_size = (size_t)n;
         return true;
 }
 
-static bool read_message(struct message *m)
+static bool read_message(struct alert_message *m)
 {
         char *text = malloc(MESSAGE_MAX);
         json_error_t error;
@@ -114,8 +114,9 @@ static bool read_message(struct message *m)
         m->json = text ? json_loadb(text, n, 0, &error) : NULL;
         free(text);
         if (!json_is_object(m->json)) {
-                fail("message",
-                     "the input is not a JSON object; haven-alert is an internal helper of havend; do not run it directly");
+                alert_print_failure(
+                        "message",
+                        "the input is not a JSON object; haven-alert is an internal helper of havend; do not run it directly");
                 return false;
         }
         m->probe = json_is_object(json_object_get(m->json, "probe"));
@@ -131,7 +132,7 @@ static bool read_message(struct message *m)
 
 /* --- libcurl --- */
 
-static void prepare(struct message *m)
+static void init_curl_handle(struct alert_message *m)
 {
         struct curl_blob ca = {.data = m->ca, .len = m->ca_size, .flags = CURL_BLOB_COPY};
 
@@ -144,47 +145,47 @@ static void prepare(struct message *m)
         curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS,
                          (long)json_integer_value(json_object_get(m->json, "timeout_ms")));
         if (m->ca)
-                curl_trust_certificates(m->curl, &ca);
+                compat_curl_trust_certificates(m->curl, &ca);
 }
 
 /* --- Webhooks --- */
 
-struct answer {
-        size_t n;
-        char words[WORDS_MAX]; /* The beginning of the response body. */
+struct webhook_response {
+        size_t size;
+        char excerpt[RESPONSE_EXCERPT_SIZE]; /* The beginning of the response body. */
 };
 
-static size_t take_answer(char *bytes, size_t size, size_t count, void *user)
+static size_t on_response_data(char *bytes, size_t size, size_t count, void *user)
 {
-        struct answer *a = user;
-        size_t n = size * count, used = strlen(a->words);
+        struct webhook_response *a = user;
+        size_t n = size * count, used = strlen(a->excerpt);
 
-        text_format(a->words + used, sizeof(a->words) - used, "%.*s", (int)(n < WORDS_MAX ? n : WORDS_MAX),
-                    bytes);
-        a->n += n;
-        return a->n > ANSWER_MAX ? 0 : n;
+        text_format(a->excerpt + used, sizeof(a->excerpt) - used, "%.*s",
+                    (int)(n < RESPONSE_EXCERPT_SIZE ? n : RESPONSE_EXCERPT_SIZE), bytes);
+        a->size += n;
+        return a->size > RESPONSE_SIZE_MAX ? 0 : n;
 }
 
 /* Returns true if the HTTP status means that the server will never accept this particular message. That is
  * the case for all 4xx statuses except those in `others`. The exceptions mean that the server currently
  * accepts no message at all, for example because of a missing permission, a wrong URL or a rate limit, so a
  * retry may succeed. */
-static bool is_final(long status)
+static bool is_permanent_http_error(long status)
 {
         static const short others[] = {401, 402, 403, 404, 405, 407, 408, 421, 423, 425, 429};
 
-        for (size_t i = 0; i < COUNT(others); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(others); i++)
                 if (status == others[i])
                         return false;
         return status >= 400 && status <= 499;
 }
 
-static int call_webhook(struct message *m)
+static int call_webhook(struct alert_message *m)
 {
         struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
         char *body = json_dumps(json_object_get(m->json, "message"), JSON_COMPACT);
-        char bearer[SECRET_MAX + 64], origin[ORIGIN_TEXT];
-        struct answer answer = {0};
+        char bearer[SECRET_MAX + 64], origin[URL_ORIGIN_SIZE];
+        struct webhook_response answer = {0};
         const json_t *header;
         size_t i;
         long status = 0;
@@ -199,13 +200,13 @@ static int call_webhook(struct message *m)
                 snprintf(bearer, sizeof(bearer), "Authorization: Bearer %s", m->secret);
                 headers = curl_slist_append(headers, bearer);
         }
-        curl_easy_setopt(m->curl, CURLOPT_URL, text_of(m, "url"));
-        if (text_of(m, "proxy")[0])
-                curl_easy_setopt(m->curl, CURLOPT_PROXY, text_of(m, "proxy"));
+        curl_easy_setopt(m->curl, CURLOPT_URL, alert_get_string(m, "url"));
+        if (alert_get_string(m, "proxy")[0])
+                curl_easy_setopt(m->curl, CURLOPT_PROXY, alert_get_string(m, "proxy"));
         curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(m->curl, CURLOPT_HTTPHEADER, headers);
         curl_easy_setopt(m->curl, CURLOPT_POSTFIELDS, body);
-        curl_easy_setopt(m->curl, CURLOPT_WRITEFUNCTION, take_answer);
+        curl_easy_setopt(m->curl, CURLOPT_WRITEFUNCTION, on_response_data);
         curl_easy_setopt(m->curl, CURLOPT_WRITEDATA, &answer);
         curl_easy_setopt(m->curl, CURLOPT_USERAGENT, "haven");
         CURLcode r = curl_easy_perform(m->curl);
@@ -216,25 +217,25 @@ static int call_webhook(struct message *m)
                 /* A 2xx status means that the message was delivered, even if libcurl aborted the transfer
                  * because the response body was too long. */
                 return EXIT_SUCCESS;
-        origin_of(text_of(m, "url"), origin);
+        alert_format_url_origin(alert_get_string(m, "url"), origin);
         if (m->probe || status == 0)
-                return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
+                return alert_print_failure(origin, m->error[0] ? m->error : curl_easy_strerror(r));
         /* The error message quotes the response body, unless the body looks like an HTML page. */
-        bool words = answer.words[0] != '\0' && answer.words[0] != '<';
+        bool words = answer.excerpt[0] != '\0' && answer.excerpt[0] != '<';
         printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
-               words ? text_clean(redact(answer.words)) : "");
-        return is_final(status) ? TELL_REFUSED : TELL_LATER;
+               words ? text_sanitize(redact_secrets(answer.excerpt)) : "");
+        return is_permanent_http_error(status) ? ALERT_EXIT_REJECTED : ALERT_EXIT_RETRY_LATER;
 }
 
 /* --- System log --- */
 
-static int log_one(const struct message *m, const json_t *one)
+static int log_notification(const struct alert_message *m, const json_t *one)
 {
         const char *alert = json_get_string(one, "alert");
         bool good = strcmp(alert, "up") == 0 || strcmp(alert, "moved") == 0 ||
                     strcmp(alert, "acknowledged") == 0 || strcmp(alert, "resolved") == 0;
         const char *fields[] = {"HAVEN_CLUSTER",
-                                text_of(m, "cluster"),
+                                alert_get_string(m, "cluster"),
                                 "HAVEN_ALERT",
                                 alert,
                                 "HAVEN_EVENT",
@@ -248,28 +249,28 @@ static int log_one(const struct message *m, const json_t *one)
                                 "HAVEN_TIME",
                                 json_get_string(one, "time"),
                                 "HAVEN_ID",
-                                text_of(m, "id"),
+                                alert_get_string(m, "id"),
                                 NULL};
         char text[1024];
 
-        text_format(text, sizeof(text), "%s: %s %s: %s", text_of(m, "cluster"), alert,
+        text_format(text, sizeof(text), "%s: %s %s: %s", alert_get_string(m, "cluster"), alert,
                     json_get_string(one, "subject"), json_get_string(one, "text"));
-        return system_log("haven-alert", good ? LOG_NOTICE : LOG_ALERT, text, fields);
+        return system_log_write("haven-alert", good ? LOG_NOTICE : LOG_ALERT, text, fields);
 }
 
-static int write_log(const struct message *m)
+static int deliver_to_system_log(const struct alert_message *m)
 {
         const json_t *list = json_object_get(json_object_get(m->json, "message"), "alerts"), *one;
         int error = m->probe ? system_log_probe() : 0;
         size_t i;
 
         if (error != 0)
-                return fail("system log", strerror(-error));
+                return alert_print_failure("system log", strerror(-error));
         json_array_foreach(list, i, one)
         {
-                int r = log_one(m, one);
+                int r = log_notification(m, one);
                 if (r != 0)
-                        return fail("system log", strerror(-r));
+                        return alert_print_failure("system log", strerror(-r));
         }
         return EXIT_SUCCESS;
 }
@@ -292,7 +293,7 @@ static int probe_program(const char *path)
         const char *why = why_not_executable(path);
 
         if (why)
-                return fail(path, why);
+                return alert_print_failure(path, why);
         FILE *file = fopen(path, "re");
         bool script = file && fgets(head, sizeof(head), file) && strncmp(head, "#!", 2) == 0;
         if (file)
@@ -303,34 +304,34 @@ static int probe_program(const char *path)
         interpreter[strcspn(interpreter, " \t\n")] = '\0';
         why = why_not_executable(interpreter);
         text_format(what, sizeof(what), "%s: interpreter '%s'", path, interpreter);
-        return why ? fail(text_clean(what), why) : EXIT_SUCCESS;
+        return why ? alert_print_failure(text_sanitize(what), why) : EXIT_SUCCESS;
 }
 
 int main(void)
 {
-        static struct message m;
+        static struct alert_message m;
         int r;
 
-        if (!read_message(&m) || !read_secret(&m) || !read_ca(&m))
-                return TELL_LATER;
+        if (!read_message(&m) || !read_secret(&m) || !read_ca_file(&m))
+                return ALERT_EXIT_RETRY_LATER;
         /* Check that the user's alert program is executable before dropping privileges, because the real
          * delivery runs that program with the privileges of havend. */
-        if (m.probe && text_of(&m, "program")[0])
-                return probe_program(text_of(&m, "program"));
+        if (m.probe && alert_get_string(&m, "program")[0])
+                return probe_program(alert_get_string(&m, "program"));
         r = sandbox_enter();
         if (r != 0) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
-                return fail("haven-alert cannot switch to an unprivileged user",
-                            privilege_explain_user_switch(r, cause));
+                return alert_print_failure("haven-alert cannot switch to an unprivileged user",
+                                           privilege_explain_user_switch(r, cause));
         }
-        if (strcmp(text_of(&m, "kind"), "journal") == 0)
-                return write_log(&m);
+        if (strcmp(alert_get_string(&m, "kind"), "journal") == 0)
+                return deliver_to_system_log(&m);
         curl_global_init(CURL_GLOBAL_DEFAULT);
-        prepare(&m);
+        init_curl_handle(&m);
         if (!m.curl)
-                return fail("libcurl", "initialization failed");
-        r = strcmp(text_of(&m, "kind"), "mail") == 0 ? send_mail(&m) : call_webhook(&m);
+                return alert_print_failure("libcurl", "initialization failed");
+        r = strcmp(alert_get_string(&m, "kind"), "mail") == 0 ? mail_send(&m) : call_webhook(&m);
         curl_easy_cleanup(m.curl);
         return r;
 }

@@ -2,12 +2,12 @@
  * the rate limit and retries failed deliveries. */
 #include "monitor/alert/alert_queue.h"
 
-#include "monitor/alert/alert_queue_internal.h"
-#include "monitor/alert/delivery_history.h"
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "monitor/alert/alert_queue_internal.h"
+#include "monitor/alert/delivery_history.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -16,17 +16,17 @@
 #include <string.h>
 #include <time.h>
 
-#define RETRY_MOST    span_s(900)
-#define CLOCK_STEP_US 1000000LL
+#define RETRY_DELAY_MAX span_s(900)
+#define CLOCK_STEP_US   1000000LL
 /* How long delivery is retried for a mail recipient that the server deferred while accepting the other
  * recipients. Mail servers give up after the same time (RFC 5321 4.5.4.1). */
-#define ALONE_MOST_US (5 * 86400000000LL)
+#define RECIPIENT_RETRY_LIMIT_US (5 * 86400000000LL)
 
 /* Returns the timestamp for a new notification. The timestamps of one node keep increasing even if its clock
  * is set back by less than CLOCK_STEP_US. */
-static int64_t next_us(struct desk *d)
+static int64_t next_timestamp_us(struct alert_queue *d)
 {
-        int64_t now = wall_now_us();
+        int64_t now = instant_wall_clock_us();
 
         if (now <= d->newest_us && d->newest_us - now < CLOCK_STEP_US)
                 now = d->newest_us + 1;
@@ -34,12 +34,12 @@ static int64_t next_us(struct desk *d)
         return now;
 }
 
-static uint32_t wall_s(void)
+static uint32_t wall_clock_seconds(void)
 {
-        return (uint32_t)(wall_now_us() / 1000000);
+        return (uint32_t)(instant_wall_clock_us() / 1000000);
 }
 
-const struct config_alert *desk_find_alert(const struct desk *d, const char *name)
+const struct config_alert *alert_queue_find_alert(const struct alert_queue *d, const char *name)
 {
         for (size_t i = 0; i < d->config->alert_count; i++)
                 if (strcmp(d->config->alert[i].name, name) == 0)
@@ -47,77 +47,86 @@ const struct config_alert *desk_find_alert(const struct desk *d, const char *nam
         return NULL;
 }
 
-static struct teller *teller_of(struct desk *d, const char *name, const char *only)
+static struct alert_destination *find_or_add_destination(struct alert_queue *d, const char *name,
+                                                         const char *only)
 {
-        struct teller *t = d->teller;
+        struct alert_destination *t = d->destinations;
 
-        while (t != NULL && (strcmp(t->name, name) != 0 || strcmp(t->only, only) != 0))
+        while (t != NULL && (strcmp(t->name, name) != 0 || strcmp(t->recipient, only) != 0))
                 t = t->next;
         if (t != NULL)
                 return t;
         t = calloc(1, sizeof(*t));
         if (t == NULL)
                 return NULL;
-        t->desk = d;
+        t->queue = d;
         text_copy(t->name, sizeof(t->name), name);
-        text_copy(t->only, sizeof(t->only), only);
-        t->next = d->teller;
-        d->teller = t;
+        text_copy(t->recipient, sizeof(t->recipient), only);
+        t->next = d->destinations;
+        d->destinations = t;
         return t;
 }
 
 /* --- Pending notifications --- */
 
-static void count_dropped(struct teller *t)
+static void record_dropped_notification(struct alert_destination *t)
 {
         t->dropped++;
         t->dropped_at = instant_now();
 }
 
-static bool read_notice(const struct board_record *r, struct notice *ret_notice)
+static bool read_notification(const struct alert_record *r, struct notification *ret_notice)
 {
-        return notice_decode(r->bytes, r->n, ret_notice) == 0;
+        return notification_decode(r->bytes, r->size, ret_notice) == 0;
 }
 
 /* Returns true if this node is responsible for delivering the notification. */
-static bool is_ours(const struct desk *d, const struct board_record *r)
+static bool should_deliver_locally(const struct alert_queue *d, const struct alert_record *r)
 {
         switch (d->role) {
-        case DESK_WAITS: return false;
-        case DESK_LEADS: return true;
-        case DESK_ALONE: return r->from == -1 && !board_shared(d->board, r);
+        case ALERT_QUEUE_STANDBY: return false;
+        case ALERT_QUEUE_LEADER: return true;
+        case ALERT_QUEUE_LEADERLESS:
+                return r->from_peer == -1 && !alert_state_is_replicated(d->alert_state, r);
         }
         return false;
 }
 
 /* Fills `list` with the pending notifications of `t` that this node must deliver, the most urgent first.
  * Returns their number. */
-static size_t collect(const struct teller *t, struct waiting list[static DESK_NOTICES_MAX])
+static size_t collect_pending(const struct alert_destination *t,
+                              struct alert_pending list[static ALERT_QUEUE_CAPACITY])
 {
-        const struct desk *d = t->desk;
-        const struct board_record *r;
+        const struct alert_queue *d = t->queue;
+        const struct alert_record *r;
         size_t count = 0;
 
-        for (uint64_t from = 0; (r = board_next(d->board, BOARD_NOTICE, from)) != NULL; from = r->key + 1) {
-                struct notice n;
+        for (uint64_t from = 0;
+             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             from = r->key + 1) {
+                struct notification n;
 
-                if (read_notice(r, &n) && strcmp(n.alert, t->name) == 0 && strcmp(n.only, t->only) == 0 &&
-                    is_ours(d, r) && count < DESK_NOTICES_MAX)
-                        list[count++] = waiting_of(r->key, &n);
+                if (read_notification(r, &n) && strcmp(n.alert, t->name) == 0 &&
+                    strcmp(n.recipient, t->recipient) == 0 && should_deliver_locally(d, r) &&
+                    count < ALERT_QUEUE_CAPACITY)
+                        list[count++] = alert_pending_from_notification(r->key, &n);
         }
-        waiting_sort(list, count);
+        alert_pending_sort(list, count);
         return count;
 }
 
 /* Drops the least important notification to make room for another. Retries for a single mail recipient are
  * dropped first, then old informational notifications, then the oldest failure. */
-static void make_room(struct desk *d)
+static void drop_least_important(struct alert_queue *d)
 {
-        const struct board_record *r, *least = NULL;
-        struct notice n, drop = {0};
+        const struct alert_record *r, *least = NULL;
+        struct notification n, drop = {0};
 
-        for (uint64_t from = 0; (r = board_next(d->board, BOARD_NOTICE, from)) != NULL; from = r->key + 1)
-                if (read_notice(r, &n) && (least == NULL || notice_matters_less(&n, &drop))) {
+        for (uint64_t from = 0;
+             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             from = r->key + 1)
+                if (read_notification(r, &n) &&
+                    (least == NULL || notification_has_lower_priority(&n, &drop))) {
                         least = r;
                         drop = n;
                 }
@@ -125,55 +134,56 @@ static void make_room(struct desk *d)
                 return;
         log_error(
                 "alert %s: the queue of undelivered alerts is full (%d messages), so one alert%s%s was dropped. The dropped alert was \"%s %s: %s\"",
-                drop.alert, DESK_NOTICES_MAX, drop.only[0] ? " for " : "", drop.only, alert_on_name(drop.on),
-                drop.subject, drop.text);
-        struct teller *t = teller_of(d, drop.alert, "");
+                drop.alert, ALERT_QUEUE_CAPACITY, drop.recipient[0] ? " for " : "", drop.recipient,
+                config_alert_event_name(drop.event), drop.subject, drop.text);
+        struct alert_destination *t = find_or_add_destination(d, drop.alert, "");
         if (t != NULL)
-                count_dropped(t);
-        board_erase(d->board, least->key, wall_s());
+                record_dropped_notification(t);
+        alert_state_erase(d->alert_state, least->key, wall_clock_seconds());
 }
 
-void desk_take(struct desk *d, int alert, unsigned on, const char *kind, const char *subject,
-               const char *text, const char *id)
+void alert_queue_add(struct alert_queue *d, int alert, unsigned on, const char *kind, const char *subject,
+                     const char *text, const char *id)
 {
         const struct config_alert *a = &d->config->alert[alert];
-        struct notice n = {.on = on, .wall_us = next_us(d)};
-        uint8_t bytes[NOTICE_RECORD_MAX];
-        uint64_t key = board_key(BOARD_NOTICE, id);
+        struct notification n = {.event = on, .wall_us = next_timestamp_us(d)};
+        uint8_t bytes[NOTIFICATION_RECORD_MAX];
+        uint64_t key = alert_state_key(ALERT_RECORD_NOTIFICATION, id);
 
-        if (board_get(d->board, key) != NULL || board_is_erased(d->board, key))
+        if (alert_state_get(d->alert_state, key) != NULL || alert_state_is_erased(d->alert_state, key))
                 return;
         text_copy(n.alert, sizeof(n.alert), a->name);
         text_copy(n.kind, sizeof(n.kind), kind);
         text_copy(n.subject, sizeof(n.subject), subject);
         text_copy(n.text, sizeof(n.text), text);
-        text_clean(n.text);
+        text_sanitize(n.text);
         text_copy(n.node, sizeof(n.node), d->config->node[d->self].name);
-        if (board_count(d->board, BOARD_NOTICE) >= DESK_NOTICES_MAX)
-                make_room(d);
-        int error = board_put(d->board, key, BOARD_NOTICE, bytes, notice_encode(&n, bytes), wall_s());
+        if (alert_state_count(d->alert_state, ALERT_RECORD_NOTIFICATION) >= ALERT_QUEUE_CAPACITY)
+                drop_least_important(d);
+        int error = alert_state_put(d->alert_state, key, ALERT_RECORD_NOTIFICATION, bytes,
+                                    notification_encode(&n, bytes), wall_clock_seconds());
         if (error != 0)
                 log_error(
                         "alert %s: cannot queue an alert (%s), so it will not be delivered. The lost alert was \"%s %s: %s\"",
-                        a->name, strerror(-error), alert_on_name(on), subject, text);
+                        a->name, strerror(-error), config_alert_event_name(on), subject, text);
         d->hooks.on_change(d->hooks.user);
-        desk_look(d);
+        alert_queue_deliver_due(d);
 }
 
 /* Returns true if the alert's `about` setting selects `subject`. The name of a watch also selects the
  * subjects WATCH:SERVICE. */
-static bool is_about(const struct config_alert *a, const char *subject)
+static bool alert_matches_subject(const struct config_alert *a, const char *subject)
 {
-        for (char **name = a->about; name != NULL && *name != NULL; name++) {
+        for (char **name = a->subjects; name != NULL && *name != NULL; name++) {
                 size_t n = strlen(*name);
                 if (strncmp(*name, subject, n) == 0 && (subject[n] == '\0' || subject[n] == ':'))
                         return true;
         }
-        return a->about == NULL;
+        return a->subjects == NULL;
 }
 
-void desk_raise(struct desk *d, unsigned on, const char *kind, const char *subject, const char *text,
-                const char *id)
+void alert_queue_notify_subscribers(struct alert_queue *d, unsigned on, const char *kind, const char *subject,
+                                    const char *text, const char *id)
 {
         char own[160];
 
@@ -183,317 +193,329 @@ void desk_raise(struct desk *d, unsigned on, const char *kind, const char *subje
                 /* Skip escalation alerts (setting `unacknowledged`), which fire only when nobody has
                  * acknowledged a failure for some time. Events about nodes and groups are not ongoing
                  * failures and cannot be acknowledged. */
-                if ((a->on & on) == 0 || !is_about(a, subject) || a->unacknowledged.us > 0)
+                if ((a->on & on) == 0 || !alert_matches_subject(a, subject) || a->unacknowledged.us > 0)
                         continue;
                 if (id != NULL)
                         snprintf(own, sizeof(own), "%s %s", a->name, id);
                 else
                         snprintf(own, sizeof(own), "%s %s %lld.%u", a->name, d->config->node[d->self].name,
-                                 (long long)wall_now_us(), ++d->counter);
-                desk_take(d, i, on, kind, subject, text, own);
+                                 (long long)instant_wall_clock_us(), ++d->counter);
+                alert_queue_add(d, i, on, kind, subject, text, own);
         }
 }
 
 /* --- Delivery --- */
 
-static void arm(struct desk *d, span after);
+static void schedule_delivery(struct alert_queue *d, span after);
 
 /* Returns the times of the alert's recent deliveries by any node. */
-static struct sent read_sent(const struct desk *d, const char *alert)
+static struct delivery_history read_delivery_history(const struct alert_queue *d, const char *alert)
 {
-        const struct board_record *r = board_get(d->board, board_key(BOARD_SENT, alert));
-        struct sent s = {0};
+        const struct alert_record *r =
+                alert_state_get(d->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, alert));
+        struct delivery_history s = {0};
 
         if (r != NULL)
-                (void)sent_decode(r->bytes, r->n, &s);
+                (void)delivery_history_decode(r->bytes, r->size, &s);
         return s;
 }
 
 /* Informational notifications (`news`) may use only three quarters of the messages that the rate limit
  * (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a large cluster
  * produces at startup could delay the report of a node failure shortly afterwards. */
-span desk_allowed_in(const struct desk *d, const struct config_alert *a, bool news)
+span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool news)
 {
-        const struct sent s = read_sent(d, a->name);
+        const struct delivery_history s = read_delivery_history(d, a->name);
 
-        return sent_wait(&s, news ? a->most - a->most / 4 : a->most, a->most_window, wall_now_us());
+        return delivery_history_wait_time(&s, news ? a->most - a->most / 4 : a->most, a->most_window,
+                                          instant_wall_clock_us());
 }
 
-static void note_sent(struct teller *t)
+static void record_delivery(struct alert_destination *t)
 {
-        struct desk *d = t->desk;
-        const struct config_alert *a = desk_find_alert(d, t->name);
-        struct sent s = read_sent(d, t->name);
-        uint8_t bytes[SENT_RECORD_MAX];
+        struct alert_queue *d = t->queue;
+        const struct config_alert *a = alert_queue_find_alert(d, t->name);
+        struct delivery_history s = read_delivery_history(d, t->name);
+        uint8_t bytes[DELIVERY_HISTORY_RECORD_MAX];
 
         if (a == NULL)
                 return;
-        sent_add(&s, wall_now_us(), a->most_window);
-        board_put(d->board, board_key(BOARD_SENT, t->name), BOARD_SENT, bytes, sent_encode(&s, bytes),
-                  wall_s());
+        delivery_history_add(&s, instant_wall_clock_us(), a->most_window);
+        alert_state_put(d->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, t->name),
+                        ALERT_RECORD_DELIVERY_HISTORY, bytes, delivery_history_encode(&s, bytes),
+                        wall_clock_seconds());
 }
 
-static void failed(struct teller *t, const char *why)
+static void handle_temporary_failure(struct alert_destination *t, const char *why)
 {
-        struct desk *d = t->desk;
-        char text[DELIVER_REASON + 96], wait[DURATION_TEXT];
+        struct alert_queue *d = t->queue;
+        char text[DELIVERY_REASON_SIZE + 96], wait[DURATION_TEXT_SIZE];
 
-        t->delay = t->delay.us == 0 ? d->retry_first : span_min(span_times(t->delay, 2), RETRY_MOST);
-        t->retry = instant_add(instant_now(), t->delay);
+        t->retry_delay = t->retry_delay.us == 0 ? d->first_retry_delay
+                                                : span_min(span_multiply(t->retry_delay, 2), RETRY_DELAY_MAX);
+        t->retry_at = instant_add(instant_now(), t->retry_delay);
         snprintf(text, sizeof(text), "%s; not delivered, retrying in %s", why,
-                 duration_readable(t->delay, wait));
-        if (strcmp(t->trouble, why) != 0)
-                d->hooks.on_trouble(d->hooks.user, t->name, text);
+                 duration_format(t->retry_delay, wait));
+        if (strcmp(t->last_error, why) != 0)
+                d->hooks.on_delivery_event(d->hooks.user, t->name, text);
         else
                 log_info("alert %s: %s", t->name, text);
-        text_copy(t->trouble, sizeof(t->trouble), why);
+        text_copy(t->last_error, sizeof(t->last_error), why);
         if (t->count == 1)
                 /* The batch holds a single notification, so clear it: the retry may then choose a different
-                 * notification (see next_of()). A batch of several notifications is kept instead, so that its
+                 * notification (see select_next_notification()). A batch of several notifications is kept instead, so that its
                  * retry is the same mail with the same Message-ID. */
                 t->count = 0;
-        arm(d, t->delay);
+        schedule_delivery(d, t->retry_delay);
 }
 
 /* Erases the notifications of the finished batch from the alert state. `left` lists the mail recipients, one
  * per line, that have not received the message yet. For each of these recipients, each notification is queued
  * again as a copy that is addressed to that recipient only. */
-static void finish_batch(struct teller *t, const char *left)
+static void finish_batch(struct alert_destination *t, const char *left)
 {
-        struct desk *d = t->desk;
-        uint8_t bytes[NOTICE_RECORD_MAX];
-        char id[NOTICE_ONLY + 32];
+        struct alert_queue *d = t->queue;
+        uint8_t bytes[NOTIFICATION_RECORD_MAX];
+        char id[NOTIFICATION_RECIPIENT_SIZE + 32];
 
         for (size_t i = 0; i < t->count; i++) {
-                const struct board_record *r = board_get(d->board, t->batch[i]);
-                struct notice n;
+                const struct alert_record *r = alert_state_get(d->alert_state, t->batch[i]);
+                struct notification n;
 
-                if (r == NULL || !read_notice(r, &n))
+                if (r == NULL || !read_notification(r, &n))
                         continue;
                 for (const char *at = left; *at != '\0';
                      at += strcspn(at, "\n") + (strchr(at, '\n') != NULL)) {
-                        snprintf(n.only, sizeof(n.only), "%.*s", (int)strcspn(at, "\n"), at);
-                        snprintf(id, sizeof(id), "%016llx %s", (unsigned long long)t->batch[i], n.only);
-                        if (board_count(d->board, BOARD_NOTICE) < DESK_NOTICES_MAX)
-                                board_put(d->board, board_key(BOARD_NOTICE, id), BOARD_NOTICE, bytes,
-                                          notice_encode(&n, bytes), wall_s());
+                        snprintf(n.recipient, sizeof(n.recipient), "%.*s", (int)strcspn(at, "\n"), at);
+                        snprintf(id, sizeof(id), "%016llx %s", (unsigned long long)t->batch[i], n.recipient);
+                        if (alert_state_count(d->alert_state, ALERT_RECORD_NOTIFICATION) <
+                            ALERT_QUEUE_CAPACITY)
+                                alert_state_put(d->alert_state,
+                                                alert_state_key(ALERT_RECORD_NOTIFICATION, id),
+                                                ALERT_RECORD_NOTIFICATION, bytes,
+                                                notification_encode(&n, bytes), wall_clock_seconds());
                 }
-                board_erase(d->board, t->batch[i], wall_s());
+                alert_state_erase(d->alert_state, t->batch[i], wall_clock_seconds());
         }
         t->count = 0;
-        t->bare = false;
+        t->omit_text = false;
 }
 
 /* Handles a message that the recipient has rejected permanently. Each call takes one step. If the message
  * held several notifications, the batch size is halved, in order to find the notification that causes the
  * rejection. A single rejected notification is retried without its text. If that is rejected too, the
  * notification is dropped. */
-static void refused(struct teller *t, const char *why)
+static void handle_rejection(struct alert_destination *t, const char *why)
 {
-        struct desk *d = t->desk;
-        char text[DELIVER_REASON + 96];
+        struct alert_queue *d = t->queue;
+        char text[DELIVERY_REASON_SIZE + 96];
 
         log_info("alert %s: %s; the recipient permanently rejected a message that contained %zu alert(s)",
                  t->name, why, t->count);
-        t->delay = SPAN_ZERO;
+        t->retry_delay = SPAN_ZERO;
         if (t->count > 1) {
-                t->most = (t->count + 1) / 2;
+                t->batch_limit = (t->count + 1) / 2;
                 t->count = 0;
-        } else if (!t->bare) {
-                t->bare = true;
+        } else if (!t->omit_text) {
+                t->omit_text = true;
         } else {
                 text_format(
                         text, sizeof(text),
                         "%s; the recipient also rejected a shortened alert without the details, so the alert was dropped and will not be retried",
                         why);
-                d->hooks.on_trouble(d->hooks.user, t->name, text);
-                count_dropped(t);
-                t->most = 0;
+                d->hooks.on_delivery_event(d->hooks.user, t->name, text);
+                record_dropped_notification(t);
+                t->batch_limit = 0;
                 finish_batch(t, "");
                 d->hooks.on_change(d->hooks.user);
         }
-        desk_look(d);
+        alert_queue_deliver_due(d);
 }
 
-static void on_done(void *user, enum delivery_end end, const char *why, const char *left)
+static void on_delivery_done(void *user, enum delivery_result end, const char *why, const char *left)
 {
-        struct teller *t = user;
-        struct desk *d = t->desk;
+        struct alert_destination *t = user;
+        struct alert_queue *d = t->queue;
 
         t->delivery = NULL;
-        if (end == DELIVERY_LATER) {
-                failed(t, why);
+        if (end == DELIVERY_RETRY_LATER) {
+                handle_temporary_failure(t, why);
                 return;
         }
-        if (end == DELIVERY_REFUSED) {
-                refused(t, why);
+        if (end == DELIVERY_REJECTED) {
+                handle_rejection(t, why);
                 return;
         }
-        if (t->bare)
-                d->hooks.on_trouble(
+        if (t->omit_text)
+                d->hooks.on_delivery_event(
                         d->hooks.user, t->name,
                         "delivered in shortened form, without the details, because the recipient rejected the full alert");
         else if (why[0] != '\0')
-                d->hooks.on_trouble(d->hooks.user, t->name, why);
-        else if (t->trouble[0] != '\0')
-                d->hooks.on_trouble(d->hooks.user, t->name, "delivered after retrying");
-        if (t->bare)
-                t->most = 0;
+                d->hooks.on_delivery_event(d->hooks.user, t->name, why);
+        else if (t->last_error[0] != '\0')
+                d->hooks.on_delivery_event(d->hooks.user, t->name, "delivered after retrying");
+        if (t->omit_text)
+                t->batch_limit = 0;
         finish_batch(t, left);
-        t->trouble[0] = '\0';
-        t->delay = SPAN_ZERO;
+        t->last_error[0] = '\0';
+        t->retry_delay = SPAN_ZERO;
         t->dropped = 0;
-        note_sent(t);
+        record_delivery(t);
         d->hooks.on_change(d->hooks.user);
-        desk_look(d);
+        alert_queue_deliver_due(d);
 }
 
 /* Reads the notifications of the current batch and returns their number. Removes from the batch those that
  * another node has delivered or has become responsible for. */
-static size_t read_batch(struct teller *t, struct notice notice[static DELIVER_BATCH_MAX])
+static size_t read_batch(struct alert_destination *t, struct notification notice[static DELIVERY_BATCH_MAX])
 {
         size_t count = 0;
 
         for (size_t i = 0; i < t->count; i++) {
-                const struct board_record *r = board_get(t->desk->board, t->batch[i]);
+                const struct alert_record *r = alert_state_get(t->queue->alert_state, t->batch[i]);
 
-                if (r != NULL && is_ours(t->desk, r) && read_notice(r, &notice[count]))
+                if (r != NULL && should_deliver_locally(t->queue, r) && read_notification(r, &notice[count]))
                         t->batch[count++] = t->batch[i];
         }
         t->count = count;
         return count;
 }
 
-static void tell(struct teller *t, const struct config_alert *a)
+static void deliver_batch(struct alert_destination *t, const struct config_alert *a)
 {
-        struct desk *d = t->desk;
-        struct notice notice[DELIVER_BATCH_MAX];
+        struct alert_queue *d = t->queue;
+        struct notification notice[DELIVERY_BATCH_MAX];
         char id[24];
         struct delivery_setup setup = {.loop = d->loop,
                                        .config = d->config,
                                        .alert = a,
                                        .program = d->program,
-                                       .notice = notice,
+                                       .notifications = notice,
                                        .count = read_batch(t, notice),
                                        .id = id,
                                        .dropped = t->dropped,
-                                       .on_done = on_done,
+                                       .on_done = on_delivery_done,
                                        .user = t};
 
         if (setup.count == 0)
                 return;
-        if (t->bare)
+        if (t->omit_text)
                 text_copy(
                         notice[0].text, sizeof(notice[0].text),
                         "details omitted, because the recipient rejected the text of this alert; see 'haven events'");
         snprintf(id, sizeof(id), "%016llx", (unsigned long long)t->batch[0]);
-        int error = deliver(&setup, &t->delivery);
+        int error = delivery_start(&setup, &t->delivery);
         if (error != 0) {
-                char why[DELIVER_REASON];
+                char why[DELIVERY_REASON_SIZE];
                 text_format(why, sizeof(why), "%s%s%s", a->argv ? a->argv[0] : "", a->argv ? ": " : "",
                             strerror(-error));
-                failed(t, why);
+                handle_temporary_failure(t, why);
         }
 }
 
 /* Returns the index in `list` of the notification to deliver next. This is normally 0, the most urgent one.
  * While deliveries are failing, the notifications take turns instead, because an alert program that fails for
  * one notification may succeed for another. */
-static size_t next_of(const struct teller *t, const struct waiting *list, size_t count)
+static size_t select_next_notification(const struct alert_destination *t, const struct alert_pending *list,
+                                       size_t count)
 {
-        for (size_t i = 0; i < count && t->delay.us > 0; i++)
-                if (waiting_compare(&list[i], &t->passed) > 0)
+        for (size_t i = 0; i < count && t->retry_delay.us > 0; i++)
+                if (alert_pending_compare(&list[i], &t->last_attempted) > 0)
                         return i;
         return 0;
 }
 
 /* Starts a delivery for `t` if one is due. Returns the time until the next delivery is due, or zero if no
  * timer is needed. */
-static span teller_look(struct teller *t, const struct config_alert *a)
+static span deliver_if_due(struct alert_destination *t, const struct config_alert *a)
 {
-        static struct waiting list[DESK_NOTICES_MAX];
-        struct desk *d = t->desk;
-        instant now = instant_now(), due = t->delay.us != 0 ? t->retry : INSTANT_LONG_AGO;
-        struct notice unused[DELIVER_BATCH_MAX];
+        static struct alert_pending list[ALERT_QUEUE_CAPACITY];
+        struct alert_queue *d = t->queue;
+        instant now = instant_now(), due = t->retry_delay.us != 0 ? t->retry_at : INSTANT_LONG_AGO;
+        struct notification unused[DELIVERY_BATCH_MAX];
 
         if (t->delivery != NULL)
                 return SPAN_ZERO;
-        if (t->count > deliver_most(a))
+        if (t->count > delivery_max_batch_size(a))
                 /* The batch is too large, because a reload has changed the type of the alert. Form a new
                  * batch. */
                 t->count = 0;
         if (read_batch(t, unused) == 0) {
-                size_t waiting = collect(t, list);
-                size_t room = deliver_most(a), most = t->most > 0 && t->most < room ? t->most : room;
-                int64_t age = waiting > 0 ? wall_now_us() - waiting_oldest(list, waiting) : 0;
+                size_t waiting = collect_pending(t, list);
+                size_t room = delivery_max_batch_size(a),
+                       most = t->batch_limit > 0 && t->batch_limit < room ? t->batch_limit : room;
+                int64_t age =
+                        waiting > 0 ? instant_wall_clock_us() - alert_pending_oldest_time(list, waiting) : 0;
 
                 if (waiting == 0)
                         return SPAN_ZERO;
                 if (age >= 0 && age < a->gather.us && waiting < most)
                         due = instant_max(due, instant_add(now, span_us(a->gather.us - age)));
-                due = instant_max(due, instant_add(now, desk_allowed_in(d, a, list[0].news)));
+                due = instant_max(
+                        due, instant_add(now, alert_queue_rate_limit_delay(d, a, list[0].informational)));
                 if (!instant_reached(now, due))
                         return span_max(span_between(now, due), span_ms(1));
-                size_t first = most == 1 ? next_of(t, list, waiting) : 0;
+                size_t first = most == 1 ? select_next_notification(t, list, waiting) : 0;
                 t->count = waiting < most ? waiting : most;
-                t->bare = false;
+                t->omit_text = false;
                 for (size_t i = 0; i < t->count; i++)
                         t->batch[i] = list[first + i].key;
-                t->passed = list[first];
+                t->last_attempted = list[first];
         }
         if (!instant_reached(now, due))
                 return span_max(span_between(now, due), span_ms(1));
-        tell(t, a);
+        deliver_batch(t, a);
         return SPAN_ZERO;
 }
 
-/* Ensures that a delivery state (`struct teller`) exists for each alert, and for each mail recipient that is
+/* Ensures that a delivery state (`struct alert_destination`) exists for each alert, and for each mail recipient that is
  * retried separately. Also gives up on the notifications for such a recipient once they are older than
- * ALONE_MOST_US. */
-static void find_tellers(struct desk *d)
+ * RECIPIENT_RETRY_LIMIT_US. */
+static void update_destinations(struct alert_queue *d)
 {
-        const struct board_record *r;
-        struct notice n;
+        const struct alert_record *r;
+        struct notification n;
 
         for (size_t i = 0; i < d->config->alert_count; i++)
-                (void)teller_of(d, d->config->alert[i].name, "");
-        for (uint64_t from = 0; (r = board_next(d->board, BOARD_NOTICE, from)) != NULL;) {
+                (void)find_or_add_destination(d, d->config->alert[i].name, "");
+        for (uint64_t from = 0;
+             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
                 uint64_t key = r->key;
 
-                if (read_notice(r, &n) && n.only[0] != '\0') {
-                        (void)teller_of(d, n.alert, n.only);
-                        if (wall_now_us() - n.wall_us > ALONE_MOST_US)
-                                board_erase(d->board, key, wall_s());
+                if (read_notification(r, &n) && n.recipient[0] != '\0') {
+                        (void)find_or_add_destination(d, n.alert, n.recipient);
+                        if (instant_wall_clock_us() - n.wall_us > RECIPIENT_RETRY_LIMIT_US)
+                                alert_state_erase(d->alert_state, key, wall_clock_seconds());
                 }
                 from = key + 1;
         }
 }
 
-void desk_look(struct desk *d)
+void alert_queue_deliver_due(struct alert_queue *d)
 {
         span soonest = SPAN_ZERO;
 
-        if (d->role == DESK_WAITS)
+        if (d->role == ALERT_QUEUE_STANDBY)
                 return;
-        find_tellers(d);
-        for (struct teller *t = d->teller; t != NULL; t = t->next) {
-                const struct config_alert *a = desk_find_alert(d, t->name);
-                span wait = a != NULL ? teller_look(t, a) : SPAN_ZERO;
+        update_destinations(d);
+        for (struct alert_destination *t = d->destinations; t != NULL; t = t->next) {
+                const struct config_alert *a = alert_queue_find_alert(d, t->name);
+                span wait = a != NULL ? deliver_if_due(t, a) : SPAN_ZERO;
 
                 if (wait.us > 0)
                         soonest = soonest.us > 0 ? span_min(soonest, wait) : wait;
         }
         if (soonest.us > 0)
-                arm(d, soonest);
+                schedule_delivery(d, soonest);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-        desk_look(timer->data);
+        alert_queue_deliver_due(timer->data);
 }
 
-/* Schedules desk_look() in `after`, unless the timer is already due earlier. */
-static void arm(struct desk *d, span after)
+/* Schedules alert_queue_deliver_due() in `after`, unless the timer is already due earlier. */
+static void schedule_delivery(struct alert_queue *d, span after)
 {
         uint64_t ms = (uint64_t)span_to_ms(after);
 
@@ -503,27 +525,27 @@ static void arm(struct desk *d, span after)
         uv_timer_start(d->timer, on_timer, ms, 0);
 }
 
-void desk_role(struct desk *d, enum desk_role role)
+void alert_queue_set_role(struct alert_queue *d, enum alert_queue_role role)
 {
         if (d->role == role)
                 return;
         d->role = role;
         /* Discard the batches and retry delays of the previous role. The new role covers different
          * notifications, and a delivery that failed before may succeed. */
-        for (struct teller *t = d->teller; t != NULL; t = t->next)
+        for (struct alert_destination *t = d->destinations; t != NULL; t = t->next)
                 if (t->delivery == NULL) {
                         t->count = 0;
-                        t->delay = SPAN_ZERO;
+                        t->retry_delay = SPAN_ZERO;
                 }
-        desk_look(d);
+        alert_queue_deliver_due(d);
 }
 
 /* --- Creation, reload and destruction --- */
 
-int desk_new(uv_loop_t *loop, const struct config *config, int self, struct board *board, const char *program,
-             const struct desk_hooks *hooks, struct desk **ret_desk)
+int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *board,
+                    const char *program, const struct alert_queue_hooks *hooks, struct alert_queue **ret_desk)
 {
-        struct desk *d = calloc(1, sizeof(*d));
+        struct alert_queue *d = calloc(1, sizeof(*d));
 
         if (d == NULL)
                 return -ENOMEM;
@@ -534,86 +556,88 @@ int desk_new(uv_loop_t *loop, const struct config *config, int self, struct boar
                 return -ENOMEM;
         }
         d->loop = loop;
-        d->board = board;
+        d->alert_state = board;
         d->hooks = *hooks;
-        d->retry_first = span_s(1);
-        desk_reload(d, config, self);
+        d->first_retry_delay = span_s(1);
+        alert_queue_reload(d, config, self);
         uv_timer_init(loop, d->timer);
         d->timer->data = d;
         *ret_desk = d;
         return 0;
 }
 
-void desk_free(struct desk *d)
+void alert_queue_free(struct alert_queue *d)
 {
         if (d == NULL)
                 return;
-        while (d->teller != NULL) {
-                struct teller *t = d->teller;
+        while (d->destinations != NULL) {
+                struct alert_destination *t = d->destinations;
 
-                d->teller = t->next;
+                d->destinations = t->next;
                 if (t->delivery != NULL)
-                        delivery_release(t->delivery);
+                        delivery_abort(t->delivery);
                 free(t);
         }
         uv_close((uv_handle_t *)d->timer, loop_free_handle);
         free(d);
 }
 
-static bool is_sent_of_ours(const struct desk *d, uint64_t key)
+static bool is_configured_history_key(const struct alert_queue *d, uint64_t key)
 {
         for (size_t i = 0; i < d->config->alert_count; i++)
-                if (board_key(BOARD_SENT, d->config->alert[i].name) == key)
+                if (alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, d->config->alert[i].name) == key)
                         return true;
         return false;
 }
 
 /* Erases the pending notifications and the delivery history of alerts that are not in the configuration. */
-static void forget_strangers(struct desk *d)
+static void erase_orphaned_records(struct alert_queue *d)
 {
-        const struct board_record *r;
+        const struct alert_record *r;
 
-        for (uint64_t from = 0; (r = board_next(d->board, BOARD_NOTICE, from)) != NULL;) {
+        for (uint64_t from = 0;
+             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;) {
                 uint64_t key = r->key;
-                struct notice n;
+                struct notification n;
 
-                if (!read_notice(r, &n) || desk_find_alert(d, n.alert) == NULL)
-                        board_erase(d->board, key, wall_s());
+                if (!read_notification(r, &n) || alert_queue_find_alert(d, n.alert) == NULL)
+                        alert_state_erase(d->alert_state, key, wall_clock_seconds());
                 from = key + 1;
         }
-        for (uint64_t from = 0; (r = board_next(d->board, BOARD_SENT, from)) != NULL;) {
+        for (uint64_t from = 0;
+             (r = alert_state_next(d->alert_state, ALERT_RECORD_DELIVERY_HISTORY, from)) != NULL;) {
                 uint64_t key = r->key;
 
-                if (!is_sent_of_ours(d, key))
-                        board_erase(d->board, key, wall_s());
+                if (!is_configured_history_key(d, key))
+                        alert_state_erase(d->alert_state, key, wall_clock_seconds());
                 from = key + 1;
         }
 }
 
-static void forget_removed_alerts(struct desk *d)
+static void free_removed_destinations(struct alert_queue *d)
 {
-        for (struct teller **at = &d->teller, *t; (t = *at) != NULL;) {
-                if (desk_find_alert(d, t->name) != NULL) {
+        for (struct alert_destination **at = &d->destinations, *t; (t = *at) != NULL;) {
+                if (alert_queue_find_alert(d, t->name) != NULL) {
                         at = &t->next;
                         continue;
                 }
                 *at = t->next;
                 if (t->delivery != NULL)
-                        delivery_release(t->delivery);
+                        delivery_abort(t->delivery);
                 free(t);
         }
 }
 
-void desk_retry(struct desk *d, const char *alert)
+void alert_queue_retry_now(struct alert_queue *d, const char *alert)
 {
-        for (struct teller *t = d->teller; t != NULL; t = t->next)
-                if (t->delay.us > 0 && (alert == NULL || strcmp(t->name, alert) == 0)) {
-                        t->retry = INSTANT_LONG_AGO;
-                        arm(d, span_ms(1));
+        for (struct alert_destination *t = d->destinations; t != NULL; t = t->next)
+                if (t->retry_delay.us > 0 && (alert == NULL || strcmp(t->name, alert) == 0)) {
+                        t->retry_at = INSTANT_LONG_AGO;
+                        schedule_delivery(d, span_ms(1));
                 }
 }
 
-void desk_reload(struct desk *d, const struct config *config, int self)
+void alert_queue_reload(struct alert_queue *d, const struct config *config, int self)
 {
         bool first = d->config == NULL;
 
@@ -621,12 +645,12 @@ void desk_reload(struct desk *d, const struct config *config, int self)
         d->self = self;
         if (first)
                 return;
-        forget_strangers(d);
-        forget_removed_alerts(d);
-        desk_retry(d, NULL);
+        erase_orphaned_records(d);
+        free_removed_destinations(d);
+        alert_queue_retry_now(d, NULL);
 }
 
-void desk_retry_after(struct desk *d, span first)
+void alert_queue_set_retry_delay(struct alert_queue *d, span first)
 {
-        d->retry_first = first;
+        d->first_retry_delay = first;
 }

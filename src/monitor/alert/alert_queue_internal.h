@@ -1,52 +1,53 @@
 /* Internal data structures of the alert queue, shared by alert_queue.c and alert_queue_status.c. */
 #pragma once
 
-#include "monitor/alert/delivery.h"
 #include "monitor/alert/alert_queue.h"
+#include "monitor/alert/delivery.h"
 #include "monitor/alert/priority.h"
 
 /* The delivery state of one alert, or of one mail recipient that is retried separately from the others. The
  * state is looked up by the alert's name, so that it survives a reload. */
-struct teller {
-        struct desk *desk;
-        struct teller *next;
+struct alert_destination {
+        struct alert_queue *queue;
+        struct alert_destination *next;
         char name[NAME_SIZE];
-        char only[NOTICE_ONLY];    /* The single recipient, or empty for all recipients of the alert. */
-        struct delivery *delivery; /* The delivery in progress, or NULL. */
-        uint64_t batch[DELIVER_BATCH_MAX];
+        char recipient
+                [NOTIFICATION_RECIPIENT_SIZE]; /* The single recipient, or empty for all recipients of the alert. */
+        struct delivery *delivery;             /* The delivery in progress, or NULL. */
+        uint64_t batch[DELIVERY_BATCH_MAX];
         size_t count; /* Number of keys in `batch`. Retries use the same batch. */
         /* Reduced batch size, used to find out which notification of a rejected message caused the rejection.
          * 0 means no reduction. */
-        size_t most;
+        size_t batch_limit;
         /* The batch is one notification that was rejected, and is being sent again without its text. */
-        bool bare;
+        bool omit_text;
         /* The first notification of the latest batch. After a failed delivery, the next attempt starts with
          * the notification that follows it in the queue. */
-        struct waiting passed;
-        span delay; /* Current retry delay, or zero if the last attempt succeeded. */
-        instant retry;
+        struct alert_pending last_attempted;
+        span retry_delay; /* Current retry delay, or zero if the last attempt succeeded. */
+        instant retry_at;
         unsigned dropped; /* Notifications dropped since the last successful delivery. */
         instant dropped_at;
-        char trouble[DELIVER_REASON];
+        char last_error[DELIVERY_REASON_SIZE];
 };
 
-struct desk {
+struct alert_queue {
         uv_loop_t *loop;
         const struct config *config;
         int self;
-        struct board *board;
+        struct alert_state *alert_state;
         char program[512];
-        struct desk_hooks hooks;
-        enum desk_role role;
-        span retry_first;
-        struct teller *teller;
+        struct alert_queue_hooks hooks;
+        enum alert_queue_role role;
+        span first_retry_delay;
+        struct alert_destination *destinations;
         uv_timer_t *timer; /* Freed after libuv has closed the handle. */
         uint32_t counter;
         int64_t newest_us; /* Timestamp of the latest notification created on this node. */
 };
 
 /* Returns the alert with this name, or NULL if the configuration has none. */
-const struct config_alert *desk_find_alert(const struct desk *d, const char *name);
+const struct config_alert *alert_queue_find_alert(const struct alert_queue *d, const char *name);
 /* Returns the time until the rate limit allows the next message. `news` means that the message is only
  * informational. */
-span desk_allowed_in(const struct desk *d, const struct config_alert *a, bool news);
+span alert_queue_rate_limit_delay(const struct alert_queue *d, const struct config_alert *a, bool news);

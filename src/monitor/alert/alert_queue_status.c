@@ -9,9 +9,9 @@
 #include <string.h>
 #include <time.h>
 
-#define DROPS_SHOWN_FOR span_s(900)
+#define DROP_WARNING_DURATION span_s(900)
 
-enum { WAITS_NEWS = 1, WAITS_FAILURE = 2 };
+enum { PENDING_INFORMATIONAL = 1, PENDING_FAILURE = 2 };
 
 static const struct problem_type alert_undelivered = {
         .code = "alert-undelivered",
@@ -39,54 +39,58 @@ static const struct problem_type alert_dropped = {
 };
 
 /* A summary of the pending notifications. */
-struct queue {
+struct queue_summary {
         size_t count;
         int64_t oldest_wall_us;
-        unsigned waits[ALERTS_MAX]; /* The WAITS_ flags of each alert. */
+        unsigned pending_flags[ALERTS_MAX]; /* The WAITS_ flags of each alert. */
 };
 
-static void read_queue(const struct desk *d, struct queue *q)
+static void summarize_queue(const struct alert_queue *d, struct queue_summary *q)
 {
-        const struct board_record *r;
-        struct notice n;
+        const struct alert_record *r;
+        struct notification n;
 
         memset(q, 0, sizeof(*q));
-        for (uint64_t from = 0; (r = board_next(d->board, BOARD_NOTICE, from)) != NULL; from = r->key + 1) {
+        for (uint64_t from = 0;
+             (r = alert_state_next(d->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
+             from = r->key + 1) {
                 q->count++;
-                if (notice_decode(r->bytes, r->n, &n) != 0)
+                if (notification_decode(r->bytes, r->size, &n) != 0)
                         continue;
                 if (q->oldest_wall_us == 0 || n.wall_us < q->oldest_wall_us)
                         q->oldest_wall_us = n.wall_us;
-                const struct config_alert *a = desk_find_alert(d, n.alert);
+                const struct config_alert *a = alert_queue_find_alert(d, n.alert);
                 if (a != NULL)
-                        q->waits[a - d->config->alert] |= notice_is_news(&n) ? WAITS_NEWS : WAITS_FAILURE;
+                        q->pending_flags[a - d->config->alert] |=
+                                notification_is_informational(&n) ? PENDING_INFORMATIONAL : PENDING_FAILURE;
         }
 }
 
 /* Returns true if the last delivery for `t` failed and notifications for `t` are still pending. Without
  * pending notifications, another node has delivered them in the meantime, and the stored error is
  * obsolete. */
-static bool is_failing(const struct teller *t)
+static bool is_delivery_failing(const struct alert_destination *t)
 {
-        const struct board_record *r;
-        struct notice n;
+        const struct alert_record *r;
+        struct notification n;
 
-        if (t->trouble[0] == '\0')
+        if (t->last_error[0] == '\0')
                 return false;
-        for (uint64_t from = 0; (r = board_next(t->desk->board, BOARD_NOTICE, from)) != NULL;
+        for (uint64_t from = 0;
+             (r = alert_state_next(t->queue->alert_state, ALERT_RECORD_NOTIFICATION, from)) != NULL;
              from = r->key + 1)
-                if (notice_decode(r->bytes, r->n, &n) == 0 && strcmp(n.alert, t->name) == 0 &&
-                    strcmp(n.only, t->only) == 0)
+                if (notification_decode(r->bytes, r->size, &n) == 0 && strcmp(n.alert, t->name) == 0 &&
+                    strcmp(n.recipient, t->recipient) == 0)
                         return true;
         return false;
 }
 
-static unsigned recently_dropped(const struct teller *t, instant now)
+static unsigned count_recently_dropped(const struct alert_destination *t, instant now)
 {
-        return instant_reached(now, instant_add(t->dropped_at, DROPS_SHOWN_FOR)) ? 0 : t->dropped;
+        return instant_reached(now, instant_add(t->dropped_at, DROP_WARNING_DURATION)) ? 0 : t->dropped;
 }
 
-static void add_trouble(struct desk_view *v, const char *alert, const char *text)
+static void append_status_error(struct alert_queue_status *v, const char *alert, const char *text)
 {
         size_t n = strlen(v->trouble);
 
@@ -96,79 +100,82 @@ static void add_trouble(struct desk_view *v, const char *alert, const char *text
 }
 
 /* Adds a message to the view if the rate limit is delaying the alert's notifications. */
-static void view_limit(const struct desk *d, const struct config_alert *a, bool news, struct desk_view *v)
+static void append_rate_limit_status(const struct alert_queue *d, const struct config_alert *a, bool news,
+                                     struct alert_queue_status *v)
 {
-        span wait = desk_allowed_in(d, a, news);
-        time_t next = (time_t)((wall_now_us() + wait.us) / 1000000);
-        char text[128], at[16], window[DURATION_TEXT];
+        span wait = alert_queue_rate_limit_delay(d, a, news);
+        time_t next = (time_t)((instant_wall_clock_us() + wait.us) / 1000000);
+        char text[128], at[16], window[DURATION_TEXT_SIZE];
         struct tm tm;
 
         if (wait.us == 0)
                 return;
         strftime(at, sizeof(at), "%H:%M", localtime_r(&next, &tm));
         snprintf(text, sizeof(text), "rate limit of %d messages in %s reached%s; next delivery at %s",
-                 a->most, duration_readable(a->most_window, window), news ? " for informational alerts" : "",
+                 a->most, duration_format(a->most_window, window), news ? " for informational alerts" : "",
                  at);
-        add_trouble(v, a->name, text);
+        append_status_error(v, a->name, text);
 }
 
-void desk_view(const struct desk *d, struct desk_view *ret_view)
+void alert_queue_get_status(const struct alert_queue *d, struct alert_queue_status *ret_view)
 {
-        struct desk_view *v = ret_view;
-        struct queue q;
+        struct alert_queue_status *v = ret_view;
+        struct queue_summary q;
 
-        read_queue(d, &q);
-        *v = (struct desk_view){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
-        for (const struct teller *t = d->teller; t != NULL; t = t->next) {
-                v->dropped += recently_dropped(t, instant_now());
-                if (is_failing(t))
-                        add_trouble(v, t->name, t->trouble);
+        summarize_queue(d, &q);
+        *v = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
+        for (const struct alert_destination *t = d->destinations; t != NULL; t = t->next) {
+                v->dropped += count_recently_dropped(t, instant_now());
+                if (is_delivery_failing(t))
+                        append_status_error(v, t->name, t->last_error);
         }
         for (size_t i = 0; i < d->config->alert_count; i++)
-                if (q.waits[i] != 0)
-                        view_limit(d, &d->config->alert[i], q.waits[i] == WAITS_NEWS, v);
+                if (q.pending_flags[i] != 0)
+                        append_rate_limit_status(d, &d->config->alert[i],
+                                                 q.pending_flags[i] == PENDING_INFORMATIONAL, v);
 }
 
 /* Raises a problem for each alert whose rate limit is delaying the notification of a failure. A delayed
  * informational notification is expected and raises no problem. */
-static void raise_limits(const struct desk *d, const struct problem_sink *to)
+static void raise_rate_limit_problems(const struct alert_queue *d, const struct problem_sink *to)
 {
-        char object[PROBLEM_OBJECT_SIZE], window[DURATION_TEXT];
+        char object[PROBLEM_OBJECT_SIZE], window[DURATION_TEXT_SIZE];
         struct problem_sink about = *to;
-        struct queue q;
+        struct queue_summary q;
 
         about.object = object;
         about.node = "";
-        read_queue(d, &q);
+        summarize_queue(d, &q);
         for (size_t i = 0; i < d->config->alert_count; i++) {
                 const struct config_alert *a = &d->config->alert[i];
 
-                if (!(q.waits[i] & WAITS_FAILURE) || desk_allowed_in(d, a, false).us == 0)
+                if (!(q.pending_flags[i] & PENDING_FAILURE) ||
+                    alert_queue_rate_limit_delay(d, a, false).us == 0)
                         continue;
                 text_format(object, sizeof(object), "alert %s", a->name);
                 problem_raise(&about, &alert_rate_limited,
                               "notifications of failures are delayed by the rate limit of %d messages in %s",
-                              a->most, duration_readable(a->most_window, window));
+                              a->most, duration_format(a->most_window, window));
         }
 }
 
-void desk_problems(const struct desk *d, const struct problem_sink *to)
+void alert_queue_report_problems(const struct alert_queue *d, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
         about.object = object;
-        for (const struct teller *t = d->teller; t != NULL; t = t->next) {
+        for (const struct alert_destination *t = d->destinations; t != NULL; t = t->next) {
                 text_format(object, sizeof(object), "alert %s", t->name);
-                if (d->role != DESK_WAITS && is_failing(t))
+                if (d->role != ALERT_QUEUE_STANDBY && is_delivery_failing(t))
                         problem_raise(&about, &alert_undelivered, "notifications cannot be delivered: %s",
-                                      t->trouble);
-                if (recently_dropped(t, to->now) > 0)
+                                      t->last_error);
+                if (count_recently_dropped(t, to->now) > 0)
                         problem_raise(
                                 &about, &alert_dropped,
                                 "number of notifications that were dropped, because the recipient rejected them or the queue was full: %u",
                                 t->dropped);
         }
-        if (d->role != DESK_WAITS && d->config->alert_count > 0)
-                raise_limits(d, to);
+        if (d->role != ALERT_QUEUE_STANDBY && d->config->alert_count > 0)
+                raise_rate_limit_problems(d, to);
 }

@@ -8,7 +8,8 @@
 #include "monitor/alert/notification.h"
 
 /* Returns the number of notifications that always fit into one message. `style` must not be WEBHOOK_HAVEN. */
-size_t chat_most(enum webhook_style style);
+size_t chat_max_batch_size(enum webhook_style style);
 /* Returns the request body for `count` notifications (at least one). The caller owns the returned
  * reference. */
-json_t *chat_json(enum webhook_style style, const char *cluster, const struct notice *n, size_t count);
+json_t *chat_build_payload(enum webhook_style style, const char *cluster, const struct notification *n,
+                           size_t count);

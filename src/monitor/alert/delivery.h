@@ -6,35 +6,36 @@
  * the reason for a failure as one line to its standard output. */
 #pragma once
 
-#include "monitor/alert/notification.h"
 #include "base/child/child.h"
+#include "monitor/alert/notification.h"
 
 #include <uv.h>
 
-#define DELIVER_BATCH_MAX 50
-#define DELIVER_REASON    256
+#define DELIVERY_BATCH_MAX   50
+#define DELIVERY_REASON_SIZE 256
 
 struct delivery;
 
-enum delivery_end {
-        DELIVERY_TOLD,   /* Delivered. `why` is a warning or empty. */
-        DELIVERY_LATER,  /* Failed, but a later attempt may succeed. */
-        DELIVERY_REFUSED /* This message was rejected permanently; others may be accepted. */
+enum delivery_result {
+        DELIVERY_SUCCEEDED,   /* Delivered. `why` is a warning or empty. */
+        DELIVERY_RETRY_LATER, /* Failed, but a later attempt may succeed. */
+        DELIVERY_REJECTED     /* This message was rejected permanently; others may be accepted. */
 };
 
 /* Called once when a delivery has ended. For a delivered mail, `left` lists the recipients that should be
  * retried later, one per line. The delivery is freed automatically and must not be used any more. The strings
  * are valid only during the call. */
-typedef void delivery_done_fn(void *user, enum delivery_end end, const char *why, const char *left);
+typedef void delivery_done_fn(void *user, enum delivery_result end, const char *why, const char *left);
 
 struct delivery_setup {
         uv_loop_t *loop;
-        const struct config *config; /* Must be valid only during deliver(). */
+        const struct config *config; /* Must be valid only during delivery_start(). */
         const struct config_alert *alert;
-        const char *program;         /* Absolute path of haven-alert. */
-        const struct notice *notice; /* Array of `count` notifications; exactly one for exec and mon. */
-        size_t count;                /* If 0, haven-alert only probes the destination and delivers nothing. */
-        const char *id;              /* Message ID, which stays the same across retries. */
+        const char *program; /* Absolute path of haven-alert. */
+        const struct notification
+                *notifications; /* Array of `count` notifications; exactly one for exec and mon. */
+        size_t count;           /* If 0, haven-alert only probes the destination and delivers nothing. */
+        const char *id;         /* Message ID, which stays the same across retries. */
         /* Number of earlier notifications for this alert that were dropped instead of delivered. */
         unsigned dropped;
         delivery_done_fn *on_done;
@@ -42,12 +43,12 @@ struct delivery_setup {
 };
 
 /* Returns true if alerts of this type can combine several notifications into one message. */
-bool deliver_gathers(enum alert_kind kind);
-/* Returns the maximum number of notifications per message, from 1 to DELIVER_BATCH_MAX. */
-size_t deliver_most(const struct config_alert *a);
+bool delivery_supports_batching(enum alert_type kind);
+/* Returns the maximum number of notifications per message, from 1 to DELIVERY_BATCH_MAX. */
+size_t delivery_max_batch_size(const struct config_alert *a);
 /* Starts a delivery. Returns 0, or a negative errno if the delivery could not be started; `on_done` is then
  * not called. */
-int deliver(const struct delivery_setup *setup, struct delivery **ret_delivery);
+int delivery_start(const struct delivery_setup *setup, struct delivery **ret_delivery);
 /* Aborts a delivery: kills the child process and frees `d` without calling `on_done`. The child must not keep
  * running, because the notification stays queued and would then be delivered twice. */
-void delivery_release(struct delivery *d);
+void delivery_abort(struct delivery *d);

@@ -10,35 +10,36 @@
 /* Record format: version u8, count u8, then for each entry: wall_us u64, messages u16. */
 #define RECORD_VERSION 1
 
-size_t sent_encode(const struct sent *s, uint8_t bytes[static SENT_RECORD_MAX])
+size_t delivery_history_encode(const struct delivery_history *s,
+                               uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX])
 {
-        struct writer w;
+        struct state_writer w;
 
-        writer_init(&w, bytes, SENT_RECORD_MAX);
-        put_u8(&w, RECORD_VERSION);
-        put_u8(&w, (uint8_t)s->count);
+        writer_init(&w, bytes, DELIVERY_HISTORY_RECORD_MAX);
+        writer_put_u8(&w, RECORD_VERSION);
+        writer_put_u8(&w, (uint8_t)s->count);
         for (size_t i = 0; i < s->count; i++) {
-                put_u64(&w, (uint64_t)s->moment[i].wall_us);
-                put_u16(&w, s->moment[i].messages);
+                writer_put_u64(&w, (uint64_t)s->entry[i].wall_us);
+                writer_put_u16(&w, s->entry[i].messages);
         }
         assert(!w.failed);
         return (size_t)(w.at - bytes);
 }
 
-int sent_decode(const uint8_t *bytes, size_t n, struct sent *ret_sent)
+int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_sent)
 {
-        struct sent s = {0};
+        struct delivery_history s = {0};
         struct reader r;
 
         reader_init(&r, bytes, n);
-        uint8_t version = get_u8(&r);
-        s.count = get_u8(&r);
-        if (r.failed || version != RECORD_VERSION || s.count > SENT_MOMENTS)
+        uint8_t version = reader_get_u8(&r);
+        s.count = reader_get_u8(&r);
+        if (r.failed || version != RECORD_VERSION || s.count > DELIVERY_HISTORY_ENTRIES)
                 return -EBADMSG;
         for (size_t i = 0; i < s.count; i++) {
-                s.moment[i].wall_us = (int64_t)get_u64(&r);
-                s.moment[i].messages = get_u16(&r);
-                if (s.moment[i].wall_us < (i > 0 ? s.moment[i - 1].wall_us : 0))
+                s.entry[i].wall_us = (int64_t)reader_get_u64(&r);
+                s.entry[i].messages = reader_get_u16(&r);
+                if (s.entry[i].wall_us < (i > 0 ? s.entry[i - 1].wall_us : 0))
                         r.failed = true;
         }
         if (r.failed)
@@ -47,9 +48,9 @@ int sent_decode(const uint8_t *bytes, size_t n, struct sent *ret_sent)
         return 0;
 }
 
-static void drop(struct sent *s, size_t i)
+static void remove_entry(struct delivery_history *s, size_t i)
 {
-        memmove(&s->moment[i], &s->moment[i + 1], (s->count - i - 1) * sizeof(s->moment[0]));
+        memmove(&s->entry[i], &s->entry[i + 1], (s->count - i - 1) * sizeof(s->entry[0]));
         s->count--;
 }
 
@@ -57,48 +58,47 @@ static void drop(struct sent *s, size_t i)
  * counted as if they had been sent at the time of the later one, so merging can only make the rate limit
  * stricter. The function chooses the pair that distorts the history least, measured as the number of messages
  * moved times the time between the two entries. */
-static void join_two(struct sent *s)
+static void merge_adjacent_entries(struct delivery_history *s)
 {
         int64_t least = INT64_MAX;
         size_t best = 0;
 
         for (size_t i = 0; i + 1 < s->count; i++) {
-                int64_t way =
-                        (s->moment[i + 1].wall_us - s->moment[i].wall_us) / 1000 * s->moment[i].messages;
+                int64_t way = (s->entry[i + 1].wall_us - s->entry[i].wall_us) / 1000 * s->entry[i].messages;
 
                 if (way < least) {
                         least = way;
                         best = i;
                 }
         }
-        unsigned messages = (unsigned)s->moment[best].messages + s->moment[best + 1].messages;
-        s->moment[best + 1].messages = messages > UINT16_MAX ? UINT16_MAX : (uint16_t)messages;
-        drop(s, best);
+        unsigned messages = (unsigned)s->entry[best].messages + s->entry[best + 1].messages;
+        s->entry[best + 1].messages = messages > UINT16_MAX ? UINT16_MAX : (uint16_t)messages;
+        remove_entry(s, best);
 }
 
-void sent_add(struct sent *s, int64_t wall_us, span window)
+void delivery_history_add(struct delivery_history *s, int64_t wall_us, span window)
 {
-        while (s->count > 0 && s->moment[s->count - 1].wall_us > wall_us)
+        while (s->count > 0 && s->entry[s->count - 1].wall_us > wall_us)
                 s->count--;
-        while (s->count > 0 && s->moment[0].wall_us + window.us <= wall_us)
-                drop(s, 0);
-        if (s->count == SENT_MOMENTS)
-                join_two(s);
-        s->moment[s->count].wall_us = wall_us;
-        s->moment[s->count++].messages = 1;
+        while (s->count > 0 && s->entry[0].wall_us + window.us <= wall_us)
+                remove_entry(s, 0);
+        if (s->count == DELIVERY_HISTORY_ENTRIES)
+                merge_adjacent_entries(s);
+        s->entry[s->count].wall_us = wall_us;
+        s->entry[s->count++].messages = 1;
 }
 
-span sent_wait(const struct sent *s, int most, span window, int64_t wall_us)
+span delivery_history_wait_time(const struct delivery_history *s, int most, span window, int64_t wall_us)
 {
         int left = most;
 
         for (size_t i = s->count; i-- > 0;) {
-                if (s->moment[i].wall_us > wall_us)
+                if (s->entry[i].wall_us > wall_us)
                         continue;
-                int64_t over = s->moment[i].wall_us + window.us;
+                int64_t over = s->entry[i].wall_us + window.us;
                 if (over <= wall_us)
                         break;
-                left -= s->moment[i].messages;
+                left -= s->entry[i].messages;
                 if (left <= 0)
                         return span_us(over - wall_us);
         }

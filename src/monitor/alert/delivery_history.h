@@ -11,24 +11,25 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SENT_MOMENTS 90
+#define DELIVERY_HISTORY_ENTRIES 90
 
-struct sent {
+struct delivery_history {
         size_t count;
         struct {
                 int64_t wall_us;
                 uint16_t messages;
                 /* Oldest first. When the array is full, two adjacent entries are merged into the later one. */
-        } moment[SENT_MOMENTS];
+        } entry[DELIVERY_HISTORY_ENTRIES];
 };
 
-#define SENT_RECORD_MAX (2 + SENT_MOMENTS * 10)
-size_t sent_encode(const struct sent *s, uint8_t bytes[static SENT_RECORD_MAX]);
+#define DELIVERY_HISTORY_RECORD_MAX (2 + DELIVERY_HISTORY_ENTRIES * 10)
+size_t delivery_history_encode(const struct delivery_history *s,
+                               uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX]);
 /* Returns 0, or -EBADMSG if the record is invalid. */
-int sent_decode(const uint8_t *bytes, size_t n, struct sent *ret_sent);
+int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_history *ret_sent);
 
 /* Records a message that was sent at `wall_us`, and discards the entries that are older than `window`. */
-void sent_add(struct sent *s, int64_t wall_us, span window);
+void delivery_history_add(struct delivery_history *s, int64_t wall_us, span window);
 /* Returns the time until the next message may be sent, under a limit of `most` messages per `window`. Zero
  * means immediately. */
-span sent_wait(const struct sent *s, int most, span window, int64_t wall_us);
+span delivery_history_wait_time(const struct delivery_history *s, int most, span window, int64_t wall_us);

@@ -3,8 +3,8 @@
  * any node can become the leader. */
 #pragma once
 
-#include "config/config.h"
 #include "base/problem/problem.h"
+#include "config/config.h"
 
 #include <uv.h>
 
@@ -20,5 +20,5 @@ struct alert_probes *alert_probes_new(uv_loop_t *loop, const char *program, aler
  * can close the timers of those probes. */
 void alert_probes_free(struct alert_probes *probes);
 /* Starts the probes that are due, and raises the problems of this node's alerts. */
-void alert_probes_problems(struct alert_probes *probes, const struct config *config,
-                           const struct problem_sink *to);
+void alert_probes_report_problems(struct alert_probes *probes, const struct config *config,
+                                  const struct problem_sink *to);

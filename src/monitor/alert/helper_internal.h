@@ -12,13 +12,13 @@
 
 /* Exit statuses of haven-alert, besides 0 for a delivered message. */
 enum {
-        TELL_LATER = 1, /* Not delivered, but a later attempt may succeed. */
+        ALERT_EXIT_RETRY_LATER = 1, /* Not delivered, but a later attempt may succeed. */
         /* This message was rejected permanently, but others may be accepted. For a probe, the login was
          * rejected. */
-        TELL_REFUSED = 3
+        ALERT_EXIT_REJECTED = 3
 };
 
-struct message {
+struct alert_message {
         json_t *json;
         bool probe;                  /* Only check that a message could be delivered. */
         instant deadline;            /* When the alert's timeout expires. */
@@ -30,16 +30,16 @@ struct message {
 };
 
 /* Returns the string member `key` of the message, or "" if there is none. */
-const char *text_of(const struct message *m, const char *key);
-/* Prints the reason for a failed delivery as one line on standard output. Returns TELL_LATER. */
-int fail(const char *what, const char *why);
-#define ORIGIN_TEXT 300
+const char *alert_get_string(const struct alert_message *m, const char *key);
+/* Prints the reason for a failed delivery as one line on standard output. Returns ALERT_EXIT_RETRY_LATER. */
+int alert_print_failure(const char *what, const char *why);
+#define URL_ORIGIN_SIZE 300
 /* Writes the scheme and host of `url` to `text` and returns `text`. Messages may show only this part, because
  * the rest of a URL can contain a secret. */
-const char *origin_of(const char *url, char text[static ORIGIN_TEXT]);
+const char *alert_format_url_origin(const char *url, char text[static URL_ORIGIN_SIZE]);
 
 /* Sends the mail, or probes the mail server if `m->probe` is set. Returns the exit status. */
-int send_mail(struct message *m);
+int mail_send(struct alert_message *m);
 /* Checks that the server accepts the sender and the recipients, using the connection that libcurl has already
  * opened. Returns the exit status. */
-int probe_envelope(const struct message *m, const char *from);
+int mail_probe_envelope(const struct alert_message *m, const char *from);

@@ -8,20 +8,20 @@
 #include <string.h>
 #include <time.h>
 
-#define WORD_BYTES 45 /* Bytes of text per RFC 2047 encoded word (at most 75 characters). */
+#define ENCODED_WORD_BYTES 45 /* Bytes of text per RFC 2047 encoded word (at most 75 characters). */
 
 /* Writes `text` with control characters replaced by spaces, so that a header value never contains a line
  * break. */
-static void put_plain(FILE *to, const char *text, size_t n)
+static void write_sanitized(FILE *to, const char *text, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 fputc(iscntrl((unsigned char)text[i]) ? ' ' : text[i], to);
 }
 
-static void put_header(FILE *to, const char *name, const char *value)
+static void write_header(FILE *to, const char *name, const char *value)
 {
         fprintf(to, "%s: ", name);
-        put_plain(to, value, strlen(value));
+        write_sanitized(to, value, strlen(value));
         fputs("\r\n", to);
 }
 
@@ -33,7 +33,7 @@ static bool is_ascii(const char *text, size_t n)
         return true;
 }
 
-static void put_base64(FILE *to, const char *text, size_t n)
+static void write_base64(FILE *to, const char *text, size_t n)
 {
         static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
@@ -46,16 +46,16 @@ static void put_base64(FILE *to, const char *text, size_t n)
 }
 
 /* Writes `text` as RFC 2047 encoded words in base64, one per line, without splitting a UTF-8 character. */
-static void put_words(FILE *to, const char *text, size_t left)
+static void write_encoded_words(FILE *to, const char *text, size_t left)
 {
         const char *before = "=?UTF-8?B?";
 
         while (left > 0) {
-                size_t n = left < WORD_BYTES ? left : WORD_BYTES;
+                size_t n = left < ENCODED_WORD_BYTES ? left : ENCODED_WORD_BYTES;
                 while (n > 1 && n < left && ((unsigned char)text[n] & 0xc0) == 0x80)
                         n--;
                 fputs(before, to);
-                put_base64(to, text, n);
+                write_base64(to, text, n);
                 fputs("?=", to);
                 before = "\r\n =?UTF-8?B?";
                 text += n;
@@ -63,20 +63,20 @@ static void put_words(FILE *to, const char *text, size_t left)
         }
 }
 
-static void put_subject(FILE *to, const char *text)
+static void write_subject(FILE *to, const char *text)
 {
         if (is_ascii(text, strlen(text))) {
-                put_header(to, "Subject", text);
+                write_header(to, "Subject", text);
                 return;
         }
         fputs("Subject: ", to);
-        put_words(to, text, strlen(text));
+        write_encoded_words(to, text, strlen(text));
         fputs("\r\n", to);
 }
 
 /* Returns true if `text` can be a display name without quotes: it has only atom characters (RFC 5322 3.2.3)
  * and spaces. */
-static bool is_phrase(const char *text, size_t n)
+static bool needs_no_quotes(const char *text, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 if (!isalnum((unsigned char)text[i]) && !strchr("!#$%&'*+-/=?^_`{|}~ ", text[i]))
@@ -84,33 +84,33 @@ static bool is_phrase(const char *text, size_t n)
         return true;
 }
 
-static void put_quoted(FILE *to, const char *text, size_t n)
+static void write_quoted(FILE *to, const char *text, size_t n)
 {
         fputc('"', to);
         for (size_t i = 0; i < n; i++) {
                 if (text[i] == '"' || text[i] == '\\')
                         fputc('\\', to);
-                put_plain(to, text + i, 1);
+                write_sanitized(to, text + i, 1);
         }
         fputc('"', to);
 }
 
 /* Writes the display name that precedes an address, encoded or quoted as necessary. */
-static void put_name(FILE *to, const char *name, size_t n)
+static void write_display_name(FILE *to, const char *name, size_t n)
 {
         if (n >= 2 && name[0] == '"' && name[n - 1] == '"') {
                 name++;
                 n -= 2;
         }
         if (!is_ascii(name, n))
-                put_words(to, name, n);
-        else if (is_phrase(name, n))
-                put_plain(to, name, n);
+                write_encoded_words(to, name, n);
+        else if (needs_no_quotes(name, n))
+                write_sanitized(to, name, n);
         else
-                put_quoted(to, name, n);
+                write_quoted(to, name, n);
 }
 
-static void put_address(FILE *to, const char *address)
+static void write_address(FILE *to, const char *address)
 {
         const char *open = strrchr(address, '<');
         size_t n = open ? (size_t)(open - address) : 0;
@@ -118,15 +118,15 @@ static void put_address(FILE *to, const char *address)
         while (n > 0 && isspace((unsigned char)address[n - 1]))
                 n--;
         if (n > 0) {
-                put_name(to, address, n);
+                write_display_name(to, address, n);
                 fputc(' ', to);
                 address = open;
         }
-        put_plain(to, address, strlen(address));
+        write_sanitized(to, address, strlen(address));
 }
 
 /* Writes a single To header for all recipients (RFC 5322 3.6), with one recipient per line. */
-static void put_recipients(FILE *to, const json_t *addresses)
+static void write_recipients(FILE *to, const json_t *addresses)
 {
         const json_t *address;
         size_t i;
@@ -134,13 +134,13 @@ static void put_recipients(FILE *to, const json_t *addresses)
         json_array_foreach(addresses, i, address)
         {
                 fputs(i == 0 ? "To: " : ",\r\n ", to);
-                put_address(to, json_string_value(address));
+                write_address(to, json_string_value(address));
         }
         if (json_array_size(addresses) > 0)
                 fputs("\r\n", to);
 }
 
-static void put_body(FILE *to, const char *body)
+static void write_body(FILE *to, const char *body)
 {
         for (; *body; body++) {
                 if (*body == '\n')
@@ -150,7 +150,7 @@ static void put_body(FILE *to, const char *body)
         }
 }
 
-char *mail_text(const struct mail *m, size_t *ret_size)
+char *mail_format_message(const struct mail *m, size_t *ret_size)
 {
         char *mail = NULL, text[512];
         FILE *to = open_memstream(&mail, ret_size);
@@ -160,29 +160,29 @@ char *mail_text(const struct mail *m, size_t *ret_size)
         if (!to)
                 abort();
         strftime(text, sizeof(text), "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&now, &tm));
-        put_header(to, "Date", text);
+        write_header(to, "Date", text);
         fputs("From: ", to);
-        put_address(to, m->from);
+        write_address(to, m->from);
         fputs("\r\n", to);
-        put_recipients(to, m->to);
+        write_recipients(to, m->to);
         snprintf(text, sizeof(text), "<haven.%s@%s>", m->id, m->cluster);
-        put_header(to, "Message-ID", text);
-        put_subject(to, m->subject);
-        put_header(to, "Auto-Submitted", "auto-generated");
-        put_header(to, "X-Haven-Cluster", m->cluster);
-        put_header(to, "MIME-Version", "1.0");
-        put_header(to, "Content-Type", "text/plain; charset=utf-8");
-        put_header(to, "Content-Transfer-Encoding", "8bit");
+        write_header(to, "Message-ID", text);
+        write_subject(to, m->subject);
+        write_header(to, "Auto-Submitted", "auto-generated");
+        write_header(to, "X-Haven-Cluster", m->cluster);
+        write_header(to, "MIME-Version", "1.0");
+        write_header(to, "Content-Type", "text/plain; charset=utf-8");
+        write_header(to, "Content-Transfer-Encoding", "8bit");
         fputs("\r\n", to);
-        put_body(to, m->body);
+        write_body(to, m->body);
         fclose(to);
         return mail;
 }
 
-const char *mail_envelope(const char *address, char to[static ENVELOPE_TEXT])
+const char *mail_format_envelope_address(const char *address, char to[static ENVELOPE_ADDRESS_SIZE])
 {
         const char *open = strrchr(address, '<'), *from = open ? open + 1 : address;
 
-        snprintf(to, ENVELOPE_TEXT, "<%.*s>", (int)strcspn(from, "> \t"), from);
+        snprintf(to, ENVELOPE_ADDRESS_SIZE, "<%.*s>", (int)strcspn(from, "> \t"), from);
         return to;
 }

@@ -13,9 +13,9 @@ struct mail {
 };
 
 /* Returns the complete mail and stores its length in `ret_size`. The caller frees the result. */
-char *mail_text(const struct mail *m, size_t *ret_size);
+char *mail_format_message(const struct mail *m, size_t *ret_size);
 
-#define ENVELOPE_TEXT 300
+#define ENVELOPE_ADDRESS_SIZE 300
 /* Converts an address to its SMTP envelope form: "Night Shift <night@example.org>" becomes
  * "<night@example.org>". Returns `to`. */
-const char *mail_envelope(const char *address, char to[static ENVELOPE_TEXT]);
+const char *mail_format_envelope_address(const char *address, char to[static ENVELOPE_ADDRESS_SIZE]);

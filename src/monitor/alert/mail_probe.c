@@ -1,7 +1,7 @@
 /* The part of haven-alert that checks whether a mail server accepts the sender and the recipients. The DATA
  * command is never sent. */
-#include "monitor/alert/mail_format.h"
 #include "monitor/alert/helper_internal.h"
+#include "monitor/alert/mail_format.h"
 
 #include "base/instant.h"
 #include "base/text.h"
@@ -12,7 +12,7 @@
 
 #define REPLY_MAX 200
 
-struct session {
+struct smtp_session {
         CURL *curl;
         curl_socket_t fd;
         instant deadline;
@@ -22,7 +22,7 @@ struct session {
 /* Decides whether to repeat a send or receive call that transferred nothing and returned `r`. If the call
  * would have blocked, waits until the socket is ready and returns true. On an error or a timeout, stores the
  * reason in `s->reply` and returns false. */
-static bool can_retry(struct session *s, CURLcode r, short events)
+static bool wait_for_retry(struct smtp_session *s, CURLcode r, short events)
 {
         struct pollfd p = {.fd = s->fd, .events = events};
 
@@ -35,13 +35,13 @@ static bool can_retry(struct session *s, CURLcode r, short events)
         return false;
 }
 
-static bool send_line(struct session *s, const char *line)
+static bool send_line(struct smtp_session *s, const char *line)
 {
         for (size_t left = strlen(line); left > 0;) {
                 size_t n = 0;
                 CURLcode r = curl_easy_send(s->curl, line, left, &n);
 
-                if (n == 0 && !can_retry(s, r, POLLOUT))
+                if (n == 0 && !wait_for_retry(s, r, POLLOUT))
                         return false;
                 line += n;
                 left -= n;
@@ -50,7 +50,7 @@ static bool send_line(struct session *s, const char *line)
 }
 
 /* Reads one line of a reply. The end of an overlong line is discarded. */
-static bool read_line(struct session *s, char line[static REPLY_MAX])
+static bool read_line(struct smtp_session *s, char line[static REPLY_MAX])
 {
         size_t used = 0;
 
@@ -59,7 +59,7 @@ static bool read_line(struct session *s, char line[static REPLY_MAX])
                 CURLcode r = instant_reached(instant_now(), s->deadline) ? CURLE_OPERATION_TIMEDOUT
                                                                          : curl_easy_recv(s->curl, &c, 1, &n);
 
-                if (n == 0 && !can_retry(s, r, POLLIN))
+                if (n == 0 && !wait_for_retry(s, r, POLLIN))
                         return false;
                 if (n == 1 && c != '\r' && c != '\n' && used < REPLY_MAX - 1)
                         line[used++] = c;
@@ -69,14 +69,14 @@ static bool read_line(struct session *s, char line[static REPLY_MAX])
 }
 
 /* Sends an SMTP command and returns true if the server accepts it. */
-static bool command(struct session *s, const char *verb, const char *argument)
+static bool send_smtp_command(struct smtp_session *s, const char *verb, const char *argument)
 {
-        char request[ENVELOPE_TEXT + 16], line[REPLY_MAX];
+        char request[ENVELOPE_ADDRESS_SIZE + 16], line[REPLY_MAX];
 
         text_format(request, sizeof(request), "%s%s\r\n", verb, argument);
         if (!send_line(s, request) || !read_line(s, line))
                 return false;
-        text_copy(s->reply, sizeof(s->reply), text_clean(line));
+        text_copy(s->reply, sizeof(s->reply), text_sanitize(line));
         while (strlen(line) > 3 && line[3] == '-')
                 if (!read_line(s, line))
                         return false;
@@ -93,29 +93,33 @@ static bool is_ascii(const char *text)
         return true;
 }
 
-static bool check_envelope(struct session *s, const char *from, const json_t *to,
-                           char address[static ENVELOPE_TEXT])
+static bool check_envelope(struct smtp_session *s, const char *from, const json_t *to,
+                           char address[static ENVELOPE_ADDRESS_SIZE])
 {
-        if (!is_ascii(mail_envelope(from, address)))
+        if (!is_ascii(mail_format_envelope_address(from, address)))
                 return true;
-        if (!command(s, "MAIL FROM:", address))
+        if (!send_smtp_command(s, "MAIL FROM:", address))
                 return false;
         for (size_t i = 0; i < json_array_size(to); i++)
-                if (is_ascii(mail_envelope(json_string_value(json_array_get(to, i)), address)) &&
-                    !command(s, "RCPT TO:", address))
+                if (is_ascii(mail_format_envelope_address(json_string_value(json_array_get(to, i)),
+                                                          address)) &&
+                    !send_smtp_command(s, "RCPT TO:", address))
                         return false;
         return true;
 }
 
-int probe_envelope(const struct message *m, const char *from)
+int mail_probe_envelope(const struct alert_message *m, const char *from)
 {
-        struct session s = {.curl = m->curl, .fd = CURL_SOCKET_BAD, .deadline = m->deadline};
-        char address[ENVELOPE_TEXT], origin[ORIGIN_TEXT], why[ENVELOPE_TEXT + REPLY_MAX + 8];
+        struct smtp_session s = {.curl = m->curl, .fd = CURL_SOCKET_BAD, .deadline = m->deadline};
+        char address[ENVELOPE_ADDRESS_SIZE], origin[URL_ORIGIN_SIZE],
+                why[ENVELOPE_ADDRESS_SIZE + REPLY_MAX + 8];
 
         curl_easy_getinfo(m->curl, CURLINFO_ACTIVESOCKET, &s.fd);
         bool accepted = check_envelope(&s, from, json_object_get(m->json, "to"), address);
         text_format(why, sizeof(why), "%s: %s", address, s.reply);
-        (void)command(&s, "RSET", "");
-        (void)command(&s, "QUIT", "");
-        return accepted ? EXIT_SUCCESS : fail(origin_of(text_of(m, "server"), origin), why);
+        (void)send_smtp_command(&s, "RSET", "");
+        (void)send_smtp_command(&s, "QUIT", "");
+        return accepted ? EXIT_SUCCESS
+                        : alert_print_failure(alert_format_url_origin(alert_get_string(m, "server"), origin),
+                                              why);
 }

@@ -1,7 +1,7 @@
 /* The part of haven-alert that sends a mail over SMTP. It follows the server's replies to learn which
  * recipients were accepted and whether a rejection is permanent. */
-#include "monitor/alert/mail_format.h"
 #include "monitor/alert/helper_internal.h"
+#include "monitor/alert/mail_format.h"
 
 #include "base/compat/curl_compat.h"
 #include "base/redact.h"
@@ -16,28 +16,28 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SAID_MAX   200
-#define MISSED_MAX 1000
-#define LEFT_MAX   8192
+#define ERROR_REPLY_SIZE   200
+#define REJECTED_LIST_SIZE 1000
+#define DEFERRED_LIST_SIZE 8192
 
 /* The state of the SMTP session, as observed through libcurl's debug callback. */
-struct talk {
+struct smtp_transfer {
         const char *mail;
         size_t size, sent;
         const json_t *to;
-        int rcpt;                /* Index of the recipient in the latest RCPT command, or -1. */
-        bool naming;             /* A RCPT command has been sent, and its reply has not arrived yet. */
-        bool body;               /* The server has asked for the mail body (reply 354). */
-        int code;                /* Code of the latest error reply, or 0 if there is none. */
-        char said[SAID_MAX];     /* Text of the latest error reply. */
-        bool open_answer;        /* The current reply has more lines. */
-        char missed[MISSED_MAX]; /* The rejected recipients and the reasons, for the operator. */
-        char left[LEFT_MAX];     /* The temporarily rejected recipients, one per line. */
+        int rcpt;                 /* Index of the recipient in the latest RCPT command, or -1. */
+        bool awaiting_rcpt_reply; /* A RCPT command has been sent, and its reply has not arrived yet. */
+        bool body_requested;      /* The server has asked for the mail body (reply 354). */
+        int error_code;           /* Code of the latest error reply, or 0 if there is none. */
+        char error_reply[ERROR_REPLY_SIZE]; /* Text of the latest error reply. */
+        bool reply_continues;               /* The current reply has more lines. */
+        char rejected[REJECTED_LIST_SIZE];  /* The rejected recipients and the reasons, for the operator. */
+        char deferred[DEFERRED_LIST_SIZE];  /* The temporarily rejected recipients, one per line. */
 };
 
-static size_t give_mail(char *buffer, size_t size, size_t count, void *user)
+static size_t on_curl_read(char *buffer, size_t size, size_t count, void *user)
 {
-        struct talk *t = user;
+        struct smtp_transfer *t = user;
         size_t left = t->size - t->sent, n = size * count < left ? size * count : left;
 
         memcpy(buffer, t->mail + t->sent, n);
@@ -45,63 +45,63 @@ static size_t give_mail(char *buffer, size_t size, size_t count, void *user)
         return n;
 }
 
-static void hear_refusal(struct talk *t, const char *line, size_t n)
+static void record_error_reply(struct smtp_transfer *t, const char *line, size_t n)
 {
-        size_t used = t->open_answer ? strlen(t->said) : 0, skip = used > 0 && n > 4 ? 4 : 0;
+        size_t used = t->reply_continues ? strlen(t->error_reply) : 0, skip = used > 0 && n > 4 ? 4 : 0;
 
-        text_format(t->said + used, sizeof(t->said) - used, "%s%.*s", used > 0 ? " " : "", (int)(n - skip),
-                    line + skip);
-        text_clean(redact(t->said));
-        for (size_t end = strlen(t->said); end > 0 && t->said[end - 1] == ' '; end--)
-                t->said[end - 1] = '\0';
+        text_format(t->error_reply + used, sizeof(t->error_reply) - used, "%s%.*s", used > 0 ? " " : "",
+                    (int)(n - skip), line + skip);
+        text_sanitize(redact_secrets(t->error_reply));
+        for (size_t end = strlen(t->error_reply); end > 0 && t->error_reply[end - 1] == ' '; end--)
+                t->error_reply[end - 1] = '\0';
 }
 
 /* Processes one line of a server reply. A line begins with a three-digit code, followed by '-' if more lines
  * follow. */
-static void hear(struct talk *t, const char *line, size_t n)
+static void handle_reply_line(struct smtp_transfer *t, const char *line, size_t n)
 {
         int code = n >= 3 && isdigit((unsigned char)line[0]) ? atoi((char[]){line[0], line[1], line[2], '\0'})
                                                              : 0;
         bool last = n < 4 || line[3] != '-';
-        char address[ENVELOPE_TEXT];
+        char address[ENVELOPE_ADDRESS_SIZE];
 
         if (code >= 400) {
-                t->code = code;
-                hear_refusal(t, line, n);
+                t->error_code = code;
+                record_error_reply(t, line, n);
         }
-        t->open_answer = !last;
+        t->reply_continues = !last;
         if (!last)
                 return;
         if (code == 354) {
-                t->body = true;
-                t->code = 0;
+                t->body_requested = true;
+                t->error_code = 0;
         }
-        if (t->naming && code >= 400) {
+        if (t->awaiting_rcpt_reply && code >= 400) {
                 const char *whom = json_string_value(json_array_get(t->to, (size_t)t->rcpt));
-                size_t used = strlen(t->missed);
-                text_format(t->missed + used, sizeof(t->missed) - used, "%s%s: %s", used > 0 ? "; " : "",
-                            mail_envelope(whom, address), t->said);
-                used = strlen(t->left);
+                size_t used = strlen(t->rejected);
+                text_format(t->rejected + used, sizeof(t->rejected) - used, "%s%s: %s", used > 0 ? "; " : "",
+                            mail_format_envelope_address(whom, address), t->error_reply);
+                used = strlen(t->deferred);
                 if (code < 500)
-                        text_format(t->left + used, sizeof(t->left) - used, "%s\n", whom);
+                        text_format(t->deferred + used, sizeof(t->deferred) - used, "%s\n", whom);
         }
-        t->naming = false;
+        t->awaiting_rcpt_reply = false;
 }
 
-static int on_talk(CURL *curl, curl_infotype type, char *bytes, size_t n, void *user)
+static int on_curl_debug(CURL *curl, curl_infotype type, char *bytes, size_t n, void *user)
 {
-        struct talk *t = user;
+        struct smtp_transfer *t = user;
 
         (void)curl;
         if (type == CURLINFO_HEADER_IN)
-                hear(t, bytes, n);
+                handle_reply_line(t, bytes, n);
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "QUIT", 4) != 0)
                 /* Libcurl is sending a command other than QUIT, so the previous error reply did not end the
                  * session. Forget that error. */
-                t->code = 0;
+                t->error_code = 0;
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "RCPT ", 5) == 0) {
                 t->rcpt++;
-                t->naming = true;
+                t->awaiting_rcpt_reply = true;
         }
         return 0;
 }
@@ -109,12 +109,12 @@ static int on_talk(CURL *curl, curl_infotype type, char *bytes, size_t n, void *
 /* Determines the fully qualified name of this machine, which many servers require (RFC 5321 2.3.5), and falls
  * back to the short name. The lookup is done in haven-alert so that a hanging resolver delays only this
  * message. */
-static void own_name(const struct message *m, char name[static 256])
+static void get_local_fqdn(const struct alert_message *m, char name[static 256])
 {
         const struct addrinfo hints = {.ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM};
         struct addrinfo *found = NULL;
 
-        text_copy(name, 256, text_of(m, "hostname"));
+        text_copy(name, 256, alert_get_string(m, "hostname"));
         if (name[0] != '\0')
                 return;
         if (gethostname(name, 256) == -1)
@@ -131,9 +131,9 @@ static void own_name(const struct message *m, char name[static 256])
 /* Configures TLS. Certificates are verified only if TLS is required (`tls = require` or an smtps URL). With
  * optional TLS, verification would add no security, because the mail would also be sent without any
  * encryption. */
-static void set_tls(const struct message *m, const char *url)
+static void configure_tls(const struct alert_message *m, const char *url)
 {
-        const char *tls = text_of(m, "tls");
+        const char *tls = alert_get_string(m, "tls");
         bool look = strcmp(tls, "require") == 0 || strncmp(url, "smtps:", 6) == 0;
 
         curl_easy_setopt(m->curl, CURLOPT_USE_SSL,
@@ -144,36 +144,36 @@ static void set_tls(const struct message *m, const char *url)
         curl_easy_setopt(m->curl, CURLOPT_SSL_VERIFYHOST, look ? 2L : 0L);
 }
 
-static CURLcode perform(struct message *m, struct talk *t)
+static CURLcode perform_transfer(struct alert_message *m, struct smtp_transfer *t)
 {
         t->sent = 0;
         t->rcpt = -1;
-        t->naming = t->body = t->open_answer = false;
-        t->code = 0;
-        t->said[0] = '\0';
-        t->missed[0] = t->left[0] = '\0';
+        t->awaiting_rcpt_reply = t->body_requested = t->reply_continues = false;
+        t->error_code = 0;
+        t->error_reply[0] = '\0';
+        t->rejected[0] = t->deferred[0] = '\0';
         return curl_easy_perform(m->curl);
 }
 
 /* Sends the mail, and retries with PLAIN and LOGIN authentication if the login is denied. A server may
  * advertise a mechanism that it then refuses; for example, CRAM-MD5 fails on a server that stores only
  * password hashes. */
-static CURLcode perform_with_login(struct message *m, struct talk *t)
+static CURLcode perform_with_auth_fallback(struct alert_message *m, struct smtp_transfer *t)
 {
         static const char *const ways[] = {"AUTH=PLAIN", "AUTH=LOGIN"};
-        CURLcode r = perform(m, t);
-        struct talk first = *t;
+        CURLcode r = perform_transfer(m, t);
+        struct smtp_transfer first = *t;
         char error[CURL_ERROR_SIZE];
 
         if (r != CURLE_LOGIN_DENIED)
                 return r;
         memcpy(error, m->error, sizeof(error));
-        for (size_t i = 0; i < COUNT(ways) && r == CURLE_LOGIN_DENIED; i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(ways) && r == CURLE_LOGIN_DENIED; i++) {
                 curl_easy_setopt(m->curl, CURLOPT_LOGIN_OPTIONS, ways[i]);
                 /* For PLAIN, send the credentials together with the AUTH command (a SASL "initial
                  * response"). */
                 curl_easy_setopt(m->curl, CURLOPT_SASL_IR, i == 0 ? 1L : 0L);
-                r = perform(m, t);
+                r = perform_transfer(m, t);
         }
         if (r == CURLE_LOGIN_DENIED) {
                 *t = first; /* Report the error of the first attempt. */
@@ -184,73 +184,74 @@ static CURLcode perform_with_login(struct message *m, struct talk *t)
 
 /* Prints the result and returns the exit status. An error is described by the server's reply if there is one,
  * and otherwise by libcurl's message. */
-static int report(const struct message *m, const struct talk *t, CURLcode r)
+static int report_result(const struct alert_message *m, const struct smtp_transfer *t, CURLcode r)
 {
-        char origin[ORIGIN_TEXT];
+        char origin[URL_ORIGIN_SIZE];
 
-        origin_of(text_of(m, "server"), origin);
+        alert_format_url_origin(alert_get_string(m, "server"), origin);
         if (r == CURLE_OK) {
-                if (t->missed[0])
-                        printf("%s: some recipients were rejected: %s\n%s", origin, t->missed, t->left);
+                if (t->rejected[0])
+                        printf("%s: some recipients were rejected: %s\n%s", origin, t->rejected, t->deferred);
                 return EXIT_SUCCESS;
         }
         const char *why = m->error[0] ? m->error : curl_easy_strerror(r);
         printf("%s: %s\n", origin,
-               t->body && t->code ? t->said
-               : t->missed[0]     ? t->missed
-               : t->code          ? t->said
-                                  : why);
-        return t->body && t->code >= 500 ? TELL_REFUSED : TELL_LATER;
+               t->body_requested && t->error_code ? t->error_reply
+               : t->rejected[0]                   ? t->rejected
+               : t->error_code                    ? t->error_reply
+                                                  : why);
+        return t->body_requested && t->error_code >= 500 ? ALERT_EXIT_REJECTED : ALERT_EXIT_RETRY_LATER;
 }
 
-int send_mail(struct message *m)
+int mail_send(struct alert_message *m)
 {
-        struct talk t = {.to = json_object_get(m->json, "to")};
+        struct smtp_transfer t = {.to = json_object_get(m->json, "to")};
         struct curl_slist *to = NULL;
-        char url[600], host[256], from[ENVELOPE_TEXT], sender[ENVELOPE_TEXT], rcpt[ENVELOPE_TEXT];
+        char url[600], host[256], from[ENVELOPE_ADDRESS_SIZE], sender[ENVELOPE_ADDRESS_SIZE],
+                rcpt[ENVELOPE_ADDRESS_SIZE];
         size_t i;
         const json_t *address;
 
-        own_name(m, host);
+        get_local_fqdn(m, host);
         /* Libcurl uses the URL path as the EHLO name. */
-        snprintf(url, sizeof(url), "%s/%s", text_of(m, "server"), host);
+        snprintf(url, sizeof(url), "%s/%s", alert_get_string(m, "server"), host);
         snprintf(from, sizeof(from), "haven@%s", host);
-        if (text_of(m, "from")[0])
-                text_copy(from, sizeof(from), text_of(m, "from"));
+        if (alert_get_string(m, "from")[0])
+                text_copy(from, sizeof(from), alert_get_string(m, "from"));
         const struct mail mail = {.from = from,
                                   .to = t.to,
-                                  .subject = text_of(m, "subject"),
-                                  .body = text_of(m, "body"),
-                                  .id = text_of(m, "id"),
-                                  .cluster = text_of(m, "cluster")};
-        char *text = m->probe ? NULL : mail_text(&mail, &t.size);
+                                  .subject = alert_get_string(m, "subject"),
+                                  .body = alert_get_string(m, "body"),
+                                  .id = alert_get_string(m, "id"),
+                                  .cluster = alert_get_string(m, "cluster")};
+        char *text = m->probe ? NULL : mail_format_message(&mail, &t.size);
         t.mail = text;
         json_array_foreach(t.to, i, address)
         {
-                to = curl_slist_append(to, mail_envelope(json_string_value(address), rcpt));
+                to = curl_slist_append(to, mail_format_envelope_address(json_string_value(address), rcpt));
         }
         curl_easy_setopt(m->curl, CURLOPT_URL, url);
         curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS,
                          CURL_PROTOCOLS("smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS));
-        curl_easy_setopt(m->curl, CURLOPT_MAIL_FROM, mail_envelope(from, sender));
+        curl_easy_setopt(m->curl, CURLOPT_MAIL_FROM, mail_format_envelope_address(from, sender));
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT, to);
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS,
                          1L); /* Deliver even if some recipients are rejected. */
         curl_easy_setopt(m->curl, CURLOPT_UPLOAD, m->probe ? 0L : 1L);
-        curl_easy_setopt(m->curl, CURLOPT_READFUNCTION, give_mail);
+        curl_easy_setopt(m->curl, CURLOPT_READFUNCTION, on_curl_read);
         curl_easy_setopt(m->curl, CURLOPT_READDATA, &t);
         curl_easy_setopt(m->curl, CURLOPT_VERBOSE, 1L);
-        curl_easy_setopt(m->curl, CURLOPT_DEBUGFUNCTION, on_talk);
+        curl_easy_setopt(m->curl, CURLOPT_DEBUGFUNCTION, on_curl_debug);
         curl_easy_setopt(m->curl, CURLOPT_DEBUGDATA, &t);
-        set_tls(m, url);
+        configure_tls(m, url);
         if (m->secret[0]) {
-                curl_easy_setopt(m->curl, CURLOPT_USERNAME, text_of(m, "user"));
+                curl_easy_setopt(m->curl, CURLOPT_USERNAME, alert_get_string(m, "user"));
                 curl_easy_setopt(m->curl, CURLOPT_PASSWORD, m->secret);
         }
-        CURLcode r = perform_with_login(m, &t);
-        int status = m->probe && r == CURLE_OK ? probe_envelope(m, from) : report(m, &t, r);
-        if (m->probe && r == CURLE_LOGIN_DENIED && t.code >= 500)
-                status = TELL_REFUSED;
+        CURLcode r = perform_with_auth_fallback(m, &t);
+        int status = m->probe && r == CURLE_OK ? mail_probe_envelope(m, from) : report_result(m, &t, r);
+        if (m->probe && r == CURLE_LOGIN_DENIED && t.error_code >= 500)
+                status = ALERT_EXIT_REJECTED;
         curl_slist_free_all(to);
         free(text);
         return status;

@@ -11,45 +11,47 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define NOTICE_TEXT 256
-#define NOTICE_ONLY 128
+#define NOTIFICATION_TEXT_SIZE      256
+#define NOTIFICATION_RECIPIENT_SIZE 128
 
-struct notice {
+struct notification {
         char alert[NAME_SIZE]; /* Name of the alert. */
-        unsigned on;   /* The class of the event, such as ALERT_DOWN: exactly one bit of enum alert_on. */
-        char kind[24]; /* The event type (api/view.h), or "watch". */
-        char subject[WATCHED_NAME];
-        char text[NOTICE_TEXT];
-        char node[NAME_SIZE];   /* The node that reported the event. */
-        int64_t wall_us;        /* Time of the event, in microseconds since 1970. */
-        char only[NOTICE_ONLY]; /* The single mail recipient to retry, or empty for all recipients. */
+        unsigned event; /* The class of the event, such as ALERT_DOWN: exactly one bit of enum alert_event. */
+        char kind[24];  /* The event type (api/view.h), or "watch". */
+        char subject[WATCH_TARGET_NAME_SIZE];
+        char text[NOTIFICATION_TEXT_SIZE];
+        char node[NAME_SIZE]; /* The node that reported the event. */
+        int64_t wall_us;      /* Time of the event, in microseconds since 1970. */
+        char recipient
+                [NOTIFICATION_RECIPIENT_SIZE]; /* The single mail recipient to retry, or empty for all recipients. */
 };
 
-#define NOTICE_RECORD_MAX 780
+#define NOTIFICATION_RECORD_MAX 780
 /* Encodes the notification as a record and returns the record's length. */
-size_t notice_encode(const struct notice *n, uint8_t bytes[static NOTICE_RECORD_MAX]);
+size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX]);
 /* Returns 0, or -EBADMSG if the record is invalid. */
-int notice_decode(const uint8_t *bytes, size_t size, struct notice *ret_notice);
+int notification_decode(const uint8_t *bytes, size_t size, struct notification *ret_notice);
 
-#define NOTICE_TIME 24
+#define NOTIFICATION_TIME_SIZE 24
 /* Formats a time as "2026-11-21T12:00:05Z". Returns `text`. */
-const char *notice_time(int64_t wall_us, char text[static NOTICE_TIME]);
+const char *notification_format_time(int64_t wall_us, char text[static NOTIFICATION_TIME_SIZE]);
 
-/* notices_subject() returns the subject line of a mail about `count` notifications, and notices_body()
+/* notification_format_subject() returns the subject line of a mail about `count` notifications, and notification_format_body()
  * returns its body, with one paragraph per notification. The caller frees each result. */
-char *notices_subject(const char *cluster, const struct notice *n, size_t count);
-char *notices_body(const char *cluster, const struct notice *n, size_t count);
+char *notification_format_subject(const char *cluster, const struct notification *n, size_t count);
+char *notification_format_body(const char *cluster, const struct notification *n, size_t count);
 /* Returns `text` as a JSON string. Invalid UTF-8 is replaced, so that one bad byte does not cause the loss of
  * the whole message. */
-json_t *notice_json_text(const char *text);
+json_t *notification_json_string(const char *text);
 /* Returns the JSON body for a webhook. `id` is the message ID, which stays the same across retries. */
-json_t *notices_json(const char *cluster, const char *id, const struct notice *n, size_t count);
+json_t *notification_batch_to_json(const char *cluster, const char *id, const struct notification *n,
+                                   size_t count);
 
 /* The parts of a subject of the form WATCH:SERVICE@HOST. All are empty if the subject is a node or a
  * group. */
-struct notice_parts {
+struct notification_subject {
         char watch[NAME_SIZE];
         char service[NAME_SIZE];
         char host[64];
 };
-void notice_split(const struct notice *n, struct notice_parts *ret_parts);
+void notification_split_subject(const struct notification *n, struct notification_subject *ret_parts);

@@ -5,51 +5,53 @@
 
 #include <stdlib.h>
 
-bool notice_is_news(const struct notice *n)
+bool notification_is_informational(const struct notification *n)
 {
-        return n->on == ALERT_UP || n->on == ALERT_MOVED || n->on == ALERT_ACKNOWLEDGED ||
-               n->on == ALERT_RESOLVED;
+        return n->event == ALERT_UP || n->event == ALERT_MOVED || n->event == ALERT_ACKNOWLEDGED ||
+               n->event == ALERT_RESOLVED;
 }
 
-bool notice_matters_less(const struct notice *n, const struct notice *than)
+bool notification_has_lower_priority(const struct notification *n, const struct notification *than)
 {
-        bool alone = n->only[0] != '\0', other_alone = than->only[0] != '\0';
+        bool alone = n->recipient[0] != '\0', other_alone = than->recipient[0] != '\0';
 
         if (alone != other_alone)
                 return alone;
-        if (notice_is_news(n) != notice_is_news(than))
-                return notice_is_news(n);
+        if (notification_is_informational(n) != notification_is_informational(than))
+                return notification_is_informational(n);
         return n->wall_us < than->wall_us;
 }
 
-struct waiting waiting_of(uint64_t key, const struct notice *n)
+struct alert_pending alert_pending_from_notification(uint64_t key, const struct notification *n)
 {
-        return (struct waiting){
-                .key = key, .wall_us = n->wall_us, .news = notice_is_news(n), .about = text_id(n->subject)};
+        return (struct alert_pending){.key = key,
+                                      .wall_us = n->wall_us,
+                                      .informational = notification_is_informational(n),
+                                      .subject_id = text_hash(n->subject)};
 }
 
-int waiting_compare(const void *a, const void *b)
+int alert_pending_compare(const void *a, const void *b)
 {
-        const struct waiting *x = a, *y = b;
+        const struct alert_pending *x = a, *y = b;
 
-        if (x->news != y->news)
-                return x->news ? 1 : -1;
+        if (x->informational != y->informational)
+                return x->informational ? 1 : -1;
         if (x->wall_us != y->wall_us)
                 return x->wall_us < y->wall_us ? -1 : 1;
         return x->key < y->key ? -1 : x->key > y->key;
 }
 
-void waiting_sort(struct waiting *list, size_t count)
+void alert_pending_sort(struct alert_pending *list, size_t count)
 {
         for (size_t i = 0; i < count; i++)
-                for (size_t k = 0; k < count && list[i].news; k++)
-                        if (!list[k].news && list[k].about == list[i].about &&
+                for (size_t k = 0; k < count && list[i].informational; k++)
+                        if (!list[k].informational && list[k].subject_id == list[i].subject_id &&
                             list[k].wall_us > list[i].wall_us)
-                                list[i].news = false;
-        qsort(list, count, sizeof(*list), waiting_compare);
+                                list[i].informational = false;
+        qsort(list, count, sizeof(*list), alert_pending_compare);
 }
 
-int64_t waiting_oldest(const struct waiting *list, size_t count)
+int64_t alert_pending_oldest_time(const struct alert_pending *list, size_t count)
 {
         int64_t oldest = list[0].wall_us;
 

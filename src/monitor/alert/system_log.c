@@ -14,12 +14,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#define JOURNAL "/run/systemd/journal/socket"
-#define SYSLOG  "/dev/log"
+#define JOURNAL_SOCKET_PATH "/run/systemd/journal/socket"
+#define SYSLOG_SOCKET_PATH  "/dev/log"
 
 /* Sends a datagram to the socket at `path`. If `bytes` is NULL, only checks that the socket has a
  * receiver. */
-static int send_to(const char *path, const char *bytes, size_t n)
+static int send_datagram(const char *path, const char *bytes, size_t n)
 {
         struct sockaddr_un to = {.sun_family = AF_UNIX};
         int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -37,7 +37,7 @@ static int send_to(const char *path, const char *bytes, size_t n)
 
 /* Writes one journal field. Control characters become spaces, because a line break in the value would begin
  * another field. */
-static void put_field(FILE *to, const char *name, const char *value)
+static void write_journal_field(FILE *to, const char *name, const char *value)
 {
         fprintf(to, "%s=", name);
         for (; *value != '\0'; value++)
@@ -45,7 +45,7 @@ static void put_field(FILE *to, const char *name, const char *value)
         fputc('\n', to);
 }
 
-static int log_journal(const char *program, int priority, const char *text, const char *const *fields)
+static int log_to_journal(const char *program, int priority, const char *text, const char *const *fields)
 {
         char number[16], facility[16], *bytes = NULL;
         size_t n;
@@ -55,20 +55,20 @@ static int log_journal(const char *program, int priority, const char *text, cons
                 return -ENOMEM;
         snprintf(number, sizeof(number), "%d", priority);
         snprintf(facility, sizeof(facility), "%d", LOG_FAC(LOG_DAEMON));
-        put_field(to, "MESSAGE", text);
-        put_field(to, "PRIORITY", number);
-        put_field(to, "SYSLOG_FACILITY", facility);
-        put_field(to, "SYSLOG_IDENTIFIER", program);
+        write_journal_field(to, "MESSAGE", text);
+        write_journal_field(to, "PRIORITY", number);
+        write_journal_field(to, "SYSLOG_FACILITY", facility);
+        write_journal_field(to, "SYSLOG_IDENTIFIER", program);
         for (; fields[0] != NULL; fields += 2)
-                put_field(to, fields[0], fields[1]);
+                write_journal_field(to, fields[0], fields[1]);
         fclose(to);
-        int r = send_to(JOURNAL, bytes, n);
+        int r = send_datagram(JOURNAL_SOCKET_PATH, bytes, n);
         free(bytes);
         return r;
 }
 
 /* Sends a syslog message in the format that glibc uses: RFC 3164 without the host name. */
-static int log_syslog(const char *program, int priority, const char *text)
+static int log_to_syslog(const char *program, int priority, const char *text)
 {
         char line[1024], when[32];
         time_t now = time(NULL);
@@ -81,17 +81,18 @@ static int log_syslog(const char *program, int priority, const char *text)
         for (char *c = line; *c != '\0'; c++)
                 if (iscntrl((unsigned char)*c))
                         *c = ' ';
-        return send_to(SYSLOG, line, n < (int)sizeof(line) ? (size_t)n : sizeof(line) - 1);
+        return send_datagram(SYSLOG_SOCKET_PATH, line, n < (int)sizeof(line) ? (size_t)n : sizeof(line) - 1);
 }
 
-int system_log(const char *program, int priority, const char *text, const char *const *fields)
+int system_log_write(const char *program, int priority, const char *text, const char *const *fields)
 {
-        int r = log_journal(program, priority, text, fields);
+        int r = log_to_journal(program, priority, text, fields);
 
-        return r == 0 ? 0 : log_syslog(program, priority, text);
+        return r == 0 ? 0 : log_to_syslog(program, priority, text);
 }
 
 int system_log_probe(void)
 {
-        return send_to(JOURNAL, NULL, 0) == 0 ? 0 : send_to(SYSLOG, NULL, 0);
+        return send_datagram(JOURNAL_SOCKET_PATH, NULL, 0) == 0 ? 0
+                                                                : send_datagram(SYSLOG_SOCKET_PATH, NULL, 0);
 }

@@ -7,6 +7,6 @@
 
 /* Logs `text` under the identifier `program`, with a syslog(3) `priority`. `fields` is a NULL-terminated list
  * of alternating names and values, which only the journal receives. Returns 0 or a negative errno. */
-int system_log(const char *program, int priority, const char *text, const char *const *fields);
+int system_log_write(const char *program, int priority, const char *text, const char *const *fields);
 /* Checks that the journal or syslog is listening, without writing anything. Returns 0 or a negative errno. */
 int system_log_probe(void);

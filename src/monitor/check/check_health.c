@@ -3,63 +3,63 @@
 
 #include <assert.h>
 
-static const char *const state_name[VERDICT_STATES] = {"unknown", "up", "down"};
+static const char *const state_names[CHECK_STATE_COUNT] = {"unknown", "up", "down"};
 
-struct verdict verdict_new(instant now)
+struct check_health check_health_new(instant now)
 {
-        return (struct verdict){.state = VERDICT_UNKNOWN, .since = now};
+        return (struct check_health){.state = CHECK_STATE_UNKNOWN, .since = now};
 }
 
 /* Returns true if there are at least `run` results, and the latest `run` all equal `works`. */
-static bool history_ends_in(const struct verdict *v, int run, bool works)
+static bool history_ends_in(const struct check_health *v, int run, bool works)
 {
-        uint64_t mask = run == VERDICT_RUN_MAX ? UINT64_MAX : (UINT64_C(1) << run) - 1;
+        uint64_t mask = run == CHECK_HISTORY_MAX ? UINT64_MAX : (UINT64_C(1) << run) - 1;
 
-        return v->known >= run && (v->history & mask) == (works ? mask : 0);
+        return v->history_length >= run && (v->history & mask) == (works ? mask : 0);
 }
 
-static enum verdict_state next_state(const struct verdict *v, int rise, int fall)
+static enum check_state next_state(const struct check_health *v, int rise, int fall)
 {
-        if (v->blind >= fall)
-                return VERDICT_UNKNOWN;
-        if (v->blind > 0)
+        if (v->inconclusive_count >= fall)
+                return CHECK_STATE_UNKNOWN;
+        if (v->inconclusive_count > 0)
                 return v->state;
         if (history_ends_in(v, rise, true))
-                return VERDICT_UP;
+                return CHECK_STATE_UP;
         if (history_ends_in(v, fall, false))
-                return VERDICT_DOWN;
+                return CHECK_STATE_DOWN;
         return v->state;
 }
 
-bool verdict_step(struct verdict *v, int rise, int fall, enum finding finding, instant now)
+bool check_health_update(struct check_health *v, int rise, int fall, enum probe_status finding, instant now)
 {
-        enum verdict_state next;
+        enum check_state next;
 
-        assert(rise >= 1 && rise <= VERDICT_RUN_MAX);
-        assert(fall >= 1 && fall <= VERDICT_RUN_MAX);
-        if (finding == FINDING_NONE) {
-                if (v->blind < VERDICT_RUN_MAX)
-                        v->blind++;
+        assert(rise >= 1 && rise <= CHECK_HISTORY_MAX);
+        assert(fall >= 1 && fall <= CHECK_HISTORY_MAX);
+        if (finding == PROBE_INCONCLUSIVE) {
+                if (v->inconclusive_count < CHECK_HISTORY_MAX)
+                        v->inconclusive_count++;
         } else {
-                v->blind = 0;
-                v->history = v->history << 1 | (finding == FINDING_WORKS);
-                if (v->known < VERDICT_RUN_MAX)
-                        v->known++;
+                v->inconclusive_count = 0;
+                v->history = v->history << 1 | (finding == PROBE_SUCCEEDED);
+                if (v->history_length < CHECK_HISTORY_MAX)
+                        v->history_length++;
         }
         next = next_state(v, rise, fall);
         if (next == v->state)
                 return false;
-        if (next == VERDICT_UNKNOWN)
+        if (next == CHECK_STATE_UNKNOWN)
                 /* Discard the history. The service could not be probed for a while, so the earlier results
                  * say nothing about its current state. */
-                v->known = 0;
+                v->history_length = 0;
         v->state = next;
         v->since = now;
         return true;
 }
 
-const char *verdict_name(enum verdict_state state)
+const char *check_state_name(enum check_state state)
 {
-        assert(state < VERDICT_STATES);
-        return state_name[state];
+        assert(state < CHECK_STATE_COUNT);
+        return state_names[state];
 }

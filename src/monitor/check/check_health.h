@@ -14,30 +14,30 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VERDICT_RUN_MAX 64 /* Maximum of `rise` and `fall`: the number of bits in `history`. */
+#define CHECK_HISTORY_MAX 64 /* Maximum of `rise` and `fall`: the number of bits in `history`. */
 
-enum verdict_state { VERDICT_UNKNOWN, VERDICT_UP, VERDICT_DOWN };
-#define VERDICT_STATES 3
+enum check_state { CHECK_STATE_UNKNOWN, CHECK_STATE_UP, CHECK_STATE_DOWN };
+#define CHECK_STATE_COUNT 3
 
-enum finding {
-        FINDING_WORKS,
-        FINDING_BROKEN,
-        FINDING_NONE, /* The probe could not be performed. */
+enum probe_status {
+        PROBE_SUCCEEDED,
+        PROBE_FAILED,
+        PROBE_INCONCLUSIVE, /* The probe could not be performed. */
 };
 
-struct verdict {
-        enum verdict_state state;
-        instant since;    /* When the check entered this state. */
-        uint64_t history; /* One bit per probe, the latest in bit 0. 1 means success. */
-        uint8_t known;    /* Number of valid bits in `history`. */
-        uint8_t blind;    /* Consecutive FINDING_NONE results, up to VERDICT_RUN_MAX. */
+struct check_health {
+        enum check_state state;
+        instant since;              /* When the check entered this state. */
+        uint64_t history;           /* One bit per probe, the latest in bit 0. 1 means success. */
+        uint8_t history_length;     /* Number of valid bits in `history`. */
+        uint8_t inconclusive_count; /* Consecutive PROBE_INCONCLUSIVE results, up to CHECK_HISTORY_MAX. */
 };
 
-struct verdict verdict_new(instant now);
+struct check_health check_health_new(instant now);
 
 /* Records one result. Returns true if the state has changed. `rise` and `fall` range from 1 to
- * VERDICT_RUN_MAX. */
-bool verdict_step(struct verdict *v, int rise, int fall, enum finding finding, instant now);
+ * CHECK_HISTORY_MAX. */
+bool check_health_update(struct check_health *v, int rise, int fall, enum probe_status finding, instant now);
 
 /* Returns "unknown", "up" or "down". */
-const char *verdict_name(enum verdict_state state);
+const char *check_state_name(enum check_state state);

@@ -6,22 +6,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ID_SHIFT 23 /* Maps 2^32 IDs to TABLE_SHELVES shelves. */
-_Static_assert((UINT32_MAX >> ID_SHIFT) + 1 == TABLE_SHELVES, "every number has a shelf");
+#define BUCKET_SHIFT 23 /* Maps 2^32 IDs to CHECK_MAP_BUCKETS shelves. */
+_Static_assert((UINT32_MAX >> BUCKET_SHIFT) + 1 == CHECK_MAP_BUCKETS, "every number has a shelf");
 
-struct table_entry {
+struct check_map_entry {
         uint32_t id;
         void *object;
 };
 
-struct table_shelf {
-        struct table_entry *entry; /* Sorted by ID. */
+struct check_map_bucket {
+        struct check_map_entry *entry; /* Sorted by ID. */
         uint32_t count;
-        uint32_t room;
+        uint32_t capacity;
 };
 
 /* Returns the index of the first entry whose ID is not below `id`. */
-static size_t shelf_place(const struct table_shelf *s, uint32_t id)
+static size_t bucket_lower_bound(const struct check_map_bucket *s, uint32_t id)
 {
         size_t low = 0, high = s->count;
 
@@ -36,25 +36,25 @@ static size_t shelf_place(const struct table_shelf *s, uint32_t id)
         return low;
 }
 
-void *table_find(const struct table *t, uint32_t id)
+void *check_map_find(const struct check_map *t, uint32_t id)
 {
-        const struct table_shelf *s;
+        const struct check_map_bucket *s;
         size_t i;
 
-        if (t->shelf == NULL)
+        if (t->bucket == NULL)
                 return NULL;
-        s = &t->shelf[id >> ID_SHIFT];
-        i = shelf_place(s, id);
+        s = &t->bucket[id >> BUCKET_SHIFT];
+        i = bucket_lower_bound(s, id);
         return i < s->count && s->entry[i].id == id ? s->entry[i].object : NULL;
 }
 
-void *table_next(const struct table *t, uint32_t *id)
+void *check_map_next(const struct check_map *t, uint32_t *id)
 {
-        if (t->shelf == NULL)
+        if (t->bucket == NULL)
                 return NULL;
-        for (size_t n = *id >> ID_SHIFT; n < TABLE_SHELVES; n++) {
-                const struct table_shelf *s = &t->shelf[n];
-                size_t i = shelf_place(s, *id);
+        for (size_t n = *id >> BUCKET_SHIFT; n < CHECK_MAP_BUCKETS; n++) {
+                const struct check_map_bucket *s = &t->bucket[n];
+                size_t i = bucket_lower_bound(s, *id);
 
                 if (i == s->count)
                         continue;
@@ -64,52 +64,52 @@ void *table_next(const struct table *t, uint32_t *id)
         return NULL;
 }
 
-static int shelf_grow(struct table_shelf *s)
+static int grow_bucket(struct check_map_bucket *s)
 {
-        uint32_t room = s->room == 0 ? 8 : s->room * 2;
-        struct table_entry *entry = reallocarray(s->entry, room, sizeof(*entry));
+        uint32_t room = s->capacity == 0 ? 8 : s->capacity * 2;
+        struct check_map_entry *entry = reallocarray(s->entry, room, sizeof(*entry));
 
         if (entry == NULL)
                 return -ENOMEM;
         s->entry = entry;
-        s->room = room;
+        s->capacity = room;
         return 0;
 }
 
-int table_put(struct table *t, uint32_t id, void *object)
+int check_map_put(struct check_map *t, uint32_t id, void *object)
 {
-        struct table_shelf *s;
+        struct check_map_bucket *s;
         size_t i;
 
         assert(id != UINT32_MAX);
-        if (t->count == TABLE_MAX)
+        if (t->count == CHECK_MAP_ENTRIES_MAX)
                 return -ENOSPC;
-        if (t->shelf == NULL)
-                t->shelf = calloc(TABLE_SHELVES, sizeof(*t->shelf));
-        if (t->shelf == NULL)
+        if (t->bucket == NULL)
+                t->bucket = calloc(CHECK_MAP_BUCKETS, sizeof(*t->bucket));
+        if (t->bucket == NULL)
                 return -ENOMEM;
-        s = &t->shelf[id >> ID_SHIFT];
-        if (s->count == s->room && shelf_grow(s) != 0)
+        s = &t->bucket[id >> BUCKET_SHIFT];
+        if (s->count == s->capacity && grow_bucket(s) != 0)
                 return -ENOMEM;
-        i = shelf_place(s, id);
+        i = bucket_lower_bound(s, id);
         assert(i == s->count || s->entry[i].id != id);
         memmove(s->entry + i + 1, s->entry + i, (s->count - i) * sizeof(*s->entry));
-        s->entry[i] = (struct table_entry){.id = id, .object = object};
+        s->entry[i] = (struct check_map_entry){.id = id, .object = object};
         s->count++;
         t->count++;
         return 0;
 }
 
-void *table_take(struct table *t, uint32_t id)
+void *check_map_remove(struct check_map *t, uint32_t id)
 {
-        struct table_shelf *s;
+        struct check_map_bucket *s;
         void *object;
         size_t i;
 
-        if (t->shelf == NULL)
+        if (t->bucket == NULL)
                 return NULL;
-        s = &t->shelf[id >> ID_SHIFT];
-        i = shelf_place(s, id);
+        s = &t->bucket[id >> BUCKET_SHIFT];
+        i = bucket_lower_bound(s, id);
         if (i == s->count || s->entry[i].id != id)
                 return NULL;
         object = s->entry[i].object;
@@ -119,10 +119,10 @@ void *table_take(struct table *t, uint32_t id)
         return object;
 }
 
-void table_done(struct table *t)
+void check_map_free(struct check_map *t)
 {
-        for (size_t n = 0; t->shelf != NULL && n < TABLE_SHELVES; n++)
-                free(t->shelf[n].entry);
-        free(t->shelf);
-        *t = (struct table){0};
+        for (size_t n = 0; t->bucket != NULL && n < CHECK_MAP_BUCKETS; n++)
+                free(t->bucket[n].entry);
+        free(t->bucket);
+        *t = (struct check_map){0};
 }

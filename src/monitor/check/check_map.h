@@ -8,25 +8,25 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define TABLE_MAX     65536
-#define TABLE_SHELVES 512
+#define CHECK_MAP_ENTRIES_MAX 65536
+#define CHECK_MAP_BUCKETS     512
 
-struct table_shelf;
+struct check_map_bucket;
 
-struct table {
-        struct table_shelf *shelf; /* TABLE_SHELVES arrays, or NULL before the first insertion. */
+struct check_map {
+        struct check_map_bucket *bucket; /* CHECK_MAP_BUCKETS arrays, or NULL before the first insertion. */
         size_t count;
 };
 
 /* Returns the object with this ID, or NULL. */
-void *table_find(const struct table *t, uint32_t id);
+void *check_map_find(const struct check_map *t, uint32_t id);
 /* Returns the object with the lowest ID that is not below `*id`, and stores that ID in `*id`. Returns NULL at
  * the end. The table may be modified between calls. IDs are below UINT32_MAX, so this loop terminates:
  *
- *     for (id = 0; (x = table_next(t, &id)) != NULL; id++) */
-void *table_next(const struct table *t, uint32_t *id);
-/* Adds an object under an unused ID. Returns 0, -ENOMEM, or -ENOSPC if the table has TABLE_MAX entries. */
-int table_put(struct table *t, uint32_t id, void *object);
+ *     for (id = 0; (x = check_map_next(t, &id)) != NULL; id++) */
+void *check_map_next(const struct check_map *t, uint32_t *id);
+/* Adds an object under an unused ID. Returns 0, -ENOMEM, or -ENOSPC if the table has CHECK_MAP_ENTRIES_MAX entries. */
+int check_map_put(struct check_map *t, uint32_t id, void *object);
 /* Removes the object with this ID and returns it, or returns NULL. */
-void *table_take(struct table *t, uint32_t id);
-void table_done(struct table *t);
+void *check_map_remove(struct check_map *t, uint32_t id);
+void check_map_free(struct check_map *t);

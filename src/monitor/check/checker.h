@@ -11,8 +11,8 @@
 
 #include "base/instant.h"
 #include "config/config.h"
-#include "monitor/check/reason.h"
 #include "monitor/check/check_health.h"
+#include "monitor/check/reason.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -21,19 +21,19 @@
 struct checker;
 
 struct check_result {
-        enum verdict_state state;
+        enum check_state state;
         bool changed; /* The state differs from that of the previous result. */
         /* The state is unknown because of a fault that should be reported: `fall` probes in a row could not
          * be performed, or haven-checker keeps exiting. */
-        bool blind;
-        instant since;      /* When the check entered this state. */
-        instant at;         /* Time of the last probe, or INSTANT_LONG_AGO if none has been reported. */
-        enum reason reason; /* The reason code of the latest probe, such as a refused connection. */
-        int detail;   /* A number that goes with `reason`, such as an errno or an HTTP status (reason.h). */
-        span took;    /* Duration of the latest probe. */
-        instant told; /* When a trap check last received a message, or zero. */
-        int failures; /* Consecutive failures that haven-checker has counted. */
-        const char *said; /* Further details from the probe, or NULL. Valid only during the call. */
+        bool cannot_probe;
+        instant since;            /* When the check entered this state. */
+        instant probed_at;        /* Time of the last probe, or INSTANT_LONG_AGO if none has been reported. */
+        enum probe_reason reason; /* The reason code of the latest probe, such as a refused connection. */
+        int detail;    /* A number that goes with `reason`, such as an errno or an HTTP status (reason.h). */
+        span duration; /* Duration of the latest probe. */
+        instant trap_at;     /* When a trap check last received a message, or zero. */
+        int failures;        /* Consecutive failures that haven-checker has counted. */
+        const char *message; /* Further details from the probe, or NULL. Valid only during the call. */
         /* A message for the operator, such as "http://10.0.0.111/: unexpected status 503, expected 200-399".
          * Valid only during the call. */
         const char *text;
@@ -41,7 +41,7 @@ struct check_result {
 
 /* Receives the result of a check. The function is called after the first probe, whenever the state or the
  * reason changes, and periodically while nothing changes. It is normally called from the event loop. The
- * exception is that checker_start() calls it directly if haven-checker cannot be started. The callback may
+ * exception is that checker_start_check() calls it directly if haven-checker cannot be started. The callback may
  * start and stop checks, but must not free the checker. */
 typedef void check_result_fn(void *user, uint32_t id, const struct check_result *result);
 
@@ -58,48 +58,48 @@ void checker_free(struct checker *c);
  * Reusing an `id` reloads the check. An identical definition continues undisturbed. If only the timing
  * differs, the check keeps its state. If anything else differs, the check restarts as unknown.
  *
- * Returns 0, -EINVAL or -E2BIG as check_encode() does, -ENOMEM, or -ENOSPC if there are TABLE_MAX checks. A
+ * Returns 0, -EINVAL or -E2BIG as config_check_encode() does, -ENOMEM, or -ENOSPC if there are TABLE_MAX checks. A
  * failure to start the process is not returned here, but is reported as an unknown result with
  * REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of checks. */
-int checker_start(struct checker *c, uint32_t id, const struct config_check *check);
+int checker_start_check(struct checker *c, uint32_t id, const struct config_check *check);
 /* Gives a trap check the last message that it had received before a restart or on another node. `told`,
  * `detail` and `said` are the fields of the same names in an earlier struct check_result. Call this directly
- * after checker_start(). If the check already has a newer message, the call has no effect. If haven-checker
+ * after checker_start_check(). If the check already has a newer message, the call has no effect. If haven-checker
  * is restarted, this module passes the message to the new process automatically. */
-void checker_remember(struct checker *c, uint32_t id, instant told, int detail, const char *said);
+void checker_restore_trap(struct checker *c, uint32_t id, instant told, int detail, const char *said);
 /* Makes the check report each failed probe individually, until `failures` probes in a row have failed.
  * Otherwise repeated failures with the same reason are reported only occasionally, so a caller could not
  * count them. The default is 0. */
-void checker_count(struct checker *c, uint32_t id, int failures);
+void checker_report_each_failure(struct checker *c, uint32_t id, int failures);
 /* Stops a check. No further result is reported for it. An unknown `id` is ignored. */
-void checker_stop(struct checker *c, uint32_t id);
+void checker_stop_check(struct checker *c, uint32_t id);
 
 /* Gets the current result of a check. Its `text` member points into `text`. Returns false if the check is not
  * running. */
-bool checker_result(const struct checker *c, uint32_t id, struct check_result *ret_result,
-                    char text[static REASON_TEXT]);
+bool checker_get_result(const struct checker *c, uint32_t id, struct check_result *ret_result,
+                        char text[static REASON_TEXT_SIZE]);
 
 /* Saves the check states to `path` for the next haven-core process of this boot. From then on, the file's
  * timestamp is renewed every few seconds to show that the states are still current. Returns 0 or a negative
  * errno. */
-int checker_save(struct checker *c, const char *path);
+int checker_save_states(struct checker *c, const char *path);
 /* Saves the check states automatically from now on, shortly after each change. `path` should be in the run
  * directory, which is on tmpfs, so that writes are cheap. */
-void checker_keep(struct checker *c, const char *path);
-/* Loads the saved check states. Call this before checker_start().
+void checker_enable_autosave(struct checker *c, const char *path);
+/* Loads the saved check states. Call this before checker_start_check().
  *
  * A check that is then started with the same ID and the same settings (apart from its timing) resumes from
- * its saved state, which checker_result() returns at once. The saved states expire 15 s after the file's
+ * its saved state, which checker_get_result() returns at once. The saved states expire 15 s after the file's
  * timestamp, or after the check's interval if that is longer. A check that is started later than that begins
  * as unknown.
  *
  * Returns 0, -ENOENT, -ESTALE if the file is from another boot, or -EBADMSG if it is invalid. On error, no
  * saved state is used. */
-int checker_load(struct checker *c, const char *path);
+int checker_load_states(struct checker *c, const char *path);
 /* Discards the loaded state of a check if the caller has more recent information that contradicts it. `fails`
  * is true if the caller knows that the check is down, and false if it is not down. Call this after
- * checker_load() and before checker_start(). */
-void checker_doubt(struct checker *c, uint32_t id, bool fails);
+ * checker_load_states() and before checker_start_check(). */
+void checker_discard_stale_state(struct checker *c, uint32_t id, bool fails);
 
 /* Returns the process ID of haven-checker, or 0 if it is not running. */
 int checker_pid(const struct checker *c);

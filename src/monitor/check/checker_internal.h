@@ -2,35 +2,36 @@
 #pragma once
 
 #include "base/child/supervised.h"
-#include "monitor/check/checker.h"
 #include "monitor/check/check_map.h"
+#include "monitor/check/checker.h"
 
 #define CHECKER_TICK_MS 5000 /* Interval of haven-checker's keepalive messages. */
 
 /* A check that haven-core has started. */
-struct wanted {
+struct checker_entry {
         uint32_t id;
         uint32_t generation;
-        uint8_t *check; /* From check_encode(): the timing settings (`rhythm_size` bytes), then the rest. */
+        uint8_t *
+                check; /* From config_check_encode(): the timing settings (`timing_size` bytes), then the rest. */
         size_t check_size;
-        size_t rhythm_size;
+        size_t timing_size;
         char *target;
         span timeout;
         int fall;
-        struct verdict verdict;
-        struct outcome outcome; /* Owns its `said` string. */
-        instant at;
-        struct outcome *past; /* The last trap message, or NULL. Owns its `said` string. */
-        int count;            /* Number of consecutive failures that are reported individually. */
-        bool told;            /* The current definition of the check has been sent to haven-checker. */
+        struct check_health health;
+        struct probe_outcome outcome; /* Owns its `said` string. */
+        instant probed_at;
+        struct probe_outcome *last_trap; /* The last trap message, or NULL. Owns its `said` string. */
+        int failures_to_report;          /* Number of consecutive failures that are reported individually. */
+        bool start_sent; /* The current definition of the check has been sent to haven-checker. */
         /* haven-checker has been sent this or an earlier definition, so stopping the check requires a STOP
          * packet. */
-        bool there;
+        bool needs_stop;
 };
 
 /* A state that a previous haven-core process saved. It is kept until its check is started. */
-struct saved {
-        struct verdict verdict;
+struct saved_check_state {
+        struct check_health health;
         uint64_t identity;
 };
 
@@ -39,37 +40,37 @@ struct checker {
         char program[512];
         check_result_fn *on_result;
         void *user;
-        struct table wanted;
-        struct table stopping; /* Stopped checks (struct wanted) whose STOP has not been sent. */
-        struct table saved;
+        struct check_map checks;
+        struct check_map stopping; /* Stopped checks (struct checker_entry) whose STOP has not been sent. */
+        struct check_map saved;
         instant saved_at; /* When the saved states were last known to be current. */
-        uint32_t generations;
-        uint32_t untold; /* Lowest ID that may still need a START, or UINT32_MAX for none. */
+        uint32_t last_generation;
+        uint32_t first_unsent_id; /* Lowest ID that may still need a START, or UINT32_MAX for none. */
 
         /* Checks with a `user` setting belong to a second checker, which has its own process. */
-        struct checker *as_users; /* NULL until it is first needed. */
+        struct checker *user_checker; /* NULL until it is first needed. */
         /* In the second checker, points to the first one, which saves the states of both. NULL in the first
          * checker. */
-        struct checker *owner;
+        struct checker *parent;
 
         struct supervised helper; /* The haven-checker process. */
-        int silent_ticks;
+        int missed_keepalives;
         uint64_t tick_ms; /* CHECKER_TICK_MS, except in tests. */
 
         uv_timer_t *timer; /* Detects a hang while the process runs. */
 
-        char keep_path[512];    /* Path from checker_keep(), or empty. */
-        uv_timer_t *keep_timer; /* Runs while there are unsaved changes. */
-        char saved_path[512];   /* The file that holds the saved states, or empty. */
-        bool saved_others;      /* The file differs from the current states. */
+        char autosave_path[512];    /* Path from checker_enable_autosave(), or empty. */
+        uv_timer_t *autosave_timer; /* Runs while there are unsaved changes. */
+        char saved_path[512];       /* The file that holds the saved states, or empty. */
+        bool dirty;                 /* The file differs from the current states. */
 };
 
 /* Returns a hash of the settings that must be equal for a saved state to apply to a check. */
-uint64_t wanted_identity(const struct wanted *w);
-void saved_free(struct checker *c);
+uint64_t checker_identity_hash(const struct checker_entry *w);
+void checker_free_saved_states(struct checker *c);
 /* Schedules a save because a state has changed. */
-void saved_due(struct checker *c);
+void checker_schedule_save(struct checker *c);
 /* Renews the timestamp of the saved states, or rewrites the file if it is outdated. */
-void saved_renew(struct checker *c);
+void checker_refresh_state_file(struct checker *c);
 /* Returns the initial state of a new check: the saved state if it is recent enough, and otherwise unknown. */
-struct verdict saved_take(struct checker *c, const struct wanted *w, span interval);
+struct check_health checker_take_saved_state(struct checker *c, const struct checker_entry *w, span interval);

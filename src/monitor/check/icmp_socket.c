@@ -11,7 +11,7 @@
 #define BUFFER_SIZE (8 * 1024 * 1024)
 
 /* Filters a raw socket so that it receives only echo replies. */
-static void hear_replies_only(int fd, int family)
+static void set_echo_reply_filter(int fd, int family)
 {
         struct icmp_filter v4 = {.data = ~(1U << ICMP_ECHOREPLY)};
         struct icmp6_filter v6;
@@ -31,7 +31,7 @@ int icmp_socket_open(int family)
         int fd = socket(family, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol);
 
         if (fd != -1)
-                hear_replies_only(fd, family);
+                set_echo_reply_filter(fd, family);
         else
                 fd = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol);
         if (fd == -1)

@@ -3,8 +3,8 @@
 #include "monitor/check/pinger.h"
 
 #include "base/handle.h"
-#include "base/poll.h"
 #include "base/net/vrf.h"
+#include "base/poll.h"
 #include "monitor/check/icmp_socket.h"
 
 #include <errno.h>
@@ -19,15 +19,15 @@
 
 /* Requests per target and query. There are several so that one lost packet does not cost the node the
  * arbiter's vote. */
-#define TRIES 3
+#define PING_ATTEMPTS 3
 /* Packets read per event loop iteration. The limit protects the loop, because a raw socket receives every
  * echo reply that reaches the machine. */
-#define PACKETS_IN_A_TURN 64
-#define COOKIE_SIZE       16
-#define PACKET_SIZE       128
+#define PACKETS_PER_ITERATION 64
+#define COOKIE_SIZE           16
+#define PACKET_SIZE           128
 
 /* ICMP and ICMPv6 echo have the same layout; the kernel fills in the ICMPv6 checksum. */
-struct echo {
+struct echo_message {
         uint8_t type;
         uint8_t code;
         uint16_t checksum;
@@ -35,26 +35,26 @@ struct echo {
         uint16_t sequence;
         uint8_t cookie[COOKIE_SIZE];
 };
-_Static_assert(sizeof(struct echo) == 8 + COOKIE_SIZE, "as it is on the wire");
+_Static_assert(sizeof(struct echo_message) == 8 + COOKIE_SIZE, "as it is on the wire");
 
-struct ask {
+struct ping_query {
         struct pinger *pinger; /* NULL once the query has ended and is being closed. */
-        struct ask *next;
+        struct ping_query *next;
         struct ip target[PING_TARGETS_MAX];
         size_t count;
-        ping_fn *on_answer;
+        ping_result_fn *on_answer;
         void *user;
         uint16_t id;
         uint8_t cookie[COOKIE_SIZE];
         int tries;
-        instant sent_at[TRIES]; /* Indexed by sequence number. */
-        span between;
-        instant end;
+        instant sent_at[PING_ATTEMPTS]; /* Indexed by sequence number. */
+        span retry_interval;
+        instant deadline;
         uv_timer_t timer;
 };
 
 /* The socket of one address family. It is open while a pending query uses that family. */
-struct door {
+struct ping_socket {
         uv_poll_t poll;
         struct pinger *pinger;
         int fd;
@@ -64,18 +64,18 @@ struct door {
 
 struct pinger {
         uv_loop_t *loop;
-        struct ask *asks;
-        size_t ask_count;
-        struct ip own;
-        struct door *v4, *v6; /* NULL: closed */
+        struct ping_query *queries;
+        size_t query_count;
+        struct ip local_ip;
+        struct ping_socket *v4, *v6; /* NULL: closed */
 };
 
-static struct door **door_of(struct pinger *p, int family)
+static struct ping_socket **socket_for_family(struct pinger *p, int family)
 {
         return family == AF_INET6 ? &p->v6 : &p->v4;
 }
 
-static void door_close(struct door **door)
+static void close_socket(struct ping_socket **door)
 {
         if (*door == NULL)
                 return;
@@ -85,47 +85,47 @@ static void door_close(struct door **door)
         *door = NULL;
 }
 
-static bool family_in_use(const struct pinger *p, int family)
+static bool is_family_in_use(const struct pinger *p, int family)
 {
-        for (const struct ask *ask = p->asks; ask != NULL; ask = ask->next)
+        for (const struct ping_query *ask = p->queries; ask != NULL; ask = ask->next)
                 for (size_t i = 0; i < ask->count; i++)
                         if (ask->target[i].family == family)
                                 return true;
         return false;
 }
 
-static void close_idle_doors(struct pinger *p)
+static void close_idle_sockets(struct pinger *p)
 {
-        if (!family_in_use(p, AF_INET))
-                door_close(&p->v4);
-        if (!family_in_use(p, AF_INET6))
-                door_close(&p->v6);
+        if (!is_family_in_use(p, AF_INET))
+                close_socket(&p->v4);
+        if (!is_family_in_use(p, AF_INET6))
+                close_socket(&p->v6);
 }
 
-static void ask_end(struct ask *ask)
+static void remove_query(struct ping_query *ask)
 {
         struct pinger *p = ask->pinger;
-        struct ask **at = &p->asks;
+        struct ping_query **at = &p->queries;
 
         while (*at != ask)
                 at = &(*at)->next;
         *at = ask->next;
-        p->ask_count--;
+        p->query_count--;
         ask->pinger = NULL;
         uv_close((uv_handle_t *)&ask->timer, loop_free_data);
-        close_idle_doors(p);
+        close_idle_sockets(p);
 }
 
-static void ask_answered(struct ask *ask, const struct ping_answer *answer)
+static void complete_query(struct ping_query *ask, const struct ping_result *answer)
 {
-        ping_fn *on_answer = ask->on_answer;
+        ping_result_fn *on_answer = ask->on_answer;
         void *user = ask->user;
 
-        ask_end(ask);
+        remove_query(ask);
         on_answer(user, answer);
 }
 
-static void ask_send(struct ask *ask)
+static void send_echo_requests(struct ping_query *ask)
 {
         int n = ask->tries++;
         instant now = instant_now();
@@ -133,10 +133,10 @@ static void ask_send(struct ask *ask)
         ask->sent_at[n] = now;
         for (size_t i = 0; i < ask->count; i++) {
                 const struct ip *ip = &ask->target[i];
-                const struct door *door = *door_of(ask->pinger, ip->family);
-                struct echo echo = {.type = ip->family == AF_INET6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
-                                    .id = ask->id,
-                                    .sequence = htons((uint16_t)n)};
+                const struct ping_socket *door = *socket_for_family(ask->pinger, ip->family);
+                struct echo_message echo = {.type = ip->family == AF_INET6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
+                                            .id = ask->id,
+                                            .sequence = htons((uint16_t)n)};
 
                 if (door == NULL)
                         continue;
@@ -145,30 +145,32 @@ static void ask_send(struct ask *ask)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
                 /* Ignore a send error, such as a missing route. The target then simply does not reply, and
                  * the next attempt may succeed. */
-                (void)vrf_send(door->fd, vrf_toward(ip, &ask->pinger->own), ip, &echo, sizeof(echo));
+                (void)vrf_send(door->fd, vrf_for_destination(ip, &ask->pinger->local_ip), ip, &echo,
+                               sizeof(echo));
         }
 }
 
-static void on_ask_timer(uv_timer_t *timer)
+static void on_query_timer(uv_timer_t *timer)
 {
-        struct ask *ask = timer->data;
-        struct ping_answer none = {.any = false, .which = -1};
+        struct ping_query *ask = timer->data;
+        struct ping_result none = {.replied = false, .target_index = -1};
         instant now = instant_now();
-        span left = span_between(now, ask->end);
+        span left = span_between(now, ask->deadline);
 
         if (left.us <= 0) {
-                ask_answered(ask, &none);
+                complete_query(ask, &none);
                 return;
         }
-        if (ask->tries < TRIES)
-                ask_send(ask);
-        if (ask->tries < TRIES)
-                left = span_min(left, ask->between);
-        uv_timer_start(timer, on_ask_timer, (uint64_t)span_to_ms(left), 0);
+        if (ask->tries < PING_ATTEMPTS)
+                send_echo_requests(ask);
+        if (ask->tries < PING_ATTEMPTS)
+                left = span_min(left, ask->retry_interval);
+        uv_timer_start(timer, on_query_timer, (uint64_t)span_to_ms(left), 0);
 }
 
 /* Returns the index of the target that sent the reply, or -1 if the reply does not belong to this query. */
-static int ask_match(const struct ask *ask, const struct echo *echo, const struct ip *from, bool raw)
+static int match_reply_to_target(const struct ping_query *ask, const struct echo_message *echo,
+                                 const struct ip *from, bool raw)
 {
         if (memcmp(echo->cookie, ask->cookie, COOKIE_SIZE) != 0 || ntohs(echo->sequence) >= ask->tries)
                 return -1;
@@ -180,23 +182,25 @@ static int ask_match(const struct ask *ask, const struct echo *echo, const struc
         return -1;
 }
 
-static void take_echo(struct pinger *p, const struct echo *echo, const struct ip *from, bool raw)
+static void handle_echo_reply(struct pinger *p, const struct echo_message *echo, const struct ip *from,
+                              bool raw)
 {
-        for (struct ask *ask = p->asks; ask != NULL; ask = ask->next) {
-                int which = ask_match(ask, echo, from, raw);
-                struct ping_answer answer = {.any = true, .which = which};
+        for (struct ping_query *ask = p->queries; ask != NULL; ask = ask->next) {
+                int which = match_reply_to_target(ask, echo, from, raw);
+                struct ping_result answer = {.replied = true, .target_index = which};
 
                 if (which == -1)
                         continue;
                 answer.sent_at = ask->sent_at[ntohs(echo->sequence)];
                 answer.rtt = span_between(answer.sent_at, instant_now());
-                ask_answered(ask, &answer);
+                complete_query(ask, &answer);
                 return;
         }
 }
 
 /* Extracts the echo reply from a packet. Returns false if the packet is not one. */
-static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, struct echo *ret_echo)
+static bool parse_echo_reply(const struct ping_socket *door, const uint8_t *bytes, size_t n,
+                             struct echo_message *ret_echo)
 {
         size_t skip = 0;
         uint8_t wanted = door->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
@@ -212,15 +216,15 @@ static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, s
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        struct door *door = poll->data; /* Stays valid during this call, even if it is closed. */
+        struct ping_socket *door = poll->data; /* Stays valid during this call, even if it is closed. */
         struct pinger *p = door->pinger;
         uint8_t bytes[PACKET_SIZE];
         struct sockaddr_storage from;
-        struct echo echo;
+        struct echo_message echo;
         struct ip ip;
 
-        poll_go_on(poll, status, UV_READABLE, on_readable);
-        for (int i = 0; i < PACKETS_IN_A_TURN && *door_of(p, door->family) == door; i++) {
+        poll_restart_after_error(poll, status, UV_READABLE, on_readable);
+        for (int i = 0; i < PACKETS_PER_ITERATION && *socket_for_family(p, door->family) == door; i++) {
                 socklen_t size = sizeof(from);
                 ssize_t n = recvfrom(door->fd, bytes, sizeof(bytes), MSG_DONTWAIT, (struct sockaddr *)&from,
                                      &size);
@@ -231,15 +235,15 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                         continue; /* A pending ICMP error, which the call has cleared. */
                 }
                 ip_from_sockaddr((struct sockaddr *)&from, &ip);
-                if (find_echo(door, bytes, (size_t)n, &echo))
-                        take_echo(p, &echo, &ip, door->raw);
+                if (parse_echo_reply(door, bytes, (size_t)n, &echo))
+                        handle_echo_reply(p, &echo, &ip, door->raw);
         }
 }
 
-static int door_open(struct pinger *p, int family)
+static int open_socket(struct pinger *p, int family)
 {
-        struct door **place = door_of(p, family);
-        struct door *door;
+        struct ping_socket **place = socket_for_family(p, family);
+        struct ping_socket *door;
         int r;
 
         if (*place != NULL)
@@ -270,13 +274,13 @@ static int door_open(struct pinger *p, int family)
 
 /* Opens the sockets. One usable address family is enough; the targets in the other family count as not
  * replying. */
-static int open_doors(struct pinger *p, const struct ip *targets, size_t n)
+static int open_target_sockets(struct pinger *p, const struct ip *targets, size_t n)
 {
         bool any = false;
         int r = 0;
 
         for (size_t i = 0; i < n; i++) {
-                r = door_open(p, targets[i].family);
+                r = open_socket(p, targets[i].family);
                 any |= r == 0;
         }
         return any ? 0 : r;
@@ -284,18 +288,18 @@ static int open_doors(struct pinger *p, const struct ip *targets, size_t n)
 
 void pinger_set_own_address(struct pinger *p, const struct ip *own)
 {
-        p->own = own ? *own : (struct ip){0};
+        p->local_ip = own ? *own : (struct ip){0};
 }
 
-int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeout, ping_fn *on_answer,
-               void *user)
+int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, span timeout,
+                       ping_result_fn *on_answer, void *user)
 {
-        struct ask *ask;
+        struct ping_query *ask;
         int r;
 
         if (n == 0 || n > PING_TARGETS_MAX)
                 return -EINVAL;
-        if (p->ask_count == PING_ASKS_MAX)
+        if (p->query_count == PING_QUERIES_MAX)
                 return -EBUSY;
         ask = calloc(1, sizeof(*ask));
         if (ask == NULL)
@@ -307,7 +311,7 @@ int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeou
                 free(ask);
                 return -EAGAIN;
         }
-        r = open_doors(p, targets, n);
+        r = open_target_sockets(p, targets, n);
         if (r != 0) {
                 free(ask);
                 return r;
@@ -317,15 +321,15 @@ int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeou
         ask->pinger = p;
         ask->on_answer = on_answer;
         ask->user = user;
-        ask->end = instant_add(instant_now(), timeout);
-        ask->between = (span){timeout.us / TRIES};
+        ask->deadline = instant_add(instant_now(), timeout);
+        ask->retry_interval = (span){timeout.us / PING_ATTEMPTS};
         uv_timer_init(p->loop, &ask->timer);
         ask->timer.data = ask;
-        ask->next = p->asks;
-        p->asks = ask;
-        p->ask_count++;
-        ask_send(ask);
-        uv_timer_start(&ask->timer, on_ask_timer, (uint64_t)span_to_ms(ask->between), 0);
+        ask->next = p->queries;
+        p->queries = ask;
+        p->query_count++;
+        send_echo_requests(ask);
+        uv_timer_start(&ask->timer, on_query_timer, (uint64_t)span_to_ms(ask->retry_interval), 0);
         return 0;
 }
 
@@ -344,9 +348,9 @@ void pinger_free(struct pinger *p)
 {
         if (p == NULL)
                 return;
-        while (p->asks != NULL)
-                ask_end(p->asks);
-        door_close(&p->v4);
-        door_close(&p->v6);
+        while (p->queries != NULL)
+                remove_query(p->queries);
+        close_socket(&p->v4);
+        close_socket(&p->v6);
         free(p);
 }

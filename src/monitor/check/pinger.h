@@ -15,18 +15,18 @@
 #include <uv.h>
 
 #define PING_TARGETS_MAX 8
-#define PING_ASKS_MAX    16 /* Maximum number of pending queries. */
+#define PING_QUERIES_MAX 16 /* Maximum number of pending queries. */
 
 struct pinger;
 
-struct ping_answer {
-        bool any;        /* A target has replied. */
-        int which;       /* Index of that target, or -1. */
-        span rtt;        /* Round-trip time of the reply. */
-        instant sent_at; /* When the answered request was sent. The target was reachable after this time. */
+struct ping_result {
+        bool replied;     /* A target has replied. */
+        int target_index; /* Index of that target, or -1. */
+        span rtt;         /* Round-trip time of the reply. */
+        instant sent_at;  /* When the answered request was sent. The target was reachable after this time. */
 };
 
-typedef void ping_fn(void *user, const struct ping_answer *answer);
+typedef void ping_result_fn(void *user, const struct ping_result *answer);
 
 /* Returns 0 or -ENOMEM. */
 int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger);
@@ -37,10 +37,10 @@ void pinger_free(struct pinger *p);
 /* Sets this node's address, whose VRF is used for targets outside the local subnets. `own` may be NULL. */
 void pinger_set_own_address(struct pinger *p, const struct ip *own);
 
-/* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with `any`
+/* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with `replied`
  * false at the timeout. The callback must not free the pinger.
  *
- * Returns 0, -EINVAL for no or too many targets, -EBUSY if PING_ASKS_MAX queries are pending, or another
+ * Returns 0, -EINVAL for no or too many targets, -EBUSY if PING_QUERIES_MAX queries are pending, or another
  * negative errno such as -EPERM if no ICMP socket can be opened. On error, `on_answer` is not called. */
-int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeout, ping_fn *on_answer,
-               void *user);
+int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, span timeout,
+                       ping_result_fn *on_answer, void *user);

@@ -1,7 +1,7 @@
 /* The interface that every check type implements in haven-checker. A probe is one execution of a check.
  *
  * A probe is started with `begin`. It ends by calling its callback once from the event loop, never from
- * within `begin`. Alternatively it is aborted with `cut`, and reports how far it got. A probe has no timer of
+ * within `begin`. Alternatively it is aborted with `abort`, and reports how far it got. A probe has no timer of
  * its own, because the runner aborts it at the timeout. An idle check needs no memory besides its definition;
  * everything else is allocated per probe.
  *
@@ -16,62 +16,63 @@
 #include <uv.h>
 
 /* The resources of haven-checker that probes can use. */
-struct probe_house {
+struct probe_context {
         uv_loop_t *loop;
         struct poller *poller; /* Polls short-lived sockets on `loop`. */
         int icmp4, icmp6;      /* Sockets opened before privileges were dropped, or a negative errno. */
-        int commands;          /* Socket to haven-commands (runner/command_host.h), or a negative errno. */
+        int command_host_fd;   /* Socket to haven-commands (runner/command_host.h), or a negative errno. */
         const char *directory; /* Contains haven-checker, its shared objects and haven-look. */
-        bool as_users;         /* The process was started with CHECKER_AS_USERS (protocol.h). */
+        bool as_users;         /* The process was started with CHECKER_AS_USERS_OPTION (protocol.h). */
 };
 
 /* The result of a probe. */
-struct ending {
-        enum reason reason;
-        int detail;           /* Its meaning depends on `reason`; 0 if unused. */
-        char said[SAID_TEXT]; /* Details for the operator, or empty. Set with ending_say(). */
-        instant told;         /* When the last trap arrived (its status is in `detail`), or zero. */
+struct probe_result {
+        enum probe_reason reason;
+        int detail; /* Its meaning depends on `reason`; 0 if unused. */
+        char message
+                [PROBE_MESSAGE_SIZE]; /* Details for the operator, or empty. Set with probe_set_message(). */
+        instant trap_at;              /* When the last trap arrived (its status is in `detail`), or zero. */
         /* The probe has no result, because the built-in implementation of the check type cannot handle the
          * response. The implementation in the shared object (libcurl, for `http`) must repeat this probe and
          * perform all later ones. */
-        bool elsewhere;
+        bool needs_plugin;
 };
 
 /* Formats the details of a result. The arguments may be untrusted, because the text is sanitized with
- * text_clean() and truncated. */
-void ending_say(struct ending *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
+ * text_sanitize() and truncated. */
+void probe_set_message(struct probe_result *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-typedef void probe_done_fn(void *user, const struct ending *ending);
+typedef void probe_done_fn(void *user, const struct probe_result *ending);
 
 struct probe; /* Defined separately by each check type. */
 
-struct probe_kind {
+struct probe_ops {
         /* Returns true if this implementation supports the check. Some check types have two implementations:
          * a small built-in one, and a complete one in a shared object. The complete one is used if this
          * function returns false. If the pointer is NULL, all checks are supported. */
-        bool (*suits)(const struct config_check *check);
+        bool (*supports)(const struct config_check *check);
         /* Creates the state that all checks of the type share, when the first one runs. `open` and `close`
          * may be NULL. */
-        int (*open)(const struct probe_house *house, void **ret_shared);
+        int (*open)(const struct probe_context *house, void **ret_shared);
         void (*close)(void *shared); /* Called after the last probe has ended. */
 
         /* Starts a probe. `check` outlives the probe, and the probe is invalid once `on_done` is called.
          * Returns 0, or a negative errno if the probe could not be started; `on_done` is then not called. */
-        int (*begin)(void *shared, const struct probe_house *house, const struct config_check *check,
+        int (*start)(void *shared, const struct probe_context *house, const struct config_check *check,
                      probe_done_fn *on_done, void *user, struct probe **ret_probe);
         /* Aborts and frees the probe without calling `on_done`. This is called when the probe times out or
          * the check is stopped. Stores in `ret_ending` the result to report for a timeout, which usually says
          * what the probe was still waiting for. The caller has zeroed `ret_ending`. */
-        void (*cut)(struct probe *probe, struct ending *ret_ending);
+        void (*abort)(struct probe *probe, struct probe_result *ret_ending);
         /* Returns true if the probe is still connecting, so that another address of the host can be tried
          * instead. NULL if the type does not support this. */
-        bool (*connects)(const struct probe *probe);
+        bool (*is_connecting)(const struct probe *probe);
         /* Restores the last message that the check received before this process started. `past` is the result
          * of an earlier probe. NULL for types that are not passive. */
-        void (*remember)(void *shared, const struct config_check *check, const struct ending *past);
+        void (*restore)(void *shared, const struct config_check *check, const struct probe_result *past);
         /* Frees whatever the type has kept from earlier probes of a check that is being removed. May be
          * NULL. */
-        void (*forget)(void *shared, const struct config_check *check);
+        void (*remove_check)(void *shared, const struct config_check *check);
 };
 
 /* Starts a non-blocking TCP connection, from `source` unless its family is 0. The socket becomes writable
@@ -80,16 +81,16 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
 
 /* The check types that are built into haven-checker. A shared object exports its types under the same naming
  * scheme. */
-extern const struct probe_kind probe_tcp, probe_icmp, probe_command, probe_local, probe_mirror, probe_redis,
-        probe_sip, probe_trap, probe_web;
+extern const struct probe_ops probe_tcp, probe_icmp, probe_command, probe_local, probe_mirror,
+        probe_redis_plain, probe_sip, probe_trap, probe_http_builtin;
 #define PROBE_EXPORT __attribute__((visibility("default")))
 
 /* Finds the implementation for a check, and loads its shared object from `object_dir` if necessary. Returns
  * 0, or logs the cause and returns a negative errno. */
-int probe_kind_find(const struct config_check *check, const char *object_dir,
-                    const struct probe_kind **ret_kind);
-/* Like probe_kind_find(), but skips the built-in implementation of the check type and returns the one in the
+int probe_find_ops(const struct config_check *check, const char *object_dir,
+                   const struct probe_ops **ret_kind);
+/* Like probe_find_ops(), but skips the built-in implementation of the check type and returns the one in the
  * shared object. Used when the built-in implementation has given up on a check (`elsewhere` in struct
  * ending). */
-int probe_kind_find_other(const struct config_check *check, const char *object_dir,
-                          const struct probe_kind **ret_kind);
+int probe_find_plugin_ops(const struct config_check *check, const char *object_dir,
+                          const struct probe_ops **ret_kind);

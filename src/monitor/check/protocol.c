@@ -7,148 +7,149 @@
 #include <errno.h>
 #include <string.h>
 
-bool check_names_user(const struct config_check *check)
+bool checker_needs_user_switch(const struct config_check *check)
 {
-        return check->kind == CHECK_COMMAND && check->command.user != NULL;
+        return check->type == CHECK_COMMAND && check->command.user != NULL;
 }
 
-void put_verdict(struct writer *w, const struct verdict *v)
+void check_health_encode(struct state_writer *w, const struct check_health *v)
 {
-        put_u8(w, (uint8_t)v->state);
-        put_u64(w, (uint64_t)v->since.us);
-        put_u64(w, v->history);
-        put_u8(w, v->known);
-        put_u8(w, v->blind);
+        writer_put_u8(w, (uint8_t)v->state);
+        writer_put_u64(w, (uint64_t)v->since.us);
+        writer_put_u64(w, v->history);
+        writer_put_u8(w, v->history_length);
+        writer_put_u8(w, v->inconclusive_count);
 }
 
-void get_verdict(struct reader *r, struct verdict *v)
+void check_health_decode(struct reader *r, struct check_health *v)
 {
-        uint8_t state = get_u8(r);
+        uint8_t state = reader_get_u8(r);
 
-        v->state = (enum verdict_state)state;
-        v->since.us = (int64_t)get_u64(r);
-        v->history = get_u64(r);
-        v->known = get_u8(r);
-        v->blind = get_u8(r);
-        if (state >= VERDICT_STATES || v->since.us < 0 || v->known > VERDICT_RUN_MAX ||
-            v->blind > VERDICT_RUN_MAX)
+        v->state = (enum check_state)state;
+        v->since.us = (int64_t)reader_get_u64(r);
+        v->history = reader_get_u64(r);
+        v->history_length = reader_get_u8(r);
+        v->inconclusive_count = reader_get_u8(r);
+        if (state >= CHECK_STATE_COUNT || v->since.us < 0 || v->history_length > CHECK_HISTORY_MAX ||
+            v->inconclusive_count > CHECK_HISTORY_MAX)
                 r->failed = true;
 }
 
-static void put_outcome(struct writer *w, const struct outcome *o, const char *said)
+static void encode_outcome(struct state_writer *w, const struct probe_outcome *o, const char *said)
 {
-        put_u8(w, (uint8_t)o->reason);
-        put_u32(w, (uint32_t)o->detail);
-        put_u64(w, (uint64_t)o->took.us);
-        put_u64(w, (uint64_t)o->told.us);
-        put_u32(w, (uint32_t)o->failures);
-        put_text(w, said);
+        writer_put_u8(w, (uint8_t)o->reason);
+        writer_put_u32(w, (uint32_t)o->detail);
+        writer_put_u64(w, (uint64_t)o->duration.us);
+        writer_put_u64(w, (uint64_t)o->trap_at.us);
+        writer_put_u32(w, (uint32_t)o->failures);
+        writer_put_text(w, said);
 }
 
-static void get_outcome(struct reader *r, struct outcome *o, char said[static SAID_TEXT])
+static void decode_outcome(struct reader *r, struct probe_outcome *o, char said[static PROBE_MESSAGE_SIZE])
 {
-        uint8_t reason = get_u8(r);
+        uint8_t reason = reader_get_u8(r);
 
-        o->reason = (enum reason)reason;
-        o->detail = (int)get_u32(r);
-        o->took.us = (int64_t)get_u64(r);
-        o->told.us = (int64_t)get_u64(r);
-        o->failures = (int)get_u32(r);
-        get_text(r, said, SAID_TEXT);
-        if (r->failed || !said_is_clean(said, strlen(said)) || reason >= REASONS || o->detail < 0 ||
-            o->took.us < 0 || o->told.us < 0 || o->failures < 0 || o->failures > FAILURES_MAX)
+        o->reason = (enum probe_reason)reason;
+        o->detail = (int)reader_get_u32(r);
+        o->duration.us = (int64_t)reader_get_u64(r);
+        o->trap_at.us = (int64_t)reader_get_u64(r);
+        o->failures = (int)reader_get_u32(r);
+        reader_get_text(r, said, PROBE_MESSAGE_SIZE);
+        if (r->failed || !probe_message_is_valid(said, strlen(said)) || reason >= PROBE_REASON_COUNT ||
+            o->detail < 0 || o->duration.us < 0 || o->trap_at.us < 0 || o->failures < 0 ||
+            o->failures > FAILURES_MAX)
                 r->failed = true;
 }
 
-static void put_steady(struct writer *w, const struct packet *p)
+static void encode_unchanged_reports(struct state_writer *w, const struct checker_packet *p)
 {
-        for (size_t i = 0; i < p->steady_count; i++) {
-                put_u32(w, p->steady[i].id);
-                put_u32(w, p->steady[i].generation);
-                put_u64(w, (uint64_t)p->steady[i].took.us);
-                put_u64(w, (uint64_t)p->steady[i].at.us);
+        for (size_t i = 0; i < p->unchanged_count; i++) {
+                writer_put_u32(w, p->unchanged[i].id);
+                writer_put_u32(w, p->unchanged[i].generation);
+                writer_put_u64(w, (uint64_t)p->unchanged[i].duration.us);
+                writer_put_u64(w, (uint64_t)p->unchanged[i].probed_at.us);
         }
 }
 
 /* Reads entries until the end of the packet. */
-static void get_steady(struct reader *r, struct packet *p)
+static void decode_unchanged_reports(struct reader *r, struct checker_packet *p)
 {
-        while (!r->failed && reader_left(r) > 0 && p->steady_count < STEADY_MAX) {
-                struct steady *s = &p->steady[p->steady_count++];
+        while (!r->failed && reader_remaining(r) > 0 && p->unchanged_count < UNCHANGED_REPORTS_MAX) {
+                struct unchanged_report *s = &p->unchanged[p->unchanged_count++];
 
-                s->id = get_u32(r);
-                s->generation = get_u32(r);
-                s->took.us = (int64_t)get_u64(r);
-                s->at.us = (int64_t)get_u64(r);
-                if (s->took.us < 0 || s->at.us < 0)
+                s->id = reader_get_u32(r);
+                s->generation = reader_get_u32(r);
+                s->duration.us = (int64_t)reader_get_u64(r);
+                s->probed_at.us = (int64_t)reader_get_u64(r);
+                if (s->duration.us < 0 || s->probed_at.us < 0)
                         r->failed = true;
         }
 }
 
-size_t checker_packet_encode(const struct packet *p, uint8_t bytes[static PACKET_MAX])
+size_t checker_packet_encode(const struct checker_packet *p, uint8_t bytes[static CHECKER_PACKET_MAX])
 {
-        struct writer w;
+        struct state_writer w;
 
-        writer_init(&w, bytes, PACKET_MAX);
-        put_u8(&w, (uint8_t)p->type);
+        writer_init(&w, bytes, CHECKER_PACKET_MAX);
+        writer_put_u8(&w, (uint8_t)p->type);
         switch (p->type) {
         case PACKET_START:
-                put_u32(&w, p->id);
-                put_u32(&w, p->generation);
-                put_verdict(&w, &p->verdict);
-                put_outcome(&w, &p->outcome, p->said);
-                put_u16(&w, (uint16_t)p->count);
-                put_bytes(&w, p->check, p->check_size);
+                writer_put_u32(&w, p->id);
+                writer_put_u32(&w, p->generation);
+                check_health_encode(&w, &p->health);
+                encode_outcome(&w, &p->outcome, p->message);
+                writer_put_u16(&w, (uint16_t)p->failures_to_report);
+                writer_put_bytes(&w, p->check, p->check_size);
                 break;
-        case PACKET_STOP: put_u32(&w, p->id); break;
+        case PACKET_STOP: writer_put_u32(&w, p->id); break;
         case PACKET_REPORT:
-                put_u32(&w, p->id);
-                put_u32(&w, p->generation);
-                put_verdict(&w, &p->verdict);
-                put_outcome(&w, &p->outcome, p->said);
-                put_u64(&w, (uint64_t)p->at.us);
+                writer_put_u32(&w, p->id);
+                writer_put_u32(&w, p->generation);
+                check_health_encode(&w, &p->health);
+                encode_outcome(&w, &p->outcome, p->message);
+                writer_put_u64(&w, (uint64_t)p->probed_at.us);
                 break;
-        case PACKET_BEAT: break;
-        case PACKET_STEADY: put_steady(&w, p); break;
+        case PACKET_KEEPALIVE: break;
+        case PACKET_UNCHANGED: encode_unchanged_reports(&w, p); break;
         }
         assert(!w.failed);
         return (size_t)(w.at - bytes);
 }
 
-int checker_packet_decode(const uint8_t *bytes, size_t size, struct packet *ret_packet)
+int checker_packet_decode(const uint8_t *bytes, size_t size, struct checker_packet *ret_packet)
 {
         struct reader r;
-        struct packet p = {0};
+        struct checker_packet p = {0};
 
         reader_init(&r, bytes, size);
-        p.type = (enum packet_type)get_u8(&r);
+        p.type = (enum checker_packet_type)reader_get_u8(&r);
         switch (p.type) {
         case PACKET_START:
-                p.id = get_u32(&r);
-                p.generation = get_u32(&r);
-                get_verdict(&r, &p.verdict);
-                get_outcome(&r, &p.outcome, p.said);
-                p.count = get_u16(&r);
-                p.check_size = reader_left(&r);
-                p.check = get_bytes(&r, p.check_size);
-                if (p.check_size == 0 || p.check_size > CHECK_BYTES_MAX)
+                p.id = reader_get_u32(&r);
+                p.generation = reader_get_u32(&r);
+                check_health_decode(&r, &p.health);
+                decode_outcome(&r, &p.outcome, p.message);
+                p.failures_to_report = reader_get_u16(&r);
+                p.check_size = reader_remaining(&r);
+                p.check = reader_get_bytes(&r, p.check_size);
+                if (p.check_size == 0 || p.check_size > CHECK_ENCODED_MAX)
                         r.failed = true;
                 break;
-        case PACKET_STOP: p.id = get_u32(&r); break;
+        case PACKET_STOP: p.id = reader_get_u32(&r); break;
         case PACKET_REPORT:
-                p.id = get_u32(&r);
-                p.generation = get_u32(&r);
-                get_verdict(&r, &p.verdict);
-                get_outcome(&r, &p.outcome, p.said);
-                p.at.us = (int64_t)get_u64(&r);
-                if (p.at.us < 0)
+                p.id = reader_get_u32(&r);
+                p.generation = reader_get_u32(&r);
+                check_health_decode(&r, &p.health);
+                decode_outcome(&r, &p.outcome, p.message);
+                p.probed_at.us = (int64_t)reader_get_u64(&r);
+                if (p.probed_at.us < 0)
                         r.failed = true;
                 break;
-        case PACKET_BEAT: break;
-        case PACKET_STEADY: get_steady(&r, &p); break;
+        case PACKET_KEEPALIVE: break;
+        case PACKET_UNCHANGED: decode_unchanged_reports(&r, &p); break;
         default: r.failed = true; break;
         }
-        if (r.failed || reader_left(&r) != 0)
+        if (r.failed || reader_remaining(&r) != 0)
                 return -EBADMSG;
         *ret_packet = p;
         return 0;

@@ -10,67 +10,69 @@
 #include <string.h>
 
 /* What follows "TARGET: TEXT" in a message. The probe's own details come last. */
-enum tail {
-        TAIL_NONE,
-        TAIL_TIMEOUT, /* " within 1s" */
-        TAIL_ERRNO,   /* ": No route to host" */
-        TAIL_NUMBER,  /* " 503" */
-        TAIL_TOOK,    /* " in 12ms" */
+enum message_suffix {
+        SUFFIX_NONE,
+        SUFFIX_TIMEOUT,  /* " within 1s" */
+        SUFFIX_ERRNO,    /* ": No route to host" */
+        SUFFIX_NUMBER,   /* " 503" */
+        SUFFIX_DURATION, /* " in 12ms" */
 };
 
 static const struct {
         const char *name;
-        enum finding finding;
+        enum probe_status finding;
         const char *text;
-        enum tail tail;
-} reasons[REASONS] = {
-        [REASON_WORKS] = {"works", FINDING_WORKS, "succeeded", TAIL_TOOK},
-        [REASON_REFUSED] = {"refused", FINDING_BROKEN, "connection refused", TAIL_NONE},
-        [REASON_NO_CONNECTION] = {"no-connection", FINDING_BROKEN, "no connection", TAIL_TIMEOUT},
-        [REASON_NO_ANSWER] = {"no-answer", FINDING_BROKEN, "connected, but no complete response",
-                              TAIL_TIMEOUT},
-        [REASON_SILENT] = {"silent", FINDING_BROKEN, "no response", TAIL_TIMEOUT},
-        [REASON_NO_LOOKUP] = {"no-lookup", FINDING_BROKEN, "no response from the name servers", TAIL_TIMEOUT},
-        [REASON_RESET] = {"reset", FINDING_BROKEN, "connection reset", TAIL_NONE},
-        [REASON_CLOSED] = {"closed", FINDING_BROKEN, "connection closed before the response was complete",
-                           TAIL_NONE},
-        [REASON_UNREACHABLE] = {"unreachable", FINDING_BROKEN, "unreachable", TAIL_ERRNO},
-        [REASON_BAD_STATUS] = {"bad-status", FINDING_BROKEN, "unexpected status", TAIL_NUMBER},
-        [REASON_MISMATCH] = {"mismatch", FINDING_BROKEN, "unexpected response", TAIL_NONE},
-        [REASON_BAD_ANSWER] = {"bad-answer", FINDING_BROKEN, "invalid response", TAIL_NONE},
-        [REASON_NAME_NOT_FOUND] = {"name-not-found", FINDING_BROKEN, "name not found", TAIL_NONE},
-        [REASON_TLS] = {"tls", FINDING_BROKEN, "TLS handshake failed", TAIL_NONE},
-        [REASON_CERTIFICATE] = {"certificate", FINDING_BROKEN, "invalid certificate", TAIL_NONE},
-        [REASON_LIMIT] = {"limit", FINDING_BROKEN, "threshold violated", TAIL_NONE},
-        [REASON_DENIED] = {"denied", FINDING_BROKEN, "login refused", TAIL_NONE},
-        [REASON_MISSING] = {"missing", FINDING_BROKEN, "not found", TAIL_NONE},
-        [REASON_FAILED] = {"failed", FINDING_BROKEN, "failed with exit status", TAIL_NUMBER},
-        [REASON_KILLED] = {"killed", FINDING_BROKEN, "killed by signal", TAIL_NUMBER},
-        [REASON_UNFINISHED] = {"unfinished", FINDING_BROKEN, "did not finish", TAIL_TIMEOUT},
-        [REASON_NOT_YET] = {"not-yet", FINDING_NONE, "not checked yet", TAIL_NONE},
-        [REASON_LOCAL] = {"local", FINDING_NONE, "this node could not run the check", TAIL_ERRNO},
-        [REASON_NO_CHECKER] = {"no-checker", FINDING_NONE,
+        enum message_suffix tail;
+} reason_table[PROBE_REASON_COUNT] = {
+        [REASON_OK] = {"works", PROBE_SUCCEEDED, "succeeded", SUFFIX_DURATION},
+        [REASON_REFUSED] = {"refused", PROBE_FAILED, "connection refused", SUFFIX_NONE},
+        [REASON_CONNECT_TIMEOUT] = {"no-connection", PROBE_FAILED, "no connection", SUFFIX_TIMEOUT},
+        [REASON_RESPONSE_TIMEOUT] = {"no-answer", PROBE_FAILED, "connected, but no complete response",
+                                     SUFFIX_TIMEOUT},
+        [REASON_DATAGRAM_TIMEOUT] = {"silent", PROBE_FAILED, "no response", SUFFIX_TIMEOUT},
+        [REASON_LOOKUP_TIMEOUT] = {"no-lookup", PROBE_FAILED, "no response from the name servers",
+                                   SUFFIX_TIMEOUT},
+        [REASON_RESET] = {"reset", PROBE_FAILED, "connection reset", SUFFIX_NONE},
+        [REASON_CLOSED] = {"closed", PROBE_FAILED, "connection closed before the response was complete",
+                           SUFFIX_NONE},
+        [REASON_UNREACHABLE] = {"unreachable", PROBE_FAILED, "unreachable", SUFFIX_ERRNO},
+        [REASON_BAD_STATUS] = {"bad-status", PROBE_FAILED, "unexpected status", SUFFIX_NUMBER},
+        [REASON_MISMATCH] = {"mismatch", PROBE_FAILED, "unexpected response", SUFFIX_NONE},
+        [REASON_BAD_RESPONSE] = {"bad-answer", PROBE_FAILED, "invalid response", SUFFIX_NONE},
+        [REASON_NAME_NOT_FOUND] = {"name-not-found", PROBE_FAILED, "name not found", SUFFIX_NONE},
+        [REASON_TLS] = {"tls", PROBE_FAILED, "TLS handshake failed", SUFFIX_NONE},
+        [REASON_CERTIFICATE] = {"certificate", PROBE_FAILED, "invalid certificate", SUFFIX_NONE},
+        [REASON_THRESHOLD] = {"limit", PROBE_FAILED, "threshold violated", SUFFIX_NONE},
+        [REASON_DENIED] = {"denied", PROBE_FAILED, "login refused", SUFFIX_NONE},
+        [REASON_MISSING] = {"missing", PROBE_FAILED, "not found", SUFFIX_NONE},
+        [REASON_COMMAND_FAILED] = {"failed", PROBE_FAILED, "failed with exit status", SUFFIX_NUMBER},
+        [REASON_KILLED] = {"killed", PROBE_FAILED, "killed by signal", SUFFIX_NUMBER},
+        [REASON_COMMAND_TIMEOUT] = {"unfinished", PROBE_FAILED, "did not finish", SUFFIX_TIMEOUT},
+        [REASON_PENDING] = {"not-yet", PROBE_INCONCLUSIVE, "not checked yet", SUFFIX_NONE},
+        [REASON_LOCAL_ERROR] = {"local", PROBE_INCONCLUSIVE, "this node could not run the check",
+                                SUFFIX_ERRNO},
+        [REASON_NO_CHECKER] = {"no-checker", PROBE_INCONCLUSIVE,
                                "no result until haven has restarted its helper process haven-checker",
-                               TAIL_ERRNO},
+                               SUFFIX_ERRNO},
 };
 
-enum finding reason_finding(enum reason reason)
+enum probe_status reason_to_probe_status(enum probe_reason reason)
 {
-        assert(reason < REASONS);
-        return reasons[reason].finding;
+        assert(reason < PROBE_REASON_COUNT);
+        return reason_table[reason].finding;
 }
 
-const char *reason_name(enum reason reason)
+const char *reason_name(enum probe_reason reason)
 {
-        assert(reason < REASONS);
-        return reasons[reason].name;
+        assert(reason < PROBE_REASON_COUNT);
+        return reason_table[reason].name;
 }
 
-enum reason reason_from_errno(int error, bool connected)
+enum probe_reason reason_from_errno(int error, bool connected)
 {
         switch (error) {
         case ECONNREFUSED: return REASON_REFUSED;
-        case ETIMEDOUT: return connected ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
+        case ETIMEDOUT: return connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
         case ECONNRESET:
         case ECONNABORTED:
         case EPIPE: return REASON_RESET;
@@ -81,16 +83,17 @@ enum reason reason_from_errno(int error, bool connected)
         case ENONET:
         case EPROTO:
         case ENOPROTOOPT: return REASON_UNREACHABLE;
-        default: return REASON_LOCAL; /* Local problems, such as EMFILE, ENOBUFS, EADDRNOTAVAIL or EPERM. */
+        default:
+                return REASON_LOCAL_ERROR; /* Local problems, such as EMFILE, ENOBUFS, EADDRNOTAVAIL or EPERM. */
         }
 }
 
-bool said_is_clean(const char *said, size_t n)
+bool probe_message_is_valid(const char *said, size_t n)
 {
-        return n < SAID_TEXT && text_is_clean(said);
+        return n < PROBE_MESSAGE_SIZE && text_is_sanitized(said);
 }
 
-int whole_letters(const char *text, int most)
+int probe_utf8_prefix_length(const char *text, int most)
 {
         int n = (int)strnlen(text, (size_t)most);
 
@@ -99,30 +102,30 @@ int whole_letters(const char *text, int most)
         return n;
 }
 
-const char *outcome_format(const struct outcome *o, const char *target, span timeout,
-                           char text[static REASON_TEXT])
+const char *probe_format_outcome(const struct probe_outcome *o, const char *target, span timeout,
+                                 char text[static REASON_TEXT_SIZE])
 {
-        char duration[DURATION_TEXT];
-        char *at = text, *end = text + REASON_TEXT;
+        char duration[DURATION_TEXT_SIZE];
+        char *at = text, *end = text + REASON_TEXT_SIZE;
 
-        assert(o->reason < REASONS);
-        at += snprintf(at, REASON_TEXT, "%.400s: %s", target, reasons[o->reason].text);
-        switch (reasons[o->reason].tail) {
-        case TAIL_NONE: break;
-        case TAIL_TIMEOUT:
-                at += snprintf(at, (size_t)(end - at), " within %s", duration_readable(timeout, duration));
+        assert(o->reason < PROBE_REASON_COUNT);
+        at += snprintf(at, REASON_TEXT_SIZE, "%.400s: %s", target, reason_table[o->reason].text);
+        switch (reason_table[o->reason].tail) {
+        case SUFFIX_NONE: break;
+        case SUFFIX_TIMEOUT:
+                at += snprintf(at, (size_t)(end - at), " within %s", duration_format(timeout, duration));
                 break;
-        case TAIL_ERRNO:
+        case SUFFIX_ERRNO:
                 if (o->detail != 0)
                         at += snprintf(at, (size_t)(end - at), ": %s", strerror(o->detail));
                 break;
-        case TAIL_NUMBER: at += snprintf(at, (size_t)(end - at), " %d", o->detail); break;
-        case TAIL_TOOK:
-                at += snprintf(at, (size_t)(end - at), " in %s", duration_readable(o->took, duration));
+        case SUFFIX_NUMBER: at += snprintf(at, (size_t)(end - at), " %d", o->detail); break;
+        case SUFFIX_DURATION:
+                at += snprintf(at, (size_t)(end - at), " in %s", duration_format(o->duration, duration));
                 break;
         }
-        if (o->said != NULL)
-                snprintf(at, (size_t)(end - at), "%s%s", reasons[o->reason].tail == TAIL_NUMBER ? ", " : ": ",
-                         o->said);
+        if (o->message != NULL)
+                snprintf(at, (size_t)(end - at), "%s%s",
+                         reason_table[o->reason].tail == SUFFIX_NUMBER ? ", " : ": ", o->message);
         return text;
 }

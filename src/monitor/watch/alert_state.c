@@ -25,35 +25,35 @@
  *
  * A record is: key u64, kind u8 (with RECORD_ERASED), clock u64, author u32, wall u32, and the value with a
  * length prefix. */
-#define POST_HEADER   (8 + 8 + 4 * 4)
-#define RECORD_HEADER (8 + 1 + 8 + 4 + 4 + 2)
-#define RECORD_ERASED 0x80
-#define FILE_MAGIC    0x48415642U /* "HAVB" */
-#define FILE_VERSION  1
+#define UPDATE_HEADER_SIZE (8 + 8 + 4 * 4)
+#define RECORD_HEADER_SIZE (8 + 1 + 8 + 4 + 4 + 2)
+#define RECORD_ERASED      0x80
+#define FILE_MAGIC         0x48415642U /* "HAVB" */
+#define FILE_VERSION       1
 
-struct peer {
-        uint64_t instance; /* 0 if nothing has been received from the peer. */
-        uint32_t taken;    /* This node has the peer's changes up to this number. */
-        uint32_t acked;    /* The peer has this node's changes up to this number. */
-        uint32_t whole;    /* The peer's sequence number at first contact. */
-        uint32_t ours;     /* This node's sequence number at first contact. */
-        bool heard_us;     /* The peer's posts refer to this node's current instance. */
-        bool owed;         /* The peer needs an acknowledgment. */
+struct peer_sync_state {
+        uint64_t instance;          /* 0 if nothing has been received from the peer. */
+        uint32_t received_seq;      /* This node has the peer's changes up to this number. */
+        uint32_t acked_seq;         /* The peer has this node's changes up to this number. */
+        uint32_t initial_peer_seq;  /* The peer's sequence number at first contact. */
+        uint32_t initial_local_seq; /* This node's sequence number at first contact. */
+        bool knows_our_instance;    /* The peer's posts refer to this node's current instance. */
+        bool ack_pending;           /* The peer needs an acknowledgment. */
 };
 
-struct board {
+struct alert_state {
         uint32_t author;
         uint64_t instance;
         uint64_t clock;
         uint32_t seq;
-        size_t count, room;
-        struct board_record **record; /* Sorted by key. */
-        struct peer peer[BOARD_PEERS_MAX];
+        size_t count, capacity;
+        struct alert_record **record; /* Sorted by key. */
+        struct peer_sync_state peer[ALERT_STATE_PEERS_MAX];
 };
 
-struct board *board_new(uint32_t author, uint64_t instance)
+struct alert_state *alert_state_new(uint32_t author, uint64_t instance)
 {
-        struct board *b = calloc(1, sizeof(*b));
+        struct alert_state *b = calloc(1, sizeof(*b));
 
         if (b == NULL)
                 return NULL;
@@ -62,7 +62,7 @@ struct board *board_new(uint32_t author, uint64_t instance)
         return b;
 }
 
-void board_free(struct board *b)
+void alert_state_free(struct alert_state *b)
 {
         if (b == NULL)
                 return;
@@ -72,7 +72,7 @@ void board_free(struct board *b)
         free(b);
 }
 
-uint64_t board_key(enum board_kind kind, const char *name)
+uint64_t alert_state_key(enum alert_record_type kind, const char *name)
 {
         uint64_t hash = (14695981039346656037ULL ^ (uint8_t)kind) * 1099511628211ULL;
 
@@ -82,7 +82,7 @@ uint64_t board_key(enum board_kind kind, const char *name)
 }
 
 /* Returns the index of the key, or the index at which it would be inserted. */
-static size_t place_of(const struct board *b, uint64_t key)
+static size_t lower_bound(const struct alert_state *b, uint64_t key)
 {
         size_t low = 0, high = b->count;
 
@@ -97,225 +97,227 @@ static size_t place_of(const struct board *b, uint64_t key)
         return low;
 }
 
-static struct board_record *find(const struct board *b, uint64_t key)
+static struct alert_record *find_record(const struct alert_state *b, uint64_t key)
 {
-        size_t i = place_of(b, key);
+        size_t i = lower_bound(b, key);
 
         return i < b->count && b->record[i]->key == key ? b->record[i] : NULL;
 }
 
-static void remove_at(struct board *b, size_t i)
+static void remove_record_at(struct alert_state *b, size_t i)
 {
         free(b->record[i]);
-        memmove(&b->record[i], &b->record[i + 1], (b->count - i - 1) * sizeof(struct board_record *));
+        memmove(&b->record[i], &b->record[i + 1], (b->count - i - 1) * sizeof(struct alert_record *));
         b->count--;
 }
 
 /* Drops the expired tombstones, and the oldest one if there are too many. */
-static void drop_marks(struct board *b, uint32_t wall)
+static void prune_tombstones(struct alert_state *b, uint32_t wall)
 {
         size_t marks = 0, oldest = 0;
 
         for (size_t i = b->count; i-- > 0;) {
-                const struct board_record *r = b->record[i];
+                const struct alert_record *r = b->record[i];
 
                 if (!r->erased)
                         continue;
-                if (wall > r->wall && wall - r->wall > BOARD_MARK_SECONDS) {
-                        remove_at(b, i);
+                if (wall > r->wall_s && wall - r->wall_s > ALERT_STATE_TOMBSTONE_TTL_S) {
+                        remove_record_at(b, i);
                         oldest--; /* The entries after `i` have moved down by one. */
                         continue;
                 }
-                if (marks++ == 0 || r->wall < b->record[oldest]->wall)
+                if (marks++ == 0 || r->wall_s < b->record[oldest]->wall_s)
                         oldest = i;
         }
-        if (marks > BOARD_MARKS_MAX)
-                remove_at(b, oldest);
+        if (marks > ALERT_STATE_TOMBSTONES_MAX)
+                remove_record_at(b, oldest);
 }
 
 /* Stores a copy of a record, replacing any earlier version. Returns NULL if out of memory. */
-static struct board_record *set(struct board *b, const struct board_record *like, const void *bytes,
-                                int8_t from)
+static struct alert_record *store_record(struct alert_state *b, const struct alert_record *like,
+                                         const void *bytes, int8_t from)
 {
-        size_t i = place_of(b, like->key);
+        size_t i = lower_bound(b, like->key);
         bool there = i < b->count && b->record[i]->key == like->key;
-        struct board_record *r = malloc(sizeof(*r) + like->n);
+        struct alert_record *r = malloc(sizeof(*r) + like->size);
 
         if (r == NULL)
                 return NULL;
-        if (!there && b->count == b->room) {
-                size_t room = b->room ? b->room * 2 : 64;
-                struct board_record **grown = realloc(b->record, room * sizeof(struct board_record *));
+        if (!there && b->count == b->capacity) {
+                size_t room = b->capacity ? b->capacity * 2 : 64;
+                struct alert_record **grown = realloc(b->record, room * sizeof(struct alert_record *));
 
                 if (grown == NULL) {
                         free(r);
                         return NULL;
                 }
                 b->record = grown;
-                b->room = room;
+                b->capacity = room;
         }
         *r = *like;
-        r->from = from;
+        r->from_peer = from;
         r->seq = ++b->seq;
-        if (like->n > 0)
-                memcpy(r->bytes, bytes, like->n);
+        if (like->size > 0)
+                memcpy(r->bytes, bytes, like->size);
         if (there) {
                 free(b->record[i]);
         } else {
-                memmove(&b->record[i + 1], &b->record[i], (b->count - i) * sizeof(struct board_record *));
+                memmove(&b->record[i + 1], &b->record[i], (b->count - i) * sizeof(struct alert_record *));
                 b->count++;
         }
         b->record[i] = r;
         return r;
 }
 
-int board_put(struct board *b, uint64_t key, enum board_kind kind, const void *bytes, size_t n, uint32_t wall)
+int alert_state_put(struct alert_state *b, uint64_t key, enum alert_record_type kind, const void *bytes,
+                    size_t n, uint32_t wall)
 {
-        const struct board_record *old = find(b, key);
-        struct board_record fresh = {.key = key, .kind = (uint8_t)kind, .author = b->author, .wall = wall};
+        const struct alert_record *old = find_record(b, key);
+        struct alert_record fresh = {.key = key, .type = (uint8_t)kind, .author = b->author, .wall_s = wall};
 
-        if (n > BOARD_VALUE_MAX)
+        if (n > ALERT_STATE_VALUE_MAX)
                 return -EMSGSIZE;
-        if (old != NULL && !old->erased && old->n == n && memcmp(old->bytes, bytes, n) == 0)
+        if (old != NULL && !old->erased && old->size == n && memcmp(old->bytes, bytes, n) == 0)
                 return -EALREADY;
-        if (old == NULL && b->count >= BOARD_RECORDS_MAX)
+        if (old == NULL && b->count >= ALERT_STATE_RECORDS_MAX)
                 return -ENOSPC;
         fresh.clock = ++b->clock;
-        fresh.n = (uint16_t)n;
-        return set(b, &fresh, bytes, -1) != NULL ? 0 : -ENOMEM;
+        fresh.size = (uint16_t)n;
+        return store_record(b, &fresh, bytes, -1) != NULL ? 0 : -ENOMEM;
 }
 
-void board_erase(struct board *b, uint64_t key, uint32_t wall)
+void alert_state_erase(struct alert_state *b, uint64_t key, uint32_t wall)
 {
-        const struct board_record *old = find(b, key);
-        struct board_record mark = {.key = key, .erased = true, .author = b->author, .wall = wall};
+        const struct alert_record *old = find_record(b, key);
+        struct alert_record mark = {.key = key, .erased = true, .author = b->author, .wall_s = wall};
 
         if (old == NULL || old->erased)
                 return;
-        mark.kind = old->kind;
+        mark.type = old->type;
         mark.clock = ++b->clock;
-        set(b, &mark, NULL, -1);
-        drop_marks(b, wall);
+        store_record(b, &mark, NULL, -1);
+        prune_tombstones(b, wall);
 }
 
-const struct board_record *board_get(const struct board *b, uint64_t key)
+const struct alert_record *alert_state_get(const struct alert_state *b, uint64_t key)
 {
-        const struct board_record *r = find(b, key);
+        const struct alert_record *r = find_record(b, key);
 
         return r != NULL && !r->erased ? r : NULL;
 }
 
-bool board_is_erased(const struct board *b, uint64_t key)
+bool alert_state_is_erased(const struct alert_state *b, uint64_t key)
 {
-        const struct board_record *r = find(b, key);
+        const struct alert_record *r = find_record(b, key);
 
         return r != NULL && r->erased;
 }
 
-const struct board_record *board_next(const struct board *b, enum board_kind kind, uint64_t from)
+const struct alert_record *alert_state_next(const struct alert_state *b, enum alert_record_type kind,
+                                            uint64_t from)
 {
-        for (size_t i = place_of(b, from); i < b->count; i++)
-                if (b->record[i]->kind == kind && !b->record[i]->erased)
+        for (size_t i = lower_bound(b, from); i < b->count; i++)
+                if (b->record[i]->type == kind && !b->record[i]->erased)
                         return b->record[i];
         return NULL;
 }
 
-size_t board_count(const struct board *b, enum board_kind kind)
+size_t alert_state_count(const struct alert_state *b, enum alert_record_type kind)
 {
         size_t n = 0;
 
         for (size_t i = 0; i < b->count; i++)
-                n += b->record[i]->kind == kind && !b->record[i]->erased;
+                n += b->record[i]->type == kind && !b->record[i]->erased;
         return n;
 }
 
-uint32_t board_seq(const struct board *b)
+uint32_t alert_state_sequence(const struct alert_state *b)
 {
         return b->seq;
 }
 
 /* --- Synchronization --- */
 
-static void put_record(struct writer *w, const struct board_record *r)
+static void encode_record(struct state_writer *w, const struct alert_record *r)
 {
-        put_u64(w, r->key);
-        put_u8(w, (uint8_t)(r->kind | (r->erased ? RECORD_ERASED : 0)));
-        put_u64(w, r->clock);
-        put_u32(w, r->author);
-        put_u32(w, r->wall);
-        uint8_t *content = part_begin(w);
-        put_bytes(w, r->bytes, r->n);
-        part_end(w, content);
+        writer_put_u64(w, r->key);
+        writer_put_u8(w, (uint8_t)(r->type | (r->erased ? RECORD_ERASED : 0)));
+        writer_put_u64(w, r->clock);
+        writer_put_u32(w, r->author);
+        writer_put_u32(w, r->wall_s);
+        uint8_t *content = writer_begin_part(w);
+        writer_put_bytes(w, r->bytes, r->size);
+        writer_end_part(w, content);
 }
 
 /* Decodes a record, and returns false if it is invalid. `*ret_bytes` points into the reader's buffer. */
-static bool get_record(struct reader *from, struct board_record *ret, const uint8_t **ret_bytes)
+static bool decode_record(struct reader *from, struct alert_record *ret, const uint8_t **ret_bytes)
 {
         struct reader value;
 
         memset(ret, 0, sizeof(*ret));
-        ret->key = get_u64(from);
-        ret->kind = get_u8(from);
-        ret->erased = (ret->kind & RECORD_ERASED) != 0;
-        ret->kind &= (uint8_t)~RECORD_ERASED;
-        ret->clock = get_u64(from);
-        ret->author = get_u32(from);
-        ret->wall = get_u32(from);
-        get_part(from, &value);
-        ret->n = (uint16_t)reader_left(&value);
+        ret->key = reader_get_u64(from);
+        ret->type = reader_get_u8(from);
+        ret->erased = (ret->type & RECORD_ERASED) != 0;
+        ret->type &= (uint8_t)~RECORD_ERASED;
+        ret->clock = reader_get_u64(from);
+        ret->author = reader_get_u32(from);
+        ret->wall_s = reader_get_u32(from);
+        reader_get_part(from, &value);
+        ret->size = (uint16_t)reader_remaining(&value);
         *ret_bytes = value.at;
-        return !from->failed && ret->key != UINT64_MAX && ret->n <= BOARD_VALUE_MAX &&
-               ret->clock < UINT64_MAX / 2 && (!ret->erased || ret->n == 0);
+        return !from->failed && ret->key != UINT64_MAX && ret->size <= ALERT_STATE_VALUE_MAX &&
+               ret->clock < UINT64_MAX / 2 && (!ret->erased || ret->size == 0);
 }
 
 /* Returns the first change after `seq` that did not come from this peer, or NULL. */
-static const struct board_record *change_after(const struct board *b, uint32_t seq, int peer)
+static const struct alert_record *next_change_after(const struct alert_state *b, uint32_t seq, int peer)
 {
-        const struct board_record *best = NULL;
+        const struct alert_record *best = NULL;
 
         for (size_t i = 0; i < b->count; i++) {
-                const struct board_record *r = b->record[i];
+                const struct alert_record *r = b->record[i];
 
-                if (r->seq > seq && r->from != peer && (best == NULL || r->seq < best->seq))
+                if (r->seq > seq && r->from_peer != peer && (best == NULL || r->seq < best->seq))
                         best = r;
         }
         return best;
 }
 
-size_t board_post(struct board *b, int peer, uint8_t *bytes, size_t size)
+size_t alert_state_encode_update(struct alert_state *b, int peer, uint8_t *bytes, size_t size)
 {
-        assert(peer >= 0 && peer < BOARD_PEERS_MAX && size >= BOARD_POST_MIN);
-        struct peer *p = &b->peer[peer];
-        const struct board_record *r;
-        uint32_t last = p->acked;
-        struct writer w;
+        assert(peer >= 0 && peer < ALERT_STATE_PEERS_MAX && size >= ALERT_STATE_UPDATE_SIZE_MIN);
+        struct peer_sync_state *p = &b->peer[peer];
+        const struct alert_record *r;
+        uint32_t last = p->acked_seq;
+        struct state_writer w;
 
-        if (p->instance != 0 && p->heard_us && p->acked == b->seq && !p->owed)
+        if (p->instance != 0 && p->knows_our_instance && p->acked_seq == b->seq && !p->ack_pending)
                 return 0;
         if (p->instance == 0 && b->seq == 0)
                 return 0; /* There are no records, and the peer has not made contact. */
-        writer_init(&w, bytes + POST_HEADER, size - POST_HEADER);
-        while (p->instance != 0 && (r = change_after(b, last, peer)) != NULL) {
-                if ((size_t)(w.end - w.at) < RECORD_HEADER + (size_t)r->n)
+        writer_init(&w, bytes + UPDATE_HEADER_SIZE, size - UPDATE_HEADER_SIZE);
+        while (p->instance != 0 && (r = next_change_after(b, last, peer)) != NULL) {
+                if ((size_t)(w.end - w.at) < RECORD_HEADER_SIZE + (size_t)r->size)
                         break;
-                put_record(&w, r);
+                encode_record(&w, r);
                 last = r->seq;
         }
-        if (p->instance != 0 && change_after(b, last, peer) == NULL)
+        if (p->instance != 0 && next_change_after(b, last, peer) == NULL)
                 last = b->seq;
-        size_t n = POST_HEADER + (size_t)(w.at - (bytes + POST_HEADER));
-        writer_init(&w, bytes, POST_HEADER);
-        put_u64(&w, b->instance);
-        put_u64(&w, p->instance);
-        put_u32(&w, p->taken);
-        put_u32(&w, p->acked);
-        put_u32(&w, last);
-        put_u32(&w, b->seq);
-        p->owed = false;
+        size_t n = UPDATE_HEADER_SIZE + (size_t)(w.at - (bytes + UPDATE_HEADER_SIZE));
+        writer_init(&w, bytes, UPDATE_HEADER_SIZE);
+        writer_put_u64(&w, b->instance);
+        writer_put_u64(&w, p->instance);
+        writer_put_u32(&w, p->received_seq);
+        writer_put_u32(&w, p->acked_seq);
+        writer_put_u32(&w, last);
+        writer_put_u32(&w, b->seq);
+        p->ack_pending = false;
         return n;
 }
 
-static bool is_newer(const struct board_record *r, const struct board_record *than)
+static bool is_newer(const struct alert_record *r, const struct alert_record *than)
 {
         if (than == NULL)
                 return true;
@@ -323,30 +325,31 @@ static bool is_newer(const struct board_record *r, const struct board_record *th
 }
 
 /* Returns true if all records in `r` are valid. */
-static bool records_good(struct reader r)
+static bool are_records_valid(struct reader r)
 {
-        struct board_record record;
+        struct alert_record record;
         const uint8_t *value;
 
-        while (reader_left(&r) > 0)
-                if (!get_record(&r, &record, &value))
+        while (reader_remaining(&r) > 0)
+                if (!decode_record(&r, &record, &value))
                         return false;
         return true;
 }
 
-static void merge(struct board *b, int8_t from, struct reader *r, board_changed_fn *on_changed, void *user)
+static void merge_records(struct alert_state *b, int8_t from, struct reader *r,
+                          alert_record_changed_fn *on_changed, void *user)
 {
-        struct board_record record;
+        struct alert_record record;
         const uint8_t *value;
 
-        while (reader_left(r) > 0 && get_record(r, &record, &value)) {
-                const struct board_record *old = find(b, record.key);
+        while (reader_remaining(r) > 0 && decode_record(r, &record, &value)) {
+                const struct alert_record *old = find_record(b, record.key);
 
                 if (record.clock > b->clock)
                         b->clock = record.clock;
-                if (!is_newer(&record, old) || (old == NULL && b->count >= BOARD_RECORDS_MAX))
+                if (!is_newer(&record, old) || (old == NULL && b->count >= ALERT_STATE_RECORDS_MAX))
                         continue;
-                const struct board_record *fresh = set(b, &record, value, from);
+                const struct alert_record *fresh = store_record(b, &record, value, from);
                 if (fresh != NULL && on_changed != NULL)
                         on_changed(user, fresh);
         }
@@ -354,76 +357,81 @@ static void merge(struct board *b, int8_t from, struct reader *r, board_changed_
 
 /* Resets the state of a peer that has restarted. Its sequence numbers start again, and it has acknowledged
  * nothing. */
-static void meet(struct board *b, struct peer *p, uint64_t instance, uint32_t whole)
+static void reset_peer(struct alert_state *b, struct peer_sync_state *p, uint64_t instance, uint32_t whole)
 {
-        *p = (struct peer){.instance = instance, .whole = whole, .ours = b->seq};
+        *p = (struct peer_sync_state){
+                .instance = instance, .initial_peer_seq = whole, .initial_local_seq = b->seq};
 }
 
-int board_take(struct board *b, int peer, const uint8_t *bytes, size_t n, board_changed_fn *on_changed,
-               void *user)
+int alert_state_merge_update(struct alert_state *b, int peer, const uint8_t *bytes, size_t n,
+                             alert_record_changed_fn *on_changed, void *user)
 {
-        assert(peer >= 0 && peer < BOARD_PEERS_MAX);
-        struct peer *p = &b->peer[peer];
+        assert(peer >= 0 && peer < ALERT_STATE_PEERS_MAX);
+        struct peer_sync_state *p = &b->peer[peer];
         struct reader r;
 
         reader_init(&r, bytes, n);
-        uint64_t instance = get_u64(&r), of_us = get_u64(&r);
-        uint32_t ack = get_u32(&r), base = get_u32(&r), last = get_u32(&r), whole = get_u32(&r);
-        if (r.failed || instance == 0 || base > last || last > whole || !records_good(r))
+        uint64_t instance = reader_get_u64(&r), of_us = reader_get_u64(&r);
+        uint32_t ack = reader_get_u32(&r), base = reader_get_u32(&r), last = reader_get_u32(&r),
+                 whole = reader_get_u32(&r);
+        if (r.failed || instance == 0 || base > last || last > whole || !are_records_valid(r))
                 return -EBADMSG;
         if (p->instance != instance) {
-                meet(b, p, instance, whole);
-                p->owed = true;
+                reset_peer(b, p, instance, whole);
+                p->ack_pending = true;
         }
-        p->heard_us = of_us == b->instance;
-        if (p->heard_us && ack <= b->seq && ack > p->acked)
-                p->acked = ack;
-        if (!p->heard_us)
-                p->owed = true; /* Reply, so that the peer learns this node's instance. */
+        p->knows_our_instance = of_us == b->instance;
+        if (p->knows_our_instance && ack <= b->seq && ack > p->acked_seq)
+                p->acked_seq = ack;
+        if (!p->knows_our_instance)
+                p->ack_pending = true; /* Reply, so that the peer learns this node's instance. */
         /* The post continues from changes that this node does not have, because the peer sent them to an
          * earlier instance of this node. Ignore the records. The peer sends everything again once it has
          * learned the new instance. */
-        if (base > p->taken)
+        if (base > p->received_seq)
                 return 0;
-        if (last > p->taken || base < p->taken)
-                p->owed = true;
-        if (last > p->taken)
-                p->taken = last;
-        merge(b, (int8_t)peer, &r, on_changed, user);
+        if (last > p->received_seq || base < p->received_seq)
+                p->ack_pending = true;
+        if (last > p->received_seq)
+                p->received_seq = last;
+        merge_records(b, (int8_t)peer, &r, on_changed, user);
         return 0;
 }
 
-bool board_met(const struct board *b, int peer)
+bool alert_state_is_peer_synced(const struct alert_state *b, int peer)
 {
-        const struct peer *p = &b->peer[peer];
+        const struct peer_sync_state *p = &b->peer[peer];
 
-        return p->instance != 0 && p->heard_us && p->taken >= p->whole && p->acked >= p->ours;
+        return p->instance != 0 && p->knows_our_instance && p->received_seq >= p->initial_peer_seq &&
+               p->acked_seq >= p->initial_local_seq;
 }
 
-bool board_shared(const struct board *b, const struct board_record *record)
+bool alert_state_is_replicated(const struct alert_state *b, const struct alert_record *record)
 {
-        for (int i = 0; i < BOARD_PEERS_MAX; i++)
+        for (int i = 0; i < ALERT_STATE_PEERS_MAX; i++)
                 if (b->peer[i].instance != 0 &&
-                    (record->from == i || (b->peer[i].heard_us && b->peer[i].acked >= record->seq)))
+                    (record->from_peer == i ||
+                     (b->peer[i].knows_our_instance && b->peer[i].acked_seq >= record->seq)))
                         return true;
         return false;
 }
 
-bool board_reached(const struct board *b, uint64_t key, int peer)
+bool alert_state_peer_has_record(const struct alert_state *b, uint64_t key, int peer)
 {
-        const struct board_record *r = find(b, key);
-        const struct peer *p = &b->peer[peer];
+        const struct alert_record *r = find_record(b, key);
+        const struct peer_sync_state *p = &b->peer[peer];
 
-        return r == NULL || r->from == peer || (p->instance != 0 && p->heard_us && p->acked >= r->seq);
+        return r == NULL || r->from_peer == peer ||
+               (p->instance != 0 && p->knows_our_instance && p->acked_seq >= r->seq);
 }
 
 /* --- Persistence --- */
 
 /* File format: magic u32, version u8, clock u64, number of records u32, the records, and a u64 checksum of
  * all preceding bytes. */
-#define FILE_HEADER (4 + 1 + 8 + 4)
+#define FILE_HEADER_SIZE (4 + 1 + 8 + 4)
 
-static uint64_t check_of(const uint8_t *bytes, size_t n)
+static uint64_t compute_checksum(const uint8_t *bytes, size_t n)
 {
         uint64_t hash = 14695981039346656037ULL;
 
@@ -432,47 +440,47 @@ static uint64_t check_of(const uint8_t *bytes, size_t n)
         return hash;
 }
 
-int board_encode(const struct board *b, uint8_t **ret_bytes, size_t *ret_n)
+int alert_state_encode(const struct alert_state *b, uint8_t **ret_bytes, size_t *ret_n)
 {
-        size_t size = FILE_HEADER + 8;
-        struct writer w;
+        size_t size = FILE_HEADER_SIZE + 8;
+        struct state_writer w;
 
         for (size_t i = 0; i < b->count; i++)
-                size += RECORD_HEADER + b->record[i]->n;
+                size += RECORD_HEADER_SIZE + b->record[i]->size;
         uint8_t *bytes = malloc(size);
         if (bytes == NULL)
                 return -ENOMEM;
         writer_init(&w, bytes, size);
-        put_u32(&w, FILE_MAGIC);
-        put_u8(&w, FILE_VERSION);
-        put_u64(&w, b->clock);
-        put_u32(&w, (uint32_t)b->count);
+        writer_put_u32(&w, FILE_MAGIC);
+        writer_put_u8(&w, FILE_VERSION);
+        writer_put_u64(&w, b->clock);
+        writer_put_u32(&w, (uint32_t)b->count);
         for (size_t i = 0; i < b->count; i++)
-                put_record(&w, b->record[i]);
-        put_u64(&w, check_of(bytes, (size_t)(w.at - bytes)));
+                encode_record(&w, b->record[i]);
+        writer_put_u64(&w, compute_checksum(bytes, (size_t)(w.at - bytes)));
         assert(!w.failed);
         *ret_bytes = bytes;
         *ret_n = (size_t)(w.at - bytes);
         return 0;
 }
 
-int board_decode(struct board *b, const uint8_t *bytes, size_t n)
+int alert_state_decode(struct alert_state *b, const uint8_t *bytes, size_t n)
 {
         struct reader r, end;
 
         assert(b->count == 0);
-        if (n < FILE_HEADER + 8)
+        if (n < FILE_HEADER_SIZE + 8)
                 return -EBADMSG;
         reader_init(&end, bytes + n - 8, 8);
         reader_init(&r, bytes, n - 8);
-        if (get_u64(&end) != check_of(bytes, n - 8) || get_u32(&r) != FILE_MAGIC ||
-            get_u8(&r) != FILE_VERSION)
+        if (reader_get_u64(&end) != compute_checksum(bytes, n - 8) || reader_get_u32(&r) != FILE_MAGIC ||
+            reader_get_u8(&r) != FILE_VERSION)
                 return -EBADMSG;
-        uint64_t clock = get_u64(&r);
-        (void)get_u32(&r);
-        if (clock >= UINT64_MAX / 2 || !records_good(r))
+        uint64_t clock = reader_get_u64(&r);
+        (void)reader_get_u32(&r);
+        if (clock >= UINT64_MAX / 2 || !are_records_valid(r))
                 return -EBADMSG;
         b->clock = clock;
-        merge(b, -1, &r, NULL, NULL);
+        merge_records(b, -1, &r, NULL, NULL);
         return 0;
 }

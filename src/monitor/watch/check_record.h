@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define CHECK_RECORD_TEXT 256
-#define CHECK_RECORD_MAX  (32 + CHECK_RECORD_TEXT)
+#define CHECK_RECORD_TEXT_SIZE 256
+#define CHECK_RECORD_MAX       (32 + CHECK_RECORD_TEXT_SIZE)
 
 struct check_record {
         /* `boot` and `core` identify the incarnation that wrote the record. The record is valid only for that
@@ -17,7 +17,7 @@ struct check_record {
         bool up;
         uint8_t reason;   /* used only to detect that `text` is outdated */
         int64_t since_us; /* wall-clock time at which the result began */
-        char text[CHECK_RECORD_TEXT];
+        char text[CHECK_RECORD_TEXT_SIZE];
 };
 
 /* Encodes the record into `bytes`, and returns its length. */

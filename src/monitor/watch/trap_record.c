@@ -13,63 +13,63 @@
  * fields. */
 #define RECORD_VERSION 1
 
-size_t watch_past_encode(const struct watch_past *p, uint8_t bytes[static WATCH_PAST_MAX])
+size_t trap_record_encode(const struct trap_record *p, uint8_t bytes[static TRAP_RECORD_SIZE_MAX])
 {
-        struct writer w;
+        struct state_writer w;
 
-        writer_init(&w, bytes, WATCH_PAST_MAX);
-        put_u8(&w, RECORD_VERSION);
-        put_text(&w, p->name);
-        put_u64(&w, (uint64_t)p->wall_us);
-        put_u16(&w, (uint16_t)p->status);
-        put_text(&w, p->said);
-        assert(!w.failed); /* WATCH_PAST_MAX is large enough for all fields. */
+        writer_init(&w, bytes, TRAP_RECORD_SIZE_MAX);
+        writer_put_u8(&w, RECORD_VERSION);
+        writer_put_text(&w, p->name);
+        writer_put_u64(&w, (uint64_t)p->wall_us);
+        writer_put_u16(&w, (uint16_t)p->status);
+        writer_put_text(&w, p->message);
+        assert(!w.failed); /* TRAP_RECORD_SIZE_MAX is large enough for all fields. */
         return (size_t)(w.at - bytes);
 }
 
-int watch_past_decode(const uint8_t *bytes, size_t n, struct watch_past *ret_past)
+int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_past)
 {
-        struct watch_past p = {0};
+        struct trap_record p = {0};
         struct reader r;
 
         reader_init(&r, bytes, n);
-        uint8_t version = get_u8(&r);
-        get_text(&r, p.name, sizeof(p.name));
-        p.wall_us = (int64_t)get_u64(&r);
-        p.status = get_u16(&r);
-        get_text(&r, p.said, sizeof(p.said));
+        uint8_t version = reader_get_u8(&r);
+        reader_get_text(&r, p.name, sizeof(p.name));
+        p.wall_us = (int64_t)reader_get_u64(&r);
+        p.status = reader_get_u16(&r);
+        reader_get_text(&r, p.message, sizeof(p.message));
         if (r.failed || version != RECORD_VERSION || p.wall_us <= 0)
                 return -EBADMSG;
         *ret_past = p;
         return 0;
 }
 
-const char *watch_past_name(const struct watches *w, const struct watched *t, int check,
-                            char text[static WATCH_PAST_NAME])
+const char *trap_record_format_name(const struct watches *w, const struct watch_target *t, int check,
+                                    char text[static TRAP_RECORD_NAME_SIZE])
 {
-        char name[WATCHED_NAME];
+        char name[WATCH_TARGET_NAME_SIZE];
         size_t n;
 
-        text_copy(text, WATCH_PAST_NAME, watched_name(w, t, name));
+        text_copy(text, TRAP_RECORD_NAME_SIZE, watch_target_name(w, t, name));
         n = strlen(text);
-        snprintf(text + n, WATCH_PAST_NAME - n, "/%s", watches_check_name(w, t, check));
+        snprintf(text + n, TRAP_RECORD_NAME_SIZE - n, "/%s", watches_get_check_name(w, t, check));
         return text;
 }
 
-bool watch_past_is_ours(const struct config *config, const char *name)
+bool trap_record_is_configured(const struct config *config, const char *name)
 {
         const char *slash = strrchr(name, '/');
-        char watched[WATCH_PAST_NAME];
+        char watched[TRAP_RECORD_NAME_SIZE];
         int watch, service, host;
 
         if (slash == NULL)
                 return false;
         snprintf(watched, sizeof(watched), "%.*s", (int)(slash - name), name);
-        if (config_find_watched(config, watched, &watch, &service, &host) < 0 || host < 0)
+        if (config_find_watch_target(config, watched, &watch, &service, &host) < 0 || host < 0)
                 return false;
         const struct config_service *s = &config->watch[watch].service[service];
         for (size_t i = 0; i < s->check_count; i++)
                 if (strcmp(s->check[i].name, slash + 1) == 0)
-                        return s->check[i].check[host]->kind == CHECK_TRAP;
+                        return s->check[i].check[host]->type == CHECK_TRAP;
         return false;
 }

@@ -5,23 +5,23 @@
 
 #include "monitor/watch/watch.h"
 
-#define WATCH_PAST_NAME (WATCHED_NAME + NAME_SIZE)
-#define WATCH_PAST_SAID 256
+#define TRAP_RECORD_NAME_SIZE    (WATCH_TARGET_NAME_SIZE + NAME_SIZE)
+#define TRAP_RECORD_MESSAGE_SIZE 256
 
-struct watch_past {
-        char name[WATCH_PAST_NAME]; /* "WATCH:SERVICE@HOST/CHECK" */
-        int64_t wall_us;            /* When the trap arrived, in microseconds since 1970. */
-        int status;                 /* 0 means success. */
-        char said[WATCH_PAST_SAID];
+struct trap_record {
+        char name[TRAP_RECORD_NAME_SIZE]; /* "WATCH:SERVICE@HOST/CHECK" */
+        int64_t wall_us;                  /* When the trap arrived, in microseconds since 1970. */
+        int status;                       /* 0 means success. */
+        char message[TRAP_RECORD_MESSAGE_SIZE];
 };
 
-#define WATCH_PAST_MAX 480
-size_t watch_past_encode(const struct watch_past *p, uint8_t bytes[static WATCH_PAST_MAX]);
+#define TRAP_RECORD_SIZE_MAX 480
+size_t trap_record_encode(const struct trap_record *p, uint8_t bytes[static TRAP_RECORD_SIZE_MAX]);
 /* Returns 0, or -EBADMSG if the record is invalid. */
-int watch_past_decode(const uint8_t *bytes, size_t n, struct watch_past *ret_past);
+int trap_record_decode(const uint8_t *bytes, size_t n, struct trap_record *ret_past);
 
 /* Formats the name of a check as "WATCH:SERVICE@HOST/CHECK". Returns `text`. */
-const char *watch_past_name(const struct watches *w, const struct watched *t, int check,
-                            char text[static WATCH_PAST_NAME]);
+const char *trap_record_format_name(const struct watches *w, const struct watch_target *t, int check,
+                                    char text[static TRAP_RECORD_NAME_SIZE]);
 /* Returns true if the configuration still has a trap check with this name. */
-bool watch_past_is_ours(const struct config *config, const char *name);
+bool trap_record_is_configured(const struct config *config, const char *name);

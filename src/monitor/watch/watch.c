@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-size_t watched_at(const struct watches *w, int watch, int service, int host)
+size_t watch_target_index(const struct watches *w, int watch, int service, int host)
 {
-        return w->first[watch] + (size_t)service * w->config->watch[watch].host_count + (size_t)host;
+        return w->first_target[watch] + (size_t)service * w->config->watch[watch].host_count + (size_t)host;
 }
 
 struct watches *watches_new(const struct config *config)
@@ -23,18 +23,19 @@ struct watches *watches_new(const struct config *config)
                 return NULL;
         w->config = config;
         for (size_t i = 0; i < config->watch_count; i++) {
-                w->first[i] = w->count;
+                w->first_target[i] = w->count;
                 w->count += config->watch[i].host_count * config->watch[i].service_count;
         }
-        w->watched = calloc(w->count + 1, sizeof(*w->watched));
-        if (w->watched == NULL) {
+        w->targets = calloc(w->count + 1, sizeof(*w->targets));
+        if (w->targets == NULL) {
                 free(w);
                 return NULL;
         }
         for (size_t i = 0; i < config->watch_count; i++)
                 for (size_t s = 0; s < config->watch[i].service_count; s++)
                         for (size_t h = 0; h < config->watch[i].host_count; h++) {
-                                struct watched *t = &w->watched[watched_at(w, (int)i, (int)s, (int)h)];
+                                struct watch_target *t =
+                                        &w->targets[watch_target_index(w, (int)i, (int)s, (int)h)];
 
                                 t->watch = (int)i;
                                 t->service = (int)s;
@@ -47,39 +48,41 @@ void watches_free(struct watches *w)
 {
         if (w == NULL)
                 return;
-        free(w->watched);
+        free(w->targets);
         free(w);
 }
 
-size_t watches_count(const struct watches *w)
+size_t watches_target_count(const struct watches *w)
 {
         return w->count;
 }
 
-const struct watched *watches_get(const struct watches *w, size_t i)
+const struct watch_target *watches_get_target(const struct watches *w, size_t i)
 {
         assert(i < w->count);
-        return &w->watched[i];
+        return &w->targets[i];
 }
 
-int watches_find(const struct watches *w, const char *name)
+int watches_find_target(const struct watches *w, const char *name)
 {
         int watch, service, host;
 
-        if (config_find_watched(w->config, name, &watch, &service, &host) < 0 || host < 0)
+        if (config_find_watch_target(w->config, name, &watch, &service, &host) < 0 || host < 0)
                 return -1;
-        return (int)watched_at(w, watch, service, host);
+        return (int)watch_target_index(w, watch, service, host);
 }
 
-const char *watched_name(const struct watches *w, const struct watched *t, char text[static WATCHED_NAME])
+const char *watch_target_name(const struct watches *w, const struct watch_target *t,
+                              char text[static WATCH_TARGET_NAME_SIZE])
 {
         const struct config_watch *c = &w->config->watch[t->watch];
 
-        snprintf(text, WATCHED_NAME, "%s:%s@%s", c->name, c->service[t->service].name, c->host[t->host]);
+        snprintf(text, WATCH_TARGET_NAME_SIZE, "%s:%s@%s", c->name, c->service[t->service].name,
+                 c->host[t->host]);
         return text;
 }
 
-const char *watches_check_name(const struct watches *w, const struct watched *t, int check)
+const char *watches_get_check_name(const struct watches *w, const struct watch_target *t, int check)
 {
         const struct config_service *s = &w->config->watch[t->watch].service[t->service];
 
@@ -104,62 +107,62 @@ static int find_alert(const struct config *c, const char *name)
 }
 
 /* Copies a service's state across a reload, and remaps everything that is indexed by the configuration. */
-static void inherit(const struct watches *w, struct watched *t, const struct watches *from,
-                    const struct watched *old)
+static void inherit_target_state(const struct watches *w, struct watch_target *t, const struct watches *from,
+                                 const struct watch_target *old)
 {
         const struct config_service *now = &w->config->watch[t->watch].service[t->service];
         const struct config_service *before = &from->config->watch[old->watch].service[old->service];
-        struct watched fresh = *old;
+        struct watch_target fresh = *old;
 
         fresh.watch = t->watch;
         fresh.service = t->service;
         fresh.host = t->host;
         memset(fresh.check, 0, sizeof(fresh.check));
-        memset(fresh.row, 0, sizeof(fresh.row));
-        memset(fresh.told, 0, sizeof(fresh.told));
+        memset(fresh.streak, 0, sizeof(fresh.streak));
+        memset(fresh.notify_state, 0, sizeof(fresh.notify_state));
         for (size_t i = 0; i < before->check_count; i++) {
                 int k = find_check(now, before->check[i].name);
 
                 if (k < 0)
                         continue;
                 fresh.check[k] = old->check[i];
-                fresh.row[k] = old->row[i];
+                fresh.streak[k] = old->streak[i];
         }
         for (size_t i = 0; i < from->config->alert_count; i++) {
                 int k = find_alert(w->config, from->config->alert[i].name);
 
                 if (k >= 0)
-                        fresh.told[k] = old->told[i];
+                        fresh.notify_state[k] = old->notify_state[i];
         }
         *t = fresh;
 }
 
-void watches_inherit(struct watches *w, const struct watches *from)
+void watches_inherit_state(struct watches *w, const struct watches *from)
 {
-        char name[WATCHED_NAME];
+        char name[WATCH_TARGET_NAME_SIZE];
 
         for (size_t i = 0; i < from->count; i++) {
-                int at = watches_find(w, watched_name(from, &from->watched[i], name));
+                int at = watches_find_target(w, watch_target_name(from, &from->targets[i], name));
 
                 if (at >= 0)
-                        inherit(w, &w->watched[at], from, &from->watched[i]);
+                        inherit_target_state(w, &w->targets[at], from, &from->targets[i]);
         }
         for (size_t i = 0; i < from->config->watch_count; i++) {
                 int at = config_find_watch(w->config, from->config->watch[i].name);
 
                 if (at >= 0)
-                        w->here[at] = from->here[i];
+                        w->runs_locally[at] = from->runs_locally[i];
         }
-        memcpy(w->mark, from->mark, sizeof(w->mark));
-        w->mark_count = from->mark_count;
+        memcpy(w->suppressions, from->suppressions, sizeof(w->suppressions));
+        w->suppression_count = from->suppression_count;
 }
 
 /* --- States --- */
 
-static void set_state(struct watched *t, enum watched_state state, const struct watch_time *time)
+static void set_state(struct watch_target *t, enum watch_target_state state, const struct watch_time *time)
 {
-        bool flip = (t->state == WATCHED_UP || t->state == WATCHED_DOWN) &&
-                    (state == WATCHED_UP || state == WATCHED_DOWN);
+        bool flip = (t->state == WATCH_TARGET_UP || t->state == WATCH_TARGET_DOWN) &&
+                    (state == WATCH_TARGET_UP || state == WATCH_TARGET_DOWN);
 
         if (t->state == state)
                 return;
@@ -169,75 +172,79 @@ static void set_state(struct watched *t, enum watched_state state, const struct 
         t->changed = true;
         if (!flip)
                 return;
-        memmove(&t->flip[1], &t->flip[0], sizeof(t->flip[0]) * (WATCHED_FLIPS - 1));
-        t->flip[0] = time->now;
-        if (t->flip_count < WATCHED_FLIPS)
-                t->flip_count++;
+        memmove(&t->transition_at[1], &t->transition_at[0],
+                sizeof(t->transition_at[0]) * (WATCH_TRANSITIONS_MAX - 1));
+        t->transition_at[0] = time->now;
+        if (t->transition_count < WATCH_TRANSITIONS_MAX)
+                t->transition_count++;
 }
 
 /* --- Consecutive failures --- */
 
-static int row_length(const struct watched_row *row)
+static int streak_length(const struct failure_streak *row)
 {
-        return row->before < WATCHED_ROW - row->now ? row->before + row->now : WATCHED_ROW;
+        return row->inherited < WATCH_FAILURE_STREAK_MAX - row->current ? row->inherited + row->current
+                                                                        : WATCH_FAILURE_STREAK_MAX;
 }
 
-int watched_failures(const struct watched *t)
+int watch_target_failure_streak(const struct watch_target *t)
 {
         int most = 0;
 
         for (int i = 0; i < CHECKS_MAX; i++)
-                if (row_length(&t->row[i]) > most)
-                        most = row_length(&t->row[i]);
+                if (streak_length(&t->streak[i]) > most)
+                        most = streak_length(&t->streak[i]);
         return most;
 }
 
-void rows_continue(struct watched *t, int failures)
+void watch_inherit_failure_streak(struct watch_target *t, int failures)
 {
         for (int i = 0; i < CHECKS_MAX; i++)
-                t->row[i] = (struct watched_row){.before = failures};
+                t->streak[i] = (struct failure_streak){.inherited = failures};
 }
 
-int watches_counted(const struct watches *w, size_t i)
+int watches_max_alert_threshold(const struct watches *w, size_t i)
 {
         int most = 0;
 
         for (size_t a = 0; a < w->config->alert_count; a++)
                 if (w->config->alert[a].after_count > most &&
-                    alert_wants(w, &w->config->alert[a], &w->watched[i]))
+                    watch_alert_applies_to(w, &w->config->alert[a], &w->targets[i]))
                         most = w->config->alert[a].after_count;
         return most;
 }
 
-bool watched_failed_within(const struct watched *t, int failures, span window)
+bool watch_target_failed_within(const struct watch_target *t, int failures, span window)
 {
-        assert(failures >= 1 && failures <= AFTER_RATE_MAX);
+        assert(failures >= 1 && failures <= ALERT_AFTER_COUNT_MAX);
         return t->failed_count >= failures &&
-               span_between(t->failed[failures - 1], t->failed[0]).us <= window.us;
+               span_between(t->failed_at[failures - 1], t->failed_at[0]).us <= window.us;
 }
 
-bool watches_reached(const struct watches *w, size_t i)
+bool watches_is_threshold_reached(const struct watches *w, size_t i)
 {
-        const struct watched *t = &w->watched[i];
-        int failures = watched_failures(t);
+        const struct watch_target *t = &w->targets[i];
+        int failures = watch_target_failure_streak(t);
 
         for (size_t n = 0; n < w->config->alert_count; n++) {
                 const struct config_alert *a = &w->config->alert[n];
-                bool reached = a->after_window.us ? failures > 0 && watched_failed_within(t, a->after_count,
-                                                                                          a->after_window)
-                                                  : a->after_count == failures;
-                if (reached && alert_wants(w, a, t))
+                bool reached = a->after_window.us
+                                       ? failures > 0 && watch_target_failed_within(t, a->after_count,
+                                                                                    a->after_window)
+                                       : a->after_count == failures;
+                if (reached && watch_alert_applies_to(w, a, t))
                         return true;
         }
         return false;
 }
 
-static void remember_failures(struct watched *t, int more, instant now)
+static void record_failure_times(struct watch_target *t, int more, instant now)
 {
         for (; more > 0; more--) {
-                memmove(&t->failed[1], &t->failed[0], sizeof(t->failed[0]) * (AFTER_RATE_MAX - 1));
-                t->failed[0] = now;
-                if (t->failed_count < AFTER_RATE_MAX)
+                memmove(&t->failed_at[1], &t->failed_at[0],
+                        sizeof(t->failed_at[0]) * (ALERT_AFTER_COUNT_MAX - 1));
+                t->failed_at[0] = now;
+                if (t->failed_count < ALERT_AFTER_COUNT_MAX)
                         t->failed_count++;
         }
 }
@@ -246,59 +253,59 @@ static void remember_failures(struct watched *t, int more, instant now)
  * reported. A negative number means that the check could not be performed; the failures so far are kept, and
  * later ones are added to them. Zero, or a number lower than the previous one, means that the check has
  * succeeded in between, so the count starts again. */
-static void count_failures(struct watched_row *row, int failures)
+static void update_failure_streak(struct failure_streak *row, int failures)
 {
         if (failures < 0)
-                *row = (struct watched_row){.before = row_length(row)};
-        else if (failures == 0 || failures < row->now)
-                *row = (struct watched_row){.now = failures};
+                *row = (struct failure_streak){.inherited = streak_length(row)};
+        else if (failures == 0 || failures < row->current)
+                *row = (struct failure_streak){.current = failures};
         else
-                row->now = failures;
+                row->current = failures;
 }
 
-void watches_run(struct watches *w, int watch, bool here, const struct watch_time *time)
+void watches_set_run_locally(struct watches *w, int watch, bool here, const struct watch_time *time)
 {
         const struct config_watch *c = &w->config->watch[watch];
 
-        if (w->here[watch] == here)
+        if (w->runs_locally[watch] == here)
                 return;
-        w->here[watch] = here;
+        w->runs_locally[watch] = here;
         for (size_t i = 0; i < c->host_count * c->service_count; i++) {
-                struct watched *t = &w->watched[w->first[watch] + i];
+                struct watch_target *t = &w->targets[w->first_target[watch] + i];
 
                 memset(t->check, 0, sizeof(t->check)); /* This node has no results of its own yet. */
-                rows_continue(t, watched_failures(t));
+                watch_inherit_failure_streak(t, watch_target_failure_streak(t));
                 t->changed |= here;
-                t->taken_over = t->state == WATCHED_DOWN;
-                t->looked_from = time->now;
-                if (here && t->state == WATCHED_UP)
-                        set_state(t, WATCHED_UNKNOWN, time);
+                t->inherited_failure = t->state == WATCH_TARGET_DOWN;
+                t->checked_since = time->now;
+                if (here && t->state == WATCH_TARGET_UP)
+                        set_state(t, WATCH_TARGET_UNKNOWN, time);
         }
 }
 
-bool watches_runs(const struct watches *w, int watch)
+bool watches_is_run_locally(const struct watches *w, int watch)
 {
-        return w->here[watch];
+        return w->runs_locally[watch];
 }
 
-bool watched_fails(const struct watched *t)
+bool watch_target_is_failing(const struct watch_target *t)
 {
-        return t->state == WATCHED_DOWN || t->state == WATCHED_BLIND;
+        return t->state == WATCH_TARGET_DOWN || t->state == WATCH_TARGET_UNCHECKABLE;
 }
 
 /* Returns the state of a service from the states of its checks. The service is down if any check is down.
  * Otherwise it is blind if any check cannot be performed, and up if all checks are up. If some check has no
  * result yet, the service keeps its previous state. */
-static enum watched_state state_of(const struct watched *t, size_t check_count)
+static enum watch_target_state combine_check_states(const struct watch_target *t, size_t check_count)
 {
-        enum watched_state state = WATCHED_UP;
+        enum watch_target_state state = WATCH_TARGET_UP;
 
         for (size_t i = 0; i < check_count; i++) {
-                if (t->check[i] == WATCHED_DOWN)
-                        return WATCHED_DOWN;
-                if (t->check[i] == WATCHED_BLIND)
-                        state = WATCHED_BLIND;
-                else if (t->check[i] == WATCHED_UNKNOWN && state == WATCHED_UP)
+                if (t->check[i] == WATCH_TARGET_DOWN)
+                        return WATCH_TARGET_DOWN;
+                if (t->check[i] == WATCH_TARGET_UNCHECKABLE)
+                        state = WATCH_TARGET_UNCHECKABLE;
+                else if (t->check[i] == WATCH_TARGET_UNKNOWN && state == WATCH_TARGET_UP)
                         state = t->state;
         }
         return state;
@@ -306,86 +313,90 @@ static enum watched_state state_of(const struct watched *t, size_t check_count)
 
 /* Returns the new state of a check. A check that was down stays down even if it can no longer be
  * performed. */
-static enum watched_state check_state(const struct watched *t, int check, enum watched_state state)
+static enum watch_target_state next_check_state(const struct watch_target *t, int check,
+                                                enum watch_target_state state)
 {
-        bool down = t->check[check] == WATCHED_DOWN || (t->check[check] == WATCHED_UNKNOWN && t->taken_over);
+        bool down = t->check[check] == WATCH_TARGET_DOWN ||
+                    (t->check[check] == WATCH_TARGET_UNKNOWN && t->inherited_failure);
 
-        return state == WATCHED_BLIND && down ? WATCHED_DOWN : state;
+        return state == WATCH_TARGET_UNCHECKABLE && down ? WATCH_TARGET_DOWN : state;
 }
 
-void watches_result(struct watches *w, size_t i, int check, enum watched_state state, int failures,
-                    const char *text, const struct watch_time *time)
+void watches_record_result(struct watches *w, size_t i, int check, enum watch_target_state state,
+                           int failures, const char *text, const struct watch_time *time)
 {
-        struct watched *t = &w->watched[i];
+        struct watch_target *t = &w->targets[i];
         const struct config_service *s = &w->config->watch[t->watch].service[t->service];
-        enum watched_state next;
-        int before = watched_failures(t);
+        enum watch_target_state next;
+        int before = watch_target_failure_streak(t);
 
         assert(i < w->count && check >= 0 && (size_t)check < s->check_count);
-        int row = t->row[check].now;
-        t->check[check] = check_state(t, check, state);
-        count_failures(&t->row[check], failures);
+        int row = t->streak[check].current;
+        t->check[check] = next_check_state(t, check, state);
+        update_failure_streak(&t->streak[check], failures);
         if (failures > 0)
-                remember_failures(t,
-                                  failures > row   ? failures - row
-                                  : failures < row ? failures
-                                                   : 0,
-                                  time->now);
-        next = state_of(t, s->check_count);
+                record_failure_times(t,
+                                     failures > row   ? failures - row
+                                     : failures < row ? failures
+                                                      : 0,
+                                     time->now);
+        next = combine_check_states(t, s->check_count);
         /* Keep the message of the check that determines the state, so that a successful check does not hide a
          * failing one. */
-        if ((next != WATCHED_DOWN && next != WATCHED_BLIND) || next == state)
+        if ((next != WATCH_TARGET_DOWN && next != WATCH_TARGET_UNCHECKABLE) || next == state)
                 text_copy(t->text, sizeof(t->text), text);
-        t->taken_over &= next == WATCHED_DOWN;
+        t->inherited_failure &= next == WATCH_TARGET_DOWN;
         set_state(t, next, time);
-        if (t->state == WATCHED_DOWN && watched_failures(t) != before && before < watches_counted(w, i))
+        if (t->state == WATCH_TARGET_DOWN && watch_target_failure_streak(t) != before &&
+            before < watches_max_alert_threshold(w, i))
                 t->changed = true; /* Replicate the count, so that another node can continue it. */
 }
 
 /* --- Marks --- */
 
-static struct watch_mark *find_mark(struct watches *w, enum watch_mark_kind kind, const char *about)
+static struct watch_suppression *find_suppression(struct watches *w, enum watch_suppression_type kind,
+                                                  const char *about)
 {
-        for (size_t i = 0; i < w->mark_count; i++)
-                if (w->mark[i].kind == kind && strcmp(w->mark[i].about, about) == 0)
-                        return &w->mark[i];
+        for (size_t i = 0; i < w->suppression_count; i++)
+                if (w->suppressions[i].type == kind && strcmp(w->suppressions[i].about, about) == 0)
+                        return &w->suppressions[i];
         return NULL;
 }
 
-int watches_mark(struct watches *w, const struct watch_mark *mark)
+int watches_add_suppression(struct watches *w, const struct watch_suppression *mark)
 {
-        struct watch_mark *at = find_mark(w, mark->kind, mark->about);
+        struct watch_suppression *at = find_suppression(w, mark->type, mark->about);
 
-        if (at == NULL && w->mark_count == MARKS_MAX)
+        if (at == NULL && w->suppression_count == SUPPRESSIONS_MAX)
                 return -ENOSPC;
         if (at == NULL)
-                at = &w->mark[w->mark_count++];
+                at = &w->suppressions[w->suppression_count++];
         *at = *mark;
         return 0;
 }
 
-void watches_unmark(struct watches *w, enum watch_mark_kind kind, const char *about)
+void watches_remove_suppression(struct watches *w, enum watch_suppression_type kind, const char *about)
 {
-        struct watch_mark *at = find_mark(w, kind, about);
+        struct watch_suppression *at = find_suppression(w, kind, about);
 
         if (at != NULL)
-                *at = w->mark[--w->mark_count];
+                *at = w->suppressions[--w->suppression_count];
 }
 
-size_t watches_mark_count(const struct watches *w)
+size_t watches_suppression_count(const struct watches *w)
 {
-        return w->mark_count;
+        return w->suppression_count;
 }
 
-const struct watch_mark *watches_mark_get(const struct watches *w, size_t i)
+const struct watch_suppression *watches_get_suppression(const struct watches *w, size_t i)
 {
-        assert(i < w->mark_count);
-        return &w->mark[i];
+        assert(i < w->suppression_count);
+        return &w->suppressions[i];
 }
 
 /* Returns true if `about` selects the service `name`. `about` is WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or
  * @HOST. */
-static bool is_about(const char *about, const char *name)
+static bool selector_matches(const char *about, const char *name)
 {
         size_t n = strlen(about);
 
@@ -396,51 +407,52 @@ static bool is_about(const char *about, const char *name)
                 (name[n] == '@' && strchr(about, ':') && !strchr(about, '@')));
 }
 
-const struct watch_mark *watches_marked(const struct watches *w, const struct watched *t,
-                                        enum watch_mark_kind kind, instant now)
+const struct watch_suppression *watches_find_suppression(const struct watches *w,
+                                                         const struct watch_target *t,
+                                                         enum watch_suppression_type kind, instant now)
 {
-        char name[WATCHED_NAME];
+        char name[WATCH_TARGET_NAME_SIZE];
 
-        for (size_t i = 0; i < w->mark_count; i++) {
-                const struct watch_mark *m = &w->mark[i];
+        for (size_t i = 0; i < w->suppression_count; i++) {
+                const struct watch_suppression *m = &w->suppressions[i];
 
-                if (m->kind == kind && !instant_reached(now, m->until) &&
-                    is_about(m->about, watched_name(w, t, name)))
+                if (m->type == kind && !instant_reached(now, m->until) &&
+                    selector_matches(m->about, watch_target_name(w, t, name)))
                         return m;
         }
         return NULL;
 }
 
-bool watches_knows(const struct watches *w, const char *about)
+bool watches_has_matching_target(const struct watches *w, const char *about)
 {
-        char name[WATCHED_NAME];
+        char name[WATCH_TARGET_NAME_SIZE];
 
         for (size_t i = 0; i < w->count; i++)
-                if (is_about(about, watched_name(w, &w->watched[i], name)))
+                if (selector_matches(about, watch_target_name(w, &w->targets[i], name)))
                         return true;
         return false;
 }
 
-bool watches_mark_matters(const struct watches *w, const struct watch_mark *mark)
+bool watches_suppression_has_failure(const struct watches *w, const struct watch_suppression *mark)
 {
-        char name[WATCHED_NAME];
+        char name[WATCH_TARGET_NAME_SIZE];
 
         for (size_t i = 0; i < w->count; i++)
-                if (watched_fails(&w->watched[i]) &&
-                    is_about(mark->about, watched_name(w, &w->watched[i], name)))
+                if (watch_target_is_failing(&w->targets[i]) &&
+                    selector_matches(mark->about, watch_target_name(w, &w->targets[i], name)))
                         return true;
         return false;
 }
 
-bool watches_take_changed(struct watches *w, size_t i)
+bool watches_test_and_clear_changed(struct watches *w, size_t i)
 {
-        bool changed = w->watched[i].changed;
+        bool changed = w->targets[i].changed;
 
-        w->watched[i].changed = false;
+        w->targets[i].changed = false;
         return changed;
 }
 
-void watches_insist(struct watches *w, size_t i)
+void watches_mark_changed(struct watches *w, size_t i)
 {
-        w->watched[i].changed = true;
+        w->targets[i].changed = true;
 }

@@ -9,8 +9,8 @@
  * and so on). It is notified of the recovery only if it was notified of the failure. No failure is notified
  * while a dependency fails, or while the service is silenced, disabled or flapping.
  *
- * Every node keeps all states, so that the node that runs a watch next can continue. watch_record() encodes a
- * failure for the replicated alert state (alert_state.h), and watch_learn() applies such a record. These functions
+ * Every node keeps all states, so that the node that runs a watch next can continue. watch_encode_target() encodes a
+ * failure for the replicated alert state (alert_state.h), and watch_apply_target_record() applies such a record. These functions
  * read no clock and make no system calls. They take the time and check results, and produce notifications. */
 #pragma once
 
@@ -21,16 +21,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define WATCHED_NAME  160 /* Buffer size for "WATCH:SERVICE@HOST". */
-#define WATCHED_TEXT  200
-#define WATCHED_FLIPS 16
-#define WATCHED_ROW   1000000 /* The count of consecutive failures stops here. */
+#define WATCH_TARGET_NAME_SIZE   160 /* Buffer size for "WATCH:SERVICE@HOST". */
+#define WATCH_TARGET_TEXT_SIZE   200
+#define WATCH_TRANSITIONS_MAX    16
+#define WATCH_FAILURE_STREAK_MAX 1000000 /* The count of consecutive failures stops here. */
 
-enum watched_state {
-        WATCHED_UNKNOWN, /* There is no result yet. */
-        WATCHED_UP,
-        WATCHED_DOWN,
-        WATCHED_BLIND /* Cannot be checked, for example because a plugin or certificate is missing. */
+enum watch_target_state {
+        WATCH_TARGET_UNKNOWN, /* There is no result yet. */
+        WATCH_TARGET_UP,
+        WATCH_TARGET_DOWN,
+        WATCH_TARGET_UNCHECKABLE /* Cannot be checked, for example because a plugin or certificate is missing. */
 };
 
 /* The current time, which the caller reads once per step. */
@@ -42,67 +42,69 @@ struct watch_time {
 };
 
 /* What one alert has been notified of about a failure. */
-struct watched_told {
-        bool told;
+struct watch_notify_state {
+        bool notified;
         /* The alert was told that the service cannot be checked ("unknown"), rather than that it is down. */
-        bool blind;
-        bool told_acknowledged;
-        uint32_t times; /* Number of reminders that the failure continues. */
-        instant at;     /* Time of the last notification. */
+        bool uncheckable;
+        bool ack_notified;
+        uint32_t reminder_count; /* Number of reminders that the failure continues. */
+        instant notified_at;     /* Time of the last notification. */
 };
 
 /* The consecutive failures of a check. */
-struct watched_row {
+struct failure_streak {
         /* Failures that were counted earlier, on another node or by an earlier haven-checker process. */
-        int before;
-        int now;
+        int inherited;
+        int current;
 };
 
 /* One service on one host. Read-only for callers. */
-struct watched {
+struct watch_target {
         int watch, service, host; /* Indices into the configuration. */
-        enum watched_state state;
+        enum watch_target_state state;
         instant since;
         int64_t since_wall_us;
-        enum watched_state check[CHECKS_MAX];
-        struct watched_row row[CHECKS_MAX];
+        enum watch_target_state check[CHECKS_MAX];
+        struct failure_streak streak[CHECKS_MAX];
         int failed_count;
-        instant failed[AFTER_RATE_MAX]; /* Times of the latest failures seen by this node, newest first. */
-        char text[WATCHED_TEXT];        /* The latest message from its checks. */
+        instant failed_at
+                [ALERT_AFTER_COUNT_MAX];   /* Times of the latest failures seen by this node, newest first. */
+        char text[WATCH_TARGET_TEXT_SIZE]; /* The latest message from its checks. */
         /* The service was down when this node took over the watch, and has been down ever since. */
-        bool taken_over;
-        instant looked_from; /* When this node began to run the checks of the service. */
-        bool blocked;        /* A dependency is failing. */
-        instant unblocked;   /* When this node last saw the dependencies recover. */
+        bool inherited_failure;
+        instant checked_since; /* When this node began to run the checks of the service. */
+        bool blocked;          /* A dependency is failing. */
+        instant unblocked_at;  /* When this node last saw the dependencies recover. */
         bool flapping;
-        int flip_count;
-        instant flip[WATCHED_FLIPS]; /* Times of the latest changes between up and down, newest first. */
-        struct watched_told told[ALERTS_MAX];
+        int transition_count;
+        instant transition_at
+                [WATCH_TRANSITIONS_MAX]; /* Times of the latest changes between up and down, newest first. */
+        struct watch_notify_state notify_state[ALERTS_MAX];
         bool changed; /* Changed since its record was last written. */
 };
 
-enum watch_mark_kind { MARK_ACKNOWLEDGED, MARK_SILENCED, MARK_DISABLED };
-#define MARKS_MAX 256
+enum watch_suppression_type { SUPPRESSION_ACKNOWLEDGED, SUPPRESSION_SILENCED, SUPPRESSION_DISABLED };
+#define SUPPRESSIONS_MAX 256
 
 /* An operator's acknowledgment, silence or disabling of monitored services. */
-struct watch_mark {
-        enum watch_mark_kind kind;
-        char about[WATCHED_NAME]; /* WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST. */
+struct watch_suppression {
+        enum watch_suppression_type type;
+        char about[WATCH_TARGET_NAME_SIZE]; /* WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST. */
         int64_t since_wall_us;
         instant until; /* Expiry on this node's clock, or INSTANT_NEVER to last until it is removed. */
         char who[32];
         char text[64];
 };
 
-struct watch_notice {
-        int alert;   /* Index into config.alert. */
-        unsigned on; /* One bit of enum alert_on. */
-        const struct watched *watched;
-        char id[WATCHED_NAME + 96]; /* Identical on every node that creates this notification. */
+struct watch_notification {
+        int alert;      /* Index into config.alert. */
+        unsigned event; /* One bit of enum alert_event. */
+        const struct watch_target *target;
+        char id[WATCH_TARGET_NAME_SIZE + 96]; /* Identical on every node that creates this notification. */
 };
 
 /* Called for each notification that is due. */
-typedef void watch_notice_fn(void *user, const struct watch_notice *notice);
+typedef void watch_notification_fn(void *user, const struct watch_notification *notice);
 
 struct watches;
 
@@ -110,58 +112,60 @@ struct watches;
 struct watches *watches_new(const struct config *config);
 void watches_free(struct watches *w);
 /* Applies a reload. Copies from `from` the state of the services that still exist, and all marks. */
-void watches_inherit(struct watches *w, const struct watches *from);
+void watches_inherit_state(struct watches *w, const struct watches *from);
 
-size_t watches_count(const struct watches *w);
-const struct watched *watches_get(const struct watches *w, size_t i);
+size_t watches_target_count(const struct watches *w);
+const struct watch_target *watches_get_target(const struct watches *w, size_t i);
 /* Returns the index of the service with this name, or -1. */
-int watches_find(const struct watches *w, const char *name);
+int watches_find_target(const struct watches *w, const char *name);
 /* Formats the name as "WATCH:SERVICE@HOST". Returns `text`. */
-const char *watched_name(const struct watches *w, const struct watched *t, char text[static WATCHED_NAME]);
+const char *watch_target_name(const struct watches *w, const struct watch_target *t,
+                              char text[static WATCH_TARGET_NAME_SIZE]);
 
-const char *watches_check_name(const struct watches *w, const struct watched *t, int check);
+const char *watches_get_check_name(const struct watches *w, const struct watch_target *t, int check);
 
 /* Converts a wall-clock time to an `instant` of this node. The result is never in the future. */
-instant watch_instant(int64_t wall_us, const struct watch_time *time);
+instant watch_wall_to_instant(int64_t wall_us, const struct watch_time *time);
 
 /* Sets whether this node runs the checks of the watch. */
-void watches_run(struct watches *w, int watch, bool here, const struct watch_time *time);
-bool watches_runs(const struct watches *w, int watch);
+void watches_set_run_locally(struct watches *w, int watch, bool here, const struct watch_time *time);
+bool watches_is_run_locally(const struct watches *w, int watch);
 /* Records the result of the check with index `check` of service `i`. `failures` is the number of consecutive
  * failures, or -1 if the check could not be performed. */
-void watches_result(struct watches *w, size_t i, int check, enum watched_state state, int failures,
-                    const char *text, const struct watch_time *time);
+void watches_record_result(struct watches *w, size_t i, int check, enum watch_target_state state,
+                           int failures, const char *text, const struct watch_time *time);
 /* Returns the largest number of consecutive failures that any alert requires (setting `after`) before it
  * reports service `i`, or 0 if no alert requires a number. Failures must be counted exactly up to this
  * number. */
-int watches_counted(const struct watches *w, size_t i);
+int watches_max_alert_threshold(const struct watches *w, size_t i);
 /* Returns true if the failures of service `i` meet the `after` setting of one of its alerts. For a plain
  * count, the number of consecutive failures must equal that count exactly. For a count within a time window,
  * enough failures must have occurred in the window. */
-bool watches_reached(const struct watches *w, size_t i);
+bool watches_is_threshold_reached(const struct watches *w, size_t i);
 /* Returns true if the service is down or cannot be checked. */
-bool watched_fails(const struct watched *t);
+bool watch_target_is_failing(const struct watch_target *t);
 /* Returns the highest number of consecutive failures among the service's checks. */
-int watched_failures(const struct watched *t);
+int watch_target_failure_streak(const struct watch_target *t);
 
 /* Returns true if the latest `failures` failures all occurred within `window`. */
-bool watched_failed_within(const struct watched *t, int failures, span window);
+bool watch_target_failed_within(const struct watch_target *t, int failures, span window);
 
 /* Calls `on_notice` for each notification that is due. Returns the time at which this function must be called
  * again, or INSTANT_NEVER if nothing is pending. */
-instant watches_step(struct watches *w, const struct watch_time *time, watch_notice_fn *on_notice,
-                     void *user);
+instant watches_send_due_notifications(struct watches *w, const struct watch_time *time,
+                                       watch_notification_fn *on_notice, void *user);
 
 /* Sets a mark, replacing one with the same type and subject. Returns 0 or -ENOSPC. */
-int watches_mark(struct watches *w, const struct watch_mark *mark);
-void watches_unmark(struct watches *w, enum watch_mark_kind kind, const char *about);
-size_t watches_mark_count(const struct watches *w);
-const struct watch_mark *watches_mark_get(const struct watches *w, size_t i);
+int watches_add_suppression(struct watches *w, const struct watch_suppression *mark);
+void watches_remove_suppression(struct watches *w, enum watch_suppression_type kind, const char *about);
+size_t watches_suppression_count(const struct watches *w);
+const struct watch_suppression *watches_get_suppression(const struct watches *w, size_t i);
 /* Returns the unexpired mark of this type that applies to the service, or NULL. */
-const struct watch_mark *watches_marked(const struct watches *w, const struct watched *t,
-                                        enum watch_mark_kind kind, instant now);
+const struct watch_suppression *watches_find_suppression(const struct watches *w,
+                                                         const struct watch_target *t,
+                                                         enum watch_suppression_type kind, instant now);
 /* Returns true if `about` matches any monitored service. */
-bool watches_knows(const struct watches *w, const char *about);
+bool watches_has_matching_target(const struct watches *w, const char *about);
 
 /* --- Records for the replicated alert state --- */
 
@@ -169,23 +173,24 @@ bool watches_knows(const struct watches *w, const char *about);
 /* Encodes the state of service `i` for the other nodes, and returns the length. Returns 0 if the service
  * needs no record, because it is not failing, has not changed state recently, and no alert is waiting for its
  * recovery. */
-size_t watch_record(const struct watches *w, size_t i, uint8_t bytes[static WATCH_RECORD_MAX]);
+size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[static WATCH_RECORD_MAX]);
 /* Applies the record of a service that another node checks. Returns the service's index, -EBADMSG, -ENOENT if
  * the service is not configured, or -EBUSY if this node checks the service itself and has better
  * information. */
-int watch_learn(struct watches *w, const uint8_t *bytes, size_t n, const struct watch_time *time);
+int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
+                              const struct watch_time *time);
 /* Resets service `i` to up, because another node has erased its record. */
-void watch_forget(struct watches *w, size_t i, const struct watch_time *time);
-size_t watch_mark_record(const struct watch_mark *m, const struct watch_time *time,
-                         uint8_t bytes[static WATCH_RECORD_MAX]);
+void watch_reset_target(struct watches *w, size_t i, const struct watch_time *time);
+size_t watch_encode_suppression(const struct watch_suppression *m, const struct watch_time *time,
+                                uint8_t bytes[static WATCH_RECORD_MAX]);
 /* Decodes a mark that was written `ago` before now, and subtracts that time from its remaining duration.
  * Returns 0 or -EBADMSG. */
-int watch_mark_read(const uint8_t *bytes, size_t n, span ago, const struct watch_time *time,
-                    struct watch_mark *ret_mark);
+int watch_decode_suppression(const uint8_t *bytes, size_t n, span ago, const struct watch_time *time,
+                             struct watch_suppression *ret_mark);
 
 /* Returns true if the service's record has changed since the last call. */
-bool watches_take_changed(struct watches *w, size_t i);
+bool watches_test_and_clear_changed(struct watches *w, size_t i);
 /* Forces the service's record to be rewritten, because another node has overwritten it. */
-void watches_insist(struct watches *w, size_t i);
+void watches_mark_changed(struct watches *w, size_t i);
 /* Returns true if any service that the mark applies to is failing. */
-bool watches_mark_matters(const struct watches *w, const struct watch_mark *mark);
+bool watches_suppression_has_failure(const struct watches *w, const struct watch_suppression *mark);

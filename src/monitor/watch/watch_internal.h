@@ -5,22 +5,23 @@
 
 struct watches {
         const struct config *config;
-        bool here[WATCHES_MAX];
-        size_t first[WATCHES_MAX]; /* Index in `watched` of each watch's first service. */
+        bool runs_locally[WATCHES_MAX];
+        size_t first_target[WATCHES_MAX]; /* Index in `targets` of each watch's first service. */
         size_t count;
-        struct watched *watched;
-        size_t mark_count;
-        struct watch_mark mark[MARKS_MAX];
+        struct watch_target *targets;
+        size_t suppression_count;
+        struct watch_suppression suppressions[SUPPRESSIONS_MAX];
         /* For each service, whether a failing dependency blocks it. This is a cache that is valid during one
-         * call of watches_step(). The values are NOT_ASKED, ASKING, CLEAR and BLOCKED (watch_notify.c). */
+         * call of watches_send_due_notifications(). The values are DEPENDENCY_UNEVALUATED, ASKING, CLEAR and BLOCKED (watch_notify.c). */
         uint8_t blocked[WATCHES_MAX][SERVICES_MAX];
 };
 
 /* Returns true if the alert applies to the service. */
-bool alert_wants(const struct watches *w, const struct config_alert *a, const struct watched *t);
+bool watch_alert_applies_to(const struct watches *w, const struct config_alert *a,
+                            const struct watch_target *t);
 /* Sets the count of earlier consecutive failures of all checks to `failures`. */
-void rows_continue(struct watched *t, int failures);
+void watch_inherit_failure_streak(struct watch_target *t, int failures);
 
 /* Returns the index in `watched` of a service on a host. Entries are ordered by watch, then service, then
  * host. */
-size_t watched_at(const struct watches *w, int watch, int service, int host);
+size_t watch_target_index(const struct watches *w, int watch, int service, int host);

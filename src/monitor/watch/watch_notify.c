@@ -5,110 +5,113 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TICK span_s(1) /* Time between steps while anything is pending. */
+#define TICK_INTERVAL span_s(1) /* Time between steps while anything is pending. */
 
 /* Whether a service is blocked by a dependency, as cached during one step. */
-enum { NOT_ASKED, ASKING, CLEAR, BLOCKED };
+enum { DEPENDENCY_UNEVALUATED, DEPENDENCY_EVALUATING, DEPENDENCY_OK, DEPENDENCY_FAILING };
 
-struct step {
+struct notify_context {
         struct watches *w;
         const struct watch_time *time;
-        watch_notice_fn *on_notice;
+        watch_notification_fn *on_notification;
         void *user;
 };
 
 /* --- Dependencies --- */
 
-static bool service_blocked(struct watches *w, int watch, int service);
+static bool is_service_blocked(struct watches *w, int watch, int service);
 
 /* Returns true if the dependency is down on all its hosts (or on the named host), or is itself blocked by a
  * failing dependency. */
-static bool dependency_fails(struct watches *w, const char *name)
+static bool is_dependency_failing(struct watches *w, const char *name)
 {
         int watch, service, host;
 
-        if (config_find_watched(w->config, name, &watch, &service, &host) < 0)
+        if (config_find_watch_target(w->config, name, &watch, &service, &host) < 0)
                 return false;
         size_t hosts = w->config->watch[watch].host_count;
         bool all = true;
         for (size_t h = 0; h < hosts; h++)
                 if (host < 0 || (size_t)host == h)
-                        all &= w->watched[watched_at(w, watch, service, (int)h)].state == WATCHED_DOWN;
-        return all || service_blocked(w, watch, service);
+                        all &= w->targets[watch_target_index(w, watch, service, (int)h)].state ==
+                               WATCH_TARGET_DOWN;
+        return all || is_service_blocked(w, watch, service);
 }
 
-static bool one_fails(struct watches *w, char *const *depends)
+static bool is_any_dependency_failing(struct watches *w, char *const *depends)
 {
         for (; depends != NULL && *depends != NULL; depends++)
-                if (dependency_fails(w, *depends))
+                if (is_dependency_failing(w, *depends))
                         return true;
         return false;
 }
 
-static bool service_blocked(struct watches *w, int watch, int service)
+static bool is_service_blocked(struct watches *w, int watch, int service)
 {
         const struct config_watch *c = &w->config->watch[watch];
         uint8_t *state = &w->blocked[watch][service];
 
-        if (*state == NOT_ASKED) {
+        if (*state == DEPENDENCY_UNEVALUATED) {
                 /* A cycle of dependencies cannot occur, because `haven check` rejects such a
                  * configuration. */
-                *state = ASKING;
-                bool fails = one_fails(w, c->depends) || one_fails(w, c->service[service].depends);
-                *state = fails ? BLOCKED : CLEAR;
+                *state = DEPENDENCY_EVALUATING;
+                bool fails = is_any_dependency_failing(w, c->depends) ||
+                             is_any_dependency_failing(w, c->service[service].depends);
+                *state = fails ? DEPENDENCY_FAILING : DEPENDENCY_OK;
         }
-        return *state == BLOCKED;
+        return *state == DEPENDENCY_FAILING;
 }
 
 /* Tracks whether the service is blocked. Every node does this, so that the next node that runs the watch
  * knows when the dependencies recovered. */
-static void note_blocked(struct watches *w, struct watched *t, instant now)
+static void update_blocked_state(struct watches *w, struct watch_target *t, instant now)
 {
-        bool blocked = service_blocked(w, t->watch, t->service);
+        bool blocked = is_service_blocked(w, t->watch, t->service);
 
         if (t->blocked && !blocked)
-                t->unblocked = now;
+                t->unblocked_at = now;
         t->blocked = blocked;
 }
 
 /* Returns the longest time that the service's checks need to detect a failure or, if `rise` is set, a
  * recovery. */
-static span slowness(const struct config_service *s, bool rise)
+static span max_detection_time(const struct config_service *s, bool rise)
 {
         span most = SPAN_ZERO;
 
         for (size_t i = 0; i < s->check_count; i++) {
                 const struct config_check *k = s->check[i].check[0];
 
-                most = span_max(
-                        most, span_add(span_times(k->interval, (rise ? k->rise : k->fall) + 1), k->timeout));
+                most = span_max(most, span_add(span_multiply(k->interval, (rise ? k->rise : k->fall) + 1),
+                                               k->timeout));
         }
         return most;
 }
 
-static span slowest(const struct watches *w, int watch, int service);
+static span dependency_detection_time(const struct watches *w, int watch, int service);
 
-static span slowest_of(const struct watches *w, char *const *depends)
+static span max_detection_time_in_list(const struct watches *w, char *const *depends)
 {
         int watch, service, host;
         span most = SPAN_ZERO;
 
         for (; depends != NULL && *depends != NULL; depends++)
-                if (config_find_watched(w->config, *depends, &watch, &service, &host) == 0) {
+                if (config_find_watch_target(w->config, *depends, &watch, &service, &host) == 0) {
                         const struct config_service *s = &w->config->watch[watch].service[service];
 
-                        most = span_max(most, slowness(s, false));
-                        most = span_max(most, slowest(w, watch, service));
+                        most = span_max(most, max_detection_time(s, false));
+                        most = span_max(most, dependency_detection_time(w, watch, service));
                 }
         return most;
 }
 
 /* Returns the longest time until a failure of any direct or indirect dependency is detected. */
-static span slowest(const struct watches *w, int watch, int service)
+static span dependency_detection_time(const struct watches *w, int watch, int service)
 {
         const struct config_watch *c = &w->config->watch[watch];
 
-        return span_max(slowest_of(w, c->depends), slowest_of(w, c->service[service].depends));
+        return span_max(max_detection_time_in_list(w, c->depends),
+                        max_detection_time_in_list(w, c->service[service].depends));
 }
 
 /* Returns the time from which the service's failure may be notified, because by then it is certain that no
@@ -119,179 +122,189 @@ static span slowest(const struct watches *w, int watch, int service)
  * If this node took over the watch during that wait, its checks started without results, so the wait begins
  * again at the takeover. A later takeover does not restart the wait. Otherwise a watch that moves often might
  * never notify the failure. */
-static instant certain_at(const struct watches *w, const struct watched *t)
+static instant earliest_notification_time(const struct watches *w, const struct watch_target *t)
 {
         const struct config_service *s = &w->config->watch[t->watch].service[t->service];
-        span to_fail = slowest(w, t->watch, t->service), to_rise = slowness(s, true);
+        span to_fail = dependency_detection_time(w, t->watch, t->service),
+             to_rise = max_detection_time(s, true);
         instant at = instant_add(t->since, to_fail);
 
         if (to_fail.us == 0) /* The service has no dependencies. */
                 return at;
-        if (t->unblocked.us != 0)
-                at = instant_max(at, instant_add(t->unblocked, to_rise));
-        if (instant_before(t->since, t->looked_from) && instant_before(t->looked_from, at))
-                at = instant_max(at, instant_add(t->looked_from, span_max(to_fail, to_rise)));
+        if (t->unblocked_at.us != 0)
+                at = instant_max(at, instant_add(t->unblocked_at, to_rise));
+        if (instant_before(t->since, t->checked_since) && instant_before(t->checked_since, at))
+                at = instant_max(at, instant_add(t->checked_since, span_max(to_fail, to_rise)));
         return at;
 }
 
 /* --- Notifications --- */
 
-bool alert_wants(const struct watches *w, const struct config_alert *a, const struct watched *t)
+bool watch_alert_applies_to(const struct watches *w, const struct config_alert *a,
+                            const struct watch_target *t)
 {
         const struct config_watch *c = &w->config->watch[t->watch];
         char service[2 * NAME_SIZE];
 
         snprintf(service, sizeof(service), "%s:%s", c->name, c->service[t->service].name);
-        for (char **about = a->about; about != NULL && *about != NULL; about++)
+        for (char **about = a->subjects; about != NULL && *about != NULL; about++)
                 if (strcmp(*about, c->name) == 0 || strcmp(*about, service) == 0)
                         return true;
-        return a->about == NULL;
+        return a->subjects == NULL;
 }
 
-static void tell(const struct step *s, struct watched *t, int alert, enum alert_on on, int64_t about_us)
+static void send_notification(const struct notify_context *s, struct watch_target *t, int alert,
+                              enum alert_event on, int64_t about_us)
 {
         const struct config_alert *a = &s->w->config->alert[alert];
-        struct watch_notice notice = {.alert = alert, .on = on, .watched = t};
-        char name[WATCHED_NAME];
+        struct watch_notification notice = {.alert = alert, .event = on, .target = t};
+        char name[WATCH_TARGET_NAME_SIZE];
 
         if ((a->on & on) == 0)
                 return;
-        snprintf(notice.id, sizeof(notice.id), "%s %s %s %lld.%u", a->name, alert_on_name(on),
-                 watched_name(s->w, t, name), (long long)about_us, t->told[alert].times);
-        s->on_notice(s->user, &notice);
+        snprintf(notice.id, sizeof(notice.id), "%s %s %s %lld.%u", a->name, config_alert_event_name(on),
+                 watch_target_name(s->w, t, name), (long long)about_us,
+                 t->notify_state[alert].reminder_count);
+        s->on_notification(s->user, &notice);
 }
 
 /* Returns true if the failure has lasted as long, and has occurred as often, as the alert requires. */
-static bool is_due(const struct config_alert *a, const struct watched *t, instant now)
+static bool is_alert_due(const struct config_alert *a, const struct watch_target *t, instant now)
 {
-        if (a->after_window.us && t->state != WATCHED_BLIND &&
-            !watched_failed_within(t, a->after_count, a->after_window))
+        if (a->after_window.us && t->state != WATCH_TARGET_UNCHECKABLE &&
+            !watch_target_failed_within(t, a->after_count, a->after_window))
                 return false;
         return instant_reached(now, instant_add(t->since, span_max(a->after, a->unacknowledged))) &&
-               (t->state == WATCHED_BLIND || a->after_window.us || watched_failures(t) >= a->after_count);
+               (t->state == WATCH_TARGET_UNCHECKABLE || a->after_window.us ||
+                watch_target_failure_streak(t) >= a->after_count);
 }
 
-static void tell_failure(const struct step *s, struct watched *t, int alert, bool acknowledged)
+static void notify_failure(const struct notify_context *s, struct watch_target *t, int alert,
+                           bool acknowledged)
 {
         const struct config_alert *a = &s->w->config->alert[alert];
-        struct watched_told *told = &t->told[alert];
-        bool blind = t->state == WATCHED_BLIND;
+        struct watch_notify_state *told = &t->notify_state[alert];
+        bool blind = t->state == WATCH_TARGET_UNCHECKABLE;
         instant now = s->time->now;
 
         if (blind && (a->on & ALERT_UNKNOWN) == 0)
                 return;
         /* Notify the alert if it has not been told of this failure yet. Also notify it again if it was told
          * "unknown" and the service is now known to be down. */
-        bool news = !told->told || (told->blind && !blind);
+        bool news = !told->notified || (told->uncheckable && !blind);
         if (acknowledged) {
-                if (told->told && !told->told_acknowledged) {
-                        tell(s, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
-                        told->told_acknowledged = t->changed = true;
+                if (told->notified && !told->ack_notified) {
+                        send_notification(s, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
+                        told->ack_notified = t->changed = true;
                 }
                 return;
         }
-        if (!period_holds(a->period, a->period_count, s->time->weekday, s->time->minute))
+        if (!period_list_contains(a->period, a->period_count, s->time->weekday, s->time->minute))
                 return;
-        if (news && is_due(a, t, now)) {
-                tell(s, t, alert, blind ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
-                *told = (struct watched_told){.told = true, .blind = blind, .at = now};
+        if (news && is_alert_due(a, t, now)) {
+                send_notification(s, t, alert, blind ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
+                *told = (struct watch_notify_state){
+                        .notified = true, .uncheckable = blind, .notified_at = now};
                 t->changed = true;
-        } else if (!news && a->every.us > 0 && instant_reached(now, instant_add(told->at, a->every))) {
-                told->times++;
-                tell(s, t, alert, ALERT_FAILING, t->since_wall_us);
-                told->at = now;
+        } else if (!news && a->every.us > 0 &&
+                   instant_reached(now, instant_add(told->notified_at, a->every))) {
+                told->reminder_count++;
+                send_notification(s, t, alert, ALERT_FAILING, t->since_wall_us);
+                told->notified_at = now;
                 t->changed = true;
         }
 }
 
-static void tell_end(const struct step *s, struct watched *t, int alert)
+static void notify_recovery(const struct notify_context *s, struct watch_target *t, int alert)
 {
-        struct watched_told *told = &t->told[alert];
+        struct watch_notify_state *told = &t->notify_state[alert];
 
-        if (!told->told)
+        if (!told->notified)
                 return;
-        tell(s, t, alert, ALERT_UP, t->since_wall_us);
-        *told = (struct watched_told){0};
+        send_notification(s, t, alert, ALERT_UP, t->since_wall_us);
+        *told = (struct watch_notify_state){0};
         t->changed = true;
 }
 
-static void each_alert(const struct step *s, struct watched *t, bool acknowledged)
+static void notify_matching_alerts(const struct notify_context *s, struct watch_target *t, bool acknowledged)
 {
         for (int i = 0; i < (int)s->w->config->alert_count; i++) {
-                if (!alert_wants(s->w, &s->w->config->alert[i], t))
+                if (!watch_alert_applies_to(s->w, &s->w->config->alert[i], t))
                         continue;
-                if (watched_fails(t))
-                        tell_failure(s, t, i, acknowledged);
-                else if (t->state == WATCHED_UP)
-                        tell_end(s, t, i);
+                if (watch_target_is_failing(t))
+                        notify_failure(s, t, i, acknowledged);
+                else if (t->state == WATCH_TARGET_UP)
+                        notify_recovery(s, t, i);
         }
 }
 
 /* Detects a service that changes state too often. Flapping is notified once, when it begins. */
-static void judge_flapping(const struct step *s, struct watched *t, bool quiet)
+static void detect_flapping(const struct notify_context *s, struct watch_target *t, bool quiet)
 {
         const struct config_service *c = &s->w->config->watch[t->watch].service[t->service];
-        int flips = 0, before = t->flip_count;
+        int flips = 0, before = t->transition_count;
 
-        while (flips < t->flip_count &&
-               instant_before(s->time->now, instant_add(t->flip[flips], c->flap_window)))
+        while (flips < t->transition_count &&
+               instant_before(s->time->now, instant_add(t->transition_at[flips], c->flap_window)))
                 flips++;
-        t->flip_count = flips;
+        t->transition_count = flips;
         /* The last recent state change has just left the flapping window. Rewrite the record, so that the
          * other nodes drop the old changes too. */
         t->changed |= flips == 0 && before > 0;
         if (!t->flapping && flips >= c->flap_max) {
                 t->flapping = t->changed = true;
                 for (int i = 0; i < (int)s->w->config->alert_count && !quiet; i++)
-                        if (alert_wants(s->w, &s->w->config->alert[i], t))
-                                tell(s, t, i, ALERT_FLAPPING, s->time->wall_us);
+                        if (watch_alert_applies_to(s->w, &s->w->config->alert[i], t))
+                                send_notification(s, t, i, ALERT_FLAPPING, s->time->wall_us);
         } else if (t->flapping && flips == 0) {
                 t->flapping = false;
                 t->changed = true;
         }
 }
 
-static bool is_told(const struct watched *t)
+static bool was_any_alert_notified(const struct watch_target *t)
 {
         for (int i = 0; i < ALERTS_MAX; i++)
-                if (t->told[i].told)
+                if (t->notify_state[i].notified)
                         return true;
         return false;
 }
 
 /* Sends the notifications that are due for one service. Returns true if the service must be evaluated again
  * soon. */
-static bool decide(const struct step *s, struct watched *t)
+static bool evaluate_target(const struct notify_context *s, struct watch_target *t)
 {
         struct watches *w = s->w;
         const struct config_service *c = &w->config->watch[t->watch].service[t->service];
         instant now = s->time->now;
 
-        if (!watched_fails(t) && !t->flapping && t->flip_count == 0 && !is_told(t))
+        if (!watch_target_is_failing(t) && !t->flapping && t->transition_count == 0 &&
+            !was_any_alert_notified(t))
                 return false;
-        bool quiet = watches_marked(w, t, MARK_DISABLED, now) != NULL ||
-                     watches_marked(w, t, MARK_SILENCED, now) != NULL;
-        judge_flapping(s, t, quiet || t->blocked);
+        bool quiet = watches_find_suppression(w, t, SUPPRESSION_DISABLED, now) != NULL ||
+                     watches_find_suppression(w, t, SUPPRESSION_SILENCED, now) != NULL;
+        detect_flapping(s, t, quiet || t->blocked);
         if (t->flapping)
                 return true;
-        if (watched_fails(t) &&
-            (quiet || t->blocked || !instant_reached(now, certain_at(w, t)) ||
-             !period_holds(c->period, c->period_count, s->time->weekday, s->time->minute)))
+        if (watch_target_is_failing(t) &&
+            (quiet || t->blocked || !instant_reached(now, earliest_notification_time(w, t)) ||
+             !period_list_contains(c->period, c->period_count, s->time->weekday, s->time->minute)))
                 return true;
-        each_alert(s, t, watches_marked(w, t, MARK_ACKNOWLEDGED, now) != NULL);
+        notify_matching_alerts(s, t, watches_find_suppression(w, t, SUPPRESSION_ACKNOWLEDGED, now) != NULL);
         return true;
 }
 
-instant watches_step(struct watches *w, const struct watch_time *time, watch_notice_fn *on_notice, void *user)
+instant watches_send_due_notifications(struct watches *w, const struct watch_time *time,
+                                       watch_notification_fn *on_notice, void *user)
 {
-        const struct step s = {.w = w, .time = time, .on_notice = on_notice, .user = user};
+        const struct notify_context s = {.w = w, .time = time, .on_notification = on_notice, .user = user};
         bool pending = false;
 
-        memset(w->blocked, NOT_ASKED, sizeof(w->blocked));
+        memset(w->blocked, DEPENDENCY_UNEVALUATED, sizeof(w->blocked));
         for (size_t i = 0; i < w->count; i++) {
-                note_blocked(w, &w->watched[i], time->now);
-                if (w->here[w->watched[i].watch])
-                        pending |= decide(&s, &w->watched[i]);
+                update_blocked_state(w, &w->targets[i], time->now);
+                if (w->runs_locally[w->targets[i].watch])
+                        pending |= evaluate_target(&s, &w->targets[i]);
         }
-        return pending ? instant_add(time->now, TICK) : INSTANT_NEVER;
+        return pending ? instant_add(time->now, TICK_INTERVAL) : INSTANT_NEVER;
 }

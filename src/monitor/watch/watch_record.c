@@ -11,167 +11,173 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Record format of a service: version u8, name string, state u8, flags u8 (FLAG_FLAPPING, FLAG_BLIND), since
- * u64, message string. One entry follows for each alert that was notified: text_id() of its name u32, flags
- * u8 (FLAG_TOLD_ACKNOWLEDGED), times u32, when u64.
+/* Record format of a service: version u8, name string, state u8, flags u8 (FLAG_FLAPPING, FLAG_UNCHECKABLE), since
+ * u64, message string. One entry follows for each alert that was notified: text_hash() of its name u32, flags
+ * u8 (FLAG_ACK_NOTIFIED), times u32, when u64.
  *
  * Later additions to the format are entries of the same form, with names that no alert can have. An older
  * release skips them like the entries of an unknown alert. */
 #define RECORD_VERSION 1
 #define ENTRY_FAILURES "(failures)" /* An entry whose `times` field is the number of consecutive failures. */
 /* An entry whose `when` field is the time of a change between up and down. The newest comes first. */
-#define ENTRY_FLIP "(flip)"
+#define ENTRY_TRANSITION "(flip)"
 /* Precedes an alert's name if the alert was told that the service is "unknown" rather than down. */
-#define ENTRY_BLIND "(blind)"
+#define ENTRY_UNCHECKABLE "(blind)"
 
-/* WATCHED_BLIND is stored as WATCHED_UNKNOWN with FLAG_BLIND. An older release takes that for a service
+/* WATCH_TARGET_UNCHECKABLE is stored as WATCH_TARGET_UNKNOWN with FLAG_UNCHECKABLE. An older release takes that for a service
  * without a result. */
-enum { FLAG_FLAPPING = 1, FLAG_BLIND = 2, FLAG_TOLD_ACKNOWLEDGED = 1 };
+enum { FLAG_FLAPPING = 1, FLAG_UNCHECKABLE = 2, FLAG_ACK_NOTIFIED = 1 };
 
 /* Returns the name under which the entry of this alert is stored. */
-static uint32_t told_name(const struct config_alert *a, bool blind)
+static uint32_t alert_entry_id(const struct config_alert *a, bool blind)
 {
-        char name[sizeof(ENTRY_BLIND) + NAME_SIZE];
+        char name[sizeof(ENTRY_UNCHECKABLE) + NAME_SIZE];
 
-        snprintf(name, sizeof(name), "%s%s", blind ? ENTRY_BLIND : "", a->name);
-        return text_id(name);
+        snprintf(name, sizeof(name), "%s%s", blind ? ENTRY_UNCHECKABLE : "", a->name);
+        return text_hash(name);
 }
 
-static int64_t to_wall(instant at, const struct watched *t)
+static int64_t instant_to_wall_us(instant at, const struct watch_target *t)
 {
         return t->since_wall_us + span_between(t->since, at).us;
 }
 
-instant watch_instant(int64_t wall_us, const struct watch_time *time)
+instant watch_wall_to_instant(int64_t wall_us, const struct watch_time *time)
 {
         int64_t ago = time->wall_us - wall_us;
 
         return (instant){ago < 0 ? time->now.us : ago >= time->now.us ? 1 : time->now.us - ago};
 }
 
-static void put_entry(struct writer *out, const struct watched *t, uint32_t name, unsigned flags,
-                      uint32_t times, instant at)
+static void encode_entry(struct state_writer *out, const struct watch_target *t, uint32_t name,
+                         unsigned flags, uint32_t times, instant at)
 {
-        put_u32(out, name);
-        put_u8(out, (uint8_t)flags);
-        put_u32(out, times);
-        put_u64(out, (uint64_t)to_wall(at, t));
+        writer_put_u32(out, name);
+        writer_put_u8(out, (uint8_t)flags);
+        writer_put_u32(out, times);
+        writer_put_u64(out, (uint64_t)instant_to_wall_us(at, t));
 }
 
-size_t watch_record(const struct watches *w, size_t i, uint8_t bytes[static WATCH_RECORD_MAX])
+size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[static WATCH_RECORD_MAX])
 {
-        const struct watched *t = &w->watched[i];
-        char name[WATCHED_NAME];
-        struct writer out;
+        const struct watch_target *t = &w->targets[i];
+        char name[WATCH_TARGET_NAME_SIZE];
+        struct state_writer out;
         bool told = false;
 
         for (int a = 0; a < ALERTS_MAX; a++)
-                told |= t->told[a].told;
-        if (!watched_fails(t) && !t->flapping && !told && t->flip_count == 0)
+                told |= t->notify_state[a].notified;
+        if (!watch_target_is_failing(t) && !t->flapping && !told && t->transition_count == 0)
                 return 0;
         writer_init(&out, bytes, WATCH_RECORD_MAX);
-        put_u8(&out, RECORD_VERSION);
-        put_text(&out, watched_name(w, t, name));
-        put_u8(&out, (uint8_t)(t->state == WATCHED_BLIND ? WATCHED_UNKNOWN : t->state));
-        put_u8(&out,
-               (uint8_t)((t->flapping ? FLAG_FLAPPING : 0) | (t->state == WATCHED_BLIND ? FLAG_BLIND : 0)));
-        put_u64(&out, (uint64_t)t->since_wall_us);
-        put_text(&out, t->text);
+        writer_put_u8(&out, RECORD_VERSION);
+        writer_put_text(&out, watch_target_name(w, t, name));
+        writer_put_u8(&out,
+                      (uint8_t)(t->state == WATCH_TARGET_UNCHECKABLE ? WATCH_TARGET_UNKNOWN : t->state));
+        writer_put_u8(&out, (uint8_t)((t->flapping ? FLAG_FLAPPING : 0) |
+                                      (t->state == WATCH_TARGET_UNCHECKABLE ? FLAG_UNCHECKABLE : 0)));
+        writer_put_u64(&out, (uint64_t)t->since_wall_us);
+        writer_put_text(&out, t->text);
         for (size_t a = 0; a < w->config->alert_count; a++)
-                if (t->told[a].told)
-                        put_entry(&out, t, told_name(&w->config->alert[a], t->told[a].blind),
-                                  t->told[a].told_acknowledged ? FLAG_TOLD_ACKNOWLEDGED : 0, t->told[a].times,
-                                  t->told[a].at);
-        if (watches_counted(w, i) > 0 && watched_failures(t) > 0)
-                put_entry(&out, t, text_id(ENTRY_FAILURES), 0, (uint32_t)watched_failures(t), t->since);
-        for (int k = 0; k < t->flip_count; k++)
-                put_entry(&out, t, text_id(ENTRY_FLIP), 0, 0, t->flip[k]);
+                if (t->notify_state[a].notified)
+                        encode_entry(&out, t,
+                                     alert_entry_id(&w->config->alert[a], t->notify_state[a].uncheckable),
+                                     t->notify_state[a].ack_notified ? FLAG_ACK_NOTIFIED : 0,
+                                     t->notify_state[a].reminder_count, t->notify_state[a].notified_at);
+        if (watches_max_alert_threshold(w, i) > 0 && watch_target_failure_streak(t) > 0)
+                encode_entry(&out, t, text_hash(ENTRY_FAILURES), 0, (uint32_t)watch_target_failure_streak(t),
+                             t->since);
+        for (int k = 0; k < t->transition_count; k++)
+                encode_entry(&out, t, text_hash(ENTRY_TRANSITION), 0, 0, t->transition_at[k]);
         return out.failed ? 0 : (size_t)(out.at - bytes);
 }
 
-static void learn_entries(const struct watches *w, struct watched *t, struct reader *r,
-                          const struct watch_time *time)
+static void decode_entries(const struct watches *w, struct watch_target *t, struct reader *r,
+                           const struct watch_time *time)
 {
-        memset(t->told, 0, sizeof(t->told));
-        rows_continue(t, 0);
-        t->flip_count = 0;
-        while (!r->failed && reader_left(r) > 0) {
-                uint32_t name = get_u32(r);
-                uint8_t flags = get_u8(r);
-                uint32_t times = get_u32(r);
-                instant at = watch_instant((int64_t)get_u64(r), time);
+        memset(t->notify_state, 0, sizeof(t->notify_state));
+        watch_inherit_failure_streak(t, 0);
+        t->transition_count = 0;
+        while (!r->failed && reader_remaining(r) > 0) {
+                uint32_t name = reader_get_u32(r);
+                uint8_t flags = reader_get_u8(r);
+                uint32_t times = reader_get_u32(r);
+                instant at = watch_wall_to_instant((int64_t)reader_get_u64(r), time);
 
                 if (r->failed)
                         return;
-                if (name == text_id(ENTRY_FAILURES))
-                        rows_continue(t, times < WATCHED_ROW ? (int)times : WATCHED_ROW);
-                else if (name == text_id(ENTRY_FLIP) && t->flip_count < WATCHED_FLIPS)
-                        t->flip[t->flip_count++] = at;
+                if (name == text_hash(ENTRY_FAILURES))
+                        watch_inherit_failure_streak(
+                                t, times < WATCH_FAILURE_STREAK_MAX ? (int)times : WATCH_FAILURE_STREAK_MAX);
+                else if (name == text_hash(ENTRY_TRANSITION) && t->transition_count < WATCH_TRANSITIONS_MAX)
+                        t->transition_at[t->transition_count++] = at;
                 for (size_t a = 0; a < w->config->alert_count; a++)
-                        if (told_name(&w->config->alert[a], false) == name ||
-                            told_name(&w->config->alert[a], true) == name)
-                                t->told[a] = (struct watched_told){
-                                        .told = true,
-                                        .blind = told_name(&w->config->alert[a], true) == name,
-                                        .told_acknowledged = flags & 1,
-                                        .times = times,
-                                        .at = at};
+                        if (alert_entry_id(&w->config->alert[a], false) == name ||
+                            alert_entry_id(&w->config->alert[a], true) == name)
+                                t->notify_state[a] = (struct watch_notify_state){
+                                        .notified = true,
+                                        .uncheckable = alert_entry_id(&w->config->alert[a], true) == name,
+                                        .ack_notified = flags & 1,
+                                        .reminder_count = times,
+                                        .notified_at = at};
         }
 }
 
-int watch_learn(struct watches *w, const uint8_t *bytes, size_t n, const struct watch_time *time)
+int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
+                              const struct watch_time *time)
 {
-        char name[WATCHED_NAME], text[WATCHED_TEXT];
+        char name[WATCH_TARGET_NAME_SIZE], text[WATCH_TARGET_TEXT_SIZE];
         struct reader r;
 
         reader_init(&r, bytes, n);
-        uint8_t version = get_u8(&r);
-        get_text(&r, name, sizeof(name));
-        uint8_t state = get_u8(&r), flags = get_u8(&r);
-        int64_t since = (int64_t)get_u64(&r);
-        get_text(&r, text, sizeof(text));
-        if (r.failed || version != RECORD_VERSION || state > WATCHED_DOWN)
+        uint8_t version = reader_get_u8(&r);
+        reader_get_text(&r, name, sizeof(name));
+        uint8_t state = reader_get_u8(&r), flags = reader_get_u8(&r);
+        int64_t since = (int64_t)reader_get_u64(&r);
+        reader_get_text(&r, text, sizeof(text));
+        if (r.failed || version != RECORD_VERSION || state > WATCH_TARGET_DOWN)
                 return -EBADMSG;
-        int i = watches_find(w, name);
+        int i = watches_find_target(w, name);
         if (i < 0)
                 return -ENOENT;
-        struct watched *t = &w->watched[i];
-        if (w->here[t->watch])
+        struct watch_target *t = &w->targets[i];
+        if (w->runs_locally[t->watch])
                 return -EBUSY;
-        struct watched fresh = *t;
-        fresh.state =
-                state == WATCHED_UNKNOWN && flags & FLAG_BLIND ? WATCHED_BLIND : (enum watched_state)state;
+        struct watch_target fresh = *t;
+        fresh.state = state == WATCH_TARGET_UNKNOWN && flags & FLAG_UNCHECKABLE
+                              ? WATCH_TARGET_UNCHECKABLE
+                              : (enum watch_target_state)state;
         fresh.flapping = flags & FLAG_FLAPPING;
         fresh.since_wall_us = since;
-        fresh.since = watch_instant(since, time);
+        fresh.since = watch_wall_to_instant(since, time);
         /* This node has just learned of the failure, for example after a restart, and cannot know whether a
          * dependency was failing a moment ago. Assume that one was, which delays the notification until the
          * service has had time to recover. */
-        if (watched_fails(&fresh) && !watched_fails(t))
-                fresh.unblocked = time->now;
+        if (watch_target_is_failing(&fresh) && !watch_target_is_failing(t))
+                fresh.unblocked_at = time->now;
         text_copy(fresh.text, sizeof(fresh.text), text);
-        learn_entries(w, &fresh, &r, time);
+        decode_entries(w, &fresh, &r, time);
         if (r.failed)
                 return -EBADMSG;
         *t = fresh;
         return i;
 }
 
-void watch_forget(struct watches *w, size_t i, const struct watch_time *time)
+void watch_reset_target(struct watches *w, size_t i, const struct watch_time *time)
 {
-        struct watched *t = &w->watched[i];
+        struct watch_target *t = &w->targets[i];
 
-        if (w->here[t->watch])
+        if (w->runs_locally[t->watch])
                 return;
         /* The real state may also be unknown. Only the node that runs the watch can tell the two apart. */
-        t->state = WATCHED_UP;
+        t->state = WATCH_TARGET_UP;
         t->since = time->now;
         t->since_wall_us = time->wall_us;
         t->flapping = false;
-        t->flip_count = 0;
-        rows_continue(t, 0);
+        t->transition_count = 0;
+        watch_inherit_failure_streak(t, 0);
         t->text[0] = '\0';
-        memset(t->told, 0, sizeof(t->told));
+        memset(t->notify_state, 0, sizeof(t->notify_state));
 }
 
 /* Record format of a mark: version u8, kind u8, about string, since u64, until u64, who string, text string,
@@ -182,46 +188,46 @@ void watch_forget(struct watches *w, size_t i, const struct watch_time *time)
  * wall clock, or 0 if the mark does not expire. Older releases do not know `left`, and use `until`
  * instead. */
 
-size_t watch_mark_record(const struct watch_mark *m, const struct watch_time *time,
-                         uint8_t bytes[static WATCH_RECORD_MAX])
+size_t watch_encode_suppression(const struct watch_suppression *m, const struct watch_time *time,
+                                uint8_t bytes[static WATCH_RECORD_MAX])
 {
         bool ends = m->until.us != INSTANT_NEVER.us;
         int64_t left = ends ? span_max(span_between(time->now, m->until), span_us(1)).us : 0;
-        struct writer out;
+        struct state_writer out;
 
         writer_init(&out, bytes, WATCH_RECORD_MAX);
-        put_u8(&out, RECORD_VERSION);
-        put_u8(&out, (uint8_t)m->kind);
-        put_text(&out, m->about);
-        put_u64(&out, (uint64_t)m->since_wall_us);
-        put_u64(&out, (uint64_t)(ends ? time->wall_us + left : 0));
-        put_text(&out, m->who);
-        put_text(&out, m->text);
-        put_u64(&out, (uint64_t)left);
+        writer_put_u8(&out, RECORD_VERSION);
+        writer_put_u8(&out, (uint8_t)m->type);
+        writer_put_text(&out, m->about);
+        writer_put_u64(&out, (uint64_t)m->since_wall_us);
+        writer_put_u64(&out, (uint64_t)(ends ? time->wall_us + left : 0));
+        writer_put_text(&out, m->who);
+        writer_put_text(&out, m->text);
+        writer_put_u64(&out, (uint64_t)left);
         return (size_t)(out.at - bytes);
 }
 
-int watch_mark_read(const uint8_t *bytes, size_t n, span ago, const struct watch_time *time,
-                    struct watch_mark *ret_mark)
+int watch_decode_suppression(const uint8_t *bytes, size_t n, span ago, const struct watch_time *time,
+                             struct watch_suppression *ret_mark)
 {
-        struct watch_mark m = {0};
+        struct watch_suppression m = {0};
         struct reader r;
 
         reader_init(&r, bytes, n);
-        uint8_t version = get_u8(&r), kind = get_u8(&r);
-        get_text(&r, m.about, sizeof(m.about));
-        m.since_wall_us = (int64_t)get_u64(&r);
-        uint64_t until = get_u64(&r);
-        get_text(&r, m.who, sizeof(m.who));
-        get_text(&r, m.text, sizeof(m.text));
+        uint8_t version = reader_get_u8(&r), kind = reader_get_u8(&r);
+        reader_get_text(&r, m.about, sizeof(m.about));
+        m.since_wall_us = (int64_t)reader_get_u64(&r);
+        uint64_t until = reader_get_u64(&r);
+        reader_get_text(&r, m.who, sizeof(m.who));
+        reader_get_text(&r, m.text, sizeof(m.text));
         /* Older releases do not store `left`. They write the record when the mark begins, so the remaining
          * time is the mark's whole duration. */
-        int64_t left =
-                reader_left(&r) > 0 ? (int64_t)get_u64(&r) : (int64_t)(until - (uint64_t)m.since_wall_us);
-        if (r.failed || version != RECORD_VERSION || kind > MARK_DISABLED || m.about[0] == '\0' ||
+        int64_t left = reader_remaining(&r) > 0 ? (int64_t)reader_get_u64(&r)
+                                                : (int64_t)(until - (uint64_t)m.since_wall_us);
+        if (r.failed || version != RECORD_VERSION || kind > SUPPRESSION_DISABLED || m.about[0] == '\0' ||
             left > SPAN_FOREVER.us || left < -SPAN_FOREVER.us)
                 return -EBADMSG;
-        m.kind = (enum watch_mark_kind)kind;
+        m.type = (enum watch_suppression_type)kind;
         m.until = until == 0 ? INSTANT_NEVER : instant_add(time->now, span_sub(span_us(left), ago));
         *ret_mark = m;
         return 0;

@@ -15,26 +15,26 @@
 #define ROUNDS_TO_CONFIRM 3
 #define RESULT_MAX_AGE    span_s(50)
 
-void address_skip_probe(struct address *a, bool skip)
+void address_set_skip_probe(struct address *a, bool skip)
 {
         a->skip_probe = skip;
         if (skip)
-                a->conflict = (struct conflict){0};
+                a->conflict = (struct conflict_check){0};
 }
 
 void address_set_role(struct address *a, const struct address_role *role)
 {
         if (role->holder != a->role.holder || !ip_equal(&role->peer, &a->role.peer)) {
-                a->conflict.asked = false;
+                a->conflict.probe_sent = false;
                 if (a->conflict.rounds < ROUNDS_TO_CONFIRM)
                         a->conflict.rounds = 0;
         }
         a->role = *role;
 }
 
-void conflict_ask(struct address *a, instant now)
+void conflict_queue_probe(struct address *a, instant now)
 {
-        struct conflict *c = &a->conflict;
+        struct conflict_check *c = &a->conflict;
         enum address_holder holder = a->role.holder;
 
         if (a->skip_probe || !a->segment || !a->carrier || holder == HOLDER_UNKNOWN ||
@@ -43,11 +43,11 @@ void conflict_ask(struct address *a, instant now)
         /* Only the active node may send the request without a source address. To other hosts, such a request
          * looks like a duplicate address probe. If a standby node sent one, it could delay a node that is
          * about to add the address. */
-        c->asked = (holder != HOLDER_PEER || segment_add(a->segment, &a->role.peer, false)) &&
-                   segment_add(a->segment, &a->ip, holder == HOLDER_SELF);
+        c->probe_sent = (holder != HOLDER_PEER || segment_add_query(a->segment, &a->role.peer, false)) &&
+                        segment_add_query(a->segment, &a->ip, holder == HOLDER_SELF);
 }
 
-static bool has_mac(const struct query *q, struct mac mac)
+static bool has_mac(const struct neighbor_query *q, struct mac mac)
 {
         for (size_t i = 0; q && i < q->mac_count; i++)
                 if (mac_equal(q->mac[i], mac))
@@ -57,16 +57,17 @@ static bool has_mac(const struct query *q, struct mac mac)
 
 void conflict_evaluate(struct address *a, instant now)
 {
-        struct conflict *c = &a->conflict;
-        const struct query *q = c->asked && a->segment ? segment_query(a->segment, &a->ip) : NULL;
-        int64_t interval_s = (int64_t)a->takeover->floating.count / CHECKS_PER_SECOND;
+        struct conflict_check *c = &a->conflict;
+        const struct neighbor_query *q =
+                c->probe_sent && a->segment ? segment_find_query(a->segment, &a->ip) : NULL;
+        int64_t interval_s = (int64_t)a->manager->vips.count / CHECKS_PER_SECOND;
         const struct mac *other = NULL;
 
-        c->asked = false;
+        c->probe_sent = false;
         if (!q)
                 return;
-        const struct query *peer =
-                a->role.holder == HOLDER_PEER ? segment_query(a->segment, &a->role.peer) : NULL;
+        const struct neighbor_query *peer =
+                a->role.holder == HOLDER_PEER ? segment_find_query(a->segment, &a->role.peer) : NULL;
         bool comparable = a->role.holder != HOLDER_PEER || (peer && peer->mac_count > 0);
         for (size_t i = 0; comparable && i < q->mac_count; i++)
                 if (!has_mac(peer, q->mac[i]) &&
@@ -84,23 +85,23 @@ void conflict_evaluate(struct address *a, instant now)
 
 void conflict_confirm(struct address *a, struct mac mac, instant now)
 {
-        a->conflict = (struct conflict){.rounds = ROUNDS_TO_CONFIRM, .mac = mac, .seen_at = now};
+        a->conflict = (struct conflict_check){.rounds = ROUNDS_TO_CONFIRM, .mac = mac, .seen_at = now};
 }
 
-bool conflict_is_repeated(const struct address *a, const struct heard *heard)
+bool conflict_is_repeated(const struct address *a, const struct neighbor_event *heard)
 {
-        return a->conflict.asked && a->conflict.rounds > 0 && mac_equal(a->conflict.mac, heard->mac);
+        return a->conflict.probe_sent && a->conflict.rounds > 0 && mac_equal(a->conflict.mac, heard->mac);
 }
 
-void conflict_describe(const struct address *a, char text[static SURVEY_TEXT])
+void conflict_describe(const struct address *a, char text[static REACHABILITY_TEXT_SIZE])
 {
-        const struct conflict *c = &a->conflict;
-        char ip[IP_TEXT], mac[MAC_TEXT];
+        const struct conflict_check *c = &a->conflict;
+        char ip[IP_TEXT_SIZE], mac[MAC_TEXT_SIZE];
 
         if (c->rounds >= ROUNDS_TO_CONFIRM &&
             instant_before(instant_now(), instant_add(c->seen_at, RESULT_MAX_AGE)))
                 text_format(
-                        text, SURVEY_TEXT,
+                        text, REACHABILITY_TEXT_SIZE,
                         "the host with MAC address %s, which is not the active node, replies for %s on %s; while it replies, no node can take the address over",
                         mac_format(c->mac, mac), ip_format(&a->ip, ip), a->device);
 }

@@ -19,95 +19,96 @@
 /* How long to keep probing while another host replies. If all of haven's processes on the old owner have died
  * or hang, its kernel keeps replying until the address lifetime expires, about a second later. The probe must
  * neither give up before then nor add much delay. */
-#define PROBE_PATIENCE span_ms(2500)
-#define PROBE_AGAIN    span_ms(100)
+#define PROBE_TIMEOUT     span_ms(2500)
+#define PROBE_RETRY_DELAY span_ms(100)
 
-static void begin(struct address *a, instant now)
+static void init_probe(struct address *a, instant now)
 {
         a->probes_sent = 0;
         a->probe_error = 0;
-        a->probe_until = instant_add(now, PROBE_PATIENCE);
+        a->probe_until = instant_add(now, PROBE_TIMEOUT);
         address_set_state(a, ADDRESS_PROBING, "checking on %s for a duplicate IP address", a->device);
-        wire_listen(a->wire, WIRE_ALL);
+        neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_ALL);
 }
 
-void probe_begin(struct address *a, instant now)
+void vip_probe_start(struct address *a, instant now)
 {
-        begin(a, now);
-        probe_step(a, now);
+        init_probe(a, now);
+        vip_probe_step(a, now);
 }
 
-void probe_begin_early(struct address *a, instant now)
+void vip_probe_start_early(struct address *a, instant now)
 {
-        begin(a, now);
+        init_probe(a, now);
         a->probe_early = true;
-        address_due(a, DUE_PROBE, now);
+        address_schedule_task(a, VIP_TASK_PROBE, now);
 }
 
-void probe_step(struct address *a, instant now)
+void vip_probe_step(struct address *a, instant now)
 {
         if (a->probes_sent < PROBE_COUNT) {
-                int r = wire_probe(a->wire, a->probe_early);
+                int r = neighbor_send_probe(a->endpoint, a->probe_early);
                 if (r < 0)
                         a->probe_error = r;
                 a->probes_sent++;
                 bool last = a->probes_sent == PROBE_COUNT;
-                address_due(a, DUE_PROBE, instant_add(now, span_ms(last ? PROBE_WAIT_MS : PROBE_GAP_MS)));
+                address_schedule_task(a, VIP_TASK_PROBE,
+                                      instant_add(now, span_ms(last ? PROBE_WAIT_MS : PROBE_GAP_MS)));
                 return;
         }
-        address_due(a, DUE_PROBE, INSTANT_NEVER);
+        address_schedule_task(a, VIP_TASK_PROBE, INSTANT_NEVER);
         /* If this process was stalled, a reply might be waiting in the socket, so read it before deciding. */
-        wire_hear(a->wire);
+        neighbor_receive_pending(a->endpoint);
         if (a->freed || a->state != ADDRESS_PROBING || a->probes_sent == 0)
                 return;
         if (a->probe_early) {
                 a->probe_early = false;
                 a->probed_at = a->probe_error < 0 ? INSTANT_LONG_AGO : now;
-                address_gone(a, ADDRESS_ABSENT,
-                             "not assigned to this node; a check found no other host using the address");
+                address_reset(a, ADDRESS_ABSENT,
+                              "not assigned to this node; a check found no other host using the address");
         } else if (a->probe_error == -ENETDOWN || a->probe_error == -ENXIO || a->probe_error == -ENODEV)
-                take_wait(a, now, "not assigned: the interface is down");
+                vip_acquire_retry_later(a, now, "not assigned: the interface is down");
         else if (a->probe_error < 0) /* An unsent probe does not show that the address is free. */
-                address_refuse(a, ADDRESS_ABSENT, "cannot check on %s for a duplicate IP address: %s",
-                               a->device, strerror(-a->probe_error));
+                address_fail_acquire(a, ADDRESS_ABSENT, "cannot check on %s for a duplicate IP address: %s",
+                                     a->device, strerror(-a->probe_error));
         else
-                take_now(a, now);
+                vip_acquire_now(a, now);
 }
 
-void probe_heard(struct address *a, const struct heard *heard)
+void vip_probe_on_conflict(struct address *a, const struct neighbor_event *heard)
 {
-        char mac[MAC_TEXT], ip[IP_TEXT], text[ADDRESS_TEXT - 16];
+        char mac[MAC_TEXT_SIZE], ip[IP_TEXT_SIZE], text[VIP_STATUS_TEXT_SIZE - 16];
         instant now = instant_now();
         const char *who = heard->has_mac ? mac_format(heard->mac, mac) : "a host with an unknown MAC address";
 
         /* If two hosts probe at once, the lower MAC address wins. Otherwise both would back off. */
-        if (heard->kind == HEARD_PROBE && heard->has_mac && mac_before(a->mac, heard->mac))
+        if (heard->type == NEIGHBOR_EVENT_PROBE && heard->has_mac && mac_less_than(a->mac, heard->mac))
                 return;
         snprintf(text, sizeof(text), "duplicate IP address: %s on %s is %s by %s", ip_format(&a->ip, ip),
-                 a->device, heard->kind == HEARD_PROBE ? "being claimed" : "in use", who);
+                 a->device, heard->type == NEIGHBOR_EVENT_PROBE ? "being claimed" : "in use", who);
         if (!instant_reached(now, a->probe_until)) {
                 address_set_state(a, ADDRESS_PROBING, "%s; checking again", text);
                 a->probes_sent = 0;
-                address_due(a, DUE_PROBE, instant_add(now, PROBE_AGAIN));
+                address_schedule_task(a, VIP_TASK_PROBE, instant_add(now, PROBE_RETRY_DELAY));
                 return;
         }
         if (a->probe_early) {
                 a->probe_early = false;
                 a->probed_at = now;
-                address_gone(a, ADDRESS_FOREIGN, text);
+                address_reset(a, ADDRESS_DUPLICATE, text);
                 return;
         }
-        if (heard->kind == HEARD_CLAIM && heard->has_mac)
+        if (heard->type == NEIGHBOR_EVENT_CLAIM && heard->has_mac)
                 conflict_confirm(a, heard->mac, now);
-        address_refuse(a, ADDRESS_FOREIGN, "%s; not assigned", text);
+        address_fail_acquire(a, ADDRESS_DUPLICATE, "%s; not assigned", text);
 }
 
-/* How long the result of an early probe is valid. The network can change, and the expected address_take()
+/* How long the result of an early probe is valid. The network can change, and the expected address_acquire()
  * comes within this time. */
-#define PROBE_FRESH span_s(2)
+#define PROBE_RESULT_MAX_AGE span_s(2)
 
-bool probe_is_answered(const struct address *a, instant now)
+bool vip_probe_has_fresh_result(const struct address *a, instant now)
 {
-        return (a->state == ADDRESS_ABSENT || a->state == ADDRESS_FOREIGN) &&
-               !instant_reached(now, instant_add(a->probed_at, PROBE_FRESH));
+        return (a->state == ADDRESS_ABSENT || a->state == ADDRESS_DUPLICATE) &&
+               !instant_reached(now, instant_add(a->probed_at, PROBE_RESULT_MAX_AGE));
 }

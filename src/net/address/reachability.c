@@ -8,50 +8,54 @@
 
 /* The minimum length of one round of requests. It is a little less than the one second at which the caller
  * runs, so that each such call ends a round. */
-#define ROUND           span_ms(900)
-#define PROBE_INTERVAL  span_s(10)
-#define MISSES_TO_DOUBT 3 /* After this many missing replies, an address no longer counts as verified. */
+#define ROUND_DURATION_MIN span_ms(900)
+#define PROBE_INTERVAL     span_s(10)
+#define MISSES_UNTIL_UNVERIFIED                                                                              \
+        3 /* After this many missing replies, an address no longer counts as verified. */
 
-static struct neighbor *find_neighbor(const struct takeover *t, unsigned ifindex, const struct ip *ip)
+static struct neighbor *find_neighbor(const struct vip_manager *t, unsigned ifindex, const struct ip *ip)
 {
-        struct neighbor *n = t->survey.neighbors;
+        struct neighbor *n = t->reachability.neighbors;
 
         while (n && (n->segment->ifindex != ifindex || !ip_equal(&n->ip, ip)))
                 n = n->next;
         return n;
 }
 
-const struct neighbor *survey_neighbor(const struct address *a, const struct ip *ip)
+const struct neighbor *reachability_find_neighbor(const struct address *a, const struct ip *ip)
 {
-        return find_neighbor(a->takeover, a->ifindex, ip);
+        return find_neighbor(a->manager, a->ifindex, ip);
 }
 
 /* Records that the address depends on the host `ip`, and returns its entry. Returns NULL if the host is not
  * probed. */
-static struct neighbor *depend_on(struct address *a, struct segment *s, const struct ip *ip)
+static struct neighbor *add_neighbor_dependency(struct address *a, struct network_segment *s,
+                                                const struct ip *ip)
 {
-        struct takeover *t = a->takeover;
+        struct vip_manager *t = a->manager;
 
-        if (!ip->family || takeover_floats(t, ip) || interfaces_carrying(&t->interfaces, ip))
+        if (!ip->family || vip_is_managed(t, ip) || interfaces_by_address(&t->interfaces, ip))
                 return NULL;
         struct neighbor *n = find_neighbor(t, s->ifindex, ip);
         if (!n) {
                 n = malloc(sizeof(*n));
                 if (!n)
                         return NULL;
-                *n = (struct neighbor){
-                        .next = t->survey.neighbors, .segment = s, .ip = *ip, .answered = INSTANT_LONG_AGO};
-                t->survey.neighbors = n;
+                *n = (struct neighbor){.next = t->reachability.neighbors,
+                                       .segment = s,
+                                       .ip = *ip,
+                                       .answered = INSTANT_LONG_AGO};
+                t->reachability.neighbors = n;
         }
         if (!n->groups)
                 text_copy(n->device, sizeof(n->device), a->device);
         n->groups |= a->role.group;
-        n->serves |= address_is_held(a);
-        n->awaited |= a->state == ADDRESS_HELD;
+        n->has_active_vip |= address_is_held(a);
+        n->has_unverified_vip |= a->state == ADDRESS_HELD;
         return n;
 }
 
-static void refresh_gateway(struct takeover *t, struct segment *s, instant now)
+static void refresh_gateway(struct vip_manager *t, struct network_segment *s, instant now)
 {
         if (!instant_reached(now, s->gateway_due))
                 return;
@@ -60,19 +64,20 @@ static void refresh_gateway(struct takeover *t, struct segment *s, instant now)
         /* If the default route is gone, forget the gateway, unless this node is cut off from it. A node that
          * is cut off eventually loses a default route that came from DHCP or a router advertisement.
          * Forgetting the gateway would then make it seem that the node had recovered. */
-        if (netlink_gateway(&t->requests, s->family, s->ifindex, &s->gateway) < 0 &&
-            !(before && before->cut_off))
+        if (netlink_get_gateway(&t->requests, s->family, s->ifindex, &s->gateway) < 0 &&
+            !(before && before->isolated))
                 s->gateway.family = 0;
 }
 
 static void find_dependencies(struct address *a, instant now)
 {
-        struct takeover *t = a->takeover;
-        struct neighbor *named[ASK_MAX];
+        struct vip_manager *t = a->manager;
+        struct neighbor *named[VERIFY_NEIGHBORS_MAX];
         size_t count = 0, silent = 0;
 
-        a->segment =
-                a->role.group && a->wire ? segment_get(&t->survey.segments, a->ifindex, a->ip.family) : NULL;
+        a->segment = a->role.group && a->endpoint
+                             ? segment_find_or_add(&t->reachability.segments, a->ifindex, a->ip.family)
+                             : NULL;
         a->gateway = NULL;
         if (!a->segment)
                 return;
@@ -82,12 +87,12 @@ static void find_dependencies(struct address *a, instant now)
                 return;
         }
         refresh_gateway(t, a->segment, now);
-        const struct ip *own = routes_gateway(a);
-        a->gateway = depend_on(a, a->segment, own ? own : &a->segment->gateway);
+        const struct ip *own = vip_routes_default_gateway(a);
+        a->gateway = add_neighbor_dependency(a, a->segment, own ? own : &a->segment->gateway);
         if (a->gateway)
                 a->gateway->is_gateway = a->gateway->is_essential = true;
         for (size_t i = 0; i < a->verify_count; i++) {
-                named[count] = depend_on(a, a->segment, &a->verify[i]);
+                named[count] = add_neighbor_dependency(a, a->segment, &a->verify[i]);
                 if (named[count])
                         silent += named[count++]->replies == 0;
         }
@@ -95,7 +100,7 @@ static void find_dependencies(struct address *a, instant now)
                 named[i]->is_essential = true;
 }
 
-static void sweep(struct survey *survey)
+static void free_unused_neighbors(struct reachability_state *survey)
 {
         for (struct neighbor **at = &survey->neighbors; *at;) {
                 struct neighbor *n = *at;
@@ -106,17 +111,17 @@ static void sweep(struct survey *survey)
                 *at = n->next;
                 free(n);
         }
-        segment_sweep(&survey->segments);
+        segment_free_unused(&survey->segments);
 }
 
 static void count_reply(struct neighbor *n, bool round_over, instant asked_at)
 {
-        const struct query *q = n->asked ? segment_query(n->segment, &n->ip) : NULL;
+        const struct neighbor_query *q = n->probe_sent ? segment_find_query(n->segment, &n->ip) : NULL;
 
         n->missed = q && !q->answered && round_over;
         if (!q || (!q->answered && !round_over))
                 return;
-        n->asked = false;
+        n->probe_sent = false;
         n->error = n->segment->error;
         n->misses = q->answered ? 0 : n->misses + 1;
         n->replies = q->answered ? n->replies + 1 : 0;
@@ -124,50 +129,50 @@ static void count_reply(struct neighbor *n, bool round_over, instant asked_at)
                 n->answered = asked_at;
 }
 
-struct neighbor *survey_collect(struct takeover *t, instant now)
+struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now)
 {
-        struct survey *survey = &t->survey;
+        struct reachability_state *survey = &t->reachability;
 
-        survey->round_over = instant_reached(now, instant_add(survey->asked_at, ROUND));
-        for (struct segment *s = survey->segments; s; s = s->next)
-                segment_receive(s, t);
+        survey->round_over = instant_reached(now, instant_add(survey->round_started, ROUND_DURATION_MIN));
+        for (struct network_segment *s = survey->segments; s; s = s->next)
+                segment_receive_replies(s, t);
         for (struct neighbor *n = survey->neighbors; n; n = n->next)
-                count_reply(n, survey->round_over, survey->asked_at);
+                count_reply(n, survey->round_over, survey->round_started);
         if (!survey->round_over)
                 return survey->neighbors;
         for (struct neighbor *n = survey->neighbors; n; n = n->next) {
                 n->groups = 0;
-                n->is_gateway = n->is_essential = n->serves = n->awaited = false;
+                n->is_gateway = n->is_essential = n->has_active_vip = n->has_unverified_vip = false;
         }
         for (struct address *a = t->first; a; a = a->next) {
                 find_dependencies(a, now);
                 conflict_evaluate(a, now);
         }
-        sweep(survey);
+        free_unused_neighbors(survey);
         return survey->neighbors;
 }
 
 /* Returns the neighbor whose loss cuts the node off from the clients of the address, or NULL. */
-static const struct neighbor *lost_neighbor(const struct address *a)
+static const struct neighbor *find_unreachable_neighbor(const struct address *a)
 {
         if (a->gateway)
-                return a->gateway->cut_off ? a->gateway : NULL;
+                return a->gateway->isolated ? a->gateway : NULL;
         for (size_t i = 0; i < a->verify_count; i++) {
-                const struct neighbor *n = survey_neighbor(a, &a->verify[i]);
-                if (n && n->cut_off)
+                const struct neighbor *n = reachability_find_neighbor(a, &a->verify[i]);
+                if (n && n->isolated)
                         return n;
         }
         return NULL;
 }
 
-void survey_report_cut_off(struct address *a)
+void reachability_report_isolation(struct address *a)
 {
-        char text[ADDRESS_TEXT], ip[IP_TEXT];
-        const struct neighbor *lost = lost_neighbor(a);
+        char text[VIP_STATUS_TEXT_SIZE], ip[IP_TEXT_SIZE];
+        const struct neighbor *lost = find_unreachable_neighbor(a);
 
-        if (a->cut_off == (lost != NULL) || !a->on_cut_off)
+        if (a->isolated == (lost != NULL) || !a->on_isolation)
                 return;
-        a->cut_off = lost != NULL;
+        a->isolated = lost != NULL;
         if (lost)
                 text_format(text, sizeof(text),
                             "is cut off from its clients: the gateway or 'verify' host %s on %s replies only "
@@ -175,21 +180,21 @@ void survey_report_cut_off(struct address *a)
                             ip_format(&lost->ip, ip), lost->device);
         else
                 text_copy(text, sizeof(text), "is no longer cut off from its clients");
-        a->on_cut_off(a->user, a->cut_off, text);
+        a->on_isolation(a->user, a->isolated, text);
 }
 
 /* Updates the verification of a held address from the latest round. The address stays verified only while the
  * neighbors that verified it keep replying to this node. When a neighbor replies again after an interruption,
  * the address is announced again. */
-static void review_verification(struct address *a)
+static void update_verification(struct address *a)
 {
         const struct neighbor *silent = NULL;
         instant oldest = INSTANT_NEVER;
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < a->required_count; i++) {
-                const struct neighbor *n = survey_neighbor(a, &a->asked[i]);
-                if (n && n->misses >= (a->state == ADDRESS_VERIFIED ? MISSES_TO_DOUBT : 1))
+                const struct neighbor *n = reachability_find_neighbor(a, &a->queried[i]);
+                if (n && n->misses >= (a->state == ADDRESS_VERIFIED ? MISSES_UNTIL_UNVERIFIED : 1))
                         silent = n;
                 if (n)
                         oldest = instant_min(oldest, n->answered);
@@ -197,7 +202,7 @@ static void review_verification(struct address *a)
         if (silent && a->state == ADDRESS_VERIFIED) {
                 address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s",
                                   a->device, ip_format(&silent->ip, ip));
-                a->told = false;
+                a->verify_reported = false;
                 a->replied_count = 0;
         }
         if (a->awaits_neighbor && !silent && a->state == ADDRESS_HELD)
@@ -207,76 +212,78 @@ static void review_verification(struct address *a)
                 a->verified_at = instant_max(a->verified_at, oldest);
 }
 
-static bool is_due(const struct neighbor *n, instant now)
+static bool is_probe_due(const struct neighbor *n, instant now)
 {
-        return n->urgent || n->awaited || n->cut_off || n->replies == 0 ||
+        return n->urgent || n->has_unverified_vip || n->isolated || n->replies == 0 ||
                instant_reached(now, instant_add(n->answered, PROBE_INTERVAL));
 }
 
-void survey_ask(struct takeover *t, instant now)
+void reachability_send_probes(struct vip_manager *t, instant now)
 {
-        struct survey *survey = &t->survey;
+        struct reachability_state *survey = &t->reachability;
 
         if (!survey->round_over)
                 return;
-        survey->asked_at = now;
-        for (struct segment *s = survey->segments; s; s = s->next)
+        survey->round_started = now;
+        for (struct network_segment *s = survey->segments; s; s = s->next)
                 s->count = 0;
         for (struct neighbor *n = survey->neighbors; n; n = n->next)
                 /* Allow a request without a source address only for IPv4. With IPv6, a router that is just
                  * booting would take such a request for a conflict in its own duplicate address detection. */
-                n->asked = is_due(n, now) && segment_add(n->segment, &n->ip, n->ip.family == AF_INET);
+                n->probe_sent = is_probe_due(n, now) &&
+                                segment_add_query(n->segment, &n->ip, n->ip.family == AF_INET);
         for (struct address *a = t->first; a; a = a->next) {
-                if (a->cut_off != (lost_neighbor(a) != NULL))
-                        address_due(a, DUE_CUT_OFF, now);
+                if (a->isolated != (find_unreachable_neighbor(a) != NULL))
+                        address_schedule_task(a, VIP_TASK_REPORT_ISOLATION, now);
                 if (address_is_held(a) && a->carrier)
-                        review_verification(a);
+                        update_verification(a);
                 else
                         a->awaits_neighbor = false;
-                conflict_ask(a, now);
+                conflict_queue_probe(a, now);
         }
-        for (struct segment *s = survey->segments; s; s = s->next)
-                segment_send(s, t);
+        for (struct network_segment *s = survey->segments; s; s = s->next)
+                segment_send_queries(s, t);
 }
 
-void survey_free(struct survey *survey)
+void reachability_free(struct reachability_state *survey)
 {
         for (struct neighbor *n = survey->neighbors; n; n = n->next)
                 n->groups = 0;
-        sweep(survey);
+        free_unused_neighbors(survey);
 }
 
-void address_on_cut_off(struct address *a, address_cut_off_fn *on_cut_off)
+void address_set_isolation_callback(struct address *a, address_isolation_fn *on_cut_off)
 {
-        a->on_cut_off = on_cut_off;
+        a->on_isolation = on_cut_off;
 }
 
-void address_findings(const struct address *a, struct address_findings *ret_findings)
+void address_get_findings(const struct address *a, struct address_findings *ret_findings)
 {
-        const struct link *link = interfaces_by_index(&a->takeover->interfaces, a->ifindex);
-        char ip[IP_TEXT], neighbor[IP_TEXT];
+        const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->ifindex);
+        char ip[IP_TEXT_SIZE], neighbor[IP_TEXT_SIZE];
 
         ret_findings->conflict[0] = ret_findings->unverified[0] = ret_findings->off_subnet[0] = '\0';
         ret_findings->unannounced[0] = '\0';
         if (link && link->infiniband)
                 text_format(
-                        ret_findings->unannounced, SURVEY_TEXT,
+                        ret_findings->unannounced, REACHABILITY_TEXT_SIZE,
                         "%s is an InfiniBand interface, on which haven cannot announce virtual IPs; after a failover, clients keep sending to the previous node until their neighbor caches expire",
                         a->device);
-        if (!a->wire || !a->carrier)
+        if (!a->endpoint || !a->carrier)
                 return;
         conflict_describe(a, ret_findings->conflict);
         for (size_t i = 0; a->state == ADDRESS_HELD && i < a->required_count; i++) {
-                const struct neighbor *n = survey_neighbor(a, &a->asked[i]);
-                if (n && n->replies > 0 && !verify_has_replied(a, &n->ip))
+                const struct neighbor *n = reachability_find_neighbor(a, &a->queried[i]);
+                if (n && n->replies > 0 && !vip_verify_has_replied(a, &n->ip))
                         text_format(
-                                ret_findings->unverified, SURVEY_TEXT,
+                                ret_findings->unverified, REACHABILITY_TEXT_SIZE,
                                 "host %s on %s replies to this node, but not to requests from %s (the virtual IP)",
                                 ip_format(&n->ip, neighbor), a->device, ip_format(&a->ip, ip));
         }
-        if (a->wanted_device[0] && a->verify_count == 0 && !routes_gateway(a) && !own_covers(a))
+        if (a->wanted_device[0] && a->verify_count == 0 && !vip_routes_default_gateway(a) &&
+            !vip_is_in_host_subnet(a))
                 text_format(
-                        ret_findings->off_subnet, SURVEY_TEXT,
+                        ret_findings->off_subnet, REACHABILITY_TEXT_SIZE,
                         "%s is outside all subnets that this node has on %s, so clients might not reach it on this node",
                         ip_format(&a->ip, ip), a->device);
 }

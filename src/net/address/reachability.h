@@ -2,40 +2,40 @@
  *
  * Each gateway and each `verify` host is probed once per interface, however many addresses depend on it. Each
  * address is checked for replies from a host other than the active node. The survey has no timer. At least
- * once a second, the caller sets the role of each address, calls survey_collect(), evaluates the neighbors,
- * and calls survey_ask(). */
+ * once a second, the caller sets the role of each address, calls reachability_collect_replies(), evaluates the neighbors,
+ * and calls reachability_send_probes(). */
 #pragma once
 
 #include "net/address/vip.h"
 
-#define SURVEY_NODES_MAX 64
-#define SURVEY_TEXT      200
+#define REACHABILITY_NODES_MAX 64
+#define REACHABILITY_TEXT_SIZE 200
 
 /* A gateway or a `verify` host on one interface. */
 struct neighbor {
         struct neighbor *next;
-        struct segment *segment;
+        struct network_segment *segment;
         struct ip ip;
-        char device[TAKEOVER_NAME];
+        char device[VIP_IFNAME_SIZE];
         uint64_t groups; /* A mask of the groups with an address that depends on this host. */
         bool is_gateway;
         /* The addresses' clients cannot be reached without this host. That applies to the gateway. If there
          * is no gateway, it applies to the `verify` hosts while none of them replies. */
         bool is_essential;
-        bool serves; /* This node holds an address that depends on the host. */
+        bool has_active_vip; /* This node holds an address that depends on the host. */
         /* An address that this node holds, and that depends on the host, is not verified yet. */
-        bool awaited;
+        bool has_unverified_vip;
 
-        bool asked;
-        bool missed;              /* The latest survey_collect() has counted a missing reply. */
+        bool probe_sent;
+        bool missed;              /* The latest reachability_collect_replies() has counted a missing reply. */
         unsigned misses, replies; /* The numbers of consecutive missing and received replies. */
         int error;                /* The error that kept the host from being probed, or 0. */
         instant answered;         /* When the last answered request was sent; INSTANT_LONG_AGO if never. */
 
         /* The caller sets the remaining fields. */
-        bool urgent;  /* Probe the host in every round. */
-        bool cut_off; /* This node does not reach the host, but another node does. */
-        uint8_t evidence[SURVEY_NODES_MAX];
+        bool urgent;   /* Probe the host in every round. */
+        bool isolated; /* This node does not reach the host, but another node does. */
+        uint8_t isolation_score[REACHABILITY_NODES_MAX];
 };
 
 /* Which host is expected to reply for an address. */
@@ -52,24 +52,26 @@ struct address_role {
 /* The problems that the periodic checks have found for an address. Each member is a description, or "" if
  * there is no such problem. */
 struct address_findings {
-        char conflict[SURVEY_TEXT];   /* Another host replies for the address. */
-        char unverified[SURVEY_TEXT]; /* A required neighbor is reachable, but ignores the address. */
+        char conflict[REACHABILITY_TEXT_SIZE]; /* Another host replies for the address. */
+        char unverified
+                [REACHABILITY_TEXT_SIZE]; /* A required neighbor is reachable, but ignores the address. */
         /* The address is outside all subnets of its interface, and has neither a default route of its own nor
          * a `verify` host to confirm that it is reachable. */
-        char off_subnet[SURVEY_TEXT];
-        char unannounced[SURVEY_TEXT]; /* The interface has neighbors, but haven cannot send to them. */
+        char off_subnet[REACHABILITY_TEXT_SIZE];
+        char unannounced
+                [REACHABILITY_TEXT_SIZE]; /* The interface has neighbors, but haven cannot send to them. */
 };
 
 /* Called from the loop when the node has become cut off from the address's clients, or reaches them again. */
-typedef void address_cut_off_fn(void *user, bool cut_off, const char *text);
+typedef void address_isolation_fn(void *user, bool cut_off, const char *text);
 
-void address_on_cut_off(struct address *a, address_cut_off_fn *on_cut_off);
+void address_set_isolation_callback(struct address *a, address_isolation_fn *on_cut_off);
 /* Turns all duplicate address detection off or on. */
-void address_skip_probe(struct address *a, bool skip);
+void address_set_skip_probe(struct address *a, bool skip);
 void address_set_role(struct address *a, const struct address_role *role);
-void address_findings(const struct address *a, struct address_findings *ret_findings);
+void address_get_findings(const struct address *a, struct address_findings *ret_findings);
 
 /* Reads the replies. Returns the list of neighbors, which is valid until the next call. */
-struct neighbor *survey_collect(struct takeover *t, instant now);
+struct neighbor *reachability_collect_replies(struct vip_manager *t, instant now);
 /* Applies the results to the addresses, and sends the requests that are due. */
-void survey_ask(struct takeover *t, instant now);
+void reachability_send_probes(struct vip_manager *t, instant now);

@@ -5,30 +5,30 @@
 #include <errno.h>
 #include <linux/rtnetlink.h>
 
-static bool is_absent(int error)
+static bool is_not_found_error(int error)
 {
         return error == -EADDRNOTAVAIL || error == -ENODEV;
 }
 
-static int remove_everywhere(struct removal *r, const struct ip *ip, uint8_t prefix)
+static int remove_from_all_interfaces(struct vip_remover *r, const struct ip *ip, uint8_t prefix)
 {
         const struct local_address *a = NULL;
 
         if (!r->read)
-                r->read_error = netlink_dump(&r->requests, RTM_GETADDR, interfaces_collect, &r->all);
+                r->read_error = netlink_dump(&r->requests, RTM_GETADDR, interfaces_on_message, &r->all);
         r->read = true;
         int error = r->read_error;
-        while ((a = locals_find(&r->all.addresses, ip, a)) != NULL) {
+        while ((a = address_table_find(&r->all.addresses, ip, a)) != NULL) {
                 int failed = a->prefix == prefix
                                      ? netlink_address_remove(&r->requests, ip, prefix, a->ifindex)
                                      : 0;
-                if (failed < 0 && !is_absent(failed))
+                if (failed < 0 && !is_not_found_error(failed))
                         error = failed; /* Continue with the other interfaces. */
         }
         return error;
 }
 
-int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned ifindex)
+int vip_remover_remove(struct vip_remover *r, const struct ip *ip, uint8_t prefix, unsigned ifindex)
 {
         int error = r->requests.socket ? 0 : netlink_open(&r->requests);
 
@@ -37,12 +37,12 @@ int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned 
         error = ifindex ? netlink_address_remove(&r->requests, ip, prefix, ifindex) : -ENODEV;
         /* The interface index can have changed, for example if a bridge was recreated or a driver
          * reloaded. */
-        return is_absent(error) ? remove_everywhere(r, ip, prefix) : error;
+        return is_not_found_error(error) ? remove_from_all_interfaces(r, ip, prefix) : error;
 }
 
-void removal_end(struct removal *r)
+void vip_remover_close(struct vip_remover *r)
 {
         netlink_close(&r->requests);
         interfaces_free(&r->all);
-        *r = (struct removal){0};
+        *r = (struct vip_remover){0};
 }

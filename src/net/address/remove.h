@@ -1,7 +1,7 @@
 /* Removes addresses from the kernel without an event loop, for the supervisor and for the cleanup at
  * startup.
  *
- * One `struct removal` serves a whole batch of addresses. If possible, remove the addresses in reverse order
+ * One `struct vip_remover` serves a whole batch of addresses. If possible, remove the addresses in reverse order
  * of their addition. When the first IPv4 address of a network is removed, the kernel has to set up all the
  * others again. */
 #pragma once
@@ -10,7 +10,7 @@
 #include "net/address/netlink/netlink.h"
 
 /* Initialize this struct with zeros. */
-struct removal {
+struct vip_remover {
         struct netlink requests;
         struct interfaces all; /* Read once, when an address is not on the expected interface. */
         bool read;
@@ -20,5 +20,5 @@ struct removal {
 /* Removes the address from the interface. If `ifindex` is 0 or that interface does not have the address,
  * removes it from every interface that has it. Returns 0, even if the address did not exist, or a negative
  * errno. */
-int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned ifindex);
-void removal_end(struct removal *r);
+int vip_remover_remove(struct vip_remover *r, const struct ip *ip, uint8_t prefix, unsigned ifindex);
+void vip_remover_close(struct vip_remover *r);

@@ -11,12 +11,13 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct netlink_route netlink_form(const struct address *a, size_t i, uint32_t valid_s)
+static struct netlink_route to_netlink_route(const struct address *a, size_t i, uint32_t valid_s)
 {
-        return (struct netlink_route){.way = a->route[i],
+        return (struct netlink_route){.route = a->route[i],
                                       .source = a->ip,
-                                      .ifindex =
-                                              a->vmac.wanted && !own_covers(a) ? address_home(a) : a->ifindex,
+                                      .ifindex = a->vmac.wanted && !vip_is_in_host_subnet(a)
+                                                         ? address_effective_ifindex(a)
+                                                         : a->ifindex,
                                       .table = a->table,
                                       .valid_s = valid_s};
 }
@@ -36,35 +37,35 @@ static const char *error_text(int error)
 
 /* Records the result of adding the routes. A change is reported in a later loop iteration, because the caller
  * is in the middle of an operation. */
-static void note(struct address *a, int error, const char *what)
+static void record_route_result(struct address *a, int error, const char *what)
 {
         if (error == a->route_error)
                 return;
         a->route_error = error;
         snprintf(a->route_text, sizeof(a->route_text), "%s", what);
-        address_due(a, DUE_ROUTES, instant_now());
+        address_schedule_task(a, VIP_TASK_REPORT_ROUTES, instant_now());
 }
 
-void routes_tell(struct address *a)
+void vip_routes_report(struct address *a)
 {
         if (a->route_error < 0)
-                address_emit(a, ADDRESS_EV_ROUTES, "cannot add %s: %s; retrying", a->route_text,
-                             error_text(a->route_error));
+                address_emit_event(a, ADDRESS_EV_ROUTES, "cannot add %s: %s; retrying", a->route_text,
+                                   error_text(a->route_error));
         else
-                address_emit(a, ADDRESS_EV_ROUTES, "all of its routes have been added");
+                address_emit_event(a, ADDRESS_EV_ROUTES, "all of its routes have been added");
 }
 
-void routes_write(struct address *a, uint32_t valid_s)
+void vip_routes_add(struct address *a, uint32_t valid_s)
 {
-        struct netlink *requests = &a->takeover->requests;
-        char text[ROUTE_TEXT], what[sizeof(a->route_text)] = "";
+        struct netlink *requests = &a->manager->requests;
+        char text[ROUTE_TEXT_SIZE], what[sizeof(a->route_text)] = "";
         int error = 0;
 
         if (a->table == 0 && a->route_count == 0)
                 return;
         a->routed = true;
         for (size_t i = 0; i < a->route_count; i++) {
-                const struct netlink_route route = netlink_form(a, i, valid_s);
+                const struct netlink_route route = to_netlink_route(a, i, valid_s);
                 int r = netlink_route_add(requests, &route);
                 if (r < 0 && r != -EEXIST && error == 0) {
                         error = r;
@@ -77,12 +78,12 @@ void routes_write(struct address *a, uint32_t valid_s)
                 error = r;
                 snprintf(what, sizeof(what), "the rule for table %u (policy routing)", a->table);
         }
-        note(a, error, what);
+        record_route_result(a, error, what);
 }
 
-void routes_remove(struct address *a)
+void vip_routes_remove(struct address *a)
 {
-        struct netlink *requests = &a->takeover->requests;
+        struct netlink *requests = &a->manager->requests;
 
         if (!a->routed)
                 return;
@@ -91,7 +92,7 @@ void routes_remove(struct address *a)
         if (a->table)
                 netlink_rule_remove(requests, &a->ip, a->table);
         for (size_t i = 0; a->ifindex && i < a->route_count; i++) {
-                const struct netlink_route route = netlink_form(a, i, NETLINK_FOREVER);
+                const struct netlink_route route = to_netlink_route(a, i, NETLINK_INFINITE_LIFETIME);
                 netlink_route_remove(requests, &route);
         }
 }
@@ -99,17 +100,18 @@ void routes_remove(struct address *a)
 void address_clear_routes(struct address *a)
 {
         a->routed = true;
-        routes_remove(a);
+        vip_routes_remove(a);
 }
 
-static bool is_equal(const struct address *a, const struct address_routes *routes)
+static bool has_same_routes(const struct address *a, const struct address_routes *routes)
 {
         if (a->table != routes->table || a->route_count != routes->count)
                 return false;
         for (size_t i = 0; i < routes->count; i++) {
                 const struct route *one = &a->route[i], *other = &routes->route[i];
-                if (!ip_equal(&one->to, &other->to) || one->bits != other->bits ||
-                    !ip_equal(&one->via, &other->via) || one->metric != other->metric)
+                if (!ip_equal(&one->destination, &other->destination) ||
+                    one->prefix_length != other->prefix_length || !ip_equal(&one->via, &other->via) ||
+                    one->metric != other->metric)
                         return false;
         }
         return true;
@@ -117,24 +119,25 @@ static bool is_equal(const struct address *a, const struct address_routes *route
 
 void address_set_routes(struct address *a, const struct address_routes *routes)
 {
-        if (is_equal(a, routes))
+        if (has_same_routes(a, routes))
                 return;
-        routes_remove(a);
+        vip_routes_remove(a);
         a->route_count = routes->count < ADDRESS_ROUTES_MAX ? routes->count : ADDRESS_ROUTES_MAX;
         for (size_t i = 0; i < a->route_count; i++)
                 a->route[i] = routes->route[i];
         a->table = routes->table;
-        if (address_is_held(a) && !lease_over(a, instant_now()))
-                lease_write(a, instant_now());
+        if (address_is_held(a) && !vip_is_lease_expired(a, instant_now()))
+                vip_write_to_kernel(a, instant_now());
 }
 
-const struct ip *routes_gateway(const struct address *a)
+const struct ip *vip_routes_default_gateway(const struct address *a)
 {
         const struct route *best = NULL;
 
         for (size_t i = 0; i < a->route_count; i++) {
                 const struct route *r = &a->route[i];
-                if (r->bits == 0 && r->via.family == a->ip.family && (!best || r->metric < best->metric))
+                if (r->prefix_length == 0 && r->via.family == a->ip.family &&
+                    (!best || r->metric < best->metric))
                         best = r;
         }
         return best ? &best->via : NULL;

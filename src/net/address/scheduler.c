@@ -10,87 +10,87 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define URGENT_SPELL   span_ms(10)
-#define OTHER_SPELL    span_ms(3)
-#define URGENT_REST_MS 1
-#define OTHER_REST_MS  5
+#define URGENT_TIME_SLICE span_ms(10)
+#define NORMAL_TIME_SLICE span_ms(3)
+#define URGENT_PAUSE_MS   1
+#define NORMAL_PAUSE_MS   5
 
-TAILQ_HEAD(share_queue, address);
+TAILQ_HEAD(vip_work_queue, address);
 
-struct share {
-        uv_prepare_t turn;
-        uv_timer_t rest;
-        int handles;         /* The number of handles that are not closed yet. */
-        instant works_since; /* When work began in this loop iteration, or INSTANT_LONG_AGO. */
-        instant pressed_at;  /* When urgent work last had to wait. */
-        instant rests_until; /* The end of the pause after a full slice of urgent work. */
-        struct share_queue urgent, other;
+struct vip_scheduler {
+        uv_prepare_t prepare;
+        uv_timer_t resume_timer;
+        int handles;                /* The number of handles that are not closed yet. */
+        instant slice_start;        /* When work began in this loop iteration, or INSTANT_LONG_AGO. */
+        instant urgent_deferred_at; /* When urgent work last had to wait. */
+        instant paused_until;       /* The end of the pause after a full slice of urgent work. */
+        struct vip_work_queue urgent, normal;
 };
 
-static bool has_worked(struct share *s, instant now, span spell)
+static bool is_slice_used_up(struct vip_scheduler *s, instant now, span spell)
 {
-        if (s->works_since.us == INSTANT_LONG_AGO.us)
-                s->works_since = now;
-        return instant_reached(now, instant_add(s->works_since, spell));
+        if (s->slice_start.us == INSTANT_LONG_AGO.us)
+                s->slice_start = now;
+        return instant_reached(now, instant_add(s->slice_start, spell));
 }
 
-static bool urgent_waits(struct share *s, instant now)
+static bool must_defer_urgent(struct vip_scheduler *s, instant now)
 {
-        if (instant_before(now, s->rests_until))
+        if (instant_before(now, s->paused_until))
                 return true;
-        if (!has_worked(s, now, URGENT_SPELL))
+        if (!is_slice_used_up(s, now, URGENT_TIME_SLICE))
                 return false;
-        s->pressed_at = now;
+        s->urgent_deferred_at = now;
         return true;
 }
 
-static bool other_waits(struct share *s, instant now)
+static bool must_defer_normal(struct vip_scheduler *s, instant now)
 {
-        return has_worked(s, now, OTHER_SPELL) || instant_before(now, s->rests_until) ||
-               instant_before(now, instant_add(s->pressed_at, OTHER_SPELL));
+        return is_slice_used_up(s, now, NORMAL_TIME_SLICE) || instant_before(now, s->paused_until) ||
+               instant_before(now, instant_add(s->urgent_deferred_at, NORMAL_TIME_SLICE));
 }
 
-bool takeover_rests(struct takeover *t)
+bool vip_should_yield(struct vip_manager *t)
 {
-        return urgent_waits(t->share, instant_now());
+        return must_defer_urgent(t->scheduler, instant_now());
 }
 
-void share_leave(struct address *a)
+void vip_scheduler_dequeue(struct address *a)
 {
         if (a->queue)
                 TAILQ_REMOVE(a->queue, a, queued);
         a->queue = NULL;
 }
 
-static void work_first(struct share_queue *queue)
+static void run_queue_head(struct vip_work_queue *queue)
 {
         struct address *a = TAILQ_FIRST(queue);
 
-        share_leave(a);
-        address_work(a);
+        vip_scheduler_dequeue(a);
+        address_run_due_tasks(a);
 }
 
-static void on_rested(uv_timer_t *timer)
+static void on_resume_timer(uv_timer_t *timer)
 {
-        struct share *s = timer->data;
+        struct vip_scheduler *s = timer->data;
 
-        while (!TAILQ_EMPTY(&s->urgent) && !urgent_waits(s, instant_now()))
-                work_first(&s->urgent);
-        while (!TAILQ_EMPTY(&s->other) && !other_waits(s, instant_now()))
-                work_first(&s->other);
+        while (!TAILQ_EMPTY(&s->urgent) && !must_defer_urgent(s, instant_now()))
+                run_queue_head(&s->urgent);
+        while (!TAILQ_EMPTY(&s->normal) && !must_defer_normal(s, instant_now()))
+                run_queue_head(&s->normal);
 }
 
-void share_work(struct address *a, bool urgent)
+void vip_scheduler_submit(struct address *a, bool urgent)
 {
-        struct share *s = a->takeover->share;
-        struct share_queue *queue = urgent ? &s->urgent : &s->other;
+        struct vip_scheduler *s = a->manager->scheduler;
+        struct vip_work_queue *queue = urgent ? &s->urgent : &s->normal;
         instant now = instant_now();
 
         if (a->queue == queue)
                 return;
-        share_leave(a);
-        if (TAILQ_EMPTY(queue) && !(urgent ? urgent_waits(s, now) : other_waits(s, now))) {
-                address_work(a);
+        vip_scheduler_dequeue(a);
+        if (TAILQ_EMPTY(queue) && !(urgent ? must_defer_urgent(s, now) : must_defer_normal(s, now))) {
+                address_run_due_tasks(a);
                 return;
         }
         a->queue = queue;
@@ -99,53 +99,53 @@ void share_work(struct address *a, bool urgent)
 
 /* Runs when the event loop has finished an iteration and is about to wait. Ends the current time slice, and
  * sets the timer that resumes any queued work after a pause. */
-static void on_turn(uv_prepare_t *turn)
+static void on_loop_prepare(uv_prepare_t *turn)
 {
-        struct share *s = turn->data;
+        struct vip_scheduler *s = turn->data;
         bool urgent = !TAILQ_EMPTY(&s->urgent);
 
-        if (s->works_since.us != INSTANT_LONG_AGO.us && instant_before(s->works_since, s->pressed_at))
-                s->rests_until = instant_add(instant_now(), span_ms(URGENT_REST_MS));
-        s->works_since = INSTANT_LONG_AGO;
-        if (!urgent && TAILQ_EMPTY(&s->other))
+        if (s->slice_start.us != INSTANT_LONG_AGO.us && instant_before(s->slice_start, s->urgent_deferred_at))
+                s->paused_until = instant_add(instant_now(), span_ms(URGENT_PAUSE_MS));
+        s->slice_start = INSTANT_LONG_AGO;
+        if (!urgent && TAILQ_EMPTY(&s->normal))
                 return;
-        uint64_t ms = urgent ? URGENT_REST_MS : OTHER_REST_MS;
+        uint64_t ms = urgent ? URGENT_PAUSE_MS : NORMAL_PAUSE_MS;
         uv_update_time(turn->loop);
-        if (!uv_is_active((uv_handle_t *)&s->rest) || uv_timer_get_due_in(&s->rest) > ms)
-                uv_timer_start(&s->rest, on_rested, ms, 0);
+        if (!uv_is_active((uv_handle_t *)&s->resume_timer) || uv_timer_get_due_in(&s->resume_timer) > ms)
+                uv_timer_start(&s->resume_timer, on_resume_timer, ms, 0);
 }
 
-int share_new(uv_loop_t *loop, struct share **ret_share)
+int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_share)
 {
-        struct share *s = calloc(1, sizeof(*s));
+        struct vip_scheduler *s = calloc(1, sizeof(*s));
 
         if (!s)
                 return -ENOMEM;
         s->handles = 2;
-        s->works_since = s->pressed_at = s->rests_until = INSTANT_LONG_AGO;
+        s->slice_start = s->urgent_deferred_at = s->paused_until = INSTANT_LONG_AGO;
         TAILQ_INIT(&s->urgent);
-        TAILQ_INIT(&s->other);
-        uv_timer_init(loop, &s->rest);
-        uv_prepare_init(loop, &s->turn);
-        s->turn.data = s->rest.data = s;
-        uv_prepare_start(&s->turn, on_turn);
-        uv_unref((uv_handle_t *)&s->turn);
+        TAILQ_INIT(&s->normal);
+        uv_timer_init(loop, &s->resume_timer);
+        uv_prepare_init(loop, &s->prepare);
+        s->prepare.data = s->resume_timer.data = s;
+        uv_prepare_start(&s->prepare, on_loop_prepare);
+        uv_unref((uv_handle_t *)&s->prepare);
         *ret_share = s;
         return 0;
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct share *s = handle->data;
+        struct vip_scheduler *s = handle->data;
 
         if (--s->handles == 0)
                 free(s);
 }
 
-void share_free(struct share *s)
+void vip_scheduler_free(struct vip_scheduler *s)
 {
         if (!s)
                 return;
-        uv_close((uv_handle_t *)&s->turn, on_closed);
-        uv_close((uv_handle_t *)&s->rest, on_closed);
+        uv_close((uv_handle_t *)&s->prepare, on_closed);
+        uv_close((uv_handle_t *)&s->resume_timer, on_closed);
 }

@@ -13,8 +13,8 @@
 
 /* haven receives no notifications of routes, because a router can have a million of them. An address that
  * waits for a default route therefore polls. */
-#define ROUTE_POLL    span_s(1)
-#define ROUTE_MAX_AGE span_ms(100)
+#define ROUTE_POLL_INTERVAL span_s(1)
+#define ROUTE_MAX_AGE       span_ms(100)
 
 /* Returns true if the address is placed on the interface of the default route while no interface is in its
  * network. That applies only to a single host address, as providers assign them. An address with a subnet
@@ -24,39 +24,39 @@ static bool follows_default_route(const struct address *a)
         return !a->wanted_device[0] && !a->had_subnet && a->prefix == 8 * ip_size(&a->ip);
 }
 
-static unsigned default_interface(struct takeover *t, sa_family_t family)
+static unsigned default_interface(struct vip_manager *t, sa_family_t family)
 {
-        struct default_route *d = &t->default_route[family == AF_INET6];
+        struct default_route_cache *d = &t->default_route[family == AF_INET6];
         instant now = instant_now();
 
         if (instant_reached(now, d->until))
-                *d = (struct default_route){.ifindex = netlink_default_interface(&t->requests, family),
-                                            .until = instant_add(now, ROUTE_MAX_AGE)};
+                *d = (struct default_route_cache){.ifindex = netlink_default_interface(&t->requests, family),
+                                                  .until = instant_add(now, ROUTE_MAX_AGE)};
         return d->ifindex;
 }
 
-static const struct link *choose(struct address *a)
+static const struct net_interface *select_interface(struct address *a)
 {
-        const struct interfaces *all = &a->takeover->interfaces;
+        const struct interfaces *all = &a->manager->interfaces;
 
         if (a->wanted_device[0])
                 return interfaces_by_name(all, a->wanted_device);
-        const struct link *link = interfaces_covering(all, &a->ip, takeover_floats, a->takeover);
+        const struct net_interface *link = interfaces_by_subnet(all, &a->ip, vip_is_managed, a->manager);
         a->had_subnet |= link != NULL;
         if (!follows_default_route(a))
                 return link;
         /* The default route disappears while its interface is down. Keep the interface in that case. */
-        unsigned ifindex = default_interface(a->takeover, a->ip.family);
+        unsigned ifindex = default_interface(a->manager, a->ip.family);
         link = interfaces_by_index(all, ifindex ? ifindex : a->ifindex);
         if (!link)
-                address_due(a, DUE_SYNC, instant_add(instant_now(), ROUTE_POLL));
+                address_schedule_task(a, VIP_TASK_SYNC, instant_add(instant_now(), ROUTE_POLL_INTERVAL));
         return link;
 }
 
-/* Enables promote_secondaries on the interface, and returns true if it is in effect. Without it, Linux
+/* Enables enable_promote_secondaries on the interface, and returns true if it is in effect. Without it, Linux
  * removes all IPv4 addresses of a network together with the first one. Removing a virtual IP that was added
  * before the node's own address would then remove that address too. */
-static bool promote_secondaries(const struct link *link)
+static bool enable_promote_secondaries(const struct net_interface *link)
 {
         char path[64 + IFNAMSIZ], value = '0';
 
@@ -78,57 +78,57 @@ static bool promote_secondaries(const struct link *link)
         return value != '0';
 }
 
-/* How long the value of promote_secondaries is cached. The cache avoids reading /proc for each of a thousand
+/* How long the value of enable_promote_secondaries is cached. The cache avoids reading /proc for each of a thousand
  * addresses that are added to one interface at once. */
-#define PROMOTION_FRESH span_ms(100)
+#define SYSCTL_CACHE_MAX_AGE span_ms(100)
 
-static bool promotes(struct takeover *t, const struct link *link)
+static bool ensure_promote_secondaries(struct vip_manager *t, const struct net_interface *link)
 {
-        struct promotion *p = &t->promotion;
+        struct promote_secondaries_cache *p = &t->promotion;
         instant now = instant_now();
 
-        if (p->ifindex != link->index || instant_reached(now, instant_add(p->read_at, PROMOTION_FRESH)))
-                *p = (struct promotion){
-                        .ifindex = link->index, .read_at = now, .promotes = promote_secondaries(link)};
+        if (p->ifindex != link->index || instant_reached(now, instant_add(p->read_at, SYSCTL_CACHE_MAX_AGE)))
+                *p = (struct promote_secondaries_cache){
+                        .ifindex = link->index, .read_at = now, .promotes = enable_promote_secondaries(link)};
         return p->promotes;
 }
 
-static void leave(struct address *a)
+static void unbind_interface(struct address *a)
 {
         unsigned ifindex = a->ifindex;
 
-        vmac_leave(a);
-        wire_free(a->wire);
-        a->wire = NULL;
+        vmac_unbind_interface(a);
+        neighbor_endpoint_free(a->endpoint);
+        a->endpoint = NULL;
         a->ifindex = 0;
         a->device[0] = '\0';
-        gate_review(a->takeover, ifindex);
+        vip_gate_recheck_interface(a->manager, ifindex);
 }
 
-static void note_link(struct address *a, const struct link *link)
+static void update_link_info(struct address *a, const struct net_interface *link)
 {
         bool moved = !mac_equal(a->mac, link->mac);
 
         text_copy(a->device, sizeof(a->device), link->name);
         a->mac = link->mac;
-        if (a->wire && moved)
-                wire_set_own_mac(a->vmac.selected ? a->vmac.other_wire : a->wire, link->mac);
+        if (a->endpoint && moved)
+                neighbor_endpoint_set_mac(a->vmac.selected ? a->vmac.other_endpoint : a->endpoint, link->mac);
         if (moved && address_is_held(a))
                 address_announce(a); /* The neighbors have cached the old MAC address. */
 }
 
-static void enter(struct address *a, const struct link *link)
+static void bind_interface(struct address *a, const struct net_interface *link)
 {
-        struct wire_place place = {.ifindex = link->index, .device = link->name, .own = link->mac};
+        struct neighbor_interface place = {.ifindex = link->index, .device = link->name, .own = link->mac};
         int r = 0;
 
         if (a->ip.family == AF_INET)
-                a->promotes = promotes(a->takeover, link);
-        if (link->speaks_arp && !a->without_arp)
-                r = wire_new(a->takeover->loop, a->takeover->sender, &a->takeover->ears, &place, &a->ip,
-                             address_on_heard, a, &a->wire);
+                a->promote_secondaries = ensure_promote_secondaries(a->manager, link);
+        if (link->uses_arp && !a->without_arp)
+                r = neighbor_endpoint_new(a->manager->loop, a->manager->sender, &a->manager->listeners,
+                                          &place, &a->ip, address_on_neighbor_event, a, &a->endpoint);
         if (r < 0) {
-                a->wire = NULL;
+                a->endpoint = NULL;
                 log_warning(
                         "%s: cannot listen for ARP or neighbor discovery: %s; haven tries again at the next "
                         "change of a network interface",
@@ -136,14 +136,14 @@ static void enter(struct address *a, const struct link *link)
                 return;
         }
         a->ifindex = link->index;
-        gate_review(a->takeover, a->ifindex);
-        note_link(a, link);
+        vip_gate_recheck_interface(a->manager, a->ifindex);
+        update_link_info(a, link);
 }
 
-static void set_carrier(struct address *a, const struct link *link)
+static void set_carrier(struct address *a, const struct net_interface *link)
 {
         bool carrier = link && link->carrier;
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
         if (link && a->ifindex)
                 snprintf(a->carrier_text, sizeof(a->carrier_text), "%s has no carrier", a->device);
@@ -154,98 +154,98 @@ static void set_carrier(struct address *a, const struct link *link)
                 snprintf(a->carrier_text, sizeof(a->carrier_text),
                          "waiting for an interface in the subnet of %s/%u%s", ip_format(&a->ip, ip),
                          a->prefix, follows_default_route(a) ? ", or for a default route" : "");
-        if (carrier && vmac_fault(a, a->carrier_text))
+        if (carrier && vmac_has_fault(a, a->carrier_text))
                 carrier = false;
         if (carrier == a->carrier)
                 return;
         a->carrier = carrier;
-        a->told = false;
+        a->verify_reported = false;
         if (address_is_held(a)) {
                 address_set_state(a, ADDRESS_HELD, "assigned to %s, not yet verified", a->device);
                 if (carrier)
-                        announce_begin(a, instant_now(), false);
+                        vip_announce_start(a, instant_now(), false);
                 else
-                        announce_stop(a);
+                        vip_announce_stop(a);
         }
         if (a->state == ADDRESS_PROBING && !carrier) { /* A probe is meaningless without a carrier. */
                 a->probe_early = false;
-                address_gone(a, a->taking ? ADDRESS_WAITING : ADDRESS_ABSENT, "not assigned");
+                address_reset(a, a->acquiring ? ADDRESS_WAITING : ADDRESS_ABSENT, "not assigned");
         }
         if (carrier)
-                address_emit(a, ADDRESS_EV_CARRIER_BACK, "%s has a carrier", a->device);
+                address_emit_event(a, ADDRESS_EV_CARRIER_RESTORED, "%s has a carrier", a->device);
         else
-                address_emit(a, ADDRESS_EV_CARRIER_LOST, "%s", a->carrier_text);
+                address_emit_event(a, ADDRESS_EV_CARRIER_LOST, "%s", a->carrier_text);
 }
 
 /* Selects the interface again for an address that is not in use, so that it follows the configured name or
- * network. Then continues a pending address_take(). */
-static void settle(struct address *a)
+ * network. Then continues a pending address_acquire(). */
+static void reselect_interface(struct address *a)
 {
-        const struct link *link = choose(a);
+        const struct net_interface *link = select_interface(a);
 
         if (!link || link->index != a->ifindex) {
-                leave(a);
+                unbind_interface(a);
                 if (link)
-                        enter(a, link);
+                        bind_interface(a, link);
         } else {
-                note_link(a, link);
+                update_link_info(a, link);
         }
-        vmac_enter(a);
+        vmac_bind_interface(a);
         if (!a->ifindex)
                 link = NULL;
         if (!link)
                 a->state = ADDRESS_WAITING;
-        else if (a->state == ADDRESS_WAITING && (link->carrier || !a->taking))
+        else if (a->state == ADDRESS_WAITING && (link->carrier || !a->acquiring))
                 address_set_state(a, ADDRESS_ABSENT, "not assigned");
         set_carrier(a, link);
         if (a->freed)
                 return;
-        if (a->taking && takeover_rests(a->takeover))
-                address_due(a, DUE_TAKE, instant_now());
+        if (a->acquiring && vip_should_yield(a->manager))
+                address_schedule_task(a, VIP_TASK_ACQUIRE, instant_now());
         else
-                take_go_on(a);
+                vip_acquire_continue(a);
 }
 
 /* Handles the disappearance of the address's interface. A held address is added again when the interface
  * returns. No duplicate address probe is needed then, because the address is added only if this node's lease
  * has never expired, so no other node can have taken it. */
-static void vanished(struct address *a)
+static void handle_interface_removed(struct address *a)
 {
         if (address_is_held(a) && !a->lapsed) {
-                a->taking = true;
-                a->take_asks = false;
+                a->acquiring = true;
+                a->needs_probe = false;
         }
         a->probe_early = false;
-        leave(a);
-        address_gone(a, ADDRESS_WAITING, "the interface has disappeared");
-        settle(a);
+        unbind_interface(a);
+        address_reset(a, ADDRESS_WAITING, "the interface has disappeared");
+        reselect_interface(a);
 }
 
-void address_sync(struct address *a)
+void address_sync_with_interface(struct address *a)
 {
-        const struct interfaces *all = &a->takeover->interfaces;
-        const struct link *link = interfaces_by_index(all, a->ifindex);
+        const struct interfaces *all = &a->manager->interfaces;
+        const struct net_interface *link = interfaces_by_index(all, a->ifindex);
 
         if (!address_is_held(a) && a->state != ADDRESS_PROBING) {
-                if (a->takeover->gate && interfaces_serve(all, &a->ip))
-                        gate_serve(a->takeover->gate, &a->ip);
-                settle(a);
+                if (a->manager->gate && interfaces_has_noarp_address(all, &a->ip))
+                        lease_gate_mark_real_server(a->manager->gate, &a->ip);
+                reselect_interface(a);
                 return;
         }
-        if (!link || (address_is_held(a) && !interfaces_by_index(all, address_home(a)))) {
-                vanished(a);
+        if (!link || (address_is_held(a) && !interfaces_by_index(all, address_effective_ifindex(a)))) {
+                handle_interface_removed(a);
                 return;
         }
-        note_link(a, link);
+        update_link_info(a, link);
         if (!address_is_held(a))
-                vmac_enter(a);
+                vmac_bind_interface(a);
         set_carrier(a, link);
         if (a->freed || !address_is_held(a))
                 return;
-        if (interfaces_has(all, address_home(a), &a->ip))
-                own_first(a);
-        else if (takeover_rests(a->takeover))
-                address_due(a, DUE_SYNC, instant_now());
+        if (interfaces_has_address(all, address_effective_ifindex(a), &a->ip))
+                vip_order_after_host_address(a);
+        else if (vip_should_yield(a->manager))
+                address_schedule_task(a, VIP_TASK_SYNC, instant_now());
         else
-                restore_removed(a);
+                vip_handle_removal(a);
 }

@@ -16,11 +16,11 @@
 
 /* The minimum time between two reorderings, so that two programs that both want their address to be last do
  * not loop. */
-#define MOVE_PAUSE span_s(2)
+#define REORDER_INTERVAL_MIN span_s(2)
 
 /* Returns the node's own addresses from a cache, which is rebuilt when the tables change. There are usually
  * only a few of them, among possibly thousands of virtual IPs. */
-static const struct local_address *own_addresses(struct takeover *t, size_t *ret_count)
+static const struct local_address *get_host_addresses(struct vip_manager *t, size_t *ret_count)
 {
         struct interfaces *all = &t->interfaces;
 
@@ -29,8 +29,8 @@ static const struct local_address *own_addresses(struct takeover *t, size_t *ret
                 size_t count = 0;
                 for (size_t i = 0; own && i < all->addresses.count; i++) {
                         struct local_address *a = &all->addresses.list[i];
-                        a->floats = a->floats || takeover_floats(t, &a->ip);
-                        if (!a->floats)
+                        a->is_vip = a->is_vip || vip_is_managed(t, &a->ip);
+                        if (!a->is_vip)
                                 own[count++] = *a;
                 }
                 free(t->own);
@@ -42,87 +42,88 @@ static const struct local_address *own_addresses(struct takeover *t, size_t *ret
         return t->own;
 }
 
-void own_forget(struct takeover *t)
+void vip_invalidate_host_addresses(struct vip_manager *t)
 {
         for (size_t i = 0; i < t->interfaces.addresses.count; i++)
-                t->interfaces.addresses.list[i].floats = false;
+                t->interfaces.addresses.list[i].is_vip = false;
         t->own_seen = 0;
 }
 
-static bool is_beside(const struct address *a, const struct local_address *own)
+static bool is_in_same_subnet(const struct address *a, const struct local_address *own)
 {
         uint8_t shorter = own->prefix < a->prefix ? own->prefix : a->prefix;
 
         return own->ifindex == a->ifindex && ip_same_network(&own->ip, &a->ip, shorter);
 }
 
-bool own_covers(const struct address *a)
+bool vip_is_in_host_subnet(const struct address *a)
 {
         size_t count;
-        const struct local_address *own = own_addresses(a->takeover, &count);
+        const struct local_address *own = get_host_addresses(a->manager, &count);
 
         for (size_t i = 0; i < count; i++)
-                if (is_beside(a, &own[i]))
+                if (is_in_same_subnet(a, &own[i]))
                         return true;
         return false;
 }
 
-bool own_brings_route(const struct address *a)
+bool vip_subnet_route_exists(const struct address *a)
 {
         size_t count;
 
         /* The node's own traffic must keep using the parent of a macvlan. Link-local routes are per
          * interface. */
-        if (a->vmac.wanted && !ip_is_link_local(&a->ip) && own_covers(a))
+        if (a->vmac.wanted && !ip_is_link_local(&a->ip) && vip_is_in_host_subnet(a))
                 return true;
         if (a->ip.family == AF_INET6)
-                return interfaces_shares_network(&a->takeover->interfaces, address_home(a), &a->ip,
-                                                 a->prefix);
-        const struct local_address *own = own_addresses(a->takeover, &count);
+                return interfaces_shares_network(&a->manager->interfaces, address_effective_ifindex(a),
+                                                 &a->ip, a->prefix);
+        const struct local_address *own = get_host_addresses(a->manager, &count);
         for (size_t i = 0; i < count; i++)
-                if (own[i].prefix < a->prefix && is_beside(a, &own[i]))
+                if (own[i].prefix < a->prefix && is_in_same_subnet(a, &own[i]))
                         return true;
         return false;
 }
 
 /* Returns true if one of the node's own addresses in the network was added after the virtual IP, and none
  * before it. */
-static bool is_first(const struct address *a, const struct local_address *here)
+static bool precedes_host_address(const struct address *a, const struct local_address *here)
 {
         size_t count;
-        const struct local_address *own = own_addresses(a->takeover, &count);
+        const struct local_address *own = get_host_addresses(a->manager, &count);
         bool after = false;
 
         for (size_t i = 0; i < count; i++) {
-                if (!is_beside(a, &own[i]))
+                if (!is_in_same_subnet(a, &own[i]))
                         continue;
-                if (own[i].since < here->since)
+                if (own[i].sequence < here->sequence)
                         return false;
                 after = true;
         }
         return after;
 }
 
-void own_first(struct address *a)
+void vip_order_after_host_address(struct address *a)
 {
-        const struct local_address *here = interfaces_find(&a->takeover->interfaces, a->ifindex, &a->ip);
-        instant now = instant_now(), next = instant_add(a->moved_at, MOVE_PAUSE);
+        const struct local_address *here =
+                interfaces_find_address(&a->manager->interfaces, a->ifindex, &a->ip);
+        instant now = instant_now(), next = instant_add(a->reordered_at, REORDER_INTERVAL_MIN);
 
-        /* Without promote_secondaries, removing the first address would also remove the node's own. */
-        if (!here || a->ip.family != AF_INET || !a->promotes || lease_over(a, now) ||
-            (!is_first(a, here) && here->no_route == own_brings_route(a)))
+        /* Without enable_promote_secondaries, removing the first address would also remove the node's own. */
+        if (!here || a->ip.family != AF_INET || !a->promote_secondaries || vip_is_lease_expired(a, now) ||
+            (!precedes_host_address(a, here) && here->no_route == vip_subnet_route_exists(a)))
                 return;
         if (!instant_reached(now, next)) {
-                address_due(a, DUE_OWN, next);
+                address_schedule_task(a, VIP_TASK_REORDER, next);
                 return;
         }
-        a->moved_at = now;
+        a->reordered_at = now;
         const struct local_address gone = *here;
-        int r = netlink_address_remove(&a->takeover->requests, &a->ip, a->prefix, a->ifindex);
+        int r = netlink_address_remove(&a->manager->requests, &a->ip, a->prefix, a->ifindex);
         if (r == 0)
-                interfaces_note(&a->takeover->interfaces, &gone, false);
+                interfaces_record_address(&a->manager->interfaces, &gone, false);
         if (r == 0)
-                r = lease_write(a, now);
+                r = vip_write_to_kernel(a, now);
         if (r < 0) /* If the address is now missing, netlink/monitor.c notices and it is restored. */
                 log_warning(
                         "%s: cannot reorder the addresses of this interface so that the node's own address comes before the virtual IP: %s; outgoing connections might use the virtual IP as their source address",

@@ -19,18 +19,18 @@
 
 /* The buffer size for one batch of about a hundred connections. The deadline is checked after each batch. */
 #define REPLY_SIZE 16384
-#define STATES                                                                                               \
+#define CONNECTED_TCP_STATES                                                                                 \
         (1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 |            \
          1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
 
-/* close_those() builds the requests in a buffer of the same size as the reply, so a request must not be
+/* destroy_listed_sockets() builds the requests in a buffer of the same size as the reply, so a request must not be
  * larger than the message about its connection. */
 static_assert(sizeof(struct inet_diag_req_v2) <= sizeof(struct inet_diag_msg), "orders fit where answers do");
 
-struct search {
-        struct mnl_socket *list, *orders;
+struct reset_context {
+        struct mnl_socket *list, *destroy;
         int closed;
-        bool over;
+        bool done;
         int error;
 };
 
@@ -73,21 +73,21 @@ static void put_filter(struct nlmsghdr *message, const struct ip *local)
         mnl_attr_put(message, INET_DIAG_REQ_BYTECODE, size, filter);
 }
 
-static int ask(struct mnl_socket *list, uint8_t family, const struct ip *local)
+static int request_socket_dump(struct mnl_socket *list, uint8_t family, const struct ip *local)
 {
         _Alignas(struct nlmsghdr) char buffer[256];
         struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
         struct inet_diag_req_v2 *r = put_request(message, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
 
         r->sdiag_family = family;
-        r->idiag_states = STATES;
+        r->idiag_states = CONNECTED_TCP_STATES;
         put_filter(message, local);
         return mnl_socket_sendto(list, message, message->nlmsg_len) == -1 ? -errno : 0;
 }
 
 /* Closes the connections that one reply lists. All requests go into one send, which returns when the kernel
  * has sent all resets. */
-static void close_those(struct search *s, const char *reply, int left)
+static void destroy_listed_sockets(struct reset_context *s, const char *reply, int left)
 {
         _Alignas(struct nlmsghdr) char orders[REPLY_SIZE];
         size_t size = 0;
@@ -97,7 +97,7 @@ static void close_those(struct search *s, const char *reply, int left)
                 const struct inet_diag_msg *found = mnl_nlmsg_get_payload(m);
                 if (m->nlmsg_type == NLMSG_ERROR)
                         s->error = ((const struct nlmsgerr *)mnl_nlmsg_get_payload(m))->error;
-                s->over = s->over || m->nlmsg_type == NLMSG_ERROR || m->nlmsg_type == NLMSG_DONE;
+                s->done = s->done || m->nlmsg_type == NLMSG_ERROR || m->nlmsg_type == NLMSG_DONE;
                 if (m->nlmsg_type != SOCK_DIAG_BY_FAMILY)
                         continue;
                 struct nlmsghdr *order = mnl_nlmsg_put_header(orders + size);
@@ -107,44 +107,45 @@ static void close_those(struct search *s, const char *reply, int left)
                 size += order->nlmsg_len;
                 s->closed++;
         }
-        if (size > 0 && mnl_socket_sendto(s->orders, orders, size) == -1)
+        if (size > 0 && mnl_socket_sendto(s->destroy, orders, size) == -1)
                 s->error = -errno;
 }
 
-static void search(struct search *s, uint8_t family, const struct ip *local, instant until)
+static void reset_family_connections(struct reset_context *s, uint8_t family, const struct ip *local,
+                                     instant until)
 {
         _Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
 
         s->list = open_socket();
-        s->error = s->list ? ask(s->list, family, local) : -errno;
-        s->over = false;
-        while (s->error == 0 && !s->over && !instant_reached(instant_now(), until)) {
+        s->error = s->list ? request_socket_dump(s->list, family, local) : -errno;
+        s->done = false;
+        while (s->error == 0 && !s->done && !instant_reached(instant_now(), until)) {
                 ssize_t size = mnl_socket_recvfrom(s->list, reply, sizeof(reply));
                 if (size == -1 && errno != EINTR)
                         s->error = -errno;
                 else if (size > 0)
-                        close_those(s, reply, (int)size);
+                        destroy_listed_sockets(s, reply, (int)size);
         }
         if (s->list)
                 mnl_socket_close(s->list); /* This discards the rest of the dump. */
 }
 
-int connections_close(const struct ip *local, instant until)
+int tcp_reset_connections(const struct ip *local, instant until)
 {
-        struct search s = {.orders = open_socket()};
+        struct reset_context s = {.destroy = open_socket()};
 
-        if (!s.orders)
+        if (!s.destroy)
                 return -errno;
-        search(&s, (uint8_t)local->family, local, until);
+        reset_family_connections(&s, (uint8_t)local->family, local, until);
         if (s.error == 0 && local->family == AF_INET) /* Dual-stack sockets are listed under IPv6. */
-                search(&s, AF_INET6, local, until);
-        mnl_socket_close(s.orders);
+                reset_family_connections(&s, AF_INET6, local, until);
+        mnl_socket_close(s.destroy);
         return s.error ? s.error : s.closed;
 }
 
 /* Asks the kernel to close a connection that cannot exist. The error ENOENT shows that the kernel supports
  * the operation. */
-int connections_probe(void)
+int tcp_reset_check_support(void)
 {
         _Alignas(struct nlmsghdr) char buffer[REPLY_SIZE];
         struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);

@@ -7,8 +7,8 @@
 /* Tests whether the kernel can close the connections of other processes (CONFIG_INET_DIAG_DESTROY). Returns 0
  * if it can, or a negative errno. The test also makes the kernel load its module now instead of during a
  * switchover. */
-int connections_probe(void);
+int tcp_reset_check_support(void);
 /* Closes as many connections with the local address `local` as possible before `until`. The peer gets a TCP
  * reset, and the local program finds its connection aborted. Listening sockets are not affected. Returns the
  * number of closed connections, or a negative errno. */
-int connections_close(const struct ip *local, instant until);
+int tcp_reset_connections(const struct ip *local, instant until);

@@ -14,76 +14,78 @@
 /* The time until a missing verification is reported, which allows six rounds of requests. A neighbor on a LAN
  * replies in less than 1 ms. If it has not replied by then, it still sends to the old node, or a switch is
  * blocking this one (spanning tree takes up to 30 s). */
-#define VERIFY_ALARM_S 3
+#define VERIFY_TIMEOUT_S 3
 
-#define NEIGHBOURS_FRESH_MS 10
+#define NEIGHBOR_CACHE_MAX_AGE_MS 10
 
 /* After this time without a confirmation, the status shows only when the address was last verified. The
  * periodic network checks (reachability.c) normally confirm a verification every 10 s, but they cannot if there is
  * no gateway and no `verify` host. */
 #define VERIFIED_MAX_AGE span_s(300)
 
-void verify_begin(struct address *a, instant now)
+void vip_verify_start(struct address *a, instant now)
 {
-        a->asked_count = a->required_count = a->replied_count = 0;
-        address_due(a, DUE_ASK, now); /* Defer the requests, so that they do not delay adding the address. */
-        address_due(a, DUE_ALARM, instant_add(now, span_s(VERIFY_ALARM_S)));
+        a->queried_count = a->required_count = a->replied_count = 0;
+        address_schedule_task(a, VIP_TASK_VERIFY,
+                              now); /* Defer the requests, so that they do not delay adding the address. */
+        address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, instant_add(now, span_s(VERIFY_TIMEOUT_S)));
 }
 
-static void add_neighbour(struct address *a, const struct ip *ip)
+static void add_neighbor(struct address *a, const struct ip *ip)
 {
-        struct takeover *t = a->takeover;
+        struct vip_manager *t = a->manager;
         bool multicast = ip->family == AF_INET6 ? ip->bytes[0] == 0xff : ip->bytes[0] >= 224;
 
         if (ip->family != a->ip.family || multicast || ip_equal(ip, &a->ip) ||
-            interfaces_carrying(&t->interfaces, ip) || a->asked_count == ASK_MAX)
+            interfaces_by_address(&t->interfaces, ip) || a->queried_count == VERIFY_NEIGHBORS_MAX)
                 return;
-        for (size_t i = 0; i < a->asked_count; i++)
-                if (ip_equal(&a->asked[i], ip))
+        for (size_t i = 0; i < a->queried_count; i++)
+                if (ip_equal(&a->queried[i], ip))
                         return;
-        a->asked[a->asked_count++] = *ip;
+        a->queried[a->queried_count++] = *ip;
 }
 
 /* Returns the gateway and the neighbors that the kernel knows on the address's interface. The result is
  * cached briefly, because hundreds of addresses ask at the same time. */
-static const struct neighbours *neighbours_of(const struct address *a, instant now)
+static const struct neighbor_cache *get_cached_neighbors(const struct address *a, instant now)
 {
-        struct takeover *t = a->takeover;
-        struct neighbours *n = &t->neighbours[a->ip.family == AF_INET6];
+        struct vip_manager *t = a->manager;
+        struct neighbor_cache *n = &t->neighbours[a->ip.family == AF_INET6];
 
         if (n->ifindex == a->ifindex &&
-            instant_before(now, instant_add(n->read_at, span_ms(NEIGHBOURS_FRESH_MS))))
+            instant_before(now, instant_add(n->read_at, span_ms(NEIGHBOR_CACHE_MAX_AGE_MS))))
                 return n;
-        *n = (struct neighbours){.ifindex = a->ifindex, .read_at = now};
-        if (netlink_gateway(&t->requests, a->ip.family, a->ifindex, &n->gateway) < 0)
+        *n = (struct neighbor_cache){.ifindex = a->ifindex, .read_at = now};
+        if (netlink_get_gateway(&t->requests, a->ip.family, a->ifindex, &n->gateway) < 0)
                 n->gateway.family = 0;
-        n->count = netlink_neighbours(&t->requests, a->ip.family, a->ifindex, n->known, COUNT(n->known));
+        n->count = netlink_list_neighbors(&t->requests, a->ip.family, a->ifindex, n->known,
+                                          ARRAY_SIZE(n->known));
         return n;
 }
 
 /* Selects the neighbors to ask. This is repeated in each round, because the kernel might have learned a
  * gateway meanwhile. */
-static void choose_neighbours(struct address *a, instant now)
+static void choose_neighbors(struct address *a, instant now)
 {
-        const struct neighbours *n = neighbours_of(a, now);
-        const struct ip *own_gateway = routes_gateway(a);
+        const struct neighbor_cache *n = get_cached_neighbors(a, now);
+        const struct ip *own_gateway = vip_routes_default_gateway(a);
 
-        a->asked_count = 0;
+        a->queried_count = 0;
         if (own_gateway)
-                add_neighbour(a, own_gateway);
+                add_neighbor(a, own_gateway);
         /* Require a reply from the default gateway only if the address is in one of the node's own networks.
          * A gateway in another network might ignore requests from the address. */
-        else if (own_covers(a))
-                add_neighbour(a, &n->gateway);
+        else if (vip_is_in_host_subnet(a))
+                add_neighbor(a, &n->gateway);
         for (size_t i = 0; i < a->verify_count; i++)
-                add_neighbour(a, &a->verify[i]);
-        a->required_count = a->asked_count;
-        add_neighbour(a, &n->gateway);
+                add_neighbor(a, &a->verify[i]);
+        a->required_count = a->queried_count;
+        add_neighbor(a, &n->gateway);
         for (size_t i = 0; i < n->count; i++)
-                add_neighbour(a, &n->known[i]);
+                add_neighbor(a, &n->known[i]);
 }
 
-bool verify_has_replied(const struct address *a, const struct ip *neighbor)
+bool vip_verify_has_replied(const struct address *a, const struct ip *neighbor)
 {
         for (size_t i = 0; i < a->replied_count; i++)
                 if (ip_equal(&a->replied[i], neighbor))
@@ -92,33 +94,33 @@ bool verify_has_replied(const struct address *a, const struct ip *neighbor)
 }
 
 /* Lists the neighbors whose reply is still missing. Returns false if there are none. */
-static bool list_missing(const struct address *a, char text[static ADDRESS_TEXT])
+static bool list_missing_replies(const struct address *a, char text[static VIP_STATUS_TEXT_SIZE])
 {
-        size_t count = a->required_count ? a->required_count : a->asked_count;
-        char ip[IP_TEXT];
+        size_t count = a->required_count ? a->required_count : a->queried_count;
+        char ip[IP_TEXT_SIZE];
 
         text[0] = '\0';
         for (size_t i = 0; i < count; i++) {
                 size_t at = strlen(text);
-                if (!verify_has_replied(a, &a->asked[i]))
-                        text_format(text + at, ADDRESS_TEXT - at, "%s%s", at ? ", " : "",
-                                    ip_format(&a->asked[i], ip));
+                if (!vip_verify_has_replied(a, &a->queried[i]))
+                        text_format(text + at, VIP_STATUS_TEXT_SIZE - at, "%s%s", at ? ", " : "",
+                                    ip_format(&a->queried[i], ip));
         }
         return text[0] != '\0';
 }
 
-void verify_ask(struct address *a)
+void vip_verify_send_requests(struct address *a)
 {
         instant now = instant_now();
 
-        if (lease_over(a, now))
+        if (vip_is_lease_expired(a, now))
                 /* Without a lease, no request may be sent, because a request changes the neighbors' caches
                  * just as an announcement does. */
                 return;
-        choose_neighbours(a, now);
-        for (size_t i = 0; i < a->asked_count; i++)
-                wire_ask(a->wire, &a->asked[i]);
-        if (a->asked_count == 0)
+        choose_neighbors(a, now);
+        for (size_t i = 0; i < a->queried_count; i++)
+                neighbor_send_verify_request(a->endpoint, &a->queried[i]);
+        if (a->queried_count == 0)
                 address_set_state(
                         a, a->state,
                         "assigned to %s, not verified: no other host is known on the subnet that could confirm that "
@@ -126,71 +128,72 @@ void verify_ask(struct address *a)
                         a->device);
 }
 
-void verify_alarm(struct address *a)
+void vip_verify_on_timeout(struct address *a)
 {
-        char text[ADDRESS_TEXT];
+        char text[VIP_STATUS_TEXT_SIZE];
 
-        address_due(a, DUE_ALARM, INSTANT_NEVER);
-        if (!list_missing(a, text))
+        address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, INSTANT_NEVER);
+        if (!list_missing_replies(a, text))
                 return;
         /* An adopted address is normally not announced. Announce it now, because some neighbors have not
          * replied. */
-        a->silent = a->told = false;
+        a->silent = a->verify_reported = false;
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
-        address_emit(a, ADDRESS_EV_UNVERIFIED,
-                     "no reply within %d s from the neighbors %s, which might still send traffic to the "
-                     "previous node; haven keeps announcing the address",
-                     VERIFY_ALARM_S, text);
+        address_emit_event(
+                a, ADDRESS_EV_UNVERIFIED,
+                "no reply within %d s from the neighbors %s, which might still send traffic to the "
+                "previous node; haven keeps announcing the address",
+                VERIFY_TIMEOUT_S, text);
 }
 
 static void set_verified(struct address *a, const struct ip *by, instant now)
 {
-        char ip[IP_TEXT], time[SPAN_TEXT];
+        char ip[IP_TEXT_SIZE], time[SPAN_TEXT_SIZE];
 
         a->verified_at = now;
         span taken = span_between(a->announce_start, now);
-        address_due(a, DUE_ASK, INSTANT_NEVER);
-        address_due(a, DUE_ALARM, INSTANT_NEVER);
+        address_schedule_task(a, VIP_TASK_VERIFY, INSTANT_NEVER);
+        address_schedule_task(a, VIP_TASK_VERIFY_TIMEOUT, INSTANT_NEVER);
         address_set_state(a, ADDRESS_VERIFIED, "verified by %s after %s", ip_format(by, ip),
-                          duration_readable(taken, time));
-        if (a->silent || a->due[DUE_ANNOUNCE].us == INSTANT_NEVER.us) {
-                address_due(a, DUE_ANNOUNCE, INSTANT_NEVER);
-                wire_listen(a->wire, WIRE_CLAIMS);
+                          duration_format(taken, time));
+        if (a->silent || a->due[VIP_TASK_ANNOUNCE].us == INSTANT_NEVER.us) {
+                address_schedule_task(a, VIP_TASK_ANNOUNCE, INSTANT_NEVER);
+                neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_CLAIMS);
         }
-        if (!a->told)
-                address_emit(a, ADDRESS_EV_VERIFIED, "%s", a->text);
-        a->told = true;
+        if (!a->verify_reported)
+                address_emit_event(a, ADDRESS_EV_VERIFIED, "%s", a->text);
+        a->verify_reported = true;
 }
 
-void verify_reply(struct address *a, const struct ip *by, instant now)
+void vip_verify_on_reply(struct address *a, const struct ip *by, instant now)
 {
-        char missing[ADDRESS_TEXT];
+        char missing[VIP_STATUS_TEXT_SIZE];
         bool is_news = false;
 
-        if (a->asked_count == 0) /* Traffic has arrived before the first request. */
-                choose_neighbours(a, now);
+        if (a->queried_count == 0) /* Traffic has arrived before the first request. */
+                choose_neighbors(a, now);
         for (size_t i = 0; i < a->required_count; i++)
-                is_news |= ip_equal(&a->asked[i], by) && !verify_has_replied(a, by);
-        if (is_news && a->replied_count < ASK_MAX)
+                is_news |= ip_equal(&a->queried[i], by) && !vip_verify_has_replied(a, by);
+        if (is_news && a->replied_count < VERIFY_NEIGHBORS_MAX)
                 a->replied[a->replied_count++] = *by;
         if (a->required_count == 0)
                 set_verified(a, by, now);
-        else if (!list_missing(a, missing))
-                set_verified(a, &a->asked[0], now);
-        else if (is_news && a->due[DUE_ALARM].us == INSTANT_NEVER.us)
+        else if (!list_missing_replies(a, missing))
+                set_verified(a, &a->queried[0], now);
+        else if (is_news && a->due[VIP_TASK_VERIFY_TIMEOUT].us == INSTANT_NEVER.us)
                 address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s",
                                   a->device, missing);
 }
 
-const char *verify_text(const struct address *a)
+const char *vip_verify_status_text(const struct address *a)
 {
-        struct takeover *t = a->takeover;
+        struct vip_manager *t = a->manager;
         span age = span_between(a->verified_at, instant_now());
-        char time[SPAN_TEXT];
+        char time[SPAN_TEXT_SIZE];
 
         if (age.us > VERIFIED_MAX_AGE.us)
                 text_format(t->aged_text, sizeof(t->aged_text), "assigned to %s, last verified %s ago",
-                            a->device, duration_readable(span_s(age.us / 60000000 * 60), time));
+                            a->device, duration_format(span_s(age.us / 60000000 * 60), time));
         else
                 text_format(t->aged_text, sizeof(t->aged_text), "%s, confirmed %d s ago", a->text,
                             (int)(age.us / 1000000));

@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "net/address/tcp_reset.h"
 #include "net/address/neighbor/unresolved.h"
+#include "net/address/tcp_reset.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,55 +14,57 @@
 #include <string.h>
 #include <unistd.h>
 
-bool takeover_floats(void *takeover, const struct ip *ip)
+bool vip_is_managed(void *takeover, const struct ip *ip)
 {
-        const struct takeover *t = takeover;
+        const struct vip_manager *t = takeover;
 
-        return locals_find(&t->floating, ip, NULL) != NULL;
+        return address_table_find(&t->vips, ip, NULL) != NULL;
 }
 
 /* Updates all addresses after a change of the interface tables. An event callback can free any address. The
  * loop is still safe, because a freed address keeps its memory and its `next` pointer until the next
  * iteration of the event loop. */
-static void on_change(void *user)
+static void on_interfaces_changed(void *user)
 {
-        struct takeover *t = user;
+        struct vip_manager *t = user;
 
-        gate_keep(t); /* Attach the filter first, because an address might be added to a new interface. */
+        vip_gate_attach_missing(
+                t); /* Attach the filter first, because an address might be added to a new interface. */
         for (struct address *a = t->first; a; a = a->next)
                 if (!a->freed)
-                        address_sync(a);
-        unresolved_retry(&t->requests, &t->interfaces);
-        vmac_keep(t);
+                        address_sync_with_interface(a);
+        neighbor_retry_unresolved(&t->requests, &t->interfaces);
+        vmac_schedule_update(t);
 }
 
-int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
+int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_takeover)
 {
-        struct takeover *t = calloc(1, sizeof(*t));
-        char cause[PRIVILEGE_TEXT];
+        struct vip_manager *t = calloc(1, sizeof(*t));
+        char cause[PRIVILEGE_TEXT_SIZE];
         int r;
 
         if (!t)
                 return -ENOMEM;
         t->loop = loop;
-        t->began = instant_now();
-        t->lease_end = t->telling_since = t->survey.asked_at = INSTANT_LONG_AGO;
-        t->sender = wire_sender_open();
+        t->created_at = instant_now();
+        t->lease_end = t->resets_started = t->reachability.round_started = INSTANT_LONG_AGO;
+        t->sender = neighbor_open_send_socket();
         if (t->sender < 0)
                 log_error("cannot open the packet socket for ARP and IPv6 neighbor discovery: %s",
-                          privilege_explain(CAP_NET_RAW, t->sender, cause));
+                          privilege_explain_error(CAP_NET_RAW, t->sender, cause));
         r = t->sender < 0 ? t->sender : netlink_open(&t->requests);
         if (r == 0)
-                r = watch_new(loop, &t->requests, &t->interfaces, on_change, t, &t->watch);
+                r = netlink_monitor_new(loop, &t->requests, &t->interfaces, on_interfaces_changed, t,
+                                        &t->monitor);
         if (r == 0)
-                r = share_new(loop, &t->share);
+                r = vip_scheduler_new(loop, &t->scheduler);
         if (r < 0) {
-                takeover_free(t);
+                vip_manager_free(t);
                 return r;
         }
-        r = connections_probe();
+        r = tcp_reset_check_support();
         /* The supervisor has already reported a missing CAP_NET_ADMIN, so do not blame the kernel for it. */
-        if (r < 0 && (r != -EPERM || privilege_has(CAP_NET_ADMIN)))
+        if (r < 0 && (r != -EPERM || privilege_has_capability(CAP_NET_ADMIN)))
                 log_info(
                         "the kernel cannot reset TCP connections (%s); when a group moves, clients that are waiting for a response will have to time out before they reconnect",
                         strerror(-r));
@@ -70,35 +72,35 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
         return 0;
 }
 
-void takeover_free(struct takeover *t)
+void vip_manager_free(struct vip_manager *t)
 {
         if (!t)
                 return;
         assert(!t->first);
-        vmac_keeper_free(t->vmac_keeper);
-        survey_free(&t->survey);
-        share_free(t->share);
-        watch_free(t->watch);
-        gate_ahead_free(t->ahead);
-        gate_free(t->gate);
+        vmac_worker_free(t->vmac_worker);
+        reachability_free(&t->reachability);
+        vip_scheduler_free(t->scheduler);
+        netlink_monitor_free(t->monitor);
+        gate_worker_free(t->gate_worker);
+        lease_gate_free(t->gate);
         netlink_close(&t->requests);
         if (t->sender >= 0)
                 close(t->sender);
         interfaces_free(&t->interfaces);
-        locals_free(&t->floating);
+        address_table_free(&t->vips);
         free(t->gate_exclude);
         free(t->own);
         free(t);
 }
 
-bool takeover_interface_of(struct takeover *t, const struct ip *local, char name[static TAKEOVER_NAME],
-                           bool *ret_carrier)
+bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name[static VIP_IFNAME_SIZE],
+                        bool *ret_carrier)
 {
-        const struct link *link = interfaces_carrying(&t->interfaces, local);
+        const struct net_interface *link = interfaces_by_address(&t->interfaces, local);
 
         if (!link)
                 return false;
-        text_copy(name, TAKEOVER_NAME, link->name);
+        text_copy(name, VIP_IFNAME_SIZE, link->name);
         *ret_carrier = link->carrier;
         return true;
 }

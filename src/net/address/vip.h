@@ -1,7 +1,7 @@
 /* The public interface for virtual IPs: adding them to the kernel, announcing them to the neighbors,
  * verifying that they are reachable, and releasing them.
  *
- * Each process has one `struct takeover`, which owns the rtnetlink and packet sockets and monitors the
+ * Each process has one `struct vip_manager`, which owns the rtnetlink and packet sockets and monitors the
  * interfaces. Each configured virtual IP is a `struct address`. All functions and callbacks run in the given
  * libuv loop. This module does not decide on which node an address belongs.
  *
@@ -19,27 +19,27 @@
 #include <stddef.h>
 #include <uv.h>
 
-struct takeover;
+struct vip_manager;
 struct address;
 
 enum address_state {
-        /* The interface is missing or not known yet, or a probe is waiting for a carrier. address_text()
+        /* The interface is missing or not known yet, or a probe is waiting for a carrier. address_status_text()
          * gives the reason. */
         ADDRESS_WAITING,
-        ADDRESS_ABSENT,   /* The interface is known, and this node does not hold the address. */
-        ADDRESS_PROBING,  /* Checking whether another host answers for the address. */
-        ADDRESS_HELD,     /* Added to the kernel and announced, but not verified yet. */
-        ADDRESS_VERIFIED, /* Added, and the neighbors are confirmed to send its traffic to this node. */
-        ADDRESS_FOREIGN,  /* Not added, because another host answers for it. */
+        ADDRESS_ABSENT,    /* The interface is known, and this node does not hold the address. */
+        ADDRESS_PROBING,   /* Checking whether another host answers for the address. */
+        ADDRESS_HELD,      /* Added to the kernel and announced, but not verified yet. */
+        ADDRESS_VERIFIED,  /* Added, and the neighbors are confirmed to send its traffic to this node. */
+        ADDRESS_DUPLICATE, /* Not added, because another host answers for it. */
 };
 
 enum address_event {
-        ADDRESS_EV_TAKEN,    /* The address was added, and the first announcement was sent. */
+        ADDRESS_EV_ACQUIRED, /* The address was added, and the first announcement was sent. */
         ADDRESS_EV_REFUSED,  /* The address was not added; `text` names the other host or the error. */
         ADDRESS_EV_RELEASED, /* The address was removed from the kernel. */
         /* The first verification; `text` names the neighbor and the time that it took. */
         ADDRESS_EV_VERIFIED,
-        ADDRESS_EV_UNVERIFIED, /* Not verified within VERIFY_ALARM_S; the announcements continue. */
+        ADDRESS_EV_UNVERIFIED, /* Not verified within VERIFY_TIMEOUT_S; the announcements continue. */
         ADDRESS_EV_REMOVED,    /* Other software or the kernel removed the address, and it was restored. */
         ADDRESS_EV_LOST,       /* The address was removed too often, or cannot be restored. */
         /* Another host claims the held address, which was announced again. `text` contains that host's MAC
@@ -51,7 +51,7 @@ enum address_event {
          * held. An address that is to be taken, or was held on an interface that is gone, is added as soon as
          * possible. */
         ADDRESS_EV_CARRIER_LOST,
-        ADDRESS_EV_CARRIER_BACK,
+        ADDRESS_EV_CARRIER_RESTORED,
 };
 
 typedef void address_event_fn(void *user, struct address *a, enum address_event event, const char *text);
@@ -76,7 +76,7 @@ struct address_options {
         uint32_t metric;        /* The metric of the route to the address's network; 0 for the default. */
 };
 
-struct address_want {
+struct address_spec {
         struct ip ip;
         uint8_t prefix;
         /* "" or NULL selects the interface whose network covers the address. For a /32 or /128 address
@@ -93,20 +93,20 @@ struct address_want {
 
 /* Creates the per-process state, and opens its sockets. `loop` must outlive the result. Returns 0 or a
  * negative errno. */
-int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover);
+int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_takeover);
 /* Closes the sockets and timers. All address objects must have been freed. Addresses in the kernel stay
  * there. */
-void takeover_free(struct takeover *t);
+void vip_manager_free(struct vip_manager *t);
 
 /* Returns true if the addresses have used up their time slice in this loop iteration. A caller that wants to
  * take or release an address should then try again in a millisecond. Otherwise thousands of addresses could
  * block the event loop. */
-bool takeover_rests(struct takeover *t);
+bool vip_should_yield(struct vip_manager *t);
 
 /* Creates an address object from a copy of `want`. If the interface has no carrier, ADDRESS_EV_CARRIER_LOST
  * is reported immediately. Returns 0 or a negative errno. */
-int address_new(struct takeover *t, const struct address_want *want, address_event_fn *on_event, void *user,
-                struct address **ret_address);
+int address_new(struct vip_manager *t, const struct address_spec *want, address_event_fn *on_event,
+                void *user, struct address **ret_address);
 /* Frees the object and stops its timers. A held address stays in the kernel; call address_release() first to
  * remove it. */
 void address_free(struct address *a);
@@ -114,25 +114,25 @@ void address_free(struct address *a);
 /* Adds the address, with a kernel lifetime (valid_lft) that lasts until `lease_end`, rounded up to a whole
  * second. The lifetime is longer if the lease filter enforces the lease instead. With `probe`, first sends
  * ARP requests or neighbor solicitations, and refuses the address if another host answers. The result is
- * ADDRESS_EV_TAKEN or ADDRESS_EV_REFUSED, possibly before the function returns.
+ * ADDRESS_EV_ACQUIRED or ADDRESS_EV_REFUSED, possibly before the function returns.
  *
  * While there is no interface, or no carrier for the probe, the address waits in ADDRESS_WAITING without a
- * time limit, unless it is released. takeover_lease() can renew the lease in the meantime.
+ * time limit, unless it is released. vip_set_lease_expiry() can renew the lease in the meantime.
  *
  * The address is announced immediately and then at increasing intervals, with both forms of gratuitous ARP or
  * with unsolicited neighbor advertisements. The announcements continue until the schedule is complete and the
  * address is verified. */
-void address_take(struct address *a, bool probe, instant lease_end);
+void address_acquire(struct address *a, bool probe, instant lease_end);
 /* Starts the duplicate address probe early, for example while earlier resources are starting. A later
- * address_take() with `probe` uses the result if it is still fresh. The early probe reports no event. */
-void address_ask(struct address *a);
+ * address_acquire() with `probe` uses the result if it is still fresh. The early probe reports no event. */
+void address_start_early_probe(struct address *a);
 /* Cancels an early probe and discards its result. */
-void address_ask_no_more(struct address *a);
+void address_cancel_early_probe(struct address *a);
 /* Returns true if the address is on any interface, regardless of who added it. An address on lo belongs to a
  * real server, and counts only if lo is the configured device. */
-bool address_in_kernel(const struct address *a);
+bool address_is_in_kernel(const struct address *a);
 /* Takes over an address that an earlier haven-core has left in the kernel. It is then held as after
- * address_take(), but is announced only if its verification fails. */
+ * address_acquire(), but is announced only if its verification fails. */
 void address_adopt(struct address *a, instant lease_end);
 /* Changes the options of the address. A new label or broadcast address takes effect only when the address is
  * next added to the kernel. */
@@ -144,13 +144,13 @@ void address_set_routes(struct address *a, const struct address_routes *routes);
 void address_clear_routes(struct address *a);
 /* Extends the lease of the address. The call is cheap, because it updates the kernel's lifetime only after
  * half of that has passed. */
-void address_renew(struct address *a, instant lease_end);
+void address_renew_lease(struct address *a, instant lease_end);
 /* Updates the kernel lifetime of all held addresses to match their lease, regardless of how long that takes.
  * Intended for a process that is about to exit. Returns 0 or a negative errno. */
-int takeover_write_lifetimes(struct takeover *t);
+int vip_write_all_lifetimes(struct vip_manager *t);
 /* Records that the lease expired before the address was released, so that no later lease applies to it. Until
- * the next address_take(), the address is blocked in the lease filter and is not added again. */
-void address_lapse(struct address *a);
+ * the next address_acquire(), the address is blocked in the lease filter and is not added again. */
+void address_expire_lease(struct address *a);
 /* Repeats the whole schedule of announcements, for example after a network partition, a conflict or a loss of
  * carrier. */
 void address_announce(struct address *a);
@@ -160,48 +160,48 @@ void address_announce(struct address *a);
 int address_release(struct address *a);
 
 enum address_state address_state(const struct address *a);
-bool address_carrier(const struct address *a);
+bool address_has_carrier(const struct address *a);
 /* These functions return the name and the index of the interface, or "" and 0 while it is unknown. */
 const char *address_device(const struct address *a);
 unsigned address_ifindex(const struct address *a);
 /* Returns a one-line status for operators, such as "verified by 10.0.0.254 after 850 us" or "waiting for
  * interface eth1". */
-const char *address_text(const struct address *a);
+const char *address_status_text(const struct address *a);
 
-/* takeover_interface_of() finds the interface that has the address `local`, and whether it has a carrier. It
+/* vip_find_interface() finds the interface that has the address `local`, and whether it has a carrier. It
  * returns false if no interface has the address. */
-#define TAKEOVER_NAME 16 /* Equal to IFNAMSIZ. */
-bool takeover_interface_of(struct takeover *t, const struct ip *local, char name[static TAKEOVER_NAME],
-                           bool *ret_carrier);
+#define VIP_IFNAME_SIZE 16 /* Equal to IFNAMSIZ. */
+bool vip_find_interface(struct vip_manager *t, const struct ip *local, char name[static VIP_IFNAME_SIZE],
+                        bool *ret_carrier);
 
 /* The following functions manage the eBPF lease filter (lease_gate/gate.h), with which the kernel itself blocks a held
- * address once the lease has expired. At startup, call them in this order: takeover_gate_clear_left(),
- * takeover_gate_open(), takeover_gate_guard() for each address that is already held, and
- * takeover_gate_hang(). A restarted haven-core must skip the first call, which would remove the addresses
+ * address once the lease has expired. At startup, call them in this order: vip_gate_remove_leftovers(),
+ * vip_gate_load(), vip_gate_add_address() for each address that is already held, and
+ * vip_gate_attach_all(). A restarted haven-core must skip the first call, which would remove the addresses
  * that it is about to adopt. The last call atomically replaces the filter of an earlier haven-core on each
  * interface. Addresses that are taken or released later are registered automatically. `instance`
  * distinguishes this havend from others in the network namespace. */
-#define TAKEOVER_REASON 200 /* Equal to GATE_REASON. */
+#define VIP_GATE_TEXT_SIZE 200 /* Equal to LEASE_GATE_ERROR_SIZE. */
 /* Removes from the kernel the addresses that are registered in the filter of an earlier run. */
-void takeover_gate_clear_left(struct takeover *t, uint32_t instance);
+void vip_gate_remove_leftovers(struct vip_manager *t, uint32_t instance);
 /* Loads a new filter, which replaces any that this process has loaded before. Returns 0, or a negative errno
  * with a message in `reason`; in that case nothing has changed. */
-int takeover_gate_open(struct takeover *t, uint32_t instance, char reason[static TAKEOVER_REASON]);
-int takeover_gate_guard(struct takeover *t, const struct ip *ip, uint8_t prefix, bool leased);
-void takeover_gate_hang(struct takeover *t);
+int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);
+int vip_gate_add_address(struct vip_manager *t, const struct ip *ip, uint8_t prefix, bool leased);
+void vip_gate_attach_all(struct vip_manager *t);
 /* Detaches the filter from every interface, including the filter of an earlier run. This is slow. */
-void takeover_gate_close(struct takeover *t, uint32_t instance);
-/* Like takeover_gate_close(), but does not wait. The filter stops dropping packets at once, and a thread
+void vip_gate_close(struct vip_manager *t, uint32_t instance);
+/* Like vip_gate_close(), but does not wait. The filter stops dropping packets at once, and a thread
  * detaches it. */
-void takeover_gate_turn_off(struct takeover *t, uint32_t instance);
+void vip_gate_disable(struct vip_manager *t, uint32_t instance);
 /* Sets the fnmatch(3) patterns of the interfaces that do not get the filter. `patterns` is NULL-terminated or
  * NULL, and is copied. Returns 0 or -ENOMEM. */
-int takeover_gate_exclude(struct takeover *t, char *const *patterns);
+int vip_gate_exclude_interfaces(struct vip_manager *t, char *const *patterns);
 /* With `required`, no address is added unless the filter is attached to every interface. */
-void takeover_gate_require(struct takeover *t, bool required);
+void vip_gate_set_required(struct vip_manager *t, bool required);
 /* Sets the expiry of the node's lease, for the filter and for addresses that are waiting to be added. This
  * needs no system call. */
-void takeover_lease(struct takeover *t, instant end);
+void vip_set_lease_expiry(struct vip_manager *t, instant end);
 /* Returns true if the filter is fully in effect, and writes the number of interfaces to `text`. Otherwise
  * `text` names an interface that is not protected, or is left unchanged if no filter is loaded. */
-bool takeover_gate_text(struct takeover *t, char text[static TAKEOVER_REASON]);
+bool vip_gate_get_status(struct vip_manager *t, char text[static VIP_GATE_TEXT_SIZE]);

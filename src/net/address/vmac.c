@@ -11,153 +11,155 @@
 
 #include <errno.h>
 
-unsigned address_home(const struct address *a)
+unsigned address_effective_ifindex(const struct address *a)
 {
         return a->vmac.wanted ? a->vmac.ifindex : a->ifindex;
 }
 
-void vmac_select_wire(struct address *a, bool macvlan)
+void vmac_select_endpoint(struct address *a, bool macvlan)
 {
-        struct wire *other = a->vmac.other_wire;
+        struct neighbor_endpoint *other = a->vmac.other_endpoint;
 
         if (!other || a->vmac.selected == macvlan)
                 return;
-        if (a->wire)
-                wire_listen(a->wire, WIRE_DEAF);
-        a->vmac.other_wire = a->wire;
-        a->wire = other;
+        if (a->endpoint)
+                neighbor_set_listen_mode(a->endpoint, NEIGHBOR_LISTEN_NONE);
+        a->vmac.other_endpoint = a->endpoint;
+        a->endpoint = other;
         a->vmac.selected = macvlan;
 }
 
-void vmac_leave(struct address *a)
+void vmac_unbind_interface(struct address *a)
 {
-        vmac_select_wire(a, false);
-        wire_free(a->vmac.other_wire);
-        a->vmac.other_wire = NULL;
+        vmac_select_endpoint(a, false);
+        neighbor_endpoint_free(a->vmac.other_endpoint);
+        a->vmac.other_endpoint = NULL;
         a->vmac.ifindex = 0;
         a->vmac.configured = false;
 }
 
-void vmac_enter(struct address *a)
+void vmac_bind_interface(struct address *a)
 {
-        struct takeover *t = a->takeover;
+        struct vip_manager *t = a->manager;
 
         if (!a->vmac.wanted)
                 return;
         a->vmac.name[0] = '\0';
         if (a->ifindex)
                 vmac_link_name(t->instance, a->ifindex, a->vmac.mac, a->vmac.name);
-        const struct link *link = a->wire ? interfaces_by_name(&t->interfaces, a->vmac.name) : NULL;
-        vmac_keep(t);
+        const struct net_interface *link =
+                a->endpoint ? interfaces_by_name(&t->interfaces, a->vmac.name) : NULL;
+        vmac_schedule_update(t);
         if ((link ? link->index : 0) == a->vmac.ifindex)
                 return;
-        vmac_leave(a);
+        vmac_unbind_interface(a);
         if (!link)
                 return;
-        const struct wire_place place = {.ifindex = link->index, .device = link->name, .own = a->vmac.mac};
-        int r = wire_new(t->loop, t->sender, &t->ears, &place, &a->ip, address_on_heard, a,
-                         &a->vmac.other_wire);
+        const struct neighbor_interface place = {
+                .ifindex = link->index, .device = link->name, .own = a->vmac.mac};
+        int r = neighbor_endpoint_new(t->loop, t->sender, &t->listeners, &place, &a->ip,
+                                      address_on_neighbor_event, a, &a->vmac.other_endpoint);
         if (r == 0) {
                 a->vmac.ifindex = link->index;
                 return;
         }
         a->vmac.error = r;
-        a->vmac.retry_at = instant_add(instant_now(), VMAC_RETRY);
+        a->vmac.retry_at = instant_add(instant_now(), VMAC_RETRY_DELAY);
 }
 
 /* Returns true if the kernel would refuse to bring the macvlan up, because its parent or another macvlan on
  * that parent uses the MAC address. */
-static bool is_taken(const struct address *a)
+static bool is_mac_in_use(const struct address *a)
 {
-        const struct interfaces *all = &a->takeover->interfaces;
+        const struct interfaces *all = &a->manager->interfaces;
 
-        for (const struct link *l = all->links; l < all->links + all->link_count; l++)
+        for (const struct net_interface *l = all->links; l < all->links + all->link_count; l++)
                 if (mac_equal(l->mac, a->vmac.mac) && strcmp(l->name, a->vmac.name) != 0 &&
                     (l->index == a->ifindex || (l->macvlan && l->up && l->parent == a->ifindex)))
                         return true;
         return false;
 }
 
-static const char *fault_of(const struct address *a)
+static const char *find_fault(const struct address *a)
 {
-        const struct link *parent = interfaces_by_index(&a->takeover->interfaces, a->ifindex);
+        const struct net_interface *parent = interfaces_by_index(&a->manager->interfaces, a->ifindex);
 
-        if (!a->takeover->gate)
+        if (!a->manager->gate)
                 return "it requires the eBPF packet filter, which is unavailable (see 'gate')";
-        if (!a->wire)
+        if (!a->endpoint)
                 return "the interface is not an Ethernet interface";
         if (parent && parent->in_vrf)
                 return "the interface is in a VRF";
-        if (is_taken(a))
+        if (is_mac_in_use(a))
                 return "another interface of this node has that MAC address";
         if (a->vmac.error == -EOPNOTSUPP)
                 return "the kernel has no macvlan driver";
         return a->vmac.error ? strerror(-a->vmac.error) : NULL;
 }
 
-bool vmac_fault(const struct address *a, char text[static ADDRESS_TEXT])
+bool vmac_has_fault(const struct address *a, char text[static VIP_STATUS_TEXT_SIZE])
 {
-        char mac[MAC_TEXT];
+        char mac[MAC_TEXT_SIZE];
         /* An address that is already in use stays in use. */
-        const char *why = a->vmac.wanted && !address_is_held(a) ? fault_of(a) : NULL;
+        const char *why = a->vmac.wanted && !address_is_held(a) ? find_fault(a) : NULL;
 
         if (!why)
                 return false;
-        text_format(text, ADDRESS_TEXT, "cannot set up the virtual MAC address %s on %s: %s",
+        text_format(text, VIP_STATUS_TEXT_SIZE, "cannot set up the virtual MAC address %s on %s: %s",
                     mac_format(a->vmac.mac, mac), a->device, why);
         return true;
 }
 
 bool vmac_is_ready(struct address *a)
 {
-        const struct link *link = interfaces_by_index(&a->takeover->interfaces, a->vmac.ifindex);
+        const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->vmac.ifindex);
 
-        vmac_keep(a->takeover);
-        return a->takeover->gate && link && link->up && !gate_is_pending(a->takeover, link->index);
+        vmac_schedule_update(a->manager);
+        return a->manager->gate && link && link->up && !vip_gate_is_attach_pending(a->manager, link->index);
 }
 
-int vmac_permit(struct address *a)
+int vmac_allow_traffic(struct address *a)
 {
-        const struct link *link = interfaces_by_index(&a->takeover->interfaces, a->vmac.ifindex);
+        const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->vmac.ifindex);
 
         if (!a->vmac.wanted)
                 return 0;
-        if (!link || !a->takeover->gate)
+        if (!link || !a->manager->gate)
                 return -ENODEV;
         return link->hook_error ? link->hook_error
-                                : gate_guard_mac(a->takeover->gate, link->index, link->mac, true);
+                                : lease_gate_add_mac(a->manager->gate, link->index, link->mac, true);
 }
 
-int vmac_guard(struct takeover *t, const struct ip *ip, bool leased)
+int vmac_register_in_gate(struct vip_manager *t, const struct ip *ip, bool leased)
 {
         const struct local_address *here = NULL;
         int r = 0;
 
-        while (r == 0 && (here = locals_find(&t->interfaces.addresses, ip, here)) != NULL) {
-                const struct link *link = interfaces_by_index(&t->interfaces, here->ifindex);
+        while (r == 0 && (here = address_table_find(&t->interfaces.addresses, ip, here)) != NULL) {
+                const struct net_interface *link = interfaces_by_index(&t->interfaces, here->ifindex);
                 if (link && vmac_link_is_ours(t->instance, link))
-                        r = gate_guard_mac(t->gate, link->index, link->mac, leased);
+                        r = lease_gate_add_mac(t->gate, link->index, link->mac, leased);
         }
         return r;
 }
 
-int vmac_block_if_idle(struct takeover *t, unsigned ifindex)
+int vmac_block_if_idle(struct vip_manager *t, unsigned ifindex)
 {
-        const struct link *link = interfaces_by_index(&t->interfaces, ifindex);
+        const struct net_interface *link = interfaces_by_index(&t->interfaces, ifindex);
 
         if (!t->gate || !link)
                 return 0;
         for (const struct address *a = t->first; a; a = a->next)
                 if (a->vmac.ifindex == ifindex && address_is_held(a) && !a->lapsed)
                         return 0;
-        return gate_guard_mac(t->gate, ifindex, link->mac, false);
+        return lease_gate_add_mac(t->gate, ifindex, link->mac, false);
 }
 
-void vmac_block_all(struct takeover *t)
+void vmac_block_all(struct vip_manager *t)
 {
         for (size_t i = 0; i < t->interfaces.link_count; i++) {
-                const struct link *link = &t->interfaces.links[i];
+                const struct net_interface *link = &t->interfaces.links[i];
                 if (vmac_link_is_ours(t->instance, link))
-                        gate_guard_mac(t->gate, link->index, link->mac, false);
+                        lease_gate_add_mac(t->gate, link->index, link->mac, false);
         }
 }

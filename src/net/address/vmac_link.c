@@ -15,13 +15,13 @@
 
 void vmac_link_name(uint32_t instance, unsigned parent, struct mac mac, char name[static IFNAMSIZ])
 {
-        char key[MAC_TEXT + 12], text[MAC_TEXT];
+        char key[MAC_TEXT_SIZE + 12], text[MAC_TEXT_SIZE];
 
         text_format(key, sizeof(key), "%u %s", parent, mac_format(mac, text));
-        text_format(name, IFNAMSIZ, "hv%04x%08x", instance & 0xffff, text_id(key));
+        text_format(name, IFNAMSIZ, "hv%04x%08x", instance & 0xffff, text_hash(key));
 }
 
-bool vmac_link_is_ours(uint32_t instance, const struct link *link)
+bool vmac_link_is_ours(uint32_t instance, const struct net_interface *link)
 {
         char sample[IFNAMSIZ];
 
@@ -31,7 +31,7 @@ bool vmac_link_is_ours(uint32_t instance, const struct link *link)
         return strncmp(link->name, sample, PREFIX_LENGTH) == 0 && strlen(link->name) == strlen(sample);
 }
 
-bool vmac_link_is_used(const struct interfaces *all, const struct link *link)
+bool vmac_link_is_used(const struct interfaces *all, const struct net_interface *link)
 {
         for (size_t i = 0; i < all->addresses.count; i++)
                 if (all->addresses.list[i].ifindex == link->index)
@@ -45,7 +45,7 @@ int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struc
 {
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request =
-                netlink_begin(n, buffer, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL | NLM_F_ACK);
+                netlink_begin_request(n, buffer, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL | NLM_F_ACK);
 
         mnl_nlmsg_put_extra_header(request, sizeof(struct ifinfomsg));
         mnl_attr_put_strz(request, IFLA_IFNAME, name);
@@ -57,7 +57,7 @@ int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struc
         mnl_attr_put_u32(request, IFLA_MACVLAN_MODE, MACVLAN_MODE_BRIDGE);
         mnl_attr_nest_end(request, data);
         mnl_attr_nest_end(request, info);
-        int r = netlink_run(n, request, NULL, NULL);
+        int r = netlink_transact(n, request, NULL, NULL);
         return r == -EEXIST ? 0 : r;
 }
 
@@ -95,7 +95,7 @@ int vmac_link_configure(const char *name, const char *parent, bool ipv4)
                 {"ipv4", ipv4 ? parent : NULL, "arp_announce", "2", "2"},
         };
 
-        for (size_t i = 0; i < COUNT(settings); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
                 int r = settings[i].device ? set_sysctl(settings[i].family, settings[i].device,
                                                         settings[i].name, settings[i].value, settings[i].fine)
                                            : 0;
@@ -108,11 +108,11 @@ int vmac_link_configure(const char *name, const char *parent, bool ipv4)
 static int change_link(struct netlink *n, uint16_t type, const struct ifinfomsg *change)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, type, NLM_F_ACK);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, type, NLM_F_ACK);
         struct ifinfomsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
         *head = *change;
-        int r = netlink_run(n, request, NULL, NULL);
+        int r = netlink_transact(n, request, NULL, NULL);
         return r == -ENODEV ? 0 : r; /* The notification of the removal is on its way. */
 }
 

@@ -9,9 +9,9 @@
 /* Writes the name of the macvlan interface for this MAC address on the interface `parent`. */
 void vmac_link_name(uint32_t instance, unsigned parent, struct mac mac, char name[static IFNAMSIZ]);
 /* Returns true if the interface is a macvlan that this havend instance has created. */
-bool vmac_link_is_ours(uint32_t instance, const struct link *link);
+bool vmac_link_is_ours(uint32_t instance, const struct net_interface *link);
 /* Returns true if the interface has any IP address. */
-bool vmac_link_is_used(const struct interfaces *all, const struct link *link);
+bool vmac_link_is_used(const struct interfaces *all, const struct net_interface *link);
 
 /* Creates the interface, which is down. Succeeds if it exists already. */
 int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struct mac mac);

@@ -7,19 +7,19 @@
 #include "net/address/address.h"
 #include "net/address/vmac_link.h"
 
+#include "base/child/worker.h"
 #include "base/handle.h"
 #include "base/text.h"
-#include "base/child/worker.h"
 
 #include <errno.h>
 #include <sched.h>
 #include <stdlib.h>
 
 /* The actions are listed by rising urgency. */
-enum action { ACTION_NONE, ACTION_DELETE, ACTION_CREATE, ACTION_DOWN, ACTION_UP };
+enum vmac_action { ACTION_NONE, ACTION_DELETE, ACTION_CREATE, ACTION_DOWN, ACTION_UP };
 
-struct job {
-        enum action action;
+struct vmac_job {
+        enum vmac_action action;
         char name[IFNAMSIZ], parent_name[IFNAMSIZ];
         unsigned ifindex, parent;
         struct mac mac;
@@ -27,19 +27,19 @@ struct job {
         int error;
 };
 
-struct vmac_keeper {
-        struct takeover *takeover;
+struct vmac_worker {
+        struct vip_manager *manager;
         uv_timer_t timer;
-        struct beside *thread;
+        struct worker_thread *thread;
         struct netlink requests; /* For the thread. */
-        struct job job;          /* Belongs to the thread while that is busy. */
+        struct vmac_job job;     /* Belongs to the thread while that is busy. */
         instant release_at;      /* After a failure, no interface is set down or deleted before this time. */
 };
 
-static void work(void *user)
+static void run_job(void *user)
 {
-        struct vmac_keeper *k = user;
-        struct job *j = &k->job;
+        struct vmac_worker *k = user;
+        struct vmac_job *j = &k->job;
         int r = j->action == ACTION_CREATE ? vmac_link_create(&k->requests, j->name, j->parent, j->mac) : 0;
 
         /* Configure the interface again before each use, because udev applies its own sysctls to a new
@@ -53,142 +53,142 @@ static void work(void *user)
         j->error = r;
 }
 
-static bool uses(const struct address *a, const char *name)
+static bool uses_macvlan(const struct address *a, const char *name)
 {
         return a->vmac.wanted && strcmp(a->vmac.name, name) == 0;
 }
 
-static bool needs_it_up(const struct address *a)
+static bool needs_macvlan_up(const struct address *a)
 {
-        return a->carrier && !a->lapsed && (a->taking || address_is_held(a));
+        return a->carrier && !a->lapsed && (a->acquiring || address_is_held(a));
 }
 
 /* Returns the job that the address needs. The creation is repeated once for an existing interface, to
  * configure it, and after each failure, to find out whether the failure persists. */
-static struct job job_for_address(const struct address *a, instant now)
+static struct vmac_job job_for_address(const struct address *a, instant now)
 {
-        const struct link *link = interfaces_by_index(&a->takeover->interfaces, a->vmac.ifindex);
-        struct job j = {.ifindex = a->vmac.ifindex, .parent = a->ifindex, .mac = a->vmac.mac};
+        const struct net_interface *link = interfaces_by_index(&a->manager->interfaces, a->vmac.ifindex);
+        struct vmac_job j = {.ifindex = a->vmac.ifindex, .parent = a->ifindex, .mac = a->vmac.mac};
 
-        if (!a->vmac.wanted || !a->wire || !a->takeover->gate || instant_before(now, a->vmac.retry_at))
+        if (!a->vmac.wanted || !a->endpoint || !a->manager->gate || instant_before(now, a->vmac.retry_at))
                 return j;
         text_copy(j.name, sizeof(j.name), a->vmac.name);
         text_copy(j.parent_name, sizeof(j.parent_name), a->device);
-        if (link && !link->up && needs_it_up(a))
+        if (link && !link->up && needs_macvlan_up(a))
                 j.action = ACTION_UP;
         else if (!link || !a->vmac.configured)
                 j.action = ACTION_CREATE;
         return j;
 }
 
-static struct job job_for_link(const struct takeover *t, const struct link *link)
+static struct vmac_job job_for_link(const struct vip_manager *t, const struct net_interface *link)
 {
-        struct job j = {.ifindex = link->index, .mac = link->mac};
+        struct vmac_job j = {.ifindex = link->index, .mac = link->mac};
         bool known = false;
 
         if (!vmac_link_is_ours(t->instance, link) || vmac_link_is_used(&t->interfaces, link))
                 return j;
         for (const struct address *a = t->first; a; a = a->next) {
-                if (uses(a, link->name) && needs_it_up(a))
+                if (uses_macvlan(a, link->name) && needs_macvlan_up(a))
                         return j;
-                known |= uses(a, link->name);
+                known |= uses_macvlan(a, link->name);
         }
         text_copy(j.name, sizeof(j.name), link->name);
         j.action = !known ? ACTION_DELETE : link->up ? ACTION_DOWN : ACTION_NONE;
         return j;
 }
 
-static struct job most_urgent_job(const struct vmac_keeper *k, instant now)
+static struct vmac_job most_urgent_job(const struct vmac_worker *k, instant now)
 {
-        const struct takeover *t = k->takeover;
-        struct job best = {0};
+        const struct vip_manager *t = k->manager;
+        struct vmac_job best = {0};
 
         for (const struct address *a = t->first; a; a = a->next) {
-                struct job j = job_for_address(a, now);
+                struct vmac_job j = job_for_address(a, now);
                 best = j.action > best.action ? j : best;
         }
         for (size_t i = 0; i < t->interfaces.link_count && instant_reached(now, k->release_at); i++) {
-                struct job j = job_for_link(t, &t->interfaces.links[i]);
+                struct vmac_job j = job_for_link(t, &t->interfaces.links[i]);
                 best = j.action > best.action ? j : best;
         }
         for (const struct address *a = t->first; a; a = a->next)
-                best.ipv4 |= uses(a, best.name) && a->ip.family == AF_INET;
+                best.ipv4 |= uses_macvlan(a, best.name) && a->ip.family == AF_INET;
         return best;
 }
 
-static bool has_failure(const struct vmac_keeper *k, instant now)
+static bool has_failure(const struct vmac_worker *k, instant now)
 {
-        for (const struct address *a = k->takeover->first; a; a = a->next)
+        for (const struct address *a = k->manager->first; a; a = a->next)
                 if (a->vmac.error)
                         return true;
         return instant_before(now, k->release_at);
 }
 
-static void on_done(void *user);
+static void on_job_done(void *user);
 
 static void on_timer(uv_timer_t *timer)
 {
-        struct vmac_keeper *k = timer->data;
-        struct takeover *t = k->takeover;
+        struct vmac_worker *k = timer->data;
+        struct vip_manager *t = k->manager;
         instant now = instant_now();
 
-        if (beside_busy(k->thread))
+        if (worker_is_busy(k->thread))
                 return;
         k->job = most_urgent_job(k, now);
         if (k->job.action == ACTION_UP)
                 k->job.error = vmac_block_if_idle(t, k->job.ifindex);
         if (k->job.action == ACTION_DELETE && t->gate)
-                gate_forget_mac(t->gate, k->job.ifindex, k->job.mac);
+                lease_gate_remove_mac(t->gate, k->job.ifindex, k->job.mac);
         if (k->job.error)
-                on_done(k);
+                on_job_done(k);
         else if (k->job.action != ACTION_NONE)
-                beside_ask(k->thread);
+                worker_request_run(k->thread);
         else if (has_failure(k, now))
-                uv_timer_start(&k->timer, on_timer, (uint64_t)span_to_ms(VMAC_RETRY), 0);
+                uv_timer_start(&k->timer, on_timer, (uint64_t)span_to_ms(VMAC_RETRY_DELAY), 0);
 }
 
 /* Records the result for the addresses. The next job is chosen a millisecond later, when the kernel's
  * notification of this change has been read. */
-static void on_done(void *user)
+static void on_job_done(void *user)
 {
-        struct vmac_keeper *k = user;
-        const struct job *j = &k->job;
+        struct vmac_worker *k = user;
+        const struct vmac_job *j = &k->job;
         instant now = instant_now();
 
         uv_timer_start(&k->timer, on_timer, 1, 0);
         if (j->action == ACTION_DOWN || j->action == ACTION_DELETE) {
                 if (j->error)
-                        k->release_at = instant_add(now, VMAC_RETRY);
+                        k->release_at = instant_add(now, VMAC_RETRY_DELAY);
                 return;
         }
-        for (struct address *a = k->takeover->first; a; a = a->next) {
-                if (!uses(a, j->name))
+        for (struct address *a = k->manager->first; a; a = a->next) {
+                if (!uses_macvlan(a, j->name))
                         continue;
                 a->vmac.error = j->error;
                 a->vmac.configured = j->error == 0;
-                a->vmac.retry_at = j->error ? instant_add(now, VMAC_RETRY) : INSTANT_LONG_AGO;
-                address_due(a, DUE_SYNC, now);
+                a->vmac.retry_at = j->error ? instant_add(now, VMAC_RETRY_DELAY) : INSTANT_LONG_AGO;
+                address_schedule_task(a, VIP_TASK_SYNC, now);
         }
 }
 
-int vmac_keeper_start(struct takeover *t)
+int vmac_worker_start(struct vip_manager *t)
 {
-        if (t->vmac_keeper)
+        if (t->vmac_worker)
                 return 0;
-        struct vmac_keeper *k = calloc(1, sizeof(*k));
+        struct vmac_worker *k = calloc(1, sizeof(*k));
         if (!k)
                 return -ENOMEM;
-        k->takeover = t;
+        k->manager = t;
         /* The thread has real-time priority, because a failover waits for it. */
-        const struct beside_setup setup = {.loop = t->loop,
+        const struct worker_setup setup = {.loop = t->loop,
                                            .policy = SCHED_RR,
                                            .priority = 1,
-                                           .work = work,
-                                           .on_done = on_done,
+                                           .work = run_job,
+                                           .on_done = on_job_done,
                                            .user = k};
         int r = netlink_open(&k->requests);
         if (r == 0)
-                r = beside_new(&setup, &k->thread);
+                r = worker_new(&setup, &k->thread);
         if (r < 0) {
                 netlink_close(&k->requests);
                 free(k);
@@ -196,25 +196,25 @@ int vmac_keeper_start(struct takeover *t)
         }
         uv_timer_init(t->loop, &k->timer);
         k->timer.data = k;
-        t->vmac_keeper = k;
+        t->vmac_worker = k;
         return 0;
 }
 
-void vmac_keep(struct takeover *t)
+void vmac_schedule_update(struct vip_manager *t)
 {
         /* An earlier configuration might have left an interface behind. */
-        for (size_t i = 0; !t->vmac_keeper && i < t->interfaces.link_count; i++)
-                if (vmac_link_is_ours(t->instance, &t->interfaces.links[i]) && vmac_keeper_start(t) < 0)
+        for (size_t i = 0; !t->vmac_worker && i < t->interfaces.link_count; i++)
+                if (vmac_link_is_ours(t->instance, &t->interfaces.links[i]) && vmac_worker_start(t) < 0)
                         return;
-        if (t->vmac_keeper)
-                uv_timer_start(&t->vmac_keeper->timer, on_timer, 0, 0);
+        if (t->vmac_worker)
+                uv_timer_start(&t->vmac_worker->timer, on_timer, 0, 0);
 }
 
-void vmac_keeper_free(struct vmac_keeper *k)
+void vmac_worker_free(struct vmac_worker *k)
 {
         if (!k)
                 return;
-        beside_free(k->thread);
+        worker_free(k->thread);
         netlink_close(&k->requests);
         uv_close((uv_handle_t *)&k->timer, loop_free_data);
 }

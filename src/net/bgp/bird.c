@@ -14,25 +14,25 @@
 #define CODE_FIRST_ERROR 8000
 #define CODE_NO_ROUTE    8001
 
-struct line {
+struct reply_line {
         int code;
         bool last;
         const char *text; /* Points into `buffer`, after the code and the indentation. */
         char buffer[4096];
 };
 
-static bool read_line(struct query *q, struct line *l)
+static bool read_line(struct bgp_query *q, struct reply_line *l)
 {
-        if (!fgets(l->buffer, sizeof(l->buffer), q->from))
-                return query_broken(q, ferror(q->from) ? errno : 0);
+        if (!fgets(l->buffer, sizeof(l->buffer), q->stream))
+                return bgp_query_fail_io(q, ferror(q->stream) ? errno : 0);
         size_t length = strcspn(l->buffer, "\n");
         bool coded = strspn(l->buffer, "0123456789") == 4 && (l->buffer[4] == ' ' || l->buffer[4] == '-');
         bool complete = l->buffer[length] == '\n';
 
         l->buffer[length] = '\0';
         if (!complete || (!coded && l->buffer[0] != ' '))
-                return bgp_report_fail(&q->report, BGP_CONTACT_ERROR,
-                                       "BIRD sent the malformed line \"%.80s\"", l->buffer);
+                return bgp_report_fail(&q->report, BGP_STATUS_ERROR, "BIRD sent the malformed line \"%.80s\"",
+                                       l->buffer);
         if (coded)
                 l->code = (int)strtol(l->buffer, NULL, 10);
         l->last = coded && l->buffer[4] == ' ';
@@ -41,12 +41,12 @@ static bool read_line(struct query *q, struct line *l)
         if (l->code < CODE_FIRST_ERROR || l->code == CODE_NO_ROUTE)
                 return true;
         q->refused = l->last;
-        return bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "BIRD refused a query: %s", l->text);
+        return bgp_report_fail(&q->report, BGP_STATUS_ERROR, "BIRD refused a query: %s", l->text);
 }
 
-static bool skip_reply(struct query *q)
+static bool skip_reply(struct bgp_query *q)
 {
-        struct line l = {0};
+        struct reply_line l = {0};
 
         while (!l.last)
                 if (!read_line(q, &l))
@@ -55,13 +55,13 @@ static bool skip_reply(struct query *q)
 }
 
 /* Makes the connection read-only. BIRD cannot undo that. */
-static bool greet(struct query *q)
+static bool init_connection(struct bgp_query *q)
 {
-        return skip_reply(q) && query_send(q, "restrict", '\n') && skip_reply(q);
+        return skip_reply(q) && bgp_query_send(q, "restrict", '\n') && skip_reply(q);
 }
 
 /* Returns the rest of the line if it begins with `label`, and otherwise NULL. */
-static const char *value_of(const struct line *l, const char *label)
+static const char *value_after_label(const struct reply_line *l, const char *label)
 {
         size_t length = strlen(label);
 
@@ -70,18 +70,19 @@ static const char *value_of(const struct line *l, const char *label)
 
 /* A session has a channel for each address family. The channel is up only if the session is established and
  * the peer has accepted the family. */
-static bool sessions(struct query *q)
+static bool query_sessions(struct bgp_query *q)
 {
         char name[256] = "", type[16] = "";
-        struct line l = {0};
+        struct reply_line l = {0};
         int family = -1;
 
-        if (!query_send(q, "show protocols all", '\n'))
+        if (!bgp_query_send(q, "show protocols all", '\n'))
                 return false;
         while (!l.last) {
                 if (!read_line(q, &l))
                         return false;
-                const char *channel = value_of(&l, "Channel "), *state = value_of(&l, "State:");
+                const char *channel = value_after_label(&l, "Channel "),
+                           *state = value_after_label(&l, "State:");
                 if (l.code == CODE_PROTOCOL) {
                         family = -1;
                         if (sscanf(l.text, "%255s %15s", name, type) != 2)
@@ -89,7 +90,7 @@ static bool sessions(struct query *q)
                 } else if (channel && strcmp(type, "BGP") == 0) {
                         family = strcmp(channel, "ipv4") == 0 ? 0 : strcmp(channel, "ipv6") == 0 ? 1 : -1;
                 } else if (state && family >= 0) {
-                        if (!query_add_session(q, name, family, strcmp(state, "UP") == 0))
+                        if (!bgp_query_add_session(q, name, family, strcmp(state, "UP") == 0))
                                 return false;
                         family = -1;
                 }
@@ -100,17 +101,18 @@ static bool sessions(struct query *q)
 /* Reads a route with its attributes, as the session's export filter leaves them. A route that BIRD has
  * learned by BGP leads to another node, and does not count. BIRD 2 and BIRD 3 label the attributes
  * differently. */
-static bool read_export(struct query *q, uint32_t med, struct query_export *export)
+static bool read_export(struct bgp_query *q, uint32_t med, struct bgp_route_export *export)
 {
         bool found = false, learned = false, has_med = false;
-        struct line l = {0};
+        struct reply_line l = {0};
 
         while (!l.last) {
                 if (!read_line(q, &l))
                         return false;
-                const char *source = value_of(&l, "Type:"), *value = value_of(&l, "BGP.med:");
-                source = source ? source : value_of(&l, "source:");
-                value = value ? value : value_of(&l, "bgp_med:");
+                const char *source = value_after_label(&l, "Type:"),
+                           *value = value_after_label(&l, "BGP.med:");
+                source = source ? source : value_after_label(&l, "source:");
+                value = value ? value : value_after_label(&l, "bgp_med:");
                 found |= source != NULL;
                 learned |= source && strncmp(source, "BGP", 3) == 0;
                 has_med |= value && strtoul(value, NULL, 10) == med;
@@ -122,19 +124,21 @@ static bool read_export(struct query *q, uint32_t med, struct query_export *expo
         return true;
 }
 
-static bool route(struct query *q, const struct ip *ip, uint32_t med, struct query_export *ret_export)
+static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,
+                        struct bgp_route_export *ret_export)
 {
-        char command[200], text[IP_TEXT];
+        char command[200], text[IP_TEXT_SIZE];
 
-        for (const struct query_session *s = q->session; s < q->session + q->session_count; s++) {
-                if (!s->established || s->family != bgp_family(ip))
+        for (const struct bgp_session *s = q->session; s < q->session + q->session_count; s++) {
+                if (!s->established || s->family != bgp_family_index(ip))
                         continue;
                 text_format(command, sizeof(command), "show route %s/%zu export '%s' all",
                             ip_format(ip, text), 8 * ip_size(ip), s->name);
-                if (!query_send(q, command, '\n') || !read_export(q, med, ret_export))
+                if (!bgp_query_send(q, command, '\n') || !read_export(q, med, ret_export))
                         return false;
         }
         return true;
 }
 
-const struct query_daemon query_bird = {.greet = greet, .sessions = sessions, .route = route};
+const struct bgp_daemon_ops bgp_bird_ops = {
+        .init = init_connection, .sessions = query_sessions, .route = query_route};

@@ -11,20 +11,20 @@
 
 #define REPLY_MAX (1 << 20)
 
-static const char *const families[] = {"ipv4", "ipv6"};
+static const char *const family_names[] = {"ipv4", "ipv6"};
 
 /* Runs a command that prints a JSON object. Returns NULL after a failure. The caller releases the result. */
-static json_t *ask(struct query *q, const char *command)
+static json_t *run_json_command(struct bgp_query *q, const char *command)
 {
         static char reply[REPLY_MAX];
         size_t size = 0;
 
-        if (!query_send(q, command, '\0'))
+        if (!bgp_query_send(q, command, '\0'))
                 return NULL;
         while (size < 4 || memcmp(reply + size - 4, "\0\0\0", 3) != 0) {
-                int c = getc(q->from);
+                int c = getc(q->stream);
                 if (c == EOF || size == sizeof(reply)) {
-                        query_broken(q, c != EOF ? EMSGSIZE : ferror(q->from) ? errno : 0);
+                        bgp_query_fail_io(q, c != EOF ? EMSGSIZE : ferror(q->stream) ? errno : 0);
                         return NULL;
                 }
                 reply[size++] = (char)c;
@@ -33,7 +33,7 @@ static json_t *ask(struct query *q, const char *command)
         if (json_is_object(object))
                 return object;
         json_decref(object);
-        bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "FRR replied to '%s' with \"%.80s\"", command, reply);
+        bgp_report_fail(&q->report, BGP_STATUS_ERROR, "FRR replied to '%s' with \"%.80s\"", command, reply);
         return NULL;
 }
 
@@ -46,27 +46,28 @@ static bool is_established(const json_t *peer)
         return state && strcmp(state, "Established") == 0 && !(detail && strcmp(detail, "NoNeg") == 0);
 }
 
-static bool sessions(struct query *q)
+static bool query_sessions(struct bgp_query *q)
 {
         bool good = true;
 
-        for (int family = 0; good && family < (int)COUNT(families); family++) {
+        for (int family = 0; good && family < (int)ARRAY_SIZE(family_names); family++) {
                 char command[64];
                 const char *name;
                 json_t *peer;
 
-                text_format(command, sizeof(command), "show bgp %s unicast summary json", families[family]);
-                json_t *summary = ask(q, command);
+                text_format(command, sizeof(command), "show bgp %s unicast summary json",
+                            family_names[family]);
+                json_t *summary = run_json_command(q, command);
                 good = summary != NULL;
                 json_object_foreach(json_object_get(summary, "peers"), name, peer) good =
-                        good && query_add_session(q, name, family, is_established(peer));
+                        good && bgp_query_add_session(q, name, family, is_established(peer));
                 json_decref(summary);
         }
         return good;
 }
 
 /* Returns the best path, provided that this node originates it. FRR announces only the best path. */
-static const json_t *own_path(const json_t *route)
+static const json_t *find_local_best_path(const json_t *route)
 {
         const json_t *path;
         size_t i;
@@ -77,22 +78,23 @@ static const json_t *own_path(const json_t *route)
         return NULL;
 }
 
-static bool route(struct query *q, const struct ip *ip, uint32_t med, struct query_export *ret_export)
+static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,
+                        struct bgp_route_export *ret_export)
 {
-        char command[128], text[IP_TEXT];
+        char command[128], text[IP_TEXT_SIZE];
 
-        text_format(command, sizeof(command), "show bgp %s unicast %s/%zu json", families[bgp_family(ip)],
-                    ip_format(ip, text), 8 * ip_size(ip));
-        json_t *reply = ask(q, command);
+        text_format(command, sizeof(command), "show bgp %s unicast %s/%zu json",
+                    family_names[bgp_family_index(ip)], ip_format(ip, text), 8 * ip_size(ip));
+        json_t *reply = run_json_command(q, command);
         if (!reply)
                 return false;
-        const json_t *path = own_path(reply), *peers = json_object_get(reply, "advertisedTo");
-        for (const struct query_session *s = q->session; path && s < q->session + q->session_count; s++)
-                ret_export->sessions +=
-                        s->established && s->family == bgp_family(ip) && json_object_get(peers, s->name);
+        const json_t *path = find_local_best_path(reply), *peers = json_object_get(reply, "advertisedTo");
+        for (const struct bgp_session *s = q->session; path && s < q->session + q->session_count; s++)
+                ret_export->sessions += s->established && s->family == bgp_family_index(ip) &&
+                                        json_object_get(peers, s->name);
         ret_export->wrong_med = json_integer_value(json_object_get(path, "metric")) != med;
         json_decref(reply);
         return true;
 }
 
-const struct query_daemon query_frr = {.sessions = sessions, .route = route};
+const struct bgp_daemon_ops bgp_frr_ops = {.sessions = query_sessions, .route = query_route};

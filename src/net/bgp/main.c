@@ -4,13 +4,13 @@
  *         haven-bgp bird|frr SOCKET SESSIONS HASH [ADDRESS=MED]...
  *
  * The program queries the daemon repeatedly. It prints a report (report.h) and exits when the report's hash
- * differs from HASH, and at the latest after BGP_WATCH. It gives up its privileges as soon as it has
+ * differs from HASH, and at the latest after BGP_REPORT_INTERVAL. It gives up its privileges as soon as it has
  * connected to the socket. */
 #include "net/bgp/query.h"
 
+#include "base/child/sandbox.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "base/child/sandbox.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -20,15 +20,15 @@
 #include <unistd.h>
 
 /* The pause between two queries starts short, because a route that was just added is about to be announced. */
-#define PAUSE_FIRST span_ms(20)
-#define PAUSE_USUAL span_ms(250)
+#define POLL_INTERVAL_INITIAL span_ms(20)
+#define POLL_INTERVAL_NORMAL  span_ms(250)
 /* The pause is at least this many times as long as the last query, which limits the load on the daemon. */
-#define PAUSE_FACTOR 20
+#define POLL_INTERVAL_FACTOR 20
 
 enum { ARG_DAEMON = 1, ARG_SOCKET, ARG_SESSIONS, ARG_HASH, ARG_ROUTES };
 
-struct request {
-        const struct query_daemon *daemon;
+struct monitor_request {
+        const struct bgp_daemon_ops *daemon;
         const char *socket;
         uint32_t hash;
         instant until;
@@ -37,12 +37,12 @@ struct request {
         uint32_t med[BGP_ROUTES_MAX];
 };
 
-static bool parse_arguments(int argc, char **argv, struct request *r)
+static bool parse_arguments(int argc, char **argv, struct monitor_request *r)
 {
         if (argc < ARG_ROUTES || argc - ARG_ROUTES > BGP_ROUTES_MAX)
                 return false;
-        r->daemon = strcmp(argv[ARG_DAEMON], "bird") == 0  ? &query_bird
-                    : strcmp(argv[ARG_DAEMON], "frr") == 0 ? &query_frr
+        r->daemon = strcmp(argv[ARG_DAEMON], "bird") == 0  ? &bgp_bird_ops
+                    : strcmp(argv[ARG_DAEMON], "frr") == 0 ? &bgp_frr_ops
                                                            : NULL;
         r->socket = argv[ARG_SOCKET];
         r->hash = (uint32_t)strtoul(argv[ARG_HASH], NULL, 10);
@@ -59,7 +59,7 @@ static bool parse_arguments(int argc, char **argv, struct request *r)
 static int connect_to(const char *path)
 {
         struct sockaddr_un address = {.sun_family = AF_UNIX};
-        const struct timeval limit = {.tv_sec = span_to_ms(BGP_REPLY) / 1000};
+        const struct timeval limit = {.tv_sec = span_to_ms(BGP_REPLY_TIMEOUT) / 1000};
 
         if (!text_copy(address.sun_path, sizeof(address.sun_path), path))
                 return -ENAMETOOLONG;
@@ -75,86 +75,88 @@ static int connect_to(const char *path)
         return error;
 }
 
-static bool must_report(const struct query *q, const struct request *r)
+static bool must_report(const struct bgp_query *q, const struct monitor_request *r)
 {
         return bgp_report_hash(&q->report) != r->hash || instant_reached(instant_now(), r->until);
 }
 
 /* Returns a connected socket, or -1 if a failure to connect must be reported. */
-static int await_daemon(struct query *q, const struct request *r)
+static int await_daemon(struct bgp_query *q, const struct monitor_request *r)
 {
         int fd;
 
         while ((fd = connect_to(r->socket)) < 0) {
                 if (fd == -ENOENT || fd == -ECONNREFUSED)
-                        bgp_report_fail(&q->report, BGP_CONTACT_DOWN, "%s is not running (%s: %s)", q->daemon,
+                        bgp_report_fail(&q->report, BGP_STATUS_DOWN, "%s is not running (%s: %s)", q->daemon,
                                         r->socket, strerror(-fd));
                 else if (fd == -EAGAIN)
-                        query_broken(q, EAGAIN);
+                        bgp_query_fail_io(q, EAGAIN);
                 else
-                        bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "cannot connect to %s at %s: %s",
+                        bgp_report_fail(&q->report, BGP_STATUS_ERROR, "cannot connect to %s at %s: %s",
                                         q->daemon, r->socket, strerror(-fd));
                 if (must_report(q, r))
                         return -1;
-                poll(NULL, 0, (int)span_to_ms(PAUSE_USUAL));
+                poll(NULL, 0, (int)span_to_ms(POLL_INTERVAL_NORMAL));
         }
         return fd;
 }
 
-static void watch(struct query *q, const struct request *r)
+static void poll_until_change(struct bgp_query *q, const struct monitor_request *r)
 {
         /* The daemon sends nothing by itself, so the socket becomes readable only when the daemon exits. */
-        struct pollfd closed = {.fd = fileno(q->from), .events = POLLIN};
+        struct pollfd closed = {.fd = fileno(q->stream), .events = POLLIN};
 
-        if (r->daemon->greet && !r->daemon->greet(q))
+        if (r->daemon->init && !r->daemon->init(q))
                 return;
-        for (span pause = PAUSE_FIRST;; pause = span_min(span_times(pause, 2), PAUSE_USUAL)) {
+        for (span pause = POLL_INTERVAL_INITIAL;;
+             pause = span_min(span_multiply(pause, 2), POLL_INTERVAL_NORMAL)) {
                 instant began = instant_now();
-                if (!query_run(q, r->daemon, r->ip, r->med, r->count) || must_report(q, r))
+                if (!bgp_query_run(q, r->daemon, r->ip, r->med, r->count) || must_report(q, r))
                         return;
-                span rest = span_max(pause, span_times(span_between(began, instant_now()), PAUSE_FACTOR));
+                span rest = span_max(pause,
+                                     span_multiply(span_between(began, instant_now()), POLL_INTERVAL_FACTOR));
                 bool waits = strchr(q->report.routes, BGP_ROUTE_MISSING) != NULL;
-                rest = span_min(waits ? rest : span_max(rest, PAUSE_USUAL), BGP_WATCH);
+                rest = span_min(waits ? rest : span_max(rest, POLL_INTERVAL_NORMAL), BGP_REPORT_INTERVAL);
                 poll(&closed, 1, (int)span_to_ms(rest));
         }
 }
 
-static void run(struct query *q, const struct request *r)
+static void connect_and_monitor(struct bgp_query *q, const struct monitor_request *r)
 {
-        char cause[PRIVILEGE_TEXT];
+        char cause[PRIVILEGE_TEXT_SIZE];
         int fd = await_daemon(q, r);
 
         if (fd < 0)
                 return;
-        q->from = fdopen(fd, "r");
-        if (!q->from) {
-                query_broken(q, errno);
+        q->stream = fdopen(fd, "r");
+        if (!q->stream) {
+                bgp_query_fail_io(q, errno);
                 close(fd);
                 return;
         }
         int error = sandbox_enter();
         if (error)
-                bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "haven-bgp cannot drop privileges: %s",
+                bgp_report_fail(&q->report, BGP_STATUS_ERROR, "haven-bgp cannot drop privileges: %s",
                                 privilege_explain_user_switch(error, cause));
         else
-                watch(q, r);
-        fclose(q->from);
+                poll_until_change(q, r);
+        fclose(q->stream);
 }
 
 int main(int argc, char **argv)
 {
-        static struct request request;
-        static struct query query;
+        static struct monitor_request request;
+        static struct bgp_query query;
         char text[BGP_REPORT_SIZE];
 
         if (!parse_arguments(argc, argv, &request)) {
                 fputs("haven-bgp is started by havend, and is not meant to be run by hand\n", stderr);
                 return 2;
         }
-        request.until = instant_add(instant_now(), BGP_WATCH);
-        query.daemon = config_bgp_daemon_name(request.daemon == &query_bird ? BGP_BIRD : BGP_FRR);
+        request.until = instant_add(instant_now(), BGP_REPORT_INTERVAL);
+        query.daemon = config_bgp_daemon_name(request.daemon == &bgp_bird_ops ? BGP_BIRD : BGP_FRR);
         query.selected = argv[ARG_SESSIONS];
-        run(&query, &request);
+        connect_and_monitor(&query, &request);
         fputs(bgp_report_format(&query.report, text), stdout);
         return fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -7,41 +7,41 @@
 #include <errno.h>
 #include <string.h>
 
-bool query_broken(struct query *q, int error)
+bool bgp_query_fail_io(struct bgp_query *q, int error)
 {
         if (error == 0 || error == EPIPE || error == ECONNRESET)
-                return bgp_report_fail(&q->report, BGP_CONTACT_DOWN, "%s has closed its control socket",
+                return bgp_report_fail(&q->report, BGP_STATUS_DOWN, "%s has closed its control socket",
                                        q->daemon);
         if (error == EAGAIN)
-                return bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "%s has not replied for %lld s",
-                                       q->daemon, (long long)span_to_ms(BGP_REPLY) / 1000);
-        return bgp_report_fail(&q->report, BGP_CONTACT_ERROR, "cannot query %s: %s", q->daemon,
+                return bgp_report_fail(&q->report, BGP_STATUS_ERROR, "%s has not replied for %lld s",
+                                       q->daemon, (long long)span_to_ms(BGP_REPLY_TIMEOUT) / 1000);
+        return bgp_report_fail(&q->report, BGP_STATUS_ERROR, "cannot query %s: %s", q->daemon,
                                strerror(error));
 }
 
-bool query_send(struct query *q, const char *command, char end)
+bool bgp_query_send(struct bgp_query *q, const char *command, char end)
 {
         char line[256];
         size_t size = text_format(line, sizeof(line), "%s%c", command, end);
-        ssize_t sent = send(fileno(q->from), line, size, MSG_NOSIGNAL);
+        ssize_t sent = send(fileno(q->stream), line, size, MSG_NOSIGNAL);
 
-        return sent == (ssize_t)size || query_broken(q, sent < 0 ? errno : EAGAIN);
+        return sent == (ssize_t)size || bgp_query_fail_io(q, sent < 0 ? errno : EAGAIN);
 }
 
-bool query_add_session(struct query *q, const char *name, int family, bool established)
+bool bgp_query_add_session(struct bgp_query *q, const char *name, int family, bool established)
 {
-        if (q->selected[0] && !text_has_word(q->selected, name))
+        if (q->selected[0] && !text_list_contains(q->selected, name))
                 return true;
         if (!config_bgp_is_session_name(name))
-                return bgp_report_fail(&q->report, BGP_CONTACT_ERROR,
+                return bgp_report_fail(&q->report, BGP_STATUS_ERROR,
                                        "%s reports a session with the unsupported name \"%.64s\"", q->daemon,
                                        name);
-        if (q->session_count == COUNT(q->session))
-                return bgp_report_fail(&q->report, BGP_CONTACT_ERROR,
+        if (q->session_count == ARRAY_SIZE(q->session))
+                return bgp_report_fail(&q->report, BGP_STATUS_ERROR,
                                        "%s has more than %d BGP sessions; select some with 'bgp-sessions'",
                                        q->daemon, QUERY_SESSIONS_MAX);
-        struct query_session *s = &q->session[q->session_count++];
-        *s = (struct query_session){.family = family, .established = established};
+        struct bgp_session *s = &q->session[q->session_count++];
+        *s = (struct bgp_session){.family = family, .established = established};
         text_copy(s->name, sizeof(s->name), name);
         return true;
 }
@@ -53,48 +53,48 @@ static void append_name(char names[static BGP_NAMES_SIZE], const char *name)
         text_format(names + used, BGP_NAMES_SIZE - used, "%s%s", used ? ", " : "", name);
 }
 
-static enum bgp_route classify(const struct query_export *export, size_t established)
+static enum bgp_route_status classify_export(const struct bgp_route_export *export, size_t established)
 {
         if (export->sessions == 0)
                 return BGP_ROUTE_MISSING;
         if (export->wrong_med)
                 return BGP_ROUTE_NO_MED;
-        return export->sessions < established ? BGP_ROUTE_PARTLY : BGP_ROUTE_EXPORTED;
+        return export->sessions < established ? BGP_ROUTE_PARTLY_EXPORTED : BGP_ROUTE_EXPORTED;
 }
 
-static bool run_once(struct query *q, const struct query_daemon *daemon, const struct ip *ip,
+static bool run_once(struct bgp_query *q, const struct bgp_daemon_ops *daemon, const struct ip *ip,
                      const uint32_t *med, size_t count)
 {
         size_t established[2] = {0};
 
         assert(count <= BGP_ROUTES_MAX);
-        q->report = (struct bgp_report){.contact = BGP_CONTACT_OK};
+        q->report = (struct bgp_report){.status = BGP_STATUS_OK};
         q->session_count = 0;
         q->refused = false;
         if (!daemon->sessions(q))
                 return false;
-        for (const struct query_session *s = q->session; s < q->session + q->session_count; s++) {
-                struct bgp_sessions *names = &q->report.sessions[s->family];
+        for (const struct bgp_session *s = q->session; s < q->session + q->session_count; s++) {
+                struct bgp_session_names *names = &q->report.sessions[s->family];
                 append_name(s->established ? names->up : names->down, s->name);
                 established[s->family] += s->established;
         }
         for (size_t i = 0; i < count; i++) {
-                struct query_export export = {0};
+                struct bgp_route_export export = {0};
                 if (!daemon->route(q, &ip[i], med[i], &export))
                         return false;
-                q->report.routes[i] = (char)classify(&export, established[bgp_family(&ip[i])]);
+                q->report.routes[i] = (char)classify_export(&export, established[bgp_family_index(&ip[i])]);
         }
         return true;
 }
 
 /* A command is refused if its session has just gone down, or if the daemon is being reconfigured. */
-#define TRIES 3
+#define QUERY_ATTEMPTS_MAX 3
 
-bool query_run(struct query *q, const struct query_daemon *daemon, const struct ip *ip, const uint32_t *med,
-               size_t count)
+bool bgp_query_run(struct bgp_query *q, const struct bgp_daemon_ops *daemon, const struct ip *ip,
+                   const uint32_t *med, size_t count)
 {
         for (int tries = 1; !run_once(q, daemon, ip, med, count); tries++)
-                if (!q->refused || tries == TRIES)
+                if (!q->refused || tries == QUERY_ATTEMPTS_MAX)
                         return false;
         return true;
 }

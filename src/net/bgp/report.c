@@ -6,29 +6,29 @@
 #include <stdarg.h>
 #include <string.h>
 
-bool bgp_report_fail(struct bgp_report *report, enum bgp_contact contact, const char *format, ...)
+bool bgp_report_fail(struct bgp_report *report, enum bgp_daemon_status contact, const char *format, ...)
 {
         va_list args;
 
-        *report = (struct bgp_report){.contact = contact};
+        *report = (struct bgp_report){.status = contact};
         va_start(args, format);
         vsnprintf(report->cause, sizeof(report->cause), format, args);
         va_end(args);
-        text_cut(report->cause);
-        text_clean(report->cause);
+        text_trim_partial_utf8(report->cause);
+        text_sanitize(report->cause);
         return false;
 }
 
 const char *bgp_report_format(const struct bgp_report *report, char text[static BGP_REPORT_SIZE])
 {
-        const struct bgp_sessions *s = report->sessions;
+        const struct bgp_session_names *s = report->sessions;
 
-        text_format(text, BGP_REPORT_SIZE, "%c\n%s\n%s\n%s\n%s\n%s\n%s\n", report->contact, report->cause,
+        text_format(text, BGP_REPORT_SIZE, "%c\n%s\n%s\n%s\n%s\n%s\n%s\n", report->status, report->cause,
                     s[0].up, s[0].down, s[1].up, s[1].down, report->routes);
         return text;
 }
 
-static bool take_line(const char **text, char *to, size_t size)
+static bool copy_next_line(const char **text, char *to, size_t size)
 {
         size_t length = strcspn(*text, "\n");
 
@@ -37,22 +37,22 @@ static bool take_line(const char **text, char *to, size_t size)
         memcpy(to, *text, length);
         to[length] = '\0';
         *text += length + 1;
-        return text_is_clean(to);
+        return text_is_sanitized(to);
 }
 
 bool bgp_report_parse(const char *text, struct bgp_report *ret_report)
 {
         char contact[2];
 
-        if (!take_line(&text, contact, sizeof(contact)) || strspn(contact, "ode") != 1 ||
-            !take_line(&text, ret_report->cause, sizeof(ret_report->cause)))
+        if (!copy_next_line(&text, contact, sizeof(contact)) || strspn(contact, "ode") != 1 ||
+            !copy_next_line(&text, ret_report->cause, sizeof(ret_report->cause)))
                 return false;
-        ret_report->contact = (enum bgp_contact)contact[0];
-        for (size_t i = 0; i < COUNT(ret_report->sessions); i++)
-                if (!take_line(&text, ret_report->sessions[i].up, BGP_NAMES_SIZE) ||
-                    !take_line(&text, ret_report->sessions[i].down, BGP_NAMES_SIZE))
+        ret_report->status = (enum bgp_daemon_status)contact[0];
+        for (size_t i = 0; i < ARRAY_SIZE(ret_report->sessions); i++)
+                if (!copy_next_line(&text, ret_report->sessions[i].up, BGP_NAMES_SIZE) ||
+                    !copy_next_line(&text, ret_report->sessions[i].down, BGP_NAMES_SIZE))
                         return false;
-        return take_line(&text, ret_report->routes, sizeof(ret_report->routes)) &&
+        return copy_next_line(&text, ret_report->routes, sizeof(ret_report->routes)) &&
                ret_report->routes[strspn(ret_report->routes, "-mp+")] == '\0';
 }
 
@@ -60,5 +60,5 @@ uint32_t bgp_report_hash(const struct bgp_report *report)
 {
         char text[BGP_REPORT_SIZE];
 
-        return text_id(bgp_report_format(report, text));
+        return text_hash(bgp_report_format(report, text));
 }

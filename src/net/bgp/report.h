@@ -9,44 +9,44 @@
 #define BGP_REPORT_SIZE (BGP_ROUTES_MAX + 1024)
 
 /* haven-bgp exits after this time even if nothing has changed, which shows that it is still working. */
-#define BGP_WATCH span_s(5)
+#define BGP_REPORT_INTERVAL span_s(5)
 /* The time limit for each reply of the routing daemon. */
-#define BGP_REPLY span_s(5)
+#define BGP_REPLY_TIMEOUT span_s(5)
 
-enum bgp_contact {
-        BGP_CONTACT_OK = 'o',
-        BGP_CONTACT_DOWN = 'd',  /* The daemon is not running, so it has no sessions. */
-        BGP_CONTACT_ERROR = 'e', /* The daemon cannot be queried, so nothing is known. */
+enum bgp_daemon_status {
+        BGP_STATUS_OK = 'o',
+        BGP_STATUS_DOWN = 'd',  /* The daemon is not running, so it has no sessions. */
+        BGP_STATUS_ERROR = 'e', /* The daemon cannot be queried, so nothing is known. */
 };
 
-enum bgp_route {
+enum bgp_route_status {
         BGP_ROUTE_UNKNOWN = '?',
-        BGP_ROUTE_MISSING = '-', /* Not exported to any established session. */
-        BGP_ROUTE_NO_MED = 'm',  /* Exported, but to at least one session without the expected MED. */
-        BGP_ROUTE_PARTLY = 'p',  /* Exported to some of the established sessions. */
+        BGP_ROUTE_MISSING = '-',         /* Not exported to any established session. */
+        BGP_ROUTE_NO_MED = 'm',          /* Exported, but to at least one session without the expected MED. */
+        BGP_ROUTE_PARTLY_EXPORTED = 'p', /* Exported to some of the established sessions. */
         BGP_ROUTE_EXPORTED = '+',
 };
 
 /* The names of the sessions of one address family, separated by commas. Long lists are truncated. */
-struct bgp_sessions {
+struct bgp_session_names {
         char up[BGP_NAMES_SIZE];
         char down[BGP_NAMES_SIZE];
 };
 
 struct bgp_report {
-        enum bgp_contact contact;
-        char cause[200];                 /* Set unless `contact` is BGP_CONTACT_OK. */
-        struct bgp_sessions sessions[2]; /* Indexed by bgp_family(). */
-        char routes[BGP_ROUTES_MAX + 1]; /* One enum bgp_route for each address that was asked for. */
+        enum bgp_daemon_status status;
+        char cause[200];                      /* Set unless `status` is BGP_STATUS_OK. */
+        struct bgp_session_names sessions[2]; /* Indexed by bgp_family_index(). */
+        char routes[BGP_ROUTES_MAX + 1]; /* One enum bgp_route_status for each address that was asked for. */
 };
 
-static inline int bgp_family(const struct ip *ip)
+static inline int bgp_family_index(const struct ip *ip)
 {
         return ip->family == AF_INET6;
 }
 
 /* Replaces the report with one that has no results and the given cause. Returns false. */
-bool bgp_report_fail(struct bgp_report *report, enum bgp_contact contact, const char *format, ...)
+bool bgp_report_fail(struct bgp_report *report, enum bgp_daemon_status contact, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 const char *bgp_report_format(const struct bgp_report *report, char text[static BGP_REPORT_SIZE]);
 /* Parses the output of bgp_report_format(). Returns false if it is malformed or incomplete. */

@@ -1,9 +1,9 @@
 /* Runs the haven-cloud process of one account, and chooses the address whose request it gets next. */
 #include "net/cloud/account.h"
 
+#include "base/child/supervised.h"
 #include "base/handle.h"
 #include "base/text.h"
-#include "base/child/supervised.h"
 #include "net/cloud/rate_limit.h"
 
 #include <errno.h>
@@ -13,9 +13,10 @@
 
 /* haven-cloud is killed if its reply is this much later than its own time limit. */
 #define REPLY_GRACE span_s(5)
-#define CALLS_MOST  200 /* The limit on a reply's count of API calls, because the helper is not trusted. */
+#define REPLY_CALLS_MAX                                                                                      \
+        200 /* The limit on a reply's count of API calls, because the helper is not trusted. */
 /* A periodic check replaces a process of this age, so that the check tests the current credentials file. */
-#define HELPER_AGE span_s(600)
+#define HELPER_MAX_AGE span_s(600)
 
 struct cloud_account {
         struct cloud_account **list, *next;
@@ -27,7 +28,7 @@ struct cloud_account {
         uv_timer_t timer;         /* While busy, the time limit of the reply; otherwise the next request. */
         struct supervised helper; /* haven-cloud. It needs no backoff, because only a request starts it. */
         bool busy;
-        struct cloud_address *served; /* The sender of the running request; NULL if it has left. */
+        struct cloud_address *requester; /* The sender of the running request; NULL if it has left. */
         struct reconcile_step step;
         instant sent;
 };
@@ -47,13 +48,13 @@ static void stop_helper(struct cloud_account *c)
 
 /* --- Replies --- */
 
-static void finish(struct cloud_account *c, const struct cloud_reply *reply)
+static void finish_request(struct cloud_account *c, const struct cloud_reply *reply)
 {
-        struct cloud_address *a = c->served;
+        struct cloud_address *a = c->requester;
         instant now = instant_now();
 
         c->busy = false;
-        c->served = NULL;
+        c->requester = NULL;
         cloud_budget_spend(&c->budget, now, c->step.urgent, reply->calls);
         if (reply->result == CLOUD_THROTTLED)
                 cloud_budget_throttle(&c->budget, now, span_s(reply->retry_after_s));
@@ -65,19 +66,19 @@ static void finish(struct cloud_account *c, const struct cloud_reply *reply)
         set_timer(c, SPAN_ZERO);
         if (!a)
                 return;
-        reconcile_reply(&a->state, c->step.operation, c->sent, now, reply);
+        reconcile_handle_reply(&a->state, c->step.operation, c->sent, now, reply);
         a->on_reply(a->user, c->step.operation, c->sent, reply);
 }
 
 /* Ends the helper process, and fails the running request if there is one. */
-static void fail(struct cloud_account *c, const char *what, const char *cause)
+static void handle_helper_failure(struct cloud_account *c, const char *what, const char *cause)
 {
         struct cloud_reply reply = {.result = CLOUD_FAILED, .calls = 1};
 
         stop_helper(c);
         text_format(reply.error, sizeof(reply.error), "the helper process haven-cloud %s%s", what, cause);
         if (c->busy)
-                finish(c, &reply);
+                finish_request(c, &reply);
 }
 
 static void send_message(struct cloud_account *c, const void *message, size_t size)
@@ -85,28 +86,28 @@ static void send_message(struct cloud_account *c, const void *message, size_t si
         int error = supervised_send(&c->helper, message, size);
 
         if (error)
-                fail(c, "cannot be reached: ", strerror(-error));
+                handle_helper_failure(c, "cannot be reached: ", strerror(-error));
 }
 
-static void answer_question(struct cloud_account *c)
+static void send_permission(struct cloud_account *c)
 {
-        const struct cloud_address *a = c->served;
+        const struct cloud_address *a = c->requester;
         bool permitted = a && c->step.operation == CLOUD_ASSIGN && a->state.wanted && !a->state.passive;
         struct cloud_permission permission = {permitted ? a->permitted_until(a->user) : INSTANT_LONG_AGO};
 
         send_message(c, &permission, sizeof(permission));
 }
 
-static bool sanitize(struct cloud_reply *reply)
+static bool sanitize_reply(struct cloud_reply *reply)
 {
         reply->holder[sizeof(reply->holder) - 1] = reply->error[sizeof(reply->error) - 1] = '\0';
-        text_clean(reply->holder);
-        text_clean(reply->error);
-        return (unsigned)reply->result <= CLOUD_ASKS && (unsigned)reply->place <= CLOUD_MOVING &&
-               reply->calls <= CALLS_MOST;
+        text_sanitize(reply->holder);
+        text_sanitize(reply->error);
+        return (unsigned)reply->result <= CLOUD_NEEDS_PERMISSION &&
+               (unsigned)reply->location <= CLOUD_ASSIGNMENT_PENDING && reply->calls <= REPLY_CALLS_MAX;
 }
 
-static void on_socket(void *user, int events)
+static void on_helper_readable(void *user, int events)
 {
         struct cloud_account *c = user;
         struct cloud_reply reply;
@@ -114,20 +115,20 @@ static void on_socket(void *user, int events)
 
         if (n == 0)
                 return;
-        if (n != sizeof(reply) || !c->busy || !sanitize(&reply))
-                fail(c, "sent an invalid reply; after an upgrade, run 'haven restart'", "");
-        else if (reply.result == CLOUD_ASKS)
-                answer_question(c);
+        if (n != sizeof(reply) || !c->busy || !sanitize_reply(&reply))
+                handle_helper_failure(c, "sent an invalid reply; after an upgrade, run 'haven restart'", "");
+        else if (reply.result == CLOUD_NEEDS_PERMISSION)
+                send_permission(c);
         else
-                finish(c, &reply);
+                finish_request(c, &reply);
 }
 
-static void on_exit_of(void *user, int status)
+static void on_helper_exit(void *user, int status)
 {
         struct cloud_account *c = user;
-        char how[CHILD_STATUS_TEXT];
+        char how[CHILD_STATUS_TEXT_SIZE];
 
-        fail(c, "exited: ", child_status_format(status, how));
+        handle_helper_failure(c, "exited: ", child_status_format(status, how));
 }
 
 /* --- Requests --- */
@@ -143,20 +144,20 @@ static int start_helper(struct cloud_account *c)
 
 static void send_request(struct cloud_account *c, struct cloud_address *a, struct reconcile_step step)
 {
-        const struct cloud_subject *s = &a->request.subject;
-        bool is_long = s->kind == PROVIDER_SCRIPT && step.operation == CLOUD_ASSIGN;
+        const struct cloud_vip *s = &a->request.vip;
+        bool is_long = s->type == PROVIDER_SCRIPT && step.operation == CLOUD_ASSIGN;
 
         c->busy = true;
-        c->served = a;
+        c->requester = a;
         c->step = step;
         c->sent = instant_now();
         a->request.operation = step.operation;
-        set_timer(c, span_add(is_long ? s->timeout : CLOUD_REQUEST_LIMIT, REPLY_GRACE));
+        set_timer(c, span_add(is_long ? s->timeout : CLOUD_REQUEST_TIMEOUT, REPLY_GRACE));
         bool is_old = step.operation == CLOUD_CHECK && !step.urgent &&
-                      instant_reached(c->sent, instant_add(c->helper.started, HELPER_AGE));
+                      instant_reached(c->sent, instant_add(c->helper.started, HELPER_MAX_AGE));
         int error = c->helper.socket >= 0 && !is_old ? 0 : start_helper(c);
         if (error)
-                fail(c, "cannot be started: ", strerror(-error));
+                handle_helper_failure(c, "cannot be started: ", strerror(-error));
         else
                 send_message(c, &a->request, sizeof(a->request));
 }
@@ -176,15 +177,15 @@ static void move_to_end(struct cloud_account *c, struct cloud_address *a)
 }
 
 /* Sends the most important request that is due, or sets the timer to the next one. */
-static void send_next(struct cloud_account *c)
+static void send_next_request(struct cloud_account *c)
 {
         instant now = instant_now(), next = INSTANT_NEVER;
         struct cloud_address *best = NULL;
         struct reconcile_step best_step = {0};
 
         for (struct cloud_address *a = c->first; a; a = a->next) {
-                struct reconcile_step step = reconcile_next(&a->state);
-                instant due = instant_max(step.due, cloud_budget_next(&c->budget, step.urgent));
+                struct reconcile_step step = reconcile_next_step(&a->state);
+                instant due = instant_max(step.due, cloud_budget_next_allowed(&c->budget, step.urgent));
                 next = instant_min(next, due);
                 if (instant_reached(now, due) && (!best || step.urgent > best_step.urgent)) {
                         best = a;
@@ -204,15 +205,15 @@ static void on_timer(uv_timer_t *timer)
         struct cloud_account *c = timer->data;
 
         if (c->busy)
-                fail(c, "does not respond", "");
+                handle_helper_failure(c, "does not respond", "");
         else
-                send_next(c);
+                send_next_request(c);
 }
 
 /* --- Addresses --- */
 
-static struct cloud_account *find_or_add(const struct cloud_setup *setup,
-                                         const struct cloud_account_settings *settings)
+static struct cloud_account *find_or_add_account(const struct cloud_setup *setup,
+                                                 const struct cloud_account_settings *settings)
 {
         struct cloud_account *c = *setup->accounts;
 
@@ -225,7 +226,7 @@ static struct cloud_account *find_or_add(const struct cloud_setup *setup,
                 return NULL;
         *c = (struct cloud_account){.list = setup->accounts, .next = *setup->accounts};
         const struct supervised_setup helper = {
-                .loop = setup->loop, .on_socket = on_socket, .on_exit = on_exit_of, .user = c};
+                .loop = setup->loop, .on_socket = on_helper_readable, .on_exit = on_helper_exit, .user = c};
         if (supervised_init(&c->helper, &helper) != 0) {
                 free(c);
                 return NULL;
@@ -237,23 +238,23 @@ static struct cloud_account *find_or_add(const struct cloud_setup *setup,
         return c;
 }
 
-int cloud_address_join(struct cloud_address *a, const struct cloud_setup *setup)
+int cloud_address_register(struct cloud_address *a, const struct cloud_setup *setup)
 {
-        struct cloud_account *c = find_or_add(setup, &a->request.account);
+        struct cloud_account *c = find_or_add_account(setup, &a->request.account);
 
         if (!c)
                 return -ENOMEM;
         if (a->account != c) {
-                cloud_address_leave(a);
+                cloud_address_unregister(a);
                 a->account = c;
                 move_to_end(c, a);
                 c->count++;
         }
         text_copy(c->program, sizeof(c->program), setup->program);
-        cloud_budget_set(&c->budget, a->request.subject.kind, setup->nodes);
+        cloud_budget_set_limits(&c->budget, a->request.vip.type, setup->nodes);
         if (!c->busy)
                 stop_helper(c); /* A reload takes a changed credentials file into account. */
-        cloud_address_wake(a);
+        cloud_address_reschedule(a);
         return 0;
 }
 
@@ -269,7 +270,7 @@ static void free_account(struct cloud_account *c)
         uv_close((uv_handle_t *)&c->timer, loop_free_data);
 }
 
-void cloud_address_leave(struct cloud_address *a)
+void cloud_address_unregister(struct cloud_address *a)
 {
         struct cloud_account *c = a->account;
 
@@ -280,19 +281,19 @@ void cloud_address_leave(struct cloud_address *a)
                 at = &(*at)->next;
         *at = a->next;
         a->account = NULL;
-        if (c->served == a)
-                c->served = NULL;
+        if (c->requester == a)
+                c->requester = NULL;
         if (--c->count == 0)
                 free_account(c);
 }
 
-void cloud_address_wake(struct cloud_address *a)
+void cloud_address_reschedule(struct cloud_address *a)
 {
         if (!a->account->busy)
                 set_timer(a->account, SPAN_ZERO);
 }
 
-span cloud_address_interval(const struct cloud_address *a, span wanted)
+span cloud_address_poll_interval(const struct cloud_address *a, span wanted)
 {
-        return span_max(wanted, cloud_budget_interval(&a->account->budget, a->account->count));
+        return span_max(wanted, cloud_budget_min_interval(&a->account->budget, a->account->count));
 }

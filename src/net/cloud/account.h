@@ -14,10 +14,10 @@ struct cloud_account;
 /* One virtual IP. The owner sets the members before `account`. */
 struct cloud_address {
         struct cloud_request request;
-        struct reconcile state;
+        struct reconcile_state state;
         /* Returns the time until which an assignment may be begun. */
         instant (*permitted_until)(void *user);
-        /* Called after `state` has been updated from a reply. Must not call cloud_address_leave(). */
+        /* Called after `state` has been updated from a reply. Must not call cloud_address_unregister(). */
         void (*on_reply)(void *user, enum cloud_operation operation, instant sent,
                          const struct cloud_reply *reply);
         void *user;
@@ -35,9 +35,9 @@ struct cloud_setup {
 
 /* Adds the address to the account that matches its request. If the address was in another account, it leaves
  * that one. Returns 0, or -ENOMEM without changing anything. */
-int cloud_address_join(struct cloud_address *a, const struct cloud_setup *setup);
-void cloud_address_leave(struct cloud_address *a);
+int cloud_address_register(struct cloud_address *a, const struct cloud_setup *setup);
+void cloud_address_unregister(struct cloud_address *a);
 /* Must be called after a change of `state`, so that a request that has become due is sent. */
-void cloud_address_wake(struct cloud_address *a);
+void cloud_address_reschedule(struct cloud_address *a);
 /* Returns the interval between reads: `wanted`, or a longer one if the rate limit requires it. */
-span cloud_address_interval(const struct cloud_address *a, span wanted);
+span cloud_address_poll_interval(const struct cloud_address *a, span wanted);

@@ -1,21 +1,21 @@
 /* The messages between haven-core and haven-cloud, the helper process that calls a provider's API.
  *
  * haven-core sends one request at a time, and haven-cloud answers with one reply. Immediately before each API
- * call that changes an assignment, haven-cloud sends a reply with the result CLOUD_ASKS, and waits for a
+ * call that changes an assignment, haven-cloud sends a reply with the result CLOUD_NEEDS_PERMISSION, and waits for a
  * permission. A node whose lease has expired, or whose haven-core hangs, therefore begins no such call. */
 #pragma once
 
 #include "base/net/ip.h"
 #include "config/resource/cloud_provider.h"
 
-#define CLOUD_FD      3
-#define CLOUD_VERSION 1 /* Changes with the layout of the messages. */
+#define CLOUD_IPC_FD      3
+#define CLOUD_IPC_VERSION 1 /* Changes with the layout of the messages. */
 
 #define CLOUD_HOLDER_SIZE 64
 #define CLOUD_ERROR_SIZE  200
 
 /* The time limit of a request in haven-cloud. A script's assignment may take `provider-timeout` instead. */
-#define CLOUD_REQUEST_LIMIT span_s(25)
+#define CLOUD_REQUEST_TIMEOUT span_s(25)
 
 /* The settings that one haven-cloud process serves. Unused bytes are zero, so memcmp() compares two of them. */
 struct cloud_account_settings {
@@ -25,15 +25,15 @@ struct cloud_account_settings {
         char ca[PROVIDER_TEXT_SIZE];
         char region[PROVIDER_ID_SIZE];
         char command[PROVIDER_COMMAND_SIZE]; /* The words of the script's command, each with its NUL. */
-        uint32_t command_words;
+        uint32_t command_argc;
         char node[PROVIDER_ID_SIZE]; /* The name of this node. */
         /* A script can run for minutes, so each address has its own process. */
         char script_ip[PROVIDER_ID_SIZE];
 };
 
 /* One virtual IP. */
-struct cloud_subject {
-        enum provider_kind kind;
+struct cloud_vip {
+        enum provider_type type;
         struct ip ip;
         uint8_t prefix;
         char device[16]; /* The address's interface on this node; "" while there is none. */
@@ -52,10 +52,10 @@ struct cloud_request {
         uint32_t version;
         enum cloud_operation operation;
         struct cloud_account_settings account;
-        struct cloud_subject subject;
+        struct cloud_vip vip;
 };
 
-/* The answer to CLOUD_ASKS. */
+/* The answer to CLOUD_NEEDS_PERMISSION. */
 struct cloud_permission {
         instant until; /* The end of the node's lease, or INSTANT_LONG_AGO for a refusal. */
 };
@@ -65,23 +65,23 @@ enum cloud_result {
         CLOUD_FAILED,    /* The same request might succeed later. */
         CLOUD_THROTTLED, /* The provider's rate limit is exceeded. */
         CLOUD_REFUSED,   /* The credentials, the permissions or the settings must be corrected. */
-        CLOUD_ASKS,
+        CLOUD_NEEDS_PERMISSION,
 };
 
-enum cloud_place {
-        CLOUD_UNKNOWN,
-        CLOUD_HERE,
-        CLOUD_ELSEWHERE,
-        CLOUD_NOWHERE,
-        CLOUD_MOVING, /* The provider is still working on an assignment. */
+enum cloud_location {
+        CLOUD_LOCATION_UNKNOWN,
+        CLOUD_ASSIGNED_HERE,
+        CLOUD_ASSIGNED_ELSEWHERE,
+        CLOUD_UNASSIGNED,
+        CLOUD_ASSIGNMENT_PENDING, /* The provider is still working on an assignment. */
 };
 
 struct cloud_reply {
         enum cloud_result result;
-        enum cloud_place place; /* Known if the read succeeded, even if the rest of a check did not. */
-        uint32_t calls;         /* The number of API calls that were made. */
-        uint32_t retry_after_s; /* The pause that the provider has asked for, or 0. */
-        uint32_t restart;       /* Nonzero if the process must be killed, together with its children. */
+        enum cloud_location location; /* Known if the read succeeded, even if the rest of a check did not. */
+        uint32_t calls;               /* The number of API calls that were made. */
+        uint32_t retry_after_s;       /* The pause that the provider has asked for, or 0. */
+        uint32_t restart;             /* Nonzero if the process must be killed, together with its children. */
         char holder[CLOUD_HOLDER_SIZE]; /* The provider's name for the machine that has the address. */
         char error[CLOUD_ERROR_SIZE];
 };

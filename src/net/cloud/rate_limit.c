@@ -1,15 +1,15 @@
 /* The rate limits of the providers, and the token buckets that enforce them. */
 #include "net/cloud/rate_limit.h"
 
-#define THROTTLE_FIRST   span_s(1)
-#define THROTTLE_MOST    span_s(16)
-#define RETRY_AFTER_MOST span_s(300)
+#define THROTTLE_BACKOFF_MIN span_s(1)
+#define THROTTLE_BACKOFF_MAX span_s(16)
+#define RETRY_AFTER_MAX      span_s(300)
 /* The calls for one address in one interval, on average: a read, and in every second interval a check. */
 #define CALLS_PER_INTERVAL 2
 
 static const struct {
         int64_t burst, refill_ms;
-} limits[PROVIDER_KINDS] = {
+} rate_limits[PROVIDER_TYPE_COUNT] = {
         [PROVIDER_HETZNER_FLOATING] = {3600, 1000},
         [PROVIDER_HETZNER_ALIAS] = {3600, 1000},
         /* EC2's limit for calls that change something. Reads have a higher one. */
@@ -20,18 +20,18 @@ static const struct {
         [PROVIDER_OPENSTACK_FLOATING] = {50, 200},
 };
 
-void cloud_budget_set(struct cloud_budget *b, enum provider_kind kind, size_t nodes)
+void cloud_budget_set_limits(struct cloud_budget *b, enum provider_type kind, size_t nodes)
 {
-        span refill = span_ms(limits[kind].refill_ms);
+        span refill = span_ms(rate_limits[kind].refill_ms);
 
-        b->urgent.refill = span_times(refill, 2);
-        b->periodic.refill = span_times(refill, 2 * (int64_t)nodes);
-        b->urgent.depth = b->periodic.depth = span_times(refill, limits[kind].burst);
+        b->urgent.refill = span_multiply(refill, 2);
+        b->periodic.refill = span_multiply(refill, 2 * (int64_t)nodes);
+        b->urgent.depth = b->periodic.depth = span_multiply(refill, rate_limits[kind].burst);
 }
 
-instant cloud_budget_next(const struct cloud_budget *b, bool urgent)
+instant cloud_budget_next_allowed(const struct cloud_budget *b, bool urgent)
 {
-        const struct cloud_bucket *bucket = urgent ? &b->urgent : &b->periodic;
+        const struct cloud_token_bucket *bucket = urgent ? &b->urgent : &b->periodic;
 
         return instant_max(b->paused_until,
                            instant_sub(instant_add(bucket->full_at, bucket->refill), bucket->depth));
@@ -39,26 +39,27 @@ instant cloud_budget_next(const struct cloud_budget *b, bool urgent)
 
 void cloud_budget_spend(struct cloud_budget *b, instant now, bool urgent, unsigned calls)
 {
-        struct cloud_bucket *bucket = urgent ? &b->urgent : &b->periodic;
+        struct cloud_token_bucket *bucket = urgent ? &b->urgent : &b->periodic;
 
-        bucket->full_at = instant_add(instant_max(bucket->full_at, now), span_times(bucket->refill, calls));
+        bucket->full_at =
+                instant_add(instant_max(bucket->full_at, now), span_multiply(bucket->refill, calls));
 }
 
 void cloud_budget_throttle(struct cloud_budget *b, instant now, span retry_after)
 {
-        span pause = cloud_backoff(++b->throttles, THROTTLE_FIRST, THROTTLE_MOST);
+        span pause = cloud_backoff(++b->throttles, THROTTLE_BACKOFF_MIN, THROTTLE_BACKOFF_MAX);
 
-        b->paused_until = instant_add(now, span_max(pause, span_min(retry_after, RETRY_AFTER_MOST)));
+        b->paused_until = instant_add(now, span_max(pause, span_min(retry_after, RETRY_AFTER_MAX)));
 }
 
-span cloud_budget_interval(const struct cloud_budget *b, size_t addresses)
+span cloud_budget_min_interval(const struct cloud_budget *b, size_t addresses)
 {
-        return span_times(b->periodic.refill, CALLS_PER_INTERVAL * (int64_t)addresses);
+        return span_multiply(b->periodic.refill, CALLS_PER_INTERVAL * (int64_t)addresses);
 }
 
 span cloud_backoff(unsigned failures, span first, span most)
 {
         unsigned doublings = failures > 16 ? 16 : failures > 0 ? failures - 1 : 0;
 
-        return span_min(span_times(first, INT64_C(1) << doublings), most);
+        return span_min(span_multiply(first, INT64_C(1) << doublings), most);
 }

@@ -4,66 +4,67 @@
 #include "base/text.h"
 #include "net/cloud/rate_limit.h"
 
-#define FOLLOW_UP_FIRST span_s(1)
-#define RETRY_FIRST     span_ms(500)
-#define RETRY_MOST      span_s(8) /* While the address is not confirmed. */
-#define POLL_LEAST      span_ms(200)
-#define POLL_MOST       span_s(5)
+#define FOLLOW_UP_DELAY_MIN span_s(1)
+#define RETRY_DELAY_MIN     span_ms(500)
+#define RETRY_DELAY_MAX     span_s(8) /* While the address is not confirmed. */
+#define POLL_INTERVAL_MIN   span_ms(200)
+#define POLL_INTERVAL_MAX   span_s(5)
 /* How long an accepted assignment may remain invisible before it is repeated. */
-#define REWRITE_FIRST span_s(5)
-#define REWRITE_MOST  span_s(60)
+#define REASSIGN_DELAY_MIN span_s(5)
+#define REASSIGN_DELAY_MAX span_s(60)
 /* A new permission or token needs a few seconds to take effect, so one refusal is not final. */
-#define REFUSALS_FINAL 4
+#define REFUSALS_MAX 4
 
-void reconcile_init(struct reconcile *r, span interval)
+void reconcile_init(struct reconcile_state *r, span interval)
 {
-        *r = (struct reconcile){.interval = interval, .missing_since = INSTANT_NEVER};
+        *r = (struct reconcile_state){.interval = interval, .missing_since = INSTANT_NEVER};
 }
 
-static void forget_attempts(struct reconcile *r)
+static void reset_attempts(struct reconcile_state *r)
 {
         r->missing_since = INSTANT_NEVER;
-        r->assigns = false;
+        r->assign_next = false;
         r->writes = 0;
         r->written_at = r->rewrite_at = INSTANT_LONG_AGO;
         r->reading = r->writing = (struct reconcile_failures){0};
 }
 
-void reconcile_release(struct reconcile *r)
+void reconcile_release(struct reconcile_state *r)
 {
         r->wanted = r->confirmed = false;
-        forget_attempts(r);
+        reset_attempts(r);
 }
 
-void reconcile_want(struct reconcile *r, instant now)
+void reconcile_acquire(struct reconcile_state *r, instant now)
 {
         reconcile_release(r);
         r->wanted = true;
         r->due = now;
-        reconcile_doubt(r, now);
+        reconcile_force_recheck(r, now);
 }
 
-void reconcile_doubt(struct reconcile *r, instant now)
+void reconcile_force_recheck(struct reconcile_state *r, instant now)
 {
-        r->follow_up = FOLLOW_UP_FIRST;
-        r->doubted_at = now;
+        r->follow_up = FOLLOW_UP_DELAY_MIN;
+        r->invalidated_at = now;
         r->due = instant_min(r->due, now);
 }
 
-static bool is_delayed(const struct reconcile *r)
+static bool is_delayed(const struct reconcile_state *r)
 {
-        return r->reading.count > 0 || instant_before(instant_add(r->missing_since, POLL_MOST), r->due);
+        return r->reading.count > 0 ||
+               instant_before(instant_add(r->missing_since, POLL_INTERVAL_MAX), r->due);
 }
 
-struct reconcile_step reconcile_next(const struct reconcile *r)
+struct reconcile_step reconcile_next_step(const struct reconcile_state *r)
 {
         bool urgent = r->wanted && !r->confirmed && !r->passive;
-        struct reconcile_step step = {.operation = r->assigns && !r->passive ? CLOUD_ASSIGN : CLOUD_READ,
+        struct reconcile_step step = {.operation = r->assign_next && !r->passive ? CLOUD_ASSIGN : CLOUD_READ,
                                       .due = r->wanted ? r->due : INSTANT_NEVER,
                                       .urgent = urgent};
 
         /* A check must not slow down an assignment, so it replaces a read only if that is delayed anyway. */
-        if (r->check_asked && step.operation == CLOUD_READ && (!urgent || is_delayed(r))) {
+        if (r->check_requested && step.operation == CLOUD_READ && (!urgent || is_delayed(r))) {
                 step.operation = CLOUD_CHECK;
                 step.urgent |= r->check_urgent;
                 step.due = urgent ? step.due : INSTANT_LONG_AGO;
@@ -78,88 +79,87 @@ static void count_failure(struct reconcile_failures *f, const struct cloud_reply
         text_copy(f->error, sizeof(f->error), reply->error);
 }
 
-static void on_assigned(struct reconcile *r, instant now, const struct cloud_reply *reply)
+static void on_assign_reply(struct reconcile_state *r, instant now, const struct cloud_reply *reply)
 {
-        r->assigns = false;
+        r->assign_next = false;
         if (reply->result != CLOUD_OK) {
                 /* The call might have taken effect nevertheless, so a read comes before the next attempt. */
                 count_failure(&r->writing, reply);
                 r->due = r->rewrite_at =
-                        instant_add(now, cloud_backoff(r->writing.count, RETRY_FIRST, RETRY_MOST));
+                        instant_add(now, cloud_backoff(r->writing.count, RETRY_DELAY_MIN, RETRY_DELAY_MAX));
                 return;
         }
         r->writing = (struct reconcile_failures){0};
         r->written_at = r->due = now;
-        r->rewrite_at = instant_add(now, cloud_backoff(++r->writes, REWRITE_FIRST, REWRITE_MOST));
+        r->rewrite_at = instant_add(now, cloud_backoff(++r->writes, REASSIGN_DELAY_MIN, REASSIGN_DELAY_MAX));
 }
 
-static void on_found(struct reconcile *r, instant now)
+static void on_assignment_confirmed(struct reconcile_state *r, instant now)
 {
         r->confirmed = true;
-        forget_attempts(r);
+        reset_attempts(r);
         r->follow_up = span_min(r->follow_up, r->interval);
         r->due = instant_add(now, r->follow_up);
-        r->follow_up = span_times(r->follow_up, 2);
+        r->follow_up = span_multiply(r->follow_up, 2);
 }
 
 /* `freed` means that the previous holder has just lost the address, which ends the first of two steps. */
-static void on_missing(struct reconcile *r, instant now, bool freed)
+static void on_assignment_missing(struct reconcile_state *r, instant now, bool freed)
 {
         r->confirmed = false;
         r->missing_since = instant_min(r->missing_since, now);
         span waited = span_between(instant_max(r->written_at, r->missing_since), now);
-        bool in_progress = r->place == CLOUD_MOVING && waited.us < REWRITE_MOST.us;
+        bool in_progress = r->location == CLOUD_ASSIGNMENT_PENDING && waited.us < REASSIGN_DELAY_MAX.us;
 
-        r->assigns = !r->passive && !in_progress && (freed || instant_reached(now, r->rewrite_at));
-        r->due =
-                r->assigns ? now
-                : r->passive
-                        ? instant_add(now, r->interval)
-                        : instant_add(now, span_min(span_max(span_us(waited.us / 4), POLL_LEAST), POLL_MOST));
+        r->assign_next = !r->passive && !in_progress && (freed || instant_reached(now, r->rewrite_at));
+        r->due = r->assign_next ? now
+                 : r->passive   ? instant_add(now, r->interval)
+                              : instant_add(now, span_min(span_max(span_us(waited.us / 4), POLL_INTERVAL_MIN),
+                                                          POLL_INTERVAL_MAX));
 }
 
-static void on_read(struct reconcile *r, instant now, const struct cloud_reply *reply, bool freed)
+static void on_read_reply(struct reconcile_state *r, instant now, const struct cloud_reply *reply, bool freed)
 {
-        if (reply->place == CLOUD_UNKNOWN) {
+        if (reply->location == CLOUD_LOCATION_UNKNOWN) {
                 count_failure(&r->reading, reply);
-                r->assigns = false;
-                r->due = instant_add(now, cloud_backoff(r->reading.count, RETRY_FIRST,
-                                                        r->confirmed ? r->interval : RETRY_MOST));
+                r->assign_next = false;
+                r->due = instant_add(now, cloud_backoff(r->reading.count, RETRY_DELAY_MIN,
+                                                        r->confirmed ? r->interval : RETRY_DELAY_MAX));
                 return;
         }
         r->reading = (struct reconcile_failures){0};
-        if (reply->place == CLOUD_HERE)
-                on_found(r, now);
+        if (reply->location == CLOUD_ASSIGNED_HERE)
+                on_assignment_confirmed(r, now);
         else
-                on_missing(r, now, freed);
+                on_assignment_missing(r, now, freed);
 }
 
-void reconcile_reply(struct reconcile *r, enum cloud_operation operation, instant sent, instant now,
-                     const struct cloud_reply *reply)
+void reconcile_handle_reply(struct reconcile_state *r, enum cloud_operation operation, instant sent,
+                            instant now, const struct cloud_reply *reply)
 {
-        bool freed = reply->place == CLOUD_NOWHERE && r->place != CLOUD_NOWHERE;
+        bool freed = reply->location == CLOUD_UNASSIGNED && r->location != CLOUD_UNASSIGNED;
 
         if (operation == CLOUD_CHECK)
-                r->check_asked = r->check_urgent = false;
-        if (reply->place != CLOUD_UNKNOWN) {
-                r->place = reply->place;
+                r->check_requested = r->check_urgent = false;
+        if (reply->location != CLOUD_LOCATION_UNKNOWN) {
+                r->location = reply->location;
                 text_copy(r->holder, sizeof(r->holder), reply->holder);
                 r->read_at = sent;
         }
         if (!r->wanted)
                 return;
         if (operation == CLOUD_ASSIGN)
-                on_assigned(r, now, reply);
-        else if (instant_reached(sent, r->doubted_at))
-                on_read(r, now, reply, freed);
+                on_assign_reply(r, now, reply);
+        else if (instant_reached(sent, r->invalidated_at))
+                on_read_reply(r, now, reply, freed);
 }
 
-bool reconcile_is_refused(const struct reconcile *r)
+bool reconcile_is_refused(const struct reconcile_state *r)
 {
-        return r->reading.refusals >= REFUSALS_FINAL || r->writing.refusals >= REFUSALS_FINAL;
+        return r->reading.refusals >= REFUSALS_MAX || r->writing.refusals >= REFUSALS_MAX;
 }
 
-const char *reconcile_error(const struct reconcile *r)
+const char *reconcile_error(const struct reconcile_state *r)
 {
         return r->reading.count > 0 ? r->reading.error : r->writing.error;
 }

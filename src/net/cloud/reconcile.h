@@ -16,26 +16,26 @@ struct reconcile_failures {
         char error[CLOUD_ERROR_SIZE];
 };
 
-struct reconcile {
-        span interval;    /* The time between reads while the address is here. */
-        bool passive;     /* The address is in maintenance, so it is read but not assigned. */
-        bool check_asked; /* The caller wants a CLOUD_CHECK. Cleared by its reply. */
+struct reconcile_state {
+        span interval;        /* The time between reads while the address is here. */
+        bool passive;         /* The address is in maintenance, so it is read but not assigned. */
+        bool check_requested; /* The caller wants a CLOUD_CHECK. Cleared by its reply. */
         bool check_urgent;
 
         /* The provider's view, as of the latest successful read. */
-        enum cloud_place place;
+        enum cloud_location location;
         char holder[CLOUD_HOLDER_SIZE];
         instant read_at;
 
         bool wanted;    /* The address must be assigned to this node. */
-        bool confirmed; /* The latest read since reconcile_want() has found the address here. */
+        bool confirmed; /* The latest read since reconcile_acquire() has found the address here. */
         /* Since when the reads have not found the wanted address here; INSTANT_NEVER otherwise. */
         instant missing_since;
-        instant doubted_at; /* A read that began before this time might miss a change. */
+        instant invalidated_at; /* A read that began before this time might miss a change. */
         instant due;
-        bool assigns;    /* The next request is CLOUD_ASSIGN. */
-        span follow_up;  /* The time until the next read, which doubles until it reaches `interval`. */
-        unsigned writes; /* The accepted assignments that have had no effect so far. */
+        bool assign_next; /* The next request is CLOUD_ASSIGN. */
+        span follow_up;   /* The time until the next read, which doubles until it reaches `interval`. */
+        unsigned writes;  /* The accepted assignments that have had no effect so far. */
         instant written_at, rewrite_at;
         struct reconcile_failures reading, writing;
 };
@@ -46,18 +46,18 @@ struct reconcile_step {
         bool urgent; /* Clients or a switchover are waiting for the request. */
 };
 
-void reconcile_init(struct reconcile *r, span interval);
+void reconcile_init(struct reconcile_state *r, span interval);
 /* Begins to assign the address to this node. */
-void reconcile_want(struct reconcile *r, instant now);
-/* Ends reconcile_want(), without any request to the provider. */
-void reconcile_release(struct reconcile *r);
+void reconcile_acquire(struct reconcile_state *r, instant now);
+/* Ends reconcile_acquire(), without any request to the provider. */
+void reconcile_release(struct reconcile_state *r);
 /* Reads a wanted address at once and then often, because another node might have assigned it. */
-void reconcile_doubt(struct reconcile *r, instant now);
-struct reconcile_step reconcile_next(const struct reconcile *r);
+void reconcile_force_recheck(struct reconcile_state *r, instant now);
+struct reconcile_step reconcile_next_step(const struct reconcile_state *r);
 /* Records the reply to a request that was sent at `sent`. */
-void reconcile_reply(struct reconcile *r, enum cloud_operation operation, instant sent, instant now,
-                     const struct cloud_reply *reply);
+void reconcile_handle_reply(struct reconcile_state *r, enum cloud_operation operation, instant sent,
+                            instant now, const struct cloud_reply *reply);
 /* Returns true if the provider has refused so often that further attempts are pointless. */
-bool reconcile_is_refused(const struct reconcile *r);
+bool reconcile_is_refused(const struct reconcile_state *r);
 /* Returns the error that keeps the address from being read or assigned, or "". */
-const char *reconcile_error(const struct reconcile *r);
+const char *reconcile_error(const struct reconcile_state *r);

@@ -2,9 +2,9 @@
  * providers' default URLs. */
 #pragma once
 
-#include "net/cloud/ipc.h"
 #include "config/config.h"
+#include "net/cloud/ipc.h"
 
 /* Fills the account and the subject of a request, except for the subject's device. */
-void cloud_settings_make(const struct config_resource *config, const char *node,
-                         struct cloud_request *ret_request);
+void cloud_request_from_config(const struct config_resource *config, const char *node,
+                               struct cloud_request *ret_request);

@@ -9,12 +9,13 @@
 #include <sodium.h>
 #include <string.h>
 
-static_assert(PACKET_TAG == crypto_aead_xchacha20poly1305_ietf_ABYTES, "the tag is libsodium's");
-static_assert(SEAL_NONCE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "the nonce is libsodium's");
+static_assert(PACKET_TAG_SIZE == crypto_aead_xchacha20poly1305_ietf_ABYTES, "the tag is libsodium's");
+static_assert(CIPHER_NONCE_SIZE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "the nonce is libsodium's");
 static_assert(KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "the key is libsodium's");
 
 /* Derives `n` bytes for one purpose and one cluster name, with BLAKE2b keyed by the secret. */
-static void derive(const struct key *from, const char *purpose, const char *cluster, uint8_t *to, size_t n)
+static void derive_key_material(const struct key *from, const char *purpose, const char *cluster, uint8_t *to,
+                                size_t n)
 {
         crypto_generichash_state state;
 
@@ -25,7 +26,7 @@ static void derive(const struct key *from, const char *purpose, const char *clus
         sodium_memzero(&state, sizeof(state));
 }
 
-void seal_init(struct seal *s, const char *cluster, const struct keyring *keys)
+void cipher_init(struct packet_cipher *s, const char *cluster, const struct keyring *keys)
 {
         uint8_t id[crypto_generichash_BYTES];
         struct reader r;
@@ -33,16 +34,16 @@ void seal_init(struct seal *s, const char *cluster, const struct keyring *keys)
 
         assert(ready != -1);
         assert(keys->count > 0 && keys->count <= KEYS_MAX);
-        *s = (struct seal){.cluster = text_id(cluster), .count = keys->count};
+        *s = (struct packet_cipher){.cluster = text_hash(cluster), .count = keys->count};
         for (size_t i = 0; i < keys->count; i++) {
-                derive(&keys->key[i], "haven packet seal 1", cluster, s->key[i].key, KEY_BYTES);
-                derive(&keys->key[i], "haven packet key id 1", cluster, id, sizeof(id));
+                derive_key_material(&keys->key[i], "haven packet seal 1", cluster, s->key[i].key, KEY_BYTES);
+                derive_key_material(&keys->key[i], "haven packet key id 1", cluster, id, sizeof(id));
                 reader_init(&r, id, sizeof(id));
-                s->key[i].id = get_u32(&r);
+                s->key[i].id = reader_get_u32(&r);
         }
 }
 
-void seal_init_second(struct seal *s, const char *cluster, const struct keyring *keys)
+void cipher_init_with_second_key(struct packet_cipher *s, const char *cluster, const struct keyring *keys)
 {
         struct keyring other = *keys;
 
@@ -50,11 +51,11 @@ void seal_init_second(struct seal *s, const char *cluster, const struct keyring 
                 other.key[0] = keys->key[1];
                 other.key[1] = keys->key[0];
         }
-        seal_init(s, cluster, &other);
+        cipher_init(s, cluster, &other);
         key_wipe(&other);
 }
 
-bool seal_equal(const struct seal *a, const struct seal *b)
+bool cipher_equal(const struct packet_cipher *a, const struct packet_cipher *b)
 {
         bool equal = a->cluster == b->cluster && a->count == b->count;
 
@@ -63,39 +64,39 @@ bool seal_equal(const struct seal *a, const struct seal *b)
         return equal;
 }
 
-void seal_done(struct seal *s)
+void cipher_wipe(struct packet_cipher *s)
 {
         sodium_memzero(s, sizeof(*s));
 }
 
-static void put_header(struct writer *w, uint32_t cluster, uint32_t key, const uint8_t *nonce)
+static void put_header(struct state_writer *w, uint32_t cluster, uint32_t key, const uint8_t *nonce)
 {
-        put_u32(w, PACKET_MAGIC);
-        put_u8(w, PACKET_VERSION);
-        put_u32(w, cluster);
-        put_u32(w, key);
-        put_bytes(w, nonce, SEAL_NONCE);
+        writer_put_u32(w, PACKET_MAGIC);
+        writer_put_u8(w, PACKET_VERSION);
+        writer_put_u32(w, cluster);
+        writer_put_u32(w, key);
+        writer_put_bytes(w, nonce, CIPHER_NONCE_SIZE);
 }
 
-int seal_close_with(const struct seal *s, const uint8_t nonce[static SEAL_NONCE], const uint8_t *body,
-                    size_t n, uint8_t *packet, size_t size)
+int cipher_encrypt_with_nonce(const struct packet_cipher *s, const uint8_t nonce[static CIPHER_NONCE_SIZE],
+                              const uint8_t *body, size_t n, uint8_t *packet, size_t size)
 {
-        struct writer w;
+        struct state_writer w;
         unsigned long long sealed;
 
-        if (n > PACKET_BODY_MAX || size < PACKET_HEADER + n + PACKET_TAG)
+        if (n > PACKET_BODY_MAX || size < PACKET_HEADER_SIZE + n + PACKET_TAG_SIZE)
                 return -EMSGSIZE;
-        writer_init(&w, packet, PACKET_HEADER);
+        writer_init(&w, packet, PACKET_HEADER_SIZE);
         put_header(&w, s->cluster, s->key[0].id, nonce);
-        assert(!w.failed && w.at == packet + PACKET_HEADER);
-        crypto_aead_xchacha20poly1305_ietf_encrypt(packet + PACKET_HEADER, &sealed, body, n, packet,
-                                                   PACKET_HEADER, NULL, nonce, s->key[0].key);
-        return (int)(PACKET_HEADER + sealed);
+        assert(!w.failed && w.at == packet + PACKET_HEADER_SIZE);
+        crypto_aead_xchacha20poly1305_ietf_encrypt(packet + PACKET_HEADER_SIZE, &sealed, body, n, packet,
+                                                   PACKET_HEADER_SIZE, NULL, nonce, s->key[0].key);
+        return (int)(PACKET_HEADER_SIZE + sealed);
 }
 
-int seal_close(const struct seal *s, const uint8_t *body, size_t n, uint8_t *packet, size_t size)
+int cipher_encrypt(const struct packet_cipher *s, const uint8_t *body, size_t n, uint8_t *packet, size_t size)
 {
-        uint8_t nonce[SEAL_NONCE];
+        uint8_t nonce[CIPHER_NONCE_SIZE];
 
         /* The nonce is random, not a counter. All nodes use the same key, and a nonce that is used twice
          * would break the encryption and the authentication. A counter of (node, boot, core, seq) repeats if
@@ -103,57 +104,57 @@ int seal_close(const struct seal *s, const uint8_t *body, size_t n, uint8_t *pac
          * all of these happen. 192 random bits from the kernel do not repeat, and need no state that survives
          * a restart. */
         randombytes_buf(nonce, sizeof(nonce));
-        return seal_close_with(s, nonce, body, n, packet, size);
+        return cipher_encrypt_with_nonce(s, nonce, body, n, packet, size);
 }
 
-enum packet_refusal seal_open(const struct seal *s, const uint8_t *packet, size_t n, uint8_t *body,
-                              size_t *ret_n)
+enum packet_result cipher_decrypt(const struct packet_cipher *s, const uint8_t *packet, size_t n,
+                                  uint8_t *body, size_t *ret_n)
 {
         struct reader r;
         unsigned long long opened;
         bool known = false;
 
         reader_init(&r, packet, n);
-        if (get_u32(&r) != PACKET_MAGIC)
-                return r.failed ? PACKET_TOO_SHORT : PACKET_NOT_HAVEN;
-        uint8_t version = get_u8(&r);
+        if (reader_get_u32(&r) != PACKET_MAGIC)
+                return r.failed ? PACKET_TOO_SHORT : PACKET_BAD_MAGIC;
+        uint8_t version = reader_get_u8(&r);
         if (!r.failed && version > PACKET_VERSION)
                 /* Checked first, because a later version may have other size limits. */
                 return PACKET_FUTURE_VERSION;
-        if (n < PACKET_HEADER + PACKET_TAG)
+        if (n < PACKET_HEADER_SIZE + PACKET_TAG_SIZE)
                 return PACKET_TOO_SHORT;
         if (n > PACKET_MAX)
                 return PACKET_TOO_LONG;
         if (version != PACKET_VERSION)
-                return PACKET_NOT_HAVEN;
-        if (get_u32(&r) != s->cluster)
+                return PACKET_BAD_MAGIC;
+        if (reader_get_u32(&r) != s->cluster)
                 return PACKET_OTHER_CLUSTER;
-        uint32_t id = get_u32(&r);
-        const uint8_t *nonce = get_bytes(&r, SEAL_NONCE);
+        uint32_t id = reader_get_u32(&r);
+        const uint8_t *nonce = reader_get_bytes(&r, CIPHER_NONCE_SIZE);
         for (size_t i = 0; i < s->count; i++) {
                 if (s->key[i].id != id)
                         continue;
                 known = true;
-                if (crypto_aead_xchacha20poly1305_ietf_decrypt(body, &opened, NULL, packet + PACKET_HEADER,
-                                                               n - PACKET_HEADER, packet, PACKET_HEADER,
-                                                               nonce, s->key[i].key) != 0)
+                if (crypto_aead_xchacha20poly1305_ietf_decrypt(
+                            body, &opened, NULL, packet + PACKET_HEADER_SIZE, n - PACKET_HEADER_SIZE, packet,
+                            PACKET_HEADER_SIZE, nonce, s->key[i].key) != 0)
                         continue;
                 *ret_n = (size_t)opened;
                 return PACKET_ACCEPTED;
         }
-        return known ? PACKET_BROKEN_SEAL : PACKET_UNKNOWN_KEY;
+        return known ? PACKET_AUTH_FAILED : PACKET_UNKNOWN_KEY;
 }
 
-uint32_t seal_key_of(const uint8_t *packet)
+uint32_t cipher_packet_key_id(const uint8_t *packet)
 {
         struct reader r;
 
-        reader_init(&r, packet, PACKET_HEADER);
-        get_bytes(&r, 4 + 1 + 4); /* magic, version, cluster */
-        return get_u32(&r);
+        reader_init(&r, packet, PACKET_HEADER_SIZE);
+        reader_get_bytes(&r, 4 + 1 + 4); /* magic, version, cluster */
+        return reader_get_u32(&r);
 }
 
-bool seal_has_key(const struct seal *s, uint32_t id)
+bool cipher_has_key(const struct packet_cipher *s, uint32_t id)
 {
         for (size_t i = 0; i < s->count; i++)
                 if (s->key[i].id == id)

@@ -12,10 +12,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SEAL_NONCE 24
+#define CIPHER_NONCE_SIZE 24
 
-struct seal {
-        uint32_t cluster; /* text_id() of the cluster's name */
+struct packet_cipher {
+        uint32_t cluster; /* text_hash() of the cluster's name */
         size_t count;
         struct {
                 uint32_t id; /* sent in the header; reveals nothing about the key */
@@ -24,27 +24,28 @@ struct seal {
 };
 
 /* Derives the packet keys. The first key encrypts, and all keys are accepted. The caller must erase them with
- * seal_done(). */
-void seal_init(struct seal *s, const char *cluster, const struct keyring *keys);
-/* As seal_init(), but encrypts with the second key if there is one. This is for peers that may not have the
+ * cipher_wipe(). */
+void cipher_init(struct packet_cipher *s, const char *cluster, const struct keyring *keys);
+/* As cipher_init(), but encrypts with the second key if there is one. This is for peers that may not have the
  * first key yet. */
-void seal_init_second(struct seal *s, const char *cluster, const struct keyring *keys);
+void cipher_init_with_second_key(struct packet_cipher *s, const char *cluster, const struct keyring *keys);
 /* Returns whether both have the same cluster and the same keys, in the same order. */
-bool seal_equal(const struct seal *a, const struct seal *b);
+bool cipher_equal(const struct packet_cipher *a, const struct packet_cipher *b);
 /* Erases the keys from memory. */
-void seal_done(struct seal *s);
+void cipher_wipe(struct packet_cipher *s);
 
 /* Builds the packet for a body of `n` bytes. Returns the number of bytes written, or -EMSGSIZE. */
-int seal_close(const struct seal *s, const uint8_t *body, size_t n, uint8_t *packet, size_t size);
-/* As seal_close(), but with a nonce from the caller, who must never use it again with this key. For tests. */
-int seal_close_with(const struct seal *s, const uint8_t nonce[static SEAL_NONCE], const uint8_t *body,
-                    size_t n, uint8_t *packet, size_t size);
+int cipher_encrypt(const struct packet_cipher *s, const uint8_t *body, size_t n, uint8_t *packet,
+                   size_t size);
+/* As cipher_encrypt(), but with a nonce from the caller, who must never use it again with this key. For tests. */
+int cipher_encrypt_with_nonce(const struct packet_cipher *s, const uint8_t nonce[static CIPHER_NONCE_SIZE],
+                              const uint8_t *body, size_t n, uint8_t *packet, size_t size);
 
 /* Authenticates and decrypts a packet into `body`, which must have room for PACKET_BODY_MAX bytes. Unless the
  * result is PACKET_ACCEPTED, `body` is invalid and *ret_n is unchanged. */
-enum packet_refusal seal_open(const struct seal *s, const uint8_t *packet, size_t n, uint8_t *body,
-                              size_t *ret_n);
+enum packet_result cipher_decrypt(const struct packet_cipher *s, const uint8_t *packet, size_t n,
+                                  uint8_t *body, size_t *ret_n);
 
-/* Returns the ID of the key of a packet that seal_open() has accepted. */
-uint32_t seal_key_of(const uint8_t *packet);
-bool seal_has_key(const struct seal *s, uint32_t id);
+/* Returns the ID of the key of a packet that cipher_decrypt() has accepted. */
+uint32_t cipher_packet_key_id(const uint8_t *packet);
+bool cipher_has_key(const struct packet_cipher *s, uint32_t id);

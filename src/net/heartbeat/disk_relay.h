@@ -1,17 +1,17 @@
 /* The medium for heartbeats over the arbiter disk. It only relays packets, which src/quorum/disk writes and
  * reads.
  *
- * haven-core connects this medium to the disk with relay_bind(). Until then, and while the disk does not
+ * haven-core connects this medium to the disk with disk_relay_bind(). Until then, and while the disk does not
  * work, sending fails with -EIO, as on any link that is down. */
 #pragma once
 
 #include "net/heartbeat/medium.h"
 
 /* Queues a packet for that node on the disk. Returns 0 or a negative errno. */
-typedef int relay_send_fn(void *user, int node, const uint8_t *bytes, size_t n);
+typedef int disk_relay_send_fn(void *user, int node, const uint8_t *bytes, size_t n);
 
-void relay_bind(struct medium *m, relay_send_fn *send, void *user);
+void disk_relay_bind(struct medium *m, disk_relay_send_fn *send, void *user);
 /* Passes a packet that was read from the disk to the transport. */
-void relay_receive(struct medium *m, int node, const uint8_t *bytes, size_t n, instant received);
+void disk_relay_receive(struct medium *m, int node, const uint8_t *bytes, size_t n, instant received);
 /* Reports the state of the disk: 0 if it works, otherwise a negative errno. */
-void relay_changed(struct medium *m, int error);
+void disk_relay_set_error(struct medium *m, int error);

@@ -3,13 +3,13 @@
 
 #include <assert.h>
 
-#define BORDER 0
+#define FRAME_DELIMITER 0
 /* Longest run of nonzero bytes after one code byte. Its code is 0xff, the only code that does not stand for a
  * zero after the run. */
-#define RUN_MAX 254
+#define COBS_RUN_MAX 254
 
 /* Adds one byte to a reflected CRC-32 (IEEE 802.3), four bits at a time. */
-static uint32_t crc_add(uint32_t crc, uint8_t byte)
+static uint32_t crc_add_byte(uint32_t crc, uint8_t byte)
 {
         static const uint32_t half[16] = {
                 0x00000000, 0x1db71064, 0x3b6e20c8, 0x26d930ac, 0x76dc4190, 0x6b6b51f4,
@@ -22,30 +22,30 @@ static uint32_t crc_add(uint32_t crc, uint8_t byte)
         return crc >> 4 ^ half[crc & 15];
 }
 
-static uint32_t crc_of(const uint8_t *bytes, size_t n)
+static uint32_t compute_crc(const uint8_t *bytes, size_t n)
 {
         uint32_t crc = 0xffffffff;
 
         for (size_t i = 0; i < n; i++)
-                crc = crc_add(crc, bytes[i]);
+                crc = crc_add_byte(crc, bytes[i]);
         return ~crc;
 }
 
-/* The state of the COBS encoder. Each code byte is the distance to the next zero, or 0xff if RUN_MAX bytes
+/* The state of the COBS encoder. Each code byte is the distance to the next zero, or 0xff if COBS_RUN_MAX bytes
  * without a zero follow. */
-struct stuffing {
+struct cobs_encoder {
         uint8_t *frame;
         size_t n;
         size_t code; /* offset of the code byte for the current run */
 };
 
-static void stuff(struct stuffing *s, uint8_t byte)
+static void cobs_encode_byte(struct cobs_encoder *s, uint8_t byte)
 {
-        if (s->n - s->code == RUN_MAX + 1) {
-                s->frame[s->code] = RUN_MAX + 1;
+        if (s->n - s->code == COBS_RUN_MAX + 1) {
+                s->frame[s->code] = COBS_RUN_MAX + 1;
                 s->code = s->n++;
         }
-        if (byte != BORDER) {
+        if (byte != FRAME_DELIMITER) {
                 s->frame[s->n++] = byte;
                 return;
         }
@@ -53,31 +53,31 @@ static void stuff(struct stuffing *s, uint8_t byte)
         s->code = s->n++;
 }
 
-size_t frame_write(const uint8_t *packet, size_t n, uint8_t *frame)
+size_t frame_encode(const uint8_t *packet, size_t n, uint8_t *frame)
 {
-        uint32_t crc = crc_of(packet, n);
+        uint32_t crc = compute_crc(packet, n);
 
         assert(n > 0);
-        frame[0] = BORDER;
-        struct stuffing s = {.frame = frame, .code = 1, .n = 2};
+        frame[0] = FRAME_DELIMITER;
+        struct cobs_encoder s = {.frame = frame, .code = 1, .n = 2};
         for (size_t i = 0; i < n; i++)
-                stuff(&s, packet[i]);
+                cobs_encode_byte(&s, packet[i]);
         for (int shift = 24; shift >= 0; shift -= 8)
-                stuff(&s, (uint8_t)(crc >> shift));
+                cobs_encode_byte(&s, (uint8_t)(crc >> shift));
         s.frame[s.code] = (uint8_t)(s.n - s.code);
-        s.frame[s.n++] = BORDER;
+        s.frame[s.n++] = FRAME_DELIMITER;
         assert(s.n <= FRAME_SIZE(n));
         return s.n;
 }
 
 void frame_reader_init(struct frame_reader *r, size_t packet_most)
 {
-        *r = (struct frame_reader){.most = FRAME_SIZE(packet_most)};
+        *r = (struct frame_reader){.capacity = FRAME_SIZE(packet_most)};
 }
 
 /* Decodes COBS in place, which is safe because the output never overtakes the input. Returns false if a code
  * points beyond the end. */
-static bool unstuff(uint8_t *bytes, size_t n, size_t *ret_n)
+static bool cobs_decode(uint8_t *bytes, size_t n, size_t *ret_n)
 {
         size_t to = 0;
 
@@ -87,41 +87,41 @@ static bool unstuff(uint8_t *bytes, size_t n, size_t *ret_n)
                         return false;
                 for (size_t i = 0; i < run; i++)
                         bytes[to++] = bytes[at++];
-                if (run != RUN_MAX && at < n)
+                if (run != COBS_RUN_MAX && at < n)
                         bytes[to++] = 0;
         }
         *ret_n = to;
         return true;
 }
 
-static bool is_whole(const uint8_t *bytes, size_t n)
+static bool has_valid_crc(const uint8_t *bytes, size_t n)
 {
         uint32_t crc = 0;
 
-        if (n <= FRAME_CRC)
+        if (n <= FRAME_CRC_SIZE)
                 return false;
-        for (size_t i = n - FRAME_CRC; i < n; i++)
+        for (size_t i = n - FRAME_CRC_SIZE; i < n; i++)
                 crc = crc << 8 | bytes[i];
-        return crc == crc_of(bytes, n - FRAME_CRC);
+        return crc == compute_crc(bytes, n - FRAME_CRC_SIZE);
 }
 
-enum frame_found frame_read(struct frame_reader *r, uint8_t byte, size_t *ret_n)
+enum frame_result frame_reader_feed(struct frame_reader *r, uint8_t byte, size_t *ret_n)
 {
         size_t n;
 
-        if (byte != BORDER) {
-                if (r->n == r->most)
+        if (byte != FRAME_DELIMITER) {
+                if (r->n == r->capacity)
                         r->overflowed = true;
                 else
                         r->bytes[r->n++] = byte;
-                return FRAME_NOTHING;
+                return FRAME_INCOMPLETE;
         }
-        bool counts = r->joined && r->n > 0;
-        bool good = counts && !r->overflowed && unstuff(r->bytes, r->n, &n) && is_whole(r->bytes, n);
-        r->joined = true;
+        bool counts = r->synchronized && r->n > 0;
+        bool good = counts && !r->overflowed && cobs_decode(r->bytes, r->n, &n) && has_valid_crc(r->bytes, n);
+        r->synchronized = true;
         r->overflowed = false;
         r->n = 0;
         if (good)
-                *ret_n = n - FRAME_CRC;
-        return good ? FRAME_PACKET : counts ? FRAME_NOISE : FRAME_NOTHING;
+                *ret_n = n - FRAME_CRC_SIZE;
+        return good ? FRAME_PACKET : counts ? FRAME_NOISE : FRAME_INCOMPLETE;
 }

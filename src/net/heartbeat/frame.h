@@ -12,28 +12,28 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define FRAME_CRC 4
+#define FRAME_CRC_SIZE 4
 /* The maximum size of the frame for a packet of `n` bytes. It adds the CRC, a code byte for every 254 bytes
  * or part thereof, and both delimiters. */
-#define FRAME_SIZE(n) ((n) + FRAME_CRC + ((n) + FRAME_CRC) / 254 + 1 + 2)
+#define FRAME_SIZE(n) ((n) + FRAME_CRC_SIZE + ((n) + FRAME_CRC_SIZE) / 254 + 1 + 2)
 
 /* Writes the frame for a packet of `n` > 0 bytes, and returns its length. `frame` must have room for
  * FRAME_SIZE(n) bytes. */
-size_t frame_write(const uint8_t *packet, size_t n, uint8_t *frame);
+size_t frame_encode(const uint8_t *packet, size_t n, uint8_t *frame);
 
-enum frame_found {
-        FRAME_NOTHING, /* no frame has ended */
-        FRAME_PACKET,  /* a valid frame has ended */
-        FRAME_NOISE,   /* the bytes between two delimiters are not a valid frame */
+enum frame_result {
+        FRAME_INCOMPLETE, /* no frame has ended */
+        FRAME_PACKET,     /* a valid frame has ended */
+        FRAME_NOISE,      /* the bytes between two delimiters are not a valid frame */
 };
 
 struct frame_reader {
         /* A delimiter has been seen. The bytes before the first one are the end of an earlier frame, and do
          * not count as noise. */
-        bool joined;
+        bool synchronized;
         bool overflowed; /* the current input is longer than any valid frame */
-        size_t most, n;
-        uint8_t bytes[]; /* capacity `most`, of which `n` are used */
+        size_t capacity, n;
+        uint8_t bytes[]; /* capacity `capacity`, of which `n` are used */
 };
 
 /* The number of bytes to allocate for a reader of packets of up to `n` bytes. */
@@ -41,4 +41,4 @@ struct frame_reader {
 void frame_reader_init(struct frame_reader *r, size_t packet_most);
 /* Consumes one byte. After FRAME_PACKET, the packet is in r->bytes until the next call, and *ret_n is its
  * length. */
-enum frame_found frame_read(struct frame_reader *r, uint8_t byte, size_t *ret_n);
+enum frame_result frame_reader_feed(struct frame_reader *r, uint8_t byte, size_t *ret_n);

@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FILE_MAX 4096
+#define KEY_FILE_SIZE_MAX 4096
 
 void key_generate(uint32_t number, struct key *ret_key)
 {
@@ -37,10 +37,10 @@ void key_wipe(struct keyring *keys)
 
 /* Verifies that the file keeps the key secret: it must belong to root or to the current user, and give no
  * access to anyone else. */
-static int check_private(const char *path, const struct stat *st, char reason[static KEY_REASON])
+static int check_file_permissions(const char *path, const struct stat *st, char reason[static KEY_ERROR_SIZE])
 {
         if (!S_ISREG(st->st_mode)) {
-                snprintf(reason, KEY_REASON,
+                snprintf(reason, KEY_ERROR_SIZE,
                          "key file %s: not a regular file; specify the file that 'haven keygen' created",
                          path);
                 return -EBADMSG;
@@ -48,45 +48,45 @@ static int check_private(const char *path, const struct stat *st, char reason[st
         if ((st->st_mode & 077) == 0 && (st->st_uid == 0 || st->st_uid == geteuid()))
                 return 0;
         const struct passwd *owner = getpwuid(st->st_uid);
-        snprintf(reason, KEY_REASON,
+        snprintf(reason, KEY_ERROR_SIZE,
                  "key file %s: unsafe permissions: owner %s (uid %u), mode %04o; anyone who can read "
                  "the key can act as a node; run: chown root: %s && chmod 600 %s",
                  path, owner ? owner->pw_name : "unknown", st->st_uid, st->st_mode & 07777U, path, path);
         return -EACCES;
 }
 
-static int read_private(const char *path, char *text, size_t size, char reason[static KEY_REASON])
+static int read_key_file(const char *path, char *text, size_t size, char reason[static KEY_ERROR_SIZE])
 {
         struct stat st;
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 
         if (fd == -1) {
                 int error = errno;
-                snprintf(reason, KEY_REASON, "key file %s: %s%s", path, strerror(error),
+                snprintf(reason, KEY_ERROR_SIZE, "key file %s: %s%s", path, strerror(error),
                          error == ENOENT
                                  ? "; copy it from another node, or run 'haven keygen' once for a new cluster"
                                  : "");
                 return -error;
         }
         /* Check the descriptor and not the path, so that the file that is checked is the one that is read. */
-        int error = fstat(fd, &st) == -1 ? -errno : check_private(path, &st, reason);
+        int error = fstat(fd, &st) == -1 ? -errno : check_file_permissions(path, &st, reason);
         ssize_t n = error ? 0 : read(fd, text, size - 1);
         if (n == -1 || (error && !*reason)) {
                 error = n == -1 ? -errno : error;
-                snprintf(reason, KEY_REASON, "key file %s: %s", path, strerror(-error));
+                snprintf(reason, KEY_ERROR_SIZE, "key file %s: %s", path, strerror(-error));
         }
         close(fd);
         if (error)
                 return error;
         if ((size_t)n == size - 1) {
                 snprintf(
-                        reason, KEY_REASON,
+                        reason, KEY_ERROR_SIZE,
                         "key file %s: too large for a key file; specify the file that 'haven keygen' created",
                         path);
                 return -EFBIG;
         }
         if (encoding_is_utf16(text, (size_t)n)) {
-                snprintf(reason, KEY_REASON, "key file %s: encoded in UTF-16; save it as UTF-8", path);
+                snprintf(reason, KEY_ERROR_SIZE, "key file %s: encoded in UTF-16; save it as UTF-8", path);
                 return -EBADMSG;
         }
         text[n] = '\0';
@@ -128,7 +128,7 @@ static const char *add_key(struct keyring *keys, const char *line)
         return wrong;
 }
 
-static int parse_keys(const char *path, char *text, struct keyring *keys, char reason[static KEY_REASON])
+static int parse_keys(const char *path, char *text, struct keyring *keys, char reason[static KEY_ERROR_SIZE])
 {
         int number = 0;
 
@@ -140,28 +140,28 @@ static int parse_keys(const char *path, char *text, struct keyring *keys, char r
                         continue;
                 const char *wrong = add_key(keys, line);
                 if (wrong) {
-                        snprintf(reason, KEY_REASON, "%s:%d: %s", path, number, wrong);
+                        snprintf(reason, KEY_ERROR_SIZE, "%s:%d: %s", path, number, wrong);
                         return -EBADMSG;
                 }
         }
         if (keys->count > 0)
                 return 0;
-        snprintf(reason, KEY_REASON,
+        snprintf(reason, KEY_ERROR_SIZE,
                  "key file %s: contains no key; copy the key file from another node, or for a new cluster "
                  "remove this file and run 'haven keygen'",
                  path);
         return -EBADMSG;
 }
 
-int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_REASON])
+int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_ERROR_SIZE])
 {
-        char text[FILE_MAX] = "";
+        char text[KEY_FILE_SIZE_MAX] = "";
         struct keyring keys = {0};
 
         *reason = '\0';
-        int error = read_private(path, text, sizeof(text), reason);
+        int error = read_key_file(path, text, sizeof(text), reason);
         if (!error)
-                error = parse_keys(path, text + encoding_mark_size(text), &keys, reason);
+                error = parse_keys(path, text + encoding_bom_size(text), &keys, reason);
         if (!error)
                 *ret_keys = keys;
         sodium_memzero(text, sizeof(text));
@@ -173,7 +173,7 @@ int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_
 
 int key_save(const char *path, const struct keyring *keys)
 {
-        char text[FILE_MAX] = "";
+        char text[KEY_FILE_SIZE_MAX] = "";
         char hex[2 * KEY_BYTES + 1];
         size_t n = 0;
 
@@ -206,7 +206,7 @@ const char *key_rotate(struct keyring *keys)
         return "step 3 of 3: removed the old key";
 }
 
-void key_for_data(const struct keyring *keys, char ret_text[static KEY_FOR_DATA])
+void key_derive_replication_password(const struct keyring *keys, char ret_text[static KEY_PASSWORD_SIZE])
 {
         static const char about[] = "haven: databases among each other";
         const struct key *oldest = &keys->key[0];
@@ -217,6 +217,6 @@ void key_for_data(const struct keyring *keys, char ret_text[static KEY_FOR_DATA]
                         oldest = &keys->key[i];
         crypto_generichash(secret, sizeof(secret), (const uint8_t *)about, sizeof(about), oldest->secret,
                            sizeof(oldest->secret));
-        sodium_bin2hex(ret_text, KEY_FOR_DATA, secret, sizeof(secret));
+        sodium_bin2hex(ret_text, KEY_PASSWORD_SIZE, secret, sizeof(secret));
         sodium_memzero(secret, sizeof(secret));
 }

@@ -12,9 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define KEY_BYTES  32
-#define KEYS_MAX   2
-#define KEY_REASON 512 /* size of the buffer for an error message */
+#define KEY_BYTES      32
+#define KEYS_MAX       2
+#define KEY_ERROR_SIZE 512 /* size of the buffer for an error message */
 
 struct key {
         uint32_t number;
@@ -37,7 +37,7 @@ const char *key_rotate(struct keyring *keys);
 /* Reads the key file. Returns 0 or a negative errno, such as -EACCES for unsafe permissions or -EBADMSG for
  * invalid content. After an error, `reason` describes the problem and how to fix it. The caller must erase
  * the keys with key_wipe() after use. */
-int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_REASON]);
+int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_ERROR_SIZE]);
 
 /* Replaces the key file with one of mode 0600. Returns 0 or a negative errno. */
 int key_save(const char *path, const struct keyring *keys);
@@ -45,7 +45,7 @@ int key_save(const char *path, const struct keyring *keys);
 void key_wipe(struct keyring *keys);
 
 /* The size of the password that databases and mirrors use among themselves, including the null byte. */
-#define KEY_FOR_DATA (2 * KEY_BYTES + 1)
+#define KEY_PASSWORD_SIZE (2 * KEY_BYTES + 1)
 /* Derives the password for databases and mirrors from the cluster key, as a hexadecimal string. If there are
  * two keys, the older one is used, because some nodes may have only that key during a rotation. */
-void key_for_data(const struct keyring *keys, char ret_text[static KEY_FOR_DATA]);
+void key_derive_replication_password(const struct keyring *keys, char ret_text[static KEY_PASSWORD_SIZE]);

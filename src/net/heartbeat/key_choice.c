@@ -6,17 +6,18 @@
  * before the peer's failure timeout expires. */
 #define UNANSWERED_MAX 2
 
-void key_choice_renew(struct key_choice *c, const struct seal *seal)
+void key_choice_on_keys_changed(struct key_choice *c, const struct packet_cipher *seal)
 {
         c->has_first = c->heard && c->key == seal->key[0].id;
         /* Forget the last trial. It was sent with the previous first key, so its acknowledgment proves
          * nothing about the new one. */
-        c->tried = 0;
-        c->until_try = 0;
+        c->trial_seq = 0;
+        c->until_trial = 0;
         c->unanswered = 0;
 }
 
-void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key, uint32_t echo)
+void key_choice_on_message(struct key_choice *c, const struct packet_cipher *seal, uint32_t key,
+                           uint32_t echo)
 {
         bool news = echo != c->echoed;
 
@@ -24,7 +25,7 @@ void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key
         c->key = key;
         c->echoed = echo;
         c->unanswered = news ? 0 : c->unanswered + 1;
-        if (key == seal->key[0].id || (echo != 0 && echo == c->tried))
+        if (key == seal->key[0].id || (echo != 0 && echo == c->trial_seq))
                 c->has_first = true;
         else if (c->unanswered >= UNANSWERED_MAX)
                 /* The peer seems to have lost the first key, for example because its key file was
@@ -32,16 +33,16 @@ void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key
                 c->has_first = false;
 }
 
-size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq)
+size_t key_choice_select(struct key_choice *c, const struct packet_cipher *seal, uint32_t seq)
 {
         if (seal->count < 2 || c->has_first)
                 return 0;
         /* The peer's key is unknown, so alternate between both. */
         if (!c->heard || c->key != seal->key[1].id)
                 return seq % 2;
-        if (c->until_try-- > 0)
+        if (c->until_trial-- > 0)
                 return 1;
-        c->until_try = KEY_CHOICE_TRY - 1;
-        c->tried = seq;
+        c->until_trial = KEY_CHOICE_TRIAL_INTERVAL - 1;
+        c->trial_seq = seq;
         return 0;
 }

@@ -17,23 +17,24 @@
 
 /* One in this many messages (about every 5 s) is sent as a trial with the first key, and is lost if the peer
  * lacks that key. */
-#define KEY_CHOICE_TRY 50
+#define KEY_CHOICE_TRIAL_INTERVAL 50
 
 /* The state for one peer. All zeros means that nothing is known about the peer. */
 struct key_choice {
         bool heard;
-        uint32_t key;        /* ID of the key of the peer's last message */
-        bool has_first;      /* the peer can decrypt packets that use this node's first key */
-        uint32_t tried;      /* sequence number of the last trial message */
-        uint32_t until_try;  /* messages until the next trial */
-        uint32_t echoed;     /* the newest message of this node that the peer has echoed */
-        uint32_t unanswered; /* messages from the peer since `echoed` last changed */
+        uint32_t key;         /* ID of the key of the peer's last message */
+        bool has_first;       /* the peer can decrypt packets that use this node's first key */
+        uint32_t trial_seq;   /* sequence number of the last trial message */
+        uint32_t until_trial; /* messages until the next trial */
+        uint32_t echoed;      /* the newest message of this node that the peer has echoed */
+        uint32_t unanswered;  /* messages from the peer since `echoed` last changed */
 };
 
 /* Must be called when this node's keys have changed. */
-void key_choice_renew(struct key_choice *c, const struct seal *seal);
+void key_choice_on_keys_changed(struct key_choice *c, const struct packet_cipher *seal);
 /* Records that an authenticated message has arrived from the peer. `key` is the ID of the key that it used.
  * `echo` is the sequence number of this process's message that the peer acknowledges in it, or 0 if none. */
-void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key, uint32_t echo);
+void key_choice_on_message(struct key_choice *c, const struct packet_cipher *seal, uint32_t key,
+                           uint32_t echo);
 /* Returns the index into seal->key of the key for message `seq`. */
-size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq);
+size_t key_choice_select(struct key_choice *c, const struct packet_cipher *seal, uint32_t seq);

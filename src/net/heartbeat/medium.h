@@ -1,7 +1,7 @@
 /* The interface between transport.c and a medium, which is one way of carrying packets between nodes: UDP, a
  * serial line or a shared disk.
  *
- * A medium serves all links of its types (enum link_kind in config.h). Links are identified by their index in
+ * A medium serves all links of its types (enum link_type in config.h). Links are identified by their index in
  * config.link, which is the same on all nodes. A medium carries opaque bytes, and identifies their sender by
  * its address, its serial line or its place on the disk. This is not proof of the sender, so transport.c
  * authenticates each packet and compares the two.
@@ -23,33 +23,33 @@
 struct medium;
 
 #define MEDIUM_NODE_SELF (-1) /* in `on_change`: this node's own end of the link */
-#define MEDIUM_NODE_NONE (-1) /* in `on_refused`: the sender is not a node */
+#define MEDIUM_NODE_NONE (-1) /* in `on_rejected`: the sender is not a node */
 
 /* Callbacks from the medium, which run in the event loop. They may send packets, but must not free the
  * medium. */
 struct medium_hooks {
-        /* A packet has arrived, apparently from `node`. A packet that is longer than `most` is truncated to
-         * `most` + 1 bytes. `from` is the source address, or NULL if the medium has no addresses. `received`
+        /* A packet has arrived, apparently from `node`. A packet that is longer than `max_size` is truncated to
+         * `max_size` + 1 bytes. `from` is the source address, or NULL if the medium has no addresses. `received`
          * is read from the clock after the packet was read (docs/rules.md, rule 19). */
         void (*on_packet)(void *user, int node, int link, const struct ip *from, const uint8_t *bytes,
                           size_t n, instant received);
-        /* Input was rejected before authentication, as PACKET_STRANGER or PACKET_NOISE. */
-        void (*on_refused)(void *user, int node, int link, enum packet_refusal why, const struct ip *from,
-                           instant received);
+        /* Input was rejected before authentication, as PACKET_UNKNOWN_ADDRESS or PACKET_NOISE. */
+        void (*on_rejected)(void *user, int node, int link, enum packet_result why, const struct ip *from,
+                            instant received);
         /* The other machine reports that no process is listening, so its havend is not running. This is only
          * a hint, because anyone can forge it. */
         void (*on_unreachable)(void *user, int node, int link);
         /* The error state of sending to `node`, or of this node's own end of the link, has changed. `error`
          * is a negative errno, or 0 if the link works again. This hook may be called from within `create` and
          * `send`. */
-        void (*on_change)(void *user, int node, int link, int error);
+        void (*on_error_change)(void *user, int node, int link, int error);
         void *user;
-        size_t most;
+        size_t max_size;
 };
 
 /* The operations of one type of medium. */
-struct medium_kind {
-        unsigned carries; /* bit LINK_x is set for each type of link that the medium serves */
+struct medium_ops {
+        unsigned link_types; /* bit LINK_x is set for each type of link that the medium serves */
         /* Opens all links of node `self` that the medium serves. `config` is used only during the call.
          * Returns 0, or a negative errno if memory is lacking. */
         int (*create)(uv_loop_t *loop, const struct config *config, int self,
@@ -71,8 +71,8 @@ struct medium_kind {
 /* The base of each medium's state. `create` allocates a larger structure that has this one as its first
  * member. */
 struct medium {
-        const struct medium_kind *kind;
+        const struct medium_ops *ops;
 };
 
-extern const struct medium_kind medium_udp, medium_serial;
-extern const struct medium_kind medium_relay; /* see disk_relay.h */
+extern const struct medium_ops medium_udp, medium_serial;
+extern const struct medium_ops medium_disk_relay; /* see disk_relay.h */

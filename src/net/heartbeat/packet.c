@@ -12,36 +12,36 @@
 
 /* Flags in the fixed part of the body. Receivers ignore unknown bits. */
 enum {
-        FLAG_WANTS_ANSWER = 1U << 0,
+        FLAG_WANTS_ACK = 1U << 0,
         FLAG_WANTS_GRANT = 1U << 1,
         FLAG_READMITS = 1U << 2,
         FLAG_INVALID_VOTER = 1U << 3,
         FLAG_LEAVING = 1U << 4,
         FLAG_RESIGNED = 1U << 5,
-        FLAG_LEADS = 1U << 6,
+        FLAG_IS_LEADER = 1U << 6,
         FLAG_LEFT = 1U << 7,
         FLAG_DETACHED = 1U << 8,
 };
 
-enum { BALLOT_FLAG_REPLY = 1U << 0, BALLOT_FLAG_GRANTED = 1U << 1, BALLOT_FLAGS = 3 };
+enum { BALLOT_FLAG_REPLY = 1U << 0, BALLOT_FLAG_GRANTED = 1U << 1, BALLOT_FLAGS_MASK = 3 };
 
-/* Flags in the upper four bits of the state byte in SECTION_COPIES. */
+/* Flags in the upper four bits of the state byte in SECTION_REPLICA_REPORTS. */
 enum {
-        COPY_FLAG_ENDED = 1U << 6,
-        COPY_FLAG_ASKS = 1U << 7, /* a request follows */
+        REPLICA_FLAG_PRIMARY_EXITED = 1U << 6,
+        REPLICA_FLAG_HAS_REQUEST = 1U << 7, /* a request follows */
 };
 
-static const char *const refusal_name[PACKET_REFUSALS] = {
+static const char *const result_names[PACKET_RESULT_COUNT] = {
         [PACKET_ACCEPTED] = "accepted",
-        [PACKET_STRANGER] = "stranger",
+        [PACKET_UNKNOWN_ADDRESS] = "stranger",
         [PACKET_NOISE] = "noise on the line",
         [PACKET_TOO_SHORT] = "too short",
         [PACKET_TOO_LONG] = "too long",
-        [PACKET_NOT_HAVEN] = "not haven",
+        [PACKET_BAD_MAGIC] = "not haven",
         [PACKET_FUTURE_VERSION] = "future version",
         [PACKET_OTHER_CLUSTER] = "other cluster",
         [PACKET_UNKNOWN_KEY] = "unknown key",
-        [PACKET_BROKEN_SEAL] = "broken seal",
+        [PACKET_AUTH_FAILED] = "broken seal",
         [PACKET_BAD_LENGTH] = "bad length",
         [PACKET_BAD_VALUE] = "value out of range",
         [PACKET_BAD_DOCUMENT] = "bad document",
@@ -55,269 +55,270 @@ static const char *const refusal_name[PACKET_REFUSALS] = {
         [PACKET_REPLAYED] = "replayed",
 };
 
-const char *packet_refusal_name(enum packet_refusal refusal)
+const char *packet_result_name(enum packet_result refusal)
 {
-        assert(refusal < PACKET_REFUSALS);
-        return refusal_name[refusal];
+        assert(refusal < PACKET_RESULT_COUNT);
+        return result_names[refusal];
 }
 
 /* --- Encoding --- */
 
-static void put_span(struct writer *w, span s)
+static void put_span(struct state_writer *w, span s)
 {
         assert(s.us >= 0 && s.us <= SPAN_FOREVER.us);
-        put_u64(w, (uint64_t)s.us);
+        writer_put_u64(w, (uint64_t)s.us);
 }
 
-static void put_fixed(struct writer *w, const struct message *m)
+static void put_fixed_part(struct state_writer *w, const struct message *m)
 {
         unsigned flags = 0;
 
-        flags |= m->wants_answer ? FLAG_WANTS_ANSWER : 0U;
+        flags |= m->wants_ack ? FLAG_WANTS_ACK : 0U;
         flags |= m->wants_grant ? FLAG_WANTS_GRANT : 0U;
         flags |= m->readmits ? FLAG_READMITS : 0U;
         flags |= m->invalid_voter ? FLAG_INVALID_VOTER : 0U;
         flags |= m->leaving ? FLAG_LEAVING : 0U;
         flags |= m->resigned ? FLAG_RESIGNED : 0U;
-        flags |= m->leads ? FLAG_LEADS : 0U;
+        flags |= m->is_leader ? FLAG_IS_LEADER : 0U;
         flags |= m->left ? FLAG_LEFT : 0U;
         flags |= m->detached ? FLAG_DETACHED : 0U;
 
-        put_u8(w, m->from);
-        put_u8(w, m->to);
-        put_u64(w, m->incarnation.boot);
-        put_u32(w, m->incarnation.core);
-        put_u32(w, m->seq);
-        put_u32(w, m->members);
-        put_u64(w, m->config);
-        put_u8(w, m->feature_level);
-        put_u8(w, m->hears);
-        put_u16(w, (uint16_t)flags);
-        put_u32(w, m->term);
-        put_u8(w, m->leader);
+        writer_put_u8(w, m->from);
+        writer_put_u8(w, m->to);
+        writer_put_u64(w, m->incarnation.boot);
+        writer_put_u32(w, m->incarnation.core);
+        writer_put_u32(w, m->seq);
+        writer_put_u32(w, m->members);
+        writer_put_u64(w, m->config);
+        writer_put_u8(w, m->feature_level);
+        writer_put_u8(w, m->working_links);
+        writer_put_u16(w, (uint16_t)flags);
+        writer_put_u32(w, m->term);
+        writer_put_u8(w, m->leader);
         version_put(w, m->newest);
 }
 
-static void put_names(struct writer *w, const struct message *m)
+static void put_node_ids(struct state_writer *w, const struct message *m)
 {
         if (m->from_id == 0)
                 return;
-        uint8_t *content = field_begin(w, SECTION_NAMES);
-        put_u32(w, m->from_id);
-        put_u32(w, m->to_id);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_NODE_IDS);
+        writer_put_u32(w, m->from_id);
+        writer_put_u32(w, m->to_id);
+        writer_end_part(w, content);
 }
 
-static void put_echo(struct writer *w, const struct echo *e)
+static void put_echo(struct state_writer *w, const struct message_echo *e)
 {
-        if (e->of.boot == 0 && e->of.core == 0 && e->seq == 0)
+        if (e->incarnation.boot == 0 && e->incarnation.core == 0 && e->seq == 0)
                 return;
-        uint8_t *content = field_begin(w, SECTION_ECHO);
-        put_u64(w, e->of.boot);
-        put_u32(w, e->of.core);
-        put_u32(w, e->seq);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_ECHO);
+        writer_put_u64(w, e->incarnation.boot);
+        writer_put_u32(w, e->incarnation.core);
+        writer_put_u32(w, e->seq);
+        writer_end_part(w, content);
 }
 
-static void put_committed(struct writer *w, const struct message *m)
+static void put_committed_version(struct state_writer *w, const struct message *m)
 {
         if (version_equal(m->committed, m->newest))
                 return;
-        uint8_t *content = field_begin(w, SECTION_COMMITTED);
+        uint8_t *content = writer_begin_field(w, SECTION_COMMITTED);
         version_put(w, m->committed);
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_answer(struct writer *w, const struct answer *a)
+static void put_ack(struct state_writer *w, const struct heartbeat_ack *a)
 {
         if (!a->present)
                 return;
-        uint8_t *content = field_begin(w, SECTION_ANSWER);
-        put_u32(w, a->term);
-        put_u32(w, a->seq);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_ACK);
+        writer_put_u32(w, a->term);
+        writer_put_u32(w, a->seq);
+        writer_end_part(w, content);
 }
 
-static void put_grant(struct writer *w, const struct grant *g)
+static void put_grant(struct state_writer *w, const struct lease_grant *g)
 {
         if (!g->present)
                 return;
-        uint8_t *content = field_begin(w, SECTION_GRANT);
-        put_u32(w, g->seq);
+        uint8_t *content = writer_begin_field(w, SECTION_GRANT);
+        writer_put_u32(w, g->seq);
         put_span(w, g->length);
         version_put(w, g->version);
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_ballot(struct writer *w, const struct ballot *b)
+static void put_ballot(struct state_writer *w, const struct ballot *b)
 {
-        if (b->kind == BALLOT_NONE)
+        if (b->type == BALLOT_NONE)
                 return;
-        uint8_t *content = field_begin(w, SECTION_BALLOT);
-        put_u8(w, (uint8_t)b->kind);
-        put_u8(w, (uint8_t)((b->reply ? BALLOT_FLAG_REPLY : 0) | (b->granted ? BALLOT_FLAG_GRANTED : 0)));
-        put_u32(w, b->term);
+        uint8_t *content = writer_begin_field(w, SECTION_BALLOT);
+        writer_put_u8(w, (uint8_t)b->type);
+        writer_put_u8(w,
+                      (uint8_t)((b->reply ? BALLOT_FLAG_REPLY : 0) | (b->granted ? BALLOT_FLAG_GRANTED : 0)));
+        writer_put_u32(w, b->term);
         put_span(w, b->age);
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_order(struct writer *w, const struct order *o)
+static void put_command(struct state_writer *w, const struct cluster_command *o)
 {
-        if (o->kind == ORDER_NONE)
+        if (o->type == COMMAND_NONE)
                 return;
-        uint8_t *content = field_begin(w, SECTION_ORDER);
-        put_u8(w, (uint8_t)o->kind);
-        put_u32(w, o->id);
-        put_u32(w, o->group);
-        put_u8(w, o->node);
-        put_span(w, o->lasts);
-        if (order_is_scoped_maintenance(o->kind))
-                put_u32(w, o->resource);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_COMMAND);
+        writer_put_u8(w, (uint8_t)o->type);
+        writer_put_u32(w, o->id);
+        writer_put_u32(w, o->group);
+        writer_put_u8(w, o->node);
+        put_span(w, o->duration);
+        if (command_is_scoped_maintenance(o->type))
+                writer_put_u32(w, o->resource);
+        writer_end_part(w, content);
 }
 
-static void put_result(struct writer *w, const struct order_result *result)
+static void put_command_result(struct state_writer *w, const struct cluster_command_result *result)
 {
         if (result->id == 0)
                 return;
-        uint8_t *content = field_begin(w, SECTION_RESULT);
-        put_u32(w, result->id);
-        put_u8(w, (uint8_t)result->error);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_COMMAND_RESULT);
+        writer_put_u32(w, result->id);
+        writer_put_u8(w, (uint8_t)result->error);
+        writer_end_part(w, content);
 }
 
-static void put_document(struct writer *w, const struct message *m)
+static void put_document(struct state_writer *w, const struct message *m)
 {
         if (!m->has_document)
                 return;
-        uint8_t *content = field_begin(w, SECTION_DOCUMENT);
+        uint8_t *content = writer_begin_field(w, SECTION_DOCUMENT);
         int n = w->failed ? -EMSGSIZE : document_encode(&m->document, w->at, (size_t)(w->end - w->at));
         if (n < 0) {
                 w->failed = true;
                 return;
         }
         w->at += n;
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_watchdog(struct writer *w, span watchdog)
+static void put_watchdog(struct state_writer *w, span watchdog)
 {
         if (watchdog.us == 0)
                 return;
-        uint8_t *content = field_begin(w, SECTION_WATCHDOG);
+        uint8_t *content = writer_begin_field(w, SECTION_WATCHDOG);
         put_span(w, watchdog);
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_wants(struct writer *w, const struct message *m)
+static void put_readiness(struct state_writer *w, const struct message *m)
 {
-        if (m->disk_error == 0 && m->unable == 0)
+        if (m->disk_error == 0 && m->not_ready == 0)
                 return;
-        uint8_t *content = field_begin(w, SECTION_WANTS);
-        put_u8(w, m->disk_error);
-        put_u64(w, m->unable);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_READINESS);
+        writer_put_u8(w, m->disk_error);
+        writer_put_u64(w, m->not_ready);
+        writer_end_part(w, content);
 }
 
-static void put_copies(struct writer *w, const struct message *m)
+static void put_replica_reports(struct state_writer *w, const struct message *m)
 {
-        assert(m->copy_count <= DOCUMENT_GROUPS_MAX);
-        if (m->copy_count == 0)
+        assert(m->replica_count <= DOCUMENT_GROUPS_MAX);
+        if (m->replica_count == 0)
                 return;
-        uint8_t *content = field_begin(w, SECTION_COPIES);
-        for (size_t i = 0; i < m->copy_count; i++) {
-                const struct copy *k = &m->copy[i];
+        uint8_t *content = writer_begin_field(w, SECTION_REPLICA_REPORTS);
+        for (size_t i = 0; i < m->replica_count; i++) {
+                const struct replica_report *k = &m->replica[i];
                 unsigned state = (unsigned)k->state;
-                state |= k->ended ? COPY_FLAG_ENDED : 0U;
-                state |= k->asked ? COPY_FLAG_ASKS : 0U;
-                put_u32(w, k->group);
-                put_u8(w, (uint8_t)state);
-                put_u64(w, k->position);
-                if (k->asked == 0)
+                state |= k->primary_exited ? REPLICA_FLAG_PRIMARY_EXITED : 0U;
+                state |= k->requested ? REPLICA_FLAG_HAS_REQUEST : 0U;
+                writer_put_u32(w, k->group);
+                writer_put_u8(w, (uint8_t)state);
+                writer_put_u64(w, k->position);
+                if (k->requested == 0)
                         continue;
-                put_u64(w, k->asked);
-                put_u32(w, k->serial);
+                writer_put_u64(w, k->requested);
+                writer_put_u32(w, k->serial);
                 put_epoch(w, k->epoch);
         }
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static void put_penalty(struct writer *w, uint16_t penalty)
+static void put_penalty(struct state_writer *w, uint16_t penalty)
 {
         if (penalty == 0)
                 return;
-        uint8_t *content = field_begin(w, SECTION_PENALTY);
-        put_u16(w, penalty);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_PENALTY);
+        writer_put_u16(w, penalty);
+        writer_end_part(w, content);
 }
 
-static void put_short_span(struct writer *w, int64_t n)
+static void put_clamped_u32(struct state_writer *w, int64_t n)
 {
-        put_u32(w, n < 0 ? 0 : n > UINT32_MAX ? UINT32_MAX : (uint32_t)n);
+        writer_put_u32(w, n < 0 ? 0 : n > UINT32_MAX ? UINT32_MAX : (uint32_t)n);
 }
 
-static void put_pace(struct writer *w, const struct pace_word *p)
+static void put_delay_report(struct state_writer *w, const struct delay_report *p)
 {
         if (!p->present)
                 return;
-        uint8_t *content = field_begin(w, SECTION_PACE);
-        put_u8(w, (uint8_t)(p->view.young | p->repeats << 1));
-        put_u8(w, p->view.source);
-        put_u8(w, p->view.node);
-        put_short_span(w, p->stood.us);
-        put_short_span(w, p->view.needs.us);
-        put_short_span(w, p->view.without.us);
-        put_short_span(w, p->view.late.us);
-        put_short_span(w, p->ago.us / 1000);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_DELAY_REPORT);
+        writer_put_u8(w, (uint8_t)(p->summary.too_few_rounds | p->retransmits << 1));
+        writer_put_u8(w, p->summary.source);
+        writer_put_u8(w, p->summary.node);
+        put_clamped_u32(w, p->stall.us);
+        put_clamped_u32(w, p->summary.expected_max.us);
+        put_clamped_u32(w, p->summary.without_worst.us);
+        put_clamped_u32(w, p->summary.worst_delay.us);
+        put_clamped_u32(w, p->worst_age.us / 1000);
+        writer_end_part(w, content);
 }
 
-static void put_restart(struct writer *w, const struct restart_report *report)
+static void put_restart_report(struct state_writer *w, const struct restart_report *report)
 {
         if (!report->present)
                 return;
-        uint8_t *content = field_begin(w, SECTION_RESTART);
-        put_u64(w, report->unfreezable);
-        put_u32(w, report->group);
-        put_short_span(w, report->cost.us / 1000);
-        put_short_span(w, report->gap.us / 1000);
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_RESTART_REPORT);
+        writer_put_u64(w, report->unfreezable);
+        writer_put_u32(w, report->group);
+        put_clamped_u32(w, report->cost.us / 1000);
+        put_clamped_u32(w, report->gap.us / 1000);
+        writer_end_part(w, content);
 }
 
-static void put_lock(struct writer *w, const char *name)
+static void put_lock_request(struct state_writer *w, const char *name)
 {
         if (name[0] == '\0')
                 return;
-        uint8_t *content = field_begin(w, SECTION_LOCK);
-        put_bytes(w, name, strlen(name));
-        part_end(w, content);
+        uint8_t *content = writer_begin_field(w, SECTION_LOCK);
+        writer_put_bytes(w, name, strlen(name));
+        writer_end_part(w, content);
 }
 
 int packet_encode(const struct message *m, uint8_t *body, size_t size)
 {
-        struct writer w;
+        struct state_writer w;
 
         writer_init(&w, body, size);
-        put_fixed(&w, m);
+        put_fixed_part(&w, m);
         put_echo(&w, &m->echo);
-        put_committed(&w, m);
-        put_answer(&w, &m->answer);
+        put_committed_version(&w, m);
+        put_ack(&w, &m->ack);
         put_grant(&w, &m->grant);
         put_ballot(&w, &m->ballot);
-        put_order(&w, &m->order);
-        put_result(&w, &m->result);
-        packet_put_holds(&w, m);
+        put_command(&w, &m->command);
+        put_command_result(&w, &m->result);
+        packet_put_group_reports(&w, m);
         put_document(&w, m);
         put_watchdog(&w, m->watchdog);
-        put_names(&w, m);
-        put_wants(&w, m);
-        put_copies(&w, m);
+        put_node_ids(&w, m);
+        put_readiness(&w, m);
+        put_replica_reports(&w, m);
         put_penalty(&w, m->penalty);
-        put_pace(&w, &m->pace);
-        put_lock(&w, m->lock);
+        put_delay_report(&w, &m->delays);
+        put_lock_request(&w, m->lock);
         packet_put_migrations(&w, m);
-        packet_put_frozen(&w, m);
-        put_restart(&w, &m->restart);
+        packet_put_frozen_groups(&w, m);
+        put_restart_report(&w, &m->restart);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -334,7 +335,7 @@ static struct version get_version(struct reader *r, bool *good)
 
 static span get_span(struct reader *r, bool *good)
 {
-        uint64_t us = get_u64(r);
+        uint64_t us = reader_get_u64(r);
 
         *good = *good && us <= (uint64_t)SPAN_FOREVER.us;
         return span_us((int64_t)us);
@@ -342,7 +343,7 @@ static span get_span(struct reader *r, bool *good)
 
 static uint8_t get_node(struct reader *r, bool *good)
 {
-        uint8_t node = get_u8(r);
+        uint8_t node = reader_get_u8(r);
 
         *good = *good && node < DOCUMENT_NODES_MAX;
         return node;
@@ -350,34 +351,34 @@ static uint8_t get_node(struct reader *r, bool *good)
 
 static uint8_t get_node_or_none(struct reader *r, bool *good)
 {
-        uint8_t node = get_u8(r);
+        uint8_t node = reader_get_u8(r);
 
         *good = *good && (node < DOCUMENT_NODES_MAX || node == NODE_NONE);
         return node;
 }
 
-static void get_fixed(struct reader *r, struct message *m, bool *good)
+static void get_fixed_part(struct reader *r, struct message *m, bool *good)
 {
         m->from = get_node(r, good);
         m->to = get_node(r, good);
-        m->incarnation.boot = get_u64(r);
-        m->incarnation.core = get_u32(r);
-        m->seq = get_u32(r);
-        m->members = get_u32(r);
-        m->config = get_u64(r);
-        m->feature_level = get_u8(r);
-        m->hears = get_u8(r);
-        uint16_t flags = get_u16(r);
-        m->wants_answer = (flags & FLAG_WANTS_ANSWER) != 0;
+        m->incarnation.boot = reader_get_u64(r);
+        m->incarnation.core = reader_get_u32(r);
+        m->seq = reader_get_u32(r);
+        m->members = reader_get_u32(r);
+        m->config = reader_get_u64(r);
+        m->feature_level = reader_get_u8(r);
+        m->working_links = reader_get_u8(r);
+        uint16_t flags = reader_get_u16(r);
+        m->wants_ack = (flags & FLAG_WANTS_ACK) != 0;
         m->wants_grant = (flags & FLAG_WANTS_GRANT) != 0;
         m->readmits = (flags & FLAG_READMITS) != 0;
         m->invalid_voter = (flags & FLAG_INVALID_VOTER) != 0;
         m->leaving = (flags & FLAG_LEAVING) != 0;
         m->resigned = (flags & FLAG_RESIGNED) != 0;
-        m->leads = (flags & FLAG_LEADS) != 0;
+        m->is_leader = (flags & FLAG_IS_LEADER) != 0;
         m->left = (flags & FLAG_LEFT) != 0;
         m->detached = (flags & FLAG_DETACHED) != 0;
-        m->term = get_u32(r);
+        m->term = reader_get_u32(r);
         m->leader = get_node_or_none(r, good);
         m->newest = get_version(r, good);
         m->committed = m->newest;
@@ -385,186 +386,186 @@ static void get_fixed(struct reader *r, struct message *m, bool *good)
 
 static void get_echo(struct reader *r, struct message *m)
 {
-        m->echo.of.boot = get_u64(r);
-        m->echo.of.core = get_u32(r);
-        m->echo.seq = get_u32(r);
+        m->echo.incarnation.boot = reader_get_u64(r);
+        m->echo.incarnation.core = reader_get_u32(r);
+        m->echo.seq = reader_get_u32(r);
 }
 
-static void get_answer(struct reader *r, struct message *m)
+static void get_ack(struct reader *r, struct message *m)
 {
-        m->answer.present = true;
-        m->answer.term = get_u32(r);
-        m->answer.seq = get_u32(r);
+        m->ack.present = true;
+        m->ack.term = reader_get_u32(r);
+        m->ack.seq = reader_get_u32(r);
 }
 
 static void get_grant(struct reader *r, struct message *m, bool *good)
 {
         m->grant.present = true;
-        m->grant.seq = get_u32(r);
+        m->grant.seq = reader_get_u32(r);
         m->grant.length = get_span(r, good);
         m->grant.version = get_version(r, good);
 }
 
 static void get_ballot(struct reader *r, struct message *m, bool *good)
 {
-        uint8_t kind = get_u8(r);
-        uint8_t flags = get_u8(r);
+        uint8_t kind = reader_get_u8(r);
+        uint8_t flags = reader_get_u8(r);
 
         *good = *good && (kind == BALLOT_PREVOTE || kind == BALLOT_VOTE);
-        *good = *good && (flags & ~(unsigned)BALLOT_FLAGS) == 0;
-        m->ballot.kind = kind;
+        *good = *good && (flags & ~(unsigned)BALLOT_FLAGS_MASK) == 0;
+        m->ballot.type = kind;
         m->ballot.reply = (flags & BALLOT_FLAG_REPLY) != 0;
         m->ballot.granted = (flags & BALLOT_FLAG_GRANTED) != 0;
-        m->ballot.term = get_u32(r);
+        m->ballot.term = reader_get_u32(r);
         m->ballot.age = get_span(r, good);
 }
 
-static void get_order(struct reader *r, struct message *m, bool *good)
+static void get_command(struct reader *r, struct message *m, bool *good)
 {
-        uint8_t kind = get_u8(r);
+        uint8_t kind = reader_get_u8(r);
 
-        *good = *good && kind > ORDER_NONE && kind <= ORDER_NODE_MAINTENANCE_OFF;
-        m->order.kind = kind;
-        m->order.id = get_u32(r);
-        m->order.group = get_u32(r);
-        m->order.node = get_node_or_none(r, good);
-        m->order.lasts = get_span(r, good);
-        m->order.resource = order_is_scoped_maintenance(m->order.kind) ? get_u32(r) : 0;
+        *good = *good && kind > COMMAND_NONE && kind <= COMMAND_NODE_MAINTENANCE_OFF;
+        m->command.type = kind;
+        m->command.id = reader_get_u32(r);
+        m->command.group = reader_get_u32(r);
+        m->command.node = get_node_or_none(r, good);
+        m->command.duration = get_span(r, good);
+        m->command.resource = command_is_scoped_maintenance(m->command.type) ? reader_get_u32(r) : 0;
 }
 
-static void get_result(struct reader *r, struct message *m, bool *good)
+static void get_command_result(struct reader *r, struct message *m, bool *good)
 {
-        m->result.id = get_u32(r);
-        m->result.error = (int8_t)get_u8(r);
+        m->result.id = reader_get_u32(r);
+        m->result.error = (int8_t)reader_get_u8(r);
         *good = *good && m->result.id != 0;
 }
 
-static void get_copies(struct reader *r, struct message *m, bool *good)
+static void get_replica_reports(struct reader *r, struct message *m, bool *good)
 {
-        while (*good && !r->failed && reader_left(r) > 0) {
-                if (m->copy_count == DOCUMENT_GROUPS_MAX) {
+        while (*good && !r->failed && reader_remaining(r) > 0) {
+                if (m->replica_count == DOCUMENT_GROUPS_MAX) {
                         *good = false;
                         return;
                 }
-                struct copy *k = &m->copy[m->copy_count++];
-                *k = (struct copy){.group = get_u32(r)};
-                uint8_t state = get_u8(r);
+                struct replica_report *k = &m->replica[m->replica_count++];
+                *k = (struct replica_report){.group = reader_get_u32(r)};
+                uint8_t state = reader_get_u8(r);
                 k->state = state & 0x0f;
-                k->ended = (state & COPY_FLAG_ENDED) != 0;
-                k->position = get_u64(r);
-                *good = k->state < COPY_STATES;
-                if (!(state & COPY_FLAG_ASKS))
+                k->primary_exited = (state & REPLICA_FLAG_PRIMARY_EXITED) != 0;
+                k->position = reader_get_u64(r);
+                *good = k->state < REPLICA_DATA_STATE_COUNT;
+                if (!(state & REPLICA_FLAG_HAS_REQUEST))
                         continue;
-                k->asked = get_u64(r);
-                k->serial = get_u32(r);
+                k->requested = reader_get_u64(r);
+                k->serial = reader_get_u32(r);
                 k->epoch = get_epoch(r);
-                *good = *good && k->asked != 0;
+                *good = *good && k->requested != 0;
         }
 }
 
-static void get_pace(struct reader *r, struct pace_word *p, bool *good)
+static void get_delay_report(struct reader *r, struct delay_report *p, bool *good)
 {
         p->present = true;
-        uint8_t flags = get_u8(r);
-        p->view.young = flags & 1;
-        p->repeats = flags & 2;
-        p->view.source = get_u8(r);
-        p->view.node = get_node(r, good);
-        p->stood = span_us(get_u32(r));
-        p->view.needs = span_us(get_u32(r));
-        p->view.without = span_us(get_u32(r));
-        p->view.late = span_us(get_u32(r));
-        p->ago = span_ms(get_u32(r));
-        *good = *good && p->view.source < PACE_SOURCES;
+        uint8_t flags = reader_get_u8(r);
+        p->summary.too_few_rounds = flags & 1;
+        p->retransmits = flags & 2;
+        p->summary.source = reader_get_u8(r);
+        p->summary.node = get_node(r, good);
+        p->stall = span_us(reader_get_u32(r));
+        p->summary.expected_max = span_us(reader_get_u32(r));
+        p->summary.without_worst = span_us(reader_get_u32(r));
+        p->summary.worst_delay = span_us(reader_get_u32(r));
+        p->worst_age = span_ms(reader_get_u32(r));
+        *good = *good && p->summary.source < DELAY_SOURCE_COUNT;
 }
 
-static void get_restart(struct reader *r, struct restart_report *report)
+static void get_restart_report(struct reader *r, struct restart_report *report)
 {
         report->present = true;
-        report->unfreezable = get_u64(r);
-        report->group = get_u32(r);
-        report->cost = span_ms(get_u32(r));
-        report->gap = span_ms(get_u32(r));
+        report->unfreezable = reader_get_u64(r);
+        report->group = reader_get_u32(r);
+        report->cost = span_ms(reader_get_u32(r));
+        report->gap = span_ms(reader_get_u32(r));
 }
 
-static void get_lock(struct reader *r, struct message *m, bool *good)
+static void get_lock_request(struct reader *r, struct message *m, bool *good)
 {
-        size_t n = reader_left(r);
-        const uint8_t *name = get_bytes(r, n);
+        size_t n = reader_remaining(r);
+        const uint8_t *name = reader_get_bytes(r, n);
 
-        *good = n > 1 && n < sizeof(m->lock) && name[0] == LOCK_MARK && !memchr(name, 0, n);
+        *good = n > 1 && n < sizeof(m->lock) && name[0] == LOCK_NAME_PREFIX && !memchr(name, 0, n);
         if (*good)
                 memcpy(m->lock, name, n); /* The buffer is already zeroed, which terminates the name. */
 }
 
-static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct message *m)
+static enum packet_result get_section(uint8_t tag, struct reader *r, struct message *m)
 {
         bool good = true;
 
         switch (tag) {
         case SECTION_ECHO: get_echo(r, m); break;
         case SECTION_COMMITTED: m->committed = get_version(r, &good); break;
-        case SECTION_ANSWER: get_answer(r, m); break;
+        case SECTION_ACK: get_ack(r, m); break;
         case SECTION_GRANT: get_grant(r, m, &good); break;
         case SECTION_BALLOT: get_ballot(r, m, &good); break;
-        case SECTION_ORDER: get_order(r, m, &good); break;
-        case SECTION_RESULT: get_result(r, m, &good); break;
-        case SECTION_HOLDS: packet_get_holds(r, m, &good); break;
+        case SECTION_COMMAND: get_command(r, m, &good); break;
+        case SECTION_COMMAND_RESULT: get_command_result(r, m, &good); break;
+        case SECTION_GROUP_REPORTS: packet_get_group_reports(r, m, &good); break;
         case SECTION_WATCHDOG: m->watchdog = get_span(r, &good); break;
-        case SECTION_NAMES:
-                m->from_id = get_u32(r);
-                m->to_id = get_u32(r);
+        case SECTION_NODE_IDS:
+                m->from_id = reader_get_u32(r);
+                m->to_id = reader_get_u32(r);
                 good = m->from_id != 0;
                 break;
-        case SECTION_WANTS:
-                m->disk_error = get_u8(r);
-                m->unable = get_u64(r);
+        case SECTION_READINESS:
+                m->disk_error = reader_get_u8(r);
+                m->not_ready = reader_get_u64(r);
                 break;
-        case SECTION_COPIES: get_copies(r, m, &good); break;
-        case SECTION_PENALTY: m->penalty = get_u16(r); break;
-        case SECTION_PACE: get_pace(r, &m->pace, &good); break;
-        case SECTION_RESTART: get_restart(r, &m->restart); break;
-        case SECTION_LOCK: get_lock(r, m, &good); break;
+        case SECTION_REPLICA_REPORTS: get_replica_reports(r, m, &good); break;
+        case SECTION_PENALTY: m->penalty = reader_get_u16(r); break;
+        case SECTION_DELAY_REPORT: get_delay_report(r, &m->delays, &good); break;
+        case SECTION_RESTART_REPORT: get_restart_report(r, &m->restart); break;
+        case SECTION_LOCK: get_lock_request(r, m, &good); break;
         case SECTION_MIGRATIONS: packet_get_migrations(r, m, &good); break;
-        case SECTION_FROZEN: packet_get_frozen(r, m, &good); break;
-        case SECTION_POST:
+        case SECTION_FROZEN: packet_get_frozen_groups(r, m, &good); break;
+        case SECTION_PIGGYBACK:
         case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:
                 m->has_document = true;
-                return document_decode(r->at, reader_left(r), &m->document) == 0 ? PACKET_ACCEPTED
-                                                                                 : PACKET_BAD_DOCUMENT;
+                return document_decode(r->at, reader_remaining(r), &m->document) == 0 ? PACKET_ACCEPTED
+                                                                                      : PACKET_BAD_DOCUMENT;
         default: return tag & SECTION_REQUIRED ? PACKET_UNKNOWN_SECTION : PACKET_ACCEPTED;
         }
         if (r->failed)
                 return PACKET_BAD_LENGTH;
         if (!good)
                 return PACKET_BAD_VALUE;
-        return reader_left(r) > 0 ? PACKET_BAD_LENGTH : PACKET_ACCEPTED;
+        return reader_remaining(r) > 0 ? PACKET_BAD_LENGTH : PACKET_ACCEPTED;
 }
 
-enum packet_refusal packet_decode(const uint8_t *body, size_t n, struct message *ret_message)
+enum packet_result packet_decode(const uint8_t *body, size_t n, struct message *ret_message)
 {
         struct reader r;
         struct reader content;
         unsigned seen = 0;
         bool good = true;
 
-        *ret_message = (struct message){.order.node = NODE_NONE};
+        *ret_message = (struct message){.command.node = NODE_NONE};
         reader_init(&r, body, n);
-        get_fixed(&r, ret_message, &good);
+        get_fixed_part(&r, ret_message, &good);
         if (r.failed)
                 return PACKET_BAD_LENGTH;
         if (!good)
                 return PACKET_BAD_VALUE;
-        while (reader_left(&r) > 0) {
-                uint8_t tag = get_u8(&r);
-                get_part(&r, &content);
+        while (reader_remaining(&r) > 0) {
+                uint8_t tag = reader_get_u8(&r);
+                reader_get_part(&r, &content);
                 if (r.failed)
                         return PACKET_BAD_LENGTH;
-                if (tag < SECTIONS && seen & 1U << tag)
+                if (tag < SECTION_TAG_COUNT && seen & 1U << tag)
                         return PACKET_BAD_VALUE; /* A repeated section would be ambiguous. */
-                seen |= tag < SECTIONS ? 1U << tag : 0U;
-                enum packet_refusal refusal = get_section(tag, &content, ret_message);
+                seen |= tag < SECTION_TAG_COUNT ? 1U << tag : 0U;
+                enum packet_result refusal = get_section(tag, &content, ret_message);
                 if (refusal != PACKET_ACCEPTED)
                         return refusal;
         }
@@ -573,40 +574,41 @@ enum packet_refusal packet_decode(const uint8_t *body, size_t n, struct message 
 
 /* --- Piggybacked data --- */
 
-#define FIXED_SIZE (2 + 8 + 4 + 4 + 4 + 8 + 1 + 1 + 2 + 4 + 1 + 9)
+#define FIXED_PART_SIZE (2 + 8 + 4 + 4 + 4 + 8 + 1 + 1 + 2 + 4 + 1 + 9)
 
-size_t packet_post_add(uint8_t *body, size_t n, size_t size, const uint8_t *post, size_t post_n)
+size_t packet_append_piggyback(uint8_t *body, size_t n, size_t size, const uint8_t *post, size_t post_n)
 {
-        struct writer w;
+        struct state_writer w;
 
         writer_init(&w, body + n, size - n);
-        uint8_t *content = field_begin(&w, SECTION_POST);
-        put_bytes(&w, post, post_n);
-        part_end(&w, content);
+        uint8_t *content = writer_begin_field(&w, SECTION_PIGGYBACK);
+        writer_put_bytes(&w, post, post_n);
+        writer_end_part(&w, content);
         return w.failed ? n : n + (size_t)(w.at - (body + n));
 }
 
-bool packet_section(const uint8_t *body, size_t n, enum section tag, struct reader *ret_content)
+bool packet_find_section(const uint8_t *body, size_t n, enum packet_section_tag tag,
+                         struct reader *ret_content)
 {
         struct reader r;
 
         reader_init(&r, body, n);
-        (void)get_bytes(&r, FIXED_SIZE);
-        while (!r.failed && reader_left(&r) > 0) {
-                uint8_t found = get_u8(&r);
-                get_part(&r, ret_content);
+        (void)reader_get_bytes(&r, FIXED_PART_SIZE);
+        while (!r.failed && reader_remaining(&r) > 0) {
+                uint8_t found = reader_get_u8(&r);
+                reader_get_part(&r, ret_content);
                 if (!r.failed && found == tag)
                         return true;
         }
         return false;
 }
 
-const uint8_t *packet_post(const uint8_t *body, size_t n, size_t *ret_n)
+const uint8_t *packet_find_piggyback(const uint8_t *body, size_t n, size_t *ret_n)
 {
         struct reader content;
 
-        if (!packet_section(body, n, SECTION_POST, &content))
+        if (!packet_find_section(body, n, SECTION_PIGGYBACK, &content))
                 return NULL;
-        *ret_n = reader_left(&content);
+        *ret_n = reader_remaining(&content);
         return content.at;
 }

@@ -13,26 +13,26 @@
 /* The unencrypted header is: magic u32, version u8, cluster u32, key u32, nonce[24]. The magic number and the
  * version never move, so that a packet from a later release can be recognized. The rest may change with the
  * version. */
-#define PACKET_MAGIC   0x4841564eU /* "HAVN" */
-#define PACKET_VERSION 1
-#define PACKET_HEADER  (4 + 1 + 4 + 4 + 24)
-#define PACKET_TAG     16
+#define PACKET_MAGIC       0x4841564eU /* "HAVN" */
+#define PACKET_VERSION     1
+#define PACKET_HEADER_SIZE (4 + 1 + 4 + 4 + 24)
+#define PACKET_TAG_SIZE    16
 
 #define PACKET_BODY_MAX (2048 + DOCUMENT_BYTES_MAX)
-#define PACKET_MAX      (PACKET_HEADER + PACKET_BODY_MAX + PACKET_TAG)
+#define PACKET_MAX      (PACKET_HEADER_SIZE + PACKET_BODY_MAX + PACKET_TAG_SIZE)
 
 /* The reasons for rejecting a packet, roughly in the order in which they are checked. */
-enum packet_refusal {
+enum packet_result {
         PACKET_ACCEPTED,
-        PACKET_STRANGER,         /* from an address that no node has on this link */
+        PACKET_UNKNOWN_ADDRESS,  /* from an address that no node has on this link */
         PACKET_NOISE,            /* bytes on a serial line that are not a valid frame */
         PACKET_TOO_SHORT,        /* shorter than any valid packet */
         PACKET_TOO_LONG,         /* longer than any valid packet */
-        PACKET_NOT_HAVEN,        /* does not begin like a haven packet */
+        PACKET_BAD_MAGIC,        /* does not begin like a haven packet */
         PACKET_FUTURE_VERSION,   /* from a later release, in a format that this one cannot read */
         PACKET_OTHER_CLUSTER,    /* names another cluster */
         PACKET_UNKNOWN_KEY,      /* uses a key that is not in this node's key file */
-        PACKET_BROKEN_SEAL,      /* authentication failed: modified in transit, or forged */
+        PACKET_AUTH_FAILED,      /* authentication failed: modified in transit, or forged */
         PACKET_BAD_LENGTH,       /* truncated, or longer than its length fields say */
         PACKET_BAD_VALUE,        /* a value is out of range */
         PACKET_BAD_DOCUMENT,     /* the replicated state in it cannot be decoded */
@@ -44,11 +44,11 @@ enum packet_refusal {
         PACKET_NOT_FOR_US,       /* meant for another node */
         PACKET_OLD_INCARNATION,  /* from before the sender's last start, or the sender lost its state */
         PACKET_REPLAYED,         /* not newer than an earlier packet on that link */
-        PACKET_REFUSALS,
+        PACKET_RESULT_COUNT,
 };
 
 /* Returns a short description for operators, such as "broken seal". */
-const char *packet_refusal_name(enum packet_refusal refusal);
+const char *packet_result_name(enum packet_result refusal);
 
 /* Encodes the body of a message. Returns the number of bytes written, or -EMSGSIZE. */
 int packet_encode(const struct message *m, uint8_t *body, size_t size);
@@ -56,11 +56,11 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size);
 /* Appends a post to an encoded body of `n` bytes in a buffer of `size` bytes. A post is extra data, such as
  * alert state, that travels with a heartbeat but is not passed to the cluster state machine. Returns the new
  * length, or `n` if the post does not fit. */
-size_t packet_post_add(uint8_t *body, size_t n, size_t size, const uint8_t *post, size_t post_n);
+size_t packet_append_piggyback(uint8_t *body, size_t n, size_t size, const uint8_t *post, size_t post_n);
 /* Returns the post in a body that packet_decode() has accepted, or NULL if it has none. */
-const uint8_t *packet_post(const uint8_t *body, size_t n, size_t *ret_n);
+const uint8_t *packet_find_piggyback(const uint8_t *body, size_t n, size_t *ret_n);
 
-/* Decodes a body that seal_open() has authenticated. *ret_message is valid only if the result is
+/* Decodes a body that cipher_decrypt() has authenticated. *ret_message is valid only if the result is
  * PACKET_ACCEPTED. In an accepted message, node indices are below DOCUMENT_NODES_MAX, or are NODE_NONE where
- * message.h allows it, and each group occurs at most once in `hold`. */
-enum packet_refusal packet_decode(const uint8_t *body, size_t n, struct message *ret_message);
+ * message.h allows it, and each group occurs at most once in `group`. */
+enum packet_result packet_decode(const uint8_t *body, size_t n, struct message *ret_message);

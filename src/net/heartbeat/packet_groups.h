@@ -1,28 +1,28 @@
-/* The sections of a heartbeat that report on the sender's groups (struct hold), for use by packet.c only. */
+/* The sections of a heartbeat that report on the sender's groups (struct group_report), for use by packet.c only. */
 #pragma once
 
 #include "base/bytes.h"
 #include "cluster/message.h"
 
-static inline void put_epoch(struct writer *w, struct epoch e)
+static inline void put_epoch(struct state_writer *w, struct epoch e)
 {
-        put_u32(w, e.term);
-        put_u32(w, e.n);
+        writer_put_u32(w, e.term);
+        writer_put_u32(w, e.n);
 }
 
 static inline struct epoch get_epoch(struct reader *r)
 {
         struct epoch e;
 
-        e.term = get_u32(r);
-        e.n = get_u32(r);
+        e.term = reader_get_u32(r);
+        e.n = reader_get_u32(r);
         return e;
 }
 
 /* Each encoder writes nothing if its section would be empty. Each decoder clears `*good` on an invalid value. */
-void packet_put_holds(struct writer *w, const struct message *m);
-void packet_put_migrations(struct writer *w, const struct message *m);
-void packet_put_frozen(struct writer *w, const struct message *m);
-void packet_get_holds(struct reader *r, struct message *m, bool *good);
+void packet_put_group_reports(struct state_writer *w, const struct message *m);
+void packet_put_migrations(struct state_writer *w, const struct message *m);
+void packet_put_frozen_groups(struct state_writer *w, const struct message *m);
+void packet_get_group_reports(struct reader *r, struct message *m, bool *good);
 void packet_get_migrations(struct reader *r, struct message *m, bool *good);
-void packet_get_frozen(struct reader *r, struct message *m, bool *good);
+void packet_get_frozen_groups(struct reader *r, struct message *m, bool *good);

@@ -10,29 +10,31 @@ static int incarnation_compare(struct incarnation a, struct incarnation b)
         return a.core == b.core ? 0 : a.core < b.core ? -1 : 1;
 }
 
-bool window_is_recent(const struct window *w, struct incarnation of, uint32_t seq)
+bool replay_window_is_recent(const struct replay_window *w, struct incarnation of, uint32_t seq)
 {
-        return w->heard && incarnation_compare(of, w->of) == 0 &&
-               (seq >= w->seq || w->seq - seq <= WINDOW_LAG);
+        return w->heard && incarnation_compare(of, w->incarnation) == 0 &&
+               (seq >= w->seq || w->seq - seq <= WINDOW_LAG_MAX);
 }
 
-enum window_verdict window_hear(struct window *w, unsigned link, struct incarnation of, uint32_t seq)
+enum replay_window_result replay_window_update(struct replay_window *w, unsigned link, struct incarnation of,
+                                               uint32_t seq)
 {
-        assert(link < WINDOW_LINKS);
-        int age = w->heard ? incarnation_compare(of, w->of) : 1;
+        assert(link < WINDOW_LINKS_MAX);
+        int age = w->heard ? incarnation_compare(of, w->incarnation) : 1;
         if (age < 0)
                 return WINDOW_OLD_INCARNATION;
         if (age > 0)
-                *w = (struct window){.of = of}; /* The sender has restarted, so its numbering starts over. */
+                *w = (struct replay_window){
+                        .incarnation = of}; /* The sender has restarted, so its numbering starts over. */
         bool is_new = !w->heard || seq > w->seq;
-        if (!is_new && w->seq - seq > WINDOW_LAG)
+        if (!is_new && w->seq - seq > WINDOW_LAG_MAX)
                 return WINDOW_REPLAYED;
         if (w->link[link].heard && seq <= w->link[link].seq)
                 return WINDOW_REPLAYED;
         w->link[link].heard = true;
         w->link[link].seq = seq;
         if (!is_new)
-                return WINDOW_COPY;
+                return WINDOW_DUPLICATE;
         w->heard = true;
         w->seq = seq;
         return WINDOW_NEW;

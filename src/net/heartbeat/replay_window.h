@@ -1,5 +1,5 @@
 /* Replay detection: classifies the packets of one sender as new, duplicate or replayed. These functions have
- * no side effects, and a zeroed struct window is the initial state.
+ * no side effects, and a zeroed struct replay_window is the initial state.
  *
  * A sender numbers its messages in increasing order within each incarnation, which is one run of its
  * haven-core process. It sends each message on every link. The first copy is delivered, and a further copy on
@@ -16,33 +16,34 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define WINDOW_LINKS 8
+#define WINDOW_LINKS_MAX 8
 
 /* How many messages a link may lag behind the fastest link; this is over a second at an interval of 20 ms. A
  * packet that is further behind is rejected as a replay, so that old packets cannot make a dead link look
  * alive. */
-#define WINDOW_LAG 64
+#define WINDOW_LAG_MAX 64
 
-enum window_verdict {
+enum replay_window_result {
         WINDOW_NEW,             /* newer than every earlier packet from this sender */
-        WINDOW_COPY,            /* new on this link, but another link has delivered it or a newer one */
+        WINDOW_DUPLICATE,       /* new on this link, but another link has delivered it or a newer one */
         WINDOW_OLD_INCARNATION, /* from an incarnation that a later one has replaced */
         WINDOW_REPLAYED,        /* not newer than the last packet on this link, or too far behind */
 };
 
-struct window {
+struct replay_window {
         bool heard;
-        struct incarnation of; /* the sender's newest incarnation */
-        uint32_t seq;          /* sequence number of its newest message */
+        struct incarnation incarnation; /* the sender's newest incarnation */
+        uint32_t seq;                   /* sequence number of its newest message */
         struct {
-                bool heard; /* a packet of the incarnation `of` has arrived on this link */
+                bool heard; /* a packet of the incarnation `incarnation` has arrived on this link */
                 uint32_t seq;
-        } link[WINDOW_LINKS];
+        } link[WINDOW_LINKS_MAX];
 };
 
-/* Returns whether the packet belongs to the sender's current incarnation, and is at most WINDOW_LAG behind
+/* Returns whether the packet belongs to the sender's current incarnation, and is at most WINDOW_LAG_MAX behind
  * its newest message. */
-bool window_is_recent(const struct window *w, struct incarnation of, uint32_t seq);
+bool replay_window_is_recent(const struct replay_window *w, struct incarnation of, uint32_t seq);
 
 /* Classifies an authenticated packet, and records it if it is new or a copy. */
-enum window_verdict window_hear(struct window *w, unsigned link, struct incarnation of, uint32_t seq);
+enum replay_window_result replay_window_update(struct replay_window *w, unsigned link, struct incarnation of,
+                                               uint32_t seq);

@@ -21,30 +21,30 @@
 #define RETRY_MIN     span_ms(250)
 #define RETRY_MAX     span_s(5)
 /* The maximum number of reads per event loop iteration, so that a noisy line does not starve the timers. */
-#define TURN_MAX  4
-#define READ_SIZE 4096
+#define READS_PER_ITERATION 4
+#define READ_SIZE           4096
 
-/* An open device. It is allocated separately from struct line, because libuv closes its handle
+/* An open device. It is allocated separately from struct serial_line, because libuv closes its handle
  * asynchronously. */
-struct port {
+struct serial_port {
         uv_poll_t poll;
-        struct line *line;
+        struct serial_line *line;
         int fd;
 };
 
-struct line {
+struct serial_line {
         struct serial_links *links;
         int link, node;
         char device[sizeof(((struct config_serial *)0)->device)];
         int baud;
-        struct port *port; /* NULL: the device is not open */
+        struct serial_port *port; /* NULL: the device is not open */
         int error;
         span retry;
         /* While the device is closed, fires to retry the open. While it is open, fires when the next frame
          * may be sent. */
         uv_timer_t timer;
-        instant free_at; /* when everything that was written will have been transmitted */
-        size_t waiting;  /* length of `next`, the newest packet that is not framed yet; 0: none */
+        instant idle_at;  /* when everything that was written will have been transmitted */
+        size_t next_size; /* length of `next`, the newest packet that is not framed yet; 0: none */
         size_t frame_n, frame_written;
         uint8_t *next;  /* hooks.most bytes */
         uint8_t *frame; /* FRAME_SIZE(hooks.most) bytes */
@@ -58,38 +58,38 @@ struct serial_links {
         int handles; /* open handles; this structure is freed when the last one closes */
         bool freed;
         size_t line_count;
-        struct line line[LINKS_MAX * NODES_MAX];
+        struct serial_line line[LINKS_MAX * NODES_MAX];
 };
 
 static void on_timer(uv_timer_t *timer);
-static void lose(struct line *l, int error);
+static void close_and_schedule_retry(struct serial_line *l, int error);
 
-static void set_error(struct line *l, int error)
+static void set_error(struct serial_line *l, int error)
 {
         const struct medium_hooks *hooks = &l->links->hooks;
 
         if (l->error == error)
                 return;
         l->error = error;
-        if (hooks->on_change)
-                hooks->on_change(hooks->user, MEDIUM_NODE_SELF, l->link, error);
+        if (hooks->on_error_change)
+                hooks->on_error_change(hooks->user, MEDIUM_NODE_SELF, l->link, error);
 }
 
-static void start_timer(struct line *l, span after)
+static void start_timer(struct serial_line *l, span after)
 {
         uv_timer_start(&l->timer, on_timer, (uint64_t)(after.us + 999) / 1000, 0);
 }
 
 /* --- Writing --- */
 
-static span time_of(const struct line *l, size_t bytes)
+static span transmission_time(const struct serial_line *l, size_t bytes)
 {
         return span_us((int64_t)bytes * BITS_PER_BYTE * 1000000 / l->baud);
 }
 
 /* Writes the rest of the current frame. Returns 0 if it is complete or must wait for buffer space, otherwise
  * a negative errno. */
-static int write_frame(struct line *l)
+static int write_frame(struct serial_line *l)
 {
         while (l->frame_written < l->frame_n) {
                 ssize_t n = write(l->port->fd, l->frame + l->frame_written, l->frame_n - l->frame_written);
@@ -105,58 +105,58 @@ static int write_frame(struct line *l)
 
 /* Returns whether the kernel's output queue for the device is empty. The computed transmission time is not
  * enough to know that, because a device may transmit more slowly than its baud rate implies. */
-static bool is_drained(const struct line *l)
+static bool is_output_drained(const struct serial_line *l)
 {
         int left = 0;
 
         return ioctl(l->port->fd, TIOCOUTQ, &left) == -1 || left == 0;
 }
 
-static void on_ready(uv_poll_t *poll, int status, int events);
+static void on_port_ready(uv_poll_t *poll, int status, int events);
 
 /* Writes as much as may be written now, and schedules the rest. */
-static void pump(struct line *l)
+static void send_pending_frame(struct serial_line *l)
 {
         instant now = instant_now();
         int error = write_frame(l);
 
-        if (!error && l->frame_n == 0 && l->waiting > 0 && instant_reached(now, l->free_at) &&
-            is_drained(l)) {
-                l->frame_n = frame_write(l->next, l->waiting, l->frame);
-                l->waiting = 0;
-                l->free_at = instant_add(now, time_of(l, l->frame_n));
+        if (!error && l->frame_n == 0 && l->next_size > 0 && instant_reached(now, l->idle_at) &&
+            is_output_drained(l)) {
+                l->frame_n = frame_encode(l->next, l->next_size, l->frame);
+                l->next_size = 0;
+                l->idle_at = instant_add(now, transmission_time(l, l->frame_n));
                 error = write_frame(l);
         }
         if (error) {
-                lose(l, error);
+                close_and_schedule_retry(l, error);
                 return;
         }
-        uv_poll_start(&l->port->poll, l->frame_n ? UV_READABLE | UV_WRITABLE : UV_READABLE, on_ready);
-        if (l->frame_n == 0 && l->waiting > 0)
-                start_timer(l, span_max(span_between(now, l->free_at), span_ms(1)));
+        uv_poll_start(&l->port->poll, l->frame_n ? UV_READABLE | UV_WRITABLE : UV_READABLE, on_port_ready);
+        if (l->frame_n == 0 && l->next_size > 0)
+                start_timer(l, span_max(span_between(now, l->idle_at), span_ms(1)));
 }
 
 /* --- Reading --- */
 
-static void take_byte(struct line *l, uint8_t byte, instant received)
+static void process_received_byte(struct serial_line *l, uint8_t byte, instant received)
 {
         const struct medium_hooks *hooks = &l->links->hooks;
         size_t n;
 
-        switch (frame_read(l->reader, byte, &n)) {
-        case FRAME_NOTHING: break;
+        switch (frame_reader_feed(l->reader, byte, &n)) {
+        case FRAME_INCOMPLETE: break;
         case FRAME_PACKET:
                 hooks->on_packet(hooks->user, l->node, l->link, NULL, l->reader->bytes, n, received);
                 break;
         case FRAME_NOISE:
-                if (hooks->on_refused)
-                        hooks->on_refused(hooks->user, l->node, l->link, PACKET_NOISE, NULL, received);
+                if (hooks->on_rejected)
+                        hooks->on_rejected(hooks->user, l->node, l->link, PACKET_NOISE, NULL, received);
                 break;
         }
 }
 
 /* Reads and processes one buffer of input. Returns false if no more input is available. */
-static bool read_some(struct line *l)
+static bool read_input(struct serial_line *l)
 {
         uint8_t bytes[READ_SIZE];
         ssize_t n = read(l->port->fd, bytes, sizeof(bytes));
@@ -164,32 +164,32 @@ static bool read_some(struct line *l)
         if (n == -1 && errno == EAGAIN)
                 return false;
         if (n <= 0) {
-                lose(l, n == 0 ? -EIO : -errno);
+                close_and_schedule_retry(l, n == 0 ? -EIO : -errno);
                 return false;
         }
         instant received = instant_now();
         for (ssize_t i = 0; i < n; i++)
-                take_byte(l, bytes[i], received);
+                process_received_byte(l, bytes[i], received);
         return n == sizeof(bytes);
 }
 
-static void on_ready(uv_poll_t *poll, int status, int events)
+static void on_port_ready(uv_poll_t *poll, int status, int events)
 {
-        struct line *l = ((struct port *)poll->data)->line;
+        struct serial_line *l = ((struct serial_port *)poll->data)->line;
 
         if (status < 0) {
-                lose(l, -EIO);
+                close_and_schedule_retry(l, -EIO);
                 return;
         }
-        for (int i = 0; i < TURN_MAX && !l->links->freed && l->port && read_some(l); i++)
+        for (int i = 0; i < READS_PER_ITERATION && !l->links->freed && l->port && read_input(l); i++)
                 ;
         if (!l->links->freed && l->port && l->frame_n)
-                pump(l);
+                send_pending_frame(l);
 }
 
 /* --- Opening and closing devices --- */
 
-static void handle_closed(struct serial_links *s)
+static void unref_medium(struct serial_links *s)
 {
         if (--s->handles > 0)
                 return;
@@ -203,30 +203,30 @@ static void handle_closed(struct serial_links *s)
 
 static void on_port_closed(uv_handle_t *handle)
 {
-        struct port *p = handle->data;
+        struct serial_port *p = handle->data;
         struct serial_links *s = p->line->links;
 
         free(p);
-        handle_closed(s);
+        unref_medium(s);
 }
 
 static void on_timer_closed(uv_handle_t *handle)
 {
-        handle_closed(((struct line *)handle->data)->links);
+        unref_medium(((struct serial_line *)handle->data)->links);
 }
 
-static void port_close(struct line *l)
+static void port_close(struct serial_line *l)
 {
-        struct port *p = l->port;
+        struct serial_port *p = l->port;
 
         l->port = NULL;
         uv_close((uv_handle_t *)&p->poll, on_port_closed);
         close(p->fd);
 }
 
-static int port_open(struct line *l, int fd)
+static int port_open(struct serial_line *l, int fd)
 {
-        struct port *p = calloc(1, sizeof(*p));
+        struct serial_port *p = calloc(1, sizeof(*p));
 
         if (!p)
                 return -ENOMEM;
@@ -240,14 +240,14 @@ static int port_open(struct line *l, int fd)
         p->poll.data = p;
         l->links->handles++;
         l->port = p;
-        error = uv_poll_start(&p->poll, UV_READABLE, on_ready);
+        error = uv_poll_start(&p->poll, UV_READABLE, on_port_ready);
         assert(error == 0); /* It fails only for a handle that is closing. */
         return 0;
 }
 
-static void line_open(struct line *l)
+static void line_open(struct serial_line *l)
 {
-        char owner[TTY_OWNER];
+        char owner[TTY_OWNER_SIZE];
         int fd = tty_open(l->device, l->baud, owner);
         int error = fd < 0 ? fd : port_open(l, fd);
 
@@ -263,19 +263,19 @@ static void line_open(struct line *l)
                         l->device, owner);
         if (error) {
                 start_timer(l, l->retry);
-                l->retry = span_min(span_times(l->retry, 2), RETRY_MAX);
+                l->retry = span_min(span_multiply(l->retry, 2), RETRY_MAX);
         } else {
                 l->retry = RETRY_MIN;
-                l->free_at = instant_now();
-                l->waiting = l->frame_n = l->frame_written = 0;
-                frame_reader_init(l->reader, l->links->hooks.most);
+                l->idle_at = instant_now();
+                l->next_size = l->frame_n = l->frame_written = 0;
+                frame_reader_init(l->reader, l->links->hooks.max_size);
         }
         set_error(l, error);
 }
 
 /* Closes a device that has failed, and schedules a retry. The device may have been unplugged, or the other
  * end of a pseudoterminal may have been closed. */
-static void lose(struct line *l, int error)
+static void close_and_schedule_retry(struct serial_line *l, int error)
 {
         port_close(l);
         start_timer(l, l->retry);
@@ -284,10 +284,10 @@ static void lose(struct line *l, int error)
 
 static void on_timer(uv_timer_t *timer)
 {
-        struct line *l = timer->data;
+        struct serial_line *l = timer->data;
 
         if (l->port)
-                pump(l);
+                send_pending_frame(l);
         else
                 line_open(l);
 }
@@ -296,10 +296,11 @@ static void on_timer(uv_timer_t *timer)
 
 static int line_init(struct serial_links *s, const struct config_serial *from, int link, int node)
 {
-        struct line *l = &s->line[s->line_count];
-        size_t most = s->hooks.most;
+        struct serial_line *l = &s->line[s->line_count];
+        size_t most = s->hooks.max_size;
 
-        *l = (struct line){.links = s, .link = link, .node = node, .baud = from->baud, .retry = RETRY_MIN};
+        *l = (struct serial_line){
+                .links = s, .link = link, .node = node, .baud = from->baud, .retry = RETRY_MIN};
         memcpy(l->device, from->device, sizeof(l->device));
         int error = uv_timer_init(s->loop, &l->timer);
         if (error)
@@ -313,15 +314,15 @@ static int line_init(struct serial_links *s, const struct config_serial *from, i
         return l->next && l->frame && l->reader ? 0 : -ENOMEM;
 }
 
-static struct serial_links *links_of(struct medium *m)
+static struct serial_links *to_serial_links(struct medium *m)
 {
-        assert(m->kind == &medium_serial);
+        assert(m->ops == &medium_serial);
         return (struct serial_links *)m;
 }
 
 static void serial_free(struct medium *m)
 {
-        struct serial_links *s = links_of(m);
+        struct serial_links *s = to_serial_links(m);
 
         s->freed = true;
         for (size_t i = 0; i < s->line_count; i++) {
@@ -329,16 +330,16 @@ static void serial_free(struct medium *m)
                         port_close(&s->line[i]);
                 uv_close((uv_handle_t *)&s->line[i].timer, on_timer_closed);
         }
-        handle_closed(s); /* Drop the reference that the medium itself holds. */
+        unref_medium(s); /* Drop the reference that the medium itself holds. */
 }
 
 static int init_lines(struct serial_links *s, const struct config *config, int self)
 {
         for (int link = 0; link < (int)config->link_count; link++) {
-                if (config->link[link].kind != LINK_SERIAL)
+                if (config->link[link].type != LINK_SERIAL)
                         continue;
                 for (int node = 0; node < (int)config->node_count; node++) {
-                        if (node == self || !config_link_shared(config, link, self, node))
+                        if (node == self || !config_link_is_shared(config, link, self, node))
                                 continue;
                         int error = line_init(s, config_link_serial(config, link, self, node), link, node);
                         if (error)
@@ -355,7 +356,7 @@ static int serial_create(uv_loop_t *loop, const struct config *config, int self,
 
         if (!s)
                 return -ENOMEM;
-        s->medium.kind = &medium_serial;
+        s->medium.ops = &medium_serial;
         s->loop = loop;
         s->hooks = *hooks;
         s->handles = 1;
@@ -370,7 +371,7 @@ static int serial_create(uv_loop_t *loop, const struct config *config, int self,
         return 0;
 }
 
-static struct line *find_line(struct serial_links *s, int node, int link)
+static struct serial_line *find_line(struct serial_links *s, int node, int link)
 {
         for (size_t i = 0; i < s->line_count; i++)
                 if (s->line[i].node == node && s->line[i].link == link)
@@ -381,26 +382,26 @@ static struct line *find_line(struct serial_links *s, int node, int link)
 
 static int serial_send(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
 {
-        struct line *l = find_line(links_of(m), node, link);
+        struct serial_line *l = find_line(to_serial_links(m), node, link);
 
-        assert(n > 0 && n <= l->links->hooks.most);
+        assert(n > 0 && n <= l->links->hooks.max_size);
         if (!l->port)
                 return l->error;
         memcpy(l->next, bytes, n);
-        l->waiting = n;
-        pump(l);
+        l->next_size = n;
+        send_pending_frame(l);
         return l->error;
 }
 
-static int serial_error(const struct medium *m, int node, int link)
+static int serial_get_error(const struct medium *m, int node, int link)
 {
-        return find_line(links_of((struct medium *)m), node, link)->error;
+        return find_line(to_serial_links((struct medium *)m), node, link)->error;
 }
 
-const struct medium_kind medium_serial = {
-        .carries = 1U << LINK_SERIAL,
+const struct medium_ops medium_serial = {
+        .link_types = 1U << LINK_SERIAL,
         .create = serial_create,
         .free = serial_free,
         .send = serial_send,
-        .error = serial_error,
+        .error = serial_get_error,
 };

@@ -21,15 +21,15 @@ struct transport;
 
 /* The tests between this node and one other node. All zeros is the initial state. */
 struct size_test {
-        struct incarnation peer; /* the peer's incarnation, to which the other fields refer */
-        instant requested;       /* when this node last requested a test */
-        bool announced;          /* the peer has answered that request */
-        bool in_last_heartbeat;  /* the previous heartbeat to the peer had a section */
-        uint16_t owed;           /* the padding that the peer has requested; 0: no open request */
+        struct incarnation peer;  /* the peer's incarnation, to which the other fields refer */
+        instant requested;        /* when this node last requested a test */
+        bool announced;           /* the peer has answered that request */
+        bool in_last_heartbeat;   /* the previous heartbeat to the peer had a section */
+        uint16_t pending_padding; /* the padding that the peer has requested; 0: no open request */
         struct {
                 uint8_t missed; /* test packets in a row that were announced and have not arrived */
                 uint16_t size;  /* size of the last test packet, as UDP payload */
-        } link[WINDOW_LINKS];
+        } link[WINDOW_LINKS_MAX];
 };
 
 struct size_test_section {
@@ -40,24 +40,24 @@ struct size_test_section {
 /* Decides whether the next heartbeat to the peer must request or announce a test. If so, fills in
  * *ret_section and returns true. `padding` is the number of extra bytes that this node wants tested, or 0 for
  * no test. */
-bool size_test_next(struct size_test *t, instant now, uint16_t padding,
-                    struct size_test_section *ret_section);
-/* size_test_put() appends the section to a heartbeat, and size_test_pad() appends the padded section of a
+bool size_test_next_section(struct size_test *t, instant now, uint16_t padding,
+                            struct size_test_section *ret_section);
+/* size_test_append_section() appends the section to a heartbeat, and size_test_append_padding() appends the padded section of a
  * test packet. `body` holds a message of `n` bytes in a buffer of PACKET_BODY_MAX bytes. Both return the new
  * length. */
-size_t size_test_put(uint8_t *body, size_t n, const struct size_test_section *section);
-size_t size_test_pad(uint8_t *body, size_t n, uint16_t padding);
+size_t size_test_append_section(uint8_t *body, size_t n, const struct size_test_section *section);
+size_t size_test_append_padding(uint8_t *body, size_t n, uint16_t padding);
 
 /* Returns whether a decoded body is a test packet. */
 bool size_test_is_padded(const uint8_t *body, size_t n);
 /* Records that a test packet has arrived on the link. */
-void size_test_passed(struct size_test *t, int link);
+void size_test_record_success(struct size_test *t, int link);
 /* Processes the size test section in a heartbeat from the peer. A heartbeat is sent on every link, and this
  * function must be called for each link on which it was accepted. */
 void size_test_receive(struct size_test *t, int link, struct incarnation peer, const uint8_t *body, size_t n);
 /* If the link has dropped several test packets in a row, returns their size as UDP payload in bytes.
  * Otherwise returns 0. */
-size_t size_test_dropped(const struct size_test *t, int link);
+size_t size_test_dropped_size(const struct size_test *t, int link);
 
 /* Requests tests of whether the links carry a heartbeat plus this many bytes. No tests are requested before
  * the first call. This function and the next are in transport.c. */

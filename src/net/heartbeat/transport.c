@@ -2,67 +2,69 @@
 #include "net/heartbeat/transport.h"
 
 #include "base/text.h"
+#include "net/heartbeat/cipher.h"
 #include "net/heartbeat/key_choice.h"
 #include "net/heartbeat/medium.h"
-#include "net/heartbeat/cipher.h"
-#include "net/heartbeat/size_test.h"
 #include "net/heartbeat/replay_window.h"
+#include "net/heartbeat/size_test.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-static_assert(WINDOW_LINKS == LINKS_MAX, "a window for every link");
+static_assert(WINDOW_LINKS_MAX == LINKS_MAX, "a window for every link");
 
 /* The minimum interval between reports of rejected packets, so that a flood of them does not fill the log. */
-#define TELL_AGAIN span_s(60)
+#define REJECTION_LOG_INTERVAL span_s(60)
 
-static const struct medium_kind *const media[] = {&medium_udp, &medium_serial, &medium_relay};
-#define MEDIA (sizeof(media) / sizeof(media[0]))
+static const struct medium_ops *const medium_types[] = {&medium_udp, &medium_serial, &medium_disk_relay};
+#define MEDIUM_COUNT (sizeof(medium_types) / sizeof(medium_types[0]))
 
-struct sender {
-        struct window window;
-        instant told[PACKET_REFUSALS]; /* when each reason was last reported */
-        struct transport_link link[LINKS_MAX];
+struct transport_peer {
+        struct replay_window window;
+        instant logged_at[PACKET_RESULT_COUNT]; /* when each reason was last reported */
+        struct transport_link_stats link[LINKS_MAX];
         struct key_choice key;
         struct size_test size_test;
 };
 
 struct transport {
-        struct medium *medium[MEDIA]; /* NULL: no link uses that medium */
+        struct medium *medium[MEDIUM_COUNT]; /* NULL: no link uses that medium */
         int link_count;
         struct {
                 struct medium *medium;
-                bool to_all;    /* the link also delivers packets for other nodes */
-                bool carries;   /* the link is fast enough for piggybacked data */
-                uint32_t peers; /* bit i: this node shares the link with node i */
+                bool is_broadcast;     /* the link also delivers packets for other nodes */
+                bool allows_piggyback; /* the link is fast enough for piggybacked data */
+                uint32_t peers;        /* bit i: this node shares the link with node i */
         } link[LINKS_MAX];
         struct transport_hooks hooks;
         int self;
         int node_count;
         uint32_t members;
-        uint32_t id[NODES_MAX]; /* text_id() of each node's name */
+        uint32_t id[NODES_MAX]; /* text_hash() of each node's name */
         char cluster[NAME_SIZE];
-        struct seal seal;
-        struct seal second;     /* as `seal`, but with the second key first, for peers that lack the first */
+        struct packet_cipher cipher;
+        struct packet_cipher
+                second_cipher; /* as `cipher`, but with the second key first, for peers that lack the first */
         struct incarnation own; /* the incarnation of this node's outgoing messages */
-        struct sender sender[NODES_MAX];
-        instant told_of_strangers;
+        struct transport_peer peer[NODES_MAX];
+        instant unknown_logged_at;
         uint16_t test_padding; /* 0: this node requests no size tests */
-        struct transport_refusal refusal[PACKET_REFUSALS];
+        struct transport_packet_counter counter[PACKET_RESULT_COUNT];
         struct message in;
         size_t body_n;
         uint8_t body[PACKET_BODY_MAX];
         uint8_t packet[PACKET_MAX];
-        uint8_t laden[PACKET_MAX]; /* the same packet with piggybacked data or a size test */
+        uint8_t extended[PACKET_MAX]; /* the same packet with piggybacked data or a size test */
 };
 
 /* --- Receiving --- */
 
-static void count(struct transport *t, enum packet_refusal why, int link, const struct ip *from, instant at)
+static void count_packet(struct transport *t, enum packet_result why, int link, const struct ip *from,
+                         instant at)
 {
-        struct transport_refusal *r = &t->refusal[why];
+        struct transport_packet_counter *r = &t->counter[why];
 
         r->count++;
         r->from = from ? *from : (struct ip){0};
@@ -70,20 +72,20 @@ static void count(struct transport *t, enum packet_refusal why, int link, const 
         r->at = at;
 }
 
-static void refuse(struct transport *t, int node, int link, enum packet_refusal why, const struct ip *from,
-                   instant at)
+static void reject_packet(struct transport *t, int node, int link, enum packet_result why,
+                          const struct ip *from, instant at)
 {
-        instant *told = node == -1 ? &t->told_of_strangers : &t->sender[node].told[why];
+        instant *told = node == -1 ? &t->unknown_logged_at : &t->peer[node].logged_at[why];
 
-        count(t, why, link, from, at);
-        if (told->us != 0 && !instant_reached(at, instant_add(*told, TELL_AGAIN)))
+        count_packet(t, why, link, from, at);
+        if (told->us != 0 && !instant_reached(at, instant_add(*told, REJECTION_LOG_INTERVAL)))
                 return;
         *told = at;
-        if (t->hooks.on_refused)
-                t->hooks.on_refused(t->hooks.user, node, link, why, from);
+        if (t->hooks.on_rejected)
+                t->hooks.on_rejected(t->hooks.user, node, link, why, from);
 }
 
-static enum packet_refusal check_indices(const struct transport *t, const struct message *m, int node)
+static enum packet_result check_node_indices(const struct transport *t, const struct message *m, int node)
 {
         if (m->from == t->self)
                 return PACKET_FROM_SELF;
@@ -97,7 +99,7 @@ static enum packet_refusal check_indices(const struct transport *t, const struct
 /* Checks that an authenticated message is from `node` and is meant for this node. A sender with a different
  * list of nodes is not rejected, provided that it identifies itself and this node correctly. The state
  * machine (src/cluster) needs such messages to know that the sender is running. */
-static enum packet_refusal check_ends(const struct transport *t, struct message *m, int node)
+static enum packet_result check_sender_and_receiver(const struct transport *t, struct message *m, int node)
 {
         if (m->from_id != 0) { /* Compare by name, because node numbers may differ while a node joins. */
                 if (m->from_id == t->id[t->self])
@@ -110,24 +112,24 @@ static enum packet_refusal check_ends(const struct transport *t, struct message 
                 m->to = (uint8_t)t->self;
                 return PACKET_ACCEPTED;
         }
-        enum packet_refusal why = check_indices(t, m, node);
+        enum packet_result why = check_node_indices(t, m, node);
 
         if (why != PACKET_ACCEPTED && m->members != t->members)
                 return PACKET_OTHER_MEMBERSHIP; /* The sender's node indices are meaningless here. */
         return why;
 }
 
-static enum packet_refusal judge(struct transport *t, int node, int link, const uint8_t *bytes, size_t n,
-                                 bool *ret_copy, bool *ret_test)
+static enum packet_result decode_and_validate(struct transport *t, int node, int link, const uint8_t *bytes,
+                                              size_t n, bool *ret_copy, bool *ret_test)
 {
         size_t body_n = 0;
-        enum packet_refusal why = seal_open(&t->seal, bytes, n, t->body, &body_n);
+        enum packet_result why = cipher_decrypt(&t->cipher, bytes, n, t->body, &body_n);
 
         t->body_n = body_n;
         if (why == PACKET_ACCEPTED)
                 why = packet_decode(t->body, body_n, &t->in);
         if (why == PACKET_ACCEPTED)
-                why = check_ends(t, &t->in, node);
+                why = check_sender_and_receiver(t, &t->in, node);
         if (why != PACKET_ACCEPTED)
                 return why;
         /* A padded test packet (size_test.h) repeats a heartbeat. Keep it out of the replay detection, so
@@ -135,9 +137,9 @@ static enum packet_refusal judge(struct transport *t, int node, int link, const 
         *ret_test = size_test_is_padded(t->body, body_n);
         if (*ret_test)
                 return PACKET_ACCEPTED;
-        switch (window_hear(&t->sender[node].window, (unsigned)link, t->in.incarnation, t->in.seq)) {
+        switch (replay_window_update(&t->peer[node].window, (unsigned)link, t->in.incarnation, t->in.seq)) {
         case WINDOW_NEW: *ret_copy = false; return PACKET_ACCEPTED;
-        case WINDOW_COPY: *ret_copy = true; return PACKET_ACCEPTED;
+        case WINDOW_DUPLICATE: *ret_copy = true; return PACKET_ACCEPTED;
         case WINDOW_OLD_INCARNATION: return PACKET_OLD_INCARNATION;
         case WINDOW_REPLAYED: return PACKET_REPLAYED;
         }
@@ -145,125 +147,127 @@ static enum packet_refusal judge(struct transport *t, int node, int link, const 
         return PACKET_REPLAYED;
 }
 
-/* Passes the data that is piggybacked on the current packet to the `on_post` hook. This is called for every
+/* Passes the data that is piggybacked on the current packet to the `on_piggyback` hook. This is called for every
  * copy of a message, and not only for the first one, because the first may have come over a link that carries
  * no such data. */
-static void take_post(struct transport *t, int node)
+static void deliver_piggyback(struct transport *t, int node)
 {
         size_t n;
-        const uint8_t *post = t->hooks.on_post ? packet_post(t->body, t->body_n, &n) : NULL;
+        const uint8_t *post = t->hooks.on_piggyback ? packet_find_piggyback(t->body, t->body_n, &n) : NULL;
 
         if (post)
-                t->hooks.on_post(t->hooks.user, node, post, n);
+                t->hooks.on_piggyback(t->hooks.user, node, post, n);
 }
 
 static void on_packet(void *user, int node, int link, const struct ip *from, const uint8_t *bytes, size_t n,
                       instant received)
 {
         struct transport *t = user;
-        struct sender *s = &t->sender[node];
+        struct transport_peer *s = &t->peer[node];
         bool copy = false, test = false;
 
-        enum packet_refusal why = judge(t, node, link, bytes, n, &copy, &test);
-        if (why == PACKET_NOT_FOR_US && t->link[link].to_all)
+        enum packet_result why = decode_and_validate(t, node, link, bytes, n, &copy, &test);
+        if (why == PACKET_NOT_FOR_US && t->link[link].is_broadcast)
                 return;
         if (why != PACKET_ACCEPTED) {
-                refuse(t, node, link, why, from, received);
+                reject_packet(t, node, link, why, from, received);
                 return;
         }
         if (test) {
-                if (window_is_recent(&s->window, t->in.incarnation, t->in.seq))
-                        size_test_passed(&s->size_test, link);
+                if (replay_window_is_recent(&s->window, t->in.incarnation, t->in.seq))
+                        size_test_record_success(&s->size_test, link);
                 return;
         }
         size_test_receive(&s->size_test, link, t->in.incarnation, t->body, t->body_n);
-        count(t, PACKET_ACCEPTED, link, from, received);
+        count_packet(t, PACKET_ACCEPTED, link, from, received);
         s->link[link].received++;
-        take_post(t, node);
+        deliver_piggyback(t, node);
         if (!copy) {
-                bool of_now = t->in.echo.of.boot == t->own.boot && t->in.echo.of.core == t->own.core;
-                key_choice_hear(&s->key, &t->seal, seal_key_of(bytes), of_now ? t->in.echo.seq : 0);
+                bool of_now = t->in.echo.incarnation.boot == t->own.boot &&
+                              t->in.echo.incarnation.core == t->own.core;
+                key_choice_on_message(&s->key, &t->cipher, cipher_packet_key_id(bytes),
+                                      of_now ? t->in.echo.seq : 0);
                 t->hooks.on_message(t->hooks.user, &t->in, link, received);
                 return;
         }
-        s->link[link].copies++;
-        if (t->hooks.on_copy)
-                t->hooks.on_copy(t->hooks.user, node, link, received);
+        s->link[link].duplicates++;
+        if (t->hooks.on_duplicate)
+                t->hooks.on_duplicate(t->hooks.user, node, link, received);
 }
 
-static void on_refused(void *user, int node, int link, enum packet_refusal why, const struct ip *from,
-                       instant received)
+static void on_rejected(void *user, int node, int link, enum packet_result why, const struct ip *from,
+                        instant received)
 {
-        refuse(user, node, link, why, from, received);
+        reject_packet(user, node, link, why, from, received);
 }
 
 static void on_unreachable(void *user, int node, int link)
 {
         struct transport *t = user;
 
-        if (t->hooks.on_hint && node != t->self)
-                t->hooks.on_hint(t->hooks.user, node, link);
+        if (t->hooks.on_unreachable && node != t->self)
+                t->hooks.on_unreachable(t->hooks.user, node, link);
 }
 
-static void on_change(void *user, int node, int link, int error)
+static void on_error_change(void *user, int node, int link, int error)
 {
         struct transport *t = user;
 
-        if (t->hooks.on_link)
-                t->hooks.on_link(t->hooks.user, node, link, error);
+        if (t->hooks.on_link_change)
+                t->hooks.on_link_change(t->hooks.user, node, link, error);
 }
 
 /* --- Creation and destruction --- */
 
 static void free_media(struct transport *t)
 {
-        for (size_t i = 0; i < MEDIA; i++)
+        for (size_t i = 0; i < MEDIUM_COUNT; i++)
                 if (t->medium[i])
-                        media[i]->free(t->medium[i]);
+                        medium_types[i]->free(t->medium[i]);
 }
 
-static unsigned kinds_of(const struct config *config)
+static unsigned configured_link_types(const struct config *config)
 {
         unsigned kinds = 0;
 
         for (size_t l = 0; l < config->link_count; l++)
-                kinds |= 1U << config->link[l].kind;
+                kinds |= 1U << config->link[l].type;
         return kinds;
 }
 
 static int open_media(struct transport *t, uv_loop_t *loop, const struct config *config)
 {
         const struct medium_hooks hooks = {.on_packet = on_packet,
-                                           .on_refused = on_refused,
+                                           .on_rejected = on_rejected,
                                            .on_unreachable = on_unreachable,
-                                           .on_change = on_change,
+                                           .on_error_change = on_error_change,
                                            .user = t,
-                                           .most = PACKET_MAX};
+                                           .max_size = PACKET_MAX};
 
         t->link_count = (int)config->link_count;
-        for (size_t i = 0; i < MEDIA; i++) {
-                if (!(media[i]->carries & kinds_of(config)))
+        for (size_t i = 0; i < MEDIUM_COUNT; i++) {
+                if (!(medium_types[i]->link_types & configured_link_types(config)))
                         continue;
-                int error = media[i]->create(loop, config, t->self, &hooks, &t->medium[i]);
+                int error = medium_types[i]->create(loop, config, t->self, &hooks, &t->medium[i]);
                 if (error)
                         return error;
                 for (int l = 0; l < t->link_count; l++) {
-                        if (!(media[i]->carries & 1U << config->link[l].kind))
+                        if (!(medium_types[i]->link_types & 1U << config->link[l].type))
                                 continue;
                         t->link[l].medium = t->medium[i];
-                        t->link[l].to_all = config->link[l].kind == LINK_MULTICAST ||
-                                            config->link[l].kind == LINK_BROADCAST;
-                        t->link[l].carries = media[i] == &medium_udp;
+                        t->link[l].is_broadcast = config->link[l].type == LINK_MULTICAST ||
+                                                  config->link[l].type == LINK_BROADCAST;
+                        t->link[l].allows_piggyback = medium_types[i] == &medium_udp;
                         t->link[l].peers = config->link[l].peers[t->self];
                 }
         }
         return 0;
 }
 
-static void set_seals(struct transport *t, const struct keyring *keys)
+static void init_ciphers(struct transport *t, const struct keyring *keys)
 {
-        seal_init(&t->seal, t->cluster, keys);
-        seal_init_second(&t->second, t->cluster, keys);
+        cipher_init(&t->cipher, t->cluster, keys);
+        cipher_init_with_second_key(&t->second_cipher, t->cluster, keys);
 }
 
 int transport_new(uv_loop_t *loop, const struct config *config, int self, const struct keyring *keys,
@@ -279,9 +283,9 @@ int transport_new(uv_loop_t *loop, const struct config *config, int self, const 
         t->node_count = (int)config->node_count;
         t->members = config->members_digest;
         for (size_t i = 0; i < config->node_count; i++)
-                t->id[i] = text_id(config->node[i].name);
+                t->id[i] = text_hash(config->node[i].name);
         memcpy(t->cluster, config->cluster, sizeof(t->cluster));
-        set_seals(t, keys);
+        init_ciphers(t, keys);
         int error = open_media(t, loop, config);
         if (error) {
                 transport_free(t);
@@ -296,78 +300,81 @@ void transport_free(struct transport *t)
         if (!t)
                 return;
         free_media(t);
-        seal_done(&t->seal);
-        seal_done(&t->second);
+        cipher_wipe(&t->cipher);
+        cipher_wipe(&t->second_cipher);
         free(t);
 }
 
-struct medium *transport_relay(struct transport *t)
+struct medium *transport_get_disk_relay(struct transport *t)
 {
-        for (size_t i = 0; i < MEDIA; i++)
-                if (media[i] == &medium_relay)
+        for (size_t i = 0; i < MEDIUM_COUNT; i++)
+                if (medium_types[i] == &medium_disk_relay)
                         return t->medium[i];
         return NULL;
 }
 
 bool transport_set_keys(struct transport *t, const struct keyring *keys)
 {
-        struct seal fresh;
+        struct packet_cipher fresh;
 
-        seal_init(&fresh, t->cluster, keys);
-        bool others = !seal_equal(&fresh, &t->seal);
-        seal_done(&fresh);
+        cipher_init(&fresh, t->cluster, keys);
+        bool others = !cipher_equal(&fresh, &t->cipher);
+        cipher_wipe(&fresh);
         if (!others)
                 return false;
-        set_seals(t, keys);
+        init_ciphers(t, keys);
         for (int i = 0; i < t->node_count; i++)
-                key_choice_renew(&t->sender[i].key, &t->seal);
+                key_choice_on_keys_changed(&t->peer[i].key, &t->cipher);
         return true;
 }
 
-bool transport_keys_hear(const struct transport *t, int node, const struct keyring *keys)
+bool transport_keyring_has_peer_key(const struct transport *t, int node, const struct keyring *keys)
 {
-        const struct sender *s = &t->sender[node];
-        struct seal fresh;
+        const struct transport_peer *s = &t->peer[node];
+        struct packet_cipher fresh;
 
-        seal_init(&fresh, t->cluster, keys);
-        bool has = seal_has_key(&fresh, s->key.key);
-        seal_done(&fresh);
+        cipher_init(&fresh, t->cluster, keys);
+        bool has = cipher_has_key(&fresh, s->key.key);
+        cipher_wipe(&fresh);
         return has || !s->key.heard;
 }
 
 /* --- Sending --- */
 
-static bool is_shared(const struct transport *t, int node, int link)
+static bool is_link_shared(const struct transport *t, int node, int link)
 {
         return t->link[link].peers & 1U << node;
 }
 
 /* Builds the packet with piggybacked data in t->laden, and returns its length. Returns 0 if there is no such
  * data, or if it does not fit. */
-static size_t make_laden(struct transport *t, int node, const struct seal *seal, uint8_t *body, size_t n)
+static size_t build_piggyback_packet(struct transport *t, int node, const struct packet_cipher *seal,
+                                     uint8_t *body, size_t n)
 {
-        uint8_t post[POST_MAX];
-        size_t post_n = t->hooks.post ? t->hooks.post(t->hooks.user, node, post, sizeof(post)) : 0;
+        uint8_t post[PIGGYBACK_SIZE_MAX];
+        size_t post_n =
+                t->hooks.get_piggyback ? t->hooks.get_piggyback(t->hooks.user, node, post, sizeof(post)) : 0;
 
         if (post_n == 0)
                 return 0;
-        size_t laden = packet_post_add(body, n, PACKET_BODY_MAX, post, post_n);
+        size_t laden = packet_append_piggyback(body, n, PACKET_BODY_MAX, post, post_n);
         if (laden == n)
                 return 0;
-        int sealed = seal_close(seal, body, laden, t->laden, sizeof(t->laden));
+        int sealed = cipher_encrypt(seal, body, laden, t->extended, sizeof(t->extended));
         assert(sealed > 0);
         return (size_t)sealed;
 }
 
-static void send_test_packets(struct transport *t, int node, const struct seal *seal, uint8_t *body, size_t n,
-                              uint16_t padding)
+static void send_test_packets(struct transport *t, int node, const struct packet_cipher *seal, uint8_t *body,
+                              size_t n, uint16_t padding)
 {
-        int sealed = seal_close(seal, body, size_test_pad(body, n, padding), t->laden, sizeof(t->laden));
+        int sealed = cipher_encrypt(seal, body, size_test_append_padding(body, n, padding), t->extended,
+                                    sizeof(t->extended));
 
         for (int link = 0; sealed > 0 && link < t->link_count; link++) {
                 struct medium *m = t->link[link].medium;
-                if (is_shared(t, node, link) && m->kind->send_test)
-                        m->kind->send_test(m, node, link, t->laden, (size_t)sealed);
+                if (is_link_shared(t, node, link) && m->ops->send_test)
+                        m->ops->send_test(m, node, link, t->extended, (size_t)sealed);
         }
 }
 
@@ -377,7 +384,7 @@ static bool plan_size_test(struct transport *t, int node, const struct message *
                            struct size_test_section *ret_section)
 {
         return !m->has_document &&
-               size_test_next(&t->sender[node].size_test, instant_now(), t->test_padding, ret_section);
+               size_test_next_section(&t->peer[node].size_test, instant_now(), t->test_padding, ret_section);
 }
 
 int transport_send(struct transport *t, int node, const struct message *message)
@@ -388,23 +395,25 @@ int transport_send(struct transport *t, int node, const struct message *message)
         int length = packet_encode(message, body, sizeof(body));
         assert(length > 0); /* PACKET_BODY_MAX is large enough for any message. */
         t->own = message->incarnation;
-        const struct seal *seal =
-                key_choice_for(&t->sender[node].key, &t->seal, message->seq) == 0 ? &t->seal : &t->second;
-        int n = seal_close(seal, body, (size_t)length, t->packet, sizeof(t->packet));
+        const struct packet_cipher *seal =
+                key_choice_select(&t->peer[node].key, &t->cipher, message->seq) == 0 ? &t->cipher
+                                                                                     : &t->second_cipher;
+        int n = cipher_encrypt(seal, body, (size_t)length, t->packet, sizeof(t->packet));
         assert(n > 0);
         struct size_test_section test = {0};
         size_t laden = plan_size_test(t, node, message, &test)
-                               ? (size_t)seal_close(seal, body, size_test_put(body, (size_t)length, &test),
-                                                    t->laden, sizeof(t->laden))
-                               : make_laden(t, node, seal, body, (size_t)length);
+                               ? (size_t)cipher_encrypt(seal, body,
+                                                        size_test_append_section(body, (size_t)length, &test),
+                                                        t->extended, sizeof(t->extended))
+                               : build_piggyback_packet(t, node, seal, body, (size_t)length);
         for (int link = 0; link < t->link_count; link++) {
-                if (!is_shared(t, node, link))
+                if (!is_link_shared(t, node, link))
                         continue;
                 struct medium *m = t->link[link].medium;
-                bool heavy = laden > 0 && t->link[link].carries;
-                int error =
-                        m->kind->send(m, node, link, heavy ? t->laden : t->packet, heavy ? laden : (size_t)n);
-                struct transport_link *l = &t->sender[node].link[link];
+                bool heavy = laden > 0 && t->link[link].allows_piggyback;
+                int error = m->ops->send(m, node, link, heavy ? t->extended : t->packet,
+                                         heavy ? laden : (size_t)n);
+                struct transport_link_stats *l = &t->peer[node].link[link];
                 if (error)
                         l->errors++;
                 else
@@ -424,21 +433,22 @@ void transport_set_test_padding(struct transport *t, size_t bytes)
 
 size_t transport_dropped_size(const struct transport *t, int node, int link)
 {
-        return size_test_dropped(&t->sender[node].size_test, link);
+        return size_test_dropped_size(&t->peer[node].size_test, link);
 }
 
 /* --- Statistics --- */
 
-const struct transport_refusal *transport_refusals(const struct transport *t)
+const struct transport_packet_counter *transport_get_packet_counters(const struct transport *t)
 {
-        return t->refusal;
+        return t->counter;
 }
 
-void transport_link(const struct transport *t, int node, int link, struct transport_link *ret_link)
+void transport_get_link_stats(const struct transport *t, int node, int link,
+                              struct transport_link_stats *ret_link)
 {
-        assert(link >= 0 && link < t->link_count && is_shared(t, node, link));
+        assert(link >= 0 && link < t->link_count && is_link_shared(t, node, link));
         const struct medium *m = t->link[link].medium;
 
-        *ret_link = t->sender[node].link[link];
-        ret_link->error = m->kind->error(m, node, link);
+        *ret_link = t->peer[node].link[link];
+        ret_link->error = m->ops->error(m, node, link);
 }

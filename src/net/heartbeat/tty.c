@@ -18,7 +18,7 @@
 
 /* Returns the termios constant for a baud rate, or B0. The table has the rates that config/value/link.c
  * accepts. */
-static speed_t speed_of(int baud)
+static speed_t baud_to_speed(int baud)
 {
         static const struct {
                 int baud;
@@ -35,7 +35,7 @@ static speed_t speed_of(int baud)
 
 /* --- Finding other users of the device --- */
 
-static bool has_open(const char *pid, dev_t device)
+static bool process_has_device_open(const char *pid, dev_t device)
 {
         char path[PATH_MAX];
         bool found = false;
@@ -54,7 +54,7 @@ static bool has_open(const char *pid, dev_t device)
         return found;
 }
 
-static void read_name(const char *pid, char *name, size_t size)
+static void read_process_name(const char *pid, char *name, size_t size)
 {
         char path[PATH_MAX];
 
@@ -69,7 +69,7 @@ static void read_name(const char *pid, char *name, size_t size)
 
 /* Names the first other process that has the device open. This scans all of /proc, which takes
  * milliseconds. */
-static void find_owner(dev_t device, char owner[static TTY_OWNER])
+static void find_process_using_device(dev_t device, char owner[static TTY_OWNER_SIZE])
 {
         DIR *proc = opendir("/proc");
         struct dirent *e;
@@ -77,10 +77,10 @@ static void find_owner(dev_t device, char owner[static TTY_OWNER])
 
         while (proc && (e = readdir(proc))) {
                 if (e->d_name[0] < '1' || e->d_name[0] > '9' || atoi(e->d_name) == getpid() ||
-                    !has_open(e->d_name, device))
+                    !process_has_device_open(e->d_name, device))
                         continue;
-                read_name(e->d_name, name, sizeof(name));
-                snprintf(owner, TTY_OWNER, "%s (pid %.10s)", name, e->d_name);
+                read_process_name(e->d_name, name, sizeof(name));
+                snprintf(owner, TTY_OWNER_SIZE, "%s (pid %.10s)", name, e->d_name);
                 break;
         }
         if (proc)
@@ -91,14 +91,14 @@ static void find_owner(dev_t device, char owner[static TTY_OWNER])
 
 /* Locks the device. TIOCEXCL makes later opens fail, except for root, so programs that run as root are
  * expected to respect flock(2). */
-static int take(int fd)
+static int lock_device(int fd)
 {
         if (flock(fd, LOCK_EX | LOCK_NB) == -1)
                 return errno == EWOULDBLOCK ? -EBUSY : -errno;
         return ioctl(fd, TIOCEXCL) == -1 ? -errno : 0;
 }
 
-static int make_raw(int fd, speed_t speed)
+static int set_raw_mode(int fd, speed_t speed)
 {
         struct termios t;
 
@@ -117,17 +117,17 @@ static int make_raw(int fd, speed_t speed)
         return tcflush(fd, TCIOFLUSH) == -1 ? -errno : 0;
 }
 
-int tty_open(const char *path, int baud, char owner[static TTY_OWNER])
+int tty_open(const char *path, int baud, char owner[static TTY_OWNER_SIZE])
 {
         struct stat st;
 
         owner[0] = '\0';
         int fd = open(path, O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
-        int error = fd == -1 ? -errno : isatty(fd) ? take(fd) : -ENOTTY;
+        int error = fd == -1 ? -errno : isatty(fd) ? lock_device(fd) : -ENOTTY;
         if (!error)
-                error = make_raw(fd, speed_of(baud));
+                error = set_raw_mode(fd, baud_to_speed(baud));
         if ((!error || error == -EBUSY) && stat(path, &st) == 0)
-                find_owner(st.st_rdev, owner);
+                find_process_using_device(st.st_rdev, owner);
         if (error && fd != -1)
                 close(fd);
         return error ? error : fd;

@@ -26,10 +26,10 @@
 #define RETRY_MS 1000
 /* Limits on what is read from one socket in one event loop iteration, so that a flood does not starve the
  * timers. */
-#define ERRORS_A_TURN  64
-#define PACKETS_A_TURN 8
+#define ERRORS_PER_ITERATION  64
+#define PACKETS_PER_ITERATION 8
 
-struct peer {
+struct udp_peer {
         struct ip ip; /* family 0: the node is not on this link */
         struct sockaddr_storage to;
         socklen_t to_size;
@@ -37,25 +37,25 @@ struct peer {
         bool from_network; /* `error` came from ICMP, and only a packet from the peer clears it */
 };
 
-/* An open socket. It is allocated separately from struct link, because libuv closes its handle
+/* An open socket. It is allocated separately from struct udp_link, because libuv closes its handle
  * asynchronously. */
-struct door {
+struct link_socket {
         uv_poll_t poll;
-        struct link *link;
+        struct udp_link *link;
         int fd;
         bool closed;
 };
 
-struct link {
+struct udp_link {
         struct udp_links *links;
         bool used;
         int index; /* index in config.link */
-        struct udp_place place;
+        struct udp_endpoint endpoint;
         bool open; /* false: the sockets could not be opened yet */
         /* indexed by peer; multicast and broadcast use only this node's entry */
-        struct door *door[NODES_MAX];
+        struct link_socket *socket[NODES_MAX];
         int error; /* error of this node's own end */
-        struct peer peer[NODES_MAX];
+        struct udp_peer peer[NODES_MAX];
 };
 
 struct udp_links {
@@ -64,7 +64,7 @@ struct udp_links {
         struct medium_hooks hooks;
         int self;
         int node_count;
-        struct link link[LINKS_MAX]; /* indexed like config.link */
+        struct udp_link link[LINKS_MAX]; /* indexed like config.link */
         uv_timer_t retry;
         int handles; /* open handles; this structure is freed when the last one closes */
         bool freed;
@@ -73,28 +73,28 @@ struct udp_links {
 
 /* --- Error state of each direction --- */
 
-static void set_own_error(struct link *l, int error)
+static void set_own_error(struct udp_link *l, int error)
 {
         if (l->error == error)
                 return;
         l->error = error;
-        if (l->links->hooks.on_change)
-                l->links->hooks.on_change(l->links->hooks.user, MEDIUM_NODE_SELF, l->index, error);
+        if (l->links->hooks.on_error_change)
+                l->links->hooks.on_error_change(l->links->hooks.user, MEDIUM_NODE_SELF, l->index, error);
 }
 
-static void set_peer_error(struct link *l, int node, int error, bool from_network)
+static void set_peer_error(struct udp_link *l, int node, int error, bool from_network)
 {
-        struct peer *p = &l->peer[node];
+        struct udp_peer *p = &l->peer[node];
 
         p->from_network = from_network;
         if (p->error == error)
                 return;
         p->error = error;
-        if (l->links->hooks.on_change)
-                l->links->hooks.on_change(l->links->hooks.user, node, l->index, error);
+        if (l->links->hooks.on_error_change)
+                l->links->hooks.on_error_change(l->links->hooks.user, node, l->index, error);
 }
 
-static int find_peer(const struct link *l, const struct ip *ip)
+static int find_peer(const struct udp_link *l, const struct ip *ip)
 {
         for (int i = 0; i < l->links->node_count; i++)
                 if (l->peer[i].ip.family != 0 && ip_equal(&l->peer[i].ip, ip))
@@ -104,7 +104,7 @@ static int find_peer(const struct link *l, const struct ip *ip)
 
 /* --- Receiving --- */
 
-static void take_error(struct link *l, const struct ip *to, const struct sock_extended_err *e)
+static void handle_icmp_error(struct udp_link *l, const struct ip *to, const struct sock_extended_err *e)
 {
         const struct medium_hooks *hooks = &l->links->hooks;
         int node = find_peer(l, to);
@@ -121,7 +121,7 @@ static void take_error(struct link *l, const struct ip *to, const struct sock_ex
 
 /* Reads one entry of the error queue, and returns false if the queue is empty. Unlike the socket's pending
  * error, the entry names the packet's destination (ip(7), IP_RECVERR). */
-static bool read_error(const struct door *d)
+static bool read_queued_error(const struct link_socket *d)
 {
         struct sockaddr_storage to;
         union {
@@ -140,16 +140,16 @@ static bool read_error(const struct door *d)
         for (struct cmsghdr *c = CMSG_FIRSTHDR(&m); c; c = CMSG_NXTHDR(&m, c))
                 if ((c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_RECVERR) ||
                     (c->cmsg_level == IPPROTO_IPV6 && c->cmsg_type == IPV6_RECVERR))
-                        take_error(d->link, &ip, (const struct sock_extended_err *)CMSG_DATA(c));
+                        handle_icmp_error(d->link, &ip, (const struct sock_extended_err *)CMSG_DATA(c));
         return true;
 }
 
-static void read_errors(const struct door *d)
+static void drain_error_queue(const struct link_socket *d)
 {
         int pending;
         socklen_t size = sizeof(pending);
 
-        for (int i = 0; i < ERRORS_A_TURN && !d->closed && read_error(d); i++)
+        for (int i = 0; i < ERRORS_PER_ITERATION && !d->closed && read_queued_error(d); i++)
                 ;
         /* Reading SO_ERROR clears it. A pending error would wake the event loop forever. */
         if (!d->closed)
@@ -157,27 +157,28 @@ static void read_errors(const struct door *d)
 }
 
 /* Reads and delivers one packet. Returns false if none was available. */
-static bool read_packet(const struct door *d)
+static bool read_packet(const struct link_socket *d)
 {
-        struct link *l = d->link;
+        struct udp_link *l = d->link;
         struct udp_links *u = l->links;
         struct sockaddr_storage from;
         socklen_t from_size = sizeof(from);
         struct ip ip;
 
-        ssize_t n = recvfrom(d->fd, u->buffer, u->hooks.most + 1, 0, (struct sockaddr *)&from, &from_size);
+        ssize_t n =
+                recvfrom(d->fd, u->buffer, u->hooks.max_size + 1, 0, (struct sockaddr *)&from, &from_size);
         if (n == -1)
                 return false;
         instant received = instant_now();
         ip_from_sockaddr((struct sockaddr *)&from, &ip);
         int node = find_peer(l, &ip);
         if (node == -1) {
-                if (u->hooks.on_refused)
-                        u->hooks.on_refused(u->hooks.user, MEDIUM_NODE_NONE, l->index, PACKET_STRANGER, &ip,
-                                            received);
+                if (u->hooks.on_rejected)
+                        u->hooks.on_rejected(u->hooks.user, MEDIUM_NODE_NONE, l->index,
+                                             PACKET_UNKNOWN_ADDRESS, &ip, received);
                 return true;
         }
-        if (node == u->self && l->place.kind != LINK_UDP)
+        if (node == u->self && l->endpoint.type != LINK_UDP)
                 return true; /* This is the node's own multicast or broadcast. */
         if (l->peer[node].from_network)
                 set_peer_error(l, node, 0, false);
@@ -190,11 +191,11 @@ static bool read_packet(const struct door *d)
  * pile up. It would eventually read them only after the lease that they renew has expired. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        const struct door *d = poll->data;
+        const struct link_socket *d = poll->data;
 
         if (status < 0)
-                read_errors(d);
-        for (int i = 0; i < PACKETS_A_TURN && !d->closed && read_packet(d); i++)
+                drain_error_queue(d);
+        for (int i = 0; i < PACKETS_PER_ITERATION && !d->closed && read_packet(d); i++)
                 ;
         /* libuv stops polling after POLLERR, which the error queue raises. */
         if (status < 0 && !d->closed)
@@ -203,19 +204,19 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 /* --- Sockets --- */
 
-static void on_door_closed(uv_handle_t *handle);
+static void on_socket_closed(uv_handle_t *handle);
 
-static void door_close(struct door *d)
+static void close_socket(struct link_socket *d)
 {
         d->closed = true;
-        uv_close((uv_handle_t *)&d->poll, on_door_closed);
+        uv_close((uv_handle_t *)&d->poll, on_socket_closed);
         close(d->fd);
 }
 
 /* Starts polling the socket. Takes ownership of `fd`, and closes it on failure. */
-static int door_open(struct link *l, int fd, struct door **ret_door)
+static int start_polling_socket(struct udp_link *l, int fd, struct link_socket **ret_door)
 {
-        struct door *d = calloc(1, sizeof(*d));
+        struct link_socket *d = calloc(1, sizeof(*d));
         int error = d ? uv_poll_init(l->links->loop, &d->poll, fd) : -ENOMEM;
 
         if (error) {
@@ -234,36 +235,36 @@ static int door_open(struct link *l, int fd, struct door **ret_door)
 }
 
 /* Returns whether the link needs a socket in l->door[node]. */
-static bool has_door(const struct link *l, int node)
+static bool needs_socket(const struct udp_link *l, int node)
 {
         bool is_self = node == l->links->self;
 
-        return l->place.kind == LINK_UDP ? l->peer[node].ip.family != 0 && !is_self : is_self;
+        return l->endpoint.type == LINK_UDP ? l->peer[node].ip.family != 0 && !is_self : is_self;
 }
 
-static void link_close(struct link *l)
+static void link_close(struct udp_link *l)
 {
         for (int i = 0; i < NODES_MAX; i++)
-                if (l->door[i]) {
-                        door_close(l->door[i]);
-                        l->door[i] = NULL;
+                if (l->socket[i]) {
+                        close_socket(l->socket[i]);
+                        l->socket[i] = NULL;
                 }
         l->open = false;
 }
 
-static int link_open(struct link *l)
+static int link_open(struct udp_link *l)
 {
         int fds[NODES_MAX], n = 0, taken = 0;
 
         for (int i = 0; i < l->links->node_count; i++)
-                n += has_door(l, i);
-        l->place.vrf = vrf_of(&l->place.own);
-        int error = udp_sockets_open(&l->place, fds, n);
+                n += needs_socket(l, i);
+        l->endpoint.vrf = vrf_for_local_address(&l->endpoint.local);
+        int error = udp_sockets_open(&l->endpoint, fds, n);
         if (error)
                 return error;
         for (int i = 0; i < l->links->node_count && !error; i++)
-                if (has_door(l, i))
-                        error = door_open(l, fds[taken++], &l->door[i]);
+                if (needs_socket(l, i))
+                        error = start_polling_socket(l, fds[taken++], &l->socket[i]);
         l->open = !error;
         if (!error)
                 return 0;
@@ -275,12 +276,12 @@ static int link_open(struct link *l)
 
 static void on_retry(uv_timer_t *timer);
 
-static void open_missing(struct udp_links *u)
+static void open_missing_sockets(struct udp_links *u)
 {
         bool missing = false;
 
         for (int i = 0; i < LINKS_MAX && !u->freed; i++) {
-                struct link *l = &u->link[i];
+                struct udp_link *l = &u->link[i];
                 if (!l->used)
                         continue;
                 if (!l->open)
@@ -293,18 +294,18 @@ static void open_missing(struct udp_links *u)
 
 static void on_retry(uv_timer_t *timer)
 {
-        open_missing(timer->data);
+        open_missing_sockets(timer->data);
 }
 
 /* --- Creation and destruction --- */
 
-static void peer_init(struct peer *p, const struct ip *ip, const struct udp_place *place)
+static void peer_init(struct udp_peer *p, const struct ip *ip, const struct udp_endpoint *place)
 {
         p->ip = *ip;
         p->to_size = ip_to_sockaddr(ip, place->port, &p->to);
 }
 
-static void link_init(struct link *l, struct udp_links *u, int index, const struct config *config)
+static void link_init(struct udp_link *l, struct udp_links *u, int index, const struct config *config)
 {
         const struct config_link *from = &config->link[index];
         const struct ip *own = config_link_local_ip(config, index, u->self);
@@ -314,26 +315,26 @@ static void link_init(struct link *l, struct udp_links *u, int index, const stru
         l->used = own != NULL; /* No address: the link is not UDP, or this node is not on it. */
         if (!own)
                 return;
-        l->place = (struct udp_place){.kind = from->kind,
-                                      .own = *own,
-                                      .all = config_link_all(config, index, u->self),
-                                      .port = config->port,
-                                      .ttl = config->multicast_ttl};
+        l->endpoint = (struct udp_endpoint){.type = from->type,
+                                            .local = *own,
+                                            .group = config_link_group_address(config, index, u->self),
+                                            .port = config->port,
+                                            .ttl = config->multicast_ttl};
         for (int i = 0; i < (int)config->node_count; i++) {
                 const struct ip *ip = config_link_ip(config, index, i);
                 if (ip)
-                        peer_init(&l->peer[i], ip, &l->place);
+                        peer_init(&l->peer[i], ip, &l->endpoint);
         }
 }
 
 static int udp_create(uv_loop_t *loop, const struct config *config, int self,
                       const struct medium_hooks *hooks, struct medium **ret_medium)
 {
-        struct udp_links *u = calloc(1, sizeof(*u) + hooks->most + 1);
+        struct udp_links *u = calloc(1, sizeof(*u) + hooks->max_size + 1);
 
         if (!u)
                 return -ENOMEM;
-        u->medium.kind = &medium_udp;
+        u->medium.ops = &medium_udp;
         u->loop = loop;
         u->hooks = *hooks;
         u->self = self;
@@ -348,39 +349,39 @@ static int udp_create(uv_loop_t *loop, const struct config *config, int self,
         u->handles = 1;
         u->retry.data = u;
         *ret_medium = &u->medium;
-        open_missing(u);
+        open_missing_sockets(u);
         return 0;
 }
 
-static void handle_closed(struct udp_links *u)
+static void unref_medium(struct udp_links *u)
 {
         if (--u->handles == 0)
                 free(u);
 }
 
-static void on_door_closed(uv_handle_t *handle)
+static void on_socket_closed(uv_handle_t *handle)
 {
-        struct door *d = handle->data;
+        struct link_socket *d = handle->data;
         struct udp_links *u = d->link->links;
 
         free(d);
-        handle_closed(u);
+        unref_medium(u);
 }
 
 static void on_timer_closed(uv_handle_t *handle)
 {
-        handle_closed(handle->data);
+        unref_medium(handle->data);
 }
 
-static struct udp_links *links_of(struct medium *m)
+static struct udp_links *to_udp_links(struct medium *m)
 {
-        assert(m->kind == &medium_udp);
+        assert(m->ops == &medium_udp);
         return (struct udp_links *)m;
 }
 
 static void udp_free(struct medium *m)
 {
-        struct udp_links *u = links_of(m);
+        struct udp_links *u = to_udp_links(m);
 
         u->freed = true;
         for (int i = 0; i < LINKS_MAX; i++)
@@ -391,7 +392,7 @@ static void udp_free(struct medium *m)
 /* --- Sending --- */
 
 /* Sends one packet. Returns 0, or a negative errno that concerns this packet. */
-static int send_to(int fd, const struct peer *p, const uint8_t *bytes, size_t n)
+static int send_to_peer(int fd, const struct udp_peer *p, const uint8_t *bytes, size_t n)
 {
         const struct sockaddr *to = (const struct sockaddr *)&p->to;
 
@@ -407,7 +408,7 @@ static int send_to(int fd, const struct peer *p, const uint8_t *bytes, size_t n)
 
 /* Closes the link's sockets, schedules a retry, and returns `error`. When an interface disappears, so do the
  * socket's binding and multicast membership, and a new socket is needed when it returns. */
-static int lose(struct link *l, int error)
+static int close_and_schedule_retry(struct udp_link *l, int error)
 {
         link_close(l);
         uv_timer_start(&l->links->retry, on_retry, RETRY_MS, 0);
@@ -415,33 +416,35 @@ static int lose(struct link *l, int error)
         return error;
 }
 
-static int tell_all(struct link *l, const uint8_t *bytes, size_t n)
+static int send_to_all(struct udp_link *l, const uint8_t *bytes, size_t n)
 {
-        int error = udp_socket_tell_all(l->door[l->links->self]->fd, &l->place, bytes, n);
+        int error = udp_socket_send_to_all(l->socket[l->links->self]->fd, &l->endpoint, bytes, n);
 
         if (error && error != -EAGAIN && error != -ENOBUFS)
-                return lose(l, udp_address_is_here(&l->place.own) ? error : -EADDRNOTAVAIL);
+                return close_and_schedule_retry(l, udp_address_is_local(&l->endpoint.local) ? error
+                                                                                            : -EADDRNOTAVAIL);
         set_own_error(l, error);
         return error;
 }
 
 static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
 {
-        struct udp_links *u = links_of(m);
-        struct link *l = &u->link[link];
-        struct peer *p = &l->peer[node];
+        struct udp_links *u = to_udp_links(m);
+        struct udp_link *l = &u->link[link];
+        struct udp_peer *p = &l->peer[node];
 
         assert(node != u->self && l->used && p->ip.family != 0);
         if (!l->open)
                 return l->error;
-        if (vrf_of(&l->place.own) != l->place.vrf) /* The address has entered or left a VRF. */
-                return lose(l, -EADDRNOTAVAIL);
-        if (l->place.kind != LINK_UDP)
-                return tell_all(l, bytes, n);
-        int error = send_to(l->door[node]->fd, p, bytes, n);
-        if (error && udp_socket_is_lost(l->door[node]->fd, &l->place.own))
-                return lose(l, -EADDRNOTAVAIL);
-        if (error && !udp_address_is_here(&l->place.own)) {
+        if (vrf_for_local_address(&l->endpoint.local) !=
+            l->endpoint.vrf) /* The address has entered or left a VRF. */
+                return close_and_schedule_retry(l, -EADDRNOTAVAIL);
+        if (l->endpoint.type != LINK_UDP)
+                return send_to_all(l, bytes, n);
+        int error = send_to_peer(l->socket[node]->fd, p, bytes, n);
+        if (error && udp_socket_has_stale_interface(l->socket[node]->fd, &l->endpoint.local))
+                return close_and_schedule_retry(l, -EADDRNOTAVAIL);
+        if (error && !udp_address_is_local(&l->endpoint.local)) {
                 set_own_error(l, -EADDRNOTAVAIL);
                 return -EADDRNOTAVAIL;
         }
@@ -461,29 +464,29 @@ static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, 
 
 static void udp_send_test(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)
 {
-        struct udp_links *u = links_of(m);
-        const struct link *l = &u->link[link];
+        struct udp_links *u = to_udp_links(m);
+        const struct udp_link *l = &u->link[link];
 
         if (!l->open)
                 return;
-        if (l->place.kind == LINK_UDP)
-                (void)send_to(l->door[node]->fd, &l->peer[node], bytes, n);
+        if (l->endpoint.type == LINK_UDP)
+                (void)send_to_peer(l->socket[node]->fd, &l->peer[node], bytes, n);
         else
-                (void)udp_socket_tell_all(l->door[u->self]->fd, &l->place, bytes, n);
+                (void)udp_socket_send_to_all(l->socket[u->self]->fd, &l->endpoint, bytes, n);
 }
 
-static int udp_error(const struct medium *m, int node, int link)
+static int udp_get_error(const struct medium *m, int node, int link)
 {
-        const struct link *l = &links_of((struct medium *)m)->link[link];
+        const struct udp_link *l = &to_udp_links((struct medium *)m)->link[link];
 
         return l->error ? l->error : l->peer[node].error;
 }
 
-const struct medium_kind medium_udp = {
-        .carries = 1U << LINK_UDP | 1U << LINK_MULTICAST | 1U << LINK_BROADCAST,
+const struct medium_ops medium_udp = {
+        .link_types = 1U << LINK_UDP | 1U << LINK_MULTICAST | 1U << LINK_BROADCAST,
         .create = udp_create,
         .free = udp_free,
         .send = udp_send,
         .send_test = udp_send_test,
-        .error = udp_error,
+        .error = udp_get_error,
 };

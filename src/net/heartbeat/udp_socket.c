@@ -24,7 +24,7 @@ static int set_option(int fd, int level, int name, int value)
         return setsockopt(fd, level, name, &value, sizeof(value)) == -1 ? -errno : 0;
 }
 
-static int set_common(int fd, sa_family_t family)
+static int set_common_options(int fd, sa_family_t family)
 {
         bool v6 = family == AF_INET6;
         int level = v6 ? IPPROTO_IPV6 : IPPROTO_IP;
@@ -39,7 +39,7 @@ static int set_common(int fd, sa_family_t family)
         return error;
 }
 
-static int bind_to(int fd, const struct ip *ip, uint16_t port, unsigned scope)
+static int bind_to_address(int fd, const struct ip *ip, uint16_t port, unsigned scope)
 {
         struct sockaddr_storage sa;
         socklen_t size = ip_to_sockaddr(ip, port, &sa);
@@ -50,7 +50,7 @@ static int bind_to(int fd, const struct ip *ip, uint16_t port, unsigned scope)
 }
 
 /* Returns the index of the interface that has the address, or a negative errno such as -EADDRNOTAVAIL. */
-static int interface_of(const struct ip *ip)
+static int find_interface_index(const struct ip *ip)
 {
         struct ifaddrs *all;
         int index = -EADDRNOTAVAIL;
@@ -76,43 +76,43 @@ static bool needs_interface(const struct ip *ip)
 
 /* Binds a unicast socket. A link-local address is bound together with its interface, which then also applies
  * to the peers' addresses (ipv6(7), sin6_scope_id). */
-static int prepare_unicast(int fd, const struct udp_place *p)
+static int prepare_unicast(int fd, const struct udp_endpoint *p)
 {
-        bool v6 = p->own.family == AF_INET6;
+        bool v6 = p->local.family == AF_INET6;
         int level = v6 ? IPPROTO_IPV6 : IPPROTO_IP;
-        int index = needs_interface(&p->own) ? interface_of(&p->own) : 0;
+        int index = needs_interface(&p->local) ? find_interface_index(&p->local) : 0;
         int error = index < 0 ? index : set_option(fd, level, v6 ? IPV6_FREEBIND : IP_FREEBIND, 1);
 
         if (!error)
                 error = set_option(fd, level, v6 ? IPV6_RECVERR : IP_RECVERR, 1);
-        return error ? error : bind_to(fd, &p->own, p->port, (unsigned)index);
+        return error ? error : bind_to_address(fd, &p->local, p->port, (unsigned)index);
 }
 
 /* Binds to the broadcast address, so that the socket receives no unicast packets. Other clusters may use the
  * same port; with SO_REUSEADDR, each socket gets its own copy of a broadcast. */
-static int prepare_broadcast(int fd, const struct udp_place *p)
+static int prepare_broadcast(int fd, const struct udp_endpoint *p)
 {
         int error = set_option(fd, SOL_SOCKET, SO_BROADCAST, 1);
 
         if (!error)
                 error = set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-        if (!error && !udp_address_is_here(&p->own))
+        if (!error && !udp_address_is_local(&p->local))
                 error = -EADDRNOTAVAIL;
-        return error ? error : bind_to(fd, &p->all, p->port, 0);
+        return error ? error : bind_to_address(fd, &p->group, p->port, 0);
 }
 
 /* Joins the multicast group. IP_MULTICAST_ALL is off, so that the socket receives nothing for groups that
  * other sockets on this machine have joined. IP_MULTICAST_LOOP is off, because no process on this machine
  * needs this node's packets. */
-static int prepare_multicast4(int fd, const struct udp_place *p)
+static int prepare_multicast4(int fd, const struct udp_endpoint *p)
 {
-        struct ip_mreqn group = {.imr_ifindex = interface_of(&p->own)};
+        struct ip_mreqn group = {.imr_ifindex = find_interface_index(&p->local)};
         int error = group.imr_ifindex < 0 ? group.imr_ifindex : set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 
-        memcpy(&group.imr_multiaddr, p->all.bytes, 4);
-        memcpy(&group.imr_address, p->own.bytes, 4);
+        memcpy(&group.imr_multiaddr, p->group.bytes, 4);
+        memcpy(&group.imr_address, p->local.bytes, 4);
         if (!error)
-                error = bind_to(fd, &p->all, p->port, 0);
+                error = bind_to_address(fd, &p->group, p->port, 0);
         if (!error)
                 error = set_option(fd, IPPROTO_IP, IP_MULTICAST_ALL, 0);
         if (!error)
@@ -125,15 +125,15 @@ static int prepare_multicast4(int fd, const struct udp_place *p)
         return error;
 }
 
-static int prepare_multicast6(int fd, const struct udp_place *p)
+static int prepare_multicast6(int fd, const struct udp_endpoint *p)
 {
-        int index = interface_of(&p->own);
+        int index = find_interface_index(&p->local);
         struct ipv6_mreq group = {.ipv6mr_interface = (unsigned)index};
         int error = index < 0 ? index : set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 
-        memcpy(&group.ipv6mr_multiaddr, p->all.bytes, 16);
+        memcpy(&group.ipv6mr_multiaddr, p->group.bytes, 16);
         if (!error)
-                error = bind_to(fd, &p->all, p->port, (unsigned)index);
+                error = bind_to_address(fd, &p->group, p->port, (unsigned)index);
         if (!error)
                 error = set_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_ALL, 0);
         if (!error)
@@ -147,30 +147,30 @@ static int prepare_multicast6(int fd, const struct udp_place *p)
         return error;
 }
 
-static int prepare(int fd, const struct udp_place *p)
+static int prepare_socket(int fd, const struct udp_endpoint *p)
 {
-        if (p->kind == LINK_UDP)
+        if (p->type == LINK_UDP)
                 return prepare_unicast(fd, p);
-        if (p->kind == LINK_BROADCAST)
+        if (p->type == LINK_BROADCAST)
                 return prepare_broadcast(fd, p);
-        return p->own.family == AF_INET6 ? prepare_multicast6(fd, p) : prepare_multicast4(fd, p);
+        return p->local.family == AF_INET6 ? prepare_multicast6(fd, p) : prepare_multicast4(fd, p);
 }
 
 /* Opens and binds one socket. `shares` means that an earlier socket of this link is already bound to the
  * address and port. */
-static int open_one(const struct udp_place *p, bool shares)
+static int open_socket(const struct udp_endpoint *p, bool shares)
 {
-        int fd = socket(p->own.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        int fd = socket(p->local.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return -errno;
         int error = shares ? set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) : 0;
         if (!error)
-                error = set_common(fd, p->own.family);
-        if (!error && !needs_interface(&p->own) && vrf_bind(fd, p->vrf) == -1)
+                error = set_common_options(fd, p->local.family);
+        if (!error && !needs_interface(&p->local) && vrf_bind(fd, p->vrf) == -1)
                 error = -errno;
         if (!error)
-                error = prepare(fd, p);
+                error = prepare_socket(fd, p);
         if (error) {
                 close(fd);
                 return error;
@@ -182,13 +182,13 @@ static int open_one(const struct udp_place *p, bool shares)
  * with other programs. The first socket is therefore bound without the option, so that it fails if the port
  * is in use. Once all sockets are open, the option is cleared again, so that no other program can bind to the
  * port. */
-int udp_sockets_open(const struct udp_place *p, int *fds, int n)
+int udp_sockets_open(const struct udp_endpoint *p, int *fds, int n)
 {
         int error = 0, opened = 0;
 
-        assert(n == 1 || p->kind == LINK_UDP);
+        assert(n == 1 || p->type == LINK_UDP);
         while (opened < n && !error) {
-                fds[opened] = open_one(p, opened > 0);
+                fds[opened] = open_socket(p, opened > 0);
                 if (fds[opened] < 0)
                         error = fds[opened];
                 else if (++opened < n)
@@ -203,7 +203,7 @@ int udp_sockets_open(const struct udp_place *p, int *fds, int n)
 
 /* Each packet names its source address, because the kernel would otherwise use the first address of the
  * interface. */
-int udp_socket_tell_all(int fd, const struct udp_place *p, const uint8_t *bytes, size_t n)
+int udp_socket_send_to_all(int fd, const struct udp_endpoint *p, const uint8_t *bytes, size_t n)
 {
         struct sockaddr_storage to;
         union {
@@ -212,22 +212,22 @@ int udp_socket_tell_all(int fd, const struct udp_place *p, const uint8_t *bytes,
         } control = {0};
         struct iovec part = {.iov_base = (void *)bytes, .iov_len = n};
         struct msghdr m = {.msg_name = &to,
-                           .msg_namelen = ip_to_sockaddr(&p->all, p->port, &to),
+                           .msg_namelen = ip_to_sockaddr(&p->group, p->port, &to),
                            .msg_iov = &part,
                            .msg_iovlen = 1,
                            .msg_control = &control,
                            .msg_controllen = sizeof(control)};
         struct cmsghdr *c = CMSG_FIRSTHDR(&m);
 
-        if (p->own.family == AF_INET6) {
+        if (p->local.family == AF_INET6) {
                 struct in6_pktinfo source = {0};
-                memcpy(&source.ipi6_addr, p->own.bytes, 16);
+                memcpy(&source.ipi6_addr, p->local.bytes, 16);
                 *c = (struct cmsghdr){CMSG_LEN(sizeof(source)), IPPROTO_IPV6, IPV6_PKTINFO};
                 memcpy(CMSG_DATA(c), &source, sizeof(source));
                 m.msg_controllen = CMSG_SPACE(sizeof(source));
         } else {
                 struct in_pktinfo source = {0};
-                memcpy(&source.ipi_spec_dst, p->own.bytes, 4);
+                memcpy(&source.ipi_spec_dst, p->local.bytes, 4);
                 *c = (struct cmsghdr){CMSG_LEN(sizeof(source)), IPPROTO_IP, IP_PKTINFO};
                 memcpy(CMSG_DATA(c), &source, sizeof(source));
                 m.msg_controllen = CMSG_SPACE(sizeof(source));
@@ -235,23 +235,23 @@ int udp_socket_tell_all(int fd, const struct udp_place *p, const uint8_t *bytes,
         return sendmsg(fd, &m, MSG_NOSIGNAL) == -1 ? -errno : 0;
 }
 
-bool udp_socket_is_lost(int fd, const struct ip *own)
+bool udp_socket_has_stale_interface(int fd, const struct ip *own)
 {
         int bound = 0;
         socklen_t size = sizeof(bound);
 
         return needs_interface(own) && getsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &bound, &size) == 0 &&
-               bound != interface_of(own);
+               bound != find_interface_index(own);
 }
 
-bool udp_address_is_here(const struct ip *ip)
+bool udp_address_is_local(const struct ip *ip)
 {
         int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
                 return true; /* The test cannot be made, so assume that the address exists. */
-        vrf_bind(fd, vrf_of(ip));
-        bool here = bind_to(fd, ip, 0, 0) != -EADDRNOTAVAIL;
+        vrf_bind(fd, vrf_for_local_address(ip));
+        bool here = bind_to_address(fd, ip, 0, 0) != -EADDRNOTAVAIL;
         close(fd);
         return here;
 }

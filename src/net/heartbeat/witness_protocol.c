@@ -7,128 +7,130 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define KIND_QUESTION 1
-#define KIND_ANSWER   2
+#define TYPE_REQUEST 1
+#define TYPE_REPLY   2
 
-#define QUESTION_WITHOUT 1U
+#define REQUEST_MAY_READMIT 1U
 
-#define ANSWER_AGAIN 1U
-#define ANSWER_YES   2U
-#define ANSWER_LOST  4U
-#define ANSWER_OLDER 8U
+#define REPLY_RETRY          1U
+#define REPLY_GRANTED        2U
+#define REPLY_STATE_LOST     4U
+#define REPLY_STATE_OUTDATED 8U
 
 /* The fixed part is followed by fields (base/bytes.h). An unknown field is skipped, unless its tag has the bit
  * FIELD_REQUIRED. */
 #define FIELD_DOCUMENT      1
-#define FIELD_TOLD          2
+#define FIELD_WATERMARK     2
 #define FIELD_STORAGE_ERROR 3
 #define FIELD_REQUIRED      0x80
 
 /* Largest timeout that a request may contain: one year, in microseconds. */
-#define AGE_MOST (365LL * 24 * 3600 * 1000000)
+#define TIMEOUT_MAX_US (365LL * 24 * 3600 * 1000000)
 
-const char *inquiry_seal_name(const char *cluster, char name[static INQUIRY_SEAL_NAME])
+const char *witness_key_context(const char *cluster, char name[static WITNESS_KEY_CONTEXT_SIZE])
 {
-        snprintf(name, INQUIRY_SEAL_NAME, "%s/witness", cluster);
+        snprintf(name, WITNESS_KEY_CONTEXT_SIZE, "%s/witness", cluster);
         return name;
 }
 
-static void put_document(struct writer *w, const uint8_t *bytes, size_t n, const struct version *version)
+static void put_document(struct state_writer *w, const uint8_t *bytes, size_t n,
+                         const struct version *version)
 {
-        uint8_t *content = field_begin(w, FIELD_DOCUMENT);
+        uint8_t *content = writer_begin_field(w, FIELD_DOCUMENT);
 
         if (version)
                 version_put(w, *version);
-        put_bytes(w, bytes, n);
-        part_end(w, content);
+        writer_put_bytes(w, bytes, n);
+        writer_end_part(w, content);
 }
 
-static void put_told(struct writer *w, const struct arbiter_memory *told)
+static void put_watermark(struct state_writer *w, const struct arbiter_watermark *told)
 {
-        uint8_t *content = field_begin(w, FIELD_TOLD);
+        uint8_t *content = writer_begin_field(w, FIELD_WATERMARK);
 
-        put_u32(w, told->term);
+        writer_put_u32(w, told->term);
         version_put(w, told->version);
-        part_end(w, content);
+        writer_end_part(w, content);
 }
 
-static int written(const struct writer *w, const uint8_t *body)
+static int encoded_length(const struct state_writer *w, const uint8_t *body)
 {
         return w->failed ? -EMSGSIZE : (int)(w->at - body);
 }
 
-int question_encode(const struct witness_question *q, uint8_t *body, size_t size)
+int witness_request_encode(const struct witness_request *q, uint8_t *body, size_t size)
 {
-        struct writer w;
+        struct state_writer w;
 
         writer_init(&w, body, size);
-        put_u8(&w, KIND_QUESTION);
-        put_u32(&w, q->from);
-        put_u64(&w, q->incarnation.boot);
-        put_u32(&w, q->incarnation.core);
-        put_u32(&w, q->seq);
-        put_u64(&w, q->life);
-        put_u8(&w, (uint8_t)q->ask);
-        put_u32(&w, q->term);
+        writer_put_u8(&w, TYPE_REQUEST);
+        writer_put_u32(&w, q->from);
+        writer_put_u64(&w, q->incarnation.boot);
+        writer_put_u32(&w, q->incarnation.core);
+        writer_put_u32(&w, q->seq);
+        writer_put_u64(&w, q->run_id);
+        writer_put_u8(&w, (uint8_t)q->type);
+        writer_put_u32(&w, q->term);
         version_put(&w, q->newest);
-        put_u8(&w, q->without ? QUESTION_WITHOUT : 0);
-        put_u64(&w, (uint64_t)q->election.us);
-        put_u64(&w, (uint64_t)q->dead.us);
-        if (q->told.term)
-                put_told(&w, &q->told);
+        writer_put_u8(&w, q->may_readmit ? REQUEST_MAY_READMIT : 0);
+        writer_put_u64(&w, (uint64_t)q->election.us);
+        writer_put_u64(&w, (uint64_t)q->dead.us);
+        if (q->watermark.term)
+                put_watermark(&w, &q->watermark);
         if (q->version.n)
                 put_document(&w, q->document, q->document_size, &q->version);
-        return written(&w, body);
+        return encoded_length(&w, body);
 }
 
-int answer_encode(const struct witness_answer *a, uint8_t *body, size_t size)
+int witness_reply_encode(const struct witness_reply *a, uint8_t *body, size_t size)
 {
-        struct writer w;
+        struct state_writer w;
 
         writer_init(&w, body, size);
-        put_u8(&w, KIND_ANSWER);
-        put_u32(&w, a->to);
-        put_u64(&w, a->incarnation.boot);
-        put_u32(&w, a->incarnation.core);
-        put_u32(&w, a->seq);
-        put_u64(&w, a->life);
-        put_u8(&w, (uint8_t)a->ask);
-        put_u32(&w, a->term);
-        put_u8(&w, (uint8_t)((a->again ? ANSWER_AGAIN : 0) | (a->yes ? ANSWER_YES : 0) |
-                             (a->lost ? ANSWER_LOST : 0) | (a->older ? ANSWER_OLDER : 0)));
-        put_u32(&w, a->known);
-        put_u64(&w, (uint64_t)a->age.us);
+        writer_put_u8(&w, TYPE_REPLY);
+        writer_put_u32(&w, a->to);
+        writer_put_u64(&w, a->incarnation.boot);
+        writer_put_u32(&w, a->incarnation.core);
+        writer_put_u32(&w, a->seq);
+        writer_put_u64(&w, a->run_id);
+        writer_put_u8(&w, (uint8_t)a->type);
+        writer_put_u32(&w, a->term);
+        writer_put_u8(&w, (uint8_t)((a->retry ? REPLY_RETRY : 0) | (a->granted ? REPLY_GRANTED : 0) |
+                                    (a->state_lost ? REPLY_STATE_LOST : 0) |
+                                    (a->state_outdated ? REPLY_STATE_OUTDATED : 0)));
+        writer_put_u32(&w, a->highest_term);
+        writer_put_u64(&w, (uint64_t)a->age.us);
         version_put(&w, a->stored);
         if (a->document_size)
                 put_document(&w, a->document, a->document_size, NULL);
         if (a->storage_error) {
-                uint8_t *content = field_begin(&w, FIELD_STORAGE_ERROR);
-                put_u8(&w, a->storage_error);
-                part_end(&w, content);
+                uint8_t *content = writer_begin_field(&w, FIELD_STORAGE_ERROR);
+                writer_put_u8(&w, a->storage_error);
+                writer_end_part(&w, content);
         }
-        return written(&w, body);
+        return encoded_length(&w, body);
 }
 
 /* Reads the optional fields that follow the fixed part of a request or an answer. For an answer, `ret_told`
- * and `ret_version` are NULL, because an answer has no FIELD_TOLD, and its FIELD_DOCUMENT does not begin with
+ * and `ret_version` are NULL, because an answer has no FIELD_WATERMARK, and its FIELD_DOCUMENT does not begin with
  * a version. */
-static enum packet_refusal get_fields(struct reader *r, struct arbiter_memory *ret_told,
-                                      struct version *ret_version, const uint8_t **ret_document,
-                                      size_t *ret_size)
+static enum packet_result get_fields(struct reader *r, struct arbiter_watermark *ret_told,
+                                     struct version *ret_version, const uint8_t **ret_document,
+                                     size_t *ret_size)
 {
         *ret_document = NULL;
         *ret_size = 0;
-        while (!r->failed && reader_left(r) > 0) {
+        while (!r->failed && reader_remaining(r) > 0) {
                 struct reader content;
-                uint8_t tag = get_u8(r);
+                uint8_t tag = reader_get_u8(r);
 
-                get_part(r, &content);
+                reader_get_part(r, &content);
                 if (r->failed)
                         break;
-                if (tag == FIELD_TOLD && ret_told) {
-                        ret_told->term = get_u32(&content);
+                if (tag == FIELD_WATERMARK && ret_told) {
+                        ret_told->term = reader_get_u32(&content);
                         ret_told->version = version_get(&content);
-                        r->failed = content.failed || reader_left(&content) > 0;
+                        r->failed = content.failed || reader_remaining(&content) > 0;
                         continue;
                 }
                 if (tag != FIELD_DOCUMENT) {
@@ -138,8 +140,8 @@ static enum packet_refusal get_fields(struct reader *r, struct arbiter_memory *r
                 }
                 if (ret_version)
                         *ret_version = version_get(&content);
-                *ret_size = reader_left(&content);
-                *ret_document = get_bytes(&content, *ret_size);
+                *ret_size = reader_remaining(&content);
+                *ret_document = reader_get_bytes(&content, *ret_size);
                 if (content.failed || *ret_size == 0 || *ret_size > DOCUMENT_BYTES_MAX ||
                     (ret_version && ret_version->n == 0))
                         return PACKET_BAD_DOCUMENT;
@@ -147,76 +149,76 @@ static enum packet_refusal get_fields(struct reader *r, struct arbiter_memory *r
         return r->failed ? PACKET_BAD_LENGTH : PACKET_ACCEPTED;
 }
 
-enum packet_refusal question_decode(const uint8_t *body, size_t n, struct witness_question *ret_question)
+enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct witness_request *ret_question)
 {
-        struct witness_question *q = ret_question;
+        struct witness_request *q = ret_question;
         struct reader r;
 
         reader_init(&r, body, n);
-        *q = (struct witness_question){0};
-        uint8_t kind = get_u8(&r);
-        q->from = get_u32(&r);
-        q->incarnation.boot = get_u64(&r);
-        q->incarnation.core = get_u32(&r);
-        q->seq = get_u32(&r);
-        q->life = get_u64(&r);
-        uint8_t ask = get_u8(&r);
-        q->term = get_u32(&r);
+        *q = (struct witness_request){0};
+        uint8_t kind = reader_get_u8(&r);
+        q->from = reader_get_u32(&r);
+        q->incarnation.boot = reader_get_u64(&r);
+        q->incarnation.core = reader_get_u32(&r);
+        q->seq = reader_get_u32(&r);
+        q->run_id = reader_get_u64(&r);
+        uint8_t ask = reader_get_u8(&r);
+        q->term = reader_get_u32(&r);
         q->newest = version_get(&r);
-        q->without = get_u8(&r) & QUESTION_WITHOUT;
-        uint64_t election = get_u64(&r), dead = get_u64(&r);
+        q->may_readmit = reader_get_u8(&r) & REQUEST_MAY_READMIT;
+        uint64_t election = reader_get_u64(&r), dead = reader_get_u64(&r);
         if (r.failed)
                 return PACKET_BAD_LENGTH;
-        if (kind != KIND_QUESTION || ask == ARBITER_NOTHING || ask > ARBITER_RENEW || q->from == 0 ||
-            election > AGE_MOST || dead > AGE_MOST)
+        if (kind != TYPE_REQUEST || ask == ARBITER_NO_REQUEST || ask > ARBITER_RENEW || q->from == 0 ||
+            election > TIMEOUT_MAX_US || dead > TIMEOUT_MAX_US)
                 return PACKET_BAD_VALUE;
-        q->ask = (enum arbiter_ask)ask;
+        q->type = (enum arbiter_request_type)ask;
         q->election = span_us((int64_t)election);
         q->dead = span_us((int64_t)dead);
-        return get_fields(&r, &q->told, &q->version, &q->document, &q->document_size);
+        return get_fields(&r, &q->watermark, &q->version, &q->document, &q->document_size);
 }
 
 static uint8_t get_storage_error(struct reader fields)
 {
-        while (!fields.failed && reader_left(&fields) > 0) {
+        while (!fields.failed && reader_remaining(&fields) > 0) {
                 struct reader content;
-                uint8_t tag = get_u8(&fields);
+                uint8_t tag = reader_get_u8(&fields);
 
-                get_part(&fields, &content);
+                reader_get_part(&fields, &content);
                 if (!fields.failed && tag == FIELD_STORAGE_ERROR)
-                        return get_u8(&content);
+                        return reader_get_u8(&content);
         }
         return 0;
 }
 
-enum packet_refusal answer_decode(const uint8_t *body, size_t n, struct witness_answer *ret_answer)
+enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct witness_reply *ret_answer)
 {
-        struct witness_answer *a = ret_answer;
+        struct witness_reply *a = ret_answer;
         struct reader r;
 
         reader_init(&r, body, n);
-        *a = (struct witness_answer){0};
-        uint8_t kind = get_u8(&r);
-        a->to = get_u32(&r);
-        a->incarnation.boot = get_u64(&r);
-        a->incarnation.core = get_u32(&r);
-        a->seq = get_u32(&r);
-        a->life = get_u64(&r);
-        uint8_t ask = get_u8(&r);
-        a->term = get_u32(&r);
-        uint8_t flags = get_u8(&r);
-        a->known = get_u32(&r);
-        uint64_t age = get_u64(&r);
+        *a = (struct witness_reply){0};
+        uint8_t kind = reader_get_u8(&r);
+        a->to = reader_get_u32(&r);
+        a->incarnation.boot = reader_get_u64(&r);
+        a->incarnation.core = reader_get_u32(&r);
+        a->seq = reader_get_u32(&r);
+        a->run_id = reader_get_u64(&r);
+        uint8_t ask = reader_get_u8(&r);
+        a->term = reader_get_u32(&r);
+        uint8_t flags = reader_get_u8(&r);
+        a->highest_term = reader_get_u32(&r);
+        uint64_t age = reader_get_u64(&r);
         a->stored = version_get(&r);
         if (r.failed)
                 return PACKET_BAD_LENGTH;
-        if (kind != KIND_ANSWER || ask > ARBITER_RENEW || age > INT64_MAX)
+        if (kind != TYPE_REPLY || ask > ARBITER_RENEW || age > INT64_MAX)
                 return PACKET_BAD_VALUE;
-        a->ask = (enum arbiter_ask)ask;
-        a->again = flags & ANSWER_AGAIN;
-        a->yes = flags & ANSWER_YES;
-        a->lost = flags & ANSWER_LOST;
-        a->older = flags & ANSWER_OLDER;
+        a->type = (enum arbiter_request_type)ask;
+        a->retry = flags & REPLY_RETRY;
+        a->granted = flags & REPLY_GRANTED;
+        a->state_lost = flags & REPLY_STATE_LOST;
+        a->state_outdated = flags & REPLY_STATE_OUTDATED;
         a->age = span_us((int64_t)age);
         a->storage_error = get_storage_error(r);
         return get_fields(&r, NULL, NULL, &a->document, &a->document_size);

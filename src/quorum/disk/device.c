@@ -16,11 +16,11 @@
 
 /* How often a node's records are reread while they are torn (partly written) and still changing. No haven
  * node writes fast enough to disturb this many reads in a row. */
-#define COLLECTS_MAX 16
+#define REREADS_MAX 16
 
 /* --- Opening --- */
 
-static int open_fd(const char *path, int flags, bool *ret_direct)
+static int open_direct_if_possible(const char *path, int flags, bool *ret_direct)
 {
         int fd = open(path, flags | O_DIRECT);
 
@@ -30,7 +30,7 @@ static int open_fd(const char *path, int flags, bool *ret_direct)
         return fd == -1 ? -errno : fd;
 }
 
-static int measure(struct area *a, char why[static AREA_TEXT])
+static int read_device_size(struct disk_device *a, char why[static DISK_ERROR_SIZE])
 {
         struct stat is;
 
@@ -38,7 +38,7 @@ static int measure(struct area *a, char why[static AREA_TEXT])
                 return -errno;
         a->block_device = S_ISBLK(is.st_mode);
         if (!a->block_device && !S_ISREG(is.st_mode)) {
-                snprintf(why, AREA_TEXT, "is neither a block device nor a file; check the path");
+                snprintf(why, DISK_ERROR_SIZE, "is neither a block device nor a file; check the path");
                 return -EINVAL;
         }
         a->bytes = (uint64_t)is.st_size;
@@ -47,22 +47,22 @@ static int measure(struct area *a, char why[static AREA_TEXT])
         return 0;
 }
 
-int area_open(struct area *a, const char *path, bool write, char why[static AREA_TEXT])
+int disk_device_open(struct disk_device *a, const char *path, bool write, char why[static DISK_ERROR_SIZE])
 {
         int flags = O_CLOEXEC | O_NOCTTY | (write ? O_RDWR | O_DSYNC : O_RDONLY);
 
         why[0] = '\0';
-        *a = (struct area){0};
-        a->fd = open_fd(path, flags, &a->direct);
-        int error = a->fd < 0 ? a->fd : measure(a, why);
+        *a = (struct disk_device){0};
+        a->fd = open_direct_if_possible(path, flags, &a->direct);
+        int error = a->fd < 0 ? a->fd : read_device_size(a, why);
         if (error && why[0] == '\0')
-                snprintf(why, AREA_TEXT, "cannot be opened: %s", strerror(-error));
+                snprintf(why, DISK_ERROR_SIZE, "cannot be opened: %s", strerror(-error));
         if (error)
-                area_close(a);
+                disk_device_close(a);
         return error;
 }
 
-void area_close(struct area *a)
+void disk_device_close(struct disk_device *a)
 {
         if (a->fd >= 0)
                 close(a->fd);
@@ -71,50 +71,51 @@ void area_close(struct area *a)
 
 /* --- Block I/O --- */
 
-int area_read(const struct area *a, uint64_t at, uint8_t *bytes, size_t n)
+int disk_device_read(const struct disk_device *a, uint64_t at, uint8_t *bytes, size_t n)
 {
         return io_pread_all(a->fd, bytes, n, at);
 }
 
-int area_write(const struct area *a, uint64_t at, const uint8_t *bytes, size_t n)
+int disk_device_write(const struct disk_device *a, uint64_t at, const uint8_t *bytes, size_t n)
 {
         return io_pwrite_all(a->fd, bytes, n, at);
 }
 
 /* Reads a record or a message of variable length at offset `at`. Reads the first block, calls `length` on
  * that block to get the total length, and then reads the rest. */
-static int read_piece(const struct area *a, uint64_t at, uint8_t *bytes,
-                      size_t (*length)(const uint8_t block[static DISK_BLOCK]), size_t *ret_n)
+static int read_variable_length(const struct disk_device *a, uint64_t at, uint8_t *bytes,
+                                size_t (*length)(const uint8_t block[static DISK_BLOCK_SIZE]), size_t *ret_n)
 {
-        int error = area_read(a, at, bytes, DISK_BLOCK);
+        int error = disk_device_read(a, at, bytes, DISK_BLOCK_SIZE);
 
         if (error)
                 return error;
         *ret_n = length(bytes);
-        return *ret_n == DISK_BLOCK ? 0
-                                    : area_read(a, at + DISK_BLOCK, bytes + DISK_BLOCK, *ret_n - DISK_BLOCK);
+        return *ret_n == DISK_BLOCK_SIZE ? 0
+                                         : disk_device_read(a, at + DISK_BLOCK_SIZE, bytes + DISK_BLOCK_SIZE,
+                                                            *ret_n - DISK_BLOCK_SIZE);
 }
 
-static int collect(const struct area *a, uint8_t node, uint8_t *bytes, size_t n[static 2])
+static int read_both_records(const struct disk_device *a, uint8_t node, uint8_t *bytes, size_t n[static 2])
 {
         int error = 0;
 
         for (unsigned i = 0; i < 2 && !error; i++)
-                error = read_piece(a, disk_record_place(node, i), bytes + i * (size_t)DISK_RECORD,
-                                   disk_record_length, &n[i]);
+                error = read_variable_length(a, disk_record_offset(node, i),
+                                             bytes + i * (size_t)DISK_RECORD_SIZE, disk_record_length, &n[i]);
         return error;
 }
 
-static bool any_torn(const struct disk_header *h, uint8_t node, const uint8_t *bytes,
-                     const size_t n[static 2])
+static bool has_torn_record(const struct disk_header *h, uint8_t node, const uint8_t *bytes,
+                            const size_t n[static 2])
 {
         static const struct disk_keys no_keys; /* The checksum reveals a torn write, so no key is needed. */
         struct disk_record r;
         bool torn = false;
 
         for (unsigned i = 0; i < 2; i++)
-                torn |= disk_record_decode(bytes + i * (size_t)DISK_RECORD, n[i], h->uuid, node, &no_keys,
-                                           &r) == DISK_TORN;
+                torn |= disk_record_decode(bytes + i * (size_t)DISK_RECORD_SIZE, n[i], h->uuid, node,
+                                           &no_keys, &r) == DISK_TORN_WRITE;
         return torn;
 }
 
@@ -124,43 +125,44 @@ static bool any_torn(const struct disk_header *h, uint8_t node, const uint8_t *b
  * overwritten after it was read, so the newest finished write could be missed. In that case both records are
  * reread, until neither is torn or two passes in a row return the same bytes. This is the "double collect" of
  * Afek et al., "Atomic Snapshots of Shared Memory". */
-int area_read_records(const struct area *a, const struct disk_header *h, uint8_t node, uint8_t *bytes,
-                      size_t ret_n[static 2])
+int disk_device_read_records(const struct disk_device *a, const struct disk_header *h, uint8_t node,
+                             uint8_t *bytes, size_t ret_n[static 2])
 {
-        static _Alignas(DISK_BLOCK) uint8_t before[2 * DISK_RECORD];
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t before[2 * DISK_RECORD_SIZE];
         size_t before_n[2];
-        int error = collect(a, node, bytes, ret_n);
+        int error = read_both_records(a, node, bytes, ret_n);
 
-        for (unsigned tries = 0; !error && any_torn(h, node, bytes, ret_n); tries++) {
-                if (tries == COLLECTS_MAX)
+        for (unsigned tries = 0; !error && has_torn_record(h, node, bytes, ret_n); tries++) {
+                if (tries == REREADS_MAX)
                         return -EAGAIN;
                 memcpy(before, bytes, sizeof(before));
                 memcpy(before_n, ret_n, sizeof(before_n));
-                error = collect(a, node, bytes, ret_n);
+                error = read_both_records(a, node, bytes, ret_n);
                 if (!error && before_n[0] == ret_n[0] && before_n[1] == ret_n[1] &&
                     memcmp(before, bytes, ret_n[0]) == 0 &&
-                    memcmp(before + DISK_RECORD, bytes + DISK_RECORD, ret_n[1]) == 0)
+                    memcmp(before + DISK_RECORD_SIZE, bytes + DISK_RECORD_SIZE, ret_n[1]) == 0)
                         break;
         }
         return error;
 }
 
-int area_read_mail(const struct area *a, uint8_t from, uint8_t to, uint8_t *bytes, size_t *ret_n)
+int disk_device_read_message(const struct disk_device *a, uint8_t from, uint8_t to, uint8_t *bytes,
+                             size_t *ret_n)
 {
-        return read_piece(a, disk_mail_place(from, to), bytes, disk_mail_length, ret_n);
+        return read_variable_length(a, disk_message_offset(from, to), bytes, disk_message_length, ret_n);
 }
 
 /* --- Recognizing foreign data --- */
 
-/* Signatures of file systems and other formats, used to name them in messages. area_recognise() also detects
+/* Signatures of file systems and other formats, used to name them in messages. disk_device_has_foreign_data() also detects
  * data that has no entry here, except for metadata that is stored only at the end of the device (DRBD, old
  * RAID formats). */
-static const struct mark {
-        uint32_t at;
+static const struct format_signature {
+        uint32_t offset;
         uint8_t n;
         const char *bytes;
         const char *name;
-} marks[] = {
+} signatures[] = {
         {0x438, 2, "\x53\xef", "an ext2, ext3 or ext4 file system"},
         {0, 4, "XFSB", "an XFS file system"},
         {0x10040, 8, "_BHRfS_M", "a Btrfs file system"},
@@ -184,27 +186,27 @@ static const struct mark {
         {0, 4, "\x10\x20\x15\x06", "a sanlock lease area"},
 };
 
-#define CHUNK (64 * DISK_BLOCK)
+#define SCAN_CHUNK_SIZE (64 * DISK_BLOCK_SIZE)
 /* Bytes to read from the start of the device, enough to include every signature in `marks`. */
-#define LOOK (17 * DISK_BLOCK)
+#define SIGNATURE_SCAN_SIZE (17 * DISK_BLOCK_SIZE)
 
-static bool has_mark(const struct area *a, char what[static AREA_TEXT])
+static bool has_known_signature(const struct disk_device *a, char what[static DISK_ERROR_SIZE])
 {
-        static _Alignas(DISK_BLOCK) uint8_t bytes[LOOK];
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[SIGNATURE_SCAN_SIZE];
 
         memset(bytes, 0, sizeof(bytes));
-        for (size_t at = 0; at < LOOK; at += DISK_BLOCK)
-                if (area_read(a, at, bytes + at, DISK_BLOCK) != 0)
+        for (size_t at = 0; at < SIGNATURE_SCAN_SIZE; at += DISK_BLOCK_SIZE)
+                if (disk_device_read(a, at, bytes + at, DISK_BLOCK_SIZE) != 0)
                         break; /* The device ends here, or cannot be read further. */
-        for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
-                if (memcmp(bytes + marks[i].at, marks[i].bytes, marks[i].n) == 0) {
-                        snprintf(what, AREA_TEXT, "%s", marks[i].name);
+        for (size_t i = 0; i < sizeof(signatures) / sizeof(signatures[0]); i++)
+                if (memcmp(bytes + signatures[i].offset, signatures[i].bytes, signatures[i].n) == 0) {
+                        snprintf(what, DISK_ERROR_SIZE, "%s", signatures[i].name);
                         return true;
                 }
         return false;
 }
 
-static size_t first_set(const uint8_t *bytes)
+static size_t first_nonzero_offset(const uint8_t *bytes)
 {
         size_t i = 0;
 
@@ -213,28 +215,28 @@ static size_t first_set(const uint8_t *bytes)
         return i;
 }
 
-bool area_recognise(const struct area *a, char what[static AREA_TEXT])
+bool disk_device_has_foreign_data(const struct disk_device *a, char what[static DISK_ERROR_SIZE])
 {
-        static _Alignas(DISK_BLOCK) uint8_t bytes[CHUNK];
-        uint64_t end = a->bytes - a->bytes % DISK_BLOCK;
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[SCAN_CHUNK_SIZE];
+        uint64_t end = a->bytes - a->bytes % DISK_BLOCK_SIZE;
 
-        if (has_mark(a, what))
+        if (has_known_signature(a, what))
                 return true;
-        if (end > DISK_BYTES(DISK_NODES_MAX))
-                end = DISK_BYTES(DISK_NODES_MAX);
-        for (uint64_t at = 0; at < end; at += CHUNK) {
-                size_t n = end - at < CHUNK ? (size_t)(end - at) : CHUNK;
-                int error = area_read(a, at, bytes, n);
+        if (end > DISK_REQUIRED_SIZE(DISK_NODES_MAX))
+                end = DISK_REQUIRED_SIZE(DISK_NODES_MAX);
+        for (uint64_t at = 0; at < end; at += SCAN_CHUNK_SIZE) {
+                size_t n = end - at < SCAN_CHUNK_SIZE ? (size_t)(end - at) : SCAN_CHUNK_SIZE;
+                int error = disk_device_read(a, at, bytes, n);
                 if (!error && bytes[0] == 0 && memcmp(bytes, bytes + 1, n - 1) == 0)
                         continue;
                 if (!error && at == 0 && memcmp(bytes, DISK_MAGIC, sizeof(DISK_MAGIC) - 1) == 0)
                         return false;
                 if (error)
-                        snprintf(what, AREA_TEXT, "unreadable data at byte %llu (%s)", (unsigned long long)at,
-                                 strerror(-error));
+                        snprintf(what, DISK_ERROR_SIZE, "unreadable data at byte %llu (%s)",
+                                 (unsigned long long)at, strerror(-error));
                 else
-                        snprintf(what, AREA_TEXT, "unknown data at byte %llu",
-                                 (unsigned long long)at + first_set(bytes));
+                        snprintf(what, DISK_ERROR_SIZE, "unknown data at byte %llu",
+                                 (unsigned long long)at + first_nonzero_offset(bytes));
                 return true;
         }
         return false;
@@ -242,50 +244,50 @@ bool area_recognise(const struct area *a, char what[static AREA_TEXT])
 
 /* --- Validating the header --- */
 
-static int judge_header(const struct area *a, const struct disk_header *h, const char *cluster,
-                        uint8_t node_count, char why[static AREA_TEXT])
+static int validate_header(const struct disk_device *a, const struct disk_header *h, const char *cluster,
+                           uint8_t node_count, char why[static DISK_ERROR_SIZE])
 {
         if (strcmp(h->cluster, cluster) != 0)
                 snprintf(
-                        why, AREA_TEXT,
+                        why, DISK_ERROR_SIZE,
                         "belongs to cluster %s, not to %s; use another device, or reinitialize this device with 'haven disk init'",
                         h->cluster, cluster);
         else if (h->node_count < node_count)
                 snprintf(
-                        why, AREA_TEXT,
+                        why, DISK_ERROR_SIZE,
                         "was initialized for %u nodes, but the cluster needs %u; stop havend on all nodes, then run 'haven disk init'",
                         h->node_count, node_count);
-        else if (a->bytes < DISK_BYTES(h->node_count))
-                snprintf(why, AREA_TEXT,
+        else if (a->bytes < DISK_REQUIRED_SIZE(h->node_count))
+                snprintf(why, DISK_ERROR_SIZE,
                          "is smaller than when 'haven disk init' initialized it; restore its size");
         else
                 return 0;
         return -EINVAL;
 }
 
-int area_identify(const struct area *a, const char *cluster, uint8_t node_count,
-                  struct disk_header *ret_header, char why[static AREA_TEXT])
+int disk_device_verify_header(const struct disk_device *a, const char *cluster, uint8_t node_count,
+                              struct disk_header *ret_header, char why[static DISK_ERROR_SIZE])
 {
-        static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
-        char what[AREA_TEXT];
-        int error = area_read(a, 0, block, sizeof(block));
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+        char what[DISK_ERROR_SIZE];
+        int error = disk_device_read(a, 0, block, sizeof(block));
 
         if (error) {
-                snprintf(why, AREA_TEXT, "cannot be read: %s",
+                snprintf(why, DISK_ERROR_SIZE, "cannot be read: %s",
                          error == -ENODATA ? "it is empty" : strerror(-error));
                 return error;
         }
-        enum disk_refusal is = disk_header_decode(block, ret_header);
+        enum disk_decode_result is = disk_header_decode(block, ret_header);
         if (is == DISK_OK)
-                return judge_header(a, ret_header, cluster, node_count, why);
-        if (has_mark(a, what))
-                snprintf(why, AREA_TEXT,
+                return validate_header(a, ret_header, cluster, node_count, why);
+        if (has_known_signature(a, what))
+                snprintf(why, DISK_ERROR_SIZE,
                          "contains %.160s and cannot be used as an arbiter disk; use an empty device", what);
-        else if (is == DISK_NOT_OURS || is == DISK_BLANK)
+        else if (is == DISK_FOREIGN_DATA || is == DISK_BLANK)
                 snprintf(
-                        why, AREA_TEXT,
+                        why, DISK_ERROR_SIZE,
                         "is not initialized; run 'haven disk init DEVICE -c CONFIGURATION' once, on one node");
         else
-                snprintf(why, AREA_TEXT, "has an invalid header: %s", disk_refusal_text(is));
+                snprintf(why, DISK_ERROR_SIZE, "has an invalid header: %s", disk_decode_result_text(is));
         return -EINVAL;
 }

@@ -2,12 +2,12 @@
  * voter's operations, one at a time, through shared memory. */
 #include "quorum/disk/disk_arbiter.h"
 
+#include "base/child/supervised.h"
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/text.h"
-#include "base/child/supervised.h"
-#include "quorum/disk/ipc.h"
 #include "quorum/disk/fault.h"
+#include "quorum/disk/ipc.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -19,24 +19,24 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RETRY        span_s(1) /* Delay before haven-disk is restarted. */
-#define LEAVE_MS     60000
-#define SLOW_TICK_MS 250 /* How often a running operation is checked for a hang. */
+#define RETRY                  span_s(1) /* Delay before haven-disk is restarted. */
+#define EXIT_TIMEOUT_MS        60000
+#define HANG_CHECK_INTERVAL_MS 250 /* How often a running operation is checked for a hang. */
 /* If a disk operation takes longer than this, the disk is reported to the operator as not responding. The
  * limit is only for reporting. Cluster decisions depend on the expiry of leases, not on this limit. */
-#define SILENCE_TOLD span_s(2)
+#define HANG_REPORT_THRESHOLD span_s(2)
 /* No votes are written in normal operation, so a periodic test write checks that the disk is still
  * writable. */
 #define WRITE_TEST_INTERVAL span_s(20)
 #define WRITE_TEST_RETRY    span_s(3)
 
-enum disk_phase { DISK_ABSENT, DISK_STARTING, DISK_IDLE, DISK_BUSY };
+enum disk_phase { DISK_NOT_RUNNING, DISK_STARTING, DISK_IDLE, DISK_BUSY };
 
 struct disk {
         struct disk_setup setup;
-        char program[256], device[256], lock[256], cluster[DISK_CLUSTER];
-        struct exchange *x;
-        int memory;
+        char program[256], device[256], lock[256], cluster[DISK_CLUSTER_NAME_SIZE];
+        struct disk_shared_memory *shared;
+        int memory_fd;
         struct disk_voter voter;
 
         enum disk_phase phase;
@@ -44,66 +44,66 @@ struct disk {
         uv_timer_t *timer;
         uint32_t number; /* Sequence number of the current or last operation. */
         instant began;   /* Start time of that operation, or of the process. */
-        bool works, told, started;
+        bool healthy, reported, started;
         enum disk_fault fault; /* Why the disk does not work. */
         /* The latest request asked for a vote or a lease renewal, rather than only for monitoring
-         * (ARBITER_WATCH). */
+         * (ARBITER_PROBE). */
         bool vote_needed;
-        bool wrote_mail; /* The current operation writes a packet. */
-        int write_error; /* Result of the latest write of any type: 0 or a negative errno. */
+        bool wrote_message; /* The current operation writes a packet. */
+        int write_error;    /* Result of the latest write of any type: 0 or a negative errno. */
         instant write_test_due;
         uint8_t slots; /* Number of node slots on the disk, or 0 if not opened yet. */
-        char text[AREA_TEXT + 64];
+        char text[DISK_ERROR_SIZE + 64];
 
-        bool mail_waits[DISK_NODES_MAX];
-        uint16_t mail_n[DISK_NODES_MAX];
-        uint8_t mail[DISK_NODES_MAX][DISK_MAIL_MAX];
-        uint64_t mail_number;
-        uint64_t got_number[DISK_NODES_MAX];
-        instant mail_due; /* Packets wait until this time, so that a burst becomes one write. */
+        bool message_pending[DISK_NODES_MAX];
+        uint16_t message_size[DISK_NODES_MAX];
+        uint8_t message[DISK_NODES_MAX][DISK_MESSAGE_PAYLOAD_MAX];
+        uint64_t message_seq;
+        uint64_t received_seq[DISK_NODES_MAX];
+        instant message_due; /* Packets wait until this time, so that a burst becomes one write. */
 };
 
-static void settle(struct disk *d);
+static void schedule_next_operation(struct disk *d);
 
 static void set_state(struct disk *d, enum disk_fault fault, const char *text)
 {
         bool works = fault == DISK_FAULT_NONE;
-        bool same = d->told && d->works == works && strcmp(d->text, text) == 0;
+        bool same = d->reported && d->healthy == works && strcmp(d->text, text) == 0;
 
-        d->works = works;
+        d->healthy = works;
         d->fault = fault;
         text_copy(d->text, sizeof(d->text), text);
-        d->told = true;
+        d->reported = true;
         if (!same)
                 d->setup.on_state(d->setup.user, works, d->text);
 }
 
 /* --- The haven-disk process --- */
 
-static void process_forget(struct disk *d)
+static void disconnect_helper(struct disk *d)
 {
         uv_timer_stop(d->timer);
-        d->phase = DISK_ABSENT;
+        d->phase = DISK_NOT_RUNNING;
         d->number++;
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-        settle(timer->data);
+        schedule_next_operation(timer->data);
 }
 
-static void wait_ms(struct disk *d, uint64_t ms)
+static void start_timer_ms(struct disk *d, uint64_t ms)
 {
         uv_timer_start(d->timer, on_timer, ms, 0);
 }
 
-static void on_exit_of(void *user, int status)
+static void on_helper_exit(void *user, int status)
 {
         struct disk *d = user;
-        char how[CHILD_STATUS_TEXT], text[CHILD_STATUS_TEXT + 96];
+        char how[CHILD_STATUS_TEXT_SIZE], text[CHILD_STATUS_TEXT_SIZE + 96];
 
-        bool refused = d->phase == DISK_STARTING && d->x->why[0];
-        process_forget(d);
+        bool refused = d->phase == DISK_STARTING && d->shared->error_text[0];
+        disconnect_helper(d);
         if (!refused) {
                 snprintf(
                         text, sizeof(text),
@@ -114,34 +114,34 @@ static void on_exit_of(void *user, int status)
         supervised_restart_later(&d->helper);
 }
 
-static int process_run(struct disk *d)
+static int spawn_helper(struct disk *d)
 {
         char nodes[8], self[8];
         char *argv[] = {d->program, d->device, d->lock, d->cluster, nodes, self, NULL};
         char *environment[] = {NULL};
-        struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = d->memory};
+        struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = d->memory_fd};
 
         snprintf(nodes, sizeof(nodes), "%u", d->setup.node_count);
         snprintf(self, sizeof(self), "%u", d->setup.self);
         return supervised_start(&d->helper, &setup);
 }
 
-static void process_start(void *user)
+static void start_helper(void *user)
 {
         struct disk *d = user;
 
-        d->x->why[0] = '\0';
-        d->x->test_error = 0;
+        d->shared->error_text[0] = '\0';
+        d->shared->test_error = 0;
         d->phase = DISK_STARTING;
         d->began = instant_now();
         /* Reset the voter, to discard any operation that the previous process did not finish. */
         disk_voter_init(&d->voter, d->setup.self, d->setup.node_count, d->setup.writer, d->setup.interval,
                         d->began);
-        int error = process_run(d);
+        int error = spawn_helper(d);
         if (!error)
                 return;
-        process_forget(d);
-        char text[AREA_TEXT];
+        disconnect_helper(d);
+        char text[DISK_ERROR_SIZE];
         snprintf(
                 text, sizeof(text),
                 "is unavailable, because haven cannot start its helper process haven-disk: %s; check haven's installation and the free memory",
@@ -155,120 +155,122 @@ static void process_start(void *user)
 static size_t record_encode(struct disk *d, struct disk_record *r)
 {
         r->written = (uint64_t)time(NULL);
-        return disk_record_encode(r, d->x->header.uuid, &d->setup.keys, d->x->write);
+        return disk_record_encode(r, d->shared->header.uuid, &d->setup.keys, d->shared->write);
 }
 
-static void fill_mail(struct disk *d)
+static void encode_pending_messages(struct disk *d)
 {
-        struct exchange *x = d->x;
+        struct disk_shared_memory *x = d->shared;
 
-        d->wrote_mail = false;
+        d->wrote_message = false;
         for (uint8_t i = 0; i < d->setup.node_count; i++) {
-                x->mail_n[i] = 0;
-                if (!d->mail_waits[i])
+                x->outbox_n[i] = 0;
+                if (!d->message_pending[i])
                         continue;
-                x->mail_n[i] = (uint32_t)disk_mail_encode(++d->mail_number, x->header.uuid, d->mail[i],
-                                                          d->mail_n[i], x->mail[i]);
-                d->mail_waits[i] = false;
-                d->wrote_mail = true;
+                x->outbox_n[i] = (uint32_t)disk_message_encode(
+                        ++d->message_seq, x->header.uuid, d->message[i], d->message_size[i], x->outbox[i]);
+                d->message_pending[i] = false;
+                d->wrote_message = true;
         }
 }
 
-static bool mail_is_due(const struct disk *d, instant now)
+static bool is_message_due(const struct disk *d, instant now)
 {
         for (uint8_t i = 0; i < d->setup.node_count; i++)
-                if (d->mail_waits[i])
-                        return instant_reached(now, d->mail_due);
+                if (d->message_pending[i])
+                        return instant_reached(now, d->message_due);
         return false;
 }
 
-static bool operation_begin(struct disk *d)
+static bool begin_operation(struct disk *d)
 {
         struct voter_operation op;
         instant now = instant_now();
 
-        if (mail_is_due(d, now))
+        if (is_message_due(d, now))
                 disk_voter_wake(&d->voter, now);
-        if (!disk_voter_begin(&d->voter, now, &op))
+        if (!disk_voter_begin_operation(&d->voter, now, &op))
                 return false;
         d->began = now;
         d->phase = DISK_BUSY;
         d->number++;
-        d->x->write_which = op.which;
-        d->x->write_n = op.write ? (uint32_t)record_encode(d, &op.record) : 0;
-        fill_mail(d);
+        d->shared->write_index = op.index;
+        d->shared->write_n = op.write ? (uint32_t)record_encode(d, &op.record) : 0;
+        encode_pending_messages(d);
         /* The periodic test write makes an operation slower. Add it only to an operation that writes nothing
          * else and whose result no request is waiting for. */
-        d->x->test_write = !op.write && !d->wrote_mail && !d->vote_needed && d->voter.usable &&
-                           d->voter.op.question.ask == ARBITER_NOTHING &&
-                           instant_reached(now, d->write_test_due);
+        d->shared->test_write = !op.write && !d->wrote_message && !d->vote_needed && d->voter.usable &&
+                                d->voter.op.request.type == ARBITER_NO_REQUEST &&
+                                instant_reached(now, d->write_test_due);
         if (supervised_send(&d->helper, &d->number, sizeof(d->number)) != 0)
-                return false; /* haven-disk has exited; on_exit_of() handles that. */
+                return false; /* haven-disk has exited; on_helper_exit() handles that. */
         return true;
 }
 
-static void settle(struct disk *d)
+static void schedule_next_operation(struct disk *d)
 {
         instant now = instant_now();
-        char text[64], silent[DURATION_TEXT];
+        char text[64], silent[DURATION_TEXT_SIZE];
 
-        if (d->phase == DISK_IDLE && !operation_begin(d)) {
+        if (d->phase == DISK_IDLE && !begin_operation(d)) {
                 instant due = disk_voter_deadline(&d->voter);
                 for (uint8_t i = 0; i < d->setup.node_count; i++)
-                        if (d->mail_waits[i])
-                                due = instant_min(due, d->mail_due);
-                wait_ms(d, (uint64_t)span_to_ms(span_between(now, due)));
+                        if (d->message_pending[i])
+                                due = instant_min(due, d->message_due);
+                start_timer_ms(d, (uint64_t)span_to_ms(span_between(now, due)));
                 return;
         }
         if (d->phase != DISK_BUSY)
                 return;
-        if (span_between(d->began, now).us > SILENCE_TOLD.us && d->works) {
+        if (span_between(d->began, now).us > HANG_REPORT_THRESHOLD.us && d->healthy) {
                 snprintf(text, sizeof(text), "has not responded for %s",
-                         duration_readable(span_s(span_between(d->began, now).us / 1000000), silent));
+                         duration_format(span_s(span_between(d->began, now).us / 1000000), silent));
                 set_state(d, DISK_FAULT_ACCESS, text);
         }
-        wait_ms(d, SLOW_TICK_MS);
+        start_timer_ms(d, HANG_CHECK_INTERVAL_MS);
 }
 
-static void deliver_mail(struct disk *d)
+static void deliver_messages(struct disk *d)
 {
-        struct exchange *x = d->x;
+        struct disk_shared_memory *x = d->shared;
         instant received = instant_now();
         const uint8_t *packet;
         uint64_t number;
         size_t n;
 
-        for (uint8_t i = 0; i < d->setup.node_count && d->setup.on_mail; i++) {
-                if (i == d->setup.self || x->got_n[i] < DISK_BLOCK || x->got_n[i] > DISK_MAIL ||
-                    disk_mail_decode(x->got[i], x->got_n[i], x->header.uuid, &number, &packet, &n) !=
+        for (uint8_t i = 0; i < d->setup.node_count && d->setup.on_packet; i++) {
+                if (i == d->setup.self || x->inbox_n[i] < DISK_BLOCK_SIZE ||
+                    x->inbox_n[i] > DISK_MESSAGE_SIZE ||
+                    disk_message_decode(x->inbox[i], x->inbox_n[i], x->header.uuid, &number, &packet, &n) !=
                             DISK_OK ||
-                    number == d->got_number[i])
+                    number == d->received_seq[i])
                         continue;
-                d->got_number[i] = number;
-                d->setup.on_mail(d->setup.user, i, packet, n, received);
+                d->received_seq[i] = number;
+                d->setup.on_packet(d->setup.user, i, packet, n, received);
         }
 }
 
-static void find_records(struct disk *d, struct voter_result *r)
+static void decode_newest_records(struct disk *d, struct voter_result *r)
 {
-        struct exchange *x = d->x;
+        struct disk_shared_memory *x = d->shared;
 
         for (uint8_t i = 0; i < d->voter.node_count; i++) {
-                const uint8_t *bytes[2] = {x->read[i], x->read[i] + DISK_RECORD};
+                const uint8_t *bytes[2] = {x->read[i], x->read[i] + DISK_RECORD_SIZE};
                 size_t n[2] = {x->read_n[i][0], x->read_n[i][1]};
-                bool sane = n[0] >= DISK_BLOCK && n[0] <= DISK_RECORD && n[1] >= DISK_BLOCK &&
-                            n[1] <= DISK_RECORD;
-                r->found[i].is = sane ? disk_newest(bytes, n, x->header.uuid, i, &d->setup.keys,
-                                                    &r->found[i].record, &r->found[i].which)
-                                      : DISK_BAD;
+                bool sane = n[0] >= DISK_BLOCK_SIZE && n[0] <= DISK_RECORD_SIZE && n[1] >= DISK_BLOCK_SIZE &&
+                            n[1] <= DISK_RECORD_SIZE;
+                r->found[i].status =
+                        sane ? disk_record_decode_newest(bytes, n, x->header.uuid, i, &d->setup.keys,
+                                                         &r->found[i].record, &r->found[i].index)
+                             : DISK_BAD_VALUE;
         }
 }
 
 /* Returns true if one of this node's records is still authenticated with a key that is being retired. No node
  * could read that record once the key is removed. */
-static bool own_is_stale(const struct disk *d)
+static bool own_record_uses_old_key(const struct disk *d)
 {
-        const struct exchange *x = d->x;
+        const struct disk_shared_memory *x = d->shared;
         struct disk_keys first = {.count = 1};
         struct disk_record r;
         bool stale = false;
@@ -277,22 +279,22 @@ static bool own_is_stale(const struct disk *d)
                 return false;
         memcpy(first.key[0], d->setup.keys.key[0], sizeof(first.key[0]));
         for (unsigned i = 0; i < 2; i++)
-                stale |= disk_record_decode(x->read[d->setup.self] + i * (size_t)DISK_RECORD,
+                stale |= disk_record_decode(x->read[d->setup.self] + i * (size_t)DISK_RECORD_SIZE,
                                             x->read_n[d->setup.self][i], x->header.uuid, d->setup.self,
-                                            &first, &r) == DISK_FORGED;
+                                            &first, &r) == DISK_AUTH_FAILED;
         sodium_memzero(&first, sizeof(first));
         return stale;
 }
 
-static const char *failure(const struct disk *d, char *text, size_t size)
+static const char *describe_failure(const struct disk *d, char *text, size_t size)
 {
-        const struct exchange *x = d->x;
+        const struct disk_shared_memory *x = d->shared;
 
         if (x->read_error == -ESTALE)
                 snprintf(text, size, "was reinitialized ('haven disk init') while in use; restart havend");
-        else if (x->write_error || x->mail_error)
+        else if (x->write_error || x->outbox_error)
                 snprintf(text, size, "cannot be written: %s",
-                         strerror(x->write_error ? -x->write_error : -x->mail_error));
+                         strerror(x->write_error ? -x->write_error : -x->outbox_error));
         else if (x->read_error)
                 snprintf(text, size, "cannot be read: %s", strerror(-x->read_error));
         else
@@ -300,30 +302,30 @@ static const char *failure(const struct disk *d, char *text, size_t size)
         return text;
 }
 
-static enum disk_fault classify(const struct disk *d, const struct voter_result *r)
+static enum disk_fault classify_fault(const struct disk *d, const struct voter_result *r)
 {
-        const struct exchange *x = d->x;
+        const struct disk_shared_memory *x = d->shared;
 
         if (x->read_error)
                 return x->read_error == -ESTALE ? DISK_FAULT_CONTENT : DISK_FAULT_ACCESS;
-        if (x->write_error || x->mail_error)
+        if (x->write_error || x->outbox_error)
                 return DISK_FAULT_WRITE;
         if (d->voter.usable)
                 return DISK_FAULT_NONE;
         for (uint8_t i = 0; i < d->voter.node_count; i++)
-                if (r->found[i].is == DISK_FORGED)
+                if (r->found[i].status == DISK_AUTH_FAILED)
                         return DISK_FAULT_KEY;
         return DISK_FAULT_CONTENT;
 }
 
 /* Records whether the writes of the finished operation succeeded, and schedules the next test write. A real
  * write (a record or a packet) also shows whether the disk is writable, so it postpones the test write. */
-static void record_writes(struct disk *d)
+static void record_write_result(struct disk *d)
 {
-        const struct exchange *x = d->x;
+        const struct disk_shared_memory *x = d->shared;
 
-        if (x->write_n || d->wrote_mail)
-                d->write_error = x->write_error ? x->write_error : x->mail_error;
+        if (x->write_n || d->wrote_message)
+                d->write_error = x->write_error ? x->write_error : x->outbox_error;
         else if (x->test_write && !x->read_error)
                 d->write_error = x->test_error;
         else
@@ -332,12 +334,12 @@ static void record_writes(struct disk *d)
                 instant_add(instant_now(), d->write_error ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
 }
 
-static void operation_done(struct disk *d)
+static void complete_operation(struct disk *d)
 {
         static struct voter_result r; /* Static because it is large; only one thread runs this. */
-        struct exchange *x = d->x;
-        struct arbiter_answer answer;
-        char text[VOTER_TEXT + 64];
+        struct disk_shared_memory *x = d->shared;
+        struct arbiter_reply answer;
+        char text[VOTER_TEXT_SIZE + 64];
         instant asked;
 
         r.wrote = x->write_n && x->write_error == 0;
@@ -345,79 +347,79 @@ static void operation_done(struct disk *d)
         r.read_began = (instant){x->read_began_us};
         r.read_ended = (instant){x->read_ended_us};
         if (r.read)
-                find_records(d, &r);
-        r.own_stale = r.read && r.found[d->setup.self].is == DISK_OK && own_is_stale(d);
-        bool answered = disk_voter_done(&d->voter, &r, &answer, &asked);
-        enum disk_fault fault = classify(d, &r);
-        record_writes(d);
-        set_state(d, fault, fault == DISK_FAULT_NONE ? "works" : failure(d, text, sizeof(text)));
+                decode_newest_records(d, &r);
+        r.own_stale = r.read && r.found[d->setup.self].status == DISK_OK && own_record_uses_old_key(d);
+        bool answered = disk_voter_complete_operation(&d->voter, &r, &answer, &asked);
+        enum disk_fault fault = classify_fault(d, &r);
+        record_write_result(d);
+        set_state(d, fault, fault == DISK_FAULT_NONE ? "works" : describe_failure(d, text, sizeof(text)));
         if (answered)
-                d->setup.on_answer(d->setup.user, &answer, asked, d->voter.text);
+                d->setup.on_reply(d->setup.user, &answer, asked, d->voter.text);
         if (r.read)
-                deliver_mail(d);
+                deliver_messages(d);
         /* Become idle only after the callbacks. Otherwise a request from a callback could start an operation
          * that overwrites the data passed to the callback. */
         d->phase = DISK_IDLE;
 }
 
-static void on_word(struct disk *d, const struct exchange_word *word)
+static void on_helper_message(struct disk *d, const struct disk_ipc_message *word)
 {
         switch (word->state) {
-        case EXCHANGE_WAITING:
+        case DISK_IPC_WAITING:
                 set_state(
                         d, DISK_FAULT_ACCESS,
                         "cannot be used yet, because a write by the previous haven-disk process has not finished; check whether the disk is hung");
                 break;
-        case EXCHANGE_REFUSED: set_state(d, DISK_FAULT_ACCESS, d->x->why); break;
-        case EXCHANGE_OPEN:
+        case DISK_IPC_OPEN_FAILED: set_state(d, DISK_FAULT_ACCESS, d->shared->error_text); break;
+        case DISK_IPC_OPEN:
                 if (d->phase != DISK_STARTING)
                         break;
                 d->phase = DISK_IDLE;
-                d->slots =
-                        d->x->header.node_count < DISK_NODES_MAX ? d->x->header.node_count : DISK_NODES_MAX;
+                d->slots = d->shared->header.node_count < DISK_NODES_MAX ? d->shared->header.node_count
+                                                                         : DISK_NODES_MAX;
                 if (d->slots > d->voter.node_count)
-                        disk_voter_widen(&d->voter, d->slots);
+                        disk_voter_set_slot_count(&d->voter, d->slots);
                 break;
-        case EXCHANGE_DONE:
+        case DISK_IPC_DONE:
                 if (d->phase == DISK_BUSY && word->number == d->number)
-                        operation_done(d);
+                        complete_operation(d);
                 break;
         default: break;
         }
 }
 
-static void on_socket(void *user, int events)
+static void on_socket_readable(void *user, int events)
 {
         struct disk *d = user;
-        struct exchange_word word;
+        struct disk_ipc_message word;
 
         size_t n = supervised_receive(&d->helper, &word, sizeof(word), 0);
         if (d->helper.socket == -1)
-                return; /* haven-disk has exited; on_exit_of() handles that. */
+                return; /* haven-disk has exited; on_helper_exit() handles that. */
         if (n == sizeof(word))
-                on_word(d, &word);
-        settle(d);
+                on_helper_message(d, &word);
+        schedule_next_operation(d);
 }
 
 /* --- Interface for haven-core --- */
 
-static int allocate(struct disk *d, uv_loop_t *loop)
+static int allocate_resources(struct disk *d, uv_loop_t *loop)
 {
         const struct supervised_setup helper = {.loop = loop,
                                                 .backoff = {.first = RETRY, .max = RETRY},
-                                                .on_socket = on_socket,
-                                                .on_exit = on_exit_of,
-                                                .on_restart = process_start,
+                                                .on_socket = on_socket_readable,
+                                                .on_exit = on_helper_exit,
+                                                .on_restart = start_helper,
                                                 .user = d};
         int error = supervised_init(&d->helper, &helper);
 
         if (error)
                 return error;
-        d->memory = memfd_create("haven-disk", MFD_CLOEXEC);
-        if (d->memory == -1 || ftruncate(d->memory, sizeof(*d->x)) == -1)
+        d->memory_fd = memfd_create("haven-disk", MFD_CLOEXEC);
+        if (d->memory_fd == -1 || ftruncate(d->memory_fd, sizeof(*d->shared)) == -1)
                 return -errno;
-        d->x = mmap(NULL, sizeof(*d->x), PROT_READ | PROT_WRITE, MAP_SHARED, d->memory, 0);
-        if (d->x == MAP_FAILED)
+        d->shared = mmap(NULL, sizeof(*d->shared), PROT_READ | PROT_WRITE, MAP_SHARED, d->memory_fd, 0);
+        if (d->shared == MAP_FAILED)
                 return -errno;
         d->timer = malloc(sizeof(*d->timer));
         if (!d->timer)
@@ -426,103 +428,103 @@ static int allocate(struct disk *d, uv_loop_t *loop)
         return uv_timer_init(loop, d->timer);
 }
 
-int disk_new(const struct disk_setup *setup, struct disk **ret_disk)
+int disk_arbiter_new(const struct disk_setup *setup, struct disk **ret_disk)
 {
         struct disk *d = calloc(1, sizeof(*d));
 
         if (!d)
                 return -ENOMEM;
         d->setup = *setup;
-        d->memory = -1;
-        d->x = MAP_FAILED;
+        d->memory_fd = -1;
+        d->shared = MAP_FAILED;
         text_copy(d->program, sizeof(d->program), setup->program);
         text_copy(d->device, sizeof(d->device), setup->device);
         text_copy(d->lock, sizeof(d->lock), setup->lock);
         text_copy(d->cluster, sizeof(d->cluster), setup->cluster);
-        randombytes_buf(&d->mail_number, sizeof(d->mail_number));
-        int error = allocate(d, setup->loop);
+        randombytes_buf(&d->message_seq, sizeof(d->message_seq));
+        int error = allocate_resources(d, setup->loop);
         if (error) {
                 free(d->timer);
                 d->timer = NULL;
-                disk_free(d);
+                disk_arbiter_free(d);
                 return error;
         }
         *ret_disk = d;
         return 0;
 }
 
-void disk_start(struct disk *d)
+void disk_arbiter_start(struct disk *d)
 {
         if (d->started)
                 return;
         d->started = true;
-        process_start(d);
+        start_helper(d);
 }
 
-uint8_t disk_slots(const struct disk *d)
+uint8_t disk_arbiter_slot_count(const struct disk *d)
 {
         return d->slots;
 }
 
-void disk_free(struct disk *d)
+void disk_arbiter_free(struct disk *d)
 {
         if (!d)
                 return;
-        supervised_stop(&d->helper, LEAVE_MS); /* haven-disk exits when its socket is closed. */
+        supervised_stop(&d->helper, EXIT_TIMEOUT_MS); /* haven-disk exits when its socket is closed. */
         supervised_done(&d->helper);
         if (d->timer)
                 uv_close((uv_handle_t *)d->timer, loop_free_handle);
-        if (d->x != MAP_FAILED)
-                munmap(d->x, sizeof(*d->x));
-        if (d->memory != -1)
-                close(d->memory);
+        if (d->shared != MAP_FAILED)
+                munmap(d->shared, sizeof(*d->shared));
+        if (d->memory_fd != -1)
+                close(d->memory_fd);
         sodium_memzero(&d->setup.keys, sizeof(d->setup.keys));
         free(d);
 }
 
-void disk_set_interval(struct disk *d, span interval)
+void disk_arbiter_set_interval(struct disk *d, span interval)
 {
         d->setup.interval = d->voter.interval = interval;
 }
 
-void disk_set_keys(struct disk *d, const struct disk_keys *keys)
+void disk_arbiter_set_keys(struct disk *d, const struct disk_keys *keys)
 {
         d->setup.keys = *keys;
 }
 
-void disk_ask(struct disk *d, const struct arbiter_question *question)
+void disk_arbiter_submit_request(struct disk *d, const struct arbiter_request *question)
 {
-        d->vote_needed = question->ask != ARBITER_WATCH;
-        disk_voter_ask(&d->voter, question);
-        settle(d);
+        d->vote_needed = question->type != ARBITER_PROBE;
+        disk_voter_submit_request(&d->voter, question);
+        schedule_next_operation(d);
 }
 
-int disk_mail(struct disk *d, uint8_t to, const uint8_t *bytes, size_t n)
+int disk_arbiter_send_packet(struct disk *d, uint8_t to, const uint8_t *bytes, size_t n)
 {
-        if (n > DISK_MAIL_MAX)
+        if (n > DISK_MESSAGE_PAYLOAD_MAX)
                 return -EMSGSIZE;
-        memcpy(d->mail[to], bytes, n);
-        d->mail_n[to] = (uint16_t)n;
-        d->mail_waits[to] = true;
+        memcpy(d->message[to], bytes, n);
+        d->message_size[to] = (uint16_t)n;
+        d->message_pending[to] = true;
         /* Start the write at once, unless an operation began less than a quarter of an interval ago. In that
          * case wait, so that the packets of a burst are written together. */
-        d->mail_due = instant_add(d->began, span_us(d->setup.interval.us / 4));
-        settle(d);
-        return d->works ? 0 : -EIO;
+        d->message_due = instant_add(d->began, span_us(d->setup.interval.us / 4));
+        schedule_next_operation(d);
+        return d->healthy ? 0 : -EIO;
 }
 
-bool disk_works(const struct disk *d)
+bool disk_arbiter_is_healthy(const struct disk *d)
 {
-        return d->works;
+        return d->healthy;
 }
 
-enum disk_fault disk_fault(const struct disk *d, char *text, size_t size)
+enum disk_fault disk_arbiter_get_fault(const struct disk *d, char *text, size_t size)
 {
-        if (!d->told) {
+        if (!d->reported) {
                 text_format(text, size, "%s has not been read yet", d->device);
                 return DISK_FAULT_ACCESS;
         }
-        if (!d->works) {
+        if (!d->healthy) {
                 text_format(text, size, "%s%s %s", d->device, strcmp(d->text, d->voter.text) == 0 ? ":" : "",
                             d->text);
                 return d->fault;
@@ -533,12 +535,13 @@ enum disk_fault disk_fault(const struct disk *d, char *text, size_t size)
         return DISK_FAULT_WRITE;
 }
 
-const char *disk_describe(const struct disk *d, char *text, size_t size)
+const char *disk_arbiter_describe(const struct disk *d, char *text, size_t size)
 {
-        char took[DURATION_TEXT];
+        char took[DURATION_TEXT_SIZE];
 
-        if (d->works)
-                snprintf(text, size, "%s responds in %s", d->device, duration_readable(d->voter.took, took));
+        if (d->healthy)
+                snprintf(text, size, "%s responds in %s", d->device,
+                         duration_format(d->voter.last_duration, took));
         else
                 snprintf(text, size, "%s %s", d->device, d->text);
         return text;

@@ -14,4 +14,4 @@ enum disk_fault {
 };
 
 /* Returns the current fault. If there is one, `text` receives the device's name and the cause. */
-enum disk_fault disk_fault(const struct disk *d, char *text, size_t size);
+enum disk_fault disk_arbiter_get_fault(const struct disk *d, char *text, size_t size);

@@ -9,41 +9,41 @@
 
 #include <stdint.h>
 
-#define EXCHANGE_SOCKET 3 /* File descriptor numbers in haven-disk. */
-#define EXCHANGE_MEMORY 0
+#define DISK_IPC_SOCKET_FD 3 /* File descriptor numbers in haven-disk. */
+#define DISK_IPC_MEMORY_FD 0
 
-enum exchange_state {
-        EXCHANGE_WAITING, /* Waiting for the previous haven-disk, which may still be writing. */
-        EXCHANGE_REFUSED, /* The device cannot be used; `why` has the reason. */
-        EXCHANGE_OPEN,
-        EXCHANGE_DONE, /* Operation `number` has finished. */
+enum disk_ipc_state {
+        DISK_IPC_WAITING,     /* Waiting for the previous haven-disk, which may still be writing. */
+        DISK_IPC_OPEN_FAILED, /* The device cannot be used; `why` has the reason. */
+        DISK_IPC_OPEN,
+        DISK_IPC_DONE, /* Operation `number` has finished. */
 };
 
 /* A message from haven-disk to haven-core. In the other direction, only the number is sent. */
-struct exchange_word {
+struct disk_ipc_message {
         uint32_t state;
         uint32_t number;
 };
 
-struct exchange {
+struct disk_shared_memory {
         /* Set by haven-core. */
         uint32_t write_n; /* Length of this node's record to write, or 0 for none. */
-        uint32_t write_which;
-        uint32_t mail_n[DISK_NODES_MAX]; /* Length of the message to each node, or 0 for none. */
+        uint32_t write_index;
+        uint32_t outbox_n[DISK_NODES_MAX]; /* Length of the message to each node, or 0 for none. */
         /* Set by haven-disk. */
         struct disk_header header;
         uint8_t block_device, direct;
-        char why[AREA_TEXT];
-        int32_t write_error, mail_error, read_error; /* 0 or a negative errno. */
-        int64_t read_began_us, read_ended_us;        /* CLOCK_BOOTTIME */
+        char error_text[DISK_ERROR_SIZE];
+        int32_t write_error, outbox_error, read_error; /* 0 or a negative errno. */
+        int64_t read_began_us, read_ended_us;          /* CLOCK_BOOTTIME */
         size_t read_n[DISK_NODES_MAX][2];
-        size_t got_n[DISK_NODES_MAX];
+        size_t inbox_n[DISK_NODES_MAX];
         /* The write test. */
         uint8_t test_write; /* Set by haven-core: write the scratch block after a successful read. */
         int32_t test_error; /* Set by haven-disk: 0 or a negative errno. */
 
-        _Alignas(DISK_BLOCK) uint8_t write[DISK_RECORD];
-        _Alignas(DISK_BLOCK) uint8_t mail[DISK_NODES_MAX][DISK_MAIL];
-        _Alignas(DISK_BLOCK) uint8_t read[DISK_NODES_MAX][2 * DISK_RECORD];
-        _Alignas(DISK_BLOCK) uint8_t got[DISK_NODES_MAX][DISK_MAIL];
+        _Alignas(DISK_BLOCK_SIZE) uint8_t write[DISK_RECORD_SIZE];
+        _Alignas(DISK_BLOCK_SIZE) uint8_t outbox[DISK_NODES_MAX][DISK_MESSAGE_SIZE];
+        _Alignas(DISK_BLOCK_SIZE) uint8_t read[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
+        _Alignas(DISK_BLOCK_SIZE) uint8_t inbox[DISK_NODES_MAX][DISK_MESSAGE_SIZE];
 };

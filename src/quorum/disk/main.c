@@ -8,10 +8,10 @@
  * A node may have at most one write in progress, even across crashes and restarts (rules.md rule 22). All
  * writes are therefore synchronous, and are made by the process that holds the lock. A process cannot exit in
  * the middle of a write, and the kernel releases the lock only when the process exits. */
+#include "base/child/sandbox.h"
 #include "base/instant.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
-#include "base/child/sandbox.h"
 #include "quorum/disk/ipc.h"
 
 #include <errno.h>
@@ -27,8 +27,8 @@
 #include <unistd.h>
 
 struct disk {
-        struct exchange *x;
-        struct area area;
+        struct disk_shared_memory *x;
+        struct disk_device area;
         uint8_t self;
         /* Number of nodes in this node's configuration. Only the messages from these nodes are read. */
         uint8_t node_count;
@@ -38,14 +38,14 @@ struct disk {
 };
 
 /* Sends a status word to haven-core. Returns false if haven-core has gone away. */
-static bool tell(enum exchange_state state, uint32_t number)
+static bool send_status(enum disk_ipc_state state, uint32_t number)
 {
-        struct exchange_word word = {.state = state, .number = number};
+        struct disk_ipc_message word = {.state = state, .number = number};
 
-        return send(EXCHANGE_SOCKET, &word, sizeof(word), MSG_NOSIGNAL) == (ssize_t)sizeof(word);
+        return send(DISK_IPC_SOCKET_FD, &word, sizeof(word), MSG_NOSIGNAL) == (ssize_t)sizeof(word);
 }
 
-static int lock_wait(const char *path)
+static int acquire_writer_lock(const char *path)
 {
         int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         int r;
@@ -54,7 +54,7 @@ static int lock_wait(const char *path)
                 return -errno;
         if (flock(fd, LOCK_EX | LOCK_NB) == 0)
                 return 0; /* The lock is held until this process exits. */
-        tell(EXCHANGE_WAITING, 0);
+        send_status(DISK_IPC_WAITING, 0);
         while ((r = flock(fd, LOCK_EX)) == -1 && errno == EINTR)
                 ;
         return r == -1 ? -errno : 0;
@@ -62,114 +62,116 @@ static int lock_wait(const char *path)
 
 /* Returns -ESTALE if the header no longer has the UUID that it had when the disk was opened. A reinitialized
  * disk has lost the votes that were stored on it. */
-static int same_area(struct disk *d)
+static int check_disk_uuid(struct disk *d)
 {
-        static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         struct disk_header now;
-        int error = area_read(&d->area, 0, block, sizeof(block));
+        int error = disk_device_read(&d->area, 0, block, sizeof(block));
 
         if (error)
                 return error;
-        if (disk_header_decode(block, &now) != DISK_OK || memcmp(now.uuid, d->x->header.uuid, DISK_UUID) != 0)
+        if (disk_header_decode(block, &now) != DISK_OK ||
+            memcmp(now.uuid, d->x->header.uuid, DISK_UUID_SIZE) != 0)
                 return -ESTALE;
         return 0;
 }
 
-static int read_all(struct disk *d)
+static int read_records_and_messages(struct disk *d)
 {
-        struct exchange *x = d->x;
-        int error = same_area(d);
+        struct disk_shared_memory *x = d->x;
+        int error = check_disk_uuid(d);
 
         for (uint8_t i = 0; i < d->slots && !error; i++) {
-                error = area_read_records(&d->area, &x->header, i, x->read[i], x->read_n[i]);
+                error = disk_device_read_records(&d->area, &x->header, i, x->read[i], x->read_n[i]);
                 if (!error && i != d->self && i < d->node_count)
-                        error = area_read_mail(&d->area, i, d->self, x->got[i], &x->got_n[i]);
+                        error = disk_device_read_message(&d->area, i, d->self, x->inbox[i], &x->inbox_n[i]);
         }
         return error;
 }
 
-static void operate(struct disk *d)
+static void perform_operation(struct disk *d)
 {
-        static _Alignas(DISK_BLOCK) uint8_t zeros[DISK_BLOCK];
-        struct exchange *x = d->x;
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[DISK_BLOCK_SIZE];
+        struct disk_shared_memory *x = d->x;
 
-        x->write_error = x->mail_error = 0;
+        x->write_error = x->outbox_error = 0;
         if (x->write_n)
-                x->write_error = area_write(&d->area, disk_record_place(d->self, x->write_which), x->write,
-                                            x->write_n);
+                x->write_error = disk_device_write(&d->area, disk_record_offset(d->self, x->write_index),
+                                                   x->write, x->write_n);
         for (uint8_t i = 0; i < d->node_count; i++) {
-                if (!x->mail_n[i])
+                if (!x->outbox_n[i])
                         continue;
-                int error = area_write(&d->area, disk_mail_place(d->self, i), x->mail[i], x->mail_n[i]);
-                x->mail_error = error ? error : x->mail_error;
+                int error = disk_device_write(&d->area, disk_message_offset(d->self, i), x->outbox[i],
+                                              x->outbox_n[i]);
+                x->outbox_error = error ? error : x->outbox_error;
         }
         x->read_began_us = instant_now().us;
-        x->read_error = read_all(d);
+        x->read_error = read_records_and_messages(d);
         x->read_ended_us = instant_now().us;
         /* Do the test write only after a successful read. That read has verified the header, so the write
          * cannot damage a device that has since been put to another use. */
         if (x->test_write && !x->read_error)
-                x->test_error = area_write(&d->area, DISK_SCRATCH, zeros, sizeof(zeros));
+                x->test_error = disk_device_write(&d->area, DISK_SCRATCH_OFFSET, zeros, sizeof(zeros));
 }
 
-static int serve(struct disk *d)
+static int serve_requests(struct disk *d)
 {
         uint32_t number;
         ssize_t n;
 
-        if (!tell(EXCHANGE_OPEN, 0))
+        if (!send_status(DISK_IPC_OPEN, 0))
                 return 0;
         for (;;) {
-                n = recv(EXCHANGE_SOCKET, &number, sizeof(number), 0);
+                n = recv(DISK_IPC_SOCKET_FD, &number, sizeof(number), 0);
                 if (n == -1 && errno == EINTR)
                         continue;
                 if (n != (ssize_t)sizeof(number))
                         return 0; /* haven-core has gone away. */
-                operate(d);
-                if (!tell(EXCHANGE_DONE, number))
+                perform_operation(d);
+                if (!send_status(DISK_IPC_DONE, number))
                         return 0;
         }
 }
 
-static int refuse(struct exchange *x, const char *why)
+static int report_open_failure(struct disk_shared_memory *x, const char *why)
 {
-        snprintf(x->why, sizeof(x->why), "%s", why);
-        tell(EXCHANGE_REFUSED, 0);
+        snprintf(x->error_text, sizeof(x->error_text), "%s", why);
+        send_status(DISK_IPC_OPEN_FAILED, 0);
         return 1;
 }
 
-static int run(struct disk *d, char **argv)
+static int open_and_serve(struct disk *d, char **argv)
 {
-        char why[AREA_TEXT];
-        int error = area_open(&d->area, argv[1], true, why);
+        char why[DISK_ERROR_SIZE];
+        int error = disk_device_open(&d->area, argv[1], true, why);
 
         if (error)
-                return refuse(d->x, why);
-        error = lock_wait(argv[2]);
+                return report_open_failure(d->x, why);
+        error = acquire_writer_lock(argv[2]);
         if (error) {
                 snprintf(
                         why, sizeof(why),
                         "is unavailable, because haven-disk cannot lock %.120s: %s; make that file's directory writable",
                         argv[2], strerror(-error));
-                return refuse(d->x, why);
+                return report_open_failure(d->x, why);
         }
         error = sandbox_enter();
         if (error) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
                 snprintf(
                         why, sizeof(why),
                         "is unavailable, because haven-disk cannot drop privileges: %s; check havend's capabilities and sandboxing",
                         privilege_explain_user_switch(error, cause));
-                return refuse(d->x, why);
+                return report_open_failure(d->x, why);
         }
-        error = area_identify(&d->area, argv[3], d->node_count, &d->x->header, why);
+        error = disk_device_verify_header(&d->area, argv[3], d->node_count, &d->x->header, why);
         if (error)
-                return refuse(d->x, why);
+                return report_open_failure(d->x, why);
         d->slots = d->x->header.node_count;
         d->x->block_device = d->area.block_device;
         d->x->direct = d->area.direct;
-        return serve(d);
+        return serve_requests(d);
 }
 
 int main(int argc, char **argv)
@@ -179,18 +181,18 @@ int main(int argc, char **argv)
         socklen_t size = sizeof(type);
 
         log_open("haven-disk", true, LOG_LEVEL_INFO);
-        if (argc != 6 || getsockopt(EXCHANGE_SOCKET, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
+        if (argc != 6 || getsockopt(DISK_IPC_SOCKET_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET) {
                 fprintf(stderr, "haven-disk is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
-        close_range(EXCHANGE_SOCKET + 1, ~0U, 0);
+        close_range(DISK_IPC_SOCKET_FD + 1, ~0U, 0);
         d.node_count = (uint8_t)atoi(argv[4]);
         d.self = (uint8_t)atoi(argv[5]);
-        d.x = mmap(NULL, sizeof(*d.x), PROT_READ | PROT_WRITE, MAP_SHARED, EXCHANGE_MEMORY, 0);
+        d.x = mmap(NULL, sizeof(*d.x), PROT_READ | PROT_WRITE, MAP_SHARED, DISK_IPC_MEMORY_FD, 0);
         if (d.x == MAP_FAILED || d.node_count > DISK_NODES_MAX || d.self >= d.node_count) {
                 log_error("disk: initialization failed: %s", strerror(errno));
                 return 1;
         }
-        return run(&d, argv);
+        return open_and_serve(&d, argv);
 }

@@ -7,8 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-static void say(struct disk_voter *v, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void say(struct disk_voter *v, const char *format, ...)
+static void set_status_text(struct disk_voter *v, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+static void set_status_text(struct disk_voter *v, const char *format, ...)
 {
         va_list args;
 
@@ -27,26 +28,26 @@ void disk_voter_init(struct disk_voter *v, uint8_t self, uint8_t node_count, str
         v->writer = writer;
         v->interval = interval;
         v->read_due = now;
-        say(v, "not read yet");
+        set_status_text(v, "not read yet");
 }
 
-void disk_voter_widen(struct disk_voter *v, uint8_t slots)
+void disk_voter_set_slot_count(struct disk_voter *v, uint8_t slots)
 {
         assert(!v->ready && !v->busy && slots <= DISK_NODES_MAX && slots >= v->node_count);
         v->node_count = slots;
 }
 
-void disk_voter_ask(struct disk_voter *v, const struct arbiter_question *question)
+void disk_voter_submit_request(struct disk_voter *v, const struct arbiter_request *question)
 {
-        v->question = *question;
-        v->question.document = NULL;
-        v->asked_document_n = 0;
+        v->request = *question;
+        v->request.document = NULL;
+        v->request_document_n = 0;
         if (!question->document)
                 return;
-        int n = document_encode(question->document, v->asked_document, sizeof(v->asked_document));
+        int n = document_encode(question->document, v->request_document, sizeof(v->request_document));
         assert(n > 0); /* DOCUMENT_BYTES_MAX is enough for any replicated state. */
-        v->asked_document_n = (uint16_t)n;
-        v->question.newest = question->document->version;
+        v->request_document_n = (uint16_t)n;
+        v->request.newest = question->document->version;
 }
 
 /* --- Evaluating the records --- */
@@ -56,31 +57,31 @@ static bool is_self(const struct disk_voter *v, uint8_t node)
         return node == v->self;
 }
 
-static uint32_t others_term(const struct disk_voter *v)
+static uint32_t highest_peer_term(const struct disk_voter *v)
 {
         uint32_t term = 0;
 
         for (uint8_t i = 0; i < v->node_count; i++)
-                if (!is_self(v, i) && v->of[i].term > term)
-                        term = v->of[i].term;
+                if (!is_self(v, i) && v->node[i].term > term)
+                        term = v->node[i].term;
         return term;
 }
 
-static uint32_t known_term(const struct disk_voter *v)
+static uint32_t highest_known_term(const struct disk_voter *v)
 {
-        uint32_t others = others_term(v), own = v->of[v->self].term;
+        uint32_t others = highest_peer_term(v), own = v->node[v->self].term;
 
         return own > others ? own : others;
 }
 
 /* Returns the latest time at which any node, including this one, can have renewed its lease. This is the time
  * at which a record was last seen to change, because every renewal changes a record. */
-static instant last_change(const struct disk_voter *v)
+static instant last_record_change(const struct disk_voter *v)
 {
         instant at = INSTANT_LONG_AGO;
 
         for (uint8_t i = 0; i < v->node_count; i++)
-                at = instant_max(at, v->of[i].changed);
+                at = instant_max(at, v->node[i].changed);
         return at;
 }
 
@@ -91,14 +92,15 @@ static instant last_change(const struct disk_voter *v)
  * time in which the leader's next renewal should become visible: one interval plus two disk operations. The
  * third is the amount by which the `promise` in the leader's record exceeds the failure timeout; a ballot
  * before that time would not let this node take over any sooner. */
-static bool leader_is_near(const struct disk_voter *v, const struct arbiter_question *q, instant now)
+static bool has_active_leader(const struct disk_voter *v, const struct arbiter_request *q, instant now)
 {
-        span near = span_max(q->election, span_add(v->interval, span_times(v->took, 2)));
+        span near = span_max(q->election, span_add(v->interval, span_multiply(v->last_duration, 2)));
 
         for (uint8_t i = 0; i < v->node_count; i++) {
-                const struct voter_peer *p = &v->of[i];
+                const struct voter_peer *p = &v->node[i];
                 if (!is_self(v, i) && p->renewed.us != 0 &&
-                    span_between(p->renewed, now).us < span_max(near, span_sub(p->promise, q->dead)).us)
+                    span_between(p->renewed, now).us <
+                            span_max(near, span_sub(p->promise_duration, q->dead)).us)
                         return true;
         }
         return false;
@@ -107,20 +109,20 @@ static bool leader_is_near(const struct disk_voter *v, const struct arbiter_ques
 /* Returns how much longer this node must wait before it may override the records of the other nodes. Each
  * record forbids this for the time `promise` after its last change. This node's own record is skipped,
  * because for its own earlier lease the node never has to wait longer than the failure timeout. */
-static span promised(const struct disk_voter *v, instant now)
+static span remaining_lease_wait(const struct disk_voter *v, instant now)
 {
         span left = SPAN_ZERO;
 
         for (uint8_t i = 0; i < v->node_count; i++)
-                if (!is_self(v, i) && v->of[i].there)
-                        left = span_max(left,
-                                        span_sub(v->of[i].promise, span_between(v->of[i].changed, now)));
+                if (!is_self(v, i) && v->node[i].exists)
+                        left = span_max(left, span_sub(v->node[i].promise_duration,
+                                                       span_between(v->node[i].changed, now)));
         return left;
 }
 
-static void remember(struct voter_peer *p, const struct disk_record *r)
+static void cache_record(struct voter_peer *p, const struct disk_record *r)
 {
-        p->there = true;
+        p->exists = true;
         p->writer = r->writer;
         p->seq = r->seq;
         /* The term never decreases, because a vote cannot be withdrawn. */
@@ -128,10 +130,10 @@ static void remember(struct voter_peer *p, const struct disk_record *r)
         p->kind = r->kind;
         p->version = r->version;
         p->written = r->written;
-        p->promise = r->promise;
+        p->promise_duration = r->promise_duration;
 }
 
-static void note_document(struct disk_voter *v, const struct disk_record *r)
+static void track_newest_document(struct disk_voter *v, const struct disk_record *r)
 {
         if (!r->document_n || version_compare(r->version, v->newest) <= 0)
                 return;
@@ -141,51 +143,54 @@ static void note_document(struct disk_voter *v, const struct disk_record *r)
 
 /* Initializes this node's state from its own record on the disk, which an earlier run (incarnation) of this
  * node wrote. The next write continues the sequence numbers and goes to the other one of the two records. */
-static void take_over_own(struct disk_voter *v, const struct disk_record *r, unsigned which, instant ended)
+static void restore_from_own_record(struct disk_voter *v, const struct disk_record *r, unsigned which,
+                                    instant ended)
 {
-        remember(&v->of[v->self], r);
-        v->of[v->self].changed = ended;
+        cache_record(&v->node[v->self], r);
+        v->node[v->self].changed = ended;
         v->last_seq = r->seq;
-        v->next_which = !which;
-        v->kept_n = r->document_n;
-        v->kept_version = r->version;
-        memcpy(v->kept, r->document, r->document_n);
+        v->next_index = !which;
+        v->stored_n = r->document_n;
+        v->stored_version = r->version;
+        memcpy(v->stored, r->document, r->document_n);
 }
 
-static bool observe_own(struct disk_voter *v, const struct voter_result *result)
+static bool process_own_record(struct disk_voter *v, const struct voter_result *result)
 {
         const struct disk_record *r = &result->found[v->self].record;
-        const struct voter_peer *own = &v->of[v->self];
-        bool there = result->found[v->self].is == DISK_OK;
+        const struct voter_peer *own = &v->node[v->self];
+        bool there = result->found[v->self].status == DISK_OK;
 
         if (there)
-                note_document(v, r);
+                track_newest_document(v, r);
         /* Until this incarnation has written a record, adopt the record on the disk at every read, because
          * the last write of an earlier incarnation may reach the disk late. */
         if (!v->written) {
                 if (there)
-                        take_over_own(v, r, result->found[v->self].which, result->read_ended);
+                        restore_from_own_record(v, r, result->found[v->self].index, result->read_ended);
                 return true;
         }
         if (there && r->seq > v->last_seq) {
-                say(v,
-                    "another machine writes to this node's slot on the arbiter disk; check for a duplicate node name or a cloned machine");
+                set_status_text(
+                        v,
+                        "another machine writes to this node's slot on the arbiter disk; check for a duplicate node name or a cloned machine");
                 return false;
         }
-        if (own->there && (!there || r->seq < own->seq)) {
-                say(v,
-                    "the record that this node last wrote to the arbiter disk is missing; check whether the disk was overwritten or restored from a snapshot");
+        if (own->exists && (!there || r->seq < own->seq)) {
+                set_status_text(
+                        v,
+                        "the record that this node last wrote to the arbiter disk is missing; check whether the disk was overwritten or restored from a snapshot");
                 return false;
         }
         return true;
 }
 
-static void observe(struct disk_voter *v, uint8_t node, const struct voter_result *result)
+static void process_peer_record(struct disk_voter *v, uint8_t node, const struct voter_result *result)
 {
         const struct disk_record *r = &result->found[node].record;
-        struct voter_peer *p = &v->of[node];
-        bool changed = result->found[node].is == DISK_OK &&
-                       (!p->there || p->seq != r->seq || p->writer.boot != r->writer.boot ||
+        struct voter_peer *p = &v->node[node];
+        bool changed = result->found[node].status == DISK_OK &&
+                       (!p->exists || p->seq != r->seq || p->writer.boot != r->writer.boot ||
                         p->writer.core != r->writer.core);
 
         /* Treat every change of a record, whatever its content, as a possible lease renewal. Assume the
@@ -196,24 +201,24 @@ static void observe(struct disk_voter *v, uint8_t node, const struct voter_resul
                 return;
         if (r->kind == DISK_RENEWAL && v->ready)
                 p->renewed = result->read_ended;
-        remember(p, r);
-        note_document(v, r);
+        cache_record(p, r);
+        track_newest_document(v, r);
 }
 
 /* Processes all records that were read. Returns false if they are invalid and allow no conclusion. */
-static bool observe_all(struct disk_voter *v, const struct voter_result *result)
+static bool process_all_records(struct disk_voter *v, const struct voter_result *result)
 {
         for (uint8_t i = 0; i < v->node_count; i++)
-                if (result->found[i].is != DISK_OK && result->found[i].is != DISK_BLANK) {
-                        say(v, "the area of node number %u on the arbiter disk is invalid: %s", i,
-                            disk_refusal_text(result->found[i].is));
+                if (result->found[i].status != DISK_OK && result->found[i].status != DISK_BLANK) {
+                        set_status_text(v, "the area of node number %u on the arbiter disk is invalid: %s", i,
+                                        disk_decode_result_text(result->found[i].status));
                         return false;
                 }
-        if (!observe_own(v, result))
+        if (!process_own_record(v, result))
                 return false;
         for (uint8_t i = 0; i < v->node_count; i++)
                 if (!is_self(v, i))
-                        observe(v, i, result);
+                        process_peer_record(v, i, result);
         v->ready = true;
         return true;
 }
@@ -222,43 +227,45 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 
 /* Checks whether the records read so far forbid this node to be elected, or to stay leader, in the term of
  * request `q`. Returns the reason as a message, or NULL if nothing forbids it. */
-static const char *obstacle(const struct disk_voter *v, const struct arbiter_question *q)
+static const char *find_denial_reason(const struct disk_voter *v, const struct arbiter_request *q)
 {
-        if (others_term(v) >= q->term || v->of[v->self].term > q->term)
+        if (highest_peer_term(v) >= q->term || v->node[v->self].term > q->term)
                 return "another node is also a candidate for cluster leader, or a later election has begun";
-        if (q->ask != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)
+        if (q->type != ARBITER_RENEW && version_compare(v->newest, q->newest) > 0)
                 return "the arbiter disk holds newer information about the cluster than this node has";
         return NULL;
 }
 
 /* Returns true if this node's record already holds a ballot or a renewal for `term`. */
-static bool stands(const struct disk_voter *v, uint32_t term)
+static bool has_record_for_term(const struct disk_voter *v, uint32_t term)
 {
-        return v->of[v->self].there && v->of[v->self].term == term;
+        return v->node[v->self].exists && v->node[v->self].term == term;
 }
 
-static bool has_to_write(const struct disk_voter *v, const struct arbiter_question *q, instant now)
+static bool request_needs_write(const struct disk_voter *v, const struct arbiter_request *q, instant now)
 {
-        switch (q->ask) {
-        case ARBITER_NOTHING:
-        case ARBITER_WATCH:
+        switch (q->type) {
+        case ARBITER_NO_REQUEST:
+        case ARBITER_PROBE:
         case ARBITER_PREVOTE: return false;
-        case ARBITER_VOTE: return !stands(v, q->term) && !obstacle(v, q) && !leader_is_near(v, q, now);
-        case ARBITER_RENEW: return !obstacle(v, q);
+        case ARBITER_VOTE:
+                return !has_record_for_term(v, q->term) && !find_denial_reason(v, q) &&
+                       !has_active_leader(v, q, now);
+        case ARBITER_RENEW: return !find_denial_reason(v, q);
         }
         return false;
 }
 
-static void keep_document(struct disk_voter *v)
+static void store_request_document(struct disk_voter *v)
 {
-        if (!v->asked_document_n || version_compare(v->question.newest, v->kept_version) < 0)
+        if (!v->request_document_n || version_compare(v->request.newest, v->stored_version) < 0)
                 return;
-        memcpy(v->kept, v->asked_document, v->asked_document_n);
-        v->kept_n = v->asked_document_n;
-        v->kept_version = v->question.newest;
+        memcpy(v->stored, v->request_document, v->request_document_n);
+        v->stored_n = v->request_document_n;
+        v->stored_version = v->request.newest;
 }
 
-static void make_record(struct disk_voter *v, enum disk_kind kind, uint32_t term)
+static void make_record(struct disk_voter *v, enum disk_record_type kind, uint32_t term)
 {
         v->written = true;
         v->op.record = (struct disk_record){.node = v->self,
@@ -266,10 +273,10 @@ static void make_record(struct disk_voter *v, enum disk_kind kind, uint32_t term
                                             .writer = v->writer,
                                             .seq = ++v->last_seq,
                                             .term = term,
-                                            .promise = v->question.promise,
-                                            .version = v->kept_version,
-                                            .document_n = v->kept_n,
-                                            .document = v->kept};
+                                            .promise_duration = v->request.promise_duration,
+                                            .version = v->stored_version,
+                                            .document_n = v->stored_n,
+                                            .document = v->stored};
 }
 
 void disk_voter_wake(struct disk_voter *v, instant now)
@@ -277,100 +284,102 @@ void disk_voter_wake(struct disk_voter *v, instant now)
         v->read_due = instant_min(v->read_due, now);
 }
 
-bool disk_voter_begin(struct disk_voter *v, instant now, struct voter_operation *ret_operation)
+bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_operation *ret_operation)
 {
-        bool asked = v->ready && v->question.ask != ARBITER_NOTHING;
+        bool asked = v->ready && v->request.type != ARBITER_NO_REQUEST;
 
         if (v->busy || (!asked && !instant_reached(now, v->read_due)))
                 return false;
         v->busy = true;
         v->op.began = now;
         v->op.wrote = false;
-        v->op.question.ask = ARBITER_NOTHING;
+        v->op.request.type = ARBITER_NO_REQUEST;
         if (asked) {
-                v->op.question = v->question;
-                v->op.wrote = has_to_write(v, &v->question, now);
+                v->op.request = v->request;
+                v->op.wrote = request_needs_write(v, &v->request, now);
                 if (v->op.wrote) {
-                        keep_document(v);
-                        make_record(v, v->question.ask == ARBITER_VOTE ? DISK_BALLOT : DISK_RENEWAL,
-                                    v->question.term);
+                        store_request_document(v);
+                        make_record(v, v->request.type == ARBITER_VOTE ? DISK_BALLOT : DISK_RENEWAL,
+                                    v->request.term);
                 }
-                v->question.ask = ARBITER_NOTHING;
-        } else if (v->reseal && v->usable) {
+                v->request.type = ARBITER_NO_REQUEST;
+        } else if (v->needs_rekey && v->usable) {
                 /* The cluster key is being rotated, so write this node's record again with the same content
                  * and the new key. If the record is a renewal, the other nodes mistake it for a new renewal.
                  * That is safe, because it only makes them wait longer before they take over. */
                 v->op.wrote = true;
-                make_record(v, v->of[v->self].kind, v->of[v->self].term);
-                v->op.record.promise = v->of[v->self].promise;
+                make_record(v, v->node[v->self].kind, v->node[v->self].term);
+                v->op.record.promise_duration = v->node[v->self].promise_duration;
         }
         *ret_operation = (struct voter_operation){
-                .write = v->op.wrote, .which = v->next_which, .record = v->op.record};
+                .write = v->op.wrote, .index = v->next_index, .record = v->op.record};
         return true;
 }
 
-static bool judge(struct disk_voter *v, const struct voter_result *result, struct arbiter_answer *answer)
+static bool evaluate_request(struct disk_voter *v, const struct voter_result *result,
+                             struct arbiter_reply *answer)
 {
-        const struct arbiter_question *q = &v->op.question;
-        const char *in_the_way = obstacle(v, q);
+        const struct arbiter_request *q = &v->op.request;
+        const char *in_the_way = find_denial_reason(v, q);
 
-        switch (q->ask) {
-        case ARBITER_NOTHING:
-        case ARBITER_WATCH: say(v, "the arbiter disk was read successfully"); return true;
+        switch (q->type) {
+        case ARBITER_NO_REQUEST:
+        case ARBITER_PROBE: set_status_text(v, "the arbiter disk was read successfully"); return true;
         case ARBITER_PREVOTE:
         case ARBITER_VOTE:
-                if (!in_the_way && !(q->ask == ARBITER_VOTE && stands(v, q->term)) &&
-                    leader_is_near(v, q, result->read_began))
+                if (!in_the_way && !(q->type == ARBITER_VOTE && has_record_for_term(v, q->term)) &&
+                    has_active_leader(v, q, result->read_began))
                         in_the_way =
                                 "the arbiter disk shows that a cluster leader is still active, so this node cannot take over yet";
-                answer->age = span_max(SPAN_ZERO, span_between(last_change(v), result->read_began));
-                answer->left = promised(v, result->read_began);
+                answer->age = span_max(SPAN_ZERO, span_between(last_record_change(v), result->read_began));
+                answer->lease_remaining = remaining_lease_wait(v, result->read_began);
                 break;
-        case ARBITER_RENEW: answer->defeated = others_term(v) >= q->term; break;
+        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= q->term; break;
         }
-        say(v, "%s",
-            in_the_way ? in_the_way : "the arbiter disk shows no other candidate for cluster leader");
-        return !in_the_way && (q->ask == ARBITER_PREVOTE || stands(v, q->term));
+        set_status_text(v, "%s",
+                        in_the_way ? in_the_way
+                                   : "the arbiter disk shows no other candidate for cluster leader");
+        return !in_the_way && (q->type == ARBITER_PREVOTE || has_record_for_term(v, q->term));
 }
 
 /* Records that the write of the current operation has succeeded. */
-static void written(struct disk_voter *v)
+static void on_write_succeeded(struct disk_voter *v)
 {
-        remember(&v->of[v->self], &v->op.record);
+        cache_record(&v->node[v->self], &v->op.record);
         if (v->op.record.kind == DISK_RENEWAL)
-                v->of[v->self].changed = v->op.began;
-        note_document(v, &v->op.record);
-        v->next_which = !v->next_which;
+                v->node[v->self].changed = v->op.began;
+        track_newest_document(v, &v->op.record);
+        v->next_index = !v->next_index;
 }
 
-bool disk_voter_done(struct disk_voter *v, const struct voter_result *result,
-                     struct arbiter_answer *ret_answer, instant *ret_asked)
+bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_result *result,
+                                   struct arbiter_reply *ret_answer, instant *ret_asked)
 {
-        const struct arbiter_question *q = &v->op.question;
+        const struct arbiter_request *q = &v->op.request;
 
         assert(v->busy);
         v->busy = false;
         v->read_due = instant_add(v->op.began, v->interval);
         if (v->op.wrote && result->wrote)
-                written(v);
-        v->usable = result->read && observe_all(v, result);
-        v->reseal = result->own_stale;
+                on_write_succeeded(v);
+        v->usable = result->read && process_all_records(v, result);
+        v->needs_rekey = result->own_stale;
         if (!v->usable || (v->op.wrote && !result->wrote)) {
                 /* Wait for a full interval after a failure. */
                 v->read_due = instant_max(v->read_due, instant_add(result->read_ended, v->interval));
                 return false;
         }
-        v->took = span_between(v->op.began, result->read_ended);
-        if (q->ask == ARBITER_NOTHING)
+        v->last_duration = span_between(v->op.began, result->read_ended);
+        if (q->type == ARBITER_NO_REQUEST)
                 return false;
-        *ret_answer = (struct arbiter_answer){
-                .ask = q->ask, .term = q->term, .known = known_term(v), .stored = v->newest};
-        ret_answer->yes = judge(v, result, ret_answer);
-        if (q->ask == ARBITER_RENEW && !v->op.wrote)
-                /* No renewal was written, because obstacle() forbade it when the operation began. Without a
-                 * write before the read the lease is not renewed, even if obstacle() has no objection after
+        *ret_answer = (struct arbiter_reply){
+                .type = q->type, .term = q->term, .highest_term = highest_known_term(v), .stored = v->newest};
+        ret_answer->granted = evaluate_request(v, result, ret_answer);
+        if (q->type == ARBITER_RENEW && !v->op.wrote)
+                /* No renewal was written, because find_denial_reason() forbade it when the operation began. Without a
+                 * write before the read the lease is not renewed, even if find_denial_reason() has no objection after
                  * the read. */
-                ret_answer->yes = false;
+                ret_answer->granted = false;
         if (version_compare(v->newest, q->newest) > 0 && v->newest_readable)
                 ret_answer->document = &v->newest_document;
         *ret_asked = v->op.began;
@@ -381,5 +390,5 @@ instant disk_voter_deadline(const struct disk_voter *v)
 {
         if (v->busy)
                 return INSTANT_NEVER;
-        return v->ready && v->question.ask != ARBITER_NOTHING ? INSTANT_LONG_AGO : v->read_due;
+        return v->ready && v->request.type != ARBITER_NO_REQUEST ? INSTANT_LONG_AGO : v->read_due;
 }

@@ -31,15 +31,15 @@
 
 #include <stdbool.h>
 
-#define VOTER_TEXT 160
+#define VOTER_TEXT_SIZE 160
 
 /* A node's record as it was last read. */
 struct voter_peer {
-        bool there; /* The node has written at least one record. */
+        bool exists; /* The node has written at least one record. */
         struct incarnation writer;
         uint64_t seq;
         uint32_t term;
-        enum disk_kind kind;
+        enum disk_record_type kind;
         struct version version;
         uint64_t written;
         /* When a read last found the record changed; the actual write was no later than this. The first read
@@ -47,7 +47,7 @@ struct voter_peer {
         instant changed;
         instant renewed; /* When a new renewal was last seen, or INSTANT_LONG_AGO. */
         /* How long after `changed` other nodes must not override the record; 0 means the failure timeout. */
-        span promise;
+        span promise_duration;
 };
 
 struct disk_voter {
@@ -59,24 +59,24 @@ struct disk_voter {
         /* The first valid read of all records is complete. No request is processed before that, because the
          * node must first know its own record. */
         bool ready;
-        /* The record of each node. For this node, `of[self]` is the last write that is known to have reached
+        /* The record of each node. For this node, `node[self]` is the last write that is known to have reached
          * the disk. */
-        struct voter_peer of[DISK_NODES_MAX];
+        struct voter_peer node[DISK_NODES_MAX];
         bool written;        /* This incarnation has attempted a write. */
-        bool reseal;         /* This node's records must be rewritten with the current key. */
-        unsigned next_which; /* Which of this node's two records is written next. */
+        bool needs_rekey;    /* This node's records must be rewritten with the current key. */
+        unsigned next_index; /* Which of this node's two records is written next. */
         uint64_t last_seq;   /* Sequence number of the latest write, even if it failed. */
-        uint16_t kept_n;     /* Length of `kept`, the replicated state in this node's record. */
-        struct version kept_version;
-        uint8_t kept[DOCUMENT_BYTES_MAX];
+        uint16_t stored_n;   /* Length of `stored`, the replicated state in this node's record. */
+        struct version stored_version;
+        uint8_t stored[DOCUMENT_BYTES_MAX];
         struct version newest; /* The newest version of the replicated state in any record. */
         struct document newest_document;
         bool newest_readable;
 
-        /* The pending request, or ARBITER_NOTHING. Its replicated state is in `asked_document`. */
-        struct arbiter_question question;
-        uint16_t asked_document_n;
-        uint8_t asked_document[DOCUMENT_BYTES_MAX];
+        /* The pending request, or ARBITER_NO_REQUEST. Its replicated state is in `request_document`. */
+        struct arbiter_request request;
+        uint16_t request_document_n;
+        uint8_t request_document[DOCUMENT_BYTES_MAX];
 
         bool usable; /* The last read was valid. If not, `text` has the reason. */
         bool busy;
@@ -84,17 +84,17 @@ struct disk_voter {
                 instant began;
                 bool wrote;
                 struct disk_record record;
-                struct arbiter_question question;
+                struct arbiter_request request;
         } op;
         instant read_due;
-        span took;             /* Duration of the last operation. */
-        char text[VOTER_TEXT]; /* The reason for the last answer, or an error message. */
+        span last_duration;         /* Duration of the last operation. */
+        char text[VOTER_TEXT_SIZE]; /* The reason for the last answer, or an error message. */
 };
 
 /* An operation for the caller to perform: an optional write, then a read of all records. */
 struct voter_operation {
         bool write;
-        unsigned which; /* Which of this node's two records to write. */
+        unsigned index; /* Which of this node's two records to write. */
         struct disk_record record;
 };
 
@@ -105,9 +105,10 @@ struct voter_result {
         bool own_stale;     /* One of this node's records uses a key that is being retired. */
         instant read_began; /* Must be after the end of the write. */
         instant read_ended;
-        struct { /* Indexed by node, including this one. Must stay valid during disk_voter_done(). */
-                enum disk_refusal is;
-                unsigned which; /* Which of the node's two records is newer, if DISK_OK. */
+        struct
+        { /* Indexed by node, including this one. Must stay valid during disk_voter_complete_operation(). */
+                enum disk_decode_result status;
+                unsigned index; /* Which of the node's two records is newer, if DISK_OK. */
                 struct disk_record record;
         } found[DISK_NODES_MAX];
 };
@@ -117,15 +118,15 @@ void disk_voter_init(struct disk_voter *v, uint8_t self, uint8_t node_count, str
 
 /* Extends the voter to all `slots` of the disk. The records in the additional slots count too, because other
  * nodes may know members that this node does not. Must be called before the first operation. */
-void disk_voter_widen(struct disk_voter *v, uint8_t slots);
+void disk_voter_set_slot_count(struct disk_voter *v, uint8_t slots);
 
 /* Submits a request and copies its replicated state. The request replaces an earlier one that has not been
  * started yet. */
-void disk_voter_ask(struct disk_voter *v, const struct arbiter_question *question);
+void disk_voter_submit_request(struct disk_voter *v, const struct arbiter_request *question);
 
 /* Returns true and fills in `ret_operation` if an operation is due. `now` must be read just before the call,
  * because a renewed lease starts at that time. */
-bool disk_voter_begin(struct disk_voter *v, instant now, struct voter_operation *ret_operation);
+bool disk_voter_begin_operation(struct disk_voter *v, instant now, struct voter_operation *ret_operation);
 
 /* Makes the next operation due at once, even if there is no request. */
 void disk_voter_wake(struct disk_voter *v, instant now);
@@ -133,9 +134,9 @@ void disk_voter_wake(struct disk_voter *v, instant now);
 /* Reports the end of the operation. Returns true if this answers a request. `ret_answer` then receives the
  * answer, and `ret_asked` the time at which the operation began. The answer's document is valid until the
  * next call. If the function returns false, `v->text` describes any invalid content that was read. */
-bool disk_voter_done(struct disk_voter *v, const struct voter_result *result,
-                     struct arbiter_answer *ret_answer, instant *ret_asked);
+bool disk_voter_complete_operation(struct disk_voter *v, const struct voter_result *result,
+                                   struct arbiter_reply *ret_answer, instant *ret_asked);
 
-/* Returns the latest time at which disk_voter_begin() must be called, or INSTANT_NEVER while an operation is
+/* Returns the latest time at which disk_voter_begin_operation() must be called, or INSTANT_NEVER while an operation is
  * in progress. */
 instant disk_voter_deadline(const struct disk_voter *v);

@@ -5,11 +5,11 @@
  *
  * This unprivileged process parses the responses of etcd, and haven-core receives only a revision and the
  * bytes of the value. Only haven-core starts the program, which exits when haven-core closes the socket. */
+#include "base/child/sandbox.h"
 #include "base/compat/curl_compat.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "base/child/sandbox.h"
 #include "config/value/url.h"
 #include "quorum/etcd/ipc.h"
 
@@ -23,38 +23,38 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ANSWER_MAX (256 * 1024) /* The largest value is 17 kB, or 23 kB in base64. */
-#define TEXT64_MAX (sodium_base64_ENCODED_LEN(REGISTER_BYTES_MAX, sodium_base64_VARIANT_ORIGINAL))
-#define FILE_MAX   (256 * 1024)
+#define RESPONSE_SIZE_MAX (256 * 1024) /* The largest value is 17 kB, or 23 kB in base64. */
+#define BASE64_VALUE_SIZE (sodium_base64_ENCODED_LEN(CAS_VALUE_SIZE_MAX, sodium_base64_VARIANT_ORIGINAL))
+#define TLS_FILE_SIZE_MAX (256 * 1024)
 
-#define LOOK_EACH_S 10
+#define ALARM_CHECK_INTERVAL_S 10
 
-struct file {
+struct tls_file {
         struct curl_blob blob; /* `data` is NULL if no file is configured. */
 };
 
 /* One of the two etcd keys that can hold the value, as it was last read. */
-struct key {
+struct etcd_key {
         char name64[300];
         int64_t revision; /* 0 if the key does not exist. */
-        char value64[TEXT64_MAX];
+        char value64[BASE64_VALUE_SIZE];
 };
 
-struct asker {
+struct etcd_client {
         CURL *curl;
         struct curl_slist *require_leader;
         /* key[0] is the normal key. key[1] is the "quiet" key, which holds the value instead while the leader
          * renews its lease by reading rather than writing (cluster/arbiter/cas_arbiter.h). */
-        struct key key[2];
+        struct etcd_key key[2];
         char end64[300]; /* End of the key range that covers both keys. */
-        struct file ca, cert, cert_key;
+        struct tls_file ca, cert, cert_key;
         /* `endpoint` is the index of the endpoint to try first, which is the one that answered last. */
         int endpoint_count, endpoint;
         char **endpoints;
-        size_t n;
-        char answer[ANSWER_MAX];
-        int64_t seen_revision; /* Revision of the current value, or -1 before the first read. */
-        time_t looked;         /* Time of the last check for the NOSPACE alarm. */
+        size_t response_size;
+        char response[RESPONSE_SIZE_MAX];
+        int64_t seen_revision;   /* Revision of the current value, or -1 before the first read. */
+        time_t alarm_checked_at; /* Time of the last check for the NOSPACE alarm. */
         struct etcd_request request;
         /* True if the current request is sent as a compare-and-swap. A swap needs the expected value as well
          * as the expected revision. If this process has not read that revision, it sends a plain read
@@ -63,27 +63,27 @@ struct asker {
         struct etcd_reply reply;
 };
 
-static size_t on_body(char *bytes, size_t size, size_t count, void *user)
+static size_t on_response_data(char *bytes, size_t size, size_t count, void *user)
 {
-        struct asker *a = user;
+        struct etcd_client *a = user;
         size_t n = size * count;
 
-        if (n > sizeof(a->answer) - 1 - a->n)
+        if (n > sizeof(a->response) - 1 - a->response_size)
                 return 0; /* The response is too long to be valid; make libcurl abort. */
-        memcpy(a->answer + a->n, bytes, n);
-        a->n += n;
+        memcpy(a->response + a->response_size, bytes, n);
+        a->response_size += n;
         return n;
 }
 
 /* --- JSON --- */
 
-static void base64(const void *bytes, size_t n, char *text, size_t size)
+static void encode_base64(const void *bytes, size_t n, char *text, size_t size)
 {
         sodium_bin2base64(text, size, bytes, n, sodium_base64_VARIANT_ORIGINAL);
 }
 
 /* Returns an integer member. The JSON mapping of protobuf encodes int64 as a string. */
-static int64_t number(const json_t *object, const char *name)
+static int64_t get_int64_member(const json_t *object, const char *name)
 {
         const char *text = json_string_value(json_object_get(object, name));
 
@@ -91,7 +91,7 @@ static int64_t number(const json_t *object, const char *name)
 }
 
 /* Writes the current endpoint, without its password, to reply.text. Returns the length. */
-static size_t name_endpoint(struct asker *a)
+static size_t write_masked_endpoint(struct etcd_client *a)
 {
         const char *url = a->endpoints[a->endpoint];
         FILE *to = fmemopen(a->reply.text, sizeof(a->reply.text), "w");
@@ -104,18 +104,18 @@ static size_t name_endpoint(struct asker *a)
         return strlen(a->reply.text);
 }
 
-static int fail(struct asker *a, const char *what)
+static int set_reply_error(struct etcd_client *a, const char *what)
 {
-        size_t n = name_endpoint(a);
+        size_t n = write_masked_endpoint(a);
 
         text_format(a->reply.text + n, sizeof(a->reply.text) - n, ": %s", what);
-        text_clean(a->reply.text);
+        text_sanitize(a->reply.text);
         return -EPROTO;
 }
 
 /* Reports etcd's own error message. It is in the member `error` up to etcd 3.5, in `message` from 3.6 on, and
  * is plain text if the gateway itself rejects the request. */
-static int refused(struct asker *a, const json_t *json, long status)
+static int report_etcd_error(struct etcd_client *a, const json_t *json, long status)
 {
         const char *text = json_string_value(json_object_get(json, "error"));
         char plain[120];
@@ -123,24 +123,25 @@ static int refused(struct asker *a, const json_t *json, long status)
         if (!text)
                 text = json_string_value(json_object_get(json, "message"));
         if (text)
-                return fail(a, text);
-        a->answer[a->n] = '\0';
-        text_format(plain, sizeof(plain), "not an etcd response: HTTP %ld %s", status, json ? "" : a->answer);
-        return fail(a, plain);
+                return set_reply_error(a, text);
+        a->response[a->response_size] = '\0';
+        text_format(plain, sizeof(plain), "not an etcd response: HTTP %ld %s", status,
+                    json ? "" : a->response);
+        return set_reply_error(a, plain);
 }
 
-static void take_key(struct key *k, const json_t *kv)
+static void parse_key_value(struct etcd_key *k, const json_t *kv)
 {
         const char *name = json_string_value(json_object_get(kv, "key"));
         const char *value = json_string_value(json_object_get(kv, "value"));
 
         if (!name || strcmp(name, k->name64) != 0)
                 return;
-        k->revision = number(kv, "mod_revision");
+        k->revision = get_int64_member(kv, "mod_revision");
         snprintf(k->value64, sizeof(k->value64), "%s", value ? value : "");
 }
 
-static int take_range(struct asker *a, const json_t *range)
+static int parse_range_response(struct etcd_client *a, const json_t *range)
 {
         const json_t *kv;
         size_t i, n = 0;
@@ -148,49 +149,54 @@ static int take_range(struct asker *a, const json_t *range)
         a->key[0].revision = a->key[1].revision = 0;
         json_array_foreach(json_object_get(range, "kvs"), i, kv)
         {
-                take_key(&a->key[0], kv);
-                take_key(&a->key[1], kv);
+                parse_key_value(&a->key[0], kv);
+                parse_key_value(&a->key[1], kv);
         }
         a->reply.result = ETCD_VALUE;
         a->reply.quiet = a->key[0].revision == 0 && a->key[1].revision != 0;
-        const struct key *k = &a->key[a->reply.quiet];
+        const struct etcd_key *k = &a->key[a->reply.quiet];
         if (k->revision < 0 || (k->revision && sodium_base642bin(a->reply.bytes, sizeof(a->reply.bytes),
                                                                  k->value64, strlen(k->value64), NULL, &n,
                                                                  NULL, sodium_base64_VARIANT_ORIGINAL) != 0))
-                return fail(a, "invalid response from etcd; check that the endpoint is an etcd v3 server");
+                return set_reply_error(
+                        a, "invalid response from etcd; check that the endpoint is an etcd v3 server");
         a->reply.n = (uint32_t)n;
         a->reply.revision = a->seen_revision = k->revision;
         return 0;
 }
 
-static int take_answer(struct asker *a, const json_t *json)
+static int parse_response(struct etcd_client *a, const json_t *json)
 {
         if (a->request.op == ETCD_TEST_WRITE) {
                 a->reply.result = ETCD_VALUE;
                 return json_object_get(json, "header")
                                ? 0
-                               : fail(a,
-                                      "invalid response from etcd; check that the endpoint is an etcd v3 server");
+                               : set_reply_error(
+                                         a,
+                                         "invalid response from etcd; check that the endpoint is an etcd v3 server");
         }
         if (!a->swapping)
-                return take_range(a, json);
+                return parse_range_response(a, json);
         if (!json_is_true(json_object_get(json, "succeeded"))) {
                 const json_t *response = json_array_get(json_object_get(json, "responses"), 0);
                 const json_t *range = json_object_get(response, "response_range");
-                return range ? take_range(a, range)
-                             : fail(a,
-                                    "invalid response from etcd; check that the endpoint is an etcd v3 server");
+                return range ? parse_range_response(a, range)
+                             : set_reply_error(
+                                       a,
+                                       "invalid response from etcd; check that the endpoint is an etcd v3 server");
         }
         a->reply.result = ETCD_SWAPPED;
-        a->reply.revision = number(json_object_get(json, "header"), "revision");
+        a->reply.revision = get_int64_member(json_object_get(json, "header"), "revision");
         a->reply.n = 0;
         return a->reply.revision > 0
                        ? 0
-                       : fail(a, "invalid response from etcd; check that the endpoint is an etcd v3 server");
+                       : set_reply_error(
+                                 a,
+                                 "invalid response from etcd; check that the endpoint is an etcd v3 server");
 }
 
 /* Returns a range request that covers haven's two keys. */
-static json_t *both_keys(const struct asker *a)
+static json_t *build_range_request(const struct etcd_client *a)
 {
         return json_pack("{s:s,s:s}", "key", a->key[0].name64, "range_end", a->end64);
 }
@@ -198,7 +204,7 @@ static json_t *both_keys(const struct asker *a)
 /* Appends to `conditions` the transaction conditions that hold only if key `k` has not changed since it was
  * read. The value is compared as well as the revision, because an etcd that was restored from a backup reuses
  * revision numbers. A key that does not exist has the modification revision 0. */
-static void compare(json_t *conditions, const struct key *k)
+static void add_unchanged_conditions(json_t *conditions, const struct etcd_key *k)
 {
         char revision[24];
 
@@ -213,39 +219,39 @@ static void compare(json_t *conditions, const struct key *k)
 /* Returns a transaction that tests write access. No key has a negative version, so the put is never executed
  * and the revision does not grow. etcd still checks the permission and the quota, and commits the transaction
  * to its log. */
-static json_t *test_write(const struct asker *a)
+static json_t *build_write_test_request(const struct etcd_client *a)
 {
         return json_pack("{s:[{s:s,s:s,s:s,s:s}],s:[{s:{s:s}}]}", "compare", "key", a->key[0].name64,
                          "target", "VERSION", "result", "EQUAL", "version", "-1", "success", "request_put",
                          "key", a->key[0].name64);
 }
 
-static json_t *question(struct asker *a)
+static json_t *build_request(struct etcd_client *a)
 {
-        static char value[TEXT64_MAX];
+        static char value[BASE64_VALUE_SIZE];
 
         if (a->request.op == ETCD_TEST_WRITE)
-                return test_write(a);
+                return build_write_test_request(a);
         if (!a->swapping)
-                return both_keys(a);
+                return build_range_request(a);
         const bool quiet = a->request.op == ETCD_SWAP_QUIET;
-        const struct key *other = &a->key[!quiet];
-        base64(a->request.bytes, a->request.n, value, sizeof(value));
+        const struct etcd_key *other = &a->key[!quiet];
+        encode_base64(a->request.bytes, a->request.n, value, sizeof(value));
         json_t *conditions = json_array();
         json_t *done =
                 json_pack("[{s:{s:s,s:s}}]", "request_put", "key", a->key[quiet].name64, "value", value);
-        compare(conditions, &a->key[0]);
-        compare(conditions, &a->key[1]);
+        add_unchanged_conditions(conditions, &a->key[0]);
+        add_unchanged_conditions(conditions, &a->key[1]);
         if (other->revision)
                 json_array_append_new(done,
                                       json_pack("{s:{s:s}}", "request_delete_range", "key", other->name64));
         return json_pack("{s:o,s:o,s:[{s:o}]}", "compare", conditions, "success", done, "failure",
-                         "request_range", both_keys(a));
+                         "request_range", build_range_request(a));
 }
 
 /* --- Requests --- */
 
-static void prepare(struct asker *a, const char *url, const char *body, long timeout_ms)
+static void set_curl_options(struct etcd_client *a, const char *url, const char *body, long timeout_ms)
 {
         CURL *c = a->curl;
 
@@ -253,7 +259,7 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
         curl_easy_setopt(c, CURLOPT_URL, url);
         curl_easy_setopt(c, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(c, CURLOPT_POSTFIELDS, body);
-        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
+        curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_response_data);
         curl_easy_setopt(c, CURLOPT_WRITEDATA, a);
         curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, timeout_ms);
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
@@ -261,10 +267,10 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
         curl_easy_setopt(c, CURLOPT_TCP_NODELAY, 1L);
         /* This HTTP header makes an etcd member that has lost its quorum report "no leader" at once, instead
          * of letting the request time out. */
-        if (a->request.op == ETCD_LOOK)
+        if (a->request.op == ETCD_PROBE)
                 curl_easy_setopt(c, CURLOPT_HTTPHEADER, a->require_leader);
         if (a->ca.blob.data)
-                curl_trust_certificates(c, &a->ca.blob);
+                compat_curl_trust_certificates(c, &a->ca.blob);
         if (a->cert.blob.data)
                 curl_easy_setopt(c, CURLOPT_SSLCERT_BLOB, &a->cert.blob);
         if (a->cert_key.blob.data)
@@ -273,72 +279,72 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
 
 /* Posts `body` to `path` on the current endpoint. Returns the JSON response, or NULL with the reason in
  * `reply.text`. */
-static json_t *post(struct asker *a, const char *path, const char *body, long timeout_ms)
+static json_t *post_json(struct etcd_client *a, const char *path, const char *body, long timeout_ms)
 {
         char url[600];
         long status = 0;
 
         snprintf(url, sizeof(url), "%s/v3/%s", a->endpoints[a->endpoint], path);
-        prepare(a, url, body, timeout_ms);
-        a->n = 0;
+        set_curl_options(a, url, body, timeout_ms);
+        a->response_size = 0;
         CURLcode code = curl_easy_perform(a->curl);
         if (code != CURLE_OK) {
-                fail(a, curl_easy_strerror(code));
+                set_reply_error(a, curl_easy_strerror(code));
                 return NULL;
         }
         curl_easy_getinfo(a->curl, CURLINFO_RESPONSE_CODE, &status);
-        json_t *json = json_loadb(a->answer, a->n, 0, NULL);
+        json_t *json = json_loadb(a->response, a->response_size, 0, NULL);
         if (status == 200 && json_is_object(json))
                 return json;
-        refused(a, json, status);
+        report_etcd_error(a, json, status);
         json_decref(json);
         return NULL;
 }
 
 /* Checks whether etcd is full (NOSPACE alarm), and returns an error if it is. The check is made only for
- * ETCD_LOOK requests, and is not repeated for LOOK_EACH_S seconds after it has passed. haven stores nothing
+ * ETCD_PROBE requests, and is not repeated for ALARM_CHECK_INTERVAL_S seconds after it has passed. haven stores nothing
  * in etcd in normal operation, so a full etcd would otherwise go unnoticed until its vote is needed. */
-static int look_whether_full(struct asker *a, long timeout_ms)
+static int check_nospace_alarm(struct etcd_client *a, long timeout_ms)
 {
         const json_t *error;
         size_t i;
         bool full = false;
 
-        if (a->request.op != ETCD_LOOK || time(NULL) - a->looked < LOOK_EACH_S)
+        if (a->request.op != ETCD_PROBE || time(NULL) - a->alarm_checked_at < ALARM_CHECK_INTERVAL_S)
                 return 0;
-        json_t *json = post(a, "maintenance/status", "{}", timeout_ms);
+        json_t *json = post_json(a, "maintenance/status", "{}", timeout_ms);
         json_array_foreach(json_object_get(json, "errors"), i, error) full |=
                 json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
         json_decref(json);
         a->reply.full |= full;
         if (full)
-                return fail(
+                return set_reply_error(
                         a,
                         "etcd is full (alarm NOSPACE) and cannot vote; compact and defragment etcd, then run 'etcdctl alarm disarm'");
-        a->looked = time(NULL);
+        a->alarm_checked_at = time(NULL);
         return 0;
 }
 
-static int ask_endpoint(struct asker *a, const char *body, long timeout_ms)
+static int query_endpoint(struct etcd_client *a, const char *body, long timeout_ms)
 {
         bool transaction = a->swapping || a->request.op == ETCD_TEST_WRITE;
-        json_t *json = post(a, transaction ? "kv/txn" : "kv/range", body, timeout_ms);
+        json_t *json = post_json(a, transaction ? "kv/txn" : "kv/range", body, timeout_ms);
 
         if (!json)
                 return -EPROTO;
-        int error = take_answer(a, json);
+        int error = parse_response(a, json);
         json_decref(json);
-        return error ? error : look_whether_full(a, timeout_ms);
+        return error ? error : check_nospace_alarm(a, timeout_ms);
 }
 
 /* Performs the current request, trying each endpoint at most once. Repeating a swap on the next endpoint is
  * safe even if the first attempt was executed and only its response was lost: the second attempt then finds a
  * different revision, changes nothing and returns the current value. */
-static void ask(struct asker *a)
+static void perform_request(struct etcd_client *a)
 {
         a->swapping = (a->request.op == ETCD_SWAP || a->request.op == ETCD_SWAP_QUIET) &&
                       a->request.revision == a->seen_revision;
-        json_t *json = question(a);
+        json_t *json = build_request(a);
         char *body = json ? json_dumps(json, JSON_COMPACT) : NULL;
         int error = body ? 0 : -ENOMEM;
 
@@ -346,8 +352,8 @@ static void ask(struct asker *a)
         a->reply.id = a->request.id;
         a->reply.full = false;
         for (int i = 0; body && i < a->endpoint_count; i++) {
-                error = ask_endpoint(a, body,
-                                     (long)(a->request.timeout_ms / (unsigned)a->endpoint_count) + 1);
+                error = query_endpoint(a, body,
+                                       (long)(a->request.timeout_ms / (unsigned)a->endpoint_count) + 1);
                 if (!error)
                         break;
                 a->endpoint = (a->endpoint + 1) % a->endpoint_count;
@@ -356,22 +362,22 @@ static void ask(struct asker *a)
         if (error)
                 a->reply.result = ETCD_FAILED;
         else
-                name_endpoint(a);
+                write_masked_endpoint(a);
 }
 
 /* Loads a certificate or key file. Must be called before privileges are dropped, because only root can read a
  * private key. */
-static int load(const char *path, struct file *f)
+static int load_tls_file(const char *path, struct tls_file *f)
 {
         if (!path[0])
                 return 0;
         FILE *from = fopen(path, "re");
-        char *bytes = malloc(FILE_MAX);
-        size_t n = from && bytes ? fread(bytes, 1, FILE_MAX, from) : 0;
+        char *bytes = malloc(TLS_FILE_SIZE_MAX);
+        size_t n = from && bytes ? fread(bytes, 1, TLS_FILE_SIZE_MAX, from) : 0;
 
         if (from)
                 fclose(from);
-        if (n == 0 || n == FILE_MAX) {
+        if (n == 0 || n == TLS_FILE_SIZE_MAX) {
                 log_error(
                         "etcd: cannot read %s, a TLS certificate or key file of the arbiter; check that the file exists, is readable and is not empty",
                         path);
@@ -385,50 +391,50 @@ static int load(const char *path, struct file *f)
 /* Computes the base64 names of both keys, and the end of a key range that covers both. The quiet key is the
  * normal key with '!' appended, so few other keys can sort between the two. The range end is exclusive; it is
  * the quiet key followed by a NUL byte, which is the next possible key. */
-static void name_keys(struct asker *a, const char *key)
+static void init_key_names(struct etcd_client *a, const char *key)
 {
         char name[200];
-        size_t n = (size_t)snprintf(name, sizeof(name), "%s" ETCD_QUIET, key);
+        size_t n = (size_t)snprintf(name, sizeof(name), "%s" ETCD_QUIET_KEY_SUFFIX, key);
 
-        base64(key, strlen(key), a->key[0].name64, sizeof(a->key[0].name64));
-        base64(name, n, a->key[1].name64, sizeof(a->key[1].name64));
-        base64(name, n + 1, a->end64, sizeof(a->end64));
+        encode_base64(key, strlen(key), a->key[0].name64, sizeof(a->key[0].name64));
+        encode_base64(name, n, a->key[1].name64, sizeof(a->key[1].name64));
+        encode_base64(name, n + 1, a->end64, sizeof(a->end64));
 }
 
 int main(int argc, char **argv)
 {
-        static struct asker asker; /* Too large for the stack. */
-        struct asker *a = &asker;
+        static struct etcd_client asker; /* Too large for the stack. */
+        struct etcd_client *a = &asker;
         int type = 0;
         socklen_t size = sizeof(type);
 
         log_open("haven-etcd", true, LOG_LEVEL_INFO);
-        if (argc < 6 || getsockopt(ETCD_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
+        if (argc < 6 || getsockopt(ETCD_SOCKET_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET) {
                 fprintf(stderr, "haven-etcd is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
-        close_range(ETCD_FD + 1, ~0U, 0);
+        close_range(ETCD_SOCKET_FD + 1, ~0U, 0);
         a->seen_revision = -1;
         a->endpoints = argv + 5;
         a->endpoint_count = argc - 5;
-        name_keys(a, argv[1]);
-        if (sodium_init() == -1 || load(argv[2], &a->ca) || load(argv[3], &a->cert) ||
-            load(argv[4], &a->cert_key))
+        init_key_names(a, argv[1]);
+        if (sodium_init() == -1 || load_tls_file(argv[2], &a->ca) || load_tls_file(argv[3], &a->cert) ||
+            load_tls_file(argv[4], &a->cert_key))
                 return 1;
         curl_global_init(CURL_GLOBAL_DEFAULT);
         a->curl = curl_easy_init();
         a->require_leader = curl_slist_append(NULL, "Grpc-Metadata-hasleader: true");
         int error = a->curl ? sandbox_enter() : -ENOMEM;
         if (error) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
                 log_error("etcd: initialization failed: %s", privilege_explain_user_switch(error, cause));
                 return 1;
         }
-        while (recv(ETCD_FD, &a->request, sizeof(a->request), 0) == (ssize_t)sizeof(a->request)) {
-                ask(a);
-                if (send(ETCD_FD, &a->reply, sizeof(a->reply), MSG_NOSIGNAL) == -1)
+        while (recv(ETCD_SOCKET_FD, &a->request, sizeof(a->request), 0) == (ssize_t)sizeof(a->request)) {
+                perform_request(a);
+                if (send(ETCD_SOCKET_FD, &a->reply, sizeof(a->reply), MSG_NOSIGNAL) == -1)
                         break;
         }
         curl_easy_cleanup(a->curl);

@@ -2,15 +2,15 @@
  * and output. */
 #include "quorum/fence/agent.h"
 
-#include "base/redact.h"
-#include "base/text.h"
 #include "base/child/child.h"
 #include "base/child/environment.h"
+#include "base/redact.h"
+#include "base/text.h"
 #include "config/fence_agents.h"
 #include "config/unfence.h"
 #include "quorum/fence/fencer.h"
-#include "quorum/fence/stonith.h"
 #include "quorum/fence/metadata.h"
+#include "quorum/fence/stonith.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -30,28 +30,29 @@
 /* Limit for the output that is read. A list can name thousands of virtual machines. */
 #define OUTPUT_MAX (1 << 20)
 
-struct agent_call {
-        const struct agent *agent;
-        enum agent_action action;
+struct fence_agent_call {
+        const struct fence_agent *agent;
+        enum fence_agent_action action;
         struct child *child; /* NULL after the agent has exited */
         uv_timer_t timer;
         int output; /* memfd that receives the agent's output */
-        agent_end_fn *on_end;
+        fence_agent_done_fn *on_end;
         void *user;
 };
 
 static const char *const action_names[] = {"off", "on", "status", "metadata", "list", "verify reservation"};
 
-const char *agent_action_name(enum agent_action action)
+const char *fence_agent_action_name(enum fence_agent_action action)
 {
         return action_names[action];
 }
 
 /* --- The agent's input --- */
 
-static bool add(struct agent *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static bool append_input(struct fence_agent *a, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 
-static bool add(struct agent *a, const char *format, ...)
+static bool append_input(struct fence_agent *a, const char *format, ...)
 {
         size_t n = strlen(a->input);
         va_list args;
@@ -65,44 +66,48 @@ static bool add(struct agent *a, const char *format, ...)
 /* Appends one parameter, and returns whether it fits. The agents' library (_parse_input_stdin() in
  * fencing.py) strips trailing whitespace from a line, and then one pair of quotes around the value. A value
  * that would be altered is therefore enclosed in an additional pair of quotes. */
-static bool add_value(struct agent *a, const char *name, size_t name_length, const char *value)
+static bool append_parameter(struct fence_agent *a, const char *name, size_t name_length, const char *value)
 {
         size_t n = strlen(value);
         bool bare =
                 n == 0 || a->plugin[0] ||
                 !(isspace((unsigned char)value[n - 1]) || (n > 1 && value[0] == '"' && value[n - 1] == '"'));
 
-        return add(a, bare ? "%.*s=%s\n" : "%.*s=\"%s\"\n", (int)name_length, name, value);
+        return append_input(a, bare ? "%.*s=%s\n" : "%.*s=\"%s\"\n", (int)name_length, name, value);
 }
 
 /* Adds the parameters of haven-fence-disk: the disk, the slots of both nodes, and the keys that protect what
  * it writes. Returns whether they fit. */
-static bool tell_pill(struct agent *a, const struct config *c, int node, const struct fencer_pill *pill)
+static bool add_pill_parameters(struct fence_agent *a, const struct config *c, int node,
+                                const struct fencer_pill_params *pill)
 {
-        char hex[2 * DISK_KEY + 1];
-        bool fits = add(a, "device=%s\ncluster=%s\nnodes=%zu\nself=%d\nslot=%d\nlock=%s\n",
-                        config_pill_device(c), c->cluster, c->node_count, pill->self, node, pill->lock);
+        char hex[2 * DISK_KEY_SIZE + 1];
+        bool fits =
+                append_input(a, "device=%s\ncluster=%s\nnodes=%zu\nself=%d\nslot=%d\nlock=%s\n",
+                             config_pill_device(c), c->cluster, c->node_count, pill->self, node, pill->lock);
 
         /* The agent gets a shorter timeout, so that it can withdraw the pill and exit before it is killed. */
-        fits &= add(a, "reset_ms=%lld\ntimeout_ms=%lld\n", (long long)span_to_ms(c->watchdog.reset),
-                    (long long)span_to_ms(span_sub(a->timeout, span_s(1))));
+        fits &= append_input(a, "reset_ms=%lld\ntimeout_ms=%lld\n", (long long)span_to_ms(c->watchdog.reset),
+                             (long long)span_to_ms(span_sub(a->timeout, span_s(1))));
         for (size_t i = 0; i < pill->keys.count; i++)
-                fits &= add(a, "seal=%s\n", sodium_bin2hex(hex, sizeof(hex), pill->keys.key[i], DISK_KEY));
+                fits &= append_input(a, "seal=%s\n",
+                                     sodium_bin2hex(hex, sizeof(hex), pill->keys.key[i], DISK_KEY_SIZE));
         sodium_memzero(hex, sizeof(hex));
-        a->confirm = a->on_again = false;
-        a->proves = true;
+        a->confirm = a->reboot = false;
+        a->self_confirming = true;
         return fits;
 }
 
-void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, struct known_needs *ret_needs)
+void fence_agent_cache_key(const struct config_fence *f, const struct fencer_pill_params *pill,
+                           struct fence_cache_key *ret_needs)
 {
-        struct known_needs *n = ret_needs;
+        struct fence_cache_key *n = ret_needs;
 
-        memset(n, 0, sizeof(*n)); /* Clear all bytes, because known_find() uses memcmp(). */
+        memset(n, 0, sizeof(*n)); /* Clear all bytes, because fence_cache_find() uses memcmp(). */
         if (config_fence_is_pill(f) && pill)
                 text_copy(n->program, sizeof(n->program), pill->program);
         else if (fence_agent_plugin(f->agent))
-                text_copy(n->program, sizeof(n->program), LEGACY_PROGRAM);
+                text_copy(n->program, sizeof(n->program), STONITH_PROGRAM);
         else
                 snprintf(n->program, sizeof(n->program), "%s%s%s", f->agent[0] == '/' ? "" : AGENT_DIRECTORY,
                          f->agent[0] == '/' ? "" : "/", f->agent);
@@ -110,19 +115,20 @@ void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, s
         text_copy(n->user, sizeof(n->user), f->user);
 }
 
-static void use_plugin(struct agent *a, const char *plugin)
+static void configure_stonith_plugin(struct fence_agent *a, const char *plugin)
 {
         text_copy(a->plugin, sizeof(a->plugin), plugin);
-        a->resets = a->on_again;
-        a->on_again = a->confirm = false;
+        a->resets = a->reboot;
+        a->reboot = a->confirm = false;
         a->must_list = true;
 }
 
-static bool tell_node(struct agent *a, const struct config_fence *f, const char *name)
+static bool add_node_parameters(struct fence_agent *a, const struct config_fence *f, const char *name)
 {
-        const char *plug = fence_entry(f->plug, name), *option = fence_entry(f->option, "plug");
+        const char *plug = config_fence_find_value(f->plug, name),
+                   *option = config_fence_find_value(f->option, "plug");
 
-        option = option ? option : fence_entry(f->option, "port");
+        option = option ? option : config_fence_find_value(f->option, "port");
         if (a->plugin[0])
                 return text_copy(a->plug, sizeof(a->plug), plug ? plug : name);
         if (!plug && !option && f->list_nodes)
@@ -132,93 +138,100 @@ static bool tell_node(struct agent *a, const struct config_fence *f, const char 
                               : option ? option
                                        : name) ||
                     !a->must_list;
-        return fits && (!plug || add(a, "plug=%s\n", plug)) && add(a, "nodename=%s\n", name);
+        return fits && (!plug || append_input(a, "plug=%s\n", plug)) &&
+               append_input(a, "nodename=%s\n", name);
 }
 
-static bool use_reservations(struct agent *a, const struct config *c, const struct config_fence *f, int node)
+static bool configure_scsi_reservations(struct fence_agent *a, const struct config *c,
+                                        const struct config_fence *f, int node)
 {
         bool mpath = strcmp(fence_agent_name(f->agent), "fence_mpath") == 0;
-        const char *disks = fence_entry(f->option, "devices");
-        const char *tool = fence_entry(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
-        char generated[UNFENCE_KEY];
-        const char *key = fence_entry(f->option, "key") ? NULL : unfence_key(c, f, node, generated);
+        const char *disks = config_fence_find_value(f->option, "devices");
+        const char *tool =
+                config_fence_find_value(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
+        char generated[UNFENCE_KEY_SIZE];
+        const char *key = config_fence_find_value(f->option, "key")
+                                  ? NULL
+                                  : config_reservation_key(c, f, node, generated);
 
         if (!tool)
                 tool = mpath ? "mpathpersist" : "sg_persist";
         return text_copy(a->disks, sizeof(a->disks), disks ? disks : "") &&
                text_copy(a->reservation_tool, sizeof(a->reservation_tool), tool) &&
-               (!key || add(a, "key=%s\n", key));
+               (!key || append_input(a, "key=%s\n", key));
 }
 
-int agent_prepare(const struct config *c, const struct config_fence *f, int node,
-                  const struct fencer_pill *pill, struct agent *ret_agent, char text[static AGENT_TEXT])
+int fence_agent_prepare(const struct config *c, const struct config_fence *f, int node,
+                        const struct fencer_pill_params *pill, struct fence_agent *ret_agent,
+                        char text[static FENCE_AGENT_TEXT_SIZE])
 {
-        struct agent *a = ret_agent;
+        struct fence_agent *a = ret_agent;
         bool fits = true;
 
         memset(a, 0, sizeof(*a));
         text_copy(a->name, sizeof(a->name), f->name);
-        agent_needs(f, pill, &a->needs);
+        fence_agent_cache_key(f, pill, &a->cache_key);
         a->timeout = f->timeout;
         a->confirm = f->confirm;
-        a->on_again = f->action == FENCE_ACTION_REBOOT && !f->unfence;
+        a->reboot = f->action == FENCE_ACTION_REBOOT && !f->unfence;
         a->unfences = f->unfence;
         a->level = f->level;
         a->must_list = a->may_omit = f->list_nodes;
         if (fence_agent_plugin(f->agent))
-                use_plugin(a, fence_agent_plugin(f->agent));
+                configure_stonith_plugin(a, fence_agent_plugin(f->agent));
         if (config_fence_is_pill(f) && !pill) {
                 snprintf(
-                        text, AGENT_TEXT,
+                        text, FENCE_AGENT_TEXT_SIZE,
                         "cannot send a reset request (poison pill) through the shared disk from this node, because the program haven-fence-disk or the cluster key is unavailable");
                 return -ENOSYS;
         }
         if (config_fence_is_pill(f))
-                fits = tell_pill(a, c, node, pill);
+                fits = add_pill_parameters(a, c, node, pill);
         for (char **o = f->option; o && *o; o++)
-                fits &= strchr(*o, '=') ? add_value(a, *o, strcspn(*o, "="), strchr(*o, '=') + 1)
-                                        : add(a, "%s\n", *o);
-        if (f->unfence && fence_uses_reservations(f))
-                fits &= use_reservations(a, c, f, node);
-        fits &= tell_node(a, f, c->node[node].name);
+                fits &= strchr(*o, '=') ? append_parameter(a, *o, strcspn(*o, "="), strchr(*o, '=') + 1)
+                                        : append_input(a, "%s\n", *o);
+        if (f->unfence && config_fence_uses_reservations(f))
+                fits &= configure_scsi_reservations(a, c, f, node);
+        fits &= add_node_parameters(a, f, c->node[node].name);
         if (fits)
                 return 0;
-        snprintf(text, AGENT_TEXT,
+        snprintf(text, FENCE_AGENT_TEXT_SIZE,
                  "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
-                 AGENT_INPUT);
+                 FENCE_AGENT_INPUT_SIZE);
         return -E2BIG;
 }
 
 /* Adds the password. A STONITH plugin gets it under two names, because the plugins differ in which one they
  * use. */
-static bool add_password(struct agent *a, const char *password)
+static bool add_password(struct fence_agent *a, const char *password)
 {
-        redact_add(password, strlen(password));
-        return add_value(a, "password", strlen("password"), password) &&
-               (!a->plugin[0] || add_value(a, "passwd", strlen("passwd"), password));
+        redact_add_secret(password, strlen(password));
+        return append_parameter(a, "password", strlen("password"), password) &&
+               (!a->plugin[0] || append_parameter(a, "passwd", strlen("passwd"), password));
 }
 
-int agent_complete(struct agent *a, const struct known_one *known, char text[static AGENT_TEXT])
+int fence_agent_add_credentials(struct fence_agent *a, const struct fence_cache_entry *known,
+                                char text[static FENCE_AGENT_TEXT_SIZE])
 {
-        const struct known_needs *n = &a->needs;
+        const struct fence_cache_key *n = &a->cache_key;
 
         if (!known && !n->password_file[0] && !n->user[0])
                 return 0;
         if (!known) {
-                snprintf(text, AGENT_TEXT, "cannot read %s %.90s: timed out",
+                snprintf(text, FENCE_AGENT_TEXT_SIZE, "cannot read %s %.90s: timed out",
                          n->password_file[0] ? "password file" : "user",
                          n->password_file[0] ? n->password_file : n->user);
                 return -ETIMEDOUT;
         }
         if (known->error) {
-                text_copy(text, AGENT_TEXT, known->text);
+                text_copy(text, FENCE_AGENT_TEXT_SIZE, known->text);
                 return known->error;
         }
         if (n->password_file[0] && !add_password(a, known->password)) {
                 snprintf(
-                        text, AGENT_TEXT,
+                        text, FENCE_AGENT_TEXT_SIZE,
                         "the agent's options exceed the limit of %d bytes; shorten them in the fence section",
-                        AGENT_INPUT);
+                        FENCE_AGENT_INPUT_SIZE);
                 return -E2BIG;
         }
         a->as_user = n->user[0] != '\0';
@@ -227,7 +240,7 @@ int agent_complete(struct agent *a, const struct known_one *known, char text[sta
         return 0;
 }
 
-void agent_forget(struct agent *a)
+void fence_agent_wipe(struct fence_agent *a)
 {
         explicit_bzero(a, sizeof(*a));
 }
@@ -235,7 +248,7 @@ void agent_forget(struct agent *a)
 /* --- Running the agent --- */
 
 /* Copies the last nonempty line of the file. */
-static void last_line(int fd, char *text, size_t size)
+static void read_last_line(int fd, char *text, size_t size)
 {
         char bytes[1024];
         struct stat st;
@@ -253,15 +266,15 @@ static void last_line(int fd, char *text, size_t size)
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct agent_call *call = handle->data;
+        struct fence_agent_call *call = handle->data;
 
         close(call->output);
         free(call);
 }
 
-static void end(struct agent_call *call, enum agent_result result, const char *text)
+static void finish_call(struct fence_agent_call *call, enum fence_agent_result result, const char *text)
 {
-        agent_end_fn *on_end = call->on_end;
+        fence_agent_done_fn *on_end = call->on_end;
         void *user = call->user;
 
         uv_close((uv_handle_t *)&call->timer, on_closed);
@@ -270,7 +283,7 @@ static void end(struct agent_call *call, enum agent_result result, const char *t
 }
 
 /* Returns the agent's output, which the caller frees, or NULL if out of memory. */
-static char *read_output(const struct agent_call *call)
+static char *read_output(const struct fence_agent_call *call)
 {
         char *output = malloc(OUTPUT_MAX);
         ssize_t n = output ? pread(call->output, output, OUTPUT_MAX - 1, 0) : -1;
@@ -290,13 +303,13 @@ static bool is_listed(const char *list, const char *name, size_t length, const c
         return false;
 }
 
-static void end_list(struct agent_call *call)
+static void finish_list_call(struct fence_agent_call *call)
 {
-        const struct agent *a = call->agent;
-        char *list = read_output(call), text[AGENT_TEXT] = "";
+        const struct fence_agent *a = call->agent;
+        char *list = read_output(call), text[FENCE_AGENT_TEXT_SIZE] = "";
 
         if (!list) {
-                end(call, AGENT_FAILED, strerror(ENOMEM));
+                finish_call(call, AGENT_FAILED, strerror(ENOMEM));
                 return;
         }
         for (const char *plug = a->plug; *plug && !text[0]; plug += strspn(plug, ",")) {
@@ -306,39 +319,41 @@ static void end_list(struct agent_call *call)
                 plug += n;
         }
         free(list);
-        end(call, text[0] ? AGENT_NOT_LISTED : AGENT_DONE, text);
+        finish_call(call, text[0] ? AGENT_NOT_LISTED : AGENT_DONE, text);
 }
 
-static void find_cause(const struct agent_call *call, char cause[static AGENT_TEXT])
+static void extract_error_message(const struct fence_agent_call *call,
+                                  char cause[static FENCE_AGENT_TEXT_SIZE])
 {
         char *output = call->agent->plugin[0] ? read_output(call) : NULL;
-        const char *error = output ? legacy_find_error(output) : NULL;
+        const char *error = output ? stonith_find_error(output) : NULL;
 
         if (error)
-                text_format(cause, AGENT_TEXT, "%.*s", (int)strcspn(error, "\n"), error);
+                text_format(cause, FENCE_AGENT_TEXT_SIZE, "%.*s", (int)strcspn(error, "\n"), error);
         else
-                last_line(call->output, cause, AGENT_TEXT);
-        redact(cause);
+                read_last_line(call->output, cause, FENCE_AGENT_TEXT_SIZE);
+        redact_secrets(cause);
         free(output);
 }
 
-static void end_metadata(struct agent_call *call)
+static void finish_metadata_call(struct fence_agent_call *call)
 {
         char *xml = read_output(call);
         enum fence_type type = xml ? fence_type_from_metadata(xml) : FENCE_TYPE_UNKNOWN;
 
         free(xml);
         if (type == FENCE_TYPE_UNKNOWN)
-                end(call, AGENT_FAILED, "the fence agent did not print valid XML for the action 'metadata'");
+                finish_call(call, AGENT_FAILED,
+                            "the fence agent did not print valid XML for the action 'metadata'");
         else
-                end(call, type == FENCE_TYPE_POWER ? AGENT_DONE : AGENT_NOT_POWER, "");
+                finish_call(call, type == FENCE_TYPE_POWER ? AGENT_DONE : AGENT_NOT_POWER_DEVICE, "");
 }
 
 static void on_exit_status(void *user, int status)
 {
-        struct agent_call *call = user;
-        char said[AGENT_TEXT], how[CHILD_STATUS_TEXT], text[AGENT_TEXT];
-        enum agent_result result = AGENT_FAILED;
+        struct fence_agent_call *call = user;
+        char said[FENCE_AGENT_TEXT_SIZE], how[CHILD_STATUS_TEXT_SIZE], text[FENCE_AGENT_TEXT_SIZE];
+        enum fence_agent_result result = AGENT_FAILED;
 
         call->child = NULL;
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
@@ -347,39 +362,39 @@ static void on_exit_status(void *user, int status)
                  !call->agent->plugin[0])
                 result = AGENT_IS_OFF;
         if (result == AGENT_DONE && call->action == AGENT_METADATA) {
-                end_metadata(call);
+                finish_metadata_call(call);
                 return;
         }
         if (result == AGENT_DONE && call->action == AGENT_LIST) {
-                end_list(call);
+                finish_list_call(call);
                 return;
         }
-        find_cause(call, said);
+        extract_error_message(call, said);
         text_format(text, sizeof(text), "%s%s%s", child_status_format(status, how), said[0] ? ": " : "",
                     said);
-        end(call, result, text);
+        finish_call(call, result, text);
 }
 
 static void on_timeout(uv_timer_t *timer)
 {
-        struct agent_call *call = timer->data;
-        char text[AGENT_TEXT], time[SPAN_TEXT];
+        struct fence_agent_call *call = timer->data;
+        char text[FENCE_AGENT_TEXT_SIZE], time[SPAN_TEXT_SIZE];
 
-        child_forget(call->child, 0);
+        child_abandon_and_kill(call->child, 0);
         call->child = NULL;
         snprintf(text, sizeof(text), "the agent timed out after %s", span_format(call->agent->timeout, time));
-        end(call, AGENT_FAILED, text);
+        finish_call(call, AGENT_FAILED, text);
 }
 
 /* Returns a memfd with the agent's input, or a negative errno. A pipe would have to be serviced while the
  * agent reads, and a regular file would depend on a disk. */
-static int input_make(const struct agent *a, enum agent_action action)
+static int create_input_memfd(const struct fence_agent *a, enum fence_agent_action action)
 {
         int fd = memfd_create("fence-input", MFD_CLOEXEC);
 
         if (fd == -1)
                 return -errno;
-        if (dprintf(fd, "action=%s\n%s", agent_action_name(action),
+        if (dprintf(fd, "action=%s\n%s", fence_agent_action_name(action),
                     action == AGENT_METADATA || a->plugin[0] ? "" : a->input) < 0 ||
             lseek(fd, 0, SEEK_SET) == -1) {
                 int error = errno;
@@ -395,21 +410,21 @@ static int input_make(const struct agent *a, enum agent_action action)
  * This is needed because fence_scsi and fence_mpath report a node as "off" whenever its key is not
  * registered. A missing key blocks the node's writes only if the disk is also reserved. Each query is tried
  * twice, because the first command after a change can fail with a SCSI unit attention. */
-static const char verify_reservation[] =
+static const char verify_reservation_script[] =
         "set -f; IFS=', '; for disk in $1; do"
         " answer=$(\"$0\" -i -r -d \"$disk\" 2>/dev/null) || answer=$(\"$0\" -i -r -d \"$disk\") || exit 1;"
         " case $answer in *[Rr]egistrants*) ;;"
         " *) echo \"$disk has no SCSI reservation, so a fenced node can still write to it\"; exit 1;; esac; done";
 
 /* Starts the program, through setpriv(1) if it must run as another user. `arguments` has at most
- * LEGACY_ARGUMENTS entries. */
-static int spawn(struct agent_call *call, uv_loop_t *loop, int input, const char *program,
-                 char *const *arguments, char *const *environment)
+ * STONITH_ARGUMENTS_MAX entries. */
+static int spawn_as_agent_user(struct fence_agent_call *call, uv_loop_t *loop, int input, const char *program,
+                               char *const *arguments, char *const *environment)
 {
         enum { SETPRIV_WORDS = 6 };
-        const struct agent *a = call->agent;
+        const struct fence_agent *a = call->agent;
         char uid[32], gid[32];
-        char *argv[SETPRIV_WORDS + 1 + LEGACY_ARGUMENTS + 1] = {
+        char *argv[SETPRIV_WORDS + 1 + STONITH_ARGUMENTS_MAX + 1] = {
                 "/usr/bin/setpriv", uid, gid, "--clear-groups", "--no-new-privs", "--inh-caps=-all",
                 (char *)program};
         const struct child_setup setup = {.loop = loop,
@@ -428,36 +443,38 @@ static int spawn(struct agent_call *call, uv_loop_t *loop, int input, const char
         return child_start(&setup, &call->child);
 }
 
-static int run(struct agent_call *call, uv_loop_t *loop, int input)
+static int spawn_agent(struct fence_agent_call *call, uv_loop_t *loop, int input)
 {
-        const struct agent *a = call->agent;
+        const struct fence_agent *a = call->agent;
         char *const environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C",
                                      a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
-        struct legacy_call legacy;
+        struct stonith_call legacy;
 
         if (call->action == AGENT_RESERVATION)
-                return spawn(call, loop, input, "/bin/sh",
-                             (char *[]){"-c", (char *)verify_reservation, (char *)a->reservation_tool,
-                                        (char *)a->disks, NULL},
-                             environment);
+                return spawn_as_agent_user(call, loop, input, "/bin/sh",
+                                           (char *[]){"-c", (char *)verify_reservation_script,
+                                                      (char *)a->reservation_tool, (char *)a->disks, NULL},
+                                           environment);
         if (!a->plugin[0])
-                return spawn(call, loop, input, a->needs.program, (char *[]){NULL}, environment);
+                return spawn_as_agent_user(call, loop, input, a->cache_key.program, (char *[]){NULL},
+                                           environment);
         /* A plugin reopens /dev/stderr for its log, so O_APPEND is needed to keep the writers from
          * overwriting each other. */
         if (fcntl(call->output, F_SETFL, O_APPEND) == -1)
                 return -errno;
-        int error = legacy_call_make(a, call->action, environment, &legacy);
+        int error = stonith_build_call(a, call->action, environment, &legacy);
         if (!error)
-                error = spawn(call, loop, input, a->needs.program, legacy.argument, legacy.environment);
+                error = spawn_as_agent_user(call, loop, input, a->cache_key.program, legacy.argument,
+                                            legacy.environment);
         explicit_bzero(&legacy, sizeof(legacy));
         return error;
 }
 
-int agent_start(uv_loop_t *loop, const struct agent *a, enum agent_action action, agent_end_fn *on_end,
-                void *user, struct agent_call **ret_call)
+int fence_agent_start(uv_loop_t *loop, const struct fence_agent *a, enum fence_agent_action action,
+                      fence_agent_done_fn *on_end, void *user, struct fence_agent_call **ret_call)
 {
-        struct agent_call *call = calloc(1, sizeof(*call));
-        int input = input_make(a, action), error;
+        struct fence_agent_call *call = calloc(1, sizeof(*call));
+        int input = create_input_memfd(a, action), error;
 
         if (!call || input < 0) {
                 free(call);
@@ -465,9 +482,9 @@ int agent_start(uv_loop_t *loop, const struct agent *a, enum agent_action action
                         close(input);
                 return input < 0 ? input : -ENOMEM;
         }
-        *call = (struct agent_call){.agent = a, .action = action, .on_end = on_end, .user = user};
+        *call = (struct fence_agent_call){.agent = a, .action = action, .on_end = on_end, .user = user};
         call->output = memfd_create("fence-output", MFD_CLOEXEC);
-        error = call->output == -1 ? -errno : run(call, loop, input);
+        error = call->output == -1 ? -errno : spawn_agent(call, loop, input);
         close(input);
         if (error) {
                 if (call->output != -1)
@@ -482,11 +499,11 @@ int agent_start(uv_loop_t *loop, const struct agent *a, enum agent_action action
         return 0;
 }
 
-void agent_stop(struct agent_call *call)
+void fence_agent_cancel(struct fence_agent_call *call)
 {
         call->on_end = NULL;
         if (call->child)
-                child_forget(call->child, 0);
+                child_abandon_and_kill(call->child, 0);
         call->child = NULL;
         uv_close((uv_handle_t *)&call->timer, on_closed);
 }

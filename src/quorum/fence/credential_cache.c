@@ -2,9 +2,9 @@
  * results. */
 #include "quorum/fence/credential_cache.h"
 
+#include "base/child/worker.h"
 #include "base/secret.h"
 #include "base/text.h"
-#include "base/child/worker.h"
 #include "quorum/fence/stonith.h"
 
 #include <errno.h>
@@ -17,31 +17,31 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct list {
+struct entry_list {
         size_t count;
-        struct known_one one[];
+        struct fence_cache_entry entry[];
 };
 
 /* One pass over all entries, in its own thread. */
-struct reading {
-        struct beside *beside;
-        struct known *known;
-        struct list *list; /* belongs to the worker thread */
+struct refresh_job {
+        struct worker_thread *worker;
+        struct fence_cache *cache;
+        struct entry_list *list; /* belongs to the worker thread */
 };
 
-struct known {
+struct fence_cache {
         uv_loop_t *loop;
-        void (*on_news)(void *user);
+        void (*on_updated)(void *user);
         void *user;
-        struct list *now;        /* the cached entries; NULL until the first pass has ended */
-        struct reading *reading; /* the running pass, or NULL */
-        struct list *wanted;     /* entries for the next pass, or NULL */
+        struct entry_list *current;  /* the cached entries; NULL until the first pass has ended */
+        struct refresh_job *refresh; /* the running pass, or NULL */
+        struct entry_list *pending;  /* entries for the next pass, or NULL */
 };
 
-static void list_free(struct list *l)
+static void list_free(struct entry_list *l)
 {
         if (l)
-                explicit_bzero(l, sizeof(*l) + l->count * sizeof(l->one[0]));
+                explicit_bzero(l, sizeof(*l) + l->count * sizeof(l->entry[0]));
         free(l);
 }
 
@@ -49,9 +49,9 @@ static void list_free(struct list *l)
 
 /* Reads the password. The file must belong to root or to the effective user, and must not be accessible to
  * anyone else. */
-static int read_password(struct known_one *k)
+static int read_password(struct fence_cache_entry *k)
 {
-        const char *path = k->of.password_file;
+        const char *path = k->key.password_file;
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         struct stat st;
         ssize_t n = 0;
@@ -59,7 +59,7 @@ static int read_password(struct known_one *k)
         if (fd == -1 || fstat(fd, &st) == -1 ||
             (S_ISREG(st.st_mode) && (n = read(fd, k->password, sizeof(k->password) - 1)) == -1)) {
                 int error = errno;
-                text_format(k->text, KNOWN_TEXT, "cannot read password file %.90s: %s", path,
+                text_format(k->text, FENCE_CACHE_TEXT_SIZE, "cannot read password file %.90s: %s", path,
                             strerror(error));
                 if (fd != -1)
                         close(fd);
@@ -68,23 +68,23 @@ static int read_password(struct known_one *k)
         close(fd);
         if (!S_ISREG(st.st_mode) || st.st_mode & 077 || (st.st_uid != 0 && st.st_uid != geteuid())) {
                 text_format(
-                        k->text, KNOWN_TEXT,
+                        k->text, FENCE_CACHE_TEXT_SIZE,
                         "password file %.80s has owner uid %u and mode %03o; run 'chown root' and 'chmod 600' on the file",
                         path, st.st_uid, st.st_mode & 07777);
                 return -EPERM;
         }
-        const char *wrong = secret_line(k->password, (size_t)n, sizeof(k->password));
+        const char *wrong = secret_extract_first_line(k->password, (size_t)n, sizeof(k->password));
         if (!wrong)
                 return 0;
-        text_format(k->text, KNOWN_TEXT, "password file %.90s %s", path, wrong);
+        text_format(k->text, FENCE_CACHE_TEXT_SIZE, "password file %.90s %s", path, wrong);
         return -EINVAL;
 }
 
-static int read_user(struct known_one *k)
+static int read_user(struct fence_cache_entry *k)
 {
         char room[4096];
         struct passwd entry, *user = NULL;
-        int error = getpwnam_r(k->of.user, &entry, room, sizeof(room), &user);
+        int error = getpwnam_r(k->key.user, &entry, room, sizeof(room), &user);
 
         if (user) {
                 k->uid = user->pw_uid;
@@ -92,32 +92,33 @@ static int read_user(struct known_one *k)
                 return 0;
         }
         if (error)
-                text_format(k->text, KNOWN_TEXT, "cannot look up user %s: %s", k->of.user, strerror(error));
+                text_format(k->text, FENCE_CACHE_TEXT_SIZE, "cannot look up user %s: %s", k->key.user,
+                            strerror(error));
         else
-                text_format(k->text, KNOWN_TEXT, "user %s does not exist", k->of.user);
+                text_format(k->text, FENCE_CACHE_TEXT_SIZE, "user %s does not exist", k->key.user);
         return error ? -error : -ENOENT;
 }
 
-static int find_program(struct known_one *k)
+static int find_program(struct fence_cache_entry *k)
 {
-        if (access(k->of.program, X_OK) == 0)
+        if (access(k->key.program, X_OK) == 0)
                 return 0;
         int error = errno;
-        text_format(k->text, KNOWN_TEXT, "cannot run %.80s: %s (Debian: apt install %s)", k->of.program,
-                    strerror(error),
-                    strcmp(k->of.program, LEGACY_PROGRAM) == 0 ? "cluster-glue" : "fence-agents");
+        text_format(k->text, FENCE_CACHE_TEXT_SIZE, "cannot run %.80s: %s (Debian: apt install %s)",
+                    k->key.program, strerror(error),
+                    strcmp(k->key.program, STONITH_PROGRAM) == 0 ? "cluster-glue" : "fence-agents");
         return -error;
 }
 
-static void work(void *user)
+static void load_entries(void *user)
 {
-        struct list *l = ((struct reading *)user)->list;
+        struct entry_list *l = ((struct refresh_job *)user)->list;
 
         for (size_t i = 0; i < l->count; i++) {
-                struct known_one *one = &l->one[i];
-                if (one->of.password_file[0])
+                struct fence_cache_entry *one = &l->entry[i];
+                if (one->key.password_file[0])
                         one->error = read_password(one);
-                if (!one->error && one->of.user[0])
+                if (!one->error && one->key.user[0])
                         one->error = read_user(one);
                 if (!one->error)
                         one->error = find_program(one);
@@ -128,111 +129,114 @@ static void work(void *user)
 
 /* Returns whether the result of a lookup is definite, such as success or a missing file, so that it must
  * replace the cached value. Any other error is regarded as a temporary fault of a disk or a name server. */
-static bool is_meant(int error)
+static bool is_definitive_result(int error)
 {
         return error == 0 || error == -ENOENT || error == -EPERM || error == -EACCES || error == -EINVAL;
 }
 
-static void release(void *user)
+static void free_refresh_job(void *user)
 {
-        struct reading *r = user;
+        struct refresh_job *r = user;
 
         list_free(r->list);
         free(r);
 }
 
-static void on_done(void *user);
+static void on_refresh_done(void *user);
 
-static int begin(struct known *k)
+static int start_refresh(struct fence_cache *k)
 {
-        struct reading *r = calloc(1, sizeof(*r));
+        struct refresh_job *r = calloc(1, sizeof(*r));
         int error = -ENOMEM;
 
         if (!r)
                 return error;
-        r->known = k;
-        error = beside_new(
-                &(struct beside_setup){
-                        .loop = k->loop, .policy = SCHED_OTHER, .work = work, .on_done = on_done, .user = r},
-                &r->beside);
+        r->cache = k;
+        error = worker_new(&(struct worker_setup){.loop = k->loop,
+                                                  .policy = SCHED_OTHER,
+                                                  .work = load_entries,
+                                                  .on_done = on_refresh_done,
+                                                  .user = r},
+                           &r->worker);
         if (error) {
                 free(r);
                 return error;
         }
-        r->list = k->wanted;
-        k->wanted = NULL;
-        k->reading = r;
-        beside_ask(r->beside);
+        r->list = k->pending;
+        k->pending = NULL;
+        k->refresh = r;
+        worker_request_run(r->worker);
         return 0;
 }
 
 /* Replaces the cached entries with `l`, but keeps the previous value of an entry that had a temporary
  * error. */
-static void take(struct known *k, struct list *l)
+static void replace_entries(struct fence_cache *k, struct entry_list *l)
 {
         for (size_t i = 0; i < l->count; i++) {
-                const struct known_one *before = known_find(k, &l->one[i].of);
-                if (before && !before->error && !is_meant(l->one[i].error))
-                        l->one[i] = *before;
+                const struct fence_cache_entry *before = fence_cache_find(k, &l->entry[i].key);
+                if (before && !before->error && !is_definitive_result(l->entry[i].error))
+                        l->entry[i] = *before;
         }
-        list_free(k->now);
-        k->now = l;
+        list_free(k->current);
+        k->current = l;
 }
 
-static void on_done(void *user)
+static void on_refresh_done(void *user)
 {
-        struct reading *r = user;
-        struct known *k = r->known;
+        struct refresh_job *r = user;
+        struct fence_cache *k = r->cache;
 
-        take(k, r->list);
+        replace_entries(k, r->list);
         r->list = NULL;
-        k->reading = NULL;
-        beside_leave(r->beside, release);
-        if (!k->wanted || begin(k) != 0)
-                k->on_news(k->user);
+        k->refresh = NULL;
+        worker_abandon(r->worker, free_refresh_job);
+        if (!k->pending || start_refresh(k) != 0)
+                k->on_updated(k->user);
 }
 
-int known_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct known **ret_known)
+int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_known)
 {
-        struct known *k = calloc(1, sizeof(*k));
+        struct fence_cache *k = calloc(1, sizeof(*k));
 
         if (!k)
                 return -ENOMEM;
-        *k = (struct known){.loop = loop, .on_news = on_news, .user = user};
+        *k = (struct fence_cache){.loop = loop, .on_updated = on_news, .user = user};
         *ret_known = k;
         return 0;
 }
 
-void known_free(struct known *k)
+void fence_cache_free(struct fence_cache *k)
 {
         if (!k)
                 return;
-        if (k->reading)
-                beside_leave(k->reading->beside, release);
-        list_free(k->now);
-        list_free(k->wanted);
+        if (k->refresh)
+                worker_abandon(k->refresh->worker, free_refresh_job);
+        list_free(k->current);
+        list_free(k->pending);
         free(k);
 }
 
-void known_want(struct known *k, const struct known_needs *needs, size_t count)
+void fence_cache_refresh(struct fence_cache *k, const struct fence_cache_key *needs, size_t count)
 {
-        struct list *l = calloc(1, sizeof(*l) + count * sizeof(l->one[0]));
+        struct entry_list *l = calloc(1, sizeof(*l) + count * sizeof(l->entry[0]));
 
         if (!l)
                 return;
         l->count = count;
         for (size_t i = 0; i < count; i++)
-                l->one[i].of = needs[i];
-        list_free(k->wanted);
-        k->wanted = l;
-        if (!k->reading)
-                begin(k);
+                l->entry[i].key = needs[i];
+        list_free(k->pending);
+        k->pending = l;
+        if (!k->refresh)
+                start_refresh(k);
 }
 
-const struct known_one *known_find(const struct known *k, const struct known_needs *needs)
+const struct fence_cache_entry *fence_cache_find(const struct fence_cache *k,
+                                                 const struct fence_cache_key *needs)
 {
-        for (size_t i = 0; k->now && i < k->now->count; i++)
-                if (memcmp(&k->now->one[i].of, needs, sizeof(*needs)) == 0)
-                        return &k->now->one[i];
+        for (size_t i = 0; k->current && i < k->current->count; i++)
+                if (memcmp(&k->current->entry[i].key, needs, sizeof(*needs)) == 0)
+                        return &k->current->entry[i];
         return NULL;
 }

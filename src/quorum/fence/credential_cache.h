@@ -8,35 +8,36 @@
 
 #include <uv.h>
 
-#define KNOWN_TEXT     160
-#define KNOWN_PASSWORD 1024
+#define FENCE_CACHE_TEXT_SIZE 160
+#define FENCE_PASSWORD_SIZE   1024
 
 /* What one device needs. This is the key of the cache. */
-struct known_needs {
+struct fence_cache_key {
         char program[256 + 16];
         char password_file[256]; /* "": none */
         char user[32];           /* "": root */
 };
 
 /* The result of the lookup for one device. */
-struct known_one {
-        struct known_needs of;
+struct fence_cache_entry {
+        struct fence_cache_key key;
         int error; /* 0, or a negative errno with the error and its remedy in `text` */
-        char text[KNOWN_TEXT];
-        char password[KNOWN_PASSWORD];
+        char text[FENCE_CACHE_TEXT_SIZE];
+        char password[FENCE_PASSWORD_SIZE];
         unsigned uid, gid;
 };
 
-struct known;
+struct fence_cache;
 
-/* Creates an empty cache. `on_news` is called when the latest request of known_want() has been completed,
+/* Creates an empty cache. `on_news` is called when the latest request of fence_cache_refresh() has been completed,
  * successfully or not. Returns 0 or -ENOMEM. */
-int known_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct known **ret_known);
-void known_free(struct known *k);
+int fence_cache_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct fence_cache **ret_known);
+void fence_cache_free(struct fence_cache *k);
 /* Starts a worker thread that reads the password, user and program for each of the `count` entries in
  * `needs`. When it has finished, the results replace the whole cache. If no memory or thread is available,
  * the cache stays unchanged. */
-void known_want(struct known *k, const struct known_needs *needs, size_t count);
+void fence_cache_refresh(struct fence_cache *k, const struct fence_cache_key *needs, size_t count);
 /* Returns the cached entry, or NULL if it has not been read yet. The entry is valid until the next read
  * completes. */
-const struct known_one *known_find(const struct known *k, const struct known_needs *needs);
+const struct fence_cache_entry *fence_cache_find(const struct fence_cache *k,
+                                                 const struct fence_cache_key *needs);

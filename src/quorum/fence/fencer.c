@@ -14,82 +14,82 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LEVELS 9
+#define FENCE_LEVELS_MAX 9
 /* Number of status queries before a device counts as still on. A power supply takes a moment to turn off. */
-#define STATUS_TRIES 5
-#define STATUS_PAUSE span_s(1)
-#define LOOK_EVERY   span_s(20)
+#define STATUS_TRIES           5
+#define STATUS_RETRY_DELAY     span_s(1)
+#define CACHE_REFRESH_INTERVAL span_s(20)
 /* How long fencing waits for the password files to be read again. After that, it uses the cached values. */
-#define READ_MS 300
+#define CACHE_WAIT_MS 300
 
-enum phase { PHASE_LIST, PHASE_OFF, PHASE_STATUS, PHASE_RESERVATION, PHASE_METADATA, PHASE_ON };
+enum fence_phase { PHASE_LIST, PHASE_OFF, PHASE_STATUS, PHASE_RESERVATION, PHASE_METADATA, PHASE_ON };
 
-static const enum agent_action action_of[] = {AGENT_LIST,        AGENT_OFF,      AGENT_STATUS,
-                                              AGENT_RESERVATION, AGENT_METADATA, AGENT_ON};
+static const enum fence_agent_action phase_actions[] = {AGENT_LIST,        AGENT_OFF,      AGENT_STATUS,
+                                                        AGENT_RESERVATION, AGENT_METADATA, AGENT_ON};
 
-struct device {
-        struct job *job;
-        struct agent agent;
-        bool good; /* agent_prepare() and, later, agent_complete() have succeeded */
-        char text[AGENT_TEXT];
-        struct agent_call *call;
-        enum agent_result result;
+struct fence_device {
+        struct fence_job *job;
+        struct fence_agent agent;
+        bool prepared; /* fence_agent_prepare() and, later, fence_agent_add_credentials() have succeeded */
+        char text[FENCE_AGENT_TEXT_SIZE];
+        struct fence_agent_call *call;
+        enum fence_agent_result result;
         bool power;        /* the metadata shows that the device switches power */
         bool switched_off; /* the action "off" has succeeded, even if the level has failed */
 };
 
 /* The fencing of one node. */
-struct job {
+struct fence_job {
         struct fencer *fencer;
         int node;
         char name[NAME_SIZE];
-        bool reading;     /* waiting for the passwords and users of the devices */
-        uv_timer_t timer; /* starts the next phase, or repeats the status query */
+        bool awaiting_cache; /* waiting for the passwords and users of the devices */
+        uv_timer_t timer;    /* starts the next phase, or repeats the status query */
         size_t count;
-        struct device *device;
+        struct fence_device *device;
         int level;
-        enum phase phase;
+        enum fence_phase phase;
         unsigned waiting; /* number of running calls */
         unsigned tries;
-        instant asked;
-        char text[FENCER_TEXT]; /* the errors so far */
+        instant requested_at;
+        char text[FENCER_TEXT_SIZE]; /* the errors so far */
 };
 
 struct fencer {
         uv_loop_t *loop;
-        fencer_end_fn *on_end;
+        fencer_done_fn *on_end;
         fencer_outcome_fn *on_outcome;  /* may be NULL */
         const char *outcome[NODES_MAX]; /* summary for each node, or NULL */
         void *user;
-        struct job *job[NODES_MAX];
-        struct fencer_pill pill;
+        struct fence_job *job[NODES_MAX];
+        struct fencer_pill_params pill;
         bool has_pill;
-        struct known *known;
-        struct prober *prober;
-        const struct config *looked; /* only compared, never dereferenced */
-        instant look_due;
+        struct fence_cache *cache;
+        struct fence_prober *prober;
+        const struct config *cached_config; /* only compared, never dereferenced */
+        instant refresh_due;
         uint32_t recheck; /* last seen value of problem_sink.recheck */
 };
 
-static void step(uv_timer_t *timer);
+static void run_phase(uv_timer_t *timer);
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct job *j = handle->data;
+        struct fence_job *j = handle->data;
 
         for (size_t i = 0; i < j->count; i++)
-                agent_forget(&j->device[i].agent);
+                fence_agent_wipe(&j->device[i].agent);
         free(j->device);
         free(j);
 }
 
-static void job_end(struct job *j)
+static void finish_job(struct fence_job *j)
 {
         if (j->fencer)
                 j->fencer->job[j->node] = NULL;
         for (size_t i = 0; i < j->count; i++)
                 if (j->device[i].call)
-                        agent_stop(j->device[i].call);
+                        fence_agent_cancel(j->device[i].call);
         uv_close((uv_handle_t *)&j->timer, on_closed);
 }
 
@@ -97,17 +97,17 @@ static void job_end(struct job *j)
  * and a device that does not merely isolate the node. There is a further condition for a device of a failed
  * level: if the level that succeeded keeps the node off (`action = off`), the device must stay off too,
  * because it could boot the node. */
-static bool may_switch_on(const struct job *j, const struct device *d)
+static bool may_switch_on(const struct fence_job *j, const struct fence_device *d)
 {
         for (size_t i = 0; d->agent.level != j->level && i < j->count; i++) {
-                const struct agent *a = &j->device[i].agent;
-                if (a->level == j->level && !a->on_again && !a->proves && !a->resets)
+                const struct fence_agent *a = &j->device[i].agent;
+                if (a->level == j->level && !a->reboot && !a->self_confirming && !a->resets)
                         return false;
         }
-        return d->switched_off && d->agent.on_again && !fence_agent_is_fabric(d->agent.needs.program);
+        return d->switched_off && d->agent.reboot && !fence_agent_is_fabric(d->agent.cache_key.program);
 }
 
-static bool takes_part(const struct job *j, const struct device *d)
+static bool is_used_in_phase(const struct fence_job *j, const struct fence_device *d)
 {
         switch (j->phase) {
         case PHASE_LIST: return d->agent.level == j->level && d->agent.must_list;
@@ -120,23 +120,23 @@ static bool takes_part(const struct job *j, const struct device *d)
         return false;
 }
 
-static void step_later(struct job *j, span in)
+static void schedule_phase(struct fence_job *j, span in)
 {
-        uv_timer_start(&j->timer, step, (uint64_t)span_to_ms(in), 0);
+        uv_timer_start(&j->timer, run_phase, (uint64_t)span_to_ms(in), 0);
 }
 
-static void blame(struct job *j, const struct device *d, const char *what)
+static void record_device_failure(struct fence_job *j, const struct fence_device *d, const char *what)
 {
         size_t n = strlen(j->text);
 
         snprintf(j->text + n, sizeof(j->text) - n, "%sfence %s: %s", n ? "; " : "", d->agent.name, what);
         log_warning("fence device %s, node %s: action '%s' failed: %s", d->agent.name, j->name,
-                    agent_action_name(action_of[j->phase]), what);
+                    fence_agent_action_name(phase_actions[j->phase]), what);
 }
 
-static bool next_level(struct job *j)
+static bool advance_level(struct fence_job *j)
 {
-        int next = LEVELS + 1;
+        int next = FENCE_LEVELS_MAX + 1;
 
         for (size_t i = 0; i < j->count; i++)
                 if (j->device[i].agent.level > j->level && j->device[i].agent.level < next)
@@ -144,158 +144,160 @@ static bool next_level(struct job *j)
         j->level = next;
         j->phase = PHASE_LIST;
         j->tries = 0;
-        return next <= LEVELS;
+        return next <= FENCE_LEVELS_MAX;
 }
 
-static void tell(struct job *j, bool off, const char *text)
+static void report_result(struct fence_job *j, bool off, const char *text)
 {
         if (j->fencer)
-                j->fencer->on_end(j->fencer->user, j->node, off, j->asked, text);
+                j->fencer->on_end(j->fencer->user, j->node, off, j->requested_at, text);
 }
 
-static void level_failed(struct job *j)
+static void handle_level_failure(struct fence_job *j)
 {
-        if (next_level(j)) {
-                step_later(j, SPAN_ZERO);
+        if (advance_level(j)) {
+                schedule_phase(j, SPAN_ZERO);
                 return;
         }
-        tell(j, false, j->text[0] ? j->text : "at every level, a fence device does not list the node");
-        job_end(j);
+        report_result(j, false,
+                      j->text[0] ? j->text : "at every level, a fence device does not list the node");
+        finish_job(j);
 }
 
-static void is_off(struct job *j)
+static void handle_level_success(struct fence_job *j)
 {
-        char text[FENCER_TEXT] = "";
+        char text[FENCER_TEXT_SIZE] = "";
         bool confirmed = true, proven = false;
 
         for (size_t i = 0; i < j->count; i++) {
-                const struct agent *a = &j->device[i].agent;
+                const struct fence_agent *a = &j->device[i].agent;
                 if (a->level != j->level)
                         continue;
                 size_t n = strlen(text);
                 snprintf(text + n, sizeof(text) - n, "%s%s", n ? " and " : "by fence device ", a->name);
-                confirmed &= a->confirm || a->proves;
-                proven |= a->proves;
+                confirmed &= a->confirm || a->self_confirming;
+                proven |= a->self_confirming;
         }
         size_t n = strlen(text);
         snprintf(text + n, sizeof(text) - n,
                  !confirmed ? ", not confirmed by a status query"
                  : proven   ? "; the node acknowledged the poison pill and was reset"
                             : ", confirmed by a status query");
-        tell(j, true, text);
+        report_result(j, true, text);
         j->phase = PHASE_METADATA;
-        step_later(j, SPAN_ZERO);
+        schedule_phase(j, SPAN_ZERO);
 }
 
-static void after_reservation(struct job *j)
+static void finish_reservation_phase(struct fence_job *j)
 {
         bool failed = false;
 
         for (size_t i = 0; i < j->count; i++) {
-                const struct device *d = &j->device[i];
-                if (!takes_part(j, d) || d->result == AGENT_DONE)
+                const struct fence_device *d = &j->device[i];
+                if (!is_used_in_phase(j, d) || d->result == AGENT_DONE)
                         continue;
                 failed = true;
-                blame(j, d, d->text);
+                record_device_failure(j, d, d->text);
         }
         if (failed)
-                level_failed(j);
+                handle_level_failure(j);
         else
-                is_off(j);
+                handle_level_success(j);
 }
 
-static void verify_reservations(struct job *j)
+static void verify_reservations(struct fence_job *j)
 {
         j->phase = PHASE_RESERVATION;
-        step_later(j, SPAN_ZERO);
+        schedule_phase(j, SPAN_ZERO);
 }
 
 /* Checks that each device of the level that was asked for its list of nodes has listed this node, and fails
  * the level otherwise. It would be unsafe to just skip such a device: it may control the node's second power
  * supply under a wrong label, and the node would then keep running. */
-static void after_list(struct job *j)
+static void finish_list_phase(struct fence_job *j)
 {
         bool failed = false;
 
         for (size_t i = 0; i < j->count; i++) {
-                const struct device *d = &j->device[i];
-                if (!takes_part(j, d) || d->result == AGENT_DONE)
+                const struct fence_device *d = &j->device[i];
+                if (!is_used_in_phase(j, d) || d->result == AGENT_DONE)
                         continue;
                 failed = true;
                 if (d->result == AGENT_NOT_LISTED && d->agent.may_omit)
                         log_info("fence device %s, node %s: %s", d->agent.name, j->name, d->text);
                 else
-                        blame(j, d, d->text);
+                        record_device_failure(j, d, d->text);
         }
         if (failed) {
-                level_failed(j);
+                handle_level_failure(j);
                 return;
         }
         j->phase = PHASE_OFF;
-        step_later(j, SPAN_ZERO);
+        schedule_phase(j, SPAN_ZERO);
 }
 
-static void after_off(struct job *j)
+static void finish_off_phase(struct fence_job *j)
 {
         bool failed = false, query = false;
 
         for (size_t i = 0; i < j->count; i++) {
-                struct device *d = &j->device[i];
-                if (!takes_part(j, d))
+                struct fence_device *d = &j->device[i];
+                if (!is_used_in_phase(j, d))
                         continue;
                 query |= d->agent.confirm;
                 d->switched_off = d->result == AGENT_DONE;
                 if (d->switched_off)
                         continue;
                 failed = true;
-                blame(j, d, d->text);
+                record_device_failure(j, d, d->text);
         }
         if (failed) {
-                level_failed(j);
+                handle_level_failure(j);
         } else if (!query) {
                 verify_reservations(j);
         } else {
                 j->phase = PHASE_STATUS;
                 j->tries = 0;
-                step_later(j, SPAN_ZERO);
+                schedule_phase(j, SPAN_ZERO);
         }
 }
 
-static void after_status(struct job *j)
+static void finish_status_phase(struct fence_job *j)
 {
         bool all_off = true;
 
         for (size_t i = 0; i < j->count; i++)
-                all_off &= !takes_part(j, &j->device[i]) || j->device[i].result == AGENT_IS_OFF;
+                all_off &= !is_used_in_phase(j, &j->device[i]) || j->device[i].result == AGENT_IS_OFF;
         if (all_off) {
                 verify_reservations(j);
         } else if (++j->tries < STATUS_TRIES) {
-                step_later(j, STATUS_PAUSE);
+                schedule_phase(j, STATUS_RETRY_DELAY);
         } else {
                 for (size_t i = 0; i < j->count; i++) {
-                        struct device *d = &j->device[i];
-                        if (takes_part(j, d) && d->result == AGENT_DONE)
-                                blame(j, d,
-                                      "the action 'off' succeeded, but the status query still reports 'on', so the node might still be running");
-                        else if (takes_part(j, d) && d->result == AGENT_FAILED)
-                                blame(j, d, d->text);
+                        struct fence_device *d = &j->device[i];
+                        if (is_used_in_phase(j, d) && d->result == AGENT_DONE)
+                                record_device_failure(
+                                        j, d,
+                                        "the action 'off' succeeded, but the status query still reports 'on', so the node might still be running");
+                        else if (is_used_in_phase(j, d) && d->result == AGENT_FAILED)
+                                record_device_failure(j, d, d->text);
                 }
-                level_failed(j);
+                handle_level_failure(j);
         }
 }
 
-static void after_metadata(struct job *j)
+static void finish_metadata_phase(struct fence_job *j)
 {
         for (size_t i = 0; i < j->count; i++)
-                j->device[i].power = takes_part(j, &j->device[i]) && j->device[i].result == AGENT_DONE;
+                j->device[i].power = is_used_in_phase(j, &j->device[i]) && j->device[i].result == AGENT_DONE;
         j->phase = PHASE_ON;
-        step_later(j, SPAN_ZERO);
+        schedule_phase(j, SPAN_ZERO);
 }
 
 /* Describes what one device of the successful level has done, and returns a summary of it. */
-static const char *describe_outcome(const struct device *d, char *text, size_t size)
+static const char *describe_outcome(const struct fence_device *d, char *text, size_t size)
 {
-        if (d->agent.proves) {
+        if (d->agent.self_confirming) {
                 text_copy(text, size, "the node was reset by a poison pill");
                 return "reset by a poison pill";
         }
@@ -318,13 +320,13 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
                         "the node's access to the storage was revoked, but the node might still be running; it regains access when havend starts on it again");
                 return "storage access revoked; the node might still be running";
         }
-        if (fence_agent_is_fabric(d->agent.needs.program) || d->result == AGENT_NOT_POWER) {
+        if (fence_agent_is_fabric(d->agent.cache_key.program) || d->result == AGENT_NOT_POWER_DEVICE) {
                 text_copy(
                         text, size,
                         "the fence agent only cuts the node's access to storage or the network, so the node might still be running; reboot the node before you restore its access");
                 return "device left off; the node might still be running";
         }
-        if (d->agent.on_again)
+        if (d->agent.reboot)
                 text_format(
                         text, size,
                         "the node is fenced, but its outlet or port stays off, because the agent's metadata is unavailable (%s). Make sure that the node is no longer running, then switch the outlet or port on manually",
@@ -337,7 +339,7 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
 }
 
 /* Describes the state of a device that was switched off as part of a level that then failed. */
-static void describe_leftover(const struct device *d, char *text, size_t size)
+static void describe_failed_level_device(const struct fence_device *d, char *text, size_t size)
 {
         if (d->agent.resets)
                 text_format(text, size, "fencing level %d failed after this fence device had sent its reset",
@@ -364,13 +366,13 @@ static void describe_leftover(const struct device *d, char *text, size_t size)
                         d->agent.level);
 }
 
-static void after_on(struct job *j)
+static void finish_on_phase(struct fence_job *j)
 {
         struct fencer *f = j->fencer;
-        char text[2 * FENCER_TEXT], what[sizeof(text) - NAME_SIZE - 16];
+        char text[2 * FENCER_TEXT_SIZE], what[sizeof(text) - NAME_SIZE - 16];
 
         for (size_t i = 0; i < j->count; i++) {
-                const struct device *d = &j->device[i];
+                const struct fence_device *d = &j->device[i];
                 if (!d->switched_off)
                         continue;
                 if (d->agent.level == j->level) {
@@ -380,127 +382,129 @@ static void after_on(struct job *j)
                         if (!f->outcome[j->node] || !d->power || d->result != AGENT_DONE)
                                 f->outcome[j->node] = summary;
                 } else {
-                        describe_leftover(d, what, sizeof(what));
+                        describe_failed_level_device(d, what, sizeof(what));
                 }
                 text_format(text, sizeof(text), "fence %s: %s", d->agent.name, what);
                 if (f->on_outcome)
                         f->on_outcome(f->user, j->node, text);
         }
-        job_end(j);
+        finish_job(j);
 }
 
-static void after(struct job *j)
+static void finish_phase(struct fence_job *j)
 {
         switch (j->phase) {
-        case PHASE_LIST: after_list(j); break;
-        case PHASE_OFF: after_off(j); break;
-        case PHASE_STATUS: after_status(j); break;
-        case PHASE_RESERVATION: after_reservation(j); break;
-        case PHASE_METADATA: after_metadata(j); break;
-        case PHASE_ON: after_on(j); break;
+        case PHASE_LIST: finish_list_phase(j); break;
+        case PHASE_OFF: finish_off_phase(j); break;
+        case PHASE_STATUS: finish_status_phase(j); break;
+        case PHASE_RESERVATION: finish_reservation_phase(j); break;
+        case PHASE_METADATA: finish_metadata_phase(j); break;
+        case PHASE_ON: finish_on_phase(j); break;
         }
 }
 
-static void on_call_end(void *user, enum agent_result result, const char *text)
+static void on_call_end(void *user, enum fence_agent_result result, const char *text)
 {
-        struct device *d = user;
+        struct fence_device *d = user;
 
         d->call = NULL;
         d->result = result;
         text_copy(d->text, sizeof(d->text), text);
         if (--d->job->waiting == 0)
-                after(d->job);
+                finish_phase(d->job);
 }
 
-static void step(uv_timer_t *timer)
+static void run_phase(uv_timer_t *timer)
 {
-        struct job *j = timer->data;
+        struct fence_job *j = timer->data;
 
         if (j->phase <= PHASE_STATUS)
-                j->asked = instant_now();
+                j->requested_at = instant_now();
         j->waiting = 1; /* Keeps the count above zero until all calls are started. */
         for (size_t i = 0; i < j->count; i++) {
-                struct device *d = &j->device[i];
-                if (!takes_part(j, d))
+                struct fence_device *d = &j->device[i];
+                if (!is_used_in_phase(j, d))
                         continue;
                 d->result = AGENT_FAILED;
-                int error = d->good ? agent_start(j->fencer->loop, &d->agent, action_of[j->phase],
-                                                  on_call_end, d, &d->call)
-                                    : 0;
+                int error = d->prepared ? fence_agent_start(j->fencer->loop, &d->agent,
+                                                            phase_actions[j->phase], on_call_end, d, &d->call)
+                                        : 0;
                 if (error)
                         text_copy(d->text, sizeof(d->text), strerror(-error));
-                j->waiting += d->good && !error;
+                j->waiting += d->prepared && !error;
         }
         if (--j->waiting == 0)
-                after(j);
+                finish_phase(j);
 }
 
 /* --- Passwords and users of the devices --- */
 
 /* Returns whether fencing must keep waiting for the worker thread. That is the case if some device needs a
  * password or user that is not in the cache at all, and that device's timeout has not expired yet. */
-static bool must_wait(const struct job *j)
+static bool must_wait_for_credentials(const struct fence_job *j)
 {
-        span waited = span_between(j->asked, instant_now());
+        span waited = span_between(j->requested_at, instant_now());
 
         for (size_t i = 0; i < j->count; i++) {
-                const struct agent *a = &j->device[i].agent;
-                if (j->device[i].good && (a->needs.password_file[0] || a->needs.user[0]) &&
-                    waited.us < a->timeout.us && !known_find(j->fencer->known, &a->needs))
+                const struct fence_agent *a = &j->device[i].agent;
+                if (j->device[i].prepared && (a->cache_key.password_file[0] || a->cache_key.user[0]) &&
+                    waited.us < a->timeout.us && !fence_cache_find(j->fencer->cache, &a->cache_key))
                         return true;
         }
         return false;
 }
 
-static void go(struct job *j)
+static void start_fencing(struct fence_job *j)
 {
-        j->reading = false;
+        j->awaiting_cache = false;
         for (size_t i = 0; i < j->count; i++) {
-                struct device *d = &j->device[i];
-                d->good = d->good && agent_complete(&d->agent, known_find(j->fencer->known, &d->agent.needs),
-                                                    d->text) == 0;
+                struct fence_device *d = &j->device[i];
+                d->prepared = d->prepared &&
+                              fence_agent_add_credentials(
+                                      &d->agent, fence_cache_find(j->fencer->cache, &d->agent.cache_key),
+                                      d->text) == 0;
         }
-        step_later(j, SPAN_ZERO);
+        schedule_phase(j, SPAN_ZERO);
 }
 
-static void on_read_late(uv_timer_t *timer)
+static void on_cache_timeout(uv_timer_t *timer)
 {
-        if (!must_wait(timer->data))
-                go(timer->data);
+        if (!must_wait_for_credentials(timer->data))
+                start_fencing(timer->data);
 }
 
-static void on_known(void *user)
+static void on_cache_updated(void *user)
 {
         struct fencer *f = user;
 
         for (size_t i = 0; i < NODES_MAX; i++)
-                if (f->job[i] && f->job[i]->reading)
-                        go(f->job[i]);
+                if (f->job[i] && f->job[i]->awaiting_cache)
+                        start_fencing(f->job[i]);
 }
 
 /* Starts to read the passwords, users and programs of all fence devices into the cache (credential_cache.h). If no
  * memory or thread is available, the cached values stay in use. */
-static void look(struct fencer *f, const struct config *c)
+static void refresh_cache(struct fencer *f, const struct config *c)
 {
-        const struct fencer_pill *pill = f->has_pill ? &f->pill : NULL;
-        struct known_needs *needs = calloc(c->fence_count + 1, sizeof(*needs));
+        const struct fencer_pill_params *pill = f->has_pill ? &f->pill : NULL;
+        struct fence_cache_key *needs = calloc(c->fence_count + 1, sizeof(*needs));
 
-        f->looked = c;
-        f->look_due = instant_add(instant_now(), LOOK_EVERY);
+        f->cached_config = c;
+        f->refresh_due = instant_add(instant_now(), CACHE_REFRESH_INTERVAL);
         for (size_t i = 0; needs && i < c->fence_count; i++)
-                agent_needs(&c->fence[i], pill, &needs[i]);
+                fence_agent_cache_key(&c->fence[i], pill, &needs[i]);
         if (needs)
-                known_want(f->known, needs, c->fence_count);
+                fence_cache_refresh(f->cache, needs, c->fence_count);
         free(needs);
 }
 
-void fencer_look(struct fencer *f, const struct config *c)
+void fencer_refresh_cache(struct fencer *f, const struct config *c)
 {
-        if (f->looked != c || (c->fence_count && instant_reached(instant_now(), f->look_due)))
-                look(f, c);
+        if (f->cached_config != c || (c->fence_count && instant_reached(instant_now(), f->refresh_due)))
+                refresh_cache(f, c);
 }
 
-int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer **ret_fencer)
+int fencer_new(uv_loop_t *loop, fencer_done_fn *on_end, void *user, struct fencer **ret_fencer)
 {
         struct fencer *f = calloc(1, sizeof(*f));
 
@@ -509,9 +513,9 @@ int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer
         f->loop = loop;
         f->on_end = on_end;
         f->user = user;
-        int error = known_new(loop, on_known, f, &f->known);
+        int error = fence_cache_new(loop, on_cache_updated, f, &f->cache);
         if (!error)
-                f->prober = prober_new(loop, f->known);
+                f->prober = fence_prober_new(loop, f->cache);
         if (!f->prober) {
                 fencer_free(f);
                 return error ? error : -ENOMEM;
@@ -520,28 +524,28 @@ int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer
         return 0;
 }
 
-void fencer_problems(struct fencer *f, struct prober_view view, const struct problem_sink *to)
+void fencer_problems(struct fencer *f, struct fence_prober_input view, const struct problem_sink *to)
 {
         for (size_t i = 0; i < NODES_MAX; i++)
                 view.fencing |= f->job[i] != NULL;
-        if (f->recheck != to->recheck && view.config->fence_count)
-                look(f, view.config);
-        f->recheck = to->recheck;
-        prober_run(f->prober, &view, f->has_pill ? &f->pill : NULL, to);
+        if (f->recheck != to->recheck_generation && view.config->fence_count)
+                refresh_cache(f, view.config);
+        f->recheck = to->recheck_generation;
+        fence_prober_run(f->prober, &view, f->has_pill ? &f->pill : NULL, to);
 }
 
-const struct known *fencer_known(const struct fencer *f)
+const struct fence_cache *fencer_get_cache(const struct fencer *f)
 {
-        return f->known;
+        return f->cache;
 }
 
-void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill)
+void fencer_set_pill_params(struct fencer *f, const struct fencer_pill_params *pill)
 {
         f->pill = *pill;
         f->has_pill = true;
 }
 
-void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome)
+void fencer_set_outcome_callback(struct fencer *f, fencer_outcome_fn *on_outcome)
 {
         f->on_outcome = on_outcome;
 }
@@ -551,7 +555,7 @@ const char *fencer_outcome(const struct fencer *f, int node)
         return f->outcome[node] ? f->outcome[node] : "";
 }
 
-void fencer_forget_outcome(struct fencer *f, int node)
+void fencer_clear_outcome(struct fencer *f, int node)
 {
         f->outcome[node] = NULL;
 }
@@ -562,32 +566,32 @@ void fencer_free(struct fencer *f)
                 return;
         for (size_t i = 0; i < NODES_MAX; i++)
                 if (f->job[i])
-                        job_end(f->job[i]);
-        prober_free(f->prober);
-        known_free(f->known);
+                        finish_job(f->job[i]);
+        fence_prober_free(f->prober);
+        fence_cache_free(f->cache);
         explicit_bzero(&f->pill, sizeof(f->pill));
         free(f);
 }
 
-static bool switches(const struct config_fence *f, int node)
+static bool device_controls_node(const struct config_fence *f, int node)
 {
         return memchr(f->node, node, f->node_count) != NULL;
 }
 
-int fencer_off(struct fencer *f, const struct config *c, int node)
+int fencer_fence_node(struct fencer *f, const struct config *c, int node)
 {
-        struct job *j;
+        struct fence_job *j;
         size_t count = 0;
 
         assert(node >= 0 && (size_t)node < c->node_count);
         if (f->job[node])
                 return -EALREADY;
         for (size_t i = 0; i < c->fence_count; i++)
-                count += switches(&c->fence[i], node);
+                count += device_controls_node(&c->fence[i], node);
         if (count == 0)
                 return -ENODEV;
-        prober_yield(f->prober);
-        look(f, c);
+        fence_prober_cancel_queries(f->prober);
+        refresh_cache(f, c);
         j = calloc(1, sizeof(*j));
         if (j)
                 j->device = calloc(count, sizeof(*j->device));
@@ -599,21 +603,21 @@ int fencer_off(struct fencer *f, const struct config *c, int node)
         j->node = node;
         text_copy(j->name, sizeof(j->name), c->node[node].name);
         for (size_t i = 0; i < c->fence_count; i++) {
-                if (!switches(&c->fence[i], node))
+                if (!device_controls_node(&c->fence[i], node))
                         continue;
-                struct device *d = &j->device[j->count++];
+                struct fence_device *d = &j->device[j->count++];
                 d->job = j;
-                d->good = agent_prepare(c, &c->fence[i], node, f->has_pill ? &f->pill : NULL, &d->agent,
-                                        d->text) == 0;
+                d->prepared = fence_agent_prepare(c, &c->fence[i], node, f->has_pill ? &f->pill : NULL,
+                                                  &d->agent, d->text) == 0;
                 d->agent.level = c->fence[i].level;
         }
-        (void)next_level(j);
+        (void)advance_level(j);
         uv_timer_init(f->loop, &j->timer);
         j->timer.data = j;
         f->job[node] = j;
         f->outcome[node] = NULL;
-        j->asked = instant_now();
-        j->reading = true;
-        uv_timer_start(&j->timer, on_read_late, READ_MS, READ_MS);
+        j->requested_at = instant_now();
+        j->awaiting_cache = true;
+        uv_timer_start(&j->timer, on_cache_timeout, CACHE_WAIT_MS, CACHE_WAIT_MS);
         return 0;
 }

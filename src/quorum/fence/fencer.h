@@ -20,14 +20,14 @@
 
 #include <uv.h>
 
-#define FENCER_TEXT 224
+#define FENCER_TEXT_SIZE 224
 
 struct fencer;
-struct known;
+struct fence_cache;
 
 /* The parameters of haven-fence-disk, the agent of `agent = disk`, that do not come from the
  * configuration. */
-struct fencer_pill {
+struct fencer_pill_params {
         char program[272];
         char lock[256]; /* local file that is locked while a pill is being written */
         int self;
@@ -39,34 +39,34 @@ struct fencer_pill {
  *
  * `asked` is the time at which the status query that confirmed the fencing was started. If the devices have
  * no status query, it is the time at which the action "off" was started. */
-typedef void fencer_end_fn(void *user, int node, bool off, instant asked, const char *text);
+typedef void fencer_done_fn(void *user, int node, bool off, instant asked, const char *text);
 
-int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer **ret_fencer);
+int fencer_new(uv_loop_t *loop, fencer_done_fn *on_end, void *user, struct fencer **ret_fencer);
 /* Kills running agents without calling any callback, and frees the fencer. The event loop must run once more
  * afterwards. */
 void fencer_free(struct fencer *f);
 
 /* Starts to read the devices' passwords and users in advance, if that is due (credential_cache.h). Must be called
  * periodically, and whenever the configuration may have changed. */
-void fencer_look(struct fencer *f, const struct config *c);
+void fencer_refresh_cache(struct fencer *f, const struct config *c);
 /* Starts to fence the node. The result is passed to `on_end` later, never during this call. Returns 0,
  * -EALREADY if the node is already being fenced, -ENODEV if it has no device, or -ENOMEM. */
-int fencer_off(struct fencer *f, const struct config *c, int node);
+int fencer_fence_node(struct fencer *f, const struct config *c, int node);
 
 /* Reports what finally became of a device that was switched off, for example that its power was restored. It
  * is called once for each such device, after a successful fencing and all the steps that follow it. `text` is
  * the message for the operator. */
 typedef void fencer_outcome_fn(void *user, int node, const char *text);
-void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome);
+void fencer_set_outcome_callback(struct fencer *f, fencer_outcome_fn *on_outcome);
 /* Returns a short description of how the node was fenced, such as "powered off and on again", for the node's
  * status. Returns "" if this fencer has not fenced the node or has not finished. */
 const char *fencer_outcome(const struct fencer *f, int node);
 /* Clears the outcome, because the node is online again. */
-void fencer_forget_outcome(struct fencer *f, int node);
+void fencer_clear_outcome(struct fencer *f, int node);
 
 /* Returns the cache of the devices' passwords, users and programs (credential_cache.h), which is valid as long as the
  * fencer. */
-const struct known *fencer_known(const struct fencer *f);
+const struct fence_cache *fencer_get_cache(const struct fencer *f);
 
 /* Copies the parameters for poison pills. Without them, no pill can be written. */
-void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill);
+void fencer_set_pill_params(struct fencer *f, const struct fencer_pill_params *pill);

@@ -6,17 +6,17 @@
 #include <ctype.h>
 #include <string.h>
 
-#define BLANKS " \t\r\n"
+#define WHITESPACE " \t\r\n"
 
 /* Copies the value of an attribute, or "" if there is none, and returns `value`. `at` points just past the
  * name of the element. */
-static const char *attribute(const char *at, const char *name, char value[static 32])
+static const char *get_attribute(const char *at, const char *name, char value[static 32])
 {
         value[0] = '\0';
         for (;;) {
-                at += strspn(at, BLANKS);
-                size_t n = strcspn(at, "=>" BLANKS);
-                const char *quote = at + n + strspn(at + n, "=" BLANKS);
+                at += strspn(at, WHITESPACE);
+                size_t n = strcspn(at, "=>" WHITESPACE);
+                const char *quote = at + n + strspn(at + n, "=" WHITESPACE);
                 const char *end =
                         n > 0 && (*quote == '"' || *quote == '\'') ? strchr(quote + 1, *quote) : NULL;
                 if (!end)
@@ -29,11 +29,11 @@ static const char *attribute(const char *at, const char *name, char value[static
         }
 }
 
-static bool is_set(const char *at, const char *name)
+static bool is_attribute_true(const char *at, const char *name)
 {
         char value[32];
 
-        attribute(at, name, value);
+        get_attribute(at, name, value);
         return value[0] && strcmp(value, "0") != 0 && strcasecmp(value, "false") != 0;
 }
 
@@ -61,12 +61,13 @@ enum fence_type fence_type_from_metadata(const char *xml)
                         return reboot && on && !unfences ? FENCE_TYPE_POWER : FENCE_TYPE_OTHER;
                 if (strncmp(at, "<action", 7) != 0 || !isspace((unsigned char)at[7]))
                         continue;
-                attribute(at + 7, "name", name);
+                get_attribute(at + 7, "name", name);
                 reboot = reboot || strcmp(name, "reboot") == 0;
                 if (strcmp(name, "on") != 0)
                         continue;
                 on = true;
-                unfences = unfences || is_set(at + 7, "automatic") || is_set(at + 7, "on_target");
+                unfences = unfences || is_attribute_true(at + 7, "automatic") ||
+                           is_attribute_true(at + 7, "on_target");
         }
         /* The closing tag is missing, so the output was truncated or is not metadata. */
         return FENCE_TYPE_UNKNOWN;

@@ -1,63 +1,63 @@
 /* Schedules the readiness checks of the fence devices, and turns their results into problems. */
 #include "quorum/fence/prober.h"
 
+#include "base/problem/readiness.h"
 #include "base/text.h"
 #include "config/fence_agents.h"
 #include "config/validate/fence_targets.h"
 #include "quorum/fence/agent.h"
-#include "base/problem/readiness.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define INTERVAL span_s(22)
+#define PROBE_INTERVAL span_s(22)
 /* Maximum random delay of a query, so that two nodes do not keep querying a device at the same time. */
 #define JITTER_MS 3000
 /* The queries are spaced so that one device gets, on average, at most one query in this time from all nodes
  * together. */
-#define DEVICE_SPACING span_s(4)
+#define DEVICE_QUERY_SPACING span_s(4)
 /* After a first failure, the query is repeated after this time to confirm it. The first failure may only mean
  * that another node had a session with the device. */
-#define CONFIRM_AFTER span_s(4)
-#define RETRY         span_s(30)
+#define FAILURE_CONFIRM_DELAY span_s(4)
+#define RETRY_INTERVAL        span_s(30)
 /* If a query takes this long to fail, the failure is reported without a second query to confirm it. */
-#define LONG_FAILURE span_s(12)
-/* After this many refused logins in a row, the device is queried only every REFUSED_RETRY, to avoid locking
+#define SLOW_FAILURE_THRESHOLD span_s(12)
+/* After this many refused logins in a row, the device is queried only every LOGIN_RETRY_INTERVAL, to avoid locking
  * the account. */
-#define REFUSALS_AT_ONCE 3
-#define REFUSED_RETRY    span_s(900)
+#define LOGIN_FAILURES_MAX   3
+#define LOGIN_RETRY_INTERVAL span_s(900)
 /* No queries run for this long after a node has gone offline, because it may be fenced next. */
 #define FAILOVER_PAUSE span_s(30)
 
 /* The check of one device for one target node. */
-struct probe {
-        struct probe *next;
-        struct prober *prober;
+struct device_probe {
+        struct device_probe *next;
+        struct fence_prober *prober;
         char device[NAME_SIZE], node[NAME_SIZE];
         int level;
         bool wanted; /* the current pass has found this pair in the configuration */
-        struct readiness check;
+        struct readiness_check check;
         instant not_before;
         /* hash of the password, the user ID and any lookup error, to detect that one of them has changed */
         uint32_t inputs;
         uint32_t changes;  /* incremented to make the check due at once, for example when `inputs` changes */
         unsigned refusals; /* consecutive failures that may have been refused logins */
         bool has_password;
-        bool tests_device;        /* confirm = yes */
-        bool may_omit;            /* list-nodes = yes */
-        enum agent_action action; /* action of the running query */
+        bool tests_device;              /* confirm = yes */
+        bool may_omit;                  /* list-nodes = yes */
+        enum fence_agent_action action; /* action of the running query */
         /* Advice for the last failure of type agent_unusable. It is shown after the words "on NODE, ". */
         const char *remedy;
-        span rest;           /* pause for the device after each query */
-        struct agent *agent; /* parameters of the running query */
-        struct agent_call *call;
+        span cooldown;             /* pause for the device after each query */
+        struct fence_agent *agent; /* parameters of the running query */
+        struct fence_agent_call *call;
 };
 
-struct prober {
+struct fence_prober {
         uv_loop_t *loop;
-        const struct known *known;
-        struct probe *first;
+        const struct fence_cache *cache;
+        struct device_probe *first;
         /* for each node, until when queries are paused because that node has gone offline */
         instant offline_pause[NODES_MAX];
         /* The following fields cache the validation of the fence sections, which is repeated after a reload.
@@ -116,25 +116,25 @@ static const struct problem_type config_unsafe = {
 
 /* --- Running one query --- */
 
-static span jitter(void)
+static span random_jitter(void)
 {
         return span_ms(instant_now().us % JITTER_MS);
 }
 
-static void release_agent(struct probe *q)
+static void release_agent(struct device_probe *q)
 {
         if (q->agent)
-                agent_forget(q->agent);
+                fence_agent_wipe(q->agent);
         free(q->agent);
         q->agent = NULL;
         q->call = NULL;
 }
 
 /* Cancels the running query. The previous result stays, and the check becomes due again. */
-static void cancel(struct probe *q)
+static void cancel_query(struct device_probe *q)
 {
         if (q->call)
-                agent_stop(q->call);
+                fence_agent_cancel(q->call);
         release_agent(q);
         q->changes += q->check.running;
         q->check.running = false;
@@ -143,47 +143,49 @@ static void cancel(struct probe *q)
 /* Returns whether a failed query might have been a refused login. Agents have no exit status for that case.
  * Every failure of a device with a password is therefore suspected, unless the agent's message `text` names a
  * network error. */
-static bool may_be_refused_login(const struct probe *q, const char *text)
+static bool may_be_refused_login(const struct device_probe *q, const char *text)
 {
         static const char *const network[] = {"timed out", "connection refused", "unreachable", "no route"};
 
-        for (size_t i = 0; i < COUNT(network); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(network); i++)
                 if (strcasestr(text, network[i]))
                         return false;
         return q->has_password;
 }
 
-static void rest_device(const struct probe *done, instant now)
+static void start_device_cooldown(const struct device_probe *done, instant now)
 {
-        for (struct probe *q = done->prober->first; q; q = q->next)
+        for (struct device_probe *q = done->prober->first; q; q = q->next)
                 if (strcmp(q->device, done->device) == 0)
-                        q->not_before = instant_max(q->not_before, instant_add(now, done->rest));
+                        q->not_before = instant_max(q->not_before, instant_add(now, done->cooldown));
 }
 
-static void record_failure(struct probe *q, enum agent_result result, const char *text, instant now)
+static void record_failure(struct device_probe *q, enum fence_agent_result result, const char *text,
+                           instant now)
 {
         if (result == AGENT_IS_OFF)
-                readiness_failed(&q->check, now, &outlet_off,
-                                 "the device reports that the node is off, although the node is online (%s)",
-                                 text);
+                readiness_record_failure(
+                        &q->check, now, &outlet_off,
+                        "the device reports that the node is off, although the node is online (%s)", text);
         else if (result == AGENT_NOT_LISTED)
-                readiness_failed(&q->check, now, &not_listed, "%s", text);
+                readiness_record_failure(&q->check, now, &not_listed, "%s", text);
         else
-                readiness_failed(&q->check, now, q->agent->proves ? &pill_failed : &device_failed, "%s",
-                                 text);
+                readiness_record_failure(&q->check, now,
+                                         q->agent->self_confirming ? &pill_failed : &device_failed, "%s",
+                                         text);
 }
 
-static void on_answer(void *user, enum agent_result result, const char *text);
+static void on_agent_result(void *user, enum fence_agent_result result, const char *text);
 
-static int ask(struct probe *q, enum agent_action action)
+static int call_agent(struct device_probe *q, enum fence_agent_action action)
 {
         q->action = action;
-        return agent_start(q->prober->loop, q->agent, action, on_answer, q, &q->call);
+        return fence_agent_start(q->prober->loop, q->agent, action, on_agent_result, q, &q->call);
 }
 
-static void on_answer(void *user, enum agent_result result, const char *text)
+static void on_agent_result(void *user, enum fence_agent_result result, const char *text)
 {
-        struct probe *q = user;
+        struct device_probe *q = user;
         instant now = instant_now();
         span took = span_between(q->check.started, now);
 
@@ -193,24 +195,25 @@ static void on_answer(void *user, enum agent_result result, const char *text)
                 result = AGENT_DONE;
         if (result == AGENT_DONE && ((q->action == AGENT_LIST && q->tests_device) ||
                                      (q->action == AGENT_STATUS && q->agent->disks[0]))) {
-                int error = ask(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_RESERVATION);
+                int error = call_agent(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_RESERVATION);
                 if (!error)
                         return;
                 result = AGENT_FAILED;
                 text = strerror(-error);
         }
         if (result == AGENT_DONE)
-                readiness_passed(&q->check, now);
+                readiness_record_success(&q->check, now);
         else
                 record_failure(q, result, text, now);
         q->refusals = result == AGENT_FAILED && may_be_refused_login(q, text) ? q->refusals + 1 : 0;
-        q->check.retry =
-                q->refusals >= REFUSALS_AT_ONCE
-                        ? REFUSED_RETRY
-                        : span_max(CONFIRM_AFTER, span_sub(span_max(RETRY, q->check.interval), took));
-        q->not_before =
-                instant_add(now, span_add(q->check.failures == 1 ? CONFIRM_AFTER : SPAN_ZERO, jitter()));
-        rest_device(q, now);
+        q->check.retry_interval =
+                q->refusals >= LOGIN_FAILURES_MAX
+                        ? LOGIN_RETRY_INTERVAL
+                        : span_max(FAILURE_CONFIRM_DELAY,
+                                   span_sub(span_max(RETRY_INTERVAL, q->check.interval), took));
+        q->not_before = instant_add(
+                now, span_add(q->check.failures == 1 ? FAILURE_CONFIRM_DELAY : SPAN_ZERO, random_jitter()));
+        start_device_cooldown(q, now);
         release_agent(q);
 }
 
@@ -218,34 +221,34 @@ static void on_answer(void *user, enum agent_result result, const char *text)
  * may be a local script that ignores the action and always switches the power off. Such a device is only
  * asked for its list of nodes, if it has one. Otherwise the check passes without a call. A poison pill device
  * is an exception, and is queried regardless of `confirm`. */
-static void start_query(struct probe *q, const struct agent *a, instant now)
+static void start_query(struct device_probe *q, const struct fence_agent *a, instant now)
 {
         int error = -ENOMEM;
 
-        if (!q->tests_device && !a->proves && !a->must_list) {
-                readiness_passed(&q->check, now);
+        if (!q->tests_device && !a->self_confirming && !a->must_list) {
+                readiness_record_success(&q->check, now);
                 return;
         }
         q->agent = malloc(sizeof(*q->agent));
         if (q->agent) {
                 *q->agent = *a;
                 q->agent->readiness_check = true;
-                error = ask(q, a->must_list ? AGENT_LIST : AGENT_STATUS);
+                error = call_agent(q, a->must_list ? AGENT_LIST : AGENT_STATUS);
         }
         if (error) {
                 release_agent(q);
                 q->remedy =
                         "check that the agent can be executed, and that the node has not run out of memory, processes or file descriptors";
-                readiness_failed(&q->check, now, &agent_unusable, "cannot start the agent: %s",
-                                 strerror(-error));
+                readiness_record_failure(&q->check, now, &agent_unusable, "cannot start the agent: %s",
+                                         strerror(-error));
         }
 }
 
 /* --- Scheduling --- */
 
-static bool device_is_busy(const struct prober *p, const char *device)
+static bool device_is_busy(const struct fence_prober *p, const char *device)
 {
-        for (const struct probe *q = p->first; q; q = q->next)
+        for (const struct device_probe *q = p->first; q; q = q->next)
                 if (q->call && strcmp(q->device, device) == 0)
                         return true;
         return false;
@@ -259,7 +262,7 @@ static bool has_password(const struct config_fence *f)
         return f->password_file[0] != '\0';
 }
 
-static void configure(struct probe *q, const struct config *c, const struct config_fence *f)
+static void configure_probe(struct device_probe *q, const struct config *c, const struct config_fence *f)
 {
         int64_t askers = (int64_t)c->node_count - 1;
 
@@ -268,14 +271,15 @@ static void configure(struct probe *q, const struct config *c, const struct conf
         q->tests_device = f->confirm;
         q->may_omit = f->list_nodes;
         q->has_password = has_password(f);
-        q->check.interval = span_max(INTERVAL, span_times(DEVICE_SPACING, askers * (int64_t)f->node_count));
-        q->rest = span_times(DEVICE_SPACING, askers / 2);
+        q->check.interval = span_max(PROBE_INTERVAL,
+                                     span_multiply(DEVICE_QUERY_SPACING, askers * (int64_t)f->node_count));
+        q->cooldown = span_multiply(DEVICE_QUERY_SPACING, askers / 2);
 }
 
 /* Makes the check due immediately if the password or user has changed, or the agent has been installed. */
-static void notice_new_inputs(struct probe *q, const struct known_one *known)
+static void detect_credential_change(struct device_probe *q, const struct fence_cache_entry *known)
 {
-        uint32_t inputs = known ? text_id(known->password) ^ known->uid ^ (uint32_t)known->error : 0;
+        uint32_t inputs = known ? text_hash(known->password) ^ known->uid ^ (uint32_t)known->error : 0;
 
         if (inputs == q->inputs)
                 return;
@@ -284,7 +288,7 @@ static void notice_new_inputs(struct probe *q, const struct known_one *known)
         q->refusals = 0;
 }
 
-/* Returns the remedy for an error of agent_prepare() or agent_complete(). */
+/* Returns the remedy for an error of fence_agent_prepare() or fence_agent_add_credentials(). */
 static const char *preparation_remedy(int error)
 {
         switch (error) {
@@ -297,68 +301,70 @@ static const char *preparation_remedy(int error)
         }
 }
 
-static void advance(struct probe *q, const struct prober_view *view, const struct config_fence *f, int node,
-                    const struct fencer_pill *pill, struct problem_sink to)
+static void start_probe_if_due(struct device_probe *q, const struct fence_prober_input *view,
+                               const struct config_fence *f, int node, const struct fencer_pill_params *pill,
+                               struct problem_sink to)
 {
-        struct known_needs needs;
-        struct agent a;
-        char text[AGENT_TEXT];
+        struct fence_cache_key needs;
+        struct fence_agent a;
+        char text[FENCE_AGENT_TEXT_SIZE];
 
-        agent_needs(f, pill, &needs);
-        const struct known_one *known = known_find(q->prober->known, &needs);
-        notice_new_inputs(q, known);
-        to.recheck += q->changes;
+        fence_agent_cache_key(f, pill, &needs);
+        const struct fence_cache_entry *known = fence_cache_find(q->prober->cache, &needs);
+        detect_credential_change(q, known);
+        to.recheck_generation += q->changes;
         if (instant_reached(to.now, q->not_before) && !device_is_busy(q->prober, q->device))
-                readiness_due(&q->check, &to);
+                readiness_begin_if_due(&q->check, &to);
         /* Start the agent only if the check is due (`running`), its password and user have been looked up,
          * and the device is free. Otherwise the check stays marked as running, and a later call starts it. */
         if (!q->check.running || !known || device_is_busy(q->prober, q->device))
                 return;
-        int error = agent_prepare(view->config, f, node, pill, &a, text);
+        int error = fence_agent_prepare(view->config, f, node, pill, &a, text);
         if (error == 0)
-                error = agent_complete(&a, known, text);
+                error = fence_agent_add_credentials(&a, known, text);
         if (error == 0) {
                 start_query(q, &a, to.now);
         } else {
-                q->check.retry = RETRY;
+                q->check.retry_interval = RETRY_INTERVAL;
                 q->remedy = preparation_remedy(error);
-                readiness_failed(&q->check, to.now, &agent_unusable, "%s", text);
+                readiness_record_failure(&q->check, to.now, &agent_unusable, "%s", text);
         }
-        agent_forget(&a);
+        fence_agent_wipe(&a);
 }
 
 /* Returns the check of the device for the node, and creates it if necessary. Returns NULL if out of
  * memory. */
-static struct probe *find_or_add(struct prober *p, const char *device, const char *node)
+static struct device_probe *find_or_add_probe(struct fence_prober *p, const char *device, const char *node)
 {
-        struct probe **at = &p->first;
+        struct device_probe **at = &p->first;
 
         while (*at && (strcmp((*at)->device, device) != 0 || strcmp((*at)->node, node) != 0))
                 at = &(*at)->next;
         if (!*at && (*at = calloc(1, sizeof(**at)))) {
                 (*at)->prober = p;
-                (*at)->check = (struct readiness){.what = "the fence device", .conclusive = LONG_FAILURE};
+                (*at)->check = (struct readiness_check){.subject = "the fence device",
+                                                        .conclusive_after = SLOW_FAILURE_THRESHOLD};
                 text_copy((*at)->device, NAME_SIZE, device);
                 text_copy((*at)->node, NAME_SIZE, node);
         }
         return *at;
 }
 
-static void remove_unwanted(struct prober *p)
+static void remove_unused_probes(struct fence_prober *p)
 {
-        for (struct probe **at = &p->first; *at;) {
-                struct probe *q = *at;
+        for (struct device_probe **at = &p->first; *at;) {
+                struct device_probe *q = *at;
                 if (q->wanted) {
                         at = &q->next;
                         continue;
                 }
                 *at = q->next;
-                cancel(q);
+                cancel_query(q);
                 free(q);
         }
 }
 
-static bool must_pause(struct prober *p, const struct prober_view *view, instant now)
+static bool must_pause(struct fence_prober *p, const struct fence_prober_input *view, instant now)
 {
         bool pause = view->fencing;
 
@@ -373,50 +379,50 @@ static bool must_pause(struct prober *p, const struct prober_view *view, instant
 
 /* --- Reporting problems --- */
 
-static bool level_works(const struct prober *p, const struct probe *member)
+static bool is_level_working(const struct fence_prober *p, const struct device_probe *member)
 {
-        for (const struct probe *q = p->first; q; q = q->next)
+        for (const struct device_probe *q = p->first; q; q = q->next)
                 if (q->level == member->level && strcmp(q->node, member->node) == 0 &&
                     (q->check.failures > 0 || !q->check.has_result))
                         return false;
         return true;
 }
 
-static bool some_level_works(const struct prober *p, const char *node)
+static bool has_working_level(const struct fence_prober *p, const char *node)
 {
-        for (const struct probe *q = p->first; q; q = q->next)
-                if (strcmp(q->node, node) == 0 && level_works(p, q))
+        for (const struct device_probe *q = p->first; q; q = q->next)
+                if (strcmp(q->node, node) == 0 && is_level_working(p, q))
                         return true;
         return false;
 }
 
-static bool is_omitted(const struct probe *q)
+static bool is_node_unlisted(const struct device_probe *q)
 {
         return q->may_omit && q->check.failures > 0 && q->check.type == &not_listed;
 }
 
 /* Returns whether the node might still be fenced at some level, as far as the devices' lists of nodes show.
  * That is the case if there is a level in which no device is known to omit the node. */
-static bool some_level_may_list(const struct prober *p, const char *node)
+static bool any_level_may_list_node(const struct fence_prober *p, const char *node)
 {
         unsigned levels = 0, omitting = 0;
 
-        for (const struct probe *q = p->first; q; q = q->next) {
+        for (const struct device_probe *q = p->first; q; q = q->next) {
                 if (strcmp(q->node, node) != 0)
                         continue;
                 levels |= 1U << q->level;
-                omitting |= is_omitted(q) ? 1U << q->level : 0;
+                omitting |= is_node_unlisted(q) ? 1U << q->level : 0;
         }
         return levels != omitting;
 }
 
-static void report(const struct probe *q, const struct problem_sink *own)
+static void report_probe_problem(const struct device_probe *q, const struct problem_sink *own)
 {
         struct problem_sink to = *own;
-        struct readiness check = q->check;
+        struct readiness_check check = q->check;
         char object[PROBLEM_OBJECT_SIZE];
 
-        if (is_omitted(q) && some_level_may_list(q->prober, q->node))
+        if (is_node_unlisted(q) && any_level_may_list_node(q->prober, q->node))
                 return;
         text_format(object, sizeof(object), "fence %s", q->device);
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
@@ -432,11 +438,11 @@ static void report(const struct probe *q, const struct problem_sink *own)
         /* If another level can fence the node, the problem is only a warning. An outlet that is reported as
          * off remains severe, because it may belong to another machine. Fencing would then succeed at that
          * level without stopping the node, and would never reach the working level. */
-        if (check.type != &outlet_off && some_level_works(q->prober, q->node))
+        if (check.type != &outlet_off && has_working_level(q->prober, q->node))
                 problem->severity = SEVERITY_WARNING;
         if (check.type == &agent_unusable)
                 problem_set_remedy(problem, "on %s, %s", own->node, q->remedy);
-        else if (q->refusals >= REFUSALS_AT_ONCE)
+        else if (q->refusals >= LOGIN_FAILURES_MAX)
                 problem_set_remedy(
                         problem,
                         "correct the password or options of the device, then run 'haven reload' on %s; until then, haven checks the device only every 15 minutes, so that failed logins do not lock the account",
@@ -445,7 +451,7 @@ static void report(const struct probe *q, const struct problem_sink *own)
 
 static void on_config_error(void *user, const struct config_fence *f, const char *text)
 {
-        struct prober *p = user;
+        struct fence_prober *p = user;
 
         if (p->error[0])
                 return;
@@ -453,20 +459,20 @@ static void on_config_error(void *user, const struct config_fence *f, const char
         text_copy(p->error, sizeof(p->error), text);
 }
 
-static void report_config(struct prober *p, const struct config *c, struct problem_sink to)
+static void report_config_problems(struct fence_prober *p, const struct config *c, struct problem_sink to)
 {
         char object[PROBLEM_OBJECT_SIZE];
 
-        if (!p->validated || p->recheck != to.recheck) {
+        if (!p->validated || p->recheck != to.recheck_generation) {
                 p->validated = true;
-                p->recheck = to.recheck;
+                p->recheck = to.recheck_generation;
                 p->error[0] = '\0';
-                fence_targets_check(c, on_config_error, p);
+                config_find_fence_target_errors(c, on_config_error, p);
         }
         to.object = object;
         to.node = "";
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
-                if (!fence_agent_is_for_tests(f->agent))
+                if (!fence_agent_is_test_only(f->agent))
                         continue;
                 text_format(object, sizeof(object), "fence %s", f->name);
                 problem_raise(&to, &test_plugin,
@@ -479,59 +485,59 @@ static void report_config(struct prober *p, const struct config *c, struct probl
         problem_raise(&to, &config_unsafe, "%s", p->error);
 }
 
-void prober_run(struct prober *p, const struct prober_view *view, const struct fencer_pill *pill,
-                const struct problem_sink *to)
+void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *view,
+                      const struct fencer_pill_params *pill, const struct problem_sink *to)
 {
         const struct config *c = view->config;
         bool paused = must_pause(p, view, to->now);
 
-        report_config(p, c, *to);
+        report_config_problems(p, c, *to);
         if (paused)
-                prober_yield(p);
-        for (struct probe *q = p->first; q; q = q->next)
+                fence_prober_cancel_queries(p);
+        for (struct device_probe *q = p->first; q; q = q->next)
                 q->wanted = false;
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
                 for (size_t i = 0; i < f->node_count; i++) {
                         int node = f->node[i];
-                        struct probe *q = view->targets & 1ULL << node
-                                                  ? find_or_add(p, f->name, c->node[node].name)
-                                                  : NULL;
+                        struct device_probe *q = view->targets & 1ULL << node
+                                                         ? find_or_add_probe(p, f->name, c->node[node].name)
+                                                         : NULL;
                         if (q)
-                                configure(q, c, f);
+                                configure_probe(q, c, f);
                         if (q && !paused)
-                                advance(q, view, f, node, pill, *to);
+                                start_probe_if_due(q, view, f, node, pill, *to);
                 }
-        remove_unwanted(p);
-        for (struct probe *q = p->first; q; q = q->next)
+        remove_unused_probes(p);
+        for (struct device_probe *q = p->first; q; q = q->next)
                 if (paused && q->check.failures == 0)
                         /* Forget a successful result while queries are paused, because it would be stale when
                          * the pause ends. */
                         readiness_reset(&q->check);
                 else
-                        report(q, to);
+                        report_probe_problem(q, to);
 }
 
-void prober_yield(struct prober *p)
+void fence_prober_cancel_queries(struct fence_prober *p)
 {
-        for (struct probe *q = p->first; q; q = q->next)
-                cancel(q);
+        for (struct device_probe *q = p->first; q; q = q->next)
+                cancel_query(q);
 }
 
-struct prober *prober_new(uv_loop_t *loop, const struct known *known)
+struct fence_prober *fence_prober_new(uv_loop_t *loop, const struct fence_cache *known)
 {
-        struct prober *p = calloc(1, sizeof(*p));
+        struct fence_prober *p = calloc(1, sizeof(*p));
 
         if (p)
-                *p = (struct prober){.loop = loop, .known = known};
+                *p = (struct fence_prober){.loop = loop, .cache = known};
         return p;
 }
 
-void prober_free(struct prober *p)
+void fence_prober_free(struct fence_prober *p)
 {
         if (!p)
                 return;
-        for (struct probe *q = p->first; q; q = q->next)
+        for (struct device_probe *q = p->first; q; q = q->next)
                 q->wanted = false;
-        remove_unwanted(p);
+        remove_unused_probes(p);
         free(p);
 }

@@ -11,7 +11,7 @@
 static char *const log_to_stderr[] = {"HA_LOGD=no", "HA_LOGFACILITY=none", "HA_LOGFILE=/dev/stderr",
                                       "HA_logfile=/dev/stderr", NULL};
 
-static void make_arguments(const struct agent *a, enum agent_action action, char **argument)
+static void make_arguments(const struct fence_agent *a, enum fence_agent_action action, char **argument)
 {
         *argument++ = "-t";
         *argument++ = (char *)a->plugin;
@@ -26,8 +26,8 @@ static void make_arguments(const struct agent *a, enum agent_action action, char
         *argument = NULL;
 }
 
-int legacy_call_make(const struct agent *a, enum agent_action action, char *const *base,
-                     struct legacy_call *ret_call)
+int stonith_build_call(const struct fence_agent *a, enum fence_agent_action action, char *const *base,
+                       struct stonith_call *ret_call)
 {
         char **variable = ret_call->environment, *rest = NULL;
 
@@ -38,7 +38,7 @@ int legacy_call_make(const struct agent *a, enum agent_action action, char *cons
                 *variable++ = *v;
         text_copy(ret_call->text, sizeof(ret_call->text), a->input);
         for (char *line = strtok_r(ret_call->text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
-                if (variable == ret_call->environment + LEGACY_VARIABLES)
+                if (variable == ret_call->environment + STONITH_VARIABLES_MAX)
                         return -E2BIG;
                 *variable++ = line;
         }
@@ -46,7 +46,7 @@ int legacy_call_make(const struct agent *a, enum agent_action action, char *cons
         return 0;
 }
 
-const char *legacy_find_error(const char *output)
+const char *stonith_find_error(const char *output)
 {
         const char *error = strstr(output, "ERROR: "), *critical = strstr(output, "CRIT: ");
         const char *at = error && (!critical || error < critical) ? error : critical;

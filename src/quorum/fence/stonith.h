@@ -7,20 +7,20 @@
 
 #include "quorum/fence/agent.h"
 
-#define LEGACY_PROGRAM   "/usr/sbin/stonith"
-#define LEGACY_ARGUMENTS 6
-#define LEGACY_VARIABLES 128
+#define STONITH_PROGRAM       "/usr/sbin/stonith"
+#define STONITH_ARGUMENTS_MAX 6
+#define STONITH_VARIABLES_MAX 128
 
-struct legacy_call {
-        char *argument[LEGACY_ARGUMENTS + 1]; /* without the program; NULL-terminated */
-        char *environment[LEGACY_VARIABLES + 1];
-        char text[AGENT_INPUT]; /* holds the variables, including a password */
+struct stonith_call {
+        char *argument[STONITH_ARGUMENTS_MAX + 1]; /* without the program; NULL-terminated */
+        char *environment[STONITH_VARIABLES_MAX + 1];
+        char text[FENCE_AGENT_INPUT_SIZE]; /* holds the variables, including a password */
 };
 
 /* Builds the arguments and the environment of a call. `base` is the environment that every fence agent gets.
  * `a` must outlive the result. Returns 0 or -E2BIG. */
-int legacy_call_make(const struct agent *a, enum agent_action action, char *const *base,
-                     struct legacy_call *ret_call);
+int stonith_build_call(const struct fence_agent *a, enum fence_agent_action action, char *const *base,
+                       struct stonith_call *ret_call);
 /* Returns the first error message in the output, without its prefix, or NULL. Later messages only repeat that
  * the call has failed. */
-const char *legacy_find_error(const char *output);
+const char *stonith_find_error(const char *output);

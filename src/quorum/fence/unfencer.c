@@ -15,12 +15,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define INTERVAL span_s(20) /* time between status queries */
-#define RETRY    span_s(5)
-/* Retry interval after QUICK_TRIES failures of a device with a password, so that refused logins do not lock
+#define STATUS_INTERVAL span_s(20) /* time between status queries */
+#define RETRY_INTERVAL  span_s(5)
+/* Retry interval after FAST_RETRIES_MAX failures of a device with a password, so that refused logins do not lock
  * the account. */
-#define SLOW_RETRY  span_s(900)
-#define QUICK_TRIES 3
+#define SLOW_RETRY_INTERVAL span_s(900)
+#define FAST_RETRIES_MAX    3
 
 enum access_state {
         ACCESS_UNKNOWN,
@@ -30,8 +30,8 @@ enum access_state {
 };
 
 /* The access of this node through one device. */
-struct access {
-        struct access *next;
+struct device_access {
+        struct device_access *next;
         struct unfencer *unfencer;
         char device[NAME_SIZE];
         uint32_t digest;
@@ -41,22 +41,22 @@ struct access {
         bool verifying;
         unsigned failures; /* consecutive failures of the action "on" */
         instant due;
-        char cause[AGENT_TEXT];
-        enum agent_action action;
-        struct agent_call *call;
-        struct agent agent; /* parameters of the running call */
+        char cause[FENCE_AGENT_TEXT_SIZE];
+        enum fence_agent_action action;
+        struct fence_agent_call *call;
+        struct fence_agent agent; /* parameters of the running call */
 };
 
 struct unfencer {
         uv_loop_t *loop;
-        const struct known *known;
+        const struct fence_cache *cache;
         const char *run_dir;
         unfencer_event_fn *on_event;
         void *user;
-        struct access *first;
+        struct device_access *first;
         uint32_t recheck; /* last seen value of problem_sink.recheck */
         uint64_t boot;
-        enum unfencer_use use;
+        enum unfencer_storage_use use;
         const char *obstacle;
         bool out_of_memory;
 };
@@ -84,13 +84,13 @@ static const struct problem_type access_revoked = {
 
 /* --- The record of a successful unfencing --- */
 
-static const char *record_path(const struct access *a, char path[static PATH_MAX])
+static const char *record_path(const struct device_access *a, char path[static PATH_MAX])
 {
         text_format(path, PATH_MAX, "%s/unfenced.%08" PRIx32, a->unfencer->run_dir, a->digest);
         return path;
 }
 
-static void read_record(struct access *a)
+static void read_record(struct device_access *a)
 {
         char path[PATH_MAX];
         uint64_t boot = 0;
@@ -102,7 +102,7 @@ static void read_record(struct access *a)
 
 /* Records in the run directory that the node has been unfenced. Write errors are ignored: without the record,
  * the next haven-core unfences the node again, which it does only when that is safe. */
-static void write_record(struct access *a)
+static void write_record(struct device_access *a)
 {
         char path[PATH_MAX];
         int fd = open(record_path(a, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -117,7 +117,7 @@ static void write_record(struct access *a)
 
 /* --- Calling the agent --- */
 
-static void notify(const struct access *a, const char *what)
+static void emit_access_event(const struct device_access *a, const char *what)
 {
         char text[256];
 
@@ -125,25 +125,26 @@ static void notify(const struct access *a, const char *what)
         a->unfencer->on_event(a->unfencer->user, a->state == ACCESS_GRANTED, text);
 }
 
-static void on_unfenced(struct access *a, enum agent_result result, const char *text)
+static void on_unfence_result(struct device_access *a, enum fence_agent_result result, const char *text)
 {
         if (result != AGENT_DONE) {
-                bool logs_in = a->agent.needs.password_file[0] || strstr(a->agent.input, "passw");
+                bool logs_in = a->agent.cache_key.password_file[0] || strstr(a->agent.input, "passw");
                 a->state = ACCESS_FAILED;
-                a->due = instant_add(instant_now(),
-                                     ++a->failures >= QUICK_TRIES && logs_in ? SLOW_RETRY : RETRY);
+                a->due = instant_add(instant_now(), ++a->failures >= FAST_RETRIES_MAX && logs_in
+                                                            ? SLOW_RETRY_INTERVAL
+                                                            : RETRY_INTERVAL);
                 text_copy(a->cause, sizeof(a->cause), text);
                 return;
         }
         a->state = ACCESS_GRANTED;
         a->failures = 0;
         write_record(a);
-        notify(a, "the node was unfenced and has access to the storage");
+        emit_access_event(a, "the node was unfenced and has access to the storage");
 }
 
 /* Handles the result of a status query. A failed query changes nothing, because the other nodes query the
  * same device and report the failure. */
-static void on_status(struct access *a, enum agent_result result)
+static void on_status_result(struct device_access *a, enum fence_agent_result result)
 {
         enum access_state before = a->state;
 
@@ -152,49 +153,52 @@ static void on_status(struct access *a, enum agent_result result)
         else if (result == AGENT_IS_OFF)
                 a->state = ACCESS_REVOKED;
         if (a->state == ACCESS_REVOKED && before != ACCESS_REVOKED)
-                notify(a,
-                       "the node has no access to the storage, and starts no groups with exclusive = data");
+                emit_access_event(
+                        a,
+                        "the node has no access to the storage, and starts no groups with exclusive = data");
 }
 
-static void on_answer(void *user, enum agent_result result, const char *text)
+static void on_agent_result(void *user, enum fence_agent_result result, const char *text)
 {
-        struct access *a = user;
+        struct device_access *a = user;
 
         a->call = NULL;
         a->verifying = false;
-        a->due = instant_add(instant_now(), INTERVAL);
+        a->due = instant_add(instant_now(), STATUS_INTERVAL);
         if (a->action == AGENT_ON)
-                on_unfenced(a, result, text);
+                on_unfence_result(a, result, text);
         else
-                on_status(a, result);
-        agent_forget(&a->agent);
+                on_status_result(a, result);
+        fence_agent_wipe(&a->agent);
 }
 
-static void start_call(struct access *a, const struct unfencer_view *view, const struct config_fence *f,
-                       enum agent_action action)
+static void start_call(struct device_access *a, const struct unfencer_input *view,
+                       const struct config_fence *f, enum fence_agent_action action)
 {
-        char text[AGENT_TEXT];
-        struct known_needs needs;
+        char text[FENCE_AGENT_TEXT_SIZE];
+        struct fence_cache_key needs;
 
-        agent_needs(f, NULL, &needs);
-        const struct known_one *known = known_find(a->unfencer->known, &needs);
+        fence_agent_cache_key(f, NULL, &needs);
+        const struct fence_cache_entry *known = fence_cache_find(a->unfencer->cache, &needs);
         if (!known)
                 return; /* The password and the user are still being read. */
         a->action = action;
-        int error = agent_prepare(view->config, f, view->self, NULL, &a->agent, text);
+        int error = fence_agent_prepare(view->config, f, view->self, NULL, &a->agent, text);
         a->agent.readiness_check = action == AGENT_STATUS;
         if (!error)
-                error = agent_complete(&a->agent, known, text);
-        if (!error && (error = agent_start(a->unfencer->loop, &a->agent, action, on_answer, a, &a->call)))
+                error = fence_agent_add_credentials(&a->agent, known, text);
+        if (!error &&
+            (error = fence_agent_start(a->unfencer->loop, &a->agent, action, on_agent_result, a, &a->call)))
                 text_format(text, sizeof(text), "cannot start the agent: %s", strerror(-error));
         if (error)
-                on_answer(a, AGENT_FAILED, text);
+                on_agent_result(a, AGENT_FAILED, text);
 }
 
 /* Starts the next call of the device's agent, if one is due: "on" until the node has been unfenced, and
  * "status" afterwards. If havend has adopted a running group with exclusive data, the storage is in use
  * although this havend never unfenced the node. "on" must not run then, so only the status is queried. */
-static void advance(struct access *a, const struct unfencer_view *view, const struct config_fence *f)
+static void start_call_if_due(struct device_access *a, const struct unfencer_input *view,
+                              const struct config_fence *f)
 {
         bool due = instant_reached(instant_now(), a->due);
 
@@ -210,9 +214,9 @@ static void advance(struct access *a, const struct unfencer_view *view, const st
 
 /* --- The list of devices --- */
 
-static struct access *find_or_add(struct unfencer *u, uint32_t digest)
+static struct device_access *find_or_add_device(struct unfencer *u, uint32_t digest)
 {
-        struct access **at = &u->first;
+        struct device_access **at = &u->first;
 
         while (*at && (*at)->digest != digest)
                 at = &(*at)->next;
@@ -225,18 +229,18 @@ static struct access *find_or_add(struct unfencer *u, uint32_t digest)
         return *at;
 }
 
-static void remove_first(struct access **at)
+static void remove_device(struct device_access **at)
 {
-        struct access *a = *at;
+        struct device_access *a = *at;
 
         *at = a->next;
         if (a->call)
-                agent_stop(a->call);
-        agent_forget(&a->agent);
+                fence_agent_cancel(a->call);
+        fence_agent_wipe(&a->agent);
         free(a);
 }
 
-void unfencer_run(struct unfencer *u, const struct unfencer_view *view)
+void unfencer_run(struct unfencer *u, const struct unfencer_input *view)
 {
         const struct config *c = view->config;
         char path[PATH_MAX];
@@ -246,36 +250,36 @@ void unfencer_run(struct unfencer *u, const struct unfencer_view *view)
         u->obstacle = view->obstacle;
         u->out_of_memory = false;
         for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++) {
-                if (!unfence_applies(f, view->self))
+                if (!config_unfence_is_required(f, view->self))
                         continue;
-                struct access *a = find_or_add(u, unfence_digest(c, f, view->self));
+                struct device_access *a = find_or_add_device(u, config_unfence_digest(c, f, view->self));
                 u->out_of_memory |= !a;
                 if (!a)
                         continue;
                 a->wanted = true;
                 text_copy(a->device, sizeof(a->device), f->name);
-                advance(a, view, f);
+                start_call_if_due(a, view, f);
         }
-        for (struct access **at = &u->first; *at;) {
+        for (struct device_access **at = &u->first; *at;) {
                 if ((*at)->wanted) {
                         (*at)->wanted = false;
                         at = &(*at)->next;
                         continue;
                 }
                 unlink(record_path(*at, path));
-                remove_first(at);
+                remove_device(at);
         }
 }
 
 void unfencer_verify(struct unfencer *u)
 {
-        for (struct access *a = u->first; a; a = a->next) {
+        for (struct device_access *a = u->first; a; a = a->next) {
                 if (!a->unfenced)
                         continue;
                 /* Cancel a running query, because the node may have been fenced after that query got its
                  * answer. */
                 if (a->call)
-                        agent_stop(a->call);
+                        fence_agent_cancel(a->call);
                 a->call = NULL;
                 a->verifying = true;
                 a->due = INSTANT_LONG_AGO;
@@ -284,20 +288,20 @@ void unfencer_verify(struct unfencer *u)
 
 bool unfencer_is_verifying(const struct unfencer *u)
 {
-        for (const struct access *a = u->first; a; a = a->next)
+        for (const struct device_access *a = u->first; a; a = a->next)
                 if (a->verifying)
                         return true;
         return false;
 }
 
-static bool is_usable(const struct access *a)
+static bool is_usable(const struct device_access *a)
 {
         return a->state == ACCESS_GRANTED && (a->unfenced || a->unfencer->use == UNFENCER_IN_USE);
 }
 
 bool unfencer_has_access(const struct unfencer *u)
 {
-        for (const struct access *a = u->first; a; a = a->next)
+        for (const struct device_access *a = u->first; a; a = a->next)
                 if (!is_usable(a))
                         return false;
         return !u->out_of_memory;
@@ -305,7 +309,7 @@ bool unfencer_has_access(const struct unfencer *u)
 
 bool unfencer_has_failed(const struct unfencer *u)
 {
-        for (const struct access *a = u->first; a; a = a->next)
+        for (const struct device_access *a = u->first; a; a = a->next)
                 if (a->state == ACCESS_FAILED || a->state == ACCESS_REVOKED)
                         return true;
         return false;
@@ -317,10 +321,10 @@ void unfencer_problems(struct unfencer *u, const struct problem_sink *to)
         struct problem_sink about = *to;
 
         about.object = object;
-        for (struct access *a = u->first; a && u->recheck != to->recheck; a = a->next)
+        for (struct device_access *a = u->first; a && u->recheck != to->recheck_generation; a = a->next)
                 a->due = INSTANT_LONG_AGO;
-        u->recheck = to->recheck;
-        for (const struct access *a = u->first; a; a = a->next) {
+        u->recheck = to->recheck_generation;
+        for (const struct device_access *a = u->first; a; a = a->next) {
                 text_format(object, sizeof(object), "fence %s", a->device);
                 if (a->state == ACCESS_FAILED)
                         problem_raise(&about, &unfence_failed, "cannot get access to the storage: %s",
@@ -336,20 +340,20 @@ void unfencer_problems(struct unfencer *u, const struct problem_sink *to)
         }
 }
 
-struct unfencer *unfencer_new(uv_loop_t *loop, const struct known *known, const char *run_dir,
+struct unfencer *unfencer_new(uv_loop_t *loop, const struct fence_cache *known, const char *run_dir,
                               unfencer_event_fn *on_event, void *user)
 {
         struct unfencer *u = calloc(1, sizeof(*u));
 
         if (u)
                 *u = (struct unfencer){
-                        .loop = loop, .known = known, .run_dir = run_dir, .on_event = on_event, .user = user};
+                        .loop = loop, .cache = known, .run_dir = run_dir, .on_event = on_event, .user = user};
         return u;
 }
 
 void unfencer_free(struct unfencer *u)
 {
         while (u && u->first)
-                remove_first(&u->first);
+                remove_device(&u->first);
         free(u);
 }

@@ -7,19 +7,19 @@
  * file in the run directory records the success for a restarted haven-core. */
 #pragma once
 
-#include "quorum/fence/credential_cache.h"
 #include "base/problem/problem.h"
+#include "quorum/fence/credential_cache.h"
 
 struct unfencer;
 
 /* Whether this node is running groups that have exclusive data. */
-enum unfencer_use { UNFENCER_UNUSED, UNFENCER_STOPPING, UNFENCER_IN_USE };
+enum unfencer_storage_use { UNFENCER_UNUSED, UNFENCER_STOPPING, UNFENCER_IN_USE };
 
-struct unfencer_view {
+struct unfencer_input {
         const struct config *config;
         int self;
         uint64_t boot; /* changes with each start of havend */
-        enum unfencer_use use;
+        enum unfencer_storage_use use;
         const char *obstacle; /* why the node must not be unfenced at present (a static string), or NULL */
 };
 
@@ -27,11 +27,11 @@ struct unfencer_view {
 typedef void unfencer_event_fn(void *user, bool has_access, const char *text);
 
 /* Creates an unfencer. `known` and `run_dir` must outlive it. Returns NULL if out of memory. */
-struct unfencer *unfencer_new(uv_loop_t *loop, const struct known *known, const char *run_dir,
+struct unfencer *unfencer_new(uv_loop_t *loop, const struct fence_cache *known, const char *run_dir,
                               unfencer_event_fn *on_event, void *user);
 void unfencer_free(struct unfencer *u);
 /* Starts the calls that are due. Must be called several times a second. */
-void unfencer_run(struct unfencer *u, const struct unfencer_view *view);
+void unfencer_run(struct unfencer *u, const struct unfencer_input *view);
 /* Makes the status queries due immediately. unfencer_is_verifying() is true until they have ended. */
 void unfencer_verify(struct unfencer *u);
 bool unfencer_is_verifying(const struct unfencer *u);

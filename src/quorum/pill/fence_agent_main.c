@@ -22,29 +22,29 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOOK_MS 200
+#define POLL_INTERVAL_MS 200
 /* How long to wait for the target to update its status block. A running haven-pill does so every second. */
-#define ALIVE_FOR span_s(4)
+#define STATUS_UPDATE_TIMEOUT span_s(4)
 
 /* The parameters from standard input. */
-struct told {
-        char action[16], device[256], cluster[DISK_CLUSTER], node[64], lock[256];
+struct pill_agent_params {
+        char action[16], device[256], cluster[DISK_CLUSTER_NAME_SIZE], node[64], lock[256];
         int self, slot, nodes;
         span reset, timeout;
         struct disk_keys keys;
 };
 
-struct giver {
-        const struct told *told;
-        struct area area;
+struct pill_agent {
+        const struct pill_agent_params *params;
+        struct disk_device device;
         struct disk_header header;
 };
 
-static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+static _Alignas(DISK_BLOCK_SIZE) uint8_t io_block[DISK_BLOCK_SIZE];
 
 /* Prints a line and returns `status`. haven-core reports the last line of the output. */
-static int say(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static int say(int status, const char *format, ...)
+static int print_result(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static int print_result(int status, const char *format, ...)
 {
         va_list args;
 
@@ -57,17 +57,18 @@ static int say(int status, const char *format, ...)
 
 /* --- Parameters --- */
 
-static void take_key(struct told *t, const char *hex)
+static void add_hex_key(struct pill_agent_params *t, const char *hex)
 {
         size_t n;
 
         if (t->keys.count < DISK_KEYS_MAX &&
-            sodium_hex2bin(t->keys.key[t->keys.count], DISK_KEY, hex, strlen(hex), NULL, &n, NULL) == 0 &&
-            n == DISK_KEY)
+            sodium_hex2bin(t->keys.key[t->keys.count], DISK_KEY_SIZE, hex, strlen(hex), NULL, &n, NULL) ==
+                    0 &&
+            n == DISK_KEY_SIZE)
                 t->keys.count++;
 }
 
-static void take_line(struct told *t, const char *key, const char *value)
+static void set_parameter(struct pill_agent_params *t, const char *key, const char *value)
 {
         const struct {
                 const char *key;
@@ -93,10 +94,10 @@ static void take_line(struct told *t, const char *key, const char *value)
         else if (strcmp(key, "timeout_ms") == 0)
                 t->timeout = span_ms(atoll(value));
         else if (strcmp(key, "seal") == 0)
-                take_key(t, value);
+                add_hex_key(t, value);
 }
 
-static bool listen_to(struct told *t)
+static bool read_parameters(struct pill_agent_params *t)
 {
         char line[512];
 
@@ -107,7 +108,7 @@ static bool listen_to(struct told *t)
                 if (!value)
                         continue;
                 *value = '\0';
-                take_line(t, line, value + 1);
+                set_parameter(t, line, value + 1);
         }
         sodium_memzero(line, sizeof(line));
         return t->device[0] && t->cluster[0] && t->keys.count && t->self >= 0 && t->self < DISK_NODES_MAX &&
@@ -116,42 +117,47 @@ static bool listen_to(struct told *t)
 
 /* --- Disk access --- */
 
-static enum disk_refusal life_read(const struct giver *g, struct disk_life *ret_life)
+static enum disk_decode_result read_target_status(const struct pill_agent *g,
+                                                  struct pill_node_status *ret_life)
 {
-        const struct told *t = g->told;
+        const struct pill_agent_params *t = g->params;
 
-        if (area_read(&g->area, disk_life_place((uint8_t)t->slot), block, sizeof(block)) != 0)
-                return DISK_BAD;
-        return disk_life_decode(block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_life);
+        if (disk_device_read(&g->device, pill_status_offset((uint8_t)t->slot), io_block, sizeof(io_block)) !=
+            0)
+                return DISK_BAD_VALUE;
+        return pill_status_decode(io_block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_life);
 }
 
 /* Stores `pill` as this node's pill for the target node. The block also holds this node's pills for all other
  * nodes, and several fence agents may run at once, so the update is made under a lock. If `pill` is NULL, the
  * block is written back unchanged, which tests write access. */
-static int pill_write(const struct giver *g, const struct disk_pill *pill)
+static int pill_write(const struct pill_agent *g, const struct poison_pill *pill)
 {
-        const struct told *t = g->told;
-        struct disk_pills pills;
+        const struct pill_agent_params *t = g->params;
+        struct pill_table pills;
         int lock = open(t->lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600), error = 0;
 
         if (lock == -1 || flock(lock, LOCK_EX) == -1)
                 error = -errno;
         if (!error)
-                error = area_read(&g->area, disk_pills_place((uint8_t)t->self), block, sizeof(block));
+                error = disk_device_read(&g->device, pill_table_offset((uint8_t)t->self), io_block,
+                                         sizeof(io_block));
         if (!error && pill) {
-                if (disk_pills_decode(block, g->header.uuid, (uint8_t)t->self, &t->keys, &pills) != DISK_OK)
-                        pills = (struct disk_pills){.node = (uint8_t)t->self};
+                if (pill_table_decode(io_block, g->header.uuid, (uint8_t)t->self, &t->keys, &pills) !=
+                    DISK_OK)
+                        pills = (struct pill_table){.node = (uint8_t)t->self};
                 pills.to[t->slot] = *pill;
-                disk_pills_encode(&pills, g->header.uuid, &t->keys, block);
+                pill_table_encode(&pills, g->header.uuid, &t->keys, io_block);
         }
         if (!error)
-                error = area_write(&g->area, disk_pills_place((uint8_t)t->self), block, sizeof(block));
+                error = disk_device_write(&g->device, pill_table_offset((uint8_t)t->self), io_block,
+                                          sizeof(io_block));
         if (lock != -1)
                 close(lock);
         return error;
 }
 
-static void pause_ms(long ms)
+static void sleep_ms(long ms)
 {
         struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
 
@@ -162,170 +168,179 @@ static void pause_ms(long ms)
 
 /* What a new read of the target's status block shows:
  *
- *     SIGN_NONE     nothing conclusive
- *     SIGN_TAKEN    the target has accepted the pill, and has an armed watchdog
- *     SIGN_BOOTED   the target was seen running, and has since rebooted
- *     SIGN_ANOTHER  the boot ID has changed, but the previous boot was never seen running
+ *     TARGET_UNCHANGED     nothing conclusive
+ *     TARGET_ACCEPTED_PILL    the target has accepted the pill, and has an armed watchdog
+ *     TARGET_REBOOTED   the target was seen running, and has since rebooted
+ *     TARGET_BOOT_ID_DIFFERS  the boot ID has changed, but the previous boot was never seen running
  *
- * SIGN_ANOTHER does not prove a reset, because the new boot may have begun before the pill was written. */
-enum sign { SIGN_NONE, SIGN_TAKEN, SIGN_BOOTED, SIGN_ANOTHER };
+ * TARGET_BOOT_ID_DIFFERS does not prove a reset, because the new boot may have begun before the pill was written. */
+enum target_change { TARGET_UNCHANGED, TARGET_ACCEPTED_PILL, TARGET_REBOOTED, TARGET_BOOT_ID_DIFFERS };
 
 /* Reads the target's status block again and compares it with `life`, the content seen earlier. Sets `*alive`
  * once the block's counter has changed, which shows that the target is running under that boot ID.
  *
  * Only a change that is observed here says anything about the present. The content that was read first may be
  * left over from an earlier boot, if the current boot cannot reach the disk or has not written yet. */
-static enum sign look(const struct giver *g, struct disk_life *life, bool *alive)
+static enum target_change poll_target_status(const struct pill_agent *g, struct pill_node_status *life,
+                                             bool *alive)
 {
-        struct disk_life now;
+        struct pill_node_status now;
 
-        if (life_read(g, &now) != DISK_OK)
-                return SIGN_NONE; /* The block may be torn, so wait for the next read. */
-        if (memcmp(now.boot, life->boot, PILL_BOOT) != 0)
-                return *alive ? SIGN_BOOTED : SIGN_ANOTHER;
+        if (read_target_status(g, &now) != DISK_OK)
+                return TARGET_UNCHANGED; /* The block may be torn, so wait for the next read. */
+        if (memcmp(now.boot, life->boot, PILL_BOOT_ID_SIZE) != 0)
+                return *alive ? TARGET_REBOOTED : TARGET_BOOT_ID_DIFFERS;
         if (now.count == life->count)
-                return SIGN_NONE;
+                return TARGET_UNCHANGED;
         *alive = true;
         life->count = now.count;
         life->watchdog = span_max(life->watchdog, now.watchdog);
         /* Without an armed watchdog, accepting the pill does not guarantee a reset, so keep waiting. The node
          * may still reset itself, and then shows another boot ID. */
-        return now.taken && now.watchdog.us ? SIGN_TAKEN : SIGN_NONE;
+        return now.taken && now.watchdog.us ? TARGET_ACCEPTED_PILL : TARGET_UNCHANGED;
 }
 
 /* Waits until the target is certain to have been reset, after it has accepted the pill. The target stops the
  * watchdog keepalives before it acknowledges a pill, so the watchdog fires within its timeout from this
  * moment. Returns earlier if the target shows a new boot ID. Always returns 0 (success). */
-static int wait_for_the_watchdog(const struct giver *g, struct disk_life *life)
+static int wait_for_watchdog_reset(const struct pill_agent *g, struct pill_node_status *life)
 {
         bool alive = true;
-        span wait = span_add(timing_stretched(life->watchdog), g->told->reset);
+        span wait = span_add(timing_add_drift(life->watchdog), g->params->reset);
         instant over = instant_add(instant_now(), span_add(wait, span_s(1)));
-        char text[DURATION_TEXT];
+        char text[DURATION_TEXT_SIZE];
 
         while (instant_before(instant_now(), over)) {
-                if (look(g, life, &alive) == SIGN_BOOTED)
-                        return say(0, "the node accepted the poison pill and has rebooted");
-                pause_ms(LOOK_MS);
+                if (poll_target_status(g, life, &alive) == TARGET_REBOOTED)
+                        return print_result(0, "the node accepted the poison pill and has rebooted");
+                sleep_ms(POLL_INTERVAL_MS);
         }
-        return say(0, "the node accepted the poison pill, and its watchdog has expired (waited %s)",
-                   duration_readable(wait, text));
+        return print_result(0, "the node accepted the poison pill, and its watchdog has expired (waited %s)",
+                            duration_format(wait, text));
 }
 
 /* Returns the time from the acknowledgment of a pill until the reset is certain. */
-static span reset_time(const struct giver *g, const struct disk_life *life)
+static span time_until_reset(const struct pill_agent *g, const struct pill_node_status *life)
 {
-        return span_add(span_add(timing_stretched(life->watchdog), g->told->reset), span_s(3));
+        return span_add(span_add(timing_add_drift(life->watchdog), g->params->reset), span_s(3));
 }
 
 /* Returns true if a pill can fence the node reliably: the node has an armed watchdog, and the fence device's
  * timeout is long enough to wait for that watchdog. Otherwise prints the reason. */
-static bool watchdog_suffices(const struct giver *g, const struct disk_life *life)
+static bool is_watchdog_sufficient(const struct pill_agent *g, const struct pill_node_status *life)
 {
-        span needs = span_add(reset_time(g, life), ALIVE_FOR);
-        char text[DURATION_TEXT], least[SPAN_TEXT];
+        span needs = span_add(time_until_reset(g, life), STATUS_UPDATE_TIMEOUT);
+        char text[DURATION_TEXT_SIZE], least[SPAN_TEXT_SIZE];
 
         if (life->watchdog.us == 0)
-                say(1,
-                    "the node has no armed watchdog, so a poison pill cannot guarantee a reset; check the watchdog section and the watchdog device of that node");
-        else if (g->told->timeout.us <= needs.us)
-                say(1, "the node's watchdog timeout is %s; set the timeout of the fence device to %s or more",
-                    duration_readable(life->watchdog, text),
-                    span_format(span_s(needs.us / 1000000 + 2), least));
+                print_result(
+                        1,
+                        "the node has no armed watchdog, so a poison pill cannot guarantee a reset; check the watchdog section and the watchdog device of that node");
+        else if (g->params->timeout.us <= needs.us)
+                print_result(
+                        1,
+                        "the node's watchdog timeout is %s; set the timeout of the fence device to %s or more",
+                        duration_format(life->watchdog, text),
+                        span_format(span_s(needs.us / 1000000 + 2), least));
         else
                 return true;
         return false;
 }
 
-static int give(const struct giver *g, struct disk_life *life)
+static int send_pill(const struct pill_agent *g, struct pill_node_status *life)
 {
-        const struct told *t = g->told;
-        struct disk_pill pill = {.written = (uint64_t)time(NULL)};
-        instant until = instant_add(instant_now(), span_sub(t->timeout, reset_time(g, life)));
-        enum sign sign = SIGN_NONE;
+        const struct pill_agent_params *t = g->params;
+        struct poison_pill pill = {.written = (uint64_t)time(NULL)};
+        instant until = instant_add(instant_now(), span_sub(t->timeout, time_until_reset(g, life)));
+        enum target_change sign = TARGET_UNCHANGED;
         bool alive = false;
 
         while (pill.number == 0)
                 randombytes_buf(&pill.number, sizeof(pill.number));
-        memcpy(pill.boot, life->boot, PILL_BOOT);
+        memcpy(pill.boot, life->boot, PILL_BOOT_ID_SIZE);
         int error = pill_write(g, &pill);
         if (error)
-                return say(1, "cannot write the poison pill: %s", strerror(-error));
-        while (sign != SIGN_ANOTHER && instant_before(instant_now(), until)) {
-                sign = look(g, life, &alive);
-                if (sign == SIGN_BOOTED)
-                        return say(0, "the node has rebooted");
-                if (sign == SIGN_TAKEN)
-                        return wait_for_the_watchdog(g, life);
-                pause_ms(LOOK_MS);
+                return print_result(1, "cannot write the poison pill: %s", strerror(-error));
+        while (sign != TARGET_BOOT_ID_DIFFERS && instant_before(instant_now(), until)) {
+                sign = poll_target_status(g, life, &alive);
+                if (sign == TARGET_REBOOTED)
+                        return print_result(0, "the node has rebooted");
+                if (sign == TARGET_ACCEPTED_PILL)
+                        return wait_for_watchdog_reset(g, life);
+                sleep_ms(POLL_INTERVAL_MS);
         }
-        pill_write(g, &(struct disk_pill){.number = 0});
-        if (sign == SIGN_ANOTHER)
-                return say(
+        pill_write(g, &(struct poison_pill){.number = 0});
+        if (sign == TARGET_BOOT_ID_DIFFERS)
+                return print_result(
                         1,
                         "cannot confirm that the node was reset, because the poison pill (reset request) was addressed to a different boot ID; the pill was erased from the disk");
-        return say(1, "the node did not accept the poison pill (reset request), so it is down or cannot "
-                      "reach the disk; the request was erased from the disk");
+        return print_result(
+                1, "the node did not accept the poison pill (reset request), so it is down or cannot "
+                   "reach the disk; the request was erased from the disk");
 }
 
-static int off(const struct giver *g)
+static int run_off_action(const struct pill_agent *g)
 {
-        struct disk_life life;
-        enum disk_refusal is = life_read(g, &life);
+        struct pill_node_status life;
+        enum disk_decode_result is = read_target_status(g, &life);
 
         if (is != DISK_OK)
-                return say(1,
-                           "cannot confirm that the node checks the disk for poison pills (reset requests), "
-                           "because its status block on the disk is not valid: %s",
-                           disk_refusal_text(is));
-        return watchdog_suffices(g, &life) ? give(g, &life) : 1;
+                return print_result(
+                        1,
+                        "cannot confirm that the node checks the disk for poison pills (reset requests), "
+                        "because its status block on the disk is not valid: %s",
+                        disk_decode_result_text(is));
+        return is_watchdog_sufficient(g, &life) ? send_pill(g, &life) : 1;
 }
 
 /* Implements the action "status". Succeeds if a pill would work: this node can write to the disk, the target
  * is updating its status block, and the target's watchdog is sufficient. The action never reports that the
  * target is off, because a target that writes nothing may merely be cut off from the disk. */
-static int status(const struct giver *g)
+static int run_status_action(const struct pill_agent *g)
 {
-        struct disk_life first, now;
+        struct pill_node_status first, now;
         int error = pill_write(g, NULL);
 
         if (error)
-                return say(1, "cannot write to %s: %s", g->told->device, strerror(-error));
-        enum disk_refusal is = life_read(g, &first);
+                return print_result(1, "cannot write to %s: %s", g->params->device, strerror(-error));
+        enum disk_decode_result is = read_target_status(g, &first);
         if (is != DISK_OK)
-                return say(1,
-                           "cannot confirm that the node checks the disk for poison pills (reset requests), "
-                           "because its status block on the disk is not valid: %s",
-                           disk_refusal_text(is));
-        instant until = instant_add(instant_now(), ALIVE_FOR);
+                return print_result(
+                        1,
+                        "cannot confirm that the node checks the disk for poison pills (reset requests), "
+                        "because its status block on the disk is not valid: %s",
+                        disk_decode_result_text(is));
+        instant until = instant_add(instant_now(), STATUS_UPDATE_TIMEOUT);
         while (instant_before(instant_now(), until)) {
-                pause_ms(LOOK_MS);
-                if (life_read(g, &now) == DISK_OK && now.count != first.count)
-                        return watchdog_suffices(g, &now)
-                                       ? say(0,
-                                             "the node can be fenced: it is checking the disk for poison pills (reset requests)")
+                sleep_ms(POLL_INTERVAL_MS);
+                if (read_target_status(g, &now) == DISK_OK && now.count != first.count)
+                        return is_watchdog_sufficient(g, &now)
+                                       ? print_result(
+                                                 0,
+                                                 "the node can be fenced: it is checking the disk for poison pills (reset requests)")
                                        : 1;
         }
-        return say(
+        return print_result(
                 1,
                 "no disk heartbeat from the node: haven-pill is not running there, or cannot read and write the disk");
 }
 
 int main(void)
 {
-        static struct told told;
-        struct giver g = {.told = &told};
-        char why[AREA_TEXT];
+        static struct pill_agent_params told;
+        struct pill_agent g = {.params = &told};
+        char why[DISK_ERROR_SIZE];
 
-        if (!listen_to(&told))
-                return say(1, "haven-fence-disk is an internal helper of havend for fence { agent = disk "
-                              "}; do not run it directly");
-        if (area_open(&g.area, told.device, true, why) != 0 ||
-            area_identify(&g.area, told.cluster, (uint8_t)told.nodes, &g.header, why) != 0)
-                return say(1, "%s %s", told.device, why);
+        if (!read_parameters(&told))
+                return print_result(
+                        1, "haven-fence-disk is an internal helper of havend for fence { agent = disk "
+                           "}; do not run it directly");
+        if (disk_device_open(&g.device, told.device, true, why) != 0 ||
+            disk_device_verify_header(&g.device, told.cluster, (uint8_t)told.nodes, &g.header, why) != 0)
+                return print_result(1, "%s %s", told.device, why);
         if (strcmp(told.action, "off") == 0)
-                return off(&g);
+                return run_off_action(&g);
         if (strcmp(told.action, "status") == 0)
-                return status(&g);
-        return say(1, "unsupported action '%s'; use 'off' or 'status'", told.action);
+                return run_status_action(&g);
+        return print_result(1, "unsupported action '%s'; use 'off' or 'status'", told.action);
 }

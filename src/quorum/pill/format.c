@@ -10,111 +10,114 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LIFE_MAGIC  0x4856444cU /* "HVDL" */
-#define PILLS_MAGIC 0x48564450U /* "HVDP" */
-#define TAG         32
-#define CHECKSUM    16
-#define CHECKSUM_AT (DISK_BLOCK - CHECKSUM)
-#define TAG_AT      (CHECKSUM_AT - TAG)
+#define STATUS_MAGIC    0x4856444cU /* "HVDL" */
+#define PILLS_MAGIC     0x48564450U /* "HVDP" */
+#define AUTH_TAG_SIZE   32
+#define CHECKSUM_SIZE   16
+#define CHECKSUM_OFFSET (DISK_BLOCK_SIZE - CHECKSUM_SIZE)
+#define AUTH_TAG_OFFSET (CHECKSUM_OFFSET - AUTH_TAG_SIZE)
 
-uint64_t disk_life_place(uint8_t node)
+uint64_t pill_status_offset(uint8_t node)
 {
-        return disk_mail_place(node, node);
+        return disk_message_offset(node, node);
 }
 
-uint64_t disk_pills_place(uint8_t node)
+uint64_t pill_table_offset(uint8_t node)
 {
-        return disk_mail_place(node, node) + DISK_BLOCK;
+        return disk_message_offset(node, node) + DISK_BLOCK_SIZE;
 }
 
 /* --- Header, tag and checksum of both blocks --- */
 
-static void tag_make(const uint8_t *block, const uint8_t *key, uint8_t to[static TAG])
+static void compute_auth_tag(const uint8_t *block, const uint8_t *key, uint8_t to[static AUTH_TAG_SIZE])
 {
-        crypto_generichash(to, TAG, block, TAG_AT, key, DISK_KEY);
+        crypto_generichash(to, AUTH_TAG_SIZE, block, AUTH_TAG_OFFSET, key, DISK_KEY_SIZE);
 }
 
-static void seal(uint8_t *block, const struct disk_keys *keys)
+static void add_tag_and_checksum(uint8_t *block, const struct disk_keys *keys)
 {
         if (keys->count)
-                tag_make(block, keys->key[0], block + TAG_AT);
-        crypto_generichash(block + CHECKSUM_AT, CHECKSUM, block, CHECKSUM_AT, NULL, 0);
+                compute_auth_tag(block, keys->key[0], block + AUTH_TAG_OFFSET);
+        crypto_generichash(block + CHECKSUM_OFFSET, CHECKSUM_SIZE, block, CHECKSUM_OFFSET, NULL, 0);
 }
 
-static bool tag_right(const uint8_t *block, const struct disk_keys *keys)
+static bool is_auth_tag_valid(const uint8_t *block, const struct disk_keys *keys)
 {
-        uint8_t tag[TAG];
+        uint8_t tag[AUTH_TAG_SIZE];
 
         for (size_t i = 0; i < keys->count; i++) {
-                tag_make(block, keys->key[i], tag);
-                if (sodium_memcmp(tag, block + TAG_AT, TAG) == 0)
+                compute_auth_tag(block, keys->key[i], tag);
+                if (sodium_memcmp(tag, block + AUTH_TAG_OFFSET, AUTH_TAG_SIZE) == 0)
                         return true;
         }
         return keys->count == 0;
 }
 
-static void head_put(struct writer *w, uint8_t *block, uint32_t magic, uint8_t node, const uint8_t *uuid)
+static void put_block_header(struct state_writer *w, uint8_t *block, uint32_t magic, uint8_t node,
+                             const uint8_t *uuid)
 {
-        memset(block, 0, DISK_BLOCK);
-        writer_init(w, block, TAG_AT);
-        put_u32(w, magic);
-        put_u8(w, DISK_VERSION);
-        put_u8(w, node);
-        put_bytes(w, uuid, DISK_UUID);
+        memset(block, 0, DISK_BLOCK_SIZE);
+        writer_init(w, block, AUTH_TAG_OFFSET);
+        writer_put_u32(w, magic);
+        writer_put_u8(w, DISK_VERSION);
+        writer_put_u8(w, node);
+        writer_put_bytes(w, uuid, DISK_UUID_SIZE);
 }
 
-static enum disk_refusal head_get(struct reader *r, const uint8_t *block, uint32_t magic, uint8_t node,
-                                  const uint8_t *uuid, const struct disk_keys *keys)
+static enum disk_decode_result verify_block_header(struct reader *r, const uint8_t *block, uint32_t magic,
+                                                   uint8_t node, const uint8_t *uuid,
+                                                   const struct disk_keys *keys)
 {
-        uint8_t sum[CHECKSUM];
+        uint8_t sum[CHECKSUM_SIZE];
 
-        if (sodium_is_zero(block, DISK_BLOCK))
+        if (sodium_is_zero(block, DISK_BLOCK_SIZE))
                 return DISK_BLANK;
-        reader_init(r, block, TAG_AT);
-        if (get_u32(r) != magic)
-                return DISK_NOT_OURS;
-        if (get_u8(r) != DISK_VERSION)
-                return DISK_FUTURE;
-        crypto_generichash(sum, CHECKSUM, block, CHECKSUM_AT, NULL, 0);
-        if (sodium_memcmp(sum, block + CHECKSUM_AT, CHECKSUM) != 0)
-                return DISK_TORN;
-        if (get_u8(r) != node || memcmp(get_bytes(r, DISK_UUID), uuid, DISK_UUID) != 0)
-                return DISK_NOT_OURS;
-        return tag_right(block, keys) ? DISK_OK : DISK_FORGED;
+        reader_init(r, block, AUTH_TAG_OFFSET);
+        if (reader_get_u32(r) != magic)
+                return DISK_FOREIGN_DATA;
+        if (reader_get_u8(r) != DISK_VERSION)
+                return DISK_NEWER_FORMAT;
+        crypto_generichash(sum, CHECKSUM_SIZE, block, CHECKSUM_OFFSET, NULL, 0);
+        if (sodium_memcmp(sum, block + CHECKSUM_OFFSET, CHECKSUM_SIZE) != 0)
+                return DISK_TORN_WRITE;
+        if (reader_get_u8(r) != node ||
+            memcmp(reader_get_bytes(r, DISK_UUID_SIZE), uuid, DISK_UUID_SIZE) != 0)
+                return DISK_FOREIGN_DATA;
+        return is_auth_tag_valid(block, keys) ? DISK_OK : DISK_AUTH_FAILED;
 }
 
 /* --- The status block --- */
 
-void disk_life_encode(const struct disk_life *l, const uint8_t uuid[static DISK_UUID],
-                      const struct disk_keys *keys, uint8_t block[static DISK_BLOCK])
+void pill_status_encode(const struct pill_node_status *l, const uint8_t uuid[static DISK_UUID_SIZE],
+                        const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE])
 {
-        struct writer w;
+        struct state_writer w;
 
-        head_put(&w, block, LIFE_MAGIC, l->node, uuid);
-        put_bytes(&w, l->boot, PILL_BOOT);
-        put_u64(&w, l->count);
-        put_u32(&w, (uint32_t)span_to_ms(l->watchdog));
-        put_u64(&w, l->taken);
-        put_u64(&w, l->written);
+        put_block_header(&w, block, STATUS_MAGIC, l->node, uuid);
+        writer_put_bytes(&w, l->boot, PILL_BOOT_ID_SIZE);
+        writer_put_u64(&w, l->count);
+        writer_put_u32(&w, (uint32_t)span_to_ms(l->watchdog));
+        writer_put_u64(&w, l->taken);
+        writer_put_u64(&w, l->written);
         assert(!w.failed);
-        seal(block, keys);
+        add_tag_and_checksum(block, keys);
 }
 
-enum disk_refusal disk_life_decode(const uint8_t block[static DISK_BLOCK],
-                                   const uint8_t uuid[static DISK_UUID], uint8_t node,
-                                   const struct disk_keys *keys, struct disk_life *ret_life)
+enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK_SIZE],
+                                           const uint8_t uuid[static DISK_UUID_SIZE], uint8_t node,
+                                           const struct disk_keys *keys, struct pill_node_status *ret_life)
 {
-        struct disk_life l = {.node = node};
+        struct pill_node_status l = {.node = node};
         struct reader r;
-        enum disk_refusal is = head_get(&r, block, LIFE_MAGIC, node, uuid, keys);
+        enum disk_decode_result is = verify_block_header(&r, block, STATUS_MAGIC, node, uuid, keys);
 
         if (is != DISK_OK)
                 return is;
-        memcpy(l.boot, get_bytes(&r, PILL_BOOT), PILL_BOOT);
-        l.count = get_u64(&r);
-        l.watchdog = span_ms(get_u32(&r));
-        l.taken = get_u64(&r);
-        l.written = get_u64(&r);
+        memcpy(l.boot, reader_get_bytes(&r, PILL_BOOT_ID_SIZE), PILL_BOOT_ID_SIZE);
+        l.count = reader_get_u64(&r);
+        l.watchdog = span_ms(reader_get_u32(&r));
+        l.taken = reader_get_u64(&r);
+        l.written = reader_get_u64(&r);
         assert(!r.failed); /* The fields are shorter than a block. */
         *ret_life = l;
         return DISK_OK;
@@ -122,35 +125,35 @@ enum disk_refusal disk_life_decode(const uint8_t block[static DISK_BLOCK],
 
 /* --- The pills --- */
 
-void disk_pills_encode(const struct disk_pills *p, const uint8_t uuid[static DISK_UUID],
-                       const struct disk_keys *keys, uint8_t block[static DISK_BLOCK])
+void pill_table_encode(const struct pill_table *p, const uint8_t uuid[static DISK_UUID_SIZE],
+                       const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE])
 {
-        struct writer w;
+        struct state_writer w;
 
-        head_put(&w, block, PILLS_MAGIC, p->node, uuid);
+        put_block_header(&w, block, PILLS_MAGIC, p->node, uuid);
         for (size_t i = 0; i < DISK_NODES_MAX; i++) {
-                put_u64(&w, p->to[i].number);
-                put_bytes(&w, p->to[i].boot, PILL_BOOT);
-                put_u64(&w, p->to[i].written);
+                writer_put_u64(&w, p->to[i].number);
+                writer_put_bytes(&w, p->to[i].boot, PILL_BOOT_ID_SIZE);
+                writer_put_u64(&w, p->to[i].written);
         }
         assert(!w.failed);
-        seal(block, keys);
+        add_tag_and_checksum(block, keys);
 }
 
-enum disk_refusal disk_pills_decode(const uint8_t block[static DISK_BLOCK],
-                                    const uint8_t uuid[static DISK_UUID], uint8_t node,
-                                    const struct disk_keys *keys, struct disk_pills *ret_pills)
+enum disk_decode_result pill_table_decode(const uint8_t block[static DISK_BLOCK_SIZE],
+                                          const uint8_t uuid[static DISK_UUID_SIZE], uint8_t node,
+                                          const struct disk_keys *keys, struct pill_table *ret_pills)
 {
-        struct disk_pills p = {.node = node};
+        struct pill_table p = {.node = node};
         struct reader r;
-        enum disk_refusal is = head_get(&r, block, PILLS_MAGIC, node, uuid, keys);
+        enum disk_decode_result is = verify_block_header(&r, block, PILLS_MAGIC, node, uuid, keys);
 
         if (is != DISK_OK)
                 return is;
         for (size_t i = 0; i < DISK_NODES_MAX; i++) {
-                p.to[i].number = get_u64(&r);
-                memcpy(p.to[i].boot, get_bytes(&r, PILL_BOOT), PILL_BOOT);
-                p.to[i].written = get_u64(&r);
+                p.to[i].number = reader_get_u64(&r);
+                memcpy(p.to[i].boot, reader_get_bytes(&r, PILL_BOOT_ID_SIZE), PILL_BOOT_ID_SIZE);
+                p.to[i].written = reader_get_u64(&r);
         }
         assert(!r.failed);
         *ret_pills = p;
@@ -159,7 +162,7 @@ enum disk_refusal disk_pills_decode(const uint8_t block[static DISK_BLOCK],
 
 /* --- The boot ID --- */
 
-int pill_boot(uint8_t ret_boot[static PILL_BOOT])
+int pill_read_boot_id(uint8_t ret_boot[static PILL_BOOT_ID_SIZE])
 {
         char text[BOOT_ID_SIZE];
         size_t n;
@@ -167,7 +170,8 @@ int pill_boot(uint8_t ret_boot[static PILL_BOOT])
 
         if (got < 0)
                 return (int)got;
-        if (sodium_hex2bin(ret_boot, PILL_BOOT, text, (size_t)got, "-\n", &n, NULL) != 0 || n != PILL_BOOT)
+        if (sodium_hex2bin(ret_boot, PILL_BOOT_ID_SIZE, text, (size_t)got, "-\n", &n, NULL) != 0 ||
+            n != PILL_BOOT_ID_SIZE)
                 return -EBADMSG;
         return 0;
 }

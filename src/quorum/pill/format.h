@@ -13,53 +13,53 @@
  * and considers the node reset when the watchdog timeout has passed or a new boot ID appears. A lack of
  * updates proves nothing, because the node may only have lost the disk.
  *
- * docs/protocol-arbiters.md specifies every byte. Except for pill_boot(), these functions make no system
+ * docs/protocol-arbiters.md specifies every byte. Except for pill_read_boot_id(), these functions make no system
  * calls. */
 #pragma once
 
 #include "base/instant.h"
 #include "quorum/disk/format.h"
 
-#define PILL_BOOT 16 /* Size of /proc/sys/kernel/random/boot_id in binary. */
+#define PILL_BOOT_ID_SIZE 16 /* Size of /proc/sys/kernel/random/boot_id in binary. */
 
-struct disk_life {
+struct pill_node_status {
         uint8_t node;
-        uint8_t boot[PILL_BOOT];
+        uint8_t boot[PILL_BOOT_ID_SIZE];
         uint64_t count;   /* Incremented each time haven-pill has read the pills. */
         span watchdog;    /* The watchdog timeout, stored in milliseconds. 0 if none is armed. */
         uint64_t taken;   /* Number of the accepted pill, or 0. */
         uint64_t written; /* Seconds since 1970, for information only. */
 };
 
-struct disk_pill {
+struct poison_pill {
         uint64_t number; /* 0 if there is no pill. */
-        uint8_t boot[PILL_BOOT];
+        uint8_t boot[PILL_BOOT_ID_SIZE];
         uint64_t written; /* Seconds since 1970, for information only. */
 };
 
-struct disk_pills {
+struct pill_table {
         uint8_t node; /* The sender. */
-        struct disk_pill to[DISK_NODES_MAX];
+        struct poison_pill to[DISK_NODES_MAX];
 };
 
-/* disk_life_place() returns the byte offset on the disk of a node's status block. disk_pills_place() returns
+/* pill_status_offset() returns the byte offset on the disk of a node's status block. pill_table_offset() returns
  * the offset of the block with the pills that the node has written. */
-uint64_t disk_life_place(uint8_t node);
-uint64_t disk_pills_place(uint8_t node);
+uint64_t pill_status_offset(uint8_t node);
+uint64_t pill_table_offset(uint8_t node);
 
 /* The following functions encode and decode the status block and the block of pills. The first key
  * authenticates a new block, and any key is accepted when reading. With zero keys, authentication tags are
  * neither written nor verified. */
-void disk_life_encode(const struct disk_life *l, const uint8_t uuid[static DISK_UUID],
-                      const struct disk_keys *keys, uint8_t block[static DISK_BLOCK]);
-enum disk_refusal disk_life_decode(const uint8_t block[static DISK_BLOCK],
-                                   const uint8_t uuid[static DISK_UUID], uint8_t node,
-                                   const struct disk_keys *keys, struct disk_life *ret_life);
-void disk_pills_encode(const struct disk_pills *p, const uint8_t uuid[static DISK_UUID],
-                       const struct disk_keys *keys, uint8_t block[static DISK_BLOCK]);
-enum disk_refusal disk_pills_decode(const uint8_t block[static DISK_BLOCK],
-                                    const uint8_t uuid[static DISK_UUID], uint8_t node,
-                                    const struct disk_keys *keys, struct disk_pills *ret_pills);
+void pill_status_encode(const struct pill_node_status *l, const uint8_t uuid[static DISK_UUID_SIZE],
+                        const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE]);
+enum disk_decode_result pill_status_decode(const uint8_t block[static DISK_BLOCK_SIZE],
+                                           const uint8_t uuid[static DISK_UUID_SIZE], uint8_t node,
+                                           const struct disk_keys *keys, struct pill_node_status *ret_life);
+void pill_table_encode(const struct pill_table *p, const uint8_t uuid[static DISK_UUID_SIZE],
+                       const struct disk_keys *keys, uint8_t block[static DISK_BLOCK_SIZE]);
+enum disk_decode_result pill_table_decode(const uint8_t block[static DISK_BLOCK_SIZE],
+                                          const uint8_t uuid[static DISK_UUID_SIZE], uint8_t node,
+                                          const struct disk_keys *keys, struct pill_table *ret_pills);
 
 /* Reads the boot ID of this machine. Returns 0 or a negative errno. */
-int pill_boot(uint8_t ret_boot[static PILL_BOOT]);
+int pill_read_boot_id(uint8_t ret_boot[static PILL_BOOT_ID_SIZE]);

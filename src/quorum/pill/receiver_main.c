@@ -10,13 +10,13 @@
  * keepalives and resets the machine. The file MARK records the pill for every later haven-core of this boot,
  * in case the supervisor is killed first. Only after both steps does the status block on the disk acknowledge
  * the pill. */
+#include "base/child/sandbox.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
-#include "base/child/sandbox.h"
 #include "quorum/disk/device.h"
+#include "quorum/pill/format.h"
 #include "state/shared_state.h"
 #include "state/watchdog.h"
-#include "quorum/pill/format.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,62 +28,64 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SOCKET      3
-#define INTERVAL_MS 1000
+#define CORE_SOCKET_FD 3
+#define INTERVAL_MS    1000
 
-struct pill {
-        struct ledger *ledger;
-        struct area area;
+struct pill_receiver {
+        struct shared_state *shared_state;
+        struct disk_device device;
         struct disk_header header;
         struct disk_keys keys;
-        struct disk_life life;
-        int mark;
-        int told; /* The error that was logged last, or 0. */
+        struct pill_node_status status;
+        int marker_fd;
+        int logged_error; /* The error that was logged last, or 0. */
 };
 
-static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+static _Alignas(DISK_BLOCK_SIZE) uint8_t io_block[DISK_BLOCK_SIZE];
 
-static int say_alive(struct pill *p)
+static int write_status_block(struct pill_receiver *p)
 {
-        struct ledger *l = p->ledger;
-        bool armed = atomic_load(&l->watchdog_state) == LEDGER_WATCHDOG_ARMED;
+        struct shared_state *l = p->shared_state;
+        bool armed = atomic_load(&l->watchdog_state) == WATCHDOG_STATE_ARMED;
 
-        p->life.count++;
-        p->life.watchdog = armed ? watchdog_longest(l->watchdog_armed_s) : SPAN_ZERO;
-        p->life.written = (uint64_t)time(NULL);
-        disk_life_encode(&p->life, p->header.uuid, &p->keys, block);
-        return area_write(&p->area, disk_life_place(p->life.node), block, sizeof(block));
+        p->status.count++;
+        p->status.watchdog = armed ? watchdog_max_reset_delay(l->watchdog_armed_s) : SPAN_ZERO;
+        p->status.written = (uint64_t)time(NULL);
+        pill_status_encode(&p->status, p->header.uuid, &p->keys, io_block);
+        return disk_device_write(&p->device, pill_status_offset(p->status.node), io_block, sizeof(io_block));
 }
 
-static void take(struct pill *p, uint8_t from, uint64_t number)
+static void accept_pill(struct pill_receiver *p, uint8_t from, uint64_t number)
 {
-        if (pwrite(p->mark, p->life.boot, PILL_BOOT, 0) != PILL_BOOT || fdatasync(p->mark) == -1)
+        if (pwrite(p->marker_fd, p->status.boot, PILL_BOOT_ID_SIZE, 0) != PILL_BOOT_ID_SIZE ||
+            fdatasync(p->marker_fd) == -1)
                 log_error(
                         "pill: cannot save a record of the received poison pill (a request to reset this machine): %s",
                         strerror(errno));
-        atomic_store(&p->ledger->reset_wanted, LEDGER_RESET_PILL);
-        send(SOCKET, &from, sizeof(from), MSG_NOSIGNAL | MSG_DONTWAIT);
-        p->life.taken = number;
+        atomic_store(&p->shared_state->reset_wanted, RESET_REASON_PILL);
+        send(CORE_SOCKET_FD, &from, sizeof(from), MSG_NOSIGNAL | MSG_DONTWAIT);
+        p->status.taken = number;
         log_error("pill: received a poison pill (a reset request on the shared disk) from node "
                   "number %u; resetting this machine",
                   from + 1U);
 }
 
-static int look(struct pill *p)
+static int check_for_pills(struct pill_receiver *p)
 {
-        struct disk_pills pills;
+        struct pill_table pills;
 
         for (uint8_t i = 0; i < p->header.node_count; i++) {
-                if (i == p->life.node)
+                if (i == p->status.node)
                         continue;
-                int error = area_read(&p->area, disk_pills_place(i), block, sizeof(block));
+                int error = disk_device_read(&p->device, pill_table_offset(i), io_block, sizeof(io_block));
                 if (error)
                         return error;
-                if (disk_pills_decode(block, p->header.uuid, i, &p->keys, &pills) != DISK_OK)
+                if (pill_table_decode(io_block, p->header.uuid, i, &p->keys, &pills) != DISK_OK)
                         continue;
-                const struct disk_pill *ours = &pills.to[p->life.node];
-                if (ours->number && memcmp(ours->boot, p->life.boot, PILL_BOOT) == 0 && p->life.taken == 0)
-                        take(p, i, ours->number);
+                const struct poison_pill *ours = &pills.to[p->status.node];
+                if (ours->number && memcmp(ours->boot, p->status.boot, PILL_BOOT_ID_SIZE) == 0 &&
+                    p->status.taken == 0)
+                        accept_pill(p, i, ours->number);
         }
         return 0;
 }
@@ -91,106 +93,107 @@ static int look(struct pill *p)
 /* Returns -ESTALE if the disk has been reinitialized since it was opened, and otherwise 0 or a read error.
  * The operator is not told the remedy here. If the disk is also the arbiter disk, haven-disk detects the same
  * condition, and haven-core reports the remedy. */
-static int same_area(struct pill *p)
+static int check_disk_uuid(struct pill_receiver *p)
 {
         struct disk_header now;
-        int error = area_read(&p->area, 0, block, sizeof(block));
+        int error = disk_device_read(&p->device, 0, io_block, sizeof(io_block));
 
         if (error)
                 return error;
-        return disk_header_decode(block, &now) == DISK_OK && memcmp(now.uuid, p->header.uuid, DISK_UUID) == 0
+        return disk_header_decode(io_block, &now) == DISK_OK &&
+                               memcmp(now.uuid, p->header.uuid, DISK_UUID_SIZE) == 0
                        ? 0
                        : -ESTALE;
 }
 
-static void turn(struct pill *p)
+static void poll_disk(struct pill_receiver *p)
 {
-        int error = same_area(p);
+        int error = check_disk_uuid(p);
 
         if (!error)
-                error = look(p);
+                error = check_for_pills(p);
         if (!error)
-                error = say_alive(p);
-        if (error && error != p->told)
+                error = write_status_block(p);
+        if (error && error != p->logged_error)
                 log_error("pill: cannot read and write the disk: %s; other nodes cannot fence this "
                           "machine with a poison pill",
                           strerror(-error));
-        else if (!error && p->told)
+        else if (!error && p->logged_error)
                 log_info("pill: the disk used for poison pill fencing is accessible again");
-        p->told = error;
+        p->logged_error = error;
 }
 
 /* Waits up to `wait_ms` for new keys from haven-core. Returns false if haven-core has closed the socket. */
-static bool heard_core(struct pill *p, int wait_ms)
+static bool wait_for_keys(struct pill_receiver *p, int wait_ms)
 {
-        struct pollfd from = {.fd = SOCKET, .events = POLLIN};
+        struct pollfd from = {.fd = CORE_SOCKET_FD, .events = POLLIN};
         struct disk_keys keys;
 
         if (poll(&from, 1, wait_ms) <= 0)
                 return true;
-        ssize_t n = recv(SOCKET, &keys, sizeof(keys), MSG_DONTWAIT);
+        ssize_t n = recv(CORE_SOCKET_FD, &keys, sizeof(keys), MSG_DONTWAIT);
         if (n == (ssize_t)sizeof(keys) && keys.count <= DISK_KEYS_MAX)
                 p->keys = keys;
         return n > 0 || (n == -1 && (errno == EAGAIN || errno == EINTR));
 }
 
-static int serve(struct pill *p)
+static int run_poll_loop(struct pill_receiver *p)
 {
         while (p->keys.count == 0)
-                if (!heard_core(p, INTERVAL_MS))
+                if (!wait_for_keys(p, INTERVAL_MS))
                         return 0;
         for (;;) {
                 instant next = instant_add(instant_now(), span_ms(INTERVAL_MS));
-                turn(p);
+                poll_disk(p);
                 while (instant_before(instant_now(), next))
-                        if (!heard_core(p, (int)span_to_ms(span_between(instant_now(), next))))
+                        if (!wait_for_keys(p, (int)span_to_ms(span_between(instant_now(), next))))
                                 return 0;
         }
 }
 
-static int prepare(struct pill *p, char **argv, char why[static AREA_TEXT])
+static int init_receiver(struct pill_receiver *p, char **argv, char why[static DISK_ERROR_SIZE])
 {
-        int error = area_open(&p->area, argv[1], true, why);
+        int error = disk_device_open(&p->device, argv[1], true, why);
 
         if (error)
                 return error;
-        p->mark = open(argv[5], O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-        error = p->mark == -1 ? -errno : pill_boot(p->life.boot);
+        p->marker_fd = open(argv[5], O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        error = p->marker_fd == -1 ? -errno : pill_read_boot_id(p->status.boot);
         if (error) {
-                snprintf(why, AREA_TEXT, "%.100s: %s", argv[5], strerror(-error));
+                snprintf(why, DISK_ERROR_SIZE, "%.100s: %s", argv[5], strerror(-error));
                 return error;
         }
         error = sandbox_enter();
         if (error) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
-                snprintf(why, AREA_TEXT, "cannot switch to an unprivileged user: %s",
+                snprintf(why, DISK_ERROR_SIZE, "cannot switch to an unprivileged user: %s",
                          privilege_explain_user_switch(error, cause));
                 return error;
         }
-        return area_identify(&p->area, argv[2], (uint8_t)atoi(argv[3]), &p->header, why);
+        return disk_device_verify_header(&p->device, argv[2], (uint8_t)atoi(argv[3]), &p->header, why);
 }
 
 int main(int argc, char **argv)
 {
-        struct pill p = {.life = {.node = 0}};
-        char why[AREA_TEXT];
+        struct pill_receiver p = {.status = {.node = 0}};
+        char why[DISK_ERROR_SIZE];
         int type = 0;
         socklen_t size = sizeof(type);
 
         log_open("haven-pill", true, LOG_LEVEL_INFO);
-        if (argc != 6 || getsockopt(SOCKET, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
-            type != SOCK_SEQPACKET || ledger_map(STDIN_FILENO, &p.ledger) != 0) {
+        if (argc != 6 || getsockopt(CORE_SOCKET_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
+            type != SOCK_SEQPACKET || shared_state_map(STDIN_FILENO, &p.shared_state) != 0) {
                 fprintf(stderr, "haven-pill is an internal helper of havend; do not run it directly\n");
                 return 2;
         }
-        close_range(SOCKET + 1, ~0U, 0);
-        p.life.node = (uint8_t)atoi(argv[4]);
-        if (p.life.node >= DISK_NODES_MAX)
+        close_range(CORE_SOCKET_FD + 1, ~0U, 0);
+        p.status.node = (uint8_t)atoi(argv[4]);
+        if (p.status.node >= DISK_NODES_MAX)
                 return 2;
-        if (prepare(&p, argv, why) != 0) {
+        if (init_receiver(&p, argv, why) != 0) {
                 log_error("pill: %s %s", argv[1], why);
                 return 1;
         }
-        return serve(&p);
+        return run_poll_loop(&p);
 }

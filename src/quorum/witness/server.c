@@ -12,13 +12,13 @@
 
 #define SECOND_US 1000000LL
 
-static const char *advice(enum packet_refusal why)
+static const char *rejection_advice(enum packet_result why)
 {
         return why == PACKET_OTHER_CLUSTER
                        ? "; the cluster name in witness.conf must match the one in the nodes' "
                          "haven.conf"
                : why == PACKET_UNKNOWN_KEY ? "; the witness needs a copy of the nodes' key file"
-               : why == PACKET_BROKEN_SEAL
+               : why == PACKET_AUTH_FAILED
                        ? " (authentication failed: a different cluster key, or a damaged packet)"
                        : "";
 }
@@ -26,16 +26,16 @@ static const char *advice(enum packet_refusal why)
 /* Counts a rejected packet, and logs the first one for each reason. The log matters because a node whose
  * cluster name or key is wrong gets no normal answer, so the operator must look for the cause on this
  * machine. */
-static void refuse(struct witness_process *p, enum packet_refusal why, const struct sockaddr *from)
+static void reject_packet(struct witness_process *p, enum packet_result why, const struct sockaddr *from)
 {
-        struct witness_refused *r = &p->refused[why];
+        struct witness_rejection_stats *r = &p->refused[why];
         struct ip ip;
 
         if (ip_from_sockaddr(from, &ip))
                 ip_format(&ip, r->from);
         if (r->count++ == 0)
-                log_warning("rejecting packets from %s: %s%s", r->from, packet_refusal_name(why),
-                            advice(why));
+                log_warning("rejecting packets from %s: %s%s", r->from, packet_result_name(why),
+                            rejection_advice(why));
 }
 
 /* Answers a request that names a served cluster but is encrypted with an unknown key. The reply is an empty
@@ -43,42 +43,45 @@ static void refuse(struct witness_process *p, enum packet_refusal why, const str
  * learns that the keys differ. A node that has it as its other key, during a key rotation, ignores the reply.
  * The reply cannot be abused for a flood: it is shorter than the request, is rate-limited, and is never
  * answered itself. */
-static void send_key_notice(struct served *s, uv_udp_t *udp, const struct sockaddr *to, size_t request_size)
+static void send_unknown_key_reply(struct served_cluster *s, uv_udp_t *udp, const struct sockaddr *to,
+                                   size_t request_size)
 {
-        uint8_t packet[PACKET_HEADER + PACKET_TAG];
+        uint8_t packet[PACKET_HEADER_SIZE + PACKET_TAG_SIZE];
         instant now = instant_now();
 
-        if (instant_reached(now, instant_add(s->key_notices_since, span_s(1)))) {
-                s->key_notices_since = now;
-                s->key_notices = 0;
+        if (instant_reached(now, instant_add(s->key_errors_since, span_s(1)))) {
+                s->key_errors_since = now;
+                s->key_errors = 0;
         }
-        if (request_size < 2 * sizeof(packet) || s->key_notices == WITNESS_KEY_NOTICES)
+        if (request_size < 2 * sizeof(packet) || s->key_errors == WITNESS_KEY_ERROR_RATE_LIMIT)
                 return;
-        s->key_notices++;
+        s->key_errors++;
         uv_buf_t buffer = uv_buf_init((char *)packet, sizeof(packet));
-        if (seal_close(&s->seal, (const uint8_t *)"", 0, packet, sizeof(packet)) > 0)
+        if (cipher_encrypt(&s->cipher, (const uint8_t *)"", 0, packet, sizeof(packet)) > 0)
                 (void)uv_udp_try_send(udp, &buffer, 1, to);
 }
 
 /* Finds the cluster of a packet from its unencrypted header: magic u32, version u8, cluster u32. */
-static struct served *find(struct witness_process *p, const uint8_t *packet, size_t n)
+static struct served_cluster *find_cluster_of_packet(struct witness_process *p, const uint8_t *packet,
+                                                     size_t n)
 {
         struct reader r;
 
         reader_init(&r, packet, n);
-        (void)get_u32(&r);
-        (void)get_u8(&r);
-        uint32_t cluster = get_u32(&r);
+        (void)reader_get_u32(&r);
+        (void)reader_get_u8(&r);
+        uint32_t cluster = reader_get_u32(&r);
         for (size_t i = 0; !r.failed && i < p->served_count; i++)
-                if (p->served[i].seal.cluster == cluster)
+                if (p->served[i].cipher.cluster == cluster)
                         return &p->served[i];
         return NULL;
 }
 
 /* Applies a token bucket rate limit, so that a flood from one cluster cannot starve the others. */
-static bool may_ask(struct served *s, instant now)
+static bool take_rate_limit_token(struct served_cluster *s, instant now)
 {
-        int64_t most = SECOND_US * WITNESS_BURST / WITNESS_RATE, each = SECOND_US / WITNESS_RATE;
+        int64_t most = SECOND_US * WITNESS_BURST_LIMIT / WITNESS_RATE_LIMIT,
+                each = SECOND_US / WITNESS_RATE_LIMIT;
 
         s->tokens_us += span_between(s->refilled, now).us;
         s->tokens_us = s->tokens_us > most ? most : s->tokens_us;
@@ -89,113 +92,113 @@ static bool may_ask(struct served *s, instant now)
         return true;
 }
 
-static void note_change(const struct served *s)
+static void log_state_change(const struct served_cluster *s)
 {
-        const struct witness_kept *is = &s->witness.kept;
+        const struct witness_state *is = &s->witness.state;
 
-        if (is->voter && !s->answer.was_voter)
+        if (is->voter && !s->reply.was_voter)
                 log_info(
                         "%s: this witness can now vote; the cluster leader initialized it in election term %u",
                         s->name, is->term);
-        else if (!is->voter && s->answer.was_voter)
+        else if (!is->voter && s->reply.was_voter)
                 log_warning(
                         "%s: this witness cannot vote for now, because its saved state (election term %u) is outdated, possibly restored from a backup. The cluster updates the witness's state automatically once more than half of the cluster's nodes are online and connected",
-                        s->name, s->answer.was_term);
-        else if (is->term != s->answer.was_term || is->vote != s->answer.was_vote)
+                        s->name, s->reply.was_term);
+        else if (is->term != s->reply.was_term || is->vote != s->reply.was_vote)
                 log_info("%s: this witness voted for a node in leader election %u", s->name, is->term);
 }
 
-/* Encodes and encrypts the answer, and stores it in `s->answer`. The answer may be sent only later, after the
+/* Encodes and encrypts the answer, and stores it in `s->reply`. The answer may be sent only later, after the
  * state has been saved. That delay is safe: the answer then understates the time since the last lease
  * renewal, so the node waits longer than necessary. */
-static void answer_make(struct witness_process *p, struct served *s, uv_udp_t *udp, const struct sockaddr *to,
-                        const struct witness_answer *a)
+static void prepare_reply(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
+                          const struct sockaddr *to, const struct witness_reply *a)
 {
-        int n = answer_encode(a, p->answer, sizeof(p->answer));
+        int n = witness_reply_encode(a, p->reply, sizeof(p->reply));
 
         if (n > 0)
-                n = seal_close(&s->seal, p->answer, (size_t)n, s->answer.packet, sizeof(s->answer.packet));
-        s->answer.n = n > 0 ? (size_t)n : 0;
-        s->answer.udp = udp;
-        s->answer.node = a->to;
-        s->answer.incarnation = a->incarnation;
-        memcpy(&s->answer.to, to,
+                n = cipher_encrypt(&s->cipher, p->reply, (size_t)n, s->reply.packet, sizeof(s->reply.packet));
+        s->reply.n = n > 0 ? (size_t)n : 0;
+        s->reply.udp = udp;
+        s->reply.node = a->to;
+        s->reply.incarnation = a->incarnation;
+        memcpy(&s->reply.to, to,
                to->sa_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in));
 }
 
-static void answer_send(struct served *s)
+static void send_reply(struct served_cluster *s)
 {
-        uv_buf_t buffer = uv_buf_init((char *)s->answer.packet, (unsigned)s->answer.n);
+        uv_buf_t buffer = uv_buf_init((char *)s->reply.packet, (unsigned)s->reply.n);
 
-        if (s->answer.n)
+        if (s->reply.n)
                 /* Ignore errors, because the node repeats an unanswered request. */
-                (void)uv_udp_try_send(s->answer.udp, &buffer, 1, (struct sockaddr *)&s->answer.to);
+                (void)uv_udp_try_send(s->reply.udp, &buffer, 1, (struct sockaddr *)&s->reply.to);
 }
 
 /* Sends the node an error reply instead of the prepared answer, because the state that the answer depends on
  * could not be saved. The reply has sequence number 0, which matches no request, so the node cannot mistake
  * it for a vote. */
-static void send_storage_notice(struct served *s, int error)
+static void send_storage_error_reply(struct served_cluster *s, int error)
 {
-        const struct witness_answer notice = {
-                .to = s->answer.node, .incarnation = s->answer.incarnation, .storage_error = (uint8_t)-error};
-        struct sockaddr_storage to = s->answer.to;
+        const struct witness_reply notice = {
+                .to = s->reply.node, .incarnation = s->reply.incarnation, .storage_error = (uint8_t)-error};
+        struct sockaddr_storage to = s->reply.to;
 
-        answer_make(s->process, s, s->answer.udp, (struct sockaddr *)&to, &notice);
-        answer_send(s);
+        prepare_reply(s->process, s, s->reply.udp, (struct sockaddr *)&to, &notice);
+        send_reply(s);
 }
 
-static void serve_waiting(struct served *s);
+static void handle_queued_requests(struct served_cluster *s);
 
-static void on_saved(struct served *s, int error)
+static void on_saved(struct served_cluster *s, int error)
 {
         if (error == 0) { /* An answer may be sent only once its state is on disk. */
                 s->witness.dirty = false;
-                note_change(s);
-                answer_send(s);
+                log_state_change(s);
+                send_reply(s);
         } else {
-                send_storage_notice(s, error);
+                send_storage_error_reply(s, error);
         }
-        serve_waiting(s);
+        handle_queued_requests(s);
 }
 
-static void serve(struct witness_process *p, struct served *s, uv_udp_t *udp, const struct sockaddr *from,
-                  const struct witness_question *q)
+static void handle_request(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
+                           const struct sockaddr *from, const struct witness_request *q)
 {
-        struct witness_answer a;
+        struct witness_reply a;
         instant now = instant_now();
 
         s->asked++;
-        s->last = now;
-        if (!may_ask(s, now)) {
+        s->last_request = now;
+        if (!take_rate_limit_token(s, now)) {
                 s->too_many++;
                 return;
         }
-        s->answer.was_term = s->witness.kept.term;
-        s->answer.was_vote = s->witness.kept.vote;
-        s->answer.was_voter = s->witness.kept.voter;
-        if (witness_judge(&s->witness, now, q, &a) == WITNESS_OLD) {
-                s->old++;
+        s->reply.was_term = s->witness.state.term;
+        s->reply.was_vote = s->witness.state.vote;
+        s->reply.was_voter = s->witness.state.voter;
+        if (witness_evaluate_request(&s->witness, now, q, &a) == WITNESS_IGNORE_STALE) {
+                s->stale_requests++;
                 return;
         }
         if (!s->witness.dirty)
                 a.storage_error = (uint8_t)-witness_storage_error(p, now);
-        answer_make(p, s, udp, from, &a);
+        prepare_reply(p, s, udp, from, &a);
         if (s->witness.dirty)
                 witness_file_save(p, s, on_saved);
         else
-                answer_send(s);
+                send_reply(s);
 }
 
 /* Queues a request that arrives during a write, so that a slow disk does not cause requests to be lost. */
-static void wait_for_turn(struct witness_process *p, struct served *s, uv_udp_t *udp,
+static void queue_request(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
                           const struct sockaddr *from, size_t n)
 {
-        struct witness_waiting *w = &s->waiting[s->waiting_count];
+        struct witness_queued_request *w = &s->queue[s->queue_length];
 
-        if (s->waiting_count == WITNESS_WAITING_MAX || !(w->body = malloc(n)))
+        if (s->queue_length == WITNESS_QUEUE_MAX || !(w->body = malloc(n)))
                 return;
-        s->waiting_count++;
+        s->queue_length++;
         s->process = p;
         w->udp = udp;
         w->n = n;
@@ -204,23 +207,23 @@ static void wait_for_turn(struct witness_process *p, struct served *s, uv_udp_t 
                from->sa_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in));
 }
 
-static void serve_waiting(struct served *s)
+static void handle_queued_requests(struct served_cluster *s)
 {
-        while (s->waiting_count && !s->writing.busy) {
-                struct witness_waiting w = s->waiting[0];
-                struct witness_question q;
-                s->waiting_count--;
-                memmove(&s->waiting[0], &s->waiting[1], s->waiting_count * sizeof(w));
-                if (question_decode(w.body, w.n, &q) == PACKET_ACCEPTED)
-                        serve(s->process, s, w.udp, (struct sockaddr *)&w.from, &q);
+        while (s->queue_length && !s->write_job.busy) {
+                struct witness_queued_request w = s->queue[0];
+                struct witness_request q;
+                s->queue_length--;
+                memmove(&s->queue[0], &s->queue[1], s->queue_length * sizeof(w));
+                if (witness_request_decode(w.body, w.n, &q) == PACKET_ACCEPTED)
+                        handle_request(s->process, s, w.udp, (struct sockaddr *)&w.from, &q);
                 free(w.body);
         }
 }
 
-void witness_serve_end(struct served *s)
+void witness_free_queued_requests(struct served_cluster *s)
 {
-        while (s->waiting_count)
-                free(s->waiting[--s->waiting_count].body);
+        while (s->queue_length)
+                free(s->queue[--s->queue_length].body);
 }
 
 static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const struct sockaddr *from,
@@ -228,34 +231,34 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
 {
         struct witness_process *p = udp->data;
         const uint8_t *packet = (const uint8_t *)buffer->base;
-        struct witness_question q;
+        struct witness_request q;
         size_t length;
 
         if (n <= 0 || !from)
                 return;
         if (flags & UV_UDP_PARTIAL) {
-                refuse(p, PACKET_TOO_LONG, from);
+                reject_packet(p, PACKET_TOO_LONG, from);
                 return;
         }
-        struct served *s = find(p, packet, (size_t)n);
-        /* If the packet is for no known cluster, still pass it to seal_open() with the first cluster's key,
+        struct served_cluster *s = find_cluster_of_packet(p, packet, (size_t)n);
+        /* If the packet is for no known cluster, still pass it to cipher_decrypt() with the first cluster's key,
          * only to learn why it is rejected. The reason may be something other than a wrong cluster name, such
          * as an invalid header. */
-        enum packet_refusal why =
-                seal_open(s ? &s->seal : &p->served[0].seal, packet, (size_t)n, p->body, &length);
+        enum packet_result why =
+                cipher_decrypt(s ? &s->cipher : &p->served[0].cipher, packet, (size_t)n, p->body, &length);
         if (why == PACKET_ACCEPTED)
-                why = question_decode(p->body, length, &q);
+                why = witness_request_decode(p->body, length, &q);
         if (why == PACKET_UNKNOWN_KEY && s)
-                send_key_notice(s, udp, from, (size_t)n);
+                send_unknown_key_reply(s, udp, from, (size_t)n);
         if (why != PACKET_ACCEPTED || !s)
-                refuse(p, why, from);
-        else if (s->writing.busy)
-                wait_for_turn(p, s, udp, from, length);
+                reject_packet(p, why, from);
+        else if (s->write_job.busy)
+                queue_request(p, s, udp, from, length);
         else
-                serve(p, s, udp, from, &q);
+                handle_request(p, s, udp, from, &q);
 }
 
-static void on_room(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)
+static void on_alloc_buffer(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)
 {
         struct witness_process *p = udp->data;
 
@@ -263,11 +266,11 @@ static void on_room(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)
         *ret_buffer = uv_buf_init((char *)p->input, sizeof(p->input));
 }
 
-static int listen_on(struct witness_process *p, const struct ip *address)
+static int listen_on_address(struct witness_process *p, const struct ip *address)
 {
         uv_udp_t *udp = &p->udp[p->udp_count];
         struct sockaddr_storage at;
-        char text[IP_TEXT], cause[PRIVILEGE_TEXT];
+        char text[IP_TEXT_SIZE], cause[PRIVILEGE_TEXT_SIZE];
 
         ip_to_sockaddr(address, p->config.port, &at);
         int error = uv_udp_init(p->loop, udp);
@@ -277,10 +280,10 @@ static int listen_on(struct witness_process *p, const struct ip *address)
         p->udp_count++;
         error = uv_udp_bind(udp, (struct sockaddr *)&at, address->family == AF_INET6 ? UV_UDP_IPV6ONLY : 0);
         if (!error)
-                error = uv_udp_recv_start(udp, on_room, on_packet);
+                error = uv_udp_recv_start(udp, on_alloc_buffer, on_packet);
         if (error)
                 log_error("cannot listen on %s port %u: %s", ip_format(address, text), p->config.port,
-                          privilege_explain(CAP_NET_BIND_SERVICE, error, cause));
+                          privilege_explain_error(CAP_NET_BIND_SERVICE, error, cause));
         return error;
 }
 
@@ -290,10 +293,10 @@ int witness_listen(struct witness_process *p)
         int error = 0;
 
         for (size_t i = 0; !error && i < p->config.address_count; i++)
-                error = listen_on(p, &p->config.address[i]);
+                error = listen_on_address(p, &p->config.address[i]);
         if (p->config.address_count > 0)
                 return error;
-        int error6 = listen_on(p, &any[0]); /* A machine may support only one address family. */
-        int error4 = listen_on(p, &any[1]);
+        int error6 = listen_on_address(p, &any[0]); /* A machine may support only one address family. */
+        int error4 = listen_on_address(p, &any[1]);
         return error4 && error6 ? error4 : 0;
 }

@@ -25,92 +25,92 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FILE_MAGIC   0x48565754u
-#define FILE_VERSION 1
-#define FILE_HASH    WITNESS_FILE_HASH
-#define FILE_BYTES   WITNESS_FILE_BYTES
+#define FILE_MAGIC     0x48565754u
+#define FILE_VERSION   1
+#define FILE_HASH_SIZE WITNESS_FILE_HASH_SIZE
+#define FILE_SIZE_MAX  WITNESS_FILE_SIZE_MAX
 
 /* Returns the name of the cluster's state file, relative to the working directory, which is the state
  * directory. An absolute path might not work, because the unprivileged user may lack permission to traverse
  * the parent directories. */
-static const char *file_name(const struct served *s, char name[static WITNESS_FILE_NAME])
+static const char *state_file_name(const struct served_cluster *s, char name[static WITNESS_FILE_NAME_SIZE])
 {
-        snprintf(name, WITNESS_FILE_NAME, "%s.witness", s->name);
+        snprintf(name, WITNESS_FILE_NAME_SIZE, "%s.witness", s->name);
         return name;
 }
 
-static void hash(const uint8_t *bytes, size_t n, uint8_t out[static FILE_HASH])
+static void compute_checksum(const uint8_t *bytes, size_t n, uint8_t out[static FILE_HASH_SIZE])
 {
-        crypto_generichash(out, FILE_HASH, bytes, n, NULL, 0);
+        crypto_generichash(out, FILE_HASH_SIZE, bytes, n, NULL, 0);
 }
 
-static void put_kept(struct writer *w, const struct witness_kept *k)
+static void put_state(struct state_writer *w, const struct witness_state *k)
 {
-        put_u32(w, k->term);
-        put_u32(w, k->vote);
+        writer_put_u32(w, k->term);
+        writer_put_u32(w, k->vote);
         version_put(w, k->version);
-        put_u32(w, (uint32_t)k->document_size);
-        put_bytes(w, k->document, k->document_size);
+        writer_put_u32(w, (uint32_t)k->document_size);
+        writer_put_bytes(w, k->document, k->document_size);
 }
 
-static size_t encode(const struct witness_kept *k, uint8_t bytes[static FILE_BYTES])
+static size_t encode_state(const struct witness_state *k, uint8_t bytes[static FILE_SIZE_MAX])
 {
-        struct writer w;
+        struct state_writer w;
 
-        writer_init(&w, bytes, FILE_BYTES - FILE_HASH);
-        put_u32(&w, FILE_MAGIC);
-        put_u8(&w, FILE_VERSION);
+        writer_init(&w, bytes, FILE_SIZE_MAX - FILE_HASH_SIZE);
+        writer_put_u32(&w, FILE_MAGIC);
+        writer_put_u8(&w, FILE_VERSION);
         if (k->voter)
-                put_kept(&w, k);
-        hash(bytes, (size_t)(w.at - bytes), w.at);
-        return (size_t)(w.at - bytes) + FILE_HASH;
+                put_state(&w, k);
+        compute_checksum(bytes, (size_t)(w.at - bytes), w.at);
+        return (size_t)(w.at - bytes) + FILE_HASH_SIZE;
 }
 
 /* Returns NULL on success, and otherwise an error message. */
-static const char *decode(const uint8_t *bytes, size_t n, struct witness_kept *ret_kept)
+static const char *decode_state(const uint8_t *bytes, size_t n, struct witness_state *ret_kept)
 {
-        struct witness_kept *k = ret_kept;
-        uint8_t digest[FILE_HASH];
+        struct witness_state *k = ret_kept;
+        uint8_t digest[FILE_HASH_SIZE];
         struct reader r;
 
-        if (n < FILE_HASH)
+        if (n < FILE_HASH_SIZE)
                 return "the file is truncated";
-        n -= FILE_HASH;
+        n -= FILE_HASH_SIZE;
         reader_init(&r, bytes, n);
-        if (get_u32(&r) != FILE_MAGIC)
+        if (reader_get_u32(&r) != FILE_MAGIC)
                 return "not a witness state file";
-        if (get_u8(&r) != FILE_VERSION)
+        if (reader_get_u8(&r) != FILE_VERSION)
                 return "written by an incompatible version of haven";
-        hash(bytes, n, digest);
-        if (memcmp(digest, bytes + n, FILE_HASH) != 0)
+        compute_checksum(bytes, n, digest);
+        if (memcmp(digest, bytes + n, FILE_HASH_SIZE) != 0)
                 return "the file is corrupt";
-        if (reader_left(&r) == 0)
+        if (reader_remaining(&r) == 0)
                 return "the file is an outdated copy";
-        k->term = get_u32(&r);
-        k->vote = get_u32(&r);
+        k->term = reader_get_u32(&r);
+        k->vote = reader_get_u32(&r);
         k->version = version_get(&r);
-        k->document_size = get_u32(&r);
-        const uint8_t *document = get_bytes(&r, k->document_size);
-        if (!document || reader_left(&r) || k->document_size > sizeof(k->document))
+        k->document_size = reader_get_u32(&r);
+        const uint8_t *document = reader_get_bytes(&r, k->document_size);
+        if (!document || reader_remaining(&r) || k->document_size > sizeof(k->document))
                 return "the file is corrupt";
         memcpy(k->document, document, k->document_size);
         k->voter = true;
         return NULL;
 }
 
-void witness_file_load(struct witness_process *p, struct served *s)
+void witness_file_load(struct witness_process *p, struct served_cluster *s)
 {
-        uint8_t bytes[FILE_BYTES];
-        char name[WITNESS_FILE_NAME];
-        struct witness_kept *kept = &s->witness.kept;
+        uint8_t bytes[FILE_SIZE_MAX];
+        char name[WITNESS_FILE_NAME_SIZE];
+        struct witness_state *kept = &s->witness.state;
         const char *wrong = NULL;
 
         memset(kept, 0, sizeof(*kept));
-        ssize_t n = file_read(file_name(s, name), bytes, sizeof(bytes));
+        ssize_t n = file_read(state_file_name(s, name), bytes, sizeof(bytes));
         if (n < 0)
                 wrong = n == -ENOENT ? "the file does not exist" : strerror((int)-n);
         else
-                wrong = decode(bytes, (size_t)n, kept);
+                wrong = decode_state(bytes, (size_t)n, kept);
         if (!wrong)
                 return;
         memset(kept, 0, sizeof(*kept));
@@ -119,42 +119,44 @@ void witness_file_load(struct witness_process *p, struct served *s)
                 s->name, p->state_dir, name, wrong);
 }
 
-static void on_thread(uv_work_t *work)
+static void write_in_worker(uv_work_t *work)
 {
-        struct served *s = work->data;
-        struct witness_writing *w = &s->writing;
+        struct served_cluster *s = work->data;
+        struct witness_write_job *w = &s->write_job;
 
         w->error = file_replace(w->name, w->bytes, w->n, 0600);
 }
 
 static void on_written(uv_work_t *work, int status)
 {
-        struct served *s = work->data;
-        int error = status ? status : s->writing.error;
+        struct served_cluster *s = work->data;
+        int error = status ? status : s->write_job.error;
 
-        s->writing.busy = false;
-        if (error && !s->trouble[0])
+        s->write_job.busy = false;
+        if (error && !s->write_error[0])
                 log_error(
                         "%s: cannot write %s/%s: %s; this witness cannot grant new votes in leader elections "
                         "until the file is writable",
-                        s->name, s->process->state_dir, s->writing.name, strerror(-error));
-        s->trouble[0] = '\0';
+                        s->name, s->process->state_dir, s->write_job.name, strerror(-error));
+        s->write_error[0] = '\0';
         if (error)
-                snprintf(s->trouble, sizeof(s->trouble), "cannot write its state: %.80s", strerror(-error));
-        s->written(s, error);
+                snprintf(s->write_error, sizeof(s->write_error), "cannot write its state: %.80s",
+                         strerror(-error));
+        s->on_written(s, error);
 }
 
-void witness_file_save(struct witness_process *p, struct served *s, void (*done)(struct served *s, int error))
+void witness_file_save(struct witness_process *p, struct served_cluster *s,
+                       void (*done)(struct served_cluster *s, int error))
 {
-        struct witness_writing *w = &s->writing;
+        struct witness_write_job *w = &s->write_job;
 
         assert(!w->busy);
         w->busy = true;
         s->process = p;
-        s->written = done;
-        file_name(s, w->name);
-        w->n = encode(&s->witness.kept, w->bytes);
+        s->on_written = done;
+        state_file_name(s, w->name);
+        w->n = encode_state(&s->witness.state, w->bytes);
         w->work.data = s;
-        int error = uv_queue_work(p->loop, &w->work, on_thread, on_written);
+        int error = uv_queue_work(p->loop, &w->work, write_in_worker, on_written);
         assert(error == 0); /* It fails only if the work function is NULL. */
 }

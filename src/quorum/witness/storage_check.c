@@ -10,14 +10,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define TEST_FILE   ".write-test"
-#define INTERVAL_MS 20000
-#define RETRY_MS    3000
-#define HUNG_AFTER  span_s(10)
+#define TEST_FILE    ".write-test"
+#define INTERVAL_MS  20000
+#define RETRY_MS     3000
+#define HANG_TIMEOUT span_s(10)
 
-static void write_file(uv_work_t *work)
+static void write_test_file(uv_work_t *work)
 {
-        static const uint8_t zeros[WITNESS_FILE_BYTES];
+        static const uint8_t zeros[WITNESS_FILE_SIZE_MAX];
         struct witness_storage_check *c = work->data;
 
         c->result = file_replace(TEST_FILE, zeros, c->size, 0600);
@@ -50,11 +50,11 @@ static void on_timer(uv_timer_t *timer)
         size_t document = 0;
 
         for (size_t i = 0; i < p->served_count; i++)
-                if (p->served[i].witness.kept.document_size > document)
-                        document = p->served[i].witness.kept.document_size;
-        c->size = WITNESS_FILE_BYTES - DOCUMENT_BYTES_MAX + document;
+                if (p->served[i].witness.state.document_size > document)
+                        document = p->served[i].witness.state.document_size;
+        c->size = WITNESS_FILE_SIZE_MAX - DOCUMENT_BYTES_MAX + document;
         c->started = instant_now();
-        c->busy = uv_queue_work(p->loop, &c->work, write_file, on_written) == 0;
+        c->busy = uv_queue_work(p->loop, &c->work, write_test_file, on_written) == 0;
 }
 
 void witness_storage_check_start(struct witness_process *p)
@@ -76,5 +76,5 @@ int witness_storage_error(const struct witness_process *p, instant now)
 {
         const struct witness_storage_check *c = &p->storage;
 
-        return c->busy && instant_reached(now, instant_add(c->started, HUNG_AFTER)) ? -ETIMEDOUT : c->error;
+        return c->busy && instant_reached(now, instant_add(c->started, HANG_TIMEOUT)) ? -ETIMEDOUT : c->error;
 }

@@ -8,45 +8,46 @@
 #include "api/api.h"
 #include "cluster/arbiter/witness_vote.h"
 #include "config/witness_config.h"
-#include "net/heartbeat/witness_protocol.h"
 #include "net/heartbeat/cipher.h"
+#include "net/heartbeat/witness_protocol.h"
 #include "state/paths.h"
 
 #include <uv.h>
 
 /* Rate limit: the requests per second that are served for each cluster. Even sixteen nodes with the fastest
  * heartbeat timing stay below it. */
-#define WITNESS_RATE  500
-#define WITNESS_BURST 200
+#define WITNESS_RATE_LIMIT  500
+#define WITNESS_BURST_LIMIT 200
 
-#define WITNESS_KEY_NOTICES 32 /* Maximum number of "unknown key" replies per second for each cluster. */
+#define WITNESS_KEY_ERROR_RATE_LIMIT                                                                         \
+        32 /* Maximum number of "unknown key" replies per second for each cluster. */
 
 /* The packets that were rejected for one reason. */
-struct witness_refused {
+struct witness_rejection_stats {
         uint64_t count;
-        char from[IP_TEXT]; /* Sender of the last one. */
+        char from[IP_TEXT_SIZE]; /* Sender of the last one. */
 };
 
-#define WITNESS_FILE_HASH  16
-#define WITNESS_FILE_BYTES (64 + DOCUMENT_BYTES_MAX + WITNESS_FILE_HASH)
-#define WITNESS_FILE_NAME  (NAME_SIZE + 8)
+#define WITNESS_FILE_HASH_SIZE 16
+#define WITNESS_FILE_SIZE_MAX  (64 + DOCUMENT_BYTES_MAX + WITNESS_FILE_HASH_SIZE)
+#define WITNESS_FILE_NAME_SIZE (NAME_SIZE + 8)
 
 /* A write of a cluster's state file. It runs in a worker thread, so that the event loop can serve the other
  * clusters. */
-struct witness_writing {
+struct witness_write_job {
         uv_work_t work;
         bool busy; /* While set, the worker thread owns the members below. */
-        char name[WITNESS_FILE_NAME];
+        char name[WITNESS_FILE_NAME_SIZE];
         size_t n;
-        uint8_t bytes[WITNESS_FILE_BYTES];
+        uint8_t bytes[WITNESS_FILE_SIZE_MAX];
         int error;
 };
 
 /* Maximum number of requests that are queued while their cluster's state is being written. Further requests
  * are dropped, and the nodes repeat them. */
-#define WITNESS_WAITING_MAX 4
+#define WITNESS_QUEUE_MAX 4
 
-struct witness_waiting {
+struct witness_queued_request {
         uv_udp_t *udp;
         struct sockaddr_storage from;
         size_t n;
@@ -54,20 +55,20 @@ struct witness_waiting {
 };
 
 /* One cluster that the witness serves. */
-struct served {
+struct served_cluster {
         char name[NAME_SIZE];
-        struct seal seal;
+        struct packet_cipher cipher;
         struct witness witness;
-        char trouble[128]; /* The error of the last write of its file, or empty. */
-        uint64_t asked, old, too_many;
-        instant last; /* Time of the last request. */
+        char write_error[128]; /* The error of the last write of its file, or empty. */
+        uint64_t asked, stale_requests, too_many;
+        instant last_request; /* Time of the last request. */
         instant refilled;
-        int64_t tokens_us;         /* Rate limit credit, in microseconds. */
-        instant key_notices_since; /* Start of the second that `key_notices` counts. */
-        unsigned key_notices;
+        int64_t tokens_us;        /* Rate limit credit, in microseconds. */
+        instant key_errors_since; /* Start of the second that `key_errors` counts. */
+        unsigned key_errors;
         struct witness_process *process;
-        struct witness_writing writing;
-        void (*written)(struct served *s, int error);
+        struct witness_write_job write_job;
+        void (*on_written)(struct served_cluster *s, int error);
         struct { /* The answer to send once the state is on disk. */
                 uv_udp_t *udp;
                 struct sockaddr_storage to;
@@ -77,9 +78,9 @@ struct served {
                 uint32_t was_term, was_vote;
                 uint32_t node; /* The recipient. */
                 struct incarnation incarnation;
-        } answer;
-        size_t waiting_count;
-        struct witness_waiting waiting[WITNESS_WAITING_MAX];
+        } reply;
+        size_t queue_length;
+        struct witness_queued_request queue[WITNESS_QUEUE_MAX];
 };
 
 struct witness_storage_check {
@@ -98,28 +99,28 @@ struct witness_process {
         bool foreground;
         struct witness_config config;
         size_t served_count;
-        struct served *served;
+        struct served_cluster *served;
         size_t udp_count;
         uv_udp_t udp[WITNESS_ADDRESSES_MAX];
         uv_signal_t term, interrupt;
         struct api *api;
         struct witness_storage_check storage;
-        struct witness_refused refused[PACKET_REFUSALS];
-        uint8_t body[PACKET_BODY_MAX], answer[PACKET_BODY_MAX], input[PACKET_MAX];
+        struct witness_rejection_stats refused[PACKET_RESULT_COUNT];
+        uint8_t body[PACKET_BODY_MAX], reply[PACKET_BODY_MAX], input[PACKET_MAX];
 };
 
 /* Opens the UDP sockets and starts serving. Returns 0 or a negative errno. */
 int witness_listen(struct witness_process *p);
 /* Frees the queued requests. Call this only when no write is in progress. */
-void witness_serve_end(struct served *s);
+void witness_free_queued_requests(struct served_cluster *s);
 
 /* Loads the cluster's saved state into `s->witness.kept`. If there is no valid state, zeroes it and logs the
  * reason. */
-void witness_file_load(struct witness_process *p, struct served *s);
+void witness_file_load(struct witness_process *p, struct served_cluster *s);
 /* Starts saving the cluster's state. `done` is called from the event loop with 0, or with a negative errno
- * and the reason in `s->trouble`. Must not be called while a write for this cluster is in progress. */
-void witness_file_save(struct witness_process *p, struct served *s,
-                       void (*done)(struct served *s, int error));
+ * and the reason in `s->write_error`. Must not be called while a write for this cluster is in progress. */
+void witness_file_save(struct witness_process *p, struct served_cluster *s,
+                       void (*done)(struct served_cluster *s, int error));
 
 /* Starts the periodic write test of the state directory. */
 void witness_storage_check_start(struct witness_process *p);
@@ -130,4 +131,4 @@ void witness_storage_check_stop(struct witness_process *p);
 int witness_storage_error(const struct witness_process *p, instant now);
 
 /* Returns the status report as a new JSON object. `user` is the struct witness_process. */
-json_t *witness_report(void *user);
+json_t *witness_status_json(void *user);

@@ -10,14 +10,14 @@
 
 #include <stdbool.h>
 
-#define AGENT_PATH 512
-#define AGENT_TEXT 512
+#define AGENT_PATH_SIZE 512
+#define AGENT_TEXT_SIZE 512
 
 /* The exit statuses that the OCF specification defines. */
 enum agent_exit {
         AGENT_SUCCESS = 0,
         AGENT_FAILED = 1,
-        AGENT_ARGUMENTS = 2,
+        AGENT_INVALID_ARGUMENTS = 2,
         AGENT_NOT_IMPLEMENTED = 3,
         AGENT_NOT_PERMITTED = 4,
         AGENT_NOT_INSTALLED = 5,
@@ -32,31 +32,32 @@ enum agent_exit {
 /* One call of an agent. */
 struct agent_call {
         const struct config_resource *resource;
-        const char *action; /* The action, such as "start", "stop" or "monitor". */
-        span timeout;       /* The time limit, which is passed to the agent. */
-        span interval;      /* The interval of a recurring health check; 0 for other calls. */
-        const char *node;   /* The name of this node. */
-        const char *tools;  /* The directory of the emulated Pacemaker tools, or NULL. */
-        char *const *more;  /* Additional NAME=VALUE variables, NULL-terminated; may be NULL. */
+        const char *action;     /* The action, such as "start", "stop" or "monitor". */
+        span timeout;           /* The time limit, which is passed to the agent. */
+        span interval;          /* The interval of a recurring health check; 0 for other calls. */
+        const char *node;       /* The name of this node. */
+        const char *tools_dir;  /* The directory of the emulated Pacemaker tools, or NULL. */
+        char *const *extra_env; /* Additional NAME=VALUE variables, NULL-terminated; may be NULL. */
 };
 
 /* Returns the root directory of the agents: $OCF_ROOT if that is an absolute path, otherwise /usr/lib/ocf. */
-const char *agent_root(void);
+const char *agent_root_directory(void);
 /* Writes the path of an agent such as "heartbeat:IPaddr2" to `path`, and returns `path`. The result is "" if
  * the path is too long. */
-const char *agent_path(const char *agent, char path[static AGENT_PATH]);
+const char *agent_path(const char *agent, char path[static AGENT_PATH_SIZE]);
 /* Returns the complete environment for a call as a NULL-terminated array, or NULL if memory runs out. The
  * caller frees each string and the array. */
-char **agent_environment(const struct agent_call *call);
+char **agent_build_environment(const struct agent_call *call);
 /* Creates the directory in which agents keep their temporary state (HA_RSCTMP). Agents expect their package
  * or the cluster manager to create this directory at boot. */
-void agent_make_notes(void);
+void agent_create_temp_directory(void);
 
 /* Returns true if the wait status `status` reports an error that a retry cannot fix, because the machine or
  * the configuration has to change first. */
-bool agent_exit_is_hopeless(int status);
+bool agent_exit_is_permanent_error(int status);
 /* Writes a description of an agent call's result to `text`, for operators, and returns `text`. The
  * description combines the last error reason in the agent's `output` with the meaning of the exit status.
  * `status` is a wait status as from waitpid(), or -1 if there is none. If `output` contains no reason, the
  * fallback message `said` is used instead; this can be the last lines of the output, for example. */
-const char *agent_explain(int status, const char *output, const char *said, char text[static AGENT_TEXT]);
+const char *agent_describe_result(int status, const char *output, const char *said,
+                                  char text[static AGENT_TEXT_SIZE]);

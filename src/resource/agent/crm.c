@@ -18,25 +18,25 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define NONE     6   /* Pacemaker's exit status for an attribute that does not exist. */
-#define UNKNOWN  124 /* Pacemaker's exit status for a timeout. */
-#define ANSWER   8192
-#define PATIENCE 30000 /* The query timeout in milliseconds; haven-core's own timeout is shorter. */
+#define EXIT_NO_ATTRIBUTE 6   /* Pacemaker's exit status for an attribute that does not exist. */
+#define EXIT_TIMEOUT      124 /* Pacemaker's exit status for a timeout. */
+#define REPLY_SIZE        8192
+#define QUERY_TIMEOUT_MS  30000 /* The query timeout in milliseconds; haven-core's own timeout is shorter. */
 
-enum deed { GET, PUT, DROP };
+enum attribute_action { ATTRIBUTE_GET, ATTRIBUTE_SET, ATTRIBUTE_DELETE };
 
-struct call {
+struct invocation {
         const char *tool;
         char directory[PATH_MAX];
-        enum deed deed;
-        bool quiet, cluster, ever;
+        enum attribute_action action;
+        bool quiet, cluster_wide, permanent;
         char name[256];
-        const char *node, *value, *fallback, *parameter, *resource;
-        char flag; /* The option of crm_node: 'n', 'p', 'q', 'l' or 'i'. */
-        bool locates;
+        const char *node, *value, *default_value, *parameter, *resource;
+        char node_option; /* The option of crm_node: 'n', 'p', 'q', 'l' or 'i'. */
+        bool locate;
 };
 
-static const char *variable(const char *name)
+static const char *getenv_or_empty(const char *name)
 {
         const char *value = getenv(name);
 
@@ -45,94 +45,98 @@ static const char *variable(const char *name)
 
 /* --- Queries to haven-core --- */
 
-static void __attribute__((noreturn)) give_up(const struct call *c, const char *why)
+static void __attribute__((noreturn)) fail_query(const struct invocation *c, const char *why)
 {
         fprintf(stderr, "%s: cannot query havend: %s\n", c->tool, why);
-        exit(UNKNOWN);
+        exit(EXIT_TIMEOUT);
 }
 
 /* Sends a query and waits for the reply, whose first line is "ok", "none" or "error". Returns the rest of the
  * reply in a static buffer for "ok", and NULL for "none". Exits on any error. */
-static char *ask(const struct call *c, const char *question)
+static char *query_core(const struct invocation *c, const char *question)
 {
-        static char text[ANSWER + 1];
+        static char text[REPLY_SIZE + 1];
         struct sockaddr_un at = {.sun_family = AF_UNIX};
         int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
 
         text_format(at.sun_path, sizeof(at.sun_path), "%s/socket", c->directory);
         if (fd == -1 || connect(fd, (struct sockaddr *)&at, sizeof(at)) == -1 ||
             send(fd, question, strlen(question), MSG_NOSIGNAL) == -1)
-                give_up(c, strerror(errno));
+                fail_query(c, strerror(errno));
         struct pollfd p = {.fd = fd, .events = POLLIN};
-        ssize_t n = poll(&p, 1, PATIENCE) == 1 ? recv(fd, text, ANSWER, 0) : 0;
+        ssize_t n = poll(&p, 1, QUERY_TIMEOUT_MS) == 1 ? recv(fd, text, REPLY_SIZE, 0) : 0;
         close(fd);
         if (n <= 0)
-                give_up(c, n == 0 ? "timed out" : strerror(errno));
+                fail_query(c, n == 0 ? "timed out" : strerror(errno));
         text[n] = '\0';
         char *rest = text, *first = strsep(&rest, "\n");
         if (strcmp(first, "none") == 0)
                 return NULL;
         if (strcmp(first, "ok") != 0)
-                give_up(c, rest ? rest : first);
+                fail_query(c, rest ? rest : first);
         return rest ? rest : first + strlen(first);
 }
 
 /* --- Attributes --- */
 
-static int attribute(struct call *c)
+static int run_attribute_action(struct invocation *c)
 {
-        static const char *const verbs[] = {[GET] = "get", [PUT] = "put", [DROP] = "drop"};
-        const char *node = c->cluster ? "*" : c->node ? c->node : variable("OCF_RESKEY_CRM_meta_on_node");
+        static const char *const verbs[] = {
+                [ATTRIBUTE_GET] = "get", [ATTRIBUTE_SET] = "put", [ATTRIBUTE_DELETE] = "drop"};
+        const char *node = c->cluster_wide ? "*"
+                           : c->node       ? c->node
+                                           : getenv_or_empty("OCF_RESKEY_CRM_meta_on_node");
         char question[1024];
 
         if (!c->name[0]) {
                 fprintf(stderr, "%s: no attribute name given; use --name\n", c->tool);
                 return 64;
         }
-        text_format(question, sizeof(question), "%s\n%s\n%s\n%s\n%s", verbs[c->deed], node, c->name,
-                    c->ever || c->cluster ? "ever" : "boot", c->value ? c->value : "");
-        const char *value = ask(c, question);
-        if (c->deed != GET)
+        text_format(question, sizeof(question), "%s\n%s\n%s\n%s\n%s", verbs[c->action], node, c->name,
+                    c->permanent || c->cluster_wide ? "ever" : "boot", c->value ? c->value : "");
+        const char *value = query_core(c, question);
+        if (c->action != ATTRIBUTE_GET)
                 return 0;
-        value = value ? value : c->fallback;
+        value = value ? value : c->default_value;
         if (!value) {
                 if (!c->quiet)
                         fprintf(stderr, "%s: attribute %s is not set for %s\n", c->tool, c->name, node);
-                return NONE;
+                return EXIT_NO_ATTRIBUTE;
         }
         if (strcmp(c->tool, "attrd_updater") == 0)
                 printf("name=\"%s\" host=\"%s\" value=\"%s\"\n", c->name, node, value);
         else if (c->quiet)
                 printf("%s\n", value);
         else
-                printf("scope=%s  name=%s value=%s\n", c->cluster ? "crm_config" : "status", c->name, value);
+                printf("scope=%s  name=%s value=%s\n", c->cluster_wide ? "crm_config" : "status", c->name,
+                       value);
         return 0;
 }
 
 /* --- Cluster status --- */
 
-static int view_nodes(const struct call *c)
+static int emulate_crm_node(const struct invocation *c)
 {
         char *rest, *line, name[64];
         int online, number = 0;
 
-        if (c->flag == 'n') {
-                puts(variable("OCF_RESKEY_CRM_meta_on_node"));
+        if (c->node_option == 'n') {
+                puts(getenv_or_empty("OCF_RESKEY_CRM_meta_on_node"));
                 return 0;
         }
-        if (c->flag == 'q' || c->flag == 'i') {
+        if (c->node_option == 'q' || c->node_option == 'i') {
                 puts("1");
                 return 0;
         }
-        rest = ask(c, "view");
+        rest = query_core(c, "view");
         while ((line = strsep(&rest, "\n")))
                 if (sscanf(line, "node %63s %d", name, &online) == 2 && ++number && online) {
-                        if (c->flag == 'p')
+                        if (c->node_option == 'p')
                                 printf("%s ", name);
                         else
                                 printf("%d %s member\n", number, name);
                 }
-        if (c->flag == 'p')
+        if (c->node_option == 'p')
                 putchar('\n');
         return 0;
 }
@@ -153,9 +157,9 @@ static void print_nodes(const char *text)
 
 /* Prints the cluster status like `crm_mon --output-as=xml`. The line layout matters, because agents search
  * the output line by line. */
-static int view_all(const struct call *c)
+static int emulate_crm_mon(const struct invocation *c)
 {
-        const char *text = ask(c, "view");
+        const char *text = query_core(c, "view");
         char resource[128], agent[128], node[64], role;
 
         puts("<pacemaker-result api-version=\"2.25\" request=\"crm_mon\">");
@@ -172,20 +176,21 @@ static int view_all(const struct call *c)
         return 0;
 }
 
-static int view_resource(const struct call *c)
+static int emulate_crm_resource(const struct invocation *c)
 {
-        const char *text, *wanted = c->resource ? c->resource : variable("OCF_RESOURCE_INSTANCE");
+        const char *text, *wanted = c->resource ? c->resource : getenv_or_empty("OCF_RESOURCE_INSTANCE");
         char resource[128], agent[128], node[64], role;
 
         if (c->parameter) {
                 bool one = strstr(c->parameter, "-max") && strcmp(c->parameter, "clone-max") != 0;
-                puts(strcmp(c->parameter, "notify") == 0      ? "true"
-                     : strcmp(c->parameter, "clone-max") == 0 ? variable("OCF_RESKEY_CRM_meta_clone_max")
-                     : one                                    ? "1"
-                                                              : "");
+                puts(strcmp(c->parameter, "notify") == 0 ? "true"
+                     : strcmp(c->parameter, "clone-max") == 0
+                             ? getenv_or_empty("OCF_RESKEY_CRM_meta_clone_max")
+                     : one ? "1"
+                           : "");
                 return 0;
         }
-        text = c->locates ? ask(c, "view") : "";
+        text = c->locate ? query_core(c, "view") : "";
         for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
                 if (sscanf(at, "role %127s %127s %63s %c", resource, agent, node, &role) == 4 &&
                     role != '-' && strcmp(resource, wanted) == 0)
@@ -196,11 +201,11 @@ static int view_resource(const struct call *c)
 
 /* --- Options --- */
 
-static const struct option_row {
-        const char *shown; /* The tool that has this option, or "" for all tools. */
-        const char *words; /* The spellings of the option, each surrounded by spaces. */
-        char means;
-        bool value;
+static const struct option_spec {
+        const char *tool;      /* The tool that has this option, or "" for all tools. */
+        const char *spellings; /* The spellings of the option, each surrounded by spaces. */
+        char code;
+        bool has_value;
 } options[] = {
         {"attrd_updater", " -p --private ", ' ', false},
         {"attrd_updater", " -Q --query ", 'G', false},
@@ -227,74 +232,74 @@ static const struct option_row {
         {"", " -q -Q --quiet ", 'Q', false},
 };
 
-static const struct option_row *find_option(const char *tool, const char *word, size_t n)
+static const struct option_spec *find_option(const char *tool, const char *word, size_t n)
 {
         char between[128];
 
         text_format(between, sizeof(between), " %.*s ", (int)n, word);
-        for (size_t i = 0; i < COUNT(options); i++)
-                if ((!options[i].shown[0] || strcmp(options[i].shown, tool) == 0) &&
-                    strstr(options[i].words, between))
+        for (size_t i = 0; i < ARRAY_SIZE(options); i++)
+                if ((!options[i].tool[0] || strcmp(options[i].tool, tool) == 0) &&
+                    strstr(options[i].spellings, between))
                         return &options[i];
         return NULL;
 }
 
-static void take_promotion(struct call *c)
+static void select_promotion_attribute(struct invocation *c)
 {
-        const char *own = c->resource ? c->resource : variable("OCF_RESOURCE_INSTANCE");
+        const char *own = c->resource ? c->resource : getenv_or_empty("OCF_RESOURCE_INSTANCE");
 
         text_format(c->name, sizeof(c->name), "master-%.*s", (int)strcspn(own, ":"), own);
 }
 
-static void take(struct call *c, char means, const char *value)
+static void apply_option(struct invocation *c, char means, const char *value)
 {
         switch (means) {
         case 'v':
-                c->deed = PUT;
+                c->action = ATTRIBUTE_SET;
                 c->value = value;
                 break;
-        case 'D': c->deed = DROP; break;
+        case 'D': c->action = ATTRIBUTE_DELETE; break;
         case 'N': text_copy(c->name, sizeof(c->name), value); break;
         case 'h': c->node = value; break;
-        case 'L': c->ever = strcmp(value, "forever") == 0; break;
-        case 't': c->cluster = strcmp(value, "crm_config") == 0; break;
-        case 'd': c->fallback = value; break;
+        case 'L': c->permanent = strcmp(value, "forever") == 0; break;
+        case 't': c->cluster_wide = strcmp(value, "crm_config") == 0; break;
+        case 'd': c->default_value = value; break;
         case 'Q': c->quiet = true; break;
-        case 'P': take_promotion(c); break;
+        case 'P': select_promotion_attribute(c); break;
         case 'r': c->resource = value; break;
         case 'g': c->parameter = value; break;
-        case 'W': c->locates = true; break;
+        case 'W': c->locate = true; break;
         case 'n':
         case 'p':
         case 'q':
         case 'l':
-        case 'i': c->flag = means; break;
+        case 'i': c->node_option = means; break;
         default: break; /* The option is ignored, or selects GET, which is the default. */
         }
 }
 
-static void read_options(struct call *c, int argc, char **argv)
+static void parse_options(struct invocation *c, int argc, char **argv)
 {
         for (int i = 1; i < argc; i++) {
                 size_t n = strncmp(argv[i], "--", 2) == 0 ? strcspn(argv[i], "=") : strlen(argv[i]);
-                const struct option_row *o = find_option(c->tool, argv[i], n);
+                const struct option_spec *o = find_option(c->tool, argv[i], n);
                 const char *value = "";
                 if (!o)
                         continue;
-                if (o->value && argv[i][n] == '=')
+                if (o->has_value && argv[i][n] == '=')
                         value = argv[i] + n + 1;
-                else if (o->value && i + 1 < argc)
+                else if (o->has_value && i + 1 < argc)
                         value = argv[++i];
-                take(c, o->means, value);
+                apply_option(c, o->code, value);
         }
 }
 
 int main(int argc, char **argv)
 {
         const char *tool = strrchr(argv[0], '/') ? strrchr(argv[0], '/') + 1 : argv[0];
-        struct call c = {.tool = tool};
+        struct invocation c = {.tool = tool};
 
-        text_copy(c.directory, sizeof(c.directory), variable("HA_SBIN_DIR"));
+        text_copy(c.directory, sizeof(c.directory), getenv_or_empty("HA_SBIN_DIR"));
         if (strcmp(tool, "pacemakerd") == 0) {
                 /* Agents check the Pacemaker version. With this version, they call crm_node, which this
                  * program emulates, to get the node name. */
@@ -307,14 +312,14 @@ int main(int argc, char **argv)
                         "see haven-agents(5)\n");
                 return 64;
         }
-        read_options(&c, argc, argv);
+        parse_options(&c, argc, argv);
         if (strcmp(tool, "crm_master") == 0)
-                take_promotion(&c);
+                select_promotion_attribute(&c);
         if (strcmp(tool, "crm_node") == 0)
-                return view_nodes(&c);
+                return emulate_crm_node(&c);
         if (strcmp(tool, "crm_mon") == 0)
-                return view_all(&c);
+                return emulate_crm_mon(&c);
         if (strcmp(tool, "crm_resource") == 0)
-                return view_resource(&c);
-        return attribute(&c);
+                return emulate_crm_resource(&c);
+        return run_attribute_action(&c);
 }

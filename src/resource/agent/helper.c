@@ -2,8 +2,8 @@
  * haven-core parses. */
 #include "resource/agent/helper.h"
 
-#include "resource/agent/agent.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-void fail(int status, const char *format, ...)
+void agent_fail(int status, const char *format, ...)
 {
         char text[1024];
         va_list args;
@@ -20,18 +20,18 @@ void fail(int status, const char *format, ...)
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        fprintf(stderr, "ocf-exit-reason:%s\n", text_clean(text));
+        fprintf(stderr, "ocf-exit-reason:%s\n", text_sanitize(text));
         exit(status);
 }
 
-const char *parameter(const char *name)
+const char *agent_get_parameter(const char *name)
 {
         const char *value = getenv(name);
 
         return value ? value : "";
 }
 
-void tell(const char *format, ...)
+void agent_log_event(const char *format, ...)
 {
         char text[1024];
         va_list args;
@@ -39,11 +39,11 @@ void tell(const char *format, ...)
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        printf("haven-event:%s\n", text_clean(text));
+        printf("haven-event:%s\n", text_sanitize(text));
         fflush(stdout);
 }
 
-void report_problem(const char *code, const char *node, const char *format, ...)
+void agent_report_problem(const char *code, const char *node, const char *format, ...)
 {
         char text[512];
         va_list args;
@@ -51,11 +51,11 @@ void report_problem(const char *code, const char *node, const char *format, ...)
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        printf("haven-problem:%s:%s:%s\n", code, node, text_clean(text));
+        printf("haven-problem:%s:%s:%s\n", code, node, text_sanitize(text));
         fflush(stdout);
 }
 
-void fail_degraded(const char *code, const char *format, ...)
+void agent_exit_degraded(const char *code, const char *format, ...)
 {
         char text[512];
         va_list args;
@@ -63,11 +63,11 @@ void fail_degraded(const char *code, const char *format, ...)
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        report_problem(code, "", "%s", text);
-        fail(AGENT_DEGRADED, "%s", text);
+        agent_report_problem(code, "", "%s", text);
+        agent_fail(AGENT_DEGRADED, "%s", text);
 }
 
-bool directory_make(const char *path)
+bool agent_make_directories(const char *path)
 {
         char part[512];
         struct stat st;
@@ -83,6 +83,6 @@ bool directory_make(const char *path)
                 }
         if (mkdir(part, 0755) == 0)
                 return true;
-        fail(AGENT_ARGUMENTS, "cannot create directory %s: %s", path,
-             errno == EEXIST ? "a file with this name exists and is not a directory" : strerror(errno));
+        agent_fail(AGENT_INVALID_ARGUMENTS, "cannot create directory %s: %s", path,
+                   errno == EEXIST ? "a file with this name exists and is not a directory" : strerror(errno));
 }

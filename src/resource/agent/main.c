@@ -8,12 +8,12 @@
  * `times` prints "START STOP MONITOR INTERVAL" in milliseconds, with 0 for a value that the agent does not
  * specify. If the agent has the action reload-agent, a second line "reloadable NAME,NAME," lists the
  * reloadable parameters. */
-#include "resource/agent/agent.h"
-#include "resource/agent/metadata.h"
-#include "base/system/privilege.h"
 #include "base/child/run.h"
 #include "base/child/sandbox.h"
+#include "base/system/privilege.h"
 #include "config/resource/ocf.h"
+#include "resource/agent/agent.h"
+#include "resource/agent/metadata.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -23,47 +23,48 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DESCRIPTION (1 << 20)
+#define METADATA_SIZE_MAX (1 << 20)
 /* The time limit for the agent's `meta-data` action. An agent that is a shell script needs about half a
  * second, and several times as long on a busy machine. */
-#define LIMIT span_s(30)
+#define METADATA_TIMEOUT span_s(30)
 /* The maximum length of the list of reloadable parameters, in bytes. havend reads only a limited amount of
  * this program's output. */
-#define NAMES_MAX 2048
-#define WHY       1024
+#define RELOADABLE_LIST_MAX 2048
+#define ERROR_SIZE          1024
 
-static json_t *describe(const char *agent, char *why)
+static json_t *read_agent_metadata(const char *agent, char *why)
 {
         struct config_resource stand_in = {.kind = RESOURCE_OCF, .name = "NAME", .ocf = {.parameters = NULL}};
         struct agent_call call = {.resource = &stand_in, .action = "meta-data", .node = ""};
-        char path[AGENT_PATH];
+        char path[AGENT_PATH_SIZE];
 
         snprintf(stand_in.ocf.agent, sizeof(stand_in.ocf.agent), "%s", agent);
         if (access(agent_path(agent, path), X_OK) == -1) {
-                snprintf(why, WHY, "%s: %s", path, strerror(errno));
+                snprintf(why, ERROR_SIZE, "%s: %s", path, strerror(errno));
                 return NULL;
         }
-        char **environment = agent_environment(&call);
+        char **environment = agent_build_environment(&call);
         struct child_run r = {.argv = (char *[]){path, (char *)call.action, NULL},
                               .env = environment,
-                              .limit = LIMIT,
-                              .output = malloc(DESCRIPTION),
-                              .size = DESCRIPTION};
+                              .limit = METADATA_TIMEOUT,
+                              .output = malloc(METADATA_SIZE_MAX),
+                              .size = METADATA_SIZE_MAX};
         if (!r.env || !r.output)
                 abort();
         int error = child_run(&r);
         if (error)
-                snprintf(why, WHY, "cannot run %s: %s", path, strerror(-error));
+                snprintf(why, ERROR_SIZE, "cannot run %s: %s", path, strerror(-error));
         else if (r.status == -1)
                 snprintf(
-                        why, WHY,
+                        why, ERROR_SIZE,
                         "the agent's meta-data action timed out after 30 seconds; run the agent with the argument meta-data to see where it hangs");
         else if (r.status != 0)
                 snprintf(
-                        why, WHY,
+                        why, ERROR_SIZE,
                         "the agent's meta-data action exited with status %d; run the agent with the argument meta-data to see the error",
                         WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status));
-        json_t *meta = !error && r.status == 0 ? meta_parse(r.output, r.used, why, WHY) : NULL;
+        json_t *meta =
+                !error && r.status == 0 ? agent_parse_metadata(r.output, r.used, why, ERROR_SIZE) : NULL;
         free(r.output);
         for (size_t i = 0; environment[i]; i++)
                 free(environment[i]);
@@ -91,18 +92,19 @@ static const json_t *find_action(const json_t *meta, const char *name)
         return found;
 }
 
-static long long time_of(const json_t *meta, const char *action, const char *member)
+static long long get_action_time_ms(const json_t *meta, const char *action, const char *member)
 {
         return json_integer_value(json_object_get(find_action(meta, action), member));
 }
 
-static void print_times(const json_t *meta)
+static void print_timeouts(const json_t *meta)
 {
         const json_t *parameter;
         size_t i, length = 0;
 
-        printf("%lld %lld %lld %lld\n", time_of(meta, "start", "timeout"), time_of(meta, "stop", "timeout"),
-               time_of(meta, "monitor", "timeout"), time_of(meta, "monitor", "interval"));
+        printf("%lld %lld %lld %lld\n", get_action_time_ms(meta, "start", "timeout"),
+               get_action_time_ms(meta, "stop", "timeout"), get_action_time_ms(meta, "monitor", "timeout"),
+               get_action_time_ms(meta, "monitor", "interval"));
         if (!find_action(meta, "reload-agent"))
                 return;
         printf("reloadable ");
@@ -110,10 +112,10 @@ static void print_times(const json_t *meta)
         {
                 const char *name = json_string_value(json_object_get(parameter, "name"));
                 if (!name || !json_is_true(json_object_get(parameter, "reloadable")) ||
-                    !parameter_is_name(name))
+                    !config_ocf_is_parameter_name(name))
                         continue;
                 length += strlen(name) + 1;
-                if (length <= NAMES_MAX)
+                if (length <= RELOADABLE_LIST_MAX)
                         printf("%s,", name);
         }
         putchar('\n');
@@ -121,7 +123,7 @@ static void print_times(const json_t *meta)
 
 int main(int argc, char **argv)
 {
-        char why[WHY] = "";
+        char why[ERROR_SIZE] = "";
 
         if (argc != 3 || (strcmp(argv[1], "describe") != 0 && strcmp(argv[1], "times") != 0)) {
                 fprintf(stderr,
@@ -130,20 +132,20 @@ int main(int argc, char **argv)
         }
         int error = sandbox_enter();
         if (error) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
                 fprintf(stderr, "cannot drop privileges: %s\n", privilege_explain_user_switch(error, cause));
                 return 1;
         }
         /* Use a low priority, because no running service waits for the metadata. */
         setpriority(PRIO_PROCESS, 0, 10);
-        json_t *meta = describe(argv[2], why);
+        json_t *meta = read_agent_metadata(argv[2], why);
         if (!meta) {
                 fprintf(stderr, "%s\n", why);
                 return 1;
         }
         if (strcmp(argv[1], "times") == 0)
-                print_times(meta);
+                print_timeouts(meta);
         else
                 json_dumpf(meta, stdout, JSON_COMPACT);
         json_decref(meta);

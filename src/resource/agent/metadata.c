@@ -11,7 +11,7 @@
 
 #define TEXT_MAX 65536 /* The limit for one element; the longest known text has a few thousand characters. */
 
-struct reader {
+struct metadata_parser {
         XML_Parser parser;
         json_t *root;
         json_t *parameter; /* The parameter being parsed, or NULL; a borrowed reference. */
@@ -21,7 +21,7 @@ struct reader {
         size_t used;
 };
 
-static const char *attribute(const XML_Char **list, const char *name)
+static const char *find_attribute(const XML_Char **list, const char *name)
 {
         for (; list[0]; list += 2)
                 if (strcmp(list[0], name) == 0)
@@ -37,7 +37,7 @@ static void set_text(json_t *object, const char *name, const char *text)
 
 /* Parses a time in Pacemaker's notation, which agents use: "20s", "20", "2min" or "500ms". Returns
  * milliseconds, or 0 if the time is invalid. */
-static long long read_time(const char *text)
+static long long parse_duration_ms(const char *text)
 {
         static const struct {
                 const char *unit;
@@ -55,10 +55,10 @@ static long long read_time(const char *text)
         return 0;
 }
 
-static void set_time(json_t *object, const char *name, const char *text)
+static void set_duration(json_t *object, const char *name, const char *text)
 {
         if (text)
-                json_object_set_new(object, name, json_integer(read_time(text)));
+                json_object_set_new(object, name, json_integer(parse_duration_ms(text)));
 }
 
 static bool is_true(const char *text)
@@ -67,7 +67,7 @@ static bool is_true(const char *text)
                (strcmp(text, "1") == 0 || strcasecmp(text, "true") == 0 || strcasecmp(text, "yes") == 0);
 }
 
-static json_t *append(json_t *root, const char *list)
+static json_t *append_object(json_t *root, const char *list)
 {
         json_t *object = json_object();
 
@@ -75,24 +75,24 @@ static json_t *append(json_t *root, const char *list)
         return object;
 }
 
-static void begin_parameter(struct reader *r, const XML_Char **a)
+static void begin_parameter(struct metadata_parser *r, const XML_Char **a)
 {
-        r->parameter = append(r->root, "parameters");
-        set_text(r->parameter, "name", attribute(a, "name"));
-        json_object_set_new(r->parameter, "required", json_boolean(is_true(attribute(a, "required"))));
-        if (is_true(attribute(a, "unique")))
+        r->parameter = append_object(r->root, "parameters");
+        set_text(r->parameter, "name", find_attribute(a, "name"));
+        json_object_set_new(r->parameter, "required", json_boolean(is_true(find_attribute(a, "required"))));
+        if (is_true(find_attribute(a, "unique")))
                 json_object_set_new(r->parameter, "unique", json_true());
-        if (is_true(attribute(a, "reloadable")))
+        if (is_true(find_attribute(a, "reloadable")))
                 json_object_set_new(r->parameter, "reloadable", json_true());
 }
 
-static void begin_content(struct reader *r, const XML_Char **a)
+static void begin_content(struct metadata_parser *r, const XML_Char **a)
 {
-        set_text(r->parameter, "type", attribute(a, "type"));
-        set_text(r->parameter, "default", attribute(a, "default"));
+        set_text(r->parameter, "type", find_attribute(a, "type"));
+        set_text(r->parameter, "default", find_attribute(a, "default"));
 }
 
-static void begin_option(struct reader *r, const XML_Char **a)
+static void begin_option(struct metadata_parser *r, const XML_Char **a)
 {
         json_t *choices = json_object_get(r->parameter, "choices");
 
@@ -100,27 +100,27 @@ static void begin_option(struct reader *r, const XML_Char **a)
                 choices = json_array();
                 json_object_set_new(r->parameter, "choices", choices);
         }
-        if (attribute(a, "value"))
-                json_array_append_new(choices, json_string(attribute(a, "value")));
+        if (find_attribute(a, "value"))
+                json_array_append_new(choices, json_string(find_attribute(a, "value")));
 }
 
-static void begin_action(struct reader *r, const XML_Char **a)
+static void begin_action(struct metadata_parser *r, const XML_Char **a)
 {
-        json_t *action = append(r->root, "actions");
-        const char *depth = attribute(a, "depth");
+        json_t *action = append_object(r->root, "actions");
+        const char *depth = find_attribute(a, "depth");
 
         r->in_action = true;
-        set_text(action, "name", attribute(a, "name"));
-        set_text(action, "role", attribute(a, "role"));
-        set_time(action, "timeout", attribute(a, "timeout"));
-        set_time(action, "interval", attribute(a, "interval"));
+        set_text(action, "name", find_attribute(a, "name"));
+        set_text(action, "role", find_attribute(a, "role"));
+        set_duration(action, "timeout", find_attribute(a, "timeout"));
+        set_duration(action, "interval", find_attribute(a, "interval"));
         if (depth)
                 json_object_set_new(action, "depth", json_integer(strtol(depth, NULL, 10)));
 }
 
-static void XMLCALL on_begin(void *user, const XML_Char *name, const XML_Char **a)
+static void XMLCALL on_element_start(void *user, const XML_Char *name, const XML_Char **a)
 {
-        struct reader *r = user;
+        struct metadata_parser *r = user;
 
         if (strcmp(name, "resource-agent") == 0)
                 r->is_agent = true;
@@ -137,7 +137,7 @@ static void XMLCALL on_begin(void *user, const XML_Char *name, const XML_Char **
         r->used = 0;
 }
 
-static void trim(char *text)
+static void trim_whitespace(char *text)
 {
         size_t begin = strspn(text, " \t\r\n"), n = strlen(text);
 
@@ -147,9 +147,9 @@ static void trim(char *text)
         text[n - begin] = '\0';
 }
 
-static void XMLCALL on_end(void *user, const XML_Char *name)
+static void XMLCALL on_element_end(void *user, const XML_Char *name)
 {
-        struct reader *r = user;
+        struct metadata_parser *r = user;
         const char *member = strcmp(name, "shortdesc") == 0  ? "title"
                              : strcmp(name, "longdesc") == 0 ? "text"
                                                              : NULL;
@@ -160,7 +160,7 @@ static void XMLCALL on_end(void *user, const XML_Char *name)
                 r->in_action = false;
         if (!member || !r->text)
                 return;
-        trim(r->text);
+        trim_whitespace(r->text);
         json_t *of = r->parameter ? r->parameter : r->root;
         /* If a description is given in several languages, keep the first, which is English. */
         if (!r->in_action && r->text[0] && !json_object_get(of, member))
@@ -171,7 +171,7 @@ static void XMLCALL on_end(void *user, const XML_Char *name)
 
 static void XMLCALL on_text(void *user, const XML_Char *text, int length)
 {
-        struct reader *r = user;
+        struct metadata_parser *r = user;
 
         if (!r->text || r->used + (size_t)length > TEXT_MAX)
                 return;
@@ -179,15 +179,15 @@ static void XMLCALL on_text(void *user, const XML_Char *text, int length)
         r->used += (size_t)length;
 }
 
-json_t *meta_parse(const char *xml, size_t size, char *why, size_t why_size)
+json_t *agent_parse_metadata(const char *xml, size_t size, char *why, size_t why_size)
 {
-        struct reader r = {.parser = XML_ParserCreate(NULL)};
+        struct metadata_parser r = {.parser = XML_ParserCreate(NULL)};
 
         if (!r.parser)
                 abort();
         r.root = json_pack("{s:[], s:[]}", "parameters", "actions");
         XML_SetUserData(r.parser, &r);
-        XML_SetElementHandler(r.parser, on_begin, on_end);
+        XML_SetElementHandler(r.parser, on_element_start, on_element_end);
         XML_SetCharacterDataHandler(r.parser, on_text);
         bool good = XML_Parse(r.parser, xml, (int)size, 1) == XML_STATUS_OK;
         if (!good)

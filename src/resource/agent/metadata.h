@@ -14,4 +14,4 @@
 
 /* Returns the parsed metadata, which the caller owns. Returns NULL and writes an error message to `why` if
  * `xml` is not valid agent metadata. */
-json_t *meta_parse(const char *xml, size_t size, char *why, size_t why_size);
+json_t *agent_parse_metadata(const char *xml, size_t size, char *why, size_t why_size);

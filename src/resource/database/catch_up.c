@@ -4,10 +4,10 @@
 
 /* A replica that needs longer than this to apply its backlog is reported as lagging, because a switchover
  * would be delayed by that time. */
-#define ROUND_MS      2000
-#define BLOCKED_MS    500 /* Before a switchover, blocking queries get this long to finish. */
-#define PAUSE_MS      5
-#define PAUSE_MOST_MS 100
+#define LAG_THRESHOLD_MS        2000
+#define BLOCKING_QUERY_GRACE_MS 500 /* Before a switchover, blocking queries get this long to finish. */
+#define POLL_DELAY_MIN_MS       5
+#define POLL_DELAY_MAX_MS       100
 
 static struct {
         pid_t server;
@@ -16,69 +16,70 @@ static struct {
         bool behind;
         uint64_t goal;  /* Position at which the current round ends; 0 if there is no backlog. */
         uint64_t began; /* Start time of the current round. */
-        bool late;      /* The current round was still unfinished after ROUND_MS. */
-} state;
+        bool late;      /* The current round was still unfinished after LAG_THRESHOLD_MS. */
+} catch_up;
 
-void data_unblock(struct data *d)
+void data_kill_blocking_sessions(struct data_context *d)
 {
-        unsigned ended = d->engine->unblock == NULL ? 0 : d->engine->unblock(d);
+        unsigned ended = d->engine->kill_blocking_sessions == NULL ? 0 : d->engine->kill_blocking_sessions(d);
 
         if (ended > 0)
-                data_event(d, "ended %u client session%s that %s the promotion of this replica", ended,
-                           ended == 1 ? "" : "s", d->want.goal == DATA_LEAD ? "blocked" : "would block");
+                data_log_event(d, "ended %u client session%s that %s the promotion of this replica", ended,
+                               ended == 1 ? "" : "s",
+                               d->desired.goal == DATA_GOAL_PRIMARY ? "blocked" : "would block");
 }
 
-static void measure(const struct data *d, uint64_t now)
+static void measure_apply_lag(const struct data_context *d, uint64_t now)
 {
-        const struct data_seen *s = &d->seen;
+        const struct data_inspection *s = &d->inspection;
         bool backlog = s->applied < s->received;
 
-        if (backlog && s->applied < state.goal) {
-                state.late = now > state.began + ROUND_MS;
-                state.behind |= state.late;
+        if (backlog && s->applied < catch_up.goal) {
+                catch_up.late = now > catch_up.began + LAG_THRESHOLD_MS;
+                catch_up.behind |= catch_up.late;
                 return;
         }
-        if (!backlog || state.goal != 0) {
-                state.behind = backlog && state.late;
-                state.caught_up |= !state.behind;
+        if (!backlog || catch_up.goal != 0) {
+                catch_up.behind = backlog && catch_up.late;
+                catch_up.caught_up |= !catch_up.behind;
         }
-        state.goal = backlog ? s->received : 0;
-        state.began = now;
-        state.late = false;
+        catch_up.goal = backlog ? s->received : 0;
+        catch_up.began = now;
+        catch_up.late = false;
 }
 
-void data_catch_up_look(struct data *d)
+void data_catch_up_update(struct data_context *d)
 {
         uint64_t now = data_now_ms();
-        bool is_replica = d->is.role == DATA_ROLE_FOLLOWER;
+        bool is_replica = d->observed.role == DATA_ROLE_REPLICA;
 
         /* Start measuring again if the server is not a replica, was restarted, or has a new switchover
          * announced. Only a round (catch_up.h) that began after the announcement shows that the replica is
          * ready for the switchover. */
-        if (!is_replica || d->seen.pid != state.server ||
-            !epoch_equal(d->want.switchover, state.switchover)) {
-                state.behind &= is_replica && d->seen.pid == state.server;
-                state.server = d->seen.pid;
-                state.switchover = d->want.switchover;
-                state.caught_up = false;
-                state.goal = 0;
+        if (!is_replica || d->inspection.pid != catch_up.server ||
+            !epoch_equal(d->desired.switchover, catch_up.switchover)) {
+                catch_up.behind &= is_replica && d->inspection.pid == catch_up.server;
+                catch_up.server = d->inspection.pid;
+                catch_up.switchover = d->desired.switchover;
+                catch_up.caught_up = false;
+                catch_up.goal = 0;
         }
         if (!is_replica)
                 return;
-        if (!d->seen.silent)
-                measure(d, now);
-        d->is.behind = state.behind;
-        d->is.caught_up = state.caught_up ? state.switchover : (struct epoch){0};
-        if (!epoch_none(state.switchover) && state.goal != 0 && now > state.began + BLOCKED_MS &&
-            !d->want.alone)
-                data_unblock(d);
+        if (!d->inspection.unresponsive)
+                measure_apply_lag(d, now);
+        d->observed.behind = catch_up.behind;
+        d->observed.caught_up = catch_up.caught_up ? catch_up.switchover : (struct epoch){0};
+        if (!epoch_is_none(catch_up.switchover) && catch_up.goal != 0 &&
+            now > catch_up.began + BLOCKING_QUERY_GRACE_MS && !d->desired.alone)
+                data_kill_blocking_sessions(d);
 }
 
-uint32_t data_catch_up_pause(const struct data *d, uint32_t pause)
+uint32_t data_catch_up_poll_delay(const struct data_context *d, uint32_t pause)
 {
-        if (epoch_none(d->want.switchover) || state.caught_up || state.goal == 0)
+        if (epoch_is_none(d->desired.switchover) || catch_up.caught_up || catch_up.goal == 0)
                 return pause;
-        uint64_t soon = PAUSE_MS + (data_now_ms() - state.began) / 2;
-        soon = soon < PAUSE_MOST_MS ? soon : PAUSE_MOST_MS;
+        uint64_t soon = POLL_DELAY_MIN_MS + (data_now_ms() - catch_up.began) / 2;
+        soon = soon < POLL_DELAY_MAX_MS ? soon : POLL_DELAY_MAX_MS;
         return soon < pause ? (uint32_t)soon : pause;
 }

@@ -10,10 +10,10 @@
 
 /* Updates two fields of d->is: `behind` (the replica needs a long time to apply its backlog) and `caught_up`
  * (the replica is ready for the announced switchover). Before a switchover, also ends the client sessions
- * that keep the replica from applying changes. Call this after the engine's look(). */
-void data_catch_up_look(struct data *d);
+ * that keep the replica from applying changes. Call this after the engine's inspect(). */
+void data_catch_up_update(struct data_context *d);
 /* Returns the delay in ms before the next loop iteration: `pause`, or less while a switchover waits for the
  * replica to catch up. */
-uint32_t data_catch_up_pause(const struct data *d, uint32_t pause);
+uint32_t data_catch_up_poll_delay(const struct data_context *d, uint32_t pause);
 /* Ends the sessions that keep this replica from applying changes or from being promoted. */
-void data_unblock(struct data *d);
+void data_kill_blocking_sessions(struct data_context *d);

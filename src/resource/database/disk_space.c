@@ -8,23 +8,23 @@
 #include <sys/statvfs.h>
 
 /* With less free space than this, the next log segment may not fit; PostgreSQL's segments are 16 MiB. */
-#define LEAST  (24ULL * 1024 * 1024)
-#define PLENTY (64ULL * 1024 * 1024)
+#define LOW_WATERMARK_BYTES  (24ULL * 1024 * 1024)
+#define HIGH_WATERMARK_BYTES (64ULL * 1024 * 1024)
 
-static bool has_less(const char *path, uint64_t bytes)
+static bool is_free_space_below(const char *path, uint64_t bytes)
 {
         struct statvfs disk;
 
         return statvfs(path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < bytes;
 }
 
-bool data_room_is_full(const char *data, const char *log, bool was)
+bool data_disk_is_full(const char *data, const char *log, bool was)
 {
-        uint64_t wanted = was ? PLENTY : LEAST;
-        char path[DATA_PATH + 32];
+        uint64_t wanted = was ? HIGH_WATERMARK_BYTES : LOW_WATERMARK_BYTES;
+        char path[DATA_PATH_SIZE + 32];
 
-        if (has_less(data, wanted))
+        if (is_free_space_below(data, wanted))
                 return true;
         return log != NULL && text_format(path, sizeof(path), "%s/%s", data, log) > 0 &&
-               has_less(path, wanted);
+               is_free_space_below(path, wanted);
 }

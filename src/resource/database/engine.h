@@ -2,7 +2,7 @@
  *
  * haven-data is a single-threaded loop that manages one server. In each iteration, the engine inspects the
  * server (a "look") and then takes one step toward the desired state (protocol.h). A look or a step may block on
- * the server or the disk for at most DATA_PATIENCE_MS; nothing else depends on this process. Longer work runs
+ * the server or the disk for at most DATA_TIMEOUT_MS; nothing else depends on this process. Longer work runs
  * as a "job", which is a child process that runs while the loop continues.
  *
  * Each assignment of the group to a node has a number, the epoch. A node "enters" an epoch by recording it in
@@ -21,81 +21,81 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define DATA_PATIENCE_MS 1000
+#define DATA_TIMEOUT_MS 1000
 
-struct data;
+struct data_context;
 struct data_operations;
 
-enum data_step {
-        DATA_DONE, /* The desired state is reached. The next iteration runs after `look_ms`. */
+enum data_step_result {
+        DATA_STEP_DONE, /* The desired state is reached. The next iteration runs after `inspect_interval_ms`. */
         /* Work is in progress. The next iteration runs soon, or at once when a job or the server exits. */
-        DATA_AGAIN,
+        DATA_STEP_PENDING,
         /* The status text has the reason. The step is retried after a delay that grows to 10 s, or to 2 s if
-         * the goal is DATA_LEAD. */
-        DATA_FAILED
+         * the goal is DATA_GOAL_PRIMARY. */
+        DATA_STEP_FAILED
 };
 
 struct data_engine {
         const char *name;
         /* Maximum size of the synchronous set: 2 if the primary can wait for only one replica; 0 if
          * unlimited. */
-        uint8_t set_max;
+        uint8_t sync_set_max;
         /* Subdirectory of the data directory that may be on a separate disk; NULL if there is none. */
-        const char *log;
-        uint16_t look_ms; /* Interval between looks while idle; 0 means 250 ms. */
+        const char *log_directory;
+        uint16_t inspect_interval_ms; /* Interval between looks while idle; 0 means 250 ms. */
         /* Initializes the engine. Called once, as the server's user, after the settings and the state file
          * have been read. A nonzero result terminates haven-data; the engine gives the reason with
-         * data_text(). */
-        int (*begin)(struct data *d);
+         * data_set_status(). */
+        int (*init)(struct data_context *d);
         /* Inspects the server and fills in d->is, of which only the status text is kept from the previous
          * iteration. Sets `role`, `position`, `waits`, `complete`, `answers`, `told`, `follower`, `data` and,
          * if known, `lag`. An engine that has probe() also fills in d->seen.
          *
-         * `data` is DATA_COPY_NONE if there is no data, and DATA_COPY_FOUND if there is any; the caller then
-         * checks the marker. It is DATA_COPY_STALE if the engine can tell that the data is older than
-         * d->memory records, and DATA_COPY_UNKNOWN while the engine cannot tell yet.
+         * `data` is DATA_REPLICA_EMPTY if there is no data, and DATA_REPLICA_UNVERIFIED if there is any; the caller then
+         * checks the marker. It is DATA_REPLICA_STALE if the engine can tell that the data is older than
+         * d->memory records, and DATA_REPLICA_UNKNOWN while the engine cannot tell yet.
          *
-         * `role` must be DATA_ROLE_LEADER for every server that accepts writes, regardless of who promoted
+         * `role` must be DATA_ROLE_PRIMARY for every server that accepts writes, regardless of who promoted
          * it. A running server that does not respond in time keeps its previous role (d->was.role).
          * DATA_ROLE_FAILED is reserved for failed steps. */
-        void (*look)(struct data *d);
-        /* Takes one step toward replicating from d->want.owner. If the owner is DATA_NOBODY or this node, the
+        void (*inspect)(struct data_context *d);
+        /* Takes one step toward replicating from d->want.owner. If the owner is DATA_NO_NODE or this node, the
          * server is to run read-only, or stay stopped if there is no data. A server that accepts writes is
          * stopped first. */
-        enum data_step (*follow)(struct data *d);
+        enum data_step_result (*step_as_replica)(struct data_context *d);
         /* Takes one step toward being the primary. Called only if d->want.epoch has not ended and the local
          * data may be used.
          *
          * Before the first write, the server must be set up to wait for the replicas in d->want.wait. The
-         * engine must call data_lead_begin() immediately before the server begins to accept writes.
+         * engine must call data_begin_primary_epoch() immediately before the server begins to accept writes.
          *
          * If the server is already the primary, the function applies any change of d->want.wait. It also
-         * calls data_lead_begin() if d->want.epoch is newer than d->is.epoch. */
-        enum data_step (*lead)(struct data *d);
+         * calls data_begin_primary_epoch() if d->want.epoch is newer than d->is.epoch. */
+        enum data_step_result (*step_as_primary)(struct data_context *d);
         /* Takes one step toward a clean shutdown. */
-        enum data_step (*down)(struct data *d);
+        enum data_step_result (*step_to_shutdown)(struct data_context *d);
         /* Functions for the operations of `haven database` (operation.h); NULL if the engine supports
          * none. */
         const struct data_operations *operations;
         /* Implements `haven check`, which calls none of the functions above. Prints one line on standard
          * output for each setting that haven would override and for each incompatibility. Runs as the
          * server's user, without a state file or secret, and must change nothing. May be NULL. */
-        void (*check)(struct data *d);
+        void (*check_config)(struct data_context *d);
         /* Connects to the server, runs a query, and waits for the response without a time limit. An error
          * counts as a response. Returns false if the server's listen queue is full, in which case the probe
          * must be repeated. Runs in a child process that has none of the engine's descriptors. May be
          * NULL. */
-        bool (*probe)(struct data *d);
+        bool (*probe)(struct data_context *d);
         /* Ends the client sessions that keep this replica from applying changes or from being promoted, and returns
          * their number. Must be cheap if there are none. May be NULL. */
-        unsigned (*unblock)(struct data *d);
+        unsigned (*kill_blocking_sessions)(struct data_context *d);
 };
 
 /* Results of a look that are not reported to haven-core. Zeroed before each look. */
-struct data_seen {
-        pid_t pid;       /* Main process of the server; 0 if it is not running. */
-        bool silent;     /* The server is running, but did not respond completely during the look. */
-        bool restarting; /* The engine is restarting the server as part of a promotion. */
+struct data_inspection {
+        pid_t pid;         /* Main process of the server; 0 if it is not running. */
+        bool unresponsive; /* The server is running, but did not respond completely during the look. */
+        bool restarting;   /* The engine is restarting the server as part of a promotion. */
         /* Replication positions of a replica, in any increasing unit. They are equal when nothing is left to
          * apply. */
         uint64_t received, applied;
@@ -103,93 +103,95 @@ struct data_seen {
 
 /* A child process that runs while the main loop continues. */
 struct data_job {
-        pid_t pid;  /* 0 if no job is running. */
-        int output; /* Pipe from the job's standard output and error; -1 if closed. */
+        pid_t pid;     /* 0 if no job is running. */
+        int output_fd; /* Pipe from the job's standard output and error; -1 if closed. */
         /* Name given by the engine. Remains set after the job exits, until data_job_clear() resets it to
          * NULL. */
         const char *name;
-        int status;      /* Status from waitpid(2), valid after the job has exited. */
-        char said[2048]; /* The end of the job's output, with NUL bytes replaced by spaces. */
+        int status;             /* Status from waitpid(2), valid after the job has exited. */
+        char output_tail[2048]; /* The end of the job's output, with NUL bytes replaced by spaces. */
         /* Time (data_now_ms()) at which the job gets SIGKILL; 0 unless it is being terminated. */
-        uint64_t ending;
+        uint64_t kill_deadline;
 };
 
 /* The server process, if this haven-data process started it. The server keeps running when haven-data
  * exits. */
-struct data_server {
-        pid_t pid;  /* 0 if the server has exited or was not started by this process. */
-        bool ended; /* The server has exited; `status` is from waitpid(2). */
+struct data_server_process {
+        pid_t pid;   /* 0 if the server has exited or was not started by this process. */
+        bool exited; /* The server has exited; `status` is from waitpid(2). */
         int status;
 };
 
-struct data {
+struct data_context {
         const struct data_engine *engine;
         struct data_settings settings;
-        struct data_want want;  /* Desired state; DATA_DOWN without an epoch until haven-core has sent one. */
-        bool wanted;            /* haven-core has sent a desired state. */
-        struct data_is is, was; /* Observed state, and its value at the end of the previous iteration. */
-        /* The last look found no data. is.data can then be DATA_COPY_STALE instead of DATA_COPY_NONE. That
+        struct data_desired_state
+                desired;  /* Desired state; DATA_GOAL_DOWN without an epoch until haven-core has sent one. */
+        bool has_desired; /* haven-core has sent a desired state. */
+        struct data_observed_state observed,
+                previous; /* Observed state, and its value at the end of the previous iteration. */
+        /* The last look found no data. is.data can then be DATA_REPLICA_STALE instead of DATA_REPLICA_EMPTY. That
          * happens if this node once had data according to its state file, and the cluster might otherwise
          * start with an empty database. */
         bool empty;
-        struct data_seen seen;
-        uint64_t silent_ms,
+        struct data_inspection inspection;
+        uint64_t unresponsive_ms,
                 stalled_ms; /* How long seen.silent and is.stalled have been true for this server process. */
-        struct data_memory memory;
+        struct data_persistent_state persistent;
         struct data_job job;
-        struct data_job side; /* A second job, independent of `job`. */
-        struct data_server server;
-        /* A promotion is in progress: data_lead_begin() was called, but no look has seen the server as
+        struct data_job side_job; /* A second job, independent of `job`. */
+        struct data_server_process server;
+        /* A promotion is in progress: data_begin_primary_epoch() was called, but no look has seen the server as
          * primary yet. */
-        bool leading;
-        int talk; /* Socket to haven-core. */
+        bool promoting;
+        int ipc_fd; /* Socket to haven-core. */
         /* Descriptor that wakes the loop while it is readable, or -1. This is the pidfd of a server that
          * another process started, or a listening socket of the engine. */
-        int gone;
-        void *own; /* Private state of the engine. */
+        int wakeup_fd;
+        void *engine_state; /* Private state of the engine. */
 };
 
 /* Records on disk that this node becomes the primary in d->want.epoch (K5). If haven-core permits it
  * (want.mark and want.committed), also writes the marker file that identifies the data (K7, persistent_state.h). Must
  * be called before the server accepts writes. Returns 0, or a negative errno, in which case the promotion
  * must not proceed. */
-int data_lead_begin(struct data *d);
+int data_begin_primary_epoch(struct data_context *d);
 /* Records that the promotion failed or that the server is no longer the primary. The server cannot be
  * promoted again until the cluster assigns the group to this node with a new epoch. */
-void data_lead_failed(struct data *d);
+void data_end_primary_epoch(struct data_context *d);
 
 /* Records that the local data must not be trusted to be up to date (K7). Must be called before the data is
- * replaced, as by a rewind or a clone. The data is then reported as DATA_COPY_STALE until the cluster adds
+ * replaced, as by a rewind or a clone. The data is then reported as DATA_REPLICA_STALE until the cluster adds
  * this node to the synchronous set again. Returns 0, or a negative errno, in which case the caller must not
  * modify the data. */
-int data_copy_void(struct data *d);
-/* Undoes data_copy_void(), so that the data counts as up to date again. Call this only if all of the
- * following hold: the data was DATA_COPY_MARKED before, it is complete again, and any writes that it has lost
+int data_invalidate_replica(struct data_context *d);
+/* Undoes data_invalidate_replica(), so that the data counts as up to date again. Call this only if all of the
+ * following hold: the data was DATA_REPLICA_VERIFIED before, it is complete again, and any writes that it has lost
  * existed on no other node. Returns 0 or a negative errno. */
-int data_copy_restore(struct data *d);
+int data_revalidate_replica(struct data_context *d);
 
 /* Starts a job, whose output is collected in d->job.said. `argv[0]` must be an absolute path. `environment`
  * lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a negative errno; -EBUSY means that a
  * job is already running. */
-int data_job_start(struct data *d, const char *name, char *const argv[], char *const environment[]);
-static inline bool data_job_runs(const struct data *d)
+int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
+static inline bool data_job_is_running(const struct data_context *d)
 {
         return d->job.pid != 0;
 }
 /* Returns true if the job called `name` has exited and has not been cleared. */
-bool data_job_ended(const struct data *d, const char *name);
+bool data_job_has_exited(const struct data_context *d, const char *name);
 /* Sends SIGTERM to the job's process group, and SIGKILL after 5 s. Does not wait for the job to exit. */
-void data_job_end(struct data *d);
+void data_job_terminate(struct data_context *d);
 /* Forgets the result of a job that has exited. */
-void data_job_clear(struct data *d);
-/* Start and terminate the second job, d->side. data_side_start() returns 0 or a negative errno.
- * data_side_end() does not wait for the job to exit. */
-int data_side_start(struct data *d, const char *name, char *const argv[]);
-void data_side_end(struct data *d);
+void data_job_clear(struct data_context *d);
+/* Start and terminate the second job, d->side. data_side_job_start() returns 0 or a negative errno.
+ * data_side_job_terminate() does not wait for the job to exit. */
+int data_side_job_start(struct data_context *d, const char *name, char *const argv[]);
+void data_side_job_terminate(struct data_context *d);
 
 /* Starts the server in a new session, with its standard output and error appended to the file `log`. Returns
  * 0 or a negative errno. */
-int data_server_start(struct data *d, char *const argv[], char *const environment[], const char *log);
+int data_server_start(struct data_context *d, char *const argv[], char *const environment[], const char *log);
 
 /* Sets whether processes that are started from now on inherit protection from the OOM killer. Has no effect
  * if haven lacks the privilege. */
@@ -197,14 +199,14 @@ void data_oom_protect(bool on);
 
 /* Sets the status text that operators see, which stays until it is replaced. The text is sanitized, so it may
  * include untrusted input. */
-void data_text(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void data_set_status(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Reports a warning for the current iteration; "" means no warning. The text is sanitized. */
-void data_warn(struct data *d, enum data_warning kind, const char *text);
+void data_set_warning(struct data_context *d, enum data_warning kind, const char *text);
 /* Logs a one-time event and sends it to haven-core for the event log. */
-void data_event(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static inline bool data_is_asynchronous(const struct data *d)
+void data_log_event(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static inline bool data_is_asynchronous(const struct data_context *d)
 {
-        return d->want.asynchronous >> d->settings.self & 1;
+        return d->desired.asynchronous >> d->settings.self & 1;
 }
 /* Returns CLOCK_BOOTTIME in milliseconds. */
 uint64_t data_now_ms(void);

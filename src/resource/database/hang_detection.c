@@ -16,15 +16,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROBE_MS   5000 /* Interval between probes while the server responds to look(). */
-#define RETRY_US   100000
-#define STALLED_MS 1000
+#define PROBE_INTERVAL_MS  5000 /* Interval between probes while the server responds to inspect(). */
+#define PROBE_RETRY_US     100000
+#define STALL_THRESHOLD_MS 1000
 /* The time between two loop iterations counts as at most this much unresponsiveness, because the whole
  * machine may have been paused. */
-#define TURN_MOST_MS 3000
-#define RECOVERY_MS  3000 /* Time that replicas get to respond again after a stall. */
-#define EXIT_MS      200
-#define BLOCK        4096
+#define ITERATION_TIME_MAX_MS 3000
+#define REPLICA_GRACE_MS      3000 /* Time that replicas get to respond again after a stall. */
+#define EXIT_WAIT_MS          200
+#define IO_BLOCK_SIZE         4096
 
 static struct {
         pid_t server;
@@ -35,15 +35,15 @@ static struct {
         uint64_t answers; /* is.answers from the last look to which the server responded. */
         /* Replicas that responded before the server last stopped responding, and have not responded since. */
         uint64_t expected;
-        uint64_t recovered;   /* Time by which the `expected` replicas should respond again. */
-        bool described;       /* The status text currently describes a stall. */
-        char text[DATA_TEXT]; /* The status text that the description of the stall replaced. */
-} state = {.pidfd = -1};
+        uint64_t recovered;        /* Time by which the `expected` replicas should respond again. */
+        bool described;            /* The status text currently describes a stall. */
+        char text[DATA_TEXT_SIZE]; /* The status text that the description of the stall replaced. */
+} detector = {.pidfd = -1};
 
 /* Reads one block of a file in `directory`. Bypasses the page cache, which would hide a hung disk. */
 static void read_from_disk(const char *directory)
 {
-        static _Alignas(BLOCK) char block[BLOCK];
+        static _Alignas(IO_BLOCK_SIZE) char block[IO_BLOCK_SIZE];
         DIR *dir = opendir(directory);
         struct stat st;
         int fd = -1;
@@ -66,7 +66,7 @@ static void read_from_disk(const char *directory)
  * does not support these flags. */
 static void write_to_disk(const char *directory)
 {
-        static _Alignas(BLOCK) const char block[BLOCK] = {0};
+        static _Alignas(IO_BLOCK_SIZE) const char block[IO_BLOCK_SIZE] = {0};
         int fd = open(directory, O_TMPFILE | O_WRONLY | O_DIRECT | O_CLOEXEC, 0600);
 
         if (fd != -1) {
@@ -75,9 +75,9 @@ static void write_to_disk(const char *directory)
         }
 }
 
-static _Noreturn void run_probe(struct data *d, pid_t parent)
+static _Noreturn void run_probe(struct data_context *d, pid_t parent)
 {
-        char log[2 * DATA_PATH];
+        char log[2 * DATA_PATH_SIZE];
 
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != parent)
@@ -85,11 +85,11 @@ static _Noreturn void run_probe(struct data *d, pid_t parent)
         prctl(PR_SET_NAME, "haven-probe");
         close_range(3, ~0U, 0);
         while (!d->engine->probe(d))
-                usleep(RETRY_US);
+                usleep(PROBE_RETRY_US);
         read_from_disk(d->settings.data);
         write_to_disk(d->settings.data);
-        if (d->engine->log != NULL) {
-                text_format(log, sizeof(log), "%s/%s", d->settings.data, d->engine->log);
+        if (d->engine->log_directory != NULL) {
+                text_format(log, sizeof(log), "%s/%s", d->settings.data, d->engine->log_directory);
                 read_from_disk(log);
                 write_to_disk(log);
         }
@@ -98,78 +98,80 @@ static _Noreturn void run_probe(struct data *d, pid_t parent)
 
 /* Resets the state when the server's process ID changes, because observations of one process do not apply to
  * the next. */
-static void follow_server(struct data *d, uint64_t now)
+static void track_server_pid(struct data_context *d, uint64_t now)
 {
-        if (d->seen.pid == state.server)
+        if (d->inspection.pid == detector.server)
                 return;
-        if (state.pidfd != -1)
-                close(state.pidfd);
-        if (state.probe != 0)
-                kill(state.probe, SIGKILL);
-        state.server = d->seen.pid;
-        state.pidfd = state.server <= 0 ? -1 : (int)syscall(SYS_pidfd_open, state.server, 0);
-        state.probed = state.counted = now;
-        state.answers = state.expected = 0;
-        d->silent_ms = d->stalled_ms = 0;
+        if (detector.pidfd != -1)
+                close(detector.pidfd);
+        if (detector.probe != 0)
+                kill(detector.probe, SIGKILL);
+        detector.server = d->inspection.pid;
+        detector.pidfd = detector.server <= 0 ? -1 : (int)syscall(SYS_pidfd_open, detector.server, 0);
+        detector.probed = detector.counted = now;
+        detector.answers = detector.expected = 0;
+        d->unresponsive_ms = d->stalled_ms = 0;
 }
 
-static void keep_probing(struct data *d, uint64_t now)
+static void start_probe_if_due(struct data_context *d, uint64_t now)
 {
-        bool serves = d->is.role == DATA_ROLE_LEADER || d->is.role == DATA_ROLE_FOLLOWER;
+        bool serves = d->observed.role == DATA_ROLE_PRIMARY || d->observed.role == DATA_ROLE_REPLICA;
 
-        if (state.probe != 0 && waitpid(state.probe, NULL, WNOHANG) != 0)
-                state.probe = 0;
-        if (state.probe != 0 || !serves || state.server <= 0 ||
-            now < state.probed + (d->seen.silent ? STALLED_MS : PROBE_MS))
+        if (detector.probe != 0 && waitpid(detector.probe, NULL, WNOHANG) != 0)
+                detector.probe = 0;
+        if (detector.probe != 0 || !serves || detector.server <= 0 ||
+            now < detector.probed + (d->inspection.unresponsive ? STALL_THRESHOLD_MS : PROBE_INTERVAL_MS))
                 return;
         pid_t parent = getpid(), pid = fork();
         if (pid == 0)
                 run_probe(d, parent);
-        state.probe = pid < 0 ? 0 : pid;
-        state.probed = now;
+        detector.probe = pid < 0 ? 0 : pid;
+        detector.probed = now;
 }
 
 /* Returns true if is.answers, the set of responding replicas, is unreliable. Only the primary can report
  * whether a replica responds, so an unresponsive primary is no evidence that a replica has failed. After the
- * primary has recovered, the replicas get RECOVERY_MS to respond again. */
-static bool are_answers_unknown(const struct data *d, uint64_t now)
+ * primary has recovered, the replicas get REPLICA_GRACE_MS to respond again. */
+static bool is_replica_liveness_unknown(const struct data_context *d, uint64_t now)
 {
-        if (d->seen.silent) {
-                state.expected = state.answers;
-                state.recovered = now + RECOVERY_MS;
+        if (d->inspection.unresponsive) {
+                detector.expected = detector.answers;
+                detector.recovered = now + REPLICA_GRACE_MS;
                 return true;
         }
-        state.answers = d->is.answers;
-        state.expected &= d->want.set & ~d->is.answers;
-        return state.expected != 0 && now < state.recovered;
+        detector.answers = d->observed.answers;
+        detector.expected &= d->desired.set & ~d->observed.answers;
+        return detector.expected != 0 && now < detector.recovered;
 }
 
-void data_hang_look(struct data *d)
+void data_hang_detect(struct data_context *d)
 {
         uint64_t now = data_now_ms();
 
         if (d->engine->probe == NULL)
                 return;
-        follow_server(d, now);
-        keep_probing(d, now);
-        uint64_t passed = now - state.counted < TURN_MOST_MS ? now - state.counted : TURN_MOST_MS;
-        state.counted = now;
-        d->is.stalled = state.probe != 0 && now >= state.probed + STALLED_MS;
-        d->is.answers_unknown = are_answers_unknown(d, now);
-        d->silent_ms = d->seen.silent ? d->silent_ms + passed : 0;
-        d->stalled_ms = d->is.stalled ? d->stalled_ms + passed : 0;
-        if (d->seen.silent && d->is.position == 0)
-                d->is.position = d->was.position;
+        track_server_pid(d, now);
+        start_probe_if_due(d, now);
+        uint64_t passed = now - detector.counted < ITERATION_TIME_MAX_MS ? now - detector.counted
+                                                                         : ITERATION_TIME_MAX_MS;
+        detector.counted = now;
+        d->observed.stalled = detector.probe != 0 && now >= detector.probed + STALL_THRESHOLD_MS;
+        d->observed.answers_unknown = is_replica_liveness_unknown(d, now);
+        d->unresponsive_ms = d->inspection.unresponsive ? d->unresponsive_ms + passed : 0;
+        d->stalled_ms = d->observed.stalled ? d->stalled_ms + passed : 0;
+        if (d->inspection.unresponsive && d->observed.position == 0)
+                d->observed.position = d->previous.position;
 }
 
-void data_hang_describe(struct data *d)
+void data_hang_set_status(struct data_context *d)
 {
-        state.described = d->stalled_ms >= STALLED_MS && d->is.role != DATA_ROLE_FAILED;
-        if (!state.described)
+        detector.described = d->stalled_ms >= STALL_THRESHOLD_MS && d->observed.role != DATA_ROLE_FAILED;
+        if (!detector.described)
                 return;
-        text_copy(state.text, sizeof(state.text), d->is.text);
-        data_text(d, "the server (process %d) or its disk has not responded for %llu s", (int)state.server,
-                  (unsigned long long)(d->stalled_ms + STALLED_MS) / 1000);
+        text_copy(detector.text, sizeof(detector.text), d->observed.text);
+        data_set_status(d, "the server (process %d) or its disk has not responded for %llu s",
+                        (int)detector.server,
+                        (unsigned long long)(d->stalled_ms + STALL_THRESHOLD_MS) / 1000);
 }
 
 /* Kills the children of the server. PostgreSQL's children run in their own sessions, and a hung child does
@@ -190,20 +192,22 @@ static void kill_children(pid_t parent)
         }
 }
 
-void data_hang_prepare(struct data *d)
+void data_hang_kill_if_requested(struct data_context *d)
 {
-        struct pollfd end = {.fd = state.pidfd, .events = POLLIN};
+        struct pollfd end = {.fd = detector.pidfd, .events = POLLIN};
 
-        if (state.described)
-                text_copy(d->is.text, sizeof(d->is.text), state.text);
-        if (epoch_none(d->want.hung) || !epoch_equal(d->is.epoch, d->want.hung) || state.pidfd == -1)
+        if (detector.described)
+                text_copy(d->observed.text, sizeof(d->observed.text), detector.text);
+        if (epoch_is_none(d->desired.hung) || !epoch_equal(d->observed.epoch, d->desired.hung) ||
+            detector.pidfd == -1)
                 return;
         /* Stop the server first, so that it neither starts new children nor frees the process IDs of the old
          * ones. */
-        if (syscall(SYS_pidfd_send_signal, state.pidfd, SIGSTOP, NULL, 0) == -1)
+        if (syscall(SYS_pidfd_send_signal, detector.pidfd, SIGSTOP, NULL, 0) == -1)
                 return;
-        kill_children(state.server);
-        syscall(SYS_pidfd_send_signal, state.pidfd, SIGKILL, NULL, 0);
-        (void)poll(&end, 1, EXIT_MS);
-        data_text(d, "killed the server (process %d), because it did not respond", (int)state.server);
+        kill_children(detector.server);
+        syscall(SYS_pidfd_send_signal, detector.pidfd, SIGKILL, NULL, 0);
+        (void)poll(&end, 1, EXIT_WAIT_MS);
+        data_set_status(d, "killed the server (process %d), because it did not respond",
+                        (int)detector.server);
 }

@@ -5,4 +5,4 @@
 #include "resource/database/engine.h"
 
 /* Runs one iteration. Returns the delay in ms until the next iteration, unless an event arrives earlier. */
-uint32_t data_turn(struct data *d);
+uint32_t data_run_iteration(struct data_context *d);

@@ -13,17 +13,18 @@
 
 /* An operation is abandoned after this many failed steps. Single failures are common while a server
  * starts. */
-#define FAILURES_MAX 3
-#define PAUSE_MS     60000 /* Time limit for pausing; the current transaction must be applied first. */
+#define FAILURES_MAX     3
+#define PAUSE_TIMEOUT_MS 60000 /* Time limit for pausing; the current transaction must be applied first. */
 /* A replica must be ready for this long before that is reported, because the cluster may be about to remove
  * it from the synchronous set. */
-#define STABLE_MS 1000
+#define READY_DEBOUNCE_MS 1000
 
-static struct data_call waiting; /* The call that has not been handled yet; none if its ID is 0. */
-static struct data_report report;
+static struct data_operation_request
+        pending_request; /* The call that has not been handled yet; none if its ID is 0. */
+static struct data_operation_report report;
 
 static struct {
-        struct data_call call;
+        struct data_operation_request call;
         uint64_t began;
         struct epoch epoch; /* Epoch of the primary when the operation began. */
         /* The primary when the operation began. The epoch alone does not identify it, because in a switchover
@@ -33,62 +34,66 @@ static struct {
          * normal steps of the main loop do the rest. */
         bool acted;
         unsigned failures;
-} current;
+} current_op;
 
-static bool is_running(enum data_operation operation)
+static bool is_operation_running(enum data_operation operation)
 {
-        return report.state == DATA_STATE_RUNNING && report.operation == operation;
+        return report.state == DATA_OP_STATE_RUNNING && report.operation == operation;
 }
 
 /* Returns true if a restart, a rebuild or an adopt operation is running. Until current.acted is set, these
  * operations control the server in place of the normal steps of the main loop. */
-static bool is_changing_server(void)
+static bool is_disruptive_op_running(void)
 {
-        return is_running(DATA_OP_RESTART) || is_running(DATA_OP_REBUILD) || is_running(DATA_OP_ADOPT);
+        return is_operation_running(DATA_OP_RESTART) || is_operation_running(DATA_OP_REBUILD) ||
+               is_operation_running(DATA_OP_ADOPT);
 }
 
-static void fail(const char *why, const char *more)
+static void fail_operation(const char *why, const char *more)
 {
-        report.state = DATA_STATE_FAILED;
+        report.state = DATA_OP_STATE_FAILED;
         text_format(report.error, sizeof(report.error), "%s%s", why, more);
 }
 
-static void finish_if(bool done)
+static void finish_operation_if(bool done)
 {
-        if (done && report.state == DATA_STATE_RUNNING)
-                report.state = DATA_STATE_DONE;
+        if (done && report.state == DATA_OP_STATE_RUNNING)
+                report.state = DATA_OP_STATE_DONE;
 }
 
-static bool is_ready(const struct data *d, enum data_replay replay)
+static bool is_replica_ready(const struct data_context *d, enum data_replay_state replay)
 {
         uint64_t self = UINT64_C(1) << d->settings.self;
-        bool set_is_full = d->engine->set_max != 0 && __builtin_popcountll(d->want.set) >= d->engine->set_max;
+        bool set_is_full = d->engine->sync_set_max != 0 &&
+                           __builtin_popcountll(d->desired.set) >= d->engine->sync_set_max;
 
         if (!data_has_primary(d))
                 return false;
         /* Do not require a delayed replica to be connected. PostgreSQL connects to the primary only after it
          * has replayed its own WAL. */
-        if (current.call.delayed)
-                return d->is.role == DATA_ROLE_FOLLOWER && replay != DATA_REPLAY_UNKNOWN;
-        if (replay != DATA_REPLAY_RUNS)
+        if (current_op.call.delayed)
+                return d->observed.role == DATA_ROLE_REPLICA && replay != DATA_REPLAY_UNKNOWN;
+        if (replay != DATA_REPLAY_RUNNING)
                 return false;
-        return (d->want.set & self) != 0 ? d->is.data == DATA_COPY_MARKED
-                                         : set_is_full || current.call.asynchronous;
+        return (d->desired.set & self) != 0 ? d->observed.data == DATA_REPLICA_VERIFIED
+                                            : set_is_full || current_op.call.asynchronous;
 }
 
-static void update_ready(const struct data *d, enum data_replay replay)
+static void update_readiness(const struct data_context *d, enum data_replay_state replay)
 {
         static uint64_t since;
-        bool ready = is_ready(d, replay);
+        bool ready = is_replica_ready(d, replay);
 
         since = !ready ? 0 : since == 0 ? data_now_ms() : since;
-        report.ready = ready && data_now_ms() >= since + STABLE_MS;
+        report.ready = ready && data_now_ms() >= since + READY_DEBOUNCE_MS;
 }
 
 /* Returns the engine-independent reason to refuse the call, or NULL if there is none. */
-static const char *obstacle(const struct data *d, const struct data_call *call, enum data_replay replay)
+static const char *find_refusal_reason(const struct data_context *d,
+                                       const struct data_operation_request *call,
+                                       enum data_replay_state replay)
 {
-        const struct data_want *w = &d->want;
+        const struct data_desired_state *w = &d->desired;
         enum data_operation operation = call->operation;
 
         if (operation == DATA_OP_RESUME)
@@ -96,17 +101,18 @@ static const char *obstacle(const struct data *d, const struct data_call *call, 
         if (operation == DATA_OP_ADOPT && !call->accept_loss)
                 return "'adopt' discards any writes that are newer than this node's data; to confirm, set accept_loss to true in the API request";
         if (operation == DATA_OP_ADOPT)
-                return w->goal == DATA_DOWN
+                return w->goal == DATA_GOAL_DOWN
                                ? NULL
                                : "the group is not stopped; run 'haven stop GROUP' before you restore the data";
-        if (w->goal == DATA_DOWN)
+        if (w->goal == DATA_GOAL_DOWN)
                 return "the group is stopped; start it with 'haven start GROUP' first";
-        if (operation != DATA_OP_CHECK && (w->goal == DATA_LEAD || d->is.role == DATA_ROLE_LEADER))
+        if (operation != DATA_OP_CHECK &&
+            (w->goal == DATA_GOAL_PRIMARY || d->observed.role == DATA_ROLE_PRIMARY))
                 return "this node is the primary; choose a replica, or move the group to another node first";
         if (operation != DATA_OP_CHECK && !data_has_primary(d))
                 return "the group has no primary; 'haven explain GROUP' shows why";
         if (operation == DATA_OP_PAUSE)
-                return data_replay_applies(replay) || data_pause_holds()
+                return data_replay_is_applying(replay) || data_pause_is_in_effect()
                                ? NULL
                                : "this node is not replicating, so there is no replay to pause";
         if (w->alone)
@@ -119,204 +125,212 @@ static const char *obstacle(const struct data *d, const struct data_call *call, 
 }
 
 /* Starts the operation. Returns false and sets the status text if the call is refused. */
-static bool begin(struct data *d, const struct data_call *call, enum data_replay replay)
+static bool start_operation(struct data_context *d, const struct data_operation_request *call,
+                            enum data_replay_state replay)
 {
         const struct data_operations *engine = d->engine->operations;
-        const char *why = obstacle(d, call, replay);
+        const char *why = find_refusal_reason(d, call, replay);
         bool unused;
 
-        if (is_changing_server() && !current.acted && call->operation != report.operation) {
-                data_text(d, "the operation '%s' is still running; wait until it has finished",
-                          data_operation_name(report.operation));
+        if (is_disruptive_op_running() && !current_op.acted && call->operation != report.operation) {
+                data_set_status(d, "the operation '%s' is still running; wait until it has finished",
+                                data_operation_name(report.operation));
                 return false;
         }
         if (why != NULL) {
-                data_text(d, "%s", why);
+                data_set_status(d, "%s", why);
                 return false;
         }
         switch (call->operation) {
         case DATA_OP_RESUME: return data_pause_end(d);
-        case DATA_OP_CHECK: return engine->check(d, &report.lowers_limits);
-        case DATA_OP_RESTART: return engine->check(d, &unused);
+        case DATA_OP_CHECK: return engine->check_restart(d, &report.lowers_limits);
+        case DATA_OP_RESTART: return engine->check_restart(d, &unused);
         case DATA_OP_REBUILD: return engine->rebuild_begin(d, call->accept_loss);
         default: return true;
         }
 }
 
-static void take_call(struct data *d, const struct data_call *call, enum data_replay replay)
+static void handle_request(struct data_context *d, const struct data_operation_request *call,
+                           enum data_replay_state replay)
 {
-        char status[DATA_TEXT];
+        char status[DATA_TEXT_SIZE];
 
-        memcpy(status, d->is.text, sizeof(status));
+        memcpy(status, d->observed.text, sizeof(status));
         report.call = call->id;
         report.refusal[0] = '\0';
-        if (!begin(d, call, replay)) {
-                memcpy(report.refusal, d->is.text, sizeof(report.refusal));
-                memcpy(d->is.text, status, sizeof(status));
+        if (!start_operation(d, call, replay)) {
+                memcpy(report.refusal, d->observed.text, sizeof(report.refusal));
+                memcpy(d->observed.text, status, sizeof(status));
                 return;
         }
-        current = (typeof(current)){
-                .call = *call, .began = data_now_ms(), .epoch = d->want.epoch, .primary = d->want.owner};
+        current_op = (typeof(current_op)){.call = *call,
+                                          .began = data_now_ms(),
+                                          .epoch = d->desired.epoch,
+                                          .primary = d->desired.owner};
         report.id = call->id;
         report.operation = call->operation;
-        report.state = call->operation == DATA_OP_CHECK ? DATA_STATE_DONE : DATA_STATE_RUNNING;
+        report.state = call->operation == DATA_OP_CHECK ? DATA_OP_STATE_DONE : DATA_OP_STATE_RUNNING;
         report.error[0] = '\0';
 }
 
-static bool primary_has_changed(const struct data *d)
+static bool primary_has_changed(const struct data_context *d)
 {
-        return !data_has_primary(d) || d->want.owner != current.primary ||
-               !epoch_equal(d->want.epoch, current.epoch);
+        return !data_has_primary(d) || d->desired.owner != current_op.primary ||
+               !epoch_equal(d->desired.epoch, current_op.epoch);
 }
 
-static void continue_pause(struct data *d, enum data_replay replay)
+static void continue_pause(struct data_context *d, enum data_replay_state replay)
 {
-        if (data_pause_holds()) {
-                data_pause_confirm(d, current.call.seconds);
-                finish_if(true);
+        if (data_pause_is_in_effect()) {
+                data_pause_record_request(d, current_op.call.seconds);
+                finish_operation_if(true);
         } else if (primary_has_changed(d)) {
-                fail("the operation was canceled, because the primary failed or changed", "");
-        } else if (data_now_ms() > current.began + PAUSE_MS) {
-                fail("the replica did not pause replay within 60 s, but might still pause later",
-                     "; run 'haven database resume GROUP' to cancel the pause");
-        } else if (d->is.full) {
-                fail("cannot pause replay, because the disk is almost full; free space on that node first",
-                     "");
-        } else if (data_replay_applies(replay) && d->engine->operations->pause(d) == DATA_FAILED) {
-                fail(d->is.text, "");
+                fail_operation("the operation was canceled, because the primary failed or changed", "");
+        } else if (data_now_ms() > current_op.began + PAUSE_TIMEOUT_MS) {
+                fail_operation("the replica did not pause replay within 60 s, but might still pause later",
+                               "; run 'haven database resume GROUP' to cancel the pause");
+        } else if (d->observed.full) {
+                fail_operation(
+                        "cannot pause replay, because the disk is almost full; free space on that node first",
+                        "");
+        } else if (data_replay_is_applying(replay) && d->engine->operations->pause(d) == DATA_STEP_FAILED) {
+                fail_operation(d->observed.text, "");
         }
 }
 
-static enum data_step step_to_adopt(struct data *d)
+static enum data_step_result run_adopt_step(struct data_context *d)
 {
         /* Finish only after the previous iteration has reported the data to haven-core, so that the cluster
          * can choose this data. */
-        if (current.acted) {
-                finish_if(d->is.data >= DATA_COPY_FOUND && d->was.data == d->is.data);
-                return DATA_AGAIN;
+        if (current_op.acted) {
+                finish_operation_if(d->observed.data >= DATA_REPLICA_UNVERIFIED &&
+                                    d->previous.data == d->observed.data);
+                return DATA_STEP_PENDING;
         }
-        if (d->engine->operations->server(d) != 0) {
-                d->engine->down(d);
-                return DATA_AGAIN;
+        if (d->engine->operations->get_server_pid(d) != 0) {
+                d->engine->step_to_shutdown(d);
+                return DATA_STEP_PENDING;
         }
-        enum data_step step = d->engine->operations->adopt(d);
-        if (step == DATA_FAILED)
-                fail(d->is.text, "");
-        current.acted = step == DATA_DONE;
-        return DATA_AGAIN;
+        enum data_step_result step = d->engine->operations->adopt(d);
+        if (step == DATA_STEP_FAILED)
+                fail_operation(d->observed.text, "");
+        current_op.acted = step == DATA_STEP_DONE;
+        return DATA_STEP_PENDING;
 }
 
-static void abandon(struct data *d, const char *why)
+static void abort_operation(struct data_context *d, const char *why)
 {
-        bool copying = is_running(DATA_OP_REBUILD) && !current.acted;
+        bool copying = is_operation_running(DATA_OP_REBUILD) && !current_op.acted;
 
-        if (is_running(DATA_OP_ADOPT))
-                data_job_end(d);
+        if (is_operation_running(DATA_OP_ADOPT))
+                data_job_terminate(d);
         if (copying && d->engine->operations->rebuild_cancel(d))
-                fail(why, "; the replica keeps its previous data");
+                fail_operation(why, "; the replica keeps its previous data");
         else
-                fail(why, current.failures >= FAILURES_MAX ? "; haven keeps retrying" : "");
+                fail_operation(why, current_op.failures >= FAILURES_MAX ? "; haven keeps retrying" : "");
 }
 
 /* Returns the reason to cancel the operation because the desired state has changed, or NULL if there is
  * none. */
-static const char *interruption(const struct data *d)
+static const char *find_cancel_reason(const struct data_context *d)
 {
-        if (is_running(DATA_OP_ADOPT))
-                return d->want.goal == DATA_DOWN
+        if (is_operation_running(DATA_OP_ADOPT))
+                return d->desired.goal == DATA_GOAL_DOWN
                                ? NULL
                                : "the operation was canceled, because the group was started before the data was ready";
-        if (d->want.goal != DATA_FOLLOW)
-                return d->want.goal == DATA_LEAD
+        if (d->desired.goal != DATA_GOAL_REPLICA)
+                return d->desired.goal == DATA_GOAL_PRIMARY
                                ? "the operation was canceled, because this node was chosen as the primary"
                                : "the operation was canceled, because the group was stopped";
-        if (!current.acted && primary_has_changed(d))
+        if (!current_op.acted && primary_has_changed(d))
                 return "the operation was canceled, because the primary failed or changed";
         return NULL;
 }
 
-/* Takes one step of a restart or a rebuild. Returns DATA_DONE if the caller should also take the main loop's
+/* Takes one step of a restart or a rebuild. Returns DATA_STEP_DONE if the caller should also take the main loop's
  * normal step in this iteration. */
-static enum data_step step_on_replica(struct data *d)
+static enum data_step_result step_restart_or_rebuild(struct data_context *d)
 {
         const struct data_operations *engine = d->engine->operations;
 
-        if (current.acted) {
-                finish_if(report.ready);
-                return DATA_DONE;
+        if (current_op.acted) {
+                finish_operation_if(report.ready);
+                return DATA_STEP_DONE;
         }
         if (report.operation == DATA_OP_REBUILD) {
-                current.acted = engine->rebuild_is_done(d);
-                return current.acted ? DATA_DONE : engine->rebuild_prepare(d);
+                current_op.acted = engine->rebuild_is_done(d);
+                return current_op.acted ? DATA_STEP_DONE : engine->rebuild_prepare(d);
         }
-        enum data_step step = d->engine->down(d);
-        current.acted = step == DATA_DONE;
-        return step == DATA_FAILED ? step : DATA_AGAIN;
+        enum data_step_result step = d->engine->step_to_shutdown(d);
+        current_op.acted = step == DATA_STEP_DONE;
+        return step == DATA_STEP_FAILED ? step : DATA_STEP_PENDING;
 }
 
 /* Returns true if a message from haven-core is pending. Such a message interrupts a long query, which does
  * not count as a failure of the operation. */
-static bool was_interrupted(const struct data *d)
+static bool was_interrupted(const struct data_context *d)
 {
-        return poll(&(struct pollfd){.fd = d->talk, .events = POLLIN}, 1, 0) > 0;
+        return poll(&(struct pollfd){.fd = d->ipc_fd, .events = POLLIN}, 1, 0) > 0;
 }
 
-static enum data_step take_step(struct data *d, enum data_step (*usual_step)(struct data *d))
+static enum data_step_result run_operation_step(struct data_context *d,
+                                                enum data_step_result (*usual_step)(struct data_context *d))
 {
-        if (!is_changing_server())
+        if (!is_disruptive_op_running())
                 return usual_step(d);
-        if (interruption(d) != NULL) {
-                abandon(d, interruption(d));
+        if (find_cancel_reason(d) != NULL) {
+                abort_operation(d, find_cancel_reason(d));
                 return usual_step(d);
         }
-        if (is_running(DATA_OP_ADOPT))
-                return step_to_adopt(d);
-        enum data_step step = step_on_replica(d);
-        if (step == DATA_DONE)
+        if (is_operation_running(DATA_OP_ADOPT))
+                return run_adopt_step(d);
+        enum data_step_result step = step_restart_or_rebuild(d);
+        if (step == DATA_STEP_DONE)
                 step = usual_step(d);
-        if (step == DATA_FAILED && !was_interrupted(d) && ++current.failures >= FAILURES_MAX)
-                abandon(d, d->is.text);
+        if (step == DATA_STEP_FAILED && !was_interrupted(d) && ++current_op.failures >= FAILURES_MAX)
+                abort_operation(d, d->observed.text);
         return step;
 }
 
-static void send_report(const struct data *d)
+static void send_report(const struct data_context *d)
 {
-        static char last[8 * DATA_TEXT];
+        static char last[8 * DATA_TEXT_SIZE];
         static size_t last_n;
         char text[sizeof(last)];
-        size_t n = report.call == 0 ? 0 : data_report_write(&report, text, sizeof(text));
+        size_t n = report.call == 0 ? 0 : data_report_encode(&report, text, sizeof(text));
 
         if (n == 0 || (n == last_n && memcmp(text, last, n) == 0) ||
-            send(d->talk, text, n, MSG_NOSIGNAL | MSG_DONTWAIT) != (ssize_t)n)
+            send(d->ipc_fd, text, n, MSG_NOSIGNAL | MSG_DONTWAIT) != (ssize_t)n)
                 return;
         memcpy(last, text, n);
         last_n = n;
 }
 
-void data_operation_call(const struct data_call *call)
+void data_operation_enqueue(const struct data_operation_request *call)
 {
-        waiting = *call;
+        pending_request = *call;
 }
 
-enum data_step data_operation_turn(struct data *d, enum data_step (*usual_step)(struct data *d))
+enum data_step_result data_operation_step(struct data_context *d,
+                                          enum data_step_result (*usual_step)(struct data_context *d))
 {
         const struct data_operations *engine = d->engine->operations;
 
-        if (engine == NULL || !d->wanted)
+        if (engine == NULL || !d->has_desired)
                 return usual_step(d);
-        enum data_replay replay = engine->replay(d);
-        data_pause_look(d, replay);
-        update_ready(d, replay);
-        if (waiting.id != 0 && data_now_ms() < waiting.expires)
-                take_call(d, &waiting, replay);
-        waiting.id = 0;
-        if (is_running(DATA_OP_PAUSE))
+        enum data_replay_state replay = engine->get_replay_state(d);
+        data_pause_update(d, replay);
+        update_readiness(d, replay);
+        if (pending_request.id != 0 && data_now_ms() < pending_request.expires)
+                handle_request(d, &pending_request, replay);
+        pending_request.id = 0;
+        if (is_operation_running(DATA_OP_PAUSE))
                 continue_pause(d, replay);
-        if (is_running(DATA_OP_RESUME))
-                finish_if(!data_pause_is_active());
-        enum data_step step = take_step(d, usual_step);
+        if (is_operation_running(DATA_OP_RESUME))
+                finish_operation_if(!data_pause_is_active());
+        enum data_step_result step = run_operation_step(d, usual_step);
         data_pause_after_step(d, step);
-        report.pid = (uint32_t)engine->server(d);
+        report.pid = (uint32_t)engine->get_server_pid(d);
         send_report(d);
         return step;
 }

@@ -21,12 +21,18 @@ enum data_operation {
         DATA_OP_RESTART,
         DATA_OP_REBUILD,
         DATA_OP_ADOPT,
-        DATA_OPERATIONS
+        DATA_OP_COUNT
 };
 
-enum data_state { DATA_STATE_IDLE, DATA_STATE_RUNNING, DATA_STATE_DONE, DATA_STATE_FAILED, DATA_STATES };
+enum data_operation_state {
+        DATA_OP_STATE_IDLE,
+        DATA_OP_STATE_RUNNING,
+        DATA_OP_STATE_DONE,
+        DATA_OP_STATE_FAILED,
+        DATA_OP_STATE_COUNT
+};
 
-struct data_call {
+struct data_operation_request {
         uint32_t id; /* Identifier of the call; never 0. */
         enum data_operation operation;
         uint32_t seconds; /* Maximum duration of a pause; 0 means unlimited. */
@@ -37,13 +43,13 @@ struct data_call {
         uint64_t expires;
 };
 
-struct data_report {
-        uint32_t call;           /* ID of the latest call. */
-        char refusal[DATA_TEXT]; /* Why the latest call was refused; "" if it was accepted. */
-        uint32_t id;             /* ID of the call that started the latest operation; 0 if there is none. */
+struct data_operation_report {
+        uint32_t call;                /* ID of the latest call. */
+        char refusal[DATA_TEXT_SIZE]; /* Why the latest call was refused; "" if it was accepted. */
+        uint32_t id; /* ID of the call that started the latest operation; 0 if there is none. */
         enum data_operation operation;
-        enum data_state state;
-        char error[DATA_TEXT]; /* Error message for DATA_STATE_FAILED. */
+        enum data_operation_state state;
+        char error[DATA_TEXT_SIZE]; /* Error message for DATA_OP_STATE_FAILED. */
         /* The server is a working replica. It is replicating from the primary, and it has become synchronous
          * unless it is asynchronous or the synchronous set is already full. A delayed replica only has to
          * respond. */
@@ -56,15 +62,15 @@ struct data_report {
 };
 
 const char *data_operation_name(enum data_operation operation);
-/* Returns the operation called `name`, or DATA_OPERATIONS if the name is unknown or NULL. */
-enum data_operation data_operation_find(const char *name);
-const char *data_state_name(enum data_state state);
+/* Returns the operation called `name`, or DATA_OP_COUNT if the name is unknown or NULL. */
+enum data_operation data_operation_from_name(const char *name);
+const char *data_operation_state_name(enum data_operation_state state);
 
 /* Encode a message as JSON. Both functions return the number of bytes written, or 0 if the message does not
  * fit. */
-size_t data_call_write(const struct data_call *call, char *text, size_t size);
-size_t data_report_write(const struct data_report *report, char *text, size_t size);
+size_t data_request_encode(const struct data_operation_request *call, char *text, size_t size);
+size_t data_report_encode(const struct data_operation_report *report, char *text, size_t size);
 /* Decode a message. Both functions return false and leave the result unchanged if the message is invalid or
  * of another type. */
-bool data_call_read(const char *text, size_t n, struct data_call *ret_call);
-bool data_report_read(const char *text, size_t n, struct data_report *ret_report);
+bool data_request_decode(const char *text, size_t n, struct data_operation_request *ret_call);
+bool data_report_decode(const char *text, size_t n, struct data_operation_report *ret_report);

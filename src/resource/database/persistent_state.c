@@ -13,28 +13,28 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FILE_MAX 4096
+#define FILE_SIZE_MAX 4096
 
-static json_t *identity(const struct data_settings *s)
+static json_t *identity_to_json(const struct data_settings *s)
 {
         return json_pack("{s:s, s:s, s:s, s:s}", "cluster", s->cluster, "group", s->group, "resource",
                          s->resource, "node", s->node[s->self].name);
 }
 
-static bool is_of_group(const struct data_settings *s, const json_t *json)
+static bool matches_group(const struct data_settings *s, const json_t *json)
 {
         return json_has_string(json, "cluster", s->cluster) && json_has_string(json, "group", s->group) &&
                json_has_string(json, "node", s->node[s->self].name);
 }
 
-static bool is_ours(const struct data_settings *s, const json_t *json)
+static bool matches_resource(const struct data_settings *s, const json_t *json)
 {
-        return is_of_group(s, json) && json_has_string(json, "resource", s->resource);
+        return matches_group(s, json) && json_has_string(json, "resource", s->resource);
 }
 
 static void set_epoch(json_t *json, const char *key, struct epoch e)
 {
-        char text[DATA_EPOCH_TEXT];
+        char text[DATA_EPOCH_TEXT_SIZE];
 
         json_object_set_new(json, key, json_string(data_epoch_format(e, text)));
 }
@@ -47,9 +47,9 @@ static bool get_epoch(const json_t *json, const char *key, struct epoch *ret_epo
 }
 
 /* Parses a JSON file. Returns 0 or a negative errno. A missing file yields 0 and NULL. */
-static int load(const char *path, json_t **ret_json)
+static int load_json_file(const char *path, json_t **ret_json)
 {
-        char text[FILE_MAX];
+        char text[FILE_SIZE_MAX];
         ssize_t n = file_read(path, text, sizeof(text));
 
         *ret_json = NULL;
@@ -59,20 +59,20 @@ static int load(const char *path, json_t **ret_json)
         return *ret_json == NULL ? -EBADMSG : 0;
 }
 
-static int save(const char *path, json_t *json)
+static int save_json_file(const char *path, json_t *json)
 {
-        char text[FILE_MAX];
+        char text[FILE_SIZE_MAX];
         size_t n = json == NULL ? 0 : json_dumpb(json, text, sizeof(text), JSON_INDENT(1));
 
         json_decref(json);
         return n == 0 || n > sizeof(text) ? -EMSGSIZE : file_replace(path, text, n, 0600);
 }
 
-int data_memory_load(const struct data_settings *s, struct data_memory *ret_memory)
+int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory)
 {
-        struct data_memory m = {0};
+        struct data_persistent_state m = {0};
         json_t *json;
-        int r = load(s->memory, &json);
+        int r = load_json_file(s->memory, &json);
 
         *ret_memory = m;
         if (json == NULL)
@@ -87,7 +87,8 @@ int data_memory_load(const struct data_settings *s, struct data_memory *ret_memo
                           : "");
         const char *followed = json_string_value(json_object_get(json, "followed"));
         text_copy(m.followed, sizeof(m.followed), followed == NULL ? "" : followed);
-        if (!is_ours(s, json) || !get_epoch(json, "epoch", &m.epoch) || !get_epoch(json, "led", &m.led))
+        if (!matches_resource(s, json) || !get_epoch(json, "epoch", &m.epoch) ||
+            !get_epoch(json, "led", &m.led))
                 r = -EBADMSG;
         else
                 *ret_memory = m;
@@ -97,42 +98,44 @@ int data_memory_load(const struct data_settings *s, struct data_memory *ret_memo
 
 /* Returns true if the subdirectory `called` (GROUP.NAME) has the state file for s->data. The database user
  * owns that directory, so only a regular file is opened; a FIFO would block the caller. */
-static bool is_memory_of(const struct data_settings *s, const char *directory, const char *called,
-                         char name[static DATA_NAME])
+static bool has_matching_state_file(const struct data_settings *s, const char *directory, const char *called,
+                                    char name[static DATA_NAME_SIZE])
 {
-        char path[DATA_PATH + 300], right[2 * DATA_NAME];
+        char path[DATA_PATH_SIZE + 300], right[2 * DATA_NAME_SIZE];
         struct stat st;
         json_t *json;
 
         text_format(path, sizeof(path), "%s/%s/memory", directory, called);
-        if (lstat(path, &st) == -1 || !S_ISREG(st.st_mode) || load(path, &json) != 0 || json == NULL)
+        if (lstat(path, &st) == -1 || !S_ISREG(st.st_mode) || load_json_file(path, &json) != 0 ||
+            json == NULL)
                 return false;
         const char *resource = json_string_value(json_object_get(json, "resource"));
         text_format(right, sizeof(right), "%s.%s", s->group, resource == NULL ? "" : resource);
-        bool found = resource != NULL && text_is_name(resource) && is_of_group(s, json) &&
+        bool found = resource != NULL && text_is_valid_name(resource) && matches_group(s, json) &&
                      json_has_string(json, "data", s->data) && strcmp(called, right) == 0 &&
-                     text_copy(name, DATA_NAME, resource);
+                     text_copy(name, DATA_NAME_SIZE, resource);
         json_decref(json);
         return found;
 }
 
-void data_memory_find(const struct data_settings *s, const char *directory, char ret_name[static DATA_NAME])
+void data_state_find_resource(const struct data_settings *s, const char *directory,
+                              char ret_name[static DATA_NAME_SIZE])
 {
         DIR *dir = opendir(directory);
         const struct dirent *entry;
         bool found = false;
 
         while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
-                found = is_memory_of(s, directory, entry->d_name, ret_name);
+                found = has_matching_state_file(s, directory, entry->d_name, ret_name);
         if (dir != NULL)
                 closedir(dir);
         if (!found)
                 ret_name[0] = '\0';
 }
 
-int data_memory_save(const struct data_settings *s, const struct data_memory *m)
+int data_state_save(const struct data_settings *s, const struct data_persistent_state *m)
 {
-        json_t *json = identity(s);
+        json_t *json = identity_to_json(s);
 
         json_object_set_new(json, "data", json_string(s->data));
         set_epoch(json, "epoch", m->epoch);
@@ -143,66 +146,68 @@ int data_memory_save(const struct data_settings *s, const struct data_memory *m)
         set_epoch(json, "led", m->led);
         json_object_set_new(json, "left", json_boolean(m->left));
         json_object_set_new(json, "note", json_string(m->note));
-        return save(s->memory, json);
+        return save_json_file(s->memory, json);
 }
 
-bool data_memory_knows(const struct data_memory *m)
+bool data_state_has_history(const struct data_persistent_state *m)
 {
-        return m->unproven || !epoch_none(m->epoch);
+        return m->unproven || !epoch_is_none(m->epoch);
 }
 
-static void mark_path(const struct data_settings *s, char path[static DATA_PATH + 16])
+static void build_marker_path(const struct data_settings *s, char path[static DATA_PATH_SIZE + 16])
 {
-        text_format(path, DATA_PATH + 16, "%s/%s", s->data, DATA_MARK_FILE);
+        text_format(path, DATA_PATH_SIZE + 16, "%s/%s", s->data, DATA_MARKER_FILE);
 }
 
 /* Returns true if the synchronous set identified by `a` and `a_serial` precedes the one identified by `b` and
  * `b_serial`. */
-static bool older(struct epoch a, uint32_t a_serial, struct epoch b, uint32_t b_serial)
+static bool is_sync_set_older(struct epoch a, uint32_t a_serial, struct epoch b, uint32_t b_serial)
 {
         int order = epoch_compare(a, b);
 
         return order < 0 || (order == 0 && a_serial < b_serial);
 }
 
-enum data_copy data_mark_judge(const struct data_settings *s, const struct data_memory *m)
+enum data_replica_state data_marker_validate(const struct data_settings *s,
+                                             const struct data_persistent_state *m)
 {
-        char path[DATA_PATH + 16];
+        char path[DATA_PATH_SIZE + 16];
         struct epoch epoch = {0};
         json_t *json;
 
-        mark_path(s, path);
-        if (load(path, &json) != 0)
-                return DATA_COPY_STALE;
+        build_marker_path(s, path);
+        if (load_json_file(path, &json) != 0)
+                return DATA_REPLICA_STALE;
         if (json == NULL)
-                return data_memory_knows(m) ? DATA_COPY_STALE : DATA_COPY_FOUND;
+                return data_state_has_history(m) ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
         uint32_t serial = (uint32_t)json_integer_value(json_object_get(json, "serial"));
-        bool good = is_ours(s, json) && get_epoch(json, "epoch", &epoch) && !epoch_none(epoch) &&
-                    !older(epoch, serial, m->epoch, m->serial) && !m->unproven;
+        bool good = matches_resource(s, json) && get_epoch(json, "epoch", &epoch) && !epoch_is_none(epoch) &&
+                    !is_sync_set_older(epoch, serial, m->epoch, m->serial) && !m->unproven;
         json_decref(json);
         /* The marker is well-formed, but the state file has no record to compare it with. The data could be
          * an old backup, so it does not count as up to date. */
-        if (good && !data_memory_knows(m))
-                return DATA_COPY_FOUND;
-        return good ? DATA_COPY_MARKED : DATA_COPY_STALE;
+        if (good && !data_state_has_history(m))
+                return DATA_REPLICA_UNVERIFIED;
+        return good ? DATA_REPLICA_VERIFIED : DATA_REPLICA_STALE;
 }
 
 /* Writes the marker. The caller updates the state file afterwards. A crash in between does no harm in this
  * order, because a marker that is newer than the state file is accepted. */
-static int write_mark(const struct data_settings *s, struct epoch epoch, uint32_t serial)
+static int write_marker(const struct data_settings *s, struct epoch epoch, uint32_t serial)
 {
-        char path[DATA_PATH + 16];
-        json_t *json = identity(s);
+        char path[DATA_PATH_SIZE + 16];
+        json_t *json = identity_to_json(s);
 
-        mark_path(s, path);
+        build_marker_path(s, path);
         set_epoch(json, "epoch", epoch);
         json_object_set_new(json, "serial", json_integer(serial));
-        return save(path, json);
+        return save_json_file(path, json);
 }
 
-int data_mark_write(const struct data_settings *s, struct data_memory *m, const struct data_want *want)
+int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,
+                      const struct data_desired_state *want)
 {
-        int r = write_mark(s, want->epoch, want->serial);
+        int r = write_marker(s, want->epoch, want->serial);
 
         if (r != 0)
                 return r;
@@ -210,13 +215,13 @@ int data_mark_write(const struct data_settings *s, struct data_memory *m, const 
         m->serial = want->serial;
         m->unproven = false;
         m->seen_out = false;
-        return data_memory_save(s, m);
+        return data_state_save(s, m);
 }
 
 /* Only the state file is changed, because the marker may be replaced together with the data. */
-int data_mark_void(const struct data_settings *s, struct data_memory *m)
+int data_state_mark_invalid(const struct data_settings *s, struct data_persistent_state *m)
 {
         m->unproven = true;
         m->seen_out = false;
-        return data_memory_save(s, m);
+        return data_state_save(s, m);
 }

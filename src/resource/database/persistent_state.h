@@ -8,10 +8,10 @@
 
 #include "resource/database/protocol.h"
 
-#define DATA_MARK_FILE "haven.mark" /* Name of the marker in the data directory. */
-#define DATA_NOTE      256
+#define DATA_MARKER_FILE      "haven.mark" /* Name of the marker in the data directory. */
+#define DATA_ENGINE_NOTE_SIZE 256
 
-struct data_memory {
+struct data_persistent_state {
         /* Together with `serial`, identifies the last synchronous set that included this node. */
         struct epoch epoch;
         uint32_t serial;
@@ -22,31 +22,34 @@ struct data_memory {
         bool seen_out;
         /* Version of the cluster's replicated state (want.document) from which this replica last took its
          * primary. Older versions are ignored (K8). */
-        char followed[DATA_DOCUMENT];
-        struct epoch led;     /* Latest epoch in which the server was, or tried to become, the primary. */
-        bool left;            /* The epoch `led` has ended. */
-        char note[DATA_NOTE]; /* Private state of the engine. */
+        char followed[DATA_DOCUMENT_VERSION_SIZE];
+        struct epoch led; /* Latest epoch in which the server was, or tried to become, the primary. */
+        bool left;        /* The epoch `led` has ended. */
+        char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };
 
 /* Reads the state file. A missing file yields an empty state. Returns 0 or a negative errno; -EBADMSG means
  * that the file is damaged or belongs to another cluster, group, resource or node. */
-int data_memory_load(const struct data_settings *s, struct data_memory *ret_memory);
+int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory);
 /* Finds the resource name under which this node has recorded the data at s->data for s->group, ignoring
  * s->resource. Searches the state files DIRECTORY/GROUP.NAME/memory, and returns "" in `ret_name` if none
  * matches. Does not access the data, whose disk may hang. */
-void data_memory_find(const struct data_settings *s, const char *directory, char ret_name[static DATA_NAME]);
+void data_state_find_resource(const struct data_settings *s, const char *directory,
+                              char ret_name[static DATA_NAME_SIZE]);
 /* Writes the state file. Returns 0 once the file is on disk, or a negative errno. */
-int data_memory_save(const struct data_settings *s, const struct data_memory *m);
+int data_state_save(const struct data_settings *s, const struct data_persistent_state *m);
 
 /* Returns true if this node has ever had the group's data, or has begun to copy it. */
-bool data_memory_knows(const struct data_memory *m);
+bool data_state_has_history(const struct data_persistent_state *m);
 
-/* Classifies existing data as DATA_COPY_FOUND, DATA_COPY_MARKED or DATA_COPY_STALE, by comparing its marker
+/* Classifies existing data as DATA_REPLICA_UNVERIFIED, DATA_REPLICA_VERIFIED or DATA_REPLICA_STALE, by comparing its marker
  * with the state file. A marker without a record in the state file, as after `haven init`, proves nothing and
- * yields DATA_COPY_FOUND. */
-enum data_copy data_mark_judge(const struct data_settings *s, const struct data_memory *m);
+ * yields DATA_REPLICA_UNVERIFIED. */
+enum data_replica_state data_marker_validate(const struct data_settings *s,
+                                             const struct data_persistent_state *m);
 /* Records that this node is in the synchronous set that want->epoch and want->serial identify. Writes both
  * the marker and the state file, after which the data counts as up to date. Returns 0 or a negative errno. */
-int data_mark_write(const struct data_settings *s, struct data_memory *m, const struct data_want *want);
+int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,
+                      const struct data_desired_state *want);
 /* Records in the state file that the data is invalid (`unproven`). Returns 0 or a negative errno. */
-int data_mark_void(const struct data_settings *s, struct data_memory *m);
+int data_state_mark_invalid(const struct data_settings *s, struct data_persistent_state *m);

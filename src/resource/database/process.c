@@ -14,36 +14,37 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define GRACE_MS        5000
-#define ENVIRONMENT_MAX 64
-#define OOM_PROTECTED   "-900"
+#define KILL_GRACE_MS       5000
+#define ENVIRONMENT_MAX     64
+#define OOM_SCORE_PROTECTED "-900"
 
 uint64_t data_now_ms(void)
 {
         return (uint64_t)clock_now_ms(CLOCK_BOOTTIME);
 }
 
-static int oom_file = -1;
-static char oom_usual[16];
+static int oom_score_fd = -1;
+static char original_oom_score[16];
 
 /* Writes the protected value once while haven-data is still root. Such a write also sets the lowest value
  * that the process may choose later without privileges. */
 void data_oom_prepare(void)
 {
-        oom_file = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
-        if (oom_file != -1 && (read(oom_file, oom_usual, sizeof(oom_usual) - 1) <= 0 ||
-                               pwrite(oom_file, OOM_PROTECTED, strlen(OOM_PROTECTED), 0) == -1)) {
-                close(oom_file);
-                oom_file = -1;
+        oom_score_fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
+        if (oom_score_fd != -1 &&
+            (read(oom_score_fd, original_oom_score, sizeof(original_oom_score) - 1) <= 0 ||
+             pwrite(oom_score_fd, OOM_SCORE_PROTECTED, strlen(OOM_SCORE_PROTECTED), 0) == -1)) {
+                close(oom_score_fd);
+                oom_score_fd = -1;
         }
 }
 
 void data_oom_protect(bool on)
 {
-        const char *value = on ? OOM_PROTECTED : oom_usual;
+        const char *value = on ? OOM_SCORE_PROTECTED : original_oom_score;
 
-        if (oom_file != -1)
-                (void)!pwrite(oom_file, value, strlen(value), 0);
+        if (oom_score_fd != -1)
+                (void)!pwrite(oom_score_fd, value, strlen(value), 0);
 }
 
 /* Builds a child's environment from `added` and a few basic variables. havend's other variables are omitted;
@@ -57,7 +58,7 @@ static void make_environment(char *to[ENVIRONMENT_MAX], char *const added[])
         for (char *const *e = added; e != NULL && *e != NULL && n < ENVIRONMENT_MAX - 1; e++)
                 to[n++] = *e;
         for (char **e = environ; *e != NULL && n < ENVIRONMENT_MAX - 1; e++)
-                for (size_t i = 0; i < COUNT(kept); i++)
+                for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
                         if (strncmp(*e, kept[i], strlen(kept[i])) == 0) {
                                 to[n++] = *e;
                                 break;
@@ -66,8 +67,8 @@ static void make_environment(char *to[ENVIRONMENT_MAX], char *const added[])
 }
 
 /* Executes the program in the forked child. If exec fails, writes errno to the pipe `error`. */
-static _Noreturn void become(char *const argv[], char *const environment[], int output, int error,
-                             bool ends_with_us)
+static _Noreturn void exec_child(char *const argv[], char *const environment[], int output, int error,
+                                 bool ends_with_us)
 {
         char *all[ENVIRONMENT_MAX];
         sigset_t none;
@@ -94,7 +95,7 @@ static _Noreturn void become(char *const argv[], char *const environment[], int 
 
 /* Starts a program. Returns its process ID, or a negative errno if fork or exec failed. The caller keeps
  * ownership of `output`. */
-static pid_t start(char *const argv[], char *const environment[], int output, bool ends_with_us)
+static pid_t spawn_process(char *const argv[], char *const environment[], int output, bool ends_with_us)
 {
         int error[2], why = 0;
 
@@ -102,7 +103,7 @@ static pid_t start(char *const argv[], char *const environment[], int output, bo
                 return -errno;
         pid_t pid = fork();
         if (pid == 0)
-                become(argv, environment, output, error[1], ends_with_us);
+                exec_child(argv, environment, output, error[1], ends_with_us);
         int fork_error = errno;
         close(error[1]);
         if (pid == -1)
@@ -123,125 +124,125 @@ static int job_start(struct data_job *job, const char *name, char *const argv[],
                 return -EBUSY;
         if (pipe2(output, O_CLOEXEC) == -1)
                 return -errno;
-        pid_t pid = start(argv, environment, output[1], true);
+        pid_t pid = spawn_process(argv, environment, output[1], true);
         close(output[1]);
         if (pid < 0) {
                 close(output[0]);
                 return (int)pid;
         }
         fcntl(output[0], F_SETFL, O_NONBLOCK);
-        *job = (struct data_job){.pid = pid, .output = output[0], .name = name};
+        *job = (struct data_job){.pid = pid, .output_fd = output[0], .name = name};
         return 0;
 }
 
-int data_job_start(struct data *d, const char *name, char *const argv[], char *const environment[])
+int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[])
 {
         return job_start(&d->job, name, argv, environment);
 }
 
-int data_side_start(struct data *d, const char *name, char *const argv[])
+int data_side_job_start(struct data_context *d, const char *name, char *const argv[])
 {
-        return job_start(&d->side, name, argv, NULL);
+        return job_start(&d->side_job, name, argv, NULL);
 }
 
-bool data_job_ended(const struct data *d, const char *name)
+bool data_job_has_exited(const struct data_context *d, const char *name)
 {
         return d->job.pid == 0 && d->job.name != NULL && strcmp(d->job.name, name) == 0;
 }
 
-static void job_end(struct data_job *job)
+static void job_terminate(struct data_job *job)
 {
-        if (job->pid == 0 || job->ending != 0)
+        if (job->pid == 0 || job->kill_deadline != 0)
                 return;
-        job->ending = data_now_ms() + GRACE_MS;
+        job->kill_deadline = data_now_ms() + KILL_GRACE_MS;
         kill(-job->pid, SIGTERM);
 }
 
-void data_job_end(struct data *d)
+void data_job_terminate(struct data_context *d)
 {
-        job_end(&d->job);
+        job_terminate(&d->job);
 }
 
-void data_side_end(struct data *d)
+void data_side_job_terminate(struct data_context *d)
 {
-        job_end(&d->side);
+        job_terminate(&d->side_job);
 }
 
-void data_job_clear(struct data *d)
+void data_job_clear(struct data_context *d)
 {
         if (d->job.pid == 0)
-                d->job = (struct data_job){.output = -1};
+                d->job = (struct data_job){.output_fd = -1};
 }
 
 /* Reads the job's pending output, and keeps the end of it in job->said. */
-static void job_hear(struct data_job *job)
+static void job_read_output(struct data_job *job)
 {
         char more[512];
         ssize_t n = 1;
 
-        while (job->output != -1 && (n = read(job->output, more, sizeof(more))) > 0) {
-                size_t have = strlen(job->said), room = sizeof(job->said) - 1;
+        while (job->output_fd != -1 && (n = read(job->output_fd, more, sizeof(more))) > 0) {
+                size_t have = strlen(job->output_tail), room = sizeof(job->output_tail) - 1;
                 size_t lost = have + (size_t)n > room ? have + (size_t)n - room : 0;
 
-                memmove(job->said, job->said + lost, have - lost);
+                memmove(job->output_tail, job->output_tail + lost, have - lost);
                 for (ssize_t i = 0; i < n; i++)
-                        job->said[have - lost + (size_t)i] = more[i] == '\0' ? ' ' : more[i];
-                job->said[have - lost + (size_t)n] = '\0';
+                        job->output_tail[have - lost + (size_t)i] = more[i] == '\0' ? ' ' : more[i];
+                job->output_tail[have - lost + (size_t)n] = '\0';
         }
         if (n == 0) {
-                close(job->output);
-                job->output = -1;
+                close(job->output_fd);
+                job->output_fd = -1;
         }
 }
 
-void data_job_hear(struct data *d)
+void data_job_read_output(struct data_context *d)
 {
-        job_hear(&d->job);
-        job_hear(&d->side);
+        job_read_output(&d->job);
+        job_read_output(&d->side_job);
 }
 
 static bool job_reap(struct data_job *job)
 {
         int status;
 
-        if (job->pid != 0 && job->ending != 0 && data_now_ms() >= job->ending)
+        if (job->pid != 0 && job->kill_deadline != 0 && data_now_ms() >= job->kill_deadline)
                 kill(-job->pid, SIGKILL);
-        job_hear(job);
+        job_read_output(job);
         if (job->pid == 0 || waitpid(job->pid, &status, WNOHANG) != job->pid)
                 return false;
-        job_hear(job);
-        if (job->output != -1) /* A child of the job still has the pipe open. */
-                close(job->output);
-        job->output = -1;
+        job_read_output(job);
+        if (job->output_fd != -1) /* A child of the job still has the pipe open. */
+                close(job->output_fd);
+        job->output_fd = -1;
         job->pid = 0;
         job->status = status;
         return true;
 }
 
-bool data_run_reap(struct data *d)
+bool data_reap_children(struct data_context *d)
 {
         bool any = job_reap(&d->job);
         int status;
 
-        any |= job_reap(&d->side);
+        any |= job_reap(&d->side_job);
         if (d->server.pid != 0 && waitpid(d->server.pid, &status, WNOHANG) == d->server.pid) {
-                d->server = (struct data_server){.ended = true, .status = status};
+                d->server = (struct data_server_process){.exited = true, .status = status};
                 any = true;
         }
         return any;
 }
 
-int data_server_start(struct data *d, char *const argv[], char *const environment[], const char *log)
+int data_server_start(struct data_context *d, char *const argv[], char *const environment[], const char *log)
 {
         if (d->server.pid != 0)
                 return -EBUSY;
         int output = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
         if (output == -1)
                 return -errno;
-        pid_t pid = start(argv, environment, output, false);
+        pid_t pid = spawn_process(argv, environment, output, false);
         close(output);
         if (pid < 0)
                 return (int)pid;
-        d->server = (struct data_server){.pid = pid};
+        d->server = (struct data_server_process){.pid = pid};
         return 0;
 }

@@ -2,9 +2,9 @@
  *
  * haven-data manages one database server for one replicated resource (docs/architecture.md). haven-core
  * starts it as root with `haven-data ENGINE`, and passes a SOCK_SEQPACKET socket as descriptor 3. Each
- * message is one JSON object of at most DATA_TALK_MAX bytes. haven-core sends the settings first, and then
+ * message is one JSON object of at most DATA_MESSAGE_SIZE_MAX bytes. haven-core sends the settings first, and then
  * the complete desired state ("want") whenever it changes. haven-data sends the complete observed state
- * (struct data_is) whenever it changes and at least once per second. It also sends one-time events for the
+ * (struct data_observed_state) whenever it changes and at least once per second. It also sends one-time events for the
  * log. A change of the settings requires a new haven-data process; the server keeps running, and the new
  * process takes it over.
  *
@@ -32,7 +32,7 @@
  * In this protocol, "lead" and "leader" refer to the database primary, and "follow" and "follower" to a
  * replica.
  *
- * Unknown keys are ignored. A missing key is read as 0, empty or null, unless data_read() requires it. In
+ * Unknown keys are ignored. A missing key is read as 0, empty or null, unless data_message_decode() requires it. In
  * memory, a node is an index into data_settings.node, or the corresponding bit of a mask. Messages contain
  * only node names, so the two sides may number the nodes differently. Entries without a name are not sent. */
 #pragma once
@@ -44,23 +44,23 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DATA_TALK_MAX      65536
-#define DATA_NODES_MAX     64
-#define DATA_NOBODY        0xff
-#define DATA_NAME          32
-#define DATA_PATH          512
-#define DATA_SECRET        128
-#define DATA_TEXT          512
-#define DATA_WARNING_TEXT  256
-#define DATA_DOCUMENT      24
-#define DATA_ADDRESSES_MAX 256
-#define DATA_LAG_UNKNOWN   UINT32_MAX
+#define DATA_MESSAGE_SIZE_MAX      65536
+#define DATA_NODES_MAX             64
+#define DATA_NO_NODE               0xff
+#define DATA_NAME_SIZE             32
+#define DATA_PATH_SIZE             512
+#define DATA_SECRET_SIZE           128
+#define DATA_TEXT_SIZE             512
+#define DATA_WARNING_SIZE          256
+#define DATA_DOCUMENT_VERSION_SIZE 24
+#define DATA_ADDRESSES_MAX         256
+#define DATA_LAG_UNKNOWN           UINT32_MAX
 
 struct data_node {
-        char name[DATA_NAME]; /* "" if the entry is unused or the node is not in the group. */
-        char address[IP_TEXT];
-        char local[IP_TEXT]; /* For this node if it is behind NAT, its own address; otherwise "". */
-        uint16_t port;       /* Port of the node's server; 0 means the same as the local port. */
+        char name[DATA_NAME_SIZE]; /* "" if the entry is unused or the node is not in the group. */
+        char address[IP_TEXT_SIZE];
+        char local[IP_TEXT_SIZE]; /* For this node if it is behind NAT, its own address; otherwise "". */
+        uint16_t port;            /* Port of the node's server; 0 means the same as the local port. */
 };
 
 /* Returns the address that sockets on this machine use for the node, both to listen and to connect. */
@@ -75,53 +75,55 @@ struct data_addresses {
 };
 
 /* Encryption of replication connections. */
-enum data_tls {
+enum data_tls_mode {
         DATA_TLS_PREFER,  /* Encrypt if the primary supports it. */
         DATA_TLS_REQUIRE, /* Always encrypt. */
         /* Always encrypt, and require a certificate that `ca` issued for the primary's address. */
         DATA_TLS_VERIFY,
-        DATA_TLS_MODES
+        DATA_TLS_MODE_COUNT
 };
 
 struct data_settings {
-        char cluster[DATA_NAME], group[DATA_NAME], resource[DATA_NAME];
+        char cluster[DATA_NAME_SIZE], group[DATA_NAME_SIZE], resource[DATA_NAME_SIZE];
         uint8_t self; /* Index of this node in `node`. */
-        char data[DATA_PATH];
-        char config[DATA_PATH];   /* The server's configuration; "" lets the engine find it. */
-        char programs[DATA_PATH]; /* Directory of the server's programs; "" lets the engine find it. */
-        char user[DATA_NAME];
+        char data[DATA_PATH_SIZE];
+        char config[DATA_PATH_SIZE];   /* The server's configuration; "" lets the engine find it. */
+        char programs[DATA_PATH_SIZE]; /* Directory of the server's programs; "" lets the engine find it. */
+        char user[DATA_NAME_SIZE];
         /* State file, outside the data directory. Only `user` can access its directory. */
-        char memory[DATA_PATH];
+        char memory[DATA_PATH_SIZE];
         /* Password of the replication user; printable, and the same on all nodes. */
-        char secret[DATA_SECRET];
-        char disk[DATA_PATH]; /* Backing disk, for an engine that replicates a whole disk; otherwise "". */
-        char filesystem[DATA_NAME]; /* File system to create on a blank disk, such as "xfs"; "" for none. */
+        char secret[DATA_SECRET_SIZE];
+        char disk
+                [DATA_PATH_SIZE]; /* Backing disk, for an engine that replicates a whole disk; otherwise "". */
+        char filesystem
+                [DATA_NAME_SIZE]; /* File system to create on a blank disk, such as "xfs"; "" for none. */
         bool keep;     /* Snapshot the data that only this node has before the disk is overwritten. */
         uint16_t port; /* 0 means the port in the server's configuration. */
         uint32_t start_timeout, stop_timeout; /* In seconds; 0 selects the engine's default. */
         struct data_node node[DATA_NODES_MAX];
-        enum data_tls tls;
-        char ca[DATA_PATH];
+        enum data_tls_mode tls;
+        char ca[DATA_PATH_SIZE];
         struct data_addresses virtual_ips; /* Virtual IPs of the group and of the groups that read from it. */
         /* Addresses from which the nodes can connect, in addition to those in `node`. */
         struct data_addresses sources;
 };
 
-/* The data with which a new primary starts. Corresponds to enum copies_begin of the cluster state machine. */
-enum data_begin {
-        DATA_KEPT,   /* Only data that has a valid marker. */
-        DATA_EMPTY,  /* A new, empty database, because no node has data. */
-        DATA_CHOSEN, /* Whatever data this node has. */
-        DATA_BEGINS
+/* The data with which a new primary starts. Corresponds to enum initial_data of the cluster state machine. */
+enum data_start_mode {
+        DATA_START_VERIFIED, /* Only data that has a valid marker. */
+        DATA_START_EMPTY,    /* A new, empty database, because no node has data. */
+        DATA_START_FORCED,   /* Whatever data this node has. */
+        DATA_START_MODE_COUNT
 };
 
-enum data_goal { DATA_DOWN, DATA_FOLLOW, DATA_LEAD, DATA_GOALS };
+enum data_goal { DATA_GOAL_DOWN, DATA_GOAL_REPLICA, DATA_GOAL_PRIMARY, DATA_GOAL_COUNT };
 
 /* The desired state, which haven-core sends to haven-data. Sets of nodes are bit masks. */
-struct data_want {
+struct data_desired_state {
         enum data_goal goal;
         struct epoch epoch;
-        uint8_t owner; /* The node to replicate from; DATA_NOBODY for none. */
+        uint8_t owner; /* The node to replicate from; DATA_NO_NODE for none. */
         uint64_t wait; /* The exact set of replicas that must confirm each write of the primary. */
         /* Members of `wait` that are still joining the synchronous set. The primary begins to wait for such a
          * replica only once the replica has nearly caught up. */
@@ -138,7 +140,7 @@ struct data_want {
         /* This node is in `set`, and haven-data may record that in the marker file (persistent_state.h), provided that
          * the local data is the group's data (K7). */
         bool mark;
-        enum data_begin begin;
+        enum data_start_mode begin;
         bool alone; /* Maintenance mode: a stopped server stays stopped, and no data is replaced. */
         /* The group's services on this node are being stopped, and this node can no longer have a replica
          * removed from the synchronous set. haven-data may therefore make writes fail that are waiting for a
@@ -147,61 +149,66 @@ struct data_want {
         uint64_t order; /* Sequence number of this message; always increases. */
         /* Version of the replicated state from which this message derives. Later versions compare greater
          * with strcmp(3). */
-        char document[DATA_DOCUMENT];
+        char document[DATA_DOCUMENT_VERSION_SIZE];
         struct epoch switchover; /* Epoch in which this replica is about to be promoted, if any. */
         struct epoch hung;       /* Kill the server if it is still the primary in this epoch. */
 };
 
 enum data_role {
         DATA_ROLE_STARTING,
-        DATA_ROLE_FOLLOWER,
-        DATA_ROLE_LEADER,
+        DATA_ROLE_REPLICA,
+        DATA_ROLE_PRIMARY,
         DATA_ROLE_DOWN,
         DATA_ROLE_FAILED,
-        DATA_ROLES
+        DATA_ROLE_COUNT
 };
 
-/* The state of the local data. Corresponds to enum copy_state of the cluster state machine. */
-enum data_copy {
-        DATA_COPY_UNKNOWN, /* Not determined yet. */
-        DATA_COPY_NONE,    /* No data, or a new database that contains no user data. */
-        DATA_COPY_FOUND,   /* Data that the state file has no record of; see data_mark_judge(). */
-        DATA_COPY_MARKED,  /* Data with the marker of the last synchronous set that included this node. */
+/* The state of the local data. Corresponds to enum replica_data_state of the cluster state machine. */
+enum data_replica_state {
+        DATA_REPLICA_UNKNOWN,    /* Not determined yet. */
+        DATA_REPLICA_EMPTY,      /* No data, or a new database that contains no user data. */
+        DATA_REPLICA_UNVERIFIED, /* Data that the state file has no record of; see data_marker_validate(). */
+        DATA_REPLICA_VERIFIED, /* Data with the marker of the last synchronous set that included this node. */
         /* Data that cannot be trusted to be up to date. It is older than the state file records, belongs to
          * another group or node, or has not been in a synchronous set since it was created. */
-        DATA_COPY_STALE,
-        DATA_COPIES
+        DATA_REPLICA_STALE,
+        DATA_REPLICA_STATE_COUNT
 };
 
-enum data_stream { DATA_AWAY, DATA_CATCHING_UP, DATA_STREAMING, DATA_STREAMS };
+enum data_stream_state {
+        DATA_STREAM_DISCONNECTED,
+        DATA_STREAM_CATCHING_UP,
+        DATA_STREAM_STREAMING,
+        DATA_STREAM_STATE_COUNT
+};
 
-struct data_follower {
-        enum data_stream stream;
+struct data_replica_progress {
+        enum data_stream_state stream;
         uint64_t behind_bytes;
         uint32_t behind_seconds;
 };
 
 /* Conditions of a running server that endanger data. haven-core raises a problem for each. */
 enum data_warning {
-        DATA_WARN_COMMITS,       /* Some commits are acknowledged before they are replicated. */
-        DATA_WARN_ARCHIVE,       /* The log is not being archived. */
-        DATA_WARN_TABLES,        /* Some tables lose rows in a failover. */
-        DATA_WARN_FILTER,        /* An option excludes changes from replication. */
-        DATA_WARN_INDEXES,       /* Indexes may return wrong results. */
-        DATA_WARN_EXTERNAL,      /* A replica outside the cluster acknowledges commits. */
-        DATA_WARN_CONFIG,        /* A configuration file does not load. */
-        DATA_WARN_PROMOTION,     /* The server's settings keep it from working as the primary. */
-        DATA_WARN_DIFFERENT,     /* Settings, access rules or extensions differ from the primary's. */
-        DATA_WARN_RESTART,       /* Changed settings take effect only after a restart. */
-        DATA_WARN_PAUSED,        /* The replica does not apply the changes that it receives. */
-        DATA_WARN_SLOTS_STALE,   /* A replication slot is unused and retains the log, or is invalid. */
-        DATA_WARN_SLOTS_MISSING, /* This replica lacks a replication slot of the primary. */
-        DATA_WARN_REFUSED,       /* The replication connection is refused for a permanent reason. */
-        DATA_WARNINGS
+        DATA_WARN_UNSAFE_COMMITS,   /* Some commits are acknowledged before they are replicated. */
+        DATA_WARN_ARCHIVE,          /* The log is not being archived. */
+        DATA_WARN_UNSAFE_TABLES,    /* Some tables lose rows in a failover. */
+        DATA_WARN_FILTER,           /* An option excludes changes from replication. */
+        DATA_WARN_INDEXES,          /* Indexes may return wrong results. */
+        DATA_WARN_EXTERNAL_REPLICA, /* A replica outside the cluster acknowledges commits. */
+        DATA_WARN_CONFIG,           /* A configuration file does not load. */
+        DATA_WARN_PROMOTION,        /* The server's settings keep it from working as the primary. */
+        DATA_WARN_CONFIG_MISMATCH,  /* Settings, access rules or extensions differ from the primary's. */
+        DATA_WARN_RESTART,          /* Changed settings take effect only after a restart. */
+        DATA_WARN_PAUSED,           /* The replica does not apply the changes that it receives. */
+        DATA_WARN_SLOTS_STALE,      /* A replication slot is unused and retains the log, or is invalid. */
+        DATA_WARN_SLOTS_MISSING,    /* This replica lacks a replication slot of the primary. */
+        DATA_WARN_REFUSED,          /* The replication connection is refused for a permanent reason. */
+        DATA_WARNING_COUNT
 };
 
 /* The observed state, which haven-data reports to haven-core. Sets of nodes are bit masks. */
-struct data_is {
+struct data_observed_state {
         enum data_role role;
         /* Epoch in which the server is the primary, if any. The DRBD engine already reports the epoch while
          * it waits to be promoted. */
@@ -210,52 +217,54 @@ struct data_is {
                 /* Latest epoch in which the server stopped being the primary, or failed to become it. The
                  * server is never promoted in that epoch again. */
                 left;
-        enum data_copy data;
+        enum data_replica_state data;
         bool full;         /* The disk is nearly full, so another node should be preferred. */
         uint32_t lag;      /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
         uint64_t position; /* Replication position, comparable only within one history; 0 if unknown. */
-        char text[DATA_TEXT];
+        char text[DATA_TEXT_SIZE];
         /* Sequence number (want.order) of the last desired state that haven-data had acted on before it
          * observed this state; 0 if there was none. */
         uint64_t order;
         uint64_t waits; /* Replicas that must currently confirm each write. */
         /* Members of `waits` that have all data that this server had when it began to wait for them. */
         uint64_t complete;
-        uint64_t answers; /* Replicas that are replicating and have responded recently. */
-        uint64_t told;    /* Nodes whose entry in `follower` is valid. */
+        uint64_t answers;           /* Replicas that are replicating and have responded recently. */
+        uint64_t reported_replicas; /* Nodes whose entry in `replica` is valid. */
         /* The server cannot be queried, so `answers` is no evidence that a replica has failed. */
         bool answers_unknown;
         bool stalled; /* A probe of the server and its disks has not finished yet (hang_detection.h). */
         bool behind;  /* The replica needs a significant time to apply what it has received (catch_up.h). */
         struct epoch caught_up; /* Set to want.switchover once the replica has caught up. */
-        struct data_follower follower[DATA_NODES_MAX];
+        struct data_replica_progress replica[DATA_NODES_MAX];
         /* Message for each warning; "" if it does not apply. */
-        char warning[DATA_WARNINGS][DATA_WARNING_TEXT];
+        char warning[DATA_WARNING_COUNT][DATA_WARNING_SIZE];
 };
 
 /* Encode a message as JSON. Each function returns the number of bytes written to `text`, which is not
  * NUL-terminated, or 0 if the message does not fit. Node names are taken from `s`. Strings must be valid
  * UTF-8, so the caller must sanitize them first (base/text.h). */
-size_t data_settings_write(const struct data_settings *s, char *text, size_t size);
-size_t data_want_write(const struct data_settings *s, const struct data_want *want, char *text, size_t size);
-size_t data_is_write(const struct data_settings *s, const struct data_is *is, char *text, size_t size);
-size_t data_event_write(const char *event, char *text, size_t size);
+size_t data_settings_encode(const struct data_settings *s, char *text, size_t size);
+size_t data_desired_state_encode(const struct data_settings *s, const struct data_desired_state *want,
+                                 char *text, size_t size);
+size_t data_observed_state_encode(const struct data_settings *s, const struct data_observed_state *is,
+                                  char *text, size_t size);
+size_t data_event_encode(const char *event, char *text, size_t size);
 
-enum data_message {
-        DATA_MESSAGE_BAD,
+enum data_message_type {
+        DATA_MESSAGE_INVALID,
         DATA_MESSAGE_SETTINGS,
-        DATA_MESSAGE_WANT,
-        DATA_MESSAGE_IS,
+        DATA_MESSAGE_DESIRED_STATE,
+        DATA_MESSAGE_OBSERVED_STATE,
         DATA_MESSAGE_EVENT,
-        DATA_MESSAGE_CALL /* A request of `haven database` (operation_protocol.h); never returned by data_read(). */
+        DATA_MESSAGE_REQUEST /* A request of `haven database` (operation_protocol.h); never returned by data_message_decode(). */
 };
 
-struct data_read {
+struct data_decoded_message {
         struct data_settings settings;
-        struct data_want want;
-        struct data_is is;
-        char event[DATA_TEXT]; /* Sanitized for printing, like is.text. */
-        char why[128];         /* Error message for DATA_MESSAGE_BAD. */
+        struct data_desired_state desired;
+        struct data_observed_state observed;
+        char event[DATA_TEXT_SIZE]; /* Sanitized for printing, like is.text. */
+        char error[128];            /* Error message for DATA_MESSAGE_INVALID. */
 };
 
 /* Decodes one message from either side into the member of `ret_read` that corresponds to the returned type.
@@ -263,13 +272,13 @@ struct data_read {
  * settings. An unknown node name makes a desired state invalid, because haven-data must know every replica
  * that it has to wait for. Unknown names in the list "asynchronous" and in a report from haven-data are
  * ignored. */
-enum data_message data_read(const struct data_settings *s, const char *text, size_t n,
-                            struct data_read *ret_read);
+enum data_message_type data_message_decode(const struct data_settings *s, const char *text, size_t n,
+                                           struct data_decoded_message *ret_read);
 
 /* Convert an epoch to and from text such as "7.129". data_epoch_parse() returns 0 or -EINVAL. */
-#define DATA_EPOCH_TEXT 24
-const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT]);
+#define DATA_EPOCH_TEXT_SIZE 24
+const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT_SIZE]);
 int data_epoch_parse(const char *text, struct epoch *ret_epoch);
 
-/* Returns the index of the node called `name` in s->node, or DATA_NOBODY if there is no such node. */
+/* Returns the index of the node called `name` in s->node, or DATA_NO_NODE if there is no such node. */
 uint8_t data_node_find(const struct data_settings *s, const char *name);

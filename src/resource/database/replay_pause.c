@@ -16,8 +16,8 @@
 #include <string.h>
 #include <time.h>
 
-#define REASON 128
-#define CANCEL_MS                                                                                            \
+#define REASON_SIZE 128
+#define SWITCHOVER_CANCEL_MS                                                                                 \
         3000 /* Time that the cluster needs to cancel a switchover that this paused replica has declined, and to return the group to the primary. */
 
 static struct {
@@ -26,10 +26,10 @@ static struct {
         /* `haven database pause` requested the pause. If the pause ends early, the flag stays set until
          * `haven database resume` has told the operator so. */
         bool requested;
-        struct epoch epoch;  /* Epoch of the primary when the pause began. */
-        long long until;     /* End of the pause in Unix time; 0 means unlimited. */
-        char reason[REASON]; /* Why the pause is ending or has ended; "" while it lasts. */
-        bool holds;          /* The pause is in effect in this loop iteration. */
+        struct epoch epoch;       /* Epoch of the primary when the pause began. */
+        long long until;          /* End of the pause in Unix time; 0 means unlimited. */
+        char reason[REASON_SIZE]; /* Why the pause is ending or has ended; "" while it lasts. */
+        bool holds;               /* The pause is in effect in this loop iteration. */
         /* Until this time, a change of the primary or the epoch does not end the pause, because a switchover
          * to this node is only announced or is being canceled. */
         uint64_t switchover_until;
@@ -37,165 +37,169 @@ static struct {
                 /* `runs`: replication was running at the last look. `steady`: in addition, the step after
                  * that look had nothing to do, so haven cannot have stopped replication itself. */
                 steady;
-} state;
+} pause_state;
 
-static const char *file_path(const struct data *d, char path[static DATA_PATH + 8])
+static const char *pause_file_path(const struct data_context *d, char path[static DATA_PATH_SIZE + 8])
 {
         const char *memory = d->settings.memory;
 
-        text_format(path, DATA_PATH + 8, "%.*s/pause", (int)(strrchr(memory, '/') - memory), memory);
+        text_format(path, DATA_PATH_SIZE + 8, "%.*s/pause", (int)(strrchr(memory, '/') - memory), memory);
         return path;
 }
 
-static void save(const struct data *d)
+static void save_pause_state(const struct data_context *d)
 {
-        char path[DATA_PATH + 8], epoch[DATA_EPOCH_TEXT], text[REASON + 64];
-        size_t n = text_format(text, sizeof(text), "%d %d %s %lld %s", state.active, state.requested,
-                               data_epoch_format(state.epoch, epoch), state.until, state.reason);
-        int r = file_replace(file_path(d, path), text, n, 0600);
+        char path[DATA_PATH_SIZE + 8], epoch[DATA_EPOCH_TEXT_SIZE], text[REASON_SIZE + 64];
+        size_t n = text_format(text, sizeof(text), "%d %d %s %lld %s", pause_state.active,
+                               pause_state.requested, data_epoch_format(pause_state.epoch, epoch),
+                               pause_state.until, pause_state.reason);
+        int r = file_replace(pause_file_path(d, path), text, n, 0600);
 
         if (r != 0)
                 log_error("cannot write %s: %s", path, data_error_text(-r));
 }
 
-static void load(const struct data *d)
+static void load_pause_state(const struct data_context *d)
 {
-        char path[DATA_PATH + 8], epoch[DATA_EPOCH_TEXT], text[REASON + 64] = "";
+        char path[DATA_PATH_SIZE + 8], epoch[DATA_EPOCH_TEXT_SIZE], text[REASON_SIZE + 64] = "";
         int active, requested, at = 0;
         long long until;
 
-        state.loaded = true;
-        if (file_read(file_path(d, path), text, sizeof(text) - 1) <= 0 ||
+        pause_state.loaded = true;
+        if (file_read(pause_file_path(d, path), text, sizeof(text) - 1) <= 0 ||
             sscanf(text, "%d %d %23s %lld %n", &active, &requested, epoch, &until, &at) != 4 ||
-            data_epoch_parse(epoch, &state.epoch) != 0)
+            data_epoch_parse(epoch, &pause_state.epoch) != 0)
                 return;
-        state.active = active != 0;
-        state.requested = requested != 0;
-        state.until = until;
-        text_copy(state.reason, sizeof(state.reason), text + at);
-        text_clean(state.reason);
+        pause_state.active = active != 0;
+        pause_state.requested = requested != 0;
+        pause_state.until = until;
+        text_copy(pause_state.reason, sizeof(pause_state.reason), text + at);
+        text_sanitize(pause_state.reason);
 }
 
-static bool needs_resume(enum data_replay replay)
+static bool needs_resume(enum data_replay_state replay)
 {
-        return replay == DATA_REPLAY_PAUSED || replay == DATA_REPLAY_CUT_OFF;
+        return replay == DATA_REPLAY_PAUSED || replay == DATA_REPLAY_PAUSED_DISCONNECTED;
 }
 
-static void begin(struct data *d)
+static void begin_pause(struct data_context *d)
 {
-        state.active = true;
-        state.epoch = d->want.epoch;
-        state.until = 0;
-        state.requested = false;
-        state.reason[0] = '\0';
-        save(d);
-        data_event(d, "replay is paused on this replica");
+        pause_state.active = true;
+        pause_state.epoch = d->desired.epoch;
+        pause_state.until = 0;
+        pause_state.requested = false;
+        pause_state.reason[0] = '\0';
+        save_pause_state(d);
+        data_log_event(d, "replay is paused on this replica");
 }
 
 /* Returns the reason why the pause must end, or NULL if it may continue. */
-static const char *reason_to_end(const struct data *d, enum data_replay replay)
+static const char *find_resume_reason(const struct data_context *d, enum data_replay_state replay)
 {
-        if (d->want.goal == DATA_DOWN)
+        if (d->desired.goal == DATA_GOAL_DOWN)
                 return "the group was stopped";
-        if (d->want.goal == DATA_LEAD)
+        if (d->desired.goal == DATA_GOAL_PRIMARY)
                 return "this node was chosen as the primary";
         /* End the pause if the primary has changed. An announced switchover to this node does not count yet,
          * because the old primary still serves and the switchover may be canceled. */
-        if (data_now_ms() >= state.switchover_until &&
-            (!data_has_primary(d) || !epoch_equal(d->want.epoch, state.epoch)))
+        if (data_now_ms() >= pause_state.switchover_until &&
+            (!data_has_primary(d) || !epoch_equal(d->desired.epoch, pause_state.epoch)))
                 return "the primary failed or changed";
-        if (data_replay_applies(replay))
+        if (data_replay_is_applying(replay))
                 return "replay was resumed outside haven";
         if (replay == DATA_REPLAY_OTHER ||
-            (replay != DATA_REPLAY_PAUSED && replay != DATA_REPLAY_UNKNOWN && !d->want.alone))
+            (replay != DATA_REPLAY_PAUSED && replay != DATA_REPLAY_UNKNOWN && !d->desired.alone))
                 return "the server or its replication had to be restarted";
-        if (state.until != 0 && time(NULL) >= state.until)
+        if (pause_state.until != 0 && time(NULL) >= pause_state.until)
                 return "the time limit of the pause was reached";
-        if (d->is.full && !d->want.alone)
+        if (d->observed.full && !d->desired.alone)
                 return "the disk was almost full";
         return NULL;
 }
 
 /* Returns true if an operator has paused replication, or has stopped it in maintenance mode. haven sometimes
- * stops replication itself, but never in a step that returns DATA_DONE while there is a primary. state.steady
+ * stops replication itself, but never in a step that returns DATA_STEP_DONE while there is a primary. state.steady
  * therefore tells an operator's stop from haven's own. */
-static bool has_begun(const struct data *d, enum data_replay replay)
+static bool is_paused_by_operator(const struct data_context *d, enum data_replay_state replay)
 {
-        return data_has_primary(d) &&
-               (needs_resume(replay) || (replay == DATA_REPLAY_STOPPED && d->want.alone && state.steady));
+        return data_has_primary(d) && (needs_resume(replay) || (replay == DATA_REPLAY_STOPPED &&
+                                                                d->desired.alone && pause_state.steady));
 }
 
-void data_pause_look(struct data *d, enum data_replay replay)
+void data_pause_update(struct data_context *d, enum data_replay_state replay)
 {
-        if (!state.loaded)
-                load(d);
-        if (!state.active && has_begun(d, replay))
-                begin(d);
+        if (!pause_state.loaded)
+                load_pause_state(d);
+        if (!pause_state.active && is_paused_by_operator(d, replay))
+                begin_pause(d);
         if (replay != DATA_REPLAY_UNKNOWN)
-                state.runs = replay == DATA_REPLAY_RUNS;
-        if (!epoch_none(d->want.switchover))
-                state.switchover_until = data_now_ms() + CANCEL_MS;
-        const char *reason = state.active && state.reason[0] == '\0' ? reason_to_end(d, replay) : NULL;
+                pause_state.runs = replay == DATA_REPLAY_RUNNING;
+        if (!epoch_is_none(d->desired.switchover))
+                pause_state.switchover_until = data_now_ms() + SWITCHOVER_CANCEL_MS;
+        const char *reason =
+                pause_state.active && pause_state.reason[0] == '\0' ? find_resume_reason(d, replay) : NULL;
         if (reason != NULL)
-                text_copy(state.reason, sizeof(state.reason), reason);
-        bool ending = state.active && state.reason[0] != '\0';
-        state.holds = state.active && !ending && replay != DATA_REPLAY_UNKNOWN;
+                text_copy(pause_state.reason, sizeof(pause_state.reason), reason);
+        bool ending = pause_state.active && pause_state.reason[0] != '\0';
+        pause_state.holds = pause_state.active && !ending && replay != DATA_REPLAY_UNKNOWN;
         if (ending && needs_resume(replay)) {
                 d->engine->operations->resume(d);
         } else if (ending && replay != DATA_REPLAY_UNKNOWN) {
-                state.active = false;
-                save(d);
-                data_event(d, "replay is no longer paused on this replica, because %s", state.reason);
+                pause_state.active = false;
+                save_pause_state(d);
+                data_log_event(d, "replay is no longer paused on this replica, because %s",
+                               pause_state.reason);
         }
 }
 
-void data_pause_after_step(struct data *d, enum data_step step)
+void data_pause_after_step(struct data_context *d, enum data_step_result step)
 {
-        char text[DATA_WARNING_TEXT], limit[48] = "";
+        char text[DATA_WARNING_SIZE], limit[48] = "";
 
-        state.steady = state.runs && step == DATA_DONE && data_has_primary(d);
-        if (!state.holds)
+        pause_state.steady = pause_state.runs && step == DATA_STEP_DONE && data_has_primary(d);
+        if (!pause_state.holds)
                 return;
         /* Omit an end time that does not fit into time_t, as after 2038 on a 32-bit system. */
-        if (state.until != 0 && (time_t)state.until == state.until)
+        if (pause_state.until != 0 && (time_t)pause_state.until == pause_state.until)
                 strftime(limit, sizeof(limit), " until %Y-%m-%d %H:%M:%S UTC",
-                         gmtime_r(&(time_t){(time_t)state.until}, &(struct tm){0}));
+                         gmtime_r(&(time_t){(time_t)pause_state.until}, &(struct tm){0}));
         text_format(text, sizeof(text), "replay is paused%s; to continue, run 'haven database resume %s %s'",
                     limit, d->settings.group, d->settings.node[d->settings.self].name);
-        data_warn(d, DATA_WARN_PAUSED, text);
-        if (step == DATA_DONE)
-                data_text(d, "%s", text);
+        data_set_warning(d, DATA_WARN_PAUSED, text);
+        if (step == DATA_STEP_DONE)
+                data_set_status(d, "%s", text);
 }
 
-bool data_pause_holds(void)
+bool data_pause_is_in_effect(void)
 {
-        return state.holds;
+        return pause_state.holds;
 }
 
 bool data_pause_is_active(void)
 {
-        return state.active;
+        return pause_state.active;
 }
 
-void data_pause_confirm(struct data *d, uint32_t seconds)
+void data_pause_record_request(struct data_context *d, uint32_t seconds)
 {
-        state.requested = true;
-        state.until = seconds == 0 ? 0 : (long long)time(NULL) + seconds;
-        save(d);
+        pause_state.requested = true;
+        pause_state.until = seconds == 0 ? 0 : (long long)time(NULL) + seconds;
+        save_pause_state(d);
 }
 
-bool data_pause_end(struct data *d)
+bool data_pause_end(struct data_context *d)
 {
-        bool early = state.requested && state.reason[0] != '\0';
+        bool early = pause_state.requested && pause_state.reason[0] != '\0';
 
         if (early)
-                data_text(
+                data_set_status(
                         d,
                         "the pause ended early, because %s; a backup that relied on the pause might be inconsistent",
-                        state.reason);
-        else if (state.active)
-                text_copy(state.reason, sizeof(state.reason), "an operator ran 'haven database resume'");
-        state.requested = false;
-        save(d);
+                        pause_state.reason);
+        else if (pause_state.active)
+                text_copy(pause_state.reason, sizeof(pause_state.reason),
+                          "an operator ran 'haven database resume'");
+        pause_state.requested = false;
+        save_pause_state(d);
         return !early;
 }

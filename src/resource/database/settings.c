@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static uint32_t seconds(span s)
+static uint32_t round_up_to_seconds(span s)
 {
         return (uint32_t)((s.us + 999999) / 1000000);
 }
@@ -29,7 +29,8 @@ static void add_virtual_ips(struct data_addresses *list, const struct config_gro
 
 /* Lists the addresses from which the group's nodes can connect. The kernel can choose a virtual IP as the
  * source of a connection if the virtual IP is an IPv6 address or has routes. */
-static void find_sources(struct data_addresses *list, const struct config *c, const struct config_group *g)
+static void collect_source_addresses(struct data_addresses *list, const struct config *c,
+                                     const struct config_group *g)
 {
         for (size_t i = 0; i < g->node_count; i++)
                 for (size_t k = 0; k < c->node[g->node[i]].address_count; k++)
@@ -44,19 +45,19 @@ static void find_sources(struct data_addresses *list, const struct config *c, co
                 }
 }
 
-void data_settings_configure(struct data_settings *s, const struct config *c, const struct config_group *g,
-                             const struct config_resource *r)
+void data_settings_from_config(struct data_settings *s, const struct config *c, const struct config_group *g,
+                               const struct config_resource *r)
 {
         text_copy(s->cluster, sizeof(s->cluster), c->cluster);
         text_copy(s->resource, sizeof(s->resource), r->name);
-        text_copy(s->data, sizeof(s->data), config_copy_path(r));
+        text_copy(s->data, sizeof(s->data), config_replicated_path(r));
         text_copy(s->config, sizeof(s->config), config_as_database(r)->config_file);
         text_copy(s->programs, sizeof(s->programs), config_as_database(r)->programs);
         text_copy(s->user, sizeof(s->user), config_as_database(r)->user);
         text_copy(s->ca, sizeof(s->ca), config_as_database(r)->replication_ca);
-        s->port = (uint16_t)config_copy_port(r);
-        s->start_timeout = seconds(r->start_timeout);
-        s->stop_timeout = seconds(r->stop_timeout);
+        s->port = (uint16_t)config_replication_port(r);
+        s->start_timeout = round_up_to_seconds(r->start_timeout);
+        s->stop_timeout = round_up_to_seconds(r->stop_timeout);
         s->tls = config_as_database(r)->replication_tls == REPLICATION_TLS_VERIFY    ? DATA_TLS_VERIFY
                  : config_as_database(r)->replication_tls == REPLICATION_TLS_REQUIRE ? DATA_TLS_REQUIRE
                                                                                      : DATA_TLS_PREFER;
@@ -66,5 +67,5 @@ void data_settings_configure(struct data_settings *s, const struct config *c, co
         for (size_t i = 0; i < c->group_count; i++)
                 if (strcmp(c->group[i].reads, g->name) == 0)
                         add_virtual_ips(&s->virtual_ips, &c->group[i]);
-        find_sources(&s->sources, c, g);
+        collect_source_addresses(&s->sources, c, g);
 }

@@ -6,5 +6,5 @@
 
 /* Fills in all settings except the nodes, the state file, the secret and the settings of a replicated disk.
  * `g` may be NULL. */
-void data_settings_configure(struct data_settings *s, const struct config *c, const struct config_group *g,
-                             const struct config_resource *r);
+void data_settings_from_config(struct data_settings *s, const struct config *c, const struct config_group *g,
+                               const struct config_resource *r);

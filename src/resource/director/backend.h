@@ -3,7 +3,7 @@
  *
  * director.c handles the commands, the plan and the timing. A backend knows how to read and change the
  * kernel's table. It works in steps of a few milliseconds each, and reports the outcome of its task with
- * director_end() or director_failed(). All functions run in the event loop's thread. */
+ * director_finish_task() or director_fail_task(). All functions run in the event loop's thread. */
 #pragma once
 
 #include "base/instant.h"
@@ -11,39 +11,39 @@
 
 struct director;
 
-struct backend {
+struct director_backend_ops {
         const char *name; /* "ipvs" or "nft" */
         bool counts_bytes;
-        bool stands; /* True if the backend can preload the table on a standby node. */
+        bool can_preload; /* True if the backend can preload the table on a standby node. */
 
         /* Initializes the backend's state without touching the kernel. Called for every backend when the
          * director is created, including the backends that will not be used. */
         void (*init)(struct director *d);
         void (*free)(struct director *d);
         /* Prepares the selected backend on a node where the director might be started later. */
-        void (*stand_by)(struct director *d);
-        /* Removes the table of a standby director from the kernel, for director_withdraw(). */
-        void (*withdraw)(struct director *d);
+        void (*prepare_standby)(struct director *d);
+        /* Removes the table of a standby director from the kernel, for director_remove_standby_table(). */
+        void (*remove_standby_table)(struct director *d);
         /* Performs the next step of `d->task`. Called repeatedly until the task has ended. */
-        void (*turn)(struct director *d);
-        /* Writes to the kernel the services whose desired state has changed (farm_next_changed()), and starts
+        void (*step_task)(struct director *d);
+        /* Writes to the kernel the services whose desired state has changed (farm_pop_changed_service()), and starts
          * a verification of the whole table when one is due. Called between tasks, if the director is active
          * or keeps a preloaded table on a standby node. */
-        void (*tend)(struct director *d);
+        void (*maintain_table)(struct director *d);
         /* Returns true while an asynchronous operation is running. No step is scheduled during that time, so
-         * the backend must call director_turn_soon() when the operation ends. */
-        bool (*busy)(const struct director *d);
-        /* Returns the time at which the backend itself needs tend() to run again, even if no server changes,
+         * the backend must call director_reschedule() when the operation ends. */
+        bool (*is_busy)(const struct director *d);
+        /* Returns the time at which the backend itself needs maintain_table() to run again, even if no server changes,
          * or INSTANT_NEVER. */
-        instant (*due)(const struct director *d);
-        /* Reads the director's services and their counters, for director_read(). `*ret_age` is the age of the
+        instant (*next_deadline)(const struct director *d);
+        /* Reads the director's services and their counters, for director_read_table(). `*ret_age` is the age of the
          * result. If the result is more than a second old, a refresh is scheduled. */
-        int (*read)(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age);
+        int (*read_table)(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age);
 };
 
-extern const struct backend backend_ipvs, backend_nft;
+extern const struct director_backend_ops director_ipvs_backend, director_nft_backend;
 
 /* Returns false if the kernel has no IPVS, even after an attempt to load the module. */
-bool backend_ipvs_is_there(struct director *d);
+bool director_ipvs_is_available(struct director *d);
 /* Returns whether a previous director process might have left its table in nftables. */
-bool backend_nft_was_used(const struct director *d);
+bool director_nft_was_used(const struct director *d);

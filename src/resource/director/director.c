@@ -12,255 +12,260 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MEND_AGAIN span_s(3) /* retry delay after a failed update of the table */
+#define ACTIVE_RETRY_DELAY span_s(3) /* retry delay after a failed update of the table */
 /* Delay before a failed update of the table is retried on a standby node. Also the interval of the readiness
  * check, which tests whether a standby node could take over. */
-#define READY_AGAIN  span_s(25)
-#define SLOW_FAILURE span_s(12)
-#define TOLD_MOST    20 /* changes per batch that are logged individually */
+#define STANDBY_RECHECK_INTERVAL span_s(25)
+#define CONCLUSIVE_FAILURE_TIME  span_s(12)
+#define LOGGED_CHANGES_MAX       20 /* changes per batch that are logged individually */
 
-static const struct backend *const backends[] = {&backend_ipvs, &backend_nft};
+static const struct director_backend_ops *const backends[] = {&director_ipvs_backend, &director_nft_backend};
 
-static void set_timer(struct director *d);
-static void set_timer_at(struct director *d, instant now);
+static void schedule_step(struct director *d);
+static void schedule_step_from(struct director *d, instant now);
 
-void director_turn_soon(struct director *d)
+void director_reschedule(struct director *d)
 {
-        set_timer(d);
+        schedule_step(d);
 }
 
-void director_look_soon(struct director *d)
+void director_schedule_update(struct director *d)
 {
-        d->more = true;
-        set_timer(d);
+        d->changes_pending = true;
+        schedule_step(d);
 }
 
-const char *director_file(const struct director *d, const char *what, char path[static DIRECTOR_PATH])
+const char *director_state_path(const struct director *d, const char *what,
+                                char path[static DIRECTOR_PATH_SIZE])
 {
-        snprintf(path, DIRECTOR_PATH, "%s.%s", d->keep_path, what);
+        snprintf(path, DIRECTOR_PATH_SIZE, "%s.%s", d->state_prefix, what);
         return path;
 }
 
 /* --- event loop steps --- */
 
-void director_begin(struct director *d, enum task task)
+void director_begin_task(struct director *d, enum director_task task)
 {
-        table_free(&d->wanted);
+        lb_table_free(&d->desired);
         d->task = task;
-        d->order++;
+        d->task_serial++;
 }
 
 /* Ends the task. The result is reported last, because the callback can issue the next command. */
-void director_end(struct director *d, enum director_event event, const char *text)
+void director_finish_task(struct director *d, enum director_event event, const char *text)
 {
-        director_begin(d, TASK_NONE);
+        director_begin_task(d, TASK_NONE);
         d->setup.on_event(d->setup.user, event, text);
 }
 
-void director_failed(struct director *d, const char *text)
+void director_fail_task(struct director *d, const char *text)
 {
-        bool known = strcmp(d->trouble, text) == 0;
+        bool known = strcmp(d->error_text, text) == 0;
 
-        text_copy(d->trouble, sizeof(d->trouble), text);
-        d->look_again = instant_add(instant_now(), d->active ? MEND_AGAIN : READY_AGAIN);
+        text_copy(d->error_text, sizeof(d->error_text), text);
+        d->verify_due = instant_add(instant_now(), d->active ? ACTIVE_RETRY_DELAY : STANDBY_RECHECK_INTERVAL);
         switch (d->task) {
-        case TASK_START: director_end(d, DIRECTOR_EV_START_FAILED, d->trouble); break;
-        case TASK_STOP: director_end(d, DIRECTOR_EV_STOP_FAILED, d->trouble); break;
-        case TASK_LOOK: director_end(d, DIRECTOR_EV_ABSENT, d->trouble); break;
+        case TASK_START: director_finish_task(d, DIRECTOR_EV_START_FAILED, d->error_text); break;
+        case TASK_STOP: director_finish_task(d, DIRECTOR_EV_STOP_FAILED, d->error_text); break;
+        case TASK_PROBE: director_finish_task(d, DIRECTOR_EV_ABSENT, d->error_text); break;
         case TASK_VERIFY:
                 if (d->active)
                         log_warning("director: %s; retrying in 3 s", text);
                 else if (!known)
                         log_warning("director: not ready to take over load balancing on this node: %s", text);
-                director_begin(d, TASK_NONE);
+                director_begin_task(d, TASK_NONE);
                 break;
         case TASK_NONE: break;
         }
 }
 
-static bool is_own(const void *user, const struct ip *ip)
+static bool is_local_address(const void *user, const struct ip *ip)
 {
         const struct director *d = user;
 
-        return own_has(&d->own, ip) || (d->setup.serves && d->setup.serves(d->setup.user, ip));
+        return local_addresses_contain(&d->local_addresses, ip) ||
+               (d->setup.is_local_server && d->setup.is_local_server(d->setup.user, ip));
 }
 
-static int want_on_standby(struct director *d)
+static int build_standby_table(struct director *d)
 {
-        int error = d->ready ? own_read(&d->own) : 0;
+        int error = d->eligible ? local_addresses_read(&d->local_addresses) : 0;
 
-        if (error || !d->ready)
+        if (error || !d->eligible)
                 return error;
-        return standby_table(d->farm, d->now, is_own, d, &d->wanted);
+        return standby_build_table(d->farm, d->now, is_local_address, d, &d->desired);
 }
 
-int director_want(struct director *d)
+int director_build_desired_table(struct director *d)
 {
         bool active = d->active || d->task == TASK_START;
 
-        table_free(&d->wanted);
-        if (d->task == TASK_START || d->renewed)
-                farm_find(d->farm, &d->actual);
-        int error = active ? farm_table(d->farm, d->now, &d->wanted) : want_on_standby(d);
+        lb_table_free(&d->desired);
+        if (d->task == TASK_START || d->plan_changed)
+                farm_adopt_kernel_state(d->farm, &d->actual);
+        int error = active ? farm_build_table(d->farm, d->now, &d->desired) : build_standby_table(d);
 
-        while (farm_next_changed(d->farm) != SIZE_MAX)
-                ; /* Empty the queue: `wanted` already includes these changes. */
+        while (farm_pop_changed_service(d->farm) != SIZE_MAX)
+                ; /* Empty the queue: `desired` already includes these changes. */
         return error;
 }
 
-void director_tell(const struct director *d, const struct changes *c)
+void director_report_changes(const struct director *d, const struct lb_change_list *c)
 {
-        char text[CHANGE_TEXT];
+        char text[CHANGE_TEXT_SIZE];
 
         for (size_t i = 0; i < c->count; i++) {
-                if (i < TOLD_MOST)
-                        log_info("director: %s", change_format(&c->change[i], text));
+                if (i < LOGGED_CHANGES_MAX)
+                        log_info("director: %s", lb_change_format(&c->change[i], text));
                 if (d->setup.on_change)
                         d->setup.on_change(d->setup.user, &c->change[i]);
         }
-        if (c->count > TOLD_MOST)
+        if (c->count > LOGGED_CHANGES_MAX)
                 log_info(
                         "director: %zu further changes were made to the load balancer's table; they are not logged individually",
-                        c->count - TOLD_MOST);
+                        c->count - LOGGED_CHANGES_MAX);
 }
 
-bool director_tends(const struct director *d)
+bool director_maintains_table(const struct director *d)
 {
-        return d->active || (d->backend->stands && d->released && (d->ready || d->standing));
+        return d->active || (d->backend->can_preload && d->may_preload && (d->eligible || d->preloaded));
 }
 
-static void tend(struct director *d)
+static void run_maintenance(struct director *d)
 {
-        director_save_checks(d);
-        director_close_servers(d);
-        if (!d->setup.idle)
-                hooks_tend(&d->hooks, d->farm, d->active, d->now);
-        d->more = false;
-        if (!director_tends(d))
+        director_save_check_results(d);
+        director_scan_maintenance_dirs(d);
+        if (!d->setup.never_active)
+                director_hooks_run_pending(&d->hooks, d->farm, d->active, d->now);
+        d->changes_pending = false;
+        if (!director_maintains_table(d))
                 return;
         if (d->active)
-                director_tell_fallbacks(d);
-        farm_tick(d->farm, d->now);
-        d->backend->tend(d);
+                director_run_fallback_commands(d);
+        farm_advance_slow_start(d->farm, d->now);
+        d->backend->maintain_table(d);
 }
 
-static void turn(struct director *d)
+static void run_step(struct director *d)
 {
         d->now = instant_now();
         if (d->task == TASK_NONE)
-                tend(d);
+                run_maintenance(d);
         else
-                d->backend->turn(d);
+                d->backend->step_task(d);
         if (!d->freed)
-                set_timer_at(d, d->now);
+                schedule_step_from(d, d->now);
 }
 
-static void on_soon(uv_idle_t *soon)
+static void on_idle(uv_idle_t *soon)
 {
-        turn(soon->data);
+        run_step(soon->data);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-        turn(timer->data);
+        run_step(timer->data);
 }
 
 /* Schedules the next step. Immediate work uses an idle handle instead of a zero timeout, because libuv keeps
  * running expired timers until none is left before it polls for I/O. A long series of steps would then delay
  * incoming heartbeats. */
-static void set_timer_at(struct director *d, instant now)
+static void schedule_step_from(struct director *d, instant now)
 {
-        instant due = instant_min(instant_min(d->save_due, d->close_due), hooks_due(&d->hooks));
+        instant due = instant_min(instant_min(d->save_due, d->maintenance_due),
+                                  director_hooks_next_deadline(&d->hooks));
 
-        if (d->backend->busy(d))
+        if (d->backend->is_busy(d))
                 due = INSTANT_NEVER; /* The backend schedules a step when its job ends. */
-        else if (d->task != TASK_NONE || d->more)
+        else if (d->task != TASK_NONE || d->changes_pending)
                 due = now;
-        else if (director_tends(d))
-                due = instant_min(instant_min(due, d->backend->due(d)),
-                                  instant_min(d->look_again, farm_due(d->farm, now)));
-        uv_idle_stop(d->soon);
+        else if (director_maintains_table(d))
+                due = instant_min(instant_min(due, d->backend->next_deadline(d)),
+                                  instant_min(d->verify_due, farm_next_deadline(d->farm, now)));
+        uv_idle_stop(d->idle_handle);
         uv_timer_stop(d->timer);
         if (instant_reached(now, due))
-                uv_idle_start(d->soon, on_soon);
+                uv_idle_start(d->idle_handle, on_idle);
         else if (due.us != INSTANT_NEVER.us)
                 uv_timer_start(d->timer, on_timer, (uint64_t)span_to_ms(span_between(now, due)) + 1, 0);
 }
 
-static void set_timer(struct director *d)
+static void schedule_step(struct director *d)
 {
-        set_timer_at(d, instant_now());
+        schedule_step_from(d, instant_now());
 }
 
 /* --- commands --- */
 
-static const struct backend *choose_backend(struct director *d)
+static const struct director_backend_ops *choose_backend(struct director *d)
 {
-        if (d->setup.backend != DIRECTOR_AUTO)
-                return d->setup.backend == DIRECTOR_NFT ? &backend_nft : &backend_ipvs;
+        if (d->setup.backend != DIRECTOR_BACKEND_AUTO)
+                return d->setup.backend == DIRECTOR_BACKEND_NFT ? &director_nft_backend
+                                                                : &director_ipvs_backend;
         if (d->active)
                 return d->backend;
-        return backend_nft_was_used(d) || !backend_ipvs_is_there(d) ? &backend_nft : &backend_ipvs;
+        return director_nft_was_used(d) || !director_ipvs_is_available(d) ? &director_nft_backend
+                                                                          : &director_ipvs_backend;
 }
 
-static void order(struct director *d, enum task task)
+static void request_task(struct director *d, enum director_task task)
 {
         d->backend = choose_backend(d);
         d->active = d->active && task != TASK_STOP;
-        d->released = d->released || task != TASK_LOOK;
-        director_begin(d, task);
-        set_timer(d);
+        d->may_preload = d->may_preload || task != TASK_PROBE;
+        director_begin_task(d, task);
+        schedule_step(d);
 }
 
 void director_start(struct director *d)
 {
-        order(d, TASK_START);
+        request_task(d, TASK_START);
 }
 
 void director_stop(struct director *d)
 {
-        order(d, TASK_STOP);
+        request_task(d, TASK_STOP);
 }
 
-void director_look(struct director *d)
+void director_probe(struct director *d)
 {
-        order(d, TASK_LOOK);
+        request_task(d, TASK_PROBE);
 }
 
 /* If a stop is in progress, a change of `ready` restarts it. A director that is ready keeps a standby table
  * after the stop, and one that is not ready keeps no table, so the goal of the stop has changed. */
-void director_ready(struct director *d, bool ready, bool held)
+void director_set_eligible(struct director *d, bool ready, bool held)
 {
-        bool released = d->released || !held;
+        bool released = d->may_preload || !held;
 
-        if (d->setup.idle || (d->ready == ready && d->released == released))
+        if (d->setup.never_active || (d->eligible == ready && d->may_preload == released))
                 return;
-        d->ready = ready;
-        d->released = released;
+        d->eligible = ready;
+        d->may_preload = released;
         if (d->active)
                 return;
-        d->renewed = true;
-        d->look_again = INSTANT_LONG_AGO;
-        if (d->task == TASK_STOP && d->backend->stands)
-                director_begin(d, TASK_STOP);
-        set_timer(d);
+        d->plan_changed = true;
+        d->verify_due = INSTANT_LONG_AGO;
+        if (d->task == TASK_STOP && d->backend->can_preload)
+                director_begin_task(d, TASK_STOP);
+        schedule_step(d);
 }
 
-void director_withdraw(struct director *d)
+void director_remove_standby_table(struct director *d)
 {
-        if (d->active || d->setup.idle)
+        if (d->active || d->setup.never_active)
                 return;
-        director_begin(d, TASK_NONE);
-        d->ready = d->standing = false;
-        d->backend->withdraw(d);
+        director_begin_task(d, TASK_NONE);
+        d->eligible = d->preloaded = false;
+        d->backend->remove_standby_table(d);
 }
 
 /* Installs a new plan. The old plan is replaced only after the allocations for the new one have succeeded. */
-static int take_plan(struct director *d, struct plan *plan)
+static int install_plan(struct director *d, struct director_plan *plan)
 {
-        struct plan *kept = malloc(sizeof(*kept));
-        struct number *number = kept ? director_number_checks(plan) : NULL;
-        uint32_t *id = number ? director_ids(number, plan->check_count) : NULL;
+        struct director_plan *kept = malloc(sizeof(*kept));
+        struct director_check_id *number = kept ? director_assign_check_ids(plan) : NULL;
+        uint32_t *id = number ? director_check_ids_by_index(number, plan->check_count) : NULL;
         unsigned char *told = id ? calloc(plan->service_count + 1, 1) : NULL;
         struct farm *farm = NULL;
 
@@ -268,7 +273,7 @@ static int take_plan(struct director *d, struct plan *plan)
                 *kept = *plan;
                 farm = farm_new(kept);
         }
-        if (!farm || hooks_set_plan(&d->hooks, kept) < 0) {
+        if (!farm || director_hooks_set_plan(&d->hooks, kept) < 0) {
                 farm_free(farm);
                 plan_free(plan);
                 free(kept);
@@ -277,89 +282,91 @@ static int take_plan(struct director *d, struct plan *plan)
                 free(told);
                 return -ENOMEM;
         }
-        *plan = (struct plan){0};
+        *plan = (struct director_plan){0};
         farm_free(d->farm);
         if (d->plan)
                 plan_free(d->plan);
         free(d->plan);
-        free(d->number);
-        free(d->id);
+        free(d->checks_by_id);
+        free(d->check_id);
         d->plan = kept;
         d->farm = farm;
-        d->number = number;
-        d->id = id;
-        director_take_manners(d, told);
+        d->checks_by_id = number;
+        d->check_id = id;
+        director_compat_init(d, told);
         for (size_t i = 0; i < d->drains.count; i++)
-                farm_drain(farm, &d->drains.server[i].ip, d->drains.server[i].port,
-                           !d->drains.server[i].exception);
+                farm_set_drained(farm, &d->drains.server[i].ip, d->drains.server[i].port,
+                                 !d->drains.server[i].exception);
         director_start_checks(d);
         return 0;
 }
 
-static int init_turns(struct director *d)
+static int init_loop_handles(struct director *d)
 {
-        d->soon = malloc(sizeof(*d->soon));
+        d->idle_handle = malloc(sizeof(*d->idle_handle));
         d->timer = malloc(sizeof(*d->timer));
-        if (!d->soon || !d->timer) {
-                free(d->soon);
+        if (!d->idle_handle || !d->timer) {
+                free(d->idle_handle);
                 free(d->timer);
-                d->soon = NULL;
+                d->idle_handle = NULL;
                 d->timer = NULL;
                 return -ENOMEM;
         }
-        uv_idle_init(d->setup.loop, d->soon);
+        uv_idle_init(d->setup.loop, d->idle_handle);
         uv_timer_init(d->setup.loop, d->timer);
-        d->soon->data = d->timer->data = d;
+        d->idle_handle->data = d->timer->data = d;
         return 0;
 }
 
-static void on_hook_end(void *user, const char *failure)
+static void on_hook_finished(void *user, const char *failure)
 {
         struct director *d = user;
 
-        director_look_soon(d);
+        director_schedule_update(d);
         if (failure)
-                d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, failure);
+                d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE, failure);
 }
 
-int director_new(const struct director_setup *setup, struct plan *plan, struct director **ret_director)
+int director_new(const struct director_setup *setup, struct director_plan *plan,
+                 struct director **ret_director)
 {
         struct director *d = calloc(1, sizeof(*d));
-        char path[DIRECTOR_PATH];
+        char path[DIRECTOR_PATH_SIZE];
 
         if (!d) {
                 plan_free(plan);
                 return -ENOMEM;
         }
         d->setup = *setup;
-        d->readiness = (struct readiness){.what = "the load balancer",
-                                          .interval = READY_AGAIN,
-                                          .retry = LOOK_AGAIN,
-                                          .conclusive = SLOW_FAILURE};
+        d->readiness = (struct readiness_check){.subject = "the load balancer",
+                                                .interval = STANDBY_RECHECK_INTERVAL,
+                                                .retry_interval = TABLE_VERIFY_INTERVAL,
+                                                .conclusive_after = CONCLUSIVE_FAILURE_TIME};
         text_copy(d->name, sizeof(d->name), setup->name);
-        d->hooks = (struct hooks){.loop = setup->loop, .director = d->name, .on_end = on_hook_end, .user = d};
-        text_copy(d->checker_path, sizeof(d->checker_path), setup->checker);
-        d->setup.checker = d->checker_path;
-        text_copy(d->keep_path, sizeof(d->keep_path), setup->keep);
-        for (size_t i = 0; i < COUNT(backends); i++)
+        d->hooks = (struct director_hooks){
+                .loop = setup->loop, .director = d->name, .on_end = on_hook_finished, .user = d};
+        text_copy(d->checker_path, sizeof(d->checker_path), setup->checker_path);
+        d->setup.checker_path = d->checker_path;
+        text_copy(d->state_prefix, sizeof(d->state_prefix), setup->state_prefix);
+        for (size_t i = 0; i < ARRAY_SIZE(backends); i++)
                 backends[i]->init(d);
-        d->look_again = d->save_due = d->close_due = INSTANT_NEVER;
-        kept_drains(director_file(d, "drained", path), &d->drains);
-        int error = take_plan(d, plan);
+        d->verify_due = d->save_due = d->maintenance_due = INSTANT_NEVER;
+        director_load_drains(director_state_path(d, "drained", path), &d->drains);
+        int error = install_plan(d, plan);
         if (!error)
-                error = init_turns(d);
+                error = init_loop_handles(d);
         if (error) {
                 director_free(d);
                 return error;
         }
         d->backend = choose_backend(d);
-        if (!setup->idle)
-                d->backend->stand_by(d);
+        if (!setup->never_active)
+                d->backend->prepare_standby(d);
         *ret_director = d;
         return 0;
 }
 
-/* Frees the director itself. This is deferred because an event callback can call director_free() while turn()
+/* Frees the director itself. This is deferred because an event callback can call director_free() while run_step()
  * is still using the structure. */
 static void on_timer_closed(uv_handle_t *timer)
 {
@@ -373,68 +380,68 @@ void director_free(struct director *d)
                 return;
         checker_free(d->checker);
         nft_job_free(d->nft_probe);
-        director_end_manners(d);
-        hooks_done(&d->hooks);
-        for (size_t i = 0; i < COUNT(backends); i++)
+        director_compat_free(d);
+        director_hooks_free(&d->hooks);
+        for (size_t i = 0; i < ARRAY_SIZE(backends); i++)
                 backends[i]->free(d);
-        table_free(&d->wanted);
-        table_free(&d->actual);
-        own_free(&d->own);
-        drains_free(&d->drains);
+        lb_table_free(&d->desired);
+        lb_table_free(&d->actual);
+        local_addresses_free(&d->local_addresses);
+        director_drains_free(&d->drains);
         farm_free(d->farm);
         if (d->plan)
                 plan_free(d->plan);
         free(d->plan);
-        free(d->number);
-        free(d->id);
+        free(d->checks_by_id);
+        free(d->check_id);
         d->freed = true;
         if (!d->timer) {
                 free(d);
                 return;
         }
-        uv_close((uv_handle_t *)d->soon, loop_free_handle);
+        uv_close((uv_handle_t *)d->idle_handle, loop_free_handle);
         uv_close((uv_handle_t *)d->timer, on_timer_closed);
 }
 
 /* A task that is in progress is restarted with the new plan. */
-int director_set_plan(struct director *d, struct plan *plan)
+int director_set_plan(struct director *d, struct director_plan *plan)
 {
-        struct number *old = d->number;
+        struct director_check_id *old = d->checks_by_id;
         size_t count = d->plan->check_count;
         int error;
 
-        d->number = NULL;
-        error = take_plan(d, plan);
+        d->checks_by_id = NULL;
+        error = install_plan(d, plan);
         if (error) {
-                d->number = old;
+                d->checks_by_id = old;
                 return error;
         }
-        director_stop_checks(d, old, count);
+        director_stop_removed_checks(d, old, count);
         free(old);
-        d->renewed = true;
+        d->plan_changed = true;
         if (d->task != TASK_NONE)
-                director_begin(d, d->task);
-        else if (director_tends(d))
-                director_begin(d, TASK_VERIFY);
-        set_timer(d);
+                director_begin_task(d, d->task);
+        else if (director_maintains_table(d))
+                director_begin_task(d, TASK_VERIFY);
+        schedule_step(d);
         return 0;
 }
 
-size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bool drain)
+size_t director_set_drained(struct director *d, const struct ip *ip, uint16_t port, bool drain)
 {
-        size_t places = farm_drain(d->farm, ip, port, drain);
-        char path[DIRECTOR_PATH];
+        size_t places = farm_set_drained(d->farm, ip, port, drain);
+        char path[DIRECTOR_PATH_SIZE];
 
-        int error = places ? drains_set(&d->drains, ip, port, drain) : 0;
+        int error = places ? director_drains_set(&d->drains, ip, port, drain) : 0;
 
         if (places && !error)
-                error = keep_drain(director_file(d, "drained", path), &d->drains,
-                                   &(struct drained){.ip = *ip, .port = port}, drain);
+                error = director_save_drain(director_state_path(d, "drained", path), &d->drains,
+                                            &(struct drain_entry){.ip = *ip, .port = port}, drain);
         if (error)
                 log_warning(
                         "director: cannot save the list of drained servers to %s: %s; if havend restarts, these servers will receive new connections again",
-                        director_file(d, "drained", path), strerror(-error));
-        director_look_soon(d);
+                        director_state_path(d, "drained", path), strerror(-error));
+        director_schedule_update(d);
         return places;
 }
 
@@ -445,51 +452,52 @@ const char *director_name(const struct director *d)
         return d->name;
 }
 
-const struct plan *director_plan(const struct director *d)
+const struct director_plan *director_get_plan(const struct director *d)
 {
         return d->plan;
 }
 
-const struct farm *director_farm(const struct director *d)
+const struct farm *director_get_farm(const struct director *d)
 {
         return d->farm;
 }
 
-bool director_active(const struct director *d)
+bool director_is_active(const struct director *d)
 {
         return d->active;
 }
 
-bool director_is_behind(const struct director *d)
+bool director_has_pending_changes(const struct director *d)
 {
-        return d->task != TASK_NONE || d->more;
+        return d->task != TASK_NONE || d->changes_pending;
 }
 
-bool director_stands_by(const struct director *d)
+bool director_has_standby_table(const struct director *d)
 {
-        return !d->active && d->standing && d->ready;
+        return !d->active && d->preloaded && d->eligible;
 }
 
-enum standing director_standing(const struct director *d, size_t service)
+enum standby_scope director_standby_scope(const struct director *d, size_t service)
 {
-        return standby_standing(&d->plan->service[service], is_own, d);
+        return standby_service_scope(&d->plan->service[service], is_local_address, d);
 }
 
-int director_service(const struct director *d, size_t i, instant now, struct virtual_service *ret_service)
+int director_build_service(const struct director *d, size_t i, instant now,
+                           struct virtual_service *ret_service)
 {
         int error = -ENOENT;
 
-        if (director_stands_by(d))
-                error = standby_service(d->farm, i, now, is_own, d, ret_service);
-        return error == -ENOENT ? farm_service(d->farm, i, now, ret_service) : error;
+        if (director_has_standby_table(d))
+                error = standby_build_service(d->farm, i, now, is_local_address, d, ret_service);
+        return error == -ENOENT ? farm_build_service(d->farm, i, now, ret_service) : error;
 }
 
-const char *director_trouble(const struct director *d)
+const char *director_error_text(const struct director *d)
 {
-        return d->trouble[0] ? d->trouble : d->shut;
+        return d->error_text[0] ? d->error_text : d->forwarding_error;
 }
 
-const char *director_backend(const struct director *d)
+const char *director_backend_name(const struct director *d)
 {
         return d->backend->name;
 }
@@ -499,18 +507,18 @@ bool director_counts_bytes(const struct director *d)
         return d->backend->counts_bytes;
 }
 
-int director_read(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age)
+int director_read_table(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age)
 {
         int error;
 
-        *ret_table = (struct table){0};
+        *ret_table = (struct lb_table){0};
         *ret_foreign = 0;
         *ret_age = SPAN_ZERO;
-        if (!d->active && !director_stands_by(d))
+        if (!d->active && !director_has_standby_table(d))
                 return 0;
-        error = d->backend->read(d, ret_table, ret_foreign, ret_age);
+        error = d->backend->read_table(d, ret_table, ret_foreign, ret_age);
         if (error)
-                table_free(ret_table);
-        set_timer(d);
+                lb_table_free(ret_table);
+        schedule_step(d);
         return error;
 }

@@ -16,11 +16,11 @@
  * kernel's table belongs to another program. */
 #pragma once
 
-#include "resource/director/server_farm.h"
+#include "monitor/check/checker.h"
 #include "resource/director/ipvs/ipvs.h"
 #include "resource/director/plan.h"
+#include "resource/director/server_farm.h"
 #include "resource/director/standby_table.h"
-#include "monitor/check/checker.h"
 
 #include <uv.h>
 
@@ -28,7 +28,7 @@ struct director;
 struct problem_sink;
 
 enum director_event {
-        /* Results of director_start(), director_stop() and director_look(). */
+        /* Results of director_start(), director_stop() and director_probe(). */
         DIRECTOR_EV_STARTED,
         DIRECTOR_EV_START_FAILED,
         DIRECTOR_EV_STOPPED,
@@ -36,53 +36,54 @@ enum director_event {
         DIRECTOR_EV_PRESENT,
         DIRECTOR_EV_ABSENT,
         /* A message for operators, which can arrive at any time. */
-        DIRECTOR_EV_NOTE,
+        DIRECTOR_EV_MESSAGE,
 };
 
 typedef void director_event_fn(void *user, enum director_event event, const char *text);
 
 /* The kernel facility that holds the table. */
-enum director_backend {
-        DIRECTOR_IPVS,
-        DIRECTOR_NFT,  /* nftables, through haven-nft; NAT only */
-        DIRECTOR_AUTO, /* IPVS if the kernel has it, otherwise nftables */
+enum director_backend_type {
+        DIRECTOR_BACKEND_IPVS,
+        DIRECTOR_BACKEND_NFT,  /* nftables, through haven-nft; NAT only */
+        DIRECTOR_BACKEND_AUTO, /* IPVS if the kernel has it, otherwise nftables */
 };
 
 struct director_setup {
         uv_loop_t *loop;
         const char *name;
-        const char *checker;     /* absolute path of haven-checker */
-        const char *keep;        /* path prefix of the director's files in the run directory */
-        struct sync_daemon sync; /* connection synchronization; disabled if no interface is set */
+        const char *checker_path; /* absolute path of haven-checker */
+        const char *state_prefix; /* path prefix of the director's files in the run directory */
+        struct sync_daemon sync;  /* connection synchronization; disabled if no interface is set */
         /* The director never runs on this node, so it starts neither health checks nor a sync daemon. */
-        bool idle;
-        enum director_backend backend;
+        bool never_active;
+        enum director_backend_type backend;
         /* Nftables only: apply source NAT, so that servers see the director as the client. */
         bool masquerade;
-        bool sweep;  /* also remove services that the director does not own */
-        bool leaves; /* When stopping, leave the services that have plan_service.stays set in the kernel. */
+        bool sweep;              /* also remove services that the director does not own */
+        bool allow_keep_on_stop; /* When stopping, leave the services that have plan_service.stays set in the kernel. */
         director_event_fn *on_event;
-        /* The following callbacks are optional. `serves` returns whether the configuration makes this node a
+        /* The following callbacks are optional. `is_local_server` returns whether the configuration makes this node a
          * real server with the address `ip`. `on_change` reports a change that was made to the kernel's
-         * table. `on_look` reports every health check result; `check` is an index into plan.check. */
-        bool (*serves)(void *user, const struct ip *ip);
-        void (*on_change)(void *user, const struct change *change);
-        void (*on_look)(void *user, size_t check, const struct check_result *result);
+         * table. `on_check_result` reports every health check result; `check` is an index into plan.check. */
+        bool (*is_local_server)(void *user, const struct ip *ip);
+        void (*on_change)(void *user, const struct lb_change *change);
+        void (*on_check_result)(void *user, size_t check, const struct check_result *result);
         void *user;
 };
 
 /* Creates a director. Takes ownership of the contents of `plan`, even on failure. Creation succeeds even if
  * the kernel has no IPVS; the error is reported by the start. Returns 0 or a negative errno. */
-int director_new(const struct director_setup *setup, struct plan *plan, struct director **ret_director);
+int director_new(const struct director_setup *setup, struct director_plan *plan,
+                 struct director **ret_director);
 /* Frees the director, and leaves its table in the kernel. The event loop must run once more to close the
  * director's handles. */
 void director_free(struct director *d);
 /* Removes a standby director's table from the kernel before returning. Does nothing if the director is
  * active. */
-void director_withdraw(struct director *d);
+void director_remove_standby_table(struct director *d);
 /* Replaces the plan. Only the differences are applied to the kernel. Takes ownership of the contents of
  * `plan`. Returns 0, or -ENOMEM, in which case the old plan stays in effect. */
-int director_set_plan(struct director *d, struct plan *plan);
+int director_set_plan(struct director *d, struct director_plan *plan);
 
 /* Sets up the table and keeps it up to date. The result, DIRECTOR_EV_STARTED or DIRECTOR_EV_START_FAILED, is
  * never reported before this function returns. */
@@ -96,50 +97,51 @@ void director_stop(struct director *d);
  * `held` is true while a table that a previous process left still has to be adopted or stopped. The director
  * preloads nothing until this function has been called with `held` false, or until the director has been
  * started or stopped. */
-void director_ready(struct director *d, bool ready, bool held);
+void director_set_eligible(struct director *d, bool ready, bool held);
 /* Checks whether a previous process has left the table in the kernel. If so, the director adopts the table
  * and becomes active. The result is DIRECTOR_EV_PRESENT or DIRECTOR_EV_ABSENT. */
-void director_look(struct director *d);
+void director_probe(struct director *d);
 
 /* Drains or undrains a real server; port 0 matches every port. The state survives a restart of the daemon.
  * Returns the number of matching server entries in the plan. */
-size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bool drain);
+size_t director_set_drained(struct director *d, const struct ip *ip, uint16_t port, bool drain);
 
 /* Reports to `to` any problems that the director has on this node. Also starts the periodic check of whether
  * this standby node could take over, if that check is due. */
-void director_problems(struct director *d, const struct problem_sink *to);
+void director_report_problems(struct director *d, const struct problem_sink *to);
 
 /* The remaining functions provide status information for operators. */
 const char *director_name(const struct director *d);
-const struct plan *director_plan(const struct director *d);
-const struct farm *director_farm(const struct director *d);
-bool director_active(const struct director *d);
+const struct director_plan *director_get_plan(const struct director *d);
+const struct farm *director_get_farm(const struct director *d);
+bool director_is_active(const struct director *d);
 /* Returns true if the kernel's table might not yet reflect the latest check results or commands. The next
  * iterations of the event loop apply the pending changes. */
-bool director_is_behind(const struct director *d);
+bool director_has_pending_changes(const struct director *d);
 /* Returns whether the director is on standby with its table preloaded into the kernel. */
-bool director_stands_by(const struct director *d);
+bool director_has_standby_table(const struct director *d);
 /* Returns which part of the service a standby node keeps in its table. `service` is an index into
  * plan.service. */
-enum standing director_standing(const struct director *d, size_t service);
+enum standby_scope director_standby_scope(const struct director *d, size_t service);
 /* Computes the desired table entry for service `i` of the plan. For a service that is not in this node's
  * table, computes the entry that the active director would have. The caller frees the result with
- * service_done(). Returns 0 or -ENOMEM. */
-int director_service(const struct director *d, size_t i, instant now, struct virtual_service *ret_service);
+ * lb_service_free_servers(). Returns 0 or -ENOMEM. */
+int director_build_service(const struct director *d, size_t i, instant now,
+                           struct virtual_service *ret_service);
 /* Returns a description of what is wrong with the table, or "" if nothing is wrong. */
-const char *director_trouble(const struct director *d);
+const char *director_error_text(const struct director *d);
 /* Returns the name of the backend: "ipvs" or "nft". */
-const char *director_backend(const struct director *d);
+const char *director_backend_name(const struct director *d);
 /* Returns whether the backend counts bytes and packets in addition to connections. */
 bool director_counts_bytes(const struct director *d);
 /* Reads the director's services from the kernel, including their counters. `ret_foreign` receives the number
- * of services that the director does not own. The caller frees the table with table_free(). Returns 0 or a
+ * of services that the director does not own. The caller frees the table with lb_table_free(). Returns 0 or a
  * negative errno.
  *
  * A small IPVS table is read immediately. Any other table takes too long to read, so the result is a cached
  * copy whose age is stored in `ret_age`. A copy that is more than a second old is refreshed soon. */
-int director_read(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age);
+int director_read_table(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age);
 /* Gets the latest result of the plan's health check with index `check`. Returns false if there is no result
  * yet. */
-bool director_check(const struct director *d, size_t check, struct check_result *ret_result,
-                    char text[static REASON_TEXT]);
+bool director_get_check_result(const struct director *d, size_t check, struct check_result *ret_result,
+                               char text[static REASON_TEXT_SIZE]);

@@ -1,15 +1,15 @@
 /* Starts and supervises the `on-up` and `on-down` commands of a director. See hooks.h. */
 #include "resource/director/hooks.h"
 
-#include "base/text.h"
 #include "base/child/child.h"
 #include "base/child/environment.h"
+#include "base/text.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define TIMEOUT_S     60
-#define VARIABLE_SIZE 128
+#define HOOK_TIMEOUT_S    60
+#define ENV_VARIABLE_SIZE 128
 
 static int compare_subjects(const struct plan_hooks *a, const struct plan_hooks *b)
 {
@@ -24,7 +24,7 @@ static int compare_hooks(const void *a, const void *b)
 }
 
 /* Returns the number of hooks in the plan, and stores them unless `ret_list` is NULL. */
-static size_t list_hooks(const struct plan *plan, struct hook *ret_list)
+static size_t list_hooks(const struct director_plan *plan, struct hook *ret_list)
 {
         size_t count = 0;
 
@@ -44,7 +44,7 @@ static size_t list_hooks(const struct plan *plan, struct hook *ret_list)
         return count;
 }
 
-int hooks_set_plan(struct hooks *h, const struct plan *plan)
+int director_hooks_set_plan(struct director_hooks *h, const struct director_plan *plan)
 {
         size_t count = list_hooks(plan, NULL);
         struct hook *list = calloc(count + 1, sizeof(*list));
@@ -76,7 +76,7 @@ static void report_failure(const struct hook_run *run, const char *reason)
 static void on_child_exit(void *user, int status)
 {
         struct hook_run *run = user;
-        char text[CHILD_STATUS_TEXT];
+        char text[CHILD_STATUS_TEXT_SIZE];
 
         run->child = NULL;
         if (status == 0)
@@ -85,9 +85,9 @@ static void on_child_exit(void *user, int status)
                 report_failure(run, child_status_format(status, text));
 }
 
-static int start(struct hook_run *run, char **argv, bool active)
+static int spawn_hook(struct hook_run *run, char **argv, bool active)
 {
-        char director[VARIABLE_SIZE], subject[VARIABLE_SIZE], pool[VARIABLE_SIZE];
+        char director[ENV_VARIABLE_SIZE], subject[ENV_VARIABLE_SIZE], pool[ENV_VARIABLE_SIZE];
         bool is_server = run->subject.pool[0];
         char *environment[] = {CHILD_PATH_VARIABLE,
                                (char *)"LANG=C",
@@ -114,11 +114,11 @@ static int start(struct hook_run *run, char **argv, bool active)
 
 /* Returns true if the hook's service or server is down. For a server that is drained or has not been checked
  * yet, returns the state that the hook last reported, so that no command runs. */
-static bool is_down(const struct hook *hook, const struct farm *farm)
+static bool is_subject_down(const struct hook *hook, const struct farm *farm)
 {
         if (hook->server == SIZE_MAX)
-                return !farm_service_up(farm, hook->service);
-        enum server_state state = farm_server(farm, hook->service, hook->server);
+                return !farm_is_service_up(farm, hook->service);
+        enum server_state state = farm_server_state(farm, hook->service, hook->server);
         if (state == SERVER_UP || state == SERVER_SLOW_START)
                 return false;
         return state == SERVER_DOWN || hook->down;
@@ -126,7 +126,7 @@ static bool is_down(const struct hook *hook, const struct farm *farm)
 
 /* Returns a free slot. Returns NULL if all slots are in use, or if the previous command of this hook is still
  * running. */
-static struct hook_run *find_slot(struct hooks *h, const struct hook *hook)
+static struct hook_run *find_free_slot(struct director_hooks *h, const struct hook *hook)
 {
         struct hook_run *slot = NULL;
 
@@ -138,18 +138,18 @@ static struct hook_run *find_slot(struct hooks *h, const struct hook *hook)
         return slot;
 }
 
-void hooks_tend(struct hooks *h, const struct farm *farm, bool active, instant now)
+void director_hooks_run_pending(struct director_hooks *h, const struct farm *farm, bool active, instant now)
 {
         for (struct hook_run *run = h->run; run < h->run + HOOKS_RUNNING_MAX; run++)
                 if (run->child && instant_reached(now, run->deadline)) {
-                        child_forget(run->child, 0);
+                        child_abandon_and_kill(run->child, 0);
                         run->child = NULL;
                         report_failure(run, "timed out after 60 s and was killed");
                 }
         for (size_t i = 0; i < h->count; i++) {
                 struct hook *hook = &h->hook[i];
-                bool down = is_down(hook, farm);
-                struct hook_run *run = down != hook->down || hook->is_new ? find_slot(h, hook) : NULL;
+                bool down = is_subject_down(hook, farm);
+                struct hook_run *run = down != hook->down || hook->is_new ? find_free_slot(h, hook) : NULL;
                 char **argv = down ? hook->plan->commands.on_down : hook->plan->commands.on_up;
                 if (!run)
                         continue;
@@ -160,15 +160,15 @@ void hooks_tend(struct hooks *h, const struct farm *farm, bool active, instant n
                 *run = (struct hook_run){.hooks = h,
                                          .subject = *hook->plan,
                                          .down = down,
-                                         .deadline = instant_add(now, span_s(TIMEOUT_S))};
+                                         .deadline = instant_add(now, span_s(HOOK_TIMEOUT_S))};
                 run->subject.commands = (struct config_hooks){0};
-                int error = start(run, argv, active);
+                int error = spawn_hook(run, argv, active);
                 if (error)
                         report_failure(run, strerror(-error));
         }
 }
 
-instant hooks_due(const struct hooks *h)
+instant director_hooks_next_deadline(const struct director_hooks *h)
 {
         instant due = INSTANT_NEVER;
 
@@ -178,11 +178,11 @@ instant hooks_due(const struct hooks *h)
         return due;
 }
 
-void hooks_done(struct hooks *h)
+void director_hooks_free(struct director_hooks *h)
 {
         for (size_t i = 0; i < HOOKS_RUNNING_MAX; i++)
                 if (h->run[i].child)
-                        child_release(h->run[i].child);
+                        child_detach(h->run[i].child);
         free(h->hook);
-        *h = (struct hooks){0};
+        *h = (struct director_hooks){0};
 }

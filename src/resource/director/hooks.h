@@ -21,14 +21,14 @@ struct hook {
 };
 
 struct hook_run {
-        struct hooks *hooks;
+        struct director_hooks *hooks;
         struct child *child;       /* NULL if this slot is free */
         struct plan_hooks subject; /* copy of the hook's names, without the commands */
         bool down;
         instant deadline;
 };
 
-struct hooks {
+struct director_hooks {
         uv_loop_t *loop;
         const char *director;
         void (*on_end)(void *user, const char *failure); /* `failure` is NULL on success */
@@ -40,10 +40,10 @@ struct hooks {
 
 /* Switches to the hooks of a new plan. Must be called before the previous plan is freed. Hooks that still
  * exist keep their state. Returns 0, or -ENOMEM with nothing changed. */
-int hooks_set_plan(struct hooks *h, const struct plan *plan);
+int director_hooks_set_plan(struct director_hooks *h, const struct director_plan *plan);
 /* Starts the commands that are due, and kills those that have timed out. */
-void hooks_tend(struct hooks *h, const struct farm *farm, bool active, instant now);
+void director_hooks_run_pending(struct director_hooks *h, const struct farm *farm, bool active, instant now);
 /* Returns when the next running command times out, or INSTANT_NEVER. */
-instant hooks_due(const struct hooks *h);
+instant director_hooks_next_deadline(const struct director_hooks *h);
 /* Frees the hooks. Commands that are still running are allowed to finish. */
-void hooks_done(struct hooks *h);
+void director_hooks_free(struct director_hooks *h);

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 /* Returns whether the sysctl file contains 0. An unreadable setting is not treated as an error. */
-static bool is_off(const char *setting)
+static bool is_sysctl_off(const char *setting)
 {
         int fd = open(setting, O_RDONLY | O_CLOEXEC);
         char digit = '1';
@@ -23,51 +23,52 @@ static bool is_off(const char *setting)
 
 /* Returns a NAT server of this address family that is on another machine and so requires forwarding, or
  * NULL. */
-static const struct real_server *find_behind(const struct table *t, sa_family_t family, const struct own *own)
+static const struct real_server *find_remote_nat_server(const struct lb_table *t, sa_family_t family,
+                                                        const struct local_addresses *own)
 {
         for (size_t i = 0; i < t->count; i++)
                 for (size_t j = 0; j < t->service[i].count; j++) {
                         const struct real_server *r = &t->service[i].server[j];
                         if (r->forward == FORWARD_MASQ && r->ip.family == family && !ip_is_loopback(&r->ip) &&
-                            !own_has(own, &r->ip))
+                            !local_addresses_contain(own, &r->ip))
                                 return r;
                 }
         return NULL;
 }
 
-bool director_forwarding_is_off(const struct table *table, char text[static DIRECTOR_SHUT_TEXT])
+bool director_forwarding_is_off(const struct lb_table *table, char text[static FORWARDING_ERROR_SIZE])
 {
         static const struct {
                 sa_family_t family;
                 const char *name, *path;
         } setting[] = {{AF_INET, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
                        {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
-        char ip[IP_TEXT];
-        struct own own = {0};
+        char ip[IP_TEXT_SIZE];
+        struct local_addresses own = {0};
 
         text[0] = '\0';
         for (size_t i = 0; !text[0] && i < sizeof(setting) / sizeof(setting[0]); i++) {
-                if (!is_off(setting[i].path) || (own.count == 0 && own_read(&own) < 0))
+                if (!is_sysctl_off(setting[i].path) || (own.count == 0 && local_addresses_read(&own) < 0))
                         continue;
-                const struct real_server *r = find_behind(table, setting[i].family, &own);
+                const struct real_server *r = find_remote_nat_server(table, setting[i].family, &own);
                 if (r)
-                        text_format(text, DIRECTOR_SHUT_TEXT,
+                        text_format(text, FORWARDING_ERROR_SIZE,
                                     "sysctl %s is 0, so clients cannot reach %s; set it to 1",
                                     setting[i].name, ip_format(&r->ip, ip));
         }
-        own_free(&own);
+        local_addresses_free(&own);
         return text[0];
 }
 
-void director_look_at_forwarding(struct director *d)
+void director_check_ip_forwarding(struct director *d)
 {
-        char text[sizeof(d->shut)] = "";
+        char text[sizeof(d->forwarding_error)] = "";
 
         if (d->active)
                 director_forwarding_is_off(&d->actual, text);
-        if (strcmp(text, d->shut) == 0)
+        if (strcmp(text, d->forwarding_error) == 0)
                 return;
-        memcpy(d->shut, text, sizeof(text));
+        memcpy(d->forwarding_error, text, sizeof(text));
         if (text[0])
-                d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, d->shut);
+                d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE, d->forwarding_error);
 }

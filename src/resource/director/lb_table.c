@@ -20,7 +20,7 @@ static int compare_ips(const struct ip *a, const struct ip *b)
         return by || a->family == 0 ? by : memcmp(a->bytes, b->bytes, ip_size(a));
 }
 
-int virtual_key_compare(const struct virtual_key *a, const struct virtual_key *b)
+int lb_service_key_compare(const struct lb_service_key *a, const struct lb_service_key *b)
 {
         int by = compare_numbers(a->mark, b->mark);
 
@@ -38,10 +38,10 @@ static int compare_services(const void *one, const void *two)
 {
         const struct virtual_service *a = one, *b = two;
 
-        return virtual_key_compare(&a->key, &b->key);
+        return lb_service_key_compare(&a->key, &b->key);
 }
 
-int real_server_compare(const struct real_server *a, const struct real_server *b)
+int lb_server_compare(const struct real_server *a, const struct real_server *b)
 {
         int by = compare_ips(&a->ip, &b->ip);
 
@@ -50,12 +50,12 @@ int real_server_compare(const struct real_server *a, const struct real_server *b
 
 static int compare_servers(const void *one, const void *two)
 {
-        return real_server_compare(one, two);
+        return lb_server_compare(one, two);
 }
 
 /* Makes room for one more element, and returns the array. Returns NULL if out of memory, in which case the
  * array is unchanged. */
-static void *grow(void *array, size_t *room, size_t count, size_t size)
+static void *grow_array(void *array, size_t *room, size_t count, size_t size)
 {
         size_t wanted = *room ? 2 * *room : 8;
 
@@ -67,17 +67,17 @@ static void *grow(void *array, size_t *room, size_t count, size_t size)
         return grown;
 }
 
-void table_free(struct table *t)
+void lb_table_free(struct lb_table *t)
 {
         for (size_t i = 0; i < t->count; i++)
                 free(t->service[i].server);
         free(t->service);
-        *t = (struct table){0};
+        *t = (struct lb_table){0};
 }
 
-struct virtual_service *table_add(struct table *t, const struct virtual_service *s)
+struct virtual_service *lb_table_add_service(struct lb_table *t, const struct virtual_service *s)
 {
-        struct virtual_service *grown = grow(t->service, &t->room, t->count, sizeof(*grown));
+        struct virtual_service *grown = grow_array(t->service, &t->capacity, t->count, sizeof(*grown));
 
         if (!grown)
                 return NULL;
@@ -85,27 +85,27 @@ struct virtual_service *table_add(struct table *t, const struct virtual_service 
         struct virtual_service *added = &t->service[t->count++];
         *added = *s;
         added->server = NULL;
-        added->count = added->room = 0;
+        added->count = added->capacity = 0;
         return added;
 }
 
-int table_add_whole(struct table *t, struct virtual_service *s)
+int lb_table_add_with_servers(struct lb_table *t, struct virtual_service *s)
 {
-        struct virtual_service *added = table_add(t, s);
+        struct virtual_service *added = lb_table_add_service(t, s);
 
         if (!added) {
-                service_done(s);
+                lb_service_free_servers(s);
                 return -ENOMEM;
         }
         added->server = s->server;
         added->count = s->count;
-        added->room = s->room;
+        added->capacity = s->capacity;
         return 0;
 }
 
-int service_add(struct virtual_service *s, const struct real_server *r)
+int lb_service_add_server(struct virtual_service *s, const struct real_server *r)
 {
-        struct real_server *grown = grow(s->server, &s->room, s->count, sizeof(*grown));
+        struct real_server *grown = grow_array(s->server, &s->capacity, s->count, sizeof(*grown));
 
         if (!grown)
                 return -ENOMEM;
@@ -117,14 +117,14 @@ int service_add(struct virtual_service *s, const struct real_server *r)
         return 0;
 }
 
-void service_done(struct virtual_service *s)
+void lb_service_free_servers(struct virtual_service *s)
 {
         free(s->server);
         s->server = NULL;
-        s->count = s->room = 0;
+        s->count = s->capacity = 0;
 }
 
-bool service_sort(struct virtual_service *s)
+bool lb_service_sort_servers(struct virtual_service *s)
 {
         if (s->count > 1)
                 qsort(s->server, s->count, sizeof(*s->server), compare_servers);
@@ -134,7 +134,7 @@ bool service_sort(struct virtual_service *s)
         return true;
 }
 
-bool table_sort(struct table *t, const struct virtual_service **ret_twin)
+bool lb_table_sort(struct lb_table *t, const struct virtual_service **ret_twin)
 {
         bool unique = true;
 
@@ -142,14 +142,14 @@ bool table_sort(struct table *t, const struct virtual_service **ret_twin)
                 qsort(t->service, t->count, sizeof(*t->service), compare_services);
         for (size_t i = 0; i < t->count && unique; i++) {
                 bool twin = i > 0 && compare_services(&t->service[i - 1], &t->service[i]) == 0;
-                unique = !twin && service_sort(&t->service[i]);
+                unique = !twin && lb_service_sort_servers(&t->service[i]);
                 if (!unique)
                         *ret_twin = &t->service[i];
         }
         return unique;
 }
 
-struct virtual_service *table_service(const struct table *t, const struct virtual_key *key)
+struct virtual_service *lb_table_find_service(const struct lb_table *t, const struct lb_service_key *key)
 {
         struct virtual_service sought = {.key = *key};
 
@@ -157,22 +157,23 @@ struct virtual_service *table_service(const struct table *t, const struct virtua
                         : NULL;
 }
 
-struct real_server *service_server(const struct virtual_service *s, const struct ip *ip, uint16_t port)
+struct real_server *lb_service_find_server(const struct virtual_service *s, const struct ip *ip,
+                                           uint16_t port)
 {
         struct real_server sought = {.ip = *ip, .port = port};
 
         return s->count ? bsearch(&sought, s->server, s->count, sizeof(*s->server), compare_servers) : NULL;
 }
 
-bool service_same(const struct virtual_service *a, const struct virtual_service *b)
+bool lb_service_settings_equal(const struct virtual_service *a, const struct virtual_service *b)
 {
         /* The mask matters only with persistence. */
         return !strcmp(a->scheduler, b->scheduler) && a->flags == b->flags &&
                a->persistence_s == b->persistence_s && (!a->persistence_s || a->mask_bits == b->mask_bits) &&
-               !strcmp(a->retriever, b->retriever);
+               !strcmp(a->persistence_engine, b->persistence_engine);
 }
 
-bool server_same(const struct real_server *wanted, const struct real_server *actual)
+bool lb_server_settings_equal(const struct real_server *wanted, const struct real_server *actual)
 {
         bool forward = actual->local || wanted->forward == actual->forward;
 

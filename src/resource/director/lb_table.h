@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 /* Identifies a virtual service, either by protocol, address and port, or by firewall mark. */
-struct virtual_key {
+struct lb_service_key {
         sa_family_t family; /* AF_INET or AF_INET6 */
         uint8_t protocol;   /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP; 0 with a mark */
         uint16_t port;      /* 0 matches every port (persistent services only) */
@@ -23,7 +23,7 @@ struct virtual_key {
 
 /* Traffic counters: totals since the entry was added, and current rates per second (the fields ending in
  * _s). */
-struct traffic {
+struct traffic_counters {
         uint64_t connections, packets_in, packets_out, bytes_in, bytes_out;
         uint64_t connections_s, packets_in_s, packets_out_s, bytes_in_s, bytes_out_s;
 };
@@ -31,8 +31,8 @@ struct traffic {
 struct real_server {
         struct ip ip;
         uint16_t port; /* 0 means the port that the client connected to */
-        enum forward forward;
-        enum tunnel tunnel;            /* this and the next two fields apply only to FORWARD_TUNNEL */
+        enum forward_method forward;
+        enum tunnel_type tunnel;       /* this and the next two fields apply only to FORWARD_TUNNEL */
         uint16_t tunnel_port;          /* GUE only */
         enum tunnel_checksum checksum; /* GUE and GRE only */
         uint32_t weight;               /* a server with weight 0 gets no new connections */
@@ -42,108 +42,110 @@ struct real_server {
         /* The remaining fields are only read from the kernel. They never cause an update of the table. */
         bool local; /* An old kernel reported the server as local, which hides its real `forward` method. */
         uint32_t active, inactive, persistent;
-        struct traffic traffic;
+        struct traffic_counters traffic;
 };
 
-#define SERVICE_ONE_PACKET 0x0004u /* schedule each UDP packet separately */
-#define SERVICE_FLAG_1     0x0008u /* scheduler flag; sh and mh: fall back to another server */
-#define SERVICE_FLAG_2     0x0010u /* scheduler flag; sh and mh: include the port in the hash */
-#define SERVICE_FLAG_3     0x0020u
-#define SERVICE_FLAGS      (SERVICE_ONE_PACKET | SERVICE_FLAG_1 | SERVICE_FLAG_2 | SERVICE_FLAG_3)
+#define SERVICE_ONE_PACKET   0x0004u /* schedule each UDP packet separately */
+#define SERVICE_SCHED_FLAG_1 0x0008u /* scheduler flag; sh and mh: fall back to another server */
+#define SERVICE_SCHED_FLAG_2 0x0010u /* scheduler flag; sh and mh: include the port in the hash */
+#define SERVICE_SCHED_FLAG_3 0x0020u
+#define SERVICE_FLAGS_MASK                                                                                   \
+        (SERVICE_ONE_PACKET | SERVICE_SCHED_FLAG_1 | SERVICE_SCHED_FLAG_2 | SERVICE_SCHED_FLAG_3)
 
 struct virtual_service {
-        struct virtual_key key;
+        struct lb_service_key key;
         char scheduler[SCHEDULER_SIZE];
         uint32_t flags;         /* SERVICE_* flags */
         uint32_t persistence_s; /* 0 if not persistent */
         /* Prefix length for persistence: clients in the same network count as one client. With 32 or 128,
          * each address is separate. */
         uint8_t mask_bits;
-        char retriever[SCHEDULER_SIZE]; /* persistence engine, such as "sip"; empty if none */
-        size_t count, room;
-        struct real_server *server; /* ordered by address and port after sorting */
-        struct traffic traffic;     /* ignored in comparisons */
+        char persistence_engine[SCHEDULER_SIZE]; /* persistence engine, such as "sip"; empty if none */
+        size_t count, capacity;
+        struct real_server *server;      /* ordered by address and port after sorting */
+        struct traffic_counters traffic; /* ignored in comparisons */
 };
 
-struct table {
-        size_t count, room;
+struct lb_table {
+        size_t count, capacity;
         struct virtual_service *service; /* ordered by key after sorting */
 };
 
 /* Frees the table and resets it to {0}, the empty table. */
-void table_free(struct table *t);
+void lb_table_free(struct lb_table *t);
 /* Appends a copy of `s` without its servers. Returns the new entry, which is valid until the next service is
  * added, or NULL if out of memory. */
-struct virtual_service *table_add(struct table *t, const struct virtual_service *s);
+struct virtual_service *lb_table_add_service(struct lb_table *t, const struct virtual_service *s);
 /* Appends `s` and takes ownership of its servers, even on failure. Returns 0 or -ENOMEM. */
-int table_add_whole(struct table *t, struct virtual_service *s);
+int lb_table_add_with_servers(struct lb_table *t, struct virtual_service *s);
 /* Appends a server. With direct routing and tunneling, packets keep the service's port, so the server's port
  * is set to the service's, as ipvsadm does. Returns 0 or -ENOMEM. */
-int service_add(struct virtual_service *s, const struct real_server *r);
+int lb_service_add_server(struct virtual_service *s, const struct real_server *r);
 /* Frees the service's servers. */
-void service_done(struct virtual_service *s);
+void lb_service_free_servers(struct virtual_service *s);
 /* Sorts the services and their servers, as lookups and comparisons require. Returns false, with the service
  * in `ret_twin`, if a service occurs twice or contains a server twice. */
-bool table_sort(struct table *t, const struct virtual_service **ret_twin);
+bool lb_table_sort(struct lb_table *t, const struct virtual_service **ret_twin);
 /* Sorts the servers of one service. Returns false if a server occurs twice. */
-bool service_sort(struct virtual_service *s);
+bool lb_service_sort_servers(struct virtual_service *s);
 
 /* These two functions search sorted data, and return NULL if there is no match. */
-struct virtual_service *table_service(const struct table *t, const struct virtual_key *key);
-struct real_server *service_server(const struct virtual_service *s, const struct ip *ip, uint16_t port);
+struct virtual_service *lb_table_find_service(const struct lb_table *t, const struct lb_service_key *key);
+struct real_server *lb_service_find_server(const struct virtual_service *s, const struct ip *ip,
+                                           uint16_t port);
 
-int virtual_key_compare(const struct virtual_key *a, const struct virtual_key *b);
+int lb_service_key_compare(const struct lb_service_key *a, const struct lb_service_key *b);
 /* Compares two servers by address and port only. */
-int real_server_compare(const struct real_server *a, const struct real_server *b);
+int lb_server_compare(const struct real_server *a, const struct real_server *b);
 /* These two functions return whether two entries have the same settings, so that no update is needed.
- * service_same() ignores the servers. */
-bool service_same(const struct virtual_service *a, const struct virtual_service *b);
-bool server_same(const struct real_server *wanted, const struct real_server *actual);
+ * lb_service_settings_equal() ignores the servers. */
+bool lb_service_settings_equal(const struct virtual_service *a, const struct virtual_service *b);
+bool lb_server_settings_equal(const struct real_server *wanted, const struct real_server *actual);
 
 /* Types of change. The changes of each service are applied in this order. */
-enum change_kind {
+enum lb_change_type {
         CHANGE_SERVICE_ADD,
-        CHANGE_SERVICE_SET,
+        CHANGE_SERVICE_UPDATE,
         /* Servers are added before others are removed, so that a service is never temporarily empty. */
         CHANGE_SERVER_ADD,
-        CHANGE_SERVER_SET,
+        CHANGE_SERVER_UPDATE,
         CHANGE_SERVER_REMOVE,
         CHANGE_SERVICE_REMOVE, /* also removes the service's servers */
 };
 
 /* One change. It points into the two compared tables, which must outlive it. */
-struct change {
-        enum change_kind kind;
+struct lb_change {
+        enum lb_change_type type;
         const struct virtual_service *service; /* from the desired table; for removals, from the actual one */
         const struct real_server *server; /* from the same table; NULL if the change concerns a service */
 };
 
-struct changes {
-        size_t count, room;
-        struct change *change;
+struct lb_change_list {
+        size_t count, capacity;
+        struct lb_change *change;
         size_t foreign; /* number of other programs' services that were left alone */
 };
 
 /* Frees the list and resets it to {0}, the empty list. */
-void changes_free(struct changes *c);
+void lb_change_list_free(struct lb_change_list *c);
 /* Appends the changes that turn `actual` into `wanted`; both must be sorted. A service in `wanted` is managed
  * completely, so any extra servers are removed from it. A service that is not in `wanted` is removed only if
  * `sweep` is set or the service is in `mine`, the services that the director set up earlier. `mine` can be
  * NULL. Returns 0 or -ENOMEM. */
-int changes_between(const struct table *wanted, const struct table *actual, const struct table *mine,
-                    bool sweep, struct changes *to);
-/* Like changes_between(), but for one service that already exists in the kernel. Returns 0 or -ENOMEM. */
-int changes_of_service(const struct virtual_service *wanted, const struct virtual_service *actual,
-                       struct changes *to);
+int lb_table_diff(const struct lb_table *wanted, const struct lb_table *actual, const struct lb_table *mine,
+                  bool sweep, struct lb_change_list *to);
+/* Like lb_table_diff(), but for one service that already exists in the kernel. Returns 0 or -ENOMEM. */
+int lb_service_diff(const struct virtual_service *wanted, const struct virtual_service *actual,
+                    struct lb_change_list *to);
 
-const char *forward_name(enum forward forward); /* "masq", "direct", "tunnel" */
-const char *protocol_name(uint8_t protocol);    /* "tcp", "udp", "sctp" */
+const char *lb_forward_method_name(enum forward_method forward); /* "masq", "direct", "tunnel" */
+const char *lb_protocol_name(uint8_t protocol);                  /* "tcp", "udp", "sctp" */
 /* Size of a formatted key, such as "tcp 10.0.0.111:80", "udp [fd00::1]:53", "mark 7" or "mark6 7". */
-#define VIRTUAL_TEXT 72
-const char *virtual_key_format(const struct virtual_key *key, char text[static VIRTUAL_TEXT]);
+#define SERVICE_KEY_TEXT_SIZE 72
+const char *lb_service_key_format(const struct lb_service_key *key, char text[static SERVICE_KEY_TEXT_SIZE]);
 /* Size of a formatted endpoint, such as "10.0.0.11:80" or "[fd00::2]:80". */
-#define SERVER_TEXT 56
-const char *endpoint_format(const struct ip *ip, uint16_t port, char text[static SERVER_TEXT]);
+#define SERVER_TEXT_SIZE 56
+const char *lb_endpoint_format(const struct ip *ip, uint16_t port, char text[static SERVER_TEXT_SIZE]);
 /* Size of a change formatted for the log, such as "tcp 10.0.0.111:80: adding 10.0.0.11:80 masq weight 5". */
-#define CHANGE_TEXT 256
-const char *change_format(const struct change *c, char text[static CHANGE_TEXT]);
+#define CHANGE_TEXT_SIZE 256
+const char *lb_change_format(const struct lb_change *c, char text[static CHANGE_TEXT_SIZE]);

@@ -3,11 +3,11 @@
  * maintenance directory names it. */
 #include "resource/director/director_internal.h"
 
-#include "base/log.h"
-#include "base/text.h"
-#include "base/child/worker.h"
 #include "base/child/child.h"
 #include "base/child/environment.h"
+#include "base/child/worker.h"
+#include "base/log.h"
+#include "base/text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -16,30 +16,30 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLOSE_EVERY span_s(2)
-#define CLOSED_MAX  256 /* maximum number of servers read from one directory */
+#define MAINTENANCE_SCAN_INTERVAL span_s(2)
+#define MAINTENANCE_SERVERS_MAX   256 /* maximum number of servers read from one directory */
 
 /* The argument with which a service's fallback command was last run. */
-enum told { TOLD_NOTHING, TOLD_START, TOLD_STOP };
+enum fallback_state { FALLBACK_NOT_RUN, FALLBACK_STARTED, FALLBACK_STOPPED };
 
 /* --- servers in maintenance --- */
 
 /* The servers that are named in one maintenance directory. */
-struct closed {
+struct maintenance_dir {
         char *directory;
-        bool unknown; /* the directory is unreadable, so its servers keep their state */
+        bool unreadable; /* the directory is unreadable, so its servers keep their state */
         size_t count;
         struct {
                 struct ip ip;
                 uint16_t port; /* 0 matches every port */
-        } server[CLOSED_MAX];
+        } server[MAINTENANCE_SERVERS_MAX];
 };
 
 /* Adds the server that a file name denotes: "ADDRESS", "ADDRESS:PORT" or "[ADDRESS]:PORT". A host name from
  * /etc/hosts can replace the address. Other file names are ignored. */
-static void add_closed(const char *file, struct closed *to)
+static void add_maintenance_entry(const char *file, struct maintenance_dir *to)
 {
-        struct ldirectord_lookup lookup = plan_lookup(file);
+        struct ldirectord_callbacks lookup = plan_parser_callbacks(file);
         const char *colon = strrchr(file, ':');
         unsigned long port = 0;
         char host[256], *rest = NULL;
@@ -54,77 +54,77 @@ static void add_closed(const char *file, struct closed *to)
         bool brackets = n > 2 && host[0] == '[' && host[n - 1] == ']';
         if (brackets)
                 host[n - 1] = '\0';
-        if ((rest && (*rest || port == 0)) || port > UINT16_MAX || to->count == CLOSED_MAX)
+        if ((rest && (*rest || port == 0)) || port > UINT16_MAX || to->count == MAINTENANCE_SERVERS_MAX)
                 return;
-        if (ip_parse(host + brackets, &ip) < 0 && lookup.host(NULL, host, AF_INET, &ip) < 0 &&
-            lookup.host(NULL, host, AF_INET6, &ip) < 0)
+        if (ip_parse(host + brackets, &ip) < 0 && lookup.resolve_host(NULL, host, AF_INET, &ip) < 0 &&
+            lookup.resolve_host(NULL, host, AF_INET6, &ip) < 0)
                 return;
         to->server[to->count].ip = ip;
         to->server[to->count++].port = (uint16_t)port;
 }
 
-static void read_closed(struct closed *to)
+static void read_maintenance_dir(struct maintenance_dir *to)
 {
         DIR *dir = opendir(to->directory);
         const struct dirent *entry;
 
-        to->unknown = !dir && errno != ENOENT;
+        to->unreadable = !dir && errno != ENOENT;
         while (dir && (entry = readdir(dir)))
                 if (entry->d_name[0] != '.')
-                        add_closed(entry->d_name, to);
+                        add_maintenance_entry(entry->d_name, to);
         if (dir)
                 closedir(dir);
 }
 
-struct directories {
+struct maintenance_dir_list {
         size_t count;
-        struct closed *in;
+        struct maintenance_dir *entry;
 };
 
 /* The maintenance directories are read in a worker thread, because their disk might hang. */
-struct closing {
+struct maintenance_scanner {
         struct director *d;
-        struct beside *beside;
-        struct directories known; /* result of the last read; also applied to a new plan */
-        struct directories asked; /* owned by the worker thread while it is busy */
+        struct worker_thread *worker;
+        struct maintenance_dir_list current; /* result of the last read; also applied to a new plan */
+        struct maintenance_dir_list pending; /* owned by the worker thread while it is busy */
 };
 
-static void read_all(void *user)
+static void read_maintenance_dirs(void *user)
 {
-        struct closing *c = user;
+        struct maintenance_scanner *c = user;
 
-        for (size_t i = 0; i < c->asked.count; i++)
-                read_closed(&c->asked.in[i]);
+        for (size_t i = 0; i < c->pending.count; i++)
+                read_maintenance_dir(&c->pending.entry[i]);
 }
 
-static struct closed *find_directory(const struct directories *all, const char *directory)
+static struct maintenance_dir *find_directory(const struct maintenance_dir_list *all, const char *directory)
 {
         for (size_t i = 0; i < all->count; i++)
-                if (strcmp(all->in[i].directory, directory) == 0)
-                        return &all->in[i];
+                if (strcmp(all->entry[i].directory, directory) == 0)
+                        return &all->entry[i];
         return NULL;
 }
 
-static void forget_closed(struct directories *all)
+static void free_directory_list(struct maintenance_dir_list *all)
 {
         for (size_t i = 0; i < all->count; i++)
-                free(all->in[i].directory);
-        free(all->in);
-        *all = (struct directories){0};
+                free(all->entry[i].directory);
+        free(all->entry);
+        *all = (struct maintenance_dir_list){0};
 }
 
-static void release_closing(void *user)
+static void free_scanner(void *user)
 {
-        struct closing *c = user;
+        struct maintenance_scanner *c = user;
 
-        forget_closed(&c->known);
-        forget_closed(&c->asked);
+        free_directory_list(&c->current);
+        free_directory_list(&c->pending);
         free(c);
 }
 
-static bool is_closed(const struct closed *c, const struct plan_server *s)
+static bool is_in_maintenance(const struct maintenance_dir *c, const struct plan_server *s)
 {
-        uint16_t port = s->own_port ? s->own_port : s->real.port;
+        uint16_t port = s->configured_port ? s->configured_port : s->real.port;
 
         for (size_t i = 0; i < c->count; i++)
                 if (ip_equal(&c->server[i].ip, &s->real.ip) &&
@@ -133,149 +133,152 @@ static bool is_closed(const struct closed *c, const struct plan_server *s)
         return false;
 }
 
-static void tell_closed(const struct director *d, const struct plan_server *s, bool closed)
+static void report_maintenance_change(const struct director *d, const struct plan_server *s, bool closed)
 {
-        char endpoint[SERVER_TEXT], text[SERVER_TEXT + 64];
+        char endpoint[SERVER_TEXT_SIZE], text[SERVER_TEXT_SIZE + 64];
 
         snprintf(text, sizeof(text), "%s is %s",
-                 endpoint_format(&s->real.ip, s->own_port ? s->own_port : s->real.port, endpoint),
+                 lb_endpoint_format(&s->real.ip, s->configured_port ? s->configured_port : s->real.port,
+                                    endpoint),
                  closed ? "in maintenance" : "no longer in maintenance");
-        d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, text);
+        d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE, text);
 }
 
 /* Applies the last known contents of the directories to the farm. Returns whether any server changed. */
-static bool close_known(struct director *d, bool tell)
+static bool apply_maintenance_state(struct director *d, bool tell)
 {
         bool any = false;
 
         for (size_t i = 0; i < d->plan->service_count; i++) {
                 const struct plan_service *p = &d->plan->service[i];
-                const struct closed *closed =
-                        p->maintenance ? find_directory(&d->closing->known, p->maintenance) : NULL;
-                for (size_t j = 0; closed && !closed->unknown && j < p->server_count; j++) {
-                        bool is = is_closed(closed, &p->server[j]);
-                        if (!farm_close(d->farm, i, j, is))
+                const struct maintenance_dir *closed =
+                        p->maintenance_dir ? find_directory(&d->maintenance->current, p->maintenance_dir)
+                                           : NULL;
+                for (size_t j = 0; closed && !closed->unreadable && j < p->server_count; j++) {
+                        bool is = is_in_maintenance(closed, &p->server[j]);
+                        if (!farm_set_maintenance(d->farm, i, j, is))
                                 continue;
                         if (tell)
-                                tell_closed(d, &p->server[j], is);
+                                report_maintenance_change(d, &p->server[j], is);
                         any = true;
                 }
         }
         return any;
 }
 
-static void on_all_read(void *user)
+static void on_scan_done(void *user)
 {
-        struct closing *c = user;
+        struct maintenance_scanner *c = user;
 
-        for (size_t i = 0; i < c->asked.count; i++) {
-                struct closed *now = &c->asked.in[i], *before = find_directory(&c->known, now->directory);
-                if (!now->unknown || !before)
+        for (size_t i = 0; i < c->pending.count; i++) {
+                struct maintenance_dir *now = &c->pending.entry[i],
+                                       *before = find_directory(&c->current, now->directory);
+                if (!now->unreadable || !before)
                         continue;
-                struct closed swap = *now;
+                struct maintenance_dir swap = *now;
                 *now = *before;
                 *before = swap;
         }
-        forget_closed(&c->known);
-        c->known = c->asked;
-        c->asked = (struct directories){0};
-        if (close_known(c->d, true))
-                director_look_soon(c->d);
+        free_directory_list(&c->current);
+        c->current = c->pending;
+        c->pending = (struct maintenance_dir_list){0};
+        if (apply_maintenance_state(c->d, true))
+                director_schedule_update(c->d);
 }
 
-static struct closing *new_closing(struct director *d)
+static struct maintenance_scanner *create_scanner(struct director *d)
 {
-        struct closing *c = calloc(1, sizeof(*c));
+        struct maintenance_scanner *c = calloc(1, sizeof(*c));
 
         if (!c)
                 return NULL;
         c->d = d;
-        if (beside_new(&(struct beside_setup){.loop = d->setup.loop,
+        if (worker_new(&(struct worker_setup){.loop = d->setup.loop,
                                               .policy = SCHED_OTHER,
-                                              .work = read_all,
-                                              .on_done = on_all_read,
+                                              .work = read_maintenance_dirs,
+                                              .on_done = on_scan_done,
                                               .user = c},
-                       &c->beside) == 0)
+                       &c->worker) == 0)
                 return c;
         free(c);
         return NULL;
 }
 
-static void add_directory(struct directories *all, const char *directory)
+static void add_directory(struct maintenance_dir_list *all, const char *directory)
 {
         if (find_directory(all, directory))
                 return;
-        struct closed *in = reallocarray(all->in, all->count + 1, sizeof(*in));
+        struct maintenance_dir *in = reallocarray(all->entry, all->count + 1, sizeof(*in));
         if (!in)
                 return;
-        all->in = in;
-        in[all->count] = (struct closed){.directory = strdup(directory)};
+        all->entry = in;
+        in[all->count] = (struct maintenance_dir){.directory = strdup(directory)};
         all->count += in[all->count].directory != NULL;
 }
 
-void director_close_servers(struct director *d)
+void director_scan_maintenance_dirs(struct director *d)
 {
-        if (!instant_reached(d->now, d->close_due))
+        if (!instant_reached(d->now, d->maintenance_due))
                 return;
-        d->close_due = instant_add(d->now, CLOSE_EVERY);
-        if (!d->closing)
-                d->closing = new_closing(d);
-        if (!d->closing || beside_busy(d->closing->beside))
+        d->maintenance_due = instant_add(d->now, MAINTENANCE_SCAN_INTERVAL);
+        if (!d->maintenance)
+                d->maintenance = create_scanner(d);
+        if (!d->maintenance || worker_is_busy(d->maintenance->worker))
                 return;
         for (size_t i = 0; i < d->plan->service_count; i++)
-                if (d->plan->service[i].maintenance)
-                        add_directory(&d->closing->asked, d->plan->service[i].maintenance);
-        beside_ask(d->closing->beside);
+                if (d->plan->service[i].maintenance_dir)
+                        add_directory(&d->maintenance->pending, d->plan->service[i].maintenance_dir);
+        worker_request_run(d->maintenance->worker);
 }
 
-void director_take_manners(struct director *d, unsigned char *told)
+void director_compat_init(struct director *d, unsigned char *told)
 {
-        free(d->told);
-        d->told = told;
-        d->close_due = INSTANT_NEVER;
-        d->commands = false;
+        free(d->fallback_state);
+        d->fallback_state = told;
+        d->maintenance_due = INSTANT_NEVER;
+        d->has_fallback_commands = false;
         for (size_t i = 0; i < d->plan->service_count; i++) {
-                if (d->plan->service[i].maintenance)
-                        d->close_due = INSTANT_LONG_AGO;
-                d->commands |= d->plan->service[i].fallback_command != NULL;
+                if (d->plan->service[i].maintenance_dir)
+                        d->maintenance_due = INSTANT_LONG_AGO;
+                d->has_fallback_commands |= d->plan->service[i].fallback_command != NULL;
         }
-        if (d->closing) /* Servers in maintenance stay there under the new plan. */
-                close_known(d, false);
+        if (d->maintenance) /* Servers in maintenance stay there under the new plan. */
+                apply_maintenance_state(d, false);
 }
 
 /* Frees the state of both features. A fallback command that is still running is allowed to finish. */
-void director_end_manners(struct director *d)
+void director_compat_free(struct director *d)
 {
-        free(d->told);
-        if (d->closing)
-                beside_leave(d->closing->beside, release_closing);
-        if (d->command)
-                child_release(d->command);
+        free(d->fallback_state);
+        if (d->maintenance)
+                worker_abandon(d->maintenance->worker, free_scanner);
+        if (d->fallback_child)
+                child_detach(d->fallback_child);
 }
 
 /* --- fallback commands --- */
 
-static void on_command_end(void *user, int status)
+static void on_fallback_command_exit(void *user, int status)
 {
         struct director *d = user;
-        char text[CHILD_STATUS_TEXT];
+        char text[CHILD_STATUS_TEXT_SIZE];
 
-        d->command = NULL;
+        d->fallback_child = NULL;
         if (status != 0)
                 log_warning(
                         "director: the fallback command failed: %s. Load balancing continues, but the command is not "
                         "retried; check the program named by 'fallbackcommand'",
                         child_status_format(status, text));
-        director_look_soon(d);
+        director_schedule_update(d);
 }
 
-static void run_command(struct director *d, const struct plan_service *p, enum told told)
+static void run_fallback_command(struct director *d, const struct plan_service *p, enum fallback_state told)
 {
         static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
         char *line, *argv[] = {(char *)"/bin/sh", (char *)"-c", NULL, NULL};
 
-        if (asprintf(&line, "%s %s %s", p->fallback_command, told == TOLD_START ? "start" : "stop",
-                     p->fallback_words) == -1)
+        if (asprintf(&line, "%s %s %s", p->fallback_command, told == FALLBACK_STARTED ? "start" : "stop",
+                     p->fallback_args) == -1)
                 return;
         argv[2] = line;
         const struct child_setup setup = {.loop = d->setup.loop,
@@ -283,9 +286,9 @@ static void run_command(struct director *d, const struct plan_service *p, enum t
                                           .environment = environment,
                                           .stdin_fd = -1,
                                           .extra_fd = -1,
-                                          .on_exit = on_command_end,
+                                          .on_exit = on_fallback_command_exit,
                                           .user = d};
-        int error = child_start(&setup, &d->command);
+        int error = child_start(&setup, &d->fallback_child);
         if (error)
                 log_warning(
                         "director: cannot run the fallback command '%s': %s; load balancing continues without the command",
@@ -293,14 +296,16 @@ static void run_command(struct director *d, const struct plan_service *p, enum t
         free(line);
 }
 
-void director_tell_fallbacks(struct director *d)
+void director_run_fallback_commands(struct director *d)
 {
-        for (size_t i = 0; d->commands && i < d->plan->service_count && !d->command; i++) {
+        for (size_t i = 0; d->has_fallback_commands && i < d->plan->service_count && !d->fallback_child;
+             i++) {
                 const struct plan_service *p = &d->plan->service[i];
-                enum told told = farm_service_up(d->farm, i) ? TOLD_STOP : TOLD_START;
-                if (!p->fallback_command || d->told[i] == told)
+                enum fallback_state told =
+                        farm_is_service_up(d->farm, i) ? FALLBACK_STOPPED : FALLBACK_STARTED;
+                if (!p->fallback_command || d->fallback_state[i] == told)
                         continue;
-                d->told[i] = (unsigned char)told;
-                run_command(d, p, told);
+                d->fallback_state[i] = (unsigned char)told;
+                run_fallback_command(d, p, told);
         }
 }

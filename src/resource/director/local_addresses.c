@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int compare(const void *one, const void *two)
+static int compare_addresses(const void *one, const void *two)
 {
         const struct ip *a = one, *b = two;
 
@@ -15,7 +15,7 @@ static int compare(const void *one, const void *two)
         return memcmp(a->bytes, b->bytes, ip_size(a));
 }
 
-int own_read(struct own *o)
+int local_addresses_read(struct local_addresses *o)
 {
         struct ifaddrs *all;
         size_t most = 0;
@@ -24,7 +24,7 @@ int own_read(struct own *o)
                 return -errno;
         for (const struct ifaddrs *i = all; i; i = i->ifa_next)
                 most++;
-        struct own read = {.ip = calloc(most + 1, sizeof(*read.ip))};
+        struct local_addresses read = {.ip = calloc(most + 1, sizeof(*read.ip))};
         for (const struct ifaddrs *i = all; i && read.ip; i = i->ifa_next) {
                 struct ip *ip = &read.ip[read.count];
                 if (!i->ifa_addr || (i->ifa_addr->sa_family != AF_INET && i->ifa_addr->sa_family != AF_INET6))
@@ -36,19 +36,19 @@ int own_read(struct own *o)
         if (!read.ip)
                 return -ENOMEM;
         if (read.count > 1)
-                qsort(read.ip, read.count, sizeof(*read.ip), compare);
-        own_free(o);
+                qsort(read.ip, read.count, sizeof(*read.ip), compare_addresses);
+        local_addresses_free(o);
         *o = read;
         return 0;
 }
 
-void own_free(struct own *o)
+void local_addresses_free(struct local_addresses *o)
 {
         free(o->ip);
-        *o = (struct own){0};
+        *o = (struct local_addresses){0};
 }
 
-bool own_has(const struct own *o, const struct ip *ip)
+bool local_addresses_contain(const struct local_addresses *o, const struct ip *ip)
 {
-        return o->count && bsearch(ip, o->ip, o->count, sizeof(*o->ip), compare);
+        return o->count && bsearch(ip, o->ip, o->count, sizeof(*o->ip), compare_addresses);
 }

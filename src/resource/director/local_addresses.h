@@ -8,13 +8,13 @@
 #include <stddef.h>
 
 /* {0} is the empty set. */
-struct own {
+struct local_addresses {
         size_t count;
         struct ip *ip; /* sorted */
 };
 
 /* Replaces the set with the kernel's current addresses. Returns 0, or a negative errno with the set
  * unchanged. */
-int own_read(struct own *o);
-void own_free(struct own *o);
-bool own_has(const struct own *o, const struct ip *ip);
+int local_addresses_read(struct local_addresses *o);
+void local_addresses_free(struct local_addresses *o);
+bool local_addresses_contain(const struct local_addresses *o, const struct ip *ip);

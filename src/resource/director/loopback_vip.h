@@ -15,21 +15,21 @@
 
 #include <stdbool.h>
 
-struct loopback {
+struct loopback_vip {
         struct ip ip;
-        const char *device; /* interface on which to hide the address; "" for all */
-        const char *keep;   /* path of the state file, shared by all users on this machine */
-        const char *user;   /* unique name of this user, without whitespace */
+        const char *device;     /* interface on which to hide the address; "" for all */
+        const char *state_path; /* path of the state file, shared by all users on this machine */
+        const char *user;       /* unique name of this user, without whitespace */
 };
 
-#define LOOPBACK_WHY 200
+#define LOOPBACK_MESSAGE_SIZE 200
 
 /* Sets the ARP sysctls and then adds the address, skipping whatever is already in place. Returns 1 if
  * anything had to be changed, 0 if not, or a negative errno. Unless the result is 0, `why` receives a message
  * for operators. */
-int loopback_set(const struct loopback *l, char why[static LOOPBACK_WHY]);
+int loopback_vip_add(const struct loopback_vip *l, char why[static LOOPBACK_MESSAGE_SIZE]);
 /* Removes the address, and then restores the sysctls that no other user needs. Safe to call in any state.
  * Returns 0, or a negative errno with a message in `why`. */
-int loopback_clear(const struct loopback *l, char why[static LOOPBACK_WHY]);
+int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_MESSAGE_SIZE]);
 /* Returns whether this user has set up the address and the address is still on the loopback interface. */
-bool loopback_there(const struct loopback *l);
+bool loopback_vip_exists(const struct loopback_vip *l);

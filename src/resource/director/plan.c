@@ -16,12 +16,12 @@ static void free_hooks(struct plan_hooks *hooks)
 {
         if (!hooks)
                 return;
-        command_free(hooks->commands.on_up);
-        command_free(hooks->commands.on_down);
+        argv_free(hooks->commands.on_up);
+        argv_free(hooks->commands.on_down);
         free(hooks);
 }
 
-void plan_free(struct plan *p)
+void plan_free(struct director_plan *p)
 {
         for (size_t i = 0; p->service && i < p->service_count; i++) {
                 for (size_t j = 0; j < p->service[i].server_count; j++) {
@@ -31,10 +31,10 @@ void plan_free(struct plan *p)
                 free_hooks(p->service[i].hooks);
                 free(p->service[i].server);
                 free(p->service[i].fallback_command);
-                free(p->service[i].maintenance);
+                free(p->service[i].maintenance_dir);
         }
         for (size_t i = 0; i < p->check_count; i++)
-                check_done(&p->check[i].check);
+                config_check_destroy(&p->check[i].check);
         for (size_t i = 0; i < p->file_count; i++) {
                 free(p->file[i].path);
                 free(p->file[i].text);
@@ -42,17 +42,17 @@ void plan_free(struct plan *p)
         free(p->service);
         free(p->check);
         free(p->file);
-        *p = (struct plan){0};
+        *p = (struct director_plan){0};
 }
 
 static int compare_keys(const void *one, const void *two)
 {
         const struct plan_service *a = one, *b = two;
 
-        return virtual_key_compare(&a->service.key, &b->service.key);
+        return lb_service_key_compare(&a->service.key, &b->service.key);
 }
 
-const struct plan_service *plan_sort(struct plan *p)
+const struct plan_service *plan_sort_services(struct director_plan *p)
 {
         if (p->service_count > 1)
                 qsort(p->service, p->service_count, sizeof(*p->service), compare_keys);
@@ -62,7 +62,7 @@ const struct plan_service *plan_sort(struct plan *p)
         return NULL;
 }
 
-const struct plan_service *plan_find(const struct plan *p, const struct virtual_key *key)
+const struct plan_service *plan_find_service(const struct director_plan *p, const struct lb_service_key *key)
 {
         const struct plan_service sought = {.service.key = *key};
 
@@ -71,12 +71,12 @@ const struct plan_service *plan_find(const struct plan *p, const struct virtual_
                        : NULL;
 }
 
-static struct virtual_service service_of(const struct config_virtual *v)
+static struct virtual_service service_from_config(const struct config_virtual_service *v)
 {
         static const uint8_t protocols[] = {[TRANSPORT_TCP] = IPPROTO_TCP,
                                             [TRANSPORT_UDP] = IPPROTO_UDP,
                                             [TRANSPORT_SCTP] = IPPROTO_SCTP};
-        static const uint32_t flags[] = {SERVICE_FLAG_1, SERVICE_FLAG_2, SERVICE_FLAG_3};
+        static const uint32_t flags[] = {SERVICE_SCHED_FLAG_1, SERVICE_SCHED_FLAG_2, SERVICE_SCHED_FLAG_3};
         struct virtual_service s = {
                 .key = {.family = v->ip.family,
                         .port = v->port,
@@ -88,27 +88,28 @@ static struct virtual_service service_of(const struct config_virtual *v)
         };
 
         if (v->mark)
-                s.key = (struct virtual_key){.family = v->version == IP_VERSION_6 ? AF_INET6 : AF_INET,
-                                             .mark = v->mark};
+                s.key = (struct lb_service_key){.family = v->version == IP_VERSION_6 ? AF_INET6 : AF_INET,
+                                                .mark = v->mark};
         if (s.mask_bits == 0)
                 s.mask_bits = s.key.family == AF_INET6 ? 128 : 32;
-        for (size_t i = 0; i < COUNT(flags); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
                 if (v->flags & 1U << i)
                         s.flags |= flags[i];
         text_copy(s.scheduler, sizeof(s.scheduler), v->scheduler);
-        text_copy(s.retriever, sizeof(s.retriever), v->retriever);
+        text_copy(s.persistence_engine, sizeof(s.persistence_engine), v->retriever);
         return s;
 }
 
-static struct real_server real_of(const struct config_real *r, const struct virtual_key *key)
+static struct real_server real_server_from_config(const struct config_real_server *r,
+                                                  const struct lb_service_key *key)
 {
         struct real_server real = {
                 .ip = r->ip,
                 .port = r->port ? r->port : key->port,
                 .forward = r->forward,
                 .weight = (uint32_t)r->weight,
-                .upper = (uint32_t)r->upper,
-                .lower = (uint32_t)r->lower,
+                .upper = (uint32_t)r->upper_threshold,
+                .lower = (uint32_t)r->lower_threshold,
         };
 
         if (r->forward == FORWARD_TUNNEL) {
@@ -132,7 +133,7 @@ static const struct config_pool *find_pool(const struct config_director *d, cons
 }
 
 /* Adds the checks of all pools, ordered by pool and then by server. find_pool() relies on this order. */
-static int put_checks(const struct config_director *d, struct plan *to)
+static int add_pool_checks(const struct config_director *d, struct director_plan *to)
 {
         size_t count = 0;
 
@@ -146,7 +147,7 @@ static int put_checks(const struct config_director *d, struct plan *to)
                 for (size_t j = 0; j < p->server_count; j++)
                         for (size_t k = 0; k < p->check_count; k++) {
                                 struct plan_check *c = &to->check[to->check_count];
-                                if (check_copy(p->check[k].check[j], &c->check) < 0)
+                                if (config_check_copy(p->check[k].check[j], &c->check) < 0)
                                         return -ENOMEM;
                                 to->check_count++;
                                 snprintf(c->name, sizeof(c->name), "%s %s %s", p->name, p->server[j].name,
@@ -171,8 +172,8 @@ static bool copy_command(char *const *argv, char ***ret_copy)
         return copy != NULL;
 }
 
-static int put_hooks(struct config_hooks from, const char *pool, const char *name,
-                     struct plan_hooks **ret_hooks)
+static int copy_hooks(struct config_hooks from, const char *pool, const char *name,
+                      struct plan_hooks **ret_hooks)
 {
         if (!from.on_up && !from.on_down)
                 return 0;
@@ -187,19 +188,20 @@ static int put_hooks(struct config_hooks from, const char *pool, const char *nam
                        : -ENOMEM;
 }
 
-static int put_server_hooks(struct plan_server *s, const struct config_pool *p, const struct config_real *r)
+static int add_server_hooks(struct plan_server *s, const struct config_pool *p,
+                            const struct config_real_server *r)
 {
-        struct config_hooks hooks = {r->hooks.on_up ? r->hooks.on_up : p->all.hooks.on_up,
-                                     r->hooks.on_down ? r->hooks.on_down : p->all.hooks.on_down};
+        struct config_hooks hooks = {r->hooks.on_up ? r->hooks.on_up : p->server_defaults.hooks.on_up,
+                                     r->hooks.on_down ? r->hooks.on_down : p->server_defaults.hooks.on_down};
 
-        return put_hooks(hooks, p->name, r->name, &s->hooks);
+        return copy_hooks(hooks, p->name, r->name, &s->hooks);
 }
 
-static int put_server(struct plan_service *to, const struct config_pool *p, size_t server, size_t first_check)
+static int add_server(struct plan_service *to, const struct config_pool *p, size_t server, size_t first_check)
 {
         struct plan_server *s = &to->server[to->server_count++];
 
-        s->real = real_of(&p->server[server], &to->service.key);
+        s->real = real_server_from_config(&p->server[server], &to->service.key);
         s->check = calloc(p->check_count + 1, sizeof(*s->check));
         if (!s->check)
                 return -ENOMEM;
@@ -208,17 +210,17 @@ static int put_server(struct plan_service *to, const struct config_pool *p, size
         return 0;
 }
 
-static int put_service(const struct config_director *d, const struct config_virtual *v,
-                       bool pool_seen[static POOLS_MAX], struct plan *to)
+static int add_service(const struct config_director *d, const struct config_virtual_service *v,
+                       bool pool_seen[static POOLS_MAX], struct director_plan *to)
 {
-        char key[VIRTUAL_TEXT];
+        char key[SERVICE_KEY_TEXT_SIZE];
         struct plan_service *s = &to->service[to->service_count++];
         size_t count = 0, first;
 
         *s = (struct plan_service){
-                .service = service_of(v),
+                .service = service_from_config(v),
                 .has_fallback = v->has_fallback,
-                .failed = v->failed == FAILED_SERVER_QUIESCE ? FAILED_QUIESCE : FAILED_REMOVE,
+                .failed = v->failed == FAILED_SERVER_QUIESCE ? ON_FAILURE_QUIESCE : ON_FAILURE_REMOVE,
                 .slow_start = v->slow_start,
                 .quorum = (unsigned)v->quorum,
                 .quorum_down = (unsigned)v->quorum_down,
@@ -226,40 +228,41 @@ static int put_service(const struct config_director *d, const struct config_virt
                 .line = v->place.line,
         };
         if (v->has_fallback)
-                s->fallback = real_of(&v->fallback, &s->service.key);
+                s->fallback = real_server_from_config(&v->fallback, &s->service.key);
         for (char **name = v->pool; name && *name; name++)
                 count += find_pool(d, *name, &first)->server_count;
         s->server = calloc(count + 1, sizeof(*s->server));
-        if (!s->server || put_hooks(v->hooks, "", virtual_key_format(&s->service.key, key), &s->hooks) < 0)
+        if (!s->server ||
+            copy_hooks(v->hooks, "", lb_service_key_format(&s->service.key, key), &s->hooks) < 0)
                 return -ENOMEM;
         for (char **name = v->pool; name && *name; name++) {
                 const struct config_pool *p = find_pool(d, *name, &first);
                 for (size_t i = 0; i < p->server_count; i++)
-                        if (put_server(s, p, i, first) < 0 ||
+                        if (add_server(s, p, i, first) < 0 ||
                             (!pool_seen[p - d->pool] &&
-                             put_server_hooks(&s->server[s->server_count - 1], p, &p->server[i]) < 0))
+                             add_server_hooks(&s->server[s->server_count - 1], p, &p->server[i]) < 0))
                                 return -ENOMEM;
                 pool_seen[p - d->pool] = true;
         }
         return 0;
 }
 
-static const char *place_of(const struct plan *p, const struct plan_service *s,
-                            char text[static PLAN_WHY / 4])
+static const char *format_source_location(const struct director_plan *p, const struct plan_service *s,
+                                          char text[static PLAN_ERROR_SIZE / 4])
 {
         if (s->file == SIZE_MAX)
-                snprintf(text, PLAN_WHY / 4, "line %d of the haven configuration", s->line);
+                snprintf(text, PLAN_ERROR_SIZE / 4, "line %d of the haven configuration", s->line);
         else
-                snprintf(text, PLAN_WHY / 4, "%s:%d", p->file[s->file].path, s->line);
+                snprintf(text, PLAN_ERROR_SIZE / 4, "%s:%d", p->file[s->file].path, s->line);
         return text;
 }
 
 /* Sorts the plan, and reports a service that is defined twice, in two files or in a file and haven's
  * configuration. */
-static int find_twins(struct plan *p, char why[static PLAN_WHY])
+static int check_duplicate_services(struct director_plan *p, char why[static PLAN_ERROR_SIZE])
 {
-        const struct plan_service *one = plan_sort(p), *other = one ? one + 1 : NULL;
-        char key[VIRTUAL_TEXT], here[PLAN_WHY / 4], there[PLAN_WHY / 4];
+        const struct plan_service *one = plan_sort_services(p), *other = one ? one + 1 : NULL;
+        char key[SERVICE_KEY_TEXT_SIZE], here[PLAN_ERROR_SIZE / 4], there[PLAN_ERROR_SIZE / 4];
 
         if (!one)
                 return 0;
@@ -267,47 +270,48 @@ static int find_twins(struct plan *p, char why[static PLAN_WHY])
                 other = one;
                 one++;
         }
-        snprintf(why, PLAN_WHY,
+        snprintf(why, PLAN_ERROR_SIZE,
                  "%s: virtual service %s is already defined in %s; remove one of the two definitions",
-                 place_of(p, other, here), virtual_key_format(&one->service.key, key),
-                 place_of(p, one, there));
+                 format_source_location(p, other, here), lb_service_key_format(&one->service.key, key),
+                 format_source_location(p, one, there));
         return -EEXIST;
 }
 
-static bool service_fits_nft(const struct plan_service *p, char why[static NFT_WHY])
+static bool is_service_supported_by_nft(const struct plan_service *p, char why[static NFT_ERROR_SIZE])
 {
         struct virtual_service s = p->service;
 
         s.count = 0;
         s.server = calloc(p->server_count + 1, sizeof(*s.server));
         if (!s.server) {
-                text_copy(why, NFT_WHY, strerror(ENOMEM));
+                text_copy(why, NFT_ERROR_SIZE, strerror(ENOMEM));
                 return false;
         }
         for (size_t i = 0; i < p->server_count; i++)
-                if (p->server[i].use != USE_NEVER || p->failed == FAILED_QUIESCE)
+                if (p->server[i].use != USE_NEVER || p->failed == ON_FAILURE_QUIESCE)
                         s.server[s.count++] = p->server[i].real;
         if (p->has_fallback)
                 s.server[s.count++] = p->fallback;
-        bool fits = nft_can(&s, why);
+        bool fits = nft_supports_service(&s, why);
         free(s.server);
         return fits;
 }
 
-bool plan_fits_nft(const struct plan *p, char why[static PLAN_WHY])
+bool plan_is_supported_by_nft(const struct director_plan *p, char why[static PLAN_ERROR_SIZE])
 {
-        char reason[NFT_WHY], place[PLAN_WHY / 4];
+        char reason[NFT_ERROR_SIZE], place[PLAN_ERROR_SIZE / 4];
 
         for (size_t i = 0; i < p->service_count; i++)
-                if (!service_fits_nft(&p->service[i], reason)) {
-                        snprintf(why, PLAN_WHY, "%s: %s", place_of(p, &p->service[i], place), reason);
+                if (!is_service_supported_by_nft(&p->service[i], reason)) {
+                        snprintf(why, PLAN_ERROR_SIZE, "%s: %s",
+                                 format_source_location(p, &p->service[i], place), reason);
                         return false;
                 }
         return true;
 }
 
 /* The servers' check indexes are adjusted to the checks' new positions. */
-int plan_append(struct plan *to, struct plan *from)
+int plan_append(struct director_plan *to, struct director_plan *from)
 {
         struct plan_service *service =
                 reallocarray(to->service, to->service_count + from->service_count + 1, sizeof(*service));
@@ -330,14 +334,14 @@ int plan_append(struct plan *to, struct plan *from)
                 check[to->check_count++] = from->check[i];
         free(from->service);
         free(from->check);
-        *from = (struct plan){0};
+        *from = (struct director_plan){0};
         return 0;
 }
 
 /* Frees everything in the plan except its list of files. */
-static void drop(struct plan *p)
+static void clear_all_but_files(struct director_plan *p)
 {
-        struct plan files = {.file_count = p->file_count, .file = p->file};
+        struct director_plan files = {.file_count = p->file_count, .file = p->file};
 
         p->file_count = 0;
         p->file = NULL;
@@ -345,50 +349,53 @@ static void drop(struct plan *p)
         *p = files;
 }
 
-static int put_config(const struct config_director *d, struct plan *to)
+static int add_configured_services(const struct config_director *d, struct director_plan *to)
 {
         bool pool_seen[POOLS_MAX] = {0};
-        int error = put_checks(d, to);
+        int error = add_pool_checks(d, to);
 
         to->service = calloc(d->virtual_count + 1, sizeof(*to->service));
         if (!to->service)
                 error = -ENOMEM;
         for (size_t i = 0; i < d->virtual_count && !error; i++)
-                error = put_service(d, &d->virtual[i], pool_seen, to);
+                error = add_service(d, &d->virtual[i], pool_seen, to);
         return error;
 }
 
-int plan_join(const struct config_director *d, struct plan *plan, int error, char why[static PLAN_WHY])
+int plan_merge_config(const struct config_director *d, struct director_plan *plan, int error,
+                      char why[static PLAN_ERROR_SIZE])
 {
-        struct plan own = {0};
+        struct director_plan own = {0};
 
-        if (!error && (put_config(d, &own) < 0 || plan_append(plan, &own) < 0)) {
-                snprintf(why, PLAN_WHY, "%s", strerror(ENOMEM));
+        if (!error && (add_configured_services(d, &own) < 0 || plan_append(plan, &own) < 0)) {
+                snprintf(why, PLAN_ERROR_SIZE, "%s", strerror(ENOMEM));
                 error = -ENOMEM;
         }
         plan_free(&own);
         if (!error)
-                error = find_twins(plan, why);
+                error = check_duplicate_services(plan, why);
         if (error)
-                drop(plan);
+                clear_all_but_files(plan);
         return error;
 }
 
-int plan_from_config(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])
+int plan_from_config(const struct config_director *d, struct director_plan *ret_plan,
+                     char why[static PLAN_ERROR_SIZE])
 {
-        *ret_plan = (struct plan){0};
-        return plan_join(d, ret_plan, plan_put_files(ret_plan, d->ldirectord, why), why);
+        *ret_plan = (struct director_plan){0};
+        return plan_merge_config(d, ret_plan, plan_load_files(ret_plan, d->ldirectord, why), why);
 }
 
-int plan_take(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])
+int plan_take_or_build(const struct config_director *d, struct director_plan *ret_plan,
+                       char why[static PLAN_ERROR_SIZE])
 {
-        struct plan_made *made = d->made;
+        struct prebuilt_plan *made = d->prepared_plan;
 
         if (!made || made->taken)
                 return plan_from_config(d, ret_plan, why);
         *ret_plan = made->plan;
-        memcpy(why, made->why, PLAN_WHY);
+        memcpy(why, made->error_text, PLAN_ERROR_SIZE);
         made->taken = true;
-        made->plan = (struct plan){0};
+        made->plan = (struct director_plan){0};
         return made->error;
 }

@@ -12,37 +12,38 @@
 #include <sys/stat.h>
 
 /* The condition under which a server receives connections. */
-enum plan_use {
-        USE_CHECKED, /* The server is used unless a check finds it down. */
+enum plan_use_policy {
+        USE_UNLESS_DOWN, /* The server is used unless a check finds it down. */
         /* The server is used only after its checks have succeeded, or always if it has no checks. */
-        USE_PROVEN,
+        USE_ONCE_HEALTHY,
         USE_ALWAYS, /* The server is used regardless of its checks. */
         USE_NEVER,
 };
 
 /* The `on-up` and `on-down` commands of a real server or a virtual service. */
 struct plan_hooks {
-        char pool[NAME_SIZE];    /* empty for a virtual service */
-        char name[VIRTUAL_TEXT]; /* "10.0.0.11:80", or the virtual service as in "tcp 10.0.0.111:80" */
+        char pool[NAME_SIZE]; /* empty for a virtual service */
+        char name
+                [SERVICE_KEY_TEXT_SIZE]; /* "10.0.0.11:80", or the virtual service as in "tcp 10.0.0.111:80" */
         struct config_hooks commands;
 };
 
 struct plan_server {
         struct real_server real; /* The table entry, with the configured weight. */
-        enum plan_use use;
+        enum plan_use_policy use;
         size_t check_count;
         size_t *check; /* indexes into plan.check; all of these checks must pass */
         /* The port as configured, which can differ from the port in the table; 0 means real.port. */
-        uint16_t own_port;
+        uint16_t configured_port;
         /* NULL if there are no hooks. If several services share a pool, only the first has its servers'
          * hooks. */
         struct plan_hooks *hooks;
 };
 
 /* What happens to a server that fails. */
-enum plan_failed {
-        FAILED_REMOVE,  /* removed from the table, which ends its connections */
-        FAILED_QUIESCE, /* weight 0, so it gets no new connections */
+enum plan_failure_action {
+        ON_FAILURE_REMOVE,  /* removed from the table, which ends its connections */
+        ON_FAILURE_QUIESCE, /* weight 0, so it gets no new connections */
 };
 
 struct plan_service {
@@ -51,23 +52,23 @@ struct plan_service {
         struct plan_server *server;
         bool has_fallback;
         struct real_server fallback; /* used while too few servers are healthy */
-        enum plan_failed failed;
+        enum plan_failure_action failed;
         span slow_start; /* time for a recovered server to reach its full weight; 0 disables slow start */
         unsigned quorum; /* the service is up with at least this many healthy servers */
         unsigned quorum_down;     /* the service is down with fewer than this many; at most `quorum` */
         struct plan_hooks *hooks; /* NULL if none */
         /* The remaining fields support ldirectord files. */
         /* Shell command, or NULL. Its arguments are "start" when the service goes down or "stop" when it
-         * comes up, followed by `fallback_words`. */
+         * comes up, followed by `fallback_args`. */
         char *fallback_command;
-        char fallback_words[80]; /* for example "10.0.0.111:80 tcp" */
+        char fallback_args[80]; /* for example "10.0.0.111:80 tcp" */
         /* Maintenance directory, or NULL. A file in it that is named after a server takes that server out of
          * use. */
-        char *maintenance;
-        bool stays;   /* the service stays in the table when haven-ldirectord stops */
-        size_t file;  /* index into plan.file; SIZE_MAX for haven's configuration */
-        size_t place; /* position among the services of that file */
-        int line;     /* line number in that file, or in haven's configuration */
+        char *maintenance_dir;
+        bool keep_on_stop;    /* the service stays in the table when haven-ldirectord stops */
+        size_t file;          /* index into plan.file; SIZE_MAX for haven's configuration */
+        size_t index_in_file; /* position among the services of that file */
+        int line;             /* line number in that file, or in haven's configuration */
 };
 
 /* A file's stat() data at the time when its contents were last read. */
@@ -82,26 +83,26 @@ struct plan_file_state {
 /* An ldirectord.cf file that the plan refers to, whether or not it could be parsed. */
 struct plan_file {
         char *path;
-        bool read;       /* the file was parsed successfully; otherwise `autoreload` is unreliable */
+        bool parsed;     /* the file was parsed successfully; otherwise `autoreload` is unreliable */
         bool autoreload; /* the file asks to be reloaded when it changes */
         uint32_t digest; /* digest of the contents; 0 if the file was unreadable */
         /* The file's contents, for callers that save a copy. NULL if they exceed PLAN_TEXT_MAX or a caller
          * has taken them. */
         char *text;
-        bool changed;  /* last result of plan_file_changed() */
-        uint32_t seen; /* digest at the last call of plan_file_changed() */
+        bool changed;              /* last result of plan_file_has_changed() */
+        uint32_t last_seen_digest; /* digest at the last call of plan_file_has_changed() */
         struct plan_file_state state;
 };
 
 /* Size of a check's name, such as "farm 10.0.0.11:80 http". A check probes one server, and its name
  * identifies it across changes of the plan. */
-#define PLAN_NAME 128
+#define PLAN_CHECK_NAME_SIZE 128
 struct plan_check {
-        char name[PLAN_NAME];
+        char name[PLAN_CHECK_NAME_SIZE];
         struct config_check check;
 };
 
-struct plan {
+struct director_plan {
         size_t service_count;
         struct plan_service *service; /* sorted by key */
         size_t check_count;
@@ -110,68 +111,72 @@ struct plan {
         struct plan_file *file;
 };
 
-void plan_free(struct plan *p);
+void plan_free(struct director_plan *p);
 /* Sorts the services by key. Returns NULL if all keys are unique, or else the first of two adjacent services
  * with the same key. */
-const struct plan_service *plan_sort(struct plan *p);
+const struct plan_service *plan_sort_services(struct director_plan *p);
 /* Returns the service with this key, or NULL. The plan must be sorted. */
-const struct plan_service *plan_find(const struct plan *p, const struct virtual_key *key);
+const struct plan_service *plan_find_service(const struct director_plan *p, const struct lb_service_key *key);
 /* Size of the error message of the functions that build a plan. */
-#define PLAN_WHY 2048
+#define PLAN_ERROR_SIZE 2048
 /* Builds a plan from the configuration and the ldirectord files that it names. Reads the files, and so can
  * block. Returns 0, or a negative errno with a message in `why`, one line per faulty file. On failure, the
  * plan contains only its list of files, and must still be freed. */
-int plan_from_config(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
+int plan_from_config(const struct config_director *d, struct director_plan *ret_plan,
+                     char why[static PLAN_ERROR_SIZE]);
 /* Completes a plan whose ldirectord files have already been read, by adding the services from haven's
  * configuration. Reads no files itself. `plan`, `error` and `why` must be the results of an earlier
- * plan_put_files(). Returns the same results as plan_from_config(). */
-int plan_join(const struct config_director *d, struct plan *plan, int error, char why[static PLAN_WHY]);
+ * plan_load_files(). Returns the same results as plan_from_config(). */
+int plan_merge_config(const struct config_director *d, struct director_plan *plan, int error,
+                      char why[static PLAN_ERROR_SIZE]);
 /* Returns whether the nftables backend supports every service with all of its servers. If not, `why`
  * describes the first unsupported service. */
-bool plan_fits_nft(const struct plan *p, char why[static PLAN_WHY]);
+bool plan_is_supported_by_nft(const struct director_plan *p, char why[static PLAN_ERROR_SIZE]);
 /* The error for a plan whose ldirectord files have not been read yet. */
-#define PLAN_UNREAD (-EAGAIN)
-/* Builds a plan that contains only the names of the files, which are to be read later. Returns PLAN_UNREAD,
+#define PLAN_ERROR_FILES_PENDING (-EAGAIN)
+/* Builds a plan that contains only the names of the files, which are to be read later. Returns PLAN_ERROR_FILES_PENDING,
  * or -ENOMEM. */
-int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
+int plan_init_with_pending_files(const struct config_director *d, struct director_plan *ret_plan,
+                                 char why[static PLAN_ERROR_SIZE]);
 /* Moves the services and checks of `from`, which must have no files, to `to`. Returns 0, or -ENOMEM with
  * `from` unchanged. */
-int plan_append(struct plan *to, struct plan *from);
+int plan_append(struct director_plan *to, struct director_plan *from);
 
 /* A plan that a worker thread has built in advance from the same configuration. config_director.made points
  * to it. */
-struct plan_made {
+struct prebuilt_plan {
         bool taken;
         int error;
-        char why[PLAN_WHY];
-        struct plan plan;
+        char error_text[PLAN_ERROR_SIZE];
+        struct director_plan plan;
 };
 /* Moves the prebuilt plan `d->made` to `ret_plan`, and returns the result of building it. If there is no
  * prebuilt plan, or it has already been taken, builds a new one with plan_from_config(). */
-int plan_take(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
+int plan_take_or_build(const struct config_director *d, struct director_plan *ret_plan,
+                       char why[static PLAN_ERROR_SIZE]);
 
 /* --- ldirectord files --- */
 
 #define PLAN_FILE_MAX (8 << 20) /* maximum file size in bytes */
 #define PLAN_TEXT_MAX (1 << 20) /* maximum size of plan_file.text */
 
-struct ldirectord_mistake;
+struct ldirectord_error;
 /* Reads a file, and returns its contents, which the caller frees, and their digest. Returns 0, or a negative
  * errno with `ret_mistake` set. The digest is set even if the contents are invalid, and is 0 if the file is
  * unreadable. Never blocks on a pipe or a device. */
-int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
-                   struct ldirectord_mistake *ret_mistake);
+int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
+                   struct ldirectord_error *ret_mistake);
 /* Adds the services of the files in `paths`, a NULL-terminated array that can itself be NULL. Every file gets
  * an entry in plan.file, even if it is faulty. Returns 0, or a negative errno with one line per faulty file
  * in `why`. -ENOENT means that the only errors are missing files. */
-int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY]);
+int plan_load_files(struct director_plan *to, char *const *paths, char why[static PLAN_ERROR_SIZE]);
 /* Returns parser callbacks that resolve names locally, without DNS, and log warnings with the prefix `path`.
  * `path` must outlive the result. */
-struct ldirectord_lookup plan_lookup(const char *path);
+struct ldirectord_callbacks plan_parser_callbacks(const char *path);
 /* Returns true if the file should be reloaded. That requires that its contents differ from those that the
  * plan was built from, and that they have not changed since the previous call. The second condition avoids
  * reloading a file that is still being written. */
-bool plan_file_changed(struct plan_file *f);
+bool plan_file_has_changed(struct plan_file *f);
 /* Builds a plan that contains only copies of these file entries, without their text. Returns 0 or -ENOMEM.
  * The plan must be freed even on failure. */
-int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t count);
+int plan_copy_files(struct director_plan *ret_plan, const struct plan_file *file, size_t count);

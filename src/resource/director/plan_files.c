@@ -23,7 +23,7 @@
 
 /* Opens a regular file, without blocking if the path is a pipe or a device. Returns a descriptor or a
  * negative errno. */
-static int open_regular(const char *path, struct stat *ret_stat, struct ldirectord_mistake *ret_mistake)
+static int open_regular_file(const char *path, struct stat *ret_stat, struct ldirectord_error *ret_mistake)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         int error = fd == -1 || fstat(fd, ret_stat) == -1 ? -errno : 0;
@@ -62,7 +62,7 @@ static int read_bytes(int fd, size_t size, char **ret_bytes, size_t *ret_n)
 }
 
 /* Returns the FNV-1a hash of the bytes, but never 0. */
-static uint32_t digest_of(const char *bytes, size_t n)
+static uint32_t hash_contents(const char *bytes, size_t n)
 {
         uint32_t digest = 2166136261U;
 
@@ -71,16 +71,16 @@ static uint32_t digest_of(const char *bytes, size_t n)
         return digest ? digest : 1;
 }
 
-int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
-                   struct ldirectord_mistake *ret_mistake)
+int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
+                   struct ldirectord_error *ret_mistake)
 {
         struct stat st = {0};
         size_t n = 0;
 
         *ret_text = NULL;
         *ret_digest = 0;
-        *ret_mistake = (struct ldirectord_mistake){0};
-        int fd = open_regular(path, &st, ret_mistake);
+        *ret_mistake = (struct ldirectord_error){0};
+        int fd = open_regular_file(path, &st, ret_mistake);
         if (fd < 0)
                 return fd;
         int error = read_bytes(fd, (size_t)st.st_size, ret_text, &n);
@@ -89,8 +89,8 @@ int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
                 snprintf(ret_mistake->text, sizeof(ret_mistake->text), "%s", strerror(-error));
                 return error;
         }
-        *ret_digest = digest_of(*ret_text, n);
-        error = ldirectord_is_text(*ret_text, n, ret_mistake);
+        *ret_digest = hash_contents(*ret_text, n);
+        error = ldirectord_validate_text(*ret_text, n, ret_mistake);
         if (error) {
                 free(*ret_text);
                 *ret_text = NULL;
@@ -101,7 +101,7 @@ int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
 /* Returns true if the file's ctime is old enough to detect the next write. A second write within the same
  * tick of the file system's clock would not change the ctime. For a recently written file, the caller must
  * therefore read the contents again instead of relying on stat(). */
-static bool is_settled(const struct stat *st)
+static bool is_ctime_reliable(const struct stat *st)
 {
         struct timespec now;
 
@@ -109,37 +109,37 @@ static bool is_settled(const struct stat *st)
         return now.tv_sec - st->st_ctim.tv_sec > 1 || now.tv_sec < st->st_ctim.tv_sec;
 }
 
-static bool is_same(const struct plan_file_state *s, const struct stat *st)
+static bool is_file_unchanged(const struct plan_file_state *s, const struct stat *st)
 {
         return s->known && s->device == st->st_dev && s->inode == st->st_ino && s->size == st->st_size &&
                s->changed.tv_sec == st->st_ctim.tv_sec && s->changed.tv_nsec == st->st_ctim.tv_nsec;
 }
 
-bool plan_file_changed(struct plan_file *f)
+bool plan_file_has_changed(struct plan_file *f)
 {
-        struct ldirectord_mistake mistake;
-        uint32_t now = f->seen;
+        struct ldirectord_error mistake;
+        uint32_t now = f->last_seen_digest;
         struct stat st = {0};
         char *text = NULL;
 
         int error = stat(f->path, &st);
-        if (error || !is_same(&f->state, &st)) {
-                plan_file_text(f->path, &text, &now, &mistake);
+        if (error || !is_file_unchanged(&f->state, &st)) {
+                plan_read_file(f->path, &text, &now, &mistake);
                 free(text);
         }
-        f->state = (struct plan_file_state){.known = !error && is_settled(&st),
+        f->state = (struct plan_file_state){.known = !error && is_ctime_reliable(&st),
                                             .device = st.st_dev,
                                             .inode = st.st_ino,
                                             .size = st.st_size,
                                             .changed = st.st_ctim};
-        f->changed = now != f->digest && now == f->seen;
-        f->seen = now;
+        f->changed = now != f->digest && now == f->last_seen_digest;
+        f->last_seen_digest = now;
         return f->changed;
 }
 
-int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t count)
+int plan_copy_files(struct director_plan *ret_plan, const struct plan_file *file, size_t count)
 {
-        *ret_plan = (struct plan){.file = calloc(count + 1, sizeof(*file))};
+        *ret_plan = (struct director_plan){.file = calloc(count + 1, sizeof(*file))};
         for (size_t i = 0; ret_plan->file && i < count; i++) {
                 struct plan_file *to = &ret_plan->file[ret_plan->file_count++];
                 *to = file[i];
@@ -155,7 +155,7 @@ int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t 
 
 /* Resolves a host name using only /etc/hosts. A DNS query could block haven-core for longer than its cluster
  * lease lasts. */
-static int find_host(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
+static int resolve_from_hosts_file(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
 {
         char line[1024], *rest;
         FILE *hosts = fopen("/etc/hosts", "re");
@@ -175,7 +175,7 @@ static int find_host(void *user, const char *name, sa_family_t family, struct ip
 }
 
 /* Resolves a port name. This must be thread-safe, because a reload reads the files in a worker thread. */
-static int find_port(void *user, const char *name, uint8_t protocol, uint16_t *ret_port)
+static int resolve_port(void *user, const char *name, uint8_t protocol, uint16_t *ret_port)
 {
         const char *by = protocol == IPPROTO_UDP ? "udp" : protocol == IPPROTO_TCP ? "tcp" : NULL;
         struct servent buffer, *found = NULL;
@@ -187,23 +187,25 @@ static int find_port(void *user, const char *name, uint8_t protocol, uint16_t *r
         return 0;
 }
 
-/* Logs a parser warning. plan_lookup() sets no `append` callback, because havend has its own log and never
+/* Logs a parser warning. plan_parser_callbacks() sets no `append` callback, because havend has its own log and never
  * writes the log files that ldirectord.cf names. */
-static void log_warn(void *user, int line, const char *text)
+static void on_parser_warning(void *user, int line, const char *text)
 {
         log_warning("director: %s:%d: %s", (const char *)user, line, text);
 }
 
-struct ldirectord_lookup plan_lookup(const char *path)
+struct ldirectord_callbacks plan_parser_callbacks(const char *path)
 {
-        return (struct ldirectord_lookup){
-                .host = find_host, .port = find_port, .warn = log_warn, .user = (void *)path};
+        return (struct ldirectord_callbacks){.resolve_host = resolve_from_hosts_file,
+                                             .resolve_port = resolve_port,
+                                             .warn = on_parser_warning,
+                                             .user = (void *)path};
 }
 
 /* --- plans --- */
 
 /* Appends an entry for the file to the plan. Returns NULL if out of memory. */
-static struct plan_file *add_file(struct plan *to, const char *path)
+static struct plan_file *add_file(struct director_plan *to, const char *path)
 {
         struct plan_file *file = reallocarray(to->file, to->file_count + 1, sizeof(*file));
 
@@ -218,16 +220,17 @@ static struct plan_file *add_file(struct plan *to, const char *path)
         return file;
 }
 
-static int put_text(const char *text, const struct ldirectord_lookup *lookup, struct plan_file *to_file,
-                    size_t number, struct plan *to, struct ldirectord_mistake *ret_mistake)
+static int parse_into_plan(const char *text, const struct ldirectord_callbacks *lookup,
+                           struct plan_file *to_file, size_t number, struct director_plan *to,
+                           struct ldirectord_error *ret_mistake)
 {
         struct ldirectord_file file = {0};
-        struct plan plan = {0};
-        int error = ldirectord_read(text, lookup, &file, ret_mistake);
+        struct director_plan plan = {0};
+        int error = ldirectord_parse(text, lookup, &file, ret_mistake);
 
         if (!error)
-                error = ldirectord_plan(&file, lookup, &plan, ret_mistake);
-        to_file->read = !error;
+                error = ldirectord_build_plan(&file, lookup, &plan, ret_mistake);
+        to_file->parsed = !error;
         to_file->autoreload = file.autoreload;
         for (size_t i = 0; i < plan.service_count; i++)
                 plan.service[i].file = number;
@@ -239,18 +242,18 @@ static int put_text(const char *text, const struct ldirectord_lookup *lookup, st
 }
 
 /* Reads one file and adds its services to the plan. Returns 0, or a negative errno with `ret_mistake` set. */
-static int put_file(struct plan *to, const char *path, struct ldirectord_mistake *ret_mistake)
+static int load_file(struct director_plan *to, const char *path, struct ldirectord_error *ret_mistake)
 {
-        const struct ldirectord_lookup lookup = plan_lookup(path);
+        const struct ldirectord_callbacks lookup = plan_parser_callbacks(path);
         struct plan_file *file = add_file(to, path);
         char *text;
 
-        *ret_mistake = (struct ldirectord_mistake){0};
+        *ret_mistake = (struct ldirectord_error){0};
         if (!file)
                 return -ENOMEM;
-        int error = plan_file_text(path, &text, &file->digest, ret_mistake);
+        int error = plan_read_file(path, &text, &file->digest, ret_mistake);
         if (!error)
-                error = put_text(text, &lookup, file, to->file_count - 1, to, ret_mistake);
+                error = parse_into_plan(text, &lookup, file, to->file_count - 1, to, ret_mistake);
         if (!error && strlen(text) <= PLAN_TEXT_MAX)
                 file->text = text;
         else
@@ -259,29 +262,29 @@ static int put_file(struct plan *to, const char *path, struct ldirectord_mistake
 }
 
 /* Appends the error to `why` as a new line, if the line fits. */
-static void add_mistake(const char *path, const struct ldirectord_mistake *m, int error,
-                        char why[static PLAN_WHY])
+static void append_error(const char *path, const struct ldirectord_error *m, int error,
+                         char why[static PLAN_ERROR_SIZE])
 {
         const char *text = m->text[0] ? m->text : strerror(-error);
         size_t n = strlen(why);
-        int more =
-                m->line ? snprintf(why + n, PLAN_WHY - n, "%s%s:%d: %s", n ? "\n" : "", path, m->line, text)
-                        : snprintf(why + n, PLAN_WHY - n, "%s%s: %s", n ? "\n" : "", path, text);
+        int more = m->line ? snprintf(why + n, PLAN_ERROR_SIZE - n, "%s%s:%d: %s", n ? "\n" : "", path,
+                                      m->line, text)
+                           : snprintf(why + n, PLAN_ERROR_SIZE - n, "%s%s: %s", n ? "\n" : "", path, text);
 
-        if (n && (size_t)more >= PLAN_WHY - n)
+        if (n && (size_t)more >= PLAN_ERROR_SIZE - n)
                 why[n] = '\0';
 }
 
-int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY])
+int plan_load_files(struct director_plan *to, char *const *paths, char why[static PLAN_ERROR_SIZE])
 {
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
         int worst = 0;
 
         why[0] = '\0';
         for (; paths && *paths; paths++) {
-                int error = put_file(to, *paths, &mistake);
+                int error = load_file(to, *paths, &mistake);
                 if (error)
-                        add_mistake(*paths, &mistake, error, why);
+                        append_error(*paths, &mistake, error, why);
                 /* Return -ENOENT only if no other error occurs. Callers treat a missing file as less serious,
                  * because the file might exist on another node. */
                 if (!worst || worst == -ENOENT)
@@ -290,12 +293,13 @@ int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY
         return worst;
 }
 
-int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY])
+int plan_init_with_pending_files(const struct config_director *d, struct director_plan *ret_plan,
+                                 char why[static PLAN_ERROR_SIZE])
 {
-        *ret_plan = (struct plan){0};
-        snprintf(why, PLAN_WHY, "the ldirectord files are still being read");
+        *ret_plan = (struct director_plan){0};
+        snprintf(why, PLAN_ERROR_SIZE, "the ldirectord files are still being read");
         for (char **path = d->ldirectord; path && *path; path++)
                 if (!add_file(ret_plan, *path))
                         return -ENOMEM;
-        return PLAN_UNREAD;
+        return PLAN_ERROR_FILES_PENDING;
 }

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #define LISTED_MAX 16 /* maximum number of services, and of servers, reported individually */
-/* A service whose USE_PROVEN servers have no check result yet is not confirmed as down for this long. */
-#define FIRST_CHECK_US span_s(30).us
+/* A service whose USE_ONCE_HEALTHY servers have no check result yet is not confirmed as down for this long. */
+#define FIRST_CHECK_GRACE_US span_s(30).us
 
 static const struct problem_type virtual_service_down = {
         .code = "virtual-service-down",
@@ -56,49 +56,50 @@ struct server_list {
 static bool describe_failure(const struct director *d, size_t service, size_t server,
                              char text[static PROBLEM_TEXT_SIZE])
 {
-        size_t check = farm_failed_check(d->farm, service, server);
-        char reason[REASON_TEXT];
+        size_t check = farm_find_failed_check(d->farm, service, server);
+        char reason[REASON_TEXT_SIZE];
         struct check_result result;
 
         if (check == SIZE_MAX)
                 return false;
         text_format(text, PROBLEM_TEXT_SIZE, "%s is down: %s", d->plan->check[check].name,
-                    director_check(d, check, &result, reason) ? reason : "no check result is available");
+                    director_get_check_result(d, check, &result, reason) ? reason
+                                                                         : "no check result is available");
         return true;
 }
 
 /* Returns whether the service is down. A service that is configured with only a fallback server does not
  * count as down. */
-static bool is_down(const struct director *d, size_t service)
+static bool is_service_down(const struct director *d, size_t service)
 {
         const struct plan_service *p = &d->plan->service[service];
 
         return (p->server_count > 0 || !p->has_fallback) &&
-               (!farm_service_up(d->farm, service) || farm_working(d->farm, service) == 0);
+               (!farm_is_service_up(d->farm, service) || farm_count_usable_servers(d->farm, service) == 0);
 }
 
 static void raise_service_down(const struct director *d, size_t service, const struct problem_sink *to)
 {
         const struct plan_service *p = &d->plan->service[service];
-        char name[VIRTUAL_TEXT], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE] = "";
+        char name[SERVICE_KEY_TEXT_SIZE], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE] = "";
         struct problem_sink about = *to;
         bool unchecked = false;
 
         for (size_t i = 0; i < p->server_count && !describe_failure(d, service, i, failure); i++)
-                unchecked |=
-                        p->server[i].use == USE_PROVEN && farm_server(d->farm, service, i) == SERVER_DOWN;
-        text_format(object, sizeof(object), "virtual %s", virtual_key_format(&p->service.key, name));
+                unchecked |= p->server[i].use == USE_ONCE_HEALTHY &&
+                             farm_server_state(d->farm, service, i) == SERVER_DOWN;
+        text_format(object, sizeof(object), "virtual %s", lb_service_key_format(&p->service.key, name));
         about.object = object;
         struct problem *problem = problem_raise(
                 &about, &virtual_service_down, "%s has %zu of %zu real servers in use and requires %u%s%s%s",
-                name, farm_working(d->farm, service), p->server_count, p->quorum ? p->quorum : 1,
+                name, farm_count_usable_servers(d->farm, service), p->server_count, p->quorum ? p->quorum : 1,
                 p->has_fallback ? "; the fallback server answers the clients instead" : "",
                 failure[0] ? "; " : "", failure);
-        if (unchecked && !failure[0] && to->wall_us - problem->since_us < FIRST_CHECK_US)
+        if (unchecked && !failure[0] && to->wall_us - problem->since_us < FIRST_CHECK_GRACE_US)
                 problem->confirmed = false;
 }
 
-static bool is_listed(const struct server_list *listed, const struct real_server *r)
+static bool is_server_listed(const struct server_list *listed, const struct real_server *r)
 {
         for (size_t i = 0; i < listed->count; i++)
                 if (listed->server[i]->port == r->port && ip_equal(&listed->server[i]->ip, &r->ip))
@@ -112,18 +113,18 @@ static bool raise_servers_down(const struct director *d, size_t service, struct 
                                const struct problem_sink *to)
 {
         const struct plan_service *p = &d->plan->service[service];
-        char name[SERVER_TEXT], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE];
+        char name[SERVER_TEXT_SIZE], object[PROBLEM_OBJECT_SIZE], failure[PROBLEM_TEXT_SIZE];
         struct problem_sink about = *to;
 
         about.object = object;
         for (size_t i = 0; i < p->server_count; i++) {
                 const struct real_server *r = &p->server[i].real;
-                if (farm_failed_check(d->farm, service, i) == SIZE_MAX || is_listed(listed, r))
+                if (farm_find_failed_check(d->farm, service, i) == SIZE_MAX || is_server_listed(listed, r))
                         continue;
                 if (listed->count == LISTED_MAX)
                         return false;
                 listed->server[listed->count++] = r;
-                text_format(object, sizeof(object), "real %s", endpoint_format(&r->ip, r->port, name));
+                text_format(object, sizeof(object), "real %s", lb_endpoint_format(&r->ip, r->port, name));
                 if (describe_failure(d, service, i, failure))
                         problem_raise(&about, &real_server_down, "%s", failure);
         }
@@ -132,7 +133,7 @@ static bool raise_servers_down(const struct director *d, size_t service, struct 
 
 /* Raises the problems of all services and servers. The servers of a service that is down are not reported
  * separately. */
-static void examine_farm(const struct director *d, const struct problem_sink *to)
+static void raise_farm_problems(const struct director *d, const struct problem_sink *to)
 {
         struct problem_sink cluster = *to;
         struct server_list listed = {0};
@@ -141,7 +142,7 @@ static void examine_farm(const struct director *d, const struct problem_sink *to
 
         cluster.node = "";
         for (size_t i = 0; i < d->plan->service_count; i++) {
-                if (!is_down(d, i))
+                if (!is_service_down(d, i))
                         all_listed = all_listed && raise_servers_down(d, i, &listed, &cluster);
                 else if (down++ < LISTED_MAX)
                         raise_service_down(d, i, &cluster);
@@ -166,20 +167,21 @@ static void on_nft_probed(void *user, int error, const char *text)
 
         d->nft_probe = NULL;
         if (error)
-                readiness_failed(&d->readiness, instant_now(), &director_not_ready, "cannot use nftables: %s",
-                                 text);
+                readiness_record_failure(&d->readiness, instant_now(), &director_not_ready,
+                                         "cannot use nftables: %s", text);
         else
-                readiness_passed(&d->readiness, instant_now());
+                readiness_record_success(&d->readiness, instant_now());
 }
 
-static bool would_not_forward(const struct director *d, instant now, char text[static DIRECTOR_SHUT_TEXT])
+static bool lacks_required_forwarding(const struct director *d, instant now,
+                                      char text[static FORWARDING_ERROR_SIZE])
 {
-        struct table table;
+        struct lb_table table;
 
-        if (farm_table(d->farm, now, &table) < 0)
+        if (farm_build_table(d->farm, now, &table) < 0)
                 return false;
         bool blocked = director_forwarding_is_off(&table, text);
-        table_free(&table);
+        lb_table_free(&table);
         return blocked;
 }
 
@@ -187,36 +189,36 @@ static bool would_not_forward(const struct director *d, instant now, char text[s
  * verifies that IP forwarding is enabled if it is needed. With IPVS, nothing else is tested, because the
  * preloaded table proves that the kernel supports IPVS. With nftables, a standby node has no table, so the
  * check verifies that the services are supported and that haven-nft can read the ruleset. */
-static void start_probe(struct director *d, instant now)
+static void start_readiness_check(struct director *d, instant now)
 {
-        char why[PLAN_WHY];
-        bool nft = d->backend == &backend_nft;
+        char why[PLAN_ERROR_SIZE];
+        bool nft = d->backend == &director_nft_backend;
 
-        if ((nft && !plan_fits_nft(d->plan, why)) || would_not_forward(d, now, why)) {
-                readiness_failed(&d->readiness, now, &director_not_ready, "%s", why);
+        if ((nft && !plan_is_supported_by_nft(d->plan, why)) || lacks_required_forwarding(d, now, why)) {
+                readiness_record_failure(&d->readiness, now, &director_not_ready, "%s", why);
         } else if (!nft) {
-                readiness_passed(&d->readiness, now);
+                readiness_record_success(&d->readiness, now);
         } else {
-                int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_LOOK, NULL, 0,
+                int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_PROBE, NULL, 0,
                                           on_nft_probed, d, &d->nft_probe);
                 if (error)
-                        readiness_failed(&d->readiness, now, &director_not_ready, "cannot run %s: %s",
-                                         d->nft.program, strerror(-error));
+                        readiness_record_failure(&d->readiness, now, &director_not_ready, "cannot run %s: %s",
+                                                 d->nft.program, strerror(-error));
         }
 }
 
-void director_problems(struct director *d, const struct problem_sink *to)
+void director_report_problems(struct director *d, const struct problem_sink *to)
 {
         if (d->active) {
-                readiness_passed(&d->readiness, to->now);
-                if (director_trouble(d)[0])
-                        problem_raise(to, &director_not_forwarding, "%s", director_trouble(d));
-                examine_farm(d, to);
-        } else if (director_tends(d) && d->trouble[0]) {
-                problem_raise(to, &director_not_ready, "%s", d->trouble);
+                readiness_record_success(&d->readiness, to->now);
+                if (director_error_text(d)[0])
+                        problem_raise(to, &director_not_forwarding, "%s", director_error_text(d));
+                raise_farm_problems(d, to);
+        } else if (director_maintains_table(d) && d->error_text[0]) {
+                problem_raise(to, &director_not_ready, "%s", d->error_text);
         } else {
-                if (!d->nft_probe && d->task != TASK_START && readiness_due(&d->readiness, to))
-                        start_probe(d, to->now);
+                if (!d->nft_probe && d->task != TASK_START && readiness_begin_if_due(&d->readiness, to))
+                        start_readiness_check(d, to->now);
                 readiness_report(&d->readiness, to);
         }
 }

@@ -13,12 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FILE_MAX (1 << 23)
+#define FILE_SIZE_MAX (1 << 23)
 /* The drain file is rewritten when its line count reaches twice the number of drained servers plus this
  * margin. */
-#define LINES_SPARE 256
+#define COMPACTION_MARGIN_LINES 256
 
-int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain)
+int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port, bool drain)
 {
         bool whole_address = false;
         size_t kept = 0;
@@ -35,15 +35,15 @@ int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain)
                 return 0;
         if (d->count == DRAINS_MAX)
                 return -ENOSPC;
-        if (d->count == d->room) {
-                size_t room = d->room ? 2 * d->room : 16;
-                struct drained *grown = reallocarray(d->server, room, sizeof(*grown));
+        if (d->count == d->capacity) {
+                size_t room = d->capacity ? 2 * d->capacity : 16;
+                struct drain_entry *grown = reallocarray(d->server, room, sizeof(*grown));
                 if (!grown)
                         return -ENOMEM;
                 d->server = grown;
-                d->room = room;
+                d->capacity = room;
         }
-        d->server[d->count++] = (struct drained){.ip = *ip, .port = port, .exception = !drain};
+        d->server[d->count++] = (struct drain_entry){.ip = *ip, .port = port, .exception = !drain};
         return 0;
 }
 
@@ -57,11 +57,11 @@ static int parse_number(const char *text, unsigned long most, unsigned long *ret
         return *rest || *ret_number > most ? -EINVAL : 0;
 }
 
-int virtual_key_parse(const char *text, struct virtual_key *ret_key)
+int lb_service_key_parse(const char *text, struct lb_service_key *ret_key)
 {
         static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP};
         const char *blank = strchr(text, ' ');
-        struct virtual_key key = {0};
+        struct lb_service_key key = {0};
         unsigned long mark = 0;
 
         if (!blank)
@@ -70,12 +70,12 @@ int virtual_key_parse(const char *text, struct virtual_key *ret_key)
         if (!strncmp(text, "mark ", 5) || !strncmp(text, "mark6 ", 6)) {
                 if (parse_number(blank + 1, UINT32_MAX, &mark) < 0 || mark == 0)
                         return -EINVAL;
-                *ret_key =
-                        (struct virtual_key){.family = n == 5 ? AF_INET6 : AF_INET, .mark = (uint32_t)mark};
+                *ret_key = (struct lb_service_key){.family = n == 5 ? AF_INET6 : AF_INET,
+                                                   .mark = (uint32_t)mark};
                 return 0;
         }
-        for (size_t i = 0; i < COUNT(protocols); i++) {
-                const char *name = protocol_name(protocols[i]);
+        for (size_t i = 0; i < ARRAY_SIZE(protocols); i++) {
+                const char *name = lb_protocol_name(protocols[i]);
                 if (strlen(name) == n && !strncmp(text, name, n))
                         key.protocol = protocols[i];
         }
@@ -88,7 +88,7 @@ int virtual_key_parse(const char *text, struct virtual_key *ret_key)
 
 /* Replaces the file with `text`, and frees `text`. If `whole` is false, the text is incomplete and the result
  * is -ENOMEM. */
-static int replace(const char *path, char *text, size_t n, bool whole)
+static int replace_file_and_free(const char *path, char *text, size_t n, bool whole)
 {
         int error = whole ? file_replace(path, text, n, 0600) : -ENOMEM;
 
@@ -96,23 +96,23 @@ static int replace(const char *path, char *text, size_t n, bool whole)
         return error;
 }
 
-static void close_drains(struct drains *d)
+static void close_drain_file(struct drain_list *d)
 {
         if (d->file)
                 fclose(d->file);
         d->file = NULL;
 }
 
-void drains_free(struct drains *d)
+void director_drains_free(struct drain_list *d)
 {
-        close_drains(d);
+        close_drain_file(d);
         free(d->server);
-        *d = (struct drains){0};
+        *d = (struct drain_list){0};
 }
 
-static int keep_drains(const char *path, struct drains *d)
+static int rewrite_drain_file(const char *path, struct drain_list *d)
 {
-        char *text = NULL, endpoint[SERVER_TEXT];
+        char *text = NULL, endpoint[SERVER_TEXT_SIZE];
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
@@ -120,16 +120,16 @@ static int keep_drains(const char *path, struct drains *d)
                 return -ENOMEM;
         for (size_t i = 0; i < d->count; i++)
                 fprintf(to, "%s%s\n", d->server[i].exception ? "-" : "",
-                        endpoint_format(&d->server[i].ip, d->server[i].port, endpoint));
-        close_drains(d);
+                        lb_endpoint_format(&d->server[i].ip, d->server[i].port, endpoint));
+        close_drain_file(d);
         bool whole = fclose(to) == 0; /* fclose() sets `text` and `n`. */
-        int error = replace(path, text, n, whole);
+        int error = replace_file_and_free(path, text, n, whole);
         d->lines = error ? SIZE_MAX : d->count;
         return error;
 }
 
 /* Opens the file for appending. Returns NULL on failure. */
-static FILE *append_to(const char *path)
+static FILE *open_for_append(const char *path)
 {
         int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
         FILE *file = fd == -1 ? NULL : fdopen(fd, "a");
@@ -140,48 +140,48 @@ static FILE *append_to(const char *path)
 }
 
 /* Appends "10.0.0.11:80" for a drained server, or "-10.0.0.11:80" for an undrained server. */
-static int append_drain(const char *path, struct drains *d, const struct drained *server, bool drain)
+static int append_drain(const char *path, struct drain_list *d, const struct drain_entry *server, bool drain)
 {
-        char endpoint[SERVER_TEXT];
+        char endpoint[SERVER_TEXT_SIZE];
 
         if (!d->file)
-                d->file = append_to(path);
+                d->file = open_for_append(path);
         if (!d->file)
                 return -errno;
-        fprintf(d->file, "%s%s\n", drain ? "" : "-", endpoint_format(&server->ip, server->port, endpoint));
+        fprintf(d->file, "%s%s\n", drain ? "" : "-", lb_endpoint_format(&server->ip, server->port, endpoint));
         return fflush(d->file) == 0 ? 0 : -errno;
 }
 
 /* Appending is preferred, so that draining many servers in a row does not rewrite the whole file for each of
  * them. */
-int keep_drain(const char *path, struct drains *d, const struct drained *server, bool drain)
+int director_save_drain(const char *path, struct drain_list *d, const struct drain_entry *server, bool drain)
 {
-        bool anew = d->lines >= 2 * d->count + LINES_SPARE;
+        bool anew = d->lines >= 2 * d->count + COMPACTION_MARGIN_LINES;
 
         if (anew || append_drain(path, d, server, drain) < 0)
-                return keep_drains(path, d);
+                return rewrite_drain_file(path, d);
         d->lines++;
         return 0;
 }
 
-int keep_services(const char *path, const struct table *t)
+int director_save_services(const char *path, const struct lb_table *t)
 {
-        char *text = NULL, key[VIRTUAL_TEXT];
+        char *text = NULL, key[SERVICE_KEY_TEXT_SIZE];
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
         if (!to)
                 return -ENOMEM;
         for (size_t i = 0; i < t->count; i++)
-                fprintf(to, "%s\n", virtual_key_format(&t->service[i].key, key));
+                fprintf(to, "%s\n", lb_service_key_format(&t->service[i].key, key));
         bool whole = fclose(to) == 0;
-        return replace(path, text, n, whole);
+        return replace_file_and_free(path, text, n, whole);
 }
 
-static void each_line(const char *path, void (*take)(void *to, const char *line), void *to)
+static void for_each_line(const char *path, void (*take)(void *to, const char *line), void *to)
 {
-        char *text = calloc(1, FILE_MAX + 1), *save = NULL;
-        ssize_t n = text ? file_read(path, text, FILE_MAX) : -ENOMEM;
+        char *text = calloc(1, FILE_SIZE_MAX + 1), *save = NULL;
+        ssize_t n = text ? file_read(path, text, FILE_SIZE_MAX) : -ENOMEM;
 
         for (char *line = n > 0 ? strtok_r(text, "\n", &save) : NULL; line;
              line = strtok_r(NULL, "\n", &save))
@@ -189,38 +189,39 @@ static void each_line(const char *path, void (*take)(void *to, const char *line)
         free(text);
 }
 
-static void take_drain(void *to, const char *line)
+static void parse_drain_line(void *to, const char *line)
 {
-        struct drains *d = to;
+        struct drain_list *d = to;
         bool drain = line[0] != '-';
         struct ip ip;
         uint16_t port;
 
         d->lines++;
         if (ip_parse_endpoint(line + !drain, &ip, &port) == 0)
-                drains_set(d, &ip, port, drain);
+                director_drains_set(d, &ip, port, drain);
 }
 
-static void take_service(void *to, const char *line)
+static void parse_service_line(void *to, const char *line)
 {
         struct virtual_service s = {0};
 
-        if (virtual_key_parse(line, &s.key) == 0)
-                table_add(to, &s);
+        if (lb_service_key_parse(line, &s.key) == 0)
+                lb_table_add_service(to, &s);
 }
 
-void kept_drains(const char *path, struct drains *ret_drains)
+void director_load_drains(const char *path, struct drain_list *ret_drains)
 {
-        *ret_drains = (struct drains){0};
-        each_line(path, take_drain, ret_drains);
+        *ret_drains = (struct drain_list){0};
+        for_each_line(path, parse_drain_line, ret_drains);
 }
 
-void kept_services(const char *path, struct table *ret_table)
+void director_load_services(const char *path, struct lb_table *ret_table)
 {
         const struct virtual_service *twin;
 
-        *ret_table = (struct table){0};
-        each_line(path, take_service, ret_table);
-        if (!table_sort(ret_table, &twin))
-                table_free(ret_table); /* keep_services() writes no duplicates, so distrust the file. */
+        *ret_table = (struct lb_table){0};
+        for_each_line(path, parse_service_line, ret_table);
+        if (!lb_table_sort(ret_table, &twin))
+                lb_table_free(
+                        ret_table); /* director_save_services() writes no duplicates, so distrust the file. */
 }

@@ -9,7 +9,7 @@
 
 #define DRAINS_MAX 65536
 
-struct drained {
+struct drain_entry {
         struct ip ip;
         uint16_t port; /* 0 matches every port */
 
@@ -18,27 +18,27 @@ struct drained {
         bool exception;
 };
 
-struct drains {
-        size_t count, room;
-        struct drained *server;
+struct drain_list {
+        size_t count, capacity;
+        struct drain_entry *server;
         size_t lines; /* lines in the file, a log in which the last entry for a server wins */
         FILE *file;   /* the file opened for appending, or NULL */
 };
 
 /* Frees the list and resets it to {0}, the empty list. */
-void drains_free(struct drains *d);
+void director_drains_free(struct drain_list *d);
 /* Adds a server to the list or removes it. Undraining with port 0 removes all entries for the address.
  * Returns 0, -ENOMEM, or -ENOSPC if the list already has DRAINS_MAX entries. */
-int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain);
+int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port, bool drain);
 
-/* Saves a change that drains_set() has just made, by appending a line or by rewriting the file. Returns 0 or
+/* Saves a change that director_drains_set() has just made, by appending a line or by rewriting the file. Returns 0 or
  * a negative errno. */
-int keep_drain(const char *path, struct drains *d, const struct drained *server, bool drain);
-int keep_services(const char *path, const struct table *t); /* saves only the services' keys */
+int director_save_drain(const char *path, struct drain_list *d, const struct drain_entry *server, bool drain);
+int director_save_services(const char *path, const struct lb_table *t); /* saves only the services' keys */
 /* These two functions load the saved state. An unreadable file yields an empty result, and invalid lines are
  * skipped. */
-void kept_drains(const char *path, struct drains *ret_drains);
-void kept_services(const char *path, struct table *ret_table);
+void director_load_drains(const char *path, struct drain_list *ret_drains);
+void director_load_services(const char *path, struct lb_table *ret_table);
 
-/* Parses the output of virtual_key_format(). Returns 0 or -EINVAL. */
-int virtual_key_parse(const char *text, struct virtual_key *ret_key);
+/* Parses the output of lb_service_key_format(). Returns 0 or -EINVAL. */
+int lb_service_key_parse(const char *text, struct lb_service_key *ret_key);

@@ -7,12 +7,12 @@
  *
  * A server that has no check result yet receives connections, because a director that takes over must serve
  * clients before its first checks complete. Those checks then detect any server that is down. The exception
- * is a server marked USE_PROVEN, which must pass its checks first. */
+ * is a server marked USE_ONCE_HEALTHY, which must pass its checks first. */
 #pragma once
 
 #include "base/instant.h"
-#include "resource/director/plan.h"
 #include "monitor/check/check_health.h"
+#include "resource/director/plan.h"
 
 struct farm;
 
@@ -22,52 +22,52 @@ enum server_state {
         SERVER_UP,
         SERVER_SLOW_START, /* recovered; its weight is still rising */
         SERVER_DOWN,
-        SERVER_DRAINED, /* weight 0 at an operator's request */
-        SERVER_OFF,     /* never used */
+        SERVER_DRAINED,  /* weight 0 at an operator's request */
+        SERVER_DISABLED, /* never used */
 };
 
 /* Creates a farm. `plan` must outlive the farm. Returns NULL if out of memory. */
-struct farm *farm_new(const struct plan *plan);
+struct farm *farm_new(const struct director_plan *plan);
 void farm_free(struct farm *f);
-const struct plan *farm_plan(const struct farm *f);
+const struct director_plan *farm_get_plan(const struct farm *f);
 
 /* Records the result of a health check. Returns true if a server changed state. The caller must then update
- * the services that farm_next_changed() returns. */
-bool farm_hear(struct farm *f, size_t check, enum verdict_state verdict, instant now);
-/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A USE_PROVEN
+ * the services that farm_pop_changed_service() returns. */
+bool farm_record_check_result(struct farm *f, size_t check, enum check_state verdict, instant now);
+/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A USE_ONCE_HEALTHY
  * server normally gets no connections until its checks succeed. If such a server already has a nonzero weight
  * in the kernel, it passed its checks under the program that added it. The server then stays in use until a
  * check fails. */
-void farm_find(struct farm *f, const struct table *actual);
+void farm_adopt_kernel_state(struct farm *f, const struct lb_table *actual);
 /* Limits the server that `check` probes to `percent` (0 to 100) of its weight. If several checks set a limit,
  * the lowest applies. Returns true if the value changed. */
-bool farm_weigh(struct farm *f, size_t check, uint8_t percent);
+bool farm_set_weight_percent(struct farm *f, size_t check, uint8_t percent);
 /* Drains or undrains a server in every service that uses it; port 0 matches every port. Returns the number of
  * matching server entries. */
-size_t farm_drain(struct farm *f, const struct ip *ip, uint16_t port, bool drain);
+size_t farm_set_drained(struct farm *f, const struct ip *ip, uint16_t port, bool drain);
 /* Takes a server into or out of maintenance. A server in maintenance is down regardless of its checks.
  * Returns true if the setting changed. */
-bool farm_close(struct farm *f, size_t service, size_t server, bool closed);
+bool farm_set_maintenance(struct farm *f, size_t service, size_t server, bool closed);
 /* Advances slow start: queues the affected services for a weight update, and ends slow starts that are
  * complete. */
-void farm_tick(struct farm *f, instant now);
-/* Returns when farm_tick() must be called next, or INSTANT_NEVER. */
-instant farm_due(const struct farm *f, instant now);
+void farm_advance_slow_start(struct farm *f, instant now);
+/* Returns when farm_advance_slow_start() must be called next, or INSTANT_NEVER. */
+instant farm_next_deadline(const struct farm *f, instant now);
 
-/* Dequeues the next service for which the result of farm_service() might have changed. Returns SIZE_MAX if
+/* Dequeues the next service for which the result of farm_build_service() might have changed. Returns SIZE_MAX if
  * there is none. */
-size_t farm_next_changed(struct farm *f);
-/* Computes the desired table entry for service `i`. The caller frees it with service_done(). Returns 0 or
+size_t farm_pop_changed_service(struct farm *f);
+/* Computes the desired table entry for service `i`. The caller frees it with lb_service_free_servers(). Returns 0 or
  * -ENOMEM. */
-int farm_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service);
-/* Computes the whole desired table, sorted. The caller frees it with table_free(). Returns 0 or -ENOMEM. */
-int farm_table(const struct farm *f, instant now, struct table *ret_table);
+int farm_build_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service);
+/* Computes the whole desired table, sorted. The caller frees it with lb_table_free(). Returns 0 or -ENOMEM. */
+int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_table);
 
-bool farm_service_up(const struct farm *f, size_t service);
+bool farm_is_service_up(const struct farm *f, size_t service);
 /* Returns the number of the service's servers that are in use. */
-size_t farm_working(const struct farm *f, size_t service);
-enum server_state farm_server(const struct farm *f, size_t service, size_t server);
+size_t farm_count_usable_servers(const struct farm *f, size_t service);
+enum server_state farm_server_state(const struct farm *f, size_t service, size_t server);
 /* Returns the index of a check that has taken the server out of use. Returns SIZE_MAX if there is none, or if
  * the server is drained or in maintenance. */
-size_t farm_failed_check(const struct farm *f, size_t service, size_t server);
-const char *server_state_name(enum server_state state); /* "unknown", "up", "slow-start", ... */
+size_t farm_find_failed_check(const struct farm *f, size_t service, size_t server);
+const char *farm_server_state_name(enum server_state state); /* "unknown", "up", "slow-start", ... */

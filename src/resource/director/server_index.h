@@ -4,19 +4,19 @@
 
 #include "resource/director/plan.h"
 
-struct place {
+struct server_index_entry {
         size_t service, server;
         const struct real_server *real; /* points into the plan, which must outlive the index */
 };
 
-struct places {
+struct server_index {
         size_t count;
-        struct place *place; /* sorted by address and port */
+        struct server_index_entry *entry; /* sorted by address and port */
 };
 
 /* Builds the index; {0} is the empty index. Returns 0 or -ENOMEM. */
-int places_list(const struct plan *plan, struct places *ret_places);
-void places_free(struct places *p);
+int server_index_build(const struct director_plan *plan, struct server_index *ret_places);
+void server_index_free(struct server_index *p);
 /* Returns the first of `*ret_count` consecutive entries for the server. Port 0 matches every port. */
-const struct place *places_find(const struct places *p, const struct ip *ip, uint16_t port,
-                                size_t *ret_count);
+const struct server_index_entry *server_index_find(const struct server_index *p, const struct ip *ip,
+                                                   uint16_t port, size_t *ret_count);

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-const char *standing_name(enum standing standing)
+const char *standby_scope_name(enum standby_scope standing)
 {
         static const char *const names[] = {"whole", "self", "out"};
 
@@ -12,76 +12,78 @@ const char *standing_name(enum standing standing)
 
 /* Returns whether the server is this machine and receives packets that are addressed to the virtual IP. With
  * NAT, the packets are addressed to the server itself, so they cannot be balanced twice. */
-static bool serves(const struct plan_server *s, standby_own_fn *own, const void *user)
+static bool is_local_non_nat_server(const struct plan_server *s, standby_is_local_fn *own, const void *user)
 {
         return s->real.forward != FORWARD_MASQ && own(user, &s->real.ip);
 }
 
-enum standing standby_standing(const struct plan_service *p, standby_own_fn *own, const void *user)
+enum standby_scope standby_service_scope(const struct plan_service *p, standby_is_local_fn *own,
+                                         const void *user)
 {
         for (size_t j = 0; j < p->server_count; j++)
-                if (serves(&p->server[j], own, user))
-                        return STANDING_SELF;
-        return p->service.key.mark == 0 && own(user, &p->service.key.ip) ? STANDING_OUT : STANDING_WHOLE;
+                if (is_local_non_nat_server(&p->server[j], own, user))
+                        return STANDBY_SELF_ONLY;
+        return p->service.key.mark == 0 && own(user, &p->service.key.ip) ? STANDBY_OMITTED
+                                                                         : STANDBY_ALL_SERVERS;
 }
 
 /* Adds this node as the service's only server, with a nonzero weight and no connection limits. Its health is
  * ignored here, because the active director decides whether to send packets to it. */
-static int put_self(const struct plan_service *p, standby_own_fn *own, const void *user,
-                    struct virtual_service *to)
+static int add_local_server(const struct plan_service *p, standby_is_local_fn *own, const void *user,
+                            struct virtual_service *to)
 {
         int error = 0;
 
         for (size_t j = 0; j < p->server_count && !error; j++) {
                 struct real_server r = p->server[j].real;
-                if (!serves(&p->server[j], own, user))
+                if (!is_local_non_nat_server(&p->server[j], own, user))
                         continue;
                 r.weight = r.weight ? r.weight : 1;
                 r.upper = r.lower = 0;
-                error = service_add(to, &r);
+                error = lb_service_add_server(to, &r);
         }
-        service_sort(to);
+        lb_service_sort_servers(to);
         return error;
 }
 
-int standby_service(const struct farm *f, size_t i, instant now, standby_own_fn *own, const void *user,
-                    struct virtual_service *ret_service)
+int standby_build_service(const struct farm *f, size_t i, instant now, standby_is_local_fn *own,
+                          const void *user, struct virtual_service *ret_service)
 {
-        const struct plan_service *p = &farm_plan(f)->service[i];
-        enum standing standing = standby_standing(p, own, user);
+        const struct plan_service *p = &farm_get_plan(f)->service[i];
+        enum standby_scope standing = standby_service_scope(p, own, user);
         int error;
 
-        if (standing == STANDING_WHOLE)
-                return farm_service(f, i, now, ret_service);
-        if (standing == STANDING_OUT)
+        if (standing == STANDBY_ALL_SERVERS)
+                return farm_build_service(f, i, now, ret_service);
+        if (standing == STANDBY_OMITTED)
                 return -ENOENT;
         *ret_service = p->service;
         ret_service->server = NULL;
-        ret_service->count = ret_service->room = 0;
-        error = put_self(p, own, user, ret_service);
+        ret_service->count = ret_service->capacity = 0;
+        error = add_local_server(p, own, user, ret_service);
         if (error)
-                service_done(ret_service);
+                lb_service_free_servers(ret_service);
         return error;
 }
 
-int standby_table(const struct farm *f, instant now, standby_own_fn *own, const void *user,
-                  struct table *ret_table)
+int standby_build_table(const struct farm *f, instant now, standby_is_local_fn *own, const void *user,
+                        struct lb_table *ret_table)
 {
         const struct virtual_service *twin;
         int error = 0;
 
-        *ret_table = (struct table){0};
-        for (size_t i = 0; i < farm_plan(f)->service_count && !error; i++) {
+        *ret_table = (struct lb_table){0};
+        for (size_t i = 0; i < farm_get_plan(f)->service_count && !error; i++) {
                 struct virtual_service s;
-                error = standby_service(f, i, now, own, user, &s);
+                error = standby_build_service(f, i, now, own, user, &s);
                 if (!error)
-                        error = table_add_whole(ret_table, &s);
+                        error = lb_table_add_with_servers(ret_table, &s);
                 else if (error == -ENOENT)
                         error = 0;
         }
         if (error)
-                table_free(ret_table);
+                lb_table_free(ret_table);
         else
-                table_sort(ret_table, &twin);
+                lb_table_sort(ret_table, &twin);
         return error;
 }

@@ -16,24 +16,25 @@
 
 #include "resource/director/server_farm.h"
 
-enum standing {
-        STANDING_WHOLE,
-        STANDING_SELF, /* only this node, which is a real server of the service */
+enum standby_scope {
+        STANDBY_ALL_SERVERS,
+        STANDBY_SELF_ONLY, /* only this node, which is a real server of the service */
         /* The service is omitted, because this node has its virtual IP without being one of its real
          * servers. */
-        STANDING_OUT,
+        STANDBY_OMITTED,
 };
 
 /* Returns whether the address belongs to this machine, or soon will. Must return false for loopback
  * addresses, which every machine has. */
-typedef bool standby_own_fn(const void *user, const struct ip *ip);
+typedef bool standby_is_local_fn(const void *user, const struct ip *ip);
 
-const char *standing_name(enum standing standing); /* "whole", "self" or "out" */
-enum standing standby_standing(const struct plan_service *p, standby_own_fn *own, const void *user);
+const char *standby_scope_name(enum standby_scope standing); /* "whole", "self" or "out" */
+enum standby_scope standby_service_scope(const struct plan_service *p, standby_is_local_fn *own,
+                                         const void *user);
 /* Computes the table entry that a standby node should have for service `i`. The caller frees it with
- * service_done(). Returns 0, -ENOENT if the service must be omitted from the table, or -ENOMEM. */
-int standby_service(const struct farm *f, size_t i, instant now, standby_own_fn *own, const void *user,
-                    struct virtual_service *ret_service);
-/* Computes the whole standby table, sorted. The caller frees it with table_free(). Returns 0 or -ENOMEM. */
-int standby_table(const struct farm *f, instant now, standby_own_fn *own, const void *user,
-                  struct table *ret_table);
+ * lb_service_free_servers(). Returns 0, -ENOENT if the service must be omitted from the table, or -ENOMEM. */
+int standby_build_service(const struct farm *f, size_t i, instant now, standby_is_local_fn *own,
+                          const void *user, struct virtual_service *ret_service);
+/* Computes the whole standby table, sorted. The caller frees it with lb_table_free(). Returns 0 or -ENOMEM. */
+int standby_build_table(const struct farm *f, instant now, standby_is_local_fn *own, const void *user,
+                        struct lb_table *ret_table);

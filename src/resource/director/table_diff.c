@@ -8,31 +8,31 @@
 #include <stdlib.h>
 #include <string.h>
 
-void changes_free(struct changes *c)
+void lb_change_list_free(struct lb_change_list *c)
 {
         free(c->change);
-        *c = (struct changes){0};
+        *c = (struct lb_change_list){0};
 }
 
-static int put(struct changes *to, enum change_kind kind, const struct virtual_service *service,
-               const struct real_server *server)
+static int append_change(struct lb_change_list *to, enum lb_change_type kind,
+                         const struct virtual_service *service, const struct real_server *server)
 {
-        if (to->count == to->room) {
-                size_t room = to->room ? 2 * to->room : 16;
-                struct change *grown = reallocarray(to->change, room, sizeof(*grown));
+        if (to->count == to->capacity) {
+                size_t room = to->capacity ? 2 * to->capacity : 16;
+                struct lb_change *grown = reallocarray(to->change, room, sizeof(*grown));
                 if (!grown)
                         return -ENOMEM;
                 to->change = grown;
-                to->room = room;
+                to->capacity = room;
         }
-        to->change[to->count++] = (struct change){.kind = kind, .service = service, .server = server};
+        to->change[to->count++] = (struct lb_change){.type = kind, .service = service, .server = server};
         return 0;
 }
 
 /* Compares the servers of one service, and appends the resulting changes to `to`. If `going` is false,
  * appends only the additions and updates. If `going` is true, appends only the removals. */
-static int put_servers(struct changes *to, const struct virtual_service *wanted,
-                       const struct virtual_service *actual, bool going)
+static int diff_servers(struct lb_change_list *to, const struct virtual_service *wanted,
+                        const struct virtual_service *actual, bool going)
 {
         size_t w = 0, a = 0;
         int error = 0;
@@ -40,40 +40,42 @@ static int put_servers(struct changes *to, const struct virtual_service *wanted,
         while (!error && (w < wanted->count || a < actual->count)) {
                 const struct real_server *new = w < wanted->count ? &wanted->server[w] : NULL;
                 const struct real_server *old = a < actual->count ? &actual->server[a] : NULL;
-                int by = !new ? 1 : !old ? -1 : real_server_compare(new, old);
+                int by = !new ? 1 : !old ? -1 : lb_server_compare(new, old);
                 w += by <= 0;
                 a += by >= 0;
                 if (by < 0 && !going)
-                        error = put(to, CHANGE_SERVER_ADD, wanted, new);
+                        error = append_change(to, CHANGE_SERVER_ADD, wanted, new);
                 else if (by > 0 && going)
-                        error = put(to, CHANGE_SERVER_REMOVE, actual, old);
-                else if (by == 0 && !going && !server_same(new, old))
-                        error = put(to, CHANGE_SERVER_SET, wanted, new);
+                        error = append_change(to, CHANGE_SERVER_REMOVE, actual, old);
+                else if (by == 0 && !going && !lb_server_settings_equal(new, old))
+                        error = append_change(to, CHANGE_SERVER_UPDATE, wanted, new);
         }
         return error;
 }
 
-int changes_of_service(const struct virtual_service *wanted, const struct virtual_service *actual,
-                       struct changes *to)
+int lb_service_diff(const struct virtual_service *wanted, const struct virtual_service *actual,
+                    struct lb_change_list *to)
 {
-        int error = service_same(wanted, actual) ? 0 : put(to, CHANGE_SERVICE_SET, wanted, NULL);
+        int error = lb_service_settings_equal(wanted, actual)
+                            ? 0
+                            : append_change(to, CHANGE_SERVICE_UPDATE, wanted, NULL);
 
         if (!error)
-                error = put_servers(to, wanted, actual, false);
-        return error ? error : put_servers(to, wanted, actual, true);
+                error = diff_servers(to, wanted, actual, false);
+        return error ? error : diff_servers(to, wanted, actual, true);
 }
 
-static int put_new(struct changes *to, const struct virtual_service *wanted)
+static int append_new_service(struct lb_change_list *to, const struct virtual_service *wanted)
 {
-        int error = put(to, CHANGE_SERVICE_ADD, wanted, NULL);
+        int error = append_change(to, CHANGE_SERVICE_ADD, wanted, NULL);
 
         for (size_t i = 0; i < wanted->count && !error; i++)
-                error = put(to, CHANGE_SERVER_ADD, wanted, &wanted->server[i]);
+                error = append_change(to, CHANGE_SERVER_ADD, wanted, &wanted->server[i]);
         return error;
 }
 
-int changes_between(const struct table *wanted, const struct table *actual, const struct table *mine,
-                    bool sweep, struct changes *to)
+int lb_table_diff(const struct lb_table *wanted, const struct lb_table *actual, const struct lb_table *mine,
+                  bool sweep, struct lb_change_list *to)
 {
         size_t w = 0, a = 0;
         int error = 0;
@@ -81,34 +83,35 @@ int changes_between(const struct table *wanted, const struct table *actual, cons
         while (!error && (w < wanted->count || a < actual->count)) {
                 const struct virtual_service *new = w < wanted->count ? &wanted->service[w] : NULL;
                 const struct virtual_service *old = a < actual->count ? &actual->service[a] : NULL;
-                int by = !new ? 1 : !old ? -1 : virtual_key_compare(&new->key, &old->key);
+                int by = !new ? 1 : !old ? -1 : lb_service_key_compare(&new->key, &old->key);
                 w += by <= 0;
                 a += by >= 0;
                 if (by < 0)
-                        error = put_new(to, new);
+                        error = append_new_service(to, new);
                 else if (by == 0)
-                        error = changes_of_service(new, old, to);
-                else if (sweep || (mine && table_service(mine, &old->key)))
+                        error = lb_service_diff(new, old, to);
+                else if (sweep || (mine && lb_table_find_service(mine, &old->key)))
                         continue; /* Removals are appended last, in the loop below. */
                 else
                         to->foreign++;
         }
         for (a = 0; a < actual->count && !error; a++) {
-                const struct virtual_key *key = &actual->service[a].key;
-                if (!table_service(wanted, key) && (sweep || (mine && table_service(mine, key))))
-                        error = put(to, CHANGE_SERVICE_REMOVE, &actual->service[a], NULL);
+                const struct lb_service_key *key = &actual->service[a].key;
+                if (!lb_table_find_service(wanted, key) &&
+                    (sweep || (mine && lb_table_find_service(mine, key))))
+                        error = append_change(to, CHANGE_SERVICE_REMOVE, &actual->service[a], NULL);
         }
         return error;
 }
 
-const char *forward_name(enum forward forward)
+const char *lb_forward_method_name(enum forward_method forward)
 {
         static const char *const names[] = {"masq", "direct", "tunnel"};
 
         return names[forward];
 }
 
-const char *protocol_name(uint8_t protocol)
+const char *lb_protocol_name(uint8_t protocol)
 {
         switch (protocol) {
         case IPPROTO_TCP: return "tcp";
@@ -118,44 +121,46 @@ const char *protocol_name(uint8_t protocol)
         }
 }
 
-const char *endpoint_format(const struct ip *ip, uint16_t port, char text[static SERVER_TEXT])
+const char *lb_endpoint_format(const struct ip *ip, uint16_t port, char text[static SERVER_TEXT_SIZE])
 {
-        char address[IP_TEXT];
+        char address[IP_TEXT_SIZE];
 
-        snprintf(text, SERVER_TEXT, ip->family == AF_INET6 ? "[%s]:%u" : "%s:%u", ip_format(ip, address),
+        snprintf(text, SERVER_TEXT_SIZE, ip->family == AF_INET6 ? "[%s]:%u" : "%s:%u", ip_format(ip, address),
                  port);
         return text;
 }
 
-const char *virtual_key_format(const struct virtual_key *key, char text[static VIRTUAL_TEXT])
+const char *lb_service_key_format(const struct lb_service_key *key, char text[static SERVICE_KEY_TEXT_SIZE])
 {
-        char endpoint[SERVER_TEXT];
+        char endpoint[SERVER_TEXT_SIZE];
 
         if (key->mark)
-                snprintf(text, VIRTUAL_TEXT, "mark%s %u", key->family == AF_INET6 ? "6" : "", key->mark);
+                snprintf(text, SERVICE_KEY_TEXT_SIZE, "mark%s %u", key->family == AF_INET6 ? "6" : "",
+                         key->mark);
         else
-                snprintf(text, VIRTUAL_TEXT, "%s %s", protocol_name(key->protocol),
-                         endpoint_format(&key->ip, key->port, endpoint));
+                snprintf(text, SERVICE_KEY_TEXT_SIZE, "%s %s", lb_protocol_name(key->protocol),
+                         lb_endpoint_format(&key->ip, key->port, endpoint));
         return text;
 }
 
-const char *change_format(const struct change *c, char text[static CHANGE_TEXT])
+const char *lb_change_format(const struct lb_change *c, char text[static CHANGE_TEXT_SIZE])
 {
-        char key[VIRTUAL_TEXT], server[SERVER_TEXT] = "", how[80] = "";
+        char key[SERVICE_KEY_TEXT_SIZE], server[SERVER_TEXT_SIZE] = "", how[80] = "";
         static const char *const verb[] = {
-                [CHANGE_SERVICE_ADD] = "added",      [CHANGE_SERVICE_SET] = "changed",
-                [CHANGE_SERVER_ADD] = "adding",      [CHANGE_SERVER_SET] = "setting",
+                [CHANGE_SERVICE_ADD] = "added",      [CHANGE_SERVICE_UPDATE] = "changed",
+                [CHANGE_SERVER_ADD] = "adding",      [CHANGE_SERVER_UPDATE] = "setting",
                 [CHANGE_SERVER_REMOVE] = "removing", [CHANGE_SERVICE_REMOVE] = "removed",
         };
 
-        virtual_key_format(&c->service->key, key);
+        lb_service_key_format(&c->service->key, key);
         if (c->server)
-                endpoint_format(&c->server->ip, c->server->port, server);
-        if (c->server && (c->kind == CHANGE_SERVER_ADD || c->kind == CHANGE_SERVER_SET))
-                snprintf(how, sizeof(how), " %s weight %u", forward_name(c->server->forward),
+                lb_endpoint_format(&c->server->ip, c->server->port, server);
+        if (c->server && (c->type == CHANGE_SERVER_ADD || c->type == CHANGE_SERVER_UPDATE))
+                snprintf(how, sizeof(how), " %s weight %u", lb_forward_method_name(c->server->forward),
                          c->server->weight);
-        else if (c->kind == CHANGE_SERVICE_ADD || c->kind == CHANGE_SERVICE_SET)
+        else if (c->type == CHANGE_SERVICE_ADD || c->type == CHANGE_SERVICE_UPDATE)
                 snprintf(how, sizeof(how), ", scheduler %s", c->service->scheduler);
-        snprintf(text, CHANGE_TEXT, "%s: %s%s%s%s", key, verb[c->kind], server[0] ? " " : "", server, how);
+        snprintf(text, CHANGE_TEXT_SIZE, "%s: %s%s%s%s", key, verb[c->type], server[0] ? " " : "", server,
+                 how);
         return text;
 }

@@ -2,7 +2,7 @@
  * test can replace the array. */
 #include "resource/engine/resource_ops.h"
 
-const struct kind *const resource_drivers[] = {
+const struct resource_ops *const resource_drivers[] = {
 #define RESOURCE_TYPE(constant, descriptor, driver) &(driver),
 #include RESOURCE_LIST
 #undef RESOURCE_TYPE

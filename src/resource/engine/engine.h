@@ -4,7 +4,7 @@
  *
  * A group has two parts. The warm part consists of the resources with `warm = yes`, if any. During a
  * switchover, it may start while the old owner is still running the group. The other resources are exclusive.
- * ENGINE_WARM starts only the warm part.
+ * ENGINE_START_WARM starts only the warm part.
  *
  * A `group` parameter is an index into config.group, and a node is an index into config.node. */
 #pragma once
@@ -19,22 +19,22 @@
 
 struct engine;
 struct director;
-struct copy_view;
+struct replica_view;
 struct problem_sink;
-struct cluster_copies; /* Defined in cluster/cluster.h. */
+struct replication_instructions; /* Defined in cluster/cluster.h. */
 
 struct engine_epoch {
         uint32_t term;
         uint32_t n;
 };
 
-enum engine_report_kind {
-        ENGINE_WARMED,       /* The warm part is running. */
+enum engine_report_type {
+        ENGINE_WARM_STARTED, /* The warm part is running. */
         ENGINE_STARTED,      /* All resources are running. */
         ENGINE_START_FAILED, /* A resource did not start, even after retries; the group was stopped again. */
-        ENGINE_REFUSED,      /* Another host answers for a virtual IP; the group was stopped again. */
-        ENGINE_RELEASED,     /* All exclusive resources have stopped; the warm part is still stopping. */
-        ENGINE_STOPPED,      /* No resource of the group is running. */
+        ENGINE_ADDRESS_CONFLICT, /* Another host answers for a virtual IP; the group was stopped again. */
+        ENGINE_RELEASED,         /* All exclusive resources have stopped; the warm part is still stopping. */
+        ENGINE_STOPPED,          /* No resource of the group is running. */
         /* A resource cannot be stopped and might still be running. ENGINE_STOPPED is not reported until a
          * later stop has succeeded. The failed stop can also be part of a restart in place, or of the cleanup
          * after a failed start; in the latter case this report replaces ENGINE_START_FAILED. In both cases,
@@ -45,36 +45,37 @@ enum engine_report_kind {
         ENGINE_FAILED,
         /* The database on this node has stopped being the primary, or has failed to become it. This does not
          * count as a failure of the node. The other resources keep running until the group is stopped. */
-        ENGINE_ENDED,
+        ENGINE_PRIMARY_LOST,
         /* For the event log only: a resource has failed or did not start at the first attempt. `text`
          * describes the failure and what haven does about it. */
-        ENGINE_BROKEN,
-        ENGINE_RESTARTED,  /* For the event log only: a restart in place has succeeded. */
-        ENGINE_FROZEN,     /* engine_freeze() has succeeded. */
-        ENGINE_NOT_FROZEN, /* The group cannot be frozen or cannot be resumed, and must be stopped. */
-        ENGINE_MIGRATED,   /* The step of engine_migrate() has succeeded. */
+        ENGINE_RESOURCE_FAILED,
+        ENGINE_RESTARTED,     /* For the event log only: a restart in place has succeeded. */
+        ENGINE_FROZEN,        /* engine_freeze_group() has succeeded. */
+        ENGINE_FREEZE_FAILED, /* The group cannot be frozen or cannot be resumed, and must be stopped. */
+        ENGINE_MIGRATED,      /* The step of engine_migrate_group() has succeeded. */
         /* The migration step has failed; on the source, the resource is still running. */
-        ENGINE_NOT_MIGRATED,
+        ENGINE_MIGRATION_FAILED,
         /* A live migration has failed on the source node, and the resource might no longer be running there.
          * The engine does not restart the resource. */
         ENGINE_MIGRATION_LOST,
-        ENGINE_UNFIT, /* This node is ineligible for the group (carrier lost, interface missing). */
-        ENGINE_FIT,   /* This node is eligible again. */
+        ENGINE_INELIGIBLE, /* This node is ineligible for the group (carrier lost, interface missing). */
+        ENGINE_ELIGIBLE,   /* This node is eligible again. */
         /* This node is eligible but less preferred, for example because another node has newer data, or
          * because this node is cut off from the clients of a virtual IP. */
-        ENGINE_LESSER,
-        ENGINE_EQUAL, /* The condition of ENGINE_LESSER has ended. */
-        /* There is a new report about this node's copy of the replicated data; engine_copy() returns it. */
-        ENGINE_COPY,
-        ENGINE_NOTE, /* An informational event, such as a verified address; the state is unchanged. */
+        ENGINE_PREFERENCE_LOWERED,
+        ENGINE_PREFERENCE_RESTORED, /* The condition of ENGINE_PREFERENCE_LOWERED has ended. */
+        /* There is a new report about this node's copy of the replicated data; engine_get_replica_view() returns it. */
+        ENGINE_REPLICA_STATUS,
+        ENGINE_INFO, /* An informational event, such as a verified address; the state is unchanged. */
 };
 
 struct engine_report {
-        enum engine_report_kind kind;
+        enum engine_report_type type;
         int group; /* An index into config.group. */
         struct engine_epoch epoch;
-        enum resource_kind resource; /* The type of the resource for ENGINE_NOTE, otherwise RESOURCE_NONE. */
-        const char *text;            /* The reason, for operators; valid only during the callback. */
+        enum resource_type_id
+                resource; /* The type of the resource for ENGINE_INFO, otherwise RESOURCE_NONE. */
+        const char *text; /* The reason, for operators; valid only during the callback. */
 };
 
 /* Receives the engine's reports. The callback may call engine functions, except engine_free() and
@@ -84,52 +85,52 @@ typedef void engine_report_fn(void *user, const struct engine_report *report);
 /* Callbacks for reading and writing notes. A note is a short named string that is replicated to all nodes.
  * The instances of a promotable agent use notes to share attributes. group/stray_resources.c uses notes to tell other
  * nodes about stray resources, which were started outside haven on a node that does not own their group. */
-struct engine_notes {
+struct engine_note_store {
         /* Sets a note, or deletes it if `text` is NULL. Returns 0 or a negative errno. */
         int (*put)(void *user, const char *name, const char *text);
         /* Returns a note, or NULL if it does not exist. The string is valid until the next call. */
         const char *(*get)(void *user, const char *name);
         /* Returns true if an online node does not have the current value yet, and stores one such node in
          * `ret_node`. */
-        bool (*is_late)(void *user, const char *name, int *ret_node);
+        bool (*is_propagating)(void *user, const char *name, int *ret_node);
         /* Returns true once all online nodes have sent their notes. Until then, a missing note might still be
          * in transit. */
-        bool (*is_whole)(void *user);
+        bool (*is_synced)(void *user);
         /* Returns a number that changes whenever haven-core starts on that node. */
         uint32_t (*incarnation)(void *user, int node);
 };
 
 /* The combined result of a group's health checks on this node. A group without checks passes. */
-enum engine_checks { ENGINE_CHECKS_UNKNOWN, ENGINE_CHECKS_PASS, ENGINE_CHECKS_FAIL };
+enum engine_check_result { ENGINE_CHECKS_UNKNOWN, ENGINE_CHECKS_PASS, ENGINE_CHECKS_FAIL };
 
 struct engine_setup {
         uv_loop_t *loop;
         const struct config *config;
         int self; /* This node's index in config.node. */
-        struct takeover *takeover;
+        struct vip_manager *vip_manager;
         const char *cgroup_root; /* haven's cgroup v2 directory, or "" if cgroups are unavailable. */
         const char *run_dir;
-        const char *guard;   /* The path of haven-guard, the parent of each `process` resource. */
-        const char *checker; /* The absolute path of haven-checker, for directors; "" if missing. */
-        const char *data;    /* The absolute path of haven-data, for databases; "" if missing. */
+        const char *guard_path;       /* The path of haven-guard, the parent of each `process` resource. */
+        const char *checker_path;     /* The absolute path of haven-checker, for directors; "" if missing. */
+        const char *data_helper_path; /* The absolute path of haven-data, for databases; "" if missing. */
         const char
                 *data_dir; /* The directory for the persistent state of databases; searchable by all users. */
         /* The password with which the database servers authenticate to each other. */
         const char *data_secret;
-        int life_fd; /* The read end of a pipe that reports EOF when the supervisor has exited. */
+        int supervisor_fd; /* The read end of a pipe that reports EOF when the supervisor has exited. */
         engine_report_fn *on_report;
         /* Returns true if the cluster considers the node offline. NULL if this information is unavailable. */
-        bool (*is_silent)(void *user, int node);
+        bool (*is_offline)(void *user, int node);
         /* Returns true if the node has missed more than one heartbeat, and might soon be offline. NULL if
          * this information is unavailable. */
-        bool (*is_late)(void *user, int node);
+        bool (*is_heartbeat_overdue)(void *user, int node);
         /* Returns a node that owned the group in an epoch before `epoch` and might still be running it, or -1
          * if there is none. This callback is NULL if the information is unavailable. */
-        int (*earlier_holder)(void *user, const char *group, struct engine_epoch epoch);
+        int (*find_previous_owner)(void *user, const char *group, struct engine_epoch epoch);
         /* Returns the result of the group's health checks. NULL if no checks are run. */
-        enum engine_checks (*checks)(void *user, const char *group);
-        const struct engine_notes *notes; /* If NULL, there are no notes and no agent can be promoted. */
-        uint64_t boot;                    /* Increases with each start of havend. */
+        enum engine_check_result (*get_check_result)(void *user, const char *group);
+        const struct engine_note_store *notes; /* If NULL, there are no notes and no agent can be promoted. */
+        uint64_t boot;                         /* Increases with each start of havend. */
         void *user;
 };
 
@@ -138,104 +139,106 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine);
 /* Frees the engine. Running resources keep running, so that the next haven-core can adopt them. */
 void engine_free(struct engine *e);
 
-enum engine_part { ENGINE_WARM, ENGINE_ALL };
+enum engine_start_scope { ENGINE_START_WARM, ENGINE_START_ALL };
 
 /* Starts the group under `epoch`, which its processes get in HAVEN_EPOCH as "TERM.N". The group may already
- * be running, for example when ENGINE_ALL follows ENGINE_WARM. With `probe`, each virtual IP is added only
+ * be running, for example when ENGINE_START_ALL follows ENGINE_START_WARM. With `probe`, each virtual IP is added only
  * after checking that no other host answers for it. */
-void engine_start(struct engine *e, int group, struct engine_epoch epoch, enum engine_part part, bool probe);
+void engine_start_group(struct engine *e, int group, struct engine_epoch epoch, enum engine_start_scope part,
+                        bool probe);
 /* Stops the group in reverse order: first the exclusive resources, after which ENGINE_RELEASED is reported,
  * and then the warm part. A start in progress is aborted. The final report is always ENGINE_STOPPED or
  * ENGINE_STOP_FAILED. Resources whose state is still unknown after engine_new() are stopped too, so this call
  * ensures that nothing is running. */
-void engine_stop(struct engine *e, int group);
+void engine_stop_group(struct engine *e, int group);
 /* Probes the resources that an earlier haven-core has left running, and takes them over. If all are running,
  * ENGINE_STARTED follows immediately. Otherwise the missing ones are restarted in place. */
-void engine_adopt(struct engine *e, int group, struct engine_epoch epoch);
+void engine_adopt_group(struct engine *e, int group, struct engine_epoch epoch);
 enum engine_migration_step {
         ENGINE_MIGRATE_PREPARE, /* On the target: checks that the resource could run here. */
         ENGINE_MIGRATE_TO,
         ENGINE_MIGRATE_ABORT, /* Aborts ENGINE_MIGRATE_TO, even one that an earlier haven-core began. */
         ENGINE_MIGRATE_FROM,
 };
-/* Runs one step of a live migration from or to the node `peer`. On the target, engine_start() or
- * engine_stop() ends the migration. */
-void engine_migrate(struct engine *e, int group, struct engine_epoch epoch, enum engine_migration_step step,
-                    const char *peer);
+/* Runs one step of a live migration from or to the node `peer`. On the target, engine_start_group() or
+ * engine_stop_group() ends the migration. */
+void engine_migrate_group(struct engine *e, int group, struct engine_epoch epoch,
+                          enum engine_migration_step step, const char *peer);
 /* Forbids or allows starting the group's resources. While starts are forbidden, the engine reports
  * ENGINE_MIGRATION_LOST instead of starting a resource. */
 void engine_forbid_start(struct engine *e, int group, bool forbidden);
 /* Sets the expiry time of this node's lease, and passes it on to the kernel as the lifetime (valid_lft) of
  * all held addresses. Call this function before the first start or adoption; until then, addresses are added
  * with an unlimited lifetime. */
-void engine_lease(struct engine *e, instant lease_end);
+void engine_renew_lease(struct engine *e, instant lease_end);
 /* Records that the node's lease expired before the group had stopped, so another node might have taken over
  * the group. The group's addresses are then kept blocked in the eBPF lease filter. Call this function before
- * the next engine_lease(); otherwise the new lease would unblock those addresses. */
-void engine_lapse(struct engine *e, int group);
+ * the next engine_renew_lease(); otherwise the new lease would unblock those addresses. */
+void engine_on_lease_expired(struct engine *e, int group);
 /* Removes the addresses of a started group and freezes its processes. Reports ENGINE_FROZEN or
- * ENGINE_NOT_FROZEN. engine_start() resumes the group. */
-void engine_freeze(struct engine *e, int group);
-/* Makes the next engine_stop() treat the group's services and processes like its warm part. They are then
+ * ENGINE_FREEZE_FAILED. engine_start_group() resumes the group. */
+void engine_freeze_group(struct engine *e, int group);
+/* Makes the next engine_stop_group() treat the group's services and processes like its warm part. They are then
  * stopped after the addresses and after ENGINE_RELEASED. */
 void engine_release_early(struct engine *e, int group);
 /* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the group in
  * place, or reports ENGINE_FAILED if no restart is allowed. */
-void engine_check_failed(struct engine *e, int group, const char *text);
+void engine_on_check_failed(struct engine *e, int group, const char *text);
 /* Begins to check whether another host answers for the group's virtual IPs (the duplicate address probe).
  * Call this function when the group might soon be started here with `probe`, so that the start does not have
  * to wait for the check. */
-void engine_ask(struct engine *e, int group);
-/* Cancels engine_ask(), because the group stays on its current node. That node rightly answers for the
+void engine_start_address_probes(struct engine *e, int group);
+/* Cancels engine_start_address_probes(), because the group stays on its current node. That node rightly answers for the
  * addresses, and its replies must not be counted as a conflict by a later probe. */
-void engine_ask_no_more(struct engine *e, int group);
+void engine_cancel_address_probes(struct engine *e, int group);
 /* Turns cluster-wide maintenance on or off. During maintenance, failures are only reported. When maintenance
  * ends, failed resources are recovered. */
-void engine_maintenance(struct engine *e, bool on);
+void engine_set_maintenance(struct engine *e, bool on);
 /* The maintenance settings of one group, in addition to any maintenance of the whole cluster. */
 struct engine_maintenance {
         bool group;        /* The group is in maintenance on all nodes. */
         bool node;         /* This node is in maintenance; other nodes keep managing the group. */
-        uint32_t resource; /* The text_id() of the name of one resource in maintenance, or 0. */
+        uint32_t resource; /* The text_hash() of the name of one resource in maintenance, or 0. */
 };
-/* Sets the maintenance of one group. The setting takes effect at the next engine_maintenance(). */
-void engine_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted);
+/* Sets the maintenance of one group. The setting takes effect at the next engine_set_maintenance(). */
+void engine_set_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted);
 /* Returns true if any resource of the group is in maintenance on this node. */
 bool engine_in_maintenance(const struct engine *e, int group);
 /* Tells the engine whether the group might have to start on this node at any time (`ready`), so that
  * resources can prepare in advance. `held` means that this node holds the group and has not released it, even
  * if it was an earlier haven-core that started the group. The call is idempotent. */
-void engine_ready(struct engine *e, int group, bool ready, bool held);
+void engine_set_ready(struct engine *e, int group, bool ready, bool held);
 /* Sets the desired state of this node's copy of the group's replicated data. Call it before each start and
  * whenever the state changes. `wish` is NULL if this node is to have no copy. With `rests`, no clients are to
  * be served and the database is shut down. The call is idempotent. */
-void engine_copies(struct engine *e, int group, const struct cluster_copies *wish, bool rests);
+void engine_set_replication(struct engine *e, int group, const struct replication_instructions *wish,
+                            bool rests);
 /* Tells the group's mirrors which node owns the group (-1 for none), and under which epoch. `planned` means
  * that the node that holds the group is healthy, so a move is a switchover. Call it on the nodes of the
  * group. The call is idempotent. */
-void engine_follow(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned);
+void engine_set_group_owner(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned);
 /* Returns the last reported state of the group's database (resource/types/database/database.h), or NULL if the group has none. */
-const struct copy_view *engine_copy(const struct engine *e, int group);
+const struct replica_view *engine_get_replica_view(const struct engine *e, int group);
 /* Prepares for the shutdown of havend: undoes what the resources have set up in advance of a start, and
  * begins to shut down local database replicas. No group may be started afterward. Returns true if databases
  * or promotable agents are still stopping. In that case, `on_ended` is called once when they have stopped. */
-bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user);
+bool engine_begin_shutdown(struct engine *e, void (*on_ended)(void *user), void *user);
 /* Returns true if any resource is being stopped or migrated. Both operations end within the timeouts of the
  * resource. */
 bool engine_is_stopping(const struct engine *e);
 /* Announces the group's virtual IPs again, and updates its anycast addresses from its health checks. */
-void engine_announce(struct engine *e, int group);
+void engine_announce_addresses(struct engine *e, int group);
 /* Returns true if this node is ineligible for the group because its local data is not usable. That data can
  * be a mirrored directory, a director's ldirectord file, or a database replica. */
-bool engine_lacks_files(const struct engine *e, int group);
+bool engine_lacks_usable_data(const struct engine *e, int group);
 /* Returns true if resources of the started group are being restarted, after a failure or for a reload. */
-bool engine_restarting(const struct engine *e, int group);
+bool engine_is_restarting(const struct engine *e, int group);
 /* Restarts a resource of a started group, together with the resources that a reload would restart with it.
  * The result, ENGINE_RESTARTED or a failure, is reported only after the function has returned. Returns NULL,
  * or the reason why the restart is refused. */
-const char *engine_restart(struct engine *e, int group, size_t resource);
+const char *engine_restart_resource(struct engine *e, int group, size_t resource);
 /* Raises the problems of all resources that can run on this node. */
-void engine_problems(struct engine *e, const struct problem_sink *to);
+void engine_report_problems(struct engine *e, const struct problem_sink *to);
 /* Applies a reloaded configuration. Groups that it no longer contains must have been stopped. Unchanged
  * groups continue undisturbed. Where a group is running, its changed resources are restarted, once any
  * earlier reload has finished. Returns 0 or a negative errno. After an error, only some groups might have the
@@ -249,8 +252,8 @@ bool engine_refuses_reload(const struct engine *e, const struct config *config, 
 bool engine_group_is_changed(const struct config_group *old, const struct config *config);
 /* Returns the first group of `old` that lists `node` (an index in `old`) and has different resources in
  * `config`, or NULL. */
-const struct config_group *engine_changed_group(const struct config *old, int node,
-                                                const struct config *config);
+const struct config_group *engine_find_changed_group(const struct config *old, int node,
+                                                     const struct config *config);
 
 /* The state of one resource, for the status output and the shared memory state. */
 struct engine_resource_view {
@@ -259,12 +262,12 @@ struct engine_resource_view {
         const char *state; /* Such as stopped, starting, started, stopping, failed, waiting or unknown. */
         const char *text;  /* Details for operators; can be "". */
         bool stray;        /* Started outside haven, although the group is not on this node. */
-        const char *freeze_obstacle; /* Why this node cannot freeze the resource's processes, or NULL. */
+        const char *freeze_blocker; /* Why this node cannot freeze the resource's processes, or NULL. */
 };
 size_t engine_resource_count(const struct engine *e, int group);
-struct engine_resource_view engine_resource(const struct engine *e, int group, size_t i);
+struct engine_resource_view engine_get_resource_view(const struct engine *e, int group, size_t i);
 /* Returns the group's director number `i`, or NULL past the last one. */
-struct director *engine_director(const struct engine *e, int group, size_t i);
+struct director *engine_get_director(const struct engine *e, int group, size_t i);
 /* Returns the group's virtual IP number `i`, or NULL past the last one. Used to fill the shared memory
  * state. */
-struct address *engine_address(const struct engine *e, int group, size_t i);
+struct address *engine_get_address(const struct engine *e, int group, size_t i);

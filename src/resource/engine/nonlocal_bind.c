@@ -13,16 +13,17 @@
 #include <unistd.h>
 
 /* A set of address families has bit i for families[i]. */
-static const char *const families[] = {"ipv4", "ipv6"};
+static const char *const family_names[] = {"ipv4", "ipv6"};
 
 /* Returns the families of the addresses that the group has yet to add after starting a program. A group that
  * is up can lack its addresses because only its warm part has been started. */
-static unsigned families_needed(const struct group_run *g)
+static unsigned families_needed(const struct resource_group *g)
 {
         bool program = false;
         unsigned needed = 0;
 
-        if (g->world->setup.config->no_nonlocal_bind || (g->state != GROUP_STARTING && g->state != GROUP_UP))
+        if (g->context->setup.config->no_nonlocal_bind ||
+            (g->state != GROUP_STARTING && g->state != GROUP_UP))
                 return 0;
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
@@ -34,7 +35,8 @@ static unsigned families_needed(const struct group_run *g)
         return needed;
 }
 
-static const char *record_path(const struct resource_world *w, const char *family, char path[static PATH_MAX])
+static const char *marker_file_path(const struct resource_context *w, const char *family,
+                                    char path[static PATH_MAX])
 {
         text_format(path, PATH_MAX, "%s/nonlocal-bind.%s", w->setup.run_dir, family);
         return path;
@@ -59,7 +61,7 @@ static int write_sysctl(const char *family, const char *digit)
         return error;
 }
 
-static bool is_disabled(const char *family)
+static bool is_sysctl_disabled(const char *family)
 {
         char value = '1';
         int fd = open_sysctl(family, O_RDONLY);
@@ -70,14 +72,14 @@ static bool is_disabled(const char *family)
         return disabled;
 }
 
-static void enable(const struct resource_world *w, const char *family)
+static void enable_sysctl(const struct resource_context *w, const char *family)
 {
         static bool warned;
         char path[PATH_MAX];
 
-        if (!is_disabled(family))
+        if (!is_sysctl_disabled(family))
                 return;
-        int fd = open(record_path(w, family, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        int fd = open(marker_file_path(w, family, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         int error = fd == -1 ? -errno : write_sysctl(family, "1");
         if (fd != -1)
                 close(fd);
@@ -92,33 +94,33 @@ static void enable(const struct resource_world *w, const char *family)
         warned = true;
 }
 
-static void restore(const struct resource_world *w, const char *family)
+static void restore_sysctl(const struct resource_context *w, const char *family)
 {
         char path[PATH_MAX];
 
-        if (access(record_path(w, family, path), F_OK) == 0 && write_sysctl(family, "0") == 0)
+        if (access(marker_file_path(w, family, path), F_OK) == 0 && write_sysctl(family, "0") == 0)
                 unlink(path);
 }
 
-void nonlocal_bind_update(struct group_run *g, bool ending)
+void nonlocal_bind_update(struct resource_group *g, bool ending)
 {
         unsigned before = g->nonlocal_bind, others = 0;
 
         g->nonlocal_bind = ending ? 0 : families_needed(g);
         if (g->nonlocal_bind == before)
                 return;
-        for (const struct group_run *o = g->world->groups; o; o = o->next)
+        for (const struct resource_group *o = g->context->groups; o; o = o->next)
                 others |= o == g ? 0 : o->nonlocal_bind;
-        for (size_t i = 0; i < COUNT(families); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(family_names); i++) {
                 if (g->nonlocal_bind & ~before & 1U << i)
-                        enable(g->world, families[i]);
+                        enable_sysctl(g->context, family_names[i]);
                 else if (before & ~g->nonlocal_bind & ~others & 1U << i)
-                        restore(g->world, families[i]);
+                        restore_sysctl(g->context, family_names[i]);
         }
 }
 
-void nonlocal_bind_recover(const struct resource_world *w)
+void nonlocal_bind_recover(const struct resource_context *w)
 {
-        for (size_t i = 0; w->setup.run_dir && i < COUNT(families); i++)
-                restore(w, families[i]);
+        for (size_t i = 0; w->setup.run_dir && i < ARRAY_SIZE(family_names); i++)
+                restore_sysctl(w, family_names[i]);
 }

@@ -2,9 +2,9 @@
  * provide. */
 #include "resource/engine/prerequisites.h"
 
-#include "base/text.h"
 #include "base/child/worker.h"
 #include "base/problem/readiness.h"
+#include "base/text.h"
 #include "resource/engine/group/group.h"
 #include "resource/engine/prerequisites_probe.h"
 
@@ -13,26 +13,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INTERVAL        span_s(20)
+#define PROBE_INTERVAL  span_s(20)
 #define CHECK_USERS_MAX 64
 #define THREADS_MAX     8 /* A hung disk or name service cannot tie up more threads than this. */
 
-struct job {
-        struct job *next;            /* The next job in the queue. */
+struct probe_job {
+        struct probe_job *next;      /* The next job in the queue. */
         struct prerequisites *owner; /* NULL if the resource has been freed. */
         uv_loop_t *loop;
-        struct beside *thread; /* NULL while the job is queued. */
+        struct worker_thread *thread; /* NULL while the job is queued. */
         struct prerequisites_probe probe;
 };
 
 struct prerequisites {
-        struct readiness readiness;
-        struct job *job;
+        struct readiness_check readiness;
+        struct probe_job *job;
 };
 
 /* The queue and the thread count are global, because a hung thread can outlive its resource and its
  * engine. */
-static struct job *queue;
+static struct probe_job *job_queue;
 static int thread_count;
 
 static const struct problem_type program_unusable = {
@@ -65,7 +65,7 @@ static const struct problem_type device_missing = {
                 "on that node, attach the device or load its kernel module; if it is the wrong device, correct its name in the configuration",
 };
 
-static const struct problem_type *const problem_of[] = {
+static const struct problem_type *const prerequisite_problem_types[] = {
         [PREREQUISITE_PROGRAM] = &program_unusable,      [PREREQUISITE_USER] = &user_missing,
         [PREREQUISITE_RUN_AS] = &user_missing,           [PREREQUISITE_DIRECTORY] = &path_unusable,
         [PREREQUISITE_DEVICE] = &device_missing,         [PREREQUISITE_FILE] = &path_unusable,
@@ -142,9 +142,9 @@ static bool add_mount_point(struct prerequisites_probe *probe, size_t *count, co
 
 /* Records in `probe` which directories other resources provide. Considers the resources before `r` in its
  * group, and those of all other groups. Returns false if memory runs out. */
-static bool find_providers(struct prerequisites_probe *probe, const struct resource *r)
+static bool collect_provided_directories(struct prerequisites_probe *probe, const struct resource *r)
 {
-        const struct config *config = r->world->setup.config;
+        const struct config *config = r->context->setup.config;
         int own = config_find_group(config, r->group);
         bool earlier[GROUPS_MAX] = {false};
         char path[PATH_MAX];
@@ -152,8 +152,8 @@ static bool find_providers(struct prerequisites_probe *probe, const struct resou
 
         mark_earlier_groups(config, own, earlier);
         for (int g = 0; g < (int)config->group_count; g++)
-                probe->is_active |=
-                        (g == own || earlier[g]) && !group_is_idle(r->world, config->group[g].name);
+                probe->is_active |= (g == own || earlier[g]) &&
+                                    !resource_group_is_idle(r->context, config->group[g].name);
         for (int g = 0; g < (int)config->group_count; g++)
                 for (size_t i = 0; i < config->group[g].resource_count; i++) {
                         const struct config_resource *c = &config->group[g].resource[i];
@@ -172,28 +172,29 @@ static bool find_providers(struct prerequisites_probe *probe, const struct resou
 
 static void job_free(void *user)
 {
-        struct job *job = user;
+        struct probe_job *job = user;
 
         for (size_t i = 0; i < job->probe.count; i++)
                 free((char *)job->probe.list[i].name);
         free(job->probe.list);
-        strings_free(job->probe.mount_points);
-        strings_free(job->probe.environment);
+        resource_strv_free(job->probe.mount_points);
+        resource_strv_free(job->probe.environment);
         free(job);
 }
 
-static struct job *job_new(const struct resource *r, const struct prerequisite *list, size_t count)
+static struct probe_job *job_new(const struct resource *r, const struct prerequisite *list, size_t count)
 {
-        struct job *job = calloc(1, sizeof(*job));
+        struct probe_job *job = calloc(1, sizeof(*job));
 
         if (!job)
                 return NULL;
         struct prerequisites_probe *probe = &job->probe;
-        job->loop = r->world->setup.loop;
+        job->loop = r->context->setup.loop;
         probe->list = calloc(count + 1, sizeof(*list));
-        probe->mount_points = strings_copy(NULL);
-        probe->environment = resource_environment(r, false);
-        bool complete = probe->list && probe->mount_points && probe->environment && find_providers(probe, r);
+        probe->mount_points = resource_strv_copy(NULL);
+        probe->environment = resource_build_environment(r, false);
+        bool complete = probe->list && probe->mount_points && probe->environment &&
+                        collect_provided_directories(probe, r);
         for (size_t i = 0; complete && i < count; i++) {
                 if (!list[i].name || !list[i].name[0])
                         continue;
@@ -209,25 +210,26 @@ static struct job *job_new(const struct resource *r, const struct prerequisite *
 
 static void run_probe(void *user)
 {
-        prerequisites_probe_run(&((struct job *)user)->probe);
+        prerequisites_probe_run(&((struct probe_job *)user)->probe);
 }
 
 static void start_queued_jobs(void);
 
-static void on_probed(void *user)
+static void on_probe_done(void *user)
 {
-        struct job *job = user;
+        struct probe_job *job = user;
         const struct prerequisite *unmet = job->probe.unmet;
 
         if (job->owner) {
                 job->owner->job = NULL;
                 if (unmet)
-                        readiness_failed(&job->owner->readiness, instant_now(), problem_of[unmet->type], "%s",
-                                         job->probe.cause);
+                        readiness_record_failure(&job->owner->readiness, instant_now(),
+                                                 prerequisite_problem_types[unmet->type], "%s",
+                                                 job->probe.cause);
                 else
-                        readiness_passed(&job->owner->readiness, instant_now());
+                        readiness_record_success(&job->owner->readiness, instant_now());
         }
-        beside_leave(job->thread, job_free);
+        worker_abandon(job->thread, job_free);
         thread_count--;
         start_queued_jobs();
 }
@@ -236,25 +238,25 @@ static void on_probed(void *user)
  * result of its check becomes unknown. */
 static void start_queued_jobs(void)
 {
-        while (queue && thread_count < THREADS_MAX) {
-                struct job *job = queue;
-                if (beside_new(&(struct beside_setup){.loop = job->loop,
+        while (job_queue && thread_count < THREADS_MAX) {
+                struct probe_job *job = job_queue;
+                if (worker_new(&(struct worker_setup){.loop = job->loop,
                                                       .policy = SCHED_OTHER,
                                                       .work = run_probe,
-                                                      .on_done = on_probed,
+                                                      .on_done = on_probe_done,
                                                       .user = job},
                                &job->thread) < 0)
                         return;
-                queue = job->next;
+                job_queue = job->next;
                 thread_count++;
-                beside_ask(job->thread);
+                worker_request_run(job->thread);
         }
 }
 
 /* Returns the link that points to `job` in the queue, or the end of the queue if `job` is NULL. */
-static struct job **queue_position(const struct job *job)
+static struct probe_job **find_queue_link(const struct probe_job *job)
 {
-        struct job **at = &queue;
+        struct probe_job **at = &job_queue;
 
         while (*at != job)
                 at = &(*at)->next;
@@ -265,21 +267,21 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
                                     const struct prerequisite *list, size_t count,
                                     const struct problem_sink *to)
 {
-        static const struct readiness initial = {.what = "the required programs, users and paths"};
+        static const struct readiness_check initial = {.subject = "the required programs, users and paths"};
 
         if (!*check) {
                 *check = malloc(sizeof(**check));
                 if (!*check)
                         return readiness_report(&initial, to);
                 **check = (struct prerequisites){.readiness = initial};
-                (*check)->readiness.interval = INTERVAL;
+                (*check)->readiness.interval = PROBE_INTERVAL;
         }
         struct prerequisites *p = *check;
-        if (readiness_due(&p->readiness, to)) {
+        if (readiness_begin_if_due(&p->readiness, to)) {
                 p->job = job_new(r, list, count);
                 if (p->job) {
                         p->job->owner = p;
-                        *queue_position(NULL) = p->job;
+                        *find_queue_link(NULL) = p->job;
                 } else {
                         readiness_reset(&p->readiness);
                 }
@@ -291,7 +293,7 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
 /* Checks prerequisites that do not keep a group from running, and therefore raises only a warning. The check
  * uses a dummy resource that counts as the last one in the group, so that paths provided by any of the
  * group's resources are not reported as missing. */
-static void check_as_warning(struct prerequisites **check, struct resource_world *world, const char *group,
+static void check_as_warning(struct prerequisites **check, struct resource_context *world, const char *group,
                              const struct prerequisite *list, size_t count, const struct problem_sink *to)
 {
         if (count == 0) {
@@ -299,7 +301,7 @@ static void check_as_warning(struct prerequisites **check, struct resource_world
                 *check = NULL;
                 return;
         }
-        struct resource last = {.world = world, .config = {.kind = RESOURCE_NONE}};
+        struct resource last = {.context = world, .config = {.kind = RESOURCE_NONE}};
         text_copy(last.group, sizeof(last.group), group);
         struct problem *p = prerequisites_check(check, &last, list, count, to);
         if (p) {
@@ -308,7 +310,7 @@ static void check_as_warning(struct prerequisites **check, struct resource_world
         }
 }
 
-void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
+void prerequisites_check_group(struct prerequisites **check, struct resource_context *world,
                                const struct config_group *group, const struct problem_sink *to)
 {
         struct prerequisite list[2 * CHECKS_MAX + 1];
@@ -321,7 +323,7 @@ void prerequisites_check_group(struct prerequisites **check, struct resource_wor
         for (int with_user = 0; with_user <= 1; with_user++)
                 for (size_t i = 0; i < group->check_count; i++) {
                         const struct check_command *c = &group->check[i].command;
-                        if (group->check[i].kind != CHECK_COMMAND || (c->user != NULL) != with_user)
+                        if (group->check[i].type != CHECK_COMMAND || (c->user != NULL) != with_user)
                                 continue;
                         if (c->user)
                                 list[count++] = (struct prerequisite){PREREQUISITE_RUN_AS, c->user};
@@ -338,7 +340,7 @@ struct user_list {
 
 static void add_user(struct user_list *users, const struct config_check *c)
 {
-        if (c->kind != CHECK_COMMAND || !c->command.user || users->count == CHECK_USERS_MAX)
+        if (c->type != CHECK_COMMAND || !c->command.user || users->count == CHECK_USERS_MAX)
                 return;
         for (size_t i = 0; i < users->count; i++)
                 if (strcmp(users->item[i].name, c->command.user) == 0)
@@ -360,12 +362,12 @@ static void add_watch_users(struct user_list *users, const struct config_watch *
                         add_user(users, w->service[s].check[i].check[0]);
 }
 
-static bool may_run(const struct config *config, int group, int node)
+static bool can_node_run_group(const struct config *config, int group, int node)
 {
         return group < 0 || memchr(config->group[group].node, node, config->group[group].node_count);
 }
 
-void prerequisites_check_users(struct prerequisites **check, struct resource_world *world,
+void prerequisites_check_users(struct prerequisites **check, struct resource_context *world,
                                const struct problem_sink *to)
 {
         const struct config *config = world->setup.config;
@@ -376,10 +378,11 @@ void prerequisites_check_users(struct prerequisites **check, struct resource_wor
         for (size_t i = 0; (size_t)self < config->node_count && i < config->node[self].check_count; i++)
                 add_user(&users, &config->node[self].check[i]);
         for (int g = 0; g < (int)config->group_count; g++)
-                for (size_t i = 0; may_run(config, g, self) && i < config->group[g].resource_count; i++)
+                for (size_t i = 0; can_node_run_group(config, g, self) && i < config->group[g].resource_count;
+                     i++)
                         add_pool_users(&users, config_director_of(&config->group[g].resource[i]));
         for (size_t w = 0; w < config->watch_count; w++)
-                if (may_run(config, config_find_group(config, config->watch[w].group), self))
+                if (can_node_run_group(config, config_find_group(config, config->watch[w].group), self))
                         add_watch_users(&users, &config->watch[w]);
         about.object = "health checks";
         check_as_warning(check, world, "", users.item, users.count, &about);
@@ -392,12 +395,12 @@ bool prerequisites_are_met(const struct prerequisites *check)
 
 void prerequisites_free(struct prerequisites *check)
 {
-        struct job *job = check ? check->job : NULL;
+        struct probe_job *job = check ? check->job : NULL;
 
         if (job && job->thread) {
                 job->owner = NULL;
         } else if (job) {
-                *queue_position(job) = job->next;
+                *find_queue_link(job) = job->next;
                 job_free(job);
         }
         free(check);

@@ -30,18 +30,18 @@ struct prerequisite {
 struct prerequisites;
 
 /* Starts a probe if one is due, and raises a problem for the first prerequisite that is not met. Call it from
- * the `readiness` function of a resource type. `*check` must be NULL before the first call. `list` is copied.
+ * the `report_problems` function of a resource type. `*check` must be NULL before the first call. `list` is copied.
  * Returns the problem, which the caller may adjust, or NULL if the last probe has found none. */
 struct problem *prerequisites_check(struct prerequisites **check, const struct resource *r,
                                     const struct prerequisite *list, size_t count,
                                     const struct problem_sink *to);
 /* Works like prerequisites_check(), for the `notify` program and the command checks of a group. These do not
  * keep the group from running, so the problem is a warning. */
-void prerequisites_check_group(struct prerequisites **check, struct resource_world *world,
+void prerequisites_check_group(struct prerequisites **check, struct resource_context *world,
                                const struct config_group *group, const struct problem_sink *to);
 /* Works like prerequisites_check_group(), for the users of all other command checks that this node might run:
  * those of the node, of pools and of watches. */
-void prerequisites_check_users(struct prerequisites **check, struct resource_world *world,
+void prerequisites_check_users(struct prerequisites **check, struct resource_context *world,
                                const struct problem_sink *to);
 /* Returns true if the last probe found all prerequisites. Returns false if `check` is NULL. */
 bool prerequisites_are_met(const struct prerequisites *check);

@@ -2,8 +2,8 @@
  * a worker thread of haven-core. */
 #include "resource/engine/prerequisites_probe.h"
 
-#include "base/text.h"
 #include "base/child/account.h"
+#include "base/text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #define SYMLINKS_MAX    40  /* The kernel's limit. */
-#define SCRIPT_HEAD     256 /* The number of bytes that the kernel reads for the "#!" line. */
+#define SHEBANG_SIZE    256 /* The number of bytes that the kernel reads for the "#!" line. */
 #define USER_GROUPS_MAX 256
 
 /* The user who runs the resource. */
@@ -29,7 +29,7 @@ struct account {
         bool has_unknown_path; /* The program will not get the PATH of the probe's environment. */
 };
 
-struct lookup {
+struct path_lookup {
         int error;           /* A positive errno, or 0. */
         bool skipped;        /* The path leads to a file system of another resource. */
         bool parent_exists;  /* Only the last component is missing. */
@@ -37,18 +37,19 @@ struct lookup {
         struct stat status;
 };
 
-static bool __attribute__((format(printf, 2, 3))) fail(struct prerequisites_probe *p, const char *format, ...)
+static bool __attribute__((format(printf, 2, 3)))
+set_failure_cause(struct prerequisites_probe *p, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
         vsnprintf(p->cause, sizeof(p->cause), format, args);
         va_end(args);
-        text_cut(p->cause);
+        text_trim_partial_utf8(p->cause);
         return false;
 }
 
-static bool is_within(const char *path, const char *directory)
+static bool is_path_within(const char *path, const char *directory)
 {
         size_t n = strlen(directory);
 
@@ -57,20 +58,20 @@ static bool is_within(const char *path, const char *directory)
         return n > 0 && strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-static bool is_within_any(const char *path, char *const *directories)
+static bool is_path_within_any(const char *path, char *const *directories)
 {
         for (; directories && *directories; directories++)
-                if (is_within(path, *directories))
+                if (is_path_within(path, *directories))
                         return true;
         return false;
 }
 
 static bool is_system_path(const char *path)
 {
-        return is_within_any(path, (char *[]){"/usr", "/bin", "/sbin", "/lib", "/etc", NULL});
+        return is_path_within_any(path, (char *[]){"/usr", "/bin", "/sbin", "/lib", "/etc", NULL});
 }
 
-static bool is_member(const struct account *a, gid_t group)
+static bool is_group_member(const struct account *a, gid_t group)
 {
         gid_t groups[USER_GROUPS_MAX];
         int count = USER_GROUPS_MAX;
@@ -87,7 +88,7 @@ static bool is_member(const struct account *a, gid_t group)
 
 /* Returns true if the user may execute the file or search the directory. Access control lists are not
  * evaluated: a file that has one is assumed to be accessible. */
-static bool may_execute(const struct account *a, const struct lookup *l)
+static bool may_execute(const struct account *a, const struct path_lookup *l)
 {
         mode_t mode = l->status.st_mode;
 
@@ -95,13 +96,13 @@ static bool may_execute(const struct account *a, const struct lookup *l)
                 return true;
         if (l->status.st_uid == a->uid)
                 return mode & S_IXUSR;
-        return (mode & (is_member(a, l->status.st_gid) ? S_IXGRP : S_IXOTH)) ||
+        return (mode & (is_group_member(a, l->status.st_gid) ? S_IXGRP : S_IXOTH)) ||
                getxattr(l->path, "system.posix_acl_access", NULL, 0) > 0;
 }
 
 /* Resolves the symbolic link at the end of l->path. Removes the link from l->path, and writes its target
  * followed by `rest` to `remaining`. Returns 0 or a positive errno. */
-static int expand_symlink(struct lookup *l, const char *rest, char remaining[static PATH_MAX])
+static int expand_symlink(struct path_lookup *l, const char *rest, char remaining[static PATH_MAX])
 {
         char target[PATH_MAX];
         ssize_t n = readlink(l->path, target, sizeof(target) - 1);
@@ -116,13 +117,14 @@ static int expand_symlink(struct lookup *l, const char *rest, char remaining[sta
 }
 
 /* Resolves the path one component at a time, so that the lookup never enters one of `mount_points`. */
-static void look_up(const char *path, char *const *mount_points, const struct account *a, struct lookup *l)
+static void resolve_path(const char *path, char *const *mount_points, const struct account *a,
+                         struct path_lookup *l)
 {
         char remaining[PATH_MAX];
         const char *at = remaining;
         int symlinks = 0;
 
-        *l = (struct lookup){.status.st_mode = S_IFDIR | 0755};
+        *l = (struct path_lookup){.status.st_mode = S_IFDIR | 0755};
         text_copy(remaining, sizeof(remaining), path);
         for (at += strspn(at, "/"); *at && !l->error; at += strspn(at, "/")) {
                 size_t n = strcspn(at, "/"), used = strlen(l->path);
@@ -131,7 +133,7 @@ static void look_up(const char *path, char *const *mount_points, const struct ac
                 else if (n != 1 || at[0] != '.')
                         text_format(l->path + used, sizeof(l->path) - used, "/%.*s", (int)n, at);
                 at += n;
-                l->skipped = is_within_any(l->path, mount_points);
+                l->skipped = is_path_within_any(l->path, mount_points);
                 if (l->skipped)
                         return;
                 if (lstat(l->path[0] ? l->path : "/", &l->status) == -1) {
@@ -148,7 +150,7 @@ static void look_up(const char *path, char *const *mount_points, const struct ac
 
 /* Returns true if the parent directory of the missing file l->path contains other files. An empty parent
  * directory is probably a mount point on which nothing is mounted yet. */
-static bool has_siblings(const struct lookup *l)
+static bool parent_has_entries(const struct path_lookup *l)
 {
         char parent[PATH_MAX];
         bool found = false;
@@ -165,35 +167,37 @@ static bool has_siblings(const struct lookup *l)
 }
 
 /* Returns true if a resource that starts earlier can be expected to provide the missing path. */
-static bool appears_later(const struct prerequisites_probe *p, const struct lookup *l, bool is_program)
+static bool will_path_be_provided(const struct prerequisites_probe *p, const struct path_lookup *l,
+                                  bool is_program)
 {
-        struct lookup mount_point;
+        struct path_lookup mount_point;
 
         /* The configuration may name a mount point through a symbolic link. */
         for (char *const *name = p->mount_points; *name; name++) {
-                look_up(*name, NULL, &(struct account){0}, &mount_point);
-                if ((!mount_point.error || mount_point.parent_exists) && is_within(l->path, mount_point.path))
+                resolve_path(*name, NULL, &(struct account){0}, &mount_point);
+                if ((!mount_point.error || mount_point.parent_exists) &&
+                    is_path_within(l->path, mount_point.path))
                         return true;
         }
         if (!p->has_unknown_provider || is_system_path(l->path))
                 return false;
-        return !is_program || !l->parent_exists || !has_siblings(l);
+        return !is_program || !l->parent_exists || !parent_has_entries(l);
 }
 
-static void find(const struct prerequisites_probe *p, const struct account *a, const char *path,
-                 bool is_program, struct lookup *l)
+static void resolve_required_path(const struct prerequisites_probe *p, const struct account *a,
+                                  const char *path, bool is_program, struct path_lookup *l)
 {
-        look_up(path, p->mount_points, a, l);
-        if (l->error == ENOENT && appears_later(p, l, is_program)) {
+        resolve_path(path, p->mount_points, a, l);
+        if (l->error == ENOENT && will_path_be_provided(p, l, is_program)) {
                 l->error = 0;
                 l->skipped = true;
         }
 }
 
 static void find_executable(const struct prerequisites_probe *p, const struct account *a, const char *path,
-                            struct lookup *l)
+                            struct path_lookup *l)
 {
-        find(p, a, path, true, l);
+        resolve_required_path(p, a, path, true, l);
         if (l->error || l->skipped)
                 return;
         if (S_ISDIR(l->status.st_mode))
@@ -208,7 +212,7 @@ static bool is_in_search_path(const struct prerequisites_probe *p, const struct 
 {
         const char *at = "";
         char path[PATH_MAX];
-        struct lookup l;
+        struct path_lookup l;
 
         for (char *const *variable = p->environment; *variable && !*at; variable++)
                 if (strncmp(*variable, "PATH=", 5) == 0)
@@ -232,7 +236,7 @@ static bool check_interpreter(struct prerequisites_probe *p, const struct accoun
                               char *line)
 {
         const char *interpreter = strtok_r(line, " \t", &line);
-        struct lookup l;
+        struct path_lookup l;
 
         if (!interpreter || interpreter[0] != '/')
                 return true;
@@ -240,27 +244,28 @@ static bool check_interpreter(struct prerequisites_probe *p, const struct accoun
         bool uses_env = argument && strcmp(strrchr(interpreter, '/'), "/env") == 0 && argument[0] != '-' &&
                         !strpbrk(argument, "=/");
         if (strchr(uses_env ? argument : interpreter, '\r'))
-                return fail(p,
-                            "cannot run %s: its first line ends with a carriage return (CRLF line endings)",
-                            script);
+                return set_failure_cause(
+                        p, "cannot run %s: its first line ends with a carriage return (CRLF line endings)",
+                        script);
         find_executable(p, a, interpreter, &l);
         if (l.error)
-                return fail(p, "cannot run %s: its interpreter %s is unusable: %s", script, interpreter,
-                            strerror(l.error));
+                return set_failure_cause(p, "cannot run %s: its interpreter %s is unusable: %s", script,
+                                         interpreter, strerror(l.error));
         if (uses_env && !a->has_unknown_path && !is_in_search_path(p, a, argument))
-                return fail(p, "cannot run %s: its interpreter %s is not in the PATH", script, argument);
+                return set_failure_cause(p, "cannot run %s: its interpreter %s is not in the PATH", script,
+                                         argument);
         return true;
 }
 
 static bool check_program(struct prerequisites_probe *p, const struct account *a, const char *path)
 {
-        char head[SCRIPT_HEAD + 1];
-        struct lookup l;
+        char head[SHEBANG_SIZE + 1];
+        struct path_lookup l;
 
         find_executable(p, a, path, &l);
         if (l.error)
-                return fail(p, "cannot run %s%s%s: %s", path, a->name ? " as user " : "",
-                            a->name ? a->name : "", strerror(l.error));
+                return set_failure_cause(p, "cannot run %s%s%s: %s", path, a->name ? " as user " : "",
+                                         a->name ? a->name : "", strerror(l.error));
         /* Skip the check of the file's content if the file might be on one of the group's file systems. A
          * script that unmounts such a file system might kill every process that has a file open on it, which
          * would include haven-core. */
@@ -268,19 +273,20 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
                 return true;
         int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd == -1) /* A binary can be executable without being readable. */
-                return errno == EACCES || fail(p, "cannot read %s: %s", path, strerror(errno));
-        ssize_t n = read(fd, head, SCRIPT_HEAD);
+                return errno == EACCES || set_failure_cause(p, "cannot read %s: %s", path, strerror(errno));
+        ssize_t n = read(fd, head, SHEBANG_SIZE);
         int error = errno;
         close(fd);
         if (n == -1)
-                return fail(p, "cannot read %s: %s", path, strerror(error));
+                return set_failure_cause(p, "cannot read %s: %s", path, strerror(error));
         head[n] = '\0';
         if (strncmp(head, "#!", 2) == 0) {
                 head[strcspn(head, "\n")] = '\0';
                 return check_interpreter(p, a, path, head + 2);
         }
         return strlen(head) < (size_t)n ||
-               fail(p, "cannot run %s: the file is not a binary and does not begin with #!", path);
+               set_failure_cause(p, "cannot run %s: the file is not a binary and does not begin with #!",
+                                 path);
 }
 
 static bool check_unit_program(struct prerequisites_probe *p, const char *name)
@@ -289,56 +295,58 @@ static bool check_unit_program(struct prerequisites_probe *p, const char *name)
                                                   "/usr/bin",        "/sbin",          "/bin"};
         const struct account systemd = {.has_unknown_path = true};
         char path[PATH_MAX];
-        struct lookup l;
+        struct path_lookup l;
 
         if (name[0] == '/')
                 return check_program(p, &systemd, name);
-        for (size_t i = 0; i < COUNT(directories); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(directories); i++) {
                 text_format(path, sizeof(path), "%s/%s", directories[i], name);
                 find_executable(p, &systemd, path, &l);
                 if (!l.error)
                         return check_program(p, &systemd, path);
         }
-        return fail(p, "cannot run %s: it is not in systemd's search path", name);
+        return set_failure_cause(p, "cannot run %s: it is not in systemd's search path", name);
 }
 
 static bool check_directory(struct prerequisites_probe *p, const struct account *a, const char *path)
 {
-        struct lookup l;
+        struct path_lookup l;
 
-        find(p, a, path, false, &l);
+        resolve_required_path(p, a, path, false, &l);
         if (!l.error && !l.skipped && !S_ISDIR(l.status.st_mode))
                 l.error = ENOTDIR;
-        return !l.error || fail(p, "cannot use directory %s%s%s: %s", path, a->name ? " as user " : "",
-                                a->name ? a->name : "", strerror(l.error));
+        return !l.error ||
+               set_failure_cause(p, "cannot use directory %s%s%s: %s", path, a->name ? " as user " : "",
+                                 a->name ? a->name : "", strerror(l.error));
 }
 
 static bool check_file(struct prerequisites_probe *p, const struct prerequisite *file)
 {
         bool is_device = file->type == PREREQUISITE_DEVICE;
-        struct lookup l;
+        struct path_lookup l;
 
-        find(p, &(struct account){0}, file->name, false, &l);
+        resolve_required_path(p, &(struct account){0}, file->name, false, &l);
         if (!l.error && !l.skipped && S_ISDIR(l.status.st_mode))
                 l.error = EISDIR;
         else if (!l.error && !l.skipped && !is_device && access(l.path, R_OK) == -1)
                 l.error = errno;
-        return !l.error ||
-               fail(p, "cannot %s %s: %s", is_device ? "use device" : "read", file->name, strerror(l.error));
+        return !l.error || set_failure_cause(p, "cannot %s %s: %s", is_device ? "use device" : "read",
+                                             file->name, strerror(l.error));
 }
 
 static bool check_user(struct prerequisites_probe *p, const char *name, struct account *ret_account)
 {
-        char error[ACCOUNT_ERROR];
+        char error[ACCOUNT_ERROR_SIZE];
         struct named_account found;
 
         if (!account_find(name, &found, error))
-                return fail(p, "%s", error);
+                return set_failure_cause(p, "%s", error);
         *ret_account = (struct account){.name = name, .uid = found.uid, .gid = found.gid};
         return true;
 }
 
-static bool is_met(struct prerequisites_probe *p, const struct prerequisite *item, struct account *run_as)
+static bool is_prerequisite_met(struct prerequisites_probe *p, const struct prerequisite *item,
+                                struct account *run_as)
 {
         bool is_relative = item->name[0] != '/';
 
@@ -360,7 +368,7 @@ void prerequisites_probe_run(struct prerequisites_probe *probe)
         struct account run_as = {0};
 
         for (size_t i = 0; i < probe->count; i++)
-                if (!is_met(probe, &probe->list[i], &run_as)) {
+                if (!is_prerequisite_met(probe, &probe->list[i], &run_as)) {
                         probe->unmet = &probe->list[i];
                         return;
                 }

@@ -14,10 +14,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LOOK_TIMEOUT span_s(10) /* The probe timeout if the configuration sets none. */
+#define DEFAULT_PROBE_TIMEOUT span_s(10) /* The probe timeout if the configuration sets none. */
 
-static const char *const state_name[] = {
-        [RESOURCE_UNKNOWN] = "unknown",   [RESOURCE_LOOKING] = "unknown",    [RESOURCE_STOPPED] = "stopped",
+static const char *const state_names[] = {
+        [RESOURCE_UNKNOWN] = "unknown",   [RESOURCE_PROBING] = "unknown",    [RESOURCE_STOPPED] = "stopped",
         [RESOURCE_STARTING] = "starting", [RESOURCE_STARTED] = "started",    [RESOURCE_STOPPING] = "stopping",
         [RESOURCE_FAILED] = "failed",     [RESOURCE_STOP_FAILED] = "failed",
 };
@@ -25,35 +25,35 @@ static const char *const state_name[] = {
 /* For each event, the state in which it is valid and the state to which it leads. */
 static const struct {
         enum resource_state from, to;
-} transition[] = {
+} state_transitions[] = {
         [RESOURCE_EV_STARTED] = {RESOURCE_STARTING, RESOURCE_STARTED},
         [RESOURCE_EV_START_FAILED] = {RESOURCE_STARTING, RESOURCE_FAILED},
-        [RESOURCE_EV_START_FOREIGN] = {RESOURCE_STARTING, RESOURCE_FAILED},
+        [RESOURCE_EV_ADDRESS_CONFLICT] = {RESOURCE_STARTING, RESOURCE_FAILED},
         [RESOURCE_EV_START_REFUSED] = {RESOURCE_STARTING, RESOURCE_FAILED},
         [RESOURCE_EV_STOPPED] = {RESOURCE_STOPPING, RESOURCE_STOPPED},
         [RESOURCE_EV_STOP_FAILED] = {RESOURCE_STOPPING, RESOURCE_STOP_FAILED},
         [RESOURCE_EV_FAILED] = {RESOURCE_STARTED, RESOURCE_FAILED},
-        [RESOURCE_EV_GONE] = {RESOURCE_STARTED, RESOURCE_STOPPED},
-        /* is_timely() also accepts this event during a start or a probe. */
-        [RESOURCE_EV_ENDED] = {RESOURCE_STARTED, RESOURCE_FAILED},
-        [RESOURCE_EV_PRESENT] = {RESOURCE_LOOKING, RESOURCE_STARTED},
-        [RESOURCE_EV_ABSENT] = {RESOURCE_LOOKING, RESOURCE_STOPPED},
-        [RESOURCE_EV_UNCLEAR] = {RESOURCE_LOOKING, RESOURCE_UNKNOWN},
+        [RESOURCE_EV_REMOVED] = {RESOURCE_STARTED, RESOURCE_STOPPED},
+        /* is_event_expected() also accepts this event during a start or a probe. */
+        [RESOURCE_EV_PRIMARY_LOST] = {RESOURCE_STARTED, RESOURCE_FAILED},
+        [RESOURCE_EV_PRESENT] = {RESOURCE_PROBING, RESOURCE_STARTED},
+        [RESOURCE_EV_ABSENT] = {RESOURCE_PROBING, RESOURCE_STOPPED},
+        [RESOURCE_EV_PROBE_FAILED] = {RESOURCE_PROBING, RESOURCE_UNKNOWN},
 };
 
 const char *resource_state_name(enum resource_state state)
 {
-        return state_name[state];
+        return state_names[state];
 }
 
-void strings_free(char **strings)
+void resource_strv_free(char **strings)
 {
         for (char **s = strings; s && *s; s++)
                 free(*s);
         free(strings);
 }
 
-char **strings_copy(char *const *strings)
+char **resource_strv_copy(char *const *strings)
 {
         size_t n = 0;
 
@@ -63,37 +63,37 @@ char **strings_copy(char *const *strings)
         for (size_t i = 0; copy && i < n; i++) {
                 copy[i] = strdup(strings[i]);
                 if (!copy[i]) {
-                        strings_free(copy);
+                        resource_strv_free(copy);
                         return NULL;
                 }
         }
         return copy;
 }
 
-bool resource_config_is(const struct config_resource *a, const struct config_resource *b)
+bool resource_configs_compatible(const struct config_resource *a, const struct config_resource *b)
 {
         /* The position in the file and the timeouts can change without a restart. */
         return a->kind == b->kind && !strcmp(a->name, b->name) && a->warm == b->warm &&
                resource_type_of(a)->same_instance(a, b);
 }
 
-bool resource_is(const struct resource *r, const struct config_resource *config)
+bool resource_matches_config(const struct resource *r, const struct config_resource *config)
 {
-        return resource_config_is(&r->config, config);
+        return resource_configs_compatible(&r->config, config);
 }
 
-static void on_time(void *user)
+static void on_operation_timeout(void *user)
 {
         struct resource *r = user;
 
-        if (r->kind->expired && r->kind->expired(r))
+        if (r->ops->on_timeout && r->ops->on_timeout(r))
                 return;
         switch (r->state) {
-        case RESOURCE_STARTING: resource_say(r, RESOURCE_EV_START_FAILED, "the start timed out"); break;
-        case RESOURCE_STOPPING: resource_say(r, RESOURCE_EV_STOP_FAILED, "the stop timed out"); break;
-        case RESOURCE_LOOKING:
-                resource_say(r, RESOURCE_EV_UNCLEAR,
-                             "timed out while checking whether the resource is running");
+        case RESOURCE_STARTING: resource_report(r, RESOURCE_EV_START_FAILED, "the start timed out"); break;
+        case RESOURCE_STOPPING: resource_report(r, RESOURCE_EV_STOP_FAILED, "the stop timed out"); break;
+        case RESOURCE_PROBING:
+                resource_report(r, RESOURCE_EV_PROBE_FAILED,
+                                "timed out while checking whether the resource is running");
                 break;
         case RESOURCE_UNKNOWN:
         case RESOURCE_STOPPED:
@@ -111,31 +111,31 @@ static bool copy_lists(struct config_resource *config)
         char ***list;
 
         for (size_t i = 0; (list = config_resource_list(config, i)); i++) {
-                *list = strings_copy(*list);
+                *list = resource_strv_copy(*list);
                 complete &= *list != NULL;
         }
         return complete;
 }
 
-int resource_new(struct resource_world *world, const char *group, const struct config_resource *config,
+int resource_new(struct resource_context *world, const char *group, const struct config_resource *config,
                  resource_event_fn *on_event, void *user, struct resource **ret_resource)
 {
-        const struct kind *kind =
-                config_as_ocf(config)->promotable ? &kind_promotable : resource_drivers[config->kind];
+        const struct resource_ops *kind =
+                config_as_ocf(config)->promotable ? &resource_ops_promotable : resource_drivers[config->kind];
         struct resource *r = calloc(1, kind->size);
         int error;
 
         if (!r)
                 return -ENOMEM;
-        r->kind = kind;
-        r->world = world;
+        r->ops = kind;
+        r->context = world;
         r->config = *config;
         if (config->kind == RESOURCE_OCF)
                 r->config.ocf.parameter_place = NULL;
         r->on_event = on_event;
         r->user = user;
         text_copy(r->group, sizeof(r->group), group);
-        r->timer = loop_timer_new(world->setup.loop, on_time, r);
+        r->timer = loop_timer_new(world->setup.loop, on_operation_timeout, r);
         error = copy_lists(&r->config) && r->timer ? kind->init(r) : -ENOMEM;
         if (error) {
                 resource_free(r);
@@ -149,31 +149,31 @@ void resource_free(struct resource *r)
 {
         if (!r)
                 return;
-        r->kind->done(r);
+        r->ops->destroy(r);
         loop_timer_free(r->timer);
         for (size_t i = 0; config_resource_list(&r->config, i); i++)
-                strings_free(*config_resource_list(&r->config, i));
+                resource_strv_free(*config_resource_list(&r->config, i));
         free(r);
 }
 
-void resource_drop(struct resource *r)
+void resource_teardown_and_free(struct resource *r)
 {
-        if (r->kind->withdraw)
-                r->kind->withdraw(r);
+        if (r->ops->teardown)
+                r->ops->teardown(r);
         resource_free(r);
 }
 
-void resource_timer(struct resource *r, span in)
+void resource_set_timeout(struct resource *r, span in)
 {
         if (in.us > 0)
                 loop_timer_set(r->timer, in);
         else
-                loop_timer_clear(r->timer);
+                loop_timer_cancel(r->timer);
 }
 
-static const char *seen_path(const struct resource *r, char path[static PATH_MAX])
+static const char *running_marker_path(const struct resource *r, char path[static PATH_MAX])
 {
-        size_t head = text_format(path, PATH_MAX, "%s/", r->world->setup.run_dir);
+        size_t head = text_format(path, PATH_MAX, "%s/", r->context->setup.run_dir);
 
         text_format(path + head, PATH_MAX - head, "seen.%s.%s", r->group, r->config.name);
         for (char *c = path + head; *c; c++)
@@ -182,107 +182,108 @@ static const char *seen_path(const struct resource *r, char path[static PATH_MAX
         return path;
 }
 
-bool resource_was_seen(const struct resource *r)
+bool resource_was_seen_running(const struct resource *r)
 {
         char path[PATH_MAX];
 
-        return r->seen || access(seen_path(r, path), F_OK) == 0;
+        return r->seen_running || access(running_marker_path(r, path), F_OK) == 0;
 }
 
-void resource_set_seen(struct resource *r, bool seen)
+void resource_set_seen_running(struct resource *r, bool seen)
 {
         char path[PATH_MAX];
 
         if (!seen) {
-                unlink(seen_path(r, path));
-        } else if (!r->seen) {
-                int fd = open(seen_path(r, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+                unlink(running_marker_path(r, path));
+        } else if (!r->seen_running) {
+                int fd =
+                        open(running_marker_path(r, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
                 if (fd == -1)
-                        log_warning("%s %s: cannot create %s: %s", r->kind->name, r->config.name, path,
+                        log_warning("%s %s: cannot create %s: %s", r->ops->name, r->config.name, path,
                                     strerror(errno));
                 else
                         close(fd);
         }
-        r->seen = seen;
+        r->seen_running = seen;
 }
 
-static void enter(struct resource *r, enum resource_state state, span limit)
+static void enter_state(struct resource *r, enum resource_state state, span limit)
 {
         r->state = state;
-        r->freezer = RESOURCE_THAWED;
-        r->stray = r->unclear = false;
+        r->freeze_state = RESOURCE_THAWED;
+        r->stray = r->probe_failed = false;
         r->host_is_stopped &= state == RESOURCE_STOPPING;
         r->text[0] = '\0';
-        resource_timer(r, limit);
+        resource_set_timeout(r, limit);
 }
 
 void resource_start(struct resource *r, struct engine_epoch epoch, bool probe)
 {
         r->epoch = epoch;
         r->probe = probe;
-        enter(r, RESOURCE_STARTING, r->config.start_timeout);
-        r->kind->start(r);
+        enter_state(r, RESOURCE_STARTING, r->config.start_timeout);
+        r->ops->start(r);
 }
 
 void resource_stop(struct resource *r)
 {
-        enter(r, RESOURCE_STOPPING, r->config.stop_timeout);
-        r->kind->stop(r);
+        enter_state(r, RESOURCE_STOPPING, r->config.stop_timeout);
+        r->ops->stop(r);
 }
 
-void resource_look(struct resource *r, bool on_standby)
+void resource_probe(struct resource *r, bool on_standby)
 {
         span limit = r->config.status_timeout;
 
         r->on_standby = on_standby;
-        enter(r, RESOURCE_LOOKING, limit.us > 0 ? limit : LOOK_TIMEOUT);
-        r->kind->look(r);
+        enter_state(r, RESOURCE_PROBING, limit.us > 0 ? limit : DEFAULT_PROBE_TIMEOUT);
+        r->ops->probe(r);
 }
 
 /* Returns true if the event is a result of the current operation. */
-static bool is_timely(const struct resource *r, enum resource_event event)
+static bool is_event_expected(const struct resource *r, enum resource_event event)
 {
-        return r->state == transition[event].from ||
-               (event == RESOURCE_EV_ENDED &&
-                (r->state == RESOURCE_STARTING || r->state == RESOURCE_LOOKING));
+        return r->state == state_transitions[event].from ||
+               (event == RESOURCE_EV_PRIMARY_LOST &&
+                (r->state == RESOURCE_STARTING || r->state == RESOURCE_PROBING));
 }
 
-bool resource_is_to_lead(const struct resource *r)
+bool resource_should_be_primary(const struct resource *r)
 {
-        return r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED || r->state == RESOURCE_LOOKING;
+        return r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED || r->state == RESOURCE_PROBING;
 }
 
-void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
+void resource_report(struct resource *r, enum resource_event event, const char *format, ...)
 {
-        char text[RESOURCE_TEXT];
+        char text[RESOURCE_TEXT_SIZE];
         va_list args;
 
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        text_cut(text);
-        text_clean(text);
-        if (event < RESOURCE_EV_UNFIT) {
+        text_trim_partial_utf8(text);
+        text_sanitize(text);
+        if (event < RESOURCE_EV_INELIGIBLE) {
                 /* Ignore the result of an operation that has been superseded. */
-                if (!is_timely(r, event)) {
-                        log_debug("%s %s: ignoring a late result in state %s: %s", r->kind->name,
-                                  r->config.name, state_name[r->state], text);
+                if (!is_event_expected(r, event)) {
+                        log_debug("%s %s: ignoring a late result in state %s: %s", r->ops->name,
+                                  r->config.name, state_names[r->state], text);
                         return;
                 }
-                enter(r, transition[event].to, SPAN_ZERO);
-                r->unclear = event == RESOURCE_EV_UNCLEAR;
+                enter_state(r, state_transitions[event].to, SPAN_ZERO);
+                r->probe_failed = event == RESOURCE_EV_PROBE_FAILED;
                 if (r->state == RESOURCE_STARTED)
                         r->ran_here = !r->maintenance && (event == RESOURCE_EV_STARTED || !r->on_standby);
                 text_copy(r->text, sizeof(r->text), text);
-        } else if (event == RESOURCE_EV_UNFIT || event == RESOURCE_EV_FIT) {
-                if (r->unfit == (event == RESOURCE_EV_UNFIT))
+        } else if (event == RESOURCE_EV_INELIGIBLE || event == RESOURCE_EV_ELIGIBLE) {
+                if (r->ineligible == (event == RESOURCE_EV_INELIGIBLE))
                         return;
-                r->unfit = event == RESOURCE_EV_UNFIT;
-        } else if (event == RESOURCE_EV_LESSER || event == RESOURCE_EV_EQUAL) {
-                if (r->lesser == (event == RESOURCE_EV_LESSER))
+                r->ineligible = event == RESOURCE_EV_INELIGIBLE;
+        } else if (event == RESOURCE_EV_PREFERENCE_LOWERED || event == RESOURCE_EV_PREFERENCE_RESTORED) {
+                if (r->less_preferred == (event == RESOURCE_EV_PREFERENCE_LOWERED))
                         return;
-                r->lesser = event == RESOURCE_EV_LESSER;
-        } else if (event != RESOURCE_EV_NOTE && event != RESOURCE_EV_COPY) {
+                r->less_preferred = event == RESOURCE_EV_PREFERENCE_LOWERED;
+        } else if (event != RESOURCE_EV_INFO && event != RESOURCE_EV_REPLICA_STATUS) {
                 r->stray = event == RESOURCE_EV_STRAY;
                 text_format(r->text, sizeof(r->text), "%s%s", r->stray ? text : "",
                             r->stray ? " (started outside of haven)" : "");

@@ -10,7 +10,7 @@
 
 /* Returns the index of the node that has a brick such as "10.0.0.1:/srv/brick", or -1 if it is not in the
  * group. */
-static int node_of(const struct work *w, const char *brick)
+static int find_brick_node(const struct gluster_params *w, const char *brick)
 {
         for (size_t i = 0; i < w->count; i++) {
                 size_t n = strlen(w->address[i]);
@@ -21,7 +21,7 @@ static int node_of(const struct work *w, const char *brick)
 }
 
 /* Returns the rest of `line` if it begins with `mark`, and NULL otherwise. */
-static const char *after(const char *line, const char *mark)
+static const char *skip_prefix(const char *line, const char *mark)
 {
         size_t n = strlen(mark);
 
@@ -29,7 +29,7 @@ static const char *after(const char *line, const char *mark)
 }
 
 /* Moves `node` forward to index `place`, shifting the nodes in between back by one. */
-static void put_at(struct work *w, size_t place, size_t node)
+static void move_node_to_index(struct gluster_params *w, size_t place, size_t node)
 {
         const char *name = w->name[node], *address = w->address[node];
 
@@ -45,20 +45,20 @@ static void put_at(struct work *w, size_t place, size_t node)
                 w->self++;
 }
 
-void copies_read(struct work *w, const char *info)
+void gluster_parse_brick_nodes(struct gluster_params *w, const char *info)
 {
         size_t place = 0;
 
         for (const char *line = info; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
-                const char *said = after(line, "Brick");
+                const char *said = skip_prefix(line, "Brick");
                 const char *brick = said && isdigit((unsigned char)*said) ? strstr(said, ": ") : NULL;
-                int node = brick && place < COPIES ? node_of(w, brick + 2) : -1;
+                int node = brick && place < BRICK_COUNT ? find_brick_node(w, brick + 2) : -1;
                 if (node >= (int)place)
-                        put_at(w, place++, (size_t)node);
+                        move_node_to_index(w, place++, (size_t)node);
         }
 }
 
-static void at_least(unsigned long long *count, const char *number)
+static void update_maximum(unsigned long long *count, const char *number)
 {
         /* Gluster prints "-" if it has no count, which parses as 0. */
         unsigned long long n = strtoull(number, NULL, 10);
@@ -70,64 +70,65 @@ static void at_least(unsigned long long *count, const char *number)
 /* The output has one paragraph per brick, with a count of the files that need healing. If one brick lacks a
  * file, each of the other bricks counts that file. The function therefore takes the largest count, not the
  * sum. */
-bool heal_read(const struct work *w, const char *text, struct heal *ret)
+bool gluster_parse_heal_status(const struct gluster_params *w, const char *text, struct heal_status *ret)
 {
         int node = -1;
         size_t copies = 0;
 
-        *ret = (struct heal){0};
+        *ret = (struct heal_status){0};
         for (const char *line = text, *end; *line; line = *end ? end + 1 : end) {
                 const char *said;
                 end = line + strcspn(line, "\n");
-                if ((said = after(line, "Brick "))) {
-                        node = node_of(w, said);
+                if ((said = skip_prefix(line, "Brick "))) {
+                        node = find_brick_node(w, said);
                         copies++;
-                } else if ((said = after(line, "Status: ")) && node >= 0) {
-                        ret->away[node] = !after(said, "Connected");
-                } else if ((said = after(line, "Total Number of entries: "))) {
-                        at_least(&ret->files, said);
-                } else if ((said = after(line, "Number of entries in split-brain: "))) {
-                        at_least(&ret->split, said);
+                } else if ((said = skip_prefix(line, "Status: ")) && node >= 0) {
+                        ret->offline[node] = !skip_prefix(said, "Connected");
+                } else if ((said = skip_prefix(line, "Total Number of entries: "))) {
+                        update_maximum(&ret->unhealed_files, said);
+                } else if ((said = skip_prefix(line, "Number of entries in split-brain: "))) {
+                        update_maximum(&ret->split_brain_files, said);
                 }
         }
         return copies > 0;
 }
 
-bool heal_ask(const struct work *w, struct heal *ret)
+bool gluster_query_heal_status(const struct gluster_params *w, struct heal_status *ret)
 {
-        static char text[ANSWER_TEXT];
+        static char text[GLUSTER_OUTPUT_SIZE];
 
-        return ASK(text, "volume", "heal", (char *)w->volume, "info", "summary") == 0 &&
-               heal_read(w, text, ret);
+        return GLUSTER_CLI(text, "volume", "heal", (char *)w->volume, "info", "summary") == 0 &&
+               gluster_parse_heal_status(w, text, ret);
 }
 
-void heal_hurry(const struct work *w, const struct heal *h)
+void gluster_trigger_heal(const struct gluster_params *w, const struct heal_status *h)
 {
-        static char text[ANSWER_TEXT];
+        static char text[GLUSTER_OUTPUT_SIZE];
 
         for (size_t i = 0; i < w->count; i++)
-                if (h->away[i])
+                if (h->offline[i])
                         return;
-        if (w->self < COPIES && h->files > h->split)
-                (void)ASK(text, "volume", "heal", (char *)w->volume);
+        if (w->self < BRICK_COUNT && h->unhealed_files > h->split_brain_files)
+                (void)GLUSTER_CLI(text, "volume", "heal", (char *)w->volume);
 }
 
-bool heal_describe(const struct work *w, const struct heal *h, char *text, size_t size)
+bool gluster_describe_heal_status(const struct gluster_params *w, const struct heal_status *h, char *text,
+                                  size_t size)
 {
         size_t n = 0;
 
         text[0] = '\0';
         for (size_t i = 0; i < w->count; i++)
-                if (h->away[i])
+                if (h->offline[i])
                         n += text_format(text + n, size - n, "%s%s is not connected", n ? ", " : "",
                                          w->name[i]);
-        if (h->files > h->split)
+        if (h->unhealed_files > h->split_brain_files)
                 n += text_format(text + n, size - n, "%s%llu files are being healed", n ? ", " : "",
-                                 h->files - h->split);
-        if (h->split)
+                                 h->unhealed_files - h->split_brain_files);
+        if (h->split_brain_files)
                 n += text_format(
                         text + n, size - n,
                         "%s%llu files are in split brain; run: gluster volume heal %s info split-brain",
-                        n ? ", " : "", h->split, w->volume);
+                        n ? ", " : "", h->split_brain_files, w->volume);
         return n > 0;
 }

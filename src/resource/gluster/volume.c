@@ -2,10 +2,10 @@
  * volume. */
 #include "resource/gluster/gluster.h"
 
-#include "resource/agent/agent.h"
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
+#include "resource/agent/agent.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -20,69 +20,72 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DAEMON "/usr/sbin/glusterd"
-#define PAUSE  500000 /* Microseconds between queries. */
-#define TRIES  60     /* Retries of a failed gluster command. */
+#define GLUSTERD_PATH    "/usr/sbin/glusterd"
+#define POLL_INTERVAL_US 500000 /* Microseconds between queries. */
+#define COMMAND_RETRIES  60     /* Retries of a failed gluster command. */
 /* If glusterd fails to start, wait this many pauses for an instance that systemd may be starting. */
-#define SECOND 40
-#define ENDS   100 /* Tenths of a second to wait for processes to exit. */
+#define START_POLLS_MAX 40
+#define EXIT_POLLS_MAX  100 /* Tenths of a second to wait for processes to exit. */
 
 /* --- glusterd --- */
 
-bool daemon_answers(void)
+bool gluster_daemon_is_responding(void)
 {
-        static char text[ANSWER_TEXT];
+        static char text[GLUSTER_OUTPUT_SIZE];
 
-        return ASK(text, "pool", "list") == 0;
+        return GLUSTER_CLI(text, "pool", "list") == 0;
 }
 
-int daemon_lock(void)
+int gluster_daemon_lock(void)
 {
-        (void)mkdir(OWN, 0755);
-        int fd = open(OWN "/haven-lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        (void)mkdir(GLUSTERD_STATE_DIR, 0755);
+        int fd = open(GLUSTERD_STATE_DIR "/haven-lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
         if (fd == -1)
-                fail(AGENT_FAILED, "cannot open " OWN "/haven-lock: %s", strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot open " GLUSTERD_STATE_DIR "/haven-lock: %s",
+                           strerror(errno));
         while (flock(fd, LOCK_EX | LOCK_NB) == -1 && errno == EWOULDBLOCK) {
-                progress("waiting for another gluster resource on this node to start glusterd");
-                usleep(PAUSE);
+                gluster_report_progress(
+                        "waiting for another gluster resource on this node to start glusterd");
+                usleep(POLL_INTERVAL_US);
         }
         return fd;
 }
 
-void daemon_start(void)
+void gluster_daemon_start(void)
 {
-        if (daemon_answers())
+        if (gluster_daemon_is_responding())
                 return;
-        int lock = daemon_lock();
-        daemon_start_locked();
+        int lock = gluster_daemon_lock();
+        gluster_daemon_start_locked();
         close(lock);
 }
 
 /* Does nothing if glusterd already responds, even if haven did not start that process. */
-void daemon_start_locked(void)
+void gluster_daemon_start_locked(void)
 {
         static const char *const own[] = {"/var/log/glusterfs", "/var/run", "/var/run/gluster"};
-        static char text[ANSWER_TEXT];
+        static char text[GLUSTER_OUTPUT_SIZE];
         int tries = 0;
 
-        if (daemon_answers())
+        if (gluster_daemon_is_responding())
                 return;
-        for (size_t i = 0; i < COUNT(own); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(own); i++)
                 (void)mkdir(own[i], 0755);
         /* A failed start is not fatal at once. systemd may be starting glusterd at the same time, in which
          * case one instance fails and the other one soon responds. */
-        bool began = child_run_tool((char *[]){DAEMON, NULL}, span_s(60), text, ANSWER_TEXT) == 0;
-        while (!daemon_answers()) {
-                if (!began && tries++ == SECOND)
-                        fail(AGENT_FAILED, "glusterd failed to start: %.300s", text);
-                progress("waiting for glusterd to start");
-                usleep(PAUSE);
+        bool began =
+                child_run_tool((char *[]){GLUSTERD_PATH, NULL}, span_s(60), text, GLUSTER_OUTPUT_SIZE) == 0;
+        while (!gluster_daemon_is_responding()) {
+                if (!began && tries++ == START_POLLS_MAX)
+                        agent_fail(AGENT_FAILED, "glusterd failed to start: %.300s", text);
+                gluster_report_progress("waiting for glusterd to start");
+                usleep(POLL_INTERVAL_US);
         }
 }
 
 /* Returns the cgroup of a process, such as "/system.slice/havend.service/haven.1/GROUP/VOLUME", or "". */
-static const char *cgroup_of(const char *pid, char path[static PATH_MAX])
+static const char *read_process_cgroup(const char *pid, char path[static PATH_MAX])
 {
         static char text[PATH_MAX];
         char file[64];
@@ -97,7 +100,7 @@ static const char *cgroup_of(const char *pid, char path[static PATH_MAX])
 
 /* Returns true if `cgroup` belongs to another resource of the same havend: it differs from `own`, but the two
  * paths are equal except for their last two components (GROUP/VOLUME). */
-static bool is_neighbour(const char *cgroup, const char *own)
+static bool is_sibling_cgroup(const char *cgroup, const char *own)
 {
         const char *end = own + strlen(own);
 
@@ -107,13 +110,13 @@ static bool is_neighbour(const char *cgroup, const char *own)
 }
 
 /* A gluster process that haven has started, or a haven-gluster process that is starting a volume. */
-struct process {
+struct gluster_process {
         char pid[24], name[32];
         char cgroup[PATH_MAX];
-        bool neighbour;
+        bool in_sibling_cgroup;
 };
 
-static bool is_start(const struct process *p)
+static bool is_start_action(const struct gluster_process *p)
 {
         char file[64], words[PATH_MAX];
 
@@ -125,12 +128,12 @@ static bool is_start(const struct process *p)
         return strcmp(words + strlen(words) + 1, "start") == 0;
 }
 
-static bool next_process(DIR *proc, struct process *ret)
+static bool next_process(DIR *proc, struct gluster_process *ret)
 {
         char file[64], own[PATH_MAX];
         const struct dirent *e;
 
-        cgroup_of("self", own);
+        read_process_cgroup("self", own);
         while (proc && (e = readdir(proc))) {
                 if (!isdigit((unsigned char)e->d_name[0]))
                         continue;
@@ -139,10 +142,10 @@ static bool next_process(DIR *proc, struct process *ret)
                 ssize_t n = file_read(file, ret->name, sizeof(ret->name) - 1);
                 ret->name[n > 0 ? n : 0] = '\0';
                 ret->name[strcspn(ret->name, "\n")] = '\0';
-                if (strncmp(ret->name, "gluster", 7) != 0 && !is_start(ret))
+                if (strncmp(ret->name, "gluster", 7) != 0 && !is_start_action(ret))
                         continue;
-                ret->neighbour = is_neighbour(cgroup_of(ret->pid, ret->cgroup), own);
-                if (ret->neighbour || (own[0] && strcmp(ret->cgroup, own) == 0))
+                ret->in_sibling_cgroup = is_sibling_cgroup(read_process_cgroup(ret->pid, ret->cgroup), own);
+                if (ret->in_sibling_cgroup || (own[0] && strcmp(ret->cgroup, own) == 0))
                         return true;
         }
         return false;
@@ -151,14 +154,14 @@ static bool next_process(DIR *proc, struct process *ret)
 /* Sends signal `number` to gluster processes and returns how many there were. If `daemon` is set, the targets
  * are all glusterd processes that haven has started, for any volume. Otherwise the targets are all gluster
  * processes in this volume's cgroup. */
-static int signal_all(int number, bool daemon)
+static int signal_processes(int number, bool daemon)
 {
         DIR *proc = opendir("/proc");
-        struct process p;
+        struct gluster_process p;
         int count = 0;
 
         while (next_process(proc, &p)) {
-                if (daemon ? strcmp(p.name, "glusterd") != 0 : p.neighbour || is_start(&p))
+                if (daemon ? strcmp(p.name, "glusterd") != 0 : p.in_sibling_cgroup || is_start_action(&p))
                         continue;
                 kill((pid_t)strtol(p.pid, NULL, 10), number);
                 count++;
@@ -168,44 +171,45 @@ static int signal_all(int number, bool daemon)
         return count;
 }
 
-static bool end_all(bool daemon)
+static bool terminate_processes(bool daemon)
 {
         int left;
 
-        for (int i = 0; (left = signal_all(i == 0 ? SIGTERM : 0, daemon)) > 0 && i < ENDS; i++)
+        for (int i = 0; (left = signal_processes(i == 0 ? SIGTERM : 0, daemon)) > 0 && i < EXIT_POLLS_MAX;
+             i++)
                 usleep(100000);
         return left == 0;
 }
 
-bool daemon_end(void)
+bool gluster_daemon_stop(void)
 {
-        return end_all(true);
+        return terminate_processes(true);
 }
 
 /* Finds the cgroup of another volume that is mounted (it has a client process) or is being started. */
-static bool find_neighbour(char cgroup[static PATH_MAX])
+static bool find_sibling_cgroup(char cgroup[static PATH_MAX])
 {
         DIR *proc = opendir("/proc");
-        struct process p;
+        struct gluster_process p;
         bool found = false;
 
         while (!found && next_process(proc, &p))
-                found = p.neighbour && (strcmp(p.name, "glusterfs") == 0 || is_start(&p));
+                found = p.in_sibling_cgroup && (strcmp(p.name, "glusterfs") == 0 || is_start_action(&p));
         if (proc)
                 closedir(proc);
         snprintf(cgroup, PATH_MAX, "%s", found ? p.cgroup : "");
         return found;
 }
 
-static void move_all(const char *cgroup)
+static void move_processes_to_cgroup(const char *cgroup)
 {
         char path[PATH_MAX + 64];
         DIR *proc = opendir("/proc");
-        struct process p;
+        struct gluster_process p;
 
         snprintf(path, sizeof(path), "/sys/fs/cgroup%s/cgroup.procs", cgroup);
         while (next_process(proc, &p)) {
-                int fd = p.neighbour ? -1 : open(path, O_WRONLY | O_CLOEXEC);
+                int fd = p.in_sibling_cgroup ? -1 : open(path, O_WRONLY | O_CLOEXEC);
                 if (fd == -1)
                         continue;
                 if (write(fd, p.pid, strlen(p.pid)) == -1)
@@ -217,14 +221,14 @@ static void move_all(const char *cgroup)
                 closedir(proc);
 }
 
-void daemon_leave(void)
+void gluster_release_processes(void)
 {
         char neighbour[PATH_MAX];
 
-        if (find_neighbour(neighbour))
-                move_all(neighbour);
+        if (find_sibling_cgroup(neighbour))
+                move_processes_to_cgroup(neighbour);
         else
-                (void)end_all(false);
+                (void)terminate_processes(false);
 }
 
 /* --- The pool --- */
@@ -240,60 +244,61 @@ static bool is_in_pool(const char *list, const char *address)
 }
 
 /* Allows only the nodes of the group to mount the volume. */
-static int allow_nodes(const struct work *w)
+static int restrict_access_to_nodes(const struct gluster_params *w)
 {
-        static char text[ANSWER_TEXT];
-        char allowed[NODES_MOST * 48] = "";
+        static char text[GLUSTER_OUTPUT_SIZE];
+        char allowed[GLUSTER_NODES_MAX * 48] = "";
         size_t n = 0;
 
         for (size_t i = 0; i < w->count; i++)
                 n += text_format(allowed + n, sizeof(allowed) - n, "%s%s", i ? "," : "", w->address[i]);
-        return ASK(text, "volume", "set", (char *)w->volume, "auth.allow", allowed);
+        return GLUSTER_CLI(text, "volume", "set", (char *)w->volume, "auth.allow", allowed);
 }
 
-void pool_complete(const struct work *w)
+void gluster_add_missing_peers(const struct gluster_params *w)
 {
-        static char list[ANSWER_TEXT], text[ANSWER_TEXT];
+        static char list[GLUSTER_OUTPUT_SIZE], text[GLUSTER_OUTPUT_SIZE];
         bool more = false;
 
-        if (w->self != 0 || ASK(list, "pool", "list") != 0)
+        if (w->self != 0 || GLUSTER_CLI(list, "pool", "list") != 0)
                 return;
         for (size_t i = 1; i < w->count; i++)
                 if (!is_in_pool(list, w->address[i]))
-                        more |= ASK(text, "peer", "probe", (char *)w->address[i]) == 0;
+                        more |= GLUSTER_CLI(text, "peer", "probe", (char *)w->address[i]) == 0;
         if (more)
-                (void)allow_nodes(w);
+                (void)restrict_access_to_nodes(w);
 }
 
-size_t pool_connected(void)
+size_t gluster_count_connected_nodes(void)
 {
-        static char list[ANSWER_TEXT];
+        static char list[GLUSTER_OUTPUT_SIZE];
         size_t count = 0;
 
-        if (ASK(list, "pool", "list") != 0)
+        if (GLUSTER_CLI(list, "pool", "list") != 0)
                 return 0;
         for (const char *at = list; (at = strstr(at, "Connected")); at++)
                 count++;
         return count;
 }
 
-static void gather_pool(const struct work *w)
+static void probe_all_peers(const struct gluster_params *w)
 {
-        static char text[ANSWER_TEXT];
+        static char text[GLUSTER_OUTPUT_SIZE];
 
         for (size_t i = 1; i < w->count; i++)
-                while (ASK(text, "peer", "probe", (char *)w->address[i]) != 0) {
+                while (GLUSTER_CLI(text, "peer", "probe", (char *)w->address[i]) != 0) {
                         if (strstr(text, "another cluster"))
-                                fail(AGENT_FAILED,
-                                     "%s already belongs to another gluster pool; see 'gluster pool list' on "
-                                     "that node",
-                                     w->name[i]);
-                        progress("waiting for glusterd on %s", w->name[i]);
-                        usleep(PAUSE);
+                                agent_fail(
+                                        AGENT_FAILED,
+                                        "%s already belongs to another gluster pool; see 'gluster pool list' on "
+                                        "that node",
+                                        w->name[i]);
+                        gluster_report_progress("waiting for glusterd on %s", w->name[i]);
+                        usleep(POLL_INTERVAL_US);
                 }
-        while (pool_connected() < w->count) {
-                progress("waiting for all peers to connect to the gluster pool");
-                usleep(PAUSE);
+        while (gluster_count_connected_nodes() < w->count) {
+                gluster_report_progress("waiting for all peers to connect to the gluster pool");
+                usleep(POLL_INTERVAL_US);
         }
 }
 
@@ -301,92 +306,93 @@ static void gather_pool(const struct work *w)
 
 /* Runs a gluster command and retries it on failure. Commands from two nodes can conflict, and a node that has
  * just joined rejects commands for a while. */
-static void order(char *const *words)
+static void run_cli_with_retries(char *const *words)
 {
-        static char text[ANSWER_TEXT];
+        static char text[GLUSTER_OUTPUT_SIZE];
 
-        for (int i = 0; ask(text, words) != 0; i++) {
-                if (i == TRIES)
-                        fail(AGENT_FAILED, "the command 'gluster %s %s' failed: %.300s", words[0], words[1],
-                             text);
-                usleep(PAUSE);
+        for (int i = 0; gluster_run_cli(text, words) != 0; i++) {
+                if (i == COMMAND_RETRIES)
+                        agent_fail(AGENT_FAILED, "the command 'gluster %s %s' failed: %.300s", words[0],
+                                   words[1], text);
+                usleep(POLL_INTERVAL_US);
         }
 }
 
-#define ORDER(...) order((char *[]){__VA_ARGS__, NULL})
+#define GLUSTER_CLI_RETRY(...) run_cli_with_retries((char *[]){__VA_ARGS__, NULL})
 
-static void make(const struct work *w)
+static void create_volume(const struct gluster_params *w)
 {
-        char *volume = (char *)w->volume, brick[COPIES][600];
+        char *volume = (char *)w->volume, brick[BRICK_COUNT][600];
 
-        gather_pool(w);
-        for (size_t i = 0; i < COPIES; i++)
+        probe_all_peers(w);
+        for (size_t i = 0; i < BRICK_COUNT; i++)
                 text_format(brick[i], sizeof(brick[i]), "%s:%s", w->address[i], w->brick);
-        if (w->names_only)
+        if (w->has_arbiter_brick)
                 /* "force" permits bricks on the root file system. */
-                ORDER("volume", "create", volume, "replica", "3", "arbiter", "1", brick[0], brick[1],
-                      brick[2], "force");
+                GLUSTER_CLI_RETRY("volume", "create", volume, "replica", "3", "arbiter", "1", brick[0],
+                                  brick[1], brick[2], "force");
         else
-                ORDER("volume", "create", volume, "replica", "3", brick[0], brick[1], brick[2], "force");
+                GLUSTER_CLI_RETRY("volume", "create", volume, "replica", "3", brick[0], brick[1], brick[2],
+                                  "force");
 }
 
-static bool is_made(const struct work *w, char info[static ANSWER_TEXT])
+static bool volume_exists(const struct gluster_params *w, char info[static GLUSTER_OUTPUT_SIZE])
 {
-        return ASK(info, "volume", "info", (char *)w->volume) == 0 && strstr(info, "Volume Name:");
+        return GLUSTER_CLI(info, "volume", "info", (char *)w->volume) == 0 && strstr(info, "Volume Name:");
 }
 
 /* Sets the options of the volume and starts it. The access restriction and the quorum are set whenever the
  * volume has never been started, so an interrupted earlier attempt cannot leave them out. */
-static void settle(const struct work *w, const char *info)
+static void configure_and_start_volume(const struct gluster_params *w, const char *info)
 {
         char line[64], *volume = (char *)w->volume;
 
         if (strstr(info, "Status: Created")) {
-                while (allow_nodes(w) != 0)
-                        usleep(PAUSE);
-                ORDER("volume", "set", volume, "cluster.quorum-type", "auto");
+                while (restrict_access_to_nodes(w) != 0)
+                        usleep(POLL_INTERVAL_US);
+                GLUSTER_CLI_RETRY("volume", "set", volume, "cluster.quorum-type", "auto");
         }
-        text_format(line, sizeof(line), "network.ping-timeout: %s\n", w->ping);
+        text_format(line, sizeof(line), "network.ping-timeout: %s\n", w->ping_timeout);
         if (!strstr(info, line))
-                ORDER("volume", "set", volume, "network.ping-timeout", (char *)w->ping);
+                GLUSTER_CLI_RETRY("volume", "set", volume, "network.ping-timeout", (char *)w->ping_timeout);
         if (!strstr(info, "Status: Started"))
-                ORDER("volume", "start", volume);
+                GLUSTER_CLI_RETRY("volume", "start", volume);
 }
 
-void volume_look(struct work *w)
+void gluster_query_brick_nodes(struct gluster_params *w)
 {
-        static char info[ANSWER_TEXT];
+        static char info[GLUSTER_OUTPUT_SIZE];
 
-        if (is_made(w, info))
-                copies_read(w, info);
+        if (volume_exists(w, info))
+                gluster_parse_brick_nodes(w, info);
 }
 
-void volume_prepare(struct work *w)
+void gluster_prepare_volume(struct gluster_params *w)
 {
-        static char info[ANSWER_TEXT];
+        static char info[GLUSTER_OUTPUT_SIZE];
 
-        while (!is_made(w, info)) {
+        while (!volume_exists(w, info)) {
                 /* Start glusterd again if necessary, because stopping another volume may have terminated
                  * it. */
-                daemon_start();
-                if (strstr(info, "does not exist") && !place_take(w)) {
+                gluster_daemon_start();
+                if (strstr(info, "does not exist") && !gluster_rejoin_pool(w)) {
                         if (w->self == 0)
-                                make(w);
+                                create_volume(w);
                         else
-                                progress(
+                                gluster_report_progress(
                                         "waiting for %s to create the volume; check that it is online, because no other node creates the volume",
                                         w->name[0]);
                 }
-                usleep(PAUSE);
+                usleep(POLL_INTERVAL_US);
         }
-        copies_read(w, info);
-        place_fill(w);
-        if (w->self == 0 && is_made(w, info))
-                settle(w, info);
-        while (!is_made(w, info) || !strstr(info, "Status: Started")) {
-                progress(
+        gluster_parse_brick_nodes(w, info);
+        gluster_refill_brick(w);
+        if (w->self == 0 && volume_exists(w, info))
+                configure_and_start_volume(w, info);
+        while (!volume_exists(w, info) || !strstr(info, "Status: Started")) {
+                gluster_report_progress(
                         "waiting for %s to create the volume; check that it is online, because no other node creates the volume",
                         w->name[0]);
-                usleep(PAUSE);
+                usleep(POLL_INTERVAL_US);
         }
 }

@@ -15,18 +15,18 @@ enum backlog_state {
         BACKLOG_PENDING, /* will be replicated without intervention */
         BACKLOG_FAILED,  /* an attempt has failed */
         BACKLOG_SKIPPED, /* deliberately not replicated */
-        BACKLOG_STATES
+        BACKLOG_STATE_COUNT
 };
 
 /* The part of haven-mirror that has listed a path. A path has at most one entry per source, and a source
  * changes only its own entries. */
 enum backlog_source {
         BACKLOG_SCAN,       /* removed when a scan reads the path or finds it deleted */
-        BACKLOG_COPY,       /* removed when the replica has applied the change, or the change is obsolete */
+        BACKLOG_APPLY,      /* removed when the replica has applied the change, or the change is obsolete */
         BACKLOG_ATTRIBUTES, /* the content is replicated, but an owner or attribute is not */
         BACKLOG_VERIFY,
         BACKLOG_SIDECARS, /* SQLite's -wal, -shm and -journal files; not mentioned in the status */
-        BACKLOG_SOURCES
+        BACKLOG_SOURCE_COUNT
 };
 
 struct backlog_entry {
@@ -50,5 +50,5 @@ void backlog_reset(void);
 size_t backlog_count(enum backlog_source source, enum backlog_state state);
 /* Calls `fn` with a copy of each entry until `fn` returns false. The order is unspecified, and no lock is
  * held during the calls. Returns false if the list is incomplete. */
-bool backlog_each(bool (*fn)(void *user, const struct backlog_entry *e), void *user);
+bool backlog_for_each(bool (*fn)(void *user, const struct backlog_entry *e), void *user);
 const char *backlog_state_name(enum backlog_state state);

@@ -7,16 +7,18 @@
 #include <jansson.h>
 #include <string.h>
 
-static const char *const goals[MIRROR_GOALS] = {"rest", "follow", "lead"};
-static const char *const roles[MIRROR_ROLES] = {"idle", "follows", "leads", "failed"};
-static const char *const marks[MIRROR_MARKS] = {"unknown", "empty", "found", "copy", "lost"};
+static const char *const goal_names[MIRROR_GOAL_COUNT] = {"rest", "follow", "lead"};
+static const char *const role_names[MIRROR_ROLE_COUNT] = {"idle", "follows", "leads", "failed"};
+static const char *const tree_state_names[MIRROR_TREE_STATE_COUNT] = {"unknown", "empty", "found", "copy",
+                                                                      "lost"};
 
-void mirror_name(const char *cluster, const char *group, const char *path, char ret_name[static MIRROR_NAME])
+void mirror_format_name(const char *cluster, const char *group, const char *path,
+                        char ret_name[static MIRROR_NAME_SIZE])
 {
-        text_format(ret_name, MIRROR_NAME, "%s %s %s", cluster, group, path);
+        text_format(ret_name, MIRROR_NAME_SIZE, "%s %s %s", cluster, group, path);
 }
 
-size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size)
+size_t mirror_settings_encode(const struct mirror_settings *s, char *text, size_t size)
 {
         return json_encode_and_release(
                 json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:o}}", "settings",
@@ -27,18 +29,18 @@ size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t
                 text, size);
 }
 
-size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
+size_t mirror_desired_state_encode(const struct mirror_desired_state *w, char *text, size_t size)
 {
         return json_encode_and_release(
-                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want", goals[w->goal],
-                          "heir", w->heir, "others", w->others, "peers", w->peers, "epoch", w->epoch, "owner",
-                          w->owner, "begin", (int)w->begin, "settle_ms", (json_int_t)w->settle_ms, "rate",
-                          (json_int_t)w->rate, "loss_ms", (json_int_t)w->loss_ms, "order",
-                          (json_int_t)w->order),
+                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want",
+                          goal_names[w->goal], "heir", w->heir, "others", w->others, "peers", w->peers,
+                          "epoch", w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
+                          (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "loss_ms",
+                          (json_int_t)w->loss_ms, "order", (json_int_t)w->order),
                 text, size);
 }
 
-static json_t *write_problems(const struct mirror_said *s)
+static json_t *encode_problems(const struct mirror_status *s)
 {
         json_t *problems = json_object();
 
@@ -47,20 +49,20 @@ static json_t *write_problems(const struct mirror_said *s)
         return problems;
 }
 
-size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
+size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t size)
 {
         json_t *list = json_array();
 
-        for (size_t i = 0; i < s->count; i++)
-                json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "node", s->receiver[i].node,
-                                                      "unfinished", (json_int_t)s->receiver[i].unfinished,
-                                                      "behind_ms", (json_int_t)s->receiver[i].behind_ms));
+        for (size_t i = 0; i < s->replica_count; i++)
+                json_array_append_new(list, json_pack("{s:s, s:I, s:I}", "node", s->replicas[i].node,
+                                                      "unfinished", (json_int_t)s->replicas[i].unfinished,
+                                                      "behind_ms", (json_int_t)s->replicas[i].behind_ms));
         json_t *json = json_pack("{s:s, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I, s:s, s:s, s:o}", "role",
-                                 roles[s->role], "order", (json_int_t)s->order, "mark", marks[s->mark],
-                                 "line", (json_int_t)s->line, "version", (json_int_t)s->version, "chosen",
-                                 (int)s->chosen, "unfinished", (json_int_t)s->unfinished, "behind_ms",
-                                 (json_int_t)s->behind_ms, "aside", (json_int_t)s->aside, "text", s->text,
-                                 "lacks", s->lacks, "receivers", list);
+                                 role_names[s->role], "order", (json_int_t)s->order, "mark",
+                                 tree_state_names[s->mark], "line", (json_int_t)s->line, "version",
+                                 (json_int_t)s->version, "chosen", (int)s->chosen, "unfinished",
+                                 (json_int_t)s->unfinished, "behind_ms", (json_int_t)s->behind_ms, "aside",
+                                 (json_int_t)s->aside, "text", s->text, "lacks", s->lacks, "receivers", list);
         json_object_set_new(json, "opened", json_integer((json_int_t)s->opened));
         json_object_set_new(json, "damaged", json_boolean(s->reboot.damaged));
         json_object_set_new(json, "unpublished", json_boolean(s->reboot.unpublished));
@@ -73,13 +75,13 @@ size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
         json_object_set_new(json, "received_ms", json_integer(s->received_ms));
         json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
         if (s->problem_count > 0)
-                json_object_set_new(json, "problems", write_problems(s));
+                json_object_set_new(json, "problems", encode_problems(s));
         return json_encode_and_release(json, text, size);
 }
 
 /* --- Decoding --- */
 
-bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *ret)
+bool mirror_settings_decode(const char *text, size_t n, struct mirror_settings *ret)
 {
         json_t *json = json_loadb(text, n, 0, NULL), *s = json_object_get(json, "settings");
         bool good = json_copy_string(s, "cluster", ret->cluster, sizeof(ret->cluster)) &&
@@ -100,10 +102,10 @@ bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *re
         return good;
 }
 
-bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
+bool mirror_desired_state_decode(const char *text, size_t n, struct mirror_desired_state *ret)
 {
         json_t *json = json_loadb(text, n, 0, NULL);
-        int goal = json_get_enum(json, "want", goals, MIRROR_GOALS);
+        int goal = json_get_enum(json, "want", goal_names, MIRROR_GOAL_COUNT);
         bool good = goal >= 0 && json_copy_string(json, "epoch", ret->epoch, sizeof(ret->epoch)) &&
                     json_copy_string(json, "owner", ret->owner, sizeof(ret->owner));
 
@@ -124,26 +126,26 @@ bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
         return good;
 }
 
-static void read_receivers(const json_t *list, struct mirror_said *s)
+static void decode_replicas(const json_t *list, struct mirror_status *s)
 {
         const json_t *one;
         size_t i;
 
-        s->count = 0;
+        s->replica_count = 0;
         json_array_foreach(list, i, one)
         {
-                struct mirror_receiver *r = &s->receiver[s->count];
-                if (s->count == COUNT(s->receiver) ||
+                struct mirror_replica_status *r = &s->replicas[s->replica_count];
+                if (s->replica_count == ARRAY_SIZE(s->replicas) ||
                     !json_copy_string(one, "node", r->node, sizeof(r->node)))
                         break;
-                text_clean(r->node);
+                text_sanitize(r->node);
                 r->unfinished = (uint64_t)json_get_integer(one, "unfinished");
                 r->behind_ms = json_get_integer(one, "behind_ms");
-                s->count++;
+                s->replica_count++;
         }
 }
 
-static void read_problems(json_t *problems, struct mirror_said *s)
+static void decode_problems(json_t *problems, struct mirror_status *s)
 {
         const char *code;
         const json_t *cause;
@@ -151,25 +153,25 @@ static void read_problems(json_t *problems, struct mirror_said *s)
         s->problem_count = 0;
         json_object_foreach(problems, code, cause)
         {
-                if (s->problem_count == MIRROR_PROBLEMS || !json_is_string(cause))
+                if (s->problem_count == MIRROR_PROBLEMS_MAX || !json_is_string(cause))
                         break;
                 struct mirror_problem *p = &s->problem[s->problem_count++];
                 text_copy(p->code, sizeof(p->code), code);
                 text_copy(p->cause, sizeof(p->cause), json_string_value(cause));
-                text_clean(p->cause);
+                text_sanitize(p->cause);
         }
 }
 
-bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
+bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
 {
         json_t *json = json_loadb(text, n, 0, NULL);
-        int role = json_get_enum(json, "role", roles, MIRROR_ROLES),
-            mark = json_get_enum(json, "mark", marks, MIRROR_MARKS);
+        int role = json_get_enum(json, "role", role_names, MIRROR_ROLE_COUNT),
+            mark = json_get_enum(json, "mark", tree_state_names, MIRROR_TREE_STATE_COUNT);
         bool good = role >= 0 && mark >= 0 && json_is_string(json_object_get(json, "text"));
 
         if (good) {
                 ret->role = (enum mirror_role)role;
-                ret->mark = (enum mirror_mark)mark;
+                ret->mark = (enum mirror_tree_state)mark;
                 ret->order = (uint64_t)json_get_integer(json, "order");
                 ret->line = (uint64_t)json_get_integer(json, "line");
                 ret->version = (uint64_t)json_get_integer(json, "version");
@@ -189,11 +191,11 @@ bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
                 ret->behind_ms = json_get_integer(json, "behind_ms");
                 ret->aside = (uint64_t)json_get_integer(json, "aside");
                 text_copy(ret->text, sizeof(ret->text), json_string_value(json_object_get(json, "text")));
-                text_clean(ret->text);
+                text_sanitize(ret->text);
                 if (json_copy_string(json, "lacks", ret->lacks, sizeof(ret->lacks)))
-                        text_clean(ret->lacks);
-                read_receivers(json_object_get(json, "receivers"), ret);
-                read_problems(json_object_get(json, "problems"), ret);
+                        text_sanitize(ret->lacks);
+                decode_replicas(json_object_get(json, "receivers"), ret);
+                decode_problems(json_object_get(json, "problems"), ret);
         }
         json_decref(json);
         return good;

@@ -1,8 +1,8 @@
 /* The messages between haven-core and haven-mirror, as structs and as JSON. Each JSON text is one message on
  * a SOCK_SEQPACKET socket, which is descriptor 3 in haven-mirror.
  *
- * haven-core sends the settings first, and then the complete desired state (struct mirror_want) whenever that
- * changes. haven-mirror sends its status (struct mirror_said) on each change and at least once a second.
+ * haven-core sends the settings first, and then the complete desired state (struct mirror_desired_state) whenever that
+ * changes. haven-mirror sends its status (struct mirror_status) on each change and at least once a second.
  * Changing the settings requires a new haven-mirror process. When the socket is closed, haven-mirror removes
  * the tree's write protection and exits. */
 #pragma once
@@ -14,71 +14,77 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MIRROR_TALK_MAX 32768
-#define MIRROR_SETTINGS 24576 /* maximum size of the settings as JSON */
-#define MIRROR_FD       3
-#define MIRROR_NODES    16
-#define MIRROR_OTHERS   16 /* maximum number of receivers, which are replicas outside the cluster */
-#define MIRROR_NAMES    ((MIRROR_OTHERS)*64)
-#define MIRROR_COPIES   ((MIRROR_NODES)*64)
-#define MIRROR_NAME     256
-#define MIRROR_PROBLEMS 12
-#define MIRROR_ANY_HEIR "*"
+#define MIRROR_IPC_MESSAGE_MAX    32768
+#define MIRROR_SETTINGS_JSON_MAX  24576 /* maximum size of the settings as JSON */
+#define MIRROR_IPC_FD             3
+#define MIRROR_NODES_MAX          16
+#define MIRROR_RECEIVERS_MAX      16 /* maximum number of receivers, which are replicas outside the cluster */
+#define MIRROR_RECEIVER_LIST_SIZE ((MIRROR_RECEIVERS_MAX)*64)
+#define MIRROR_NODE_LIST_SIZE     ((MIRROR_NODES_MAX)*64)
+#define MIRROR_NAME_SIZE          256
+#define MIRROR_PROBLEMS_MAX       12
+#define MIRROR_ANY_SUCCESSOR      "*"
 /* stands for changes that could not be published; no replica ever reaches this version */
-#define MIRROR_UNPUBLISHED INT64_MAX
+#define MIRROR_VERSION_UNPUBLISHED INT64_MAX
 
 struct mirror_settings {
-        char cluster[64], node[64]; /* the names of the cluster and of this node */
-        char path[256];             /* the mirrored directory */
-        char name[MIRROR_NAME];     /* the result of mirror_name() */
-        char manifest[512];         /* path of this tree's manifest, which is outside the tree */
-        char run_dir[512];          /* directory for the socket of `haven mirror`; "" for no socket */
-        char address[IP_TEXT];      /* the address to listen on; "" to accept no connections */
+        char cluster[64], node[64];  /* the names of the cluster and of this node */
+        char path[256];              /* the mirrored directory */
+        char name[MIRROR_NAME_SIZE]; /* the result of mirror_format_name() */
+        char manifest[512];          /* path of this tree's manifest, which is outside the tree */
+        char run_dir[512];           /* directory for the socket of `haven mirror`; "" for no socket */
+        char address[IP_TEXT_SIZE];  /* the address to listen on; "" to accept no connections */
         uint16_t port;
         char secret[65]; /* the key in hexadecimal; the same on all nodes */
         char receivers
-                [MIRROR_NAMES]; /* names of the permitted receivers (net/keys.h), each followed by a space */
+                [MIRROR_RECEIVER_LIST_SIZE]; /* names of the permitted receivers (net/keys.h), each followed by a space */
         /* On a receiver, the addresses of the nodes, each followed by a space; one of them is the primary. On
          * a node, "". */
-        char owners[MIRROR_NODES * IP_TEXT];
+        char owners[MIRROR_NODES_MAX * IP_TEXT_SIZE];
         struct mirror_options options;
 };
 
 /* The desired role: none, replica or primary. */
-enum mirror_goal { MIRROR_REST, MIRROR_FOLLOW, MIRROR_LEAD, MIRROR_GOALS };
+enum mirror_goal { MIRROR_GOAL_IDLE, MIRROR_GOAL_REPLICA, MIRROR_GOAL_PRIMARY, MIRROR_GOAL_COUNT };
 
-struct mirror_want {
+struct mirror_desired_state {
         enum mirror_goal goal;
-        char epoch[24];      /* the primary's epoch */
-        char owner[IP_TEXT]; /* for MIRROR_FOLLOW: the primary's address */
-        bool begin; /* for MIRROR_LEAD: no node has a copy yet, so the local files are the initial content */
-        uint32_t settle_ms; /* when leaving MIRROR_LEAD: how long the replicas may take to catch up */
-        /* when leaving MIRROR_LEAD: the next primary or MIRROR_ANY_HEIR; "" if there is no switchover */
+        char epoch[24];           /* the primary's epoch */
+        char owner[IP_TEXT_SIZE]; /* for MIRROR_GOAL_REPLICA: the primary's address */
+        bool begin; /* for MIRROR_GOAL_PRIMARY: no node has a copy yet, so the local files are the initial content */
+        uint32_t settle_ms; /* when leaving MIRROR_GOAL_PRIMARY: how long the replicas may take to catch up */
+        /* when leaving MIRROR_GOAL_PRIMARY: the next primary or MIRROR_ANY_SUCCESSOR; "" if there is no switchover */
         char heir[64];
         int64_t loss_ms; /* the setting `loss` */
         uint64_t rate;   /* maximum bytes per second to each replica; 0 means no limit */
         char others
                 /* names of the other nodes that replicate the tree, each followed by a space; "" if
                  * unknown */
-                [MIRROR_COPIES];
-        char peers[MIRROR_NODES * IP_TEXT]; /* their addresses, in the same format */
-        uint64_t order;                     /* sequence number of this message; always increases */
+                [MIRROR_NODE_LIST_SIZE];
+        char peers[MIRROR_NODES_MAX * IP_TEXT_SIZE]; /* their addresses, in the same format */
+        uint64_t order;                              /* sequence number of this message; always increases */
 };
 
-enum mirror_role { MIRROR_IDLE, MIRROR_FOLLOWS, MIRROR_LEADS, MIRROR_FAILED, MIRROR_ROLES };
+enum mirror_role {
+        MIRROR_ROLE_IDLE,
+        MIRROR_ROLE_REPLICA,
+        MIRROR_ROLE_PRIMARY,
+        MIRROR_ROLE_FAILED,
+        MIRROR_ROLE_COUNT
+};
 
 /* The state of the tree. */
-enum mirror_mark {
-        MIRROR_UNKNOWN, /* not examined yet, or the directory is unavailable */
-        MIRROR_EMPTY,   /* never synchronized, and empty */
-        MIRROR_FOUND,   /* never synchronized, but has files */
+enum mirror_tree_state {
+        MIRROR_TREE_UNKNOWN,           /* not examined yet, or the directory is unavailable */
+        MIRROR_TREE_EMPTY,             /* never synchronized, and empty */
+        MIRROR_TREE_PREEXISTING_FILES, /* never synchronized, but has files */
         /* has a valid replication position */
-        MIRROR_COPY,
-        MIRROR_LOST, /* a different directory has taken the place of the mirrored one (M1) */
-        MIRROR_MARKS
+        MIRROR_TREE_REPLICATED,
+        MIRROR_TREE_LOST, /* a different directory has taken the place of the mirrored one (M1) */
+        MIRROR_TREE_STATE_COUNT
 };
 
-struct mirror_receiver {
+struct mirror_replica_status {
         char node[64];
         uint64_t unfinished;
         int64_t behind_ms; /* time since the replica was last up to date; -1 if it never was */
@@ -93,7 +99,7 @@ struct mirror_handover {
 
 /* Facts about the last run as primary, determined when the tree is opened, for example after a reboot
  * (M22). */
-struct mirror_reboot {
+struct mirror_reboot_check {
         bool damaged; /* the disk has lost files that a replica may have */
         /* the disk has changes that were never published, so that no replication position includes them */
         bool unpublished;
@@ -105,16 +111,16 @@ struct mirror_problem {
 };
 
 /* The status of haven-mirror. */
-struct mirror_said {
+struct mirror_status {
         enum mirror_role role;
-        uint64_t order; /* sequence number of the struct mirror_want that is in effect */
-        enum mirror_mark mark;
+        uint64_t order; /* sequence number of the struct mirror_desired_state that is in effect */
+        enum mirror_tree_state mark;
         uint64_t line, version; /* the replication position (M19) */
         uint64_t
                 /* the timeline that this node last began as primary; 0 if there is none, or if the node has
                  * since replicated from another primary */
                 opened;
-        struct mirror_reboot reboot;
+        struct mirror_reboot_check reboot;
         struct mirror_handover handover;
         bool connected;  /* on a replica: the primary has accepted the connection */
         int64_t sent_ms; /* CLOCK_BOOTTIME of this message */
@@ -127,21 +133,22 @@ struct mirror_said {
         uint64_t aside;      /* number of files quarantined since the process started */
         char text[512];      /* a status message for operators */
         char lacks[512];     /* one of the files that this replica cannot get, with the reason, or "" */
-        size_t count;
-        struct mirror_receiver receiver[MIRROR_NODES + MIRROR_OTHERS];
+        size_t replica_count;
+        struct mirror_replica_status replicas[MIRROR_NODES_MAX + MIRROR_RECEIVERS_MAX];
         size_t problem_count;
-        struct mirror_problem problem[MIRROR_PROBLEMS];
+        struct mirror_problem problem[MIRROR_PROBLEMS_MAX];
 };
 
 /* Builds a mirror's name, which is unique and is the same on all nodes. */
-void mirror_name(const char *cluster, const char *group, const char *path, char ret_name[static MIRROR_NAME]);
+void mirror_format_name(const char *cluster, const char *group, const char *path,
+                        char ret_name[static MIRROR_NAME_SIZE]);
 
 /* Each of these functions encodes one message and returns its length, or 0 if it does not fit. */
-size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size);
-size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size);
-size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size);
+size_t mirror_settings_encode(const struct mirror_settings *s, char *text, size_t size);
+size_t mirror_desired_state_encode(const struct mirror_desired_state *w, char *text, size_t size);
+size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t size);
 /* Each of these functions decodes one message. It returns false if the message has another type or lacks a
  * required member. */
-bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *ret);
-bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret);
-bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret);
+bool mirror_settings_decode(const char *text, size_t n, struct mirror_settings *ret);
+bool mirror_desired_state_decode(const char *text, size_t n, struct mirror_desired_state *ret);
+bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret);

@@ -6,72 +6,74 @@
 #pragma once
 
 #include "base/net/ip.h"
-#include "resource/mirror/scan/busy_files.h"
-#include "resource/mirror/scan/exclude.h"
+#include "resource/mirror/fs/tree.h"
+#include "resource/mirror/ipc.h"
 #include "resource/mirror/manifest/hash.h"
 #include "resource/mirror/manifest/manifest.h"
-#include "resource/mirror/scan/path_set.h"
 #include "resource/mirror/primary/server.h"
-#include "resource/mirror/ipc.h"
-#include "resource/mirror/fs/tree.h"
+#include "resource/mirror/scan/busy_files.h"
+#include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/scan/file_events.h"
+#include "resource/mirror/scan/path_set.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 
-#define MIRROR_TEXT  512
-#define MIRROR_ASKED 16
+#define MIRROR_TEXT_SIZE        512
+#define MIRROR_SOURCE_NODES_MAX 16
 
 /* The status of a mirror, for haven-core and for operators. Times are from mirror_now_ms(). */
-struct mirror_is {
-        struct stamp reach; /* the replication position; {0} before the initial synchronization is complete */
+struct mirror_role_status {
+        struct version_stamp
+                position; /* the replication position; {0} before the initial synchronization is complete */
         uint64_t unfinished; /* published entries that this replica has not applied */
         /* the replica has every change made up to this time; 0 if it has not caught up since the process
          * started */
-        int64_t level_ms;
+        int64_t caught_up_ms;
         int64_t received_ms; /* the replica has every change published up to this time */
-        int64_t heard_ms;    /* when the last message from the primary arrived; set by mirror_set() */
+        int64_t last_message_ms; /* when the last message from the primary arrived; set by mirror_set_role_status() */
         uint64_t files;
-        uint64_t kept_aside;     /* files quarantined since the process started */
-        char text[MIRROR_TEXT];  /* the current error or obstacle, or "" */
-        char lacks[MIRROR_TEXT]; /* one of the files that the replica cannot get, with the reason, or "" */
-        char left[MIRROR_TEXT];  /* a notice about a path that is not replicated, or "" */
+        uint64_t quarantined_count;        /* files quarantined since the process started */
+        char error_text[MIRROR_TEXT_SIZE]; /* the current error or obstacle, or "" */
+        char missing_text
+                [MIRROR_TEXT_SIZE]; /* one of the files that the replica cannot get, with the reason, or "" */
+        char skipped_text[MIRROR_TEXT_SIZE]; /* a notice about a path that is not replicated, or "" */
 };
 
 struct mirror {
         char node[64], epoch[24]; /* this node's name, and the primary's epoch */
-        struct ip owner;          /* the primary's address; family 0 if there is none */
+        struct ip primary_ip;     /* the primary's address; family 0 if there is none */
         /* On a receiver (a replica outside the cluster), the number of addresses in `nodes`, one of which is
          * the primary's. 0 on a cluster node. */
         size_t node_count;
-        struct ip nodes[MIRROR_ASKED];
-        struct ip own; /* this server's address, which selects the VRF; family 0 if there is none */
+        struct ip nodes[MIRROR_SOURCE_NODES_MAX];
+        struct ip local_ip; /* this server's address, which selects the VRF; family 0 if there is none */
         uint16_t port;
         uint32_t id;
-        uint8_t secret[WIRE_SECRET];
-        struct mirror_options options; /* constant after startup */
-        struct exclude exclude;        /* used only by the role's thread */
+        uint8_t secret[CHANNEL_SECRET_SIZE];
+        struct mirror_options options;   /* constant after startup */
+        struct exclude_patterns exclude; /* used only by the role's thread */
 
-        struct tree tree;
+        struct mirror_tree tree;
         const char *manifest_path;
         struct manifest *manifest;
-        uint8_t seed[HASH_SEED];
-        struct hash *hash; /* NULL until this node has become the primary or received a seed from one */
-        struct busy *busy;
-        struct watch *watch; /* NULL if file events are unavailable */
-        struct serve *serve;
-        struct marks marks;
+        uint8_t seed[HASH_SEED_SIZE];
+        struct hasher *hash; /* NULL until this node has become the primary or received a seed from one */
+        struct busy_files *busy_files;
+        struct file_events *file_events; /* NULL if file events are unavailable */
+        struct mirror_server *server;
+        struct path_set dirty_paths;
         struct trash *trash; /* this and the next two pointers may be NULL */
-        struct deletions *deletions;
-        struct on_change *on_change;
-        bool looked; /* the whole tree has been scanned since it was opened */
+        struct deletion_tracker *deletions;
+        struct change_hook *on_change;
+        bool fully_scanned; /* the whole tree has been scanned since it was opened */
         _Atomic uint64_t
                 /* the timeline that this node last began as primary; 0 if there is none, or if the node has
                  * since replicated from another primary */
-                opened;
+                last_primary_timeline;
 
         atomic_bool stop;                /* the role must end as soon as possible */
-        atomic_bool finish;              /* the primary must end once the replicas have caught up */
+        atomic_bool shutdown_requested;  /* the primary must end once the replicas have caught up */
         _Atomic uint32_t settle_ms;      /* how long the primary waits for that */
         _Atomic int64_t loss_ms;         /* the setting `loss` */
         _Atomic int64_t scanned_ms;      /* when the primary's scans last made progress */
@@ -80,65 +82,65 @@ struct mirror {
         struct mirror_handover handover; /* written by the primary's thread; valid once that has ended */
 
         pthread_mutex_t lock; /* protects the following fields */
-        int line;             /* duplicate of the replica's socket, for mirror_stop(); -1 if there is none */
-        struct mirror_is is;
-        int bell; /* an eventfd that wakes the main thread when `is` has changed */
+        int replica_socket; /* duplicate of the replica's socket, for mirror_stop_role(); -1 if there is none */
+        struct mirror_role_status status;
+        int wakeup_fd; /* an eventfd that wakes the main thread when `status` has changed */
 };
 
 /* Returns CLOCK_BOOTTIME in ms. */
 int64_t mirror_now_ms(void);
 /* Makes the role end as soon as possible, even if it is waiting for a primary that has failed. */
-void mirror_stop(struct mirror *m);
-/* Registers the replica's socket, so that mirror_stop() can interrupt it. -1 unregisters the socket. */
-void mirror_hang_on(struct mirror *m, int fd);
+void mirror_stop_role(struct mirror *m);
+/* Registers the replica's socket, so that mirror_stop_role() can interrupt it. -1 unregisters the socket. */
+void mirror_register_socket(struct mirror *m, int fd);
 /* Waits up to `ms` for a file event, a request or the end of the role. */
-void mirror_wait(struct mirror *m, int ms);
+void mirror_wait_for_event(struct mirror *m, int ms);
 /* Wakes the main thread, which then sends the status to haven-core. */
-void mirror_ring(struct mirror *m);
-/* Sets `is.text`, and wakes the main thread if the text has changed. */
-void mirror_say(struct mirror *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void mirror_set(struct mirror *m, const struct mirror_is *is);
+void mirror_wake_main_thread(struct mirror *m);
+/* Sets `is.error_text`, and wakes the main thread if the text has changed. */
+void mirror_set_status_text(struct mirror *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *is);
 
 /* --- manifest/history.c: the tree's history. Unless noted, each function runs its own transaction. --- */
 /* Sets up `m->hash` with the hash seed, which all nodes share. If `seed` is NULL, the seed in the manifest is
  * used. A seed that differs from the stored one resets the manifest. Returns false if no hash is
  * available. */
-bool account_seed(struct mirror *m, const uint8_t *seed);
+bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed);
 /* After a reboot, verifies on disk the files that this node published as primary after its last sync (M22).
  * Requires `m->hash`. */
-struct mirror_reboot account_verify(struct mirror *m);
+struct mirror_reboot_check history_verify_after_reboot(struct mirror *m);
 /* Returns the tree's replication position. If this node was last the primary, the position includes the
  * changes of that run. */
-struct stamp account_reach(struct mirror *m);
+struct version_stamp history_get_position(struct mirror *m);
 /* Adds an earlier run as primary to the tree's history, and returns the history (M7, M9). Waits for a sync of
  * the file system. */
-void account_settle(struct mirror *m, struct lines *ret_mine);
+void history_close_timeline(struct mirror *m, struct timelines *ret_mine);
 /* Records that the tree is unavailable, for example because its disk is not mounted. The disk may come back
  * without its unsynced data. The next scan must then treat absent files as lost, not as deleted by an
  * application (M9). */
-void account_away(struct mirror *m);
+void history_mark_tree_unavailable(struct mirror *m);
 /* Empties a damaged manifest, so that the next scan fills it again. The position is kept if it is readable.
  * Returns 0 or a negative errno. */
-int account_rebuild(struct mirror *m);
+int history_rebuild_manifest(struct mirror *m);
 /* Returns true if the manifest's entries have been rebuilt or a path has stopped being excluded (M29), and
  * the node has since then neither published its entries as the primary nor compared them with a primary's
  * entries. */
-bool account_is_rebuilt(struct mirror *m);
+bool history_is_rebuilt(struct mirror *m);
 /* If the manifest was rebuilt, clears the tree's history and `*past` (M28). Rebuilt entries do not show which
  * files the disk has lost, so the primary cannot claim to have the changes of earlier timelines. The replicas
  * then quarantine every file that differs. Must be called in the transaction that ends a primary's first
  * scan. */
-void account_publish_rebuilt(struct mirror *m, struct lines *past);
+void history_reset_if_rebuilt(struct mirror *m, struct timelines *past);
 /* Records that this replica has compared all entries with the primary's. */
-void account_compared(struct mirror *m);
+void history_clear_rebuilt_flag(struct mirror *m);
 /* Begins a new timeline when this node starts as the primary. Its number, `*ret_line`, is higher than
  * `heard`, the newest timeline that another node has reported. `*ret_past` receives the tree's history. If
  * only this process has restarted within the same epoch, `*ret_before` is the timeline that the new one
  * continues; otherwise it is 0. Returns 0 or a negative errno. */
-int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,
-                 uint64_t *ret_before);
+int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct timelines *ret_past,
+                           uint64_t *ret_before);
 
-/* The main functions of the two roles (primary/primary.h, replica/replica.h). Both return when `stop` is set. lead_run() also
- * returns after the orderly shutdown that `finish` requests. */
-void lead_run(struct mirror *m);
-void follow_run(struct mirror *m);
+/* The main functions of the two roles (primary/primary.h, replica/replica.h). Both return when `stop` is set. primary_role_run() also
+ * returns after the orderly shutdown that `shutdown_requested` requests. */
+void primary_role_run(struct mirror *m);
+void replica_role_run(struct mirror *m);

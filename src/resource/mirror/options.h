@@ -17,7 +17,7 @@ struct mirror_options {
                 /* absolute program path and arguments, each followed by a newline; "" for none */
                 [MIRROR_COMMAND_BYTES];
         int64_t on_change_delay_ms;
-        enum mirror_owners owners;
+        enum mirror_owner_mapping owners;
         enum mirror_security security_attributes;
 };
 

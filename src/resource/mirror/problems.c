@@ -10,14 +10,14 @@
 static struct {
         pthread_mutex_t lock;
         size_t count;
-        struct mirror_problem problem[MIRROR_PROBLEMS];
-} current = {.lock = PTHREAD_MUTEX_INITIALIZER};
+        struct mirror_problem problem[MIRROR_PROBLEMS_MAX];
+} active_problems = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static size_t find(const char *code)
+static size_t find_problem(const char *code)
 {
         size_t i = 0;
 
-        while (i < current.count && strcmp(current.problem[i].code, code) != 0)
+        while (i < active_problems.count && strcmp(active_problems.problem[i].code, code) != 0)
                 i++;
         return i;
 }
@@ -30,31 +30,32 @@ void mirror_problem_set(const char *code, const char *format, ...)
         va_start(args, format);
         vsnprintf(p.cause, sizeof(p.cause), format, args);
         va_end(args);
-        text_cut(p.cause);
-        text_clean(p.cause);
+        text_trim_partial_utf8(p.cause);
+        text_sanitize(p.cause);
         text_copy(p.code, sizeof(p.code), code);
-        pthread_mutex_lock(&current.lock);
-        size_t i = find(code);
-        if (i < MIRROR_PROBLEMS) {
-                current.problem[i] = p;
-                current.count += i == current.count;
+        pthread_mutex_lock(&active_problems.lock);
+        size_t i = find_problem(code);
+        if (i < MIRROR_PROBLEMS_MAX) {
+                active_problems.problem[i] = p;
+                active_problems.count += i == active_problems.count;
         }
-        pthread_mutex_unlock(&current.lock);
+        pthread_mutex_unlock(&active_problems.lock);
 }
 
 void mirror_problem_clear(const char *code)
 {
-        pthread_mutex_lock(&current.lock);
-        size_t i = find(code);
-        if (i < current.count)
-                current.problem[i] = current.problem[--current.count];
-        pthread_mutex_unlock(&current.lock);
+        pthread_mutex_lock(&active_problems.lock);
+        size_t i = find_problem(code);
+        if (i < active_problems.count)
+                active_problems.problem[i] = active_problems.problem[--active_problems.count];
+        pthread_mutex_unlock(&active_problems.lock);
 }
 
-void mirror_problems_report(struct mirror_said *s)
+void mirror_problems_report(struct mirror_status *s)
 {
-        pthread_mutex_lock(&current.lock);
-        s->problem_count = current.count;
-        memcpy(s->problem, current.problem, current.count * sizeof(current.problem[0]));
-        pthread_mutex_unlock(&current.lock);
+        pthread_mutex_lock(&active_problems.lock);
+        s->problem_count = active_problems.count;
+        memcpy(s->problem, active_problems.problem,
+               active_problems.count * sizeof(active_problems.problem[0]));
+        pthread_mutex_unlock(&active_problems.lock);
 }

@@ -11,4 +11,4 @@
 void mirror_problem_set(const char *code, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void mirror_problem_clear(const char *code);
 /* Adds the current problems to a status message. */
-void mirror_problems_report(struct mirror_said *s);
+void mirror_problems_report(struct mirror_status *s);

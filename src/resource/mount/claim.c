@@ -6,39 +6,39 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NODE_AT     44
-#define CLUSTER_AT  48
-#define EPOCH       ((1ULL << NODE_AT) - 1)
-#define NUMBER_BITS 24
-/* The low bits of an epoch's number hold the index of the leader that issued it (next_epoch()). The key omits
+#define NODE_SHIFT    44
+#define CLUSTER_SHIFT 48
+#define EPOCH_MASK    ((1ULL << NODE_SHIFT) - 1)
+#define NUMBER_BITS   24
+/* The low bits of an epoch's number hold the index of the leader that issued it (leader_next_epoch()). The key omits
  * them, because all epochs of a term normally come from one leader. */
-#define AUTHOR_BITS 6
+#define LEADER_INDEX_BITS 6
 
-uint64_t claim_read(const char *text)
+uint64_t claim_parse_key(const char *text)
 {
         unsigned cluster, node, term, n;
 
         if (sscanf(text, "%u.%u.%u.%u", &cluster, &node, &term, &n) != 4)
                 return 0;
         uint64_t head = (cluster ^ cluster >> 16) & 0xffff;
-        return (head ? head : 1) << CLUSTER_AT | (uint64_t)(node & 0xf) << NODE_AT |
-               (uint64_t)(term & 0xfffff) << NUMBER_BITS | (n >> AUTHOR_BITS & 0xffffff);
+        return (head ? head : 1) << CLUSTER_SHIFT | (uint64_t)(node & 0xf) << NODE_SHIFT |
+               (uint64_t)(term & 0xfffff) << NUMBER_BITS | (n >> LEADER_INDEX_BITS & 0xffffff);
 }
 
-enum claim_kind claim_judge(uint64_t ours, uint64_t other)
+enum claim_type claim_classify(uint64_t ours, uint64_t other)
 {
         if (other == ours)
                 return CLAIM_OURS;
-        if (other >> CLUSTER_AT != ours >> CLUSTER_AT)
+        if (other >> CLUSTER_SHIFT != ours >> CLUSTER_SHIFT)
                 return CLAIM_FOREIGN;
-        return (other & EPOCH) < (ours & EPOCH) ? CLAIM_OLDER : CLAIM_NEWER;
+        return (other & EPOCH_MASK) < (ours & EPOCH_MASK) ? CLAIM_OLDER : CLAIM_NEWER;
 }
 
-void claim_name(uint64_t key, const char *nodes, char *name, size_t size)
+void claim_node_name(uint64_t key, const char *nodes, char *name, size_t size)
 {
         const char *at = nodes;
 
-        for (unsigned i = key >> NODE_AT & 0xf; i > 0 && *at; i--) {
+        for (unsigned i = key >> NODE_SHIFT & 0xf; i > 0 && *at; i--) {
                 at += strcspn(at, " ");
                 at += *at == ' ';
         }

@@ -16,17 +16,17 @@
 
 /* Converts the numbers "CLUSTER.NODE.TERM.N", which haven-core passes, to a key. Returns 0 if `text` has
  * another format. */
-uint64_t claim_read(const char *text);
+uint64_t claim_parse_key(const char *text);
 
-enum claim_kind {
+enum claim_type {
         CLAIM_OURS,
         CLAIM_OLDER,   /* An outdated claim of this cluster, which may be preempted. */
         CLAIM_NEWER,   /* A newer claim of this cluster, so this node's claim is outdated. */
         CLAIM_FOREIGN, /* Not written by a node of this cluster. */
 };
 /* Classifies the key `other` relative to this node's key. */
-enum claim_kind claim_judge(uint64_t ours, uint64_t other);
+enum claim_type claim_classify(uint64_t ours, uint64_t other);
 
 /* Stores the name of the node that wrote `key` in `name`. `nodes` is the space-separated list of node names,
  * ordered by number. */
-void claim_name(uint64_t key, const char *nodes, char *name, size_t size);
+void claim_node_name(uint64_t key, const char *nodes, char *name, size_t size);

@@ -2,8 +2,8 @@
  * while the file system is mounted. This file also selects between those two mechanisms. */
 #include "resource/mount/reservation.h"
 
-#include "resource/agent/agent.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/mount/disk_heartbeat.h"
 
 #include <errno.h>
@@ -16,46 +16,48 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define LOOK       500000 /* Microseconds between checks of a reservation. */
-#define LEASE_LOOK 250000 /* Microseconds between two writes of the disk heartbeat. */
-#define LOCK_TRIES 5
+#define RESERVATION_CHECK_US  500000 /* Microseconds between checks of a reservation. */
+#define HEARTBEAT_INTERVAL_US 250000 /* Microseconds between two writes of the disk heartbeat. */
+#define LOCK_TRIES            5
 /* Tenths of a second to wait for the keeper to exit. A keeper that takes longer is blocked on a hung disk. */
-#define END_MAX 20
+#define EXIT_POLLS_MAX 20
 
-void claim_take(const struct work *w)
+void claim_acquire(const struct mount_params *w)
 {
         if (w->lease[0])
-                lease_take(w);
+                disk_heartbeat_acquire(w);
         else
-                reservation_take(w);
+                reservation_acquire(w);
 }
 
-enum reservation_state claim_hold(const struct work *w, struct held *held, char who[static RESERVATION_WHO])
+enum reservation_state claim_renew(const struct mount_params *w, struct claim_state *held,
+                                   char who[static RESERVATION_OWNER_SIZE])
 {
-        return w->lease[0] ? lease_hold(w, &held->lease, who) : reservation_hold(w, &held->paths, who);
+        return w->lease[0] ? disk_heartbeat_renew(w, &held->heartbeat_fd, who)
+                           : reservation_maintain(w, &held->path_count, who);
 }
 
-void claim_give(const struct work *w)
+void claim_release(const struct mount_params *w)
 {
         if (w->lease[0])
-                lease_give(w);
+                disk_heartbeat_release(w);
         else
-                reservation_give(w);
+                reservation_release(w);
 }
 
 /* Opens the file that contains the keeper's PID. The keeper holds a lock on it while it runs. */
-static int open_lock(const struct work *w)
+static int open_pid_file(const struct mount_params *w)
 {
         char path[PATH_MAX];
 
-        text_format(path, sizeof(path), "%s.keeper", w->record);
+        text_format(path, sizeof(path), "%s.keeper", w->state_path);
         return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
-static void __attribute__((noreturn)) keep(const struct work *w)
+static void __attribute__((noreturn)) run_renewal_loop(const struct mount_params *w)
 {
-        char pid[16], who[RESERVATION_WHO];
-        struct held held = {0};
+        char pid[16], who[RESERVATION_OWNER_SIZE];
+        struct claim_state held = {0};
 
         setsid();
         (void)!chdir("/");
@@ -65,35 +67,36 @@ static void __attribute__((noreturn)) keep(const struct work *w)
         int null = open("/dev/null", O_RDWR);
         for (int fd = 0; fd < 3; fd++)
                 dup2(null, fd);
-        int lock = open_lock(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
+        int lock = open_pid_file(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
         for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
                 if (i == LOCK_TRIES)
-                        /* Another keeper holds the lock. The retries above rule out is_free(), which holds
+                        /* Another keeper holds the lock. The retries above rule out is_unlocked(), which holds
                          * the lock only for a moment. */
                         _exit(1);
-                usleep(LOOK / LOCK_TRIES);
+                usleep(RESERVATION_CHECK_US / LOCK_TRIES);
         }
         if (lock == -1 || ftruncate(lock, 0) == -1 || pwrite(lock, pid, (size_t)n, 0) != n)
                 _exit(1);
-        while (claim_hold(w, &held, who) != RESERVATION_LOST)
-                usleep(w->lease[0] ? LEASE_LOOK : LOOK);
+        while (claim_renew(w, &held, who) != RESERVATION_LOST)
+                usleep(w->lease[0] ? HEARTBEAT_INTERVAL_US : RESERVATION_CHECK_US);
         _exit(0);
 }
 
-void keeper_start(const struct work *w)
+void claim_renewer_start(const struct mount_params *w)
 {
         fflush(NULL);
         pid_t pid = fork();
 
         if (pid == 0)
-                keep(w);
+                run_renewal_loop(w);
         if (pid == -1)
-                fail(AGENT_FAILED,
-                     "cannot start the process that maintains the SCSI reservation or disk heartbeat of %s: %s",
-                     w->device, strerror(errno));
+                agent_fail(
+                        AGENT_FAILED,
+                        "cannot start the process that maintains the SCSI reservation or disk heartbeat of %s: %s",
+                        w->device, strerror(errno));
 }
 
-static bool is_free(int lock)
+static bool is_unlocked(int lock)
 {
         if (lock == -1 || flock(lock, LOCK_EX | LOCK_NB) == -1)
                 return false;
@@ -101,23 +104,23 @@ static bool is_free(int lock)
         return true;
 }
 
-bool keeper_runs(const struct work *w)
+bool claim_renewer_is_running(const struct mount_params *w)
 {
-        int lock = open_lock(w);
+        int lock = open_pid_file(w);
 
         if (lock == -1)
-                fail(AGENT_FAILED, "cannot open %s.keeper: %s", w->record, strerror(errno));
-        bool runs = !is_free(lock);
+                agent_fail(AGENT_FAILED, "cannot open %s.keeper: %s", w->state_path, strerror(errno));
+        bool runs = !is_unlocked(lock);
         close(lock);
         return runs;
 }
 
-void keeper_end(const struct work *w)
+void claim_renewer_stop(const struct mount_params *w)
 {
         char text[16];
-        int lock = open_lock(w);
+        int lock = open_pid_file(w);
 
-        for (int i = 0; i < END_MAX && !is_free(lock); i++) {
+        for (int i = 0; i < EXIT_POLLS_MAX && !is_unlocked(lock); i++) {
                 ssize_t n = pread(lock, text, sizeof(text) - 1, 0);
                 text[n > 0 ? n : 0] = '\0';
                 if (atoi(text) > 1)

@@ -1,9 +1,9 @@
 /* The part of haven-mount that acquires, renews and releases the disk heartbeat. */
 #include "resource/mount/disk_heartbeat.h"
 
-#include "resource/agent/agent.h"
 #include "base/bytes.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/mount/claim.h"
 
 #include <errno.h>
@@ -12,30 +12,30 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BLOCK 4096
+#define IO_BLOCK_SIZE 4096
 /* A partition counts as blank if this many bytes at its start are zero. Every file system has data in that
  * range. */
-#define BLANK (1 << 20)
+#define BLANK_CHECK_BYTES (1 << 20)
 /* A machine whose heartbeat has not changed for this many microseconds is assumed not to use the disk any
  * more. */
-#define SILENT 1250000
+#define HEARTBEAT_TIMEOUT_US 1250000
 /* After writing its claim, a node waits this many microseconds and rereads it, to detect a machine that
  * claims the disk at the same time. */
-#define OTHERS_COME 300000
+#define COLLISION_WAIT_US 300000
 
 static const uint8_t magic[8] = {'H', 'A', 'V', 'E', 'N', 'L', 'S', 'E'};
 
 /* The heartbeat record. It fits into one sector, which is written atomically. */
-struct sign {
+struct heartbeat_record {
         uint64_t claim; /* 0 if the partition is free. */
         uint64_t count;
 };
 
-enum found { FOUND_SIGN, FOUND_OTHER, FOUND_ERROR };
+enum read_result { READ_HEARTBEAT, READ_OTHER_DATA, READ_ERROR };
 
-static uint8_t *block_new(size_t size)
+static uint8_t *alloc_aligned_block(size_t size)
 {
-        uint8_t *block = aligned_alloc(BLOCK, size);
+        uint8_t *block = aligned_alloc(IO_BLOCK_SIZE, size);
 
         if (!block)
                 abort();
@@ -43,131 +43,137 @@ static uint8_t *block_new(size_t size)
         return block;
 }
 
-static int open_lease(const struct work *w, int flags)
+static int open_partition(const struct mount_params *w, int flags)
 {
         return open(w->lease, O_RDWR | O_DIRECT | O_CLOEXEC | flags);
 }
 
-static enum found read_sign(int fd, struct sign *ret_sign)
+static enum read_result read_heartbeat(int fd, struct heartbeat_record *ret_sign)
 {
-        uint8_t *block = block_new(BLOCK);
+        uint8_t *block = alloc_aligned_block(IO_BLOCK_SIZE);
         struct reader r;
-        enum found found = FOUND_OTHER;
+        enum read_result found = READ_OTHER_DATA;
 
-        *ret_sign = (struct sign){0};
-        if (pread(fd, block, BLOCK, 0) != BLOCK) {
-                found = FOUND_ERROR;
+        *ret_sign = (struct heartbeat_record){0};
+        if (pread(fd, block, IO_BLOCK_SIZE, 0) != IO_BLOCK_SIZE) {
+                found = READ_ERROR;
         } else if (memcmp(block, magic, sizeof(magic)) == 0) {
                 reader_init(&r, block + 8, 16);
-                ret_sign->claim = get_u64(&r);
-                ret_sign->count = get_u64(&r);
-                found = FOUND_SIGN;
+                ret_sign->claim = reader_get_u64(&r);
+                ret_sign->count = reader_get_u64(&r);
+                found = READ_HEARTBEAT;
         }
         free(block);
         return found;
 }
 
-bool lease_is_blank(int fd)
+bool mount_is_device_blank(int fd)
 {
-        uint8_t *area = block_new(BLANK);
-        bool blank =
-                pread(fd, area, BLANK, 0) == BLANK && area[0] == 0 && memcmp(area, area + 1, BLANK - 1) == 0;
+        uint8_t *area = alloc_aligned_block(BLANK_CHECK_BYTES);
+        bool blank = pread(fd, area, BLANK_CHECK_BYTES, 0) == BLANK_CHECK_BYTES && area[0] == 0 &&
+                     memcmp(area, area + 1, BLANK_CHECK_BYTES - 1) == 0;
 
         free(area);
         return blank;
 }
 
-static int write_sign(int fd, struct sign sign)
+static int write_heartbeat(int fd, struct heartbeat_record sign)
 {
-        uint8_t *block = block_new(BLOCK);
-        struct writer w;
+        uint8_t *block = alloc_aligned_block(IO_BLOCK_SIZE);
+        struct state_writer w;
 
         memcpy(block, magic, sizeof(magic));
         writer_init(&w, block + 8, 16);
-        put_u64(&w, sign.claim);
-        put_u64(&w, sign.count);
-        int error = pwrite(fd, block, BLOCK, 0) == BLOCK ? 0 : errno ? -errno : -EIO;
+        writer_put_u64(&w, sign.claim);
+        writer_put_u64(&w, sign.count);
+        int error = pwrite(fd, block, IO_BLOCK_SIZE, 0) == IO_BLOCK_SIZE ? 0 : errno ? -errno : -EIO;
         free(block);
         return error;
 }
 
-static void __attribute__((noreturn)) refuse(const struct work *w, const struct sign *by, const char *why)
+static void __attribute__((noreturn))
+fail_mounted_elsewhere(const struct mount_params *w, const struct heartbeat_record *by, const char *why)
 {
-        char who[RESERVATION_WHO];
+        char who[RESERVATION_OWNER_SIZE];
 
-        if (claim_judge(w->claim, by->claim) == CLAIM_FOREIGN)
+        if (claim_classify(w->claim, by->claim) == CLAIM_FOREIGN)
                 text_copy(who, sizeof(who), "a machine outside this cluster");
         else
-                claim_name(by->claim, w->nodes, who, sizeof(who));
-        fail(AGENT_FAILED, "%s is mounted by %s, %s", w->device, who, why);
+                claim_node_name(by->claim, w->nodes, who, sizeof(who));
+        agent_fail(AGENT_FAILED, "%s is mounted by %s, %s", w->device, who, why);
 }
 
-static struct sign look(const struct work *w, int fd)
+static struct heartbeat_record read_heartbeat_or_fail(const struct mount_params *w, int fd)
 {
-        struct sign sign;
-        enum found found = read_sign(fd, &sign);
+        struct heartbeat_record sign;
+        enum read_result found = read_heartbeat(fd, &sign);
 
-        if (found == FOUND_ERROR)
-                fail(AGENT_FAILED, "cannot read the disk heartbeat partition %s: %s", w->lease,
-                     strerror(errno));
-        if (found == FOUND_OTHER && !lease_is_blank(fd))
-                fail(AGENT_ARGUMENTS,
-                     "the disk heartbeat partition %s (setting 'lease') is not empty; it must be a "
-                     "dedicated partition of at least 1 MB. To erase the partition, run 'blkdiscard -z "
-                     "%s'",
-                     w->lease, w->lease);
+        if (found == READ_ERROR)
+                agent_fail(AGENT_FAILED, "cannot read the disk heartbeat partition %s: %s", w->lease,
+                           strerror(errno));
+        if (found == READ_OTHER_DATA && !mount_is_device_blank(fd))
+                agent_fail(AGENT_INVALID_ARGUMENTS,
+                           "the disk heartbeat partition %s (setting 'lease') is not empty; it must be a "
+                           "dedicated partition of at least 1 MB. To erase the partition, run 'blkdiscard -z "
+                           "%s'",
+                           w->lease, w->lease);
         return sign;
 }
 
-void lease_take(const struct work *w)
+void disk_heartbeat_acquire(const struct mount_params *w)
 {
-        int fd = open_lease(w, O_SYNC);
+        int fd = open_partition(w, O_SYNC);
 
         if (fd == -1)
-                fail(AGENT_FAILED, "cannot open the disk heartbeat partition %s: %s", w->lease,
-                     strerror(errno));
-        struct sign before = look(w, fd), now = before;
-        if (before.claim && before.claim != w->claim && claim_judge(w->claim, before.claim) == CLAIM_NEWER)
-                refuse(w, &before,
-                       "which was assigned the group more recently than this node. If that claim is left over from before the cluster was reinitialized, erase the disk heartbeat partition (setting 'lease') with 'blkdiscard -z'");
-        for (int i = 0; before.claim && before.claim != w->claim && i < SILENT; i += OTHERS_COME) {
-                usleep(OTHERS_COME);
-                now = look(w, fd);
+                agent_fail(AGENT_FAILED, "cannot open the disk heartbeat partition %s: %s", w->lease,
+                           strerror(errno));
+        struct heartbeat_record before = read_heartbeat_or_fail(w, fd), now = before;
+        if (before.claim && before.claim != w->claim && claim_classify(w->claim, before.claim) == CLAIM_NEWER)
+                fail_mounted_elsewhere(
+                        w, &before,
+                        "which was assigned the group more recently than this node. If that claim is left over from before the cluster was reinitialized, erase the disk heartbeat partition (setting 'lease') with 'blkdiscard -z'");
+        for (int i = 0; before.claim && before.claim != w->claim && i < HEARTBEAT_TIMEOUT_US;
+             i += COLLISION_WAIT_US) {
+                usleep(COLLISION_WAIT_US);
+                now = read_heartbeat_or_fail(w, fd);
                 if (now.claim && (now.claim != before.claim || now.count != before.count))
-                        refuse(w, &now,
-                               "which is still writing its disk heartbeat; unmount the file system on that machine first");
+                        fail_mounted_elsewhere(
+                                w, &now,
+                                "which is still writing its disk heartbeat; unmount the file system on that machine first");
         }
-        int error = write_sign(fd, (struct sign){w->claim, now.count + 1});
+        int error = write_heartbeat(fd, (struct heartbeat_record){w->claim, now.count + 1});
         if (error)
-                fail(AGENT_FAILED, "cannot write to the disk heartbeat partition %s: %s", w->lease,
-                     strerror(-error));
-        usleep(OTHERS_COME);
-        now = look(w, fd);
+                agent_fail(AGENT_FAILED, "cannot write to the disk heartbeat partition %s: %s", w->lease,
+                           strerror(-error));
+        usleep(COLLISION_WAIT_US);
+        now = read_heartbeat_or_fail(w, fd);
         if (now.claim != w->claim)
-                refuse(w, &now,
-                       "which claimed the disk heartbeat partition at the same time as this node. Check that only one cluster uses this disk");
+                fail_mounted_elsewhere(
+                        w, &now,
+                        "which claimed the disk heartbeat partition at the same time as this node. Check that only one cluster uses this disk");
         close(fd);
 }
 
 /* Writes the next heartbeat, unless another machine has claimed the partition. The write does not use O_SYNC.
  * Other machines see the heartbeat as soon as it is in the disk's cache, and waiting for a flush on a busy
  * disk would look like missed heartbeats. */
-enum reservation_state lease_hold(const struct work *w, int *device, char who[static RESERVATION_WHO])
+enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *device,
+                                            char who[static RESERVATION_OWNER_SIZE])
 {
-        struct sign sign;
+        struct heartbeat_record sign;
 
         if (*device <= 0)
-                *device = open_lease(w, 0);
-        enum found found = read_sign(*device, &sign);
-        if (found == FOUND_SIGN && sign.claim != w->claim) {
-                claim_name(sign.claim, w->nodes, who, RESERVATION_WHO);
+                *device = open_partition(w, 0);
+        enum read_result found = read_heartbeat(*device, &sign);
+        if (found == READ_HEARTBEAT && sign.claim != w->claim) {
+                claim_node_name(sign.claim, w->nodes, who, RESERVATION_OWNER_SIZE);
                 return RESERVATION_LOST;
         }
         /* If the partition holds data that is not a heartbeat, it may have been put to another use, so do not
          * overwrite it. */
-        bool foreign = found == FOUND_OTHER && !lease_is_blank(*device);
-        if (found != FOUND_ERROR && !foreign &&
-            write_sign(*device, (struct sign){w->claim, sign.count + 1}) == 0)
+        bool foreign = found == READ_OTHER_DATA && !mount_is_device_blank(*device);
+        if (found != READ_ERROR && !foreign &&
+            write_heartbeat(*device, (struct heartbeat_record){w->claim, sign.count + 1}) == 0)
                 return RESERVATION_OURS;
         if (*device > 0)
                 close(*device);
@@ -177,13 +183,13 @@ enum reservation_state lease_hold(const struct work *w, int *device, char who[st
         return RESERVATION_UNKNOWN;
 }
 
-void lease_give(const struct work *w)
+void disk_heartbeat_release(const struct mount_params *w)
 {
-        struct sign sign;
-        int fd = open_lease(w, 0);
+        struct heartbeat_record sign;
+        int fd = open_partition(w, 0);
 
-        if (fd != -1 && read_sign(fd, &sign) == FOUND_SIGN && sign.claim == w->claim)
-                (void)write_sign(fd, (struct sign){.count = sign.count + 1});
+        if (fd != -1 && read_heartbeat(fd, &sign) == READ_HEARTBEAT && sign.claim == w->claim)
+                (void)write_heartbeat(fd, (struct heartbeat_record){.count = sign.count + 1});
         if (fd != -1)
                 close(fd);
 }

@@ -10,13 +10,14 @@
 #include "resource/mount/reservation.h"
 
 /* These functions acquire, renew and release the disk heartbeat on the partition `w->lease`. They behave like
- * reservation_take(), reservation_hold() and reservation_give() in reservation.h.
+ * reservation_acquire(), reservation_maintain() and reservation_release() in reservation.h.
  *
- * lease_hold() keeps the partition open between calls, and stores the descriptor in `*device` (0 if it is
+ * disk_heartbeat_renew() keeps the partition open between calls, and stores the descriptor in `*device` (0 if it is
  * closed). It avoids closing the partition, because udev runs its rules each time a writable descriptor of a
  * disk is closed. */
-void lease_take(const struct work *w);
-enum reservation_state lease_hold(const struct work *w, int *device, char who[static RESERVATION_WHO]);
-void lease_give(const struct work *w);
+void disk_heartbeat_acquire(const struct mount_params *w);
+enum reservation_state disk_heartbeat_renew(const struct mount_params *w, int *device,
+                                            char who[static RESERVATION_OWNER_SIZE]);
+void disk_heartbeat_release(const struct mount_params *w);
 /* Returns true if the first megabyte of a disk is all zeros. `fd` may be opened with O_DIRECT. */
-bool lease_is_blank(int fd);
+bool mount_is_device_blank(int fd);

@@ -8,18 +8,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define EXT_NODE 65
+#define EXTFS_HOST_NAME_SIZE 65
 
-struct ext {
+struct extfs_state {
         bool mmp; /* Multiple mount protection is enabled. */
         /* `sequence` or `time` changes while the file system is mounted or being checked. */
         uint32_t sequence;
         uint64_t time;
-        unsigned interval;    /* Seconds between updates of the MMP block. */
-        char owner[EXT_NODE]; /* The host that has it mounted or had it mounted when it crashed, or empty. */
-        bool asks_for_check;  /* The file system has errors, or its periodic check is due. */
+        unsigned interval; /* Seconds between updates of the MMP block. */
+        char owner
+                [EXTFS_HOST_NAME_SIZE]; /* The host that has it mounted or had it mounted when it crashed, or empty. */
+        bool needs_fsck;                /* The file system has errors, or its periodic check is due. */
 };
 
 /* Reads the state from `fd`, which should be opened with O_DIRECT. Returns false if the device has another
  * file system or cannot be read. */
-bool ext_read(int fd, struct ext *ret_ext);
+bool extfs_read_state(int fd, struct extfs_state *ret_ext);

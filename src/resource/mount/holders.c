@@ -4,8 +4,8 @@
 #include "base/file.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
-#include "resource/mount/unix_sockets.h"
 #include "resource/mount/subtree.h"
+#include "resource/mount/unix_sockets.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -23,14 +23,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROC_PATH 64
+#define PROC_PATH_SIZE 64
 
-static ino_t last_namespace; /* Namespace of the subtree that view_of() has cached, or 0. */
+static ino_t cached_namespace; /* Namespace of the subtree that get_process_subtree() has cached, or 0. */
 
-static ino_t namespace_of(pid_t pid)
+static ino_t get_mount_namespace(pid_t pid)
 {
         struct stat st;
-        char path[PROC_PATH];
+        char path[PROC_PATH_SIZE];
 
         snprintf(path, sizeof(path), "/proc/%d/ns/mnt", pid);
         return stat(path, &st) == 0 ? st.st_ino : 0;
@@ -40,23 +40,23 @@ static ino_t namespace_of(pid_t pid)
  * result is valid until the next call. It is cached, because most processes share one namespace with a long
  * mount table. If `pid` is in the same namespace as haven-mount, the function reads haven-mount's own mount
  * table, because `pid` may be in a chroot and see only a part of it. */
-static const struct subtree *view_of(pid_t pid, dev_t device)
+static const struct mount_subtree *get_process_subtree(pid_t pid, dev_t device)
 {
-        static struct subtree last;
-        ino_t namespace = namespace_of(pid);
+        static struct mount_subtree last;
+        ino_t namespace = get_mount_namespace(pid);
 
-        if (!namespace || namespace != last_namespace || device != last.device) {
+        if (!namespace || namespace != cached_namespace || device != last.device) {
                 subtree_free(&last);
-                (void)subtree_read(namespace && namespace == namespace_of(getpid()) ? getpid() : pid, device,
-                                   &last);
+                (void)subtree_read(namespace && namespace == get_mount_namespace(getpid()) ? getpid() : pid,
+                                   device, &last);
         }
-        last_namespace = namespace;
+        cached_namespace = namespace;
         return &last;
 }
 
-static bool holds_descriptor(pid_t pid, const struct subtree *v)
+static bool holds_descriptor(pid_t pid, const struct mount_subtree *v)
 {
-        char path[PROC_PATH], text[1024];
+        char path[PROC_PATH_SIZE], text[1024];
         struct dirent *entry;
         bool found = false;
 
@@ -81,19 +81,19 @@ static bool holds_descriptor(pid_t pid, const struct subtree *v)
 /* Returns true if the file `path` on `device` lies in one of the mounts of `v`. The device number alone is
  * not enough. A mount in `v` may be a bind mount of /usr, for example, and processes that use /usr by its
  * normal path do not keep that mount busy. */
-static bool is_in_submount(const struct subtree *v, dev_t device, const char *path)
+static bool is_in_submount(const struct mount_subtree *v, dev_t device, const char *path)
 {
         for (size_t i = 0; v && i < v->count; i++)
-                if (v->entry[i]->device == device && mount_path_is_in(path, v->entry[i]->point))
+                if (v->entry[i]->device == device && mount_path_is_within(path, v->entry[i]->point))
                         return true;
         return false;
 }
 
 /* Returns true if the process has a memory-mapped file, such as its executable or a library, on `device` or
  * in one of the mounts of `v`. `v` may be NULL. */
-static bool holds_mapping(pid_t pid, dev_t device, const struct subtree *v)
+static bool holds_mapping(pid_t pid, dev_t device, const struct mount_subtree *v)
 {
-        char path[PROC_PATH], line[PATH_MAX + 128];
+        char path[PROC_PATH_SIZE], line[PATH_MAX + 128];
         unsigned major, minor;
         bool found = false;
 
@@ -110,9 +110,9 @@ static bool holds_mapping(pid_t pid, dev_t device, const struct subtree *v)
 
 /* Returns true if the process's "cwd" or "root" is in the subtree. The path is compared first, so that
  * directories elsewhere are not accessed. */
-static bool holds_directory(pid_t pid, const char *which, const struct subtree *v)
+static bool holds_directory(pid_t pid, const char *which, const struct mount_subtree *v)
 {
-        char path[PROC_PATH], target[PATH_MAX];
+        char path[PROC_PATH_SIZE], target[PATH_MAX];
         struct statx st;
 
         snprintf(path, sizeof(path), "/proc/%d/%s", pid, which);
@@ -130,28 +130,28 @@ static bool is_on_device(const struct statx *file, const void *device)
         return makedev(file->stx_dev_major, file->stx_dev_minor) == *(const dev_t *)device;
 }
 
-static bool is_in_view(const struct statx *file, const void *view)
+static bool is_in_subtree(const struct statx *file, const void *view)
 {
-        const struct subtree *v = view;
+        const struct mount_subtree *v = view;
 
         return file->stx_mask & STATX_MNT_ID ? subtree_has_id(v, (int)file->stx_mnt_id)
                                              : is_on_device(file, &v->device);
 }
 
-static bool holds(pid_t pid, dev_t device)
+static bool uses_file_system(pid_t pid, dev_t device)
 {
-        const struct subtree *v = view_of(pid, device);
+        const struct mount_subtree *v = get_process_subtree(pid, device);
 
         return v->count > 0 && (holds_descriptor(pid, v) || holds_directory(pid, "cwd", v) ||
                                 holds_directory(pid, "root", v) || holds_mapping(pid, device, v) ||
-                                sockets_match(pid, is_in_view, v));
+                                unix_sockets_any_match(pid, is_in_subtree, v));
 }
 
 /* Returns true if the process has the block device open. A virtual machine uses a loop device in this way,
  * without mounting it. */
 static bool holds_device_node(pid_t pid, dev_t device)
 {
-        char path[PROC_PATH], target[sizeof("/dev/") - 1];
+        char path[PROC_PATH_SIZE], target[sizeof("/dev/") - 1];
         struct dirent *entry;
         struct statx st;
         bool found = false;
@@ -170,7 +170,7 @@ static bool holds_device_node(pid_t pid, dev_t device)
 
 /* Returns true if the file is on `device`. Uses only cached attributes, because asking a file server might
  * hang. */
-static bool lies_on(int directory, const char *name, dev_t device)
+static bool is_path_on_device(int directory, const char *name, dev_t device)
 {
         struct statx st;
 
@@ -179,47 +179,49 @@ static bool lies_on(int directory, const char *name, dev_t device)
 }
 
 /* Returns true if the process uses a lazily unmounted file system, which appears in no mount table. */
-static bool holds_unseen(pid_t pid, dev_t device)
+static bool uses_detached_mount(pid_t pid, dev_t device)
 {
-        char path[PROC_PATH];
+        char path[PROC_PATH_SIZE];
         struct dirent *entry;
 
         snprintf(path, sizeof(path), "/proc/%d/fd", pid);
         DIR *d = opendir(path);
         if (!d)
                 return false;
-        bool found = lies_on(dirfd(d), "../cwd", device) || lies_on(dirfd(d), "../root", device);
+        bool found = is_path_on_device(dirfd(d), "../cwd", device) ||
+                     is_path_on_device(dirfd(d), "../root", device);
         while (!found && (entry = readdir(d)))
-                found = entry->d_name[0] != '.' && lies_on(dirfd(d), entry->d_name, device);
+                found = entry->d_name[0] != '.' && is_path_on_device(dirfd(d), entry->d_name, device);
         closedir(d);
-        return found || holds_mapping(pid, device, NULL) || sockets_match(pid, is_on_device, &device);
+        return found || holds_mapping(pid, device, NULL) ||
+               unix_sockets_any_match(pid, is_on_device, &device);
 }
 
-static void take_name(struct holder *h)
+static void read_process_name(struct holder *h)
 {
-        char path[PROC_PATH];
+        char path[PROC_PATH_SIZE];
 
         snprintf(path, sizeof(path), "/proc/%d/comm", h->pid);
         ssize_t n = file_read(path, h->name, sizeof(h->name) - 1);
         h->name[n > 0 ? n : 0] = '\0';
         h->name[strcspn(h->name, "\n")] = '\0';
-        text_clean(h->name);
+        text_sanitize(h->name);
 }
 
-static size_t find(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
-                   struct holder ret_list[static HOLDERS_MAX])
+static size_t find_processes(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
+                             struct holder ret_list[static HOLDERS_MAX])
 {
         DIR *d = opendir("/proc");
         struct dirent *entry;
         size_t count = 0;
 
-        last_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
+        cached_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
         while (d && count < HOLDERS_MAX && (entry = readdir(d))) {
                 pid_t pid = atoi(entry->d_name);
                 if (pid <= 1 || pid == getpid() || !is_holder(pid, device))
                         continue;
                 ret_list[count].pid = pid;
-                take_name(&ret_list[count++]);
+                read_process_name(&ret_list[count++]);
         }
         if (d)
                 closedir(d);
@@ -228,22 +230,22 @@ static size_t find(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
 
 size_t holders_find(dev_t device, struct holder ret_list[static HOLDERS_MAX])
 {
-        return find(device, holds, ret_list);
+        return find_processes(device, uses_file_system, ret_list);
 }
 
-size_t holders_left(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+size_t holders_find_after_lazy_unmount(dev_t device, struct holder ret_list[static HOLDERS_MAX])
 {
-        return find(device, holds_unseen, ret_list);
+        return find_processes(device, uses_detached_mount, ret_list);
 }
 
-size_t holders_of_node(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+size_t holders_find_device_users(dev_t device, struct holder ret_list[static HOLDERS_MAX])
 {
-        return find(device, holds_device_node, ret_list);
+        return find_processes(device, holds_device_node, ret_list);
 }
 
 /* --- Other mount namespaces --- */
 
-static bool is_known(const ino_t *known, size_t count, ino_t namespace)
+static bool is_known_namespace(const ino_t *known, size_t count, ino_t namespace)
 {
         for (size_t i = 0; i < count; i++)
                 if (known[i] == namespace)
@@ -251,24 +253,24 @@ static bool is_known(const ino_t *known, size_t count, ino_t namespace)
         return false;
 }
 
-size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX])
+size_t holders_find_in_other_namespaces(dev_t device, struct holder ret_list[static HOLDERS_MAX])
 {
         static ino_t known[HOLDERS_MAX + 1];
         struct dirent *entry;
         size_t count = 0;
         DIR *d = opendir("/proc");
 
-        last_namespace = 0;
-        view_of(getpid(), device);
-        known[0] = last_namespace;
+        cached_namespace = 0;
+        get_process_subtree(getpid(), device);
+        known[0] = cached_namespace;
         while (d && count < HOLDERS_MAX && (entry = readdir(d))) {
                 pid_t pid = atoi(entry->d_name);
-                if (pid <= 0 || view_of(pid, device)->count == 0 ||
-                    is_known(known, count + 1, last_namespace))
+                if (pid <= 0 || get_process_subtree(pid, device)->count == 0 ||
+                    is_known_namespace(known, count + 1, cached_namespace))
                         continue;
-                known[count + 1] = last_namespace;
+                known[count + 1] = cached_namespace;
                 ret_list[count].pid = pid;
-                take_name(&ret_list[count++]);
+                read_process_name(&ret_list[count++]);
         }
         if (d)
                 closedir(d);
@@ -278,7 +280,7 @@ size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX])
 /* Enters the mount namespace and the root directory of another process, and unmounts one mount of `v` there.
  * This must run in a child process, because the caller could not return to its own namespace and root.
  * Returns 0 or a positive errno. */
-static int unmount_in(int namespace, int root, const struct subtree *v)
+static int enter_and_unmount(int namespace, int root, const struct mount_subtree *v)
 {
         char failed[PATH_MAX];
 
@@ -287,21 +289,21 @@ static int unmount_in(int namespace, int root, const struct subtree *v)
         return -subtree_unmount_one(v, failed);
 }
 
-static int unmount_in_child(int namespace, int root, const struct subtree *v)
+static int unmount_in_child(int namespace, int root, const struct mount_subtree *v)
 {
         int status = EIO << 8;
         pid_t pid = fork();
 
         if (pid == 0)
-                _exit(unmount_in(namespace, root, v));
+                _exit(enter_and_unmount(namespace, root, v));
         while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
                 ;
         return WIFEXITED(status) ? -WEXITSTATUS(status) : -EIO;
 }
 
-int holder_unmount(const struct holder *h, dev_t device)
+int holders_unmount_in_namespace(const struct holder *h, dev_t device)
 {
-        char path[PROC_PATH];
+        char path[PROC_PATH_SIZE];
 
         snprintf(path, sizeof(path), "/proc/%d/ns/mnt", h->pid);
         int namespace = open(path, O_RDONLY | O_CLOEXEC);
@@ -309,8 +311,8 @@ int holder_unmount(const struct holder *h, dev_t device)
         int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
         int error = namespace == -1 || root == -1 ? -EIO : 0;
         for (size_t done = 0; !error; done++) {
-                last_namespace = 0;
-                const struct subtree *v = view_of(h->pid, device);
+                cached_namespace = 0;
+                const struct mount_subtree *v = get_process_subtree(h->pid, device);
                 if (v->count == 0) {
                         error = done > 0 ? 0 : -ENOENT;
                         break;
@@ -324,7 +326,7 @@ int holder_unmount(const struct holder *h, dev_t device)
         return error;
 }
 
-void holder_signal(const struct holder *h, dev_t device, int number)
+void holders_send_signal(const struct holder *h, dev_t device, int number)
 {
         int fd = (int)syscall(SYS_pidfd_open, h->pid, 0);
 
@@ -332,14 +334,15 @@ void holder_signal(const struct holder *h, dev_t device, int number)
                 return;
         /* Check again after opening the pidfd, so that the signal cannot reach a process that has reused the
          * PID. */
-        if (holds(h->pid, device) || holds_unseen(h->pid, device) || holds_device_node(h->pid, device))
+        if (uses_file_system(h->pid, device) || uses_detached_mount(h->pid, device) ||
+            holds_device_node(h->pid, device))
                 syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
         close(fd);
 }
 
 /* --- Use by the kernel --- */
 
-static bool find_loop(const char *point, char *text, size_t size)
+static bool find_loop_device(const char *point, char *text, size_t size)
 {
         glob_t found;
         char file[PATH_MAX];
@@ -351,7 +354,7 @@ static bool find_loop(const char *point, char *text, size_t size)
                 ssize_t n = file_read(found.gl_pathv[i], file, sizeof(file) - 1);
                 file[n > 0 ? n : 0] = '\0';
                 file[strcspn(file, "\n")] = '\0';
-                is = mount_path_is_in(file, point);
+                is = mount_path_is_within(file, point);
                 const char *name = found.gl_pathv[i] + strlen("/sys/block/");
                 if (is)
                         text_format(text, size, "the loop device /dev/%.*s is backed by %s",
@@ -362,7 +365,7 @@ static bool find_loop(const char *point, char *text, size_t size)
 }
 
 /* Searches the file `list`, whose lines begin with a path, for a path below `point`. */
-static bool find_line(const char *list, const char *point, const char *what, char *text, size_t size)
+static bool find_path_in_table(const char *list, const char *point, const char *what, char *text, size_t size)
 {
         char line[PATH_MAX + 256];
         bool is = false;
@@ -370,7 +373,7 @@ static bool find_line(const char *list, const char *point, const char *what, cha
 
         while (f && !is && fgets(line, sizeof(line), f)) {
                 line[strcspn(line, " \t\n")] = '\0';
-                is = line[0] == '/' && mount_path_is_in(line, point);
+                is = line[0] == '/' && mount_path_is_within(line, point);
         }
         if (f)
                 fclose(f);
@@ -379,10 +382,10 @@ static bool find_line(const char *list, const char *point, const char *what, cha
         return is;
 }
 
-bool holders_in_kernel(const char *point, char *text, size_t size)
+bool holders_describe_kernel_use(const char *point, char *text, size_t size)
 {
-        return find_loop(point, text, size) ||
-               find_line("/proc/swaps", point, "is in use as swap space", text, size) ||
-               find_line("/proc/fs/nfsd/exports", point, "is exported by NFS", text, size) ||
-               find_line("/var/lib/nfs/etab", point, "is exported by NFS", text, size);
+        return find_loop_device(point, text, size) ||
+               find_path_in_table("/proc/swaps", point, "is in use as swap space", text, size) ||
+               find_path_in_table("/proc/fs/nfsd/exports", point, "is exported by NFS", text, size) ||
+               find_path_in_table("/var/lib/nfs/etab", point, "is exported by NFS", text, size);
 }

@@ -9,30 +9,30 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#define HOLDERS_MAX 1024
-#define HOLDER_NAME 32
+#define HOLDERS_MAX      1024
+#define HOLDER_NAME_SIZE 32
 
 struct holder {
         pid_t pid;
-        char name[HOLDER_NAME];
+        char name[HOLDER_NAME_SIZE];
 };
 
 /* Finds the holders of the file system on `device`, except process 1 and the caller. Returns their number, at
  * most HOLDERS_MAX. */
 size_t holders_find(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
 /* Like holders_find(), for a file system that was lazily unmounted but still has open files. */
-size_t holders_left(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
+size_t holders_find_after_lazy_unmount(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
 /* Finds the processes that have the block device itself open. */
-size_t holders_of_node(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
+size_t holders_find_device_users(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
 /* Finds one process in each other mount namespace that has the file system mounted, such as a container or a
  * service with private mounts. */
-size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
+size_t holders_find_in_other_namespaces(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
 /* Unmounts the file system in the mount namespace of `h`. Returns 0 or a negative errno, which is -EBUSY if a
  * process in that namespace still uses it. */
-int holder_unmount(const struct holder *h, dev_t device);
+int holders_unmount_in_namespace(const struct holder *h, dev_t device);
 /* Sends the signal `number` if the process still uses the file system or the device. */
-void holder_signal(const struct holder *h, dev_t device, int number);
+void holders_send_signal(const struct holder *h, dev_t device, int number);
 
 /* Describes in `text` how the kernel itself uses a file below `point`: as a loop device, as swap space or as
  * an NFS export. Returns false if no such use is found. */
-bool holders_in_kernel(const char *point, char *text, size_t size);
+bool holders_describe_kernel_use(const char *point, char *text, size_t size);

@@ -2,10 +2,10 @@
  * layers in order. */
 #include "resource/mount/layers.h"
 
-#include "resource/agent/agent.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "config/config.h"
+#include "resource/agent/agent.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -13,12 +13,12 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-#define OURS "haven-" /* Name prefix of the LUKS mappings that haven opens. */
-#define LVM  "LVM-"   /* UUID prefix of a logical volume. */
+#define LUKS_NAME_PREFIX "haven-" /* Name prefix of the LUKS mappings that haven opens. */
+#define LVM_UUID_PREFIX  "LVM-"   /* UUID prefix of a logical volume. */
 
 /* Reads the attribute "name" or "uuid" of a mapped device. The UUID's prefix shows which subsystem created
  * the device. Returns "" if the device is not mapped. */
-static const char *mapped(dev_t number, const char *what, char text[static NAME_MAX])
+static const char *read_dm_attribute(dev_t number, const char *what, char text[static NAME_MAX])
 {
         char path[PATH_MAX];
 
@@ -29,32 +29,32 @@ static const char *mapped(dev_t number, const char *what, char text[static NAME_
         return text;
 }
 
-const char *layers_identity(dev_t number, char text[static NAME_MAX])
+const char *layers_dm_uuid(dev_t number, char text[static NAME_MAX])
 {
-        return mapped(number, "uuid", text);
+        return read_dm_attribute(number, "uuid", text);
 }
 
-bool layers_is_volume(dev_t number)
-{
-        char text[NAME_MAX];
-
-        return strncmp(layers_identity(number, text), LVM, strlen(LVM)) == 0;
-}
-
-static bool is_decrypted(dev_t number)
+bool layers_is_logical_volume(dev_t number)
 {
         char text[NAME_MAX];
 
-        return strncmp(layers_name(number, text), OURS, strlen(OURS)) == 0 &&
-               strncmp(layers_identity(number, text), "CRYPT-", 6) == 0;
+        return strncmp(layers_dm_uuid(number, text), LVM_UUID_PREFIX, strlen(LVM_UUID_PREFIX)) == 0;
 }
 
-const char *layers_name(dev_t number, char text[static NAME_MAX])
+static bool is_haven_luks_mapping(dev_t number)
 {
-        return mapped(number, "name", text);
+        char text[NAME_MAX];
+
+        return strncmp(layers_dm_name(number, text), LUKS_NAME_PREFIX, strlen(LUKS_NAME_PREFIX)) == 0 &&
+               strncmp(layers_dm_uuid(number, text), "CRYPT-", 6) == 0;
 }
 
-dev_t layers_neighbour(dev_t of, const char *which, size_t i)
+const char *layers_dm_name(dev_t number, char text[static NAME_MAX])
+{
+        return read_dm_attribute(number, "name", text);
+}
+
+dev_t layers_adjacent_device(dev_t of, const char *which, size_t i)
 {
         char path[PATH_MAX], text[32];
         unsigned high, low;
@@ -79,80 +79,84 @@ dev_t layers_neighbour(dev_t of, const char *which, size_t i)
 }
 
 /* Returns the disk below a volume. Some types of volume are built on hidden volumes, which are skipped. */
-static dev_t below(dev_t number)
+static dev_t find_underlying_disk(dev_t number)
 {
-        dev_t disk = layers_neighbour(number, "slaves", 0);
+        dev_t disk = layers_adjacent_device(number, "slaves", 0);
 
-        while (layers_is_volume(disk))
-                disk = layers_neighbour(disk, "slaves", 0);
+        while (layers_is_logical_volume(disk))
+                disk = layers_adjacent_device(disk, "slaves", 0);
         return disk;
 }
 
-void layers_find(struct work *w)
+void layers_resolve_source(struct mount_params *w)
 {
         static char source[sizeof("/dev/mapper/") + NAME_MAX];
         char name[NAME_MAX];
         dev_t above;
 
-        for (size_t i = 0; !is_decrypted(w->number) && (above = layers_neighbour(w->number, "holders", i));
+        for (size_t i = 0; !is_haven_luks_mapping(w->device_number) &&
+                           (above = layers_adjacent_device(w->device_number, "holders", i));
              i++)
-                if (is_decrypted(above))
-                        w->number = above;
+                if (is_haven_luks_mapping(above))
+                        w->device_number = above;
         w->source = w->device;
-        if (!is_decrypted(w->number))
+        if (!is_haven_luks_mapping(w->device_number))
                 return;
-        text_format(source, sizeof(source), "/dev/mapper/%s", layers_name(w->number, name));
+        text_format(source, sizeof(source), "/dev/mapper/%s", layers_dm_name(w->device_number, name));
         w->source = source;
 }
 
-static void take_number(struct work *w)
+static void read_device_number(struct mount_params *w)
 {
         struct stat st;
 
         if (stat(w->device, &st) == -1 || !S_ISBLK(st.st_mode))
-                fail(AGENT_FAILED,
-                     "%s does not exist, although LVM has activated the volume; check that udev is running, or run 'vgmknodes'",
-                     w->device);
-        w->number = st.st_rdev;
+                agent_fail(
+                        AGENT_FAILED,
+                        "%s does not exist, although LVM has activated the volume; check that udev is running, or run 'vgmknodes'",
+                        w->device);
+        w->device_number = st.st_rdev;
 }
 
-void layers_open(struct work *w, const struct volume *v)
+void layers_open(struct mount_params *w, const struct logical_volume *v)
 {
         char name[NAME_MAX];
 
         if (v->name[0]) {
-                volume_open(w, v);
-                take_number(w);
-                record_mounted(w);
+                logical_volume_activate(w, v);
+                read_device_number(w);
+                mount_state_set_mounted(w);
         }
-        if (!crypt_is_wanted(w))
+        if (!luks_is_configured(w))
                 return;
-        text_format(name, sizeof(name), OURS "%u-%u", major(w->number), minor(w->number));
-        crypt_open(w, name);
-        layers_find(w);
-        record_mounted(w);
+        text_format(name, sizeof(name), LUKS_NAME_PREFIX "%u-%u", major(w->device_number),
+                    minor(w->device_number));
+        luks_open(w, name);
+        layers_resolve_source(w);
+        mount_state_set_mounted(w);
 }
 
-void layers_close(struct work *w)
+void layers_close(struct mount_params *w)
 {
-        char name[NAME_MAX], said[SAID];
+        char name[NAME_MAX], said[MOUNT_OUTPUT_SIZE];
 
-        if (is_decrypted(w->number)) {
-                dev_t under = layers_neighbour(w->number, "slaves", 0);
-                if (!crypt_close(layers_name(w->number, name), said))
-                        fail(AGENT_FAILED,
-                             "cannot close the encrypted device %s (%s), which is still in use: %s",
-                             w->device, w->source, said);
-                w->number = under;
+        if (is_haven_luks_mapping(w->device_number)) {
+                dev_t under = layers_adjacent_device(w->device_number, "slaves", 0);
+                if (!luks_close(layers_dm_name(w->device_number, name), said))
+                        agent_fail(AGENT_FAILED,
+                                   "cannot close the encrypted device %s (%s), which is still in use: %s",
+                                   w->device, w->source, said);
+                w->device_number = under;
                 w->source = w->device;
-                record_mounted(w);
+                mount_state_set_mounted(w);
         }
-        if (layers_is_volume(w->number) && config_volume_group(w->device)) {
-                dev_t under = below(w->number);
-                if (!volume_close(layers_name(w->number, name), said))
-                        tell("cannot deactivate the logical volume %s, which stays active on this node: %s",
-                             w->device, said);
-                w->number = under;
-                record_mounted(w);
+        if (layers_is_logical_volume(w->device_number) && config_lvm_prefix_length(w->device)) {
+                dev_t under = find_underlying_disk(w->device_number);
+                if (!logical_volume_deactivate(layers_dm_name(w->device_number, name), said))
+                        agent_log_event(
+                                "cannot deactivate the logical volume %s, which stays active on this node: %s",
+                                w->device, said);
+                w->device_number = under;
+                mount_state_set_mounted(w);
         }
 }

@@ -9,64 +9,65 @@
 
 #include <limits.h>
 
-#define VOLUME_NAME 260
+#define VOLUME_NAME_SIZE 260
 
 /* A logical volume as LVM reports it. All zero if the device is not one. */
-struct volume {
-        char name[VOLUME_NAME]; /* For example "shop/data". */
+struct logical_volume {
+        char name[VOLUME_NAME_SIZE]; /* For example "shop/data". */
         /* The system ID of the volume group, which names the only machine that may use it. Empty if any
          * machine may. */
-        char owner[VOLUME_NAME];
+        char system_id[VOLUME_NAME_SIZE];
 };
 
 /* Asks LVM whether `device` is a logical volume, even an inactive one that has no device node. Only the names
  * /dev/GROUP/NAME and /dev/mapper/GROUP-NAME are recognized; under any other name, a volume is treated as a
  * plain disk. */
-bool volume_find(const char *device, struct volume *ret_volume);
+bool logical_volume_find(const char *device, struct logical_volume *ret_volume);
 /* Returns the disk that contains the volume. Fails if the volume spans several disks, because a reservation
  * protects only one. */
-dev_t volume_disk(const struct volume *v);
+dev_t logical_volume_get_disk(const struct logical_volume *v);
 /* Takes over the volume group and activates the volume with the current metadata from the disk. LVM may write
  * to the disk, so the reservation or disk heartbeat must be in place first. */
-void volume_open(const struct work *w, const struct volume *v);
+void logical_volume_activate(const struct mount_params *w, const struct logical_volume *v);
 /* Deactivates a volume. `name` is its device-mapper name, such as "shop-data". Returns false with the reason
  * in `said`, typically because the volume is in use. */
-bool volume_close(const char *name, char said[static SAID]);
+bool logical_volume_deactivate(const char *name, char said[static MOUNT_OUTPUT_SIZE]);
 
 /* Returns true if a LUKS key is configured. */
-bool crypt_is_wanted(const struct work *w);
+bool luks_is_configured(const struct mount_params *w);
 /* Opens the LUKS device as /dev/mapper/NAME with the configured key. */
-void crypt_open(const struct work *w, const char *name);
-#define CRYPT_HEADER 1024
+void luks_open(const struct mount_params *w, const char *name);
+#define LUKS_HEADER_SIZE 1024
 /* Tests the key file without unlocking the device. Returns false, with the reason in `said`, if the key would
  * not work. `header` is the beginning of the device. A conclusive result is reused until the key file or the
  * header changes. An inconclusive test is repeated after a minute. */
-bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEADER], char said[static SAID]);
-bool crypt_close(const char *name, char said[static SAID]);
+bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
+                   char said[static MOUNT_OUTPUT_SIZE]);
+bool luks_close(const char *name, char said[static MOUNT_OUTPUT_SIZE]);
 
 /* Returns the device-mapper UUID of a device, or "" if it is not a mapped device. Device numbers are reused,
  * so only the UUID identifies a volume. */
-const char *layers_identity(dev_t number, char text[static NAME_MAX]);
+const char *layers_dm_uuid(dev_t number, char text[static NAME_MAX]);
 /* Returns the device's name in /dev/mapper, or "" if it is not a mapped device. */
-const char *layers_name(dev_t number, char text[static NAME_MAX]);
+const char *layers_dm_name(dev_t number, char text[static NAME_MAX]);
 /* Returns the i-th device directly above (`which` is "holders") or below ("slaves") the device `of`, or 0 if
  * there are no more. */
-dev_t layers_neighbour(dev_t of, const char *which, size_t i);
+dev_t layers_adjacent_device(dev_t of, const char *which, size_t i);
 /* Returns true if the device is an LVM volume. */
-bool layers_is_volume(dev_t number);
-/* Checks whether haven has already opened a LUKS mapping on the disk or volume `w->number`. If so, sets
- * `w->source` and `w->number` to that mapping. Otherwise sets `w->source` to the configured device. */
-void layers_find(struct work *w);
+bool layers_is_logical_volume(dev_t number);
+/* Checks whether haven has already opened a LUKS mapping on the disk or volume `w->device_number`. If so, sets
+ * `w->source` and `w->device_number` to that mapping. Otherwise sets `w->source` to the configured device. */
+void layers_resolve_source(struct mount_params *w);
 /* Activates the volume and opens the LUKS device, as far as they are configured. */
-void layers_open(struct work *w, const struct volume *v);
-/* Closes the LUKS mapping and deactivates the logical volume, and sets `w->number` to the underlying disk.
+void layers_open(struct mount_params *w, const struct logical_volume *v);
+/* Closes the LUKS mapping and deactivates the logical volume, and sets `w->device_number` to the underlying disk.
  * Fails if the LUKS mapping is still in use. A volume that is still in use stays active, which is reported
  * but is not a failure. */
-void layers_close(struct work *w);
+void layers_close(struct mount_params *w);
 
 /* Describes in `text` the mapped device on top of `number`, and what the operator should do about it. Returns
  * false if there is none. */
-bool above_describe(dev_t number, char *text, size_t size);
+bool layers_describe_upper_device(dev_t number, char *text, size_t size);
 /* Closes a LUKS mapping that /etc/crypttab has opened at boot, because its cached data is outdated once
  * another node has written. A mapping that is in use or was opened by hand stays open. */
-void above_close(const struct work *w);
+void layers_close_crypttab_mapping(const struct mount_params *w);

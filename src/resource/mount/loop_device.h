@@ -3,18 +3,19 @@
 
 #include "resource/mount/subtree.h"
 
-#define LOOP_DEVICES 65
+#define LOOP_DEVICES_MAX 65
 
-struct loop {
+struct loop_device {
         char node[32]; /* For example "/dev/loop0". */
         int fd;        /* While this is open, the device cannot be reassigned to another file. */
-        char file[PATH_MAX];
+        char backing_file[PATH_MAX];
         size_t count;
-        dev_t device[LOOP_DEVICES]; /* The partitions, followed by the whole device. */
+        dev_t device[LOOP_DEVICES_MAX]; /* The partitions, followed by the whole device. */
 };
 
 /* Calls `found` for each loop device that is backed by a file on the subtree's own device. */
-void loops_each(const struct subtree *s, void (*found)(const struct loop *loop, void *user), void *user);
+void loop_device_for_each(const struct mount_subtree *s,
+                          void (*found)(const struct loop_device *loop, void *user), void *user);
 /* Detaches a loop device. If it is still open, the kernel detaches it when its last user closes it. Returns 0
  * or a negative errno. */
-int loop_detach(const struct loop *loop);
+int loop_device_detach(const struct loop_device *loop);

@@ -1,10 +1,10 @@
 /* The part of haven-mount that opens, closes and tests LUKS devices with cryptsetup. */
 #include "resource/mount/layers.h"
 
-#include "resource/agent/agent.h"
+#include "base/child/environment.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/environment.h"
+#include "resource/agent/agent.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,11 +17,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PROGRAM   "/sbin/cryptsetup"
-#define WRONG_KEY 2  /* The exit status with which cryptsetup reports a wrong key. */
-#define WORDS_MAX 64 /* Maximum number of arguments in `key-command`. */
-#define RETEST_S  60 /* Delay before an inconclusive key test is repeated. */
-#define TEST_NICE 5
+#define CRYPTSETUP_PATH "/sbin/cryptsetup"
+#define EXIT_WRONG_KEY  2  /* The exit status with which cryptsetup reports a wrong key. */
+#define ARGUMENTS_MAX   64 /* Maximum number of arguments in `key-command`. */
+#define RETEST_DELAY_S  60 /* Delay before an inconclusive key test is repeated. */
+#define TEST_NICE       5
 
 /* The result of the last test of a key file. It is cached in the run directory, because the test is
  * expensive, and is reused while `input` is unchanged. It contains no part of the key. */
@@ -30,25 +30,25 @@ struct key_test {
                 uint64_t device, inode, size, changed_s, changed_ns; /* Identify the key file. */
                 /* The start of the device. It changes when keys are added or removed, because it contains the
                  * key slots of LUKS1, or the checksum of the LUKS2 metadata. */
-                uint8_t header[CRYPT_HEADER];
+                uint8_t header[LUKS_HEADER_SIZE];
         } input;
         int64_t time_s;
         int64_t status;
-        char said[SAID];
+        char output[MOUNT_OUTPUT_SIZE];
 };
 
-bool crypt_is_wanted(const struct work *w)
+bool luks_is_configured(const struct mount_params *w)
 {
         return w->key[0] || w->key_command[0];
 }
 
-static void __attribute__((noreturn)) print_key(const struct work *w, int output)
+static void __attribute__((noreturn)) exec_key_command(const struct mount_params *w, int output)
 {
-        char words[4096], *rest = words, *argv[WORDS_MAX + 1];
+        char words[4096], *rest = words, *argv[ARGUMENTS_MAX + 1];
         size_t n = 0;
 
         text_copy(words, sizeof(words), w->key_command);
-        while (rest && n < WORDS_MAX)
+        while (rest && n < ARGUMENTS_MAX)
                 argv[n++] = strsep(&rest, "\n");
         argv[n] = NULL;
         int null = open("/dev/null", O_RDWR);
@@ -60,7 +60,7 @@ static void __attribute__((noreturn)) print_key(const struct work *w, int output
 
 /* Starts `key-command` with its output connected to a pipe that only cryptsetup reads. Returns the read end,
  * or 0 if the key is in a file. */
-static int start_key_command(const struct work *w, pid_t *ret_pid)
+static int start_key_command(const struct mount_params *w, pid_t *ret_pid)
 {
         int key[2];
 
@@ -68,30 +68,30 @@ static int start_key_command(const struct work *w, pid_t *ret_pid)
         if (!w->key_command[0])
                 return 0;
         if (pipe2(key, O_CLOEXEC) == -1 || (*ret_pid = fork()) == -1)
-                fail(AGENT_FAILED, "cannot run the program set in 'key-command': %s", strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot run the program set in 'key-command': %s", strerror(errno));
         if (*ret_pid == 0)
-                print_key(w, key[1]);
+                exec_key_command(w, key[1]);
         close(key[1]);
         return key[0];
 }
 
-static void judge_key_command(const struct work *w, pid_t pid)
+static void wait_for_key_command(const struct mount_params *w, pid_t pid)
 {
         int status = 0;
 
         while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
                 ;
         if (pid != -1 && status != 0)
-                fail(AGENT_FAILED,
-                     "cannot get the key for %s: the program set in 'key-command' ended with %s %d",
-                     w->device, WIFEXITED(status) ? "exit status" : "signal",
-                     WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+                agent_fail(AGENT_FAILED,
+                           "cannot get the key for %s: the program set in 'key-command' ended with %s %d",
+                           w->device, WIFEXITED(status) ? "exit status" : "signal",
+                           WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
 }
 
-void crypt_open(const struct work *w, const char *name)
+void luks_open(const struct mount_params *w, const char *name)
 {
-        char said[SAID];
-        char *argv[] = {PROGRAM,
+        char said[MOUNT_OUTPUT_SIZE];
+        char *argv[] = {CRYPTSETUP_PATH,
                         "open",
                         "--type",
                         "luks",
@@ -102,26 +102,28 @@ void crypt_open(const struct work *w, const char *name)
                         NULL};
         pid_t pid;
 
-        if (access(PROGRAM, X_OK) == -1)
-                fail(AGENT_NOT_INSTALLED, "%s is not installed; install the package cryptsetup-bin", PROGRAM);
+        if (access(CRYPTSETUP_PATH, X_OK) == -1)
+                agent_fail(AGENT_NOT_INSTALLED, "%s is not installed; install the package cryptsetup-bin",
+                           CRYPTSETUP_PATH);
         int key = start_key_command(w, &pid);
-        int status = run_with(argv, key, said);
+        int status = mount_run_with_input(argv, key, said);
         if (key)
                 close(key);
         if (status == 0)
                 return;
-        judge_key_command(w, pid);
-        fail(status == WRONG_KEY ? AGENT_ARGUMENTS : AGENT_FAILED, "cannot open the encrypted device %s: %s",
-             w->device, said[0] ? said : "cryptsetup printed no error message");
+        wait_for_key_command(w, pid);
+        agent_fail(status == EXIT_WRONG_KEY ? AGENT_INVALID_ARGUMENTS : AGENT_FAILED,
+                   "cannot open the encrypted device %s: %s", w->device,
+                   said[0] ? said : "cryptsetup printed no error message");
 }
 
 /* Limits the impact of the key test that follows, because deriving a key can take seconds and a gigabyte of
  * memory. Lowers this process's priority, makes it the first to be killed if memory runs out, and takes a
  * lock so that the node runs only one test at a time. Returns the descriptor of the lock, or -1. */
-static int begin_key_test(const struct work *w)
+static int begin_key_test(const struct mount_params *w)
 {
         char path[PATH_MAX];
-        const char *slash = strrchr(w->record, '/');
+        const char *slash = strrchr(w->state_path, '/');
         int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
         if (fd != -1) {
@@ -129,8 +131,8 @@ static int begin_key_test(const struct work *w)
                 close(fd);
         }
         setpriority(PRIO_PROCESS, 0, TEST_NICE);
-        text_format(path, sizeof(path), "%.*skey-test.lock", slash ? (int)(slash + 1 - w->record) : 0,
-                    w->record);
+        text_format(path, sizeof(path), "%.*skey-test.lock", slash ? (int)(slash + 1 - w->state_path) : 0,
+                    w->state_path);
         fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         while (fd != -1 && flock(fd, LOCK_EX) == -1 && errno == EINTR)
                 ;
@@ -139,9 +141,9 @@ static int begin_key_test(const struct work *w)
 
 /* Tests whether the key file unlocks the device, without opening the device. --disable-locks keeps cryptsetup
  * from repairing a damaged header, so the test never writes to a device that another node may be using. */
-static void run_key_test(const struct work *w, struct key_test *test)
+static void run_key_test(const struct mount_params *w, struct key_test *test)
 {
-        char *argv[] = {PROGRAM,
+        char *argv[] = {CRYPTSETUP_PATH,
                         "open",
                         "--type",
                         "luks",
@@ -153,23 +155,26 @@ static void run_key_test(const struct work *w, struct key_test *test)
                         NULL};
         int lock = begin_key_test(w);
 
-        test->status = run(argv, test->said);
+        test->status = mount_run_program(argv, test->output);
         test->time_s = time(NULL);
-        if (!test->said[0])
-                text_format(test->said, SAID, "cryptsetup ended with status %d", (int)test->status);
+        if (!test->output[0])
+                text_format(test->output, MOUNT_OUTPUT_SIZE, "cryptsetup ended with status %d",
+                            (int)test->status);
         if (lock != -1)
                 close(lock);
 }
 
-static bool is_current(const struct key_test *last, const struct key_test *test)
+static bool is_cached_test_valid(const struct key_test *last, const struct key_test *test)
 {
         int64_t age_s = time(NULL) - last->time_s;
 
         return memcmp(&last->input, &test->input, sizeof(test->input)) == 0 &&
-               (last->status == 0 || last->status == WRONG_KEY || (age_s >= 0 && age_s < RETEST_S));
+               (last->status == 0 || last->status == EXIT_WRONG_KEY ||
+                (age_s >= 0 && age_s < RETEST_DELAY_S));
 }
 
-bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEADER], char said[static SAID])
+bool luks_test_key(const struct mount_params *w, const uint8_t header[static LUKS_HEADER_SIZE],
+                   char said[static MOUNT_OUTPUT_SIZE])
 {
         char path[PATH_MAX];
         struct stat st;
@@ -177,29 +182,30 @@ bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEA
 
         /* Skip the test if the key file or cryptsetup is missing, because haven-core reports that itself.
          * Also skip it if the key comes from a pipe or a socket, because reading could consume the key. */
-        if (stat(w->key, &st) == -1 || !S_ISREG(st.st_mode) || access(PROGRAM, X_OK) == -1)
+        if (stat(w->key, &st) == -1 || !S_ISREG(st.st_mode) || access(CRYPTSETUP_PATH, X_OK) == -1)
                 return true;
         struct key_test test = {.input = {.device = st.st_dev,
                                           .inode = st.st_ino,
                                           .size = (uint64_t)st.st_size,
                                           .changed_s = (uint64_t)st.st_ctim.tv_sec,
                                           .changed_ns = (uint64_t)st.st_ctim.tv_nsec}};
-        memcpy(test.input.header, header, CRYPT_HEADER);
-        text_format(path, sizeof(path), "%s.key-test", w->record);
-        if (file_read(path, &last, sizeof(last)) == (ssize_t)sizeof(last) && is_current(&last, &test)) {
+        memcpy(test.input.header, header, LUKS_HEADER_SIZE);
+        text_format(path, sizeof(path), "%s.key-test", w->state_path);
+        if (file_read(path, &last, sizeof(last)) == (ssize_t)sizeof(last) &&
+            is_cached_test_valid(&last, &test)) {
                 test = last;
         } else {
                 run_key_test(w, &test);
                 /* If the result cannot be cached, the test is simply repeated next time. */
                 (void)file_replace(path, &test, sizeof(test), 0600);
         }
-        text_format(said, SAID, "%.*s", SAID - 1, test.said);
+        text_format(said, MOUNT_OUTPUT_SIZE, "%.*s", MOUNT_OUTPUT_SIZE - 1, test.output);
         return test.status == 0;
 }
 
-bool crypt_close(const char *name, char said[static SAID])
+bool luks_close(const char *name, char said[static MOUNT_OUTPUT_SIZE])
 {
-        char *argv[] = {PROGRAM, "close", (char *)name, NULL};
+        char *argv[] = {CRYPTSETUP_PATH, "close", (char *)name, NULL};
 
-        return run(argv, said) == 0;
+        return mount_run_program(argv, said) == 0;
 }

@@ -2,15 +2,15 @@
  * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason (resource/agent/agent.h). */
 #pragma once
 
-#include "resource/agent/helper.h"
 #include "base/system/mount_table.h"
+#include "resource/agent/helper.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
 /* The parameters of the action. */
-struct work {
+struct mount_params {
         const char *device;    /* The disk or LVM volume, as configured. */
         const char *source;    /* The device to mount: `device` or its LUKS mapping (layers.h). */
         const char *directory; /* The mount point, without a trailing slash. */
@@ -18,61 +18,63 @@ struct work {
         const char *options;
         /* The resource's state file for this boot. It is locked during a start or stop, and names the mounted
          * device. */
-        const char *record;
+        const char *state_path;
         /* The nodes that cannot be writing to the file system, space-separated: this node and the offline
          * nodes. Empty unless the cluster has proof that the previous owner has stopped. */
-        const char *gone;
+        const char *stopped_nodes;
         const char *nodes; /* All nodes, space-separated and ordered by number. */
         /* The node that ran the group before and may still have the file system mounted, or empty. */
-        const char *owing;
+        const char *unconfirmed_node;
         const char *lease; /* The partition for the disk heartbeat (disk_heartbeat.h), or empty. */
         uint64_t claim;    /* The key for the reservation or disk heartbeat (claim.h), or 0 for neither. */
         const char *key;   /* The LUKS key file, or empty. */
-        const char *key_command; /* A command that prints the key, one argument per line, or empty. */
-        const char *managed;     /* The mount points of other groups, one per line. */
+        const char *key_command;        /* A command that prints the key, one argument per line, or empty. */
+        const char *other_group_mounts; /* The mount points of other groups, one per line. */
         /* Device number of `source`. While the LUKS mapping or the volume is closed, the number of the device
          * below it. 0 if unknown. */
-        dev_t number;
+        dev_t device_number;
 };
 
-#define SAID 512
+#define MOUNT_OUTPUT_SIZE 512
 /* Runs a program and returns its exit status, or 128 plus the signal that killed it. `said` receives the end
  * of its output as one line, because the error message follows any warnings. */
-int run(char *const *argv, char said[static SAID]);
-/* Like run(), with the descriptor `input` as standard input, or 0 for none. */
-int run_with(char *const *argv, int input, char said[static SAID]);
-/* Like run(), but `said` excludes standard error. Use this for output that is parsed. */
-int run_report(char *const *argv, char said[static SAID]);
+int mount_run_program(char *const *argv, char said[static MOUNT_OUTPUT_SIZE]);
+/* Like mount_run_program(), with the descriptor `input` as standard input, or 0 for none. */
+int mount_run_with_input(char *const *argv, int input, char said[static MOUNT_OUTPUT_SIZE]);
+/* Like mount_run_program(), but `said` excludes standard error. Use this for output that is parsed. */
+int mount_run_capture_stdout(char *const *argv, char said[static MOUNT_OUTPUT_SIZE]);
 
-/* The start and stop actions. Each returns on success, and otherwise calls fail(). */
-void start(struct work *w);
-void stop(struct work *w);
+/* The start and stop actions. Each returns on success, and otherwise calls agent_fail(). */
+void mount_action_start(struct mount_params *w);
+void mount_action_stop(struct mount_params *w);
 /* Returns true if nothing on this machine uses the disk, including hidden users such as containers, volumes
  * and swap. A disk that has disappeared counts as free, because it cannot be written. */
-bool disk_is_free(const struct work *w);
+bool mount_is_disk_unused(const struct mount_params *w);
 
 /* Checks without side effects whether a start would work, and exits with a failure if not.
  * `device_comes_later` and `mount_point_comes_later` mean that an earlier resource of the group provides the
  * device or the mount point, so it need not exist yet and is not examined. If `test_key` is set, the LUKS key
  * file is tested too. */
-void ready_check(const struct work *w, bool device_comes_later, bool mount_point_comes_later, bool test_key);
+void mount_check_readiness(const struct mount_params *w, bool device_comes_later,
+                           bool mount_point_comes_later, bool test_key);
 
 /* Returns true if the space-separated `list` contains `host`, with or without its domain. */
-bool names_host(const char *list, const char *host);
-#define GUARD_TEXT 160
+bool mount_list_has_host(const char *list, const char *host);
+#define MOUNT_PROTECTION_TEXT_SIZE 160
 /* Checks the multiple mount protection of the open `device`, and fails if another host is still writing to
  * the file system. Describes in `text` how the file system is protected from a second mount. */
-void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT]);
+void mount_check_protection(const struct mount_params *w, int device,
+                            char text[static MOUNT_PROTECTION_TEXT_SIZE]);
 /* Prints which kinds of protection the disk supports. */
-void guard_describe(const struct work *w);
+void mount_print_protections(const struct mount_params *w);
 
 /* Replaces the content of the record. The caller must hold its lock. */
-void record_write(const char *text);
+void mount_state_write(const char *text);
 /* Records that the device is, or may be, mounted. */
-void record_mounted(const struct work *w);
+void mount_state_set_mounted(const struct mount_params *w);
 /* Returns the device in the record, or 0 if there is none. Stores the recorded claim in `ret_claim`. */
-dev_t record_device(uint64_t *ret_claim);
+dev_t mount_state_get_device(uint64_t *ret_claim);
 /* Returns the reservation key with which this node has already mounted another file system of the group from
  * the same disk, or 0 if there is none. This happens with several logical volumes on one disk, which must
  * share the disk's single reservation. */
-uint64_t record_claim_of_neighbor(const struct work *w);
+uint64_t mount_state_find_shared_claim(const struct mount_params *w);

@@ -1,11 +1,11 @@
 /* The part of haven-mount that verifies, before mounting, that no other host has the file system mounted. It
  * also describes how the disk is protected from a second mount. */
-#include "resource/agent/agent.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/mount/extfs.h"
 #include "resource/mount/mount.h"
-#include "resource/mount/scsi_paths.h"
 #include "resource/mount/scsi.h"
+#include "resource/mount/scsi_paths.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -15,18 +15,18 @@
 #include <unistd.h>
 
 /* Compares host names, treating "shop1" and "shop1.example.org" as equal. */
-static bool is_host(const char *word, size_t n, const char *host)
+static bool is_same_host(const char *word, size_t n, const char *host)
 {
         size_t m = strlen(host);
 
         return strncasecmp(word, host, n < m ? n : m) == 0 && (n == m || (n < m ? host[n] : word[m]) == '.');
 }
 
-bool names_host(const char *list, const char *host)
+bool mount_list_has_host(const char *list, const char *host)
 {
         for (const char *at = list; *at;) {
                 size_t n = strcspn(at, " ");
-                if (n > 0 && is_host(at, n, host))
+                if (n > 0 && is_same_host(at, n, host))
                         return true;
                 at += n + strspn(at + n, " ");
         }
@@ -34,27 +34,27 @@ bool names_host(const char *list, const char *host)
 }
 
 /* Returns true if a SCSI reservation prevents the previous owner from writing. */
-static bool is_shut_out(const struct work *w)
+static bool uses_scsi_reservation(const struct mount_params *w)
 {
         return w->claim && !w->lease[0];
 }
 
-enum sight { WRITTEN, STILL, UNMOUNTED };
+enum mmp_activity { MMP_ACTIVE, MMP_UNCHANGED, MMP_UNMOUNTED };
 
 /* Finds out whether another host is still using the file system. Waits for longer than the update interval of
- * the multiple mount protection (MMP) block, and then compares the block with `before`. Returns WRITTEN if
- * the block has changed or cannot be read, STILL if it has not changed, and UNMOUNTED if the host has
+ * the multiple mount protection (MMP) block, and then compares the block with `before`. Returns MMP_ACTIVE if
+ * the block has changed or cannot be read, MMP_UNCHANGED if it has not changed, and MMP_UNMOUNTED if the host has
  * unmounted the file system meanwhile. */
-static enum sight watch(int device, const struct ext *before)
+static enum mmp_activity observe_mmp_block(int device, const struct extfs_state *before)
 {
-        struct ext now;
+        struct extfs_state now;
 
         sleep(before->interval + 1);
-        if (!ext_read(device, &now))
-                return WRITTEN;
+        if (!extfs_read_state(device, &now))
+                return MMP_ACTIVE;
         if (!now.owner[0])
-                return UNMOUNTED;
-        return now.sequence == before->sequence && now.time == before->time ? STILL : WRITTEN;
+                return MMP_UNMOUNTED;
+        return now.sequence == before->sequence && now.time == before->time ? MMP_UNCHANGED : MMP_ACTIVE;
 }
 
 /* Handles a file system whose MMP block says that a host still has it mounted. Exits with an error if that
@@ -62,21 +62,22 @@ static enum sight watch(int device, const struct ext *before)
  * that the mount does not have to wait for the kernel's own MMP check. The host is known to be unable to
  * write if a SCSI reservation excludes it, or if the cluster has proof that it is off and the block has
  * stopped changing. */
-static void free_from_dead(const struct work *w, int device, const struct ext *e)
+static void clear_stale_mmp(const struct mount_params *w, int device, const struct extfs_state *e)
 {
-        char said[SAID];
+        char said[MOUNT_OUTPUT_SIZE];
         char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)w->source, NULL};
 
         /* If a SCSI reservation excludes the other host, that host cannot write, so skip the wait for a
          * change of the MMP block. */
-        enum sight sight = is_shut_out(w) ? STILL : watch(device, e);
-        if (sight == UNMOUNTED)
+        enum mmp_activity sight = uses_scsi_reservation(w) ? MMP_UNCHANGED : observe_mmp_block(device, e);
+        if (sight == MMP_UNMOUNTED)
                 return;
-        if (sight == WRITTEN)
-                fail(AGENT_FAILED,
-                     "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
-                     w->device, e->owner);
-        if (!is_shut_out(w) && !names_host(w->gone, e->owner)) {
+        if (sight == MMP_ACTIVE)
+                agent_fail(
+                        AGENT_FAILED,
+                        "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
+                        w->device, e->owner);
+        if (!uses_scsi_reservation(w) && !mount_list_has_host(w->stopped_nodes, e->owner)) {
                 /* There is no proof that the host is off, so leave the marker in place. The kernel then
                  * performs its own, slower MMP check when mounting. */
                 fprintf(stderr,
@@ -84,51 +85,54 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
                         w->device, e->owner);
                 return;
         }
-        if (run(argv, said) != 0)
-                fail(AGENT_FAILED,
-                     "%s: cannot reset the multiple mount protection (MMP) marker that the failed node %s left on the file system: %s",
-                     w->device, e->owner, said);
-        tell("%s was still mounted by %s when that node failed; taking it over on this node", w->device,
-             e->owner);
+        if (mount_run_program(argv, said) != 0)
+                agent_fail(
+                        AGENT_FAILED,
+                        "%s: cannot reset the multiple mount protection (MMP) marker that the failed node %s left on the file system: %s",
+                        w->device, e->owner, said);
+        agent_log_event("%s was still mounted by %s when that node failed; taking it over on this node",
+                        w->device, e->owner);
 }
 
-void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
+void mount_check_protection(const struct mount_params *w, int device,
+                            char text[static MOUNT_PROTECTION_TEXT_SIZE])
 {
-        struct ext e;
-        bool is_ext = ext_read(device, &e);
+        struct extfs_state e;
+        bool is_ext = extfs_read_state(device, &e);
 
         if (e.owner[0])
-                free_from_dead(w, device, &e);
-        if (is_shut_out(w))
-                text_format(text, GUARD_TEXT, "protected by a SCSI reservation%s",
+                clear_stale_mmp(w, device, &e);
+        if (uses_scsi_reservation(w))
+                text_format(text, MOUNT_PROTECTION_TEXT_SIZE, "protected by a SCSI reservation%s",
                             e.mmp ? " and by multiple mount protection" : "");
         else if (w->claim)
-                text_format(text, GUARD_TEXT,
+                text_format(text, MOUNT_PROTECTION_TEXT_SIZE,
                             "protected from a second mount by haven and by the disk heartbeat on %s",
                             w->lease);
         else if (e.mmp)
-                text_format(text, GUARD_TEXT,
+                text_format(text, MOUNT_PROTECTION_TEXT_SIZE,
                             "protected from a second mount by haven and by multiple mount protection");
         else
                 text_format(
-                        text, GUARD_TEXT, "only haven prevents a second node from mounting the disk%s",
+                        text, MOUNT_PROTECTION_TEXT_SIZE,
+                        "only haven prevents a second node from mounting the disk%s",
                         is_ext ? "; to add multiple mount protection, run 'tune2fs -O mmp' while the file system is unmounted"
                                : "");
 }
 
 /* Prints, for `haven check`, which protection the disk supports. Changes nothing. */
-void guard_describe(const struct work *w)
+void mount_print_protections(const struct mount_params *w)
 {
-        struct paths p = {0};
+        struct scsi_paths p = {0};
         struct scsi_keys keys;
-        struct ext e;
-        char why[PATHS_WHY];
+        struct extfs_state e;
+        char why[SCSI_PATHS_ERROR_SIZE];
         int fd = open(w->device, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         if (fd == -1)
-                fail(AGENT_ARGUMENTS, "cannot open %s: %s", w->device, strerror(errno));
-        bool is_ext = ext_read(fd, &e);
-        int error = paths_open(w->number, &p, why);
+                agent_fail(AGENT_INVALID_ARGUMENTS, "cannot open %s: %s", w->device, strerror(errno));
+        bool is_ext = extfs_read_state(fd, &e);
+        int error = scsi_paths_open(w->device_number, &p, why);
         for (size_t i = 0; !error && i < p.count; i++)
                 error = scsi_read_keys(p.fd[i], &keys);
         if (!error)
@@ -139,6 +143,6 @@ void guard_describe(const struct work *w)
                        : is_ext
                                ? "; multiple mount protection is off and can be enabled with 'tune2fs -O mmp'"
                                : "");
-        paths_close(&p);
+        scsi_paths_close(&p);
         close(fd);
 }

@@ -2,24 +2,24 @@
  * a disk. */
 #include "resource/mount/reservation.h"
 
-#include "resource/agent/agent.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/mount/claim.h"
-#include "resource/mount/scsi_paths.h"
 #include "resource/mount/scsi.h"
+#include "resource/mount/scsi_paths.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
-#define UNDER_WAY 200000 /* Microseconds for a preempted node's writes in progress to finish. */
-#define ROUNDS    10     /* Attempts to acquire, since other nodes may register concurrently. */
+#define WRITE_DRAIN_US   200000 /* Microseconds for a preempted node's writes in progress to finish. */
+#define ACQUIRE_ATTEMPTS 10     /* Attempts to acquire, since other nodes may register concurrently. */
 
 /* --- Operations on all paths --- */
 
 /* Reads the registered keys through the first path that responds. */
-static int read_keys(const struct paths *p, struct scsi_keys *ret_keys)
+static int read_keys(const struct scsi_paths *p, struct scsi_keys *ret_keys)
 {
         int error = -ENODEV;
 
@@ -29,7 +29,7 @@ static int read_keys(const struct paths *p, struct scsi_keys *ret_keys)
         return error;
 }
 
-static int read_holder(const struct paths *p, struct scsi_holder *ret_holder)
+static int read_holder(const struct scsi_paths *p, struct scsi_holder *ret_holder)
 {
         int error = -ENODEV;
 
@@ -40,66 +40,70 @@ static int read_holder(const struct paths *p, struct scsi_holder *ret_holder)
 }
 
 /* Sends the change through the first path that responds. */
-static int change(const struct paths *p, enum scsi_change what, uint64_t key, uint64_t other)
+static int change_reservation(const struct scsi_paths *p, enum scsi_service_action what, uint64_t key,
+                              uint64_t other)
 {
         int error = -ENODEV;
 
         for (size_t i = 0; i < p->count && error; i++) {
-                error = scsi_change(p->fd[i], what, key, other);
+                error = scsi_change_reservation(p->fd[i], what, key, other);
                 if (error == -EBADE || error == -EOPNOTSUPP)
                         break;
         }
         return error;
 }
 
-static int register_all(const struct paths *p, uint64_t key)
+static int register_all_paths(const struct scsi_paths *p, uint64_t key)
 {
         int error = -ENODEV;
 
         for (size_t i = 0; i < p->count; i++) {
-                int e = scsi_change(p->fd[i], SCSI_REGISTER_NEW, 0, key);
+                int e = scsi_change_reservation(p->fd[i], SCSI_REGISTER_IGNORE_EXISTING, 0, key);
                 error = error ? e : 0;
         }
         return error;
 }
 
-static void forget_all(const struct paths *p, uint64_t key)
+static void unregister_all_paths(const struct scsi_paths *p, uint64_t key)
 {
         for (size_t i = 0; i < p->count; i++)
-                (void)scsi_change(p->fd[i], SCSI_REGISTER, key, 0);
+                (void)scsi_change_reservation(p->fd[i], SCSI_REGISTER, key, 0);
 }
 
 /* --- Acquiring --- */
 
-static void __attribute__((noreturn)) cannot(const struct work *w, int error)
+static void __attribute__((noreturn)) fail_to_reserve(const struct mount_params *w, int error)
 {
         if (error == -EOPNOTSUPP)
-                fail(AGENT_ARGUMENTS,
-                     "%s does not support SCSI persistent reservations; to mount it without a reservation, set 'guard = cluster' (a failover then waits until the failed node is confirmed to be off)",
-                     w->device);
-        fail(AGENT_FAILED, "cannot reserve %s: %s", w->device, strerror(-error));
+                agent_fail(
+                        AGENT_INVALID_ARGUMENTS,
+                        "%s does not support SCSI persistent reservations; to mount it without a reservation, set 'guard = cluster' (a failover then waits until the failed node is confirmed to be off)",
+                        w->device);
+        agent_fail(AGENT_FAILED, "cannot reserve %s: %s", w->device, strerror(-error));
 }
 
 /* Unregisters this node and fails if a newer or foreign key is registered. */
-static void respect(const struct work *w, const struct paths *p, const struct scsi_keys *keys)
+static void fail_on_conflicting_key(const struct mount_params *w, const struct scsi_paths *p,
+                                    const struct scsi_keys *keys)
 {
-        char who[RESERVATION_WHO];
+        char who[RESERVATION_OWNER_SIZE];
 
         for (size_t i = 0; i < keys->count; i++) {
-                enum claim_kind kind = claim_judge(w->claim, keys->key[i]);
+                enum claim_type kind = claim_classify(w->claim, keys->key[i]);
                 if (kind == CLAIM_OURS || kind == CLAIM_OLDER)
                         continue;
-                forget_all(p, w->claim);
-                claim_name(keys->key[i], w->nodes, who, sizeof(who));
+                unregister_all_paths(p, w->claim);
+                claim_node_name(keys->key[i], w->nodes, who, sizeof(who));
                 if (kind == CLAIM_NEWER)
-                        fail(AGENT_FAILED,
-                             "%s is reserved by %s, which was assigned the group more recently than this node. If the reservation is left over from before the cluster was reinitialized, remove the reservation key 0x%" PRIx64
-                             " with sg_persist(8)",
-                             w->device, who, keys->key[i]);
-                fail(AGENT_ARGUMENTS,
-                     "%s is reserved by a machine outside this cluster (key 0x%" PRIx64
-                     "); if that machine no longer uses the disk, remove the key with sg_persist(8)",
-                     w->device, keys->key[i]);
+                        agent_fail(
+                                AGENT_FAILED,
+                                "%s is reserved by %s, which was assigned the group more recently than this node. If the reservation is left over from before the cluster was reinitialized, remove the reservation key 0x%" PRIx64
+                                " with sg_persist(8)",
+                                w->device, who, keys->key[i]);
+                agent_fail(AGENT_INVALID_ARGUMENTS,
+                           "%s is reserved by a machine outside this cluster (key 0x%" PRIx64
+                           "); if that machine no longer uses the disk, remove the key with sg_persist(8)",
+                           w->device, keys->key[i]);
         }
 }
 
@@ -107,35 +111,36 @@ static void respect(const struct work *w, const struct paths *p, const struct sc
  * reserves the disk, preempts one older key, or clears a reservation of the wrong type. Returns 0 if the goal
  * is reached, and -EAGAIN if the caller must read the keys and call again. Returns -EACCES if a newer or
  * foreign key holds the reservation, or another negative errno. */
-static int settle(const struct work *w, const struct paths *p, const struct scsi_keys *keys)
+static int run_acquire_step(const struct mount_params *w, const struct scsi_paths *p,
+                            const struct scsi_keys *keys)
 {
         struct scsi_holder holder;
         int error = read_holder(p, &holder);
 
         if (error)
                 return error;
-        enum claim_kind kind = claim_judge(w->claim, holder.key);
+        enum claim_type kind = claim_classify(w->claim, holder.key);
         if (holder.key != 0 && kind != CLAIM_OURS && kind != CLAIM_OLDER)
                 return -EACCES;
         if (holder.key == 0)
-                error = change(p, SCSI_RESERVE, w->claim, 0);
+                error = change_reservation(p, SCSI_RESERVE, w->claim, 0);
         else if (holder.key != w->claim)
-                error = change(p, SCSI_PREEMPT, w->claim, holder.key);
-        else if (holder.type != SCSI_REGISTRANTS_WRITE)
-                error = change(p, SCSI_CLEAR, w->claim, 0);
+                error = change_reservation(p, SCSI_PREEMPT, w->claim, holder.key);
+        else if (holder.type != SCSI_WRITE_EXCLUSIVE_REG_ONLY)
+                error = change_reservation(p, SCSI_CLEAR, w->claim, 0);
         if (error && error != -EBADE)
                 return error;
-        if (error || holder.key != w->claim || holder.type != SCSI_REGISTRANTS_WRITE)
+        if (error || holder.key != w->claim || holder.type != SCSI_WRITE_EXCLUSIVE_REG_ONLY)
                 return -EAGAIN;
         for (size_t i = 0; i < keys->count; i++)
-                if (claim_judge(w->claim, keys->key[i]) == CLAIM_OLDER) {
-                        error = change(p, SCSI_PREEMPT, w->claim, keys->key[i]);
+                if (claim_classify(w->claim, keys->key[i]) == CLAIM_OLDER) {
+                        error = change_reservation(p, SCSI_PREEMPT, w->claim, keys->key[i]);
                         return error && error != -EBADE ? error : -EAGAIN;
                 }
         return 0;
 }
 
-static bool has(const struct scsi_keys *keys, uint64_t key)
+static bool has_key(const struct scsi_keys *keys, uint64_t key)
 {
         for (size_t i = 0; i < keys->count; i++)
                 if (keys->key[i] == key)
@@ -143,52 +148,54 @@ static bool has(const struct scsi_keys *keys, uint64_t key)
         return false;
 }
 
-static bool say_who_was_there(const struct work *w, const struct scsi_keys *keys)
+static bool log_previous_owner(const struct mount_params *w, const struct scsi_keys *keys)
 {
-        char who[RESERVATION_WHO];
+        char who[RESERVATION_OWNER_SIZE];
 
         for (size_t i = 0; i < keys->count; i++)
-                if (claim_judge(w->claim, keys->key[i]) == CLAIM_OLDER) {
-                        claim_name(keys->key[i], w->nodes, who, sizeof(who));
-                        tell("%s was reserved by %s; preempting that reservation, so that the previous holder can no longer write to the disk",
-                             w->device, who);
+                if (claim_classify(w->claim, keys->key[i]) == CLAIM_OLDER) {
+                        claim_node_name(keys->key[i], w->nodes, who, sizeof(who));
+                        agent_log_event(
+                                "%s was reserved by %s; preempting that reservation, so that the previous holder can no longer write to the disk",
+                                w->device, who);
                         return true;
                 }
         return false;
 }
 
-void reservation_take(const struct work *w)
+void reservation_acquire(const struct mount_params *w)
 {
-        struct paths p;
+        struct scsi_paths p;
         struct scsi_keys keys;
-        char why[PATHS_WHY];
+        char why[SCSI_PATHS_ERROR_SIZE];
 
-        if (paths_open(w->number, &p, why) != 0)
-                fail(AGENT_ARGUMENTS,
-                     "cannot reserve %s: %s; to mount it without a SCSI reservation, set 'guard = cluster' (a failover then waits until the failed node is confirmed to be off)",
-                     w->device, why);
+        if (scsi_paths_open(w->device_number, &p, why) != 0)
+                agent_fail(
+                        AGENT_INVALID_ARGUMENTS,
+                        "cannot reserve %s: %s; to mount it without a SCSI reservation, set 'guard = cluster' (a failover then waits until the failed node is confirmed to be off)",
+                        w->device, why);
         int error = read_keys(&p, &keys);
         if (error)
-                cannot(w, error);
-        respect(w, &p, &keys);
-        bool was_there = say_who_was_there(w, &keys);
+                fail_to_reserve(w, error);
+        fail_on_conflicting_key(w, &p, &keys);
+        bool was_there = log_previous_owner(w, &keys);
         error = -EAGAIN;
-        for (int i = 0; i < ROUNDS && error == -EAGAIN; i++) {
-                error = has(&keys, w->claim) && i > 0 ? 0 : register_all(&p, w->claim);
+        for (int i = 0; i < ACQUIRE_ATTEMPTS && error == -EAGAIN; i++) {
+                error = has_key(&keys, w->claim) && i > 0 ? 0 : register_all_paths(&p, w->claim);
                 error = error ? error : read_keys(&p, &keys);
                 if (error)
-                        cannot(w, error);
-                respect(w, &p, &keys);
-                error = settle(w, &p, &keys);
+                        fail_to_reserve(w, error);
+                fail_on_conflicting_key(w, &p, &keys);
+                error = run_acquire_step(w, &p, &keys);
                 /* A newer or foreign key holds the reservation. Go through the loop once more, so that
-                 * respect() fails with a message that names the holder. */
+                 * fail_on_conflicting_key() fails with a message that names the holder. */
                 error = error == -EACCES ? -EAGAIN : error;
         }
         if (error)
-                cannot(w, error == -EAGAIN ? -EBUSY : error);
+                fail_to_reserve(w, error == -EAGAIN ? -EBUSY : error);
         if (was_there)
-                usleep(UNDER_WAY);
-        paths_close(&p);
+                usleep(WRITE_DRAIN_US);
+        scsi_paths_close(&p);
 }
 
 /* --- Maintaining and releasing --- */
@@ -200,96 +207,100 @@ void reservation_take(const struct work *w)
  * Another node may preempt this one while the function runs, and a new registration would then wrongly
  * restore this node's write access. The function therefore reads the keys again at the end, and returns false
  * if it finds a newer one. */
-static bool register_late(const struct work *w, const struct paths *p, size_t *ret_count)
+static bool register_new_paths(const struct mount_params *w, const struct scsi_paths *p, size_t *ret_count)
 {
         struct scsi_keys keys;
 
         *ret_count = 0;
         for (size_t i = 0; i < p->count; i++) {
-                int error = scsi_change(p->fd[i], SCSI_REGISTER, w->claim, w->claim);
-                if (error == -EBADE && (read_keys(p, &keys) != 0 || !has(&keys, w->claim)))
+                int error = scsi_change_reservation(p->fd[i], SCSI_REGISTER, w->claim, w->claim);
+                if (error == -EBADE && (read_keys(p, &keys) != 0 || !has_key(&keys, w->claim)))
                         return false;
                 if (error == -EBADE)
-                        error = scsi_change(p->fd[i], SCSI_REGISTER_NEW, 0, w->claim);
-                /* A path that failed is not counted, so the next call of reservation_hold() tries again. */
+                        error = scsi_change_reservation(p->fd[i], SCSI_REGISTER_IGNORE_EXISTING, 0, w->claim);
+                /* A path that failed is not counted, so the next call of reservation_maintain() tries again. */
                 *ret_count += error == 0;
         }
         if (read_keys(p, &keys) != 0)
                 return true;
         for (size_t i = 0; i < keys.count; i++)
-                if (claim_judge(w->claim, keys.key[i]) == CLAIM_NEWER)
+                if (claim_classify(w->claim, keys.key[i]) == CLAIM_NEWER)
                         return false;
         return true;
 }
 
-static void name_owner(const struct work *w, const struct paths *p, char who[static RESERVATION_WHO])
+static void describe_owner(const struct mount_params *w, const struct scsi_paths *p,
+                           char who[static RESERVATION_OWNER_SIZE])
 {
         struct scsi_holder holder;
 
         if (read_holder(p, &holder) != 0 || holder.key == 0)
-                text_copy(who, RESERVATION_WHO, "another machine, which has since released its reservation");
-        else if (claim_judge(w->claim, holder.key) == CLAIM_FOREIGN)
-                text_copy(who, RESERVATION_WHO, "a machine outside this cluster");
+                text_copy(who, RESERVATION_OWNER_SIZE,
+                          "another machine, which has since released its reservation");
+        else if (claim_classify(w->claim, holder.key) == CLAIM_FOREIGN)
+                text_copy(who, RESERVATION_OWNER_SIZE, "a machine outside this cluster");
         else
-                claim_name(holder.key, w->nodes, who, RESERVATION_WHO);
+                claim_node_name(holder.key, w->nodes, who, RESERVATION_OWNER_SIZE);
 }
 
-enum reservation_state reservation_hold(const struct work *w, size_t *paths_seen,
-                                        char who[static RESERVATION_WHO])
+enum reservation_state reservation_maintain(const struct mount_params *w, size_t *paths_seen,
+                                            char who[static RESERVATION_OWNER_SIZE])
 {
-        struct paths p;
+        struct scsi_paths p;
         struct scsi_keys keys;
-        char why[PATHS_WHY];
+        char why[SCSI_PATHS_ERROR_SIZE];
         enum reservation_state state = RESERVATION_OURS;
 
-        if (paths_open(w->number, &p, why) != 0)
+        if (scsi_paths_open(w->device_number, &p, why) != 0)
                 return RESERVATION_UNKNOWN;
         if (read_keys(&p, &keys) != 0)
                 state = RESERVATION_UNKNOWN;
-        else if (!has(&keys, w->claim) || (p.count != *paths_seen && !register_late(w, &p, paths_seen)) ||
-                 settle(w, &p, &keys) == -EACCES)
+        else if (!has_key(&keys, w->claim) ||
+                 (p.count != *paths_seen && !register_new_paths(w, &p, paths_seen)) ||
+                 run_acquire_step(w, &p, &keys) == -EACCES)
                 state = RESERVATION_LOST;
         if (state == RESERVATION_LOST) {
-                forget_all(&p, w->claim);
-                name_owner(w, &p, who);
+                unregister_all_paths(&p, w->claim);
+                describe_owner(w, &p, who);
         }
-        paths_close(&p);
+        scsi_paths_close(&p);
         return state;
 }
 
 bool reservation_covers(dev_t device, dev_t other, uint64_t key)
 {
-        struct paths p, q;
+        struct scsi_paths p, q;
         struct scsi_keys keys;
-        char why[PATHS_WHY];
+        char why[SCSI_PATHS_ERROR_SIZE];
         bool same = false;
 
-        if (paths_open(device, &p, why) != 0)
+        if (scsi_paths_open(device, &p, why) != 0)
                 return false;
-        (void)paths_open(other, &q, why);
+        (void)scsi_paths_open(other, &q, why);
         for (size_t i = 0; i < p.count; i++)
                 for (size_t k = 0; k < q.count; k++)
                         same |= strcmp(p.name[i], q.name[k]) == 0;
-        same = same && read_keys(&p, &keys) == 0 && has(&keys, key);
-        paths_close(&p);
-        paths_close(&q);
+        same = same && read_keys(&p, &keys) == 0 && has_key(&keys, key);
+        scsi_paths_close(&p);
+        scsi_paths_close(&q);
         return same;
 }
 
-void reservation_give(const struct work *w)
+void reservation_release(const struct mount_params *w)
 {
-        struct paths p;
+        struct scsi_paths p;
         struct scsi_keys keys;
-        char why[PATHS_WHY];
+        char why[SCSI_PATHS_ERROR_SIZE];
 
-        if (paths_open(w->number, &p, why) != 0)
+        if (scsi_paths_open(w->device_number, &p, why) != 0)
                 return;
         /* CLEAR, below, removes the keys of all nodes. That is safe even if the next owner has just
-         * registered its key, because reservation_take() notices the loss and registers again. */
-        if (w->owing[0] && read_keys(&p, &keys) == 0 && has(&keys, w->claim))
-                tell("%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",
-                     w->device, w->owing);
-        else if (!w->owing[0] && change(&p, SCSI_CLEAR, w->claim, 0) != 0)
-                forget_all(&p, w->claim);
-        paths_close(&p);
+         * registered its key, because reservation_acquire() notices the loss and registers again. */
+        if (w->unconfirmed_node[0] && read_keys(&p, &keys) == 0 && has_key(&keys, w->claim))
+                agent_log_event(
+                        "%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",
+                        w->device, w->unconfirmed_node);
+        else if (!w->unconfirmed_node[0] && change_reservation(&p, SCSI_CLEAR, w->claim, 0) != 0)
+                unregister_all_paths(&p, w->claim);
+        scsi_paths_close(&p);
 }

@@ -9,40 +9,41 @@
 
 /* Registers this node's key, reserves the disk and preempts earlier owners. Fails if the disk has a newer or
  * foreign key, or cannot be reserved. */
-void reservation_take(const struct work *w);
+void reservation_acquire(const struct mount_params *w);
 
 enum reservation_state {
         RESERVATION_OURS,
         RESERVATION_LOST,    /* The machine named in `who` has taken over. */
         RESERVATION_UNKNOWN, /* The disk does not respond. */
 };
-#define RESERVATION_WHO 80
+#define RESERVATION_OWNER_SIZE 80
 /* Checks that this node still holds the reservation, and repairs it if necessary: removes the keys of earlier
  * owners that have registered since the last call, and registers this node's key on new paths. `*paths_seen`
  * carries the number of registered paths from one call to the next, and must be 0 for the first call. */
-enum reservation_state reservation_hold(const struct work *w, size_t *paths_seen,
-                                        char who[static RESERVATION_WHO]);
+enum reservation_state reservation_maintain(const struct mount_params *w, size_t *paths_seen,
+                                            char who[static RESERVATION_OWNER_SIZE]);
 /* Releases the reservation, unless it is already lost. There is one exception: the disk stays reserved if a
  * node that this node has preempted may still have the file system mounted. That node's unwritten data is
  * outdated and must not reach the disk. The next owner then takes over the reservation. */
-void reservation_give(const struct work *w);
+void reservation_release(const struct mount_params *w);
 
 /* Returns true if both devices are on the same disk, and `key` is registered there. */
 bool reservation_covers(dev_t device, dev_t other, uint64_t key);
 
-/* The state that claim_hold() keeps between calls. Initialize it to zero. */
-struct held {
+/* The state that claim_renew() keeps between calls. Initialize it to zero. */
+struct claim_state {
         /* For a SCSI reservation: the number of paths on which this node's key is registered. */
-        size_t paths;
-        int lease; /* For a disk heartbeat: the open descriptor of the partition, or 0. */
+        size_t path_count;
+        int heartbeat_fd; /* For a disk heartbeat: the open descriptor of the partition, or 0. */
 };
 /* These functions acquire, maintain and release this node's claim on the disk. They use the disk heartbeat
- * (disk_heartbeat.h) if `w->lease` is set, and otherwise the SCSI reservation functions above. */
-void claim_take(const struct work *w);
-enum reservation_state claim_hold(const struct work *w, struct held *held, char who[static RESERVATION_WHO]);
-void claim_give(const struct work *w);
-/* The keeper is a process that calls claim_hold() periodically while the file system is mounted. It exits
+ * (disk_heartbeat.h) if `w->heartbeat_fd` is set, and otherwise the SCSI reservation functions above. */
+void claim_acquire(const struct mount_params *w);
+enum reservation_state claim_renew(const struct mount_params *w, struct claim_state *held,
+                                   char who[static RESERVATION_OWNER_SIZE]);
+void claim_release(const struct mount_params *w);
+/* The keeper is a process that calls claim_renew() periodically while the file system is mounted. It exits
  * when the claim is lost, which haven-core notices at once. */
-void keeper_start(const struct work *w);
-bool keeper_runs(const struct work *w);
-void keeper_end(const struct work *w);
+void claim_renewer_start(const struct mount_params *w);
+bool claim_renewer_is_running(const struct mount_params *w);
+void claim_renewer_stop(const struct mount_params *w);

@@ -22,9 +22,9 @@ struct scsi_holder {
         uint64_t key; /* 0 if there is no reservation. */
         uint8_t type;
 };
-#define SCSI_REGISTRANTS_WRITE 5 /* "Write exclusive, registrants only". Any host may read. */
+#define SCSI_WRITE_EXCLUSIVE_REG_ONLY 5 /* "Write exclusive, registrants only". Any host may read. */
 
-enum scsi_change {
+enum scsi_service_action {
         /* Replaces this path's registered key with `other`, or unregisters it if `other` is 0. Fails with a
          * reservation conflict if `key` is not the path's current key. */
         SCSI_REGISTER = 0,
@@ -34,7 +34,7 @@ enum scsi_change {
          * already in progress still complete, which takes a moment. PREEMPT AND ABORT (5) would cancel them,
          * but on the SCSI target of some kernels it hangs forever and blocks all later commands. */
         SCSI_PREEMPT = 4,
-        SCSI_REGISTER_NEW = 6, /* Sets this path's key to `other`, whatever it was. */
+        SCSI_REGISTER_IGNORE_EXISTING = 6, /* Sets this path's key to `other`, whatever it was. */
 };
 
 /* These return 0 or a negative errno: -EBADE for a reservation conflict, -EOPNOTSUPP if the disk does not
@@ -42,4 +42,4 @@ enum scsi_change {
  * after 5 seconds. */
 int scsi_read_keys(int fd, struct scsi_keys *ret_keys);
 int scsi_read_holder(int fd, struct scsi_holder *ret_holder);
-int scsi_change(int fd, enum scsi_change change, uint64_t key, uint64_t other);
+int scsi_change_reservation(int fd, enum scsi_service_action change, uint64_t key, uint64_t other);

@@ -18,18 +18,19 @@
 
 /* Maximum number of stacked devices to follow. A volume on a partition of a multipath device has four
  * levels. */
-#define DEPTH     8
-#define WWID_SIZE 256
+#define STACK_DEPTH_MAX 8
+#define WWID_SIZE       256
 
-struct search {
-        struct paths *paths;
+struct path_search {
+        struct scsi_paths *paths;
         char wwid[WWID_SIZE]; /* WWID of the disk that the first path leads to. */
         bool multipath;       /* The device is, or lies on, a multipath device. */
-        char *why;
+        char *error_text;
 };
 
 /* Gets the name of the i-th entry of DIRECTORY/WHICH/, or "" if there are no more. */
-static void entry_at(const char *directory, const char *which, size_t i, char name[static NAME_MAX + 1])
+static void get_directory_entry(const char *directory, const char *which, size_t i,
+                                char name[static NAME_MAX + 1])
 {
         char path[PATH_MAX];
         struct dirent *e;
@@ -63,39 +64,40 @@ static size_t count_partitions(const char *directory)
 }
 
 static int __attribute__((format(printf, 3, 4)))
-refuse(const struct search *s, int error, const char *format, ...)
+set_error(const struct path_search *s, int error, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        vsnprintf(s->why, PATHS_WHY, format, args);
+        vsnprintf(s->error_text, SCSI_PATHS_ERROR_SIZE, format, args);
         va_end(args);
         return error;
 }
 
-static int take_disk(struct search *s, const char *directory, const char *name)
+static int add_disk_path(struct path_search *s, const char *directory, const char *name)
 {
-        struct paths *p = s->paths;
+        struct scsi_paths *p = s->paths;
         char path[PATH_MAX], wwid[WWID_SIZE] = "";
 
         if (count_partitions(directory) > 1)
-                return refuse(
+                return set_error(
                         s, -EMLINK,
                         "%s has several partitions, but a SCSI reservation covers the whole disk; use a dedicated disk",
                         name);
         text_format(path, sizeof(path), "%s/device/wwid", directory);
         (void)file_read(path, wwid, sizeof(wwid) - 1);
         if (p->count > 0 && strcmp(wwid, s->wwid) != 0)
-                return refuse(
+                return set_error(
                         s, -EMLINK,
                         "the device spans several disks (including %s), but a SCSI reservation covers only one disk",
                         name);
         if (p->count > 0 && !wwid[0] && !s->multipath)
-                return refuse(s, -EMLINK,
-                              "%s and %s report no WWID, so haven cannot verify that they are the same disk",
-                              p->name[0], name);
-        if (p->count == PATHS_MAX)
-                return refuse(
+                return set_error(
+                        s, -EMLINK,
+                        "%s and %s report no WWID, so haven cannot verify that they are the same disk",
+                        p->name[0], name);
+        if (p->count == SCSI_PATHS_MAX)
+                return set_error(
                         s, -E2BIG,
                         "the device has more than 32 SCSI paths, which is the limit; %s is the first path over the limit",
                         name);
@@ -124,44 +126,44 @@ static bool is_multipath(const char *directory)
         return (n >= 6 && strncmp(uuid, "mpath-", 6) == 0) || access(path, F_OK) == 0;
 }
 
-static int descend(struct search *s, const char *directory, int depth)
+static int walk_device_stack(struct path_search *s, const char *directory, int depth)
 {
         char real[PATH_MAX], path[PATH_MAX], name[NAME_MAX + 1];
         int error = 0;
 
-        if (depth == DEPTH || !realpath(directory, real))
-                return refuse(s, -ENODEV, "cannot find the physical disks that underlie %s", directory);
+        if (depth == STACK_DEPTH_MAX || !realpath(directory, real))
+                return set_error(s, -ENODEV, "cannot find the physical disks that underlie %s", directory);
         text_format(path, sizeof(path), "%s/partition", real);
         if (access(path, F_OK) == 0)
                 *strrchr(real, '/') = '\0';
         s->multipath |= is_multipath(real);
-        entry_at(real, "slaves", 0, name);
+        get_directory_entry(real, "slaves", 0, name);
         if (!name[0])
-                return take_disk(s, real, strrchr(real, '/') + 1);
-        for (size_t i = 0; name[0] && !error; entry_at(real, "slaves", ++i, name)) {
+                return add_disk_path(s, real, strrchr(real, '/') + 1);
+        for (size_t i = 0; name[0] && !error; get_directory_entry(real, "slaves", ++i, name)) {
                 text_format(path, sizeof(path), "%s/slaves/%s", real, name);
-                error = descend(s, path, depth + 1);
+                error = walk_device_stack(s, path, depth + 1);
         }
         return error;
 }
 
-int paths_open(dev_t device, struct paths *ret_paths, char why[static PATHS_WHY])
+int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths, char why[static SCSI_PATHS_ERROR_SIZE])
 {
-        struct search s = {.paths = ret_paths, .why = why};
+        struct path_search s = {.paths = ret_paths, .error_text = why};
         char path[64];
 
         ret_paths->count = 0;
         why[0] = '\0';
         snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
-        int error = descend(&s, path, 0);
+        int error = walk_device_stack(&s, path, 0);
         if (!error && ret_paths->count == 0)
-                error = refuse(&s, -ENODEV, "%s", "none of the disk's SCSI devices (paths) can be opened");
+                error = set_error(&s, -ENODEV, "%s", "none of the disk's SCSI devices (paths) can be opened");
         if (error)
-                paths_close(ret_paths);
+                scsi_paths_close(ret_paths);
         return error;
 }
 
-void paths_close(struct paths *p)
+void scsi_paths_close(struct scsi_paths *p)
 {
         while (p->count > 0)
                 close(p->fd[--p->count]);

@@ -6,17 +6,17 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#define PATHS_MAX 32
+#define SCSI_PATHS_MAX 32
 
-struct paths {
+struct scsi_paths {
         size_t count;
-        int fd[PATHS_MAX]; /* Opened read-only, for SG_IO. */
-        char name[PATHS_MAX][32];
+        int fd[SCSI_PATHS_MAX]; /* Opened read-only, for SG_IO. */
+        char name[SCSI_PATHS_MAX][32];
 };
 
-#define PATHS_WHY 200
+#define SCSI_PATHS_ERROR_SIZE 200
 /* Opens all paths that can be opened. Returns 0, or a negative errno with an explanation in `why`. Fails if
  * there is no usable path, if the device spans several disks, or if the disk has other partitions, which a
  * reservation would also block. */
-int paths_open(dev_t device, struct paths *ret_paths, char why[static PATHS_WHY]);
-void paths_close(struct paths *p);
+int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths, char why[static SCSI_PATHS_ERROR_SIZE]);
+void scsi_paths_close(struct scsi_paths *p);

@@ -1,8 +1,8 @@
 /* The stop action of haven-mount. It terminates the users of the file system, unmounts it, verifies that the
  * device is unused, closes the layers and releases the reservation. */
-#include "resource/agent/agent.h"
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/mount/holders.h"
 #include "resource/mount/layers.h"
 #include "resource/mount/loop_device.h"
@@ -19,25 +19,25 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define ASKED       5  /* Seconds to wait for processes after SIGTERM. */
-#define ENDED       5  /* Seconds to wait after SIGKILL. Longer means that they hang in the kernel. */
-#define NAMED       12 /* Maximum number of processes named in a message. */
-#define PAUSE       100000
-#define NESTING_MAX 8 /* Maximum depth of nested loop devices. */
+#define SIGTERM_WAIT_S       5 /* Seconds to wait for processes after SIGTERM. */
+#define SIGKILL_WAIT_S       5 /* Seconds to wait after SIGKILL. Longer means that they hang in the kernel. */
+#define LISTED_PROCESSES_MAX 12 /* Maximum number of processes named in a message. */
+#define POLL_INTERVAL_US     100000
+#define NESTING_MAX          8 /* Maximum depth of nested loop devices. */
 
-static void read_subtree(const struct work *w, struct subtree *ret)
+static void read_subtree(const struct mount_params *w, struct mount_subtree *ret)
 {
-        int error = subtree_read(getpid(), w->number, ret);
+        int error = subtree_read(getpid(), w->device_number, ret);
 
         if (error)
-                fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
+                agent_fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
 }
 
 /* Unmounts every visible mount of the subtree. Returns false if one remains, and stores its path in
  * `busy`. */
-static bool unmount(const struct work *w, char busy[static PATH_MAX])
+static bool unmount_subtree(const struct mount_params *w, char busy[static PATH_MAX])
 {
-        struct subtree s;
+        struct mount_subtree s;
         int error = 0;
 
         read_subtree(w, &s);
@@ -47,28 +47,29 @@ static bool unmount(const struct work *w, char busy[static PATH_MAX])
                 read_subtree(w, &s);
         }
         for (size_t i = 0; i < s.count; i++) {
-                const struct mount_entry *e = s.entry[i], *cover = cover_of(&s.table, e);
+                const struct mount_entry *e = s.entry[i], *cover = mount_find_overmount(&s.table, e);
                 /* Fail if an unrelated file system is mounted over this mount. The mount's path then leads
                  * into that other file system, so unmounting by path could remove the wrong mount. */
                 if (cover && !subtree_has_id(&s, cover->id))
-                        fail(AGENT_FAILED,
-                             "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that file system first",
-                             e->point, cover->source, cover->point);
+                        agent_fail(
+                                AGENT_FAILED,
+                                "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that file system first",
+                                e->point, cover->source, cover->point);
         }
         bool done = s.count == 0;
         subtree_free(&s);
         /* EINVAL and ENOENT mean that the mounts have changed in the meantime. */
         if (!done && error != -EBUSY && error != -EINVAL && error != -ENOENT)
-                fail(AGENT_FAILED, "cannot unmount %s: %s", busy, strerror(-error));
+                agent_fail(AGENT_FAILED, "cannot unmount %s: %s", busy, strerror(-error));
         return done;
 }
 
-static bool unmount_within(const struct work *w, int seconds, char busy[static PATH_MAX])
+static bool unmount_with_timeout(const struct mount_params *w, int seconds, char busy[static PATH_MAX])
 {
-        for (int i = 0; i < seconds * 1000000 / PAUSE; i++) {
-                if (unmount(w, busy))
+        for (int i = 0; i < seconds * 1000000 / POLL_INTERVAL_US; i++) {
+                if (unmount_subtree(w, busy))
                         return true;
-                usleep(PAUSE);
+                usleep(POLL_INTERVAL_US);
         }
         return false;
 }
@@ -93,16 +94,16 @@ static void resolve_path(char path[static PATH_MAX])
  * point in `point`. Mounts of the device `w->number` itself are skipped, because they belong to this
  * resource. If `inner` is set, that device is a loop device on top of the resource, and its mounts are
  * examined too. */
-static bool find_managed(const struct work *w, bool inner, char point[static PATH_MAX])
+static bool find_other_group_mount(const struct mount_params *w, bool inner, char point[static PATH_MAX])
 {
-        struct subtree s;
+        struct mount_subtree s;
         bool found = false;
 
         read_subtree(w, &s);
         for (size_t i = 0; i < s.count && !found; i++) {
-                if (!inner && mount_is_of(s.entry[i], w->number))
+                if (!inner && mount_matches_device(s.entry[i], w->device_number))
                         continue;
-                for (const char *at = w->managed; *at && !found; at += strspn(at, "\n")) {
+                for (const char *at = w->other_group_mounts; *at && !found; at += strspn(at, "\n")) {
                         size_t length = strcspn(at, "\n");
                         text_format(point, PATH_MAX, "%.*s", (int)length, at);
                         resolve_path(point);
@@ -117,213 +118,219 @@ static bool find_managed(const struct work *w, bool inner, char point[static PAT
 /* Waits until other groups have unmounted their file systems below this one, and fails if they do not. This
  * process must not unmount them itself: the other group's services would keep running, and write into the
  * directory that was hidden under the mount. */
-static void wait_for_other_groups(const struct work *w, bool inner)
+static void wait_for_other_groups(const struct mount_params *w, bool inner)
 {
         char point[PATH_MAX];
 
-        for (int i = 0; find_managed(w, inner, point); i++) {
-                if (i == (ASKED + ENDED) * 1000000 / PAUSE)
-                        fail(AGENT_FAILED,
-                             "%s is busy, because %s depends on it and belongs to another group; stop that group first",
-                             w->directory, point);
-                usleep(PAUSE);
+        for (int i = 0; find_other_group_mount(w, inner, point); i++) {
+                if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * 1000000 / POLL_INTERVAL_US)
+                        agent_fail(
+                                AGENT_FAILED,
+                                "%s is busy, because %s depends on it and belongs to another group; stop that group first",
+                                w->directory, point);
+                usleep(POLL_INTERVAL_US);
         }
 }
 
 /* Reports the file systems that are mounted below this one. Returns true if there are any. */
-static bool report_submounts(const struct work *w)
+static bool report_submounts(const struct mount_params *w)
 {
-        struct subtree s;
+        struct mount_subtree s;
         const char *first = NULL;
         size_t count = 0;
 
         read_subtree(w, &s);
         for (size_t i = 0; i < s.count; i++) {
                 if (strcmp(s.entry[i]->point, "/") == 0)
-                        fail(AGENT_FAILED,
-                             "%s is the root file system of this node and cannot be unmounted; correct the 'device' setting",
-                             w->device);
-                if (!mount_is_of(s.entry[i], w->number) && count++ == 0)
+                        agent_fail(
+                                AGENT_FAILED,
+                                "%s is the root file system of this node and cannot be unmounted; correct the 'device' setting",
+                                w->device);
+                if (!mount_matches_device(s.entry[i], w->device_number) && count++ == 0)
                         first = s.entry[i]->point;
         }
         if (count == 1)
-                tell("unmounting %s, which is mounted below %s", first, w->directory);
+                agent_log_event("unmounting %s, which is mounted below %s", first, w->directory);
         else if (count > 1)
-                tell("unmounting %s and %zu more file systems that are mounted below %s", first, count - 1,
-                     w->directory);
+                agent_log_event("unmounting %s and %zu more file systems that are mounted below %s", first,
+                                count - 1, w->directory);
         subtree_free(&s);
         return count > 0;
 }
 
-static void name_holders(const struct holder *list, size_t count, char *text, size_t size)
+static void format_holders(const struct holder *list, size_t count, char *text, size_t size)
 {
         size_t used = 0;
 
         text[0] = '\0';
-        for (size_t i = 0; i < count && i < NAMED; i++)
+        for (size_t i = 0; i < count && i < LISTED_PROCESSES_MAX; i++)
                 used += text_format(text + used, size - used, "%s%s (%d)", i ? ", " : "", list[i].name,
                                     list[i].pid);
-        if (count > NAMED)
-                text_format(text + used, size - used, " and %zu more", count - NAMED);
+        if (count > LISTED_PROCESSES_MAX)
+                text_format(text + used, size - used, " and %zu more", count - LISTED_PROCESSES_MAX);
 }
 
 /* Finds the users of the mounted file system or, if there are none, those that still use it after `umount
  * -l`. */
-static size_t find_holders(const struct work *w, struct holder list[static HOLDERS_MAX])
+static size_t find_holders(const struct mount_params *w, struct holder list[static HOLDERS_MAX])
 {
-        size_t count = holders_find(w->number, list);
+        size_t count = holders_find(w->device_number, list);
 
-        return count > 0 ? count : holders_left(w->number, list);
+        return count > 0 ? count : holders_find_after_lazy_unmount(w->device_number, list);
 }
 
-static void signal_holders(const struct work *w, const struct holder *list, size_t count, int number)
+static void signal_holders(const struct mount_params *w, const struct holder *list, size_t count, int number)
 {
         char names[700];
 
         if (count == 0)
                 return;
-        name_holders(list, count, names, sizeof(names));
-        tell("%s is busy; %s the processes that use it: %s", w->directory,
-             number == SIGKILL ? "killing" : "terminating", names);
+        format_holders(list, count, names, sizeof(names));
+        agent_log_event("%s is busy; %s the processes that use it: %s", w->directory,
+                        number == SIGKILL ? "killing" : "terminating", names);
         for (size_t i = 0; i < count; i++)
-                holder_signal(&list[i], w->number, number);
+                holders_send_signal(&list[i], w->device_number, number);
 }
 
-static void end_holders(const struct work *w, int number)
+static void signal_all_holders(const struct mount_params *w, int number)
 {
         static struct holder list[HOLDERS_MAX];
 
         signal_holders(w, list, find_holders(w, list), number);
 }
 
-static void __attribute__((noreturn)) complain(const struct work *w, const char *busy)
+static void __attribute__((noreturn)) fail_busy(const struct mount_params *w, const char *busy)
 {
         static struct holder list[HOLDERS_MAX];
         char text[700];
         size_t count = find_holders(w, list);
 
         if (count > 0)
-                name_holders(list, count, text, sizeof(text));
-        else if (!above_describe(w->number, text, sizeof(text)) &&
-                 !holders_in_kernel(busy, text, sizeof(text)))
+                format_holders(list, count, text, sizeof(text));
+        else if (!layers_describe_upper_device(w->device_number, text, sizeof(text)) &&
+                 !holders_describe_kernel_use(busy, text, sizeof(text)))
                 text_copy(
                         text, sizeof(text),
                         "no process was found that uses it; check whether a container, a RAID array, swap or a systemd socket unit uses it");
-        fail(AGENT_FAILED, "%s is busy: %s", busy, text);
+        agent_fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
 /* Returns a device node for `w->number`. The configured name may be a link that udev has removed, or has
  * given to another disk, while this disk is still in use. */
-static const char *device_node(const struct work *w, char path[static PATH_MAX])
+static const char *find_device_node(const struct mount_params *w, char path[static PATH_MAX])
 {
         char real[PATH_MAX];
         struct stat st;
 
-        if (stat(w->source, &st) == 0 && st.st_rdev == w->number)
+        if (stat(w->source, &st) == 0 && st.st_rdev == w->device_number)
                 return w->source;
-        text_format(path, PATH_MAX, "/sys/dev/block/%u:%u", major(w->number), minor(w->number));
+        text_format(path, PATH_MAX, "/sys/dev/block/%u:%u", major(w->device_number), minor(w->device_number));
         if (!realpath(path, real))
                 return w->source;
         text_format(path, PATH_MAX, "/dev%s", strrchr(real, '/'));
         return path;
 }
 
-bool disk_is_free(const struct work *w)
+bool mount_is_disk_unused(const struct mount_params *w)
 {
         char path[PATH_MAX];
-        int fd = open(device_node(w, path), O_RDONLY | O_EXCL | O_CLOEXEC);
+        int fd = open(find_device_node(w, path), O_RDONLY | O_EXCL | O_CLOEXEC);
 
         if (fd != -1) {
                 close(fd);
                 return true;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM)
-                fail(AGENT_FAILED, "cannot determine whether %s is still in use: %s", w->device,
-                     strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot determine whether %s is still in use: %s", w->device,
+                           strerror(errno));
         return errno != EBUSY;
 }
 
 /* Unmounts the file system in other mount namespaces. Containers and services with private mounts could
  * otherwise keep writing to it. */
-static void unmount_apart(const struct work *w)
+static void unmount_other_namespaces(const struct mount_params *w)
 {
         static struct holder list[HOLDERS_MAX];
-        size_t count = holders_apart(w->number, list);
+        size_t count = holders_find_in_other_namespaces(w->device_number, list);
 
         for (size_t i = 0; i < count; i++)
-                if (holder_unmount(&list[i], w->number) == 0)
-                        tell("%s: also unmounted in the mount namespace of process %s (pid %d)", w->directory,
-                             list[i].name, list[i].pid);
+                if (holders_unmount_in_namespace(&list[i], w->device_number) == 0)
+                        agent_log_event("%s: also unmounted in the mount namespace of process %s (pid %d)",
+                                        w->directory, list[i].name, list[i].pid);
 }
 
-static void make_sure(const struct work *w)
+static void ensure_disk_unused(const struct mount_params *w)
 {
-        for (int i = 0; !disk_is_free(w); i++) {
-                if (i == (ASKED + ENDED) * 1000000 / PAUSE) {
-                        complain(w, w->device);
+        for (int i = 0; !mount_is_disk_unused(w); i++) {
+                if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * 1000000 / POLL_INTERVAL_US) {
+                        fail_busy(w, w->device);
                 } else if (
                         i % 10 ==
                         2) { /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment to release the device. */
-                        unmount_apart(w);
+                        unmount_other_namespaces(w);
                         if (i > 10)
-                                end_holders(w, i < ASKED * 1000000 / PAUSE ? SIGTERM : SIGKILL);
+                                signal_all_holders(w, i < SIGTERM_WAIT_S * 1000000 / POLL_INTERVAL_US
+                                                              ? SIGTERM
+                                                              : SIGKILL);
                 }
-                usleep(PAUSE);
+                usleep(POLL_INTERVAL_US);
         }
 }
 
 /* Terminates the processes that `find` still returns after `delay` seconds, and waits for them to exit. */
-static void end_and_wait(const struct work *w, size_t (*find)(dev_t, struct holder[static HOLDERS_MAX]),
-                         int delay)
+static void terminate_and_wait(const struct mount_params *w,
+                               size_t (*find)(dev_t, struct holder[static HOLDERS_MAX]), int delay)
 {
         static struct holder list[HOLDERS_MAX];
-        const int second = 1000000 / PAUSE;
+        const int second = 1000000 / POLL_INTERVAL_US;
         size_t count;
 
-        for (int i = -delay * second; i < (ASKED + ENDED) * second && (count = find(w->number, list)) > 0;
+        for (int i = -delay * second;
+             i < (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * second && (count = find(w->device_number, list)) > 0;
              i++) {
-                if (i == 0 || i == ASKED * second)
+                if (i == 0 || i == SIGTERM_WAIT_S * second)
                         signal_holders(w, list, count, i == 0 ? SIGTERM : SIGKILL);
-                usleep(PAUSE);
+                usleep(POLL_INTERVAL_US);
         }
 }
 
-struct nesting {
-        const struct work *work;
+struct loop_nesting {
+        const struct mount_params *params;
         int depth; /* Nesting level of loop devices; 0 for the resource's own device. */
 };
 
-static void take_away(const struct work *w, int depth);
+static void force_unmount(const struct mount_params *w, int depth);
 
-static void release_loop(const struct loop *loop, void *user)
+static void release_loop_device(const struct loop_device *loop, void *user)
 {
-        const struct nesting *outer = user;
-        struct work inner = *outer->work;
+        const struct loop_nesting *outer = user;
+        struct mount_params inner = *outer->params;
 
-        tell("detaching the loop device %s, which is backed by %s", loop->node, loop->file);
+        agent_log_event("detaching the loop device %s, which is backed by %s", loop->node,
+                        loop->backing_file);
         inner.device = inner.source = inner.directory = loop->node;
         for (size_t i = 0; i < loop->count; i++) {
-                inner.number = loop->device[i];
-                take_away(&inner, outer->depth + 1);
+                inner.device_number = loop->device[i];
+                force_unmount(&inner, outer->depth + 1);
         }
-        int error = loop_detach(loop);
+        int error = loop_device_detach(loop);
         if (error)
-                fail(AGENT_FAILED, "cannot detach the loop device %s, which is backed by %s: %s", loop->node,
-                     loop->file, strerror(-error));
+                agent_fail(AGENT_FAILED, "cannot detach the loop device %s, which is backed by %s: %s",
+                           loop->node, loop->backing_file, strerror(-error));
 }
 
-static void release_loops(const struct work *w, int depth)
+static void release_loop_devices(const struct mount_params *w, int depth)
 {
-        struct subtree s;
+        struct mount_subtree s;
 
         if (depth == NESTING_MAX)
                 return;
         read_subtree(w, &s);
-        loops_each(&s, release_loop, &(struct nesting){w, depth});
+        loop_device_for_each(&s, release_loop_device, &(struct loop_nesting){w, depth});
         subtree_free(&s);
 }
 
-static void take_away(const struct work *w, int depth)
+static void force_unmount(const struct mount_params *w, int depth)
 {
         char busy[PATH_MAX] = "";
 
@@ -332,49 +339,49 @@ static void take_away(const struct work *w, int depth)
          * process that kept running after such an unmount would write into the directory that was hidden
          * under the mount. */
         if (report_submounts(w))
-                end_and_wait(w, holders_find, 0);
-        if (!unmount(w, busy)) {
-                end_holders(w, SIGTERM);
-                release_loops(w, depth);
-                if (!unmount_within(w, ASKED, busy)) {
-                        end_holders(w, SIGKILL);
-                        if (!unmount_within(w, ENDED, busy))
-                                complain(w, busy);
+                terminate_and_wait(w, holders_find, 0);
+        if (!unmount_subtree(w, busy)) {
+                signal_all_holders(w, SIGTERM);
+                release_loop_devices(w, depth);
+                if (!unmount_with_timeout(w, SIGTERM_WAIT_S, busy)) {
+                        signal_all_holders(w, SIGKILL);
+                        if (!unmount_with_timeout(w, SIGKILL_WAIT_S, busy))
+                                fail_busy(w, busy);
                 }
         }
         /* For a loop device, also terminate the processes that have the device itself open. Wait one second
          * first, because udev opens the device briefly. */
         if (depth > 0)
-                end_and_wait(w, holders_of_node, 1);
-        make_sure(w);
+                terminate_and_wait(w, holders_find_device_users, 1);
+        ensure_disk_unused(w);
 }
 
-void stop(struct work *w)
+void mount_action_stop(struct mount_params *w)
 {
         char point[PATH_MAX];
         uint64_t claim;
-        dev_t mounted = record_device(&claim);
+        dev_t mounted = mount_state_get_device(&claim);
 
         text_copy(point, sizeof(point), w->directory);
         resolve_path(point);
         subtree_set_mount_point(point);
         if (mounted) {
-                w->number = mounted;
+                w->device_number = mounted;
                 w->claim = claim;
-                layers_find(w);
+                layers_resolve_source(w);
         }
         /* Without a device number, the device has never existed on this node, and there is nothing to
          * unmount. */
-        if (w->number) {
-                if (crypt_is_wanted(w))
-                        above_close(w);
-                take_away(w, 0);
+        if (w->device_number) {
+                if (luks_is_configured(w))
+                        layers_close_crypttab_mapping(w);
+                force_unmount(w, 0);
                 layers_close(w);
         }
         if (w->claim) {
-                keeper_end(w);
-                if (!record_claim_of_neighbor(w))
-                        claim_give(w);
+                claim_renewer_stop(w);
+                if (!mount_state_find_shared_claim(w))
+                        claim_release(w);
         }
-        record_write("");
+        mount_state_write("");
 }

@@ -21,7 +21,7 @@ void subtree_set_mount_point(const char *directory)
         text_copy(mount_point, sizeof(mount_point), directory);
 }
 
-static const struct mount_entry *find_id(const struct subtree *s, int id)
+static const struct mount_entry *find_mount_by_id(const struct mount_subtree *s, int id)
 {
         for (size_t i = 0; i < s->count; i++)
                 if (s->entry[i]->id == id)
@@ -29,24 +29,24 @@ static const struct mount_entry *find_id(const struct subtree *s, int id)
         return NULL;
 }
 
-bool subtree_has_id(const struct subtree *s, int id)
+bool subtree_has_id(const struct mount_subtree *s, int id)
 {
-        return find_id(s, id) != NULL;
+        return find_mount_by_id(s, id) != NULL;
 }
 
-bool subtree_has_path(const struct subtree *s, const char *path)
+bool subtree_has_path(const struct mount_subtree *s, const char *path)
 {
         for (size_t i = 0; i < s->count; i++)
-                if (mount_path_is_in(path, s->entry[i]->point))
+                if (mount_path_is_within(path, s->entry[i]->point))
                         return true;
         return false;
 }
 
-int subtree_read(pid_t pid, dev_t device, struct subtree *ret)
+int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret)
 {
         char path[64];
 
-        *ret = (struct subtree){.device = device};
+        *ret = (struct mount_subtree){.device = device};
         if (pid == getpid())
                 text_copy(path, sizeof(path), "/proc/self/mountinfo");
         else
@@ -59,29 +59,29 @@ int subtree_read(pid_t pid, dev_t device, struct subtree *ret)
         if (!ret->entry)
                 abort();
         for (size_t i = 0; i < t->count; i++)
-                if (mount_is_of(&t->entry[i], device))
+                if (mount_matches_device(&t->entry[i], device))
                         ret->entry[ret->count++] = &t->entry[i];
         for (size_t k = 0; ret->entry[k] && mount_point[0]; k++) {
                 const struct mount_entry *parent = ret->entry[k];
-                for (size_t i = 0; i < t->count && mount_path_is_in(parent->point, mount_point); i++)
-                        if (t->entry[i].parent == parent->id && !find_id(ret, t->entry[i].id))
+                for (size_t i = 0; i < t->count && mount_path_is_within(parent->point, mount_point); i++)
+                        if (t->entry[i].parent == parent->id && !find_mount_by_id(ret, t->entry[i].id))
                                 ret->entry[ret->count++] = &t->entry[i];
         }
         return 0;
 }
 
-void subtree_free(struct subtree *s)
+void subtree_free(struct mount_subtree *s)
 {
         mount_table_free(&s->table);
         free(s->entry);
-        *s = (struct subtree){0};
+        *s = (struct mount_subtree){0};
 }
 
 /* Changes into the parent directory of a mount point, verifies that it is the expected directory, and returns
  * the mount point's name relative to it. The caller unmounts by that name instead of by the full path. Users
  * may own the directories above a mount point, and could replace one with a symbolic link to make root
  * unmount something else. Returns NULL and sets errno if the path does not lead to this mount. */
-static const char *enter_parent(const struct mount_entry *e)
+static const char *chdir_to_parent(const struct mount_entry *e)
 {
         char parent[PATH_MAX], actual[PATH_MAX];
         const char *slash = strrchr(e->point, '/');
@@ -111,33 +111,33 @@ static const char *enter_parent(const struct mount_entry *e)
  * slave mount, which propagates nothing. A parent that is hidden by another mount cannot be reached by its
  * path, so the change is then applied recursively to its nearest visible ancestor. Returns 0 or a negative
  * errno. */
-static int stop_propagation(const struct subtree *s, const struct mount_entry *e)
+static int stop_propagation(const struct mount_subtree *s, const struct mount_entry *e)
 {
-        const struct mount_entry *above = find_id(s, e->parent);
+        const struct mount_entry *above = find_mount_by_id(s, e->parent);
 
-        if (!above || mount_is_of(above, s->device))
+        if (!above || mount_matches_device(above, s->device))
                 return 0;
-        for (size_t depth = 0; above && cover_of(&s->table, above); depth++)
-                above = depth < s->count ? find_id(s, above->parent) : NULL;
+        for (size_t depth = 0; above && mount_find_overmount(&s->table, above); depth++)
+                above = depth < s->count ? find_mount_by_id(s, above->parent) : NULL;
         if (!above)
                 return -EBUSY;
-        const char *name = enter_parent(above);
+        const char *name = chdir_to_parent(above);
         return name && mount("none", name, NULL, MS_REC | MS_SLAVE, NULL) == 0 ? 0 : -errno;
 }
 
-static int unmount_entry(const struct subtree *s, const struct mount_entry *e)
+static int unmount_entry(const struct mount_subtree *s, const struct mount_entry *e)
 {
         int error = stop_propagation(s, e);
 
         if (!error) {
-                const char *name = enter_parent(e);
+                const char *name = chdir_to_parent(e);
                 error = name && umount2(name, UMOUNT_NOFOLLOW) == 0 ? 0 : -errno;
         }
         (void)!chdir("/");
         return error;
 }
 
-static bool is_leaf(const struct subtree *s, const struct mount_entry *e)
+static bool is_leaf(const struct mount_subtree *s, const struct mount_entry *e)
 {
         for (size_t i = 0; i < s->count; i++)
                 if (s->entry[i]->parent == e->id)
@@ -145,14 +145,14 @@ static bool is_leaf(const struct subtree *s, const struct mount_entry *e)
         return true;
 }
 
-int subtree_unmount_one(const struct subtree *s, char failed[static PATH_MAX])
+int subtree_unmount_one(const struct mount_subtree *s, char failed[static PATH_MAX])
 {
         int error = 0;
 
         text_copy(failed, PATH_MAX, s->count > 0 ? s->entry[0]->point : "");
         for (size_t i = s->count; i-- > 0;) {
                 const struct mount_entry *e = s->entry[i];
-                if (!is_leaf(s, e) || cover_of(&s->table, e))
+                if (!is_leaf(s, e) || mount_find_overmount(&s->table, e))
                         continue;
                 int result = unmount_entry(s, e);
                 if (result == 0)

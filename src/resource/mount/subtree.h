@@ -7,7 +7,7 @@
 
 #include <limits.h>
 
-struct subtree {
+struct mount_subtree {
         dev_t device;
         struct mount_table table;
         size_t count;
@@ -19,16 +19,16 @@ struct subtree {
 void subtree_set_mount_point(const char *directory);
 
 /* Reads the subtree as process `pid` sees it. Returns 0, or a negative errno and an empty subtree. */
-int subtree_read(pid_t pid, dev_t device, struct subtree *ret);
-void subtree_free(struct subtree *s);
+int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret);
+void subtree_free(struct mount_subtree *s);
 
-bool subtree_has_id(const struct subtree *s, int id);
+bool subtree_has_id(const struct mount_subtree *s, int id);
 /* Returns true if the path is at or below one of the mount points. No file is accessed. */
-bool subtree_has_path(const struct subtree *s, const char *path);
+bool subtree_has_path(const struct mount_subtree *s, const char *path);
 
 /* Unmounts one mount of the subtree that has no mounts below it, in the caller's namespace. Changes the
  * working directory. Returns 0, or a negative errno with the path of a remaining mount in `failed`.
  *
  * The caller must read the subtree again before the next call. Mount propagation may have removed further
  * mounts, and their paths would then lead to other file systems. */
-int subtree_unmount_one(const struct subtree *s, char failed[static PATH_MAX]);
+int subtree_unmount_one(const struct mount_subtree *s, char failed[static PATH_MAX]);

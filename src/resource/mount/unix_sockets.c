@@ -17,14 +17,14 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define PROC_PATH 64
+#define PROC_PATH_SIZE 64
 
 /* Returns true if the descriptor of process `pid` is a Unix socket. The test uses only /proc, without copying
  * the descriptor into this process. Copying a network socket would move it into this process's traffic class,
  * so the caller must copy only Unix sockets. */
 static bool is_unix_socket(pid_t pid, const char *descriptor)
 {
-        char path[PROC_PATH + NAME_MAX], text[16];
+        char path[PROC_PATH_SIZE + NAME_MAX], text[16];
 
         text_format(path, sizeof(path), "/proc/%d/fd/%s", pid, descriptor);
         return readlink(path, text, sizeof(text)) > 8 && memcmp(text, "socket:[", 8) == 0 &&
@@ -32,7 +32,7 @@ static bool is_unix_socket(pid_t pid, const char *descriptor)
                memcmp(text, "UNIX", 4) == 0;
 }
 
-static bool read_bound_file(int process, int descriptor, struct statx *ret)
+static bool stat_bound_file(int process, int descriptor, struct statx *ret)
 {
         int copy = (int)syscall(SYS_pidfd_getfd, process, descriptor, 0);
         int domain = AF_UNSPEC;
@@ -51,9 +51,10 @@ static bool read_bound_file(int process, int descriptor, struct statx *ret)
         return bound;
 }
 
-bool sockets_match(pid_t pid, bool (*matches)(const struct statx *file, const void *user), const void *user)
+bool unix_sockets_any_match(pid_t pid, bool (*matches)(const struct statx *file, const void *user),
+                            const void *user)
 {
-        char path[PROC_PATH];
+        char path[PROC_PATH_SIZE];
         struct dirent *entry;
         struct statx file;
         bool found = false;
@@ -65,7 +66,7 @@ bool sockets_match(pid_t pid, bool (*matches)(const struct statx *file, const vo
         DIR *d = opendir(path);
         while (d && !found && (entry = readdir(d)))
                 found = is_unix_socket(pid, entry->d_name) &&
-                        read_bound_file(process, atoi(entry->d_name), &file) && matches(&file, user);
+                        stat_bound_file(process, atoi(entry->d_name), &file) && matches(&file, user);
         if (d)
                 closedir(d);
         close(process);

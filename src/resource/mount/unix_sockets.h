@@ -8,4 +8,5 @@
 
 /* Returns true if `matches` accepts the file to which one of the process's sockets is bound. `matches`
  * receives the file's device and mount ID. Requires Linux 5.6. */
-bool sockets_match(pid_t pid, bool (*matches)(const struct statx *file, const void *user), const void *user);
+bool unix_sockets_any_match(pid_t pid, bool (*matches)(const struct statx *file, const void *user),
+                            const void *user);

@@ -13,23 +13,23 @@
  * because the grace period begins when the server starts, but clients can connect only after the virtual IP
  * and all resources before it have started. A client that misses the grace period gets errors permanently. A
  * generous value costs little, because the period ends as soon as all clients have reclaimed their locks. */
-#define GRACE_MORE 30
+#define GRACE_EXTRA_S 30
 /* The minimum NFS lease time, in seconds. Linux clients renew their lease after two thirds of its time, but
  * never sooner than after five seconds. With a shorter lease time, a client that is idle for a while would
  * lose its locks and get errors. */
-#define LEASE_LEAST 10
-#define LEASE_MAX   120 /* ganesha's limit. */
+#define LEASE_MIN_S 10
+#define LEASE_MAX_S 120 /* ganesha's limit. */
 
 /* Returns the export ID. The ID is part of the clients' file handles, so it is derived from the path and not
  * from the order of the exports. */
-static unsigned number_of(const char *path)
+static unsigned export_id(const char *path)
 {
-        return text_id(path) % 65535 + 1;
+        return text_hash(path) % 65535 + 1;
 }
 
 /* Returns `client` in the form that ganesha's configuration requires. ganesha rejects a network with a prefix
  * length of 0, so such a network is written as its two halves. */
-static const char *client_text(const char *client)
+static const char *format_client(const char *client)
 {
         const char *bits = strchr(client, '/');
 
@@ -38,7 +38,7 @@ static const char *client_text(const char *client)
         return strchr(client, ':') ? "::/1, 8000::/1" : "0.0.0.0/1, 128.0.0.0/1";
 }
 
-static void write_clients(const struct server *s, FILE *to)
+static void write_clients(const struct nfs_server *s, FILE *to)
 {
         const char *separator = "";
         char client[PATH_MAX];
@@ -46,8 +46,8 @@ static void write_clients(const struct server *s, FILE *to)
         if (!s->clients[0])
                 return;
         fputs("  CLIENT { Clients = ", to);
-        for (const char *at = s->clients; next_line(&at, client);) {
-                fprintf(to, "%s%s", separator, client_text(client));
+        for (const char *at = s->clients; nfs_next_line(&at, client);) {
+                fprintf(to, "%s%s", separator, format_client(client));
                 separator = ", ";
         }
         fprintf(to, "; Access_Type = %s;%s }\n", s->read_only ? "RO" : "RW",
@@ -56,10 +56,10 @@ static void write_clients(const struct server *s, FILE *to)
          * uses the first block that matches, so it cannot reduce the rights of a configured client with the
          * same address. */
         fprintf(to, "  CLIENT { Clients = %s; Access_Type = MDONLY_RO; Squash = All_Squash; }\n",
-                probe_address(s));
+                nfs_probe_address(s));
 }
 
-static void write_export(const struct server *s, const char *path, FILE *to)
+static void write_export(const struct nfs_server *s, const char *path, FILE *to)
 {
         const char *access = s->clients[0] ? "None" : s->read_only ? "RO" : "RW";
         char real[PATH_MAX];
@@ -67,27 +67,27 @@ static void write_export(const struct server *s, const char *path, FILE *to)
         fprintf(to,
                 "EXPORT {\n  Export_Id = %u; Path = \"%s\"; Pseudo = \"%s\"; Access_Type = %s;\n"
                 "  Squash = %s; SecType = sys; Filesystem_Id = %u.%u; FSAL { Name = VFS; }\n",
-                number_of(path), export_directory(s, path, real), path, access, s->squash, text_id(s->name),
-                number_of(path));
+                export_id(path), nfs_resolve_export_path(s, path, real), path, access, s->squash,
+                text_hash(s->name), export_id(path));
         if (s->nfsv3)
                 fputs("  Protocols = 3, 4;\n", to);
         write_clients(s, to);
         fputs("}\n", to);
 }
 
-int settings_grace_period(const struct server *s)
+int nfs_grace_period(const struct nfs_server *s)
 {
-        return (s->lease < LEASE_LEAST ? LEASE_LEAST
-                : s->lease < LEASE_MAX ? s->lease
-                                       : LEASE_MAX) +
-               GRACE_MORE;
+        return (s->lease < LEASE_MIN_S   ? LEASE_MIN_S
+                : s->lease < LEASE_MAX_S ? s->lease
+                                         : LEASE_MAX_S) +
+               GRACE_EXTRA_S;
 }
 
-int settings_write(const struct server *s, FILE *to)
+int nfs_write_ganesha_config(const struct nfs_server *s, FILE *to)
 {
         char path[PATH_MAX];
         unsigned number[EXPORTS_MAX];
-        int grace = settings_grace_period(s);
+        int grace = nfs_grace_period(s);
         size_t count = 0;
 
         fprintf(to, "NFS_CORE_PARAM { NFS_Port = %d; Enable_RQUOTA = false;", s->port);
@@ -102,16 +102,16 @@ int settings_write(const struct server *s, FILE *to)
         /* Without CAP_SYS_RESOURCE, or in a user namespace, NFS-Ganesha 6 cannot mark itself as an I/O
          * flusher, and exits unless this setting allows the failure. Older versions do not know the setting,
          * and only log it. */
-        if (!privilege_has(CAP_SYS_RESOURCE) || privilege_in_user_namespace())
+        if (!privilege_has_capability(CAP_SYS_RESOURCE) || privilege_in_user_namespace())
                 fputs(" Allow_Set_Io_Flusher_Fail = true;", to);
         /* Use the recovery backend "fs_ng". If the server is restarted twice in quick succession, the backend
          * "fs" would forget the clients that have not reconnected between the two starts. */
         fprintf(to,
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",
-                grace - GRACE_MORE, grace, s->state);
-        for (const char *at = s->exports; next_line(&at, path);) {
-                number[count] = number_of(path);
+                grace - GRACE_EXTRA_S, grace, s->state);
+        for (const char *at = s->exports; nfs_next_line(&at, path);) {
+                number[count] = export_id(path);
                 for (size_t i = 0; i < count; i++)
                         if (number[i] == number[count])
                                 return -EEXIST;

@@ -2,11 +2,11 @@
  * of each client that holds one, in the state directory on the group's file system. When the server starts,
  * for example after a failover, haven-nfs moves those records to a second directory. A notifier process then
  * asks the recorded clients to reclaim their locks. */
-#include "resource/agent/agent.h"
-#include "resource/agent/helper.h"
+#include "base/child/environment.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/environment.h"
+#include "resource/agent/agent.h"
+#include "resource/agent/helper.h"
 #include "resource/nfs/nfs.h"
 
 #include <dirent.h>
@@ -22,16 +22,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#define STATD      "/usr/sbin/rpc.statd"
-#define STATD_HOME "/run/statd" /* Inside the private /run of rpc.statd. */
-#define MONITORED  "v3clients"
-#define TO_NOTIFY  "v3notify"
-#define COUNTER    "v3state"
-#define NOBODY     65534
-#define PROBE_MS   1000
-#define CHECK_MS   10000
+#define STATD_PATH            "/usr/sbin/rpc.statd"
+#define STATD_STATE_DIR       "/run/statd" /* Inside the private /run of rpc.statd. */
+#define MONITORED_CLIENTS_DIR "v3clients"
+#define NOTIFY_CLIENTS_DIR    "v3notify"
+#define STATE_NUMBER_FILE     "v3state"
+#define NOBODY_ID             65534
+#define PROBE_TIMEOUT_MS      1000
+#define CHECK_TIMEOUT_MS      10000
 
-static const struct service {
+static const struct rpc_service {
         const char *name;
         uint32_t program, version;
         int port;
@@ -41,69 +41,70 @@ static const struct service {
         {"mount service", RPC_MOUNT, 3, PORT_MOUNT},
 };
 
-static const char *in_state(const struct server *s, const char *name, char path[static PATH_MAX])
+static const char *state_file_path(const struct nfs_server *s, const char *name, char path[static PATH_MAX])
 {
         text_format(path, PATH_MAX, "%s/%s", s->state, name);
         return path;
 }
 
-static const char *record_of(const struct server *s, const char *suffix, char path[static PATH_MAX])
+static const char *pid_file_path(const struct nfs_server *s, const char *suffix, char path[static PATH_MAX])
 {
-        text_format(path, PATH_MAX, "%s.%s", s->record, suffix);
+        text_format(path, PATH_MAX, "%s.%s", s->pid_file, suffix);
         return path;
 }
 
 /* Forks a daemon and records its PID. Returns 0 in the detached child, and the PID in the parent. */
-static pid_t spawn(const struct server *s, const char *name)
+static pid_t fork_daemon(const struct nfs_server *s, const char *name)
 {
         char record[PATH_MAX], log[PATH_MAX], text[16];
         pid_t child = fork();
 
         if (child == 0) {
-                text_format(log, sizeof(log), "%s.%s.log", s->record, name);
-                process_detach(log);
+                text_format(log, sizeof(log), "%s.%s.log", s->pid_file, name);
+                nfs_daemonize(log);
                 return 0;
         }
         size_t n = text_format(text, sizeof(text), "%d\n", child);
-        int error = child == -1 ? -errno : file_replace(record_of(s, name, record), text, n, 0600);
+        int error = child == -1 ? -errno : file_replace(pid_file_path(s, name, record), text, n, 0600);
         if (error)
-                fail(AGENT_FAILED, "cannot start the %s process for NFSv3 locks: %s", name, strerror(-error));
+                agent_fail(AGENT_FAILED, "cannot start the %s process for NFSv3 locks: %s", name,
+                           strerror(-error));
         return child;
 }
 
-bool locks_are_running(const struct server *s)
+bool nfs_locking_is_running(const struct nfs_server *s)
 {
         char path[PATH_MAX];
 
-        return process_find(record_of(s, "statd", path)) != 0;
+        return nfs_find_daemon(pid_file_path(s, "statd", path)) != 0;
 }
 
 /* Must be called before ganesha is stopped. During its shutdown, ganesha tells rpc.statd to delete the client
  * records, which the next server needs for lock recovery. */
-void locks_stop(const struct server *s)
+void nfs_locking_stop(const struct nfs_server *s)
 {
         char path[PATH_MAX];
 
-        process_stop(record_of(s, "statd", path));
-        process_stop(record_of(s, "notifier", path));
+        nfs_stop_daemon(pid_file_path(s, "statd", path));
+        nfs_stop_daemon(pid_file_path(s, "notifier", path));
 }
 
-bool locks_can_start(const struct server *s, bool is_shared, char *why, size_t size)
+bool nfs_locking_can_start(const struct nfs_server *s, bool is_shared, char *why, size_t size)
 {
-        if (access(STATD, X_OK) == -1) {
-                text_copy(why, size, "NFSv3 requires " STATD ", which is not installed");
+        if (access(STATD_PATH, X_OK) == -1) {
+                text_copy(why, size, "NFSv3 requires " STATD_PATH ", which is not installed");
                 return false;
         }
-        for (const struct service *v = services; v < services + COUNT(services); v++) {
-                int port = ask_port(v->program, v->version, PROBE_MS);
+        for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++) {
+                int port = nfs_rpc_get_port(v->program, v->version, PROBE_TIMEOUT_MS);
                 if (port == -1) {
                         text_copy(why, size, "NFSv3 requires rpcbind, which does not answer on port 111");
                         return false;
                 }
                 /* A registered port does not prove that another NFSv3 service is running, because the
                  * registration remains when a daemon is killed. Call the service to be sure. */
-                if (port > 0 && !is_shared && !locks_are_running(s) && !process_find(s->record) &&
-                    ask_program(v->program, v->version, port, PROBE_MS)) {
+                if (port > 0 && !is_shared && !nfs_locking_is_running(s) && !nfs_find_daemon(s->pid_file) &&
+                    nfs_rpc_ping_program(v->program, v->version, port, PROBE_TIMEOUT_MS)) {
                         text_format(why, size,
                                     "another NFSv3 %s is running on port %d, and a node can have only one",
                                     v->name, port);
@@ -113,95 +114,100 @@ bool locks_can_start(const struct server *s, bool is_shared, char *why, size_t s
         return true;
 }
 
-static int open_directory(const struct server *s, const char *name)
+static int open_directory(const struct nfs_server *s, const char *name)
 {
         char path[PATH_MAX];
 
-        in_state(s, name, path);
+        state_file_path(s, name, path);
         int fd = mkdir(path, 0700) == -1 && errno != EEXIST
                          ? -1
                          : open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         if (fd == -1)
-                fail(AGENT_FAILED, "cannot create %s: %s", path, strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot create %s: %s", path, strerror(errno));
         return fd;
 }
 
 /* Gives the directory to the statd user, because rpc.statd runs as the owner of its directory. The user's ID
  * may differ between the nodes. */
-static void give_to_statd(const struct server *s, int directory)
+static void chown_to_statd(const struct nfs_server *s, int directory)
 {
         const struct passwd *user = getpwnam("statd");
 
         user = user ? user : getpwnam("rpcuser");
-        if (fchown(directory, user ? user->pw_uid : NOBODY, user ? user->pw_gid : NOBODY) == -1)
-                fail(AGENT_FAILED, "cannot change the owner of %s/" MONITORED ": %s", s->state,
-                     strerror(errno));
+        if (fchown(directory, user ? user->pw_uid : NOBODY_ID, user ? user->pw_gid : NOBODY_ID) == -1)
+                agent_fail(AGENT_FAILED, "cannot change the owner of %s/" MONITORED_CLIENTS_DIR ": %s",
+                           s->state, strerror(errno));
 }
 
 /* Moves the client records to the notifier's directory. This must happen before ganesha starts, because
  * ganesha then tells rpc.statd to forget all clients. */
-static void retire_records(const struct server *s)
+static void move_records_to_notify_dir(const struct nfs_server *s)
 {
-        int from = open_directory(s, MONITORED), to = open_directory(s, TO_NOTIFY);
+        int from = open_directory(s, MONITORED_CLIENTS_DIR), to = open_directory(s, NOTIFY_CLIENTS_DIR);
         DIR *d = fdopendir(from);
         struct dirent *e;
 
         if (!d)
-                fail(AGENT_FAILED, "cannot read %s/" MONITORED ": %s", s->state, strerror(errno));
+                agent_fail(AGENT_FAILED, "cannot read %s/" MONITORED_CLIENTS_DIR ": %s", s->state,
+                           strerror(errno));
         while ((e = readdir(d)))
                 if (e->d_name[0] != '.' && renameat(from, e->d_name, to, e->d_name) == -1 && errno != ENOENT)
-                        tell("NFSv3 client %s will lose its locks, because its record cannot be moved to %s/" TO_NOTIFY
-                             ": %s",
-                             e->d_name, s->state, strerror(errno));
-        give_to_statd(s, from);
+                        agent_log_event(
+                                "NFSv3 client %s will lose its locks, because its record cannot be moved to %s/" NOTIFY_CLIENTS_DIR
+                                ": %s",
+                                e->d_name, s->state, strerror(errno));
+        chown_to_statd(s, from);
         closedir(d);
         close(to);
 }
 
-static void __attribute__((noreturn)) run_statd(const struct server *s)
+static void __attribute__((noreturn)) run_statd(const struct nfs_server *s)
 {
         char port[8], path[PATH_MAX];
-        char *argv[] = {STATD,      "--foreground", "--no-notify", "--state-directory-path",
-                        STATD_HOME, "--port",       port,          NULL};
+        char *argv[] = {STATD_PATH,      "--foreground", "--no-notify", "--state-directory-path",
+                        STATD_STATE_DIR, "--port",       port,          NULL};
         struct stat st;
 
         text_format(port, sizeof(port), "%d", PORT_STATD);
-        set_apart(s);
-        int records = open(in_state(s, MONITORED, path), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        must(records, path);
-        must(fstat(records, &st), path);
-        must(mkdir(STATD_HOME, 0700), "cannot create " STATD_HOME);
-        must(mkdir(STATD_HOME "/sm", 0700), "cannot create " STATD_HOME "/sm");
-        must(chown(STATD_HOME, st.st_uid, st.st_gid), "cannot change the owner of " STATD_HOME);
-        bind_mount(records, STATD_HOME "/sm");
+        nfs_enter_namespaces(s);
+        int records = open(state_file_path(s, MONITORED_CLIENTS_DIR, path),
+                           O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        nfs_exit_on_error(records, path);
+        nfs_exit_on_error(fstat(records, &st), path);
+        nfs_exit_on_error(mkdir(STATD_STATE_DIR, 0700), "cannot create " STATD_STATE_DIR);
+        nfs_exit_on_error(mkdir(STATD_STATE_DIR "/sm", 0700), "cannot create " STATD_STATE_DIR "/sm");
+        nfs_exit_on_error(chown(STATD_STATE_DIR, st.st_uid, st.st_gid),
+                          "cannot change the owner of " STATD_STATE_DIR);
+        nfs_bind_mount(records, STATD_STATE_DIR "/sm");
         execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
-        must(-1, STATD);
+        nfs_exit_on_error(-1, STATD_PATH);
         _exit(127);
 }
 
-static bool is_available(const struct service *v, int ms)
+static bool is_available(const struct rpc_service *v, int ms)
 {
-        return ask_port(v->program, v->version, ms) == v->port &&
-               ask_program(v->program, v->version, v->port, ms);
+        return nfs_rpc_get_port(v->program, v->version, ms) == v->port &&
+               nfs_rpc_ping_program(v->program, v->version, v->port, ms);
 }
 
-void locks_start(const struct server *s)
+void nfs_locking_start(const struct nfs_server *s)
 {
         char why[256];
 
-        locks_stop(s);
-        if (!locks_can_start(s, false, why, sizeof(why)))
-                fail(AGENT_FAILED, "%s; see nfsv3 in haven-filesystem(5)", why);
-        retire_records(s);
-        pid_t statd = spawn(s, "statd");
+        nfs_locking_stop(s);
+        if (!nfs_locking_can_start(s, false, why, sizeof(why)))
+                agent_fail(AGENT_FAILED, "%s; see nfsv3 in haven-filesystem(5)", why);
+        move_records_to_notify_dir(s);
+        pid_t statd = fork_daemon(s, "statd");
         if (statd == 0)
                 run_statd(s);
-        while (!is_available(&services[0], PROBE_MS)) {
+        while (!is_available(&services[0], PROBE_TIMEOUT_MS)) {
                 if (waitpid(statd, NULL, WNOHANG) == statd)
-                        fail(AGENT_FAILED,
-                             "rpc.statd exited during startup; check whether port %d is in use, and see %s.statd.log",
-                             PORT_STATD, s->record);
-                usleep(PAUSE);
+                        agent_fail(
+                                AGENT_FAILED,
+                                "rpc.statd exited during startup; check whether port %d is in use, and see %s.statd.log",
+                                PORT_STATD, s->pid_file);
+                usleep(NFS_POLL_INTERVAL_US);
         }
 }
 
@@ -209,10 +215,10 @@ void locks_start(const struct server *s)
  * notification whose number it has already seen, so the number must grow with each start. The protocol
  * requires an odd number for a running server. The number is also derived from the clock, so that it grows
  * even if a full disk prevents saving it. */
-static uint32_t next_state(const struct server *s)
+static uint32_t next_state_number(const struct nfs_server *s)
 {
         char path[PATH_MAX], text[16];
-        ssize_t n = file_read(in_state(s, COUNTER, path), text, sizeof(text) - 1);
+        ssize_t n = file_read(state_file_path(s, STATE_NUMBER_FILE, path), text, sizeof(text) - 1);
         uint32_t by_clock = (uint32_t)time(NULL) * 2 & INT32_MAX;
 
         text[n > 0 ? n : 0] = '\0';
@@ -224,54 +230,57 @@ static uint32_t next_state(const struct server *s)
 
 /* Notifies the clients, and stops rpc.statd when ganesha exits. haven-core notices a failure at once only if
  * all processes of the resource have exited, so rpc.statd must not outlive ganesha. */
-static void __attribute__((noreturn)) run_notifier(const struct server *s, pid_t ganesha, uint32_t state)
+static void __attribute__((noreturn)) run_notifier(const struct nfs_server *s, pid_t ganesha, uint32_t state)
 {
         char path[PATH_MAX];
         struct pollfd exited = {.fd = (int)syscall(SYS_pidfd_open, ganesha, 0), .events = POLLIN};
 
-        must(exited.fd, "cannot watch the process of ganesha");
-        notify_clients(s, in_state(s, TO_NOTIFY, path), state, exited.fd);
+        nfs_exit_on_error(exited.fd, "cannot watch the process of ganesha");
+        nfs_notify_clients(s, state_file_path(s, NOTIFY_CLIENTS_DIR, path), state, exited.fd);
         while (poll(&exited, 1, -1) == -1 && errno == EINTR)
                 ;
-        process_stop(record_of(s, "statd", path));
+        nfs_stop_daemon(pid_file_path(s, "statd", path));
         _exit(0);
 }
 
-void locks_recover(const struct server *s, pid_t ganesha)
+void nfs_locking_recover(const struct nfs_server *s, pid_t ganesha)
 {
-        uint32_t state = next_state(s);
+        uint32_t state = next_state_number(s);
 
         /* Wait until all services are registered, because a client does not repeat a reclaim that rpcbind has
          * refused. */
-        for (const struct service *v = services; v < services + COUNT(services); v++)
-                for (int i = 0; !is_available(v, PROBE_MS); i++) {
-                        if (i == CHECK_MS * 1000 / PAUSE)
-                                fail(AGENT_FAILED, "the NFSv3 %s did not start on port %d; see %s", v->name,
-                                     v->port, s->log);
-                        usleep(PAUSE);
+        for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++)
+                for (int i = 0; !is_available(v, PROBE_TIMEOUT_MS); i++) {
+                        if (i == CHECK_TIMEOUT_MS * 1000 / NFS_POLL_INTERVAL_US)
+                                agent_fail(AGENT_FAILED, "the NFSv3 %s did not start on port %d; see %s",
+                                           v->name, v->port, s->log_path);
+                        usleep(NFS_POLL_INTERVAL_US);
                 }
-        if (spawn(s, "notifier") == 0)
+        if (fork_daemon(s, "notifier") == 0)
                 run_notifier(s, ganesha, state);
 }
 
-void locks_check(const struct server *s)
+void nfs_locking_check(const struct nfs_server *s)
 {
         char path[PATH_MAX];
 
-        for (const struct service *v = services; v < services + COUNT(services); v++) {
-                int port = ask_port(v->program, v->version, CHECK_MS);
+        for (const struct rpc_service *v = services; v < services + ARRAY_SIZE(services); v++) {
+                int port = nfs_rpc_get_port(v->program, v->version, CHECK_TIMEOUT_MS);
                 if (port == -1)
-                        fail(AGENT_FAILED,
-                             "NFSv3 clients cannot mount or lock, because rpcbind does not answer; run: systemctl enable --now rpcbind");
+                        agent_fail(
+                                AGENT_FAILED,
+                                "NFSv3 clients cannot mount or lock, because rpcbind does not answer; run: systemctl enable --now rpcbind");
                 if (port != v->port)
-                        fail(AGENT_FAILED,
-                             "the NFSv3 %s is no longer registered with rpcbind; it has exited, rpcbind was restarted, or another NFSv3 service was started on this node",
-                             v->name);
-                if (!ask_program(v->program, v->version, port, CHECK_MS))
-                        fail(AGENT_FAILED, "the NFSv3 %s does not respond on port %d", v->name, port);
+                        agent_fail(
+                                AGENT_FAILED,
+                                "the NFSv3 %s is no longer registered with rpcbind; it has exited, rpcbind was restarted, or another NFSv3 service was started on this node",
+                                v->name);
+                if (!nfs_rpc_ping_program(v->program, v->version, port, CHECK_TIMEOUT_MS))
+                        agent_fail(AGENT_FAILED, "the NFSv3 %s does not respond on port %d", v->name, port);
         }
-        if (!process_find(record_of(s, "notifier", path)))
-                fail(AGENT_FAILED,
-                     "the process that asks NFSv3 clients to reclaim their locks has exited; see %s.log",
-                     path);
+        if (!nfs_find_daemon(pid_file_path(s, "notifier", path)))
+                agent_fail(
+                        AGENT_FAILED,
+                        "the process that asks NFSv3 clients to reclaim their locks has exited; see %s.log",
+                        path);
 }

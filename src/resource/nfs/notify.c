@@ -20,11 +20,11 @@
 #define RETRY_MS 1000 /* Retry interval during the grace period. */
 /* Retry interval after the grace period. It is longer, because a client that is notified this late cannot
  * reclaim its locks, and only learns that they are lost. */
-#define LATE_RETRY_MS   30000
-#define GIVE_UP_MS      (15 * 60 * 1000)
-#define PACKET_MAX      512
-#define RPCBIND_GETADDR 3
-#define SM_NOTIFY       6
+#define LATE_RETRY_MS     30000
+#define NOTIFY_TIMEOUT_MS (15 * 60 * 1000)
+#define PACKET_MAX        512
+#define RPCBIND_GETADDR   3
+#define SM_NOTIFY         6
 
 struct notification {
         struct ip client;
@@ -42,7 +42,7 @@ struct notifier {
         struct notification *list;
 };
 
-static void *grow(void *array, size_t count, size_t size)
+static void *resize_array(void *array, size_t count, size_t size)
 {
         array = reallocarray(array, count, size);
         if (!array)
@@ -50,17 +50,17 @@ static void *grow(void *array, size_t count, size_t size)
         return array;
 }
 
-static void add_sources(struct notifier *n, const struct server *s, int cancel)
+static void add_source_addresses(struct notifier *n, const struct nfs_server *s, int cancel)
 {
         char line[PATH_MAX];
         struct ip ip;
 
-        for (const char *at = s->virtual_ips; next_line(&at, line);)
+        for (const char *at = s->virtual_ips; nfs_next_line(&at, line);)
                 if (ip_parse(line, &ip) == 0) {
-                        n->source = grow(n->source, n->source_count + 1, sizeof(ip));
+                        n->source = resize_array(n->source, n->source_count + 1, sizeof(ip));
                         n->source[n->source_count++] = ip;
                 }
-        n->socket = grow(NULL, n->source_count + 1, sizeof(*n->socket));
+        n->socket = resize_array(NULL, n->source_count + 1, sizeof(*n->socket));
         for (size_t i = 0; i <= n->source_count; i++)
                 n->socket[i] = (struct pollfd){.fd = i < n->source_count ? -1 : cancel, .events = POLLIN};
 }
@@ -80,14 +80,14 @@ static void add_client(struct notifier *n, const char *address)
                         return;
         for (size_t i = 0; i < n->source_count; i++)
                 if (n->source[i].family == client.family) {
-                        n->list = grow(n->list, n->count + 1, sizeof(*n->list));
+                        n->list = resize_array(n->list, n->count + 1, sizeof(*n->list));
                         n->list[n->count++] = (struct notification){.client = client, .source = i};
                 }
 }
 
 /* Adds the clients in one record file. The sixth field of each line is the client's address. The file name is
  * not used, because a power failure can leave a record under its temporary name. */
-static void read_record(struct notifier *n, int directory, const char *name)
+static void read_client_record(struct notifier *n, int directory, const char *name)
 {
         char text[4096], address[64], *rest = text;
         int fd = openat(directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -102,7 +102,7 @@ static void read_record(struct notifier *n, int directory, const char *name)
                         add_client(n, address);
 }
 
-static void bind_sources(struct notifier *n)
+static void bind_source_sockets(struct notifier *n)
 {
         struct sockaddr_storage address;
 
@@ -128,24 +128,24 @@ static void send_call(const struct notifier *n, size_t index)
         uint32_t id = n->first_id + (uint32_t)index * 2;
         uint8_t packet[PACKET_MAX];
         struct sockaddr_storage to;
-        char name[IP_TEXT];
-        struct writer w;
+        char name[IP_TEXT_SIZE];
+        struct state_writer w;
 
         writer_init(&w, packet, sizeof(packet));
         if (t->port) {
-                rpc_put_call(&w, &(struct rpc_call){id + 1, RPC_STATD, 1, SM_NOTIFY, false});
+                nfs_rpc_put_call(&w, &(struct rpc_call){id + 1, RPC_STATD, 1, SM_NOTIFY, false});
                 ip_format(&n->source[t->source], name);
-                rpc_put_string(&w, name, strlen(name));
-                put_u32(&w, n->state);
+                nfs_rpc_put_string(&w, name, strlen(name));
+                writer_put_u32(&w, n->state);
         } else if (t->client.family == AF_INET) {
-                rpc_put_call(&w, &(struct rpc_call){id, RPC_RPCBIND, 2, RPCBIND_GETPORT, false});
-                rpc_put_mapping(&w, RPC_STATD, 1, IPPROTO_UDP);
+                nfs_rpc_put_call(&w, &(struct rpc_call){id, RPC_RPCBIND, 2, RPCBIND_GETPORT, false});
+                nfs_rpc_put_mapping(&w, RPC_STATD, 1, IPPROTO_UDP);
         } else {
-                rpc_put_call(&w, &(struct rpc_call){id, RPC_RPCBIND, 3, RPCBIND_GETADDR, false});
-                put_u32(&w, RPC_STATD);
-                put_u32(&w, 1);
-                rpc_put_string(&w, "udp6", 4);
-                put_u64(&w, 0); /* An empty address and an empty owner. */
+                nfs_rpc_put_call(&w, &(struct rpc_call){id, RPC_RPCBIND, 3, RPCBIND_GETADDR, false});
+                writer_put_u32(&w, RPC_STATD);
+                writer_put_u32(&w, 1);
+                nfs_rpc_put_string(&w, "udp6", 4);
+                writer_put_u64(&w, 0); /* An empty address and an empty owner. */
         }
         socklen_t size = ip_to_sockaddr(&t->client, t->port ? t->port : PORT_RPCBIND, &to);
         (void)sendto(n->socket[t->source].fd, packet, (size_t)(w.at - packet), 0, (struct sockaddr *)&to,
@@ -157,11 +157,11 @@ static void send_call(const struct notifier *n, size_t index)
 static uint16_t get_port(struct reader *r, int family)
 {
         char text[64];
-        uint32_t value = get_u32(r);
+        uint32_t value = reader_get_u32(r);
 
         if (family == AF_INET)
                 return value <= UINT16_MAX ? (uint16_t)value : 0;
-        const uint8_t *bytes = value < sizeof(text) ? get_bytes(r, value) : NULL;
+        const uint8_t *bytes = value < sizeof(text) ? reader_get_bytes(r, value) : NULL;
         if (!bytes)
                 return 0;
         text_format(text, sizeof(text), "%.*s", (int)value, (const char *)bytes);
@@ -176,8 +176,8 @@ static void receive_reply(struct notifier *n, int fd)
         struct reader r;
 
         reader_init(&r, packet, length > 0 ? (size_t)length : 0);
-        uint32_t id = get_u32(&r) - n->first_id;
-        if (id / 2 >= n->count || !rpc_get_reply(&r))
+        uint32_t id = reader_get_u32(&r) - n->first_id;
+        if (id / 2 >= n->count || !nfs_rpc_get_reply(&r))
                 return;
         struct notification *t = &n->list[id / 2];
         if (id % 2 == 1)
@@ -188,7 +188,7 @@ static void receive_reply(struct notifier *n, int fd)
 
 /* Sends the notifications that are due. Returns true if any is unacknowledged. A retry begins with rpcbind,
  * because the port may have changed. */
-static bool send_due(struct notifier *n, int64_t now, int retry_ms)
+static bool send_due_notifications(struct notifier *n, int64_t now, int retry_ms)
 {
         bool waiting = false;
 
@@ -204,7 +204,7 @@ static bool send_due(struct notifier *n, int64_t now, int retry_ms)
         return waiting;
 }
 
-/* Notifies the clients until all have acknowledged or GIVE_UP_MS has passed. Returns false if canceled. If
+/* Notifies the clients until all have acknowledged or NOTIFY_TIMEOUT_MS has passed. Returns false if canceled. If
  * there are any clients, the function does not return true before the grace period has ended, because the
  * caller then deletes their records. A client that has not yet reclaimed its locks must still be on record if
  * the server moves again. */
@@ -212,10 +212,11 @@ static bool run_notifications(struct notifier *n, int grace_ms)
 {
         int64_t start = clock_now_ms(CLOCK_MONOTONIC);
 
-        for (int64_t elapsed = 0; n->count > 0 && elapsed < GIVE_UP_MS;
+        for (int64_t elapsed = 0; n->count > 0 && elapsed < NOTIFY_TIMEOUT_MS;
              elapsed = clock_now_ms(CLOCK_MONOTONIC) - start) {
-                bind_sources(n);
-                bool waiting = send_due(n, elapsed, elapsed < grace_ms ? RETRY_MS : LATE_RETRY_MS);
+                bind_source_sockets(n);
+                bool waiting =
+                        send_due_notifications(n, elapsed, elapsed < grace_ms ? RETRY_MS : LATE_RETRY_MS);
                 if (!waiting && elapsed >= grace_ms)
                         break;
                 if (poll(n->socket, n->source_count + 1, TICK_MS) <= 0)
@@ -229,22 +230,22 @@ static bool run_notifications(struct notifier *n, int grace_ms)
         return true;
 }
 
-void notify_clients(const struct server *s, const char *directory, uint32_t state, int cancel)
+void nfs_notify_clients(const struct nfs_server *s, const char *directory, uint32_t state, int cancel)
 {
         struct notifier n = {.state = state};
-        char client[IP_TEXT], source[IP_TEXT];
+        char client[IP_TEXT_SIZE], source[IP_TEXT_SIZE];
         DIR *d = opendir(directory);
         struct dirent *e;
 
         if (!d) {
-                must(-1, directory);
+                nfs_exit_on_error(-1, directory);
                 return;
         }
         (void)!getrandom(&n.first_id, sizeof(n.first_id), GRND_NONBLOCK);
-        add_sources(&n, s, cancel);
+        add_source_addresses(&n, s, cancel);
         while ((e = readdir(d)))
-                read_record(&n, dirfd(d), e->d_name);
-        if (run_notifications(&n, settings_grace_period(s) * 1000)) {
+                read_client_record(&n, dirfd(d), e->d_name);
+        if (run_notifications(&n, nfs_grace_period(s) * 1000)) {
                 for (const struct notification *t = n.list; t && t < n.list + n.count; t++)
                         if (!t->acknowledged)
                                 fprintf(stderr,

@@ -15,11 +15,12 @@
 #include <unistd.h>
 
 #define RPCBIND_SOCKET "/run/rpcbind.sock"
-#define TERM_PAUSES    40 /* Number of PAUSE intervals to wait after SIGTERM before sending SIGKILL. */
+#define SIGTERM_POLLS_MAX                                                                                    \
+        40 /* Number of NFS_POLL_INTERVAL_US intervals to wait after SIGTERM before sending SIGKILL. */
 
 /* Returns true if `pid` is a running ganesha, rpc.statd or haven-nfs process. The test reads the process's
  * executable, which a process that has exited does not have, even before it is reaped. */
-static bool is_daemon(pid_t pid)
+static bool is_nfs_daemon(pid_t pid)
 {
         char path[64], program[PATH_MAX];
 
@@ -30,82 +31,85 @@ static bool is_daemon(pid_t pid)
                strstr(program, "/rpc.statd");
 }
 
-pid_t process_find(const char *record)
+pid_t nfs_find_daemon(const char *record)
 {
         char text[16];
         ssize_t n = file_read(record, text, sizeof(text) - 1);
 
         text[n > 0 ? n : 0] = '\0';
         pid_t pid = atoi(text);
-        return is_daemon(pid) ? pid : 0;
+        return is_nfs_daemon(pid) ? pid : 0;
 }
 
-void process_stop(const char *record)
+void nfs_stop_daemon(const char *record)
 {
         pid_t pid;
 
-        for (int i = 0; (pid = process_find(record)); i++) {
-                if (i == 0 || i > TERM_PAUSES)
+        for (int i = 0; (pid = nfs_find_daemon(record)); i++) {
+                if (i == 0 || i > SIGTERM_POLLS_MAX)
                         kill(pid, i == 0 ? SIGTERM : SIGKILL);
-                usleep(PAUSE);
+                usleep(NFS_POLL_INTERVAL_US);
         }
         unlink(record);
 }
 
-void process_detach(const char *log_path)
+void nfs_daemonize(const char *log_path)
 {
         int null = open("/dev/null", O_RDWR),
             log = open(log_path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, 0600);
 
         setsid();
-        must(log, "cannot open the log file of the NFS server");
+        nfs_exit_on_error(log, "cannot open the log file of the NFS server");
         dup2(null, 0);
         dup2(log, 1);
         dup2(log, 2);
         close_range(3, ~0U, 0);
-        must(chdir("/"), "cannot change the working directory to /");
+        nfs_exit_on_error(chdir("/"), "cannot change the working directory to /");
 }
 
-void must(int result, const char *what)
+void nfs_exit_on_error(int result, const char *what)
 {
-        char cause[PRIVILEGE_TEXT];
+        char cause[PRIVILEGE_TEXT_SIZE];
         int error = -errno;
 
         if (result != -1)
                 return;
         fprintf(stderr, "\n0 : haven-nfs :FATAL :%s: %s\n", what,
-                error == -EPERM && !privilege_has(CAP_SYS_ADMIN)
-                        ? privilege_explain(CAP_SYS_ADMIN, error, cause)
+                error == -EPERM && !privilege_has_capability(CAP_SYS_ADMIN)
+                        ? privilege_explain_error(CAP_SYS_ADMIN, error, cause)
                         : strerror(-error));
         _exit(127);
 }
 
-void bind_mount(int source, const char *target)
+void nfs_bind_mount(int source, const char *target)
 {
         char path[32];
 
         text_format(path, sizeof(path), "/proc/self/fd/%d", source);
-        must(mount(path, target, NULL, MS_BIND, NULL), target);
+        nfs_exit_on_error(mount(path, target, NULL, MS_BIND, NULL), target);
         close(source);
 }
 
 /* Gives the process a private host name and /run, so that two servers share neither a D-Bus name nor a file
  * there. Also hides /etc/resolv.conf, because a hanging DNS lookup would keep clients waiting. */
-void set_apart(const struct server *s)
+void nfs_enter_namespaces(const struct nfs_server *s)
 {
-        must(unshare(CLONE_NEWUTS | CLONE_NEWNS),
-             "cannot create the private host name (UTS) and mount namespaces in which the NFS server runs");
-        must(sethostname(s->name, strlen(s->name)), "cannot set the host name of the NFS server");
-        must(mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL),
-             "cannot stop mounts in the NFS server's mount namespace from propagating to the host");
+        nfs_exit_on_error(
+                unshare(CLONE_NEWUTS | CLONE_NEWNS),
+                "cannot create the private host name (UTS) and mount namespaces in which the NFS server runs");
+        nfs_exit_on_error(sethostname(s->name, strlen(s->name)),
+                          "cannot set the host name of the NFS server");
+        nfs_exit_on_error(
+                mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL),
+                "cannot stop mounts in the NFS server's mount namespace from propagating to the host");
         int rpcbind = s->nfsv3 ? open(RPCBIND_SOCKET, O_PATH | O_CLOEXEC) : -1;
-        must(mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=16m"),
-             "cannot mount a tmpfs on /run in the NFS server's mount namespace");
-        must(mkdir("/run/ganesha", 0755), "cannot create /run/ganesha");
+        nfs_exit_on_error(mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=16m"),
+                          "cannot mount a tmpfs on /run in the NFS server's mount namespace");
+        nfs_exit_on_error(mkdir("/run/ganesha", 0755), "cannot create /run/ganesha");
         if (s->nfsv3) {
-                must(rpcbind, "cannot open " RPCBIND_SOCKET);
-                must(mknod(RPCBIND_SOCKET, S_IFREG | 0600, 0), "cannot create " RPCBIND_SOCKET);
-                bind_mount(rpcbind, RPCBIND_SOCKET);
+                nfs_exit_on_error(rpcbind, "cannot open " RPCBIND_SOCKET);
+                nfs_exit_on_error(mknod(RPCBIND_SOCKET, S_IFREG | 0600, 0), "cannot create " RPCBIND_SOCKET);
+                nfs_bind_mount(rpcbind, RPCBIND_SOCKET);
         }
         int fd = open("/run/no-resolver", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
         close(fd);

@@ -20,7 +20,7 @@ enum { PROCEDURE_NULL = 0, PROCEDURE_COMPOUND = 1 };
 enum { AUTH_NONE = 0, AUTH_SYS = 1 };
 enum { OP_GETFH = 10, OP_LOOKUP = 15, OP_PUTROOTFH = 24 };
 
-const char *probe_address(const struct server *s)
+const char *nfs_probe_address(const struct nfs_server *s)
 {
         /* If the server listens on a wildcard address, use the loopback address. A wildcard is not a valid
          * source address. The result is also added to the exports' lists of clients, where a wildcard would
@@ -30,18 +30,18 @@ const char *probe_address(const struct server *s)
         return s->address[0] && strcmp(s->address, "0.0.0.0") != 0 ? s->address : "127.0.0.1";
 }
 
-/* Connects to the server. The source address is also probe_address(), because the exports admit that
+/* Connects to the server. The source address is also nfs_probe_address(), because the exports admit that
  * address. */
-static int connect_to(const struct server *s, int ms)
+static int connect_to_server(const struct nfs_server *s, int ms)
 {
         struct sockaddr_in6 six = {.sin6_family = AF_INET6};
         struct sockaddr_in four = {.sin_family = AF_INET};
-        bool is_six = inet_pton(AF_INET6, probe_address(s), &six.sin6_addr) == 1;
+        bool is_six = inet_pton(AF_INET6, nfs_probe_address(s), &six.sin6_addr) == 1;
         struct timeval limit = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000};
         void *address = is_six ? (void *)&six : (void *)&four;
         socklen_t size = is_six ? sizeof(six) : sizeof(four);
 
-        inet_pton(AF_INET, probe_address(s), &four.sin_addr);
+        inet_pton(AF_INET, nfs_probe_address(s), &four.sin_addr);
         int fd = socket(is_six ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
                 return -1;
@@ -55,74 +55,75 @@ static int connect_to(const struct server *s, int ms)
         return -1;
 }
 
-static void put_zeros(struct writer *w, size_t count)
+static void put_zeros(struct state_writer *w, size_t count)
 {
         while (count-- > 0)
-                put_u8(w, 0);
+                writer_put_u8(w, 0);
 }
 
-void rpc_put_call(struct writer *w, const struct rpc_call *call)
+void nfs_rpc_put_call(struct state_writer *w, const struct rpc_call *call)
 {
         /* Length of the AUTH_SYS credentials. They are sent as all zeros, which means root without a host
          * name. */
         uint32_t credentials = call->as_root ? 20 : 0;
 
-        put_u32(w, call->id);
-        put_u32(w, 0); /* Message type: call. */
-        put_u32(w, 2); /* RPC version. */
-        put_u32(w, call->program);
-        put_u32(w, call->version);
-        put_u32(w, call->procedure);
-        put_u32(w, credentials ? AUTH_SYS : AUTH_NONE);
-        put_u32(w, credentials);
+        writer_put_u32(w, call->id);
+        writer_put_u32(w, 0); /* Message type: call. */
+        writer_put_u32(w, 2); /* RPC version. */
+        writer_put_u32(w, call->program);
+        writer_put_u32(w, call->version);
+        writer_put_u32(w, call->procedure);
+        writer_put_u32(w, credentials ? AUTH_SYS : AUTH_NONE);
+        writer_put_u32(w, credentials);
         put_zeros(w, credentials);
-        put_u32(w, AUTH_NONE); /* The verifier. */
-        put_u32(w, 0);
+        writer_put_u32(w, AUTH_NONE); /* The verifier. */
+        writer_put_u32(w, 0);
 }
 
-void rpc_put_string(struct writer *w, const char *text, size_t length)
+void nfs_rpc_put_string(struct state_writer *w, const char *text, size_t length)
 {
-        put_u32(w, (uint32_t)length);
-        put_bytes(w, text, length);
+        writer_put_u32(w, (uint32_t)length);
+        writer_put_bytes(w, text, length);
         put_zeros(w, (4 - length % 4) % 4);
 }
 
-void rpc_put_mapping(struct writer *w, uint32_t program, uint32_t version, uint32_t protocol)
+void nfs_rpc_put_mapping(struct state_writer *w, uint32_t program, uint32_t version, uint32_t protocol)
 {
-        put_u32(w, program);
-        put_u32(w, version);
-        put_u32(w, protocol);
-        put_u32(w, 0);
+        writer_put_u32(w, program);
+        writer_put_u32(w, version);
+        writer_put_u32(w, protocol);
+        writer_put_u32(w, 0);
 }
 
-bool rpc_get_reply(struct reader *r)
+bool nfs_rpc_get_reply(struct reader *r)
 {
-        uint32_t direction = get_u32(r);
+        uint32_t direction = reader_get_u32(r);
 
-        if (direction != 1 || get_u32(r) != 0) /* Not a reply, or the call was denied. */
+        if (direction != 1 || reader_get_u32(r) != 0) /* Not a reply, or the call was denied. */
                 return false;
-        (void)get_u32(r); /* Skip the verifier. */
-        (void)get_bytes(r, ((size_t)get_u32(r) + 3) / 4 * 4);
-        return get_u32(r) == 0 && !r->failed;
+        (void)reader_get_u32(r); /* Skip the verifier. */
+        (void)reader_get_bytes(r, ((size_t)reader_get_u32(r) + 3) / 4 * 4);
+        return reader_get_u32(r) == 0 && !r->failed;
 }
 
-static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t program, uint32_t version,
-                       uint32_t procedure)
+static void begin_call(struct state_writer *w, uint8_t call[static CALL_MAX], uint32_t program,
+                       uint32_t version, uint32_t procedure)
 {
         writer_init(w, call, CALL_MAX);
-        put_u32(w, 0); /* The record mark, which exchange() fills in. */
-        rpc_put_call(w, &(struct rpc_call){CALL_ID, program, version, procedure,
-                                           program == RPC_NFS && procedure != PROCEDURE_NULL});
+        writer_put_u32(w, 0); /* The record mark, which send_and_receive() fills in. */
+        nfs_rpc_put_call(w, &(struct rpc_call){CALL_ID, program, version, procedure,
+                                               program == RPC_NFS && procedure != PROCEDURE_NULL});
 }
 
 /* Sends the call that `w` has written. Returns true if the server has replied to it. `r` is then positioned
  * after the reply's ID. */
-static bool exchange(const struct server *s, int ms, uint8_t *call, const struct writer *w, struct reader *r)
+static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, const struct state_writer *w,
+                             struct reader *r)
 {
         static uint8_t reply[REPLY_MAX];
         size_t length = (size_t)(w->at - call);
         uint32_t mark = htonl(LAST_FRAGMENT | (uint32_t)(length - sizeof(mark)));
-        int fd = w->failed ? -1 : connect_to(s, ms);
+        int fd = w->failed ? -1 : connect_to_server(s, ms);
 
         if (fd == -1)
                 return false;
@@ -133,69 +134,70 @@ static bool exchange(const struct server *s, int ms, uint8_t *call, const struct
         replied = replied && length <= REPLY_MAX && recv(fd, reply, length, MSG_WAITALL) == (ssize_t)length;
         close(fd);
         reader_init(r, reply, replied ? length : 0);
-        return get_u32(r) == CALL_ID;
+        return reader_get_u32(r) == CALL_ID;
 }
 
-bool ask_null(const struct server *s, int ms)
+bool nfs_rpc_ping_server(const struct nfs_server *s, int ms)
 {
         uint8_t call[CALL_MAX];
-        struct writer w;
+        struct state_writer w;
         struct reader r;
 
         begin_call(&w, call, RPC_NFS, 4, PROCEDURE_NULL);
         /* Accept any reply, even an error. A server that does not support NFS version 4 still shows by its
          * reply that the port is in use. */
-        return exchange(s, ms, call, &w, &r);
+        return send_and_receive(s, ms, call, &w, &r);
 }
 
-bool ask_program(uint32_t program, uint32_t version, int port, int ms)
+bool nfs_rpc_ping_program(uint32_t program, uint32_t version, int port, int ms)
 {
         uint8_t call[CALL_MAX];
-        struct writer w;
+        struct state_writer w;
         struct reader r;
 
         begin_call(&w, call, program, version, PROCEDURE_NULL);
-        return exchange(&(struct server){.address = "", .port = port}, ms, call, &w, &r) && rpc_get_reply(&r);
+        return send_and_receive(&(struct nfs_server){.address = "", .port = port}, ms, call, &w, &r) &&
+               nfs_rpc_get_reply(&r);
 }
 
-int ask_port(uint32_t program, uint32_t version, int ms)
+int nfs_rpc_get_port(uint32_t program, uint32_t version, int ms)
 {
         uint8_t call[CALL_MAX];
-        struct writer w;
+        struct state_writer w;
         struct reader r;
 
         begin_call(&w, call, RPC_RPCBIND, 2, RPCBIND_GETPORT);
-        rpc_put_mapping(&w, program, version, IPPROTO_TCP);
-        if (!exchange(&(struct server){.address = "", .port = PORT_RPCBIND}, ms, call, &w, &r) ||
-            !rpc_get_reply(&r))
+        nfs_rpc_put_mapping(&w, program, version, IPPROTO_TCP);
+        if (!send_and_receive(&(struct nfs_server){.address = "", .port = PORT_RPCBIND}, ms, call, &w, &r) ||
+            !nfs_rpc_get_reply(&r))
                 return -1;
-        uint32_t port = get_u32(&r);
+        uint32_t port = reader_get_u32(&r);
         return r.failed || port > UINT16_MAX ? -1 : (int)port;
 }
 
-int ask_lookup(const struct server *s, const char *path, int ms)
+int nfs_rpc_lookup(const struct nfs_server *s, const char *path, int ms)
 {
         uint8_t call[CALL_MAX];
         uint32_t components = 0;
-        struct writer w;
+        struct state_writer w;
         struct reader r;
 
         for (const char *at = path; *at; at++)
                 components += at[0] == '/' && at[1] != '\0';
         begin_call(&w, call, RPC_NFS, 4, PROCEDURE_COMPOUND);
-        put_u32(&w, 0); /* An empty tag. */
-        put_u32(&w, 0); /* Minor version 0, which needs no session. */
-        put_u32(&w, components + 2);
-        put_u32(&w, OP_PUTROOTFH);
+        writer_put_u32(&w, 0); /* An empty tag. */
+        writer_put_u32(&w, 0); /* Minor version 0, which needs no session. */
+        writer_put_u32(&w, components + 2);
+        writer_put_u32(&w, OP_PUTROOTFH);
         for (const char *at = path; components-- > 0;) {
                 size_t length = strcspn(++at, "/");
-                put_u32(&w, OP_LOOKUP);
-                rpc_put_string(&w, at, length);
+                writer_put_u32(&w, OP_LOOKUP);
+                nfs_rpc_put_string(&w, at, length);
                 at += length;
         }
-        put_u32(&w, OP_GETFH);
-        if (!exchange(s, ms, call, &w, &r) || !rpc_get_reply(&r))
+        writer_put_u32(&w, OP_GETFH);
+        if (!send_and_receive(s, ms, call, &w, &r) || !nfs_rpc_get_reply(&r))
                 return -1;
-        uint32_t status = get_u32(&r);
+        uint32_t status = reader_get_u32(&r);
         return r.failed || status > INT32_MAX ? -1 : (int)status;
 }

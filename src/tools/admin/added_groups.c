@@ -11,18 +11,18 @@
 
 /* An explicit start request is needed, because the cluster remembers that a group was stopped before it was
  * removed, for example by a rollback. */
-void added_start(const struct session *s, const struct config *fresh, json_t *added)
+void admin_start_added_groups(const struct admin_session *s, const struct config *fresh, json_t *added)
 {
-        char why[WHY_SIZE];
+        char why[ADMIN_ERROR_SIZE];
 
         for (size_t i = 0; i < fresh->group_count; i++) {
                 const struct config_group *g = &fresh->group[i];
                 if (g->initial_state != INITIAL_STARTED || config_find_group(s->config, g->name) >= 0)
                         continue;
-                json_t *response = havend_ask(
+                json_t *response = admin_daemon_request(
                         s->run_dir, json_pack("{s:s, s:s}", "command", "start", "group", g->name), why);
                 json_array_append_new(added, json_pack("{s:s, s:o*}", "group", g->name, "error",
-                                                       response ? NULL : display_text(why)));
+                                                       response ? NULL : admin_sanitize_text(why)));
                 json_decref(response);
         }
 }
@@ -34,7 +34,7 @@ static bool has_state(const json_t *entry, const char *state)
 
 /* Copies the group's state from `status` to `entry`. `missing` is the reason to report if the status lacks
  * the group. */
-static void update(json_t *entry, const json_t *status, const char *missing)
+static void update_group_state(json_t *entry, const json_t *status, const char *missing)
 {
         const json_t *groups = json_object_get(status, "groups"), *g = NULL;
 
@@ -55,14 +55,15 @@ static void wait_until_settled(const char *run_dir, json_t *added, span limit)
         instant end = instant_add(instant_now(), limit), settled = instant_add(instant_now(), SETTLE_TIME);
 
         for (;; usleep(100000)) {
-                char why[WHY_SIZE] = "the group is not in the status of this node";
-                json_t *response = havend_ask(run_dir, json_pack("{s:s}", "command", "status"), why);
+                char why[ADMIN_ERROR_SIZE] = "the group is not in the status of this node";
+                json_t *response =
+                        admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
                 instant now = instant_now();
                 bool all_started = true;
 
                 for (size_t i = 0; i < json_array_size(added); i++) {
                         json_t *entry = json_array_get(added, i);
-                        update(entry, json_object_get(response, "view"), why);
+                        update_group_state(entry, json_object_get(response, "view"), why);
                         all_started &= has_state(entry, "started");
                         if (has_state(entry, "starting") || has_state(entry, "stopping") ||
                             has_state(entry, "unknown"))
@@ -74,7 +75,8 @@ static void wait_until_settled(const char *run_dir, json_t *added, span limit)
         }
 }
 
-bool added_wait(const char *run_dir, json_t *added, span limit, char why[static WHY_SIZE])
+bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
+                                 char why[static ADMIN_ERROR_SIZE])
 {
         why[0] = '\0';
         if (json_array_size(added) > 0)

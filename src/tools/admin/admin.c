@@ -1,13 +1,13 @@
 /* Helpers for all parts of haven-admin: requests to the local havend, and running other programs. */
 #include "tools/admin/admin.h"
 
-#include "base/json.h"
-#include "base/text.h"
 #include "base/child/environment.h"
 #include "base/child/run.h"
+#include "base/json.h"
+#include "base/text.h"
 #include "config/parser/syntax_tree.h"
-#include "state/daemon_status.h"
 #include "state/connection.h"
+#include "state/daemon_status.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -16,52 +16,54 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BASE64     sodium_base64_VARIANT_ORIGINAL
-#define OUTPUT_MAX (8 << 20)
-#define WORDS_MAX  8
+#define BASE64_VARIANT sodium_base64_VARIANT_ORIGINAL
+#define OUTPUT_MAX     (8 << 20)
+#define CLI_ARGS_MAX   8
 
 #define RESPONSE_TIMEOUT_S 120
 
-bool admin_fail(char why[static WHY_SIZE], const char *format, ...)
+bool admin_fail(char why[static ADMIN_ERROR_SIZE], const char *format, ...)
 {
-        char text[WHY_SIZE]; /* A temporary buffer, because an argument may be `why` itself. */
+        char text[ADMIN_ERROR_SIZE]; /* A temporary buffer, because an argument may be `why` itself. */
         va_list args;
 
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        text_cut(text);
-        text_copy(why, WHY_SIZE, text);
+        text_trim_partial_utf8(text);
+        text_copy(why, ADMIN_ERROR_SIZE, text);
         return false;
 }
 
-json_t *encoded_text(const char *text)
+json_t *admin_encode_base64(const char *text)
 {
-        size_t n = strlen(text), size = sodium_base64_encoded_len(n, BASE64);
-        char *encoded = memory_new(size, 1);
-        json_t *value = json_string(sodium_bin2base64(encoded, size, (const uint8_t *)text, n, BASE64));
+        size_t n = strlen(text), size = sodium_base64_encoded_len(n, BASE64_VARIANT);
+        char *encoded = config_xcalloc(size, 1);
+        json_t *value =
+                json_string(sodium_bin2base64(encoded, size, (const uint8_t *)text, n, BASE64_VARIANT));
 
         free(encoded);
         return value;
 }
 
-char *decoded_text(const json_t *value)
+char *admin_decode_base64(const json_t *value)
 {
         size_t n = json_string_length(value);
-        char *text = memory_new(n + 1, 1);
+        char *text = config_xcalloc(n + 1, 1);
 
-        if (n > 0 &&
-            sodium_base642bin((uint8_t *)text, n, json_string_value(value), n, NULL, NULL, NULL, BASE64) != 0)
+        if (n > 0 && sodium_base642bin((uint8_t *)text, n, json_string_value(value), n, NULL, NULL, NULL,
+                                       BASE64_VARIANT) != 0)
                 text[0] = '\0';
         return text;
 }
 
-json_t *display_text(const char *text)
+json_t *admin_sanitize_text(const char *text)
 {
-        char *copy = memory_text(text), *rest = copy, *clean = memory_new(strlen(text) + 1, 1), *end = clean;
+        char *copy = config_xstrdup(text), *rest = copy, *clean = config_xcalloc(strlen(text) + 1, 1),
+             *end = clean;
 
         for (char *line; (line = strsep(&rest, "\n"));) {
-                end = stpcpy(end, text_clean(line));
+                end = stpcpy(end, text_sanitize(line));
                 if (rest && *rest)
                         *end++ = '\n';
         }
@@ -71,7 +73,7 @@ json_t *display_text(const char *text)
         return value;
 }
 
-void print_json(const json_t *result)
+void admin_print_json(const json_t *result)
 {
         json_dumpf(result, stdout, JSON_INDENT(1));
         putchar('\n');
@@ -87,10 +89,10 @@ static bool is_unknown_command(const json_t *response)
                strncmp(json_get_string(response, "error"), prefix, strlen(prefix)) == 0;
 }
 
-json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE])
+json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE])
 {
         char path[PATH_SIZE];
-        struct connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        struct control_connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
         int error = c.fd == -1 ? errno : -path_join(run_dir, PATH_SOCKET, path);
 
         if (!error)
@@ -112,40 +114,40 @@ json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZ
         return NULL;
 }
 
-bool havend_admin(const char *run_dir, const char *operation, char why[static WHY_SIZE])
+bool admin_daemon_operation(const char *run_dir, const char *operation, char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *response =
-                havend_ask(run_dir, json_pack("{s:s, s:s}", "command", "admin", "operation", operation), why);
+        json_t *response = admin_daemon_request(
+                run_dir, json_pack("{s:s, s:s}", "command", "admin", "operation", operation), why);
         bool done = response != NULL;
 
         json_decref(response);
         return done;
 }
 
-static void keep_error(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
         admin_fail(user, "cannot read the configuration in effect from %s: %s", file, text);
 }
 
-struct config *havend_config(const char *run_dir, char why[static WHY_SIZE])
+struct config *admin_load_running_config(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
 {
         char path[PATH_SIZE];
         bool good;
 
-        if (path_join(run_dir, PATH_RUNNING, path) == 0)
-                return config_load_at_start(path, keep_error, why, &good);
+        if (path_join(run_dir, PATH_RUNNING_CONFIG, path) == 0)
+                return config_load_lenient(path, on_config_error, why, &good);
         admin_fail(why, "the path %s is too long", run_dir);
         return NULL;
 }
 
-char *program_output(char *const *argv, bool *ret_success)
+char *admin_run_program(char *const *argv, bool *ret_success)
 {
         char *environment[] = {CHILD_PATH_VARIABLE, NULL};
         struct child_run run = {.argv = argv,
                                 .env = environment,
                                 .limit = span_s(60),
                                 .errors = true,
-                                .output = memory_new(OUTPUT_MAX, 1),
+                                .output = config_xcalloc(OUTPUT_MAX, 1),
                                 .size = OUTPUT_MAX};
         int error = child_run(&run);
 
@@ -156,16 +158,16 @@ char *program_output(char *const *argv, bool *ret_success)
         return run.output;
 }
 
-char *haven_output(const char *run_dir, const char *const *words, bool *ret_success)
+char *admin_run_haven_cli(const char *run_dir, const char *const *words, bool *ret_success)
 {
-        char program[PATH_SIZE], socket[2 * PATH_SIZE], *argv[WORDS_MAX + 4] = {program, "-s", socket};
+        char program[PATH_SIZE], socket[2 * PATH_SIZE], *argv[CLI_ARGS_MAX + 4] = {program, "-s", socket};
 
-        if (path_program("haven", program) != 0)
+        if (path_find_program("haven", program) != 0)
                 text_copy(program, sizeof(program), HAVEN_SBINDIR "/haven");
         text_format(socket, sizeof(socket), "%s/%s", run_dir, PATH_SOCKET);
         for (size_t i = 0; words[i]; i++) {
-                assert(i < WORDS_MAX);
+                assert(i < CLI_ARGS_MAX);
                 argv[3 + i] = (char *)words[i];
         }
-        return program_output(argv, ret_success);
+        return admin_run_program(argv, ret_success);
 }

@@ -18,44 +18,45 @@
 
 #include <jansson.h>
 
-#define WHY_SIZE 4096
+#define ADMIN_ERROR_SIZE 4096
 
 /* Formats the reason for a failure, and returns false. */
-bool admin_fail(char why[static WHY_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
+bool admin_fail(char why[static ADMIN_ERROR_SIZE], const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 
 /* Convert text in any encoding to a base64 JSON string, and back. The caller frees the decoded text, which is
  * "" if `value` is invalid. */
-json_t *encoded_text(const char *text);
-char *decoded_text(const json_t *value);
-/* Returns a JSON string for display. Each line is cleaned by text_clean(), and the line feeds between lines
+json_t *admin_encode_base64(const char *text);
+char *admin_decode_base64(const json_t *value);
+/* Returns a JSON string for display. Each line is cleaned by text_sanitize(), and the line feeds between lines
  * are kept. */
-json_t *display_text(const char *text);
+json_t *admin_sanitize_text(const char *text);
 
 /* Sends `request` to the local havend, and consumes the reference. Returns the response. Fails if havend
  * refuses the request. */
-json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE]);
+json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE]);
 /* Sends the request "admin" with the given operation to the local havend. */
-bool havend_admin(const char *run_dir, const char *operation, char why[static WHY_SIZE]);
+bool admin_daemon_operation(const char *run_dir, const char *operation, char why[static ADMIN_ERROR_SIZE]);
 /* Loads the configuration that is in effect on this node. The caller frees the result with config_free(). */
-struct config *havend_config(const char *run_dir, char why[static WHY_SIZE]);
+struct config *admin_load_running_config(const char *run_dir, char why[static ADMIN_ERROR_SIZE]);
 
 /* Runs a program for at most a minute. Returns its standard output and standard error in one string, which
  * the caller frees. */
-char *program_output(char *const *argv, bool *ret_success);
-/* Like program_output(), but runs haven(8), connected to the local havend. `words` is the NULL-terminated
+char *admin_run_program(char *const *argv, bool *ret_success);
+/* Like admin_run_program(), but runs haven(8), connected to the local havend. `words` is the NULL-terminated
  * list of arguments. */
-char *haven_output(const char *run_dir, const char *const *words, bool *ret_success);
+char *admin_run_haven_cli(const char *run_dir, const char *const *words, bool *ret_success);
 
 /* Entry points of the modes "serve" and "sync". Each returns the exit status. */
-int serve_main(const struct options *o);
-int sync_main(const struct options *o);
+int admin_serve_main(const struct daemon_options *o);
+int admin_sync_main(const struct daemon_options *o);
 /* Entry points of the commands. `a` is a JSON object with the command's arguments, which tools/cli/commands/admin.c
  * builds from the command line. */
-bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
-bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
-bool history_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
-bool rotate_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
-bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+bool admin_apply_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+bool admin_confirm_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+bool admin_history_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 
 /* Prints the result of a command for --json. */
-void print_json(const json_t *result);
+void admin_print_json(const json_t *result);

@@ -3,48 +3,50 @@
  * The coordinator locks all online nodes, has each of them check and stage the new version, and then has all
  * of them commit. The change is decided as soon as one node has committed, because that node passes the
  * version on to the others (sync.c). If a node fails to reload, the coordinator reverts the version. */
+#include "base/json.h"
+#include "base/text.h"
 #include "tools/admin/added_groups.h"
 #include "tools/admin/effects.h"
 #include "tools/admin/snapshot.h"
 #include "tools/admin/version_store.h"
-#include "base/json.h"
-#include "base/text.h"
 
 #include <sodium.h>
 #include <time.h>
 
-#define ANCESTORS_MAX 64
-#define START_WAIT    span_s(30)
+#define ANCESTORS_MAX       64
+#define GROUP_START_TIMEOUT span_s(30)
 
-struct change {
-        struct session *s;
-        const json_t *a;
-        json_t *state[NODES_MAX]; /* the responses to "lock"; NULL for an offline node */
-        json_t *current;          /* borrowed from `state`: the newest version on any node, or NULL */
-        json_t *version;          /* the new version */
-        json_t *result;           /* the output for --json */
+struct apply_transaction {
+        struct admin_session *session;
+        const json_t *args;
+        json_t *node_state[NODES_MAX]; /* the responses to "lock"; NULL for an offline node */
+        json_t *current_version; /* borrowed from `node_state`: the newest version on any node, or NULL */
+        json_t *version;         /* the new version */
+        json_t *result;          /* the output for --json */
         size_t notes_shown;
         bool quiet; /* --json is set, so no text is printed */
 };
 
-static bool begin(struct change *c, const char *run_dir, char why[static WHY_SIZE])
+static bool begin_transaction(struct apply_transaction *c, const char *run_dir,
+                              char why[static ADMIN_ERROR_SIZE])
 {
-        struct session *s = c->s = session_new(run_dir, why);
+        struct admin_session *s = c->session = admin_session_new(run_dir, why);
 
-        c->quiet = json_get_bool(c->a, "json");
+        c->quiet = json_get_bool(c->args, "json");
         if (!s)
                 return false;
         if (!json_get_string(s->status, "leader")[0])
                 return admin_fail(why, "the cluster has no leader; see 'haven status'");
-        if (!session_connect(s, true, why) || !session_lock(s, why))
+        if (!admin_session_connect(s, true, why) || !admin_session_lock(s, why))
                 return false;
         for (int i = 0; i < s->count; i++) {
-                c->state[i] = json_incref(s->node[i].response);
-                if (version_order(json_object_get(c->state[i], "version"), c->current) > 0)
-                        c->current = json_object_get(c->state[i], "version");
+                c->node_state[i] = json_incref(s->node[i].response);
+                if (admin_compare_versions(json_object_get(c->node_state[i], "version"), c->current_version) >
+                    0)
+                        c->current_version = json_object_get(c->node_state[i], "version");
         }
         json_t *digest = snapshot_digest(s->config);
-        bool same = json_equal(digest, json_object_get(c->state[s->self], "running"));
+        bool same = json_equal(digest, json_object_get(c->node_state[s->self], "running"));
         json_decref(digest);
         return same ||
                admin_fail(
@@ -52,29 +54,30 @@ static bool begin(struct change *c, const char *run_dir, char why[static WHY_SIZ
                        "another command has just changed the configuration; review that change, and try again");
 }
 
-static void end(struct change *c)
+static void end_transaction(struct apply_transaction *c)
 {
         for (int i = 0; i < NODES_MAX; i++)
-                json_decref(c->state[i]);
+                json_decref(c->node_state[i]);
         json_decref(c->version);
         json_decref(c->result);
-        session_free(c->s);
+        admin_session_free(c->session);
 }
 
 /* --- The new version --- */
 
 /* Returns a snapshot of this node's files without `node`, or NULL with the reason in `why`. The files must
  * match the running configuration, so that unrelated edits do not take effect along with the removal. */
-static json_t *remove_node(const struct change *c, const char *node, char why[static WHY_SIZE])
+static json_t *build_removal_snapshot(const struct apply_transaction *c, const char *node,
+                                      char why[static ADMIN_ERROR_SIZE])
 {
-        const json_t *own = c->state[c->s->self], *disk = json_object_get(own, "disk");
+        const json_t *own = c->node_state[c->session->self], *disk = json_object_get(own, "disk");
 
-        if (c->s->node[config_find_node(c->s->config, node)].online)
+        if (c->session->node[config_find_node(c->session->config, node)].online)
                 admin_fail(
                         why,
                         "cannot remove node %s while it is online; stop havend there, and run this command on another node",
                         node);
-        else if (!snapshot_matches(disk, c->s->config))
+        else if (!snapshot_matches_config(disk, c->session->config))
                 admin_fail(why, "%s has changes that are not in effect; apply or undo them first",
                            json_get_string(own, "path"));
         else
@@ -82,23 +85,24 @@ static json_t *remove_node(const struct change *c, const char *node, char why[st
         return NULL;
 }
 
-static json_t *read_input(struct change *c, char why[static WHY_SIZE])
+static json_t *build_new_snapshot(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
 {
-        const char *file = json_get_string(c->a, "file");
+        const char *file = json_get_string(c->args, "file");
 
-        if (json_get_string(c->a, "remove_node")[0])
-                return remove_node(c, json_get_string(c->a, "remove_node"), why);
-        if (!json_get_integer(c->a, "restore"))
-                return snapshot_of_input(file[0] ? file : json_get_string(c->state[c->s->self], "path"),
-                                         json_object_get(c->result, "notes"), why);
+        if (json_get_string(c->args, "remove_node")[0])
+                return build_removal_snapshot(c, json_get_string(c->args, "remove_node"), why);
+        if (!json_get_integer(c->args, "restore"))
+                return snapshot_from_input(file[0] ? file
+                                                   : json_get_string(c->node_state[c->session->self], "path"),
+                                           json_object_get(c->result, "notes"), why);
         json_t *request =
-                json_pack("{s:s, s:I}", "op", "snapshot", "number", json_get_integer(c->a, "restore"));
+                json_pack("{s:s, s:I}", "op", "snapshot", "number", json_get_integer(c->args, "restore"));
         json_t *snapshot = NULL;
         /* A node that was offline lacks the versions that were applied in the meantime. */
-        for (int i = 0; i < c->s->count && !snapshot; i++)
-                if (c->state[i])
-                        snapshot =
-                                json_object_get(session_ask(c->s, i, json_incref(request), why), "snapshot");
+        for (int i = 0; i < c->session->count && !snapshot; i++)
+                if (c->node_state[i])
+                        snapshot = json_object_get(
+                                admin_session_request(c->session, i, json_incref(request), why), "snapshot");
         json_decref(request);
         return json_incref(snapshot);
 }
@@ -106,74 +110,75 @@ static json_t *read_input(struct change *c, char why[static WHY_SIZE])
 /* Returns a snapshot of the configuration that is in effect before the change. The original files, with their
  * comments, are used if the current version or any node's disk still has them. Otherwise the text is
  * generated from the loaded configuration. */
-static json_t *find_previous(const struct change *c)
+static json_t *find_previous_snapshot(const struct apply_transaction *c)
 {
-        if (snapshot_matches(version_target(c->current), c->s->config))
-                return json_incref(version_target(c->current));
-        for (int i = 0; i < c->s->count; i++)
-                if (snapshot_matches(json_object_get(c->state[i], "disk"), c->s->config))
-                        return json_incref(json_object_get(c->state[i], "disk"));
-        return snapshot_of_config(c->s->config);
+        if (snapshot_matches_config(version_target_snapshot(c->current_version), c->session->config))
+                return json_incref(version_target_snapshot(c->current_version));
+        for (int i = 0; i < c->session->count; i++)
+                if (snapshot_matches_config(json_object_get(c->node_state[i], "disk"), c->session->config))
+                        return json_incref(json_object_get(c->node_state[i], "disk"));
+        return snapshot_from_config(c->session->config);
 }
 
-static json_t *make_ancestors(const struct change *c)
+static json_t *build_ancestor_list(const struct apply_transaction *c)
 {
         json_t *ancestors = json_array();
 
-        json_array_extend(ancestors, json_object_get(c->current, "ancestors"));
-        json_array_append(ancestors, json_object_get(json_object_get(c->current, "next"), "digest"));
-        json_array_append_new(ancestors, snapshot_digest(c->s->config));
+        json_array_extend(ancestors, json_object_get(c->current_version, "ancestors"));
+        json_array_append(ancestors, json_object_get(json_object_get(c->current_version, "next"), "digest"));
+        json_array_append_new(ancestors, snapshot_digest(c->session->config));
         while (json_array_size(ancestors) > ANCESTORS_MAX)
                 json_array_remove(ancestors, 0);
         return ancestors;
 }
 
 /* Builds the new version, whose content is the snapshot `next`. Consumes `next`. */
-static json_t *make_version(const struct change *c, json_t *next)
+static json_t *build_new_version(const struct apply_transaction *c, json_t *next)
 {
-        json_int_t term = json_get_integer(c->s->status, "term"), number = 0;
-        json_t *previous = find_previous(c);
-        bool found = previous != version_target(c->current);
+        json_int_t term = json_get_integer(c->session->status, "term"), number = 0;
+        json_t *previous = find_previous_snapshot(c);
+        bool found = previous != version_target_snapshot(c->current_version);
         uint8_t random[8];
         char id[2 * sizeof(random) + 1];
 
         /* Never use a lower election term than the current version has, because versions are ordered by term
          * first. The cluster's term can be lower, because terms start over if all nodes lose their persistent
          * state. */
-        if (term < json_get_integer(c->current, "term"))
-                term = json_get_integer(c->current, "term");
-        for (int i = 0; i < c->s->count; i++)
-                if (number < json_get_integer(json_object_get(c->state[i], "version"), "number"))
-                        number = json_get_integer(json_object_get(c->state[i], "version"), "number");
+        if (term < json_get_integer(c->current_version, "term"))
+                term = json_get_integer(c->current_version, "term");
+        for (int i = 0; i < c->session->count; i++)
+                if (number < json_get_integer(json_object_get(c->node_state[i], "version"), "number"))
+                        number = json_get_integer(json_object_get(c->node_state[i], "version"), "number");
         randombytes_buf(random, sizeof(random));
         json_t *version = json_pack("{s:i, s:I, s:I, s:s, s:I, s:s, s:s, s:o, s:o, s:b, s:o}", "format",
                                     VERSION_FORMAT, "term", term, "number", number + 1 + found, "id",
                                     sodium_bin2hex(id, sizeof(id), random, sizeof(random)), "time",
-                                    (json_int_t)time(NULL), "user", json_get_string(c->a, "user"), "node",
-                                    c->s->node[c->s->self].name, "next", next, "previous", previous, "found",
-                                    found, "ancestors", make_ancestors(c));
+                                    (json_int_t)time(NULL), "user", json_get_string(c->args, "user"), "node",
+                                    c->session->node[c->session->self].name, "next", next, "previous",
+                                    previous, "found", found, "ancestors", build_ancestor_list(c));
         version_set_state(version,
-                          json_get_integer(c->a, "confirm_ms") ? VERSION_UNCONFIRMED : VERSION_APPLIED);
+                          json_get_integer(c->args, "confirm_ms") ? VERSION_UNCONFIRMED : VERSION_APPLIED);
         return version;
 }
 
 /* Returns true if the snapshot `next` is already in effect, so that no new version is needed. Every online
  * node must have these files on disk and be running them. If a node is offline, the current version must also
  * contain `next`, because that node can only catch up by receiving a recorded version. */
-static bool is_in_effect(const struct change *c, const json_t *next)
+static bool is_snapshot_in_effect(const struct apply_transaction *c, const json_t *next)
 {
-        for (int i = 0; i < c->s->count; i++)
-                if (c->state[i] ? !snapshot_same(json_object_get(c->state[i], "disk"), next) ||
-                                          !json_equal(json_object_get(c->state[i], "running"),
-                                                      json_object_get(next, "digest"))
-                                : !snapshot_same(version_target(c->current), next))
+        for (int i = 0; i < c->session->count; i++)
+                if (c->node_state[i]
+                            ? !snapshot_files_equal(json_object_get(c->node_state[i], "disk"), next) ||
+                                      !json_equal(json_object_get(c->node_state[i], "running"),
+                                                  json_object_get(next, "digest"))
+                            : !snapshot_files_equal(version_target_snapshot(c->current_version), next))
                         return false;
         return true;
 }
 
 /* --- Output --- */
 
-static void print_lines(const char *prefix, const char *text)
+static void print_prefixed_lines(const char *prefix, const char *text)
 {
         for (size_t n; *text; text += n + (text[n] == '\n')) {
                 n = strcspn(text, "\n");
@@ -183,14 +188,14 @@ static void print_lines(const char *prefix, const char *text)
 
 /* Adds the notes (messages for the operator) from each node's latest response to the JSON result, and prints
  * the notes that have not been printed yet. */
-static void show_notes(struct change *c)
+static void show_node_messages(struct apply_transaction *c)
 {
         json_t *all = json_object_get(c->result, "notes");
 
-        for (int i = 0; i < c->s->count; i++) {
-                const json_t *notes = json_object_get(c->s->node[i].response, "notes");
+        for (int i = 0; i < c->session->count; i++) {
+                const json_t *notes = json_object_get(c->session->node[i].response, "notes");
                 for (size_t k = 0; k < json_array_size(notes); k++)
-                        json_array_append_new(all, json_sprintf("node %s: %s", c->s->node[i].name,
+                        json_array_append_new(all, json_sprintf("node %s: %s", c->session->node[i].name,
                                                                 json_string_value(json_array_get(notes, k))));
         }
         for (; !c->quiet && c->notes_shown < json_array_size(all); c->notes_shown++)
@@ -199,43 +204,44 @@ static void show_notes(struct change *c)
 
 /* Prints the settings that the new version changes. A node's list is printed separately if it differs from
  * this node's, which happens if that node was reloaded by hand or has missed an earlier change. */
-static void show_differences(struct change *c)
+static void show_differences(struct apply_transaction *c)
 {
-        const char *own =
-                json_get_string(json_object_get(c->s->node[c->s->self].response, "check"), "difference");
+        const char *own = json_get_string(
+                json_object_get(c->session->node[c->session->self].response, "check"), "difference");
         json_t *differences = json_object();
 
         if (!c->quiet) {
                 puts("Changes:");
-                print_lines("  ", own[0] ? own : "no setting changes");
+                print_prefixed_lines("  ", own[0] ? own : "no setting changes");
         }
-        for (int i = 0; i < c->s->count; i++) {
+        for (int i = 0; i < c->session->count; i++) {
                 const char *text =
-                        json_get_string(json_object_get(c->s->node[i].response, "check"), "difference");
-                if (!c->state[i])
+                        json_get_string(json_object_get(c->session->node[i].response, "check"), "difference");
+                if (!c->node_state[i])
                         continue;
-                json_object_set_new(differences, c->s->node[i].name, json_string(text));
+                json_object_set_new(differences, c->session->node[i].name, json_string(text));
                 if (c->quiet || strcmp(text, own) == 0)
                         continue;
-                printf("Changes on %s, which has another configuration now:\n", c->s->node[i].name);
-                print_lines("  ", text[0] ? text : "no setting changes");
+                printf("Changes on %s, which has another configuration now:\n", c->session->node[i].name);
+                print_prefixed_lines("  ", text[0] ? text : "no setting changes");
         }
         json_object_set_new(c->result, "differences", differences);
 }
 
-static void show_effects(struct change *c)
+static void show_group_effects(struct apply_transaction *c)
 {
-        const json_t *check = json_object_get(c->s->node[c->s->self].response, "check");
-        struct config *fresh = snapshot_config(version_target(c->version));
+        const json_t *check = json_object_get(c->session->node[c->session->self].response, "check");
+        struct config *fresh = snapshot_parse_config(version_target_snapshot(c->version));
         json_t *effects =
-                fresh ? effects_predict(c->s, fresh, json_object_get(check, "resources")) : json_array();
+                fresh ? admin_predict_effects(c->session, fresh, json_object_get(check, "resources"))
+                      : json_array();
 
         for (size_t i = 0; i < json_array_size(effects) && !c->quiet; i++)
                 printf("%s  group %s %s\n", i ? "" : "Effects:\n",
                        json_get_string(json_array_get(effects, i), "group"),
                        json_get_string(json_array_get(effects, i), "text"));
         json_object_set_new(c->result, "effects", effects);
-        if (fresh && config_may_split(fresh) && !config_may_split(c->s->config))
+        if (fresh && config_risks_split_brain(fresh) && !config_risks_split_brain(c->session->config))
                 json_array_append_new(
                         json_object_get(c->result, "notes"),
                         json_sprintf(
@@ -246,17 +252,17 @@ static void show_effects(struct change *c)
 
 /* Lists the nodes that will receive the version later: offline nodes that stay in the cluster, and nodes
  * whose connection broke. */
-static void show_waiting(struct change *c)
+static void show_pending_nodes(struct apply_transaction *c)
 {
-        struct config *fresh = snapshot_config(version_target(c->version));
+        struct config *fresh = snapshot_parse_config(version_target_snapshot(c->version));
 
-        for (int i = 0; fresh && i < c->s->count; i++) {
-                const struct session_node *n = &c->s->node[i];
-                if (n->wire || config_find_node(fresh, n->name) < 0)
+        for (int i = 0; fresh && i < c->session->count; i++) {
+                const struct session_node *n = &c->session->node[i];
+                if (n->connection || config_find_node(fresh, n->name) < 0)
                         continue;
                 json_array_append_new(json_object_get(c->result, "waiting"), json_string(n->name));
                 if (!c->quiet)
-                        printf("node %s: %s; it receives the change when it is back\n", n->name, n->why);
+                        printf("node %s: %s; it receives the change when it is back\n", n->name, n->error);
         }
         config_free(fresh);
 }
@@ -266,38 +272,40 @@ static void show_waiting(struct change *c)
 /* Sets the state of `version` to `state` (reverted or confirmed), and sends the version to all nodes. Returns
  * true if at least one node has recorded the new state. Even then, `why` names any nodes that could not
  * install the version. */
-static bool offer(struct change *c, json_t *version, enum version_state state, char why[static WHY_SIZE])
+static bool broadcast_version_state(struct apply_transaction *c, json_t *version, enum version_state state,
+                                    char why[static ADMIN_ERROR_SIZE])
 {
         bool recorded = false;
 
         version_set_state(version, state);
-        (void)session_ask_all(c->s, json_pack("{s:s, s:O}", "op", "offer", "version", version), why);
-        for (int i = 0; i < c->s->count; i++) {
-                const struct session_node *n = &c->s->node[i];
-                recorded |= n->wire && n->response;
-                if (n->wire && json_get_string(n->response, "failure")[0])
+        (void)admin_session_request_all(c->session,
+                                        json_pack("{s:s, s:O}", "op", "offer", "version", version), why);
+        for (int i = 0; i < c->session->count; i++) {
+                const struct session_node *n = &c->session->node[i];
+                recorded |= n->connection && n->response;
+                if (n->connection && json_get_string(n->response, "failure")[0])
                         admin_fail(why, "%s%snode %s: %s", why, why[0] ? "\n" : "", n->name,
                                    json_get_string(n->response, "failure"));
         }
         return recorded;
 }
 
-static bool commit(struct change *c, char why[static WHY_SIZE])
+static bool commit_on_all_nodes(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
 {
-        char undo[WHY_SIZE];
+        char undo[ADMIN_ERROR_SIZE];
         bool refused = false, committed = false;
 
-        (void)session_ask_all(
-                c->s,
-                json_pack("{s:s, s:I}", "op", "commit", "remaining_ms", json_get_integer(c->a, "confirm_ms")),
-                why);
-        for (int i = 0; i < c->s->count; i++) {
-                refused |= c->s->node[i].wire && !c->s->node[i].response;
-                committed |= c->s->node[i].wire && c->s->node[i].response;
+        (void)admin_session_request_all(c->session,
+                                        json_pack("{s:s, s:I}", "op", "commit", "remaining_ms",
+                                                  json_get_integer(c->args, "confirm_ms")),
+                                        why);
+        for (int i = 0; i < c->session->count; i++) {
+                refused |= c->session->node[i].connection && !c->session->node[i].response;
+                committed |= c->session->node[i].connection && c->session->node[i].response;
         }
         if (committed && !refused)
                 return true;
-        if (!refused || !offer(c, c->version, VERSION_REVERTED, undo))
+        if (!refused || !broadcast_version_state(c, c->version, VERSION_REVERTED, undo))
                 return admin_fail(
                         why,
                         "%s\nthe outcome is unknown, but will be the same on all nodes; see 'haven apply --list'",
@@ -308,86 +316,91 @@ static bool commit(struct change *c, char why[static WHY_SIZE])
         return admin_fail(why, "%s\nthe change was reverted on all nodes", why);
 }
 
-static void start_added_groups(const struct change *c)
+static void start_added_groups(const struct apply_transaction *c)
 {
-        struct config *fresh = snapshot_config(version_target(c->version));
+        struct config *fresh = snapshot_parse_config(version_target_snapshot(c->version));
 
         if (fresh)
-                added_start(c->s, fresh, json_object_get(c->result, "added"));
+                admin_start_added_groups(c->session, fresh, json_object_get(c->result, "added"));
         config_free(fresh);
 }
 
-static bool prepare(struct change *c, char why[static WHY_SIZE])
+static bool prepare_on_all_nodes(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
 {
-        const char *removed = json_get_string(c->a, "remove_node");
-        bool force = json_get_bool(c->a, "force");
+        const char *removed = json_get_string(c->args, "remove_node");
+        bool force = json_get_bool(c->args, "force");
 
-        if (version_state(c->current) == VERSION_UNCONFIRMED)
+        if (version_get_state(c->current_version) == VERSION_UNCONFIRMED)
                 return admin_fail(
                         why,
                         "version %lld is waiting for confirmation; run 'haven confirm', or wait until it is reverted",
-                        (long long)json_get_integer(c->current, "number"));
-        if (!force && version_order(json_object_get(c->state[c->s->self], "version"), c->current) < 0)
+                        (long long)json_get_integer(c->current_version, "number"));
+        if (!force && admin_compare_versions(json_object_get(c->node_state[c->session->self], "version"),
+                                             c->current_version) < 0)
                 return admin_fail(why,
                                   "this node has not received version %lld yet; try again in a few seconds",
-                                  (long long)json_get_integer(c->current, "number"));
-        if (removed[0] && config_find_node(c->s->config, removed) < 0)
+                                  (long long)json_get_integer(c->current_version, "number"));
+        if (removed[0] && config_find_node(c->session->config, removed) < 0)
                 return true;
-        json_t *next = read_input(c, why);
+        json_t *next = build_new_snapshot(c, why);
         if (!next)
                 return false;
-        if (is_in_effect(c, next)) {
+        if (is_snapshot_in_effect(c, next)) {
                 json_decref(next);
                 return true;
         }
-        c->version = make_version(c, next);
-        return session_ask_all(c->s,
-                               json_pack("{s:s, s:O, s:b, s:b}", "op", "prepare", "version", c->version,
-                                         "force", force, "dry_run", json_get_bool(c->a, "dry_run")),
-                               why);
+        c->version = build_new_version(c, next);
+        return admin_session_request_all(c->session,
+                                         json_pack("{s:s, s:O, s:b, s:b}", "op", "prepare", "version",
+                                                   c->version, "force", force, "dry_run",
+                                                   json_get_bool(c->args, "dry_run")),
+                                         why);
 }
 
-static bool carry_out(struct change *c, char why[static WHY_SIZE])
+static bool show_and_commit_change(struct apply_transaction *c, char why[static ADMIN_ERROR_SIZE])
 {
-        bool dry_run = json_get_bool(c->a, "dry_run");
-        char text[SPAN_TEXT];
+        bool dry_run = json_get_bool(c->args, "dry_run");
+        char text[SPAN_TEXT_SIZE];
 
         show_differences(c);
-        show_effects(c);
-        show_notes(c);
+        show_group_effects(c);
+        show_node_messages(c);
         fflush(stdout);
-        if (!dry_run && !commit(c, why))
+        if (!dry_run && !commit_on_all_nodes(c, why))
                 return false;
         if (!dry_run) {
                 start_added_groups(c);
-                show_notes(c);
+                show_node_messages(c);
                 json_object_set(c->result, "version", json_object_get(c->version, "number"));
         }
-        show_waiting(c);
+        show_pending_nodes(c);
         if (c->quiet)
                 return true;
         if (dry_run)
                 puts("all online nodes would accept the change; nothing was changed (--dry-run)");
         else
                 printf("applied version %lld\n", (long long)json_get_integer(c->version, "number"));
-        if (!dry_run && json_get_integer(c->a, "confirm_ms"))
+        if (!dry_run && json_get_integer(c->args, "confirm_ms"))
                 printf("run 'haven confirm' within %s, or the change is reverted\n",
-                       span_format(span_ms(json_get_integer(c->a, "confirm_ms")), text));
+                       span_format(span_ms(json_get_integer(c->args, "confirm_ms")), text));
         return true;
 }
 
 /* Waits for the added groups to start. The locks are released first. With `--confirm`, the wait takes at most
  * a quarter of the time that the administrator has for the confirmation. */
-static bool await_added_groups(struct change *c, const char *run_dir, char why[static WHY_SIZE])
+static bool await_added_groups(struct apply_transaction *c, const char *run_dir,
+                               char why[static ADMIN_ERROR_SIZE])
 {
         json_t *added = json_object_get(c->result, "added");
-        json_int_t confirm_ms = json_get_integer(c->a, "confirm_ms");
+        json_int_t confirm_ms = json_get_integer(c->args, "confirm_ms");
 
-        session_free(c->s);
-        c->s = NULL;
+        admin_session_free(c->session);
+        c->session = NULL;
         fflush(stdout);
-        bool good = added_wait(run_dir, added,
-                               confirm_ms ? span_min(START_WAIT, span_ms(confirm_ms / 4)) : START_WAIT, why);
+        bool good = admin_wait_for_added_groups(
+                run_dir, added,
+                confirm_ms ? span_min(GROUP_START_TIMEOUT, span_ms(confirm_ms / 4)) : GROUP_START_TIMEOUT,
+                why);
         for (size_t i = 0; i < json_array_size(added) && !c->quiet; i++)
                 printf("group %s is %s\n", json_get_string(json_array_get(added, i), "group"),
                        json_get_string(json_array_get(added, i), "text"));
@@ -395,43 +408,43 @@ static bool await_added_groups(struct change *c, const char *run_dir, char why[s
                                   (long long)json_get_integer(c->version, "number"));
 }
 
-bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+bool admin_apply_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE])
 {
-        struct change c = {.a = a};
+        struct apply_transaction c = {.args = a};
 
         c.result = json_pack("{s:b, s:b, s:n, s:{}, s:[], s:[], s:[], s:[]}", "changed", false, "dry_run",
                              json_get_bool(a, "dry_run"), "version", "differences", "effects", "notes",
                              "waiting", "added");
-        bool good = (begin(&c, run_dir, why) && prepare(&c, why)) ||
+        bool good = (begin_transaction(&c, run_dir, why) && prepare_on_all_nodes(&c, why)) ||
                     admin_fail(why, "%s\nnothing was changed", why);
         json_object_set_new(c.result, "changed", json_boolean(c.version != NULL));
-        good = good && (!c.version || carry_out(&c, why));
+        good = good && (!c.version || show_and_commit_change(&c, why));
         bool started = good && await_added_groups(&c, run_dir, why);
         if (good && c.quiet)
-                print_json(c.result);
+                admin_print_json(c.result);
         else if (good && !c.version && json_get_string(a, "remove_node")[0])
                 printf("no change: the cluster has no node %s\n", json_get_string(a, "remove_node"));
         else if (good && !c.version)
                 puts("no change: this configuration is already in effect");
-        end(&c);
+        end_transaction(&c);
         return started;
 }
 
-bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+bool admin_confirm_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE])
 {
-        struct change c = {.a = a};
-        bool good = begin(&c, run_dir, why);
-        long long number = json_get_integer(c.current, "number");
-        bool changed = version_state(c.current) == VERSION_UNCONFIRMED;
+        struct apply_transaction c = {.args = a};
+        bool good = begin_transaction(&c, run_dir, why);
+        long long number = json_get_integer(c.current_version, "number");
+        bool changed = version_get_state(c.current_version) == VERSION_UNCONFIRMED;
 
-        if (good && !changed && version_state(c.current) != VERSION_CONFIRMED)
+        if (good && !changed && version_get_state(c.current_version) != VERSION_CONFIRMED)
                 good = admin_fail(why, "no version is waiting for confirmation; see 'haven apply --list'");
-        good = good && (!changed || offer(&c, c.current, VERSION_CONFIRMED, why));
+        good = good && (!changed || broadcast_version_state(&c, c.current_version, VERSION_CONFIRMED, why));
         c.result = json_pack("{s:b, s:I}", "changed", changed, "version", (json_int_t)number);
         if (good && c.quiet)
-                print_json(c.result);
+                admin_print_json(c.result);
         else if (good)
                 printf("confirmed version %lld\n", number);
-        end(&c);
+        end_transaction(&c);
         return good;
 }

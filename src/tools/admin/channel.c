@@ -13,15 +13,15 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define MESSAGE_MAX (192U << 20) /* enough for three base64-encoded snapshots of the maximum size */
-#define IDLE_MS     300000
+#define MESSAGE_MAX     (192U << 20) /* enough for three base64-encoded snapshots of the maximum size */
+#define IDLE_TIMEOUT_MS 300000
 
-enum { TAG_PART = 1, TAG_LAST };
+enum { TAG_FRAGMENT = 1, TAG_LAST_FRAGMENT };
 
 /* Derives one stream secret from each cluster key. Returns the number of secrets, or 0 on failure. Outgoing
  * connections use the first secret. */
-static size_t load_secrets(const struct config *c, struct wire_secret ret_secrets[static KEYS_MAX],
-                           char why[static WHY_SIZE])
+static size_t load_secrets(const struct config *c, struct channel_secret ret_secrets[static KEYS_MAX],
+                           char why[static ADMIN_ERROR_SIZE])
 {
         static const char purpose[] = "haven: administration 1";
         struct keyring keys;
@@ -30,7 +30,7 @@ static size_t load_secrets(const struct config *c, struct wire_secret ret_secret
                 return 0;
         size_t count = keys.count;
         for (size_t i = 0; i < count; i++)
-                crypto_generichash(ret_secrets[i].bytes, WIRE_SECRET, (const uint8_t *)purpose,
+                crypto_generichash(ret_secrets[i].bytes, CHANNEL_SECRET_SIZE, (const uint8_t *)purpose,
                                    sizeof(purpose), keys.key[i].secret, KEY_BYTES);
         key_wipe(&keys);
         return count;
@@ -39,7 +39,7 @@ static size_t load_secrets(const struct config *c, struct wire_secret ret_secret
 /* Opens a TCP connection from the local address `from` to `to`. The source address is set explicitly, because
  * the peer accepts connections only from the addresses of cluster nodes. Returns a descriptor or a negative
  * errno. */
-static int connect_from(const struct ip *from, const struct ip *to, uint16_t port)
+static int connect_from_address(const struct ip *from, const struct ip *to, uint16_t port)
 {
         const struct timeval timeout = {.tv_sec = 2};
         struct sockaddr_storage source, target;
@@ -50,7 +50,7 @@ static int connect_from(const struct ip *from, const struct ip *to, uint16_t por
                 return -errno;
         ip_to_sockaddr(to, port, &target);
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-        if (vrf_bind(fd, vrf_of(from)) == 0 && bind(fd, (struct sockaddr *)&source, n) == 0 &&
+        if (vrf_bind(fd, vrf_for_local_address(from)) == 0 && bind(fd, (struct sockaddr *)&source, n) == 0 &&
             connect(fd, (struct sockaddr *)&target, n) == 0)
                 return fd;
         int error = errno == EINPROGRESS ? ETIMEDOUT : errno;
@@ -58,11 +58,12 @@ static int connect_from(const struct ip *from, const struct ip *to, uint16_t por
         return -error;
 }
 
-struct wire *channel_connect(const struct config *c, int self, int node, char why[static WHY_SIZE])
+struct channel *admin_channel_connect(const struct config *c, int self, int node,
+                                      char why[static ADMIN_ERROR_SIZE])
 {
-        struct wire_secret secrets[KEYS_MAX];
-        struct wire *w = NULL;
-        char text[IP_TEXT];
+        struct channel_secret secrets[KEYS_MAX];
+        struct channel *w = NULL;
+        char text[IP_TEXT_SIZE];
 
         if (load_secrets(c, secrets, why) == 0)
                 return NULL;
@@ -70,10 +71,10 @@ struct wire *channel_connect(const struct config *c, int self, int node, char wh
         for (int link = 0; link < (int)c->link_count && !w; link++) {
                 const struct ip *from = config_link_local_ip(c, link, self);
                 const struct ip *to = node == self ? from : config_link_ip(c, link, node);
-                if (!from || !to || (node != self && !config_link_shared(c, link, self, node)))
+                if (!from || !to || (node != self && !config_link_is_shared(c, link, self, node)))
                         continue;
-                int fd = connect_from(from, to, config_admin_port(c));
-                w = fd < 0 ? NULL : wire_call(fd, secrets[0].bytes, 0);
+                int fd = connect_from_address(from, to, config_admin_port(c));
+                w = fd < 0 ? NULL : channel_client_handshake(fd, secrets[0].bytes, 0);
                 int error = fd < 0 ? -fd : errno;
                 if (!w)
                         admin_fail(why, "cannot connect to %s, TCP port %u: %s", ip_format(to, text),
@@ -83,23 +84,23 @@ struct wire *channel_connect(const struct config *c, int self, int node, char wh
         return w;
 }
 
-struct wire *channel_accept(const struct config *c, int fd, char why[static WHY_SIZE])
+struct channel *admin_channel_accept(const struct config *c, int fd, char why[static ADMIN_ERROR_SIZE])
 {
-        struct wire_secret secrets[KEYS_MAX];
+        struct channel_secret secrets[KEYS_MAX];
         size_t count = load_secrets(c, secrets, why), which;
 
         if (count == 0) {
                 close(fd);
                 return NULL;
         }
-        struct wire *w = wire_answer(fd, secrets, count, &which);
+        struct channel *w = channel_server_handshake(fd, secrets, count, &which);
         if (!w)
                 admin_fail(why, "%s", errno == EACCES ? "the peer has another cluster key" : strerror(errno));
         sodium_memzero(secrets, sizeof(secrets));
         return w;
 }
 
-void channel_send(struct wire *w, const json_t *message)
+void admin_channel_send(struct channel *w, const json_t *message)
 {
         char *text = json_dumps(message, JSON_COMPACT);
 
@@ -107,32 +108,34 @@ void channel_send(struct wire *w, const json_t *message)
                 abort();
         size_t size = strlen(text);
         for (size_t done = 0, n; done < size; done += n) {
-                n = size - done < WIRE_CONTENT ? size - done : WIRE_CONTENT;
-                put_bytes(wire_begin(w, done + n == size ? TAG_LAST : TAG_PART, n), text + done, n);
-                wire_end(w);
+                n = size - done < CHANNEL_MESSAGE_MAX ? size - done : CHANNEL_MESSAGE_MAX;
+                writer_put_bytes(
+                        channel_begin_message(w, done + n == size ? TAG_LAST_FRAGMENT : TAG_FRAGMENT, n),
+                        text + done, n);
+                channel_end_message(w);
         }
-        (void)wire_flush(w);
+        (void)channel_flush(w);
         sodium_memzero(text, size);
         free(text);
 }
 
-json_t *channel_receive(struct wire *w)
+json_t *admin_channel_receive(struct channel *w)
 {
         char *text = NULL;
         size_t size = 0, total = 0;
         FILE *to = open_memstream(&text, &size);
-        uint8_t tag = TAG_PART;
+        uint8_t tag = TAG_FRAGMENT;
         struct reader part;
 
         if (!to)
                 abort();
-        while (tag == TAG_PART && total < MESSAGE_MAX && wire_wait(w, IDLE_MS) &&
-               wire_next(w, &tag, &part) == 0) {
-                size_t n = reader_left(&part);
-                total += n > 0 ? fwrite(get_bytes(&part, n), 1, n, to) : 0;
+        while (tag == TAG_FRAGMENT && total < MESSAGE_MAX && channel_wait_readable(w, IDLE_TIMEOUT_MS) &&
+               channel_next_message(w, &tag, &part) == 0) {
+                size_t n = reader_remaining(&part);
+                total += n > 0 ? fwrite(reader_get_bytes(&part, n), 1, n, to) : 0;
         }
         fclose(to);
-        json_t *message = tag == TAG_LAST ? json_loadb(text, size, 0, NULL) : NULL;
+        json_t *message = tag == TAG_LAST_FRAGMENT ? json_loadb(text, size, 0, NULL) : NULL;
         free(text);
         return message;
 }

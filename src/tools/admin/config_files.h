@@ -1,5 +1,5 @@
 /* Replaces the configuration files of this node with those of a snapshot. The caller must hold
- * store_lock().
+ * version_store_lock().
  *
  * `main` is the path of the main file. After a power failure at any point, the files on disk form either the
  * old or the new configuration. */
@@ -8,13 +8,13 @@
 #include "tools/admin/snapshot.h"
 
 /* Returns true if a file exists at `path` and its text differs from that of the snapshot entry `file`. */
-bool files_conflict(const char *path, const json_t *file);
-/* Writes the new files as hidden copies next to their destinations, so that files_publish() needs no disk
+bool admin_file_differs(const char *path, const json_t *file);
+/* Writes the new files as hidden copies next to their destinations, so that admin_files_publish() needs no disk
  * space. */
-bool files_stage(const char *main, const json_t *snapshot, char why[static WHY_SIZE]);
-/* Removes the copies that files_stage() wrote. */
-void files_discard(const char *main, const json_t *snapshot);
+bool admin_files_stage(const char *main, const json_t *snapshot, char why[static ADMIN_ERROR_SIZE]);
+/* Removes the copies that admin_files_stage() wrote. */
+void admin_files_discard(const char *main, const json_t *snapshot);
 /* Renames the staged copies into place. `old` lists the files of the previous configuration; those that are
  * not part of the snapshot are removed. Appends warnings to `notes`. */
-bool files_publish(const char *main, const json_t *snapshot, const json_t *old, json_t *notes,
-                   char why[static WHY_SIZE]);
+bool admin_files_publish(const char *main, const json_t *snapshot, const json_t *old, json_t *notes,
+                         char why[static ADMIN_ERROR_SIZE]);

@@ -4,35 +4,35 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "tools/cli/failure_simulation.h"
 #include "config/cluster_settings.h"
 #include "config/parser/syntax_tree.h"
+#include "tools/cli/failure_simulation.h"
 
 #include <stdlib.h>
 
-static void keep_healthy_case(void *user, const struct prove_case *c)
+static void save_no_failure_case(void *user, const struct prove_case *c)
 {
         if (c->failed_count == 0)
                 *(struct prove_case *)user = *c;
 }
 
 /* Computes where the groups run when all nodes are online. */
-static void place(const struct config *c, struct prove_case *ret_case)
+static void compute_healthy_placement(const struct config *c, struct prove_case *ret_case)
 {
-        struct cluster_settings *settings = memory_new(1, sizeof(*settings));
+        struct cluster_settings *settings = config_xcalloc(1, sizeof(*settings));
 
-        settings_groups(c, settings);
+        config_to_cluster_settings(c, settings);
         settings->arbiter = c->node_count % 2 ? CLUSTER_ARBITER_ABSENT : CLUSTER_ARBITER_WEAK;
-        prove(settings, keep_healthy_case, ret_case);
+        prove_simulate_failures(settings, save_no_failure_case, ret_case);
         free(settings);
 }
 
 static const char *preferred_node(const struct config *c, const struct prove_case *placed, int group)
 {
-        return placed->runs[group] ? c->node[__builtin_ctzll(placed->runs[group])].name : "";
+        return placed->running_on[group] ? c->node[__builtin_ctzll(placed->running_on[group])].name : "";
 }
 
-static const char *owner_of(const json_t *status, const char *group)
+static const char *find_group_owner(const json_t *status, const char *group)
 {
         const json_t *groups = json_object_get(status, "groups");
 
@@ -42,13 +42,13 @@ static const char *owner_of(const json_t *status, const char *group)
         return "";
 }
 
-static void add(json_t *effects, const char *group, const char *effect, json_t *text)
+static void add_effect(json_t *effects, const char *group, const char *effect, json_t *text)
 {
         json_array_append_new(effects,
                               json_pack("{s:s, s:s, s:o}", "group", group, "effect", effect, "text", text));
 }
 
-static json_t *restart_text(const json_t *resources)
+static json_t *describe_restart(const json_t *resources)
 {
         char text[1024] = "";
         size_t used = 0;
@@ -63,37 +63,38 @@ static json_t *restart_text(const json_t *resources)
                 "starts, stops or restarts %s, and can restart the resources that are listed later", text);
 }
 
-json_t *effects_predict(const struct session *s, const struct config *fresh, const json_t *changed)
+json_t *admin_predict_effects(const struct admin_session *s, const struct config *fresh,
+                              const json_t *changed)
 {
-        struct prove_case *placed = memory_new(2, sizeof(*placed));
+        struct prove_case *placed = config_xcalloc(2, sizeof(*placed));
         json_t *effects = json_array();
 
-        place(s->config, &placed[0]);
-        place(fresh, &placed[1]);
+        compute_healthy_placement(s->config, &placed[0]);
+        compute_healthy_placement(fresh, &placed[1]);
         for (int i = 0; i < (int)fresh->group_count; i++) {
                 const struct config_group *g = &fresh->group[i];
                 int old = config_find_group(s->config, g->name);
-                const char *owner = g->everywhere ? "" : owner_of(s->status, g->name),
+                const char *owner = g->everywhere ? "" : find_group_owner(s->status, g->name),
                            *best = preferred_node(fresh, &placed[1], i);
                 int node = owner[0] ? config_find_node(fresh, owner) : -1;
                 const json_t *resources = json_object_get(changed, g->name);
 
                 if (old < 0)
-                        add(effects, g->name, "added", json_string("is added"));
+                        add_effect(effects, g->name, "added", json_string("is added"));
                 else if (owner[0] && (node < 0 || !memchr(g->node, node, g->node_count)))
-                        add(effects, g->name, "moves", json_sprintf("moves away from %s", owner));
+                        add_effect(effects, g->name, "moves", json_sprintf("moves away from %s", owner));
                 else if (owner[0] && best[0] && g->failback != FAILBACK_MANUAL && strcmp(best, owner) != 0 &&
                          strcmp(best, preferred_node(s->config, &placed[0], old)) != 0)
-                        add(effects, g->name, "moves",
-                            json_sprintf("moves from %s to %s if that node is eligible", owner, best));
+                        add_effect(effects, g->name, "moves",
+                                   json_sprintf("moves from %s to %s if that node is eligible", owner, best));
                 else if (resources)
-                        add(effects, g->name, "restarts", restart_text(resources));
+                        add_effect(effects, g->name, "restarts", describe_restart(resources));
                 else
-                        add(effects, g->name, "stays", json_string("is not interrupted"));
+                        add_effect(effects, g->name, "stays", json_string("is not interrupted"));
         }
         for (size_t i = 0; i < s->config->group_count; i++)
                 if (config_find_group(fresh, s->config->group[i].name) < 0)
-                        add(effects, s->config->group[i].name, "removed", json_string("is removed"));
+                        add_effect(effects, s->config->group[i].name, "removed", json_string("is removed"));
         free(placed);
         return effects;
 }

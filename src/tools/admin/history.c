@@ -1,20 +1,20 @@
 /* `haven apply --list`: lists the versions that can be restored, and the version that each node has. Runs in
  * haven-admin. */
+#include "base/json.h"
 #include "tools/admin/session.h"
 #include "tools/admin/version_store.h"
-#include "base/json.h"
 
 #include <time.h>
 
 /* Inserts a version summary into the sorted array `all`. Of two entries for the same version, the one with
  * the later state is kept. */
-static void merge(json_t *all, json_t *summary)
+static void merge_version_summary(json_t *all, json_t *summary)
 {
         size_t at = 0;
 
         for (size_t i = 0; i < json_array_size(all); i++) {
                 const json_t *other = json_array_get(all, i);
-                bool later = version_order(summary, other) > 0;
+                bool later = admin_compare_versions(summary, other) > 0;
                 if (strcmp(json_get_string(summary, "id"), json_get_string(other, "id")) == 0) {
                         if (later)
                                 json_array_set(all, i, summary);
@@ -25,14 +25,14 @@ static void merge(json_t *all, json_t *summary)
         json_array_insert(all, at, summary);
 }
 
-static json_t *list_versions(const struct session *s)
+static json_t *list_versions(const struct admin_session *s)
 {
         json_t *all = json_array(), *versions = json_array();
 
         for (int i = 0; i < s->count; i++) {
                 const json_t *history = json_object_get(s->node[i].response, "history");
                 for (size_t k = 0; k < json_array_size(history); k++)
-                        merge(all, json_array_get(history, k));
+                        merge_version_summary(all, json_array_get(history, k));
         }
         for (size_t i = 0; i < json_array_size(all); i++) {
                 const json_t *v = json_array_get(all, i);
@@ -49,7 +49,7 @@ static json_t *list_versions(const struct session *s)
         return versions;
 }
 
-static json_t *list_nodes(const struct session *s)
+static json_t *list_node_versions(const struct admin_session *s)
 {
         json_t *nodes = json_array();
 
@@ -57,12 +57,13 @@ static json_t *list_nodes(const struct session *s)
                 const struct session_node *n = &s->node[i];
                 const json_t *version = json_object_get(n->response, "version");
                 json_array_append_new(
-                        nodes, json_pack("{s:s, s:O?, s:s, s:b, s:o}", "name", n->name, "version",
-                                         json_object_get(version, "number"), "state",
-                                         json_get_string(version, "state"), "installed",
-                                         json_get_bool(n->response, "installed"), "error",
-                                         display_text(n->response ? json_get_string(n->response, "failure")
-                                                                  : n->why)));
+                        nodes,
+                        json_pack("{s:s, s:O?, s:s, s:b, s:o}", "name", n->name, "version",
+                                  json_object_get(version, "number"), "state",
+                                  json_get_string(version, "state"), "installed",
+                                  json_get_bool(n->response, "installed"), "error",
+                                  admin_sanitize_text(n->response ? json_get_string(n->response, "failure")
+                                                                  : n->error)));
         }
         return nodes;
 }
@@ -103,25 +104,25 @@ static void print_nodes(const json_t *nodes)
         }
 }
 
-bool history_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+bool admin_history_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE])
 {
-        struct session *s = session_new(run_dir, why);
+        struct admin_session *s = admin_session_new(run_dir, why);
 
-        if (!s || (!session_connect(s, true, why) && !s->node[s->self].wire)) {
-                session_free(s);
+        if (!s || (!admin_session_connect(s, true, why) && !s->node[s->self].connection)) {
+                admin_session_free(s);
                 return false;
         }
-        (void)session_ask_all(s, json_pack("{s:s}", "op", "history"), why);
+        (void)admin_session_request_all(s, json_pack("{s:s}", "op", "history"), why);
         json_t *result = json_pack("{s:o}", "versions", list_versions(s));
-        (void)session_ask_all(s, json_pack("{s:s}", "op", "status"), why);
-        json_object_set_new(result, "nodes", list_nodes(s));
+        (void)admin_session_request_all(s, json_pack("{s:s}", "op", "status"), why);
+        json_object_set_new(result, "nodes", list_node_versions(s));
         if (json_get_bool(a, "json")) {
-                print_json(result);
+                admin_print_json(result);
         } else {
                 print_versions(json_object_get(result, "versions"));
                 print_nodes(json_object_get(result, "nodes"));
         }
         json_decref(result);
-        session_free(s);
+        admin_session_free(s);
         return true;
 }

@@ -2,35 +2,35 @@
  * local edits. */
 #include "tools/admin/install.h"
 
-#include "tools/admin/config_files.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "tools/admin/config_files.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
 /* The marker file that records the version installed last: {"id": ID, "reverted": BOOL, "snapshot":
  * SNAPSHOT}. */
-#define INSTALLED "installed.json"
+#define INSTALLED_MARKER_FILE "installed.json"
 
 /* Where the configuration files on this node's disk came from. */
-enum origin {
-        ORIGIN_KNOWN, /* the text matches a known version */
+enum files_origin {
+        ORIGIN_KNOWN_VERSION, /* the text matches a known version */
         /* the flat form (includes expanded), left by an installation that was interrupted or could not use
          * the includes */
-        ORIGIN_FLAT,
-        ORIGIN_EARLIER, /* an earlier configuration of the cluster, but with its own comments or layout */
+        ORIGIN_FLATTENED,
+        ORIGIN_ANCESTOR, /* an earlier configuration of the cluster, but with its own comments or layout */
         ORIGIN_EDITED,
 };
 
 /* The configuration files that are currently on this node. */
-struct present {
+struct local_files {
         json_t *disk;
         json_t *installed; /* the snapshot that was installed last, or NULL */
-        enum origin origin;
-        char edited[PATH_MAX]; /* for ORIGIN_EDITED: an affected file, for messages */
+        enum files_origin origin;
+        char edited_path[PATH_MAX]; /* for ORIGIN_EDITED: an affected file, for messages */
 };
 
 static bool is_ancestor(const json_t *version, const json_t *snapshot)
@@ -44,59 +44,61 @@ static bool is_ancestor(const json_t *version, const json_t *snapshot)
         return json_equal(json_object_get(json_object_get(version, "next"), "digest"), digest);
 }
 
-static bool is_flat(const json_t *snapshot)
+static bool is_flattened_snapshot(const json_t *snapshot)
 {
-        const json_t *text = json_object_get(snapshot_file(snapshot, ""), "text");
+        const json_t *text = json_object_get(snapshot_find_file(snapshot, ""), "text");
 
         return text && json_equal(text, json_object_get(snapshot, "flat"));
 }
 
-static enum origin origin_of(const json_t *disk, const json_t *installed, const json_t *version)
+static enum files_origin determine_origin(const json_t *disk, const json_t *installed, const json_t *version)
 {
-        if (snapshot_same(disk, installed) || snapshot_same(disk, json_object_get(version, "next")) ||
-            snapshot_same(disk, json_object_get(version, "previous")))
-                return ORIGIN_KNOWN;
+        if (snapshot_files_equal(disk, installed) ||
+            snapshot_files_equal(disk, json_object_get(version, "next")) ||
+            snapshot_files_equal(disk, json_object_get(version, "previous")))
+                return ORIGIN_KNOWN_VERSION;
         if (!is_ancestor(version, disk))
                 return ORIGIN_EDITED;
-        if (is_flat(disk))
-                return ORIGIN_FLAT;
+        if (is_flattened_snapshot(disk))
+                return ORIGIN_FLATTENED;
         /* The settings on disk are those of a known configuration, but the text is not. If they are the
          * settings that were installed last, someone has since changed comments or layout on this node, which
          * counts as a local edit. */
         return json_equal(json_object_get(disk, "digest"), json_object_get(installed, "digest"))
                        ? ORIGIN_EDITED
-                       : ORIGIN_EARLIER;
+                       : ORIGIN_ANCESTOR;
 }
 
 /* Returns true if the version would overwrite a file that the present configuration does not include. */
-static bool is_foreign(const struct options *o, const struct present *p, const json_t *file,
-                       char path[static PATH_MAX])
+static bool overwrites_unrelated_file(const struct daemon_options *o, const struct local_files *p,
+                                      const json_t *file, char path[static PATH_MAX])
 {
-        return p->origin != ORIGIN_FLAT && !snapshot_file(p->disk, json_get_string(file, "name")) &&
-               files_conflict(snapshot_path(o->config, file, path), file);
+        return p->origin != ORIGIN_FLATTENED && !snapshot_find_file(p->disk, json_get_string(file, "name")) &&
+               admin_file_differs(snapshot_file_path(o->config, file, path), file);
 }
 
-static void inspect(const struct options *o, const json_t *version, struct present *p)
+static void inspect_local_files(const struct daemon_options *o, const json_t *version, struct local_files *p)
 {
-        const json_t *files = json_object_get(version_target(version), "files");
-        json_t *marker = store_read(o, INSTALLED);
+        const json_t *files = json_object_get(version_target_snapshot(version), "files");
+        json_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
         char path[PATH_MAX];
 
-        p->disk = snapshot_of_disk(o->config);
+        p->disk = snapshot_from_disk(o->config);
         p->installed = json_incref(json_object_get(marker, "snapshot"));
         json_decref(marker);
-        p->origin = access(o->config, F_OK) == 0 ? origin_of(p->disk, p->installed, version) : ORIGIN_KNOWN;
-        text_format(p->edited, PATH_MAX, "%s%s", o->config,
+        p->origin = access(o->config, F_OK) == 0 ? determine_origin(p->disk, p->installed, version)
+                                                 : ORIGIN_KNOWN_VERSION;
+        text_format(p->edited_path, PATH_MAX, "%s%s", o->config,
                     json_array_size(json_object_get(p->disk, "files")) > 1 ? " or a file that it includes"
                                                                            : "");
         for (size_t i = 0; i < json_array_size(files) && p->origin != ORIGIN_EDITED; i++)
-                if (is_foreign(o, p, json_array_get(files, i), path)) {
+                if (overwrites_unrelated_file(o, p, json_array_get(files, i), path)) {
                         p->origin = ORIGIN_EDITED;
-                        text_copy(p->edited, PATH_MAX, path);
+                        text_copy(p->edited_path, PATH_MAX, path);
                 }
 }
 
-static void present_free(struct present *p)
+static void free_local_files(struct local_files *p)
 {
         json_decref(p->disk);
         json_decref(p->installed);
@@ -116,28 +118,28 @@ static void add_warnings(char *output, const char *path, json_t *notes)
                 if (strncmp(line, here, strlen(here)) == 0)
                         line += strlen(here);
                 if (line[0])
-                        json_array_append_new(notes, json_sprintf("warning: %s", text_clean(line)));
+                        json_array_append_new(notes, json_sprintf("warning: %s", text_sanitize(line)));
         }
 }
 
 /* Validates the proposed new configuration in the file `path`. havend decides whether a reload would succeed,
  * and `haven check` verifies that this machine provides what the configuration needs. Returns the member
  * "check" of havend's response, or NULL. */
-static json_t *check_candidate(const struct options *o, const char *path, bool confirm, json_t *notes,
-                               char why[static WHY_SIZE])
+static json_t *check_candidate_config(const struct daemon_options *o, const char *path, bool confirm,
+                                      json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *response = havend_ask(o->run_dir,
-                                      json_pack("{s:s, s:s, s:s*}", "command", "admin", "operation", "check",
-                                                "for", confirm ? "1s" : NULL),
-                                      why);
+        json_t *response = admin_daemon_request(o->run_dir,
+                                                json_pack("{s:s, s:s, s:s*}", "command", "admin", "operation",
+                                                          "check", "for", confirm ? "1s" : NULL),
+                                                why);
         json_t *check = json_incref(json_object_get(response, "check"));
         bool good = false;
 
         json_decref(response);
         if (!check)
                 return NULL;
-        char *output =
-                haven_output(o->run_dir, (const char *const[]){"check", "-n", o->node, path, NULL}, &good);
+        char *output = admin_run_haven_cli(o->run_dir,
+                                           (const char *const[]){"check", "-n", o->node, path, NULL}, &good);
         if (good) {
                 add_warnings(output, path, notes);
         } else {
@@ -148,31 +150,32 @@ static json_t *check_candidate(const struct options *o, const char *path, bool c
         return good ? check : NULL;
 }
 
-json_t *install_check(const struct options *o, const json_t *version, bool force, bool confirm, json_t *notes,
-                      char why[static WHY_SIZE])
+json_t *install_check_version(const struct daemon_options *o, const json_t *version, bool force, bool confirm,
+                              json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
-        char path[2 * PATH_SIZE], *flat = decoded_text(json_object_get(version_target(version), "flat"));
+        char path[2 * PATH_SIZE],
+                *flat = admin_decode_base64(json_object_get(version_target_snapshot(version), "flat"));
         json_t *check = NULL;
-        struct present p;
+        struct local_files p;
         int error;
 
-        inspect(o, version, &p);
-        text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_CANDIDATE);
+        inspect_local_files(o, version, &p);
+        text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_CANDIDATE_CONFIG);
         if (p.origin == ORIGIN_EDITED && !force)
                 admin_fail(
                         why,
                         "%s was edited on this node; merge the edit and run 'haven apply --force', which keeps "
                         "a copy of the edited files",
-                        p.edited);
+                        p.edited_path);
         else if ((error = file_replace(path, flat, strlen(flat), 0600)) != 0)
                 admin_fail(why, "cannot write %s: %s", path, strerror(-error));
         else
-                check = check_candidate(o, path, confirm, notes, why);
+                check = check_candidate_config(o, path, confirm, notes, why);
         if (check && p.origin == ORIGIN_EDITED)
                 json_array_append_new(notes,
-                                      json_sprintf("--force overrides the local edit of %s", p.edited));
+                                      json_sprintf("--force overrides the local edit of %s", p.edited_path));
         unlink(path);
-        present_free(&p);
+        free_local_files(&p);
         free(flat);
         return check;
 }
@@ -181,7 +184,8 @@ json_t *install_check(const struct options *o, const json_t *version, bool force
 
 /* Backs up a file as a hard link, which preserves the file exactly, even if it cannot be parsed. The name of
  * the backup begins with a dot, so that include patterns do not match it. */
-static bool save(const char *path, const json_t *version, json_t *notes, char why[static WHY_SIZE])
+static bool back_up_file(const char *path, const json_t *version, json_t *notes,
+                         char why[static ADMIN_ERROR_SIZE])
 {
         char real[PATH_MAX], copy[PATH_MAX];
 
@@ -197,67 +201,70 @@ static bool save(const char *path, const json_t *version, json_t *notes, char wh
         return true;
 }
 
-static bool save_all(const struct options *o, const json_t *version, const struct present *p, json_t *notes,
-                     char why[static WHY_SIZE])
+static bool back_up_local_files(const struct daemon_options *o, const json_t *version,
+                                const struct local_files *p, json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
-        const json_t *target = version_target(version), *old = json_object_get(p->disk, "files"),
+        const json_t *target = version_target_snapshot(version), *old = json_object_get(p->disk, "files"),
                      *fresh = json_object_get(target, "files");
         char path[PATH_MAX];
         bool good = true;
 
         for (size_t i = 0; i < json_array_size(fresh) && good; i++)
-                if (files_conflict(snapshot_path(o->config, json_array_get(fresh, i), path),
-                                   json_array_get(fresh, i)))
-                        good = save(path, version, notes, why);
+                if (admin_file_differs(snapshot_file_path(o->config, json_array_get(fresh, i), path),
+                                       json_array_get(fresh, i)))
+                        good = back_up_file(path, version, notes, why);
         for (size_t i = 0; i < json_array_size(old) && good; i++)
-                if (!snapshot_file(target, json_get_string(json_array_get(old, i), "name")))
-                        good = save(snapshot_path(o->config, json_array_get(old, i), path), version, notes,
-                                    why);
+                if (!snapshot_find_file(target, json_get_string(json_array_get(old, i), "name")))
+                        good = back_up_file(snapshot_file_path(o->config, json_array_get(old, i), path),
+                                            version, notes, why);
         return good;
 }
 
-bool install_stage(const struct options *o, const json_t *version, json_t *notes, char why[static WHY_SIZE])
+bool install_stage_version(const struct daemon_options *o, const json_t *version, json_t *notes,
+                           char why[static ADMIN_ERROR_SIZE])
 {
-        const json_t *target = version_target(version);
-        struct present p;
+        const json_t *target = version_target_snapshot(version);
+        struct local_files p;
 
-        inspect(o, version, &p);
-        bool good = snapshot_same(p.disk, target) ||
-                    ((p.origin < ORIGIN_EARLIER || save_all(o, version, &p, notes, why)) &&
-                     files_stage(o->config, target, why));
-        present_free(&p);
+        inspect_local_files(o, version, &p);
+        bool good = snapshot_files_equal(p.disk, target) ||
+                    ((p.origin < ORIGIN_ANCESTOR || back_up_local_files(o, version, &p, notes, why)) &&
+                     admin_files_stage(o->config, target, why));
+        free_local_files(&p);
         return good;
 }
 
 /* --- publishing --- */
 
-static bool replace_files(const struct options *o, const json_t *version, json_t *notes,
-                          char why[static WHY_SIZE])
+static bool replace_files(const struct daemon_options *o, const json_t *version, json_t *notes,
+                          char why[static ADMIN_ERROR_SIZE])
 {
         json_t *old = json_array();
-        struct present p;
+        struct local_files p;
 
-        inspect(o, version, &p);
+        inspect_local_files(o, version, &p);
         json_array_extend(old, json_object_get(p.disk, "files"));
         /* The flat form has no includes, so it does not show which old files to remove. Take their names from
          * the earlier snapshots. */
-        if (p.origin == ORIGIN_FLAT) {
+        if (p.origin == ORIGIN_FLATTENED) {
                 json_array_extend(old, json_object_get(p.installed, "files"));
                 json_array_extend(old, json_object_get(json_object_get(version, "previous"), "files"));
         }
-        bool good = snapshot_same(p.disk, version_target(version)) ||
-                    files_publish(o->config, version_target(version), old, notes, why);
+        bool good = snapshot_files_equal(p.disk, version_target_snapshot(version)) ||
+                    admin_files_publish(o->config, version_target_snapshot(version), old, notes, why);
         json_decref(old);
-        present_free(&p);
+        free_local_files(&p);
         return good;
 }
 
-bool install_publish(const struct options *o, const json_t *version, json_t *notes, char why[static WHY_SIZE])
+bool install_publish_version(const struct daemon_options *o, const json_t *version, json_t *notes,
+                             char why[static ADMIN_ERROR_SIZE])
 {
-        char ignored[WHY_SIZE];
-        json_t *response = replace_files(o, version, notes, why)
-                                   ? havend_ask(o->run_dir, json_pack("{s:s}", "command", "reload"), why)
-                                   : NULL;
+        char ignored[ADMIN_ERROR_SIZE];
+        json_t *response =
+                replace_files(o, version, notes, why)
+                        ? admin_daemon_request(o->run_dir, json_pack("{s:s}", "command", "reload"), why)
+                        : NULL;
 
         if (!response)
                 return false;
@@ -265,21 +272,21 @@ bool install_publish(const struct options *o, const json_t *version, json_t *not
         log_info("configuration version %lld, which %s applied on %s, %s",
                  (long long)json_get_integer(version, "number"), json_get_string(version, "user"),
                  json_get_string(version, "node"),
-                 version_state(version) == VERSION_REVERTED ? "was reverted" : "is in effect");
-        json_t *marker =
-                json_pack("{s:s, s:b, s:O}", "id", json_get_string(version, "id"), "reverted",
-                          version_state(version) == VERSION_REVERTED, "snapshot", version_target(version));
+                 version_get_state(version) == VERSION_REVERTED ? "was reverted" : "is in effect");
+        json_t *marker = json_pack("{s:s, s:b, s:O}", "id", json_get_string(version, "id"), "reverted",
+                                   version_get_state(version) == VERSION_REVERTED, "snapshot",
+                                   version_target_snapshot(version));
         /* A failure is harmless: without the marker, the installation is repeated and finds nothing to do. */
-        (void)store_write(o, INSTALLED, marker, ignored);
+        (void)version_store_write(o, INSTALLED_MARKER_FILE, marker, ignored);
         json_decref(marker);
         return true;
 }
 
-bool install_is_done(const struct options *o, const json_t *version)
+bool install_is_done(const struct daemon_options *o, const json_t *version)
 {
-        json_t *marker = store_read(o, INSTALLED);
+        json_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
         bool done = strcmp(json_get_string(marker, "id"), json_get_string(version, "id")) == 0 &&
-                    json_get_bool(marker, "reverted") == (version_state(version) == VERSION_REVERTED);
+                    json_get_bool(marker, "reverted") == (version_get_state(version) == VERSION_REVERTED);
 
         json_decref(marker);
         return done;
@@ -289,15 +296,15 @@ bool install_is_done(const struct options *o, const json_t *version)
 
 /* Stops the groups that a reverted version had added. The rollback has to remove these groups from the
  * configuration, and a reload cannot remove a group that is still running. */
-static void stop_added_groups(const struct options *o, const json_t *version)
+static void stop_added_groups(const struct daemon_options *o, const json_t *version)
 {
-        struct config *added = snapshot_config(json_object_get(version, "next")),
-                      *kept = snapshot_config(json_object_get(version, "previous"));
-        char ignored[WHY_SIZE];
+        struct config *added = snapshot_parse_config(json_object_get(version, "next")),
+                      *kept = snapshot_parse_config(json_object_get(version, "previous"));
+        char ignored[ADMIN_ERROR_SIZE];
 
         for (size_t i = 0; added && kept && i < added->group_count; i++)
                 if (config_find_group(kept, added->group[i].name) < 0)
-                        json_decref(havend_ask(
+                        json_decref(admin_daemon_request(
                                 o->run_dir,
                                 json_pack("{s:s, s:s}", "command", "stop", "group", added->group[i].name),
                                 ignored));
@@ -305,41 +312,43 @@ static void stop_added_groups(const struct options *o, const json_t *version)
         config_free(kept);
 }
 
-static void log_notes(const json_t *notes)
+static void log_warnings(const json_t *notes)
 {
         for (size_t i = 0; i < json_array_size(notes); i++)
                 log_warning("%s", json_string_value(json_array_get(notes, i)));
 }
 
-static void log_result(const struct options *o, const json_t *version, const json_t *notes,
+static void log_result(const struct daemon_options *o, const json_t *version, const json_t *notes,
                        const char *failure)
 {
-        char path[2 * PATH_SIZE], last[WHY_SIZE + 64] = "", text[WHY_SIZE + 64];
+        char path[2 * PATH_SIZE], last[ADMIN_ERROR_SIZE + 64] = "", text[ADMIN_ERROR_SIZE + 64];
 
         text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_APPLY_FAILURE);
         if (!failure) {
-                log_notes(notes);
+                log_warnings(notes);
                 unlink(path);
                 return;
         }
         text_format(text, sizeof(text), "cannot install configuration version %lld: %s",
                     (long long)json_get_integer(version, "number"), failure);
-        text_clean(text);
+        text_sanitize(text);
         if (file_read(path, last, sizeof(last) - 1) > 0 && strcmp(last, text) == 0)
                 return;
-        log_notes(notes);
+        log_warnings(notes);
         log_error("%s", text);
         (void)file_replace(path, text, strlen(text), 0600);
 }
 
-bool install_catch_up(const struct options *o, const json_t *version, char why[static WHY_SIZE])
+bool install_version_if_needed(const struct daemon_options *o, const json_t *version,
+                               char why[static ADMIN_ERROR_SIZE])
 {
         if (install_is_done(o, version))
                 return true;
-        if (version_state(version) == VERSION_REVERTED)
+        if (version_get_state(version) == VERSION_REVERTED)
                 stop_added_groups(o, version);
-        json_t *notes = json_array(), *check = install_check(o, version, false, false, notes, why);
-        bool good = check && install_stage(o, version, notes, why) && install_publish(o, version, notes, why);
+        json_t *notes = json_array(), *check = install_check_version(o, version, false, false, notes, why);
+        bool good = check && install_stage_version(o, version, notes, why) &&
+                    install_publish_version(o, version, notes, why);
         log_result(o, version, notes, good ? NULL : why);
         json_decref(check);
         json_decref(notes);

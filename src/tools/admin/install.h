@@ -1,5 +1,5 @@
 /* Installs a configuration version on this node: replaces the files and reloads havend. The caller must hold
- * store_lock(). Messages for the administrator are appended to the array `notes`. */
+ * version_store_lock(). Messages for the administrator are appended to the array `notes`. */
 #pragma once
 
 #include "tools/admin/version_store.h"
@@ -8,17 +8,19 @@
  * overwritten. If `confirm` is set, the version will be reverted unless an operator confirms it, so havend
  * also checks that the change can be undone. Changes nothing. Returns the member "check" of havend's
  * response. */
-json_t *install_check(const struct options *o, const json_t *version, bool force, bool confirm, json_t *notes,
-                      char why[static WHY_SIZE]);
+json_t *install_check_version(const struct daemon_options *o, const json_t *version, bool force, bool confirm,
+                              json_t *notes, char why[static ADMIN_ERROR_SIZE]);
 /* Writes the new files under temporary names, and backs up any local files whose content would otherwise be
- * lost. This is the only part of an installation that needs disk space. Call install_check() first. */
-bool install_stage(const struct options *o, const json_t *version, json_t *notes, char why[static WHY_SIZE]);
-/* Replaces the files, and reloads havend. Call install_stage() first. */
-bool install_publish(const struct options *o, const json_t *version, json_t *notes,
-                     char why[static WHY_SIZE]);
+ * lost. This is the only part of an installation that needs disk space. Call install_check_version() first. */
+bool install_stage_version(const struct daemon_options *o, const json_t *version, json_t *notes,
+                           char why[static ADMIN_ERROR_SIZE]);
+/* Replaces the files, and reloads havend. Call install_stage_version() first. */
+bool install_publish_version(const struct daemon_options *o, const json_t *version, json_t *notes,
+                             char why[static ADMIN_ERROR_SIZE]);
 
-/* Returns true if install_publish() has succeeded for this version. */
-bool install_is_done(const struct options *o, const json_t *version);
+/* Returns true if install_publish_version() has succeeded for this version. */
+bool install_is_done(const struct daemon_options *o, const json_t *version);
 /* Checks, stages and publishes the version, unless it is already installed. Logs the result, but does not log
  * the same failure twice in a row. */
-bool install_catch_up(const struct options *o, const json_t *version, char why[static WHY_SIZE]);
+bool install_version_if_needed(const struct daemon_options *o, const json_t *version,
+                               char why[static ADMIN_ERROR_SIZE]);

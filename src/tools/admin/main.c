@@ -12,15 +12,16 @@
 
 static const struct {
         const char *name;
-        bool (*run)(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
+        bool (*run)(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 } commands[] = {
-        {"apply", apply_main},       {"confirm", confirm_main}, {"history", history_main},
-        {"rotate-key", rotate_main}, {"report", report_main},
+        {"apply", admin_apply_main},     {"confirm", admin_confirm_main},
+        {"history", admin_history_main}, {"rotate-key", admin_rotate_key_main},
+        {"report", admin_report_main},
 };
 
 static int run_command(size_t i, const char *run_dir, const char *arguments)
 {
-        char why[WHY_SIZE], *rest = why;
+        char why[ADMIN_ERROR_SIZE], *rest = why;
         json_t *a = json_loads(arguments, 0, NULL);
         bool good = commands[i].run(run_dir, a, why);
 
@@ -29,18 +30,18 @@ static int run_command(size_t i, const char *run_dir, const char *arguments)
                 good = admin_fail(why, "the command succeeded, but its output could not be written");
         for (char *line; !good && (line = strsep(&rest, "\n"));)
                 if (line[0])
-                        fprintf(stderr, "haven: %s\n", text_clean(line));
+                        fprintf(stderr, "haven: %s\n", text_sanitize(line));
         return good ? 0 : 1;
 }
 
 int main(int argc, char **argv)
 {
-        struct options o;
+        struct daemon_options o;
 
         signal(SIGPIPE, SIG_IGN);
         if (sodium_init() < 0)
                 return 1;
-        for (size_t i = 0; argc == 4 && i < COUNT(commands); i++)
+        for (size_t i = 0; argc == 4 && i < ARRAY_SIZE(commands); i++)
                 if (strcmp(argv[1], commands[i].name) == 0)
                         return run_command(i, argv[2], argv[3]);
         bool serve = argc > 1 && strcmp(argv[1], "serve") == 0,
@@ -50,5 +51,5 @@ int main(int argc, char **argv)
                 return 2;
         }
         log_open("haven-admin", o.foreground, LOG_LEVEL_INFO);
-        return serve ? serve_main(&o) : sync_main(&o);
+        return serve ? admin_serve_main(&o) : admin_sync_main(&o);
 }

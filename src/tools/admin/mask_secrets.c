@@ -1,5 +1,5 @@
 /* Masks secrets for `haven report`. A word counts as secret if it occurs more often in the full text of the
- * configuration than in the output of config_print_for_all(), which omits the secrets. */
+ * configuration than in the output of config_print_masked(), which omits the secrets. */
 #include "tools/admin/mask_secrets.h"
 
 #include "base/json.h"
@@ -11,7 +11,7 @@
 
 /* Minimum length of a masked word. Shorter words occur everywhere, and masking them would make the text
  * unreadable. */
-#define WORD_MIN 4
+#define MASKED_WORD_LENGTH_MIN 4
 
 /* Returns the length of the word at the start of `text`. Words contain no punctuation, because quoting and
  * escaping change only punctuation. A word is therefore found regardless of how its secret was quoted. */
@@ -24,12 +24,12 @@ static size_t word_length(const char *text)
         return n;
 }
 
-/* Adds `step` to counts[WORD] for each word in `text` that has at least WORD_MIN characters. */
+/* Adds `step` to counts[WORD] for each word in `text` that has at least MASKED_WORD_LENGTH_MIN characters. */
 static void count_words(json_t *counts, const char *text, int step)
 {
         for (size_t n; *text; text += n ? n : 1) {
                 n = word_length(text);
-                if (n < WORD_MIN)
+                if (n < MASKED_WORD_LENGTH_MIN)
                         continue;
                 char *word = strndup(text, n);
                 json_object_set_new_nocheck(counts, word,
@@ -38,7 +38,7 @@ static void count_words(json_t *counts, const char *text, int step)
         }
 }
 
-json_t *mask_words(const struct config *c)
+json_t *mask_collect_secret_words(const struct config *c)
 {
         json_t *counts = json_object(), *count;
         char *public = NULL;
@@ -49,7 +49,7 @@ json_t *mask_words(const struct config *c)
 
         if (!to)
                 abort();
-        config_print_for_all(c, to);
+        config_print_masked(c, to);
         fclose(to);
         count_words(counts, c->text, 1);
         count_words(counts, public, -1);
@@ -62,20 +62,20 @@ json_t *mask_words(const struct config *c)
         return counts;
 }
 
-char *mask_text(const json_t *words, const char *text)
+char *mask_secrets_in_text(const json_t *words, const char *text)
 {
-        char *masked = memory_new(strlen(text) + 1, 1), *to = masked;
+        char *masked = config_xcalloc(strlen(text) + 1, 1), *to = masked;
 
-        _Static_assert(sizeof(SECRET_SIGN) <= WORD_MIN, "the text never grows");
+        _Static_assert(sizeof(REDACT_PLACEHOLDER) <= MASKED_WORD_LENGTH_MIN, "the text never grows");
         for (size_t n; *text; text += n) {
                 n = word_length(text) ? word_length(text) : 1;
                 memcpy(to, text, n);
                 to[n] = '\0';
                 if (json_object_get(words, to))
-                        to = stpcpy(to, SECRET_SIGN);
+                        to = stpcpy(to, REDACT_PLACEHOLDER);
                 else if (to > masked && to[-1] == '\\' &&
                          json_object_get(words, to + 1)) /* a word that follows a JSON escape such as \n */
-                        to = stpcpy(to + 1, SECRET_SIGN);
+                        to = stpcpy(to + 1, REDACT_PLACEHOLDER);
                 else
                         to += n;
         }

@@ -10,14 +10,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BLANKS " \t\r"
-#define SIGNS  "{}()=,+"
-/* marks a byte of `text` for deletion; scan() rejects files that already contain this byte */
-#define DELETED '\1'
+#define BLANKS      " \t\r"
+#define PUNCTUATION "{}()=,+"
+/* marks a byte of `text` for deletion; config_scan_text() rejects files that already contain this byte */
+#define DELETED_MARKER '\1'
 
 struct editor {
         char *text;
-        char *code; /* a copy of `text` with spaces in place of comments */
+        char *without_comments; /* a copy of `text` with spaces in place of comments */
         const char *node;
 };
 
@@ -31,7 +31,7 @@ static const char *token_end(const char *token)
                         at += *at == '\\' ? 2 : 1;
                 return at + 1;
         }
-        size_t length = strcspn(token, BLANKS "\n\"'" SIGNS);
+        size_t length = strcspn(token, BLANKS "\n\"'" PUNCTUATION);
         return token + (length == 0 && *token ? 1 : length);
 }
 
@@ -46,7 +46,7 @@ static const char *next_token(const char *token)
 }
 
 /* Returns whether the token, without its quotes, is `word` or has the form `word`=VALUE. */
-static bool token_is(const char *token, const char *word)
+static bool token_matches(const char *token, const char *word)
 {
         bool quoted = *token == '"' || *token == '\'';
         size_t length = strlen(word);
@@ -56,7 +56,7 @@ static bool token_is(const char *token, const char *word)
 }
 
 /* Returns the last token of a block in braces, or the token itself if it does not begin a block. */
-static const char *last_token(const char *token)
+static const char *find_block_end(const char *token)
 {
         for (int depth = 0; *token; token = next_token(token)) {
                 depth += (*token == '{') - (*token == '}');
@@ -69,11 +69,11 @@ static const char *last_token(const char *token)
 /* Returns the token after the next "`word` =" or "`word` +=" in the same section, or NULL. */
 static const char *find_setting(const char *token, const char *word)
 {
-        for (; *token && *token != '}'; token = next_token(last_token(token))) {
+        for (; *token && *token != '}'; token = next_token(find_block_end(token))) {
                 const char *sign = next_token(token);
                 if (*sign == '+')
                         sign = next_token(sign);
-                if (*sign == '=' && token_is(token, word))
+                if (*sign == '=' && token_matches(token, word))
                         return next_token(sign);
         }
         return NULL;
@@ -84,19 +84,20 @@ static const char *find_setting(const char *token, const char *word)
 static const char *find_value(const char *body, const char *word, int index)
 {
         for (const char *list = find_setting(body, word); list; list = find_setting(list, word))
-                for (const char *at = list, *last = last_token(list); *at && at <= last; at = next_token(at))
-                        if (!strchr(SIGNS, *at) && index-- == 0)
+                for (const char *at = list, *last = find_block_end(list); *at && at <= last;
+                     at = next_token(at))
+                        if (!strchr(PUNCTUATION, *at) && index-- == 0)
                                 return at;
         return NULL;
 }
 
 /* Returns the index of the value of the setting `word` that names the node, or -1. */
-static int find_node(const struct editor *e, const char *body, const char *word)
+static int find_node_in_list(const struct editor *e, const char *body, const char *word)
 {
         const char *value;
 
         for (int i = 0; (value = find_value(body, word, i)); i++)
-                if (token_is(value, e->node))
+                if (token_matches(value, e->node))
                         return i;
         return -1;
 }
@@ -105,7 +106,7 @@ static void delete_range(struct editor *e, const char *from, const char *to)
 {
         for (; from < to; from++)
                 if (*from != '\n')
-                        e->text[from - e->code] = DELETED;
+                        e->text[from - e->without_comments] = DELETED_MARKER;
 }
 
 /* Deletes a value and one adjacent comma. A value without an adjacent comma is the only one in its list, and
@@ -118,9 +119,11 @@ static void delete_value(struct editor *e, const char *value)
         while (strchr(BLANKS "\n", *before))
                 before--;
         if (*after == ',') {
-                delete_range(e, value, after + 1 + strspn(e->text + (after + 1 - e->code), " \t"));
+                delete_range(e, value,
+                             after + 1 + strspn(e->text + (after + 1 - e->without_comments), " \t"));
         } else if (*before == ',') {
-                bool adjacent = before + 1 + strspn(e->text + (before + 1 - e->code), " \t") == value;
+                bool adjacent =
+                        before + 1 + strspn(e->text + (before + 1 - e->without_comments), " \t") == value;
                 delete_range(e, before, adjacent ? value : before + 1);
                 delete_range(e, value, token_end(value));
         }
@@ -131,57 +134,57 @@ static void delete_value(struct editor *e, const char *value)
 static void delete_from_lists(struct editor *e, const char *body, const char *word, const char *other,
                               int index)
 {
-        delete_value(e, find_value(body, word, find_node(e, body, word)));
+        delete_value(e, find_value(body, word, find_node_in_list(e, body, word)));
         delete_value(e, find_value(body, other, index));
 }
 
 /* Deletes the node from one section, or deletes the whole section. `type` is the section's first token, and
  * `brace` is its opening brace. */
-static void edit_section(struct editor *e, const char *type, const char *brace)
+static void remove_node_from_section(struct editor *e, const char *type, const char *brace)
 {
         const char *body = next_token(brace);
-        bool fence = token_is(type, "fence");
+        bool fence = token_matches(type, "fence");
 
-        if ((token_is(type, "node") && token_is(next_token(type), e->node)) ||
-            (fence && find_node(e, body, "node") == 0 && !find_value(body, "node", 1)))
-                delete_range(e, type, token_end(last_token(brace)));
+        if ((token_matches(type, "node") && token_matches(next_token(type), e->node)) ||
+            (fence && find_node_in_list(e, body, "node") == 0 && !find_value(body, "node", 1)))
+                delete_range(e, type, token_end(find_block_end(brace)));
         else if (fence)
-                delete_from_lists(e, body, "node", "plug", find_node(e, body, "plug"));
-        else if (token_is(type, "group"))
-                delete_from_lists(e, body, "nodes", "preference", find_node(e, body, "nodes"));
+                delete_from_lists(e, body, "node", "plug", find_node_in_list(e, body, "plug"));
+        else if (token_matches(type, "group"))
+                delete_from_lists(e, body, "nodes", "preference", find_node_in_list(e, body, "nodes"));
 }
 
 /* Returns whether a deletion has left nothing on the line except, at most, a comment. Such a comment
  * described the deleted text. C-style comments are kept, because they can span lines. */
-static bool is_emptied(const char *line, size_t length)
+static bool is_line_emptied(const char *line, size_t length)
 {
         const char *rest = line + strspn(line, BLANKS "\1");
 
-        return memchr(line, DELETED, length) && (strchr("\n#", *rest) || strncmp(rest, "//", 2) == 0);
+        return memchr(line, DELETED_MARKER, length) && (strchr("\n#", *rest) || strncmp(rest, "//", 2) == 0);
 }
 
-static void compact(char *text, bool keep_lines)
+static void remove_marked_bytes(char *text, bool keep_lines)
 {
         char *to = text;
 
         for (const char *line = text, *end; *line; line = end) {
                 end = strchrnul(line, '\n');
                 end += *end == '\n';
-                if (!keep_lines && is_emptied(line, (size_t)(end - line)))
+                if (!keep_lines && is_line_emptied(line, (size_t)(end - line)))
                         continue;
                 for (; line < end; line++)
-                        if (*line != DELETED)
+                        if (*line != DELETED_MARKER)
                                 *to++ = *line;
         }
         *to = '\0';
 }
 
-static void edit_sections(struct editor *e)
+static void remove_node_from_sections(struct editor *e)
 {
-        for (const char *type = skip_space(e->code), *at = type; *at; at = next_token(at)) {
+        for (const char *type = skip_space(e->without_comments), *at = type; *at; at = next_token(at)) {
                 if (*at == '{') {
-                        edit_section(e, type, at);
-                        at = last_token(at);
+                        remove_node_from_section(e, type, at);
+                        at = find_block_end(at);
                 }
                 if (*at == '}' || *at == ')')
                         type = next_token(at);
@@ -190,15 +193,16 @@ static void edit_sections(struct editor *e)
 
 char *remove_node_from_text(const char *text, const char *node, bool keep_lines)
 {
-        struct editor e = {.text = memory_text(text), .code = memory_text(text), .node = node};
-        struct tree t;
+        struct editor e = {
+                .text = config_xstrdup(text), .without_comments = config_xstrdup(text), .node = node};
+        struct config_tree t;
 
-        tree_init(&t, "root");
-        if (scan(e.code, &t, tree_add_file(&t, "configuration"))) {
-                edit_sections(&e);
-                compact(e.text, keep_lines);
+        config_tree_init(&t, "root");
+        if (config_scan_text(e.without_comments, &t, config_tree_add_file(&t, "configuration"))) {
+                remove_node_from_sections(&e);
+                remove_marked_bytes(e.text, keep_lines);
         }
-        tree_done(&t);
-        free(e.code);
+        config_tree_destroy(&t);
+        free(e.without_comments);
         return e.text;
 }

@@ -6,15 +6,15 @@
  * rotation continues. */
 #include "tools/admin/rotate_key.h"
 
-#include "tools/admin/session.h"
 #include "base/json.h"
 #include "net/heartbeat/key.h"
+#include "tools/admin/session.h"
 
 #include <sodium.h>
 #include <time.h>
 #include <unistd.h>
 
-static json_t *encode(const struct keyring *keys)
+static json_t *keyring_to_json(const struct keyring *keys)
 {
         char hex[2 * KEY_BYTES + 1];
         json_t *array = json_array();
@@ -27,7 +27,7 @@ static json_t *encode(const struct keyring *keys)
         return array;
 }
 
-static bool decode(const json_t *array, struct keyring *ret_keys)
+static bool keyring_from_json(const json_t *array, struct keyring *ret_keys)
 {
         ret_keys->count = json_array_size(array);
         if (ret_keys->count < 1 || ret_keys->count > KEYS_MAX)
@@ -45,13 +45,13 @@ static bool decode(const json_t *array, struct keyring *ret_keys)
 }
 
 static bool replace_keys(const char *run_dir, const char *path, const struct keyring *old,
-                         const struct keyring *fresh, char why[static WHY_SIZE])
+                         const struct keyring *fresh, char why[static ADMIN_ERROR_SIZE])
 {
         int error = key_save(path, fresh);
 
         if (error)
                 return admin_fail(why, "cannot write %s: %s", path, strerror(-error));
-        json_t *response = havend_ask(run_dir, json_pack("{s:s}", "command", "reload"), why);
+        json_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "reload"), why);
         bool good = response != NULL;
         if (!good)
                 (void)key_save(path, old);
@@ -59,12 +59,12 @@ static bool replace_keys(const char *run_dir, const char *path, const struct key
         return good;
 }
 
-bool rotate_install(const char *run_dir, const json_t *keys, char why[static WHY_SIZE])
+bool admin_install_keys(const char *run_dir, const json_t *keys, char why[static ADMIN_ERROR_SIZE])
 {
-        struct config *c = havend_config(run_dir, why);
+        struct config *c = admin_load_running_config(run_dir, why);
         struct keyring old = {0}, fresh = {0};
         bool good = c && key_load(c->key_path, &old, why) == 0 &&
-                    (decode(keys, &fresh) || admin_fail(why, "the received keys are malformed")) &&
+                    (keyring_from_json(keys, &fresh) || admin_fail(why, "the received keys are malformed")) &&
                     replace_keys(run_dir, c->key_path, &old, &fresh, why);
 
         key_wipe(&old);
@@ -75,7 +75,7 @@ bool rotate_install(const char *run_dir, const json_t *keys, char why[static WHY
 
 /* Checks that every node is online, and that its configuration files match its running configuration. The
  * rotation reloads each node, and these reloads must not put pending edits into effect. */
-static bool all_are_ready(const struct session *s, char why[static WHY_SIZE])
+static bool check_nodes_ready(const struct admin_session *s, char why[static ADMIN_ERROR_SIZE])
 {
         for (int i = 0; i < s->count; i++) {
                 const struct session_node *n = &s->node[i];
@@ -93,9 +93,11 @@ static bool all_are_ready(const struct session *s, char why[static WHY_SIZE])
         return true;
 }
 
-static bool distribute(struct session *s, const struct keyring *keys, char why[static WHY_SIZE])
+static bool distribute_keys(struct admin_session *s, const struct keyring *keys,
+                            char why[static ADMIN_ERROR_SIZE])
 {
-        return session_ask_all(s, json_pack("{s:s, s:o}", "op", "keys", "keys", encode(keys)), why) ||
+        return admin_session_request_all(
+                       s, json_pack("{s:s, s:o}", "op", "keys", "keys", keyring_to_json(keys)), why) ||
                admin_fail(
                        why,
                        "%s\nthe rotation is incomplete, but all nodes still have a key in common; run 'haven rotate-key' again",
@@ -107,25 +109,26 @@ static bool distribute(struct session *s, const struct keyring *keys, char why[s
  * Each node must also have rewritten its record on a shared disk. */
 static void wait_until_old_key_is_unused(const struct config *c)
 {
-        bool disk = c->arbiter.kind == ARBITER_DISK || config_pill_device(c);
-        span wait = span_add(span_times(c->heartbeat, 4), span_s(disk ? 2 : 1));
+        bool disk = c->arbiter.type == ARBITER_DISK || config_pill_device(c);
+        span wait = span_add(span_multiply(c->heartbeat, 4), span_s(disk ? 2 : 1));
 
         nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, NULL);
 }
 
 /* Performs the remaining steps of the rotation. With a witness, stops after one step: a witness is not a
  * node, so the operator must copy the key file to it between the steps. */
-static bool take_steps(struct session *s, struct keyring *keys, bool quiet, char why[static WHY_SIZE])
+static bool run_rotation_steps(struct admin_session *s, struct keyring *keys, bool quiet,
+                               char why[static ADMIN_ERROR_SIZE])
 {
-        bool witness = s->config->arbiter.kind == ARBITER_WITNESS;
+        bool witness = s->config->arbiter.type == ARBITER_WITNESS;
 
-        if (!distribute(s, keys, why))
+        if (!distribute_keys(s, keys, why))
                 return false;
         do {
                 const char *step = key_rotate(keys);
                 if (keys->count == 1)
                         wait_until_old_key_is_unused(s->config);
-                if (!distribute(s, keys, why))
+                if (!distribute_keys(s, keys, why))
                         return false;
                 if (!quiet)
                         puts(step);
@@ -136,20 +139,20 @@ static bool take_steps(struct session *s, struct keyring *keys, bool quiet, char
         return true;
 }
 
-bool rotate_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE])
 {
-        struct session *s = session_new(run_dir, why);
+        struct admin_session *s = admin_session_new(run_dir, why);
         struct keyring keys = {0};
-        bool good = s && session_connect(s, true, why) && session_lock(s, why) && all_are_ready(s, why) &&
-                    key_load(s->config->key_path, &keys, why) == 0 &&
-                    take_steps(s, &keys, json_get_bool(a, "json"), why);
+        bool good = s && admin_session_connect(s, true, why) && admin_session_lock(s, why) &&
+                    check_nodes_ready(s, why) && key_load(s->config->key_path, &keys, why) == 0 &&
+                    run_rotation_steps(s, &keys, json_get_bool(a, "json"), why);
 
         if (good && json_get_bool(a, "json")) {
                 json_t *result = json_pack("{s:b, s:b}", "changed", true, "complete", keys.count == 1);
-                print_json(result);
+                admin_print_json(result);
                 json_decref(result);
         }
         key_wipe(&keys);
-        session_free(s);
+        admin_session_free(s);
         return good;
 }

@@ -5,4 +5,4 @@
 
 /* Replaces the key file with `keys`, an array of {"number": N, "secret": HEX}, and reloads havend. If the reload fails, the
  * previous file is restored. */
-bool rotate_install(const char *run_dir, const json_t *keys, char why[static WHY_SIZE]);
+bool admin_install_keys(const char *run_dir, const json_t *keys, char why[static ADMIN_ERROR_SIZE]);

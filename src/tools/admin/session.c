@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-static bool is_online(const json_t *status, const char *name)
+static bool is_node_online(const json_t *status, const char *name)
 {
         const json_t *nodes = json_object_get(status, "nodes");
 
@@ -19,38 +19,38 @@ static bool is_online(const json_t *status, const char *name)
         return false;
 }
 
-struct session *session_new(const char *run_dir, char why[static WHY_SIZE])
+struct admin_session *admin_session_new(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
 {
-        struct session *s = memory_new(1, sizeof(*s));
-        json_t *response = havend_ask(run_dir, json_pack("{s:s}", "command", "status"), why);
+        struct admin_session *s = config_xcalloc(1, sizeof(*s));
+        json_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
 
         s->run_dir = run_dir;
-        s->config = response ? havend_config(run_dir, why) : NULL;
+        s->config = response ? admin_load_running_config(run_dir, why) : NULL;
         s->status = json_incref(json_object_get(response, "view"));
         json_decref(response);
         s->self = s->config ? config_find_node(s->config, json_get_string(s->status, "self")) : -1;
         if (s->self < 0) {
                 if (s->config)
                         admin_fail(why, "this node is not in the configuration that is in effect");
-                session_free(s);
+                admin_session_free(s);
                 return NULL;
         }
         s->count = (int)s->config->node_count;
         for (int i = 0; i < s->count; i++) {
                 struct session_node *n = &s->node[i];
                 n->name = s->config->node[i].name;
-                n->online = i == s->self || is_online(s->status, n->name);
-                text_copy(n->why, WHY_SIZE, n->online ? "" : "the node is offline");
+                n->online = i == s->self || is_node_online(s->status, n->name);
+                text_copy(n->error, ADMIN_ERROR_SIZE, n->online ? "" : "the node is offline");
         }
         return s;
 }
 
-void session_free(struct session *s)
+void admin_session_free(struct admin_session *s)
 {
         if (!s)
                 return;
         for (int i = 0; i < s->count; i++) {
-                wire_close(s->node[i].wire);
+                channel_close(s->node[i].connection);
                 json_decref(s->node[i].response);
         }
         json_decref(s->status);
@@ -58,40 +58,41 @@ void session_free(struct session *s)
         free(s);
 }
 
-static void add_failure(const struct session_node *n, char why[static WHY_SIZE])
+static void append_node_error(const struct session_node *n, char why[static ADMIN_ERROR_SIZE])
 {
-        admin_fail(why, "%s%snode %s: %s", why, why[0] ? "\n" : "", n->name, n->why);
+        admin_fail(why, "%s%snode %s: %s", why, why[0] ? "\n" : "", n->name, n->error);
 }
 
 /* Makes one connection attempt for each online node that is not connected yet. Returns true if all of them
  * are connected. */
-static bool connect_missing(struct session *s, bool to_self, char why[static WHY_SIZE])
+static bool connect_remaining_nodes(struct admin_session *s, bool to_self, char why[static ADMIN_ERROR_SIZE])
 {
         why[0] = '\0';
         for (int i = 0; i < s->count; i++) {
                 struct session_node *n = &s->node[i];
-                if (n->wire || !n->online || (i == s->self && !to_self))
+                if (n->connection || !n->online || (i == s->self && !to_self))
                         continue;
-                n->wire = channel_connect(s->config, s->self, i, n->why);
-                if (!n->wire)
-                        add_failure(n, why);
+                n->connection = admin_channel_connect(s->config, s->self, i, n->error);
+                if (!n->connection)
+                        append_node_error(n, why);
         }
         return why[0] == '\0';
 }
 
-bool session_connect(struct session *s, bool to_self, char why[static WHY_SIZE])
+bool admin_session_connect(struct admin_session *s, bool to_self, char why[static ADMIN_ERROR_SIZE])
 {
         /* Retry for several heartbeat intervals. The other nodes open their administration port only on
          * request. That request travels with the heartbeats, and may have to wait behind other messages that
          * do so too. */
-        instant until = instant_add(instant_now(), span_max(span_s(5), span_times(s->config->heartbeat, 8)));
+        instant until =
+                instant_add(instant_now(), span_max(span_s(5), span_multiply(s->config->heartbeat, 8)));
 
         if (to_self && s->config->apply == APPLY_NO)
                 return admin_fail(why, "this command is turned off by the setting 'apply = no'");
         do {
-                if (!havend_admin(s->run_dir, "listen", why))
+                if (!admin_daemon_operation(s->run_dir, "listen", why))
                         return false;
-                if (connect_missing(s, to_self, why))
+                if (connect_remaining_nodes(s, to_self, why))
                         return true;
                 usleep(100000);
         } while (instant_before(instant_now(), until));
@@ -102,55 +103,57 @@ bool session_connect(struct session *s, bool to_self, char why[static WHY_SIZE])
                 why);
 }
 
-static bool receive(struct session_node *n)
+static bool receive_response(struct session_node *n)
 {
         json_decref(n->response);
-        n->response = n->wire ? channel_receive(n->wire) : NULL;
+        n->response = n->connection ? admin_channel_receive(n->connection) : NULL;
         if (n->response && !json_object_get(n->response, "error"))
                 return true;
         if (n->response) {
-                admin_fail(n->why, "%s", json_get_string(n->response, "error"));
-        } else if (n->wire) {
-                admin_fail(n->why, "the connection was lost");
-                wire_close(n->wire);
-                n->wire = NULL;
+                admin_fail(n->error, "%s", json_get_string(n->response, "error"));
+        } else if (n->connection) {
+                admin_fail(n->error, "the connection was lost");
+                channel_close(n->connection);
+                n->connection = NULL;
         }
         json_decref(n->response);
         n->response = NULL;
         return false;
 }
 
-json_t *session_ask(struct session *s, int node, json_t *request, char why[static WHY_SIZE])
+json_t *admin_session_request(struct admin_session *s, int node, json_t *request,
+                              char why[static ADMIN_ERROR_SIZE])
 {
         struct session_node *n = &s->node[node];
 
-        if (n->wire)
-                channel_send(n->wire, request);
+        if (n->connection)
+                admin_channel_send(n->connection, request);
         json_decref(request);
         why[0] = '\0';
-        if (!receive(n))
-                add_failure(n, why);
+        if (!receive_response(n))
+                append_node_error(n, why);
         return n->response;
 }
 
-bool session_ask_all(struct session *s, json_t *request, char why[static WHY_SIZE])
+bool admin_session_request_all(struct admin_session *s, json_t *request, char why[static ADMIN_ERROR_SIZE])
 {
         for (int i = 0; i < s->count; i++)
-                if (s->node[i].wire)
-                        channel_send(s->node[i].wire, request);
+                if (s->node[i].connection)
+                        admin_channel_send(s->node[i].connection, request);
         json_decref(request);
         why[0] = '\0';
         for (int i = 0; i < s->count; i++)
-                if (s->node[i].wire && !receive(&s->node[i]))
-                        add_failure(&s->node[i], why);
+                if (s->node[i].connection && !receive_response(&s->node[i]))
+                        append_node_error(&s->node[i], why);
         return why[0] == '\0';
 }
 
-bool session_lock(struct session *s, char why[static WHY_SIZE])
+bool admin_session_lock(struct admin_session *s, char why[static ADMIN_ERROR_SIZE])
 {
         /* All sessions lock the nodes in the same order, so that they cannot deadlock. */
         for (int i = 0; i < s->count; i++)
-                if (s->node[i].wire && !session_ask(s, i, json_pack("{s:s}", "op", "lock"), why))
+                if (s->node[i].connection &&
+                    !admin_session_request(s, i, json_pack("{s:s}", "op", "lock"), why))
                         return false;
         return true;
 }

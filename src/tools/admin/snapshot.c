@@ -1,21 +1,21 @@
 /* Creates and compares snapshots of the configuration files for haven-admin. */
 #include "tools/admin/snapshot.h"
 
-#include "tools/admin/remove_node.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "config/parser/parser.h"
 #include "config/parser/source_file.h"
+#include "tools/admin/remove_node.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define TOTAL_MAX (16 << 20) /* maximum total size of all files, in bytes */
+#define TOTAL_SIZE_MAX (16 << 20) /* maximum total size of all files, in bytes */
 
 static void print_error(void *user, const char *file, int line, const char *text)
 {
-        config_print_mistake(stderr, file, line, text);
+        config_print_error(stderr, file, line, text);
 }
 
 static void ignore_error(void *user, const char *file, int line, const char *text)
@@ -31,27 +31,27 @@ static int directory_length(const char *path)
 
 /* Appends the main file and its included files to the array `files`. Returns their total size, or -1 if a
  * file had to be left out. */
-static ssize_t read_files(const char *path, json_t *files)
+static ssize_t read_config_files(const char *path, json_t *files)
 {
         size_t prefix = (size_t)directory_length(path), total = 0;
         bool complete = true;
-        char why[SOURCE_WHY];
-        struct tree t;
+        char why[SOURCE_REASON_SIZE];
+        struct config_tree t;
 
-        tree_init(&t, "root");
-        read_path(&t, path);
+        config_tree_init(&t, "root");
+        config_tree_parse_file(&t, path);
         for (size_t i = 0; i < t.file_count; i++) {
                 const char *name = strncmp(path, t.file[i], prefix) == 0 ? t.file[i] + prefix : t.file[i];
-                char *text = source_read(t.file[i], why);
+                char *text = config_source_read_file(t.file[i], why);
                 struct stat st;
                 complete &= text && stat(t.file[i], &st) == 0 &&
                             json_array_append_new(files, json_pack("{s:s, s:i, s:o}", "name", i ? name : "",
                                                                    "mode", (int)(st.st_mode & 0644), "text",
-                                                                   encoded_text(text))) == 0;
+                                                                   admin_encode_base64(text))) == 0;
                 total += text ? strlen(text) : 0;
                 free(text);
         }
-        tree_done(&t);
+        config_tree_destroy(&t);
         return complete ? (ssize_t)total : -1;
 }
 
@@ -61,15 +61,15 @@ json_t *snapshot_digest(const struct config *c)
 }
 
 /* Builds a snapshot, and consumes `files`. `c` is NULL if the files have errors. */
-static json_t *make(const struct config *c, json_t *files)
+static json_t *build_snapshot(const struct config *c, json_t *files)
 {
         if (!c)
                 return json_pack("{s:s, s:s, s:o}", "digest", "", "flat", "", "files", files);
-        char *text = config_text_as_meant(c), *flat;
-        if (asprintf(&flat, SNAPSHOT_FLAT_MARK "%s", text) < 0)
+        char *text = config_round_trip_text(c), *flat;
+        if (asprintf(&flat, SNAPSHOT_FLAT_HEADER "%s", text) < 0)
                 abort();
         json_t *snapshot = json_pack("{s:o, s:o, s:o}", "digest", snapshot_digest(c), "flat",
-                                     encoded_text(flat), "files", files);
+                                     admin_encode_base64(flat), "files", files);
         free(flat);
         free(text);
         return snapshot;
@@ -77,27 +77,28 @@ static json_t *make(const struct config *c, json_t *files)
 
 static void add_warnings(struct config *c, json_t *notes)
 {
-        for (char *line, *rest = c->notes; (line = strsep(&rest, "\n"));)
+        for (char *line, *rest = c->warnings; (line = strsep(&rest, "\n"));)
                 if (line[0])
-                        json_array_append_new(notes, json_sprintf("warning: %s", text_clean(line)));
+                        json_array_append_new(notes, json_sprintf("warning: %s", text_sanitize(line)));
 }
 
-json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_SIZE])
+json_t *snapshot_from_input(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
         json_t *files = json_array(), *again = json_array(), *snapshot = NULL;
-        ssize_t total = read_files(path, files);
-        struct config *c = total > TOTAL_MAX ? NULL : config_load(path, print_error, NULL);
+        ssize_t total = read_config_files(path, files);
+        struct config *c = total > TOTAL_SIZE_MAX ? NULL : config_load(path, print_error, NULL);
 
-        if (total > TOTAL_MAX)
-                admin_fail(why, "%s and its included files are larger than %d MiB", path, TOTAL_MAX >> 20);
+        if (total > TOTAL_SIZE_MAX)
+                admin_fail(why, "%s and its included files are larger than %d MiB", path,
+                           TOTAL_SIZE_MAX >> 20);
         else if (!c)
                 admin_fail(why, "%s has errors", path);
         else if (total < 0)
                 admin_fail(why, "%s includes a file that is unreadable or whose name is not UTF-8", path);
-        else if (read_files(path, again) < 0 || !json_equal(files, again))
+        else if (read_config_files(path, again) < 0 || !json_equal(files, again))
                 admin_fail(why, "%s changed while it was being read; try again", path);
         else
-                snapshot = make(c, json_incref(files));
+                snapshot = build_snapshot(c, json_incref(files));
         if (snapshot)
                 add_warnings(c, notes);
         json_decref(files);
@@ -107,17 +108,17 @@ json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_S
 }
 
 json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
-                              char why[static WHY_SIZE])
+                              char why[static ADMIN_ERROR_SIZE])
 {
-        char *old = decoded_text(json_object_get(snapshot_file(disk, ""), "text")),
+        char *old = admin_decode_base64(json_object_get(snapshot_find_file(disk, ""), "text")),
              *text = remove_node_from_text(old, node, false);
         struct config *c = config_parse(text, path, ignore_error, NULL);
         json_t *snapshot = NULL;
 
         if (c && config_find_node(c, node) < 0) {
                 json_t *files = json_deep_copy(json_object_get(disk, "files"));
-                json_object_set_new(json_array_get(files, 0), "text", encoded_text(text));
-                snapshot = make(c, files);
+                json_object_set_new(json_array_get(files, 0), "text", admin_encode_base64(text));
+                snapshot = build_snapshot(c, files);
         } else {
                 /* Keep the line numbers, so that the errors refer to the original file. */
                 char *numbered = remove_node_from_text(old, node, true);
@@ -134,21 +135,22 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
         return snapshot;
 }
 
-json_t *snapshot_of_disk(const char *path)
+json_t *snapshot_from_disk(const char *path)
 {
         json_t *files = json_array();
         bool good;
-        struct config *c =
-                read_files(path, files) < 0 ? NULL : config_load_at_start(path, ignore_error, NULL, &good);
-        json_t *snapshot = make(c, files);
+        struct config *c = read_config_files(path, files) < 0
+                                   ? NULL
+                                   : config_load_lenient(path, ignore_error, NULL, &good);
+        json_t *snapshot = build_snapshot(c, files);
 
         config_free(c);
         return snapshot;
 }
 
-json_t *snapshot_of_config(const struct config *c)
+json_t *snapshot_from_config(const struct config *c)
 {
-        json_t *snapshot = make(c, json_array());
+        json_t *snapshot = build_snapshot(c, json_array());
 
         json_array_append_new(json_object_get(snapshot, "files"),
                               json_pack("{s:s, s:i, s:O}", "name", "", "mode", 0600, "text",
@@ -156,7 +158,7 @@ json_t *snapshot_of_config(const struct config *c)
         return snapshot;
 }
 
-const json_t *snapshot_file(const json_t *snapshot, const char *name)
+const json_t *snapshot_find_file(const json_t *snapshot, const char *name)
 {
         const json_t *files = json_object_get(snapshot, "files");
 
@@ -166,7 +168,7 @@ const json_t *snapshot_file(const json_t *snapshot, const char *name)
         return NULL;
 }
 
-bool snapshot_same(const json_t *a, const json_t *b)
+bool snapshot_files_equal(const json_t *a, const json_t *b)
 {
         const json_t *files = json_object_get(a, "files");
 
@@ -174,14 +176,14 @@ bool snapshot_same(const json_t *a, const json_t *b)
                 return false;
         for (size_t i = 0; i < json_array_size(files); i++) {
                 const json_t *file = json_array_get(files, i),
-                             *other = snapshot_file(b, json_get_string(file, "name"));
+                             *other = snapshot_find_file(b, json_get_string(file, "name"));
                 if (!other || strcmp(json_get_string(file, "text"), json_get_string(other, "text")) != 0)
                         return false;
         }
         return true;
 }
 
-bool snapshot_matches(const json_t *snapshot, const struct config *c)
+bool snapshot_matches_config(const json_t *snapshot, const struct config *c)
 {
         json_t *digest = snapshot_digest(c);
         bool matches = json_equal(digest, json_object_get(snapshot, "digest"));
@@ -190,7 +192,7 @@ bool snapshot_matches(const json_t *snapshot, const struct config *c)
         return matches;
 }
 
-const char *snapshot_path(const char *main, const json_t *file, char path[static PATH_MAX])
+const char *snapshot_file_path(const char *main, const json_t *file, char path[static PATH_MAX])
 {
         const char *name = json_get_string(file, "name");
 
@@ -199,9 +201,9 @@ const char *snapshot_path(const char *main, const json_t *file, char path[static
         return path;
 }
 
-struct config *snapshot_config(const json_t *snapshot)
+struct config *snapshot_parse_config(const json_t *snapshot)
 {
-        char *text = decoded_text(json_object_get(snapshot, "flat"));
+        char *text = admin_decode_base64(json_object_get(snapshot, "flat"));
         struct config *c = config_parse(text, "configuration", ignore_error, NULL);
 
         free(text);

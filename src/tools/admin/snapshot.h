@@ -5,7 +5,7 @@
  *
  * "flat" is an equivalent configuration in a single file. Both "flat" and "digest" are "" if the files have
  * errors. The first file is the main file, and has the name "". Other names are absolute, or relative to the
- * main file's directory. TEXT is the result of encoded_text(). */
+ * main file's directory. TEXT is the result of admin_encode_base64(). */
 #pragma once
 
 #include "tools/admin/admin.h"
@@ -13,30 +13,30 @@
 #include <limits.h>
 
 /* The first line of the "flat" text of a snapshot. */
-#define SNAPSHOT_FLAT_MARK "# Written by 'haven apply', with all included files expanded.\n"
+#define SNAPSHOT_FLAT_HEADER "# Written by 'haven apply', with all included files expanded.\n"
 
 /* Takes a snapshot of the files that are to be applied. Prints their errors on stderr, and appends their
  * warnings to `notes`. Returns NULL on failure, with the reason in `why`. */
-json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_SIZE]);
+json_t *snapshot_from_input(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE]);
 /* Returns a copy of the snapshot `disk`, whose main file is `path`, with the node deleted from the main file.
  * Returns NULL on failure, with the reason in `why`, and prints any configuration errors on stderr. */
 json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
-                              char why[static WHY_SIZE]);
+                              char why[static ADMIN_ERROR_SIZE]);
 /* Takes a snapshot of a node's files as they are, even if they have errors or are missing. */
-json_t *snapshot_of_disk(const char *path);
+json_t *snapshot_from_disk(const char *path);
 /* Builds a single-file snapshot from a loaded configuration whose original files no longer exist. */
-json_t *snapshot_of_config(const struct config *c);
+json_t *snapshot_from_config(const struct config *c);
 
 /* Returns true if both snapshots have the same files with the same text. Returns false if either is NULL. */
-bool snapshot_same(const json_t *a, const json_t *b);
+bool snapshot_files_equal(const json_t *a, const json_t *b);
 /* Returns true if the snapshot describes the configuration `c`, ignoring comments and layout. */
-bool snapshot_matches(const json_t *snapshot, const struct config *c);
+bool snapshot_matches_config(const json_t *snapshot, const struct config *c);
 /* Returns a borrowed reference to the snapshot's file with the given name, or NULL. */
-const json_t *snapshot_file(const json_t *snapshot, const char *name);
+const json_t *snapshot_find_file(const json_t *snapshot, const char *name);
 /* Writes to `path` the location of `file` on a node whose main file is `main`. Returns `path`. */
-const char *snapshot_path(const char *main, const json_t *file, char path[static PATH_MAX]);
+const char *snapshot_file_path(const char *main, const json_t *file, char path[static PATH_MAX]);
 /* Parses the snapshot. Returns a configuration that the caller frees with config_free(), or NULL if the
  * snapshot has errors. */
-struct config *snapshot_config(const json_t *snapshot);
+struct config *snapshot_parse_config(const json_t *snapshot);
 /* Returns the digest of `c` in the form that snapshots use. */
 json_t *snapshot_digest(const struct config *c);

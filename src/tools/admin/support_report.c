@@ -1,11 +1,11 @@
 /* `haven report`: collects the state of all nodes into a tar archive for a support request. */
 #include "tools/admin/support_report.h"
 
-#include "tools/admin/mask_secrets.h"
-#include "tools/admin/session.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "config/output/secret.h"
+#include "tools/admin/mask_secrets.h"
+#include "tools/admin/session.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,13 +13,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BLOCK 512
+#define TAR_BLOCK_SIZE 512
 
-static const struct source {
+static const struct report_source {
         const char *file;
-        bool haven; /* true: `words` are arguments of haven(8); false: they are a whole command line */
-        const char *words[10];
-} sources[] = {
+        bool is_haven_command; /* true: `words` are arguments of haven(8); false: they are a whole command line */
+        const char *args[10];
+} report_sources[] = {
         {"version.txt", true, {"version"}},
         {"status.txt", true, {"status", "--links"}},
         {"status.json", true, {"status", "--json"}},
@@ -35,36 +35,37 @@ static const struct source {
         {"addresses.txt", false, {"/usr/bin/env", "ip", "address"}},
 };
 
-static void add_masked(json_t *files, const char *name, const json_t *words, char *text)
+static void add_masked_file(json_t *files, const char *name, const json_t *words, char *text)
 {
-        char *masked = mask_text(words, redact(text));
+        char *masked = mask_secrets_in_text(words, redact_secrets(text));
 
-        json_object_set_new(files, name, encoded_text(masked));
+        json_object_set_new(files, name, admin_encode_base64(masked));
         free(masked);
 }
 
-json_t *report_collect(const char *run_dir, char why[static WHY_SIZE])
+json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
 {
-        struct config *c = havend_config(run_dir, why);
+        struct config *c = admin_load_running_config(run_dir, why);
         char *text = NULL;
         size_t size;
 
         if (!c)
                 return NULL;
-        secret_register(c);
-        json_t *files = json_object(), *words = mask_words(c);
+        secret_register_all(c);
+        json_t *files = json_object(), *words = mask_collect_secret_words(c);
         FILE *to = open_memstream(&text, &size);
         if (!to)
                 abort();
-        config_print_for_all(c, to);
+        config_print_masked(c, to);
         fclose(to);
-        add_masked(files, "haven.conf", words, text);
+        add_masked_file(files, "haven.conf", words, text);
         free(text);
-        for (const struct source *s = sources; s < sources + COUNT(sources); s++) {
+        for (const struct report_source *s = report_sources; s < report_sources + ARRAY_SIZE(report_sources);
+             s++) {
                 bool success; /* Ignored, because the output of a failed command says why it failed. */
-                text = s->haven ? haven_output(run_dir, s->words, &success)
-                                : program_output((char *const *)s->words, &success);
-                add_masked(files, s->file, words, text);
+                text = s->is_haven_command ? admin_run_haven_cli(run_dir, s->args, &success)
+                                           : admin_run_program((char *const *)s->args, &success);
+                add_masked_file(files, s->file, words, text);
                 free(text);
         }
         json_decref(words);
@@ -74,10 +75,10 @@ json_t *report_collect(const char *run_dir, char why[static WHY_SIZE])
 
 /* --- the archive, in the ustar format of POSIX --- */
 
-static void write_member(FILE *to, const char *node, const char *name, const char *text)
+static void write_tar_member(FILE *to, const char *node, const char *name, const char *text)
 {
-        static const char padding[BLOCK];
-        char header[BLOCK] = {0};
+        static const char padding[TAR_BLOCK_SIZE];
+        char header[TAR_BLOCK_SIZE] = {0};
         size_t size = strlen(text);
         unsigned sum = 0;
 
@@ -91,70 +92,70 @@ static void write_member(FILE *to, const char *node, const char *name, const cha
         header[156] = '0';
         text_copy(header + 257, 6, "ustar");
         memset(header + 263, '0', 2); /* version */
-        for (size_t i = 0; i < BLOCK; i++)
+        for (size_t i = 0; i < TAR_BLOCK_SIZE; i++)
                 sum += (unsigned char)header[i];
         text_format(header + 148, 7, "%06o", sum);
-        fwrite(header, 1, BLOCK, to);
+        fwrite(header, 1, TAR_BLOCK_SIZE, to);
         fwrite(text, 1, size, to);
-        fwrite(padding, 1, (BLOCK - size % BLOCK) % BLOCK, to);
+        fwrite(padding, 1, (TAR_BLOCK_SIZE - size % TAR_BLOCK_SIZE) % TAR_BLOCK_SIZE, to);
 }
 
-static void write_node(FILE *to, const struct session_node *n)
+static void write_node_files(FILE *to, const struct session_node *n)
 {
         const char *name;
         json_t *value;
 
         if (!n->response)
-                write_member(to, n->name, "missing.txt", n->why);
+                write_tar_member(to, n->name, "missing.txt", n->error);
         json_object_foreach(json_object_get(n->response, "files"), name, value)
         {
-                char *text = decoded_text(value);
-                if (text_is_name(name))
-                        write_member(to, n->name, name, text);
+                char *text = admin_decode_base64(value);
+                if (text_is_valid_name(name))
+                        write_tar_member(to, n->name, name, text);
                 free(text);
         }
 }
 
-static void gather(struct session *s)
+static void collect_node_reports(struct admin_session *s)
 {
-        char ignored[WHY_SIZE];
+        char ignored[ADMIN_ERROR_SIZE];
 
         for (int i = 0; i < s->count; i++)
                 if (s->node[i].online)
                         admin_fail(
-                                s->node[i].why,
+                                s->node[i].error,
                                 "not collected, because of the setting 'apply = no' or an earlier release");
         if (s->config->apply != APPLY_NO)
-                (void)session_connect(s, false, ignored);
-        (void)session_ask_all(s, json_pack("{s:s}", "op", "report"), ignored);
-        s->node[s->self].response = report_collect(s->run_dir, s->node[s->self].why);
+                (void)admin_session_connect(s, false, ignored);
+        (void)admin_session_request_all(s, json_pack("{s:s}", "op", "report"), ignored);
+        s->node[s->self].response = admin_collect_report_files(s->run_dir, s->node[s->self].error);
 }
 
-static void print_result(const struct session *s, const char *path, bool json)
+static void print_result(const struct admin_session *s, const char *path, bool json)
 {
         json_t *missing = json_object(),
-               *result = json_pack("{s:o, s:o}", "file", display_text(path), "missing", missing);
+               *result = json_pack("{s:o, s:o}", "file", admin_sanitize_text(path), "missing", missing);
 
         for (int i = 0; i < s->count; i++) {
                 if (s->node[i].response)
                         continue;
-                json_object_set_new(missing, s->node[i].name, display_text(s->node[i].why));
+                json_object_set_new(missing, s->node[i].name, admin_sanitize_text(s->node[i].error));
                 if (!json)
-                        printf("node %s is missing from the report: %s\n", s->node[i].name, s->node[i].why);
+                        printf("node %s is missing from the report: %s\n", s->node[i].name, s->node[i].error);
         }
         if (json)
-                print_json(result);
+                admin_print_json(result);
         else
                 printf("wrote %s; secrets from the configuration are masked, but review the logs before you share it\n",
                        path);
         json_decref(result);
 }
 
-bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
+bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE])
 {
-        static const char end[2 * BLOCK];
+        static const char end[2 * TAR_BLOCK_SIZE];
         const char *path = json_get_string(a, "file");
-        struct session *s = session_new(run_dir, why);
+        struct admin_session *s = admin_session_new(run_dir, why);
 
         if (!s)
                 return false;
@@ -162,9 +163,9 @@ bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]
         FILE *to = fd == -1 ? NULL : fdopen(fd, "w");
         bool good = to != NULL;
         if (to) {
-                gather(s);
+                collect_node_reports(s);
                 for (int i = 0; i < s->count; i++)
-                        write_node(to, &s->node[i]);
+                        write_node_files(to, &s->node[i]);
                 fwrite(end, 1, sizeof(end), to);
                 good = !ferror(to);
                 good &= fclose(to) == 0;
@@ -175,6 +176,6 @@ bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]
                 admin_fail(why, "cannot write %s: %s", path, strerror(errno));
         if (!good && fd != -1)
                 unlink(path);
-        session_free(s);
+        admin_session_free(s);
         return good;
 }

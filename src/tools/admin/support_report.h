@@ -3,5 +3,5 @@
 
 #include "tools/admin/admin.h"
 
-/* Returns {"files": {NAME: TEXT, ...}}, where TEXT is encoded_text() with the secrets masked. */
-json_t *report_collect(const char *run_dir, char why[static WHY_SIZE]);
+/* Returns {"files": {NAME: TEXT, ...}}, where TEXT is admin_encode_base64() with the secrets masked. */
+json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ERROR_SIZE]);

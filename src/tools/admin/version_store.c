@@ -15,14 +15,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ID_DIGITS 16
-#define LOCK_WAIT span_s(30)
+#define ID_DIGITS    16
+#define LOCK_TIMEOUT span_s(30)
 
 static const char *const state_names[] = {"applied", "unconfirmed", "reverted", "confirmed"};
 
-enum version_state version_state(const json_t *version)
+enum version_state version_get_state(const json_t *version)
 {
-        for (size_t i = 0; i < COUNT(state_names); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(state_names); i++)
                 if (strcmp(json_get_string(version, "state"), state_names[i]) == 0)
                         return (enum version_state)i;
         return VERSION_APPLIED;
@@ -33,22 +33,22 @@ void version_set_state(json_t *version, enum version_state state)
         json_object_set_new(version, "state", json_string(state_names[state]));
 }
 
-int version_order(const json_t *a, const json_t *b)
+int admin_compare_versions(const json_t *a, const json_t *b)
 {
         static const char *const numbers[] = {"term", "number"};
 
         if (!a || !b)
                 return (a != NULL) - (b != NULL);
-        for (size_t i = 0; i < COUNT(numbers); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
                 if (json_get_integer(a, numbers[i]) != json_get_integer(b, numbers[i]))
                         return json_get_integer(a, numbers[i]) < json_get_integer(b, numbers[i]) ? -1 : 1;
         int order = strcmp(json_get_string(a, "id"), json_get_string(b, "id"));
-        return order ? order : (int)version_state(a) - (int)version_state(b);
+        return order ? order : (int)version_get_state(a) - (int)version_get_state(b);
 }
 
-json_t *version_target(const json_t *version)
+json_t *version_target_snapshot(const json_t *version)
 {
-        return json_object_get(version, version_state(version) == VERSION_REVERTED ? "previous" : "next");
+        return json_object_get(version, version_get_state(version) == VERSION_REVERTED ? "previous" : "next");
 }
 
 json_t *version_summary(const json_t *version)
@@ -81,15 +81,16 @@ bool version_is_valid(const json_t *version)
 
 /* --- files --- */
 
-const char *store_path(const struct options *o, const char *name, char path[static 2 * PATH_SIZE])
+const char *version_store_path(const struct daemon_options *o, const char *name,
+                               char path[static 2 * PATH_SIZE])
 {
-        text_format(path, 2 * PATH_SIZE, "%s/%s/%s", o->state_dir, PATH_VERSIONS, name);
+        text_format(path, 2 * PATH_SIZE, "%s/%s/%s", o->state_dir, PATH_CONFIG_VERSIONS, name);
         return path;
 }
 
-int store_lock(const struct options *o, char why[static WHY_SIZE])
+int version_store_lock(const struct daemon_options *o, char why[static ADMIN_ERROR_SIZE])
 {
-        instant until = instant_add(instant_now(), LOCK_WAIT);
+        instant until = instant_add(instant_now(), LOCK_TIMEOUT);
         char path[2 * PATH_SIZE];
 
         text_format(path, sizeof(path), "%s/%s", o->run_dir, PATH_APPLY_LOCK);
@@ -111,22 +112,24 @@ int store_lock(const struct options *o, char why[static WHY_SIZE])
         return fd;
 }
 
-json_t *store_read(const struct options *o, const char *name)
+json_t *version_store_read(const struct daemon_options *o, const char *name)
 {
         char path[2 * PATH_SIZE];
 
-        return json_load_file(store_path(o, name, path), 0, NULL);
+        return json_load_file(version_store_path(o, name, path), 0, NULL);
 }
 
-bool store_write(const struct options *o, const char *name, const json_t *value, char why[static WHY_SIZE])
+bool version_store_write(const struct daemon_options *o, const char *name, const json_t *value,
+                         char why[static ADMIN_ERROR_SIZE])
 {
         char path[2 * PATH_SIZE], *text = json_dumps(value, JSON_COMPACT);
-        int error = mkdir(store_path(o, "", path), 0700) == 0 ? -directory_sync_parent(path)
-                    : errno == EEXIST                         ? 0
-                                                              : errno;
+        int error = mkdir(version_store_path(o, "", path), 0700) == 0 ? -directory_sync_parent(path)
+                    : errno == EEXIST                                 ? 0
+                                                                      : errno;
 
         if (!error)
-                error = text ? -file_replace(store_path(o, name, path), text, strlen(text), 0600) : ENOMEM;
+                error = text ? -file_replace(version_store_path(o, name, path), text, strlen(text), 0600)
+                             : ENOMEM;
         free(text);
         return !error || admin_fail(why, "cannot write %s: %s", path, strerror(error));
 }
@@ -134,7 +137,7 @@ bool store_write(const struct options *o, const char *name, const json_t *value,
 /* --- history --- */
 
 /* Lists the history files, whose names sort in version order. The caller frees the result with globfree(). */
-static glob_t find_history(const struct options *o)
+static glob_t list_history_files(const struct daemon_options *o)
 {
         int here = open(".", O_PATH | O_CLOEXEC);
         char path[2 * PATH_SIZE];
@@ -142,7 +145,7 @@ static glob_t find_history(const struct options *o)
 
         /* Change into the directory, so that glob() cannot interpret the name of the state directory as a
          * pattern. */
-        if (chdir(store_path(o, "", path)) == 0)
+        if (chdir(version_store_path(o, "", path)) == 0)
                 (void)glob("version-*.json", 0, NULL, &found);
         if (here != -1 && fchdir(here) == -1)
                 abort();
@@ -153,29 +156,29 @@ static glob_t find_history(const struct options *o)
 
 /* Adds the current version to the history as a hard link, and removes the oldest entries. Errors, such as a
  * full disk, are ignored, because the only consequence is a missing history entry. */
-static void add_to_history(const struct options *o, const json_t *version)
+static void add_to_history(const struct daemon_options *o, const json_t *version)
 {
         char name[96], current[2 * PATH_SIZE], path[2 * PATH_SIZE];
 
         text_format(name, sizeof(name), "version-%010lld-%010lld-%s.json",
                     (long long)json_get_integer(version, "term"),
                     (long long)json_get_integer(version, "number"), json_get_string(version, "id"));
-        unlink(store_path(o, name, path));
-        if (link(store_path(o, PATH_VERSION_CURRENT, current), path) == -1)
+        unlink(version_store_path(o, name, path));
+        if (link(version_store_path(o, PATH_VERSION_CURRENT, current), path) == -1)
                 return;
-        glob_t found = find_history(o);
+        glob_t found = list_history_files(o);
         for (size_t i = 0; i + VERSIONS_KEPT < found.gl_pathc; i++)
-                unlink(store_path(o, found.gl_pathv[i], path));
+                unlink(version_store_path(o, found.gl_pathv[i], path));
         globfree(&found);
 }
 
-json_t *store_history(const struct options *o)
+json_t *version_store_history(const struct daemon_options *o)
 {
-        glob_t found = find_history(o);
+        glob_t found = list_history_files(o);
         json_t *history = json_array();
 
         for (size_t i = 0; i < found.gl_pathc; i++) {
-                json_t *version = store_read(o, found.gl_pathv[i]);
+                json_t *version = version_store_read(o, found.gl_pathv[i]);
                 if (version_is_valid(version))
                         json_array_append_new(history, version_summary(version));
                 json_decref(version);
@@ -184,13 +187,13 @@ json_t *store_history(const struct options *o)
         return history;
 }
 
-json_t *store_snapshot(const struct options *o, json_int_t number)
+json_t *version_store_find_snapshot(const struct daemon_options *o, json_int_t number)
 {
-        glob_t found = find_history(o);
+        glob_t found = list_history_files(o);
         json_t *snapshot = NULL;
 
         for (size_t i = found.gl_pathc; i > 0 && !snapshot; i--) {
-                json_t *version = store_read(o, found.gl_pathv[i - 1]);
+                json_t *version = version_store_read(o, found.gl_pathv[i - 1]);
                 json_int_t own = version_is_valid(version) ? json_get_integer(version, "number") : -1;
                 if (own == number)
                         snapshot = json_incref(json_object_get(version, "next"));
@@ -204,9 +207,9 @@ json_t *store_snapshot(const struct options *o, json_int_t number)
 
 /* --- the current version --- */
 
-json_t *store_current(const struct options *o)
+json_t *version_store_current(const struct daemon_options *o)
 {
-        json_t *version = store_read(o, PATH_VERSION_CURRENT);
+        json_t *version = version_store_read(o, PATH_VERSION_CURRENT);
 
         if (version_is_valid(version))
                 return version;
@@ -214,48 +217,50 @@ json_t *store_current(const struct options *o)
         return NULL;
 }
 
-bool store_stage(const struct options *o, const json_t *version, char why[static WHY_SIZE])
+bool version_store_stage(const struct daemon_options *o, const json_t *version,
+                         char why[static ADMIN_ERROR_SIZE])
 {
-        return store_write(o, "staged.json", version, why);
+        return version_store_write(o, "staged.json", version, why);
 }
 
-void store_discard(const struct options *o)
+void version_store_discard(const struct daemon_options *o)
 {
         char path[2 * PATH_SIZE];
 
-        unlink(store_path(o, "staged.json", path));
+        unlink(version_store_path(o, "staged.json", path));
 }
 
 /* Returns the path of the file that holds the deadline for confirming a version. The deadline is a time on a
  * clock that restarts at boot. The file is therefore kept in the run directory, which does not survive a
  * reboot. */
-static const char *deadline_path(const struct options *o, char path[static 2 * PATH_SIZE])
+static const char *deadline_path(const struct daemon_options *o, char path[static 2 * PATH_SIZE])
 {
         text_format(path, 2 * PATH_SIZE, "%s/%s", o->run_dir, PATH_APPLY_DEADLINE);
         return path;
 }
 
-bool store_commit(const struct options *o, const json_t *version, span remaining, char why[static WHY_SIZE])
+bool version_store_commit(const struct daemon_options *o, const json_t *version, span remaining,
+                          char why[static ADMIN_ERROR_SIZE])
 {
         char staged[2 * PATH_SIZE], path[2 * PATH_SIZE], line[64];
-        bool unconfirmed = version_state(version) == VERSION_UNCONFIRMED;
+        bool unconfirmed = version_get_state(version) == VERSION_UNCONFIRMED;
         size_t n = text_format(line, sizeof(line), "%s %" PRId64 "\n", json_get_string(version, "id"),
                                instant_add(instant_now(), remaining).us);
         int error = unconfirmed ? -file_replace(deadline_path(o, path), line, n, 0600) : 0;
 
-        if (!error &&
-            rename(store_path(o, "staged.json", staged), store_path(o, PATH_VERSION_CURRENT, path)) == -1)
+        if (!error && rename(version_store_path(o, "staged.json", staged),
+                             version_store_path(o, PATH_VERSION_CURRENT, path)) == -1)
                 error = errno;
         if (error)
                 return admin_fail(why, "cannot write %s: %s", path, strerror(error));
         if (!unconfirmed)
                 unlink(deadline_path(o, path));
         add_to_history(o, version);
-        error = -directory_sync_parent(store_path(o, PATH_VERSION_CURRENT, path));
+        error = -directory_sync_parent(version_store_path(o, PATH_VERSION_CURRENT, path));
         return !error || admin_fail(why, "cannot write %s: %s", path, strerror(error));
 }
 
-span store_remaining(const struct options *o, const json_t *version)
+span version_confirm_time_left(const struct daemon_options *o, const json_t *version)
 {
         char path[2 * PATH_SIZE], line[64] = "";
         instant now = instant_now();

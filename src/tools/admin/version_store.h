@@ -25,14 +25,14 @@
  * confirmation therefore overrides a rollback that happens at the same time. */
 enum version_state { VERSION_APPLIED, VERSION_UNCONFIRMED, VERSION_REVERTED, VERSION_CONFIRMED };
 
-enum version_state version_state(const json_t *version);
+enum version_state version_get_state(const json_t *version);
 void version_set_state(json_t *version, enum version_state state);
 /* Compares two versions, with a result like that of strcmp(). NULL is less than any version. Either argument
  * may be a version_summary(). */
-int version_order(const json_t *a, const json_t *b);
+int admin_compare_versions(const json_t *a, const json_t *b);
 /* Returns a borrowed reference to the snapshot that the nodes must have: "previous" if the version is
  * reverted, otherwise "next". Returns NULL if `version` is NULL. */
-json_t *version_target(const json_t *version);
+json_t *version_target_snapshot(const json_t *version);
 /* Returns a copy of the version without its snapshots and ancestors, or NULL if `version` is NULL. */
 json_t *version_summary(const json_t *version);
 /* Returns true if the version is well-formed and has a format that this release understands. */
@@ -40,25 +40,29 @@ bool version_is_valid(const json_t *version);
 
 /* Takes the lock that protects the storage and the node's configuration files, waiting up to 30 seconds.
  * Returns a descriptor that releases the lock when it is closed, or -1. */
-int store_lock(const struct options *o, char why[static WHY_SIZE]);
+int version_store_lock(const struct daemon_options *o, char why[static ADMIN_ERROR_SIZE]);
 /* Writes to `path` the location of a file in the storage. Returns `path`. */
-const char *store_path(const struct options *o, const char *name, char path[static 2 * PATH_SIZE]);
+const char *version_store_path(const struct daemon_options *o, const char *name,
+                               char path[static 2 * PATH_SIZE]);
 /* Reads a JSON file from the storage. Returns NULL if the file is missing or damaged. */
-json_t *store_read(const struct options *o, const char *name);
-bool store_write(const struct options *o, const char *name, const json_t *value, char why[static WHY_SIZE]);
+json_t *version_store_read(const struct daemon_options *o, const char *name);
+bool version_store_write(const struct daemon_options *o, const char *name, const json_t *value,
+                         char why[static ADMIN_ERROR_SIZE]);
 
 /* Returns the greatest version that this node has recorded, or NULL. */
-json_t *store_current(const struct options *o);
-/* Writes a version to disk without making it current, so that store_commit() needs no disk space. */
-bool store_stage(const struct options *o, const json_t *version, char why[static WHY_SIZE]);
-void store_discard(const struct options *o);
+json_t *version_store_current(const struct daemon_options *o);
+/* Writes a version to disk without making it current, so that version_store_commit() needs no disk space. */
+bool version_store_stage(const struct daemon_options *o, const json_t *version,
+                         char why[static ADMIN_ERROR_SIZE]);
+void version_store_discard(const struct daemon_options *o);
 /* Makes the staged version the current one, durably. If it is unconfirmed, it expires after `remaining`. */
-bool store_commit(const struct options *o, const json_t *version, span remaining, char why[static WHY_SIZE]);
+bool version_store_commit(const struct daemon_options *o, const json_t *version, span remaining,
+                          char why[static ADMIN_ERROR_SIZE]);
 /* Returns the time that is left to confirm the version. Returns zero if the deadline has passed, or if havend
  * was stopped in the meantime. */
-span store_remaining(const struct options *o, const json_t *version);
+span version_confirm_time_left(const struct daemon_options *o, const json_t *version);
 
 /* Returns the summaries of the stored versions, in ascending order. */
-json_t *store_history(const struct options *o);
+json_t *version_store_history(const struct daemon_options *o);
 /* Returns the snapshot with the given version number, or NULL. */
-json_t *store_snapshot(const struct options *o, json_int_t number);
+json_t *version_store_find_snapshot(const struct daemon_options *o, json_int_t number);

@@ -9,7 +9,7 @@ static const struct {
         char letter;
         const char *value; /* name of the option's value; NULL if the option takes none */
         const char *help;
-} options[OPTIONS] = {
+} options[NUM_CLI_OPTIONS] = {
         [OPTION_HELP] = {"help", 'h', NULL, "show this help"},
         [OPTION_JSON] = {"json", 0, NULL, "print the output as JSON"},
         [OPTION_LINKS] = {"links", 0, NULL, "show the state of each heartbeat link, in both directions"},
@@ -19,10 +19,10 @@ static const struct {
         [OPTION_SECRETS] =
                 {"secrets", 0, NULL,
                  "with --print: include passwords, so that the output is a usable configuration file"},
-        [OPTION_RUNNING] = {"against-running", 0, NULL,
-                            "compare the configuration with the current state of this machine"},
-        [OPTION_VALIDATE] = {"validate-agents", 0, NULL,
-                             "also ask each OCF agent to validate its parameters"},
+        [OPTION_AGAINST_RUNNING] = {"against-running", 0, NULL,
+                                    "compare the configuration with the current state of this machine"},
+        [OPTION_VALIDATE_AGENTS] = {"validate-agents", 0, NULL,
+                                    "also ask each OCF agent to validate its parameters"},
         [OPTION_NODE] = {"node", 'n', "NODE", "name of this node (default: the host name)"},
         [OPTION_REMOVE] = {"remove", 0, NULL, "print the command that removes haven's firewall rules"},
         [OPTION_CONFIRM] =
@@ -36,7 +36,7 @@ static const struct {
         [OPTION_RESTORE] = {"restore", 0, "VERSION", "apply that earlier version again"},
         [OPTION_REMOVE_NODE] = {"remove-node", 0, "NODE",
                                 "delete NODE, which must be offline, from the configuration"},
-        [OPTION_CONFIG] = {"config", 'c', "FILE", "configuration file (default: " CLI_CONFIG ")"},
+        [OPTION_CONFIG] = {"config", 'c', "FILE", "configuration file (default: " CLI_DEFAULT_CONFIG ")"},
         [OPTION_YES] = {"yes", 'y', NULL, "do not ask for confirmation"},
         [OPTION_NODES] = {"nodes", 0, "NUMBER",
                           "reserve space for NUMBER nodes (default: as configured, maximum 16)"},
@@ -79,31 +79,32 @@ const char *arguments_option_name(enum cli_option option)
         return options[option].name;
 }
 
-static bool allowed(const struct command *c, int option)
+static bool is_option_allowed(const struct command *c, int option)
 {
         return option == OPTION_HELP || option == OPTION_JSON || (c->options & 1ULL << option);
 }
 
 /* Returns the option whose long name is the first `n` characters of `text`, or -1. */
-static int find_long(const struct command *c, const char *text, size_t n)
+static int find_long_option(const struct command *c, const char *text, size_t n)
 {
-        for (int i = 0; i < OPTIONS; i++)
-                if (allowed(c, i) && strlen(options[i].name) == n && strncmp(options[i].name, text, n) == 0)
+        for (int i = 0; i < NUM_CLI_OPTIONS; i++)
+                if (is_option_allowed(c, i) && strlen(options[i].name) == n &&
+                    strncmp(options[i].name, text, n) == 0)
                         return i;
         return -1;
 }
 
-static int find_short(const struct command *c, char letter)
+static int find_short_option(const struct command *c, char letter)
 {
-        for (int i = 0; i < OPTIONS; i++)
-                if (allowed(c, i) && options[i].letter == letter)
+        for (int i = 0; i < NUM_CLI_OPTIONS; i++)
+                if (is_option_allowed(c, i) && options[i].letter == letter)
                         return i;
         return -1;
 }
 
 /* Parses the options in argv[*at]. If an option's value is in the next argument, advances *at. */
-static enum cli_status take_option(const struct command *c, int argc, char **argv, int *at,
-                                   struct arguments *a)
+static enum cli_status parse_option(const struct command *c, int argc, char **argv, int *at,
+                                    struct arguments *a)
 {
         const char *word = argv[*at];
         bool is_long = word[1] == '-';
@@ -111,7 +112,7 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
 
         do {
                 size_t n = is_long ? strcspn(p, "=") : 1;
-                int i = is_long ? find_long(c, p, n) : find_short(c, *p);
+                int i = is_long ? find_long_option(c, p, n) : find_short_option(c, *p);
                 /* For commands such as `haven run` that take a COMMAND to execute: an unknown option or
                  * --json after the name of that COMMAND was probably meant for it, so tell the user about
                  * '--'. */
@@ -139,11 +140,11 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
                                                    options[i].value);
                 break;
         } while (*p);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
 /* Reports the first missing argument, by its name in the command's usage string, such as "GROUP [NODE]". */
-static enum cli_status say_missing(const struct command *c, int given)
+static enum cli_status report_missing_argument(const struct command *c, int given)
 {
         const char *word = c->arguments;
 
@@ -154,7 +155,7 @@ static enum cli_status say_missing(const struct command *c, int given)
 
 /* Reports an unexpected extra argument. For `haven status`, that argument is probably a group name, so the
  * message suggests `haven explain` instead. */
-static enum cli_status say_too_many(const struct command *c, const char *word)
+static enum cli_status report_extra_argument(const struct command *c, const char *word)
 {
         if (strcmp(c->name, "status") == 0)
                 return command_usage_error(
@@ -168,14 +169,14 @@ enum cli_status arguments_parse(const struct command *c, int argc, char **argv, 
 {
         bool only_words = false;
 
-        a->word = argv;
+        a->positional = argv;
         a->count = 0;
         for (int i = 0; i < argc; i++) {
                 if (!only_words && strcmp(argv[i], "--") == 0) {
                         only_words = true;
                 } else if (!only_words && argv[i][0] == '-' && argv[i][1]) {
-                        enum cli_status status = take_option(c, argc, argv, &i, a);
-                        if (status != CLI_DONE)
+                        enum cli_status status = parse_option(c, argc, argv, &i, a);
+                        if (status != CLI_OK)
                                 return status;
                 } else {
                         /* Compact the positional arguments, overwriting the options. */
@@ -185,12 +186,12 @@ enum cli_status arguments_parse(const struct command *c, int argc, char **argv, 
         if (a->count < argc)
                 argv[a->count] = NULL;
         if (a->given[OPTION_HELP])
-                return CLI_DONE;
-        if (a->count < c->words_min)
-                return say_missing(c, a->count);
-        if (a->count > c->words_max)
-                return say_too_many(c, a->word[c->words_max]);
-        return CLI_DONE;
+                return CLI_OK;
+        if (a->count < c->min_args)
+                return report_missing_argument(c, a->count);
+        if (a->count > c->max_args)
+                return report_extra_argument(c, a->positional[c->max_args]);
+        return CLI_OK;
 }
 
 enum cli_status command_usage_status(const struct command *c)
@@ -221,27 +222,27 @@ static void print_option(int i, FILE *to)
         fprintf(to, "  %-22s %s\n", left, options[i].help);
 }
 
-void usage_print_command(const struct command *c, FILE *to)
+void cli_print_command_usage(const struct command *c, FILE *to)
 {
         fprintf(to, "usage: haven %s%s%s%s\n%s\n\n%s\noptions:\n", c->name, *c->arguments ? " " : "",
                 c->arguments, c->options ? " [OPTION...]" : "", c->summary, c->help);
-        for (int i = 0; i < OPTIONS; i++)
-                if (allowed(c, i) && i != OPTION_HELP)
+        for (int i = 0; i < NUM_CLI_OPTIONS; i++)
+                if (is_option_allowed(c, i) && i != OPTION_HELP)
                         print_option(i, to);
         print_option(OPTION_HELP, to);
 }
 
-void usage_print(FILE *to)
+void cli_print_usage(FILE *to)
 {
         fputs("usage: haven [-s SOCKET] COMMAND [ARGUMENT...]\n\n", to);
-        for (const struct command *c = commands; c->name; c++) {
+        for (const struct command *c = cli_commands; c->name; c++) {
                 char left[96];
                 snprintf(left, sizeof(left), "%s %s", c->name, c->arguments);
                 bool fits = strlen(left) <= 37;
                 fprintf(to, "  %-*s%s", fits ? 38 : 0, left, fits ? "" : "\n");
                 fprintf(to, "%*s%s\n", fits ? 0 : 40, "", c->summary);
         }
-        fputs("\n  -s, --socket SOCKET    control socket of havend (default: $HAVEN_SOCKET or " CLI_SOCKET
+        fputs("\n  -s, --socket SOCKET    control socket of havend (default: $HAVEN_SOCKET or " CLI_DEFAULT_SOCKET
               ")\n"
               "  -h, --help             show this help; 'haven COMMAND --help' shows details and examples\n"
               "      --version          show the version\n\n"
@@ -249,12 +250,12 @@ void usage_print(FILE *to)
               to);
 }
 
-void complete_options(const struct command *c, const char *start, FILE *to)
+void cli_complete_options(const struct command *c, const char *start, FILE *to)
 {
-        for (int i = 0; i < OPTIONS; i++) {
+        for (int i = 0; i < NUM_CLI_OPTIONS; i++) {
                 char text[32];
                 snprintf(text, sizeof(text), "--%s", options[i].name);
-                if (allowed(c, i) && strncmp(text, start, strlen(start)) == 0)
+                if (is_option_allowed(c, i) && strncmp(text, start, strlen(start)) == 0)
                         fprintf(to, "%s\n", text);
         }
 }

@@ -10,14 +10,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define CLI_SOCKET    "/run/haven/haven.sock"
-#define CLI_CONFIG    "/etc/haven/haven.conf"
-#define CLI_KEY       "/etc/haven/key"
-#define CLI_STATE_DIR "/var/lib/haven"
+#define CLI_DEFAULT_SOCKET   "/run/haven/haven.sock"
+#define CLI_DEFAULT_CONFIG   "/etc/haven/haven.conf"
+#define CLI_DEFAULT_KEY_FILE "/etc/haven/key"
+#define CLI_STATE_DIR        "/var/lib/haven"
 
 enum cli_status {
-        CLI_DONE = 0,
-        CLI_NOT_DONE = 1, /* one line on stderr says why and what to do */
+        CLI_OK = 0,
+        CLI_FAILED = 1, /* one line on stderr says why and what to do */
         CLI_USAGE = 2,
         CLI_NO_DAEMON = 3,
         /* only for `haven health`, which follows the Nagios convention: 1 is a warning, 2 is critical and 3
@@ -40,8 +40,8 @@ enum cli_option {
         OPTION_COUNT,
         OPTION_PRINT,
         OPTION_SECRETS,
-        OPTION_RUNNING,
-        OPTION_VALIDATE,
+        OPTION_AGAINST_RUNNING,
+        OPTION_VALIDATE_AGENTS,
         OPTION_NODE,
         OPTION_REMOVE,
         OPTION_CONFIRM,
@@ -74,23 +74,23 @@ enum cli_option {
         OPTION_READ_ONLY,
         OPTION_WAIT_DONE,
         OPTION_IF_MISSING,
-        OPTIONS,
+        NUM_CLI_OPTIONS,
 };
 
 struct arguments {
         const char *socket;
-        bool given[OPTIONS];
-        const char *value[OPTIONS]; /* for options that take a value */
-        int count;                  /* number of positional arguments */
-        char **word;                /* the positional arguments, NULL-terminated */
+        bool given[NUM_CLI_OPTIONS];
+        const char *value[NUM_CLI_OPTIONS]; /* for options that take a value */
+        int count;                          /* number of positional arguments */
+        char **positional;                  /* the positional arguments, NULL-terminated */
 };
 
 struct command {
         const char *name;
         /* The arguments as shown in the usage text: placeholders in capitals, optional parts in []. */
         const char *arguments;
-        int words_min;
-        int words_max;
+        int min_args;
+        int max_args;
         uint64_t
                 /* The allowed options, as a bit mask of 1 << enum cli_option. Every command accepts --json.
                  * If OPTION_JSON is in the mask, the command prints its own JSON; otherwise the generic
@@ -102,54 +102,54 @@ struct command {
 };
 
 /* All commands in the order of the usage text, terminated by an entry whose name is NULL. */
-extern const struct command commands[];
+extern const struct command cli_commands[];
 
 const struct command *command_find(const char *name);
 /* Returns the name of the command that is most similar to a mistyped name, or NULL. */
-const char *command_nearest(const char *name);
+const char *command_find_similar(const char *name);
 /* Returns the exit status for a usage error. This is CLI_USAGE (2), except for `haven health`, whose status 2
  * would report the cluster as critical. */
 enum cli_status command_usage_status(const struct command *command);
 /* Prints the reason and how to ask for help on stderr. Returns command_usage_status(). */
 enum cli_status command_usage_error(const struct command *command, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-/* Prints "haven: REASON" on stderr. Returns CLI_NOT_DONE. */
+/* Prints "haven: REASON" on stderr. Returns CLI_FAILED. */
 enum cli_status cli_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Flushes stdout. Returns CLI_DONE if all output was written. Otherwise prints the reason and returns a
+/* Flushes stdout. Returns CLI_OK if all output was written. Otherwise prints the reason and returns a
  * failure status. Commands that print continuously must call this function to notice that the reader of their
  * output has exited, because SIGPIPE may be ignored, as it is under systemd. */
 enum cli_status cli_flush(void);
 
-/* Separates options from positional arguments. Returns CLI_DONE, or prints a usage error and returns its
+/* Separates options from positional arguments. Returns CLI_OK, or prints a usage error and returns its
  * status. `argv` starts after the command's name, and is rearranged. */
 enum cli_status arguments_parse(const struct command *command, int argc, char **argv, struct arguments *ret);
 /* Returns the long name of an option, without the leading dashes. */
 const char *arguments_option_name(enum cli_option option);
-void usage_print(FILE *to);
-void usage_print_command(const struct command *command, FILE *to);
+void cli_print_usage(FILE *to);
+void cli_print_command_usage(const struct command *command, FILE *to);
 /* Prints the command's options that begin with `start`, one per line. */
-void complete_options(const struct command *c, const char *start, FILE *to);
+void cli_complete_options(const struct command *c, const char *start, FILE *to);
 /* Implements `haven --complete WORD...`: prints the completions of the last word, one per line. Prints
  * nothing if that word is a file name, which the shell completes itself. */
-void complete_print(const char *socket, int count, char **word, FILE *to);
+void cli_print_completions(const char *socket, int count, char **word, FILE *to);
 
 /* Returns true if stdout is a terminal that supports escape codes for the cursor and colors. */
-bool cli_screen(void);
-/* Returns true if stdout is such a terminal (see cli_screen()) and NO_COLOR is not set. */
-bool cli_colour(void);
+bool cli_is_ansi_terminal(void);
+/* Returns true if stdout is such a terminal (see cli_is_ansi_terminal()) and NO_COLOR is not set. */
+bool cli_use_color(void);
 
 /* Returns true if `word` is in the space-separated list `words`, such as the list of nodes on which a group
  * has failed. */
 bool cli_has_word(const char *words, const char *word);
 /* Returns the name of the user who runs the command, for the record of who did what. Under sudo, returns the
  * name of the original user. The result is valid until the next call. */
-const char *cli_who(void);
+const char *cli_user_name(void);
 
 enum cli_status command_status(const struct command *command, const struct arguments *a);
 /* Returns an enum view_health as the exit status. */
 enum cli_status command_health(const struct command *command, const struct arguments *a);
 /* Runs a health check once. `check` is its configuration section, written as KIND { ... }. */
-enum cli_status command_try(const char *check, bool as_json);
+enum cli_status command_try_check(const char *check, bool as_json);
 enum cli_status command_checks(const struct command *command, const struct arguments *a);
 enum cli_status command_agents(const struct command *command, const struct arguments *a);
 enum cli_status command_ack(const struct command *command, const struct arguments *a);
@@ -163,10 +163,10 @@ enum cli_status command_drill(const struct command *command, const struct argume
 enum cli_status command_version(const struct command *command, const struct arguments *a);
 enum cli_status command_watch(const struct command *command, const struct arguments *a);
 enum cli_status command_events(const struct command *command, const struct arguments *a);
-enum cli_status command_group_order(const struct command *command, const struct arguments *a);
+enum cli_status command_group_action(const struct command *command, const struct arguments *a);
 enum cli_status command_wait(const struct command *command, const struct arguments *a);
 enum cli_status command_move(const struct command *command, const struct arguments *a);
-enum cli_status command_node_order(const struct command *command, const struct arguments *a);
+enum cli_status command_node_action(const struct command *command, const struct arguments *a);
 enum cli_status command_restart_resource(const struct command *command, const struct arguments *a);
 enum cli_status command_maintenance(const struct command *command, const struct arguments *a);
 enum cli_status command_fence(const struct command *command, const struct arguments *a);
@@ -175,11 +175,11 @@ enum cli_status command_reload(const struct command *command, const struct argum
 enum cli_status command_confirm(const struct command *command, const struct arguments *a);
 enum cli_status command_apply(const struct command *command, const struct arguments *a);
 /* Runs `haven apply PATH` in a child process. Returns true if the command succeeded. */
-bool apply_file(const char *socket, const char *path);
-/* apply_is_unconfirmed() returns true if a `haven apply --confirm` is waiting for confirmation. In that case,
- * `haven confirm` calls apply_confirm(). */
-bool apply_is_unconfirmed(const struct arguments *a);
-enum cli_status apply_confirm(const struct arguments *a);
+bool cli_apply_config_file(const char *socket, const char *path);
+/* cli_apply_is_unconfirmed() returns true if a `haven apply --confirm` is waiting for confirmation. In that case,
+ * `haven confirm` calls cli_confirm_apply(). */
+bool cli_apply_is_unconfirmed(const struct arguments *a);
+enum cli_status cli_confirm_apply(const struct arguments *a);
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a);
 enum cli_status command_report(const struct command *command, const struct arguments *a);
 enum cli_status command_check(const struct command *command, const struct arguments *a);

@@ -11,7 +11,7 @@
 #define WAIT_OPTIONS (BIT(OPTION_WAIT_DONE) | BIT(OPTION_TIMEOUT))
 #define JOB_OPTIONS  (BIT(OPTION_GRACE) | BIT(OPTION_USER) | BIT(OPTION_CONFLICT))
 
-const struct command commands[] = {
+const struct command cli_commands[] = {
         {"status", "", 0, 0, BIT(OPTION_JSON) | BIT(OPTION_LINKS), "show the state of the cluster",
          "Lists any problems first, each with its cause and remedy. Then shows the cluster leader, the\n"
          "quorum, and each node with its heartbeat links. For each group, shows where the group runs and\n"
@@ -78,7 +78,7 @@ const struct command commands[] = {
          "Lists the installed OCF resource agents, or describes one with its parameters and timeouts.\n"
          "With --try, tests an agent by starting and stopping its resource twice on this machine.\n"
          "SECTION is the text of an ocf section, or the name of an ocf section in FILE\n"
-         "(default: " CLI_CONFIG ").\n"
+         "(default: " CLI_DEFAULT_CONFIG ").\n"
          "Does not require havend.\n\n"
          "  haven agents\n"
          "  haven agents heartbeat:IPaddr2\n"
@@ -132,7 +132,7 @@ const struct command commands[] = {
          "next waiting program then acquires the lock. Use this command only if the program hangs, because\n"
          "a lock is released automatically when the program that holds it exits.\n\n"
          "  haven unlock nightly\n",
-         command_group_order},
+         command_group_action},
         {"ack", "WHAT [TEXT]", 1, 2, 0, "acknowledge a failure and stop its alerts",
          "Stops further alerts about a failure until the service recovers. Recipients of earlier alerts\n"
          "are notified of the acknowledgment. WHAT selects the monitored services. It has the form WATCH,\n"
@@ -229,17 +229,17 @@ const struct command commands[] = {
          "  haven stop web\n"
          "  haven stop --wait web    return only when the group has stopped\n"
          "  haven start web\n",
-         command_group_order},
+         command_group_action},
         {"start", "GROUP", 1, 1, WAIT_OPTIONS, "start a stopped group",
          "Cancels 'haven stop'. The group starts on the best eligible node.\n\n"
          "  haven start web\n",
-         command_group_order},
+         command_group_action},
         {"clear", "GROUP", 1, 1, 0, "clear the failures and move requests of a group",
          "Allows the group to run again on the nodes on which it has failed. Use this command after you\n"
          "have fixed the cause. It also cancels 'haven move', so the group might return to its preferred node\n"
          "immediately.\n\n"
          "  haven clear web\n",
-         command_group_order},
+         command_group_action},
         {"standby", "NODE [for DURATION]", 1, 3, WAIT_OPTIONS, "move all groups off a node and keep them off",
          "Moves all groups off the node and prevents groups from starting there. The node still counts\n"
          "toward the quorum. If you give a duration, standby ends automatically after that time.\n\n"
@@ -247,10 +247,10 @@ const struct command commands[] = {
          "  haven standby beta for 2h\n"
          "  haven standby --wait beta && reboot\n"
          "  haven online beta        end standby\n",
-         command_node_order},
+         command_node_action},
         {"online", "NODE", 1, 1, WAIT_OPTIONS, "allow a standby node to run groups again",
          "Cancels 'haven standby', so that groups can start on the node again.\n\n  haven online beta\n",
-         command_node_order},
+         command_node_action},
         {"fence", "NODE", 1, 1, BIT(OPTION_YES), "power off a node through its fence device",
          "The cluster leader powers off NODE through the fence devices of NODE, and waits until the devices\n"
          "confirm that the power is off.\n"
@@ -321,10 +321,10 @@ const struct command commands[] = {
          "  systemctl start havend\n",
          command_detach},
         {"check", "[FILE]", 0, 1,
-         BIT(OPTION_PRINT) | BIT(OPTION_SECRETS) | BIT(OPTION_RUNNING) | BIT(OPTION_VALIDATE) |
+         BIT(OPTION_PRINT) | BIT(OPTION_SECRETS) | BIT(OPTION_AGAINST_RUNNING) | BIT(OPTION_VALIDATE_AGENTS) |
                  BIT(OPTION_NODE),
          "validate a configuration file",
-         "Reads FILE (default: " CLI_CONFIG ") and reports each error with its file and line.\n"
+         "Reads FILE (default: " CLI_DEFAULT_CONFIG ") and reports each error with its file and line.\n"
          "If the file is valid, summarizes how the cluster will behave. Does not require havend.\n\n"
          "  haven check new.conf\n"
          "  haven check - < new.conf       read standard input\n"
@@ -365,7 +365,7 @@ const struct command commands[] = {
          command_firewall},
         {"keygen", "[FILE]", 0, 1, BIT(OPTION_ROTATE) | BIT(OPTION_IF_MISSING),
          "generate or rotate the cluster key",
-         "Writes a new random key to FILE (default: " CLI_KEY "), readable only by root.\n"
+         "Writes a new random key to FILE (default: " CLI_DEFAULT_KEY_FILE "), readable only by root.\n"
          "An existing key is never overwritten. All nodes need the same key. Does not require havend.\n\n"
          "With --rotate, replaces the key of a running cluster in three steps. After each step, copy the\n"
          "file to every node and run 'haven reload' there. You can update the nodes in any order, and\n"
@@ -453,7 +453,7 @@ const struct command commands[] = {
 
 const struct command *command_find(const char *name)
 {
-        for (const struct command *c = commands; c->name; c++)
+        for (const struct command *c = cli_commands; c->name; c++)
                 if (strcmp(c->name, name) == 0)
                         return c;
         return NULL;
@@ -462,22 +462,22 @@ const struct command *command_find(const char *name)
 /* Command names from other products, and the equivalent haven command to suggest. */
 static const struct {
         const char *theirs, *ours;
-} elsewhere[] = {
+} command_synonyms[] = {
         {"cleanup", "clear"},  {"configtest", "check"}, {"failback", "clear"}, {"failover", "move"},
         {"history", "events"}, {"log", "events"},       {"logs", "events"},    {"migrate", "move"},
         {"relocate", "move"},  {"show", "status"},      {"takeover", "move"},  {"unstandby", "online"},
         {"validate", "check"}, {"verify", "check"},
 };
 
-const char *command_nearest(const char *name)
+const char *command_find_similar(const char *name)
 {
-        const char *known[sizeof(commands) / sizeof(commands[0])];
+        const char *known[sizeof(cli_commands) / sizeof(cli_commands[0])];
         size_t n = 0;
 
-        for (size_t i = 0; i < sizeof(elsewhere) / sizeof(elsewhere[0]); i++)
-                if (strcmp(name, elsewhere[i].theirs) == 0)
-                        return elsewhere[i].ours;
-        for (const struct command *c = commands; c->name; c++)
+        for (size_t i = 0; i < sizeof(command_synonyms) / sizeof(command_synonyms[0]); i++)
+                if (strcmp(name, command_synonyms[i].theirs) == 0)
+                        return command_synonyms[i].ours;
+        for (const struct command *c = cli_commands; c->name; c++)
                 known[n++] = c->name;
-        return nearest(name, known, n);
+        return config_suggest_spelling(name, known, n);
 }

@@ -10,21 +10,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void offer(const char *candidate, const char *start, FILE *to)
+static void offer_completion(const char *candidate, const char *start, FILE *to)
 {
         if (strncmp(candidate, start, strlen(start)) == 0)
                 fprintf(to, "%s\n", candidate);
 }
 
 /* Offers the names in the status array `key`, which is "groups" or "nodes". */
-static void offer_names(const char *socket, const char *key, const char *start, FILE *to)
+static void complete_status_names(const char *socket, const char *key, const char *start, FILE *to)
 {
-        json_t *answer = ask_quietly(socket, "status"), *item;
+        json_t *answer = cli_request_quietly(socket, "status"), *item;
         size_t i;
 
         json_array_foreach(json_object_get(json_object_get(answer, "view"), key), i, item)
         {
-                offer(json_get_string(item, "name"), start, to);
+                offer_completion(json_get_string(item, "name"), start, to);
         }
         json_decref(answer);
 }
@@ -32,9 +32,9 @@ static void offer_names(const char *socket, const char *key, const char *start, 
 /* Offers the names of monitored services, which have the form WATCH, WATCH:SERVICE or WATCH:SERVICE@HOST.
  * There may be thousands, so only the WATCH names are offered until the user types a colon. Hosts are offered
  * as @HOST after the user types "@". */
-static void offer_watched(const char *socket, const char *start, FILE *to)
+static void complete_watched_services(const char *socket, const char *start, FILE *to)
 {
-        json_t *answer = ask_quietly(socket, "checks"), *item, *seen = json_object();
+        json_t *answer = cli_request_quietly(socket, "checks"), *item, *seen = json_object();
         size_t i;
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "watched"), i, item)
@@ -53,7 +53,7 @@ static void offer_watched(const char *socket, const char *start, FILE *to)
                         snprintf(name[3], sizeof(name[3]), "@%s", json_get_string(item, "host"));
                 for (int k = 0; k < 4; k++) {
                         if (name[k][0] && !json_object_get(seen, name[k]))
-                                offer(name[k], start, to);
+                                offer_completion(name[k], start, to);
                         json_object_set_new(seen, name[k], json_true());
                 }
         }
@@ -62,21 +62,22 @@ static void offer_watched(const char *socket, const char *start, FILE *to)
 }
 
 /* Offers the names that have been acknowledged, silenced or disabled, for `haven enable`. */
-static void offer_marked(const char *socket, const char *start, FILE *to)
+static void complete_suppressed_names(const char *socket, const char *start, FILE *to)
 {
-        json_t *answer = ask_quietly(socket, "checks"), *item;
+        json_t *answer = cli_request_quietly(socket, "checks"), *item;
         size_t i;
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "marks"), i, item)
         {
-                offer(json_get_string(item, "about"), start, to);
+                offer_completion(json_get_string(item, "about"), start, to);
         }
         json_decref(answer);
 }
 
-static void offer_servers(const char *socket, const char *start, FILE *to)
+static void complete_real_servers(const char *socket, const char *start, FILE *to)
 {
-        json_t *answer = ask_quietly(socket, "lvs"), *director, *service, *server, *seen = json_object();
+        json_t *answer = cli_request_quietly(socket, "lvs"), *director, *service, *server,
+               *seen = json_object();
         size_t i, k, n;
 
         json_array_foreach(json_object_get(json_object_get(answer, "lvs"), "directors"), i, director)
@@ -88,7 +89,7 @@ static void offer_servers(const char *socket, const char *start, FILE *to)
                                 const char *name = json_get_string(server, "address");
 
                                 if (!json_object_get(seen, name))
-                                        offer(name, start, to);
+                                        offer_completion(name, start, to);
                                 json_object_set_new(seen, name, json_true());
                         }
                 }
@@ -100,7 +101,7 @@ static void offer_servers(const char *socket, const char *start, FILE *to)
 /* Prints the possible completions of positional argument `n`, as derived from the command's usage string. For
  * example, "GROUP [NODE]" describes two arguments, "on|off" lists the choices for one argument, and "WHAT..."
  * applies to that argument and all later ones. */
-static void complete_word(const struct command *c, const char *socket, int n, const char *start, FILE *to)
+static void complete_argument(const struct command *c, const char *socket, int n, const char *start, FILE *to)
 {
         char usage[96];
         char *rest, *word;
@@ -112,30 +113,30 @@ static void complete_word(const struct command *c, const char *socket, int n, co
         if (!word)
                 return;
         if (strcmp(word, "GROUP") == 0) {
-                offer_names(socket, "groups", start, to);
+                complete_status_names(socket, "groups", start, to);
         } else if (strcmp(word, "GROUP|NODE") == 0) {
-                offer_names(socket, "groups", start, to);
-                offer_names(socket, "nodes", start, to);
+                complete_status_names(socket, "groups", start, to);
+                complete_status_names(socket, "nodes", start, to);
         } else if (strcmp(word, "NODE") == 0) {
-                offer_names(socket, "nodes", start, to);
+                complete_status_names(socket, "nodes", start, to);
         } else if (strcmp(word, "WHAT") == 0 || strcmp(word, "WHAT...") == 0) {
                 if (strcmp(c->name, "enable") == 0)
-                        offer_marked(socket, start, to);
+                        complete_suppressed_names(socket, start, to);
                 else
-                        offer_watched(socket, start, to);
+                        complete_watched_services(socket, start, to);
         } else if (strcmp(word, "SERVER") == 0) {
-                offer_servers(socket, start, to);
+                complete_real_servers(socket, start, to);
         } else if (strcmp(word, "AGENT|FILE") == 0) {
-                char **installed = agents_installed();
+                char **installed = agents_list_installed();
                 for (char **name = installed; *name; name++)
-                        offer(*name, start, to);
-                agents_free(installed);
+                        offer_completion(*name, start, to);
+                agents_free_list(installed);
         } else if (strcmp(word, "COMMAND") == 0) {
-                for (const struct command *k = commands; k->name; k++)
-                        offer(k->name, start, to);
+                for (const struct command *k = cli_commands; k->name; k++)
+                        offer_completion(k->name, start, to);
         } else if (word[0] >= 'a') {
                 for (word = strtok_r(word, "|", &rest); word; word = strtok_r(NULL, "|", &rest))
-                        offer(word, start, to);
+                        offer_completion(word, start, to);
         }
 }
 
@@ -148,39 +149,39 @@ static bool complete_maintenance(const char *socket, int n, char **word, const c
 
         for (int i = 0; i < 3; i++) {
                 if (n == 0)
-                        offer(objects[i], start, to);
+                        offer_completion(objects[i], start, to);
                 if (n == 0 || strcmp(word[0], objects[i]) != 0)
                         continue;
                 if (n == 1)
-                        offer_names(socket, i == 1 ? "nodes" : "groups", start, to);
+                        complete_status_names(socket, i == 1 ? "nodes" : "groups", start, to);
                 if (n == (i == 2 ? 3 : 2)) {
-                        offer("on", start, to);
-                        offer("off", start, to);
+                        offer_completion("on", start, to);
+                        offer_completion("off", start, to);
                 }
                 return true;
         }
         return false;
 }
 
-void complete_print(const char *socket, int count, char **word, FILE *to)
+void cli_print_completions(const char *socket, int count, char **word, FILE *to)
 {
         const char *start = count ? word[count - 1] : "";
         int n = 0;
 
         if (count < 2) {
-                for (const struct command *c = commands; c->name; c++)
-                        offer(c->name, start, to);
+                for (const struct command *c = cli_commands; c->name; c++)
+                        offer_completion(c->name, start, to);
                 return;
         }
         const struct command *c = command_find(word[0]);
         if (!c)
                 return;
         if (start[0] == '-') {
-                complete_options(c, start, to);
+                cli_complete_options(c, start, to);
                 return;
         }
         for (int i = 1; i < count - 1; i++)
                 n += word[i][0] != '-';
         if (strcmp(c->name, "maintenance") != 0 || !complete_maintenance(socket, n, word + 1, start, to))
-                complete_word(c, socket, n, start, to);
+                complete_argument(c, socket, n, start, to);
 }

@@ -5,9 +5,9 @@
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "tools/cli/json_result.h"
 #include "state/daemon_status.h"
 #include "state/paths.h"
+#include "tools/cli/json_result.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -18,14 +18,14 @@
 #include <unistd.h>
 
 /* Time allowed for a new haven-core to start listening after a restart or upgrade. */
-#define NEXT_CORE span_s(2)
-/* How long connection_again() keeps trying before it concludes that havend has exited rather than
+#define CORE_RESTART_TIMEOUT span_s(2)
+/* How long cli_connection_reconnect() keeps trying before it concludes that havend has exited rather than
  * restarted. */
-#define FOLLOWED_WITHIN span_s(5)
+#define RECONNECT_TIMEOUT span_s(5)
 
 /* Builds the path of the file `name` in the same directory as `path`. Returns false if the result is too
  * long. */
-static bool name_beside(const char *path, const char *name, char *beside, size_t size)
+static bool build_sibling_path(const char *path, const char *name, char *beside, size_t size)
 {
         const char *slash = strrchr(path, '/');
 
@@ -35,32 +35,34 @@ static bool name_beside(const char *path, const char *name, char *beside, size_t
 
 /* Adds a hint if a witness has its socket on this machine, because the operator may have logged in to the
  * witness instead of a node. */
-static void say_witness(const char *path)
+static void print_witness_hint(const char *path)
 {
         char witness[sizeof(((struct sockaddr_un *)0)->sun_path)];
 
-        if (name_beside(path, PATH_WITNESS, witness, sizeof(witness)) && access(witness, F_OK) == 0)
+        if (build_sibling_path(path, PATH_WITNESS_SOCKET, witness, sizeof(witness)) &&
+            access(witness, F_OK) == 0)
                 fprintf(stderr, "; to query the witness on this machine, run 'haven -s %s status'", witness);
 }
 
 /* Returns advice for the user when havend is not running. A missing configuration file gets its own message,
  * because in that case `systemctl start havend` reports success without starting anything. */
-static const char *remedy(const char *path)
+static const char *no_daemon_advice(const char *path)
 {
         if (havend_is_detached(path))
                 return "this node is detached, so its groups are not monitored; start havend with 'haven check && systemctl start havend'";
-        if (strcmp(path, CLI_SOCKET) == 0 && access(CLI_CONFIG, F_OK) == -1 && errno == ENOENT)
-                return "this machine is not a cluster node, because " CLI_CONFIG
+        if (strcmp(path, CLI_DEFAULT_SOCKET) == 0 && access(CLI_DEFAULT_CONFIG, F_OK) == -1 &&
+            errno == ENOENT)
+                return "this machine is not a cluster node, because " CLI_DEFAULT_CONFIG
                        " does not exist; use 'haven join' to join a cluster, or see the example in 'man "
                        "haven.conf'";
         return "start havend with 'haven check && systemctl start havend', or specify its socket with -s";
 }
 
-static enum cli_status say_no_daemon(const char *path, int error)
+static enum cli_status report_connect_failure(const char *path, int error)
 {
         switch (error) {
         case ENOENT:
-                if (havend_lives(path)) {
+                if (havend_is_running(path)) {
                         fprintf(stderr,
                                 "haven: havend is running, but its socket %s was deleted; 'systemctl reload havend' "
                                 "recreates the socket without stopping any group\n",
@@ -72,8 +74,8 @@ static enum cli_status say_no_daemon(const char *path, int error)
         case ENOTSOCK:
         case ENOTDIR:
                 fprintf(stderr, "haven: cannot connect to havend at %s (%s); %s", path, strerror(error),
-                        remedy(path));
-                say_witness(path);
+                        no_daemon_advice(path));
+                print_witness_hint(path);
                 fputc('\n', stderr);
                 return CLI_NO_DAEMON;
         case EACCES:
@@ -82,48 +84,48 @@ static enum cli_status say_no_daemon(const char *path, int error)
         }
 }
 
-static int connect_to(int fd, const char *path)
+static int connect_to_daemon(int fd, const char *path)
 {
         /* A user who may not use the control socket falls back to the read-only socket, on which havend
          * answers queries and refuses commands. */
         char view[sizeof(((struct sockaddr_un *)0)->sun_path)];
-        int error = havend_connect(fd, path, NEXT_CORE);
+        int error = havend_connect(fd, path, CORE_RESTART_TIMEOUT);
 
-        if (error != EACCES || !name_beside(path, PATH_VIEW, view, sizeof(view)))
+        if (error != EACCES || !build_sibling_path(path, PATH_VIEW_SOCKET, view, sizeof(view)))
                 return error;
-        return havend_connect(fd, view, NEXT_CORE) == 0 ? 0 : EACCES;
+        return havend_connect(fd, view, CORE_RESTART_TIMEOUT) == 0 ? 0 : EACCES;
 }
 
-enum cli_status connection_open(struct connection *c, const char *path, bool quiet)
+enum cli_status cli_connection_open(struct control_connection *c, const char *path, bool quiet)
 {
-        *c = (struct connection){.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-        int error = c->fd == -1 ? errno : connect_to(c->fd, path);
+        *c = (struct control_connection){.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        int error = c->fd == -1 ? errno : connect_to_daemon(c->fd, path);
 
         if (!error)
-                return CLI_DONE;
+                return CLI_OK;
         if (c->fd != -1)
                 close(c->fd);
         c->fd = -1;
-        return quiet ? CLI_NO_DAEMON : say_no_daemon(path, error);
+        return quiet ? CLI_NO_DAEMON : report_connect_failure(path, error);
 }
 
-enum cli_status connection_again(struct connection *c, const char *path)
+enum cli_status cli_connection_reconnect(struct control_connection *c, const char *path)
 {
-        instant until = instant_add(instant_now(), FOLLOWED_WITHIN);
+        instant until = instant_add(instant_now(), RECONNECT_TIMEOUT);
 
         connection_close(c);
         do {
                 /* Sleep first, so that a server that accepts and closes every connection does not cause a
                  * busy loop. */
                 usleep(100000);
-                if (connection_open(c, path, true) == CLI_DONE)
-                        return CLI_DONE;
+                if (cli_connection_open(c, path, true) == CLI_OK)
+                        return CLI_OK;
         } while (instant_before(instant_now(), until));
         fprintf(stderr, "haven: havend has exited; see 'systemctl status havend'\n");
         return CLI_NO_DAEMON;
 }
 
-enum cli_status say_lost(int error, int patience_s)
+enum cli_status cli_report_connection_error(int error, int patience_s)
 {
         if (error == -EAGAIN)
                 return cli_fail(
@@ -141,24 +143,24 @@ enum cli_status say_lost(int error, int patience_s)
                 strerror(-error));
 }
 
-json_t *ask_quietly(const char *socket, const char *command)
+json_t *cli_request_quietly(const char *socket, const char *command)
 {
-        struct connection c;
+        struct control_connection c;
 
-        if (connection_open(&c, socket, true) != CLI_DONE)
+        if (cli_connection_open(&c, socket, true) != CLI_OK)
                 return NULL;
-        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", command), PATIENCE_QUIET_S);
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", command), CLI_QUIET_TIMEOUT_S);
         connection_close(&c);
         return answer;
 }
 
-bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
+bool cli_daemon_version_differs(const json_t *answer, char text[static VERSION_MESSAGE_SIZE])
 {
         const char *runs = json_string_value(json_object_get(answer, "version"));
 
         if (runs && strcmp(runs, HAVEN_VERSION) == 0)
                 return false;
-        snprintf(text, RELEASE_TEXT,
+        snprintf(text, VERSION_MESSAGE_SIZE,
                  "havend %.24s is running, but haven %s is installed; run 'haven restart' to switch to "
                  "the installed version without moving any group",
                  runs ? runs : "of an earlier release", HAVEN_VERSION);
@@ -167,7 +169,7 @@ bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
 
 /* Returns true if havend has refused a request because it does not know the command or one of its members.
  * This happens if havend is older than this program. */
-static bool is_unknown(const json_t *answer, const char *why)
+static bool is_unknown_request_error(const json_t *answer, const char *why)
 {
         const char *code = json_string_value(json_object_get(answer, "code"));
 
@@ -178,14 +180,15 @@ static bool is_unknown(const json_t *answer, const char *why)
                strstr(why, " takes no member ");
 }
 
-enum cli_status say_refused(const json_t *answer)
+enum cli_status cli_report_refusal(const json_t *answer)
 {
         const char *why = json_string_value(json_object_get(answer, "error"));
-        char release[RELEASE_TEXT];
-        bool differs = why && is_unknown(answer, why) && release_differs(answer, release);
+        char release[VERSION_MESSAGE_SIZE];
+        bool differs =
+                why && is_unknown_request_error(answer, why) && cli_daemon_version_differs(answer, release);
 
         if (json_is_string(json_object_get(answer, "code")))
-                result_set("code", json_string(json_get_string(answer, "code")));
+                cli_result_set("code", json_string(json_get_string(answer, "code")));
         return cli_fail(
                 "%s%s%s%s",
                 why ? why : "havend rejected the request without giving a reason; see 'journalctl -u havend'",
@@ -197,21 +200,21 @@ static bool is_query(const json_t *request)
         return cli_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
 }
 
-enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer)
+enum cli_status cli_request(const char *socket, json_t *request, int patience_s, json_t **ret_answer)
 {
-        struct connection c;
+        struct control_connection c;
         json_t *answer = NULL;
 
         *ret_answer = NULL;
         if (!request)
                 return cli_fail(
                         "an argument is not valid UTF-8; check the encoding of the terminal with 'locale'");
-        enum cli_status status = connection_open(&c, socket, false);
-        if (status != CLI_DONE) {
+        enum cli_status status = cli_connection_open(&c, socket, false);
+        if (status != CLI_OK) {
                 json_decref(request);
                 return status;
         }
-        connection_set_patience(&c, patience_s);
+        connection_set_timeout(&c, patience_s);
         bool query = is_query(request);
         int error = connection_send(&c, request);
         if (!error || error == -EPIPE)
@@ -222,18 +225,18 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
          * it or has said that nothing changed. Even a command that got no response may have taken effect. */
         if (!query && !json_is_false(json_object_get(answer, "ok")) &&
             !json_is_false(json_object_get(answer, "changed")))
-                result_changed();
+                cli_result_mark_changed();
         if (error == -EBADMSG)
                 return cli_fail(
                         "invalid response on %s; check that this path is the control socket of havend",
                         socket);
         if (!answer)
-                return say_lost(error, patience_s);
+                return cli_report_connection_error(error, patience_s);
         if (json_is_true(json_object_get(answer, "ok"))) {
                 *ret_answer = answer;
-                return CLI_DONE;
+                return CLI_OK;
         }
-        status = say_refused(answer);
+        status = cli_report_refusal(answer);
         json_decref(answer);
         return status;
 }

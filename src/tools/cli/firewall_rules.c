@@ -7,12 +7,12 @@
 #include <string.h>
 
 /* The nftables syntax that differs between IPv4 and IPv6. */
-static const struct family {
+static const struct family_syntax {
         sa_family_t family;
-        const char *digit;    /* suffix for the names of sets */
-        const char *type;     /* type of the set elements */
-        const char *protocol; /* first word of expressions such as "ip saddr" */
-        const char *echo;
+        const char *set_suffix; /* suffix for the names of sets */
+        const char *type;       /* type of the set elements */
+        const char *protocol;   /* first word of expressions such as "ip saddr" */
+        const char *echo_match;
 } families[] = {
         {AF_INET, "4", "ipv4_addr", "ip", "icmp type echo-request"},
         {AF_INET6, "6", "ipv6_addr", "ip6", "icmpv6 type echo-request"},
@@ -20,7 +20,7 @@ static const struct family {
 
 #define ADDRESSES_MAX (2 * LINKS_MAX)
 
-static size_t address_add(struct ip *list, size_t count, const struct ip *ip, sa_family_t family)
+static size_t add_unique_address(struct ip *list, size_t count, const struct ip *ip, sa_family_t family)
 {
         if (ip->family != family)
                 return count;
@@ -34,30 +34,30 @@ static size_t address_add(struct ip *list, size_t count, const struct ip *ip, sa
 /* Collects a node's link addresses in one family, and returns their number. With `all`, collects the
  * addresses at which the node itself receives: its local addresses, and the multicast and broadcast addresses
  * of its links. */
-static size_t addresses_of(const struct config *c, int node, sa_family_t family, bool all,
-                           struct ip list[static ADDRESSES_MAX])
+static size_t collect_node_addresses(const struct config *c, int node, sa_family_t family, bool all,
+                                     struct ip list[static ADDRESSES_MAX])
 {
         size_t count = 0;
 
         for (int l = 0; l < (int)c->link_count; l++) {
                 const struct ip *own = all ? config_link_local_ip(c, l, node) : config_link_ip(c, l, node);
                 if (own)
-                        count = address_add(list, count, own, family);
-                struct ip told = config_link_all(c, l, node);
+                        count = add_unique_address(list, count, own, family);
+                struct ip told = config_link_group_address(c, l, node);
                 if (own && all && told.family)
-                        count = address_add(list, count, &told, family);
+                        count = add_unique_address(list, count, &told, family);
         }
         return count;
 }
 
 /* Prints a node's addresses of one family as a comma-separated list. `*separator` is printed before the first
  * address, and is then set to ", ", so that further calls continue the list. */
-static void print_node(const struct config *c, int node, sa_family_t family, bool all, const char **separator,
-                       FILE *to)
+static void print_node_addresses(const struct config *c, int node, sa_family_t family, bool all,
+                                 const char **separator, FILE *to)
 {
         struct ip list[ADDRESSES_MAX];
-        size_t count = addresses_of(c, node, family, all, list);
-        char text[IP_TEXT];
+        size_t count = collect_node_addresses(c, node, family, all, list);
+        char text[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < count; i++) {
                 fprintf(to, "%s%s", *separator, ip_format(&list[i], text));
@@ -65,48 +65,49 @@ static void print_node(const struct config *c, int node, sa_family_t family, boo
         }
 }
 
-static bool has_family(const struct config *c, int node, sa_family_t family)
+static bool has_address_family(const struct config *c, int node, sa_family_t family)
 {
         struct ip list[ADDRESSES_MAX];
 
-        return addresses_of(c, node, family, false, list) > 0;
+        return collect_node_addresses(c, node, family, false, list) > 0;
 }
 
-static void print_sets(const struct config *c, int self, const struct family *f, FILE *to)
+static void print_address_sets(const struct config *c, int self, const struct family_syntax *f, FILE *to)
 {
         const char *separator = " ";
 
-        fprintf(to, "        set links%s {\n                type %s\n                elements = {", f->digit,
-                f->type);
-        print_node(c, self, f->family, true, &separator, to);
+        fprintf(to, "        set links%s {\n                type %s\n                elements = {",
+                f->set_suffix, f->type);
+        print_node_addresses(c, self, f->family, true, &separator, to);
         fputs(" }\n        }\n", to);
 
-        fprintf(to, "        set peers%s {\n                type %s\n", f->digit, f->type);
+        fprintf(to, "        set peers%s {\n                type %s\n", f->set_suffix, f->type);
         /* Print "elements = {" only together with the first address. A single-node cluster has no peers, and
          * nft rejects an empty list. */
         separator = "                elements = { ";
         for (int i = 0; i < (int)c->node_count; i++)
                 if (i != self)
-                        print_node(c, i, f->family, false, &separator, to);
+                        print_node_addresses(c, i, f->family, false, &separator, to);
         fputs(*separator == ',' ? " }\n        }\n" : "        }\n", to);
 }
 
-static void print_want(const struct family *f, const char *want, FILE *to)
+static void print_peers_only_rules(const struct family_syntax *f, const char *want, FILE *to)
 {
-        fprintf(to, "                %s daddr @links%s %s %s saddr @peers%s accept\n", f->protocol, f->digit,
-                want, f->protocol, f->digit);
-        fprintf(to, "                %s daddr @links%s %s counter drop\n", f->protocol, f->digit, want);
+        fprintf(to, "                %s daddr @links%s %s %s saddr @peers%s accept\n", f->protocol,
+                f->set_suffix, want, f->protocol, f->set_suffix);
+        fprintf(to, "                %s daddr @links%s %s counter drop\n", f->protocol, f->set_suffix, want);
 }
 
-struct port {
+struct mirror_tcp_port {
         int number;
         /* The port is not filtered, because the mirror has receivers that are not nodes, and their addresses
          * are unknown. */
-        bool open;
+        bool unfiltered;
 };
 
 /* Collects the distinct TCP ports of this node's mirrors, and returns their number. */
-static size_t ports_of(const struct config *c, int self, struct port port[static GROUPS_MAX])
+static size_t collect_mirror_ports(const struct config *c, int self,
+                                   struct mirror_tcp_port port[static GROUPS_MAX])
 {
         size_t count = 0;
 
@@ -122,28 +123,28 @@ static size_t ports_of(const struct config *c, int self, struct port port[static
                         if (i == GROUPS_MAX)
                                 continue;
                         if (i == count)
-                                port[count++] = (struct port){.number = r->mirror.port};
-                        port[i].open |= r->mirror.receivers && r->mirror.receivers[0];
+                                port[count++] = (struct mirror_tcp_port){.number = r->mirror.port};
+                        port[i].unfiltered |= r->mirror.receivers && r->mirror.receivers[0];
                 }
         return count;
 }
 
-static void print_rules(const struct config *c, int self, const struct family *f, FILE *to)
+static void print_rules(const struct config *c, int self, const struct family_syntax *f, FILE *to)
 {
-        struct port port[GROUPS_MAX];
-        size_t count = ports_of(c, self, port);
+        struct mirror_tcp_port port[GROUPS_MAX];
+        size_t count = collect_mirror_ports(c, self, port);
         char want[48];
 
         snprintf(want, sizeof(want), "udp dport %u", c->port);
-        print_want(f, want, to);
-        print_want(f, f->echo, to);
+        print_peers_only_rules(f, want, to);
+        print_peers_only_rules(f, f->echo_match, to);
         snprintf(want, sizeof(want), "tcp dport %u", config_admin_port(c));
         if (c->apply != APPLY_NO)
-                print_want(f, want, to);
+                print_peers_only_rules(f, want, to);
         for (size_t i = 0; i < count; i++) {
                 snprintf(want, sizeof(want), "tcp dport %d", port[i].number);
-                if (!port[i].open)
-                        print_want(f, want, to);
+                if (!port[i].unfiltered)
+                        print_peers_only_rules(f, want, to);
         }
 }
 
@@ -153,21 +154,21 @@ void firewall_print_removal(FILE *to)
         fputs("table inet haven\ndelete table inet haven\n", to);
 }
 
-void firewall_print(const struct config *c, int self, FILE *to)
+void firewall_print_rules(const struct config *c, int self, FILE *to)
 {
         fprintf(to, "# cluster %s, node %s: accept heartbeats and pings only from cluster nodes\n",
                 c->cluster, c->node[self].name);
         firewall_print_removal(to);
         fputs("table inet haven {\n", to);
         for (size_t i = 0; i < 2; i++)
-                if (has_family(c, self, families[i].family))
-                        print_sets(c, self, &families[i], to);
+                if (has_address_family(c, self, families[i].family))
+                        print_address_sets(c, self, &families[i], to);
         fputs("        chain input {\n"
               "                type filter hook input priority filter - 10; policy accept;\n"
               "                iif lo accept\n",
               to);
         for (size_t i = 0; i < 2; i++)
-                if (has_family(c, self, families[i].family))
+                if (has_address_family(c, self, families[i].family))
                         print_rules(c, self, &families[i], to);
         fputs("        }\n}\n", to);
 }

@@ -16,6 +16,6 @@
 #include <stdio.h>
 
 /* Prints the rules for one node. `self` is an index into `c->node`. */
-void firewall_print(const struct config *c, int self, FILE *to);
+void firewall_print_rules(const struct config *c, int self, FILE *to);
 /* Prints the commands that remove the table if it exists. */
 void firewall_print_removal(FILE *to);

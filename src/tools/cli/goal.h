@@ -4,7 +4,7 @@
 #include "api/view.h"
 #include "tools/cli/cli.h"
 
-enum goal_kind {
+enum goal_type {
         GOAL_QUORUM,
         GOAL_HEALTHY,
         GOAL_GROUP_STARTED,
@@ -15,7 +15,7 @@ enum goal_kind {
 };
 
 struct goal {
-        enum goal_kind kind;
+        enum goal_type type;
         const char *group;
         const char *node; /* the node concerned; with GOAL_GROUP_STARTED, NULL means that any node will do */
         /* Set if the goal is the effect of a command given with --wait, rather than of `haven wait`. The wait
@@ -34,19 +34,20 @@ enum goal_state {
         GOAL_INVALID, /* the group or node does not exist */
 };
 
-#define GOAL_TEXT 512
+#define GOAL_TEXT_SIZE 512
 
 /* --- goal.c --- */
 
 /* Evaluates the goal against the status `v`. Writes to `text` a description of the reached state, or of what
  * is still missing. */
-enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text[static GOAL_TEXT]);
+enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text[static GOAL_TEXT_SIZE]);
 
 /* --- goal_wait.c --- */
 
-/* Parses --timeout, or applies its default. Returns CLI_DONE, or the status of a usage error. */
-enum cli_status goal_timeout(const struct command *command, const struct arguments *a, span *ret_timeout);
+/* Parses --timeout, or applies its default. Returns CLI_OK, or the status of a usage error. */
+enum cli_status goal_parse_timeout(const struct command *command, const struct arguments *a,
+                                   span *ret_timeout);
 /* Evaluates the goal against the current status once. Returns GOAL_PENDING if havend does not answer. */
-enum goal_state goal_probe(struct goal *goal, const char *socket, char text[static GOAL_TEXT]);
+enum goal_state goal_check_once(struct goal *goal, const char *socket, char text[static GOAL_TEXT_SIZE]);
 /* Waits for the goal, and prints the reached state or an error. Keeps waiting across restarts of havend. */
 enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout);

@@ -16,23 +16,24 @@
 #define DEFAULT_TIMEOUT span_s(600)
 /* How long a goal must remain in GOAL_STUCK before the wait fails. A group can look stuck for a moment after
  * a failure, before haven recovers it. */
-#define STUCK_AFTER span_s(2)
+#define STUCK_TIMEOUT span_s(2)
 /* After `haven online --wait`, the goal must hold for this long, because groups start to fail back shortly
  * after the node comes online. */
-#define FAILBACK_WITHIN span_ms(500)
-#define RETRY_MS        100
+#define FAILBACK_SETTLE_TIME span_ms(500)
+#define RETRY_MS             100
 
-struct waiter {
+struct goal_waiter {
         struct goal *goal;
-        struct connection connection;
+        struct control_connection connection;
         struct view *view;
         enum goal_state state;
         instant since; /* when `state` last changed */
         bool connected;
-        char text[GOAL_TEXT];
+        char text[GOAL_TEXT_SIZE];
 };
 
-enum cli_status goal_timeout(const struct command *command, const struct arguments *a, span *ret_timeout)
+enum cli_status goal_parse_timeout(const struct command *command, const struct arguments *a,
+                                   span *ret_timeout)
 {
         const char *text = a->value[OPTION_TIMEOUT];
 
@@ -42,17 +43,17 @@ enum cli_status goal_timeout(const struct command *command, const struct argumen
         else if (text && span_parse(text, ret_timeout) != 0)
                 return command_usage_error(command,
                                            "--timeout: '%s' is not a duration such as 90s, 20m or 2h", text);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
-enum goal_state goal_probe(struct goal *goal, const char *socket, char text[static GOAL_TEXT])
+enum goal_state goal_check_once(struct goal *goal, const char *socket, char text[static GOAL_TEXT_SIZE])
 {
-        json_t *answer = ask_quietly(socket, "status");
+        json_t *answer = cli_request_quietly(socket, "status");
         struct view *v = calloc(1, sizeof(*v));
         enum goal_state state = GOAL_PENDING;
 
         assert(v);
-        text_copy(text, GOAL_TEXT, "havend did not report the status");
+        text_copy(text, GOAL_TEXT_SIZE, "havend did not report the status");
         if (view_from_json(json_object_get(answer, "view"), v) == 0)
                 state = goal_evaluate(goal, v, text);
         json_decref(answer);
@@ -60,21 +61,21 @@ enum goal_state goal_probe(struct goal *goal, const char *socket, char text[stat
         return state;
 }
 
-static void set_state(struct waiter *w, enum goal_state state)
+static void set_state(struct goal_waiter *w, enum goal_state state)
 {
         if (state != w->state)
                 w->since = instant_now();
         w->state = state;
 }
 
-static void disconnect(struct waiter *w)
+static void disconnect_waiter(struct goal_waiter *w)
 {
         connection_close(&w->connection);
         set_state(w, GOAL_PENDING);
         w->connected = false;
 }
 
-static void take_line(struct waiter *w, const json_t *line)
+static void handle_status_line(struct goal_waiter *w, const json_t *line)
 {
         if (view_from_json(json_object_get(line, "view"), w->view) == 0) {
                 set_state(w, goal_evaluate(w->goal, w->view, w->text));
@@ -89,88 +90,90 @@ static void take_line(struct waiter *w, const json_t *line)
 
 /* Waits for at most `ms` milliseconds, and evaluates the lines that have arrived. Returns true if there was
  * at least one. */
-static bool receive(struct waiter *w, int ms)
+static bool receive_status_updates(struct goal_waiter *w, int ms)
 {
         struct pollfd input = {.fd = w->connection.fd, .events = POLLIN};
         bool bad, any = false;
 
         if (poll(&input, 1, ms) != 1)
                 return false;
-        if (connection_fill(&w->connection) != 0) {
-                disconnect(w);
+        if (connection_receive(&w->connection) != 0) {
+                disconnect_waiter(w);
                 poll(NULL, 0, RETRY_MS);
                 return false;
         }
         for (json_t *line;
-             w->state != GOAL_INVALID && ((line = connection_next(&w->connection, &bad)) || bad);
+             w->state != GOAL_INVALID && ((line = connection_next_line(&w->connection, &bad)) || bad);
              any = true) {
-                take_line(w, line);
+                handle_status_line(w, line);
                 json_decref(line);
         }
         return any;
 }
 
-static bool has_lasted(const struct waiter *w, span time)
+static bool has_state_lasted(const struct goal_waiter *w, span time)
 {
         return instant_reached(instant_now(), instant_add(w->since, time));
 }
 
-static bool is_decided(const struct waiter *w)
+static bool is_wait_finished(const struct goal_waiter *w)
 {
         bool command = w->goal->after_command;
 
         if (w->state == GOAL_REACHED)
-                return !command || w->goal->kind != GOAL_NODE_ONLINE || has_lasted(w, FAILBACK_WITHIN);
-        return w->state == GOAL_INVALID || (w->state == GOAL_STUCK && command && has_lasted(w, STUCK_AFTER));
+                return !command || w->goal->type != GOAL_NODE_ONLINE ||
+                       has_state_lasted(w, FAILBACK_SETTLE_TIME);
+        return w->state == GOAL_INVALID ||
+               (w->state == GOAL_STUCK && command && has_state_lasted(w, STUCK_TIMEOUT));
 }
 
 /* Evaluates status updates until the goal is reached or cannot be reached. Returns false on a timeout. Even
  * with a very short timeout, the function waits for the first status if havend is running. */
-static bool follow(struct waiter *w, const char *socket, span timeout)
+static bool follow_status_updates(struct goal_waiter *w, const char *socket, span timeout)
 {
         instant end = instant_add(instant_now(), timeout),
-                first_end = instant_add(instant_now(), span_s(PATIENCE_LOOK_S));
+                first_end = instant_add(instant_now(), span_s(CLI_QUERY_TIMEOUT_S));
         bool seen = false;
 
         do {
-                if (!w->connected && connection_open(&w->connection, socket, true) == CLI_DONE) {
+                if (!w->connected && cli_connection_open(&w->connection, socket, true) == CLI_OK) {
                         w->connected = true;
                         text_copy(w->text, sizeof(w->text), "havend does not respond");
                         connection_send(&w->connection, json_pack("{s:s}", "command", "watch"));
                 }
-                seen |= receive(w, RETRY_MS);
-                if (is_decided(w))
+                seen |= receive_status_updates(w, RETRY_MS);
+                if (is_wait_finished(w))
                         return true;
         } while (instant_before(instant_now(), end) ||
                  (w->connected && !seen && instant_before(instant_now(), first_end)));
         return w->state == GOAL_REACHED;
 }
 
-static enum cli_status report_timeout(struct waiter *w, const char *socket, span timeout)
+static enum cli_status report_timeout(struct goal_waiter *w, const char *socket, span timeout)
 {
-        char time[DURATION_TEXT];
+        char time[DURATION_TEXT_SIZE];
 
         if (!w->connected) {
-                enum cli_status status = connection_open(&w->connection, socket, false);
-                if (status != CLI_DONE)
+                enum cli_status status = cli_connection_open(&w->connection, socket, false);
+                if (status != CLI_OK)
                         return status;
         }
-        result_set("code", json_string("timeout"));
-        return cli_fail("timed out after %s: %s%s", duration_readable(timeout, time), w->text,
+        cli_result_set("code", json_string("timeout"));
+        return cli_fail("timed out after %s: %s%s", duration_format(timeout, time), w->text,
                         w->goal->after_command ? "; the command stays in effect" : "");
 }
 
 enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout)
 {
-        struct waiter w = {.goal = goal,
-                           .connection.fd = -1,
-                           .view = calloc(1, sizeof(*w.view)),
-                           .state = GOAL_PENDING,
-                           .text = "havend does not respond"};
-        enum cli_status status = CLI_DONE;
+        struct goal_waiter w = {.goal = goal,
+                                .connection.fd = -1,
+                                .view = calloc(1, sizeof(*w.view)),
+                                .state = GOAL_PENDING,
+                                .text = "havend does not respond"};
+        enum cli_status status = CLI_OK;
 
         assert(w.view);
-        if (!follow(&w, socket, timeout))
+        if (!follow_status_updates(&w, socket, timeout))
                 status = report_timeout(&w, socket, timeout);
         else if (w.state == GOAL_REACHED)
                 printf("%s\n", w.text);

@@ -2,12 +2,12 @@
  * `haven run`. Defined in commands/active.c. */
 #pragma once
 
-#include "tools/cli/cli.h"
 #include "haven.h"
+#include "tools/cli/cli.h"
 
 /* Derives havend's run directory from the path of its control socket. If the path is too long, prints an
  * error and returns false. */
-bool here_directory(const char *socket, char *directory, size_t size);
+bool cli_get_run_dir(const char *socket, char *directory, size_t size);
 /* Reports an error of haven_role() that the user can fix: an unknown group name or, only on a terminal, that
  * havend is not running. Prints nothing if `error` is 0. */
-void here_say(const char *directory, const char *group, int error);
+void cli_report_role_error(const char *directory, const char *group, int error);

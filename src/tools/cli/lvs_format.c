@@ -70,7 +70,7 @@ static void print_server(const json_t *server, bool there, const char *before, F
 
 /* A standby node normally loads the virtual services into its kernel in advance. If it has loaded this
  * service only partly or not at all, prints the reason. */
-static void print_standing(const json_t *service, FILE *to)
+static void print_standby_preload_note(const json_t *service, FILE *to)
 {
         if (strcmp(json_get_string(service, "standing"), "self") == 0)
                 fprintf(to,
@@ -95,7 +95,7 @@ static void print_service(const json_t *service, bool there, FILE *to)
         if (strcmp(json_get_string(service, "standing"), "out") != 0 && there &&
             !json_is_true(json_object_get(service, "in_kernel")))
                 fprintf(to, "; missing from the kernel's load-balancing table");
-        print_standing(service, to);
+        print_standby_preload_note(service, to);
         putc('\n', to);
         json_array_foreach(json_object_get(service, "servers"), i, server)
         {
@@ -148,11 +148,12 @@ void lvs_print(const json_t *lvs, FILE *to)
 
 /* --- changes --- */
 
-#define WHAT_SIZE 256
+#define DESCRIPTION_SIZE 256
 
 /* Returns the element of `list` whose members `key` and `other` equal those of `like`, or NULL. `other` may
  * be NULL. */
-static const json_t *find(const json_t *list, const json_t *like, const char *key, const char *other)
+static const json_t *find_matching_element(const json_t *list, const json_t *like, const char *key,
+                                           const char *other)
 {
         const json_t *element;
         size_t i;
@@ -166,7 +167,7 @@ static const json_t *find(const json_t *list, const json_t *like, const char *ke
         return NULL;
 }
 
-static void tell(const char *who, const char *old, const char *now, FILE *to)
+static void print_state_change(const char *who, const char *old, const char *now, FILE *to)
 {
         if (!old[0])
                 fprintf(to, "%s: %s\n", who, now);
@@ -174,65 +175,72 @@ static void tell(const char *who, const char *old, const char *now, FILE *to)
                 fprintf(to, "%s: %s -> %s\n", who, old, now);
 }
 
-static const char *server_text(const json_t *server, bool active, char what[static WHAT_SIZE])
+static const char *format_server_state(const json_t *server, bool active, char what[static DESCRIPTION_SIZE])
 {
         what[0] = '\0';
         if (server && json_object_get(server, "weight"))
-                snprintf(what, WHAT_SIZE, "%s, weight %lld", json_get_string(server, "state"),
+                snprintf(what, DESCRIPTION_SIZE, "%s, weight %lld", json_get_string(server, "state"),
                          json_get_integer(server, "weight"));
         else if (server)
-                snprintf(what, WHAT_SIZE, "%s%s", json_get_string(server, "state"),
+                snprintf(what, DESCRIPTION_SIZE, "%s%s", json_get_string(server, "state"),
                          active ? ", not in the table" : "");
         return what;
 }
 
-static bool is_active(const json_t *director)
+static bool is_director_active(const json_t *director)
 {
         return strcmp(json_get_string(director, "state"), "active") == 0;
 }
 
-static void service_changes(const char *director, const json_t *old, bool was_active, const json_t *now,
-                            bool active, FILE *to)
+static void print_service_changes(const char *director, const json_t *old, bool was_active, const json_t *now,
+                                  bool active, FILE *to)
 {
-        char who[WHAT_SIZE], before[WHAT_SIZE], after[WHAT_SIZE];
+        char who[DESCRIPTION_SIZE], before[DESCRIPTION_SIZE], after[DESCRIPTION_SIZE];
         const json_t *server;
         size_t i;
 
         snprintf(who, sizeof(who), "director %.60s, %.80s", director, json_get_string(now, "service"));
-        tell(who, json_get_string(old, "state"), json_get_string(now, "state"), to);
+        print_state_change(who, json_get_string(old, "state"), json_get_string(now, "state"), to);
         json_array_foreach(json_object_get(now, "servers"), i, server)
         {
-                const json_t *was = find(json_object_get(old, "servers"), server, "address", NULL);
+                const json_t *was =
+                        find_matching_element(json_object_get(old, "servers"), server, "address", NULL);
                 snprintf(who, sizeof(who), "director %.60s, %.80s, server %.60s", director,
                          json_get_string(now, "service"), json_get_string(server, "address"));
-                tell(who, server_text(was, was_active, before), server_text(server, active, after), to);
+                print_state_change(who, format_server_state(was, was_active, before),
+                                   format_server_state(server, active, after), to);
         }
         server = json_object_get(now, "fallback");
         snprintf(who, sizeof(who), "director %.60s, %.80s, fallback", director,
                  json_get_string(now, "service"));
         if (server)
-                tell(who, json_get_string(json_object_get(old, "fallback"), "state"),
-                     json_get_string(server, "state"), to);
+                print_state_change(who, json_get_string(json_object_get(old, "fallback"), "state"),
+                                   json_get_string(server, "state"), to);
 }
 
 void lvs_print_changes(const json_t *old, const json_t *now, FILE *to)
 {
         const json_t *director, *service;
-        char who[WHAT_SIZE];
+        char who[DESCRIPTION_SIZE];
         size_t i, k;
 
         json_array_foreach(json_object_get(now, "directors"), i, director)
         {
-                const json_t *was = find(json_object_get(old, "directors"), director, "name", "group");
+                const json_t *was =
+                        find_matching_element(json_object_get(old, "directors"), director, "name", "group");
                 snprintf(who, sizeof(who), "director %.60s", json_get_string(director, "name"));
-                tell(who, json_get_string(was, "state"), json_get_string(director, "state"), to);
+                print_state_change(who, json_get_string(was, "state"), json_get_string(director, "state"),
+                                   to);
                 if (json_get_string(director, "trouble")[0])
-                        tell(who, json_get_string(was, "trouble"), json_get_string(director, "trouble"), to);
+                        print_state_change(who, json_get_string(was, "trouble"),
+                                           json_get_string(director, "trouble"), to);
                 json_array_foreach(json_object_get(director, "services"), k, service)
                 {
-                        service_changes(json_get_string(director, "name"),
-                                        find(json_object_get(was, "services"), service, "service", NULL),
-                                        is_active(was), service, is_active(director), to);
+                        print_service_changes(json_get_string(director, "name"),
+                                              find_matching_element(json_object_get(was, "services"), service,
+                                                                    "service", NULL),
+                                              is_director_active(was), service, is_director_active(director),
+                                              to);
                 }
         }
 }

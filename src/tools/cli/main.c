@@ -15,21 +15,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool cli_screen(void)
+bool cli_is_ansi_terminal(void)
 {
         const char *term = getenv("TERM");
 
         return isatty(STDOUT_FILENO) && term && strcmp(term, "dumb") != 0;
 }
 
-bool cli_colour(void)
+bool cli_use_color(void)
 {
         const char *no = getenv("NO_COLOR"); /* See no-color.org. */
 
-        return cli_screen() && !(no && *no);
+        return cli_is_ansi_terminal() && !(no && *no);
 }
 
-const char *cli_who(void)
+const char *cli_user_name(void)
 {
         static char name[32];
         const char *sudo = getenv("SUDO_USER");
@@ -55,8 +55,8 @@ enum cli_status cli_fail(const char *format, ...)
         char *text;
 
         va_start(args, format);
-        if (result_is_open() && vasprintf(&text, format, args) != -1) {
-                result_set("error", text_to_json(text));
+        if (cli_result_is_open() && vasprintf(&text, format, args) != -1) {
+                cli_result_set("error", view_json_string(text));
                 free(text);
         }
         va_end(args);
@@ -66,12 +66,12 @@ enum cli_status cli_fail(const char *format, ...)
         vfprintf(stderr, format, args);
         va_end(args);
         fputc('\n', stderr);
-        return CLI_NOT_DONE;
+        return CLI_FAILED;
 }
 
-static enum cli_status unknown_command(const char *name)
+static enum cli_status report_unknown_command(const char *name)
 {
-        const char *meant = command_nearest(name);
+        const char *meant = command_find_similar(name);
 
         fprintf(stderr, "haven: unknown command '%s'%s%s%s; 'haven --help' lists the commands\n", name,
                 meant ? " (did you mean '" : "", meant ? meant : "", meant ? "'?)" : "");
@@ -80,50 +80,50 @@ static enum cli_status unknown_command(const char *name)
 
 enum cli_status command_help(const struct command *command, const struct arguments *a)
 {
-        const struct command *about = a->count ? command_find(a->word[0]) : NULL;
+        const struct command *about = a->count ? command_find(a->positional[0]) : NULL;
 
         if (a->count && !about)
-                return unknown_command(a->word[0]);
+                return report_unknown_command(a->positional[0]);
         if (about)
-                usage_print_command(about, stdout);
+                cli_print_command_usage(about, stdout);
         else
-                usage_print(stdout);
-        return CLI_DONE;
+                cli_print_usage(stdout);
+        return CLI_OK;
 }
 
-static enum cli_status run(const char *socket, int argc, char **argv)
+static enum cli_status dispatch_command(const char *socket, int argc, char **argv)
 {
         const struct command *command = command_find(argv[0]);
         struct arguments a = {.socket = socket};
 
         if (!command)
-                return unknown_command(argv[0]);
+                return report_unknown_command(argv[0]);
         enum cli_status status = arguments_parse(command, argc - 1, argv + 1, &a);
-        if (status != CLI_DONE)
+        if (status != CLI_OK)
                 return status;
         if (a.given[OPTION_HELP]) {
-                usage_print_command(command, stdout);
-                return CLI_DONE;
+                cli_print_command_usage(command, stdout);
+                return CLI_OK;
         }
-        if (a.given[OPTION_JSON] && !(command->options & 1ULL << OPTION_JSON) && !result_begin())
-                return CLI_NOT_DONE;
-        return result_end(command->run(command, &a));
+        if (a.given[OPTION_JSON] && !(command->options & 1ULL << OPTION_JSON) && !cli_result_begin())
+                return CLI_FAILED;
+        return cli_result_end(command->run(command, &a));
 }
 
 enum cli_status cli_flush(void)
 {
         errno = 0;
         if (fflush(stdout) == 0 && !ferror(stdout))
-                return CLI_DONE;
+                return CLI_OK;
         int error = errno; /* 0 if only an earlier write failed; the cause of that failure is unknown here */
         return cli_fail("cannot write the output%s%s", error ? ": " : "", error ? strerror(error) : "");
 }
 
 /* Flushes the output of a successful command, so that a write error, such as a full disk, is not reported as
  * success. */
-static enum cli_status finish(enum cli_status status)
+static enum cli_status flush_if_successful(enum cli_status status)
 {
-        return status == CLI_DONE ? cli_flush() : status;
+        return status == CLI_OK ? cli_flush() : status;
 }
 
 /* Makes stdout line-buffered if it shares a pipe or file with stderr. Standard error is unbuffered, so
@@ -138,7 +138,7 @@ static void keep_output_in_order(void)
 }
 
 /* Returns the first command that one of the words names, or NULL. */
-static const struct command *first_command(int count, char **word)
+static const struct command *find_first_command(int count, char **word)
 {
         const struct command *command = NULL;
 
@@ -154,19 +154,19 @@ int main(int argc, char **argv)
 
         keep_output_in_order();
         if (!socket || !*socket)
-                socket = CLI_SOCKET;
+                socket = CLI_DEFAULT_SOCKET;
         for (; i < argc && argv[i][0] == '-'; i++) {
                 if (strcmp(argv[i], "-h") == 0 || strcmp(argv[i], "--help") == 0) {
-                        usage_print(stdout);
-                        return finish(CLI_DONE);
+                        cli_print_usage(stdout);
+                        return flush_if_successful(CLI_OK);
                 }
                 if (strcmp(argv[i], "--version") == 0) {
                         puts("haven " HAVEN_VERSION);
-                        return finish(CLI_DONE);
+                        return flush_if_successful(CLI_OK);
                 }
                 if (strcmp(argv[i], "--complete") == 0) {
-                        complete_print(socket, argc - i - 1, argv + i + 1, stdout);
-                        return finish(CLI_DONE);
+                        cli_print_completions(socket, argc - i - 1, argv + i + 1, stdout);
+                        return flush_if_successful(CLI_OK);
                 }
                 if ((strcmp(argv[i], "-s") == 0 || strcmp(argv[i], "--socket") == 0) && i + 1 < argc) {
                         socket = argv[++i];
@@ -176,11 +176,11 @@ int main(int argc, char **argv)
                         "haven: unknown or incomplete option '%s'; the options of a command must follow "
                         "its name; see 'haven --help'\n",
                         argv[i]);
-                return command_usage_status(first_command(argc - i, argv + i));
+                return command_usage_status(find_first_command(argc - i, argv + i));
         }
         if (i == argc) {
-                usage_print(stderr);
+                cli_print_usage(stderr);
                 return CLI_USAGE;
         }
-        return finish(run(socket, argc - i, argv + i));
+        return flush_if_successful(dispatch_command(socket, argc - i, argv + i));
 }

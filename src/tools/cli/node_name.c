@@ -7,13 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
-bool offline_node(const struct arguments *a, const struct config *c, char node[NAME_SIZE])
+bool cli_get_local_node_name(const struct arguments *a, const struct config *c, char node[NAME_SIZE])
 {
         char host[HOST_NAME_MAX + 1] = "";
 
         gethostname(host, sizeof(host) - 1);
         const char *name = a->given[OPTION_NODE] ? a->value[OPTION_NODE] : host;
-        int known = c ? config_find_host(c, name) : -1;
+        int known = c ? config_find_node_by_hostname(c, name) : -1;
         if (known >= 0)
                 return text_copy(node, NAME_SIZE, c->node[known].name);
         if (c && !a->given[OPTION_NODE]) {
@@ -23,7 +23,7 @@ bool offline_node(const struct arguments *a, const struct config *c, char node[N
         }
         if (strlen(host) >= NAME_SIZE)
                 host[strcspn(host, ".")] = '\0';
-        if (text_is_name(name) && text_copy(node, NAME_SIZE, name))
+        if (text_is_valid_name(name) && text_copy(node, NAME_SIZE, name))
                 return true;
         cli_fail("'%s' is not a valid node name (up to 31 letters, digits, '.', '_' or '-'); specify "
                  "the node with -n",

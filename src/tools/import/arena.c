@@ -9,34 +9,34 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CHUNK 65536
-#define ALIGN 16
+#define ARENA_CHUNK_SIZE 65536
+#define ARENA_ALIGNMENT  16
 
 struct arena_chunk {
-        struct arena_chunk *before;
-        _Alignas(ALIGN) char bytes[];
+        struct arena_chunk *previous;
+        _Alignas(ARENA_ALIGNMENT) char bytes[];
 };
 
-void *arena_new(struct arena *a, size_t size)
+void *arena_alloc(struct arena *a, size_t size)
 {
-        size = (size + ALIGN - 1) / ALIGN * ALIGN;
-        if (size > a->left || !a->chunk) {
-                size_t room = size > CHUNK ? size : CHUNK;
-                struct arena_chunk *c = memory_new(1, sizeof(*c) + room);
-                c->before = a->chunk;
+        size = (size + ARENA_ALIGNMENT - 1) / ARENA_ALIGNMENT * ARENA_ALIGNMENT;
+        if (size > a->bytes_left || !a->chunk) {
+                size_t room = size > ARENA_CHUNK_SIZE ? size : ARENA_CHUNK_SIZE;
+                struct arena_chunk *c = config_xcalloc(1, sizeof(*c) + room);
+                c->previous = a->chunk;
                 a->chunk = c;
-                a->at = c->bytes;
-                a->left = room;
+                a->next_free = c->bytes;
+                a->bytes_left = room;
         }
-        void *result = a->at;
-        a->at += size;
-        a->left -= size;
+        void *result = a->next_free;
+        a->next_free += size;
+        a->bytes_left -= size;
         return result;
 }
 
-char *arena_text(struct arena *a, const char *text, size_t n)
+char *arena_strndup(struct arena *a, const char *text, size_t n)
 {
-        char *copy = arena_new(a, n + 1);
+        char *copy = arena_alloc(a, n + 1);
 
         memcpy(copy, text, n);
         return copy;
@@ -51,7 +51,7 @@ char *arena_format_va(struct arena *a, const char *format, va_list args)
         int n = vsnprintf(NULL, 0, format, again);
         va_end(again);
         assert(n >= 0);
-        char *text = arena_new(a, (size_t)n + 1);
+        char *text = arena_alloc(a, (size_t)n + 1);
         vsnprintf(text, (size_t)n + 1, format, args);
         return text;
 }
@@ -66,7 +66,7 @@ char *arena_format(struct arena *a, const char *format, ...)
         return text;
 }
 
-void grow_text(struct growing *g, const char *format, ...)
+void arena_string_append(struct arena_string *g, const char *format, ...)
 {
         va_list args;
 
@@ -76,7 +76,7 @@ void grow_text(struct growing *g, const char *format, ...)
         assert(n >= 0);
         if (g->length + (size_t)n + 1 > g->size) {
                 g->size = 2 * (g->length + (size_t)n) + 64;
-                char *larger = arena_new(g->arena, g->size);
+                char *larger = arena_alloc(g->arena, g->size);
                 memcpy(larger, g->text ? g->text : "", g->length);
                 g->text = larger;
         }
@@ -89,7 +89,7 @@ void grow_text(struct growing *g, const char *format, ...)
 void arena_free(struct arena *a)
 {
         while (a->chunk) {
-                struct arena_chunk *before = a->chunk->before;
+                struct arena_chunk *before = a->chunk->previous;
                 free(a->chunk);
                 a->chunk = before;
         }
@@ -97,25 +97,25 @@ void arena_free(struct arena *a)
 }
 
 /* Returns the slot that holds the name, or the free slot where the name belongs. */
-static struct name_slot *find_slot(const struct names *n, const char *name)
+static struct arena_map_slot *find_slot(const struct arena_map *n, const char *name)
 {
-        size_t i = text_id(name) & (n->size - 1);
+        size_t i = text_hash(name) & (n->size - 1);
 
         while (n->slot[i].name && strcmp(n->slot[i].name, name) != 0)
                 i = (i + 1) & (n->size - 1);
         return &n->slot[i];
 }
 
-void *names_find(const struct names *n, const char *name)
+void *arena_map_get(const struct arena_map *n, const char *name)
 {
-        return n->size ? find_slot(n, name)->thing : NULL;
+        return n->size ? find_slot(n, name)->value : NULL;
 }
 
-static void grow(struct names *n)
+static void grow_map(struct arena_map *n)
 {
-        struct names larger = {.arena = n->arena, .size = n->size ? 4 * n->size : 64};
+        struct arena_map larger = {.arena = n->arena, .size = n->size ? 4 * n->size : 64};
 
-        larger.slot = arena_new(n->arena, larger.size * sizeof(*larger.slot));
+        larger.slot = arena_alloc(n->arena, larger.size * sizeof(*larger.slot));
         for (size_t i = 0; i < n->size; i++)
                 if (n->slot[i].name)
                         *find_slot(&larger, n->slot[i].name) = n->slot[i];
@@ -123,11 +123,11 @@ static void grow(struct names *n)
         *n = larger;
 }
 
-void names_put(struct names *n, const char *name, void *thing)
+void arena_map_put(struct arena_map *n, const char *name, void *thing)
 {
         if (2 * (n->count + 1) > n->size)
-                grow(n);
-        struct name_slot *s = find_slot(n, name);
+                grow_map(n);
+        struct arena_map_slot *s = find_slot(n, name);
         n->count += !s->name;
-        *s = (struct name_slot){name, thing};
+        *s = (struct arena_map_slot){name, thing};
 }

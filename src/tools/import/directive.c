@@ -9,12 +9,12 @@
 
 #define COMMENT_MAX 4096 /* maximum bytes of comment lines before one directive */
 
-struct directive *directive_new(struct import *im, struct directive *in, struct place at, size_t count,
-                                const char **word)
+struct directive *directive_new(struct import *im, struct directive *in, struct input_location at,
+                                size_t count, const char **word)
 {
-        struct directive *d = arena_new(&im->arena, sizeof(*d));
+        struct directive *d = arena_alloc(&im->arena, sizeof(*d));
 
-        *d = (struct directive){.at = at, .count = count, .word = word, .in = in};
+        *d = (struct directive){.location = at, .count = count, .word = word, .parent = in};
         if (in && in->last)
                 in->last->next = d;
         else if (in)
@@ -24,7 +24,7 @@ struct directive *directive_new(struct import *im, struct directive *in, struct 
         return d;
 }
 
-static struct directive *find(struct directive *d, const char *keyword)
+static struct directive *find_and_mark_used(struct directive *d, const char *keyword)
 {
         while (d && strcmp(directive_word(d, 0), keyword) != 0)
                 d = d->next;
@@ -33,14 +33,14 @@ static struct directive *find(struct directive *d, const char *keyword)
         return d;
 }
 
-struct directive *directive_use(struct directive *in, const char *keyword)
+struct directive *directive_lookup(struct directive *in, const char *keyword)
 {
-        return in ? find(in->first, keyword) : NULL;
+        return in ? find_and_mark_used(in->first, keyword) : NULL;
 }
 
-struct directive *directive_next(struct directive *d, const char *keyword)
+struct directive *directive_lookup_next(struct directive *d, const char *keyword)
 {
-        return find(d->next, keyword);
+        return find_and_mark_used(d->next, keyword);
 }
 
 const char *directive_word(const struct directive *d, size_t i)
@@ -48,21 +48,21 @@ const char *directive_word(const struct directive *d, size_t i)
         return i < d->count ? d->word[i] : "";
 }
 
-const char *directive_text(struct import *im, const struct directive *d)
+const char *directive_join_args(struct import *im, const struct directive *d)
 {
         size_t size = 1;
 
         for (size_t i = 1; i < d->count; i++)
                 size += strlen(d->word[i]) + 1;
-        char *text = arena_new(&im->arena, size), *to = text;
+        char *text = arena_alloc(&im->arena, size), *to = text;
         for (size_t i = 1; i < d->count; i++)
                 to = stpcpy(stpcpy(to, i > 1 ? " " : ""), d->word[i]);
         return text;
 }
 
-bool directive_flag(struct directive *in, const char *keyword)
+bool directive_is_enabled(struct directive *in, const char *keyword)
 {
-        const struct directive *d = directive_use(in, keyword);
+        const struct directive *d = directive_lookup(in, keyword);
         const char *said = d ? directive_word(d, 1) : "no";
 
         return strcmp(said, "no") != 0 && strcmp(said, "off") != 0 && strcmp(said, "false") != 0;
@@ -75,10 +75,10 @@ static bool may_hold_secret(const char *line)
         if (strstr(line, "stonith_host") || strstr(line, "auth_pass"))
                 return true;
         return strchr(line, '=') &&
-               (secret_is_named(line) || strcasestr(line, "key") || strstr(line, "stonith:"));
+               (secret_is_sensitive_name(line) || strcasestr(line, "key") || strstr(line, "stonith:"));
 }
 
-void comment_keep(struct growing *waiting, const char *text)
+void directive_collect_comment(struct arena_string *waiting, const char *text)
 {
         size_t n = strcspn(text, "\n");
 
@@ -86,14 +86,15 @@ void comment_keep(struct growing *waiting, const char *text)
                 text++, n--;
         while (n && isspace((unsigned char)text[n - 1]))
                 n--;
-        if (n && waiting->length + n < COMMENT_MAX && !may_hold_secret(arena_text(waiting->arena, text, n)))
-                grow_text(waiting, "%.*s\n", (int)n, text);
+        if (n && waiting->length + n < COMMENT_MAX &&
+            !may_hold_secret(arena_strndup(waiting->arena, text, n)))
+                arena_string_append(waiting, "%.*s\n", (int)n, text);
 }
 
-const char *comment_take(struct growing *waiting)
+const char *directive_take_comments(struct arena_string *waiting)
 {
         const char *comment =
-                waiting->length ? arena_text(waiting->arena, waiting->text, waiting->length) : NULL;
+                waiting->length ? arena_strndup(waiting->arena, waiting->text, waiting->length) : NULL;
 
         waiting->length = 0;
         return comment;
@@ -101,56 +102,59 @@ const char *comment_take(struct growing *waiting)
 
 /* Returns the next directive in file order, or NULL at the end of `root`. Descends into the block of `d` only
  * if `into` is set. */
-static struct directive *walk_next(const struct directive *root, struct directive *d, bool into)
+static struct directive *next_in_file_order(const struct directive *root, struct directive *d, bool into)
 {
         if (into && d->first)
                 return d->first;
         while (d != root && !d->next)
-                d = d->in;
+                d = d->parent;
         return d == root ? NULL : d->next;
 }
 
-void directive_use_all(struct directive *d)
+void directive_mark_all_used(struct directive *d)
 {
         d->used = true;
-        for (struct directive *c = d->first; c; c = walk_next(d, c, true))
+        for (struct directive *c = d->first; c; c = next_in_file_order(d, c, true))
                 c->used = true;
 }
 
 /* Adds the keyword, once, to the list of unneeded keywords, which are reported in a single remark. */
-static void report_needless(struct import *im, const struct directive *root, struct names *told,
-                            struct growing *text, const struct directive *d)
+static void add_unneeded_keyword(struct import *im, const struct directive *root, struct arena_map *told,
+                                 struct arena_string *text, const struct directive *d)
 {
-        if (names_find(told, directive_word(d, 0)))
+        if (arena_map_get(told, directive_word(d, 0)))
                 return;
-        names_put(told, directive_word(d, 0), im);
-        grow_text(text, "%s%s (line %d%s%s)", text->text ? ", " : "", directive_word(d, 0), d->at.line,
-                  d->at.file == root->at.file ? "" : " of ", d->at.file == root->at.file ? "" : d->at.file);
+        arena_map_put(told, directive_word(d, 0), im);
+        arena_string_append(text, "%s%s (line %d%s%s)", text->text ? ", " : "", directive_word(d, 0),
+                            d->location.line, d->location.file == root->location.file ? "" : " of ",
+                            d->location.file == root->location.file ? "" : d->location.file);
 }
 
-void directive_report(struct import *im, struct directive *root, const struct reason *reasons)
+void directive_report_unused(struct import *im, struct directive *root, const struct skip_reason *reasons)
 {
-        struct growing needless = {.arena = &im->arena};
-        struct names told = {.arena = &im->arena};
+        struct arena_string needless = {.arena = &im->arena};
+        struct arena_map told = {.arena = &im->arena};
 
         for (struct directive *d = root->first, *next; d; d = next) {
-                const struct reason *r = reasons;
-                next = walk_next(root, d, d->used); /* An unused block is reported as a whole. */
+                const struct skip_reason *r = reasons;
+                next = next_in_file_order(root, d, d->used); /* An unused block is reported as a whole. */
                 if (d->used)
                         continue;
                 while (r->keyword && strcmp(r->keyword, directive_word(d, 0)) != 0)
                         r++;
                 if (!r->keyword)
-                        remark(im, REMARK_LEFT, d->at, NULL,
-                               "%.100s: the importer does not know this keyword, or haven has no equivalent; if you rely on "
-                               "it, look for a similar setting in haven.conf(5)",
-                               directive_word(d, 0));
-                else if (r->why)
-                        remark(im, REMARK_LEFT, d->at, NULL, "%s: %s", r->keyword, r->why);
+                        import_add_remark(
+                                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                "%.100s: the importer does not know this keyword, or haven has no equivalent; if you rely on "
+                                "it, look for a similar setting in haven.conf(5)",
+                                directive_word(d, 0));
+                else if (r->explanation)
+                        import_add_remark(im, REMARK_NOT_IMPORTED, d->location, NULL, "%s: %s", r->keyword,
+                                          r->explanation);
                 else
-                        report_needless(im, root, &told, &needless, d);
+                        add_unneeded_keyword(im, root, &told, &needless, d);
         }
         if (needless.text)
-                remark(im, REMARK_LEFT, (struct place){root->at.file, 0}, NULL, "not needed with haven: %s",
-                       needless.text);
+                import_add_remark(im, REMARK_NOT_IMPORTED, (struct input_location){root->location.file, 0},
+                                  NULL, "not needed with haven: %s", needless.text);
 }

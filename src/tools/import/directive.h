@@ -1,49 +1,49 @@
 /* A syntax tree for other products' configuration files. Each node (directive) is a line that begins with a
  * keyword, and can contain a block of further directives.
  *
- * Lookup functions such as directive_use() mark a directive as used. At the end, directive_report() reports
+ * Lookup functions such as directive_lookup() mark a directive as used. At the end, directive_report_unused() reports
  * the unused directives as not imported, so that nothing is dropped silently. */
 #pragma once
 
 #include "tools/import/import.h"
 
 struct directive {
-        struct place at;
+        struct input_location location;
         size_t count;
         const char **word; /* word[0] is the keyword */
-        const char *comment, *beside;
-        bool block, used;
-        struct directive *in, *first, *last, *next;
+        const char *comment, *inline_comment;
+        bool is_block, used;
+        struct directive *parent, *first, *last, *next;
 };
 
-struct directive *directive_new(struct import *im, struct directive *in, struct place at, size_t count,
-                                const char **word);
+struct directive *directive_new(struct import *im, struct directive *in, struct input_location at,
+                                size_t count, const char **word);
 /* Returns the first directive with this keyword in the block `in`, and marks it as used. Returns NULL if
  * there is none or `in` is NULL. */
-struct directive *directive_use(struct directive *in, const char *keyword);
-/* Like directive_use(), but searches the directives that follow `d` in its block. */
-struct directive *directive_next(struct directive *d, const char *keyword);
+struct directive *directive_lookup(struct directive *in, const char *keyword);
+/* Like directive_lookup(), but searches the directives that follow `d` in its block. */
+struct directive *directive_lookup_next(struct directive *d, const char *keyword);
 /* Returns the words after the keyword, separated by spaces, or "" if there are none. */
-const char *directive_text(struct import *im, const struct directive *d);
+const char *directive_join_args(struct import *im, const struct directive *d);
 /* Returns word number `i`, or "" if there is no such word. */
 const char *directive_word(const struct directive *d, size_t i);
 /* Returns whether the keyword is present and its value is not "no", "off" or "false". Marks the directive as
  * used. */
-bool directive_flag(struct directive *in, const char *keyword);
+bool directive_is_enabled(struct directive *in, const char *keyword);
 /* Marks the directive and everything in its block as used. */
-void directive_use_all(struct directive *d);
+void directive_mark_all_used(struct directive *d);
 
 /* Appends a comment line of the imported file to `waiting`, which collects the comments for the next
  * directive. `text` excludes the comment character, and is read up to the first newline. A line that might
  * contain a secret is dropped. */
-void comment_keep(struct growing *waiting, const char *text);
+void directive_collect_comment(struct arena_string *waiting, const char *text);
 /* Returns the collected comment lines, or NULL if there are none, and clears the collection. */
-const char *comment_take(struct growing *waiting);
+const char *directive_take_comments(struct arena_string *waiting);
 
 /* The reason why a keyword is not imported. An array of reasons ends with a NULL keyword. */
-struct reason {
+struct skip_reason {
         const char *keyword;
-        const char *why; /* NULL if the keyword is not needed with haven */
+        const char *explanation; /* NULL if the keyword is not needed with haven */
 };
 /* Adds a remark to the report for each unused directive below `root`. */
-void directive_report(struct import *im, struct directive *root, const struct reason *reasons);
+void directive_report_unused(struct import *im, struct directive *root, const struct skip_reason *reasons);

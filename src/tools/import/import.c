@@ -14,9 +14,9 @@
 void import_init(struct import *im)
 {
         *im = (struct import){0};
-        im->titles.arena = im->said.arena = im->machine.hosts.arena = &im->arena;
-        im->remark_end = &im->remark;
-        im->root.section = true;
+        im->titles.arena = im->remarks_by_text.arena = im->machine.hosts.arena = &im->arena;
+        im->remark_tail = &im->remark;
+        im->root.is_section = true;
 }
 
 void import_free(struct import *im)
@@ -24,14 +24,14 @@ void import_free(struct import *im)
         arena_free(&im->arena);
 }
 
-static struct item *add_item(struct import *im, struct item *in, const char *word)
+static struct import_item *add_item(struct import *im, struct import_item *in, const char *word)
 {
-        struct item *i = arena_new(&im->arena, sizeof(*i));
+        struct import_item *i = arena_alloc(&im->arena, sizeof(*i));
 
         if (!in)
                 in = &im->root;
-        i->word = word;
-        i->value_end = &i->value;
+        i->keyword = word;
+        i->value_tail = &i->value;
         if (in->last)
                 in->last->next = i;
         else
@@ -40,16 +40,17 @@ static struct item *add_item(struct import *im, struct item *in, const char *wor
         return i;
 }
 
-struct item *item_section(struct import *im, struct item *in, const char *word, const char *title)
+struct import_item *import_add_section(struct import *im, struct import_item *in, const char *word,
+                                       const char *title)
 {
-        struct item *i = add_item(im, in, word);
+        struct import_item *i = add_item(im, in, word);
 
-        i->section = true;
+        i->is_section = true;
         i->title = title;
         return i;
 }
 
-void item_adopt(struct item *in, struct item *from)
+void import_move_items(struct import_item *in, struct import_item *from)
 {
         if (!from->first)
                 return;
@@ -61,9 +62,9 @@ void item_adopt(struct item *in, struct item *from)
         from->first = from->last = NULL;
 }
 
-void item_insert(struct item *in, struct item *after, struct item *from)
+void import_insert_items(struct import_item *in, struct import_item *after, struct import_item *from)
 {
-        struct item *rest = after ? after->next : in->first;
+        struct import_item *rest = after ? after->next : in->first;
 
         if (!from->first)
                 return;
@@ -77,28 +78,28 @@ void item_insert(struct item *in, struct item *after, struct item *from)
         from->first = from->last = NULL;
 }
 
-void item_sign(struct growing *to, const struct item *in)
+void import_item_signature(struct arena_string *to, const struct import_item *in)
 {
-        for (const struct item *i = in->first; i; i = i->next) {
-                grow_text(to, "%s %s {", i->word, i->title ? i->title : "");
+        for (const struct import_item *i = in->first; i; i = i->next) {
+                arena_string_append(to, "%s %s {", i->keyword, i->title ? i->title : "");
                 for (const struct item_value *v = i->value; v; v = v->next)
-                        grow_text(to, "%s;", v->text);
-                if (i->section)
-                        item_sign(to, i);
+                        arena_string_append(to, "%s;", v->text);
+                if (i->is_section)
+                        import_item_signature(to, i);
         }
 }
 
-struct item *item_find(const struct item *in, const char *word)
+struct import_item *import_find_item(const struct import_item *in, const char *word)
 {
-        for (struct item *i = in->first; i; i = i->next)
-                if (i->word && strcmp(i->word, word) == 0)
+        for (struct import_item *i = in->first; i; i = i->next)
+                if (i->keyword && strcmp(i->keyword, word) == 0)
                         return i;
         return NULL;
 }
 
-bool item_has(const struct item *in, const char *word, const char *value)
+bool import_has_value(const struct import_item *in, const char *word, const char *value)
 {
-        const struct item *i = item_find(in, word);
+        const struct import_item *i = import_find_item(in, word);
 
         for (const struct item_value *v = i ? i->value : NULL; v; v = v->next)
                 if (strcmp(v->text, value) == 0)
@@ -106,31 +107,33 @@ bool item_has(const struct item *in, const char *word, const char *value)
         return false;
 }
 
-static void add_value(struct import *im, struct item *i, const char *text)
+static void add_value(struct import *im, struct import_item *i, const char *text)
 {
-        struct item_value *v = arena_new(&im->arena, sizeof(*v));
+        struct item_value *v = arena_alloc(&im->arena, sizeof(*v));
 
-        v->text = text_clean(arena_text(&im->arena, text, strlen(text)));
+        v->text = text_sanitize(arena_strndup(&im->arena, text, strlen(text)));
         if (strcmp(v->text, text) != 0)
-                remark(im, REMARK_WRITE, (struct place){"", 0}, i,
-                       "correct the value of '%.50s': the original contains a control character or an invalid "
-                       "character, which the importer has replaced",
-                       i->word);
-        *i->value_end = v;
-        i->value_end = &v->next;
+                import_add_remark(
+                        im, REMARK_NEEDS_EDIT, (struct input_location){"", 0}, i,
+                        "correct the value of '%.50s': the original contains a control character or an invalid "
+                        "character, which the importer has replaced",
+                        i->keyword);
+        *i->value_tail = v;
+        i->value_tail = &v->next;
 }
 
-struct item *item_empty(struct import *im, struct item *in, const char *word)
+struct import_item *import_add_empty_list(struct import *im, struct import_item *in, const char *word)
 {
-        struct item *i = add_item(im, in, word);
+        struct import_item *i = add_item(im, in, word);
 
-        i->list = true;
+        i->is_list = true;
         return i;
 }
 
-struct item *item_set(struct import *im, struct item *in, const char *word, const char *format, ...)
+struct import_item *import_set_value(struct import *im, struct import_item *in, const char *word,
+                                     const char *format, ...)
 {
-        struct item *i = item_find(in, word);
+        struct import_item *i = import_find_item(in, word);
         va_list args;
 
         va_start(args, format);
@@ -139,23 +142,24 @@ struct item *item_set(struct import *im, struct item *in, const char *word, cons
         if (!i)
                 i = add_item(im, in, word);
         i->value = NULL;
-        i->value_end = &i->value;
+        i->value_tail = &i->value;
         add_value(im, i, text);
         return i;
 }
 
-struct item *item_add(struct import *im, struct item *in, const char *word, const char *value)
+struct import_item *import_append_value(struct import *im, struct import_item *in, const char *word,
+                                        const char *value)
 {
-        struct item *i = item_find(in, word);
+        struct import_item *i = import_find_item(in, word);
 
         if (!i)
                 i = add_item(im, in, word);
-        i->list = true;
+        i->is_list = true;
         add_value(im, i, value);
         return i;
 }
 
-const char *import_name(struct import *im, const char *word, const char *text)
+const char *import_unique_name(struct import *im, const char *word, const char *text)
 {
         char name[NAME_SIZE];
         size_t n = 0;
@@ -172,43 +176,45 @@ const char *import_name(struct import *im, const char *word, const char *text)
                 n--;
         name[n] = '\0';
         const char *key = arena_format(&im->arena, "%s %s", word, n ? name : word);
-        int *next = names_find(&im->titles, key);
+        int *next = arena_map_get(&im->titles, key);
         if (!next) {
-                next = arena_new(&im->arena, sizeof(*next));
-                names_put(&im->titles, key, next);
+                next = arena_alloc(&im->arena, sizeof(*next));
+                arena_map_put(&im->titles, key, next);
                 if (++*next == 1)
                         return key + strlen(word) + 1;
         }
         const char *numbered;
         do
                 numbered = arena_format(&im->arena, "%s %.22s-%d", word, n ? name : word, ++*next);
-        while (names_find(&im->titles, numbered));
-        names_put(&im->titles, numbered, arena_new(&im->arena, sizeof(int)));
+        while (arena_map_get(&im->titles, numbered));
+        arena_map_put(&im->titles, numbered, arena_alloc(&im->arena, sizeof(int)));
         return numbered + strlen(word) + 1;
 }
 
-const char *import_node_name(struct import *im, const char *host, struct place at)
+const char *import_unique_node_name(struct import *im, const char *host, struct input_location at)
 {
         size_t length = strlen(host) > NAME_LENGTH_MAX ? strcspn(host, ".") : strlen(host);
-        const char *name = import_name(im, "node", arena_text(&im->arena, host, length));
+        const char *name = import_unique_name(im, "node", arena_strndup(&im->arena, host, length));
 
-        if (!config_is_host(name, host))
-                remark(im, REMARK_OTHER, at, NULL,
-                       "node %.100s is renamed to %s, which does not match its host name; start havend on that node with '--node %s'",
-                       host, name, name);
+        if (!config_hostname_matches(name, host))
+                import_add_remark(
+                        im, REMARK_CHANGED, at, NULL,
+                        "node %.100s is renamed to %s, which does not match its host name; start havend on that node with '--node %s'",
+                        host, name, name);
         return name;
 }
 
-const char *import_label(const char *text)
+const char *import_interface_label(const char *text)
 {
         const char *colon = strchr(text, ':');
 
         return colon ? colon + 1 : "";
 }
 
-const char *import_for_any_server(struct import *im, const char *text, const char *address, const char *port)
+const char *import_insert_placeholders(struct import *im, const char *text, const char *address,
+                                       const char *port)
 {
-        struct growing result = {.arena = &im->arena};
+        struct arena_string result = {.arena = &im->arena};
         size_t n = strlen(address), m = strlen(port);
 
         for (const char *c = text; *c; c++) {
@@ -217,22 +223,22 @@ const char *import_for_any_server(struct import *im, const char *text, const cha
                         begins && n && strncmp(c, address, n) == 0 && (!c[n] || strchr(" \t:/'\"]", c[n]));
                 bool is_port = begins && m && strncmp(c, port, m) == 0 && (!c[m] || strchr(" \t/'\"", c[m]));
                 if (is_address || is_port) {
-                        grow_text(&result, is_address ? "%%h" : "%%p");
+                        arena_string_append(&result, is_address ? "%%h" : "%%p");
                         c += (is_address ? n : m) - 1;
                 } else {
-                        grow_text(&result, "%c", *c);
+                        arena_string_append(&result, "%c", *c);
                 }
         }
         return result.text ? result.text : "";
 }
 
-const char *shell_quote(struct import *im, const char *text)
+const char *import_shell_quote(struct import *im, const char *text)
 {
         size_t quotes = 0;
 
         for (const char *c = text; *c; c++)
                 quotes += *c == '\'';
-        char *result = arena_new(&im->arena, strlen(text) + 3 * quotes + 3), *to = result;
+        char *result = arena_alloc(&im->arena, strlen(text) + 3 * quotes + 3), *to = result;
         *to++ = '\'';
         for (; *text; text++) {
                 if (*text == '\'')
@@ -243,29 +249,31 @@ const char *shell_quote(struct import *im, const char *text)
         return result;
 }
 
-void import_argument(struct import *im, struct growing *command, const char *word)
+void import_append_argument(struct import *im, struct arena_string *command, const char *word)
 {
-        bool plain = *word && !strpbrk(word, SHELL_SPECIAL " \t\n\\'\"");
+        bool plain = *word && !strpbrk(word, SHELL_SPECIAL_CHARS " \t\n\\'\"");
 
         for (const char *c = word; *c; c++)
                 plain = plain &&
                         /* Quote any non-ASCII word, because haven rejects some of these characters outside
                          * quotes. */
                         isascii(*c);
-        grow_text(command, "%s%s", command->text ? " " : "", plain ? word : shell_quote(im, word));
+        arena_string_append(command, "%s%s", command->text ? " " : "",
+                            plain ? word : import_shell_quote(im, word));
 }
 
-void import_report_placeholders(struct import *im, const char *text, struct place at)
+void import_report_placeholders(struct import *im, const char *text, struct input_location at)
 {
         if (strstr(text, "%h") || strstr(text, "%p"))
-                remark(im, REMARK_WRITE, at, NULL,
-                       "this check contains %%h or %%p, which haven would replace with the host or port, although "
-                       "the original configuration meant them literally; move the command into a script, or remove "
-                       "these characters");
+                import_add_remark(
+                        im, REMARK_NEEDS_EDIT, at, NULL,
+                        "this check contains %%h or %%p, which haven would replace with the host or port, although "
+                        "the original configuration meant them literally; move the command into a script, or remove "
+                        "these characters");
 }
 
 /* Returns whether a shell would interpret the text differently from haven's own word splitting. */
-static bool wants_shell(const char *text)
+static bool needs_shell(const char *text)
 {
         char quote = 0;
 
@@ -280,32 +288,35 @@ static bool wants_shell(const char *text)
         return quote;
 }
 
-const char *import_command(struct import *im, const char *text)
+const char *import_convert_command(struct import *im, const char *text)
 {
         text += strspn(text, " \t");
-        if (text[0] == '/' && !wants_shell(text))
+        if (text[0] == '/' && !needs_shell(text))
                 return text;
         /* Use bash if the command has syntax that only bash supports. */
         const char *shell = strstr(text, "/dev/tcp/") || strstr(text, "[[") ? "bash" : "sh";
-        return arena_format(&im->arena, "/bin/%s -c %s", shell, shell_quote(im, text));
+        return arena_format(&im->arena, "/bin/%s -c %s", shell, import_shell_quote(im, text));
 }
 
-struct item *import_node(struct import *im, const char *name, const char *known, struct place at)
+struct import_item *import_add_node(struct import *im, const char *name, const char *known,
+                                    struct input_location at)
 {
-        struct item *node = item_section(im, NULL, "node", name);
+        struct import_item *node = import_add_section(im, NULL, "node", name);
         struct ip parsed;
         bool is_known = known && ip_parse(known, &parsed) == 0;
-        const struct ip *ip = is_known ? &parsed : machine_find(im, name);
-        char text[IP_TEXT];
+        const struct ip *ip = is_known ? &parsed : import_resolve_host(im, name);
+        char text[IP_TEXT_SIZE];
 
         if (ip) {
-                item_add(im, node, "address", ip_format(ip, text));
+                import_append_value(im, node, "address", ip_format(ip, text));
                 return node;
         }
-        struct item *i = item_add(im, node, "address", arena_format(&im->arena, "the address of %s", name));
-        remark(im, REMARK_WRITE, at, i,
-               "enter the IP address of node %s; the address was found neither in the imported files nor in "
-               "/etc/hosts",
-               name);
+        struct import_item *i =
+                import_append_value(im, node, "address", arena_format(&im->arena, "the address of %s", name));
+        import_add_remark(
+                im, REMARK_NEEDS_EDIT, at, i,
+                "enter the IP address of node %s; the address was found neither in the imported files nor in "
+                "/etc/hosts",
+                name);
         return node;
 }

@@ -18,135 +18,140 @@
 #include <stdio.h>
 
 /* A location in an imported file. */
-struct place {
+struct input_location {
         const char *file;
         int line; /* 0 means the whole file */
 };
 
 /* A section, a setting or a comment of the new file. */
-struct item {
-        const char *word;    /* keyword; NULL for a standalone comment */
-        const char *title;   /* section title, or NULL */
-        const char *comment; /* comment lines before the item, without '#', or NULL */
-        const char *beside;  /* comment on the same line as the item, or NULL */
-        bool section, list;
+struct import_item {
+        const char *keyword;        /* keyword; NULL for a standalone comment */
+        const char *title;          /* section title, or NULL */
+        const char *comment;        /* comment lines before the item, without '#', or NULL */
+        const char *inline_comment; /* comment on the same line as the item, or NULL */
+        bool is_section, is_list;
         struct item_value {
                 const char *text;
                 struct item_value *next;
-        } * value, **value_end;           /* the values of a setting */
-        struct item *first, *last, *next; /* a section's children, and the item's next sibling */
-        const void *origin;               /* the input that a section was made from; NULL if not recorded */
-        int line;                         /* line number in the new file, set when the file is written */
+        } * value, **value_tail;                 /* the values of a setting */
+        struct import_item *first, *last, *next; /* a section's children, and the item's next sibling */
+        const void *origin; /* the input that a section was made from; NULL if not recorded */
+        int line;           /* line number in the new file, set when the file is written */
 };
 
-enum remark_kind {
-        REMARK_WRITE,  /* the operator must add or correct something in the new file */
-        REMARK_UNSAFE, /* the new file is less safe than the original; the import is incomplete */
-        REMARK_OTHER,  /* imported with a different form or behavior */
-        REMARK_LEFT,   /* not imported */
+enum remark_type {
+        REMARK_NEEDS_EDIT,   /* the operator must add or correct something in the new file */
+        REMARK_UNSAFE,       /* the new file is less safe than the original; the import is incomplete */
+        REMARK_CHANGED,      /* imported with a different form or behavior */
+        REMARK_NOT_IMPORTED, /* not imported */
 };
-#define REMARK_KINDS (REMARK_LEFT + 1)
+#define REMARK_TYPE_COUNT (REMARK_NOT_IMPORTED + 1)
 
 /* This machine's network configuration, which fills in what the imported files omit. */
-struct machine {
+struct local_machine {
         char host[256];
         struct machine_address {
                 const char *device;
                 struct ip ip;
-                uint8_t bits;
+                uint8_t prefix_length;
                 struct machine_address *next;
         } * address;
-        struct names hosts; /* maps names in /etc/hosts to struct ip; excludes loopback */
+        struct arena_map hosts; /* maps names in /etc/hosts to struct ip; excludes loopback */
 };
 
 struct import {
         struct arena arena;
-        struct item root;
-        struct machine machine;
-        struct names titles; /* section names in use, with the key "WORD TITLE" */
-        struct names said;   /* remarks, indexed by their text */
-        struct remark *remark, **remark_end;
-        bool failed;  /* an input was rejected, so no new file is written */
-        bool to_file; /* the import creates the new file itself, and can therefore restrict its mode */
-        bool secret;  /* the new file contains a password that cannot go in a separate file */
+        struct import_item root;
+        struct local_machine machine;
+        struct arena_map titles;          /* section names in use, with the key "WORD TITLE" */
+        struct arena_map remarks_by_text; /* remarks, indexed by their text */
+        struct remark *remark, **remark_tail;
+        bool failed;     /* an input was rejected, so no new file is written */
+        bool to_file;    /* the import creates the new file itself, and can therefore restrict its mode */
+        bool has_secret; /* the new file contains a password that cannot go in a separate file */
 };
 
 void import_init(struct import *im);
 /* Reads this machine's host name and interfaces, and the file `hosts`, which is normally /etc/hosts. */
-void import_ask_machine(struct import *im, const char *hosts);
+void import_read_machine_info(struct import *im, const char *hosts);
 void import_free(struct import *im);
 
 /* Appends a section to `in`, or to the top level if `in` is NULL. The caller must ensure that the title is
- * valid and unique, usually with import_name(). */
-struct item *item_section(struct import *im, struct item *in, const char *word, const char *title);
+ * valid and unique, usually with import_unique_name(). */
+struct import_item *import_add_section(struct import *im, struct import_item *in, const char *word,
+                                       const char *title);
 /* Sets a setting with a single value, replacing any previous value. */
-struct item *item_set(struct import *im, struct item *in, const char *word, const char *format, ...)
-        __attribute__((format(printf, 4, 5)));
+struct import_item *import_set_value(struct import *im, struct import_item *in, const char *word,
+                                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Appends a value to a list setting, and creates the setting if necessary. */
-struct item *item_add(struct import *im, struct item *in, const char *word, const char *value);
+struct import_item *import_append_value(struct import *im, struct import_item *in, const char *word,
+                                        const char *value);
 /* Moves all items of `from` to the end of `in`. */
-void item_adopt(struct item *in, struct item *from);
+void import_move_items(struct import_item *in, struct import_item *from);
 /* Moves all items of `from` into `in`, after the item `after`, or to the beginning if `after` is NULL. */
-void item_insert(struct item *in, struct item *after, struct item *from);
+void import_insert_items(struct import_item *in, struct import_item *after, struct import_item *from);
 /* Appends to `to` a string that describes all contents of `in`. Two sections produce the same string
  * (signature) if they have the same settings, so the string can serve as a hash table key. */
-void item_sign(struct growing *to, const struct item *in);
+void import_item_signature(struct arena_string *to, const struct import_item *in);
 /* Adds a setting whose value is an empty list. */
-struct item *item_empty(struct import *im, struct item *in, const char *word);
-struct item *item_find(const struct item *in, const char *word);
+struct import_item *import_add_empty_list(struct import *im, struct import_item *in, const char *word);
+struct import_item *import_find_item(const struct import_item *in, const char *word);
 /* Returns whether the setting `word` of the section has `value`, alone or in its list. */
-bool item_has(const struct item *in, const char *word, const char *value);
+bool import_has_value(const struct import_item *in, const char *word, const char *value);
 /* Returns a unique node name for the host. Adds a remark if the result no longer matches the host name. */
-const char *import_node_name(struct import *im, const char *host, struct place at);
+const char *import_unique_node_name(struct import *im, const char *host, struct input_location at);
 /* Derives a valid haven name from `text`. The name is unique among those that were requested with the same
  * `word`. */
-const char *import_name(struct import *im, const char *word, const char *text);
+const char *import_unique_name(struct import *im, const char *word, const char *text);
 
 /* Adds a remark to the report. Identical remarks about several locations are merged. `about` is the affected
  * item of the new file, or NULL. */
-void remark(struct import *im, enum remark_kind kind, struct place at, const struct item *about,
-            const char *format, ...) __attribute__((format(printf, 5, 6)));
+void import_add_remark(struct import *im, enum remark_type kind, struct input_location at,
+                       const struct import_item *about, const char *format, ...)
+        __attribute__((format(printf, 5, 6)));
 /* Reports an input that cannot be imported at all, and marks the import as failed. */
-void refuse(struct import *im, struct place at, const char *format, ...)
+void import_reject_input(struct import *im, struct input_location at, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
 /* Reads an input file; "-" means standard input. The text is normalized to UTF-8 (converted from Latin-1 if
  * necessary), with LF line endings and no byte-order mark. Returns NULL if the file was rejected. */
-char *import_read(struct import *im, const char *path);
-/* Like import_read(), but reads from a descriptor. `name` is used in messages. */
-char *import_take(struct import *im, int fd, const char *name);
+char *import_read_file(struct import *im, const char *path);
+/* Like import_read_file(), but reads from a descriptor. `name` is used in messages. */
+char *import_read_fd(struct import *im, int fd, const char *name);
 
 /* Returns the address of the host `name` according to /etc/hosts or this machine's interfaces, or NULL if it
  * is unknown. */
-const struct ip *machine_find(const struct import *im, const char *name);
+const struct ip *import_resolve_host(const struct import *im, const char *name);
 /* Converts a netmask to a prefix length, such as "24" for 255.255.255.0. Any other text is returned
  * unchanged. */
-const char *import_prefix(struct import *im, const char *text);
+const char *import_netmask_to_prefix(struct import *im, const char *text);
 /* Returns this machine's address whose network contains `ip`, or NULL. */
-const struct machine_address *machine_network(const struct import *im, const struct ip *ip);
+const struct machine_address *import_find_local_network(const struct import *im, const struct ip *ip);
 
 /* Returns the label in an interface alias, such as "web" in "eth0:web", or "" if there is none. */
-const char *import_label(const char *text);
+const char *import_interface_label(const char *text);
 /* Replaces a server's address and port in `text` with %h and %p, so that one check can serve all servers of a
  * pool. */
-const char *import_for_any_server(struct import *im, const char *text, const char *address, const char *port);
+const char *import_insert_placeholders(struct import *im, const char *text, const char *address,
+                                       const char *port);
 /* Quotes `text` as a single shell word. */
-const char *shell_quote(struct import *im, const char *text);
-#define SHELL_SPECIAL "|&;<>()$`*?[]{}~#"
+const char *import_shell_quote(struct import *im, const char *text);
+#define SHELL_SPECIAL_CHARS "|&;<>()$`*?[]{}~#"
 /* Appends `word` to a command line, quoted so that both haven and a shell pass it to the program unchanged. */
-void import_argument(struct import *im, struct growing *command, const char *word);
+void import_append_argument(struct import *im, struct arena_string *command, const char *word);
 /* Adds a remark if the text of a pool's or watch's check contains %h or %p. haven always replaces them there,
  * and has no way to escape them. */
-void import_report_placeholders(struct import *im, const char *text, struct place at);
+void import_report_placeholders(struct import *im, const char *text, struct input_location at);
 /* Converts a command line to one that haven can run. The line is wrapped in a shell call if it uses shell
  * syntax or does not begin with an absolute path. */
-const char *import_command(struct import *im, const char *text);
-/* Adds a node section. Its address is `known` if that is valid, or else comes from machine_find(). If there
+const char *import_convert_command(struct import *im, const char *text);
+/* Adds a node section. Its address is `known` if that is valid, or else comes from import_resolve_host(). If there
  * is none, adds a placeholder and a remark. */
-struct item *import_node(struct import *im, const char *name, const char *known, struct place at);
+struct import_item *import_add_node(struct import *im, const char *name, const char *known,
+                                    struct input_location at);
 
 enum import_result {
-        IMPORT_GOOD,
+        IMPORT_OK,
         IMPORT_INCOMPLETE, /* something must be added, or the result is less safe than the original */
         IMPORT_FAILED,     /* an input was rejected; nothing is written */
 };

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static uint8_t mask_bits(const struct sockaddr *mask)
+static uint8_t netmask_prefix_length(const struct sockaddr *mask)
 {
         struct ip ip;
         struct sockaddr_storage copy = {0};
@@ -32,10 +32,10 @@ static void read_interfaces(struct import *im)
                 if (!i->ifa_addr || !i->ifa_netmask || i->ifa_flags & IFF_LOOPBACK ||
                     (i->ifa_addr->sa_family != AF_INET && i->ifa_addr->sa_family != AF_INET6))
                         continue;
-                struct machine_address *a = arena_new(&im->arena, sizeof(*a));
-                a->device = arena_text(&im->arena, i->ifa_name, strlen(i->ifa_name));
+                struct machine_address *a = arena_alloc(&im->arena, sizeof(*a));
+                a->device = arena_strndup(&im->arena, i->ifa_name, strlen(i->ifa_name));
                 ip_from_sockaddr(i->ifa_addr, &a->ip);
-                a->bits = mask_bits(i->ifa_netmask);
+                a->prefix_length = netmask_prefix_length(i->ifa_netmask);
                 if (ip_is_link_local(&a->ip))
                         continue;
                 *end = a;
@@ -46,21 +46,22 @@ static void read_interfaces(struct import *im)
 
 /* Parses a line "ADDRESS NAME..." of /etc/hosts. Loopback addresses are skipped: Debian assigns one to the
  * machine's own name, and other nodes cannot use it. */
-static void read_host(struct import *im, char *line)
+static void parse_hosts_line(struct import *im, char *line)
 {
         char *save = NULL, *word = strtok_r(line, " \t\r\n", &save);
         struct ip ip;
 
         if (!word || ip_parse(word, &ip) != 0 || ip_is_loopback(&ip) || ip_is_link_local(&ip))
                 return;
-        struct ip *kept = arena_new(&im->arena, sizeof(*kept));
+        struct ip *kept = arena_alloc(&im->arena, sizeof(*kept));
         *kept = ip;
         while ((word = strtok_r(NULL, " \t\r\n", &save)))
-                if (!names_find(&im->machine.hosts, word))
-                        names_put(&im->machine.hosts, arena_text(&im->arena, word, strlen(word)), kept);
+                if (!arena_map_get(&im->machine.hosts, word))
+                        arena_map_put(&im->machine.hosts, arena_strndup(&im->arena, word, strlen(word)),
+                                      kept);
 }
 
-void import_ask_machine(struct import *im, const char *hosts)
+void import_read_machine_info(struct import *im, const char *hosts)
 {
         FILE *f = fopen(hosts, "re");
         char *line = NULL;
@@ -70,32 +71,33 @@ void import_ask_machine(struct import *im, const char *hosts)
         read_interfaces(im);
         while (f && getline(&line, &size, f) != -1) {
                 line[strcspn(line, "#")] = '\0';
-                read_host(im, line);
+                parse_hosts_line(im, line);
         }
         free(line);
         if (f)
                 fclose(f);
 }
 
-const struct ip *machine_find(const struct import *im, const char *name)
+const struct ip *import_resolve_host(const struct import *im, const char *name)
 {
-        const struct ip *ip = names_find(&im->machine.hosts, name);
+        const struct ip *ip = arena_map_get(&im->machine.hosts, name);
 
-        if (!ip && im->machine.host[0] && config_is_host(name, im->machine.host) && im->machine.address)
+        if (!ip && im->machine.host[0] && config_hostname_matches(name, im->machine.host) &&
+            im->machine.address)
                 return &im->machine.address->ip;
         return ip;
 }
 
-const struct machine_address *machine_network(const struct import *im, const struct ip *ip)
+const struct machine_address *import_find_local_network(const struct import *im, const struct ip *ip)
 {
         for (const struct machine_address *a = im->machine.address; a; a = a->next)
-                if (a->ip.family == ip->family && a->bits < 8 * ip_size(ip) &&
-                    ip_same_network(&a->ip, ip, a->bits))
+                if (a->ip.family == ip->family && a->prefix_length < 8 * ip_size(ip) &&
+                    ip_same_network(&a->ip, ip, a->prefix_length))
                         return a;
         return NULL;
 }
 
-const char *import_prefix(struct import *im, const char *text)
+const char *import_netmask_to_prefix(struct import *im, const char *text)
 {
         struct ip mask;
 

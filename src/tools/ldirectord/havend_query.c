@@ -4,8 +4,8 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "state/daemon_status.h"
 #include "state/connection.h"
+#include "state/daemon_status.h"
 #include "state/paths.h"
 
 #include <errno.h>
@@ -15,9 +15,9 @@
 #include <sys/socket.h>
 #include <sys/time.h>
 
-#define PATIENCE_S 15
+#define REQUEST_TIMEOUT_S 15
 
-static const char *havend_socket(void)
+static const char *get_socket_path(void)
 {
         const char *path = getenv("HAVEN_SOCKET");
 
@@ -26,19 +26,19 @@ static const char *havend_socket(void)
 
 /* Connects `fd` to havend, and returns whether havend is running. A havend that does not accept the
  * connection in time, or that has too many clients, counts as running. */
-static bool find_havend(int fd)
+static bool probe_havend(int fd)
 {
-        int error = havend_connect(fd, havend_socket(), span_s(PATIENCE_S));
+        int error = havend_connect(fd, get_socket_path(), span_s(REQUEST_TIMEOUT_S));
 
-        return !error || error == EAGAIN || havend_lives(havend_socket());
+        return !error || error == EAGAIN || havend_is_running(get_socket_path());
 }
 
 /* Sends a command to havend, and returns the reply, which the caller releases. Returns NULL if there is no
  * reply. `ret_runs` is set to whether havend is running. */
-static json_t *ask_havend(const char *command, bool *ret_runs)
+static json_t *query_havend(const char *command, bool *ret_runs)
 {
-        struct timeval patience = {.tv_sec = PATIENCE_S};
-        struct connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        struct timeval patience = {.tv_sec = REQUEST_TIMEOUT_S};
+        struct control_connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
         json_t *answer = NULL;
 
         *ret_runs = false;
@@ -46,14 +46,14 @@ static json_t *ask_havend(const char *command, bool *ret_runs)
                 return NULL;
         /* The send timeout also limits connect(). */
         setsockopt(c.fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
-        *ret_runs = find_havend(c.fd);
+        *ret_runs = probe_havend(c.fd);
         if (*ret_runs)
-                answer = connection_request(&c, json_pack("{s:s}", "command", command), PATIENCE_S);
+                answer = connection_request(&c, json_pack("{s:s}", "command", command), REQUEST_TIMEOUT_S);
         connection_close(&c);
         return answer;
 }
 
-static bool follows(const json_t *director, const char *config)
+static bool uses_config_file(const json_t *director, const char *config)
 {
         char *real = realpath(config, NULL);
         const json_t *file;
@@ -70,27 +70,27 @@ static bool follows(const json_t *director, const char *config)
         return found;
 }
 
-bool cluster_is_there(void)
+bool ldirectord_is_havend_running(void)
 {
-        return havend_lives(havend_socket());
+        return havend_is_running(get_socket_path());
 }
 
-enum cluster_answer cluster_ask(const char *config, char who[static 128])
+enum havend_config_usage ldirectord_query_havend_usage(const char *config, char who[static 128])
 {
         bool runs;
-        json_t *answer = ask_havend("lvs", &runs), *director;
+        json_t *answer = query_havend("lvs", &runs), *director;
         const json_t *lvs = json_object_get(answer, "lvs");
-        enum cluster_answer found = runs && !lvs ? CLUSTER_SILENT : CLUSTER_NONE;
+        enum havend_config_usage found = runs && !lvs ? HAVEND_USAGE_UNKNOWN : HAVEND_USAGE_NONE;
         size_t i;
 
         text_copy(who, 128, json_get_string(answer, "error"));
         json_array_foreach(json_object_get(lvs, "directors"), i, director)
         {
-                if (found != CLUSTER_NONE || !follows(director, config))
+                if (found != HAVEND_USAGE_NONE || !uses_config_file(director, config))
                         continue;
-                found = strcmp(json_get_string(director, "state"), "active") == 0 ? CLUSTER_ACTIVE
-                        : json_is_true(json_object_get(director, "ready"))        ? CLUSTER_STANDBY
-                                                                                  : CLUSTER_RESTS;
+                found = strcmp(json_get_string(director, "state"), "active") == 0 ? HAVEND_USAGE_ACTIVE
+                        : json_is_true(json_object_get(director, "ready"))        ? HAVEND_USAGE_STANDBY
+                                                                                  : HAVEND_USAGE_STOPPED;
                 snprintf(who, 128, "director %s of group %s", json_get_string(director, "name"),
                          json_get_string(director, "group"));
         }

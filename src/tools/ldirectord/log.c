@@ -13,21 +13,21 @@
 #include <time.h>
 #include <unistd.h>
 
-#define GATHERED_MOST 65536 /* size of the log buffer in bytes */
+#define LOG_BUFFER_SIZE 65536 /* size of the log buffer in bytes */
 
 static struct {
-        FILE *stream;            /* NULL to log to the file or to syslog */
-        char path[STANDIN_PATH]; /* empty to log to syslog */
+        FILE *stream;                    /* NULL to log to the file or to syslog */
+        char path[LDIRECTORD_PATH_SIZE]; /* empty to log to syslog */
         char name[64];
         pid_t pid;
         char when[64]; /* timestamp shared by all buffered lines */
         size_t gathered;
-        char lines[GATHERED_MOST];
-} log_to;
+        char lines[LOG_BUFFER_SIZE];
+} logger;
 
 /* Returns the syslog(3) facility with this name. Only the common facilities are known; any other name yields
  * LOG_DAEMON. */
-static int facility_of(const char *name)
+static int parse_syslog_facility(const char *name)
 {
         static const struct {
                 const char *name;
@@ -40,106 +40,106 @@ static int facility_of(const char *name)
                 {"local7", LOG_LOCAL7},
         };
 
-        for (size_t i = 0; i < COUNT(known); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(known); i++)
                 if (strcmp(known[i].name, name) == 0)
                         return known[i].facility;
         return LOG_DAEMON;
 }
 
-void say_open(const struct standin *s)
+void ldirectord_log_open(const struct ldirectord_instance *s)
 {
         const char *to = s->file.logfile ? s->file.logfile : "/var/log/ldirectord.log";
 
-        say_all();
-        log_to.pid = getpid();
-        text_copy(log_to.name, sizeof(log_to.name), s->name);
-        log_to.stream = s->debug ? stderr : s->file.supervised ? stdout : NULL;
-        text_copy(log_to.path, sizeof(log_to.path), to[0] == '/' ? to : "");
+        ldirectord_log_flush();
+        logger.pid = getpid();
+        text_copy(logger.name, sizeof(logger.name), s->name);
+        logger.stream = s->debug ? stderr : s->file.supervised ? stdout : NULL;
+        text_copy(logger.path, sizeof(logger.path), to[0] == '/' ? to : "");
         if (to[0] != '/') {
                 closelog();
-                openlog("ldirectord", LOG_PID, facility_of(to));
+                openlog("ldirectord", LOG_PID, parse_syslog_facility(to));
         }
 }
 
 static void write_lines(int fd, const char *lines, size_t n)
 {
         if (io_write_all(fd, lines, n) < 0)
-                log_warning("cannot write to log file %s: %m", log_to.path);
+                log_warning("cannot write to log file %s: %m", logger.path);
 }
 
 /* The file is reopened for each flush, so log rotation needs no signal. All lines of one event loop iteration
  * are written together, because a large table produces a line for every server. */
-void say_all(void)
+void ldirectord_log_flush(void)
 {
-        if (log_to.gathered == 0)
+        if (logger.gathered == 0)
                 return;
-        int fd = open(log_to.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
+        int fd = open(logger.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
         if (fd == -1) {
-                log_warning("cannot write to log file %s: %m; the first lost line was: %.*s", log_to.path,
-                            (int)strcspn(log_to.lines, "\n"), log_to.lines);
+                log_warning("cannot write to log file %s: %m; the first lost line was: %.*s", logger.path,
+                            (int)strcspn(logger.lines, "\n"), logger.lines);
         } else {
-                write_lines(fd, log_to.lines, log_to.gathered);
+                write_lines(fd, logger.lines, logger.gathered);
                 close(fd);
         }
-        log_to.gathered = 0;
+        logger.gathered = 0;
 }
 
-static void read_clock(void)
+static void update_timestamp(void)
 {
         time_t now = time(NULL);
         struct tm local;
 
-        log_to.when[0] = '\0';
+        logger.when[0] = '\0';
         if (localtime_r(&now, &local))
-                strftime(log_to.when, sizeof(log_to.when), "%a %b %e %H:%M:%S %Y", &local);
+                strftime(logger.when, sizeof(logger.when), "%a %b %e %H:%M:%S %Y", &local);
 }
 
-static void gather(const char *line, size_t n)
+static void buffer_line(const char *line, size_t n)
 {
-        if (log_to.gathered + n >= sizeof(log_to.lines))
-                say_all();
-        memcpy(log_to.lines + log_to.gathered, line, n + 1);
-        log_to.gathered += n;
+        if (logger.gathered + n >= sizeof(logger.lines))
+                ldirectord_log_flush();
+        memcpy(logger.lines + logger.gathered, line, n + 1);
+        logger.gathered += n;
 }
 
-void say(const char *format, ...)
+void ldirectord_log(const char *format, ...)
 {
-        char text[512], line[sizeof(text) + sizeof(log_to.name) + 96];
+        char text[512], line[sizeof(text) + sizeof(logger.name) + 96];
         va_list args;
 
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        if (!log_to.stream && !log_to.path[0]) {
+        if (!logger.stream && !logger.path[0]) {
                 syslog(LOG_INFO, "%s", text);
                 return;
         }
-        if (log_to.gathered == 0)
-                read_clock();
-        int n = snprintf(line, sizeof(line), "[%s|%s|%d] %s\n", log_to.when, log_to.name, (int)log_to.pid,
+        if (logger.gathered == 0)
+                update_timestamp();
+        int n = snprintf(line, sizeof(line), "[%s|%s|%d] %s\n", logger.when, logger.name, (int)logger.pid,
                          text);
-        if (log_to.stream) {
-                fputs(line, log_to.stream);
-                fflush(log_to.stream);
+        if (logger.stream) {
+                fputs(line, logger.stream);
+                fflush(logger.stream);
         } else {
-                gather(line, (size_t)n);
+                buffer_line(line, (size_t)n);
         }
 }
 
-const char *say_virtual(const struct virtual_key *k, char text[static VIRTUAL_TEXT])
+const char *ldirectord_format_service(const struct lb_service_key *k, char text[static SERVICE_KEY_TEXT_SIZE])
 {
-        char endpoint[SERVER_TEXT];
+        char endpoint[SERVER_TEXT_SIZE];
 
         if (k->mark)
-                snprintf(text, VIRTUAL_TEXT, "%u", k->mark);
+                snprintf(text, SERVICE_KEY_TEXT_SIZE, "%u", k->mark);
         else
-                snprintf(text, VIRTUAL_TEXT, "%s", endpoint_format(&k->ip, k->port, endpoint));
+                snprintf(text, SERVICE_KEY_TEXT_SIZE, "%s", lb_endpoint_format(&k->ip, k->port, endpoint));
         return text;
 }
 
-bool change_is_fallback(const struct change *c, const struct plan *p)
+bool ldirectord_is_fallback_change(const struct lb_change *c, const struct director_plan *p)
 {
-        const struct plan_service *s = plan_find(p, &c->service->key);
+        const struct plan_service *s = plan_find_service(p, &c->service->key);
 
         for (size_t k = 0; s && k < s->server_count; k++)
                 if (s->server[k].real.port == c->server->port &&
@@ -148,34 +148,39 @@ bool change_is_fallback(const struct change *c, const struct plan *p)
         return s && s->has_fallback && ip_equal(&s->fallback.ip, &c->server->ip);
 }
 
-const char *say_change(const struct change *c, const struct plan *p, const char *tag,
-                       char text[static SAY_CHANGE])
+const char *ldirectord_format_change(const struct lb_change *c, const struct director_plan *p,
+                                     const char *tag, char text[static LDIRECTORD_CHANGE_TEXT_SIZE])
 {
-        char virtual[VIRTUAL_TEXT], server[SERVER_TEXT] = "";
+        char virtual[SERVICE_KEY_TEXT_SIZE], server[SERVER_TEXT_SIZE] = "";
         const char *what = "";
 
-        say_virtual(&c->service->key, virtual);
+        ldirectord_format_service(&c->service->key, virtual);
         if (c->server) {
-                endpoint_format(&c->server->ip, c->server->port, server);
-                what = change_is_fallback(c, p) ? "fallback" : "real";
+                lb_endpoint_format(&c->server->ip, c->server->port, server);
+                what = ldirectord_is_fallback_change(c, p) ? "fallback" : "real";
         }
-        switch (c->kind) {
-        case CHANGE_SERVICE_ADD: snprintf(text, SAY_CHANGE, "Added virtual server: %s", virtual); break;
-        case CHANGE_SERVICE_SET: snprintf(text, SAY_CHANGE, "Changed virtual server: %s", virtual); break;
+        switch (c->type) {
+        case CHANGE_SERVICE_ADD:
+                snprintf(text, LDIRECTORD_CHANGE_TEXT_SIZE, "Added virtual server: %s", virtual);
+                break;
+        case CHANGE_SERVICE_UPDATE:
+                snprintf(text, LDIRECTORD_CHANGE_TEXT_SIZE, "Changed virtual server: %s", virtual);
+                break;
         case CHANGE_SERVICE_REMOVE:
-                snprintf(text, SAY_CHANGE, "Purged virtual server (%s): %s", tag, virtual);
+                snprintf(text, LDIRECTORD_CHANGE_TEXT_SIZE, "Purged virtual server (%s): %s", tag, virtual);
                 break;
         case CHANGE_SERVER_ADD:
-        case CHANGE_SERVER_SET:
+        case CHANGE_SERVER_UPDATE:
                 assert(c->server);
-                snprintf(text, SAY_CHANGE, "%s %s server: %s (%s) (Weight set to %u)",
-                         c->kind == CHANGE_SERVER_ADD ? "Added"
+                snprintf(text, LDIRECTORD_CHANGE_TEXT_SIZE, "%s %s server: %s (%s) (Weight set to %u)",
+                         c->type == CHANGE_SERVER_ADD ? "Added"
                          : c->server->weight == 0     ? "Quiescent"
                                                       : "Restored",
                          what, server, virtual, c->server->weight);
                 break;
         case CHANGE_SERVER_REMOVE:
-                snprintf(text, SAY_CHANGE, "Deleted %s server: %s (%s)", what, server, virtual);
+                snprintf(text, LDIRECTORD_CHANGE_TEXT_SIZE, "Deleted %s server: %s (%s)", what, server,
+                         virtual);
                 break;
         }
         return text;

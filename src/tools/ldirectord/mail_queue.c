@@ -14,135 +14,137 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define WAITING_MOST 1000 /* queue limit; beyond it, the oldest mail is dropped */
+#define QUEUE_LENGTH_MAX 1000 /* queue limit; beyond it, the oldest mail is dropped */
 /* Time limit per mail, in milliseconds. haven-alert gives up earlier, but sendmail might not. */
-#define LIMIT 70000
+#define DELIVERY_TIMEOUT_MS 70000
 
-struct letter {
-        struct letter *next;
-        bool by_server;
+struct queued_mail {
+        struct queued_mail *next;
+        bool use_smtp;
         char text[]; /* standard input of the mail program */
 };
 
 static struct {
         uv_loop_t *loop; /* NULL before the first mail and after shutdown */
         uv_timer_t limit;
-        struct child *child;         /* the running mail program, or NULL */
-        struct letter *first, *last; /* the queued mails */
+        struct child *child;              /* the running mail program, or NULL */
+        struct queued_mail *first, *last; /* the queued mails */
         size_t count;
         bool ending; /* the daemon is exiting; a failure discards the queue */
-} post;
+} mail_queue;
 
-static struct letter *take_first(void)
+static struct queued_mail *dequeue_mail(void)
 {
-        struct letter *l = post.first;
+        struct queued_mail *l = mail_queue.first;
 
-        post.first = l->next;
-        post.count--;
+        mail_queue.first = l->next;
+        mail_queue.count--;
         return l;
 }
 
-static void send_next(void);
+static void send_next_mail(void);
 
-static void on_limit(uv_timer_t *timer)
+static void on_delivery_timeout(uv_timer_t *timer)
 {
-        child_signal(post.child, SIGKILL);
+        child_signal(mail_queue.child, SIGKILL);
 }
 
-static void on_told(void *user, int status)
+static void on_mailer_exit(void *user, int status)
 {
-        post.child = NULL;
-        uv_timer_stop(&post.limit);
+        mail_queue.child = NULL;
+        uv_timer_stop(&mail_queue.limit);
         if (child_status_error(status))
-                say("cannot send mail: %s", strerror(child_status_error(status)));
+                ldirectord_log("cannot send mail: %s", strerror(child_status_error(status)));
         else if (status != 0)
-                say("cannot send mail: the mail program failed or timed out; check the log of the mail server");
-        if (status != 0 && post.ending && post.count > 0) {
-                say("discarding %zu queued mails, because the daemon is exiting", post.count);
-                while (post.first)
-                        free(take_first());
+                ldirectord_log(
+                        "cannot send mail: the mail program failed or timed out; check the log of the mail server");
+        if (status != 0 && mail_queue.ending && mail_queue.count > 0) {
+                ldirectord_log("discarding %zu queued mails, because the daemon is exiting",
+                               mail_queue.count);
+                while (mail_queue.first)
+                        free(dequeue_mail());
         }
-        send_next();
+        send_next_mail();
 }
 
 /* Starts the mail program. The text is passed in an in-memory file, because a pipe might not hold all of
  * it. */
-static int start(const struct letter *l)
+static int spawn_mailer(const struct queued_mail *l)
 {
         static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
         char program[PATH_SIZE], *by_server[] = {program, (char *)"mail", NULL},
-                                 *by_sendmail[] = {(char *)SENDMAIL, (char *)"-t", (char *)"-i", NULL};
-        int error = l->by_server ? path_program("haven-alert", program) : 0;
+                                 *by_sendmail[] = {(char *)SENDMAIL_PATH, (char *)"-t", (char *)"-i", NULL};
+        int error = l->use_smtp ? path_find_program("haven-alert", program) : 0;
         int fd = error ? -1 : memfd_create("mail", MFD_CLOEXEC);
-        const struct child_setup setup = {.loop = post.loop,
-                                          .argv = l->by_server ? by_server : by_sendmail,
+        const struct child_setup setup = {.loop = mail_queue.loop,
+                                          .argv = l->use_smtp ? by_server : by_sendmail,
                                           .environment = environment,
                                           .stdin_fd = fd,
                                           .extra_fd = -1,
-                                          .on_exit = on_told};
+                                          .on_exit = on_mailer_exit};
 
         if (fd == -1)
                 return error ? error : -errno;
         bool whole = write(fd, l->text, strlen(l->text)) == (ssize_t)strlen(l->text) &&
                      lseek(fd, 0, SEEK_SET) == 0;
-        error = whole ? child_start(&setup, &post.child) : -EIO;
+        error = whole ? child_start(&setup, &mail_queue.child) : -EIO;
         close(fd);
         if (!error)
-                uv_timer_start(&post.limit, on_limit, LIMIT, 0);
+                uv_timer_start(&mail_queue.limit, on_delivery_timeout, DELIVERY_TIMEOUT_MS, 0);
         return error;
 }
 
-static void send_next(void)
+static void send_next_mail(void)
 {
-        while (post.first && !post.child) {
-                struct letter *l = take_first();
-                int error = start(l);
+        while (mail_queue.first && !mail_queue.child) {
+                struct queued_mail *l = dequeue_mail();
+                int error = spawn_mailer(l);
                 free(l);
                 if (error)
-                        say("cannot send mail: %s", strerror(-error));
+                        ldirectord_log("cannot send mail: %s", strerror(-error));
         }
-        if (post.ending && !post.child && post.loop) {
-                uv_close((uv_handle_t *)&post.limit, NULL);
-                post.loop = NULL;
+        if (mail_queue.ending && !mail_queue.child && mail_queue.loop) {
+                uv_close((uv_handle_t *)&mail_queue.limit, NULL);
+                mail_queue.loop = NULL;
         }
 }
 
-void post_send(uv_loop_t *loop, bool by_server, const char *text)
+void ldirectord_mail_enqueue(uv_loop_t *loop, bool by_server, const char *text)
 {
         size_t size = strlen(text) + 1;
-        struct letter *l = malloc(sizeof(*l) + size);
+        struct queued_mail *l = malloc(sizeof(*l) + size);
 
-        assert(!post.ending);
+        assert(!mail_queue.ending);
         if (!l) {
-                say("cannot send mail: %s", strerror(ENOMEM));
+                ldirectord_log("cannot send mail: %s", strerror(ENOMEM));
                 return;
         }
-        if (post.count == WAITING_MOST) {
-                say("the mail queue is full; discarding the oldest mail");
-                free(take_first());
+        if (mail_queue.count == QUEUE_LENGTH_MAX) {
+                ldirectord_log("the mail queue is full; discarding the oldest mail");
+                free(dequeue_mail());
         }
         l->next = NULL;
-        l->by_server = by_server;
+        l->use_smtp = by_server;
         memcpy(l->text, text, size);
-        if (post.first)
-                post.last->next = l;
+        if (mail_queue.first)
+                mail_queue.last->next = l;
         else
-                post.first = l;
-        post.last = l;
-        post.count++;
-        if (!post.loop)
-                uv_timer_init(loop, &post.limit);
-        post.loop = loop;
-        send_next();
+                mail_queue.first = l;
+        mail_queue.last = l;
+        mail_queue.count++;
+        if (!mail_queue.loop)
+                uv_timer_init(loop, &mail_queue.limit);
+        mail_queue.loop = loop;
+        send_next_mail();
 }
 
-bool post_waits(void)
+bool ldirectord_mail_is_sending(void)
 {
-        return post.child != NULL;
+        return mail_queue.child != NULL;
 }
 
-void post_end(void)
+void ldirectord_mail_shutdown(void)
 {
-        post.ending = true;
-        send_next();
+        mail_queue.ending = true;
+        send_next_mail();
 }

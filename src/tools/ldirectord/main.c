@@ -2,10 +2,10 @@
  * configuration file and the exit statuses are those of ldirectord. */
 #include "tools/ldirectord/ldirectord_internal.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "base/child/run.h"
 #include "resource/director/ipvs/ipvs.h"
 #include "state/paths.h"
 
@@ -21,14 +21,22 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define EXIT_DONE     0
-#define EXIT_NOT_DONE 1
-#define EXIT_CONFIG   2
-#define EXIT_STOPPED  3
+#define EXIT_OK           0
+#define EXIT_ERROR        1
+#define EXIT_CONFIG_ERROR 2
+#define EXIT_STOPPED      3
 
-enum order { START, STOP, RESTART, TRY_RESTART, RELOAD, FORCE_RELOAD, STATUS };
-static const char *const orders[] = {"start",  "stop",         "restart", "try-restart",
-                                     "reload", "force-reload", "status"};
+enum init_command {
+        INIT_COMMAND_START,
+        INIT_COMMAND_STOP,
+        INIT_COMMAND_RESTART,
+        INIT_COMMAND_TRY_RESTART,
+        INIT_COMMAND_RELOAD,
+        INIT_COMMAND_FORCE_RELOAD,
+        INIT_COMMAND_STATUS
+};
+static const char *const command_names[] = {"start",  "stop",         "restart", "try-restart",
+                                            "reload", "force-reload", "status"};
 
 static int usage(void)
 {
@@ -38,14 +46,14 @@ static int usage(void)
               "\n"
               "Runs a load balancer from an ldirectord.cf, without a cluster. See haven-ldirectord(8).\n",
               stderr);
-        return EXIT_NOT_DONE;
+        return EXIT_ERROR;
 }
 
-static bool parse_order(const char *word, enum order *ret_order)
+static bool parse_command(const char *word, enum init_command *ret_order)
 {
-        for (size_t i = 0; i < COUNT(orders); i++)
-                if (strcmp(orders[i], word) == 0) {
-                        *ret_order = (enum order)i;
+        for (size_t i = 0; i < ARRAY_SIZE(command_names); i++)
+                if (strcmp(command_names[i], word) == 0) {
+                        *ret_order = (enum init_command)i;
                         return true;
                 }
         return false;
@@ -53,21 +61,21 @@ static bool parse_order(const char *word, enum order *ret_order)
 
 /* --- the configuration file --- */
 
-static bool is_file(const char *path)
+static bool is_regular_file(const char *path)
 {
         struct stat st;
 
         return stat(path, &st) == 0 && S_ISREG(st.st_mode);
 }
 
-static bool find_config(struct standin *s, const char *given)
+static bool find_config(struct ldirectord_instance *s, const char *given)
 {
         static const char *const places[] = {"/etc/ha.d/%s", "/etc/ha.d/conf/%s", "%s"};
-        char path[STANDIN_PATH];
+        char path[LDIRECTORD_PATH_SIZE];
 
-        for (size_t i = 0; i < COUNT(places); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
                 snprintf(path, sizeof(path), i == 2 ? "%s" : i ? "/etc/ha.d/conf/%s" : "/etc/ha.d/%s", given);
-                if (is_file(path) && path_absolute(path, s->config) == 0)
+                if (is_regular_file(path) && path_make_absolute(path, s->config) == 0)
                         return true;
         }
         fprintf(stderr, "Config file %s not found\n", given);
@@ -76,7 +84,7 @@ static bool find_config(struct standin *s, const char *given)
 
 /* Resolves a host name with the system's resolver, including DNS. Unlike haven-core, this process can afford
  * to block. */
-static int find_host(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
+static int resolve_host(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
 {
         const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM};
         struct addrinfo *found;
@@ -89,30 +97,30 @@ static int find_host(void *user, const char *name, sa_family_t family, struct ip
         return ret_ip->family == family ? 0 : -ENOENT;
 }
 
-struct reader {
-        const struct standin *s;
-        bool loud;
+struct diagnostic_context {
+        const struct ldirectord_instance *s;
+        bool to_stderr;
 };
 
-static void tell(const struct reader *r, const char *what, int line, const char *text)
+static void print_diagnostic(const struct diagnostic_context *r, const char *what, int line, const char *text)
 {
-        char where[STANDIN_PATH + 64] = "";
+        char where[LDIRECTORD_PATH_SIZE + 64] = "";
 
         if (line > 0)
                 snprintf(where, sizeof(where), " reading file %s at line %d", r->s->config, line);
-        if (r->loud)
+        if (r->to_stderr)
                 fprintf(stderr, "%s [%d]%s: %s\n", what, (int)getpid(), where, text);
         else
-                say("%s [%d]%s: %s", what, (int)getpid(), where, text);
+                ldirectord_log("%s [%d]%s: %s", what, (int)getpid(), where, text);
 }
 
 static void on_warning(void *user, int line, const char *text)
 {
-        tell(user, "Warning", line, text);
+        print_diagnostic(user, "Warning", line, text);
 }
 
 /* Verifies that a log or monitor file can be opened for appending, and creates it if necessary. */
-static int try_append(void *user, const char *path)
+static int check_appendable(void *user, const char *path)
 {
         int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
 
@@ -122,45 +130,47 @@ static int try_append(void *user, const char *path)
         return 0;
 }
 
-uint32_t standin_digest(const struct standin *s)
+uint32_t ldirectord_config_digest(const struct ldirectord_instance *s)
 {
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
         uint32_t digest;
         char *text;
 
-        plan_file_text(s->config, &text, &digest, &mistake);
+        plan_read_file(s->config, &text, &digest, &mistake);
         free(text);
         return digest;
 }
 
-int standin_read(struct standin *s, bool loud)
+int ldirectord_load_config(struct ldirectord_instance *s, bool loud)
 {
-        struct reader reader = {.s = s, .loud = loud};
-        const struct ldirectord_lookup lookup = {.host = find_host,
-                                                 .port = plan_lookup("").port,
-                                                 .append = try_append,
-                                                 .warn = on_warning,
-                                                 .user = &reader};
-        struct ldirectord_mistake mistake;
+        struct diagnostic_context reader = {.s = s, .to_stderr = loud};
+        const struct ldirectord_callbacks lookup = {.resolve_host = resolve_host,
+                                                    .resolve_port = plan_parser_callbacks("").resolve_port,
+                                                    .check_writable = check_appendable,
+                                                    .warn = on_warning,
+                                                    .user = &reader};
+        struct ldirectord_error mistake;
         struct ldirectord_file file = {0};
-        struct plan plan = {0};
+        struct director_plan plan = {0};
         uint32_t digest;
         char *text;
-        int error = plan_file_text(s->config, &text, &digest, &mistake);
+        int error = plan_read_file(s->config, &text, &digest, &mistake);
 
         if (!error)
-                error = ldirectord_read(text, &lookup, &file, &mistake);
+                error = ldirectord_parse(text, &lookup, &file, &mistake);
         if (!error)
-                error = ldirectord_plan(&file, &lookup, &plan, &mistake);
+                error = ldirectord_build_plan(&file, &lookup, &plan, &mistake);
         free(text);
         if (error) {
-                tell(&reader, "Error", mistake.line, mistake.text[0] ? mistake.text : strerror(-error));
+                print_diagnostic(&reader, "Error", mistake.line,
+                                 mistake.text[0] ? mistake.text : strerror(-error));
                 ldirectord_free(&file);
                 return -EINVAL;
         }
         if (file.maintenancedir && access(file.maintenancedir, X_OK) == -1)
-                tell(&reader, "Warning", 0,
-                     "maintenance directory does not exist (directive 'maintenancedir'); create it to be able to put real servers into maintenance");
+                print_diagnostic(
+                        &reader, "Warning", 0,
+                        "maintenance directory does not exist (directive 'maintenancedir'); create it to be able to put real servers into maintenance");
         ldirectord_free(&s->file);
         plan_free(&s->plan);
         s->file = file;
@@ -173,7 +183,7 @@ int standin_read(struct standin *s, bool loud)
 
 /* Returns the PID in the pid file if that process is haven-ldirectord or the original ldirectord. Returns 0
  * if there is no pid file, and -1 if the file is stale. */
-static pid_t find_daemon(const struct standin *s)
+static pid_t find_daemon_pid(const struct ldirectord_instance *s)
 {
         char text[32] = "", path[64], command[512];
         long pid;
@@ -191,9 +201,9 @@ static pid_t find_daemon(const struct standin *s)
         return memmem(command, n, "ldirectord", strlen("ldirectord")) ? (pid_t)pid : -1;
 }
 
-void standin_leave(const struct standin *s)
+void ldirectord_remove_pid_file(const struct ldirectord_instance *s)
 {
-        if (find_daemon(s) == getpid())
+        if (find_daemon_pid(s) == getpid())
                 unlink(s->pid_path);
 }
 
@@ -205,37 +215,37 @@ static int run_in_foreground(char *const *argv)
         return child_run(&run) != 0 || !WIFEXITED(run.status) ? 1 : WEXITSTATUS(run.status);
 }
 
-int standin_execute(const char *config, const char *command)
+int ldirectord_run_child_instance(const char *config, const char *command)
 {
         char self[PATH_SIZE], *argv[] = {self, (char *)config, (char *)command, NULL};
 
-        path_self("", self);
-        say_all();
+        path_own_executable("", self);
+        ldirectord_log_flush();
         return run_in_foreground(argv);
 }
 
-void standin_execute_all(const struct ldirectord_file *f, const char *command)
+void ldirectord_run_child_instances(const struct ldirectord_file *f, const char *command)
 {
         for (size_t i = 0; i < f->execute_count; i++)
-                standin_execute(f->execute[i], command);
+                ldirectord_run_child_instance(f->execute[i], command);
 }
 
-static int status_of(const struct standin *s, pid_t pid)
+static int print_status(const struct ldirectord_instance *s, pid_t pid)
 {
         if (pid > 0) {
                 fprintf(stderr, "ldirectord for %s is running with pid: %d\n", s->config, (int)pid);
-                standin_execute_all(&s->file, "status");
-                return EXIT_DONE;
+                ldirectord_run_child_instances(&s->file, "status");
+                return EXIT_OK;
         }
         if (pid == -1)
                 fprintf(stderr, "ldirectord stale pid file %s for %s\n", s->pid_path, s->config);
         printf("ldirectord is stopped for %s\n", s->config);
-        return pid == -1 ? EXIT_NOT_DONE : EXIT_STOPPED;
+        return pid == -1 ? EXIT_ERROR : EXIT_STOPPED;
 }
 
 /* --- starting --- */
 
-static int wait_for(int from, pid_t child)
+static int wait_for_daemon_ready(int from, pid_t child)
 {
         char byte;
         ssize_t n;
@@ -244,13 +254,13 @@ static int wait_for(int from, pid_t child)
         while ((n = read(from, &byte, 1)) == -1 && errno == EINTR)
                 ;
         if (n == 1)
-                return EXIT_DONE;
+                return EXIT_OK;
         while (waitpid(child, &status, 0) == -1 && errno == EINTR)
                 ;
-        return WIFEXITED(status) && WEXITSTATUS(status) ? WEXITSTATUS(status) : EXIT_NOT_DONE;
+        return WIFEXITED(status) && WEXITSTATUS(status) ? WEXITSTATUS(status) : EXIT_ERROR;
 }
 
-static bool write_pid(const struct standin *s)
+static bool write_pid_file(const struct ldirectord_instance *s)
 {
         FILE *file = fopen(s->pid_path, "we");
         bool written = file && fprintf(file, "%d\n", (int)getpid()) > 0;
@@ -258,7 +268,7 @@ static bool write_pid(const struct standin *s)
         return (file ? fclose(file) == 0 : false) && written;
 }
 
-static void leave_terminal(void)
+static void redirect_stdio_to_null(void)
 {
         int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
@@ -272,7 +282,7 @@ static void leave_terminal(void)
  * loaded it. */
 static bool has_ipvs(void)
 {
-        struct ipvs kernel = {0};
+        struct ipvs_client kernel = {0};
         int error = ipvs_open(&kernel);
 
         if (error == -ENOENT) {
@@ -289,103 +299,103 @@ static bool has_ipvs(void)
         return !error;
 }
 
-static int start(struct standin *s)
+static int start_daemon(struct ldirectord_instance *s)
 {
         int ready[2];
 
         if (!has_ipvs())
-                return EXIT_NOT_DONE;
+                return EXIT_ERROR;
         if (s->debug || s->file.supervised) {
                 log_open("haven-ldirectord", true, s->debug ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING);
-                return standin_run(s, -1);
+                return ldirectord_run_daemon(s, -1);
         }
         if (pipe2(ready, O_CLOEXEC) == -1)
-                return EXIT_NOT_DONE;
+                return EXIT_ERROR;
         pid_t child = fork();
         if (child == -1)
-                return EXIT_NOT_DONE;
+                return EXIT_ERROR;
         if (child != 0) {
                 close(ready[1]);
-                return wait_for(ready[0], child);
+                return wait_for_daemon_ready(ready[0], child);
         }
         close(ready[0]);
         setsid();
-        if (!write_pid(s)) {
+        if (!write_pid_file(s)) {
                 fprintf(stderr, "Can not open %s: %m\n", s->pid_path);
-                return EXIT_NOT_DONE;
+                return EXIT_ERROR;
         }
-        leave_terminal();
+        redirect_stdio_to_null();
         if (chdir("/") == -1)
                 log_warning(
                         "haven-ldirectord: cannot change the working directory to /: %m; the daemon continues in the current directory");
         log_open("haven-ldirectord", false, LOG_LEVEL_WARNING);
-        int status = standin_run(s, ready[1]);
-        standin_leave(s);
+        int status = ldirectord_run_daemon(s, ready[1]);
+        ldirectord_remove_pid_file(s);
         return status;
 }
 
-static void wait_gone(const struct standin *s, pid_t pid)
+static void wait_for_daemon_exit(const struct ldirectord_instance *s, pid_t pid)
 {
         while (access(s->pid_path, F_OK) == 0 && kill(pid, 0) == 0)
                 usleep(50000);
 }
 
-static int obey(struct standin *s, enum order order)
+static int execute_command(struct ldirectord_instance *s, enum init_command order)
 {
-        pid_t pid = find_daemon(s);
+        pid_t pid = find_daemon_pid(s);
         bool runs = pid > 0;
 
         switch (order) {
-        case START: return runs ? EXIT_DONE : start(s);
-        case STOP: return !runs || kill(pid, SIGTERM) == 0 ? EXIT_DONE : EXIT_NOT_DONE;
-        case RESTART:
-        case TRY_RESTART:
+        case INIT_COMMAND_START: return runs ? EXIT_OK : start_daemon(s);
+        case INIT_COMMAND_STOP: return !runs || kill(pid, SIGTERM) == 0 ? EXIT_OK : EXIT_ERROR;
+        case INIT_COMMAND_RESTART:
+        case INIT_COMMAND_TRY_RESTART:
                 if (runs && kill(pid, SIGTERM) == 0)
-                        wait_gone(s, pid);
-                return runs || order == RESTART ? start(s) : EXIT_DONE;
-        case RELOAD:
-        case FORCE_RELOAD: return runs && kill(pid, SIGHUP) == 0 ? EXIT_DONE : EXIT_NOT_DONE;
-        case STATUS: return status_of(s, pid);
+                        wait_for_daemon_exit(s, pid);
+                return runs || order == INIT_COMMAND_RESTART ? start_daemon(s) : EXIT_OK;
+        case INIT_COMMAND_RELOAD:
+        case INIT_COMMAND_FORCE_RELOAD: return runs && kill(pid, SIGHUP) == 0 ? EXIT_OK : EXIT_ERROR;
+        case INIT_COMMAND_STATUS: return print_status(s, pid);
         }
-        return EXIT_NOT_DONE;
+        return EXIT_ERROR;
 }
 
 /* Handles a command for a file that one of havend's directors uses. Never starts, stops or reloads anything.
  * Prints the status, or tells the operator which haven command to use instead. Returns the exit status. */
-static int obey_cluster(const struct standin *s, enum order order, enum cluster_answer answer,
-                        const char *who)
+static int handle_cluster_managed_config(const struct ldirectord_instance *s, enum init_command order,
+                                         enum havend_config_usage answer, const char *who)
 {
-        bool active = answer == CLUSTER_ACTIVE;
+        bool active = answer == HAVEND_USAGE_ACTIVE;
 
-        if (answer == CLUSTER_SILENT) {
+        if (answer == HAVEND_USAGE_UNKNOWN) {
                 fprintf(stderr, "no action taken: cannot determine whether havend uses %s%s%s\n", s->config,
                         who[0] ? ": " : "", who);
-                return EXIT_NOT_DONE;
+                return EXIT_ERROR;
         }
         switch (order) {
-        case STATUS:
+        case INIT_COMMAND_STATUS:
                 fprintf(active ? stderr : stdout, "ldirectord %s for %s: haven's %s is %s here\n",
                         active ? "is running" : "is stopped", s->config, who, active ? "active" : "standby");
-                return active ? EXIT_DONE : EXIT_STOPPED;
-        case RELOAD:
-        case FORCE_RELOAD:
+                return active ? EXIT_OK : EXIT_STOPPED;
+        case INIT_COMMAND_RELOAD:
+        case INIT_COMMAND_FORCE_RELOAD:
                 fprintf(stderr, "%s is used by haven's %s; run 'haven reload' instead\n", s->config, who);
-                return EXIT_NOT_DONE;
-        case START:
+                return EXIT_ERROR;
+        case INIT_COMMAND_START:
                 if (active)
-                        return EXIT_DONE;
+                        return EXIT_OK;
                 break;
-        case STOP:
+        case INIT_COMMAND_STOP:
                 if (!active)
-                        return EXIT_DONE;
+                        return EXIT_OK;
                 break;
-        case RESTART:
-        case TRY_RESTART: break;
+        case INIT_COMMAND_RESTART:
+        case INIT_COMMAND_TRY_RESTART: break;
         }
         fprintf(stderr,
                 "%s is used by haven's %s; run 'haven start', 'haven stop' or 'haven move' for that group instead\n",
                 s->config, who);
-        return EXIT_NOT_DONE;
+        return EXIT_ERROR;
 }
 
 int main(int argc, char **argv)
@@ -394,26 +404,26 @@ int main(int argc, char **argv)
                                               {"help", no_argument, NULL, 'h'},
                                               {"version", no_argument, NULL, 'v'},
                                               {0}};
-        static struct standin s;
+        static struct ldirectord_instance s;
         char who[128] = "";
-        enum order order;
+        enum init_command order;
         int option;
 
         while ((option = getopt_long(argc, argv, "+dhv", longs, NULL)) != -1) {
                 bool asked = optind > 1 && strcmp(argv[optind - 1], "-?") == 0;
                 if (option == 'h' || (option == '?' && asked)) {
                         usage();
-                        return EXIT_DONE;
+                        return EXIT_OK;
                 }
                 if (option == 'v') {
                         printf("haven-ldirectord %s\n", HAVEN_VERSION);
-                        return EXIT_DONE;
+                        return EXIT_OK;
                 }
                 if (option != 'd')
                         return usage();
                 s.debug = true;
         }
-        if (argc - optind < 1 || argc - optind > 2 || !parse_order(argv[argc - 1], &order))
+        if (argc - optind < 1 || argc - optind > 2 || !parse_command(argv[argc - 1], &order))
                 return usage();
         const char *given = argc - optind == 2 ? argv[optind] : "ldirectord.cf";
         const char *slash = strrchr(given, '/');
@@ -421,16 +431,18 @@ int main(int argc, char **argv)
         snprintf(s.pid_path, sizeof(s.pid_path), "/var/run/ldirectord.%s.pid", s.name);
         log_open("haven-ldirectord", true, LOG_LEVEL_WARNING);
         if (!find_config(&s, given))
-                return EXIT_NOT_DONE;
+                return EXIT_ERROR;
         /* A stop works even if the file is invalid. It needs only the pid file, because the daemon removes
          * the table according to the configuration that it has in memory. */
-        if (standin_read(&s, true) == 0)
-                say_open(&s);
-        else if (order != STOP)
-                return EXIT_CONFIG;
-        bool runs = find_daemon(&s) > 0;
-        enum cluster_answer answer = runs ? CLUSTER_NONE : cluster_ask(s.config, who);
-        int status = answer == CLUSTER_NONE ? obey(&s, order) : obey_cluster(&s, order, answer, who);
+        if (ldirectord_load_config(&s, true) == 0)
+                ldirectord_log_open(&s);
+        else if (order != INIT_COMMAND_STOP)
+                return EXIT_CONFIG_ERROR;
+        bool runs = find_daemon_pid(&s) > 0;
+        enum havend_config_usage answer =
+                runs ? HAVEND_USAGE_NONE : ldirectord_query_havend_usage(s.config, who);
+        int status = answer == HAVEND_USAGE_NONE ? execute_command(&s, order)
+                                                 : handle_cluster_managed_config(&s, order, answer, who);
         ldirectord_free(&s.file);
         plan_free(&s.plan);
         return status;

@@ -8,44 +8,44 @@
 #include <time.h>
 #include <unistd.h>
 
-#define NAME_TEXT 1024
+#define SERVER_NAME_SIZE 1024
 
-static const char *or_empty(const char *text)
+static const char *empty_if_null(const char *text)
 {
         return text ? text : "";
 }
 
 /* Writes the server's name in the monitor file, which describes how the server is checked. The fields are
  * joined with colons. Each run of colons then becomes a space, and backslashes are removed. */
-static void put_name(const struct ldirectord_service *v, const struct ldirectord_server *s, FILE *to)
+static void write_server_name(const struct ldirectord_service *v, const struct ldirectord_server *s, FILE *to)
 {
-        static const char *const types[] = {[LD_NEGOTIATE] = "negotiate",
-                                            [LD_CONNECT] = "connect",
-                                            [LD_PING] = "ping",
-                                            [LD_EXTERNAL] = "external",
-                                            [LD_EXTERNAL_PERL] = "external-perl",
-                                            [LD_ON] = "on",
-                                            [LD_OFF] = "off",
-                                            [LD_COMBINED] = "combined"};
+        static const char *const types[] = {[LD_CHECK_NEGOTIATE] = "negotiate",
+                                            [LD_CHECK_CONNECT] = "connect",
+                                            [LD_CHECK_PING] = "ping",
+                                            [LD_CHECK_EXTERNAL] = "external",
+                                            [LD_CHECK_EXTERNAL_PERL] = "external-perl",
+                                            [LD_CHECK_ON] = "on",
+                                            [LD_CHECK_OFF] = "off",
+                                            [LD_CHECK_COMBINED] = "combined"};
         static const char *const forwards[] = {
                 [FORWARD_MASQ] = "masq", [FORWARD_DIRECT] = "gate", [FORWARD_TUNNEL] = "ipip"};
-        bool asks = v->checktype == LD_NEGOTIATE || v->checktype == LD_COMBINED;
-        bool runs = v->checktype == LD_EXTERNAL || v->checktype == LD_EXTERNAL_PERL;
-        char ip[IP_TEXT], checkport[8] = "", name[NAME_TEXT];
+        bool asks = v->checktype == LD_CHECK_NEGOTIATE || v->checktype == LD_CHECK_COMBINED;
+        bool runs = v->checktype == LD_CHECK_EXTERNAL || v->checktype == LD_CHECK_EXTERNAL_PERL;
+        char ip[IP_TEXT_SIZE], checkport[8] = "", name[SERVER_NAME_SIZE];
         bool blank = false;
 
         if (v->checkport)
                 snprintf(checkport, sizeof(checkport), "%u", v->checkport);
         snprintf(name, sizeof(name), "%s:%s:%s:%s:%u:%s:%s:%u:%s:%s:%s", types[v->checktype],
                  asks   ? v->service
-                 : runs ? or_empty(v->checkcommand)
+                 : runs ? empty_if_null(v->checkcommand)
                         : "",
-                 v->mark ? "fwm" : protocol_name(v->protocol), ip_format(&s->ip, ip), s->port,
-                 or_empty(v->virtualhost), checkport, s->weight, forwards[s->forward],
+                 v->mark ? "fwm" : lb_protocol_name(v->protocol), ip_format(&s->ip, ip), s->port,
+                 empty_if_null(v->virtualhost), checkport, s->weight, forwards[s->forward],
                  s->request   ? s->request
                  : v->request ? v->request
                               : "/",
-                 or_empty(s->receive ? s->receive : v->receive));
+                 empty_if_null(s->receive ? s->receive : v->receive));
         for (const char *at = name; *at; at++) {
                 if (*at == ':' && !blank)
                         fputc(' ', to);
@@ -57,7 +57,7 @@ static void put_name(const struct ldirectord_service *v, const struct ldirectord
 
 /* Writes the result text and ends the line. Characters that could begin another line or field are
  * percent-encoded. */
-static void put_seen(const char *text, FILE *to)
+static void write_result_text(const char *text, FILE *to)
 {
         for (const char *at = text; *at; at++)
                 fprintf(to, strchr("%|\r\n", *at) ? "%%%02x" : "%c", *at);
@@ -66,19 +66,20 @@ static void put_seen(const char *text, FILE *to)
         fputc('\n', to);
 }
 
-static const struct ldirectord_server *server_of(const struct ldirectord_service *v,
-                                                 const struct plan_server *planned)
+static const struct ldirectord_server *find_parsed_server(const struct ldirectord_service *v,
+                                                          const struct plan_server *planned)
 {
         for (size_t i = 0; i < v->server_count; i++)
-                if (v->server[i].port == planned->own_port && ip_equal(&v->server[i].ip, &planned->real.ip))
+                if (v->server[i].port == planned->configured_port &&
+                    ip_equal(&v->server[i].ip, &planned->real.ip))
                         return &v->server[i];
         return NULL;
 }
 
-void watched_look(const struct ldirectord_service *v, const struct plan_server *planned,
-                  const struct check_result *result)
+void ldirectord_write_monitor_file(const struct ldirectord_service *v, const struct plan_server *planned,
+                                   const struct check_result *result)
 {
-        const struct ldirectord_server *s = server_of(v, planned);
+        const struct ldirectord_server *s = find_parsed_server(v, planned);
         time_t now = time(NULL);
         char when[64] = "";
         struct tm local;
@@ -89,8 +90,8 @@ void watched_look(const struct ldirectord_service *v, const struct plan_server *
         if (localtime_r(&now, &local))
                 strftime(when, sizeof(when), "%a %b %e %H:%M:%S %Y", &local);
         fprintf(to, "[%s] [%d] ", when, (int)getpid());
-        put_name(v, s, to);
-        fprintf(to, " [%s] ", result->state == VERDICT_UP ? "up" : "down");
-        put_seen(result->text, to);
+        write_server_name(v, s, to);
+        fprintf(to, " [%s] ", result->state == CHECK_STATE_UP ? "up" : "down");
+        write_result_text(result->text, to);
         fclose(to);
 }

@@ -2,16 +2,16 @@
 #include "tools/web/control.h"
 
 #include "base/log.h"
-#include "tools/web/reply.h"
 #include "tools/web/auth/session.h"
+#include "tools/web/reply.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define ORDER_PATIENCE span_s(20)
-#define LOGIN_PATIENCE span_s(30)
+#define COMMAND_TIMEOUT span_s(20)
+#define LOGIN_TIMEOUT   span_s(30)
 
-static const char *header(const struct visit *v, const char *name)
+static const char *get_header(const struct web_request *v, const char *name)
 {
         return MHD_lookup_connection_value(v->connection, MHD_HEADER_KIND, name);
 }
@@ -20,117 +20,121 @@ static const char *header(const struct visit *v, const char *name)
  * another site can make a browser submit a form with the session cookie, but cannot set the headers that are
  * checked here. Sec-Fetch-Site is preferred to comparing Origin with Host, because it also works if a proxy
  * rewrites the Host header. */
-static bool is_own_page(const struct visit *v)
+static bool is_same_origin(const struct web_request *v)
 {
-        const char *site = header(v, "Sec-Fetch-Site"), *origin = header(v, "Origin"), *host = v->client.host;
+        const char *site = get_header(v, "Sec-Fetch-Site"), *origin = get_header(v, "Origin"),
+                   *host = v->client.host;
 
-        if (!header(v, "X-Haven"))
+        if (!get_header(v, "X-Haven"))
                 return false;
         if (site)
                 return strcmp(site, "same-origin") == 0;
         return !origin || (host && strncmp(origin, "https://", 8) == 0 && strcmp(origin + 8, host) == 0);
 }
 
-static enum MHD_Result reply_cookie(struct visit *v, const struct session *s)
+static enum MHD_Result reply_with_session_cookie(struct web_request *v, const struct web_session *s)
 {
         static char none[] = "{}";
         struct MHD_Response *r = MHD_create_response_from_buffer(2, none, MHD_RESPMEM_PERSISTENT);
         char cookie[200];
 
-        session_cookie(s, cookie, sizeof(cookie));
+        web_session_format_cookie(s, cookie, sizeof(cookie));
         if (r)
                 MHD_add_response_header(r, "Set-Cookie", cookie);
-        return reply_response(v->connection, MHD_HTTP_OK, "application/json", r);
+        return web_queue_response(v->connection, MHD_HTTP_OK, "application/json", r);
 }
 
-static enum MHD_Result log_in(struct web *w, struct visit *v, const json_t *body)
+static enum MHD_Result handle_login(struct web_context *w, struct web_request *v, const json_t *body)
 {
         const char *name = json_string_value(json_object_get(body, "user"));
         const char *password = json_string_value(json_object_get(body, "password"));
         const json_t *answer;
 
         if (!name || !password)
-                return reply_line(v->connection, MHD_HTTP_BAD_REQUEST,
-                                  "a user name and a password are required");
-        int fd = v->question ? -1 : people_try(name, password, v->client.address);
-        if (!v->question && fd < 0)
-                return reply_line(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
-                                  "too many logins are in progress; try again");
-        if (!ask_beside(w->ask, v, fd, LOGIN_PATIENCE, &answer))
+                return web_reply_text(v->connection, MHD_HTTP_BAD_REQUEST,
+                                      "a user name and a password are required");
+        int fd = v->query ? -1 : web_start_password_check(name, password, v->client.address);
+        if (!v->query && fd < 0)
+                return web_reply_text(v->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+                                      "too many logins are in progress; try again");
+        if (!query_cache_fetch_from_fd(w->cache, v, fd, LOGIN_TIMEOUT, &answer))
                 return MHD_YES;
-        if (!json_is_true(json_object_get(answer, "ok")) || people_mark(name) == 0)
-                return reply_line(v->connection, MHD_HTTP_FORBIDDEN, "wrong user name or password");
+        if (!json_is_true(json_object_get(answer, "ok")) || web_account_fingerprint(name) == 0)
+                return web_reply_text(v->connection, MHD_HTTP_FORBIDDEN, "wrong user name or password");
         log_info("web: login from %s: user %s", v->client.address, name);
-        return reply_cookie(v, session_begin(name));
+        return reply_with_session_cookie(v, web_session_create(name));
 }
 
 /* Forwards a command to havend in the user's name. havend validates the command, and accepts only those for
- * which request_is_daily() is true. */
-static enum MHD_Result order(struct web *w, struct visit *v, json_t *body)
+ * which request_is_routine_command() is true. */
+static enum MHD_Result forward_command(struct web_context *w, struct web_request *v, json_t *body)
 {
         const json_t *answer = NULL;
 
-        if (!v->question && people_is_read_only(v->id.name))
-                return reply_line(v->connection, MHD_HTTP_FORBIDDEN,
-                                  "permission denied: this account is read-only");
+        if (!v->query && web_account_is_read_only(v->id.name))
+                return web_reply_text(v->connection, MHD_HTTP_FORBIDDEN,
+                                      "permission denied: this account is read-only");
         json_object_set_new(body, "who", json_string(v->id.name));
         char *request = json_dumps(body, JSON_COMPACT);
-        bool here = !request || ask(w->ask, v, request, SPAN_ZERO, ORDER_PATIENCE, &answer);
+        bool here = !request || query_cache_fetch(w->cache, v, request, SPAN_ZERO, COMMAND_TIMEOUT, &answer);
         free(request);
-        return here ? reply_json(v->connection, answer) : MHD_YES;
+        return here ? web_reply_json(v->connection, answer) : MHD_YES;
 }
 
-static enum MHD_Result carry_out(struct web *w, struct visit *v, const char *url, json_t *body)
+static enum MHD_Result dispatch_post(struct web_context *w, struct web_request *v, const char *url,
+                                     json_t *body)
 {
         if (strcmp(url, "/login") == 0)
-                return log_in(w, v, body);
-        /* Check the login only before the command is sent. If `v->question` is set, this call is resuming to
+                return handle_login(w, v, body);
+        /* Check the login only before the command is sent. If `v->query` is set, this call is resuming to
          * deliver havend's answer, which the user gets even if the login has ended in the meantime. */
-        if (!v->question && !identity_is_valid(&v->id))
-                return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
+        if (!v->query && !web_identity_is_valid(&v->id))
+                return web_reply_text(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
         if (strcmp(url, "/order") == 0)
-                return order(w, v, body);
-        struct session *s = session_find(v->id.session);
+                return forward_command(w, v, body);
+        struct web_session *s = web_session_find(v->id.session);
         if (s) {
                 log_info("web: logout from %s: user %s", v->client.address, s->name);
-                session_end(s);
+                web_session_destroy(s);
         }
-        return reply_cookie(v, NULL);
+        return reply_with_session_cookie(v, NULL);
 }
 
-enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url)
+enum MHD_Result web_handle_post(struct web_context *w, struct web_request *v, const char *url)
 {
         if (strcmp(url, "/login") != 0 && strcmp(url, "/logout") != 0 && strcmp(url, "/order") != 0)
-                return reply_line(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
-                                  "method not allowed: this path is read-only");
+                return web_reply_text(v->connection, MHD_HTTP_METHOD_NOT_ALLOWED,
+                                      "method not allowed: this path is read-only");
         if (v->id.error)
-                return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, v->id.error);
+                return web_reply_text(v->connection, MHD_HTTP_UNAUTHORIZED, v->id.error);
         if (!v->client.secure && v->client.forwarded)
-                return reply_line(
+                return web_reply_text(
                         v->connection, MHD_HTTP_FORBIDDEN,
                         "commands are accepted only over HTTPS; if the reverse proxy provides TLS, list it under 'proxies' in the web section of "
                         "haven.conf, and make it send 'X-Forwarded-Proto: https'");
         bool has_token = v->id.name[0] && !v->id.session[0];
-        if (!v->client.secure || (!has_token && !is_own_page(v)))
-                return reply_line(
+        if (!v->client.secure || (!has_token && !is_same_origin(v)))
+                return web_reply_text(
                         v->connection, MHD_HTTP_FORBIDDEN,
                         "commands are accepted only over HTTPS, from the dashboard or with an API token");
         if (v->body_size == sizeof(v->body))
-                return reply_line(v->connection, MHD_HTTP_CONTENT_TOO_LARGE, "the request body is too large");
+                return web_reply_text(v->connection, MHD_HTTP_CONTENT_TOO_LARGE,
+                                      "the request body is too large");
         json_t *body = json_loadb(v->body, v->body_size, JSON_REJECT_DUPLICATES, NULL);
-        enum MHD_Result result = json_is_object(body) ? carry_out(w, v, url, body)
-                                                      : reply_line(v->connection, MHD_HTTP_BAD_REQUEST,
-                                                                   "the request body is not a JSON object");
+        enum MHD_Result result = json_is_object(body)
+                                         ? dispatch_post(w, v, url, body)
+                                         : web_reply_text(v->connection, MHD_HTTP_BAD_REQUEST,
+                                                          "the request body is not a JSON object");
         json_decref(body);
         return result;
 }
 
-enum MHD_Result control_me(struct web *w, struct visit *v)
+enum MHD_Result web_handle_current_user(struct web_context *w, struct web_request *v)
 {
         json_t *me = json_pack("{s:s, s:b, s:b, s:b, s:i}", "user", v->id.name, "read_only",
-                               people_is_read_only(v->id.name), "logins", w->logins, "tls", v->client.secure,
-                               "tls_port", v->client.forwarded ? 0 : w->tls_port);
-        enum MHD_Result result = reply_json(v->connection, me);
+                               web_account_is_read_only(v->id.name), "logins", w->logins_enabled, "tls",
+                               v->client.secure, "tls_port", v->client.forwarded ? 0 : w->tls_port);
+        enum MHD_Result result = web_reply_json(v->connection, me);
 
         json_decref(me);
         return result;

@@ -5,7 +5,7 @@
 
 /* Answers a POST request to /login, /logout or /order. The request must use TLS, and must either come from
  * the dashboard's own page or carry an API token. */
-enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url);
+enum MHD_Result web_handle_post(struct web_context *w, struct web_request *v, const char *url);
 /* Answers /me, which tells the dashboard who is logged in, whether logins are enabled, and on which port TLS
  * is available. */
-enum MHD_Result control_me(struct web *w, struct visit *v);
+enum MHD_Result web_handle_current_user(struct web_context *w, struct web_request *v);

@@ -10,15 +10,15 @@
 #include "tools/web/page_files.inc"
 #undef PAGE_FILE
 
-static const struct page_file files[] = {
+static const struct dashboard_file embedded_files[] = {
 #define PAGE_FILE(name, address, file, type) {address, type, page_##name, page_##name##_end},
 #include "tools/web/page_files.inc"
 };
 
-const struct page_file *page_find(const char *address)
+const struct dashboard_file *dashboard_find_file(const char *address)
 {
-        for (size_t i = 0; i < COUNT(files); i++)
-                if (strcmp(files[i].address, address) == 0)
-                        return &files[i];
+        for (size_t i = 0; i < ARRAY_SIZE(embedded_files); i++)
+                if (strcmp(embedded_files[i].url_path, address) == 0)
+                        return &embedded_files[i];
         return NULL;
 }

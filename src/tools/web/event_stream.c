@@ -9,250 +9,253 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LISTENERS_MAX 64
+#define STREAMS_MAX 64
 /* Maximum number of unsent events per stream. Further events are dropped, which the dashboard detects from
  * the gap in the event numbers. */
-#define EVENTS_MAX   32
-#define BLOCK        8192
-#define AGAIN        span_ms(500) /* delay before reconnecting to havend */
-#define VIEW_MAX_AGE span_s(3) /* a cached status is stale after this time; havend sends one every second */
+#define QUEUED_EVENTS_MAX   32
+#define RESPONSE_BLOCK_SIZE 8192
+#define RECONNECT_DELAY     span_ms(500) /* delay before reconnecting to havend */
+#define STATUS_MAX_AGE      span_s(3) /* a cached status is stale after this time; havend sends one every second */
 /* Maximum duration of a stream. The browser then reconnects, and is authorized again. */
-#define LONGEST span_s(300)
+#define STREAM_MAX_DURATION span_s(300)
 
 /* A reference-counted message, shared by the streams that have not sent it yet. */
-struct message {
-        int users;
-        size_t n;
+struct sse_message {
+        int ref_count;
+        size_t length;
         char text[];
 };
 
-struct listener {
-        struct live *live;
+struct event_stream {
+        struct event_stream_hub *hub;
         struct MHD_Connection *connection; /* NULL if the slot is free */
-        bool asleep;                       /* the connection is suspended, because everything has been sent */
-        instant end;
+        bool suspended;                    /* the connection is suspended, because everything has been sent */
+        instant expires_at;
         /* the login that the stream depends on; its name is empty for a trusted client that needs no login */
-        struct identity id;
+        struct web_identity id;
         size_t sent; /* bytes of `queue[0]` that have been sent */
         size_t count;
-        struct message *queue[EVENTS_MAX + 1];
-        struct message *view; /* the newest unsent status, which is sent after the queue */
+        struct sse_message *queue[QUEUED_EVENTS_MAX + 1];
+        struct sse_message *pending_status; /* the newest unsent status, which is sent after the queue */
 };
 
-struct live {
+struct event_stream_hub {
         const char *run_dir;
-        int wires;
-        struct wire views, events;
-        instant due; /* earliest time for the next connection attempt */
-        struct message *view;
-        instant view_received;
-        struct listener listener[LISTENERS_MAX];
+        int epoll_fd;
+        struct web_ipc_connection status_connection, event_connection;
+        instant reconnect_at; /* earliest time for the next connection attempt */
+        struct sse_message *status;
+        instant status_received;
+        struct event_stream stream[STREAMS_MAX];
         int count;
 };
 
-static struct message *use(struct message *m)
+static struct sse_message *message_ref(struct sse_message *m)
 {
         if (m)
-                m->users++;
+                m->ref_count++;
         return m;
 }
 
-static void drop(struct message *m)
+static void message_unref(struct sse_message *m)
 {
-        if (m && --m->users == 0)
+        if (m && --m->ref_count == 0)
                 free(m);
 }
 
 /* Formats a line as a server-sent event. A line of JSON contains no newline, so one data field suffices. */
-static struct message *message_new(const char *line, size_t n)
+static struct sse_message *message_new(const char *line, size_t n)
 {
         /* The field "retry" makes the browser reconnect quickly after the stream ends. */
         static const char before[] = "retry: 200\ndata: ", after[] = "\n\n";
-        struct message *m = malloc(sizeof(*m) + sizeof(before) + n + sizeof(after));
+        struct sse_message *m = malloc(sizeof(*m) + sizeof(before) + n + sizeof(after));
 
         if (!m)
                 return NULL;
-        m->users = 1;
-        m->n = (size_t)(stpcpy(mempcpy(stpcpy(m->text, before), line, n), after) - m->text);
+        m->ref_count = 1;
+        m->length = (size_t)(stpcpy(mempcpy(stpcpy(m->text, before), line, n), after) - m->text);
         return m;
 }
 
-static void wake(struct listener *l)
+static void resume_stream(struct event_stream *l)
 {
-        if (!l->asleep)
+        if (!l->suspended)
                 return;
-        l->asleep = false;
+        l->suspended = false;
         MHD_resume_connection(l->connection);
 }
 
-static void on_view(void *user, char *line, size_t n)
+static void on_status_update(void *user, char *line, size_t n)
 {
-        struct live *live = user;
+        struct event_stream_hub *live = user;
 
-        drop(live->view);
-        live->view = message_new(line, n);
-        live->view_received = instant_now();
-        for (size_t i = 0; i < LISTENERS_MAX; i++) {
-                struct listener *l = &live->listener[i];
+        message_unref(live->status);
+        live->status = message_new(line, n);
+        live->status_received = instant_now();
+        for (size_t i = 0; i < STREAMS_MAX; i++) {
+                struct event_stream *l = &live->stream[i];
                 if (!l->connection)
                         continue;
-                drop(l->view);
-                l->view = use(live->view);
-                wake(l);
+                message_unref(l->pending_status);
+                l->pending_status = message_ref(live->status);
+                resume_stream(l);
         }
 }
 
 static void on_event(void *user, char *line, size_t n)
 {
-        struct live *live = user;
-        struct message *m = message_new(line, n);
+        struct event_stream_hub *live = user;
+        struct sse_message *m = message_new(line, n);
 
-        for (size_t i = 0; m && i < LISTENERS_MAX; i++) {
-                struct listener *l = &live->listener[i];
-                if (!l->connection || l->count > EVENTS_MAX)
+        for (size_t i = 0; m && i < STREAMS_MAX; i++) {
+                struct event_stream *l = &live->stream[i];
+                if (!l->connection || l->count > QUEUED_EVENTS_MAX)
                         continue;
-                l->queue[l->count++] = use(m);
-                wake(l);
+                l->queue[l->count++] = message_ref(m);
+                resume_stream(l);
         }
-        drop(m);
+        message_unref(m);
 }
 
-static void close_wires(struct live *l)
+static void unsubscribe_from_havend(struct event_stream_hub *l)
 {
-        wire_close(&l->views);
-        wire_close(&l->events);
-        drop(l->view);
-        l->view = NULL;
-        l->due = instant_add(instant_now(), AGAIN);
+        web_ipc_close(&l->status_connection);
+        web_ipc_close(&l->event_connection);
+        message_unref(l->status);
+        l->status = NULL;
+        l->reconnect_at = instant_add(instant_now(), RECONNECT_DELAY);
 }
 
 /* Handles the loss of havend, and notifies the browsers that their data is outdated. */
-static void on_end(void *user)
+static void on_havend_disconnected(void *user)
 {
         static const char lost[] = "{\"lost\":true}";
-        struct live *l = user;
+        struct event_stream_hub *l = user;
 
-        close_wires(l);
+        unsubscribe_from_havend(l);
         on_event(l, (char *)lost, sizeof(lost) - 1);
 }
 
-struct live *live_new(const char *run_dir, int wires)
+struct event_stream_hub *web_stream_hub_new(const char *run_dir, int wires)
 {
-        struct live *l = calloc(1, sizeof(*l));
+        struct event_stream_hub *l = calloc(1, sizeof(*l));
 
         if (!l)
                 return NULL;
         l->run_dir = run_dir;
-        l->wires = wires;
-        l->views = (struct wire){.fd = -1, .on_line = on_view, .on_end = on_end, .user = l};
-        l->events = (struct wire){.fd = -1, .on_line = on_event, .on_end = on_end, .user = l};
+        l->epoll_fd = wires;
+        l->status_connection = (struct web_ipc_connection){
+                .fd = -1, .on_line = on_status_update, .on_close = on_havend_disconnected, .user = l};
+        l->event_connection = (struct web_ipc_connection){
+                .fd = -1, .on_line = on_event, .on_close = on_havend_disconnected, .user = l};
         return l;
 }
 
-static bool is_followed(const struct live *l)
+static bool is_subscribed(const struct event_stream_hub *l)
 {
-        return l->views.fd != -1;
+        return l->status_connection.fd != -1;
 }
 
-static void follow(struct live *l)
+static void subscribe_to_havend(struct event_stream_hub *l)
 {
-        if (wire_open(&l->views, l->wires, l->run_dir, "{\"command\": \"watch\"}\n") != 0 ||
-            wire_open(&l->events, l->wires, l->run_dir,
-                      "{\"command\": \"events\", \"follow\": true, \"count\": 0}\n") != 0)
-                close_wires(l);
+        if (web_ipc_open(&l->status_connection, l->epoll_fd, l->run_dir, "{\"command\": \"watch\"}\n") != 0 ||
+            web_ipc_open(&l->event_connection, l->epoll_fd, l->run_dir,
+                         "{\"command\": \"events\", \"follow\": true, \"count\": 0}\n") != 0)
+                unsubscribe_from_havend(l);
 }
 
 /* Returns the next message for a stream, or NULL if everything has been sent. */
-static struct message *next(struct listener *l)
+static struct sse_message *next_message(struct event_stream *l)
 {
-        if (l->count == 0 && l->view) {
-                l->queue[l->count++] = l->view;
-                l->view = NULL;
+        if (l->count == 0 && l->pending_status) {
+                l->queue[l->count++] = l->pending_status;
+                l->pending_status = NULL;
         }
         return l->count ? l->queue[0] : NULL;
 }
 
-static ssize_t on_room(void *user, uint64_t position, char *to, size_t room)
+static ssize_t on_stream_writable(void *user, uint64_t position, char *to, size_t room)
 {
-        struct listener *l = user;
-        struct message *m = next(l);
+        struct event_stream *l = user;
+        struct sse_message *m = next_message(l);
 
-        if (l->sent == 0 &&
-            (instant_reached(instant_now(), l->end) || (l->id.name[0] && !identity_is_valid(&l->id))))
+        if (l->sent == 0 && (instant_reached(instant_now(), l->expires_at) ||
+                             (l->id.name[0] && !web_identity_is_valid(&l->id))))
                 return MHD_CONTENT_READER_END_OF_STREAM;
         if (!m) {
-                l->asleep = true;
+                l->suspended = true;
                 MHD_suspend_connection(l->connection);
                 return 0;
         }
-        size_t n = m->n - l->sent < room ? m->n - l->sent : room;
+        size_t n = m->length - l->sent < room ? m->length - l->sent : room;
         memcpy(to, m->text + l->sent, n);
         l->sent += n;
-        if (l->sent == m->n) {
-                drop(m);
+        if (l->sent == m->length) {
+                message_unref(m);
                 l->count--;
-                memmove(l->queue, l->queue + 1, l->count * sizeof(struct message *));
+                memmove(l->queue, l->queue + 1, l->count * sizeof(struct sse_message *));
                 l->sent = 0;
         }
         return (ssize_t)n;
 }
 
-static void on_gone(void *user)
+static void on_stream_closed(void *user)
 {
-        struct listener *l = user;
-        struct live *live = l->live;
+        struct event_stream *l = user;
+        struct event_stream_hub *live = l->hub;
 
         for (size_t i = 0; i < l->count; i++)
-                drop(l->queue[i]);
-        drop(l->view);
-        *l = (struct listener){0};
-        if (--live->count == 0 && is_followed(live)) {
-                close_wires(live);
-                live->due = INSTANT_LONG_AGO;
+                message_unref(l->queue[i]);
+        message_unref(l->pending_status);
+        *l = (struct event_stream){0};
+        if (--live->count == 0 && is_subscribed(live)) {
+                unsubscribe_from_havend(live);
+                live->reconnect_at = INSTANT_LONG_AGO;
         }
 }
 
-struct MHD_Response *live_listen(struct live *live, struct MHD_Connection *c, const struct identity *id)
+struct MHD_Response *web_stream_open(struct event_stream_hub *live, struct MHD_Connection *c,
+                                     const struct web_identity *id)
 {
-        struct listener *l = live->listener;
+        struct event_stream *l = live->stream;
 
-        while (l < live->listener + LISTENERS_MAX && l->connection)
+        while (l < live->stream + STREAMS_MAX && l->connection)
                 l++;
-        if (l == live->listener + LISTENERS_MAX)
+        if (l == live->stream + STREAMS_MAX)
                 return NULL;
-        bool stale = instant_reached(instant_now(), instant_add(live->view_received, VIEW_MAX_AGE));
-        *l = (struct listener){.live = live,
-                               .connection = c,
-                               .end = instant_add(instant_now(), LONGEST),
-                               .view = stale ? NULL : use(live->view)};
+        bool stale = instant_reached(instant_now(), instant_add(live->status_received, STATUS_MAX_AGE));
+        *l = (struct event_stream){.hub = live,
+                                   .connection = c,
+                                   .expires_at = instant_add(instant_now(), STREAM_MAX_DURATION),
+                                   .pending_status = stale ? NULL : message_ref(live->status)};
         if (id)
                 l->id = *id;
-        struct MHD_Response *r =
-                MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK, on_room, l, on_gone);
+        struct MHD_Response *r = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, RESPONSE_BLOCK_SIZE,
+                                                                   on_stream_writable, l, on_stream_closed);
         if (!r) {
-                drop(l->view);
-                *l = (struct listener){0};
+                message_unref(l->pending_status);
+                *l = (struct event_stream){0};
                 return NULL;
         }
         live->count++;
         return r;
 }
 
-void live_end(struct live *live)
+void web_stream_close_all(struct event_stream_hub *live)
 {
-        for (size_t i = 0; i < LISTENERS_MAX; i++) {
-                live->listener[i].end = INSTANT_LONG_AGO;
-                wake(&live->listener[i]);
+        for (size_t i = 0; i < STREAMS_MAX; i++) {
+                live->stream[i].expires_at = INSTANT_LONG_AGO;
+                resume_stream(&live->stream[i]);
         }
 }
 
-int live_turn(struct live *l)
+int web_stream_ensure_subscribed(struct event_stream_hub *l)
 {
         instant now = instant_now();
 
-        if (l->count == 0 || is_followed(l))
+        if (l->count == 0 || is_subscribed(l))
                 return -1;
-        if (instant_reached(now, l->due))
-                follow(l);
-        return is_followed(l) ? -1 : (int)span_to_ms(span_between(now, l->due)) + 1;
+        if (instant_reached(now, l->reconnect_at))
+                subscribe_to_havend(l);
+        return is_subscribed(l) ? -1 : (int)span_to_ms(span_between(now, l->reconnect_at)) + 1;
 }

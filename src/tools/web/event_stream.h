@@ -8,16 +8,17 @@
 
 #include <microhttpd.h>
 
-struct live;
+struct event_stream_hub;
 
-/* Creates the state for all streams. `run_dir` must stay valid, and `wires` is the result of wires_new().
+/* Creates the state for all streams. `run_dir` must stay valid, and `wires` is the result of web_ipc_create_epoll().
  * Returns NULL if out of memory. */
-struct live *live_new(const char *run_dir, int wires);
+struct event_stream_hub *web_stream_hub_new(const char *run_dir, int wires);
 /* Returns a streaming response, which the caller must queue exactly once. Returns NULL if there are too many
  * streams or no memory. If `id` is not NULL, the stream ends when that login does. */
-struct MHD_Response *live_listen(struct live *l, struct MHD_Connection *c, const struct identity *id);
+struct MHD_Response *web_stream_open(struct event_stream_hub *l, struct MHD_Connection *c,
+                                     const struct web_identity *id);
 /* Connects to havend if a stream needs it. Returns the time in ms until the next attempt, or -1 if none is
  * needed. */
-int live_turn(struct live *l);
+int web_stream_ensure_subscribed(struct event_stream_hub *l);
 /* Ends all streams; browsers then connect again. */
-void live_end(struct live *live);
+void web_stream_close_all(struct event_stream_hub *live);

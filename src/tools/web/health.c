@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DEFAULT_LAG span_s(30)
+#define DEFAULT_LAG_LIMIT span_s(30)
 
 struct lag_limit {
         span time;
@@ -20,16 +20,16 @@ struct lag_limit {
         bool bytes;     /* the amount was given with a unit of size */
 };
 
-static const struct health_answer bad_lag = {
+static const struct health_response invalid_lag_response = {
         MHD_HTTP_BAD_REQUEST,
         "invalid value for 'lag'; use a duration such as 5s, a size such as 16MB, or a whole number"};
 
-static struct health_answer unavailable(const char *text)
+static struct health_response unavailable_response(const char *text)
 {
-        return (struct health_answer){MHD_HTTP_SERVICE_UNAVAILABLE, text};
+        return (struct health_response){MHD_HTTP_SERVICE_UNAVAILABLE, text};
 }
 
-static bool parse_amount(const char *text, struct lag_limit *limit)
+static bool parse_lag_amount(const char *text, struct lag_limit *limit)
 {
         static const struct {
                 const char *name;
@@ -42,7 +42,7 @@ static bool parse_amount(const char *text, struct lag_limit *limit)
         long long number = strtoll(text, &unit, 10);
         if (!isdigit((unsigned char)text[0]) || errno)
                 return false;
-        for (size_t i = 0; i < COUNT(units); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(units); i++)
                 if (strcasecmp(unit, units[i].name) == 0 && number <= INT64_MAX >> units[i].shift) {
                         limit->amount = number << units[i].shift;
                         limit->bytes = unit[0] != '\0';
@@ -51,26 +51,27 @@ static bool parse_amount(const char *text, struct lag_limit *limit)
         return false;
 }
 
-static bool parse_limit(const char *text, struct lag_limit *ret_limit)
+static bool parse_lag_limit(const char *text, struct lag_limit *ret_limit)
 {
-        *ret_limit = (struct lag_limit){.time = DEFAULT_LAG, .amount = -1};
-        return !text || parse_amount(text, ret_limit) || span_parse(text, &ret_limit->time) == 0;
+        *ret_limit = (struct lag_limit){.time = DEFAULT_LAG_LIMIT, .amount = -1};
+        return !text || parse_lag_amount(text, ret_limit) || span_parse(text, &ret_limit->time) == 0;
 }
 
-struct health_answer health_check_lag(const char *lag)
+struct health_response web_validate_lag_limit(const char *lag)
 {
         struct lag_limit limit;
 
-        return parse_limit(lag, &limit) ? (struct health_answer){MHD_HTTP_OK, "valid"} : bad_lag;
+        return parse_lag_limit(lag, &limit) ? (struct health_response){MHD_HTTP_OK, "valid"}
+                                            : invalid_lag_response;
 }
 
 /* Returns an integer member, or -1 if the member is missing. */
-static int64_t number_of(const json_t *object, const char *key)
+static int64_t get_integer_field(const json_t *object, const char *key)
 {
         return json_get_integer_or(object, key, -1);
 }
 
-static const json_t *find(const json_t *list, const char *key, const char *name)
+static const json_t *find_by_field(const json_t *list, const char *key, const char *name)
 {
         for (size_t i = 0; i < json_array_size(list); i++)
                 if (json_has_string(json_array_get(list, i), key, name))
@@ -78,7 +79,7 @@ static const json_t *find(const json_t *list, const char *key, const char *name)
         return NULL;
 }
 
-static const char *self_of(const json_t *view)
+static const char *local_node_name(const json_t *view)
 {
         return json_string_value(json_object_get(view, "self"));
 }
@@ -88,17 +89,17 @@ static bool has_quorum(const json_t *view)
         return json_is_true(json_object_get(json_object_get(view, "quorum"), "held"));
 }
 
-static struct health_answer compare_lag(const json_t *copy, const struct lag_limit *limit)
+static struct health_response check_lag_limit(const json_t *copy, const struct lag_limit *limit)
 {
-        int64_t lag_us = number_of(copy, "lag_us"), amount = number_of(copy, "behind");
+        int64_t lag_us = get_integer_field(copy, "lag_us"), amount = get_integer_field(copy, "behind");
 
         if (lag_us < 0 || (limit->amount >= 0 && amount < 0))
-                return unavailable("the replication lag is unknown");
+                return unavailable_response("the replication lag is unknown");
         if (lag_us > limit->time.us || (limit->amount >= 0 && amount > limit->amount))
-                return unavailable("the replication lag exceeds the limit");
-        return (struct health_answer){MHD_HTTP_OK, json_is_true(json_object_get(copy, "counts"))
-                                                           ? "synchronous replica"
-                                                           : "asynchronous replica"};
+                return unavailable_response("the replication lag exceeds the limit");
+        return (struct health_response){MHD_HTTP_OK, json_is_true(json_object_get(copy, "counts"))
+                                                             ? "synchronous replica"
+                                                             : "asynchronous replica"};
 }
 
 /* Returns true if `copy` is an asynchronous replica and the request allows such a replica to be used. A
@@ -108,45 +109,45 @@ static struct health_answer compare_lag(const json_t *copy, const struct lag_lim
 static bool accepts_asynchronous(const json_t *copy, const char *lag, const struct lag_limit *limit)
 {
         return json_is_true(json_object_get(copy, "asynchronous")) && lag &&
-               (limit->amount < 0 || number_of(copy, "delay_us") <= 0);
+               (limit->amount < 0 || get_integer_field(copy, "delay_us") <= 0);
 }
 
-struct health_answer health_of_replica(const json_t *view, const char *group, const char *lag)
+struct health_response web_replica_health(const json_t *view, const char *group, const char *lag)
 {
-        const json_t *found = find(json_object_get(view, "groups"), "name", group);
-        const json_t *copy = find(json_object_get(found, "copies"), "node", self_of(view));
+        const json_t *found = find_by_field(json_object_get(view, "groups"), "name", group);
+        const json_t *copy = find_by_field(json_object_get(found, "copies"), "node", local_node_name(view));
         struct lag_limit limit;
 
-        if (!parse_limit(lag, &limit))
-                return bad_lag;
+        if (!parse_lag_limit(lag, &limit))
+                return invalid_lag_response;
         if (!view)
-                return unavailable("havend does not respond");
+                return unavailable_response("havend does not respond");
         if (!found)
-                return (struct health_answer){MHD_HTTP_NOT_FOUND, "there is no such group"};
+                return (struct health_response){MHD_HTTP_NOT_FOUND, "there is no such group"};
         if (copy && limit.bytes && !json_has_string(copy, "unit", "bytes"))
-                return (struct health_answer){
+                return (struct health_response){
                         MHD_HTTP_BAD_REQUEST,
                         "invalid value for 'lag': this database measures replication lag in transactions, "
                         "not in bytes; use a number without a unit, or a duration"};
         if (!has_quorum(view))
-                return unavailable("this node has no quorum");
+                return unavailable_response("this node has no quorum");
         if (!json_has_string(copy, "role", "follows") ||
             !(json_is_true(json_object_get(copy, "counts")) || accepts_asynchronous(copy, lag, &limit)))
-                return unavailable("not a synchronous replica");
+                return unavailable_response("not a synchronous replica");
         /* A havend of an earlier release, recognized by the missing member "health", does not report the lag.
          * Accept its synchronous replica, unless the client has given a limit. */
         if (!lag && !json_object_get(view, "health"))
-                return (struct health_answer){MHD_HTTP_OK, "synchronous replica"};
-        return compare_lag(copy, &limit);
+                return (struct health_response){MHD_HTTP_OK, "synchronous replica"};
+        return check_lag_limit(copy, &limit);
 }
 
-struct health_answer health_of_node(const json_t *view)
+struct health_response web_node_health(const json_t *view)
 {
-        const json_t *node = find(json_object_get(view, "nodes"), "name", self_of(view));
+        const json_t *node = find_by_field(json_object_get(view, "nodes"), "name", local_node_name(view));
 
         if (!view)
-                return unavailable("havend does not respond");
+                return unavailable_response("havend does not respond");
         if (!json_has_string(node, "state", "online") || !has_quorum(view))
-                return unavailable("this node is offline, in standby or without a quorum");
-        return (struct health_answer){MHD_HTTP_OK, "online, with a quorum"};
+                return unavailable_response("this node is offline, in standby or without a quorum");
+        return (struct health_response){MHD_HTTP_OK, "online, with a quorum"};
 }

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-struct health_answer {
+struct health_response {
         unsigned status; /* HTTP status code */
         const char *text;
 };
@@ -12,9 +12,9 @@ struct health_answer {
 /* Returns status 200 if this node's replica in `group` may receive read queries. `view` is the cluster
  * status, or NULL if havend does not respond. `lag` is the client's limit for the replication lag, or
  * NULL. */
-struct health_answer health_of_replica(const json_t *view, const char *group, const char *lag);
+struct health_response web_replica_health(const json_t *view, const char *group, const char *lag);
 /* Returns status 200 if this node is online and has quorum. */
-struct health_answer health_of_node(const json_t *view);
+struct health_response web_node_health(const json_t *view);
 /* Validates a limit for the replication lag. Returns status 200 if `lag` is NULL, a duration or an amount,
  * and status 400 otherwise. */
-struct health_answer health_check_lag(const char *lag);
+struct health_response web_validate_lag_limit(const char *lag);

@@ -13,19 +13,19 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define ROOM_FIRST 4096
-#define AT_ONCE    16
+#define INITIAL_BUFFER_SIZE 4096
+#define EPOLL_BATCH_SIZE    16
 
-int wires_new(void)
+int web_ipc_create_epoll(void)
 {
         return epoll_create1(EPOLL_CLOEXEC);
 }
 
-static int talk(int fd, const char *run_dir, const char *request)
+static int connect_and_send(int fd, const char *run_dir, const char *request)
 {
         struct sockaddr_un address = {.sun_family = AF_UNIX};
         size_t n = strlen(request);
-        int used = snprintf(address.sun_path, sizeof(address.sun_path), "%s/" PATH_VIEW, run_dir);
+        int used = snprintf(address.sun_path, sizeof(address.sun_path), "%s/" PATH_VIEW_SOCKET, run_dir);
 
         if (used >= (int)sizeof(address.sun_path))
                 return -ENAMETOOLONG;
@@ -34,7 +34,7 @@ static int talk(int fd, const char *run_dir, const char *request)
         return send(fd, request, n, MSG_NOSIGNAL) == (ssize_t)n ? 0 : -EPIPE;
 }
 
-int wire_take(struct wire *w, int wires, int fd)
+int web_ipc_attach_fd(struct web_ipc_connection *w, int wires, int fd)
 {
         struct epoll_event event = {.events = EPOLLIN, .data.ptr = w};
 
@@ -42,54 +42,54 @@ int wire_take(struct wire *w, int wires, int fd)
         if (epoll_ctl(wires, EPOLL_CTL_ADD, fd, &event) == 0)
                 return 0;
         int error = -errno;
-        wire_close(w);
+        web_ipc_close(w);
         return error;
 }
 
-int wire_open(struct wire *w, int wires, const char *run_dir, const char *request)
+int web_ipc_open(struct web_ipc_connection *w, int wires, const char *run_dir, const char *request)
 {
         int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
         if (fd == -1)
                 return -errno;
-        int error = talk(fd, run_dir, request);
+        int error = connect_and_send(fd, run_dir, request);
         if (!error)
-                return wire_take(w, wires, fd);
+                return web_ipc_attach_fd(w, wires, fd);
         close(fd);
         return error;
 }
 
-void wire_close(struct wire *w)
+void web_ipc_close(struct web_ipc_connection *w)
 {
         if (w->fd != -1)
                 close(w->fd);
         w->fd = -1;
-        free(w->text);
-        w->text = NULL;
-        w->used = w->room = 0;
+        free(w->buffer);
+        w->buffer = NULL;
+        w->used = w->capacity = 0;
 }
 
 /* Enlarges the buffer if it is full. Returns false if it cannot grow any further. */
-static bool grow(struct wire *w)
+static bool grow_buffer(struct web_ipc_connection *w)
 {
-        size_t room = w->room ? 2 * w->room : ROOM_FIRST;
+        size_t room = w->capacity ? 2 * w->capacity : INITIAL_BUFFER_SIZE;
 
-        if (w->used < w->room)
+        if (w->used < w->capacity)
                 return true;
-        char *text = room <= WIRE_LINE_MAX ? realloc(w->text, room) : NULL;
+        char *text = room <= WEB_IPC_LINE_MAX ? realloc(w->buffer, room) : NULL;
         if (!text)
                 return false;
-        w->text = text;
-        w->room = room;
+        w->buffer = text;
+        w->capacity = room;
         return true;
 }
 
 /* Passes each complete line to the callback. `fresh` is the number of bytes just received. The callback may
  * close the wire, and even reopen it for another request. */
-static void deliver(struct wire *w, size_t fresh)
+static void deliver_lines(struct web_ipc_connection *w, size_t fresh)
 {
         size_t done = 0;
-        char *text = w->text, *end;
+        char *text = w->buffer, *end;
 
         for (size_t from = w->used - fresh; (end = memchr(text + from, '\n', w->used - from)); from = done) {
                 int fd = w->fd;
@@ -97,34 +97,34 @@ static void deliver(struct wire *w, size_t fresh)
                 size_t begin = done;
                 done = (size_t)(end - text) + 1;
                 w->on_line(w->user, text + begin, done - begin - 1);
-                if (w->fd != fd || w->text != text)
+                if (w->fd != fd || w->buffer != text)
                         return;
         }
         w->used -= done;
-        memmove(w->text, w->text + done, w->used);
+        memmove(w->buffer, w->buffer + done, w->used);
 }
 
-static void read_some(struct wire *w)
+static void read_available_data(struct web_ipc_connection *w)
 {
-        ssize_t n = grow(w) ? recv(w->fd, w->text + w->used, w->room - w->used, 0) : 0;
+        ssize_t n = grow_buffer(w) ? recv(w->fd, w->buffer + w->used, w->capacity - w->used, 0) : 0;
 
         if (n > 0) {
                 w->used += (size_t)n;
-                deliver(w, (size_t)n);
+                deliver_lines(w, (size_t)n);
         } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
-                wire_close(w);
-                w->on_end(w->user);
+                web_ipc_close(w);
+                w->on_close(w->user);
         }
 }
 
-void wires_turn(int wires)
+void web_ipc_dispatch(int wires)
 {
-        struct epoll_event event[AT_ONCE];
-        int n = epoll_wait(wires, event, AT_ONCE, 0);
+        struct epoll_event event[EPOLL_BATCH_SIZE];
+        int n = epoll_wait(wires, event, EPOLL_BATCH_SIZE, 0);
 
         for (int i = 0; i < n; i++) {
-                struct wire *w = event[i].data.ptr;
+                struct web_ipc_connection *w = event[i].data.ptr;
                 if (w->fd != -1) /* An earlier callback may have closed this wire. */
-                        read_some(w);
+                        read_available_data(w);
         }
 }

@@ -5,28 +5,28 @@
 #include <stddef.h>
 
 /* Maximum size of a response line. A table of 10,000 real servers takes 4 MiB. */
-#define WIRE_LINE_MAX (8 * 1024 * 1024)
+#define WEB_IPC_LINE_MAX (8 * 1024 * 1024)
 
-struct wire {
+struct web_ipc_connection {
         int fd; /* -1 if closed */
         /* Called for each line, with its newline replaced by a NUL. May close the wire. */
         void (*on_line)(void *user, char *line, size_t n);
         /* Called when the connection has ended or failed. The wire is already closed. */
-        void (*on_end)(void *user);
+        void (*on_close)(void *user);
         void *user;
-        char *text; /* buffer for incomplete lines */
-        size_t used, room;
+        char *buffer; /* buffer for incomplete lines */
+        size_t used, capacity;
 };
 
-/* Returns an epoll descriptor that is readable when wires_turn() has work to do, or -1 on failure. */
-int wires_new(void);
+/* Returns an epoll descriptor that is readable when web_ipc_dispatch() has work to do, or -1 on failure. */
+int web_ipc_create_epoll(void);
 /* Reads the available data on all wires, and calls their callbacks. */
-void wires_turn(int wires);
+void web_ipc_dispatch(int wires);
 
 /* Connects to havend and sends `request`, which consists of complete lines. The wire must be closed, and its
  * callbacks must be set. Returns 0 or a negative errno. */
-int wire_open(struct wire *w, int wires, const char *run_dir, const char *request);
-/* Like wire_open(), but uses a socket that is already connected. Takes ownership of `fd`. */
-int wire_take(struct wire *w, int wires, int fd);
+int web_ipc_open(struct web_ipc_connection *w, int wires, const char *run_dir, const char *request);
+/* Like web_ipc_open(), but uses a socket that is already connected. Takes ownership of `fd`. */
+int web_ipc_attach_fd(struct web_ipc_connection *w, int wires, int fd);
 /* Closes the wire. Safe to call on a closed wire. */
-void wire_close(struct wire *w);
+void web_ipc_close(struct web_ipc_connection *w);

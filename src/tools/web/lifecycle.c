@@ -17,18 +17,18 @@
 #include <unistd.h>
 
 #define PID_FILE          "web.pid"
-#define PID_TEXT          12
-#define REPORT_EVERY      span_s(5)
+#define PID_TEXT_SIZE     12
+#define REPORT_INTERVAL   span_s(5)
 #define SUCCESSOR_TIMEOUT span_s(10)
 #define SUCCESSOR_POLL_MS 10
 
 static int pid_fd = -1;
-static char failure[240];
+static char first_error[240];
 static instant next_report;
-static bool core_gone;
-static instant deadline; /* when to stop waiting for a successor, once haven-core is gone */
+static bool core_disconnected;
+static instant successor_deadline; /* when to stop waiting for a successor, once haven-core is gone */
 
-void lifecycle_open(const char *run_dir)
+void web_lifecycle_init(const char *run_dir)
 {
         char path[PATH_MAX];
 
@@ -40,31 +40,31 @@ void lifecycle_open(const char *run_dir)
                         path, strerror(errno));
 }
 
-static void report(void)
+static void send_status_report(void)
 {
-        const char *text = failure[0] ? failure : "ok";
+        const char *text = first_error[0] ? first_error : "ok";
 
         (void)send(LIFECYCLE_FD, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL);
-        next_report = instant_add(instant_now(), REPORT_EVERY);
+        next_report = instant_add(instant_now(), REPORT_INTERVAL);
 }
 
-void lifecycle_fail(const char *format, ...)
+void web_lifecycle_report_error(const char *format, ...)
 {
-        char text[sizeof(failure)];
+        char text[sizeof(first_error)];
         va_list args;
 
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
         log_error("web: %s", text);
-        if (failure[0] == '\0')
-                text_copy(failure, sizeof(failure), text);
-        report();
+        if (first_error[0] == '\0')
+                text_copy(first_error, sizeof(first_error), text);
+        send_status_report();
 }
 
-void lifecycle_ready(void)
+void web_lifecycle_announce_ready(void)
 {
-        char text[PID_TEXT];
+        char text[PID_TEXT_SIZE];
         size_t n = text_format(text, sizeof(text), "%10d\n", (int)getpid());
 
         if (pid_fd == -1 || pwrite(pid_fd, text, n, 0) == (ssize_t)n)
@@ -75,12 +75,12 @@ void lifecycle_ready(void)
 
 static bool has_successor(void)
 {
-        char text[PID_TEXT] = "";
+        char text[PID_TEXT_SIZE] = "";
 
         return pread(pid_fd, text, sizeof(text) - 1, 0) <= 0 || strtol(text, NULL, 10) != getpid();
 }
 
-void lifecycle_core_gone(void)
+void web_lifecycle_on_core_closed(void)
 {
         char byte;
         ssize_t n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
@@ -89,22 +89,22 @@ void lifecycle_core_gone(void)
          * Try again, because a final packet may still be queued. */
         if (n == -1)
                 n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
-        core_gone = true;
-        deadline = n > 0 ? INSTANT_LONG_AGO : instant_add(instant_now(), SUCCESSOR_TIMEOUT);
+        core_disconnected = true;
+        successor_deadline = n > 0 ? INSTANT_LONG_AGO : instant_add(instant_now(), SUCCESSOR_TIMEOUT);
 }
 
-int lifecycle_turn(void)
+int web_lifecycle_poll(void)
 {
         instant now = instant_now();
 
-        if (core_gone)
-                return instant_reached(now, deadline) || has_successor() ? -1 : SUCCESSOR_POLL_MS;
+        if (core_disconnected)
+                return instant_reached(now, successor_deadline) || has_successor() ? -1 : SUCCESSOR_POLL_MS;
         if (instant_reached(now, next_report))
-                report();
+                send_status_report();
         return (int)span_to_ms(span_between(now, next_report));
 }
 
-bool lifecycle_hands_over(void)
+bool web_lifecycle_is_handing_over(void)
 {
-        return core_gone && !instant_reached(instant_now(), deadline) && has_successor();
+        return core_disconnected && !instant_reached(instant_now(), successor_deadline) && has_successor();
 }

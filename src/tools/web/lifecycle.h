@@ -13,17 +13,17 @@
 
 /* Opens the PID file through which a successor announces itself. Call before dropping privileges. If this
  * call is omitted or fails, the process does not wait for a successor. */
-void lifecycle_open(const char *run_dir);
+void web_lifecycle_init(const char *run_dir);
 /* Logs an error, and sends it to haven-core in place of "ok" in this and all later reports. If there are
  * several errors, only the first is reported to haven-core. */
-void lifecycle_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void web_lifecycle_report_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Tells the previous haven-web that this process serves requests. */
-void lifecycle_ready(void);
+void web_lifecycle_announce_ready(void);
 /* Handles the end of the connection to haven-core. Call when LIFECYCLE_FD is readable, and do not poll the
  * descriptor afterwards. */
-void lifecycle_core_gone(void);
+void web_lifecycle_on_core_closed(void);
 /* Sends the periodic report, or checks for a successor. Returns the time in ms until the next call is due, or
  * -1 if the process must end. */
-int lifecycle_turn(void);
+int web_lifecycle_poll(void);
 /* Returns true if the process is ending because a successor has taken over. */
-bool lifecycle_hands_over(void);
+bool web_lifecycle_is_handing_over(void);

@@ -16,12 +16,12 @@ static const char *const group_states[] = {"started", "starting", "stopping", "s
 static const char *const health_states[] = {"ok", "warning", "critical", "unknown", NULL};
 static const char *const severities[] = {"warning", "redundancy-lost", "service-down", NULL};
 
-static void begin(FILE *to, const char *name, const char *type, const char *help)
+static void print_metric_header(FILE *to, const char *name, const char *type, const char *help)
 {
         fprintf(to, "# HELP haven_%s %s\n# TYPE haven_%s %s\n", name, help, name, type);
 }
 
-static void label(FILE *to, const char *before, const char *name, const char *value)
+static void print_label(FILE *to, const char *before, const char *name, const char *value)
 {
         fprintf(to, "%s%s=\"", before, name);
         for (const char *c = value; *c; c++) {
@@ -37,47 +37,48 @@ static void label(FILE *to, const char *before, const char *name, const char *va
 
 /* Prints one sample in the form haven_NAME{A="x",B="y"} VALUE. If `b` is NULL, there is only one label; if
  * `a` is also NULL, there is none. */
-static void line(FILE *to, const char *name, const char *a, const char *x, const char *b, const char *y,
-                 double value)
+static void print_sample(FILE *to, const char *name, const char *a, const char *x, const char *b,
+                         const char *y, double value)
 {
         fprintf(to, "haven_%s", name);
         if (a)
-                label(to, "{", a, x);
+                print_label(to, "{", a, x);
         if (b)
-                label(to, ",", b, y);
+                print_label(to, ",", b, y);
         fprintf(to, "%s %.15g\n", a ? "}" : "", value);
 }
 
-static void single(FILE *to, const char *name, const char *help, double value)
+static void print_gauge(FILE *to, const char *name, const char *help, double value)
 {
-        begin(to, name, "gauge", help);
-        line(to, name, NULL, NULL, NULL, NULL, value);
+        print_metric_header(to, name, "gauge", help);
+        print_sample(to, name, NULL, NULL, NULL, NULL, value);
 }
 
 static void print_cluster(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");
 
-        begin(to, "info", "gauge", "The haven version, the cluster name and the node name, as labels.");
+        print_metric_header(to, "info", "gauge",
+                            "The haven version, the cluster name and the node name, as labels.");
         fputs("haven_info", to);
-        label(to, "{", "version", json_get_string(view, "version"));
-        label(to, ",", "cluster", json_get_string(view, "cluster"));
-        label(to, ",", "node", json_get_string(view, "self"));
+        print_label(to, "{", "version", json_get_string(view, "version"));
+        print_label(to, ",", "cluster", json_get_string(view, "cluster"));
+        print_label(to, ",", "node", json_get_string(view, "self"));
         fputs("} 1\n", to);
-        single(to, "quorum", "Whether this node is part of a quorum.",
-               json_is_true(json_object_get(quorum, "held")));
-        single(to, "votes", "Number of votes that are currently available.",
-               (double)json_get_integer(quorum, "votes"));
-        single(to, "votes_needed", "Number of votes required for a quorum.",
-               (double)json_get_integer(quorum, "needed"));
-        single(to, "heartbeat_seconds", "Heartbeat interval in effect.",
-               (double)json_get_integer(json_object_get(view, "speed"), "heartbeat_us") / 1e6);
-        single(to, "dead_seconds", "Failure timeout in effect.",
-               (double)json_get_integer(json_object_get(view, "speed"), "dead_us") / 1e6);
-        single(to, "maintenance", "Whether maintenance mode is on.",
-               json_is_true(json_object_get(json_object_get(view, "maintenance"), "on")));
-        single(to, "alerts_waiting", "Number of alerts that have not been delivered yet.",
-               (double)json_get_integer(json_object_get(view, "alerts"), "waiting"));
+        print_gauge(to, "quorum", "Whether this node is part of a quorum.",
+                    json_is_true(json_object_get(quorum, "held")));
+        print_gauge(to, "votes", "Number of votes that are currently available.",
+                    (double)json_get_integer(quorum, "votes"));
+        print_gauge(to, "votes_needed", "Number of votes required for a quorum.",
+                    (double)json_get_integer(quorum, "needed"));
+        print_gauge(to, "heartbeat_seconds", "Heartbeat interval in effect.",
+                    (double)json_get_integer(json_object_get(view, "speed"), "heartbeat_us") / 1e6);
+        print_gauge(to, "dead_seconds", "Failure timeout in effect.",
+                    (double)json_get_integer(json_object_get(view, "speed"), "dead_us") / 1e6);
+        print_gauge(to, "maintenance", "Whether maintenance mode is on.",
+                    json_is_true(json_object_get(json_object_get(view, "maintenance"), "on")));
+        print_gauge(to, "alerts_waiting", "Number of alerts that have not been delivered yet.",
+                    (double)json_get_integer(json_object_get(view, "alerts"), "waiting"));
 }
 
 static void print_problem(const json_t *problem, FILE *to)
@@ -86,7 +87,7 @@ static void print_problem(const json_t *problem, FILE *to)
 
         fputs("haven_problem", to);
         for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
-                label(to, i == 0 ? "{" : ",", labels[i], json_get_string(problem, labels[i]));
+                print_label(to, i == 0 ? "{" : ",", labels[i], json_get_string(problem, labels[i]));
         fputs("} 1\n", to);
 }
 
@@ -104,16 +105,19 @@ static void print_health(const json_t *view, FILE *to)
         const json_t *problems = json_object_get(view, "problems");
         const char *health = problems ? json_get_string(view, "health") : "unknown";
 
-        begin(to, "health", "gauge", "The health of the cluster, as 'haven health' reports it.");
+        print_metric_header(to, "health", "gauge",
+                            "The health of the cluster, as 'haven health' reports it.");
         for (const char *const *s = health_states; *s; s++)
-                line(to, "health", "state", *s, NULL, NULL, strcmp(health, *s) == 0);
+                print_sample(to, "health", "state", *s, NULL, NULL, strcmp(health, *s) == 0);
         if (!problems) /* A havend of an earlier release reports no problems. */
                 return;
-        begin(to, "problems", "gauge", "Number of confirmed problems in the cluster, by severity.");
+        print_metric_header(to, "problems", "gauge",
+                            "Number of confirmed problems in the cluster, by severity.");
         for (const char *const *s = severities; *s; s++)
-                line(to, "problems", "severity", *s, NULL, NULL, count_problems(problems, *s));
-        begin(to, "problem", "gauge",
-              "One series for each confirmed problem that 'haven health' lists; the series disappears when the problem is resolved.");
+                print_sample(to, "problems", "severity", *s, NULL, NULL, count_problems(problems, *s));
+        print_metric_header(
+                to, "problem", "gauge",
+                "One series for each confirmed problem that 'haven health' lists; the series disappears when the problem is resolved.");
         for (size_t i = 0; i < json_array_size(problems); i++)
                 print_problem(json_array_get(problems, i), to);
 }
@@ -124,19 +128,19 @@ static void print_states(const json_t *list, const char *name, const char *what,
         const json_t *one;
         size_t i;
 
-        begin(to, name, "gauge", help);
+        print_metric_header(to, name, "gauge", help);
         json_array_foreach(list, i, one)
         {
                 for (const char *const *s = states; *s; s++)
-                        line(to, name, what, json_get_string(one, "name"), "state", *s,
-                             strcmp(json_get_string(one, "state"), *s) == 0);
+                        print_sample(to, name, what, json_get_string(one, "name"), "state", *s,
+                                     strcmp(json_get_string(one, "state"), *s) == 0);
         }
 }
 
 /* For each object in the array `outer`, calls `each` with that object and every element of its array member
  * `key`. */
-static void for_inner(const json_t *outer, const char *key, void each(const json_t *, const json_t *, FILE *),
-                      FILE *to)
+static void for_each_nested(const json_t *outer, const char *key,
+                            void each(const json_t *, const json_t *, FILE *), FILE *to)
 {
         const json_t *one, *inner;
         size_t i, k;
@@ -150,30 +154,33 @@ static void for_inner(const json_t *outer, const char *key, void each(const json
         }
 }
 
-static void link_up(const json_t *node, const json_t *link, FILE *to)
+static void print_link_up(const json_t *node, const json_t *link, FILE *to)
 {
-        line(to, "link_up", "peer", json_get_string(node, "name"), "link", json_get_string(link, "name"),
-             strcmp(json_get_string(link, "state"), "up") == 0);
+        print_sample(to, "link_up", "peer", json_get_string(node, "name"), "link",
+                     json_get_string(link, "name"), strcmp(json_get_string(link, "state"), "up") == 0);
 }
 
-static void link_silent(const json_t *node, const json_t *link, FILE *to)
+static void print_heartbeat_age(const json_t *node, const json_t *link, FILE *to)
 {
         if (json_get_integer(link, "silent_us") >= 0)
-                line(to, "link_silent_seconds", "peer", json_get_string(node, "name"), "link",
-                     json_get_string(link, "name"), (double)json_get_integer(link, "silent_us") / 1e6);
+                print_sample(to, "link_silent_seconds", "peer", json_get_string(node, "name"), "link",
+                             json_get_string(link, "name"),
+                             (double)json_get_integer(link, "silent_us") / 1e6);
 }
 
 static void print_links(const json_t *view, FILE *to)
 {
-        begin(to, "link_up", "gauge", "Whether heartbeats pass in both directions on the link.");
-        for_inner(json_object_get(view, "nodes"), "links", link_up, to);
-        begin(to, "link_silent_seconds", "gauge", "Time since the last heartbeat from the peer on the link.");
-        for_inner(json_object_get(view, "nodes"), "links", link_silent, to);
+        print_metric_header(to, "link_up", "gauge",
+                            "Whether heartbeats pass in both directions on the link.");
+        for_each_nested(json_object_get(view, "nodes"), "links", print_link_up, to);
+        print_metric_header(to, "link_silent_seconds", "gauge",
+                            "Time since the last heartbeat from the peer on the link.");
+        for_each_nested(json_object_get(view, "nodes"), "links", print_heartbeat_age, to);
 }
 
 /* Returns true if the group is started on this node. For an `everywhere` group, this node's own instance
  * counts. */
-static bool is_active(const json_t *view, const json_t *group)
+static bool is_group_active(const json_t *view, const json_t *group)
 {
         const char *self = json_get_string(view, "self");
         const json_t *place;
@@ -188,11 +195,12 @@ static bool is_active(const json_t *view, const json_t *group)
                strcmp(json_get_string(group, "state"), "started") == 0;
 }
 
-static void check_up(const json_t *group, const json_t *check, FILE *to)
+static void print_check_up(const json_t *group, const json_t *check, FILE *to)
 {
         if (strcmp(json_get_string(check, "state"), "unknown") != 0)
-                line(to, "check_up", "group", json_get_string(group, "name"), "check",
-                     json_get_string(check, "name"), strcmp(json_get_string(check, "state"), "up") == 0);
+                print_sample(to, "check_up", "group", json_get_string(group, "name"), "check",
+                             json_get_string(check, "name"),
+                             strcmp(json_get_string(check, "state"), "up") == 0);
 }
 
 static void print_groups(const json_t *view, FILE *to)
@@ -200,71 +208,73 @@ static void print_groups(const json_t *view, FILE *to)
         const json_t *groups = json_object_get(view, "groups"), *group;
         size_t i;
 
-        begin(to, "group_active", "gauge", "Whether the group runs on this node.");
+        print_metric_header(to, "group_active", "gauge", "Whether the group runs on this node.");
         json_array_foreach(groups, i, group)
         {
-                line(to, "group_active", "group", json_get_string(group, "name"), NULL, NULL,
-                     is_active(view, group));
+                print_sample(to, "group_active", "group", json_get_string(group, "name"), NULL, NULL,
+                             is_group_active(view, group));
         }
-        begin(to, "group_everywhere", "gauge",
-              "Whether the group is configured to run on all its nodes at once.");
+        print_metric_header(to, "group_everywhere", "gauge",
+                            "Whether the group is configured to run on all its nodes at once.");
         json_array_foreach(groups, i, group)
         {
-                line(to, "group_everywhere", "group", json_get_string(group, "name"), NULL, NULL,
-                     json_object_get(group, "everywhere") != NULL);
+                print_sample(to, "group_everywhere", "group", json_get_string(group, "name"), NULL, NULL,
+                             json_object_get(group, "everywhere") != NULL);
         }
-        begin(to, "group_started_timestamp_seconds", "gauge",
-              "Unix time at which the group started on its current node.");
+        print_metric_header(to, "group_started_timestamp_seconds", "gauge",
+                            "Unix time at which the group started on its current node.");
         json_array_foreach(groups, i, group)
         {
                 if (json_get_integer(group, "since_us") > 0)
-                        line(to, "group_started_timestamp_seconds", "group", json_get_string(group, "name"),
-                             NULL, NULL, (double)json_get_integer(group, "since_us") / 1e6);
+                        print_sample(to, "group_started_timestamp_seconds", "group",
+                                     json_get_string(group, "name"), NULL, NULL,
+                                     (double)json_get_integer(group, "since_us") / 1e6);
         }
-        begin(to, "check_up", "gauge",
-              "Whether the group's health check succeeds; absent while the result is unknown.");
-        for_inner(groups, "checks", check_up, to);
+        print_metric_header(to, "check_up", "gauge",
+                            "Whether the group's health check succeeds; absent while the result is unknown.");
+        for_each_nested(groups, "checks", print_check_up, to);
 }
 
-static void takeover(const json_t *group, const char *reason, const char *part, FILE *to)
+static void print_failover_sample(const json_t *group, const char *reason, const char *part, FILE *to)
 {
         const json_t *t = json_object_get(json_object_get(group, "takeovers"), reason);
         bool count = strcmp(part, "count") == 0;
 
         fprintf(to, "haven_takeover_seconds_%s", part);
-        label(to, "{", "group", json_get_string(group, "name"));
-        label(to, ",", "reason", reason);
+        print_label(to, "{", "group", json_get_string(group, "name"));
+        print_label(to, ",", "reason", reason);
         fprintf(to, "} %.15g\n",
                 count ? (double)json_get_integer(t, "count") : (double)json_get_integer(t, "total_us") / 1e6);
 }
 
-static void print_takeovers(const json_t *view, FILE *to)
+static void print_failovers(const json_t *view, FILE *to)
 {
         const json_t *group;
         size_t i;
 
-        begin(to, "takeover_seconds", "summary",
-              "Downtime of the group when it moved to this node. The label value is 'lost' for a failover and 'planned' for a switchover.");
+        print_metric_header(
+                to, "takeover_seconds", "summary",
+                "Downtime of the group when it moved to this node. The label value is 'lost' for a failover and 'planned' for a switchover.");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 if (json_object_get(group, "everywhere"))
                         continue;
-                takeover(group, "lost", "sum", to);
-                takeover(group, "lost", "count", to);
-                takeover(group, "planned", "sum", to);
-                takeover(group, "planned", "count", to);
+                print_failover_sample(group, "lost", "sum", to);
+                print_failover_sample(group, "lost", "count", to);
+                print_failover_sample(group, "planned", "sum", to);
+                print_failover_sample(group, "planned", "count", to);
         }
 }
 
 /* Prints whether each group has failed on each node. The member "failed_on" is a space-separated list of node
  * names. */
-static void print_failed(const json_t *view, FILE *to)
+static void print_group_failures(const json_t *view, FILE *to)
 {
         const json_t *group, *node;
         size_t i, k;
 
-        begin(to, "group_failed", "gauge",
-              "Whether the group has failed on the node and the failure has not been cleared.");
+        print_metric_header(to, "group_failed", "gauge",
+                            "Whether the group has failed on the node and the failure has not been cleared.");
         json_array_foreach(json_object_get(view, "groups"), i, group)
         {
                 json_array_foreach(json_object_get(view, "nodes"), k, node)
@@ -275,75 +285,79 @@ static void print_failed(const json_t *view, FILE *to)
                         while (at && ((at > json_get_string(group, "failed_on") && at[-1] != ' ') ||
                                       (at[n] && at[n] != ' ')))
                                 at = strstr(at + 1, name);
-                        line(to, "group_failed", "group", json_get_string(group, "name"), "node", name,
-                             at != NULL);
+                        print_sample(to, "group_failed", "group", json_get_string(group, "name"), "node",
+                                     name, at != NULL);
                 }
         }
 }
 
-static void copy_counts(const json_t *group, const json_t *copy, FILE *to)
+static void print_replica_in_sync(const json_t *group, const json_t *copy, FILE *to)
 {
-        line(to, "copy_counts", "group", json_get_string(group, "name"), "node",
-             json_get_string(copy, "node"), json_is_true(json_object_get(copy, "counts")));
+        print_sample(to, "copy_counts", "group", json_get_string(group, "name"), "node",
+                     json_get_string(copy, "node"), json_is_true(json_object_get(copy, "counts")));
 }
 
-static void copy_behind(const json_t *group, const json_t *copy, FILE *to)
+static void print_replica_lag(const json_t *group, const json_t *copy, FILE *to)
 {
         if (json_get_integer(copy, "behind_seconds") >= 0)
-                line(to, "copy_behind_seconds", "group", json_get_string(group, "name"), "node",
-                     json_get_string(copy, "node"), (double)json_get_integer(copy, "behind_seconds"));
+                print_sample(to, "copy_behind_seconds", "group", json_get_string(group, "name"), "node",
+                             json_get_string(copy, "node"), (double)json_get_integer(copy, "behind_seconds"));
 }
 
-static void copy_delay(const json_t *group, const json_t *copy, FILE *to)
+static void print_replica_delay(const json_t *group, const json_t *copy, FILE *to)
 {
-        line(to, "copy_delay_seconds", "group", json_get_string(group, "name"), "node",
-             json_get_string(copy, "node"),
-             json_get_integer(copy, "delay_us") > 0 ? (double)json_get_integer(copy, "delay_us") / 1e6 : 0);
+        print_sample(to, "copy_delay_seconds", "group", json_get_string(group, "name"), "node",
+                     json_get_string(copy, "node"),
+                     json_get_integer(copy, "delay_us") > 0 ? (double)json_get_integer(copy, "delay_us") / 1e6
+                                                            : 0);
 }
 
-static void print_copies(const json_t *view, FILE *to)
+static void print_replicas(const json_t *view, FILE *to)
 {
-        begin(to, "copy_counts", "gauge", "Whether the node's copy of the data has all acknowledged writes.");
-        for_inner(json_object_get(view, "groups"), "copies", copy_counts, to);
-        begin(to, "copy_behind_seconds", "gauge", "Replication lag of the node's copy; absent if unknown.");
-        for_inner(json_object_get(view, "groups"), "copies", copy_behind, to);
-        begin(to, "copy_delay_seconds", "gauge", "Configured delay of the node's replica.");
-        for_inner(json_object_get(view, "groups"), "copies", copy_delay, to);
+        print_metric_header(to, "copy_counts", "gauge",
+                            "Whether the node's copy of the data has all acknowledged writes.");
+        for_each_nested(json_object_get(view, "groups"), "copies", print_replica_in_sync, to);
+        print_metric_header(to, "copy_behind_seconds", "gauge",
+                            "Replication lag of the node's copy; absent if unknown.");
+        for_each_nested(json_object_get(view, "groups"), "copies", print_replica_lag, to);
+        print_metric_header(to, "copy_delay_seconds", "gauge", "Configured delay of the node's replica.");
+        for_each_nested(json_object_get(view, "groups"), "copies", print_replica_delay, to);
 }
 
-static void print_rest(const json_t *view, FILE *to)
+static void print_watch_and_packet_counts(const json_t *view, FILE *to)
 {
         static const char *const states[] = {"up", "down", "unknown"};
         const json_t *one;
         size_t i;
 
-        begin(to, "watch_services", "gauge",
-              "Number of services that the 'watch' section monitors, by state.");
+        print_metric_header(to, "watch_services", "gauge",
+                            "Number of services that the 'watch' section monitors, by state.");
         json_array_foreach(json_object_get(view, "watches"), i, one)
         {
                 for (size_t s = 0; s < 3; s++)
-                        line(to, "watch_services", "watch", json_get_string(one, "name"), "state", states[s],
-                             (double)json_get_integer(one, states[s]));
+                        print_sample(to, "watch_services", "watch", json_get_string(one, "name"), "state",
+                                     states[s], (double)json_get_integer(one, states[s]));
         }
-        begin(to, "packets_refused_total", "counter", "Number of rejected heartbeat packets, by reason.");
+        print_metric_header(to, "packets_refused_total", "counter",
+                            "Number of rejected heartbeat packets, by reason.");
         json_array_foreach(json_object_get(view, "refused"), i, one)
         {
-                line(to, "packets_refused_total", "reason", json_get_string(one, "reason"), NULL, NULL,
-                     (double)json_get_integer(one, "count"));
+                print_sample(to, "packets_refused_total", "reason", json_get_string(one, "reason"), NULL,
+                             NULL, (double)json_get_integer(one, "count"));
         }
 }
 
-static double virtual_up(const json_t *service)
+static double service_up_value(const json_t *service)
 {
         return strcmp(json_get_string(service, "state"), "up") == 0;
 }
 
-static double virtual_working(const json_t *service)
+static double service_usable_servers(const json_t *service)
 {
         return (double)json_get_integer(service, "working");
 }
 
-static double virtual_active(const json_t *service)
+static double service_active_connections(const json_t *service)
 {
         const json_t *server;
         int64_t sum = 0;
@@ -356,7 +370,7 @@ static double virtual_active(const json_t *service)
         return (double)sum;
 }
 
-static double virtual_total(const json_t *service)
+static double service_total_connections(const json_t *service)
 {
         return (double)json_get_integer(json_object_get(service, "traffic"), "connections");
 }
@@ -368,24 +382,27 @@ static void print_directors(const json_t *directors, FILE *to)
                 double (*value)(const json_t *service);
         } rows[] = {{"virtual_up", "gauge",
                      "Whether the virtual service has at least the required number of healthy real servers.",
-                     virtual_up},
+                     service_up_value},
                     {"virtual_servers_working", "gauge",
-                     "Number of healthy real servers of the virtual service.", virtual_working},
+                     "Number of healthy real servers of the virtual service.", service_usable_servers},
                     {"virtual_active_connections", "gauge",
-                     "Number of open connections to the virtual service through this node.", virtual_active},
+                     "Number of open connections to the virtual service through this node.",
+                     service_active_connections},
                     {"virtual_connections_total", "counter",
-                     "Total number of connections to the virtual service through this node.", virtual_total}};
+                     "Total number of connections to the virtual service through this node.",
+                     service_total_connections}};
         const json_t *director, *service;
         size_t i, k;
 
         for (size_t r = 0; json_array_size(directors) && r < sizeof(rows) / sizeof(rows[0]); r++) {
-                begin(to, rows[r].name, rows[r].type, rows[r].help);
+                print_metric_header(to, rows[r].name, rows[r].type, rows[r].help);
                 json_array_foreach(directors, i, director)
                 {
                         json_array_foreach(json_object_get(director, "services"), k, service)
                         {
-                                line(to, rows[r].name, "group", json_get_string(director, "group"), "virtual",
-                                     json_get_string(service, "service"), rows[r].value(service));
+                                print_sample(to, rows[r].name, "group", json_get_string(director, "group"),
+                                             "virtual", json_get_string(service, "service"),
+                                             rows[r].value(service));
                         }
                 }
         }
@@ -398,7 +415,7 @@ static bool has_state(const json_t *object, const char *state)
 
 /* Returns 1 if the real server is healthy, and 0 if it is down. This function and the other server_*()
  * functions below return a negative value if the value is unknown; the series is then omitted. */
-static double server_up(const json_t *server)
+static double server_up_value(const json_t *server)
 {
         const json_t *checks = json_object_get(server, "checks");
         double up = json_array_size(checks) > 0 ? 1 : -1;
@@ -418,7 +435,7 @@ static double server_up(const json_t *server)
         return up;
 }
 
-static double server_drained(const json_t *server)
+static double server_drained_value(const json_t *server)
 {
         return has_state(server, "drained");
 }
@@ -433,12 +450,12 @@ static double server_weight(const json_t *server)
         return optional_number(server, "weight");
 }
 
-static double server_active(const json_t *server)
+static double server_active_connections(const json_t *server)
 {
         return optional_number(server, "active");
 }
 
-static double server_total(const json_t *server)
+static double server_total_connections(const json_t *server)
 {
         return optional_number(json_object_get(server, "traffic"), "connections");
 }
@@ -461,9 +478,9 @@ static void print_server_metric(const struct server_metric *m, const json_t *dir
                         if (value < 0)
                                 continue;
                         fprintf(to, "haven_%s", m->name);
-                        label(to, "{", "group", json_get_string(director, "group"));
-                        label(to, ",", "virtual", json_get_string(service, "service"));
-                        label(to, ",", "server", json_get_string(server, "address"));
+                        print_label(to, "{", "group", json_get_string(director, "group"));
+                        print_label(to, ",", "virtual", json_get_string(service, "service"));
+                        print_label(to, ",", "server", json_get_string(server, "address"));
                         fprintf(to, "} %.15g\n", value);
                 }
         }
@@ -473,18 +490,20 @@ static void print_servers(const json_t *directors, FILE *to)
 {
         static const struct server_metric metrics[] = {
                 {"real_server_up", "gauge",
-                 "Whether the real server is healthy; absent while that is unknown.", server_up},
+                 "Whether the real server is healthy; absent while that is unknown.", server_up_value},
                 {"real_server_drained", "gauge", "Whether the real server is drained on this node.",
-                 server_drained},
+                 server_drained_value},
                 {"real_server_weight", "gauge", "Weight of the real server in the kernel's table.",
                  server_weight},
                 {"real_server_active_connections", "gauge",
-                 "Number of open connections to the real server through this node.", server_active},
+                 "Number of open connections to the real server through this node.",
+                 server_active_connections},
                 {"real_server_connections_total", "counter",
-                 "Total number of connections to the real server through this node.", server_total}};
+                 "Total number of connections to the real server through this node.",
+                 server_total_connections}};
 
         for (size_t m = 0; json_array_size(directors) && m < sizeof(metrics) / sizeof(metrics[0]); m++) {
-                begin(to, metrics[m].name, metrics[m].type, metrics[m].help);
+                print_metric_header(to, metrics[m].name, metrics[m].type, metrics[m].help);
                 for (size_t i = 0; i < json_array_size(directors); i++)
                         print_server_metric(&metrics[m], json_array_get(directors, i), to);
         }
@@ -501,13 +520,15 @@ static void print_arbiter(const json_t *view, FILE *to)
 
         if (strcmp(type, "witness") != 0 && strcmp(type, "disk") != 0 && strcmp(type, "etcd") != 0)
                 return;
-        begin(to, "arbiter_up", "gauge", "Whether the arbiter (quorum tiebreaker) responds and can vote.");
+        print_metric_header(to, "arbiter_up", "gauge",
+                            "Whether the arbiter (quorum tiebreaker) responds and can vote.");
         if (fails || answered)
-                line(to, "arbiter_up", "type", type, NULL, NULL, !fails);
-        begin(to, "arbiter_silent_seconds", "gauge", "Time since the last response of the arbiter.");
+                print_sample(to, "arbiter_up", "type", type, NULL, NULL, !fails);
+        print_metric_header(to, "arbiter_silent_seconds", "gauge",
+                            "Time since the last response of the arbiter.");
         if (answered)
-                line(to, "arbiter_silent_seconds", "type", type, NULL, NULL,
-                     (double)json_get_integer(quorum, "age_us") / 1e6);
+                print_sample(to, "arbiter_silent_seconds", "type", type, NULL, NULL,
+                             (double)json_get_integer(quorum, "age_us") / 1e6);
 }
 
 static int count_words(const char *words)
@@ -526,28 +547,29 @@ static void print_locks(const json_t *view, FILE *to)
         const json_t *locks = current ? json_object_get(view, "locks") : NULL, *lock;
         size_t i;
 
-        begin(to, "lock_held", "gauge",
-              "One series for each lock that is held, with the node of its holder.");
+        print_metric_header(to, "lock_held", "gauge",
+                            "One series for each lock that is held, with the node of its holder.");
         json_array_foreach(locks, i, lock)
         {
                 if (json_get_string(lock, "node")[0])
-                        line(to, "lock_held", "lock", json_get_string(lock, "name"), "node",
-                             json_get_string(lock, "node"), 1);
+                        print_sample(to, "lock_held", "lock", json_get_string(lock, "name"), "node",
+                                     json_get_string(lock, "node"), 1);
         }
-        begin(to, "lock_waiting_nodes", "gauge", "Number of nodes on which a program waits for the lock.");
+        print_metric_header(to, "lock_waiting_nodes", "gauge",
+                            "Number of nodes on which a program waits for the lock.");
         json_array_foreach(locks, i, lock)
         {
-                line(to, "lock_waiting_nodes", "lock", json_get_string(lock, "name"), NULL, NULL,
-                     count_words(json_get_string(lock, "waiting")));
+                print_sample(to, "lock_waiting_nodes", "lock", json_get_string(lock, "name"), NULL, NULL,
+                             count_words(json_get_string(lock, "waiting")));
         }
 }
 
-static void watched_line(const char *name, const json_t *watched, bool value, FILE *to)
+static void print_watch_sample(const char *name, const json_t *watched, bool value, FILE *to)
 {
         fprintf(to, "haven_%s", name);
-        label(to, "{", "watch", json_get_string(watched, "watch"));
-        label(to, ",", "service", json_get_string(watched, "service"));
-        label(to, ",", "host", json_get_string(watched, "host"));
+        print_label(to, "{", "watch", json_get_string(watched, "watch"));
+        print_label(to, ",", "service", json_get_string(watched, "service"));
+        print_label(to, ",", "host", json_get_string(watched, "host"));
         fprintf(to, "} %d\n", value);
 }
 
@@ -556,30 +578,31 @@ static void print_checks(const json_t *checks, FILE *to)
         const json_t *one;
         size_t i;
 
-        begin(to, "node_check_up", "gauge",
-              "Whether the health check of this node succeeds; absent while the result is unknown.");
+        print_metric_header(
+                to, "node_check_up", "gauge",
+                "Whether the health check of this node succeeds; absent while the result is unknown.");
         json_array_foreach(json_object_get(checks, "own"), i, one)
         {
                 if (!has_state(one, "unknown"))
-                        line(to, "node_check_up", "check", json_get_string(one, "name"), NULL, NULL,
-                             has_state(one, "up"));
+                        print_sample(to, "node_check_up", "check", json_get_string(one, "name"), NULL, NULL,
+                                     has_state(one, "up"));
         }
-        begin(to, "watched_up", "gauge",
-              "Whether the monitored service is up on the host; absent while that is unknown.");
+        print_metric_header(to, "watched_up", "gauge",
+                            "Whether the monitored service is up on the host; absent while that is unknown.");
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
                 if (!has_state(one, "unknown"))
-                        watched_line("watched_up", one, has_state(one, "up"), to);
+                        print_watch_sample("watched_up", one, has_state(one, "up"), to);
         }
-        begin(to, "watched_suppressed", "gauge",
-              "Whether alerts about the monitored service are suppressed.");
+        print_metric_header(to, "watched_suppressed", "gauge",
+                            "Whether alerts about the monitored service are suppressed.");
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
-                watched_line("watched_suppressed", one, json_get_string(one, "quiet")[0], to);
+                print_watch_sample("watched_suppressed", one, json_get_string(one, "quiet")[0], to);
         }
 }
 
-void metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to)
+void web_metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to)
 {
         print_cluster(view, to);
         print_health(view, to);
@@ -589,10 +612,10 @@ void metrics_print(const json_t *view, const json_t *checks, const json_t *direc
         print_states(json_object_get(view, "groups"), "group_state", "group", group_states,
                      "The state of each group in the cluster.", to);
         print_groups(view, to);
-        print_takeovers(view, to);
-        print_failed(view, to);
-        print_copies(view, to);
-        print_rest(view, to);
+        print_failovers(view, to);
+        print_group_failures(view, to);
+        print_replicas(view, to);
+        print_watch_and_packet_counts(view, to);
         print_arbiter(view, to);
         print_locks(view, to);
         print_checks(checks, to);

@@ -6,4 +6,4 @@
 
 /* Prints the cluster status, the health checks and the directors in the Prometheus text format 0.0.4.
  * `checks` and `directors` may be NULL. */
-void metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to);
+void web_metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to);

@@ -12,49 +12,50 @@
 
 /* Maximum number of cached or pending questions. havend's socket accepts 32 connections, and other clients
  * need some of them. */
-#define QUESTIONS_MAX 24
-#define REQUEST_SIZE  512
+#define QUERIES_MAX  24
+#define REQUEST_SIZE 512
 
-struct question {
+struct cached_query {
         char request[REQUEST_SIZE]; /* "" if the slot is unused */
-        struct ask *ask;
-        struct wire wire; /* open while the answer is pending */
-        instant due;      /* when a pending question times out */
-        instant answered; /* when the question was answered or abandoned */
-        json_t *events;   /* the events received so far */
-        json_t *answer;   /* NULL if there was no answer */
-        int visits;       /* number of visits that use this question */
+        struct query_cache *cache;
+        struct web_ipc_connection connection; /* open while the answer is pending */
+        instant deadline;                     /* when a pending question times out */
+        instant completed_at;                 /* when the question was answered or abandoned */
+        json_t *events;                       /* the events received so far */
+        json_t *response;                     /* NULL if there was no answer */
+        int ref_count;                        /* number of visits that use this question */
 };
 
-struct ask {
+struct query_cache {
         const char *run_dir;
-        int wires;
-        unsigned long long beside; /* counter that gives each question of ask_beside() a unique name */
-        struct visit *waiting;
-        struct question question[QUESTIONS_MAX];
+        int epoll_fd;
+        unsigned long long
+                worker_serial; /* counter that gives each question of query_cache_fetch_from_fd() a unique name */
+        struct web_request *waiting;
+        struct cached_query query[QUERIES_MAX];
 };
 
-static bool is_asked(const struct question *q)
+static bool is_query_pending(const struct cached_query *q)
 {
-        return q->wire.fd != -1;
+        return q->connection.fd != -1;
 }
 
 /* Stores the answer, which may be NULL, and resumes the connections that wait for it. Consumes `answer`. */
-static void settle(struct question *q, json_t *answer)
+static void complete_query(struct cached_query *q, json_t *answer)
 {
-        struct visit **v = &q->ask->waiting;
+        struct web_request **v = &q->cache->waiting;
 
-        wire_close(&q->wire);
-        json_decref(q->answer);
-        q->answer = answer;
+        web_ipc_close(&q->connection);
+        json_decref(q->response);
+        q->response = answer;
         if (answer && q->events)
                 json_object_set(answer, "events", q->events);
         json_decref(q->events);
         q->events = NULL;
-        q->answered = instant_now();
+        q->completed_at = instant_now();
         while (*v) {
-                struct visit *one = *v;
-                if (one->question != q) {
+                struct web_request *one = *v;
+                if (one->query != q) {
                         v = &one->next;
                         continue;
                 }
@@ -63,13 +64,13 @@ static void settle(struct question *q, json_t *answer)
         }
 }
 
-static void on_line(void *user, char *line, size_t n)
+static void on_response_line(void *user, char *line, size_t n)
 {
-        struct question *q = user;
+        struct cached_query *q = user;
         json_t *json = json_loadb(line, n, 0, NULL), *event = json_object_get(json, "event");
 
         if (!event) {
-                settle(q, json);
+                complete_query(q, json);
                 return;
         }
         if (!q->events)
@@ -78,146 +79,149 @@ static void on_line(void *user, char *line, size_t n)
         json_decref(json);
 }
 
-static void on_end(void *user)
+static void on_connection_closed(void *user)
 {
-        settle(user, NULL);
+        complete_query(user, NULL);
 }
 
-struct ask *ask_new(const char *run_dir, int wires)
+struct query_cache *query_cache_new(const char *run_dir, int wires)
 {
-        struct ask *a = calloc(1, sizeof(*a));
+        struct query_cache *a = calloc(1, sizeof(*a));
 
         if (!a)
                 return NULL;
         a->run_dir = run_dir;
-        a->wires = wires;
-        for (size_t i = 0; i < QUESTIONS_MAX; i++)
-                a->question[i] = (struct question){
-                        .ask = a,
-                        .wire = {.fd = -1, .on_line = on_line, .on_end = on_end, .user = &a->question[i]}};
+        a->epoll_fd = wires;
+        for (size_t i = 0; i < QUERIES_MAX; i++)
+                a->query[i] = (struct cached_query){.cache = a,
+                                                    .connection = {.fd = -1,
+                                                                   .on_line = on_response_line,
+                                                                   .on_close = on_connection_closed,
+                                                                   .user = &a->query[i]}};
         return a;
 }
 
 /* Returns the slot that holds this request, or else the unused slot with the oldest answer. Returns NULL if
  * all slots are in use. */
-static struct question *find(struct ask *a, const char *request)
+static struct cached_query *find_query_slot(struct query_cache *a, const char *request)
 {
-        struct question *oldest = NULL;
+        struct cached_query *oldest = NULL;
 
-        for (size_t i = 0; i < QUESTIONS_MAX; i++) {
-                struct question *q = &a->question[i];
+        for (size_t i = 0; i < QUERIES_MAX; i++) {
+                struct cached_query *q = &a->query[i];
                 if (strcmp(q->request, request) == 0)
                         return q;
-                if (!is_asked(q) && q->visits == 0 &&
-                    (!oldest || instant_before(q->answered, oldest->answered)))
+                if (!is_query_pending(q) && q->ref_count == 0 &&
+                    (!oldest || instant_before(q->completed_at, oldest->completed_at)))
                         oldest = q;
         }
         return oldest;
 }
 
 /* Gets the answer if it is available. Otherwise suspends the visit and returns false. */
-static bool take(struct question *q, struct visit *v, const json_t **ret_answer)
+static bool get_response_or_suspend(struct cached_query *q, struct web_request *v, const json_t **ret_answer)
 {
-        if (!is_asked(q)) {
-                *ret_answer = q->answer;
+        if (!is_query_pending(q)) {
+                *ret_answer = q->response;
                 return true;
         }
-        v->next = q->ask->waiting;
-        q->ask->waiting = v;
+        v->next = q->cache->waiting;
+        q->cache->waiting = v;
         MHD_suspend_connection(v->connection);
         return false;
 }
 
-static void begin(struct question *q, const char *request, span patience)
+static void send_query(struct cached_query *q, const char *request, span patience)
 {
         char line[REQUEST_SIZE + 1];
 
         memmove(q->request, request, strlen(request) + 1);
         snprintf(line, sizeof(line), "%s\n", request);
-        q->due = instant_add(instant_now(), patience);
-        if (wire_open(&q->wire, q->ask->wires, q->ask->run_dir, line) != 0)
-                settle(q, NULL);
+        q->deadline = instant_add(instant_now(), patience);
+        if (web_ipc_open(&q->connection, q->cache->epoll_fd, q->cache->run_dir, line) != 0)
+                complete_query(q, NULL);
 }
 
-bool ask(struct ask *a, struct visit *v, const char *request, span fresh, span patience,
-         const json_t **ret_answer)
+bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char *request, span fresh,
+                       span patience, const json_t **ret_answer)
 {
-        struct question *q = v->question;
+        struct cached_query *q = v->query;
 
         *ret_answer = NULL;
         if (q && strcmp(q->request, request) != 0) {
-                ask_forget(a, v);
+                query_cache_detach_request(a, v);
                 q = NULL;
         }
         if (!q) {
-                q = strlen(request) < REQUEST_SIZE ? find(a, request) : NULL;
+                q = strlen(request) < REQUEST_SIZE ? find_query_slot(a, request) : NULL;
                 if (!q)
                         return true;
-                v->question = q;
-                q->visits++;
-                bool known = strcmp(q->request, request) == 0 && q->answered.us != 0 &&
-                             !instant_reached(instant_now(), instant_add(q->answered, fresh));
-                if (!is_asked(q) && !known)
-                        begin(q, request, patience);
+                v->query = q;
+                q->ref_count++;
+                bool known = strcmp(q->request, request) == 0 && q->completed_at.us != 0 &&
+                             !instant_reached(instant_now(), instant_add(q->completed_at, fresh));
+                if (!is_query_pending(q) && !known)
+                        send_query(q, request, patience);
         }
-        return take(q, v, ret_answer);
+        return get_response_or_suspend(q, v, ret_answer);
 }
 
-bool ask_beside(struct ask *a, struct visit *v, int fd, span patience, const json_t **ret_answer)
+bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span patience,
+                               const json_t **ret_answer)
 {
-        struct question *q = v->question;
+        struct cached_query *q = v->query;
         char name[32];
 
         *ret_answer = NULL;
         if (!q) {
-                snprintf(name, sizeof(name), "beside %llu", ++a->beside);
-                q = find(a, name);
+                snprintf(name, sizeof(name), "beside %llu", ++a->worker_serial);
+                q = find_query_slot(a, name);
                 if (!q) {
                         close(fd);
                         return true;
                 }
-                v->question = q;
-                q->visits++;
+                v->query = q;
+                q->ref_count++;
                 text_copy(q->request, sizeof(q->request), name);
-                q->due = instant_add(instant_now(), patience);
-                if (wire_take(&q->wire, a->wires, fd) != 0)
-                        settle(q, NULL);
+                q->deadline = instant_add(instant_now(), patience);
+                if (web_ipc_attach_fd(&q->connection, a->epoll_fd, fd) != 0)
+                        complete_query(q, NULL);
         }
-        return take(q, v, ret_answer);
+        return get_response_or_suspend(q, v, ret_answer);
 }
 
-void ask_forget(struct ask *a, struct visit *v)
+void query_cache_detach_request(struct query_cache *a, struct web_request *v)
 {
-        struct visit **at = &a->waiting;
+        struct web_request **at = &a->waiting;
 
         while (*at && *at != v)
                 at = &(*at)->next;
         if (*at)
                 *at = v->next;
-        if (v->question)
-                v->question->visits--;
-        v->question = NULL;
+        if (v->query)
+                v->query->ref_count--;
+        v->query = NULL;
 }
 
-void ask_expire(struct ask *a)
+void query_cache_expire(struct query_cache *a)
 {
         instant now = instant_now();
 
-        for (size_t i = 0; i < QUESTIONS_MAX; i++)
-                if (is_asked(&a->question[i]) && instant_reached(now, a->question[i].due))
-                        settle(&a->question[i], NULL);
+        for (size_t i = 0; i < QUERIES_MAX; i++)
+                if (is_query_pending(&a->query[i]) && instant_reached(now, a->query[i].deadline))
+                        complete_query(&a->query[i], NULL);
 }
 
-int ask_timeout(const struct ask *a)
+int query_cache_next_timeout(const struct query_cache *a)
 {
         instant now = instant_now();
         int64_t soonest = -1;
 
-        for (size_t i = 0; i < QUESTIONS_MAX; i++) {
-                const struct question *q = &a->question[i];
-                if (!is_asked(q))
+        for (size_t i = 0; i < QUERIES_MAX; i++) {
+                const struct cached_query *q = &a->query[i];
+                if (!is_query_pending(q))
                         continue;
-                int64_t left = span_to_ms(span_between(now, q->due)) + 1;
+                int64_t left = span_to_ms(span_between(now, q->deadline)) + 1;
                 soonest = soonest == -1 || left < soonest ? left : soonest;
         }
         return (int)soonest;

@@ -9,26 +9,26 @@
 #include <jansson.h>
 #include <microhttpd.h>
 
-struct ask;
-struct question;
+struct query_cache;
+struct cached_query;
 
 /* A visit is the state of one HTTP request, from its first line until the response is complete. */
-struct visit {
+struct web_request {
         struct MHD_Connection *connection;
-        struct client client;
-        struct identity id;
+        struct web_client client;
+        struct web_identity id;
         /* the request to havend whose answer this visit uses or waits for, or NULL */
-        struct question *question;
+        struct cached_query *query;
         /* answers that this visit has already received, kept while it waits for a further one */
-        json_t *kept;
+        json_t *partial_results;
         size_t body_size;
         char body[1024];
-        struct visit *next; /* link in the list of suspended visits */
+        struct web_request *next; /* link in the list of suspended visits */
 };
 
-/* Creates the cache. `run_dir` must stay valid, and `wires` is the result of wires_new(). Returns NULL if out
+/* Creates the cache. `run_dir` must stay valid, and `wires` is the result of web_ipc_create_epoll(). Returns NULL if out
  * of memory. */
-struct ask *ask_new(const char *run_dir, int wires);
+struct query_cache *query_cache_new(const char *run_dir, int wires);
 
 /* Gets havend's answer to `request`, which is one line as described in haven-socket(7). A cached answer is
  * used if it is no older than `fresh`. `patience` is the timeout. If havend responds with a series of events,
@@ -38,16 +38,17 @@ struct ask *ask_new(const char *run_dir, int wires);
  * caller must call the function again when it is resumed. Otherwise returns true and sets *ret_answer to a
  * reference that is borrowed until the visit ends. The answer is NULL if havend does not respond, or if all
  * slots of the cache are in use. */
-bool ask(struct ask *a, struct visit *v, const char *request, span fresh, span patience,
-         const json_t **ret_answer);
-/* Like ask(), but reads the answer as one line from `fd`, which belongs to a helper process. The first call
+bool query_cache_fetch(struct query_cache *a, struct web_request *v, const char *request, span fresh,
+                       span patience, const json_t **ret_answer);
+/* Like query_cache_fetch(), but reads the answer as one line from `fd`, which belongs to a helper process. The first call
  * for a visit takes ownership of `fd`; later calls ignore it. */
-bool ask_beside(struct ask *a, struct visit *v, int fd, span patience, const json_t **ret_answer);
+bool query_cache_fetch_from_fd(struct query_cache *a, struct web_request *v, int fd, span patience,
+                               const json_t **ret_answer);
 /* Detaches the visit from its question. Call when the visit ends. */
-void ask_forget(struct ask *a, struct visit *v);
+void query_cache_detach_request(struct query_cache *a, struct web_request *v);
 
 /* Gives up on the questions that have timed out, and resumes the HTTP connections that wait for them. The
  * caller must call MHD_run() before it next blocks in poll(), so that these connections are processed. */
-void ask_expire(struct ask *a);
+void query_cache_expire(struct query_cache *a);
 /* Returns the time in ms until the next question times out, or -1 if no question is pending. */
-int ask_timeout(const struct ask *a);
+int query_cache_next_timeout(const struct query_cache *a);

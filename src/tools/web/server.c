@@ -4,14 +4,14 @@
 
 #include "base/encoding.h"
 #include "base/log.h"
+#include "base/net/vrf.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "base/net/vrf.h"
-#include "tools/web/lifecycle.h"
 #include "tools/web/auth/accounts.h"
 #include "tools/web/auth/secrets.h"
-#include "tools/web/tls.h"
 #include "tools/web/ipc.h"
+#include "tools/web/lifecycle.h"
+#include "tools/web/tls.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -20,24 +20,24 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CONNECTION_MEMORY                                                                                    \
+#define CONNECTION_MEMORY_LIMIT                                                                              \
         32768 /* bytes per connection; must hold all request headers, including the cookies of other applications on the same host */
-#define PATIENCE_S 5U
+#define CONNECTION_TIMEOUT_S 5U
 /* Time allowed to finish the current requests when a new haven-web takes over. It is longer than the timeout
  * for which a health endpoint waits for havend. */
-#define DRAIN span_ms(1500)
+#define DRAIN_TIMEOUT span_ms(1500)
 /* Maximum time to wait for the users file at startup. If reading the file hangs, health checks from load
  * balancers must still be answered. */
-#define MEET_MS 1000
+#define USERS_FILE_TIMEOUT_MS 1000
 
 /* Connection limits for each listening socket. Further connections are closed at once. */
-static const struct limits {
-        unsigned most, from_one; /* in total, and from one client address */
+static const struct connection_limits {
+        unsigned total, per_client; /* in total, and from one client address */
         /* the TLS limits are lower, because a TLS connection needs about a hundred times as much memory */
 } plain_limits = {1000, 200}, tls_limits = {200, 50};
 
 /* Appends to the request body, and discards what does not fit. A full buffer marks the body as too large. */
-static void take_body(struct visit *v, const char *data, size_t n)
+static void append_body(struct web_request *v, const char *data, size_t n)
 {
         size_t room = sizeof(v->body) - v->body_size;
 
@@ -48,7 +48,7 @@ static void take_body(struct visit *v, const char *data, size_t n)
 static enum MHD_Result on_request(void *user, struct MHD_Connection *c, const char *url, const char *method,
                                   const char *version, const char *data, size_t *data_size, void **begun)
 {
-        struct visit *v = *begun;
+        struct web_request *v = *begun;
 
         /* This is the first call for the request, when only the headers have arrived. Do not respond yet,
          * because libmicrohttpd would then close the connection. */
@@ -57,34 +57,34 @@ static enum MHD_Result on_request(void *user, struct MHD_Connection *c, const ch
                 if (!v)
                         return MHD_NO;
                 v->connection = c;
-                v->client = client_of(&((struct web *)user)->rules, c);
-                v->id = identity_of(c, &v->client);
+                v->client = web_identify_client(&((struct web_context *)user)->rules, c);
+                v->id = web_authenticate(c, &v->client);
                 return MHD_YES;
         }
         if (*data_size > 0) {
-                take_body(v, data, *data_size);
+                append_body(v, data, *data_size);
                 *data_size = 0;
                 return MHD_YES;
         }
-        return web_answer(user, v, url, method);
+        return web_handle_request(user, v, url, method);
 }
 
-static void on_completed(void *user, struct MHD_Connection *c, void **begun,
-                         enum MHD_RequestTerminationCode how)
+static void on_request_completed(void *user, struct MHD_Connection *c, void **begun,
+                                 enum MHD_RequestTerminationCode how)
 {
-        struct web *w = user;
-        struct visit *v = *begun;
+        struct web_context *w = user;
+        struct web_request *v = *begun;
 
         if (!v)
                 return;
-        ask_forget(w->ask, v);
-        json_decref(v->kept);
+        query_cache_detach_request(w->cache, v);
+        json_decref(v->partial_results);
         explicit_bzero(v->body, sizeof(v->body)); /* The body may contain a password. */
         free(v);
         *begun = NULL;
 }
 
-static int listen_at(const struct ip *ip, uint16_t port)
+static int open_listening_socket(const struct ip *ip, uint16_t port)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(ip, port, &address);
@@ -98,8 +98,8 @@ static int listen_at(const struct ip *ip, uint16_t port)
         setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
         if (ip->family == AF_INET6)
                 setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
-        if (vrf_bind(fd, vrf_of(ip)) == -1 || bind(fd, (struct sockaddr *)&address, size) == -1 ||
-            listen(fd, 128) == -1) {
+        if (vrf_bind(fd, vrf_for_local_address(ip)) == -1 ||
+            bind(fd, (struct sockaddr *)&address, size) == -1 || listen(fd, 128) == -1) {
                 int error = -errno;
                 close(fd);
                 return error;
@@ -107,75 +107,76 @@ static int listen_at(const struct ip *ip, uint16_t port)
         return fd;
 }
 
-static struct MHD_Daemon *start(struct server *s, int fd, bool tls)
+static struct MHD_Daemon *start_http_daemon(struct web_server *s, int fd, bool tls)
 {
-        const struct limits *limits = tls ? &tls_limits : &plain_limits;
+        const struct connection_limits *limits = tls ? &tls_limits : &plain_limits;
         const struct MHD_OptionItem secure[] = {
-                {MHD_OPTION_HTTPS_CERT_CALLBACK, 0, tls_callback},
+                {MHD_OPTION_HTTPS_CERT_CALLBACK, 0, web_tls_certificate_callback},
                 {MHD_OPTION_HTTPS_PRIORITIES, 0, "SECURE128:+SECURE192:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"},
                 {MHD_OPTION_END, 0, NULL}};
 
-        return MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0, NULL,
-                                NULL, on_request, &s->web, MHD_OPTION_NOTIFY_COMPLETED, on_completed, &s->web,
-                                MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, limits->most,
-                                MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY,
-                                MHD_OPTION_PER_IP_CONNECTION_LIMIT, limits->from_one,
-                                MHD_OPTION_CONNECTION_TIMEOUT, PATIENCE_S, MHD_OPTION_ARRAY,
-                                tls ? secure : &secure[COUNT(secure) - 1], MHD_OPTION_END);
+        return MHD_start_daemon(
+                MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL, on_request,
+                &s->web, MHD_OPTION_NOTIFY_COMPLETED, on_request_completed, &s->web, MHD_OPTION_LISTEN_SOCKET,
+                fd, MHD_OPTION_CONNECTION_LIMIT, limits->total, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+                (size_t)CONNECTION_MEMORY_LIMIT, MHD_OPTION_PER_IP_CONNECTION_LIMIT, limits->per_client,
+                MHD_OPTION_CONNECTION_TIMEOUT, CONNECTION_TIMEOUT_S, MHD_OPTION_ARRAY,
+                tls ? secure : &secure[ARRAY_SIZE(secure) - 1], MHD_OPTION_END);
 }
 
-static void open_at(struct server *s, const struct ip *ip, uint16_t port, bool tls)
+static void add_listener(struct web_server *s, const struct ip *ip, uint16_t port, bool tls)
 {
-        int fd = listen_at(ip, port);
-        struct MHD_Daemon *d = fd < 0 ? NULL : start(s, fd, tls);
-        char text[IP_TEXT], cause[PRIVILEGE_TEXT];
+        int fd = open_listening_socket(ip, port);
+        struct MHD_Daemon *d = fd < 0 ? NULL : start_http_daemon(s, fd, tls);
+        char text[IP_TEXT_SIZE], cause[PRIVILEGE_TEXT_SIZE];
 
         if (d)
                 s->daemon[s->count++] = d;
         else
-                lifecycle_fail(
+                web_lifecycle_report_error(
                         "cannot listen on %s port %u: %s", ip_format(ip, text), port,
-                        fd < 0 ? privilege_explain(CAP_NET_BIND_SERVICE, fd, cause)
+                        fd < 0 ? privilege_explain_error(CAP_NET_BIND_SERVICE, fd, cause)
                                : "the HTTP library failed to start; check the limits on open files and threads and, for HTTPS, the certificate and key");
 }
 
-bool serve_open(struct server *s)
+bool web_server_listen(struct web_server *s)
 {
-        for (size_t i = 0; i < s->web.own_count; i++) {
-                open_at(s, &s->web.own[i], s->web.port, false);
+        for (size_t i = 0; i < s->web.listen_count; i++) {
+                add_listener(s, &s->web.listen_ip[i], s->web.port, false);
                 if (s->web.tls_port)
-                        open_at(s, &s->web.own[i], s->web.tls_port, true);
+                        add_listener(s, &s->web.listen_ip[i], s->web.tls_port, true);
         }
         return s->count > 0;
 }
 
-static int sooner(int a, int b)
+static int min_timeout(int a, int b)
 {
         return a == -1 || (b != -1 && b < a) ? b : a;
 }
 
-static int next_timeout(struct server *s)
+static int next_timeout(struct web_server *s)
 {
         unsigned MHD_LONG_LONG ms;
-        int soonest = sooner(ask_timeout(s->web.ask), live_turn(s->web.live));
+        int soonest = min_timeout(query_cache_next_timeout(s->web.cache),
+                                  web_stream_ensure_subscribed(s->web.streams));
 
         for (size_t i = 0; i < s->count; i++)
                 if (MHD_get_timeout(s->daemon[i], &ms) == MHD_YES)
-                        soonest = sooner(soonest, ms < INT_MAX ? (int)ms : INT_MAX);
+                        soonest = min_timeout(soonest, ms < INT_MAX ? (int)ms : INT_MAX);
         return soonest;
 }
 
 /* Applies the new contents of the certificate, key or users file. A new certificate and its key arrive in
  * separate messages, so the pair may briefly not match. The previous certificate then stays in use. */
-static void take_secret(struct server *s, const struct secret_news *news)
+static void apply_secret_update(struct web_server *s, const struct secret_update *news)
 {
         static char *certificate, *key;
-        const char *path = s->secret_path[news->which];
-        char **kept = news->which == SECRET_KEY ? &key : &certificate, why[160];
+        const char *path = s->secret_path[news->type];
+        char **kept = news->type == SECRET_KEY ? &key : &certificate, why[160];
 
-        s->met |= news->which == SECRET_USERS;
-        if (news->which == SECRET_USERS && news->error == ENOENT) {
-                people_take(""); /* Deleting the file is taken as a request to disable all logins. */
+        s->users_file_read |= news->type == SECRET_USERS;
+        if (news->type == SECRET_USERS && news->error == ENOENT) {
+                web_accounts_load(""); /* Deleting the file is taken as a request to disable all logins. */
                 log_warning(
                         "web: the password file %s is missing; all logins are disabled; create its entries with 'haven password NAME'",
                         path);
@@ -183,39 +184,39 @@ static void take_secret(struct server *s, const struct secret_news *news)
                 log_warning(
                         "web: cannot read %s: %s; the last version that could be read, if any, stays in effect",
                         path, strerror(news->error));
-        } else if (news->which == SECRET_USERS && encoding_is_utf16(news->text, strlen(news->text))) {
-                people_take("");
+        } else if (news->type == SECRET_USERS && encoding_is_utf16(news->text, strlen(news->text))) {
+                web_accounts_load("");
                 log_warning(
                         "web: the password file %s is encoded in UTF-16; all logins are disabled; save the file as UTF-8",
                         path);
-        } else if (news->which == SECRET_USERS) {
-                int count = people_take(news->text);
+        } else if (news->type == SECRET_USERS) {
+                int count = web_accounts_load(news->text);
                 log_info("web: read the password file %s; users loaded: %d", path, count);
         } else {
                 free(*kept);
                 *kept = strdup(news->text);
                 if (!certificate || !key)
                         return;
-                if (tls_take(certificate, key, why, sizeof(why)))
+                if (web_tls_install_certificate(certificate, key, why, sizeof(why)))
                         log_info("web: loaded the TLS certificate %s", s->secret_path[SECRET_CERTIFICATE]);
                 else
                         log_warning("web: cannot use certificate %s with key %s: %s; %s",
                                     s->secret_path[SECRET_CERTIFICATE], s->secret_path[SECRET_KEY], why,
-                                    tls_ready() ? "the previous certificate stays in use"
-                                                : "HTTPS is unavailable");
+                                    web_tls_is_ready() ? "the previous certificate stays in use"
+                                                       : "HTTPS is unavailable");
         }
 }
 
 /* Applies all pending changes of the certificate, key and users files. Returns false if the root helper that
  * reads them has exited. haven-web must then exit too, because it has dropped the privileges that it would
  * need to start another helper. */
-static bool take_secrets(struct server *s)
+static bool receive_secret_updates(struct web_server *s)
 {
-        static struct secret_news news;
+        static struct secret_update news;
         int n;
 
-        while ((n = secrets_next(s->secrets, &news)) >= 0) {
-                take_secret(s, &news);
+        while ((n = web_secrets_receive(s->secrets_fd, &news)) >= 0) {
+                apply_secret_update(s, &news);
                 explicit_bzero(news.text, (size_t)n);
         }
         return n == -EAGAIN || n == -EINTR;
@@ -224,35 +225,35 @@ static bool take_secrets(struct server *s)
 /* Waits until the users file has been read, before any request is served. Sessions restored from the previous
  * haven-web are checked against the accounts, so they would be rejected until then. Returns false if the
  * helper that reads the file has exited. */
-static bool meet(struct server *s)
+static bool wait_for_users_file(struct web_server *s)
 {
-        struct pollfd news = {.fd = s->secrets, .events = POLLIN};
+        struct pollfd news = {.fd = s->secrets_fd, .events = POLLIN};
 
-        while (s->web.logins && !s->met && poll(&news, 1, MEET_MS) == 1)
-                if (!take_secrets(s))
+        while (s->web.logins_enabled && !s->users_file_read && poll(&news, 1, USERS_FILE_TIMEOUT_MS) == 1)
+                if (!receive_secret_updates(s))
                         return false;
         return true;
 }
 
 /* Waits for at most `limit_ms`, and handles what has arrived. Returns false if the server cannot continue. */
-static bool turn(struct server *s, struct pollfd *fds, int limit_ms)
+static bool run_iteration(struct web_server *s, struct pollfd *fds, int limit_ms)
 {
-        if (poll(fds, s->count + 3, sooner(limit_ms, next_timeout(s))) == -1)
+        if (poll(fds, s->count + 3, min_timeout(limit_ms, next_timeout(s))) == -1)
                 return errno == EINTR;
         if (fds[0].revents) {
-                lifecycle_core_gone();
+                web_lifecycle_on_core_closed();
                 fds[0].fd = -1;
         }
-        if (fds[2].revents && !take_secrets(s))
+        if (fds[2].revents && !receive_secret_updates(s))
                 return false;
-        wires_turn(s->wires);
-        ask_expire(s->web.ask);
+        web_ipc_dispatch(s->epoll_fd);
+        query_cache_expire(s->web.cache);
         for (size_t i = 0; i < s->count; i++)
                 MHD_run(s->daemon[i]);
         return true;
 }
 
-static bool has_connections(const struct server *s)
+static bool has_connections(const struct web_server *s)
 {
         for (size_t i = 0; i < s->count; i++)
                 if (MHD_get_daemon_info(s->daemon[i], MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections)
@@ -262,36 +263,36 @@ static bool has_connections(const struct server *s)
 
 /* Stops accepting connections, which go to the new haven-web instead, and finishes the requests that were
  * already accepted. */
-static void drain(struct server *s, struct pollfd *fds)
+static void drain_connections(struct web_server *s, struct pollfd *fds)
 {
-        instant end = instant_add(instant_now(), DRAIN);
+        instant end = instant_add(instant_now(), DRAIN_TIMEOUT);
 
         for (size_t i = 0; i < s->count; i++) {
                 MHD_run(s->daemon[i]);
                 close(MHD_quiesce_daemon(s->daemon[i]));
         }
-        live_end(s->web.live);
+        web_stream_close_all(s->web.streams);
         while (has_connections(s) && !instant_reached(instant_now(), end))
-                if (!turn(s, fds, 10))
+                if (!run_iteration(s, fds, 10))
                         return;
 }
 
-void serve(struct server *s)
+void web_server_run(struct web_server *s)
 {
-        struct pollfd fds[SERVE_DAEMONS_MAX + 3] = {{.fd = LIFECYCLE_FD, .events = POLLIN},
-                                                    {.fd = s->wires, .events = POLLIN},
-                                                    {.fd = s->secrets, .events = POLLIN}};
+        struct pollfd fds[HTTP_DAEMONS_MAX + 3] = {{.fd = LIFECYCLE_FD, .events = POLLIN},
+                                                   {.fd = s->epoll_fd, .events = POLLIN},
+                                                   {.fd = s->secrets_fd, .events = POLLIN}};
 
         for (size_t i = 0; i < s->count; i++)
                 fds[i + 3] = (struct pollfd){
                         .fd = MHD_get_daemon_info(s->daemon[i], MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
                         .events = POLLIN};
-        if (!meet(s))
+        if (!wait_for_users_file(s))
                 return;
-        lifecycle_ready();
-        for (int limit_ms; (limit_ms = lifecycle_turn()) >= 0;)
-                if (!turn(s, fds, limit_ms))
+        web_lifecycle_announce_ready();
+        for (int limit_ms; (limit_ms = web_lifecycle_poll()) >= 0;)
+                if (!run_iteration(s, fds, limit_ms))
                         return;
-        if (lifecycle_hands_over())
-                drain(s, fds);
+        if (web_lifecycle_is_handing_over())
+                drain_connections(s, fds);
 }

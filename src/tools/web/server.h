@@ -3,22 +3,22 @@
 
 #include "tools/web/routes.h"
 
-#define SERVE_DAEMONS_MAX 16 /* one HTTP and one HTTPS server for each address */
+#define HTTP_DAEMONS_MAX 16 /* one HTTP and one HTTPS server for each address */
 
-struct server {
-        struct web web;
+struct web_server {
+        struct web_context web;
         const char *run_dir;
-        int wires; /* epoll descriptor for the connections to havend (ipc.h) */
+        int epoll_fd; /* epoll descriptor for the connections to havend (ipc.h) */
         /* The socket to the helper that reads the certificate, key and users file; -1 if none is needed. */
-        int secrets;
-        bool met; /* the first attempt to read the users file has finished */
+        int secrets_fd;
+        bool users_file_read; /* the first attempt to read the users file has finished */
         const char *secret_path[3];
         size_t count;
-        struct MHD_Daemon *daemon[SERVE_DAEMONS_MAX];
+        struct MHD_Daemon *daemon[HTTP_DAEMONS_MAX];
 };
 
 /* Listens on every configured address, including those that the machine does not have yet. Returns false if
  * no socket could be opened. */
-bool serve_open(struct server *s);
+bool web_server_listen(struct web_server *s);
 /* Runs the event loop. Returns when the process must end; see lifecycle.h. */
-void serve(struct server *s);
+void web_server_run(struct web_server *s);

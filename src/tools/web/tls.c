@@ -6,36 +6,36 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CHAIN_MAX 10
+#define CERT_CHAIN_MAX 10
 /* Number of certificates that are kept, because a handshake in progress may still use an older one. */
-#define KEPT 4
+#define RETAINED_CREDENTIALS 4
 
-struct identity {
+struct tls_credentials {
         unsigned count;
-        gnutls_pcert_st chain[CHAIN_MAX];
+        gnutls_pcert_st chain[CERT_CHAIN_MAX];
         gnutls_privkey_t key;
 };
 
-static struct identity identities[KEPT];
-static unsigned newest; /* index of the current certificate; initially that of an empty entry */
+static struct tls_credentials credentials[RETAINED_CREDENTIALS];
+static unsigned current_index; /* index of the current certificate; initially that of an empty entry */
 
-static gnutls_datum_t datum(const char *text)
+static gnutls_datum_t string_to_datum(const char *text)
 {
         return (gnutls_datum_t){.data = (unsigned char *)text, .size = (unsigned)strlen(text)};
 }
 
-static void forget(struct identity *i)
+static void free_credentials(struct tls_credentials *i)
 {
         for (unsigned k = 0; k < i->count; k++)
                 gnutls_pcert_deinit(&i->chain[k]);
         if (i->key)
                 gnutls_privkey_deinit(i->key);
-        *i = (struct identity){0};
+        *i = (struct tls_credentials){0};
 }
 
 /* Has GnuTLS verify that the certificate and the key are valid and belong together. Returns 0 or a GnuTLS
  * error code. */
-static int judge(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
+static int validate_key_pair(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
 {
         gnutls_certificate_credentials_t both;
         int error = gnutls_certificate_allocate_credentials(&both);
@@ -47,9 +47,10 @@ static int judge(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
         return error < 0 ? error : 0;
 }
 
-static int load(struct identity *i, const gnutls_datum_t *certificate, const gnutls_datum_t *key)
+static int load_credentials(struct tls_credentials *i, const gnutls_datum_t *certificate,
+                            const gnutls_datum_t *key)
 {
-        unsigned count = CHAIN_MAX;
+        unsigned count = CERT_CHAIN_MAX;
         int error = gnutls_pcert_list_import_x509_raw(i->chain, &count, certificate, GNUTLS_X509_FMT_PEM, 0);
 
         if (error < 0)
@@ -59,34 +60,34 @@ static int load(struct identity *i, const gnutls_datum_t *certificate, const gnu
         return error < 0 ? error : gnutls_privkey_import_x509_raw(i->key, key, GNUTLS_X509_FMT_PEM, NULL, 0);
 }
 
-bool tls_take(const char *certificate, const char *key, char *why, size_t size)
+bool web_tls_install_certificate(const char *certificate, const char *key, char *why, size_t size)
 {
-        const gnutls_datum_t c = datum(certificate), k = datum(key);
-        unsigned place = (newest + 1) % KEPT;
-        int error = judge(&c, &k);
+        const gnutls_datum_t c = string_to_datum(certificate), k = string_to_datum(key);
+        unsigned place = (current_index + 1) % RETAINED_CREDENTIALS;
+        int error = validate_key_pair(&c, &k);
 
         if (!error) {
-                forget(&identities[place]);
-                error = load(&identities[place], &c, &k);
+                free_credentials(&credentials[place]);
+                error = load_credentials(&credentials[place], &c, &k);
         }
         if (error) {
                 snprintf(why, size, "%s", gnutls_strerror(error));
                 return false;
         }
-        newest = place;
+        current_index = place;
         return true;
 }
 
-bool tls_ready(void)
+bool web_tls_is_ready(void)
 {
-        return identities[newest].count > 0;
+        return credentials[current_index].count > 0;
 }
 
-static int retrieve(gnutls_session_t session, const gnutls_datum_t *ca, int ca_count,
-                    const gnutls_pk_algorithm_t *algorithms, int algorithm_count, gnutls_pcert_st **ret_chain,
-                    unsigned *ret_count, gnutls_privkey_t *ret_key)
+static int on_certificate_request(gnutls_session_t session, const gnutls_datum_t *ca, int ca_count,
+                                  const gnutls_pk_algorithm_t *algorithms, int algorithm_count,
+                                  gnutls_pcert_st **ret_chain, unsigned *ret_count, gnutls_privkey_t *ret_key)
 {
-        struct identity *i = &identities[newest];
+        struct tls_credentials *i = &credentials[current_index];
 
         if (i->count == 0)
                 return -1;
@@ -96,4 +97,4 @@ static int retrieve(gnutls_session_t session, const gnutls_datum_t *ca, int ca_c
         return 0;
 }
 
-void *const tls_callback = (void *)retrieve;
+void *const web_tls_certificate_callback = (void *)on_certificate_request;

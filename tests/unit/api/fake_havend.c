@@ -82,14 +82,14 @@ static void take_order(void *user, const struct request *c, struct api_reply *re
         }
         if (strcmp(c->group, "silent") == 0)
                 return;
-        if (c->kind == REQUEST_DRILL) { /* loopback, and no interface has it */
+        if (c->type == REQUEST_DRILL) { /* loopback, and no interface has it */
                 api_reply_send(reply, 0, "127.0.0.2 9");
                 return;
         }
         memcpy(changed.node, c->node, sizeof(changed.node));
         snprintf(text, sizeof(text), "%s group=%s node=%s lasts=%lld on=%d text=%s",
-                 c->accept_loss ? "accept-loss" : names[c->kind], c->group, c->node,
-                 (long long)c->lasts.us / 1000000, c->on, c->text);
+                 c->accept_loss ? "accept-loss" : names[c->type], c->group, c->node,
+                 (long long)c->duration.us / 1000000, c->on, c->text);
         journal_append(journal,
                        &(struct journal_entry){.wall_us = 1700000000000000,
                                                .kind = "order",
@@ -97,7 +97,7 @@ static void take_order(void *user, const struct request *c, struct api_reply *re
                                                .subject = c->group,
                                                .text = text},
                        &e);
-        api_event(api, &e);
+        api_broadcast_event(api, &e);
         api_reply_send(reply, 0, text);
 }
 
@@ -133,7 +133,7 @@ int main(int argc, char **argv)
         struct api_hooks hooks = {.view = give_view,
                                   .explain = give_explanation,
                                   .command = take_order,
-                                  .gather = give_all_events};
+                                  .gather_events = give_all_events};
         uv_loop_t *loop = uv_default_loop();
         uv_pipe_t input;
 

@@ -1,9 +1,9 @@
 /* `haven invite` and `haven join` without a net: the word, the exchange with everybody who is none of the
  * two, the parcel, and the node that is written into a file. */
-#include "tools/cli/join/config_edit.h"
 #include "tools/cli/join/bundle.h"
-#include "tools/cli/join/install.h"
+#include "tools/cli/join/config_edit.h"
 #include "tools/cli/join/crypto.h"
+#include "tools/cli/join/install.h"
 
 #include "base/text.h"
 
@@ -25,16 +25,16 @@
 
 static void a_word_is_read_however_it_is_typed(void **state)
 {
-        char word[JOIN_WORD], typed[2 * JOIN_WORD], read[JOIN_WORD];
+        char word[JOIN_TOKEN_SIZE], typed[2 * JOIN_TOKEN_SIZE], read[JOIN_TOKEN_SIZE];
         static const char like[][3] = {"0o", "0O", "1l", "1I", "2Z", "5s", "8B", "vU"};
 
         for (int i = 0; i < 1000; i++) {
-                join_word_make(word);
-                assert_int_equal(strlen(word), JOIN_WORD - 1);
+                join_token_generate(word);
+                assert_int_equal(strlen(word), JOIN_TOKEN_SIZE - 1);
                 size_t n = 0;
                 for (const char *c = word; *c; c++) {
                         char as = *c;
-                        for (size_t k = 0; k < COUNT(like); k++)
+                        for (size_t k = 0; k < ARRAY_SIZE(like); k++)
                                 if (like[k][0] == *c && i % 2)
                                         as = like[k][1];
                         if (*c != '-' || i % 3 == 0)
@@ -43,7 +43,7 @@ static void a_word_is_read_however_it_is_typed(void **state)
                                 typed[n++] = ' ';
                 }
                 typed[n] = '\0';
-                assert_true(join_word_read(typed, read));
+                assert_true(join_token_parse(typed, read));
                 assert_string_equal(read, word);
         }
 }
@@ -51,139 +51,139 @@ static void a_word_is_read_however_it_is_typed(void **state)
 static void a_slip_is_noticed(void **state)
 {
         static const char alphabet[] = "0123456789acdefghjkmnpqrtvwxy";
-        char word[JOIN_WORD], wrong[JOIN_WORD + 2], read[JOIN_WORD];
+        char word[JOIN_TOKEN_SIZE], wrong[JOIN_TOKEN_SIZE + 2], read[JOIN_TOKEN_SIZE];
 
-        join_word_make(word);
-        for (int i = 0; i < JOIN_WORD - 1; i++) {
+        join_token_generate(word);
+        for (int i = 0; i < JOIN_TOKEN_SIZE - 1; i++) {
                 for (const char *c = alphabet; word[i] != '-' && *c; c++) {
                         strcpy(wrong, word);
                         wrong[i] = *c;
-                        assert_int_equal(join_word_read(wrong, read), *c == word[i]);
+                        assert_int_equal(join_token_parse(wrong, read), *c == word[i]);
                 }
                 for (int k = 0; k < i; k++) {
                         strcpy(wrong, word);
                         wrong[i] = word[k];
                         wrong[k] = word[i];
                         if (word[i] != '-' && word[k] != '-')
-                                assert_int_equal(join_word_read(wrong, read), word[i] == word[k]);
+                                assert_int_equal(join_token_parse(wrong, read), word[i] == word[k]);
                 }
         }
         static const char *const bad[] = {
                 "", "-", "web2", "k3mw9q-7xh4dn", "........................", "\xc3\xa4k3mw9q7xh4dn2ytr"};
-        for (size_t i = 0; i < COUNT(bad); i++)
-                assert_false(join_word_read(bad[i], read));
+        for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+                assert_false(join_token_parse(bad[i], read));
         snprintf(wrong, sizeof(wrong), "%s0", word);
-        assert_false(join_word_read(wrong, read));
+        assert_false(join_token_parse(wrong, read));
 }
 
 /* --- the exchange --- */
 
 static struct join_keys keys_of_both(struct join_keys *ret_other, const char *word)
 {
-        struct join_asking asking;
+        struct join_handshake asking;
         struct join_keys mine;
-        uint8_t answer[JOIN_ANSWER];
+        uint8_t answer[JOIN_ANSWER_SIZE];
 
-        join_ask(word, &asking);
-        assert_true(join_answer(word, asking.hello, answer, ret_other));
-        assert_true(join_agree(&asking, answer, &mine));
+        join_handshake_start(word, &asking);
+        assert_true(join_handshake_respond(word, asking.hello, answer, ret_other));
+        assert_true(join_handshake_finish(&asking, answer, &mine));
         return mine;
 }
 
 static void who_knows_the_word_can_talk(void **state)
 {
         struct join_keys there, here = keys_of_both(&there, "word");
-        uint8_t sealed[64 + JOIN_SEAL];
+        uint8_t sealed[64 + JOIN_AUTH_TAG_SIZE];
 
         for (int i = 0; i < 3; i++) {
-                join_seal(&here, (const uint8_t *)"a question", 11, sealed);
-                assert_true(join_open(&there, sealed, 11 + JOIN_SEAL));
+                join_encrypt(&here, (const uint8_t *)"a question", 11, sealed);
+                assert_true(join_decrypt(&there, sealed, 11 + JOIN_AUTH_TAG_SIZE));
                 assert_string_equal((char *)sealed, "a question");
-                join_seal(&there, (const uint8_t *)"an answer", 10, sealed);
-                assert_true(join_open(&here, sealed, 10 + JOIN_SEAL));
+                join_encrypt(&there, (const uint8_t *)"an answer", 10, sealed);
+                assert_true(join_decrypt(&here, sealed, 10 + JOIN_AUTH_TAG_SIZE));
                 assert_string_equal((char *)sealed, "an answer");
         }
 }
 
 static void who_does_not_know_it_gets_and_gives_nothing(void **state)
 {
-        struct join_asking asking, other;
+        struct join_handshake asking, other;
         struct join_keys keys;
-        uint8_t answer[JOIN_ANSWER];
+        uint8_t answer[JOIN_ANSWER_SIZE];
 
-        join_ask("another word", &asking);
-        assert_false(join_answer("word", asking.hello, answer, &keys));
+        join_handshake_start("another word", &asking);
+        assert_false(join_handshake_respond("word", asking.hello, answer, &keys));
 
         /* one in the middle has keys of its own, and the hashes of both sides */
-        join_ask("word", &asking);
-        join_ask("word", &other);
+        join_handshake_start("word", &asking);
+        join_handshake_start("word", &other);
         memcpy(asking.hello + 16, other.hello + 16, 32);
-        assert_false(join_answer("word", asking.hello, answer, &keys));
-        join_ask("word", &asking);
-        assert_true(join_answer("word", asking.hello, answer, &keys));
+        assert_false(join_handshake_respond("word", asking.hello, answer, &keys));
+        join_handshake_start("word", &asking);
+        assert_true(join_handshake_respond("word", asking.hello, answer, &keys));
         memcpy(answer, other.hello + 16, 32);
-        assert_false(join_agree(&asking, answer, &keys));
+        assert_false(join_handshake_finish(&asking, answer, &keys));
 
         /* what was answered to one is nothing to another */
-        join_ask("word", &asking);
-        assert_true(join_answer("word", other.hello, answer, &keys));
-        assert_false(join_agree(&asking, answer, &keys));
+        join_handshake_start("word", &asking);
+        assert_true(join_handshake_respond("word", other.hello, answer, &keys));
+        assert_false(join_handshake_finish(&asking, answer, &keys));
 }
 
 static void each_bit_matters(void **state)
 {
-        struct join_asking asking, copy;
+        struct join_handshake asking, copy;
         struct join_keys keys;
-        uint8_t answer[JOIN_ANSWER], sealed[5 + JOIN_SEAL], bent[5 + JOIN_SEAL];
+        uint8_t answer[JOIN_ANSWER_SIZE], sealed[5 + JOIN_AUTH_TAG_SIZE], bent[5 + JOIN_AUTH_TAG_SIZE];
 
-        join_ask("word", &asking);
-        for (int bit = 0; bit < JOIN_HELLO * 8; bit++) {
+        join_handshake_start("word", &asking);
+        for (int bit = 0; bit < JOIN_HELLO_SIZE * 8; bit++) {
                 copy = asking;
                 copy.hello[bit / 8] ^= (uint8_t)(1 << bit % 8);
-                assert_false(join_answer("word", copy.hello, answer, &keys));
+                assert_false(join_handshake_respond("word", copy.hello, answer, &keys));
         }
-        assert_true(join_answer("word", asking.hello, answer, &keys));
-        for (int bit = 0; bit < JOIN_ANSWER * 8; bit++) {
+        assert_true(join_handshake_respond("word", asking.hello, answer, &keys));
+        for (int bit = 0; bit < JOIN_ANSWER_SIZE * 8; bit++) {
                 copy = asking;
                 answer[bit / 8] ^= (uint8_t)(1 << bit % 8);
-                assert_false(join_agree(&copy, answer, &keys));
+                assert_false(join_handshake_finish(&copy, answer, &keys));
                 answer[bit / 8] ^= (uint8_t)(1 << bit % 8);
         }
         struct join_keys there, here = keys_of_both(&there, "word");
-        join_seal(&here, (const uint8_t *)"five", 5, sealed);
+        join_encrypt(&here, (const uint8_t *)"five", 5, sealed);
         for (int bit = 0; bit < (int)sizeof(sealed) * 8; bit++) {
                 struct join_keys again = there;
                 memcpy(bent, sealed, sizeof(sealed));
                 bent[bit / 8] ^= (uint8_t)(1 << bit % 8);
-                assert_false(join_open(&again, bent, sizeof(bent)));
+                assert_false(join_decrypt(&again, bent, sizeof(bent)));
         }
         memcpy(bent, sealed, sizeof(sealed));
-        assert_true(join_open(&there, sealed, sizeof(sealed)));
-        assert_false(join_open(&there, bent, sizeof(bent))); /* once */
-        assert_false(join_open(&there, bent, JOIN_SEAL - 1));
+        assert_true(join_decrypt(&there, sealed, sizeof(sealed)));
+        assert_false(join_decrypt(&there, bent, sizeof(bent))); /* once */
+        assert_false(join_decrypt(&there, bent, JOIN_AUTH_TAG_SIZE - 1));
 }
 
 /* --- the parcel --- */
 
 static void a_parcel_arrives_whole_or_not_at_all(void **state)
 {
-        struct join_parcel p = {.cluster = "shop",
-                                .from = "web1",
+        struct join_bundle p = {.cluster = "shop",
+                                .inviter = "web1",
                                 .node = "web2",
-                                .runs = true,
+                                .cluster_started = true,
                                 .file_count = 2},
                            q;
         size_t n;
 
-        p.key = (struct join_file){.mode = 0600, .bytes = (const uint8_t *)"1 ab", .n = 4};
-        p.file[0] = (struct join_file){.mode = 0644, .bytes = (const uint8_t *)"cluster", .n = 7};
-        p.file[1] =
-                (struct join_file){.path = "more.conf", .mode = 0640, .bytes = (const uint8_t *)"", .n = 0};
-        uint8_t *bytes = join_parcel_encode(&p, &n);
+        p.key = (struct join_file){.mode = 0600, .bytes = (const uint8_t *)"1 ab", .size = 4};
+        p.file[0] = (struct join_file){.mode = 0644, .bytes = (const uint8_t *)"cluster", .size = 7};
+        p.file[1] = (struct join_file){
+                .path = "more.conf", .mode = 0640, .bytes = (const uint8_t *)"", .size = 0};
+        uint8_t *bytes = join_bundle_encode(&p, &n);
         assert_non_null(bytes);
-        assert_int_equal(join_parcel_decode(bytes, n, &q), 0);
+        assert_int_equal(join_bundle_decode(bytes, n, &q), 0);
         assert_string_equal(q.node, "web2");
-        assert_true(q.runs);
+        assert_true(q.cluster_started);
         assert_int_equal(q.file_count, 2);
         assert_memory_equal(q.file[0].bytes, "cluster", 7);
         assert_string_equal(q.file[1].path, "more.conf");
@@ -191,7 +191,7 @@ static void a_parcel_arrives_whole_or_not_at_all(void **state)
         for (size_t i = 0; i < n; i++) {
                 uint8_t *less = malloc(i + 1); /* of its own, so that a sanitizer sees who reads on */
                 memcpy(less, bytes, i);
-                assert_int_equal(join_parcel_decode(less, i, &q), -EBADMSG);
+                assert_int_equal(join_bundle_decode(less, i, &q), -EBADMSG);
                 free(less);
         }
         free(bytes);
@@ -201,7 +201,7 @@ static void a_parcel_arrives_whole_or_not_at_all(void **state)
 
 static void print_mistake(void *user, const char *file, int line, const char *text)
 {
-        config_print_mistake(stderr, file, line, text);
+        config_print_error(stderr, file, line, text);
 }
 
 #define HEAD "cluster shop { }\n"
@@ -214,7 +214,7 @@ static void edits_to(const char *before, const char *after)
         struct config *c = config_parse(before, "haven.conf", print_mistake, NULL);
 
         assert_non_null(c);
-        char *text = join_edit(c, before, "web2", address, 1);
+        char *text = join_add_node_to_config(c, before, "web2", address, 1);
         config_free(c);
         assert_string_equal(text, after);
         c = config_parse(text, "haven.conf", print_mistake, NULL);
@@ -280,7 +280,7 @@ static bool is_there(const char *name)
 
 static void files_are_placed_and_taken_back(void **state)
 {
-        struct places p = {0};
+        struct join_undo_log p = {0};
         struct stat st;
 
         strcpy(directory, "/tmp/haven-join-XXXXXX");
@@ -288,10 +288,10 @@ static void files_are_placed_and_taken_back(void **state)
         write_file("a", "old");
         write_file("b", "same");
         write_file("a.before-join", "older");
-        assert_int_equal(place_file(&p, in("a"), "new", 3, 0600), 0);
-        assert_int_equal(place_file(&p, in("b"), "same", 4, 0600), 0);
-        assert_int_equal(place_file(&p, in("sub/c"), "fresh", 5, 0600), 0);
-        assert_int_equal(place_nothing(&p, in("d")), 0);
+        assert_int_equal(join_install_file(&p, in("a"), "new", 3, 0600), 0);
+        assert_int_equal(join_install_file(&p, in("b"), "same", 4, 0600), 0);
+        assert_int_equal(join_install_file(&p, in("sub/c"), "fresh", 5, 0600), 0);
+        assert_int_equal(join_move_to_backup(&p, in("d")), 0);
         holds("a", "new");
         holds("a.before-join", "older");
         holds("a.before-join.2", "old");
@@ -302,9 +302,9 @@ static void files_are_placed_and_taken_back(void **state)
         /* one that cannot be written leaves the others to be undone, and itself as it was */
         assert_int_equal(mkdir(in("e"), 0700), 0);
         assert_int_equal(mkdir(in("e.new"), 0700), 0);
-        assert_true(place_file(&p, in("e"), "x", 1, 0600) < 0);
+        assert_true(join_install_file(&p, in("e"), "x", 1, 0600) < 0);
         assert_true(is_there("e"));
-        places_undo(&p);
+        join_undo_install(&p);
         holds("a", "old");
         holds("b", "same");
         assert_false(is_there("a.before-join.2") || is_there("sub/c"));

@@ -19,7 +19,7 @@ static unsigned answer(const char *health, json_int_t lag_us, const char *limit)
                           "lag_us", lag_us == UNKNOWN ? NULL : json_integer(lag_us));
 
         assert_non_null(view);
-        unsigned status = health_of_replica(view, "db", limit).status;
+        unsigned status = web_replica_health(view, "db", limit).status;
         json_decref(view);
         return status;
 }

@@ -17,9 +17,9 @@ static void a_request_is_read(void **state)
         const char *line = "{\"command\":\"standby\",\"node\":\"beta\",\"for\":\"2h\"}";
 
         assert_int_equal(request_parse(line, strlen(line), &r, error), 0);
-        assert_int_equal(r.kind, REQUEST_STANDBY);
+        assert_int_equal(r.type, REQUEST_STANDBY);
         assert_string_equal(r.node, "beta");
-        assert_int_equal(r.lasts.us, span_s(7200).us);
+        assert_int_equal(r.duration.us, span_s(7200).us);
 
         line = "{\"command\":\"events\",\"follow\":true,\"count\":0,\"after\":9007199254740993}";
         assert_int_equal(request_parse(line, strlen(line), &r, error), 0);
@@ -29,7 +29,7 @@ static void a_request_is_read(void **state)
 
         line = "{\"command\":\"drain\",\"server\":\"[fd00::2]:80\"}";
         assert_int_equal(request_parse(line, strlen(line), &r, error), 0);
-        assert_int_equal(r.kind, REQUEST_DRAIN);
+        assert_int_equal(r.type, REQUEST_DRAIN);
         assert_string_equal(r.server, "[fd00::2]:80");
 
         line = "{\"command\":\"events\",\"all\":true}";
@@ -38,7 +38,7 @@ static void a_request_is_read(void **state)
         line = "{\"command\":\"maintenance\",\"on\":true,\"text\":\"new kernel\"}";
         assert_int_equal(request_parse(line, strlen(line), &r, error), 0);
         assert_true(r.on);
-        assert_int_equal(r.lasts.us, 0);
+        assert_int_equal(r.duration.us, 0);
         assert_string_equal(r.text, "new kernel");
 }
 
@@ -72,10 +72,10 @@ static void what_is_watched_is_named_as_people_name_it(void **state)
                 "{\"command\":\"silence\",\"about\":\"web:http@10.1.0.1\",\"for\":\"2h\",\"who\":\"me\"}";
 
         assert_int_equal(request_parse(line, strlen(line), &r, error), 0);
-        assert_int_equal(r.kind, REQUEST_SILENCE);
+        assert_int_equal(r.type, REQUEST_SILENCE);
         assert_string_equal(r.about, "web:http@10.1.0.1");
         assert_string_equal(r.who, "me");
-        assert_int_equal(r.lasts.us, span_s(7200).us);
+        assert_int_equal(r.duration.us, span_s(7200).us);
         line = "{\"command\":\"silence\",\"about\":\"web\"}";
         assert_int_not_equal(request_parse(line, strlen(line), &r, error), 0);
         assert_non_null(strstr(error, "silence needs the member 'for'"));
@@ -126,7 +126,7 @@ static void what_is_wrong_is_said(void **state)
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 char error[REQUEST_ERROR_SIZE] = "";
-                struct request r = {.kind = REQUEST_CONFIRM, .count = -7};
+                struct request r = {.type = REQUEST_CONFIRM, .count = -7};
                 assert_int_not_equal(request_parse(rows[i].line, strlen(rows[i].line), &r, error), 0);
                 if (!strstr(error, rows[i].said))
                         print_message("row %zu: %s\n", i, error);

@@ -52,8 +52,8 @@ int main(int argc, char **argv)
         if (argc == 2 && strcmp(argv[1], "alone") == 0) {
                 c.node_count = 1;
                 nodes[0].address_count = 1;
-                config_links_make(&c);
-                firewall_print(&c, 0, stdout);
+                config_build_links(&c);
+                firewall_print_rules(&c, 0, stdout);
         } else if (argc == 2 && strcmp(argv[1], "remove") == 0) {
                 firewall_print_removal(stdout);
         } else {
@@ -61,8 +61,8 @@ int main(int argc, char **argv)
                         add_groups(&c);
                 else if (argc == 3)
                         add_mirror(&c, strcmp(argv[2], "receivers") == 0);
-                config_links_make(&c);
-                firewall_print(&c, argc >= 2 ? atoi(argv[1]) : 0, stdout);
+                config_build_links(&c);
+                firewall_print_rules(&c, argc >= 2 ? atoi(argv[1]) : 0, stdout);
         }
         return 0;
 }

@@ -55,7 +55,7 @@ static void take_order(void *user, const struct request *c, struct api_reply *re
 }
 
 /* More than what may stay unread, and what the kernel takes at once. */
-#define LARGE (API_UNREAD_MAX + (1 << 20))
+#define LARGE (API_UNREAD_BYTES_MAX + (1 << 20))
 
 static json_t *give_large_table(void *user)
 {
@@ -194,7 +194,7 @@ static void an_order_is_answered_when_it_is_done(void **state)
         say(fd, "{\"command\":\"move\",\"group\":\"web\",\"node\":\"beta\"}\n{\"command\":\"confirm\"}\n");
         while (owed_count == 0)
                 turn();
-        assert_int_equal(last_order.kind, REQUEST_MOVE);
+        assert_int_equal(last_order.type, REQUEST_MOVE);
         assert_string_equal(last_order.group, "web");
         assert_string_equal(last_order.node, "beta");
         for (int i = 0; i < 10; i++)
@@ -203,7 +203,7 @@ static void an_order_is_answered_when_it_is_done(void **state)
         api_reply_send(owed[0], 0, "web is on beta now");
         hears(fd, "{\"ok\":true,\"text\":\"web is on beta now\",\"version\":");
         assert_int_equal(order_count, 2);
-        assert_int_equal(last_order.kind, REQUEST_CONFIRM);
+        assert_int_equal(last_order.type, REQUEST_CONFIRM);
         api_reply_send(owed[1], -EINVAL, "");
         hears(fd, "{\"ok\":false,\"error\":\"Invalid argument\",\"code\":\"failed\",\"version\":");
         owed_count = 0;
@@ -426,7 +426,7 @@ static void a_follower_hears_what_was_and_what_comes(void **state)
                                                .subject = "beta",
                                                .text = "after"},
                        &e);
-        api_event(api, &e);
+        api_broadcast_event(api, &e);
         hears(fd, "{\"event\":{\"number\":2,\"wall_us\":2,\"kind\":\"node-down\","
                   "\"code\":\"node-unreachable\",\"subject\":\"beta\","
                   "\"text\":\"after\"}}");
@@ -449,7 +449,7 @@ static void a_watcher_gets_a_view_at_once_and_after_an_event(void **state)
                 char more[16];
                 uint64_t start = uv_hrtime();
                 for (int i = 0; i < 100; i++)
-                        api_event(api, &e); /* a burst makes one view */
+                        api_broadcast_event(api, &e); /* a burst makes one view */
                 hears(fd, "{\"view\":{\"cluster\":\"shop\"");
                 turn();
                 bool one = recv(fd, more, sizeof(more), MSG_PEEK) == -1;
@@ -474,7 +474,7 @@ static void a_follower_that_does_not_read_is_dropped(void **state)
         for (int i = 0; i < 10; i++)
                 turn();
         for (int i = 0; i < 12000; i++) {
-                api_event(api, &e);
+                api_broadcast_event(api, &e);
                 hears(good, "\"number\":1");
         }
         /* what was on its way is read, then it ends: far less than was said */

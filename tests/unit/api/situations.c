@@ -70,7 +70,7 @@ static void add_check(struct view_group *g, const char *name, const char *state,
 
 static void add_refusal(struct view *v, const char *reason, uint64_t count, const char *from)
 {
-        struct view_refusal *r = &v->refusal[v->refusal_count++];
+        struct view_rejected_packets *r = &v->refusal[v->refusal_count++];
 
         memset(r, 0, sizeof(*r));
         SET(r->reason, reason);
@@ -90,7 +90,7 @@ void situation_calm(struct view *v)
         SET(v->arbiter, "ping");
         SET(v->strength, "weak");
         SET(v->arbiter_text, "10.0.0.254 answered 0.4ms ago");
-        SET(v->promise, VIEW_SPLIT_WARNING);
+        SET(v->promise, VIEW_SPLIT_BRAIN_WARNING);
         SET(v->gate, "in-force");
         SET(v->gate_text, "3 interfaces");
         add_node(v, "alpha", "online", "");
@@ -165,9 +165,9 @@ void situation_links(struct view *v)
         add_resource(web, "apache2", "service", "stopping", "waits for systemd");
 }
 
-static void add_copy(struct view_group *g, const struct view_copy *copy)
+static void add_copy(struct view_group *g, const struct view_replica *copy)
 {
-        g->copy[g->copy_count++] = *copy;
+        g->replica[g->replica_count++] = *copy;
 }
 
 void situation_copies(struct view *v)
@@ -178,22 +178,22 @@ void situation_copies(struct view *v)
         struct view_group *db = add_group(v, "shop-db", "started", "alpha", "7.3");
         add_resource(db, "main", "postgresql", "started", "primary; synchronous replica: beta");
         SET(db->copies_unit, "bytes");
-        add_copy(db,
-                 &(struct view_copy){.node = "alpha", .role = "leads", .counts = true, .position = 50331976});
-        add_copy(db, &(struct view_copy){.node = "beta",
-                                         .role = "follows",
-                                         .counts = true,
-                                         .position = 50331976,
-                                         .behind_seconds = -1,
-                                         .text = "replicating from alpha"});
-        add_copy(db, &(struct view_copy){.node = "gamma",
-                                         .role = "follows",
-                                         .position = 50323784,
-                                         .behind = 8192,
-                                         .behind_seconds = 2});
-        add_copy(db, &(struct view_copy){.node = "delta",
-                                         .role = "failed",
-                                         .behind = -1,
-                                         .behind_seconds = -1,
-                                         .text = "no room: 12 GB are needed"});
+        add_copy(db, &(struct view_replica){
+                             .node = "alpha", .role = "leads", .counts = true, .position = 50331976});
+        add_copy(db, &(struct view_replica){.node = "beta",
+                                            .role = "follows",
+                                            .counts = true,
+                                            .position = 50331976,
+                                            .behind_seconds = -1,
+                                            .text = "replicating from alpha"});
+        add_copy(db, &(struct view_replica){.node = "gamma",
+                                            .role = "follows",
+                                            .position = 50323784,
+                                            .behind = 8192,
+                                            .behind_seconds = 2});
+        add_copy(db, &(struct view_replica){.node = "delta",
+                                            .role = "failed",
+                                            .behind = -1,
+                                            .behind_seconds = -1,
+                                            .text = "no room: 12 GB are needed"});
 }

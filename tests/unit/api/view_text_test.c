@@ -242,10 +242,10 @@ static void ages_are_short(void **state)
                     {725000000, "12 min 5 s"},
                     {11520000000, "3 h 12 min"},
                     {356400000000, "4 days 3 h"}};
-        char text[AGE_TEXT];
+        char text[AGE_TEXT_SIZE];
 
         for (size_t i = 0; i < sizeof(ages) / sizeof(ages[0]); i++)
-                assert_string_equal(age_format(ages[i].us, text), ages[i].text);
+                assert_string_equal(view_format_age(ages[i].us, text), ages[i].text);
 }
 
 static void an_event_is_one_line(void **state)

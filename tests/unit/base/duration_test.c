@@ -39,10 +39,10 @@ static void durations_use_at_most_two_units_and_round_down(void **state)
                 {187200000000, "2 days 4 h"},
                 {INT64_MAX, "106751991 days 4 h"},
         };
-        char text[DURATION_TEXT];
+        char text[DURATION_TEXT_SIZE];
 
-        for (size_t i = 0; i < COUNT(cases); i++)
-                assert_string_equal(duration_readable(span_us(cases[i].us), text), cases[i].text);
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
+                assert_string_equal(duration_format(span_us(cases[i].us), text), cases[i].text);
 }
 
 int main(void)

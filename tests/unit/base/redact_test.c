@@ -12,7 +12,7 @@ static void expect(const char *text, const char *redacted)
         char copy[128];
 
         snprintf(copy, sizeof(copy), "%s", text);
-        assert_string_equal(redact(copy), redacted);
+        assert_string_equal(redact_secrets(copy), redacted);
 }
 
 static void secrets_are_replaced(void **state)
@@ -21,7 +21,7 @@ static void secrets_are_replaced(void **state)
 
         expect("hunter2", "hunter2");
         for (size_t i = 0; i < sizeof(secrets) / sizeof(secrets[0]); i++)
-                redact_add(secrets[i], strlen(secrets[i]));
+                redact_add_secret(secrets[i], strlen(secrets[i]));
         expect("", "");
         expect("-phunter2hunter2 refused", "-p****** refused");
         expect("'hunter2-and-more' or a1!b2@c3", "'***' or ***");

@@ -19,11 +19,11 @@ static void a_process_is_known_by_its_start(void **state)
 
         if (child == 0)
                 _exit(pause());
-        assert_true(process_started(child) >= process_started(getpid()));
-        assert_true(process_started(getpid()) > 0);
+        assert_true(liveness_process_start_time(child) >= liveness_process_start_time(getpid()));
+        assert_true(liveness_process_start_time(getpid()) > 0);
         kill(child, SIGKILL);
         waitpid(child, NULL, 0);
-        assert_true(process_started(child) == 0);
+        assert_true(liveness_process_start_time(child) == 0);
 }
 
 static void write_events(const char *dir, const char *text)
@@ -44,15 +44,15 @@ static void a_cgroup_is_empty_only_when_the_kernel_says_so(void **state)
 
         assert_non_null(mkdtemp(dir));
         snprintf(events, sizeof(events), "%s/cgroup.events", dir);
-        assert_false(cgroup_populated(""));
-        assert_false(cgroup_populated(events)); /* never made, or removed */
+        assert_false(liveness_cgroup_is_populated(""));
+        assert_false(liveness_cgroup_is_populated(events)); /* never made, or removed */
         write_events(dir, "populated 1\nfrozen 0\n");
-        assert_true(cgroup_populated(dir));
+        assert_true(liveness_cgroup_is_populated(dir));
         write_events(dir, "populated 0\nfrozen 0\n");
-        assert_false(cgroup_populated(dir));
+        assert_false(liveness_cgroup_is_populated(dir));
         unlink(events);
         assert_int_equal(mkdir(events, 0700), 0); /* cannot be read */
-        assert_true(cgroup_populated(dir));
+        assert_true(liveness_cgroup_is_populated(dir));
         rmdir(events);
         rmdir(dir);
 }

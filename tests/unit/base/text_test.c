@@ -42,16 +42,17 @@ static const struct {
 static void foreign_text_is_made_safe(void **state)
 {
         (void)state;
-        for (size_t i = 0; i < COUNT(cleaned); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cleaned); i++) {
                 char text[256], *printed = NULL;
                 size_t size;
 
                 snprintf(text, sizeof(text), "%s", cleaned[i].from);
-                assert_string_equal(text_clean(text), cleaned[i].to);
-                assert_true(text_is_clean(text));
-                assert_int_equal(text_is_clean(cleaned[i].from), strcmp(cleaned[i].from, cleaned[i].to) == 0);
+                assert_string_equal(text_sanitize(text), cleaned[i].to);
+                assert_true(text_is_sanitized(text));
+                assert_int_equal(text_is_sanitized(cleaned[i].from),
+                                 strcmp(cleaned[i].from, cleaned[i].to) == 0);
                 FILE *to = open_memstream(&printed, &size);
-                text_print(to, cleaned[i].from);
+                text_print_sanitized(to, cleaned[i].from);
                 fclose(to);
                 assert_string_equal(printed, cleaned[i].to);
                 free(printed);
@@ -65,7 +66,7 @@ static void text_is_cut_between_characters(void **state)
         static const size_t whole[] = {0, 1, 1, 3, 3, 5, 5, 5, 8, 8, 8, 8, 12, 13};
 
         (void)state;
-        for (size_t n = 0; n < COUNT(whole); n++) {
+        for (size_t n = 0; n < ARRAY_SIZE(whole); n++) {
                 char to[32], formatted[32];
 
                 assert_int_equal(text_copy(to, n + 1, text), n == strlen(text));
@@ -73,17 +74,17 @@ static void text_is_cut_between_characters(void **state)
                 assert_memory_equal(to, text, whole[n]);
                 assert_int_equal(text_format(formatted, n + 1, "%s", text), whole[n]);
                 assert_string_equal(formatted, to);
-                assert_true(text_is_clean(to));
+                assert_true(text_is_sanitized(to));
         }
 }
 
 static void names_are_known(void **state)
 {
         (void)state;
-        assert_true(text_is_name("web-1.example_org"));
-        assert_false(text_is_name(""));
-        assert_false(text_is_name("-web"));
-        assert_false(text_is_name("wéb"));
+        assert_true(text_is_valid_name("web-1.example_org"));
+        assert_false(text_is_valid_name(""));
+        assert_false(text_is_valid_name("-web"));
+        assert_false(text_is_valid_name("wéb"));
 }
 
 static void a_secret_is_its_file_s_first_line(void **state)
@@ -108,12 +109,12 @@ static void a_secret_is_its_file_s_first_line(void **state)
         };
 
         (void)state;
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 char text[32];
                 size_t n = cases[i].n ? cases[i].n : strlen(cases[i].file);
 
                 memcpy(text, cases[i].file, n);
-                const char *wrong = secret_line(text, n, sizeof(text));
+                const char *wrong = secret_extract_first_line(text, n, sizeof(text));
                 if (cases[i].wrong)
                         assert_string_equal(wrong, cases[i].wrong);
                 else

@@ -28,17 +28,17 @@ struct bench *bench_new(uint8_t nodes)
                 .group_count = 1,
                 .group[0] = {.name = "web", .node_count = nodes, .node = {ALPHA, BETA, GAMMA}},
         };
-        b->settings.group[0].id = text_id("web");
-        for (uint8_t i = 0; i < nodes && i < COUNT(names); i++) {
-                text_copy(b->settings.node_name[i], CLUSTER_NAME, names[i]);
+        b->settings.group[0].id = text_hash("web");
+        for (uint8_t i = 0; i < nodes && i < ARRAY_SIZE(names); i++) {
+                text_copy(b->settings.node_name[i], CLUSTER_NAME_SIZE, names[i]);
                 b->peer[i] = (struct incarnation){.boot = 1000, .core = 1};
         }
-        struct cluster_start start = {
+        struct cluster_start_params start = {
                 .incarnation = self,
                 .state_valid = true,
                 .state = {.voted_for = NODE_NONE},
                 .first_core = true,
-                .promise = {.last_answer = b->now},
+                .shared = {.last_ack = b->now},
                 .now = b->now,
         };
         start.state.document.members = 1;
@@ -48,7 +48,7 @@ struct bench *bench_new(uint8_t nodes)
 
 void bench_take_settings(struct bench *b)
 {
-        b->c->own = b->settings;
+        b->c->own_settings = b->settings;
         b->c->timing = b->settings.timing;
 }
 
@@ -67,12 +67,12 @@ void step(struct bench *b, struct cluster_event ev)
 void pass(struct bench *b, span length)
 {
         b->now = instant_add(b->now, length);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_TIME});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
 }
 
 const struct message *say(struct bench *b, uint8_t to)
 {
-        cluster_speak(b->c, b->now, to, &b->said);
+        cluster_build_message(b->c, b->now, to, &b->said);
         b->heard[to] = b->said.seq;
         return &b->said;
 }
@@ -83,7 +83,7 @@ void saved(struct bench *b)
         uint32_t serial;
 
         cluster_state_to_save(b->c, &state, &serial);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_SAVED, .serial = serial});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = serial});
 }
 
 /* What a healthy peer says, to be changed by each test. */
@@ -97,18 +97,18 @@ struct message *message_from(struct bench *b, uint8_t from)
         m.incarnation = b->peer[from];
         m.seq = ++b->seq[from];
         m.members = 1;
-        m.hears = 1;
+        m.working_links = 1;
         m.term = cluster_term(b->c);
         m.leader = NODE_NONE;
-        m.echo = (struct echo){.of = self, .seq = b->heard[from]};
-        m.hold_count = 1;
-        m.hold[0].group = text_id("web");
+        m.echo = (struct message_echo){.incarnation = self, .seq = b->heard[from]};
+        m.group_count = 1;
+        m.group[0].group = text_hash("web");
         return &m;
 }
 
 void hear(struct bench *b, const struct message *m)
 {
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_MESSAGE, .message = m});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_MESSAGE, .message = m});
 }
 
 void meet(struct bench *b, uint8_t node)
@@ -121,14 +121,14 @@ enum node_state seen(const struct bench *b, uint8_t node)
 {
         char text[256];
 
-        return cluster_node(b->c, node, b->now, text, sizeof(text));
+        return cluster_node_state(b->c, node, b->now, text, sizeof(text));
 }
 
-void reply(struct bench *b, uint8_t from, enum ballot_kind kind)
+void reply(struct bench *b, uint8_t from, enum ballot_type kind)
 {
         struct message *m = message_from(b, from);
 
-        m->ballot = (struct ballot){.kind = kind,
+        m->ballot = (struct ballot){.type = kind,
                                     .term = cluster_term(b->c) + (kind == BALLOT_PREVOTE),
                                     .reply = true,
                                     .granted = true,
@@ -141,10 +141,10 @@ void elect_alpha(struct bench *b)
         meet(b, BETA);
         pass(b, span_ms(230));
         say(b, BETA);
-        assert_int_equal(b->said.ballot.kind, BALLOT_PREVOTE);
+        assert_int_equal(b->said.ballot.type, BALLOT_PREVOTE);
         reply(b, BETA, BALLOT_PREVOTE);
         say(b, BETA);
-        assert_int_equal(b->said.ballot.kind, BALLOT_VOTE);
+        assert_int_equal(b->said.ballot.type, BALLOT_VOTE);
         reply(b, BETA, BALLOT_VOTE);
         assert_int_not_equal(cluster_leader(b->c), ALPHA); /* its own vote is not on disk yet */
         saved(b);
@@ -156,7 +156,7 @@ void answer(struct bench *b, uint8_t from)
         struct message *m = message_from(b, from);
 
         m->newest = m->committed = cluster_document(b->c)->version;
-        m->answer = (struct answer){.present = true, .term = cluster_term(b->c), .seq = b->heard[from]};
+        m->ack = (struct heartbeat_ack){.present = true, .term = cluster_term(b->c), .seq = b->heard[from]};
         hear(b, m);
         saved(b);
 }

@@ -14,7 +14,7 @@ enum { ALPHA, BETA, GAMMA };
 struct bench {
         struct cluster *c; /* alpha */
         struct cluster_settings settings;
-        struct todo todo;
+        struct cluster_output todo;
         instant now;
         struct incarnation peer[3]; /* who beta and gamma are */
         uint32_t seq[3];            /* the newest they sent, */
@@ -36,6 +36,6 @@ struct message *message_from(struct bench *b, uint8_t from);
 void hear(struct bench *b, const struct message *m);
 void meet(struct bench *b, uint8_t node);
 enum node_state seen(const struct bench *b, uint8_t node);
-void reply(struct bench *b, uint8_t from, enum ballot_kind kind);
+void reply(struct bench *b, uint8_t from, enum ballot_type kind);
 void elect_alpha(struct bench *b);
 void answer(struct bench *b, uint8_t from);

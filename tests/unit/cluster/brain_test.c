@@ -16,7 +16,7 @@ static void a_message_without_proof_makes_nobody_present(void **state)
 
         hear(b, m); /* it has heard nothing of ours */
         assert_int_equal(seen(b, BETA), NODE_OFFLINE);
-        assert_true(b->todo.speak_to & 1U << BETA); /* so that it can */
+        assert_true(b->todo.send_to & 1U << BETA); /* so that it can */
         meet(b, BETA);
         assert_int_equal(seen(b, BETA), NODE_ONLINE);
         bench_free(b);
@@ -28,7 +28,7 @@ static void an_echo_of_our_former_core_proves_nothing(void **state)
 
         say(b, BETA);
         struct message *m = message_from(b, BETA);
-        m->echo.of.core = 0;
+        m->echo.incarnation.core = 0;
         hear(b, m);
         assert_int_equal(seen(b, BETA), NODE_OFFLINE);
         bench_free(b);
@@ -44,7 +44,7 @@ static void a_message_of_a_former_boot_is_ignored(void **state)
         m->incarnation.boot = 1000;
         m->seq += 100;
         m->term = 9;
-        m->leads = true;
+        m->is_leader = true;
         hear(b, m);
         assert_int_equal(cluster_term(b->c), 0);
         assert_int_equal(cluster_leader(b->c), NODE_NONE);
@@ -73,7 +73,7 @@ static void of_another_membership_nothing_counts(void **state)
         struct message *m = message_from(b, BETA);
         m->members = 2;
         m->term = 9;
-        m->leads = true;
+        m->is_leader = true;
         hear(b, m);
         assert_int_equal(cluster_term(b->c), 0);
         assert_int_equal(cluster_leader(b->c), NODE_NONE);
@@ -89,13 +89,13 @@ static void a_vote_is_said_only_once_it_is_on_disk(void **state)
         meet(b, BETA);
         struct message *m = message_from(b, BETA);
         m->term = 1;
-        m->ballot = (struct ballot){.kind = BALLOT_VOTE, .term = 1};
+        m->ballot = (struct ballot){.type = BALLOT_VOTE, .term = 1};
         hear(b, m);
         assert_true(b->todo.save);
         assert_false(say(b, BETA)->ballot.reply);
         b->now = instant_add(b->now, span_ms(30));
         saved(b);
-        assert_true(b->todo.speak_to & 1U << BETA);
+        assert_true(b->todo.send_to & 1U << BETA);
         say(b, BETA);
         assert_true(b->said.ballot.reply && b->said.ballot.granted);
         assert_int_equal(b->said.ballot.term, 1);
@@ -111,7 +111,7 @@ static void one_vote_a_term(void **state)
                 meet(b, from);
                 struct message *m = message_from(b, from);
                 m->term = 1;
-                m->ballot = (struct ballot){.kind = BALLOT_VOTE, .term = 1};
+                m->ballot = (struct ballot){.type = BALLOT_VOTE, .term = 1};
                 hear(b, m);
                 saved(b);
         }
@@ -131,7 +131,7 @@ static void a_leader_that_stepped_down_vouches_for_nothing(void **state)
         struct message *m = message_from(b, BETA);
         m->term = cluster_term(b->c) + 1;
         m->newest = cluster_document(b->c)->version;
-        m->ballot = (struct ballot){.kind = BALLOT_VOTE, .term = m->term};
+        m->ballot = (struct ballot){.type = BALLOT_VOTE, .term = m->term};
         hear(b, m);
         saved(b);
         say(b, BETA);
@@ -149,26 +149,27 @@ static void only_answers_of_this_term_give_a_lease(void **state)
         elect_alpha(b);
         uint32_t before = b->heard[BETA]; /* sent as a candidate */
         say(b, BETA);
-        assert_true(b->said.leads && !b->said.grant.present);
+        assert_true(b->said.is_leader && !b->said.grant.present);
 
         struct message *m = message_from(b, BETA);
         hear(b, m); /* an echo is no answer */
         assert_false(cluster_has_lease(b->c, b->now));
         m = message_from(b, BETA);
-        m->answer = (struct answer){.present = true, .term = cluster_term(b->c) - 1, .seq = b->heard[BETA]};
+        m->ack = (struct heartbeat_ack){
+                .present = true, .term = cluster_term(b->c) - 1, .seq = b->heard[BETA]};
         hear(b, m);
         assert_false(cluster_has_lease(b->c, b->now));
         m = message_from(b, BETA);
-        m->answer = (struct answer){.present = true, .term = cluster_term(b->c), .seq = before};
+        m->ack = (struct heartbeat_ack){.present = true, .term = cluster_term(b->c), .seq = before};
         hear(b, m);
         assert_false(cluster_has_lease(b->c, b->now));
         m = message_from(b, BETA);
         m->invalid_voter = true;
-        m->answer = (struct answer){.present = true, .term = cluster_term(b->c), .seq = b->heard[BETA]};
+        m->ack = (struct heartbeat_ack){.present = true, .term = cluster_term(b->c), .seq = b->heard[BETA]};
         hear(b, m);
         assert_false(cluster_has_lease(b->c, b->now));
         m = message_from(b, BETA);
-        m->answer = (struct answer){.present = true, .term = cluster_term(b->c), .seq = b->heard[BETA]};
+        m->ack = (struct heartbeat_ack){.present = true, .term = cluster_term(b->c), .seq = b->heard[BETA]};
         hear(b, m);
         assert_true(cluster_has_lease(b->c, b->now));
         bench_free(b);
@@ -183,9 +184,9 @@ static void a_leader_s_lease_counts_from_what_was_answered(void **state)
         say(b, BETA);
         b->now = instant_add(b->now, span_ms(150));
         struct message *m = message_from(b, BETA);
-        m->answer = (struct answer){.present = true, .term = cluster_term(b->c), .seq = b->heard[BETA]};
+        m->ack = (struct heartbeat_ack){.present = true, .term = cluster_term(b->c), .seq = b->heard[BETA]};
         hear(b, m);
-        assert_int_equal(cluster_promise(b->c)->lease_end.us,
+        assert_int_equal(cluster_get_shared_state(b->c)->lease_end.us,
                          instant_add(asked, b->settings.timing.lease).us);
         /* and what it grants then is what is left of it (rule 9) */
         say(b, BETA);
@@ -198,10 +199,10 @@ static void hear_grant(struct bench *b, uint32_t seq, span length, struct versio
 {
         struct message *m = message_from(b, BETA);
 
-        m->leads = true;
+        m->is_leader = true;
         m->term = 1;
         m->leader = BETA;
-        m->grant = (struct grant){.present = true, .seq = seq, .length = length, .version = version};
+        m->grant = (struct lease_grant){.present = true, .seq = seq, .length = length, .version = version};
         hear(b, m);
 }
 
@@ -214,9 +215,9 @@ static void a_grant_counts_from_what_it_answers_and_no_longer_than_a_lease(void 
         uint32_t seq = say(b, BETA)->seq;
         b->now = instant_add(b->now, span_ms(20));
         hear_grant(b, seq, span_ms(300), (struct version){0});
-        assert_int_equal(cluster_promise(b->c)->lease_end.us, instant_add(asked, span_ms(300)).us);
+        assert_int_equal(cluster_get_shared_state(b->c)->lease_end.us, instant_add(asked, span_ms(300)).us);
         hear_grant(b, seq, span_s(30), (struct version){0});
-        assert_int_equal(cluster_promise(b->c)->lease_end.us,
+        assert_int_equal(cluster_get_shared_state(b->c)->lease_end.us,
                          instant_add(asked, b->settings.timing.lease).us);
         bench_free(b);
 }
@@ -227,9 +228,9 @@ static void a_grant_under_a_document_we_do_not_have_is_not_applied(void **state)
 
         meet(b, BETA);
         uint32_t seq = say(b, BETA)->seq;
-        instant before = cluster_promise(b->c)->lease_end;
+        instant before = cluster_get_shared_state(b->c)->lease_end;
         hear_grant(b, seq, span_ms(300), (struct version){.term = 1, .author = BETA, .n = 1});
-        assert_int_equal(cluster_promise(b->c)->lease_end.us, before.us);
+        assert_int_equal(cluster_get_shared_state(b->c)->lease_end.us, before.us);
         bench_free(b);
 }
 
@@ -238,9 +239,9 @@ static void a_grant_for_what_we_never_sent_is_not_applied(void **state)
         struct bench *b = bench_new(3);
 
         meet(b, BETA);
-        instant before = cluster_promise(b->c)->lease_end;
+        instant before = cluster_get_shared_state(b->c)->lease_end;
         hear_grant(b, b->heard[BETA] + 40, span_ms(300), (struct version){0});
-        assert_int_equal(cluster_promise(b->c)->lease_end.us, before.us);
+        assert_int_equal(cluster_get_shared_state(b->c)->lease_end.us, before.us);
         bench_free(b);
 }
 
@@ -289,40 +290,40 @@ static void hear_that_beta_leads_and_owns(struct bench *b)
         meet(b, BETA);
         say(b, BETA);
         m = message_from(b, BETA);
-        m->leads = m->has_document = true;
+        m->is_leader = m->has_document = true;
         m->term = 1;
         m->leader = BETA;
         m->document = (struct document){.version = {.term = 1, .author = BETA, .n = 1},
                                         .members = 1,
                                         .member_count = 2,
                                         .group_count = 1,
-                                        .group[0] = {.group = text_id("web"),
+                                        .group[0] = {.group = text_hash("web"),
                                                      .owner = BETA,
                                                      .owner_boot = b->peer[BETA].boot,
                                                      .epoch = {.term = 1, .n = 1},
                                                      .from = NODE_NONE,
-                                                     .wanted = NODE_NONE}};
+                                                     .move_target = NODE_NONE}};
         m->newest = m->document.version;
         hear(b, m);
 }
 
-static int actions(const struct bench *b, enum cluster_action_kind kind)
+static int actions(const struct bench *b, enum cluster_action_type kind)
 {
         int count = 0;
 
         for (uint8_t i = 0; i < b->todo.action_count; i++)
-                count += b->todo.action[i].kind == kind;
+                count += b->todo.action[i].type == kind;
         return count;
 }
 
-static struct bench *follower_of_beta(enum cluster_arbiter arbiter, span dead)
+static struct bench *follower_of_beta(enum cluster_arbiter_type arbiter, span dead)
 {
         struct bench *b = bench_new(2);
 
         b->settings.arbiter = arbiter;
         b->settings.timing = timing_derive(span_ms(100), dead);
         bench_take_settings(b);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED}); /* what an earlier boot may have left */
+        step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED}); /* what an earlier boot may have left */
         hear_that_beta_leads_and_owns(b);
         return b;
 }
@@ -334,14 +335,14 @@ static void be_silent(struct bench *b, span length, span asks_after)
         int asked = 0;
 
         while (span_between(silent, b->now).us < length.us) {
-                asked += actions(b, ACTION_ASK);
+                asked += actions(b, ACTION_PROBE_ADDRESSES);
                 assert_int_equal(asked, span_between(silent, b->now).us >= asks_after.us);
-                if (b->todo.speak_to)
+                if (b->todo.send_to)
                         say(b, BETA);
                 if (b->todo.save)
                         saved(b);
                 b->now = cluster_deadline(b->c);
-                step(b, (struct cluster_event){.kind = CLUSTER_EV_TIME});
+                step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
         }
         assert_int_equal(asked, 1);
 }
@@ -350,9 +351,9 @@ static void be_silent(struct bench *b, span length, span asks_after)
  * may begin, so that the answer is there in time; whatever the arbiter, for each taking asks. */
 static void a_follower_asks_about_its_silent_leader_s_address_in_time(void **state)
 {
-        static const enum cluster_arbiter arbiters[] = {CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG};
+        static const enum cluster_arbiter_type arbiters[] = {CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG};
 
-        for (size_t i = 0; i < COUNT(arbiters); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(arbiters); i++) {
                 struct bench *b = follower_of_beta(arbiters[i], span_ms(500));
                 be_silent(b, span_ms(500), b->settings.timing.election);
                 bench_free(b);
@@ -375,9 +376,9 @@ static void it_asks_no_more_when_the_owner_is_heard_again(void **state)
         be_silent(b, span_ms(300), b->settings.timing.election);
         say(b, BETA);
         hear(b, message_from(b, BETA));
-        assert_int_equal(actions(b, ACTION_ASK_NO_MORE), 1);
+        assert_int_equal(actions(b, ACTION_CANCEL_PROBE), 1);
         pass(b, span_ms(1));
-        assert_int_equal(actions(b, ACTION_ASK_NO_MORE), 0);
+        assert_int_equal(actions(b, ACTION_CANCEL_PROBE), 0);
         bench_free(b);
 }
 
@@ -388,13 +389,13 @@ static void what_has_an_owner_is_not_run_everywhere(void **state)
 
         b->settings.group[0].everywhere = true;
         bench_take_settings(b);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED});
         hear_that_beta_leads_and_owns(b);
         for (int i = 0; i < 20; i++) {
                 pass(b, span_ms(10));
                 assert_int_equal(b->todo.action_count, 0);
         }
-        assert_false(cluster_holds(b->c, text_id("web")));
+        assert_false(cluster_holds_group(b->c, text_hash("web")));
         bench_free(b);
 }
 
@@ -406,17 +407,17 @@ static void a_strong_arbiter_founds_no_cluster(void **state)
 
         b->settings.arbiter = CLUSTER_ARBITER_STRONG;
         bench_take_settings(b);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED});
         int asked = 0;
         for (int i = 0; i < 200; i++) {
-                struct arbiter_question q = b->todo.question;
+                struct arbiter_request q = b->todo.arbiter_request;
                 if (b->todo.save)
                         saved(b);
-                if (q.ask != ARBITER_NOTHING) {
-                        struct arbiter_answer yes = {
-                                .ask = q.ask, .term = q.term, .yes = true, .age = SPAN_FOREVER};
+                if (q.type != ARBITER_NO_REQUEST) {
+                        struct arbiter_reply yes = {
+                                .type = q.type, .term = q.term, .granted = true, .age = SPAN_FOREVER};
                         step(b, (struct cluster_event){
-                                        .kind = CLUSTER_EV_ARBITER, .asked = b->now, .arbiter = &yes});
+                                        .type = CLUSTER_EV_ARBITER, .requested_at = b->now, .arbiter = &yes});
                         asked++;
                 } else {
                         pass(b, span_ms(10));
@@ -435,26 +436,26 @@ static void a_node_alone_leads_and_runs_everything(void **state)
 
         /* what an earlier boot may have left is stopped before anything is given */
         assert_int_equal(b->todo.action_count, 1);
-        assert_int_equal(b->todo.action[0].kind, ACTION_STOP);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED});
-        for (int i = 0; i < 10 && !cluster_holds(b->c, text_id("web")); i++) {
+        assert_int_equal(b->todo.action[0].type, ACTION_STOP);
+        step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED});
+        for (int i = 0; i < 10 && !cluster_holds_group(b->c, text_hash("web")); i++) {
                 b->now = cluster_deadline(b->c);
-                step(b, (struct cluster_event){.kind = CLUSTER_EV_TIME});
+                step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
                 while (b->todo.save && b->todo.action_count == 0)
                         saved(b);
         }
         assert_int_equal(cluster_leader(b->c), ALPHA);
         assert_true(cluster_has_lease(b->c, b->now));
         assert_int_equal(b->todo.action_count, 1);
-        assert_int_equal(b->todo.action[0].kind, ACTION_START);
+        assert_int_equal(b->todo.action[0].type, ACTION_START);
         assert_true(b->todo.action[0].probe);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_STARTED, .epoch = b->todo.action[0].epoch});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_STARTED, .epoch = b->todo.action[0].epoch});
         for (int i = 0; i < 100; i++) { /* and goes on doing so */
                 b->now = cluster_deadline(b->c);
-                step(b, (struct cluster_event){.kind = CLUSTER_EV_TIME});
+                step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
                 assert_int_equal(b->todo.action_count, 0);
         }
-        assert_true(cluster_holds(b->c, text_id("web")));
+        assert_true(cluster_holds_group(b->c, text_hash("web")));
         assert_true(cluster_has_lease(b->c, b->now));
         bench_free(b);
 }
@@ -465,7 +466,7 @@ static void serve(struct bench *b, int turns, unsigned starts[static 2], struct 
         for (int i = 0; i < turns; i++) {
                 for (bool save = b->todo.save; save || b->todo.action_count; save |= b->todo.save) {
                         const struct cluster_action a = b->todo.action[0];
-                        bool start = a.kind == ACTION_START;
+                        bool start = a.type == ACTION_START;
                         if (b->todo.action_count == 0) {
                                 saved(b);
                                 save = false;
@@ -474,12 +475,12 @@ static void serve(struct bench *b, int turns, unsigned starts[static 2], struct 
                         starts[a.group] += start;
                         newest[a.group] = a.epoch;
                         step(b,
-                             (struct cluster_event){.kind = start ? CLUSTER_EV_STARTED : CLUSTER_EV_STOPPED,
+                             (struct cluster_event){.type = start ? CLUSTER_EV_STARTED : CLUSTER_EV_STOPPED,
                                                     .group = a.group,
                                                     .epoch = a.epoch});
                 }
                 b->now = cluster_deadline(b->c);
-                step(b, (struct cluster_event){.kind = CLUSTER_EV_TIME});
+                step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
         }
 }
 
@@ -491,21 +492,22 @@ static void what_broke_and_runs_everywhere_is_stopped_beside_who_comes_after_it(
         unsigned starts[2] = {0};
         struct epoch epoch[2] = {0};
 
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED});
         settings.group[0].everywhere = true;
         settings.group[1] = (struct cluster_group){.name = "app", .node_count = 1, .after = 1};
-        settings.group[1].id = text_id("app");
+        settings.group[1].id = text_hash("app");
         settings.group_count = 2;
         assert_int_equal(cluster_reconfigure(b->c, &settings), 0);
         serve(b, 30, starts, epoch);
         assert_int_equal(starts[0], 1);
         assert_int_equal(starts[1], 1);
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_FAILED, .epoch = epoch[0]});
+        step(b, (struct cluster_event){.type = CLUSTER_EV_FAILED, .epoch = epoch[0]});
         serve(b, 20, starts, epoch);
-        assert_false(cluster_holds(b->c, text_id("web")));
-        assert_true(cluster_holds(b->c, text_id("app")));
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_ORDER,
-                                       .order = {.kind = ORDER_CLEAR, .id = 1, .group = text_id("web")}});
+        assert_false(cluster_holds_group(b->c, text_hash("web")));
+        assert_true(cluster_holds_group(b->c, text_hash("app")));
+        step(b,
+             (struct cluster_event){.type = CLUSTER_EV_COMMAND,
+                                    .command = {.type = COMMAND_CLEAR, .id = 1, .group = text_hash("web")}});
         serve(b, 20, starts, epoch);
         assert_int_equal(starts[0], 2);
         assert_int_equal(starts[1], 1);
@@ -517,11 +519,11 @@ static void a_new_group_is_never_taken_for_a_lock(void **state)
         struct bench *b = bench_new(3);
         struct cluster_settings settings = b->settings;
 
-        step(b, (struct cluster_event){.kind = CLUSTER_EV_LOCK, .text = "@nightly", .yes = true});
-        settings.group[1] = (struct cluster_group){.name = "app", .id = text_id("@nightly")};
+        step(b, (struct cluster_event){.type = CLUSTER_EV_LOCK, .text = "@nightly", .yes = true});
+        settings.group[1] = (struct cluster_group){.name = "app", .id = text_hash("@nightly")};
         settings.group_count = 2;
         assert_int_equal(cluster_reconfigure(b->c, &settings), -EBUSY);
-        settings.group[1].id = text_id("app");
+        settings.group[1].id = text_hash("app");
         assert_int_equal(cluster_reconfigure(b->c, &settings), 0);
         bench_free(b);
 }
@@ -543,19 +545,19 @@ static void what_a_node_waits_for_is_told(void **state)
                 struct bench *b = bench_new(1);
                 char text[1024];
 
-                step(b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED});
-                step(b, (struct cluster_event){.kind = CLUSTER_EV_FIT,
-                                               .unable = true,
-                                               .files = files,
+                step(b, (struct cluster_event){.type = CLUSTER_EV_STOPPED});
+                step(b, (struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
+                                               .not_ready = true,
+                                               .files_missing = files,
                                                .text = "it is not there"});
                 for (int i = 0; i < 10 || !cluster_has_lease(b->c, b->now); i++) {
                         assert_true(i < 100);
                         b->now = cluster_deadline(b->c);
-                        step(b, (struct cluster_event){.kind = CLUSTER_EV_TIME});
+                        step(b, (struct cluster_event){.type = CLUSTER_EV_TIME});
                         while (b->todo.save)
                                 saved(b);
                 }
-                assert_int_equal(cluster_group(b->c, 0, b->now, text, sizeof(text)), GROUP_STOPPED);
+                assert_int_equal(cluster_group_state(b->c, 0, b->now, text, sizeof(text)), GROUP_STOPPED);
                 assert_string_equal(text,
                                     files ? "waiting for files on alpha; on this node: it is not there"
                                           : "waiting for a network carrier, an interface or the "
@@ -568,11 +570,11 @@ static void a_core_goes_on_from_the_ledger_s_term_and_saves_it(void **state)
 {
         (void)state;
         struct bench *b = bench_new(3);
-        struct cluster_start next = {
+        struct cluster_start_params next = {
                 .incarnation = {.boot = self.boot, .core = self.core + 1},
                 .state_valid = true,
                 .state = {.term = 3, .voted_for = BETA},
-                .promise = {.term = 9, .last_answer = b->now},
+                .shared = {.term = 9, .last_ack = b->now},
                 .now = b->now,
         };
         struct cluster_state kept;
@@ -586,7 +588,7 @@ static void a_core_goes_on_from_the_ledger_s_term_and_saves_it(void **state)
         assert_int_equal(kept.term, 9);
         assert_int_equal(kept.voted_for, NODE_NONE);
 
-        next.promise.term = 2; /* the disk knows better */
+        next.shared.term = 2; /* the disk knows better */
         cluster_init(b->c, &b->settings, &next, &b->todo);
         cluster_state_to_save(b->c, &kept, &serial);
         assert_int_equal(kept.term, 3);
@@ -597,9 +599,9 @@ static void a_core_goes_on_from_the_ledger_s_term_and_saves_it(void **state)
 static void a_command_result_of_a_later_release_has_a_text(void **state)
 {
         for (int result = INT8_MIN; result <= INT8_MAX; result++) {
-                const char *text = order_error_text((enum order_error)result);
+                const char *text = cluster_command_error_text((enum command_error)result);
                 assert_int_equal(strstr(text, "this release does not know") != NULL,
-                                 result < ORDER_DONE || result > ORDER_FREE);
+                                 result < COMMAND_OK || result > COMMAND_ERR_LOCK_NOT_HELD);
         }
 }
 
@@ -610,7 +612,7 @@ static void a_prevote_is_withdrawn_when_the_leader_returns(void **state)
         meet(b, BETA);
         meet(b, GAMMA);
         struct message *m = message_from(b, GAMMA);
-        m->ballot = (struct ballot){.kind = BALLOT_PREVOTE, .term = 2};
+        m->ballot = (struct ballot){.type = BALLOT_PREVOTE, .term = 2};
         hear(b, m);
         assert_true(say(b, GAMMA)->ballot.granted);
 

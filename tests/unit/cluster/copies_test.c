@@ -11,23 +11,23 @@
 /* What beta and gamma say of their copies and of what they hold, until a test changes it. */
 struct play {
         struct bench *b;
-        struct copy copy[3];
-        struct hold hold[3];
+        struct replica_report copy[3];
+        struct group_report hold[3];
 };
 
-static struct play begin(enum copy_state alpha, enum copy_state beta)
+static struct play begin(enum replica_data_state alpha, enum replica_data_state beta)
 {
         struct play p = {.b = bench_new(3)};
 
-        p.b->settings.group[0].copies = true;
+        p.b->settings.group[0].replicated = true;
         bench_take_settings(p.b);
         for (int i = ALPHA; i <= GAMMA; i++)
-                p.copy[i] = (struct copy){.group = text_id("web"), .state = COPY_NONE};
+                p.copy[i] = (struct replica_report){.group = text_hash("web"), .state = REPLICA_DATA_NONE};
         for (int i = ALPHA; i <= GAMMA; i++)
-                p.hold[i] = (struct hold){.group = text_id("web")};
+                p.hold[i] = (struct group_report){.group = text_hash("web")};
         p.copy[BETA].state = beta;
-        step(p.b, (struct cluster_event){.kind = CLUSTER_EV_STOPPED}); /* what an earlier boot left */
-        step(p.b, (struct cluster_event){.kind = CLUSTER_EV_COPY_STATE, .copy = alpha});
+        step(p.b, (struct cluster_event){.type = CLUSTER_EV_STOPPED}); /* what an earlier boot left */
+        step(p.b, (struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE, .replica_state = alpha});
         return p;
 }
 
@@ -37,13 +37,13 @@ static void hear_all_of(struct play *p, uint8_t from)
 
         say(b, from);
         struct message *m = message_from(b, from);
-        m->feature_level = FEATURE_COPIES;
+        m->feature_level = FEATURE_REPLICATION;
         m->newest = cluster_document(b->c)->version;
-        m->committed = cluster_committed(b->c);
-        m->answer = (struct answer){.present = true, .term = cluster_term(b->c), .seq = b->heard[from]};
-        m->hold[0] = p->hold[from];
-        m->copy_count = 1;
-        m->copy[0] = p->copy[from];
+        m->committed = cluster_committed_version(b->c);
+        m->ack = (struct heartbeat_ack){.present = true, .term = cluster_term(b->c), .seq = b->heard[from]};
+        m->group[0] = p->hold[from];
+        m->replica_count = 1;
+        m->replica[0] = p->copy[from];
         hear(b, m);
         if (b->todo.save)
                 saved(b);
@@ -68,18 +68,18 @@ static void lead(struct play *p)
 
 static const struct assignment *web(const struct play *p)
 {
-        return document_group_const(cluster_document(p->b->c), text_id("web"));
+        return document_find_group_const(cluster_document(p->b->c), text_hash("web"));
 }
 
 /* Beta has it, and its copy alone is current. */
 static struct play beta_owns(void)
 {
-        struct play p = begin(COPY_NONE, COPY_MARKED);
+        struct play p = begin(REPLICA_DATA_NONE, REPLICA_DATA_MARKED);
 
         lead(&p);
         assert_int_equal(web(&p)->owner, BETA);
-        assert_int_equal(web(&p)->current, 1U << BETA);
-        p.hold[BETA].state = HOLD_STARTED;
+        assert_int_equal(web(&p)->sync_set, 1U << BETA);
+        p.hold[BETA].state = OWNERSHIP_STARTED;
         p.hold[BETA].epoch = web(&p)->epoch;
         rounds(&p, 3);
         return p;
@@ -87,7 +87,7 @@ static struct play beta_owns(void)
 
 static void ask(struct play *p, uint64_t set, uint32_t serial, struct epoch epoch)
 {
-        p->copy[BETA].asked = set;
+        p->copy[BETA].requested = set;
         p->copy[BETA].serial = serial;
         p->copy[BETA].epoch = epoch;
         rounds(p, 3);
@@ -100,13 +100,13 @@ static void a_leader_takes_each_request_of_the_present_epoch_once(void **state)
         uint32_t serial = web(&p)->serial;
 
         ask(&p, 1U << BETA | 1U << GAMMA, serial + 5, now);
-        assert_int_equal(web(&p)->current, 1U << BETA | 1U << GAMMA);
+        assert_int_equal(web(&p)->sync_set, 1U << BETA | 1U << GAMMA);
         ask(&p, ALL, serial + 4, now); /* late: it was asked before the one that was taken */
-        assert_int_equal(web(&p)->current, 1U << BETA | 1U << GAMMA);
+        assert_int_equal(web(&p)->sync_set, 1U << BETA | 1U << GAMMA);
         ask(&p, ALL, serial + 9, former);
-        assert_int_equal(web(&p)->current, 1U << BETA | 1U << GAMMA);
+        assert_int_equal(web(&p)->sync_set, 1U << BETA | 1U << GAMMA);
         ask(&p, ALL, serial + 9, now);
-        assert_int_equal(web(&p)->current, ALL);
+        assert_int_equal(web(&p)->sync_set, ALL);
         bench_free(p.b);
 }
 
@@ -116,11 +116,11 @@ static void what_was_restored_is_given_nothing(void **state)
         struct play p = beta_owns();
         struct epoch before = web(&p)->epoch;
 
-        p.hold[BETA] = (struct hold){.group = text_id("web"), .sealed = before};
-        p.copy[BETA].state = COPY_STALE;
+        p.hold[BETA] = (struct group_report){.group = text_hash("web"), .sealed = before};
+        p.copy[BETA].state = REPLICA_DATA_STALE;
         rounds(&p, 20);
         assert_int_equal(web(&p)->owner, NODE_NONE);
-        p.copy[BETA].state = COPY_MARKED;
+        p.copy[BETA].state = REPLICA_DATA_MARKED;
         rounds(&p, 20);
         assert_int_equal(web(&p)->owner, BETA);
         assert_true(epoch_compare(web(&p)->epoch, before) > 0);
@@ -131,19 +131,21 @@ static void what_was_restored_is_given_nothing(void **state)
 
 static struct play alpha_owns(void)
 {
-        struct play p = begin(COPY_MARKED, COPY_NONE);
+        struct play p = begin(REPLICA_DATA_MARKED, REPLICA_DATA_NONE);
 
         lead(&p);
         assert_int_equal(web(&p)->owner, ALPHA);
-        assert_true(cluster_holds(p.b->c, text_id("web")));
-        step(p.b, (struct cluster_event){.kind = CLUSTER_EV_STARTED, .epoch = web(&p)->epoch});
+        assert_true(cluster_holds_group(p.b->c, text_hash("web")));
+        step(p.b, (struct cluster_event){.type = CLUSTER_EV_STARTED, .epoch = web(&p)->epoch});
         rounds(&p, 2);
         return p;
 }
 
-static void engine_says(struct play *p, struct copies_seen seen)
+static void engine_says(struct play *p, struct primary_report seen)
 {
-        step(p->b, (struct cluster_event){.kind = CLUSTER_EV_COPIES, .epoch = web(p)->epoch, .seen = seen});
+        step(p->b, (struct cluster_event){.type = CLUSTER_EV_PRIMARY_REPORT,
+                                          .epoch = web(p)->epoch,
+                                          .primary_report = seen});
         rounds(p, 2);
 }
 
@@ -153,17 +155,17 @@ static void what_was_seen_before_the_order_to_wait_makes_no_copy_count(void **st
         struct play p = alpha_owns();
         const uint64_t beta = 1U << BETA;
 
-        engine_says(&p, (struct copies_seen){.answers = beta});
-        struct cluster_copies told = cluster_copies(p.b->c, 0);
+        engine_says(&p, (struct primary_report){.responsive = beta});
+        struct replication_instructions told = cluster_replication_instructions(p.b->c, 0);
         assert_int_equal(told.may_join, beta);
         assert_int_equal(told.wait, beta);
-        struct copies_seen seen = {
-                .revision = told.revision - 1, .waits = beta, .complete = beta, .answers = beta};
+        struct primary_report seen = {
+                .revision = told.revision - 1, .awaited = beta, .caught_up = beta, .responsive = beta};
         engine_says(&p, seen);
-        assert_int_equal(web(&p)->current, 1U << ALPHA);
+        assert_int_equal(web(&p)->sync_set, 1U << ALPHA);
         seen.revision = told.revision;
         engine_says(&p, seen);
-        assert_int_equal(web(&p)->current, 1U << ALPHA | beta);
+        assert_int_equal(web(&p)->sync_set, 1U << ALPHA | beta);
         bench_free(p.b);
 }
 
@@ -172,22 +174,22 @@ static void the_next_core_asks_under_another_number(void **state)
 {
         struct play p = alpha_owns();
         struct bench *b = p.b;
-        struct cluster_start next = {
+        struct cluster_start_params next = {
                 .incarnation = {.boot = self.boot, .core = self.core + 1},
                 .state_valid = true,
-                .promise = *cluster_promise(b->c),
+                .shared = *cluster_get_shared_state(b->c),
                 .now = b->now,
         };
         uint32_t serial;
 
-        next.promise.tenure[0].copies =
-                (struct copies_promise){.asked = ALL, .wait = 1U << BETA, .serial = 7};
+        next.shared.ownership[0].sync_request =
+                (struct sync_set_request){.requested = ALL, .wait = 1U << BETA, .serial = 7};
         cluster_state_to_save(b->c, &next.state, &serial);
         cluster_init(b->c, &b->settings, &next, &b->todo);
         say(b, BETA);
-        assert_int_equal(b->said.copy[0].asked, ALL);
-        assert_int_equal(b->said.copy[0].serial, 8);
-        assert_int_equal(cluster_copies(b->c, 0).wait, 1U << BETA | 1U << GAMMA);
+        assert_int_equal(b->said.replica[0].requested, ALL);
+        assert_int_equal(b->said.replica[0].serial, 8);
+        assert_int_equal(cluster_replication_instructions(b->c, 0).wait, 1U << BETA | 1U << GAMMA);
         bench_free(b);
 }
 
@@ -197,22 +199,22 @@ static void beta_leads(struct bench *b, uint32_t n, uint8_t owner)
 {
         say(b, BETA);
         struct message *m = message_from(b, BETA);
-        m->leads = m->has_document = true;
+        m->is_leader = m->has_document = true;
         m->term = 1;
         m->leader = BETA;
         m->document = (struct document){.version = {.term = 1, .author = BETA, .n = n},
-                                        .feature_level = FEATURE_COPIES,
+                                        .feature_level = FEATURE_REPLICATION,
                                         .members = 1,
                                         .member_count = 3,
                                         .group_count = 1,
-                                        .group[0] = {.group = text_id("web"),
+                                        .group[0] = {.group = text_hash("web"),
                                                      .owner = owner,
                                                      .owner_boot = b->peer[owner].boot,
                                                      .epoch = {.term = 1, .n = n},
-                                                     .current = ALL,
+                                                     .sync_set = ALL,
                                                      .serial = 1,
                                                      .from = NODE_NONE,
-                                                     .wanted = NODE_NONE}};
+                                                     .move_target = NODE_NONE}};
         m->newest = m->committed = m->document.version;
         hear(b, m);
 }
@@ -220,18 +222,18 @@ static void beta_leads(struct bench *b, uint32_t n, uint8_t owner)
 /* K8: forgotten, it would make alpha go back to beta, and take back what it has confirmed to gamma. */
 static void nobody_is_followed_by_a_document_that_is_not_on_disk(void **state)
 {
-        struct play p = begin(COPY_MARKED, COPY_NONE);
+        struct play p = begin(REPLICA_DATA_MARKED, REPLICA_DATA_NONE);
         struct bench *b = p.b;
 
         meet(b, BETA);
         beta_leads(b, 1, BETA);
-        assert_int_equal(cluster_copies(b->c, 0).follow, NODE_NONE);
+        assert_int_equal(cluster_replication_instructions(b->c, 0).upstream, NODE_NONE);
         saved(b);
-        assert_int_equal(cluster_copies(b->c, 0).follow, BETA);
+        assert_int_equal(cluster_replication_instructions(b->c, 0).upstream, BETA);
         beta_leads(b, 2, GAMMA);
-        assert_int_equal(cluster_copies(b->c, 0).follow, BETA);
+        assert_int_equal(cluster_replication_instructions(b->c, 0).upstream, BETA);
         saved(b);
-        assert_int_equal(cluster_copies(b->c, 0).follow, GAMMA);
+        assert_int_equal(cluster_replication_instructions(b->c, 0).upstream, GAMMA);
         bench_free(b);
 }
 

@@ -114,12 +114,12 @@ static void fields_of_a_later_release_are_handed_on(void **state)
 
         size_t n = document_of_tomorrow(bytes);
         assert_int_equal(document_decode(bytes, n, &today), 0);
-        assert_int_equal(today.group[0].group, document_group(&today, today.group[0].group)->group);
+        assert_int_equal(today.group[0].group, document_find_group(&today, today.group[0].group)->group);
         assert_int_equal(document_encode(&today, again, sizeof(again)), n);
         assert_memory_equal(again, bytes, n);
 
         /* what today changes stays beside it */
-        document_group(&today, today.group[1].group)->wanted = NODE_NONE;
+        document_find_group(&today, today.group[1].group)->move_target = NODE_NONE;
         today.member[0].standby = true;
         size_t shorter = (size_t)document_encode(&today, again, sizeof(again));
         assert_int_equal(shorter, n - 4 + 11);
@@ -167,14 +167,14 @@ static void it_says_that_the_cluster_was_founded_without_times(void **state)
 
         sample_document(&d);
         size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
-        d.paces = true;
+        d.auto_tuning = true;
         assert_int_equal(document_encode(&d, with, sizeof(with)), n + 3);
         assert_memory_equal(with, bytes, n);
         assert_memory_equal(with + n, "\7\0\0", 3);
         assert_int_equal(document_decode(with, n + 3, &back), 0);
-        assert_true(back.paces);
+        assert_true(back.auto_tuning);
         assert_int_equal(document_decode(bytes, n, &back), 0);
-        assert_false(back.paces);
+        assert_false(back.auto_tuning);
 }
 
 static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state)
@@ -184,8 +184,9 @@ static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state
 
         sample_document(&d);
         size_t before = (size_t)document_encode(&d, bytes, sizeof(bytes));
-        d.member[0].maintenance = (struct maintenance){.on = true, .left = span_us(0x0102)};
-        d.group[1].maintenance = (struct maintenance){.on = true, .resource = 0x0a0b0c0d, .left = span_us(3)};
+        d.member[0].maintenance = (struct maintenance){.on = true, .remaining = span_us(0x0102)};
+        d.group[1].maintenance =
+                (struct maintenance){.on = true, .resource = 0x0a0b0c0d, .remaining = span_us(3)};
         size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
         assert_int_equal(n, before + 11 + 15);
         assert_non_null(memmem(bytes, n, "\6\0\x08\0\0\0\0\0\0\1\2", 11));
@@ -193,8 +194,8 @@ static void maintenance_of_a_node_and_of_a_resource_has_these_bytes(void **state
         assert_int_equal(document_decode(bytes, n, &back), 0);
         assert_true(back.member[0].maintenance.on && back.group[1].maintenance.on);
         assert_false(back.member[1].maintenance.on || back.group[0].maintenance.on);
-        assert_int_equal(back.member[0].maintenance.left.us, 0x0102);
-        assert_int_equal(back.group[1].maintenance.left.us, 3);
+        assert_int_equal(back.member[0].maintenance.remaining.us, 0x0102);
+        assert_int_equal(back.group[1].maintenance.remaining.us, 3);
         assert_int_equal(back.group[1].maintenance.resource, 0x0a0b0c0d);
 }
 
@@ -228,7 +229,7 @@ static void a_detached_node_has_these_bytes(void **state)
         uint8_t bytes[DOCUMENT_BYTES_MAX];
 
         sample_document(&d);
-        d.member[0].maintenance = (struct maintenance){.on = true, .left = span_us(0x0102)};
+        d.member[0].maintenance = (struct maintenance){.on = true, .remaining = span_us(0x0102)};
         size_t before = (size_t)document_encode(&d, bytes, sizeof(bytes));
         d.member[0].detached = true;
         size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
@@ -243,7 +244,7 @@ static void more_unknown_than_can_be_kept_is_refused(void **state)
 {
         static struct document back;
         uint8_t bytes[DOCUMENT_BYTES_MAX + 64];
-        size_t n = document_of_tomorrow(bytes), more = DOCUMENT_KEPT_MAX;
+        size_t n = document_of_tomorrow(bytes), more = DOCUMENT_UNKNOWN_BYTES_MAX;
 
         bytes[n++] = 0x51;
         bytes[n++] = (uint8_t)(more >> 8);
@@ -347,8 +348,8 @@ static void a_full_document_takes_no_more_groups(void **state)
         for (uint32_t i = 1; i <= DOCUMENT_GROUPS_MAX; i++)
                 assert_non_null(document_add_group(&d, i));
         assert_null(document_add_group(&d, 1000));
-        assert_ptr_equal(document_add_group(&d, 7), document_group(&d, 7));
-        assert_null(document_group(&d, 1000));
+        assert_ptr_equal(document_add_group(&d, 7), document_find_group(&d, 7));
+        assert_null(document_find_group(&d, 1000));
         assert_int_equal(d.group_count, DOCUMENT_GROUPS_MAX);
 }
 

@@ -13,7 +13,7 @@ static instant hour(int n)
         return instant_add(INSTANT_LONG_AGO, span_s(3600LL * n));
 }
 
-static int64_t repeated_ms(const struct pauses *p, int most_s, int at_hour)
+static int64_t repeated_ms(const struct pause_history *p, int most_s, int at_hour)
 {
         return span_to_ms(pauses_repeated_gap(p, span_s(most_s), hour(at_hour)));
 }
@@ -21,21 +21,21 @@ static int64_t repeated_ms(const struct pauses *p, int most_s, int at_hour)
 static void each_timeout_is_valid_and_tolerates_its_gaps(void **state)
 {
         for (span gap = span_ms(500); gap.us <= span_s(12).us; gap.us += 50000) {
-                span dead = pauses_timeout_for(gap), heartbeat = pace_heartbeat(dead, true);
+                span dead = pauses_timeout_for_gap(gap), heartbeat = tuning_heartbeat_interval(dead, true);
                 assert_true(dead.us > 0 || gap.us > span_s(6).us);
                 if (dead.us == 0)
                         continue;
                 struct timing t = timing_derive(heartbeat, dead);
-                assert_true(timing_possible(heartbeat, dead, dead) && pace_bears(&t, gap));
+                assert_true(timing_is_feasible(heartbeat, dead, dead) && tuning_tolerates_delay(&t, gap));
         }
-        assert_int_equal(pauses_timeout_within(span_ms(999)).us, 0);
-        assert_int_equal(pauses_timeout_within(span_us(RESTART_CHEAP.us / 2)).us, span_s(1).us);
-        assert_int_equal(pauses_timeout_within(span_s(3600)).us, RESTART_DEAD_MOST.us);
+        assert_int_equal(pauses_timeout_at_most(span_ms(999)).us, 0);
+        assert_int_equal(pauses_timeout_at_most(span_us(RESTART_SLOW_THRESHOLD.us / 2)).us, span_s(1).us);
+        assert_int_equal(pauses_timeout_at_most(span_s(3600)).us, RESTART_FAILURE_TIMEOUT_MAX.us);
 }
 
 static void a_gap_counts_from_its_second_occurrence_for_eight_days(void **state)
 {
-        struct pauses p = {0};
+        struct pause_history p = {0};
 
         pauses_record_gap(&p, span_ms(3000), hour(1));
         /* Another peer's view of the same disturbance. */
@@ -49,7 +49,7 @@ static void a_gap_counts_from_its_second_occurrence_for_eight_days(void **state)
 
 static void other_gaps_do_not_hide_the_repeated_one(void **state)
 {
-        struct pauses p = {0};
+        struct pause_history p = {0};
 
         for (int i = 1; i < 100; i++)
                 pauses_record_gap(&p,

@@ -13,7 +13,7 @@ enum { A, B, C };
 
 struct row {
         const char *situation;
-        enum place place[3];
+        enum eligibility place[3];
         uint8_t owner, wanted;
         uint8_t to;
         enum placement_reason why;
@@ -22,10 +22,10 @@ struct row {
         bool disabled, unknown;
 };
 
-#define FIT    PLACE_FIT
-#define OFF    PLACE_OFFLINE
-#define UNFIT  PLACE_UNFIT
-#define UNABLE PLACE_UNABLE
+#define FIT    ELIGIBILITY_OK
+#define OFF    ELIGIBILITY_OFFLINE
+#define UNFIT  ELIGIBILITY_DEGRADED
+#define UNABLE ELIGIBILITY_NOT_READY
 #define SETTLED                                                                                              \
         {                                                                                                    \
                 true, true, true                                                                             \
@@ -41,7 +41,7 @@ static const struct row rows[] = {
          PLACEMENT_PREFERRED,
          .unknown = true},
         {"never placed, the first is off", {OFF, FIT, FIT}, NOBODY, NOBODY, B, PLACEMENT_PREFERRED},
-        {"nobody is there", {OFF, OFF, OFF}, NOBODY, NOBODY, NOBODY, PLACEMENT_NOWHERE},
+        {"nobody is there", {OFF, OFF, OFF}, NOBODY, NOBODY, NOBODY, PLACEMENT_NO_ELIGIBLE_NODE},
         {"the owner is fit and preferred: stays",
          {FIT, FIT, FIT},
          A,
@@ -65,7 +65,7 @@ static const struct row rows[] = {
          NOBODY,
          A,
          PLACEMENT_FAILBACK,
-         .failback = FAILBACK_LATER,
+         .failback = FAILBACK_DELAYED,
          .settled = SETTLED},
         {"only the second is settled: goes there",
          {FIT, FIT, FIT},
@@ -90,68 +90,83 @@ static const struct row rows[] = {
          PLACEMENT_STAYS,
          .settled = SETTLED},
         {"the preferred failed there: stays away",
-         {PLACE_FAILED, FIT, FIT},
+         {ELIGIBILITY_FAILED, FIT, FIT},
          B,
          NOBODY,
          B,
          PLACEMENT_STAYS,
          .settled = SETTLED},
-        {"an operator wants C", {FIT, FIT, FIT}, A, C, C, PLACEMENT_WANTED, .settled = SETTLED},
+        {"an operator wants C", {FIT, FIT, FIT}, A, C, C, PLACEMENT_MANUAL_MOVE, .settled = SETTLED},
         {"what an operator wants beats failback",
          {FIT, FIT, FIT},
          C,
          C,
          C,
-         PLACEMENT_WANTED,
+         PLACEMENT_MANUAL_MOVE,
          .settled = SETTLED},
         {"wanted, but off: as if not wanted", {FIT, FIT, OFF}, A, C, A, PLACEMENT_STAYS, .settled = SETTLED},
-        {"wanted, but failed there", {FIT, FIT, PLACE_FAILED}, C, C, A, PLACEMENT_PREFERRED},
-        {"the owner is told into standby", {PLACE_STANDBY, FIT, FIT}, A, NOBODY, B, PLACEMENT_PREFERRED},
-        {"the owner leaves", {PLACE_LEAVING, OFF, FIT}, A, NOBODY, C, PLACEMENT_PREFERRED},
-        {"the owner failed it", {FIT, PLACE_FAILED, FIT}, B, NOBODY, A, PLACEMENT_PREFERRED},
+        {"wanted, but failed there", {FIT, FIT, ELIGIBILITY_FAILED}, C, C, A, PLACEMENT_PREFERRED},
+        {"the owner is told into standby",
+         {ELIGIBILITY_STANDBY, FIT, FIT},
+         A,
+         NOBODY,
+         B,
+         PLACEMENT_PREFERRED},
+        {"the owner leaves", {ELIGIBILITY_LEAVING, OFF, FIT}, A, NOBODY, C, PLACEMENT_PREFERRED},
+        {"the owner failed it", {FIT, ELIGIBILITY_FAILED, FIT}, B, NOBODY, A, PLACEMENT_PREFERRED},
         {"failed everywhere",
-         {PLACE_FAILED, PLACE_FAILED, PLACE_FAILED},
+         {ELIGIBILITY_FAILED, ELIGIBILITY_FAILED, ELIGIBILITY_FAILED},
          C,
          NOBODY,
          NOBODY,
-         PLACEMENT_NOWHERE},
+         PLACEMENT_NO_ELIGIBLE_NODE},
         {"all in standby: nowhere",
-         {PLACE_STANDBY, PLACE_STANDBY, OFF},
+         {ELIGIBILITY_STANDBY, ELIGIBILITY_STANDBY, OFF},
          A,
          NOBODY,
          NOBODY,
-         PLACEMENT_NOWHERE},
+         PLACEMENT_NO_ELIGIBLE_NODE},
         {"the owner lost its carrier: the next", {UNFIT, FIT, FIT}, A, NOBODY, B, PLACEMENT_PREFERRED},
-        {"nobody is well: stays where it is", {UNFIT, UNFIT, UNFIT}, B, NOBODY, B, PLACEMENT_LEAST_BAD},
+        {"nobody is well: stays where it is", {UNFIT, UNFIT, UNFIT}, B, NOBODY, B, PLACEMENT_DEGRADED_NODE},
         {"nobody is well, owner off: the first of them",
          {OFF, UNFIT, UNFIT},
          A,
          NOBODY,
          B,
-         PLACEMENT_LEAST_BAD},
+         PLACEMENT_DEGRADED_NODE},
         {"nobody has carrier: stays where it is", {UNABLE, UNABLE, UNABLE}, B, NOBODY, B, PLACEMENT_WAITS},
         {"nobody has carrier, owner off: waits", {OFF, UNABLE, UNABLE}, A, NOBODY, NOBODY, PLACEMENT_WAITS},
         {"one without carrier, one failed: waits",
-         {PLACE_FAILED, UNABLE, OFF},
+         {ELIGIBILITY_FAILED, UNABLE, OFF},
          NOBODY,
          NOBODY,
          NOBODY,
          PLACEMENT_WAITS},
-        {"not well is better than without carrier", {UNABLE, UNFIT, OFF}, A, NOBODY, B, PLACEMENT_LEAST_BAD},
+        {"not well is better than without carrier",
+         {UNABLE, UNFIT, OFF},
+         A,
+         NOBODY,
+         B,
+         PLACEMENT_DEGRADED_NODE},
         {"the first with carrier", {UNABLE, FIT, UNABLE}, A, NOBODY, B, PLACEMENT_PREFERRED},
-        {"unfit is better than failed", {PLACE_FAILED, UNFIT, OFF}, A, NOBODY, B, PLACEMENT_LEAST_BAD},
+        {"unfit is better than failed",
+         {ELIGIBILITY_FAILED, UNFIT, OFF},
+         A,
+         NOBODY,
+         B,
+         PLACEMENT_DEGRADED_NODE},
         {"a stranger has the address at the first",
-         {PLACE_REFUSED, FIT, FIT},
+         {ELIGIBILITY_ADDRESS_CONFLICT, FIT, FIT},
          NOBODY,
          NOBODY,
          B,
          PLACEMENT_PREFERRED},
         {"refused, unknown and without vote are no places",
-         {PLACE_REFUSED, PLACE_UNKNOWN, PLACE_NO_VOTE},
+         {ELIGIBILITY_ADDRESS_CONFLICT, ELIGIBILITY_UNCONFIGURED, ELIGIBILITY_NO_VOTE},
          A,
          NOBODY,
          NOBODY,
-         PLACEMENT_NOWHERE},
+         PLACEMENT_NO_ELIGIBLE_NODE},
         {"stopped by an operator, wherever it could run",
          {FIT, FIT, FIT},
          A,
@@ -185,8 +200,8 @@ static void stage_init(struct stage *s, uint8_t nodes, uint8_t groups)
                 for (uint8_t i = 0; i < nodes; i++)
                         group->node[i] = i;
                 s->document.group[g] = (struct assignment){
-                        .group = group->id, .owner = NODE_NONE, .from = NODE_NONE, .wanted = NODE_NONE};
-                s->q.settled[g] = UINT64_MAX;
+                        .group = group->id, .owner = NODE_NONE, .from = NODE_NONE, .move_target = NODE_NONE};
+                s->q.stable[g] = UINT64_MAX;
         }
 }
 
@@ -195,7 +210,7 @@ static void join(struct stage *s, uint8_t a, uint8_t b)
 {
         s->settings.group[a].with |= 1ULL << b;
         s->settings.group[b].with |= 1ULL << a;
-        s->settings.group[a].follows = true;
+        s->settings.group[a].inherits_placement = true;
 }
 
 static void part(struct stage *s, uint8_t a, uint8_t b)
@@ -212,10 +227,10 @@ static void carry_out(struct stage *s)
                 s->document.group[g].owner = s->p[g].to;
 }
 
-static void set_node(struct stage *s, uint8_t node, enum place place)
+static void set_node(struct stage *s, uint8_t node, enum eligibility place)
 {
         for (uint8_t g = 0; g < s->settings.group_count; g++)
-                s->q.place[g][node] = (uint8_t)place;
+                s->q.eligibility[g][node] = (uint8_t)place;
 }
 
 static void expect_places(struct stage *s, const char *where)
@@ -240,19 +255,20 @@ static void each_situation_has_its_place(void **state)
                 stage_init(&s, 3, 1);
                 s.settings.group[0].failback = r->failback;
                 s.document.group[0].owner = r->owner;
-                s.document.group[0].wanted = r->wanted;
+                s.document.group[0].move_target = r->wanted;
                 s.document.group[0].admin = r->disabled ? GROUP_DISABLED : GROUP_ENABLED;
                 s.document.group_count = r->unknown ? 0 : 1;
-                s.q.settled[0] = 0;
+                s.q.stable[0] = 0;
                 for (uint8_t n = 0; n < 3; n++) {
-                        s.q.place[0][n] = (uint8_t)r->place[n];
-                        s.q.settled[0] |= (uint64_t)r->settled[n] << n;
+                        s.q.eligibility[0][n] = (uint8_t)r->place[n];
+                        s.q.stable[0] |= (uint64_t)r->settled[n] << n;
                 }
                 placement_compute(&s.q, s.p);
-                if (s.p[0].to != r->to || s.p[0].why != r->why)
+                if (s.p[0].to != r->to || s.p[0].reason != r->why)
                         fail_msg("%s: went to %d because %s, not to %d because %s", r->situation,
-                                 s.p[0].to == NODE_NONE ? -1 : s.p[0].to, placement_reason_text(s.p[0].why),
-                                 r->to == NODE_NONE ? -1 : r->to, placement_reason_text(r->why));
+                                 s.p[0].to == NODE_NONE ? -1 : s.p[0].to,
+                                 placement_reason_text(s.p[0].reason), r->to == NODE_NONE ? -1 : r->to,
+                                 placement_reason_text(r->why));
         }
 }
 
@@ -264,11 +280,11 @@ static void a_group_keeps_to_its_list(void **state)
         stage_init(&s, 3, 1);
         s.settings.group[0].node_count = 2;
         memcpy(s.settings.group[0].node, (uint8_t[]){C, A}, 2);
-        s.q.place[0][B] = PLACE_ELSEWHERE;
+        s.q.eligibility[0][B] = ELIGIBILITY_NOT_LISTED;
         expect_places(&s, "C");
-        s.q.place[0][C] = PLACE_OFFLINE;
+        s.q.eligibility[0][C] = ELIGIBILITY_OFFLINE;
         expect_places(&s, "A");
-        s.q.place[0][A] = PLACE_FAILED;
+        s.q.eligibility[0][A] = ELIGIBILITY_FAILED;
         expect_places(&s, "-");
 }
 
@@ -289,13 +305,13 @@ static void the_higher_number_has_it(void **state)
         s.q.penalty[B] = 0;
         expect_places(&s, "B");
         s.q.penalty[A] = 0;
-        s.q.settled[0] = 0;
+        s.q.stable[0] = 0;
         expect_places(&s, "B");
-        s.q.settled[0] = UINT64_MAX;
+        s.q.stable[0] = UINT64_MAX;
         s.settings.group[0].failback = FAILBACK_NEVER;
         expect_places(&s, "B");
-        set_node(&s, B, PLACE_UNFIT);
-        set_node(&s, C, PLACE_UNFIT);
+        set_node(&s, B, ELIGIBILITY_DEGRADED);
+        set_node(&s, C, ELIGIBILITY_DEGRADED);
         s.q.penalty[A] = 1000; /* fit is better than preferred */
         expect_places(&s, "A");
 }
@@ -310,10 +326,10 @@ static void a_node_takes_no_more_than_it_carries(void **state)
         s.settings.capacity[A] = 2;
         s.settings.capacity[B] = s.settings.capacity[C] = 1;
         expect_places(&s, "AABC");
-        set_node(&s, C, PLACE_OFFLINE);
+        set_node(&s, C, ELIGIBILITY_OFFLINE);
         expect_places(&s, "AAB-");
-        assert_int_equal(s.p[3].why, PLACEMENT_NO_ROOM);
-        set_node(&s, C, PLACE_FIT);
+        assert_int_equal(s.p[3].reason, PLACEMENT_NO_CAPACITY);
+        set_node(&s, C, ELIGIBILITY_OK);
         expect_places(&s, "AABC");
 }
 
@@ -326,15 +342,15 @@ static void two_active_and_a_spare_that_carries_one(void **state)
         memcpy(s.settings.group[0].node, (uint8_t[]){A, C}, 2);
         memcpy(s.settings.group[1].node, (uint8_t[]){B, C}, 2);
         s.settings.group[0].node_count = s.settings.group[1].node_count = 2;
-        s.q.place[0][B] = s.q.place[1][A] = PLACE_ELSEWHERE;
+        s.q.eligibility[0][B] = s.q.eligibility[1][A] = ELIGIBILITY_NOT_LISTED;
         expect_places(&s, "AB");
-        s.q.place[0][A] = PLACE_OFFLINE;
+        s.q.eligibility[0][A] = ELIGIBILITY_OFFLINE;
         expect_places(&s, "CB");
-        s.q.place[1][B] = PLACE_OFFLINE;
+        s.q.eligibility[1][B] = ELIGIBILITY_OFFLINE;
         expect_places(&s, "C-"); /* who came first keeps the spare */
         s.settings.group[1].priority = 5;
         expect_places(&s, "-C"); /* unless the other matters more */
-        s.q.place[0][A] = PLACE_FIT;
+        s.q.eligibility[0][A] = ELIGIBILITY_OK;
         expect_places(&s, "AC");
 }
 
@@ -353,9 +369,9 @@ static void who_matters_less_gives_way_only_when_it_must(void **state)
         expect_places(&s, "A-B"); /* there is room elsewhere */
         s.document.group[1].admin = GROUP_ENABLED;
         expect_places(&s, "A-B");
-        set_node(&s, B, PLACE_OFFLINE);
+        set_node(&s, B, ELIGIBILITY_OFFLINE);
         placement_compute(&s.q, s.p);
-        assert_int_equal(s.p[2].why, PLACEMENT_DISPLACES);
+        assert_int_equal(s.p[2].reason, PLACEMENT_DISPLACES);
         expect_places(&s, "--A");
 }
 
@@ -370,15 +386,15 @@ static void with_is_one_fate(void **state)
         assert_int_equal(s.p[0].unit, 1 << 0 | 1 << 2);
         assert_int_equal(s.p[2].unit, s.p[0].unit);
         assert_int_equal(s.p[1].unit, 1 << 1);
-        s.q.place[2][A] = PLACE_FAILED;
+        s.q.eligibility[2][A] = ELIGIBILITY_FAILED;
         expect_places(&s, "BAB");
-        s.q.place[0][B] = PLACE_UNFIT;
+        s.q.eligibility[0][B] = ELIGIBILITY_DEGRADED;
         expect_places(&s, "CAC");
-        s.document.group[2].wanted = s.document.group[0].wanted = B;
-        s.q.place[0][B] = PLACE_FIT;
+        s.document.group[2].move_target = s.document.group[0].move_target = B;
+        s.q.eligibility[0][B] = ELIGIBILITY_OK;
         expect_places(&s, "BAB");
         s.document.group[0].admin = GROUP_DISABLED; /* the other goes on, by its own list from now on */
-        s.document.group[2].wanted = NODE_NONE;
+        s.document.group[2].move_target = NODE_NONE;
         expect_places(&s, "-AC");
         assert_int_equal(s.p[2].unit, 1 << 2);
 }
@@ -404,11 +420,11 @@ static void apart_is_never_together(void **state)
         stage_init(&s, 2, 2);
         part(&s, 0, 1);
         expect_places(&s, "AB");
-        set_node(&s, B, PLACE_OFFLINE);
+        set_node(&s, B, ELIGIBILITY_OFFLINE);
         expect_places(&s, "A-");
-        assert_int_equal(s.p[1].why, PLACEMENT_NO_ROOM);
-        set_node(&s, B, PLACE_FIT);
-        s.document.group[0].wanted = B;
+        assert_int_equal(s.p[1].reason, PLACEMENT_NO_CAPACITY);
+        set_node(&s, B, ELIGIBILITY_OK);
+        s.document.group[0].move_target = B;
         s.document.group[1].owner = B;
         expect_places(&s, "AB"); /* a wish disturbs nobody */
 }
@@ -435,8 +451,8 @@ static void what_comes_after_a_stopped_one_is_stopped(void **state)
         s.settings.group[1].after = 1ULL << 2;
         s.document.group[2].admin = GROUP_DISABLED;
         expect_places(&s, "---");
-        assert_int_equal(s.p[0].why, PLACEMENT_HALTED);
-        assert_int_equal(s.p[2].why, PLACEMENT_DISABLED);
+        assert_int_equal(s.p[0].reason, PLACEMENT_DEPENDENCY_STOPPED);
+        assert_int_equal(s.p[2].reason, PLACEMENT_DISABLED);
         s.document.group[2].admin = GROUP_ENABLED;
         expect_places(&s, "AAA");
 }
@@ -484,7 +500,7 @@ static void any_situation_obeys_and_is_at_rest(void **state)
                         s.settings.capacity[i] = random >> 26;
                         if (random >> 24 & 3)
                                 continue;
-                        set_node(&s, i, random >> 23 & 1 ? PLACE_OFFLINE : PLACE_UNFIT);
+                        set_node(&s, i, random >> 23 & 1 ? ELIGIBILITY_OFFLINE : ELIGIBILITY_DEGRADED);
                 }
                 carry_out(&s);
                 /* a failback may open the way for another: a few turns, then rest */
@@ -503,7 +519,7 @@ static void any_situation_obeys_and_is_at_rest(void **state)
                         assert_int_equal(there & s.settings.group[g].apart, 0);
                         assert_int_equal(there & s.settings.group[g].with, s.settings.group[g].with);
                         if (s.settings.capacity[s.p[g].to])
-                                assert_true(placement_load(&s.q, there, s.p[g].to) <=
+                                assert_true(placement_node_load(&s.q, there, s.p[g].to) <=
                                             s.settings.capacity[s.p[g].to]);
                 }
         }

@@ -34,20 +34,20 @@ void sample_document(struct document *ret_document)
 
         d.member[0].boot = 11;
         d.member[1] = (struct member){.boot = 12, .standby = true, .standby_left = span_s(60)};
-        struct assignment *web = document_add_group(&d, text_id("web"));
+        struct assignment *web = document_add_group(&d, text_hash("web"));
         web->owner = 0;
         web->owner_boot = 11;
         web->epoch = (struct epoch){3, 2};
-        struct assignment *db = document_add_group(&d, text_id("db"));
+        struct assignment *db = document_add_group(&d, text_hash("db"));
         db->owner = 0;
         db->owner_boot = 11;
         db->epoch = (struct epoch){3, 3};
         db->from = 1;
         db->from_epoch = (struct epoch){2, 9};
-        db->wanted = 0;
+        db->move_target = 0;
         db->failed = 2;
-        db->debt_count = 1;
-        db->debt[0] = (struct debt){.node = 1, .boot = 10, .epoch = {1, 4}};
+        db->unconfirmed_count = 1;
+        db->unconfirmed[0] = (struct unconfirmed_stop){.node = 1, .boot = 10, .epoch = {1, 4}};
         *ret_document = d;
 }
 
@@ -61,23 +61,24 @@ static void random_assignment(uint64_t *seed, struct assignment *a)
                 a->from_epoch = random_epoch(seed);
         }
         if (below(seed, 2))
-                a->wanted = (uint8_t)below(seed, DOCUMENT_NODES_MAX);
+                a->move_target = (uint8_t)below(seed, DOCUMENT_NODES_MAX);
         a->failed = below(seed, 2) ? sample_number(seed) : 0;
         a->admin = below(seed, 2) ? GROUP_DISABLED : GROUP_ENABLED;
-        a->spread = (enum group_spread)below(seed, GROUP_SPREADS);
+        a->run_mode = (enum group_run_mode)below(seed, GROUP_RUN_MODE_COUNT);
         if (below(seed, 2)) {
-                a->current = 1 + sample_number(seed) / 2;
+                a->sync_set = 1 + sample_number(seed) / 2;
                 a->serial = (uint32_t)sample_number(seed);
-                a->begin = (enum copies_begin)below(seed, COPIES_BEGINS);
+                a->initial_data = (enum initial_data)below(seed, INITIAL_DATA_COUNT);
         }
         if (below(seed, 4) == 0)
                 text_copy(a->lock, sizeof(a->lock),
                           below(seed, 2) ? "@a" : "@a-lock.with_the-longest.name-x");
-        a->debt_count = (uint8_t)(below(seed, 2) ? below(seed, DOCUMENT_DEBTS_MAX + 1) : 0);
-        for (size_t i = 0; i < a->debt_count; i++)
-                a->debt[i] = (struct debt){.node = (uint8_t)below(seed, DOCUMENT_NODES_MAX),
-                                           .boot = sample_number(seed),
-                                           .epoch = random_epoch(seed)};
+        a->unconfirmed_count = (uint8_t)(below(seed, 2) ? below(seed, UNCONFIRMED_STOPS_MAX + 1) : 0);
+        for (size_t i = 0; i < a->unconfirmed_count; i++)
+                a->unconfirmed[i] =
+                        (struct unconfirmed_stop){.node = (uint8_t)below(seed, DOCUMENT_NODES_MAX),
+                                                  .boot = sample_number(seed),
+                                                  .epoch = random_epoch(seed)};
 }
 
 void sample_random_document(uint64_t *seed, struct document *ret_document)
@@ -124,13 +125,13 @@ void sample_largest_document(struct document *ret_document)
                                                .fenced = 1};
         for (size_t i = 0; i < DOCUMENT_GROUPS_MAX; i++) {
                 struct assignment *a = document_add_group(d, (uint32_t)i + 1);
-                a->from = a->wanted = 0;
+                a->from = a->move_target = 0;
                 a->admin = GROUP_DISABLED;
                 a->maintenance.on = true;
                 a->migration.epoch.n = 1;
-                a->spread = GROUP_ENDING;
-                a->failed = a->current = 1;
-                a->debt_count = DOCUMENT_DEBTS_MAX;
+                a->run_mode = GROUP_LEAVING_EVERYWHERE;
+                a->failed = a->sync_set = 1;
+                a->unconfirmed_count = UNCONFIRMED_STOPS_MAX;
                 text_copy(a->lock, sizeof(a->lock), "@a-lock.with_the-longest.name-x");
         }
 }
@@ -145,15 +146,16 @@ static bool assignments_equal(const struct assignment *a, const struct assignmen
 {
         if (a->group != b->group || a->owner != b->owner || a->owner_boot != b->owner_boot ||
             !epoch_equal(a->epoch, b->epoch) || a->from != b->from || a->admin != b->admin ||
-            a->wanted != b->wanted || a->failed != b->failed || a->spread != b->spread ||
-            a->current != b->current || a->serial != b->serial || a->begin != b->begin ||
-            a->debt_count != b->debt_count || strcmp(a->lock, b->lock) != 0)
+            a->move_target != b->move_target || a->failed != b->failed || a->run_mode != b->run_mode ||
+            a->sync_set != b->sync_set || a->serial != b->serial || a->initial_data != b->initial_data ||
+            a->unconfirmed_count != b->unconfirmed_count || strcmp(a->lock, b->lock) != 0)
                 return false;
         if (a->from != NODE_NONE && !epoch_equal(a->from_epoch, b->from_epoch))
                 return false;
-        for (size_t i = 0; i < a->debt_count; i++)
-                if (a->debt[i].node != b->debt[i].node || a->debt[i].boot != b->debt[i].boot ||
-                    !epoch_equal(a->debt[i].epoch, b->debt[i].epoch))
+        for (size_t i = 0; i < a->unconfirmed_count; i++)
+                if (a->unconfirmed[i].node != b->unconfirmed[i].node ||
+                    a->unconfirmed[i].boot != b->unconfirmed[i].boot ||
+                    !epoch_equal(a->unconfirmed[i].epoch, b->unconfirmed[i].epoch))
                         return false;
         return true;
 }
@@ -165,7 +167,7 @@ bool sample_documents_equal(const struct document *a, const struct document *b)
             a->maintenance_left.us != b->maintenance_left.us ||
             a->timing.heartbeat.us != b->timing.heartbeat.us || a->timing.dead.us != b->timing.dead.us ||
             a->timing.lease_dead.us != b->timing.lease_dead.us || a->member_count != b->member_count ||
-            a->group_count != b->group_count || a->paces != b->paces)
+            a->group_count != b->group_count || a->auto_tuning != b->auto_tuning)
                 return false;
         for (size_t i = 0; i < a->member_count; i++)
                 if (a->member[i].boot != b->member[i].boot || a->member[i].standby != b->member[i].standby ||
@@ -174,7 +176,8 @@ bool sample_documents_equal(const struct document *a, const struct document *b)
                     a->member[i].fencing != b->member[i].fencing ||
                     a->member[i].fenced != b->member[i].fenced)
                         return false;
-        if (a->kept_bytes != b->kept_bytes || memcmp(a->kept, b->kept, a->kept_bytes) != 0)
+        if (a->unknown_size != b->unknown_size ||
+            memcmp(a->unknown_fields, b->unknown_fields, a->unknown_size) != 0)
                 return false;
         for (size_t i = 0; i < a->group_count; i++)
                 if (!assignments_equal(&a->group[i], &b->group[i]) ||

@@ -27,7 +27,7 @@ struct net {
         bool save[NODES];
         uint64_t act[NODES][GROUPS]; /* results that are due: 1 started, 2 stopped */
         struct epoch epoch[NODES][GROUPS];
-        struct todo todo;
+        struct cluster_output todo;
         instant now;
         int64_t spent_ns; /* in steps of node 0 */
         uint64_t steps;
@@ -44,13 +44,13 @@ static int64_t clock_ns(void)
 
 static void note_todo(struct net *n, uint8_t node)
 {
-        n->speak[node] |= n->todo.speak_to;
+        n->speak[node] |= n->todo.send_to;
         n->save[node] |= n->todo.save;
         for (size_t i = 0; i < n->todo.action_count; i++) {
                 const struct cluster_action *a = &n->todo.action[i];
-                if (a->kind != ACTION_START && a->kind != ACTION_STOP)
+                if (a->type != ACTION_START && a->type != ACTION_STOP)
                         continue;
-                n->act[node][a->group] = a->kind == ACTION_START ? 1 : 2;
+                n->act[node][a->group] = a->type == ACTION_START ? 1 : 2;
                 n->epoch[node][a->group] = a->epoch;
         }
 }
@@ -81,24 +81,24 @@ static void net_init(struct net *n)
                                                .members = 1,
                                                .group_count = GROUPS};
                 for (uint8_t k = 0; k < NODES; k++) {
-                        snprintf(s->node_name[k], CLUSTER_NAME, "node%u", k);
+                        snprintf(s->node_name[k], CLUSTER_NAME_SIZE, "node%u", k);
                         s->capacity[k] = 5;
                 }
                 for (uint8_t g = 0; g < GROUPS; g++) {
                         struct cluster_group *group = &s->group[g];
                         snprintf(group->name, sizeof(group->name), "group%02u", g);
-                        group->id = text_id(group->name);
+                        group->id = text_hash(group->name);
                         group->load = 1;
                         group->node_count = NODES;
                         for (uint8_t k = 0; k < NODES; k++)
                                 group->node[k] = (uint8_t)((g + k) % NODES);
                 }
-                struct cluster_start start = {.incarnation = {.boot = 7, .core = 1},
-                                              .state_valid = true,
-                                              .state = {.voted_for = NODE_NONE},
-                                              .first_core = true,
-                                              .promise = {.last_answer = n->now},
-                                              .now = n->now};
+                struct cluster_start_params start = {.incarnation = {.boot = 7, .core = 1},
+                                                     .state_valid = true,
+                                                     .state = {.voted_for = NODE_NONE},
+                                                     .first_core = true,
+                                                     .shared = {.last_ack = n->now},
+                                                     .now = n->now};
                 start.state.document.members = 1;
                 n->brain[i] = malloc(cluster_size());
                 assert_non_null(n->brain[i]);
@@ -114,7 +114,7 @@ static void report_results(struct net *n, uint8_t node)
                 n->act[node][g] = 0;
                 if (what)
                         step(n, node,
-                             (struct cluster_event){.kind = what == 1 ? CLUSTER_EV_STARTED
+                             (struct cluster_event){.type = what == 1 ? CLUSTER_EV_STARTED
                                                                       : CLUSTER_EV_STOPPED,
                                                     .group = g,
                                                     .epoch = n->epoch[node][g]});
@@ -133,20 +133,21 @@ static void turn(struct net *n)
                 for (uint8_t k = 0; k < NODES; k++) {
                         if (!(to & 1ULL << k))
                                 continue;
-                        cluster_speak(n->brain[i], n->now, k, &m);
-                        step(n, k, (struct cluster_event){.kind = CLUSTER_EV_MESSAGE, .message = &m});
-                        step(n, k, (struct cluster_event){.kind = CLUSTER_EV_COPY, .from = i, .link = 1});
+                        cluster_build_message(n->brain[i], n->now, k, &m);
+                        step(n, k, (struct cluster_event){.type = CLUSTER_EV_MESSAGE, .message = &m});
+                        step(n, k,
+                             (struct cluster_event){.type = CLUSTER_EV_DUPLICATE, .from = i, .link = 1});
                 }
                 if (n->save[i]) {
                         struct cluster_state state;
                         uint32_t serial;
                         n->save[i] = false;
                         cluster_state_to_save(n->brain[i], &state, &serial);
-                        step(n, i, (struct cluster_event){.kind = CLUSTER_EV_SAVED, .serial = serial});
+                        step(n, i, (struct cluster_event){.type = CLUSTER_EV_SAVED, .serial = serial});
                 }
                 report_results(n, i);
                 if (instant_reached(n->now, cluster_deadline(n->brain[i])))
-                        step(n, i, (struct cluster_event){.kind = CLUSTER_EV_TIME});
+                        step(n, i, (struct cluster_event){.type = CLUSTER_EV_TIME});
         }
 }
 
@@ -162,7 +163,7 @@ static void the_largest_cluster_starts_all_groups(void **state)
                 turn(n);
         assert_int_equal(cluster_leader(n->brain[0]), 0);
         for (uint8_t g = 0; g < GROUPS; g++)
-                started += cluster_group(n->brain[0], g, n->now, text, sizeof(text)) == GROUP_STARTED;
+                started += cluster_group_state(n->brain[0], g, n->now, text, sizeof(text)) == GROUP_STARTED;
         assert_int_equal(started, GROUPS);
         n->measuring = true;
         for (int i = 0; i < 5000; i++)

@@ -47,7 +47,7 @@ static void a_lease_ends_before_anybody_calls_its_holder_dead(void **state)
                 assert_true(timing_check(&t));
                 assert_true(slowest + (double)t.margin.us <= fastest);
                 /* and what waits for that waits long enough by the fastest clock */
-                assert_true((double)t.wait.us / 1.01 >= slowest + (double)t.margin.us);
+                assert_true((double)t.dead_with_drift.us / 1.01 >= slowest + (double)t.margin.us);
         }
 }
 

@@ -27,7 +27,7 @@ static void the_settings_survive_printing(void **state)
                 "everywhere = yes  anycast 2001:db8::1 { bgp = frr  bgp-socket = /run/x  bgp-sessions = {eth0, fd00::1} }",
         };
 
-        for (size_t i = 0; i < COUNT(bodies); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(bodies); i++) {
                 struct config *first = parsed(with_group(bodies[i])), *again = parsed(first->text);
                 const struct config_bgp *bgp = config_resource_bgp(&again->group[0].resource[0]);
 
@@ -75,7 +75,7 @@ static void errors_name_their_cause(void **state)
                 {"everywhere = yes  address 192.0.2.1/32 { bgp = bird }", "use an 'anycast' resource"},
         };
 
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 char *said = NULL;
                 size_t size = 0;
                 FILE *to = open_memstream(&said, &size);

@@ -43,10 +43,10 @@ static void words_are_parted_as_a_shell_parts_them(void **state)
         };
         char why[128];
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                char **argv = command_split(rows[i].text, why, sizeof(why));
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                char **argv = argv_split(rows[i].text, why, sizeof(why));
                 check_words(argv, rows[i].words);
-                command_free(argv);
+                argv_free(argv);
         }
 }
 
@@ -76,8 +76,8 @@ static void what_only_a_shell_could_do_is_refused(void **state)
         };
         char why[128];
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                assert_null(command_split(rows[i].text, why, sizeof(why)));
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                assert_null(argv_split(rows[i].text, why, sizeof(why)));
                 if (!strstr(why, rows[i].why))
                         fail_msg("%s: %s", rows[i].text, why);
         }
@@ -95,11 +95,11 @@ static void words_put_together_part_again(void **state)
         };
         char why[128];
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                char *text = command_join((char *const *)rows[i]);
-                char **argv = command_split(text, why, sizeof(why));
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                char *text = argv_join((char *const *)rows[i]);
+                char **argv = argv_split(text, why, sizeof(why));
                 check_words(argv, rows[i]);
-                command_free(argv);
+                argv_free(argv);
                 free(text);
         }
 }
@@ -107,7 +107,7 @@ static void words_put_together_part_again(void **state)
 static void plain_words_are_not_quoted(void **state)
 {
         static const char *const words[] = {"/bin/a", "--port=80", "10.0.0.1:80", "a b", NULL};
-        char *text = command_join((char *const *)words);
+        char *text = argv_join((char *const *)words);
 
         assert_string_equal(text, "/bin/a --port=80 10.0.0.1:80 'a b'");
         free(text);

@@ -95,7 +95,7 @@ static void secrets_are_told_to_nobody(void **state)
         size_t size;
         FILE *to = open_memstream(&told, &size);
 
-        assert_int_equal(config_difference(old, fresh, to), 10);
+        assert_int_equal(config_diff(old, fresh, to), 10);
         fclose(to);
         assert_string_equal(told, "fence f: option: changed\n"
                                   "group g, process p: environment: changed\n"
@@ -110,7 +110,7 @@ static void secrets_are_told_to_nobody(void **state)
                                   "alert webhook: url: changed\n"
                                   "alert webhook: header: changed\n");
         to = open_memstream(&shown, &size);
-        config_print_for_all(fresh, to);
+        config_print_masked(fresh, to);
         fclose(to);
         assert_null(strstr(shown, "Hid"));
         assert_non_null(strstr(shown, "option = {ip=***, passwd=***}"));
@@ -134,8 +134,8 @@ static void secrets_among_options_are_hidden(void **state)
         size_t size;
         FILE *to = open_memstream(&shown, &size);
 
-        assert_int_equal(config_difference(old, fresh, to), 3);
-        config_print_for_all(fresh, to);
+        assert_int_equal(config_diff(old, fresh, to), 3);
+        config_print_masked(fresh, to);
         fclose(to);
         assert_null(strstr(shown, "Hid"));
         assert_non_null(strstr(shown, "ocf share: device: changed\n"));
@@ -174,23 +174,23 @@ static void the_first_release_has_the_same_digests(void **state)
 /* What a newer setting or default is compared with must be what is printed. */
 static void defaults_of_newer_settings_are_written_as_they_are_printed(void **state)
 {
-        const struct word *w;
+        const struct config_setting *w;
 
-        for (size_t i = 0; (w = word_at(i)); i++) {
+        for (size_t i = 0; (w = schema_setting_at(i)); i++) {
                 static char object[65536];
                 char why[256];
-                struct target at = {.object = object};
-                if (!w->at_first || w->fallback[0] == '\0' || w->fallback[0] == '<')
+                struct setting_target at = {.object = object};
+                if (!w->original_default || w->default_value[0] == '\0' || w->default_value[0] == '<')
                         continue;
                 memset(object, 0, sizeof(object));
-                assert_int_equal(w->type->set(w, &at, w->fallback, why, sizeof(why)), 0);
-                char *text = word_text(w, &at);
-                if (strcmp(text, w->at_first) !=
+                assert_int_equal(w->type->parse(w, &at, w->default_value, why, sizeof(why)), 0);
+                char *text = config_format_setting(w, &at);
+                if (strcmp(text, w->original_default) !=
                     0) /* some are printed only beside the word that they go with */
-                        assert_string_equal(text, w->fallback);
+                        assert_string_equal(text, w->default_value);
                 free(text);
-                if (w->type->drop)
-                        w->type->drop(w, &at);
+                if (w->type->destroy)
+                        w->type->destroy(w, &at);
         }
 }
 
@@ -207,12 +207,12 @@ static void each_change_is_told_in_a_line(void **state)
 {
         struct config *old = parsed(ALL);
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config *fresh = parsed(rows[i].fresh);
                 char *told = NULL;
                 size_t size = 0;
                 FILE *to = open_memstream(&told, &size);
-                int count = config_difference(old, fresh, to);
+                int count = config_diff(old, fresh, to);
                 fclose(to);
                 assert_string_equal(told, rows[i].told);
                 assert_int_equal(count, lines(told));
@@ -231,15 +231,15 @@ static void naming_the_default_times_is_a_change(void **state)
         struct config *old = parsed(ALL);
         char text[1024];
 
-        assert_true(old->no_times);
-        for (size_t i = 0; i < COUNT(named); i++) {
+        assert_true(old->timing_unset);
+        for (size_t i = 0; i < ARRAY_SIZE(named); i++) {
                 text_format(text, sizeof(text), "cluster c { %s }" NODES GROUP CHECK "}" ALERT, named[i]);
                 struct config *fresh = parsed(text);
                 char *told = NULL;
                 size_t size = 0;
                 FILE *to = open_memstream(&told, &size);
-                assert_int_equal(config_difference(old, fresh, to), 1);
-                assert_int_equal(config_difference(fresh, old, to), 1);
+                assert_int_equal(config_diff(old, fresh, to), 1);
+                assert_int_equal(config_diff(fresh, old, to), 1);
                 fclose(to);
                 assert_string_equal(told, "cluster: heartbeat and dead are now set explicitly\ncluster: "
                                           "heartbeat and dead are no longer set explicitly\n");
@@ -255,11 +255,11 @@ static void what_is_kept_for_the_next_core_differs_in_nothing(void **state)
         static const char *const files[] = {ALL, "cluster c { profile = default }" NODES,
                                             "cluster c { profile = auto }" NODES};
 
-        for (size_t i = 0; i < COUNT(files); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
                 struct config *c = parsed(files[i]);
-                char *text = config_text_as_meant(c);
+                char *text = config_round_trip_text(c);
                 struct config *back = parsed(text);
-                assert_int_equal(config_difference(c, back, stderr), 0);
+                assert_int_equal(config_diff(c, back, stderr), 0);
                 assert_true(back->digest == c->digest);
                 free(text);
                 config_free(back);
@@ -271,12 +271,12 @@ static void what_a_running_cluster_cannot_take_is_refused(void **state)
 {
         struct config *old = parsed(ALL);
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config *fresh = parsed(rows[i].fresh);
                 char *said = NULL;
                 size_t size = 0;
                 FILE *to = open_memstream(&said, &size);
-                bool possible = config_reload_possible(old, fresh, mistakes_to, to);
+                bool possible = config_can_reload(old, fresh, mistakes_to, to);
                 fclose(to);
                 assert_int_equal(possible, rows[i].refused == NULL);
                 if (rows[i].refused) {
@@ -307,12 +307,14 @@ static void a_link_stays_if_both_ends_and_its_number_do(void **state)
         };
         struct config *old = parsed(cases[0].fresh);
 
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 struct config *fresh = parsed(cases[i].fresh);
                 assert_int_equal(config_links_equal(old, fresh), i == 0);
                 for (int link = 0; link < 2; link++) {
-                        assert_int_equal(config_link_stays(old, fresh, link, 0, 1), cases[i].stays[link]);
-                        assert_int_equal(config_link_stays(old, fresh, link, 1, 0), cases[i].stays[link]);
+                        assert_int_equal(config_link_is_unchanged(old, fresh, link, 0, 1),
+                                         cases[i].stays[link]);
+                        assert_int_equal(config_link_is_unchanged(old, fresh, link, 1, 0),
+                                         cases[i].stays[link]);
                 }
                 config_free(fresh);
         }

@@ -40,7 +40,7 @@ static void is_refused_with_these_words(void **state)
         fclose(to);
         assert_null(c);
         char *expected = out_of(path);
-        if (strstr(path, "sql-") && !check_kind_is_built(CHECK_POSTGRESQL))
+        if (strstr(path, "sql-") && !config_check_type_is_supported(CHECK_POSTGRESQL))
                 assert_non_null(strstr(said, "check postgresql: haven was built without libpq"));
         else
                 assert_string_equal(said, expected);
@@ -116,8 +116,8 @@ static void a_machine_is_known_by_its_host_name(void **state)
                                                {"web", NULL},
                                                {"", NULL}};
 
-        for (size_t i = 0; i < COUNT(hosts); i++) {
-                int found = config_find_host(c, hosts[i][0]);
+        for (size_t i = 0; i < ARRAY_SIZE(hosts); i++) {
+                int found = config_find_node_by_hostname(c, hosts[i][0]);
                 assert_int_equal(found, hosts[i][1] ? config_find_node(c, hosts[i][1]) : -1);
         }
         config_free(c);
@@ -151,7 +151,7 @@ static void a_command_gets_its_host_once(void **state)
         };
         char text[512];
 
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 snprintf(text, sizeof(text),
                          "cluster shop { key = /k }\nnode a { address = 10.0.0.1 }\n"
                          "watch w {\nhosts = 10.0.0.7\nservice s {\ncheck command { %s }\n}\n}\n",
@@ -192,16 +192,16 @@ static void what_may_be_meant_otherwise_is_told(void **state)
         };
         char text[512];
 
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 snprintf(text, sizeof(text),
                          "cluster c { }\nnode a { address = 10.0.0.1 }\n"
                          "group g { nodes = a  process p { command = /bin/p }  %s }\n",
                          cases[i][0]);
                 struct config *c = parsed(text);
                 if (cases[i][1])
-                        assert_non_null(strstr(c->notes, cases[i][1]));
+                        assert_non_null(strstr(c->warnings, cases[i][1]));
                 else
-                        assert_null(c->notes);
+                        assert_null(c->warnings);
                 config_free(c);
         }
 }
@@ -217,15 +217,15 @@ static void a_password_in_a_url_is_shown_to_nobody(void **state)
                 {"http://10.0.0.7:80/a:b@c", "http://10.0.0.7:80/a:b@c"},
                 {"http://bob:pass@[2001:db8::7]/", "http://bob:***@[2001:db8::7]/"},
         };
-        char text[512], target[CHECK_TARGET];
+        char text[512], target[CHECK_TARGET_SIZE];
 
-        for (size_t i = 0; i < COUNT(urls); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(urls); i++) {
                 snprintf(text, sizeof(text),
                          "cluster shop { key = /k }\n"
                          "node a { address = 10.0.0.1  check http { url = \"%s\" } }\n",
                          urls[i][0]);
                 struct config *c = parsed(text);
-                assert_string_equal(check_target(&c->node[0].check[0], target), urls[i][1]);
+                assert_string_equal(config_check_format_target(&c->node[0].check[0], target), urls[i][1]);
                 config_free(c);
         }
 }
@@ -256,7 +256,7 @@ static void make_text(char *text, unsigned *seed, char quote)
         size_t n = 1 + (size_t)rand_r(seed) % 12;
 
         for (strcpy(text, "x="); n > 0; n--) {
-                const char *part = parts[(size_t)rand_r(seed) % COUNT(parts)];
+                const char *part = parts[(size_t)rand_r(seed) % ARRAY_SIZE(parts)];
                 if (quote == '"' || part[0] != '\n') /* a text in single quotes has one line */
                         strcat(text, part);
         }
@@ -314,7 +314,8 @@ static char *many_addresses(size_t groups, int capacity)
 
 static void a_node_gets_no_more_addresses_than_the_ledger_holds(void **state)
 {
-        static_assert(FLOATING_MAX == LEDGER_ADDRESSES_MAX + LEDGER_MORE, "what config.h says of the ledger");
+        static_assert(FLOATING_MAX == SHARED_ADDRESSES_MAX + SHARED_EXTRA_ADDRESSES_MAX,
+                      "what config.h says of the ledger");
         const size_t fit = FLOATING_MAX / RESOURCES_MAX;
         char *good = many_addresses(fit, 0), *bad = many_addresses(fit + 1, 0),
              *bounded = many_addresses(fit + 1, (int)fit), *unbounded = many_addresses(fit + 1, (int)fit + 1);
@@ -356,7 +357,7 @@ static void a_disk_alone_is_no_proof_where_a_split_has_two_sides(void **state)
         static struct cluster_settings s;
         char text[512];
 
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 snprintf(text, sizeof(text),
                          "cluster c { }\nnode a { address = 10.0.0.1 }\nnode b { address = 10.0.0.2 }\n%s\n"
                          "fence f { agent = /bin/f  node = {a, b} }\n"
@@ -364,8 +365,8 @@ static void a_disk_alone_is_no_proof_where_a_split_has_two_sides(void **state)
                          cases[i].arbiter, cases[i].guard);
                 struct config *c = parsed(text);
                 memset(&s, 0, sizeof(s));
-                settings_groups(c, &s);
-                assert_int_equal(s.group[0].data, cases[i].waits);
+                config_to_cluster_settings(c, &s);
+                assert_int_equal(s.group[0].exclusive_data, cases[i].waits);
                 config_free(c);
         }
 }
@@ -450,7 +451,7 @@ static void an_example_means_the_same_in_whatever_form_it_is_saved(void **state)
         assert_int_equal(chdir(EXAMPLES), 0);
         struct config *c = loaded(*state);
         char *text = file_text(*state);
-        for (size_t i = 0; i < COUNT(forms); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
                 FILE *to = fopen(path, "we");
                 assert_non_null(to);
                 forms[i](text, to);
@@ -488,7 +489,7 @@ static void a_blank_that_only_looks_like_one_is_named_with_its_line(void **state
                 struct config *other = config_parse(spoilt, "spoilt", mistakes_to, to);
                 fclose(to);
                 snprintf(place, sizeof(place), "spoilt:%d: ", line);
-                const char *told = strstr(other ? other->notes ? other->notes : "" : said, place);
+                const char *told = strstr(other ? other->warnings ? other->warnings : "" : said, place);
                 if (!told || !strstr(told, "U+00A0 is a non-ASCII space"))
                         fail_msg("%s:%d: silent: %s", (char *)*state, line, said);
                 config_free(other);
@@ -615,14 +616,14 @@ static void what_an_earlier_release_took_is_run_by(void **state)
                 FILE *to = fopen("/dev/null", "w");
                 snprintf(path, sizeof(path), "%s/wrong/%s.conf", SOURCE, names[i]);
                 assert_null(config_load(path, mistakes_to, to));
-                struct config *c = config_load_at_start(path, mistakes_to, to, &good);
+                struct config *c = config_load_lenient(path, mistakes_to, to, &good);
                 assert_non_null(c);
                 assert_false(good);
                 config_free(c);
                 assert_null(config_load(path, mistakes_to, to)); /* only then */
                 fclose(to);
         }
-        struct config *c = config_load_at_start(EXAMPLES "/fence.conf", mistakes_to, stderr, &good);
+        struct config *c = config_load_lenient(EXAMPLES "/fence.conf", mistakes_to, stderr, &good);
         assert_non_null(c);
         assert_true(good);
         config_free(c);
@@ -636,9 +637,9 @@ static void two_checks_never_share_a_number(void **state)
                                   "                check http { url = http://10.0.0.2/ } }\n"
                                   "group g808496 { nodes = {a}  address 10.0.0.3/24 { }\n"
                                   "                check http { url = http://10.0.0.3/ } }\n");
-        uint32_t sum = text_id("g260618/http") & INT32_MAX;
+        uint32_t sum = text_hash("g260618/http") & INT32_MAX;
 
-        assert_int_equal(text_id("g808496/http") & INT32_MAX, sum);
+        assert_int_equal(text_hash("g808496/http") & INT32_MAX, sum);
         assert_int_equal(c->group[0].check[0].id, sum);
         assert_int_equal(c->group[1].check[0].id, sum + 1);
         config_free(c);

@@ -42,10 +42,10 @@ static void is_read_and_written(void **state)
                 {"8:00-18:00x", NULL},
                 {"1:00-2:00 3:00-4:00 5:00-6:00 7:00-8:00 9:00-10:00", NULL},
         };
-        char why[256], text[PERIOD_TEXT];
+        char why[256], text[PERIOD_TEXT_SIZE];
         struct config_period p;
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 int r = period_parse(rows[i].text, &p, why, sizeof(why));
                 if (r != (rows[i].canonical ? 0 : -EINVAL))
                         fail_msg("'%s': %d", rows[i].text, r);
@@ -81,16 +81,17 @@ static void holds_when_it_says(void **state)
         struct config_period p[2];
         char why[256];
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 assert_int_equal(period_parse(rows[i].text, p, why, sizeof(why)), 0);
-                if (period_holds(p, 1, rows[i].day, rows[i].hour * 60 + rows[i].minute) != rows[i].holds)
+                if (period_list_contains(p, 1, rows[i].day, rows[i].hour * 60 + rows[i].minute) !=
+                    rows[i].holds)
                         fail_msg("%s at %d %d:%02d", rows[i].text, rows[i].day, rows[i].hour, rows[i].minute);
         }
-        assert_true(period_holds(NULL, 0, MON, 0));
+        assert_true(period_list_contains(NULL, 0, MON, 0));
         period_parse("mon", &p[0], why, sizeof(why));
         period_parse("wed", &p[1], why, sizeof(why));
-        assert_true(period_holds(p, 2, WED, 0));
-        assert_false(period_holds(p, 2, TUE, 0));
+        assert_true(period_list_contains(p, 2, WED, 0));
+        assert_false(period_list_contains(p, 2, TUE, 0));
 }
 
 int main(void)

@@ -41,9 +41,9 @@ static void an_odd_rhythm_is_told(void **state)
                 struct config *c = config_parse(with_check(cases[i][0]), "f", mistakes_to, stderr);
                 assert_non_null(c);
                 if (cases[i][1])
-                        assert_string_equal(c->notes, cases[i][1]);
+                        assert_string_equal(c->warnings, cases[i][1]);
                 else
-                        assert_null(c->notes);
+                        assert_null(c->warnings);
                 config_free(c);
         }
 }
@@ -61,9 +61,9 @@ static void a_contradiction_is_refused_to_who_writes_it(void **state)
                 said, "f:4: check smtp: the 'verify' setting requires TLS, because it validates the server's "
                       "certificate; add tls = starttls\n");
         free(said);
-        strict_set(false);
+        config_set_strict(false);
         struct config *c = parsed(text);
-        strict_set(true);
+        config_set_strict(true);
         config_free(c);
 }
 
@@ -120,9 +120,9 @@ static void nft_limits_the_servers_of_a_service(void **state)
 /* Earlier releases accepted such a file, so havend must still start with it. */
 static void the_nft_limit_does_not_prevent_a_start(void **state)
 {
-        strict_set(false);
+        config_set_strict(false);
         char *errors = errors_of_director("nft", "scheduler = mh", 509);
-        strict_set(true);
+        config_set_strict(true);
         assert_string_equal(errors, "");
         free(errors);
 }

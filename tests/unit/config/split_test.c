@@ -56,7 +56,7 @@ static void each_remedy_is_accepted(void **state)
                 {"", "accept-split = yes"},
         };
 
-        for (size_t i = 0; i < COUNT(remedies); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(remedies); i++)
                 assert_string_equal(errors_with(remedies[i][0], remedies[i][1]), "");
 }
 

@@ -140,15 +140,15 @@ static struct config *parse_example(const struct example *e, const char *setting
 
 static void every_type_keeps_its_digest(void **state)
 {
-        bool covered[RESOURCE_KINDS] = {false};
+        bool covered[RESOURCE_TYPE_COUNT] = {false};
 
-        for (const struct example *e = examples; e < examples + COUNT(examples); e++) {
+        for (const struct example *e = examples; e < examples + ARRAY_SIZE(examples); e++) {
                 char all[512];
                 size_t used = text_format(all, sizeof(all), "%s", e->reloadable);
 
                 for (const char *const *setting = e->replacing; *setting; setting++)
                         used += text_format(all + used, sizeof(all) - used, "\n%s", *setting);
-                for (size_t i = 0; i < COUNT(e->digest); i++) {
+                for (size_t i = 0; i < ARRAY_SIZE(e->digest); i++) {
                         struct config *c = parse_example(e, i ? all : "");
 
                         assert_int_equal(c->digest, e->digest[i]);
@@ -156,7 +156,7 @@ static void every_type_keeps_its_digest(void **state)
                         config_free(c);
                 }
         }
-        for (size_t k = 0; k < COUNT(covered); k++)
+        for (size_t k = 0; k < ARRAY_SIZE(covered); k++)
                 assert_true(covered[k]);
 }
 
@@ -173,7 +173,7 @@ static void assert_reload(const struct example *e, const char *settings, bool ke
 
 static void only_some_settings_replace_a_resource(void **state)
 {
-        for (const struct example *e = examples; e < examples + COUNT(examples); e++) {
+        for (const struct example *e = examples; e < examples + ARRAY_SIZE(examples); e++) {
                 assert_reload(e, e->reloadable, true);
                 for (const char *const *setting = e->replacing; *setting; setting++)
                         assert_reload(e, *setting, false);

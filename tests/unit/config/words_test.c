@@ -38,12 +38,12 @@ static void a_slip_is_recognised_and_another_word_is_not(void **state)
                 {"a-word-that-is-longer-than-any-other-word-is", NULL},
         };
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                const char *meant = nearest(rows[i].text, known, COUNT(known));
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                const char *meant = config_suggest_spelling(rows[i].text, known, ARRAY_SIZE(known));
                 if (!rows[i].meant != !meant || (meant && strcmp(meant, rows[i].meant) != 0))
                         fail_msg("%s: %s", rows[i].text, meant ? meant : "nothing");
         }
-        assert_null(nearest("heartbeat", known, 0));
+        assert_null(config_suggest_spelling("heartbeat", known, 0));
 }
 
 /* The part of the page about a section: from "## check http" to the next heading. */
@@ -87,23 +87,23 @@ static char *paragraph(const char *text, const char *section, const char *word)
 /* Who writes a word that no kind of check knows is told of the nearest of them all. */
 static void all_words_of_a_section_are_found(void **state)
 {
-        const char *found[WORDS_MAX];
-        const struct word *w;
+        const char *found[SECTION_SETTINGS_MAX];
+        const struct config_setting *w;
 
-        for (size_t i = 0; (w = word_at(i)); i++) {
+        for (size_t i = 0; (w = schema_setting_at(i)); i++) {
                 char section[NAME_SIZE];
                 snprintf(section, sizeof(section), "%.*s", (int)strcspn(w->section, " "), w->section);
-                size_t n = words_of(section, found), at = 0;
+                size_t n = schema_list_settings(section, found), at = 0;
                 while (at < n && strcmp(found[at], w->name) != 0)
                         at++;
                 assert_true(at < n || strcmp(section, "watch") == 0);
         }
 }
 
-static void expect(const char *said, const struct word *w, const char *format, ...)
+static void expect(const char *said, const struct config_setting *w, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
-static void expect(const char *said, const struct word *w, const char *format, ...)
+static void expect(const char *said, const struct config_setting *w, const char *format, ...)
 {
         char text[128];
         va_list args;
@@ -116,14 +116,14 @@ static void expect(const char *said, const struct word *w, const char *format, .
 }
 
 /* "10ms to 1h", as the program itself says it when a value is beyond. */
-static void range_text(const struct word *w, char *text, size_t size)
+static void range_text(const struct config_setting *w, char *text, size_t size)
 {
         char buffer[1024] = {0}, why[256];
-        struct target to = {.object = buffer};
-        struct word outside = *w;
+        struct setting_target to = {.object = buffer};
+        struct config_setting outside = *w;
 
         outside.offset = 0;
-        assert_int_not_equal(w->type->set(&outside, &to, "9000d", why, sizeof(why)), 0);
+        assert_int_not_equal(w->type->parse(&outside, &to, "9000d", why, sizeof(why)), 0);
         const char *range = strstr(why, "the valid range is ");
         assert_non_null(range);
         text_copy(text, size, range + strlen("the valid range is "));
@@ -144,11 +144,11 @@ static void the_manual_says_what_the_table_says(void **state)
                          file_text(MANUAL_PROTOCOL_CHECKS),
                          file_text(MANUAL_GROUPS),
                          file_text(MANUAL_ARBITERS)};
-        const struct word *w;
+        const struct config_setting *w;
 
-        for (size_t i = 0; (w = word_at(i)); i++) {
-                bool alerts = word_is_of(w, "alert", NULL) || strncmp(w->section, "alert ", 6) == 0 ||
-                              strncmp(w->section, "watch", 5) == 0;
+        for (size_t i = 0; (w = schema_setting_at(i)); i++) {
+                bool alerts = schema_setting_applies_to(w, "alert", NULL) ||
+                              strncmp(w->section, "alert ", 6) == 0 || strncmp(w->section, "watch", 5) == 0;
                 bool dog = strcmp(w->section, "watchdog") == 0;
                 bool copy = strcmp(w->section, "postgresql") == 0 || strcmp(w->section, "mariadb") == 0 ||
                             strcmp(w->section, "drbd") == 0;
@@ -171,29 +171,30 @@ static void the_manual_says_what_the_table_says(void **state)
                                       ? 8
                               : strcmp(w->section, "filesystem") == 0 || strcmp(w->section, "nfs") == 0
                                       ? 5
-                                      : w >= check_words && w < check_words + check_words_count];
+                                      : w >= schema_check_settings &&
+                                                w < schema_check_settings + schema_check_setting_count];
                 char *text = chapter(page, w->section), range[64];
                 char *said = paragraph(text, w->section, w->name);
                 if (w->required)
                         expect(said, w, "Required.");
-                else if (w->fallback && w->fallback[0] && w->fallback[0] != '<')
-                        expect(said, w, "Default: %s.", w->fallback);
+                else if (w->default_value && w->default_value[0] && w->default_value[0] != '<')
+                        expect(said, w, "Default: %s.", w->default_value);
                 else
                         expect(said, w, "Default: ");
-                if (w->type == &type_span) {
+                if (w->type == &value_type_span) {
                         range_text(w, range, sizeof(range));
                         expect(said, w, "%s.", range);
                 }
-                if (w->type == &type_int)
-                        expect(said, w, "%d to %d.", (int)w->least, (int)w->most);
-                if (w->type == &type_port)
+                if (w->type == &value_type_int)
+                        expect(said, w, "%d to %d.", (int)w->min, (int)w->max);
+                if (w->type == &value_type_port)
                         expect(said, w, "1 to 65535.");
                 for (const char *const *c = w->choices; c && *c; c++)
                         expect(said, w, "*%s*", *c);
                 free(said);
                 free(text);
         }
-        for (size_t i = 0; i < COUNT(pages); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(pages); i++)
                 free(pages[i]);
 }
 
@@ -201,19 +202,19 @@ static void the_manual_says_what_the_table_says(void **state)
 static void stated_cluster_defaults_change_nothing(void **state)
 {
         struct config *omitted = parsed("cluster c { }\nnode a { address = 10.0.0.1 }\n");
-        const struct word *w;
+        const struct config_setting *w;
         char text[256];
 
-        for (size_t i = 0; (w = word_next("cluster", NULL, &i));) {
+        for (size_t i = 0; (w = schema_next_setting("cluster", NULL, &i));) {
                 /* The table has their initial values, and setting them disables automatic tuning. */
                 bool tuned = strcmp(w->name, "heartbeat") == 0 || strcmp(w->name, "dead") == 0;
-                if (tuned || !w->fallback || !w->fallback[0] || w->fallback[0] == '<')
+                if (tuned || !w->default_value || !w->default_value[0] || w->default_value[0] == '<')
                         continue;
                 snprintf(text, sizeof(text), "cluster c { %s = %s }\nnode a { address = 10.0.0.1 }\n",
-                         w->name, w->fallback);
+                         w->name, w->default_value);
                 struct config *stated = parsed(text);
-                if (config_difference(omitted, stated, stderr) != 0)
-                        fail_msg("%s = %s is not the default", w->name, w->fallback);
+                if (config_diff(omitted, stated, stderr) != 0)
+                        fail_msg("%s = %s is not the default", w->name, w->default_value);
                 config_free(stated);
         }
         config_free(omitted);
@@ -223,7 +224,7 @@ static void stated_cluster_defaults_change_nothing(void **state)
 static void knows_no_other_words(const char *manual)
 {
         char *page = file_text(manual);
-        const struct word *w;
+        const struct config_setting *w;
 
         for (const char *at = page; (at = strstr(at, "\n*")); at++) {
                 size_t n = strcspn(at + 2, "*\n");
@@ -233,7 +234,7 @@ static void knows_no_other_words(const char *manual)
                 memcpy(name, at + 2, n);
                 name[n] = '\0';
                 bool known = false;
-                for (size_t i = 0; (w = word_at(i)); i++)
+                for (size_t i = 0; (w = schema_setting_at(i)); i++)
                         known |= strcmp(w->name, name) == 0;
                 if (!known)
                         fail_msg("the manual explains '%s', which is no word", name);

@@ -13,20 +13,20 @@
 #include <cmocka.h>
 
 /* Connects `c` to a server that has sent `text` and will send nothing more. Returns the server's socket. */
-static int prepare(struct connection *c, const char *text)
+static int prepare(struct control_connection *c, const char *text)
 {
         int pair[2];
 
         assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
         assert_int_equal(write(pair[1], text, strlen(text)), strlen(text));
         shutdown(pair[1], SHUT_WR);
-        *c = (struct connection){.fd = pair[0]};
+        *c = (struct control_connection){.fd = pair[0]};
         return pair[1];
 }
 
 static void exchanges_lines(void **state)
 {
-        struct connection c;
+        struct control_connection c;
         char request[16] = "";
         int server = prepare(&c, "[1,2]\n[3]\n");
         json_t *response = connection_request(&c, json_object(), 1);
@@ -45,7 +45,7 @@ static void exchanges_lines(void **state)
 
 static void rejects_invalid_and_incomplete_lines(void **state)
 {
-        struct connection c;
+        struct control_connection c;
         json_t *line;
 
         close(prepare(&c, "hello\n[1"));

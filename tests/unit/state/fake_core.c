@@ -4,8 +4,8 @@
  * into the FIFO RUN_DIR/report, which the test reads. */
 #include "base/instant.h"
 #include "base/text.h"
-#include "state/supervisor_ipc.h"
 #include "state/options.h"
+#include "state/supervisor_ipc.h"
 
 #include <fcntl.h>
 #include <net/if.h>
@@ -17,8 +17,8 @@
 #include <time.h>
 #include <unistd.h>
 
-static struct options options;
-static struct inheritance in;
+static struct daemon_options options;
+static struct supervisor_ipc in;
 static int report_fd = -1;
 static span
         renewal; /* while serving, the lease is set to end so much later every EXTEND_MS; zero: it is not */
@@ -52,13 +52,13 @@ static void report_open(void)
 /* Says when it will wake again, as a core does at the end of each turn. */
 static void turn(void)
 {
-        ledger_turn_set(in.ledger, instant_add(instant_now(), span_ms(EXTEND_MS)));
+        shared_state_set_next_wakeup(in.shared, instant_add(instant_now(), span_ms(EXTEND_MS)));
 }
 
 /* A process that left its parent, in a cgroup of its own below ours if there is one. */
 static void daemon_start(void)
 {
-        char dir[LEDGER_PATH + 16], procs[LEDGER_PATH + 32];
+        char dir[SHARED_STATE_PATH_SIZE + 16], procs[SHARED_STATE_PATH_SIZE + 32];
         int fd = -1, there[2];
         char byte;
 
@@ -74,8 +74,8 @@ static void daemon_start(void)
         setsid();
         if (fork() != 0)
                 _exit(0);
-        if (in.ledger->cgroup_root[0] != '\0') {
-                snprintf(dir, sizeof(dir), "%s/d", in.ledger->cgroup_root);
+        if (in.shared->cgroup_root[0] != '\0') {
+                snprintf(dir, sizeof(dir), "%s/d", in.shared->cgroup_root);
                 snprintf(procs, sizeof(procs), "%s/cgroup.procs", dir);
                 mkdir(dir, 0755);
                 fd = open(procs, O_WRONLY | O_CLOEXEC);
@@ -99,15 +99,15 @@ static void address_add(const char *text, const char *device)
 
         snprintf(command, sizeof(command), "ip address add %s dev %s", text, device);
         if (ip_parse_prefix(text, &ip, &bits) != 0 ||
-            !ledger_address_hold(in.ledger, &ip, bits, if_nametoindex(device)) || system(command) != 0)
+            !shared_address_mark_held(in.shared, &ip, bits, if_nametoindex(device)) || system(command) != 0)
                 _exit(73);
 }
 
 static void group_hold(const char *name, unsigned n)
 {
-        struct ledger_group *g = ledger_group(in.ledger, text_id(name));
+        struct shared_group *g = shared_group_find_or_add(in.shared, text_hash(name));
 
-        report("hold %s\n", ledger_group_hold(in.ledger, g, (struct epoch){1, n}) ? "yes" : "refused");
+        report("hold %s\n", shared_group_mark_held(in.shared, g, (struct epoch){1, n}) ? "yes" : "refused");
 }
 
 /* Until a signal ends it, as a core would. */
@@ -121,23 +121,23 @@ static void serve(void)
         sigaddset(&set, SIGTERM);
         sigaddset(&set, SIGHUP);
         sigprocmask(SIG_BLOCK, &set, NULL);
-        inheritance_say(&in, SAY_READY);
+        supervisor_ipc_send(&in, CORE_MSG_READY);
         report("serving\n");
         turn();
         while ((number = sigtimedwait(&set, NULL, &pause)) != SIGTERM) {
                 if (number == SIGHUP)
                         report("reload\n");
                 if (renewal.us)
-                        inheritance_renew(&in, instant_add(instant_now(), renewal));
+                        supervisor_ipc_renew_lease(&in, instant_add(instant_now(), renewal));
                 turn();
         }
         if (dies)
                 exit(1);
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (ledger_group_release_begin(&in.ledger->group[i]))
-                        ledger_group_free(&in.ledger->group[i]);
+                if (shared_group_begin_release(&in.shared->group[i]))
+                        shared_group_mark_free(&in.shared->group[i]);
         report("leaving\n");
-        inheritance_say(&in, SAY_STOPPED);
+        supervisor_ipc_send(&in, CORE_MSG_STOPPED);
         exit(HAVEND_EXIT_OK);
 }
 
@@ -146,7 +146,7 @@ static void obey(const char *order, const char *a, const char *b)
         if (strcmp(order, "exit") == 0)
                 exit(atoi(a));
         else if (strcmp(order, "lease") == 0)
-                ledger_lease_set(in.ledger, instant_add(instant_now(), span_ms(atoi(a))));
+                shared_state_set_lease_end(in.shared, instant_add(instant_now(), span_ms(atoi(a))));
         else if (strcmp(order, "renew") == 0)
                 renewal = span_ms(atoi(a));
         else if (strcmp(order, "turn") == 0)
@@ -154,7 +154,7 @@ static void obey(const char *order, const char *a, const char *b)
         else if (strcmp(order, "dies") == 0)
                 dies = true;
         else if (strcmp(order, "release") == 0)
-                ledger_group_release_begin(ledger_group(in.ledger, text_id(a)));
+                shared_group_begin_release(shared_group_find_or_add(in.shared, text_hash(a)));
         else if (strcmp(order, "group") == 0)
                 group_hold(a, (unsigned)atoi(b));
         else if (strcmp(order, "address") == 0)
@@ -162,7 +162,7 @@ static void obey(const char *order, const char *a, const char *b)
         else if (strcmp(order, "daemon") == 0)
                 daemon_start();
         else if (strcmp(order, "ready") == 0)
-                inheritance_say(&in, SAY_READY);
+                supervisor_ipc_send(&in, CORE_MSG_READY);
         else if (strcmp(order, "ignore-term") == 0)
                 signal(SIGTERM, SIG_IGN);
         else if (strcmp(order, "freeze") == 0)
@@ -177,17 +177,18 @@ int main(int argc, char **argv)
 {
         char line[128], who[8], order[32], a[64], b[64];
 
-        if (options_parse(argc, argv, stdout, stderr, &options) != OPTIONS_RUN || inheritance_take(&in) != 0)
+        if (options_parse(argc, argv, stdout, stderr, &options) != OPTIONS_RUN ||
+            supervisor_ipc_open(&in) != 0)
                 return 75;
         report_open();
-        report("core %u pid %d boot %llu released %u\n", in.ledger->core, (int)getpid(),
-               (unsigned long long)in.ledger->boot, in.ledger->released);
+        report("core %u pid %d boot %llu released %u\n", in.shared->core, (int)getpid(),
+               (unsigned long long)in.shared->boot, in.shared->forced_releases);
         FILE *script = fopen(options.config, "re");
         while (script && fgets(line, sizeof(line), script)) {
                 a[0] = b[0] = '\0';
                 if (sscanf(line, "%7s %31s %63s %63s", who, order, a, b) < 2)
                         continue;
-                if (strcmp(who, "*") == 0 || (uint32_t)atoi(who) == in.ledger->core)
+                if (strcmp(who, "*") == 0 || (uint32_t)atoi(who) == in.shared->core)
                         obey(order, a, b);
         }
         if (script)

@@ -67,9 +67,9 @@ static void who_lives_on_is_told_by_its_cgroup(void **state)
         bool leftovers;
 
         snprintf(run_dir, sizeof(run_dir), "/test/%d", (int)getpid());
-        if (cgroup_claim(run_dir, path, sizeof(path), &leftovers) != 0)
+        if (cgroup_create_root(run_dir, path, sizeof(path), &leftovers) != 0)
                 skip(); /* no cgroup2 that we may write to */
-        snprintf(data, sizeof(data), "%s" CGROUP_DATA, path);
+        snprintf(data, sizeof(data), "%s" CGROUP_DATA_SUFFIX, path);
         snprintf(group, sizeof(group), "%s/shop", data);
         snprintf(procs, sizeof(procs), "%s/cgroup.procs", group);
         assert_int_equal(mkdir(data, 0755), 0);
@@ -79,19 +79,19 @@ static void who_lives_on_is_told_by_its_cgroup(void **state)
                 pause();
                 _exit(0);
         }
-        bool before = cgroup_lives_on(path, child);
+        bool before = cgroup_is_database_process(path, child);
         FILE *f = fopen(procs, "we");
         bool moved = f && fprintf(f, "%d", (int)child) > 0;
         moved = f && fclose(f) == 0 && moved;
-        bool after = cgroup_lives_on(path, child);
+        bool after = cgroup_is_database_process(path, child);
         kill(child, SIGKILL);
         waitpid(child, NULL, 0);
-        assert_int_equal(cgroup_clear(data), 0);
-        assert_int_equal(cgroup_clear(path), 0);
+        assert_int_equal(cgroup_kill_and_remove(data), 0);
+        assert_int_equal(cgroup_kill_and_remove(path), 0);
         assert_false(before);
         assert_true(moved);
         assert_true(after);
-        assert_false(cgroup_lives_on("", getpid()));
+        assert_false(cgroup_is_database_process("", getpid()));
 }
 
 int main(void)

@@ -12,38 +12,38 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-static struct ledger *fresh(int *ret_fd)
+static struct shared_state *fresh(int *ret_fd)
 {
-        struct ledger *l;
+        struct shared_state *l;
 
-        assert_int_equal(ledger_create(7, &l, ret_fd), 0);
+        assert_int_equal(shared_state_create(7, &l, ret_fd), 0);
         return l;
 }
 
 /* Every state, every transition: whether it is made, and what comes of it. */
 static const struct {
-        enum ledger_hold from;
+        enum shared_entry_state from;
         enum { HOLD, BEGIN, FREE } verb;
         bool done;
-        enum ledger_hold to;
+        enum shared_entry_state to;
 } transitions[] = {
-        {LEDGER_FREE, HOLD, true, LEDGER_HELD},
-        {LEDGER_FREE, BEGIN, false, LEDGER_FREE},
-        {LEDGER_FREE, FREE, false, LEDGER_FREE},
-        {LEDGER_HELD, HOLD, true, LEDGER_HELD}, /* the same epoch: it is held */
-        {LEDGER_HELD, BEGIN, true, LEDGER_RELEASING},
-        {LEDGER_HELD, FREE, false, LEDGER_HELD},
-        {LEDGER_RELEASING, HOLD, false, LEDGER_RELEASING}, /* nothing revives it */
-        {LEDGER_RELEASING, BEGIN, false, LEDGER_RELEASING},
-        {LEDGER_RELEASING, FREE, true, LEDGER_FREE},
+        {SHARED_ENTRY_FREE, HOLD, true, SHARED_ENTRY_HELD},
+        {SHARED_ENTRY_FREE, BEGIN, false, SHARED_ENTRY_FREE},
+        {SHARED_ENTRY_FREE, FREE, false, SHARED_ENTRY_FREE},
+        {SHARED_ENTRY_HELD, HOLD, true, SHARED_ENTRY_HELD}, /* the same epoch: it is held */
+        {SHARED_ENTRY_HELD, BEGIN, true, SHARED_ENTRY_RELEASING},
+        {SHARED_ENTRY_HELD, FREE, false, SHARED_ENTRY_HELD},
+        {SHARED_ENTRY_RELEASING, HOLD, false, SHARED_ENTRY_RELEASING}, /* nothing revives it */
+        {SHARED_ENTRY_RELEASING, BEGIN, false, SHARED_ENTRY_RELEASING},
+        {SHARED_ENTRY_RELEASING, FREE, true, SHARED_ENTRY_FREE},
 };
 
 static void a_group_changes_only_as_the_table_says(void **state)
 {
         for (size_t i = 0; i < sizeof(transitions) / sizeof(transitions[0]); i++) {
                 int fd;
-                struct ledger *l = fresh(&fd);
-                struct ledger_group *g = ledger_group(l, 42);
+                struct shared_state *l = fresh(&fd);
+                struct shared_group *g = shared_group_find_or_add(l, 42);
                 struct epoch e = {3, 5};
                 bool done = false;
 
@@ -51,13 +51,13 @@ static void a_group_changes_only_as_the_table_says(void **state)
                 g->epoch_n = e.n;
                 atomic_store(&g->state, transitions[i].from);
                 switch (transitions[i].verb) {
-                case HOLD: done = ledger_group_hold(l, g, e); break;
-                case BEGIN: done = ledger_group_release_begin(g); break;
-                case FREE: done = ledger_group_free(g); break;
+                case HOLD: done = shared_group_mark_held(l, g, e); break;
+                case BEGIN: done = shared_group_begin_release(g); break;
+                case FREE: done = shared_group_mark_free(g); break;
                 }
                 assert_int_equal(done, transitions[i].done);
-                assert_int_equal(ledger_state(&g->state), transitions[i].to);
-                ledger_unmap(l);
+                assert_int_equal(shared_entry_get_state(&g->state), transitions[i].to);
+                shared_state_unmap(l);
                 close(fd);
         }
 }
@@ -66,21 +66,21 @@ static void an_address_changes_only_as_the_table_says(void **state)
 {
         for (size_t i = 0; i < sizeof(transitions) / sizeof(transitions[0]); i++) {
                 int fd;
-                struct ledger *l = fresh(&fd);
-                struct ledger_address *a = &l->address[0];
+                struct shared_state *l = fresh(&fd);
+                struct shared_address *a = &l->address[0];
                 bool done = false;
 
                 assert_int_equal(ip_parse_prefix("10.0.0.1/24", &a->ip, &a->prefix), 0);
                 a->ifindex = 3;
                 atomic_store(&a->state, transitions[i].from);
                 switch (transitions[i].verb) {
-                case HOLD: done = ledger_address_hold(l, &a->ip, 24, 3) != NULL; break;
-                case BEGIN: done = ledger_address_release_begin(a); break;
-                case FREE: done = ledger_address_free(a); break;
+                case HOLD: done = shared_address_mark_held(l, &a->ip, 24, 3) != NULL; break;
+                case BEGIN: done = shared_address_begin_release(a); break;
+                case FREE: done = shared_address_mark_free(a); break;
                 }
                 assert_int_equal(done, transitions[i].done);
-                assert_int_equal(ledger_state(&a->state), transitions[i].to);
-                ledger_unmap(l);
+                assert_int_equal(shared_entry_get_state(&a->state), transitions[i].to);
+                shared_state_unmap(l);
                 close(fd);
         }
 }
@@ -88,83 +88,85 @@ static void an_address_changes_only_as_the_table_says(void **state)
 static void a_released_epoch_is_never_held_again(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
-        struct ledger_group *g = ledger_group(l, 42);
+        struct shared_state *l = fresh(&fd);
+        struct shared_group *g = shared_group_find_or_add(l, 42);
 
-        assert_true(ledger_group_hold(l, g, (struct epoch){2, 9}));
-        assert_false(ledger_group_hold(l, g, (struct epoch){2, 10})); /* another epoch, and not released */
-        assert_true(ledger_group_release_begin(g));
-        assert_int_equal(ledger_group_sealed(g).n, 9);
-        assert_true(ledger_group_free(g));
-        assert_false(ledger_group_hold(l, g, (struct epoch){2, 9}));
-        assert_false(ledger_group_hold(l, g, (struct epoch){1, 100}));
-        assert_true(ledger_group_hold(l, g, (struct epoch){2, 10}));
-        ledger_unmap(l);
+        assert_true(shared_group_mark_held(l, g, (struct epoch){2, 9}));
+        assert_false(
+                shared_group_mark_held(l, g, (struct epoch){2, 10})); /* another epoch, and not released */
+        assert_true(shared_group_begin_release(g));
+        assert_int_equal(shared_group_sealed_epoch(g).n, 9);
+        assert_true(shared_group_mark_free(g));
+        assert_false(shared_group_mark_held(l, g, (struct epoch){2, 9}));
+        assert_false(shared_group_mark_held(l, g, (struct epoch){1, 100}));
+        assert_true(shared_group_mark_held(l, g, (struct epoch){2, 10}));
+        shared_state_unmap(l);
         close(fd);
 }
 
 static void a_release_counts_as_sealed_before_the_seal_is_written(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
-        struct ledger_group *g = ledger_group(l, 42);
+        struct shared_state *l = fresh(&fd);
+        struct shared_group *g = shared_group_find_or_add(l, 42);
 
         /* the releaser died between its two stores */
-        assert_true(ledger_group_hold(l, g, (struct epoch){2, 9}));
-        atomic_store(&g->state, LEDGER_RELEASING);
+        assert_true(shared_group_mark_held(l, g, (struct epoch){2, 9}));
+        atomic_store(&g->state, SHARED_ENTRY_RELEASING);
         assert_int_equal(g->sealed_n, 0);
-        assert_int_equal(ledger_group_sealed(g).n, 9);
-        assert_true(ledger_group_free(g));
+        assert_int_equal(shared_group_sealed_epoch(g).n, 9);
+        assert_true(shared_group_mark_free(g));
         assert_int_equal(g->sealed_n, 9);
-        ledger_unmap(l);
+        shared_state_unmap(l);
         close(fd);
 }
 
 static void a_hold_wakes_the_supervisor(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
+        struct shared_state *l = fresh(&fd);
         eventfd_t count;
         struct ip ip;
 
-        l->watch_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-        assert_int_equal(eventfd_read(l->watch_fd, &count), -1);
-        assert_true(ledger_group_hold(l, ledger_group(l, 42), (struct epoch){1, 1}));
-        assert_int_equal(eventfd_read(l->watch_fd, &count), 0);
+        l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        assert_int_equal(eventfd_read(l->wake_fd, &count), -1);
+        assert_true(shared_group_mark_held(l, shared_group_find_or_add(l, 42), (struct epoch){1, 1}));
+        assert_int_equal(eventfd_read(l->wake_fd, &count), 0);
         assert_int_equal(ip_parse("::1", &ip), 0);
-        struct ledger_address *a = ledger_address_hold(l, &ip, 128, 1);
-        assert_int_equal(eventfd_read(l->watch_fd, &count), -1); /* it watches already */
-        assert_true(ledger_group_release_begin(ledger_group(l, 42)) && ledger_address_release_begin(a));
-        assert_non_null(ledger_address_hold(l, &ip, 128, 2));
-        assert_int_equal(eventfd_read(l->watch_fd, &count), 0);
-        close(l->watch_fd);
-        ledger_unmap(l);
+        struct shared_address *a = shared_address_mark_held(l, &ip, 128, 1);
+        assert_int_equal(eventfd_read(l->wake_fd, &count), -1); /* it watches already */
+        assert_true(shared_group_begin_release(shared_group_find_or_add(l, 42)) &&
+                    shared_address_begin_release(a));
+        assert_non_null(shared_address_mark_held(l, &ip, 128, 2));
+        assert_int_equal(eventfd_read(l->wake_fd, &count), 0);
+        close(l->wake_fd);
+        shared_state_unmap(l);
         close(fd);
 }
 
 static void a_full_ledger_refuses(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
+        struct shared_state *l = fresh(&fd);
         struct ip ip = {.family = AF_INET};
 
         for (uint32_t i = 1; i <= GROUPS_MAX; i++)
-                assert_true(ledger_group_hold(l, ledger_group(l, i), (struct epoch){1, i}));
-        assert_null(ledger_group(l, 1000));
-        assert_ptr_equal(ledger_group(l, 5), &l->group[4]);
+                assert_true(shared_group_mark_held(l, shared_group_find_or_add(l, i), (struct epoch){1, i}));
+        assert_null(shared_group_find_or_add(l, 1000));
+        assert_ptr_equal(shared_group_find_or_add(l, 5), &l->group[4]);
         /* one that is let go makes room for a group of a later configuration */
-        assert_true(ledger_group_release_begin(&l->group[6]));
-        assert_true(ledger_group_free(&l->group[6]));
-        assert_ptr_equal(ledger_group(l, 1000), &l->group[6]);
-        assert_true(epoch_none(ledger_group_sealed(&l->group[6])));
-        for (size_t i = 0; i < ledger_addresses(l); i++) {
+        assert_true(shared_group_begin_release(&l->group[6]));
+        assert_true(shared_group_mark_free(&l->group[6]));
+        assert_ptr_equal(shared_group_find_or_add(l, 1000), &l->group[6]);
+        assert_true(epoch_is_none(shared_group_sealed_epoch(&l->group[6])));
+        for (size_t i = 0; i < shared_address_capacity(l); i++) {
                 ip.bytes[2] = (uint8_t)(i >> 8);
                 ip.bytes[3] = (uint8_t)i;
-                assert_non_null(ledger_address_hold(l, &ip, 24, 1));
+                assert_non_null(shared_address_mark_held(l, &ip, 24, 1));
         }
         ip.bytes[0] = 1;
-        assert_null(ledger_address_hold(l, &ip, 24, 1));
-        ledger_unmap(l);
+        assert_null(shared_address_mark_held(l, &ip, 24, 1));
+        shared_state_unmap(l);
         close(fd);
 }
 
@@ -172,91 +174,93 @@ static void a_full_ledger_refuses(void **state)
 static void locks_make_room_before_groups_do(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
+        struct shared_state *l = fresh(&fd);
 
         for (uint32_t i = 1; i <= GROUPS_MAX; i++) {
-                ledger_group_seal(ledger_group(l, i), (struct epoch){i == 1 ? 1 : 2, GROUPS_MAX - i});
+                shared_group_seal_epoch(shared_group_find_or_add(l, i),
+                                        (struct epoch){i == 1 ? 1 : 2, GROUPS_MAX - i});
                 l->lock[i - 1][0] = i > 3 ? '@' : '\0';
         }
-        assert_ptr_equal(ledger_group(l, 1000), &l->group[GROUPS_MAX - 1]);
+        assert_ptr_equal(shared_group_find_or_add(l, 1000), &l->group[GROUPS_MAX - 1]);
         assert_int_equal(l->lock[GROUPS_MAX - 1][0], '\0');
         l->lock[GROUPS_MAX - 1][0] = '@';
-        assert_true(ledger_group_hold(l, ledger_group(l, 1000), (struct epoch){3, 1}));
-        assert_ptr_equal(ledger_group(l, 1001), &l->group[GROUPS_MAX - 2]);
+        assert_true(shared_group_mark_held(l, shared_group_find_or_add(l, 1000), (struct epoch){3, 1}));
+        assert_ptr_equal(shared_group_find_or_add(l, 1001), &l->group[GROUPS_MAX - 2]);
         for (uint32_t i = 1; i <= 3; i++)
-                assert_int_equal(ledger_group_sealed(ledger_group(l, i)).n, GROUPS_MAX - i);
-        ledger_unmap(l);
+                assert_int_equal(shared_group_sealed_epoch(shared_group_find_or_add(l, i)).n, GROUPS_MAX - i);
+        shared_state_unmap(l);
         close(fd);
 }
 
 static void two_processes_see_one_ledger(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd), *other;
+        struct shared_state *l = fresh(&fd), *other;
 
-        assert_int_equal(ledger_map(fd, &other), 0);
+        assert_int_equal(shared_state_map(fd, &other), 0);
         assert_int_equal(other->boot, 7);
-        assert_true(other->last_answer_us > 0); /* may have promised until now */
-        ledger_lease_set(other, (instant){123456});
-        assert_int_equal(ledger_lease_end(l).us, 123456);
+        assert_true(other->last_ack_us > 0); /* may have promised until now */
+        shared_state_set_lease_end(other, (instant){123456});
+        assert_int_equal(shared_state_lease_end(l).us, 123456);
         assert_int_equal(ftruncate(fd, 100), -1); /* sealed */
-        ledger_unmap(other);
-        l->version = LEDGER_VERSION + 1;
-        assert_int_equal(ledger_map(fd, &other), -EBADMSG);
-        ledger_unmap(l);
+        shared_state_unmap(other);
+        l->version = SHARED_STATE_VERSION + 1;
+        assert_int_equal(shared_state_map(fd, &other), -EBADMSG);
+        shared_state_unmap(l);
         close(fd);
 
         fd = memfd_create("short", MFD_CLOEXEC);
-        assert_int_equal(ledger_map(fd, &other), -EBADMSG);
+        assert_int_equal(shared_state_map(fd, &other), -EBADMSG);
         close(fd);
 }
 
 static void a_frozen_group_resumes_only_in_its_epoch(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
-        struct ledger_group *g = ledger_group(l, 1);
+        struct shared_state *l = fresh(&fd);
+        struct shared_group *g = shared_group_find_or_add(l, 1);
         struct epoch epoch = {1, 2}, later = {1, 3};
 
-        assert_true(ledger_group_hold(l, g, epoch));
-        ledger_group_freeze(g);
-        assert_int_equal(ledger_state(&g->state), 3); /* the recorded value of LEDGER_FROZEN */
-        assert_false(ledger_holds(l));
-        assert_false(ledger_group_hold(l, g, later));
-        assert_true(ledger_group_hold(l, g, epoch));
-        assert_true(ledger_holds(l));
-        ledger_group_freeze(g);
-        assert_true(ledger_group_release_begin(g));
-        ledger_group_freeze(g);
-        assert_true(ledger_group_free(g));
-        assert_false(ledger_group_hold(l, g, epoch));
-        ledger_unmap(l);
+        assert_true(shared_group_mark_held(l, g, epoch));
+        shared_group_mark_frozen(g);
+        assert_int_equal(shared_entry_get_state(&g->state),
+                         3); /* the recorded value of SHARED_ENTRY_FROZEN */
+        assert_false(shared_state_has_held_entry(l));
+        assert_false(shared_group_mark_held(l, g, later));
+        assert_true(shared_group_mark_held(l, g, epoch));
+        assert_true(shared_state_has_held_entry(l));
+        shared_group_mark_frozen(g);
+        assert_true(shared_group_begin_release(g));
+        shared_group_mark_frozen(g);
+        assert_true(shared_group_mark_free(g));
+        assert_false(shared_group_mark_held(l, g, epoch));
+        shared_state_unmap(l);
         close(fd);
 }
 
 static void only_a_frozen_group_is_reassigned(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
-        struct ledger_group *g = ledger_group(l, 1);
+        struct shared_state *l = fresh(&fd);
+        struct shared_group *g = shared_group_find_or_add(l, 1);
         struct epoch epoch = {1, 2}, later = {1, 3};
 
-        assert_true(ledger_group_hold(l, g, epoch));
-        ledger_group_reassign(g, later);
-        assert_false(ledger_group_hold(l, g, later));
-        ledger_group_freeze(g);
-        ledger_group_seal(g, epoch);
-        assert_false(ledger_group_hold(l, g, epoch));
-        ledger_group_reassign(g, later);
-        assert_true(ledger_group_hold(l, g, later));
-        ledger_unmap(l);
+        assert_true(shared_group_mark_held(l, g, epoch));
+        shared_group_set_epoch(g, later);
+        assert_false(shared_group_mark_held(l, g, later));
+        shared_group_mark_frozen(g);
+        shared_group_seal_epoch(g, epoch);
+        assert_false(shared_group_mark_held(l, g, epoch));
+        shared_group_set_epoch(g, later);
+        assert_true(shared_group_mark_held(l, g, later));
+        shared_state_unmap(l);
         close(fd);
 }
 
 static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
+        struct shared_state *l = fresh(&fd);
 
         assert_int_equal(pwrite(fd, "\1\0", 2, 35016), 2);
         assert_true(l->can_detach && !l->watchdog_disarms);
@@ -264,30 +268,31 @@ static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
         assert_true(!l->can_detach && l->watchdog_disarms);
         assert_int_equal(pwrite(fd, "\1", 1, 35018), 1);
         assert_true(atomic_load(&l->core_freezes));
-        ledger_unmap(l);
+        shared_state_unmap(l);
         close(fd);
 }
 
 /* The supervisor of before stays while its core is replaced by that of a later release. */
 static void one_of_an_earlier_layout_goes_on(void **state)
 {
-        for (uint32_t version = 1; version < LEDGER_VERSION; version++) {
+        for (uint32_t version = 1; version < SHARED_STATE_VERSION; version++) {
                 int fd;
-                struct ledger *l = fresh(&fd), *later;
+                struct shared_state *l = fresh(&fd), *later;
 
                 l->version = version;
                 l->term = 9;
                 l->heard = 2;
-                assert_true(ledger_group_hold(l, ledger_group(l, 42), (struct epoch){1, 1}));
-                assert_int_equal(ledger_map(fd, &later), 0);
-                assert_int_equal(later->version, LEDGER_VERSION);
+                assert_true(shared_group_mark_held(l, shared_group_find_or_add(l, 42), (struct epoch){1, 1}));
+                assert_int_equal(shared_state_map(fd, &later), 0);
+                assert_int_equal(later->version, SHARED_STATE_VERSION);
                 assert_int_equal(later->term, 9);
                 assert_int_equal(later->heard, 2);
-                assert_int_equal(ledger_state(&ledger_group(later, 42)->state), LEDGER_HELD);
-                assert_int_equal(later->copies[0].asked, 0);
-                assert_false(later->abreast);
-                ledger_unmap(later);
-                ledger_unmap(l);
+                assert_int_equal(shared_entry_get_state(&shared_group_find_or_add(later, 42)->state),
+                                 SHARED_ENTRY_HELD);
+                assert_int_equal(later->sync_request[0].requested, 0);
+                assert_false(later->has_newest_state);
+                shared_state_unmap(later);
+                shared_state_unmap(l);
                 close(fd);
         }
 }
@@ -296,15 +301,15 @@ static void one_of_an_earlier_layout_goes_on(void **state)
 static void a_renewal_moves_the_supervisors_timer(void **state)
 {
         int fd;
-        struct ledger *l = fresh(&fd);
-        struct inheritance in = {.ledger = l, .lease_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)};
+        struct shared_state *l = fresh(&fd);
+        struct supervisor_ipc in = {.shared = l, .lease_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)};
         instant now = instant_now();
         struct itimerspec left;
 
         assert_int_not_equal(in.lease_fd, -1);
         for (int s = 100; s <= 300; s += 100) {
-                inheritance_renew(&in, instant_add(now, span_s(s)));
-                assert_int_equal(ledger_lease_end(l).us, now.us + s * 1000000LL);
+                supervisor_ipc_renew_lease(&in, instant_add(now, span_s(s)));
+                assert_int_equal(shared_state_lease_end(l).us, now.us + s * 1000000LL);
                 assert_int_equal(timerfd_gettime(in.lease_fd, &left), 0);
                 instant due = instant_add(instant_now(), span_us(left.it_value.tv_sec * 1000000 +
                                                                  left.it_value.tv_nsec / 1000));
@@ -313,9 +318,9 @@ static void a_renewal_moves_the_supervisors_timer(void **state)
         }
         close(in.lease_fd);
         in.lease_fd = -1; /* an earlier supervisor wakes by itself */
-        inheritance_renew(&in, instant_add(now, span_s(400)));
-        assert_int_equal(ledger_lease_end(l).us, now.us + 400000000LL);
-        ledger_unmap(l);
+        supervisor_ipc_renew_lease(&in, instant_add(now, span_s(400)));
+        assert_int_equal(shared_state_lease_end(l).us, now.us + 400000000LL);
+        shared_state_unmap(l);
         close(fd);
 }
 

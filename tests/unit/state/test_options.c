@@ -12,7 +12,7 @@
 
 struct run {
         enum options_result result;
-        struct options options;
+        struct daemon_options options;
         char out[2048];
         char errors[512];
 };
@@ -38,7 +38,7 @@ static void every_option_is_taken_and_handed_on(void **state)
 {
         const char *const args[] = {"-c", "/a/b",           "-n", "beta", "-f", "--run-dir",
                                     "/r", "--state-dir=/s", NULL};
-        char *handed[OPTIONS_ARGV];
+        char *handed[OPTIONS_ARGV_SIZE];
         struct run r = parse(args);
 
         assert_int_equal(r.result, OPTIONS_RUN);
@@ -48,7 +48,7 @@ static void every_option_is_taken_and_handed_on(void **state)
         assert_string_equal(r.options.run_dir, "/r");
         assert_string_equal(r.options.state_dir, "/s");
 
-        options_argv(&r.options, "havend", handed);
+        options_to_argv(&r.options, "havend", handed);
         struct run again = parse((const char *const *)handed + 1);
         assert_memory_equal(&again.options, &r.options, sizeof(r.options));
 }
@@ -60,7 +60,7 @@ static void the_defaults_are_the_hosts_name_and_the_usual_places(void **state)
         struct run r = parse(args);
 
         gethostname(host, sizeof(host) - 1);
-        if (r.result == OPTIONS_WRONG) { /* this host's name cannot be a node's: then it must say so */
+        if (r.result == OPTIONS_INVALID) { /* this host's name cannot be a node's: then it must say so */
                 assert_non_null(strstr(r.errors, "-n"));
                 return;
         }
@@ -100,7 +100,7 @@ static void wrong_command_lines_are_refused_with_the_culprit(void **state)
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 struct run r = parse(rows[i].args);
-                assert_int_equal(r.result, OPTIONS_WRONG);
+                assert_int_equal(r.result, OPTIONS_INVALID);
                 if (!strstr(r.errors, rows[i].says))
                         fail_msg("expected '%s' in: %s", rows[i].says, r.errors);
         }

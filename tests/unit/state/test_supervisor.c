@@ -65,7 +65,7 @@ static int setup(void **state)
                 return -1;
         reports = open(in_dir("report"), O_RDWR | O_CLOEXEC | O_NONBLOCK);
         havend = 0;
-        return reports == -1 ? -1 : state_boot_write(dir, 10);
+        return reports == -1 ? -1 : state_write_boot_count(dir, 10);
 }
 
 /* Everything that is left of it, also of a test that failed: all are our children in the end. */
@@ -204,7 +204,7 @@ static void a_killed_core_is_followed_by_another_with_the_same_ledger(void **sta
         expect("leaving");
         assert_int_equal(ended(havend), 0);
         expect_nothing_more();
-        assert_int_equal(access(in_dir(PATH_LOCK), F_OK), -1);
+        assert_int_equal(access(in_dir(PATH_LOCK_FILE), F_OK), -1);
         assert_true(logged(
                 "log", "killed by signal 9 (Killed)); havend is restarting it while services keep running"));
 }
@@ -219,7 +219,7 @@ static void the_boot_count_reaches_the_core(void **state)
         expect("leaving");
         assert_int_equal(ended(havend), 0);
         /* lost: counted from the clock, which no peer remembers higher; the state beside it is set aside */
-        unlink(in_dir(PATH_BOOT));
+        unlink(in_dir(PATH_BOOT_COUNT));
         unsigned long long now = (unsigned long long)time(NULL), boot = 0;
         havend = start(true, "log");
         const char *at = strstr(expect("core 1 pid "), " boot ");
@@ -284,7 +284,7 @@ static void in_the_background_it_returns_when_the_core_is_ready(void **state)
         expect("core 1");
         expect("serving");
         assert_int_equal(ended(front), 0);
-        assert_true(file_read(in_dir(PATH_LOCK), text, sizeof(text) - 1) > 0);
+        assert_true(file_read(in_dir(PATH_LOCK_FILE), text, sizeof(text) - 1) > 0);
         havend = atoi(text);
         assert_int_equal(getsid(havend), havend);
         kill(havend, SIGTERM);

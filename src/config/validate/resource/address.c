@@ -20,46 +20,46 @@ static bool is_cluster_address(const struct config *c, const struct ip *ip)
         return false;
 }
 
-static void judge_broadcast(struct tree *t, const struct config *c, const struct config_resource *r)
+static void validate_broadcast(struct config_tree *t, const struct config *c, const struct config_resource *r)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         if (!r->address.broadcast.family)
                 return;
         if (r->address.ip.family != AF_INET || r->address.broadcast.family != AF_INET)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: IPv6 has no broadcast addresses; remove the 'broadcast' setting",
                              r->name);
         else if (is_cluster_address(c, &r->address.broadcast))
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: the broadcast address %s is the address of a node or a virtual IP; "
                              "use the broadcast address of the subnet",
                              r->name, ip_format(&r->address.broadcast, text));
 }
 
-static void judge_announcements(struct tree *t, const struct config_resource *r)
+static void validate_announcements(struct config_tree *t, const struct config_resource *r)
 {
         if (r->address.announce_interval.us > 0 && r->address.announce_interval.us < span_s(1).us)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "address %s: 'announce-interval' is too short; use at least 1s, or 0s to disable "
                         "periodic announcements",
                         r->name);
         if (r->address.announce_repeat > 1 && r->address.announce_interval.us == 0)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: 'announce-repeat' applies only to periodic announcements; set "
                              "'announce-interval' too",
                              r->name);
 }
 
-void judge_address_links(struct tree *t, const struct config *c)
+void config_validate_vip_link_layer(struct config_tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];
                         if (r->kind != RESOURCE_ADDRESS)
                                 continue;
-                        judge_broadcast(t, c, r);
-                        judge_announcements(t, r);
+                        validate_broadcast(t, c, r);
+                        validate_announcements(t, r);
                 }
 }

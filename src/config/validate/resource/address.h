@@ -3,4 +3,4 @@
 
 #include "config/parser/syntax_tree.h"
 
-void judge_address_links(struct tree *t, const struct config *c);
+void config_validate_vip_link_layer(struct config_tree *t, const struct config *c);

@@ -1,13 +1,13 @@
-/* Validates `anycast` resources, and the `bgp` settings of virtual IPs. Called by judge(). */
+/* Validates `anycast` resources, and the `bgp` settings of virtual IPs. Called by config_validate(). */
 #include "config/validate/resource/bgp.h"
 
-#include "config/validate/validate.h"
-#include "config/validate/constraints.h"
 #include "config/resource/mac.h"
 #include "config/resource_type.h"
+#include "config/validate/constraints.h"
+#include "config/validate/validate.h"
 
 /* Returns the name of a setting of the virtual IP that requires neighbors on its interface, or NULL. */
-static const char *lan_setting(const struct config_resource *r)
+static const char *find_lan_only_setting(const struct config_resource *r)
 {
         return r->address.verify_count               ? "verify"
                : r->address.route_count              ? "route"
@@ -18,30 +18,30 @@ static const char *lan_setting(const struct config_resource *r)
                                                      : NULL;
 }
 
-static void judge_virtual_ip(struct tree *t, const struct config_resource *r)
+static void validate_virtual_ip(struct config_tree *t, const struct config_resource *r)
 {
         if (!r->address.bgp.daemon) {
                 if (r->address.bgp.socket[0] || r->address.bgp.sessions[0])
-                        tree_mistake(t, r->place, "address %s: '%s' requires bgp = bird or bgp = frr",
+                        config_error(t, r->place, "address %s: '%s' requires bgp = bird or bgp = frr",
                                      r->name, r->address.bgp.socket[0] ? "bgp-socket" : "bgp-sessions");
                 return;
         }
         if (r->address.prefix != 8 * ip_size(&r->address.ip))
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "address %s: BGP announces the virtual IP as a route to one host; use the prefix "
                         "length /%zu",
                         r->name, 8 * ip_size(&r->address.ip));
         if (strcmp(r->address.device, "lo") != 0)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: a virtual IP with 'bgp' is added to the loopback interface; remove "
                              "the 'device' setting",
                              r->name);
-        if (lan_setting(r))
-                tree_mistake(t, r->place,
+        if (find_lan_only_setting(r))
+                config_error(t, r->place,
                              "address %s: '%s' does not apply to a virtual IP with 'bgp', which is on the "
                              "loopback interface; remove the setting",
-                             r->name, lan_setting(r));
+                             r->name, find_lan_only_setting(r));
 }
 
 static bool is_node_address(const struct config *c, const struct ip *ip)
@@ -54,46 +54,46 @@ static bool is_node_address(const struct config *c, const struct ip *ip)
 }
 
 /* Returns a group in which another resource adds and removes the anycast address `r` of group `g`, or NULL. */
-static const struct config_group *other_user(const struct config *c, const struct config_group *g,
-                                             const struct config_resource *r)
+static const struct config_group *find_conflicting_group(const struct config *c, const struct config_group *g,
+                                                         const struct config_resource *r)
 {
         for (const struct config_group *og = c->group; og < c->group + c->group_count; og++)
                 for (const struct config_resource *o = og->resource; o < og->resource + og->resource_count;
                      o++) {
                         bool local = o->kind == RESOURCE_ANYCAST || o->kind == RESOURCE_REALSERVER;
                         if (o != r && ip_equal(config_resource_ip(o), &r->anycast.ip) &&
-                            (o->kind == RESOURCE_ADDRESS || (local && judge_share_a_node(g, og))))
+                            (o->kind == RESOURCE_ADDRESS || (local && config_groups_share_node(g, og))))
                                 return og;
                 }
         return NULL;
 }
 
-static void judge_anycast(struct tree *t, const struct config *c, const struct config_group *g,
-                          const struct config_resource *r)
+static void validate_anycast(struct config_tree *t, const struct config *c, const struct config_group *g,
+                             const struct config_resource *r)
 {
-        const struct config_group *other = other_user(c, g, r);
-        const char *unusable = address_unusable(&r->anycast.ip);
+        const struct config_group *other = find_conflicting_group(c, g, r);
+        const char *unusable = config_host_address_error(&r->anycast.ip);
 
         if (unusable)
-                tree_mistake(t, r->place, "anycast %s %s", r->name, unusable);
+                config_error(t, r->place, "anycast %s %s", r->name, unusable);
         if (!g->everywhere)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "anycast %s: an anycast address is active on several nodes at once; set everywhere "
                         "= yes in group %s, or use an 'address' resource for a virtual IP on one node",
                         r->name, g->name);
         if (is_node_address(c, &r->anycast.ip))
-                tree_mistake(t, r->place, "anycast %s is the address of a node; use an address of its own",
+                config_error(t, r->place, "anycast %s is the address of a node; use an address of its own",
                              r->name);
         if (other)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "anycast %s: another resource in group %s manages the same address; remove one of "
                         "the two definitions",
                         r->name, other->name);
 }
 
-void judge_bgp(struct tree *t, const struct config *c)
+void config_validate_bgp(struct config_tree *t, const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count;
@@ -101,13 +101,13 @@ void judge_bgp(struct tree *t, const struct config *c)
                         if (!config_resource_ip(r)->family)
                                 continue;
                         if (config_resource_bgp(r)->daemon && ip_is_link_local(config_resource_ip(r)))
-                                tree_mistake(t, r->place,
+                                config_error(t, r->place,
                                              "%s %s is link-local, so routers do not forward packets to it; "
                                              "use a routable address",
-                                             resource_kind_name(r->kind), r->name);
+                                             config_resource_type_name(r->kind), r->name);
                         if (r->kind == RESOURCE_ADDRESS)
-                                judge_virtual_ip(t, r);
+                                validate_virtual_ip(t, r);
                         else if (r->kind == RESOURCE_ANYCAST)
-                                judge_anycast(t, c, g, r);
+                                validate_anycast(t, c, g, r);
                 }
 }

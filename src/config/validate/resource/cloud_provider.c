@@ -3,26 +3,26 @@
 #include "config/resource/cloud_provider.h"
 
 #include "base/text.h"
-#include "config/resource/mac.h"
 #include "config/parser/syntax_tree.h"
+#include "config/resource/mac.h"
 
 #include <string.h>
 
-#define BIT(kind) (1U << PROVIDER_##kind)
-#define HETZNER   (BIT(HETZNER_FLOATING) | BIT(HETZNER_ALIAS))
-#define AWS       (BIT(AWS_PRIVATE) | BIT(AWS_ELASTIC) | BIT(AWS_ROUTE))
-#define OPENSTACK BIT(OPENSTACK_FLOATING)
-#define APIS      (HETZNER | AWS | OPENSTACK)
+#define PROVIDER_BIT(kind)  (1U << PROVIDER_##kind)
+#define HETZNER_PROVIDERS   (PROVIDER_BIT(HETZNER_FLOATING) | PROVIDER_BIT(HETZNER_ALIAS))
+#define AWS_PROVIDERS       (PROVIDER_BIT(AWS_PRIVATE) | PROVIDER_BIT(AWS_ELASTIC) | PROVIDER_BIT(AWS_ROUTE))
+#define OPENSTACK_PROVIDERS PROVIDER_BIT(OPENSTACK_FLOATING)
+#define API_PROVIDERS       (HETZNER_PROVIDERS | AWS_PROVIDERS | OPENSTACK_PROVIDERS)
 /* These providers translate the address to the node's own, which can have only one such translation. */
-#define TRANSLATED (BIT(AWS_ELASTIC) | OPENSTACK)
-#define WITH_IPV6  (BIT(HETZNER_FLOATING) | BIT(AWS_ROUTE) | BIT(SCRIPT))
+#define NAT_PROVIDERS  (PROVIDER_BIT(AWS_ELASTIC) | OPENSTACK_PROVIDERS)
+#define IPV6_PROVIDERS (PROVIDER_BIT(HETZNER_FLOATING) | PROVIDER_BIT(AWS_ROUTE) | PROVIDER_BIT(SCRIPT))
 
-static bool is_among(const struct config_resource *r, unsigned kinds)
+static bool has_provider_in(const struct config_resource *r, unsigned kinds)
 {
-        return kinds & 1U << r->address.provider.kind;
+        return kinds & 1U << r->address.provider.type;
 }
 
-static void validate_presence(struct tree *t, const struct config_resource *r)
+static void validate_setting_presence(struct config_tree *t, const struct config_resource *r)
 {
         const struct config_provider *p = &r->address.provider;
         const struct {
@@ -30,71 +30,75 @@ static void validate_presence(struct tree *t, const struct config_resource *r)
                 bool is_set;
                 unsigned allowed, required;
         } settings[] = {
-                {"provider-credentials", p->credentials, APIS | BIT(SCRIPT), HETZNER | OPENSTACK},
-                {"provider-url", p->url, APIS, OPENSTACK},
-                {"provider-metadata-url", p->metadata_url, HETZNER | AWS, 0},
-                {"provider-region", p->region, AWS | OPENSTACK, 0},
-                {"provider-ca", p->ca, APIS, 0},
-                {"provider-route-tables", p->route_tables, BIT(AWS_ROUTE), BIT(AWS_ROUTE)},
-                {"provider-command", p->command, BIT(SCRIPT), BIT(SCRIPT)},
-                {"provider-interval", p->interval.us != span_s(15).us, APIS | BIT(SCRIPT), 0},
-                {"provider-timeout", p->timeout.us != span_s(120).us, APIS | BIT(SCRIPT), 0},
-                {"bgp", r->address.bgp.daemon, BIT(NONE), 0},
+                {"provider-credentials", p->credentials, API_PROVIDERS | PROVIDER_BIT(SCRIPT),
+                 HETZNER_PROVIDERS | OPENSTACK_PROVIDERS},
+                {"provider-url", p->url, API_PROVIDERS, OPENSTACK_PROVIDERS},
+                {"provider-metadata-url", p->metadata_url, HETZNER_PROVIDERS | AWS_PROVIDERS, 0},
+                {"provider-region", p->region, AWS_PROVIDERS | OPENSTACK_PROVIDERS, 0},
+                {"provider-ca", p->ca, API_PROVIDERS, 0},
+                {"provider-route-tables", p->route_tables, PROVIDER_BIT(AWS_ROUTE), PROVIDER_BIT(AWS_ROUTE)},
+                {"provider-command", p->command, PROVIDER_BIT(SCRIPT), PROVIDER_BIT(SCRIPT)},
+                {"provider-interval", p->interval.us != span_s(15).us, API_PROVIDERS | PROVIDER_BIT(SCRIPT),
+                 0},
+                {"provider-timeout", p->timeout.us != span_s(120).us, API_PROVIDERS | PROVIDER_BIT(SCRIPT),
+                 0},
+                {"bgp", r->address.bgp.daemon, PROVIDER_BIT(NONE), 0},
                 /* These settings concern ARP and neighbor discovery, which are not used with a provider. */
-                {"verify", r->address.verify_count > 0, BIT(NONE), 0},
-                {"announce-interval", r->address.announce_interval.us > 0, BIT(NONE), 0},
-                {"mac", config_has_mac(r), BIT(NONE), 0},
+                {"verify", r->address.verify_count > 0, PROVIDER_BIT(NONE), 0},
+                {"announce-interval", r->address.announce_interval.us > 0, PROVIDER_BIT(NONE), 0},
+                {"mac", config_has_mac(r), PROVIDER_BIT(NONE), 0},
         };
 
-        for (size_t i = 0; i < COUNT(settings); i++)
-                if (settings[i].is_set && !is_among(r, settings[i].allowed))
-                        tree_mistake(
+        for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+                if (settings[i].is_set && !has_provider_in(r, settings[i].allowed))
+                        config_error(
                                 t, r->place,
                                 "address %s: '%s' does not apply to provider = %s; remove the setting, or "
                                 "correct 'provider'",
-                                r->name, settings[i].name, provider_kind_name(p->kind));
-                else if (!settings[i].is_set && is_among(r, settings[i].required))
-                        tree_mistake(t, r->place, "address %s: provider = %s requires the setting '%s'",
-                                     r->name, provider_kind_name(p->kind), settings[i].name);
+                                r->name, settings[i].name, config_provider_type_name(p->type));
+                else if (!settings[i].is_set && has_provider_in(r, settings[i].required))
+                        config_error(t, r->place, "address %s: provider = %s requires the setting '%s'",
+                                     r->name, config_provider_type_name(p->type), settings[i].name);
 }
 
-static void validate_url(struct tree *t, const struct config_resource *r, const char *name, const char *url)
+static void validate_url(struct config_tree *t, const struct config_resource *r, const char *name,
+                         const char *url)
 {
         if (url && strpbrk(url, "@?#"))
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: '%s' must not contain a login, a query or a fragment; put the "
                              "credentials in the file that 'provider-credentials' names",
                              r->name, name);
 }
 
-static void validate_values(struct tree *t, const struct config_resource *r)
+static void validate_values(struct config_tree *t, const struct config_resource *r)
 {
         const struct config_provider *p = &r->address.provider;
         size_t size = 0;
 
-        if (r->address.ip.family == AF_INET6 && !is_among(r, WITH_IPV6))
-                tree_mistake(t, r->place, "address %s: provider = %s supports only IPv4 addresses", r->name,
-                             provider_kind_name(p->kind));
+        if (r->address.ip.family == AF_INET6 && !has_provider_in(r, IPV6_PROVIDERS))
+                config_error(t, r->place, "address %s: provider = %s supports only IPv4 addresses", r->name,
+                             config_provider_type_name(p->type));
         if (!r->address.device[0] && r->address.prefix == 8 * ip_size(&r->address.ip))
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s is in no subnet of the nodes; set 'device' to the network interface "
                              "on which the provider delivers its traffic",
                              r->name);
         validate_url(t, r, "provider-url", p->url);
         validate_url(t, r, "provider-metadata-url", p->metadata_url);
         if (p->url && strncmp(p->url, "http://", 7) == 0)
-                tree_note(
+                config_warning(
                         t, r->place,
                         "address %s: 'provider-url' uses http, so the credentials are sent unencrypted; use https",
                         r->name);
         for (char *const *word = p->command; word && *word; word++)
                 size += strlen(*word) + 1;
         if (size > PROVIDER_COMMAND_SIZE)
-                tree_mistake(t, r->place, "address %s: 'provider-command' is longer than %d characters",
+                config_error(t, r->place, "address %s: 'provider-command' is longer than %d characters",
                              r->name, PROVIDER_COMMAND_SIZE - 1);
 }
 
-static bool share_a_node(const struct config_group *a, const struct config_group *b)
+static bool groups_share_node(const struct config_group *a, const struct config_group *b)
 {
         for (size_t i = 0; i < a->node_count; i++)
                 if (memchr(b->node, a->node[i], b->node_count))
@@ -104,23 +108,24 @@ static bool share_a_node(const struct config_group *a, const struct config_group
 
 /* Reports `r` if it and the `earlier` address would take the provider's assignment from each other. Returns
  * true if so. */
-static bool validate_pair(struct tree *t, const struct config_group *g, const struct config_resource *r,
-                          const struct config_group *earlier_group, const struct config_resource *earlier)
+static bool report_address_conflict(struct config_tree *t, const struct config_group *g,
+                                    const struct config_resource *r, const struct config_group *earlier_group,
+                                    const struct config_resource *earlier)
 {
-        if (config_as_address(earlier)->provider.kind != r->address.provider.kind)
+        if (config_as_address(earlier)->provider.type != r->address.provider.type)
                 return false;
-        if (is_among(r, TRANSLATED) && strcmp(r->address.device, earlier->address.device) == 0 &&
-            share_a_node(g, earlier_group)) {
-                tree_mistake(t, r->place,
+        if (has_provider_in(r, NAT_PROVIDERS) && strcmp(r->address.device, earlier->address.device) == 0 &&
+            groups_share_node(g, earlier_group)) {
+                config_error(t, r->place,
                              "address %s: with provider = %s, a network interface can have only one such "
                              "address, and %s can be on the same interface; attach the public addresses to "
                              "private virtual IPs, and move those instead",
-                             r->name, provider_kind_name(r->address.provider.kind), earlier->name);
+                             r->name, config_provider_type_name(r->address.provider.type), earlier->name);
                 return true;
         }
-        if (is_among(r, BIT(HETZNER_FLOATING)) && r->address.ip.family == AF_INET6 && g != earlier_group &&
-            ip_same_network(&r->address.ip, &earlier->address.ip, 64)) {
-                tree_mistake(t, r->place,
+        if (has_provider_in(r, PROVIDER_BIT(HETZNER_FLOATING)) && r->address.ip.family == AF_INET6 &&
+            g != earlier_group && ip_same_network(&r->address.ip, &earlier->address.ip, 64)) {
+                config_error(t, r->place,
                              "address %s: Hetzner Cloud moves a whole /64 network, which also contains %s of "
                              "group %s; put both addresses in one group",
                              r->name, earlier->name, earlier_group->name);
@@ -129,26 +134,26 @@ static bool validate_pair(struct tree *t, const struct config_group *g, const st
         return false;
 }
 
-static void validate_with_earlier(struct tree *t, const struct config *c, const struct config_group *g,
-                                  const struct config_resource *r)
+static void validate_address_conflicts(struct config_tree *t, const struct config *c,
+                                       const struct config_group *g, const struct config_resource *r)
 {
         for (const struct config_group *o = c->group; o <= g; o++)
                 for (size_t i = 0; i < o->resource_count && &o->resource[i] != r; i++)
-                        if (validate_pair(t, g, r, o, &o->resource[i]))
+                        if (report_address_conflict(t, g, r, o, &o->resource[i]))
                                 return;
 }
 
-void provider_validate(struct tree *t, const struct config *c)
+void config_validate_providers(struct config_tree *t, const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count;
                      r++) {
                         if (r->kind != RESOURCE_ADDRESS)
                                 continue;
-                        validate_presence(t, r);
-                        if (r->address.provider.kind == PROVIDER_NONE)
+                        validate_setting_presence(t, r);
+                        if (r->address.provider.type == PROVIDER_NONE)
                                 continue;
                         validate_values(t, r);
-                        validate_with_earlier(t, c, g, r);
+                        validate_address_conflicts(t, c, g, r);
                 }
 }

@@ -8,4 +8,4 @@
 #define NFT_SERVERS_MAX        1023
 #define NFT_HASHED_SERVERS_MAX 508 /* With the schedulers sh and mh. */
 
-void judge_directors(struct tree *t, const struct config *c);
+void config_validate_directors(struct config_tree *t, const struct config *c);

@@ -3,4 +3,4 @@
 
 #include "config/parser/syntax_tree.h"
 
-void judge_drbd(struct tree *t, const struct config *c);
+void config_validate_drbd(struct config_tree *t, const struct config *c);

@@ -5,77 +5,81 @@
 
 #include <string.h>
 
-#define COPIES 3 /* With two replicas, no majority can decide which one is correct after a partition. */
+#define REQUIRED_REPLICAS                                                                                    \
+        3 /* With two replicas, no majority can decide which one is correct after a partition. */
 
-static void judge_one(struct tree *t, const struct config *c, const struct config_group *g,
-                      const struct config_resource *r)
+static void validate_volume(struct config_tree *t, const struct config *c, const struct config_group *g,
+                            const struct config_resource *r)
 {
         if (!g->everywhere)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "gluster %s must be mounted on all nodes at once, but group %s runs on one node "
                              "at a time; set everywhere = yes in the group, and move any virtual IPs to a "
                              "separate group",
                              r->name, g->name);
-        if (g->node_count < COPIES)
-                tree_mistake(t, r->place,
+        if (g->node_count < REQUIRED_REPLICAS)
+                config_error(t, r->place,
                              "gluster %s: three nodes are required to prevent split brain, but group %s has "
                              "%zu; add a node, or use a 'mirror' resource instead",
                              r->name, g->name, g->node_count);
         if (strchr(r->name, '.'))
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "gluster %s: a GlusterFS volume name cannot contain '.'; choose a different name",
                         r->name);
         if (strpbrk(r->gluster.brick, " ,:") || strpbrk(r->gluster.mount_point, " ,:"))
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "gluster %s: the mount and brick paths cannot contain spaces, commas or colons; "
                              "choose different paths",
                              r->name);
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct ip *ip = config_node_ip(&c->node[g->node[i]]);
                 if (!ip || ip->family != AF_INET)
-                        tree_mistake(
+                        config_error(
                                 t, r->place,
                                 "gluster %s: the first address of node %s must be IPv4, because the other GlusterFS servers connect to it over IPv4; list an IPv4 address first in the node's 'address' setting",
                                 r->name, c->node[g->node[i]].name);
         }
 }
 
-static void judge_path(struct tree *t, const struct config_resource *o, const struct config_resource *r,
-                       const char *word, const char *its, const char *own)
+static void reject_shared_path(struct config_tree *t, const struct config_resource *o,
+                               const struct config_resource *r, const char *word, const char *its,
+                               const char *own)
 {
         if (own[0] && strcmp(own, its) == 0)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "gluster %s: %s %s is already used by gluster %s; choose a different directory",
                              r->name, word, own, o->name);
 }
 
 /* Reports conflicts of `r` with the earlier resource `o`. A node belongs to only one storage pool, in which
  * volume names must be unique. */
-static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
-                       const struct config_group *g, const struct config_resource *r)
+static void report_volume_conflict(struct config_tree *t, const struct config_group *og,
+                                   const struct config_resource *o, const struct config_group *g,
+                                   const struct config_resource *r)
 {
         if (og != g && strcmp(o->name, r->name) == 0)
-                tree_mistake(t, r->place, "gluster %s is already defined in group %s; rename one of them",
+                config_error(t, r->place, "gluster %s is already defined in group %s; rename one of them",
                              r->name, og->name);
-        if (!judge_share_a_node(og, g))
+        if (!config_groups_share_node(og, g))
                 return;
-        judge_path(t, o, r, "mount", o->gluster.mount_point, r->gluster.mount_point);
-        judge_path(t, o, r, "brick", o->gluster.brick, r->gluster.brick);
+        reject_shared_path(t, o, r, "mount", o->gluster.mount_point, r->gluster.mount_point);
+        reject_shared_path(t, o, r, "brick", o->gluster.brick, r->gluster.brick);
 }
 
-void judge_gluster(struct tree *t, const struct config *c)
+void config_validate_gluster(struct config_tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];
                         if (r->kind != RESOURCE_GLUSTER)
                                 continue;
-                        judge_one(t, c, &c->group[g], r);
+                        validate_volume(t, c, &c->group[g], r);
                         for (size_t og = 0; og <= g; og++)
                                 for (size_t o = 0; o < (og == g ? i : c->group[og].resource_count); o++)
                                         if (c->group[og].resource[o].kind == RESOURCE_GLUSTER)
-                                                judge_pair(t, &c->group[og], &c->group[og].resource[o],
-                                                           &c->group[g], r);
+                                                report_volume_conflict(t, &c->group[og],
+                                                                       &c->group[og].resource[o],
+                                                                       &c->group[g], r);
                 }
 }

@@ -4,4 +4,4 @@
 
 #include "config/parser/syntax_tree.h"
 
-void judge_mirrors(struct tree *t, const struct config *c);
+void config_validate_mirrors(struct config_tree *t, const struct config *c);

@@ -1,29 +1,29 @@
 /* Collects the mount points and data directories of all resources, and reports those that a mount would hide.
- * Called by judge_filesystems(). */
+ * Called by config_validate_filesystems(). */
 #include "config/validate/resource/mount_points.h"
 
 #include "base/text.h"
-#include "config/validate/constraints.h"
-#include "config/resource/mount_point.h"
 #include "config/cluster_settings.h"
+#include "config/resource/mount_point.h"
 #include "config/strict.h"
+#include "config/validate/constraints.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define PATH_TEXT MOUNT_POINT_TEXT
+#define PATH_TEXT_SIZE MOUNT_POINT_SIZE
 
 /* A directory that a resource mounts or keeps data in. */
-struct path {
+struct resource_path {
         size_t group, index;
         const struct config_resource *resource;
-        bool mount;     /* A mount point; otherwise data on the node's own disk. */
-        bool all_nodes; /* In use on every node of the group, not only on the active one. */
-        char text[PATH_TEXT];
+        bool is_mount_point; /* A mount point; otherwise data on the node's own disk. */
+        bool all_nodes;      /* In use on every node of the group, not only on the active one. */
+        char text[PATH_TEXT_SIZE];
 };
 
-struct paths {
-        struct path *path;
+struct resource_path_list {
+        struct resource_path *path;
         size_t count;
 };
 
@@ -31,7 +31,7 @@ struct paths {
 
 /* Copies `path` to `text`, removing repeated and trailing slashes and resolving "." and "..". Symbolic links
  * are not resolved, because they are known only at run time. */
-static void normalize(const char *path, char text[static PATH_TEXT])
+static void normalize_path(const char *path, char text[static PATH_TEXT_SIZE])
 {
         size_t used = 0;
 
@@ -42,41 +42,42 @@ static void normalize(const char *path, char text[static PATH_TEXT])
                         used = used ? (size_t)(strrchr(text, '/') - text) : 0;
                         text[used] = '\0';
                 } else if (n != 1 || at[0] != '.') {
-                        used += text_format(text + used, PATH_TEXT - used, "/%.*s", (int)n, at);
+                        used += text_format(text + used, PATH_TEXT_SIZE - used, "/%.*s", (int)n, at);
                 }
                 at += n;
         }
 }
 
-static void add(struct paths *all, struct path p, const char *text)
+static void add_path(struct resource_path_list *all, struct resource_path p, const char *text)
 {
         if (!text || text[0] != '/')
                 return;
-        normalize(text, p.text);
+        normalize_path(text, p.text);
         if (!p.text[0])
                 return; /* The root directory is reported elsewhere. */
-        all->path = memory_grow(all->path, all->count + 1, sizeof(*all->path));
+        all->path = config_xreallocarray(all->path, all->count + 1, sizeof(*all->path));
         all->path[all->count++] = p;
 }
 
-static void collect(struct paths *all, const struct config *c, size_t group, size_t index)
+static void collect_resource_paths(struct resource_path_list *all, const struct config *c, size_t group,
+                                   size_t index)
 {
         const struct config_resource *r = &c->group[group].resource[index];
-        const struct path mount = {group, index, r, true, c->group[group].everywhere, ""};
-        const struct path data = {group, index, r, false, true, ""};
-        char text[PATH_TEXT];
+        const struct resource_path mount = {group, index, r, true, c->group[group].everywhere, ""};
+        const struct resource_path data = {group, index, r, false, true, ""};
+        char text[PATH_TEXT_SIZE];
 
         if (config_mount_point(r, text))
-                add(all, mount, text);
+                add_path(all, mount, text);
         if (resource_type_of(r)->data_directory) {
                 resource_type_of(r)->data_directory(r, text);
-                add(all, data, text);
+                add_path(all, data, text);
         }
 }
 
 /* The relative placement of two groups. */
 
-static bool starts_after(const struct cluster_settings *s, size_t g, size_t first)
+static bool group_starts_after(const struct cluster_settings *s, size_t g, size_t first)
 {
         uint64_t after = s->group[g].after, before;
 
@@ -88,7 +89,7 @@ static bool starts_after(const struct cluster_settings *s, size_t g, size_t firs
         return after >> first & 1;
 }
 
-static bool are_apart(const struct cluster_settings *s, size_t a, size_t b)
+static bool are_anti_colocated(const struct cluster_settings *s, size_t a, size_t b)
 {
         uint64_t unit_a = s->group[a].with | 1ULL << a, unit_b = s->group[b].with | 1ULL << b;
 
@@ -100,7 +101,7 @@ static bool are_apart(const struct cluster_settings *s, size_t a, size_t b)
 
 /* Returns true if `outer` is always mounted, on the same node, before `inner` is used there. */
 static bool is_mounted_first(const struct config *c, const struct cluster_settings *s,
-                             const struct path *outer, const struct path *inner)
+                             const struct resource_path *outer, const struct resource_path *inner)
 {
         const struct config_group *og = &c->group[outer->group], *ig = &c->group[inner->group];
         bool same_node = og->everywhere || s->group[inner->group].with >> outer->group & 1 ||
@@ -108,107 +109,112 @@ static bool is_mounted_first(const struct config *c, const struct cluster_settin
 
         /* Decide whether `inner` obeys the start order. The replicas of databases and mirrors do not: they
          * run on standby nodes without waiting for other groups. */
-        bool waits = inner->mount || inner->resource->kind == RESOURCE_GLUSTER || ig->node_count == 1;
+        bool waits =
+                inner->is_mount_point || inner->resource->kind == RESOURCE_GLUSTER || ig->node_count == 1;
 
-        return waits && same_node && starts_after(s, inner->group, outer->group);
+        return waits && same_node && group_starts_after(s, inner->group, outer->group);
 }
 
 /* Validation. */
 
-static bool is_in(const char *path, const char *directory)
+static bool is_path_within(const char *path, const char *directory)
 {
         size_t n = strlen(directory);
 
         return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-static void judge_in_group(struct tree *t, const struct path *outer, const struct path *inner)
+static void validate_paths_in_group(struct config_tree *t, const struct resource_path *outer,
+                                    const struct resource_path *inner)
 {
         const struct config_resource *r = outer->resource;
-        char place[PLACE_TEXT];
+        char place[LOCATION_TEXT_SIZE];
 
         /* Two resources with the same type and name are reported elsewhere. */
-        if (outer->index <= inner->index || !inner->mount ||
+        if (outer->index <= inner->index || !inner->is_mount_point ||
             (r->kind == inner->resource->kind && strcmp(r->name, inner->resource->name) == 0))
                 return;
-        tree_place(t, r->place.file, inner->resource->place, place);
-        tree_mistake(t, r->place,
+        config_format_location(t, r->place.file, inner->resource->place, place);
+        config_error(t, r->place,
                      "%s %s would hide %s, which is mounted earlier (see %s); list %s first in "
                      "the group",
-                     resource_kind_name(r->kind), r->name, inner->text, place, r->name);
+                     config_resource_type_name(r->kind), r->name, inner->text, place, r->name);
 }
 
 /* Reports an error if the mount point `outer` could hide the directory `inner` of another group. `inner` is
  * the same directory as `outer` or lies below it. The error is attached to whichever of the two resources
  * comes later in the configuration. */
-static void judge_between_groups(struct tree *t, const struct config *c, const struct cluster_settings *s,
-                                 const struct path *outer, const struct path *inner)
+static void validate_paths_across_groups(struct config_tree *t, const struct config *c,
+                                         const struct cluster_settings *s, const struct resource_path *outer,
+                                         const struct resource_path *inner)
 {
         const struct config_group *og = &c->group[outer->group], *ig = &c->group[inner->group];
         const struct config_resource *r = (outer > inner ? outer : inner)->resource;
-        const char *type = resource_kind_name(r->kind);
-        bool same = inner->mount && strcmp(outer->text, inner->text) == 0;
-        char place[PLACE_TEXT];
+        const char *type = config_resource_type_name(r->kind);
+        bool same = inner->is_mount_point && strcmp(outer->text, inner->text) == 0;
+        char place[LOCATION_TEXT_SIZE];
 
-        if (!judge_share_a_node(og, ig) || (!inner->all_nodes && are_apart(s, outer->group, inner->group)))
+        if (!config_groups_share_node(og, ig) ||
+            (!inner->all_nodes && are_anti_colocated(s, outer->group, inner->group)))
                 return;
         if (same && (outer < inner || (r->kind == RESOURCE_GLUSTER && inner->resource->kind == r->kind &&
                                        r->gluster.mount_point[0] && inner->resource->gluster.mount_point[0])))
                 return; /* Report each conflict only once. */
         if (!same && is_mounted_first(c, s, outer, inner))
                 return;
-        tree_place(t, r->place.file, (outer > inner ? inner : outer)->resource->place, place);
+        config_format_location(t, r->place.file, (outer > inner ? inner : outer)->resource->place, place);
         if (same)
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "%s %s: group %s also mounts %s (see %s), and both groups can run on the same node; "
                         "use different mount points",
                         type, r->name, ig->name, inner->text, place);
-        else if (inner->mount)
-                tree_mistake(
+        else if (inner->is_mount_point)
+                config_error(
                         t, r->place,
                         "%s %s: mounting %s in group %s would hide %s of group %s when both run on the same node (see %s). Use mount points that are not nested, or set with = {%s} and after = {%s} in group %s",
                         type, r->name, outer->text, og->name, inner->text, ig->name, place, og->name,
                         og->name, ig->name);
         else
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "%s %s: mounting %s in group %s would hide %s, where %s %s of group %s keeps its "
                         "data on each node (see %s); move one of the two directories",
                         type, r->name, outer->text, og->name, inner->text,
-                        resource_kind_name(inner->resource->kind), inner->resource->name, ig->name, place);
+                        config_resource_type_name(inner->resource->kind), inner->resource->name, ig->name,
+                        place);
 }
 
 /* Returns true if all earlier releases also rejected this conflict. Only such a conflict prevents havend from
  * starting. Other conflicts are tolerated at startup, so that an upgrade does not fail on a file that was
  * valid before (strict.h). */
-static bool was_always_refused(const struct path *outer, const struct path *inner)
+static bool is_rejected_by_all_releases(const struct resource_path *outer, const struct resource_path *inner)
 {
         const char *o = outer->resource->name, *i = inner->resource->name;
 
         return outer->resource->kind == RESOURCE_FILESYSTEM && inner->resource->kind == RESOURCE_FILESYSTEM &&
-               (outer->group == inner->group ? is_in(i, o) : strcmp(o, i) == 0);
+               (outer->group == inner->group ? is_path_within(i, o) : strcmp(o, i) == 0);
 }
 
-void judge_paths(struct tree *t, const struct config *c)
+void config_validate_mount_points(struct config_tree *t, const struct config *c)
 {
-        struct cluster_settings *s = memory_new(1, sizeof(*s));
-        struct paths all = {0};
+        struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
+        struct resource_path_list all = {0};
 
-        settings_groups(c, s);
+        config_to_cluster_settings(c, s);
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
-                        collect(&all, c, g, i);
+                        collect_resource_paths(&all, c, g, i);
         for (size_t o = 0; o < all.count; o++)
-                for (size_t i = 0; all.path[o].mount && i < all.count; i++) {
-                        const struct path *outer = &all.path[o], *inner = &all.path[i];
-                        if (outer == inner || !is_in(inner->text, outer->text) ||
-                            (!strict() && !was_always_refused(outer, inner)))
+                for (size_t i = 0; all.path[o].is_mount_point && i < all.count; i++) {
+                        const struct resource_path *outer = &all.path[o], *inner = &all.path[i];
+                        if (outer == inner || !is_path_within(inner->text, outer->text) ||
+                            (!config_is_strict() && !is_rejected_by_all_releases(outer, inner)))
                                 continue;
                         if (outer->group == inner->group)
-                                judge_in_group(t, outer, inner);
+                                validate_paths_in_group(t, outer, inner);
                         else
-                                judge_between_groups(t, c, s, outer, inner);
+                                validate_paths_across_groups(t, c, s, outer, inner);
                 }
         free(all.path);
         free(s);

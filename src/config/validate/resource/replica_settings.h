@@ -3,5 +3,5 @@
 
 #include "config/parser/syntax_tree.h"
 
-void judge_replicas(struct tree *t, const struct config *c, const struct config_group *g,
-                    const struct config_resource *database);
+void config_validate_replicas(struct config_tree *t, const struct config *c, const struct config_group *g,
+                              const struct config_resource *database);

@@ -1,123 +1,126 @@
 /* Validates each replicated resource within its group and against other resources. Called by judge(). */
 #include "config/validate/resource/replication.h"
 
+#include "config/resource_type.h"
 #include "config/validate/constraints.h"
 #include "config/validate/resource/replica_settings.h"
-#include "config/resource_type.h"
 
 #include <stdio.h>
 #include <string.h>
 
 /* The number of nodes that are guaranteed to have an acknowledged write with MariaDB's semi-synchronous
  * replication: the primary and one replica. */
-#define MARIADB_SET 2
+#define MARIADB_SYNC_NODES 2
 
 /* Validation within one group. */
 
-static void judge_second(struct tree *t, const struct config_group *g, const struct config_resource *copy)
+static void reject_multiple_replicated(struct config_tree *t, const struct config_group *g,
+                                       const struct config_resource *copy)
 {
-        char place[PLACE_TEXT];
+        char place[LOCATION_TEXT_SIZE];
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                if (r == copy || !resource_kind_is_copy(r->kind))
+                if (r == copy || !config_type_is_replicated(r->kind))
                         continue;
                 if (r->kind != copy->kind && (r->kind == RESOURCE_DRBD || copy->kind == RESOURCE_DRBD))
-                        tree_mistake(
+                        config_error(
                                 t, r->place,
                                 "%s %s: group %s also has %s %s, but a group can use only one kind of replication. To use the database's own replication, remove the drbd section. To use DRBD, define the database server in a 'service' section instead",
-                                resource_kind_name(r->kind), r->name, g->name, resource_kind_name(copy->kind),
-                                copy->name);
+                                config_resource_type_name(r->kind), r->name, g->name,
+                                config_resource_type_name(copy->kind), copy->name);
                 else
-                        tree_mistake(
+                        config_error(
                                 t, r->place,
                                 "%s %s: group %s already has %s %s on %s; a group can contain only one replicated "
                                 "database or DRBD resource, so move one of the two to a new group",
-                                resource_kind_name(r->kind), r->name, g->name, resource_kind_name(copy->kind),
-                                copy->name, tree_place(t, r->place.file, copy->place, place));
+                                config_resource_type_name(r->kind), r->name, g->name,
+                                config_resource_type_name(copy->kind), copy->name,
+                                config_format_location(t, r->place.file, copy->place, place));
         }
 }
 
 /* Rejects a configuration in which both sides of a network partition could accept writes, unless the user has
  * accepted the risk. */
-static void judge_split(struct tree *t, const struct config *c, const struct config_group *g,
-                        const struct config_resource *copy)
+static void validate_split_brain_safety(struct config_tree *t, const struct config *c,
+                                        const struct config_group *g, const struct config_resource *copy)
 {
-        bool weak = config_may_split(c);
+        bool weak = config_risks_split_brain(c);
 
         if (weak && !g->accept_split && g->node_count > 1)
-                tree_mistake(
+                config_error(
                         t, copy->place,
                         "%s %s: with an even number of nodes and arbiter %s, a network partition lets both "
                         "sides accept writes (split brain), and the writes of one side are lost. Do one of "
                         "the following: add a node; use arbiter witness, disk%s; or set accept-split = yes "
                         "to accept the risk",
-                        resource_kind_name(copy->kind), copy->name, arbiter_kind_name(c->arbiter.kind),
+                        config_resource_type_name(copy->kind), copy->name,
+                        config_arbiter_type_name(c->arbiter.type),
                         c->node_count == 2 ? ", etcd or fence" : " or etcd");
 }
 
-static void judge_nodes(struct tree *t, const struct config *c, const struct config_group *g,
-                        const struct config_resource *copy)
+static void validate_nodes(struct config_tree *t, const struct config *c, const struct config_group *g,
+                           const struct config_resource *copy)
 {
-        const char *kind = resource_kind_name(copy->kind);
+        const char *kind = config_resource_type_name(copy->kind);
 
         for (size_t i = 0; i < g->node_count; i++)
                 if (config_node_lacks_ip(&c->node[g->node[i]]))
-                        tree_mistake(t, copy->place,
+                        config_error(t, copy->place,
                                      "%s %s: replication requires an IP network, but node %s has only serial "
                                      "links; add an address to the node",
                                      kind, copy->name, c->node[g->node[i]].name);
         if (g->node_count == 1 && copy->kind != RESOURCE_DRBD)
-                tree_note(
+                config_warning(
                         t, copy->place,
                         "%s %s has only one node, so its data is not replicated; add a second node to the group's 'nodes' setting",
                         kind, copy->name);
         if (copy->kind == RESOURCE_MARIADB &&
-            g->node_count > MARIADB_SET + config_as_database(copy)->replica_count)
-                tree_note(t, copy->place,
-                          "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the "
-                          "primary and one synchronous replica. The other replicas are asynchronous. If "
-                          "either of the two nodes fails, haven makes another replica synchronous. No "
-                          "action is needed",
-                          copy->name, g->node_count);
+            g->node_count > MARIADB_SYNC_NODES + config_as_database(copy)->replica_count)
+                config_warning(t, copy->place,
+                               "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the "
+                               "primary and one synchronous replica. The other replicas are asynchronous. If "
+                               "either of the two nodes fails, haven makes another replica synchronous. No "
+                               "action is needed",
+                               copy->name, g->node_count);
 }
 
-static void judge_tls(struct tree *t, const struct config_resource *copy)
+static void validate_tls(struct config_tree *t, const struct config_resource *copy)
 {
-        const char *kind = resource_kind_name(copy->kind);
+        const char *kind = config_resource_type_name(copy->kind);
         bool verifies = config_as_database(copy)->replication_tls == REPLICATION_TLS_VERIFY;
 
         if (verifies && !config_as_database(copy)->replication_ca[0])
-                tree_mistake(
+                config_error(
                         t, copy->place,
                         "%s %s: replication-tls = verify requires trusted CA certificates; set 'replication-ca' to the file that contains them",
                         kind, copy->name);
         if (!verifies && config_as_database(copy)->replication_ca[0])
-                tree_mistake(
+                config_error(
                         t, copy->place,
                         "%s %s: replication-ca has no effect without replication-tls = verify; add that setting, or remove replication-ca",
                         kind, copy->name);
 }
 
-static void judge_group(struct tree *t, const struct config *c, const struct config_group *g,
-                        const struct config_resource *copy)
+static void validate_group(struct config_tree *t, const struct config *c, const struct config_group *g,
+                           const struct config_resource *copy)
 {
-        const char *kind = resource_kind_name(copy->kind);
+        const char *kind = config_resource_type_name(copy->kind);
 
-        judge_second(t, g, copy);
-        judge_split(t, c, g, copy);
-        judge_nodes(t, c, g, copy);
-        judge_tls(t, copy);
-        judge_replicas(t, c, g, copy);
+        reject_multiple_replicated(t, g, copy);
+        validate_split_brain_safety(t, c, g, copy);
+        validate_nodes(t, c, g, copy);
+        validate_tls(t, copy);
+        config_validate_replicas(t, c, g, copy);
         if (g->everywhere)
-                tree_mistake(t, copy->place,
+                config_error(t, copy->place,
                              "%s %s: only one node can be the primary, but group %s runs on all of its nodes "
                              "(everywhere = yes); remove 'everywhere'. The replicas run on the other nodes "
                              "even without that setting",
                              kind, copy->name, g->name);
         if (g->exclusive == EXCLUSIVE_DATA)
-                tree_mistake(
-                        t, judge_place(t, g, "exclusive"),
+                config_error(
+                        t, config_setting_location(t, g, "exclusive"),
                         "group %s: exclusive = data is for shared storage, but %s %s is replicated to each "
                         "node; remove the 'exclusive' setting",
                         g->name, kind, copy->name);
@@ -126,7 +129,7 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
 /* Conflicts with other resources. */
 
 /* Compares two paths, ignoring repeated and trailing slashes. "/srv/data" equals "/srv//data/". */
-static bool same_directory(const char *a, const char *b)
+static bool is_same_directory(const char *a, const char *b)
 {
         while (*a && *a == *b) {
                 bool slash = *a == '/';
@@ -142,34 +145,36 @@ static bool same_directory(const char *a, const char *b)
 
 /* Returns true if two MariaDB servers have no `port` setting and would read their port from the same
  * configuration file. */
-static bool same_port_unsaid(const struct config_resource *a, const struct config_resource *b)
+static bool has_same_implicit_port(const struct config_resource *a, const struct config_resource *b)
 {
         return a->kind == RESOURCE_MARIADB && b->kind == RESOURCE_MARIADB && !a->database.port &&
                !b->database.port && strcmp(a->database.config_file, b->database.config_file) == 0;
 }
 
-static void judge_pair(struct tree *t, const struct config_group *g, const struct config_resource *copy,
-                       const struct config_group *og, const struct config_resource *other)
+static void report_resource_conflict(struct config_tree *t, const struct config_group *g,
+                                     const struct config_resource *copy, const struct config_group *og,
+                                     const struct config_resource *other)
 {
-        const char *kind = resource_kind_name(copy->kind);
-        char place[PLACE_TEXT];
+        const char *kind = config_resource_type_name(copy->kind);
+        char place[LOCATION_TEXT_SIZE];
 
-        tree_place(t, copy->place.file, other->place, place);
-        if (!judge_share_a_node(g, og))
+        config_format_location(t, copy->place.file, other->place, place);
+        if (!config_groups_share_node(g, og))
                 return;
-        if (config_copy_path(copy)[0] && config_copy_path(other)[0] &&
-            same_directory(config_copy_path(copy), config_copy_path(other)))
-                tree_mistake(t, copy->place,
+        if (config_replicated_path(copy)[0] && config_replicated_path(other)[0] &&
+            is_same_directory(config_replicated_path(copy), config_replicated_path(other)))
+                config_error(t, copy->place,
                              "%s %s: %s is already used by %s %s on %s; choose a different path", kind,
-                             copy->name, config_copy_path(copy), resource_kind_name(other->kind), other->name,
-                             place);
-        else if (config_copy_port(copy) && config_copy_port(copy) == config_copy_port(other))
-                tree_mistake(t, copy->place,
+                             copy->name, config_replicated_path(copy), config_resource_type_name(other->kind),
+                             other->name, place);
+        else if (config_replication_port(copy) &&
+                 config_replication_port(copy) == config_replication_port(other))
+                config_error(t, copy->place,
                              "%s %s: port %d is already used by %s %s on %s; choose a different port", kind,
-                             copy->name, config_copy_port(copy), resource_kind_name(other->kind), other->name,
-                             place);
-        else if (same_port_unsaid(copy, other))
-                tree_mistake(t, copy->place,
+                             copy->name, config_replication_port(copy),
+                             config_resource_type_name(other->kind), other->name, place);
+        else if (has_same_implicit_port(copy, other))
+                config_error(t, copy->place,
                              "mariadb %s would use the same port as mariadb %s on %s; set port = 3307 or "
                              "another free port",
                              copy->name, other->name, place);
@@ -177,7 +182,7 @@ static void judge_pair(struct tree *t, const struct config_group *g, const struc
 
 /* Returns true if the systemd unit would also start the database server. The test is based on the unit names
  * that distributions use. */
-static bool starts(const char *unit, const struct config_resource *copy)
+static bool unit_starts_database(const char *unit, const struct config_resource *copy)
 {
         static const char *const mariadb[] = {"mariadb.service", "mysql.service", "mysqld.service"};
         char version[16], name[64], own[128];
@@ -187,7 +192,7 @@ static bool starts(const char *unit, const struct config_resource *copy)
                         return true;
         if (copy->kind != RESOURCE_POSTGRESQL)
                 return false;
-        if (sscanf(config_copy_path(copy), "/var/lib/postgresql/%15[^/]/%63[^/]", version, name) == 2) {
+        if (sscanf(config_replicated_path(copy), "/var/lib/postgresql/%15[^/]/%63[^/]", version, name) == 2) {
                 snprintf(own, sizeof(own), "postgresql@%s-%s.service", version, name);
                 if (strcmp(unit, own) == 0)
                         return true;
@@ -197,40 +202,44 @@ static bool starts(const char *unit, const struct config_resource *copy)
 
 /* Returns a replicated database whose server would also be started by the systemd unit of `service`, or NULL.
  * `g` is the group of `service`. Only databases that can run on a node of `g` are considered. */
-static const struct config_resource *started_by(const struct config *c, const struct config_group *g,
-                                                const struct config_resource *service)
+static const struct config_resource *find_database_started_by(const struct config *c,
+                                                              const struct config_group *g,
+                                                              const struct config_resource *service)
 {
         for (size_t i = 0; i < c->group_count; i++) {
-                const struct config_resource *copy = config_copy(&c->group[i]);
-                if (copy && starts(service->service.unit, copy) && judge_share_a_node(g, &c->group[i]))
+                const struct config_resource *copy = config_replicated_resource(&c->group[i]);
+                if (copy && unit_starts_database(service->service.unit, copy) &&
+                    config_groups_share_node(g, &c->group[i]))
                         return copy;
         }
         return NULL;
 }
 
-static void judge_services(struct tree *t, const struct config *c, const struct config_group *g)
+static void validate_services(struct config_tree *t, const struct config *c, const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                const struct config_resource *copy = r->kind == RESOURCE_SERVICE ? started_by(c, g, r) : NULL;
+                const struct config_resource *copy =
+                        r->kind == RESOURCE_SERVICE ? find_database_started_by(c, g, r) : NULL;
                 if (copy)
-                        tree_mistake(t, r->place,
+                        config_error(t, r->place,
                                      "service %s would start the server that %s %s already manages; remove "
                                      "the service section",
-                                     r->name, resource_kind_name(copy->kind), copy->name);
+                                     r->name, config_resource_type_name(copy->kind), copy->name);
         }
 }
 
-void judge_copies(struct tree *t, const struct config *c)
+void config_validate_replication(struct config_tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++) {
-                const struct config_resource *copy = config_copy(&c->group[g]);
-                judge_services(t, c, &c->group[g]);
+                const struct config_resource *copy = config_replicated_resource(&c->group[g]);
+                validate_services(t, c, &c->group[g]);
                 if (!copy)
                         continue;
-                judge_group(t, c, &c->group[g], copy);
+                validate_group(t, c, &c->group[g], copy);
                 for (size_t o = 0; o < g; o++)
-                        if (config_copy(&c->group[o]))
-                                judge_pair(t, &c->group[g], copy, &c->group[o], config_copy(&c->group[o]));
+                        if (config_replicated_resource(&c->group[o]))
+                                report_resource_conflict(t, &c->group[g], copy, &c->group[o],
+                                                         config_replicated_resource(&c->group[o]));
         }
 }

@@ -4,6 +4,6 @@
 #include "config/config.h"
 #include "config/parser/syntax_tree.h"
 
-void judge_runs_in(struct tree *t, const struct config *c);
+void config_validate_runs_in(struct config_tree *t, const struct config *c);
 /* Returns true if the `runs-in` setting of `r` names `host`. */
-bool config_runs_in(const struct config_resource *r, const struct config_resource *host);
+bool config_resource_runs_in(const struct config_resource *r, const struct config_resource *host);

@@ -2,12 +2,12 @@
  * distribute configuration versions. */
 #include "daemon/core/config/admin.h"
 
+#include "base/child/child.h"
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "base/net/vrf.h"
-#include "base/child/child.h"
+#include "base/text.h"
 #include "cluster/append.h"
 #include "config/node_overrides.h"
 #include "resource/engine/group/group.h"
@@ -16,13 +16,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define OPEN_FOR     span_s(30)
-#define RETRY_FIRST  span_s(2)
-#define RETRY_LAST   span_s(60)
-#define SESSIONS_MAX (NODES_MAX + 8)
+#define PORT_OPEN_DURATION span_s(30)
+#define SYNC_RETRY_MIN     span_s(2)
+#define SYNC_RETRY_MAX     span_s(60)
+#define SESSIONS_MAX       (NODES_MAX + 8)
 /* Number of heartbeats that carry a request to open the port. It is more than one because a heartbeat can be
  * lost. */
-#define ASK_TIMES 3
+#define LISTEN_REQUEST_REPEATS 3
 
 struct listener {
         uv_poll_t poll;
@@ -43,13 +43,15 @@ static struct {
         struct child *sync; /* running `haven-admin sync`, or NULL */
         instant sync_at;
         span retry;
-        uint32_t online; /* bit i: node i was online at the last core_admin_look() */
+        uint32_t online; /* bit i: node i was online at the last core_admin_tick() */
 } admin;
 
-static int start(const char *mode, int input, child_exit_fn *on_exit, void *user, struct child **ret_child)
+static int spawn_admin_helper(const char *mode, int input, child_exit_fn *on_exit, void *user,
+                              struct child **ret_child)
 {
-        char program[PATH_SIZE], *argv[1 + OPTIONS_ARGV] = {program}, *environment[2] = {NULL}, journal[64];
-        int error = path_program("haven-admin", program);
+        char program[PATH_SIZE], *argv[1 + OPTIONS_ARGV_SIZE] = {program}, *environment[2] = {NULL},
+                                           journal[64];
+        int error = path_find_program("haven-admin", program);
 
         if (error)
                 return error;
@@ -57,7 +59,7 @@ static int start(const char *mode, int input, child_exit_fn *on_exit, void *user
                 text_format(journal, sizeof(journal), "JOURNAL_STREAM=%s", getenv("JOURNAL_STREAM"));
                 environment[0] = journal;
         }
-        options_argv(&admin.core->options, mode, argv + 1);
+        options_to_argv(&admin.core->options, mode, argv + 1);
         return child_start(&(struct child_setup){.loop = admin.core->loop,
                                                  .argv = argv,
                                                  .environment = environment,
@@ -100,7 +102,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
         if (fd == -1) {
                 if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS)
                         /* Stop polling, which would otherwise spin while resources are short. The next call
-                         * of core_admin_asked() resumes polling. */
+                         * of core_admin_open_port() resumes polling. */
                         uv_poll_stop(poll);
                 return;
         }
@@ -108,7 +110,8 @@ static void on_connection(uv_poll_t *poll, int status, int events)
         while (slot < SESSIONS_MAX && admin.session[slot])
                 slot++;
         int error = slot < SESSIONS_MAX && c->apply != APPLY_NO && is_node_address(c, admin.core->self, &ip)
-                            ? start("serve", fd, on_session_exit, &admin.session[slot], &admin.session[slot])
+                            ? spawn_admin_helper("serve", fd, on_session_exit, &admin.session[slot],
+                                                 &admin.session[slot])
                             : 0;
         if (error)
                 log_error("cannot start haven-admin: %s", strerror(-error));
@@ -124,7 +127,8 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
         if (fd == -1)
                 return errno;
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-        int error = vrf_bind(fd, vrf_of(ip)) == -1 || bind(fd, (struct sockaddr *)&address, size) == -1 ||
+        int error = vrf_bind(fd, vrf_for_local_address(ip)) == -1 ||
+                                    bind(fd, (struct sockaddr *)&address, size) == -1 ||
                                     listen(fd, SESSIONS_MAX) == -1
                             ? errno
                             : -uv_poll_init(admin.core->loop, &l->poll, fd);
@@ -140,7 +144,7 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
 
 /* Returns whether `link` is the first heartbeat link on which this node has the address `ip`. Several links
  * can share an address, but only one socket can listen on it. */
-static bool is_first_use(const struct core *core, int link, const struct ip *ip)
+static bool is_first_link_with_ip(const struct core *core, int link, const struct ip *ip)
 {
         for (int i = 0; i < link; i++)
                 if (config_link_local_ip(core->config, i, core->self) &&
@@ -149,15 +153,15 @@ static bool is_first_use(const struct core *core, int link, const struct ip *ip)
         return true;
 }
 
-void core_admin_asked(struct core *core)
+void core_admin_open_port(struct core *core)
 {
         if (!admin.core || core->config->apply == APPLY_NO)
                 return;
-        admin.open_until = instant_add(instant_now(), OPEN_FOR);
+        admin.open_until = instant_add(instant_now(), PORT_OPEN_DURATION);
         for (int link = 0; link < (int)core->config->link_count; link++) {
                 const struct ip *ip = config_link_local_ip(core->config, link, core->self);
                 struct listener *l = &admin.listener[link];
-                int error = ip && !l->open && is_first_use(core, link, ip)
+                int error = ip && !l->open && is_first_link_with_ip(core, link, ip)
                                     ? listen_on(l, ip, config_admin_port(core->config))
                                     : 0;
                 if (error && error != admin.listen_error)
@@ -169,7 +173,7 @@ void core_admin_asked(struct core *core)
         }
 }
 
-bool core_admin_asks(int node)
+bool core_admin_take_listen_request(int node)
 {
         if (admin.asks[node] == 0)
                 return false;
@@ -194,42 +198,42 @@ static void close_port(void)
 
 /* --- Running haven-admin sync --- */
 
-static void retry_later(void)
+static void schedule_sync_retry(void)
 {
         if (admin.sync_wanted)
                 return;
         admin.sync_wanted = true;
         admin.sync_at = instant_add(instant_now(), admin.retry);
-        admin.retry = span_min(span_times(admin.retry, 2), RETRY_LAST);
+        admin.retry = span_min(span_multiply(admin.retry, 2), SYNC_RETRY_MAX);
 }
 
 static void on_sync_exit(void *user, int status)
 {
         admin.sync = NULL;
         if (status != 0)
-                retry_later();
+                schedule_sync_retry();
 }
 
-static void want_sync(void)
+static void request_sync(void)
 {
         admin.sync_wanted = true;
         admin.sync_at = instant_now();
-        admin.retry = RETRY_FIRST;
+        admin.retry = SYNC_RETRY_MIN;
 }
 
-static void run_sync(void)
+static void start_sync_if_due(void)
 {
         if (!admin.sync_wanted || admin.sync || instant_before(instant_now(), admin.sync_at))
                 return;
         admin.sync_wanted = false;
-        if (start("sync", -1, on_sync_exit, NULL, &admin.sync) != 0)
-                retry_later();
+        if (spawn_admin_helper("sync", -1, on_sync_exit, NULL, &admin.sync) != 0)
+                schedule_sync_retry();
 }
 
-void core_admin_look(struct core *core)
+void core_admin_tick(struct core *core)
 {
         instant now = instant_now();
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
         uint32_t online = 0;
 
         if (instant_reached(now, admin.open_until))
@@ -237,27 +241,27 @@ void core_admin_look(struct core *core)
         if (!admin.has_version)
                 return;
         for (size_t i = 0; i < core->config->node_count; i++)
-                online |= (uint32_t)(cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)) !=
+                online |= (uint32_t)(cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)) !=
                                      NODE_OFFLINE)
                           << i;
         if (online & ~admin.online)
-                want_sync();
+                request_sync();
         admin.online = online;
-        run_sync();
+        start_sync_if_due();
 }
 
 /* --- Control socket requests --- */
 
 /* Appends to `names` the resources of `a` that `b` lacks or has with different settings. Skips names that are
  * already in the array. */
-static void add_differing(const struct config_group *a, const struct config_group *b, json_t *names)
+static void add_changed_resources(const struct config_group *a, const struct config_group *b, json_t *names)
 {
         for (size_t i = 0; i < a->resource_count; i++) {
-                json_t *name =
-                        json_sprintf("%s %s", resource_kind_name(a->resource[i].kind), a->resource[i].name);
+                json_t *name = json_sprintf("%s %s", config_resource_type_name(a->resource[i].kind),
+                                            a->resource[i].name);
                 bool skip = false;
                 for (size_t k = 0; k < b->resource_count && !skip; k++)
-                        skip = resource_config_is(&a->resource[i], &b->resource[k]);
+                        skip = resource_configs_compatible(&a->resource[i], &b->resource[k]);
                 for (size_t k = 0; k < json_array_size(names) && !skip; k++)
                         skip = json_equal(json_array_get(names, k), name);
                 if (!skip)
@@ -276,8 +280,8 @@ json_t *core_admin_changed_resources(const struct config *old, const struct conf
                 if (same < 0 || !group_resources_differ(&old->group[same], g))
                         continue;
                 json_t *names = json_array();
-                add_differing(g, &old->group[same], names);
-                add_differing(&old->group[same], g, names);
+                add_changed_resources(g, &old->group[same], names);
+                add_changed_resources(&old->group[same], g, names);
                 json_object_set_new(changed, g->name, names);
         }
         return changed;
@@ -286,15 +290,15 @@ json_t *core_admin_changed_resources(const struct config *old, const struct conf
 void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply)
 {
         if (strcmp(r->operation, "check") == 0) {
-                core_reload_check(core, r->lasts, reply);
+                core_reload_check(core, r->duration, reply);
         } else if (strcmp(r->operation, "listen") == 0) {
-                memset(admin.asks, ASK_TIMES, sizeof(admin.asks));
-                core_admin_asked(core);
+                memset(admin.asks, LISTEN_REQUEST_REPEATS, sizeof(admin.asks));
+                core_admin_open_port(core);
                 api_reply_send(reply, 0, "done");
         } else if (strcmp(r->operation, "sync") == 0) {
                 admin.has_version = true;
-                want_sync();
-                run_sync();
+                request_sync();
+                start_sync_if_due();
                 api_reply_send(reply, 0, "done");
         } else {
                 api_reply_send(reply, -EINVAL, "the operation of admin must be check, listen or sync");
@@ -303,7 +307,7 @@ void core_admin_command(struct core *core, const struct request *r, struct api_r
 
 /* Reads the deadline of `haven apply --confirm`, and returns false if there is none. The file is in the run
  * directory, and contains "ID DEADLINE" (tools/admin/version_store.c). */
-static bool read_deadline(const struct core *core, instant *ret_deadline)
+static bool read_confirm_deadline(const struct core *core, instant *ret_deadline)
 {
         char path[PATH_SIZE], line[64] = "";
 
@@ -317,18 +321,19 @@ static bool read_deadline(const struct core *core, instant *ret_deadline)
 void core_admin_view_self(const struct core *core, instant now, struct view_node *v)
 {
         const char *separator = v->text[0] ? "; " : "";
-        instant deadline = core->before_at;
-        char left[DURATION_TEXT];
+        instant deadline = core->confirm_deadline;
+        char left[DURATION_TEXT_SIZE];
 
-        if (!core->before && !read_deadline(core, &deadline))
+        if (!core->rollback_config && !read_confirm_deadline(core, &deadline))
                 return;
         if (instant_reached(now, deadline))
-                append(v->text, sizeof(v->text),
-                       "%sthe configuration was not confirmed in time and is being reverted", separator);
+                append_formatted(v->text, sizeof(v->text),
+                                 "%sthe configuration was not confirmed in time and is being reverted",
+                                 separator);
         else
-                append(v->text, sizeof(v->text),
-                       "%sthe configuration is reverted in %s unless you run 'haven confirm'", separator,
-                       duration_readable(span_between(now, deadline), left));
+                append_formatted(v->text, sizeof(v->text),
+                                 "%sthe configuration is reverted in %s unless you run 'haven confirm'",
+                                 separator, duration_format(span_between(now, deadline), left));
 }
 
 void core_admin_open(struct core *core)
@@ -336,11 +341,11 @@ void core_admin_open(struct core *core)
         char path[2 * PATH_SIZE];
 
         admin.core = core;
-        text_format(path, sizeof(path), "%s/%s/%s", core->options.state_dir, PATH_VERSIONS,
+        text_format(path, sizeof(path), "%s/%s/%s", core->options.state_dir, PATH_CONFIG_VERSIONS,
                     PATH_VERSION_CURRENT);
         admin.has_version = access(path, F_OK) == 0;
         if (admin.has_version)
-                want_sync();
+                request_sync();
 }
 
 /* The haven-admin processes that serve connections are left running. One of them may have requested the
@@ -350,8 +355,8 @@ void core_admin_close(void)
         close_port();
         for (size_t i = 0; i < SESSIONS_MAX; i++)
                 if (admin.session[i])
-                        child_release(admin.session[i]);
+                        child_detach(admin.session[i]);
         if (admin.sync)
-                child_forget(admin.sync, 0);
+                child_abandon_and_kill(admin.sync, 0);
         admin.core = NULL;
 }

@@ -16,7 +16,7 @@ void core_admin_open(struct core *core);
 void core_admin_close(void);
 /* Does this module's periodic work: closes the TCP port if no node has asked for it in the last 30 seconds,
  * and starts `haven-admin sync` if a run is due. Must be called every few seconds. */
-void core_admin_look(struct core *core);
+void core_admin_tick(struct core *core);
 /* Handles the control socket request "admin", and answers `reply`. */
 void core_admin_command(struct core *core, const struct request *r, struct api_reply *reply);
 
@@ -27,14 +27,14 @@ void core_admin_view_self(const struct core *core, instant now, struct view_node
 
 /* Returns whether the next heartbeat to `node` must ask that node to open its TCP port. The request is sent a
  * fixed number of times, and each result of true uses up one of them. Called by status/gather_events.c. */
-bool core_admin_asks(int node);
+bool core_admin_take_listen_request(int node);
 /* Opens this node's port for 30 seconds, because a node has asked for it. Does nothing with `apply = no`. */
-void core_admin_asked(struct core *core);
+void core_admin_open_port(struct core *core);
 
 /* Returns a JSON object that maps each group whose resources a reload would start or stop to the names of the
  * resources that differ. The caller owns the reference. */
 json_t *core_admin_changed_resources(const struct config *old, const struct config *fresh);
 
-/* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE, and sends the
+/* Tests whether a reload would accept the proposed configuration in the file PATH_CANDIDATE_CONFIG, and sends the
  * result to `reply`. Changes nothing. Defined in reload.c. */
 void core_reload_check(struct core *core, span confirm, struct api_reply *reply);

@@ -1,7 +1,7 @@
 /* Reports, during a reload, what has changed in the ldirectord configuration files of directors. haven.conf
  * contains only the names of these files, so comparing the configurations does not reveal such changes. */
-#include "daemon/core/core.h"
 #include "daemon/core/config/loader.h"
+#include "daemon/core/core.h"
 #include "resource/director/director.h"
 
 #include <stdlib.h>
@@ -9,39 +9,41 @@
 
 /* Builds a table of the plan's virtual services that come from ldirectord files, as if every real server were
  * healthy. */
-static void make_table(const struct plan *p, struct table *ret_table)
+static void build_service_table(const struct director_plan *p, struct lb_table *ret_table)
 {
         const struct virtual_service *twin;
 
-        *ret_table = (struct table){0};
+        *ret_table = (struct lb_table){0};
         for (size_t i = 0; i < p->service_count; i++) {
                 const struct plan_service *s = &p->service[i];
-                struct virtual_service *to = s->file == SIZE_MAX ? NULL : table_add(ret_table, &s->service);
+                struct virtual_service *to =
+                        s->file == SIZE_MAX ? NULL : lb_table_add_service(ret_table, &s->service);
                 for (size_t k = 0; to && k < s->server_count; k++)
-                        if (service_add(to, &s->server[k].real) < 0)
+                        if (lb_service_add_server(to, &s->server[k].real) < 0)
                                 abort();
         }
-        table_sort(ret_table, &twin);
+        lb_table_sort(ret_table, &twin);
 }
 
-static void print_changes(const struct plan *old, const struct plan *fresh, const char *who, FILE *to)
+static void print_changes(const struct director_plan *old, const struct director_plan *fresh, const char *who,
+                          FILE *to)
 {
-        struct changes changes = {0};
-        struct table actual, wanted;
-        char text[CHANGE_TEXT];
+        struct lb_change_list changes = {0};
+        struct lb_table actual, wanted;
+        char text[CHANGE_TEXT_SIZE];
 
-        make_table(old, &actual);
-        make_table(fresh, &wanted);
-        if (changes_between(&wanted, &actual, &actual, false, &changes) < 0)
+        build_service_table(old, &actual);
+        build_service_table(fresh, &wanted);
+        if (lb_table_diff(&wanted, &actual, &actual, false, &changes) < 0)
                 abort();
         for (size_t i = 0; i < changes.count; i++)
-                fprintf(to, "%s: %s\n", who, change_format(&changes.change[i], text));
-        changes_free(&changes);
-        table_free(&wanted);
-        table_free(&actual);
+                fprintf(to, "%s: %s\n", who, lb_change_format(&changes.change[i], text));
+        lb_change_list_free(&changes);
+        lb_table_free(&wanted);
+        lb_table_free(&actual);
 }
 
-static uint32_t digest_of(const struct plan *p, const char *path)
+static uint32_t find_file_digest(const struct director_plan *p, const char *path)
 {
         for (size_t i = 0; i < p->file_count; i++)
                 if (strcmp(p->file[i].path, path) == 0)
@@ -49,13 +51,14 @@ static uint32_t digest_of(const struct plan *p, const char *path)
         return 0;
 }
 
-static bool differs(const struct plan *old, const struct plan *fresh, const char *who, FILE *to)
+static bool print_changed_files(const struct director_plan *old, const struct director_plan *fresh,
+                                const char *who, FILE *to)
 {
         bool any = false;
 
         for (size_t i = 0; i < fresh->file_count; i++) {
                 const struct plan_file *file = &fresh->file[i];
-                if (file->digest == digest_of(old, file->path))
+                if (file->digest == find_file_digest(old, file->path))
                         continue;
                 fprintf(to, "%s: %s has changed\n", who, file->path);
                 any = true;
@@ -64,36 +67,37 @@ static bool differs(const struct plan *old, const struct plan *fresh, const char
 }
 
 /* Returns the group's running director with this name, or NULL. */
-static struct director *find(const struct core *core, int group, const char *name)
+static struct director *find_director(const struct core *core, int group, const char *name)
 {
         struct director *d;
 
-        for (size_t i = 0; (d = engine_director(core->engine, group, i)); i++)
+        for (size_t i = 0; (d = engine_get_director(core->engine, group, i)); i++)
                 if (strcmp(director_name(d), name) == 0)
                         return d;
         return NULL;
 }
 
-bool core_files_difference(const struct core *core, const struct fresh *fresh, FILE *to, bool *ret_wrong)
+bool core_diff_ldirectord_files(const struct core *core, const struct loaded_config *fresh, FILE *to,
+                                bool *ret_wrong)
 {
         bool any = false;
 
         *ret_wrong = false;
         for (size_t i = 0; i < fresh->plan_count; i++) {
-                const struct fresh_plan *f = &fresh->plan[i];
+                const struct loaded_director_plan *f = &fresh->plan[i];
                 const struct config_group *g = &fresh->config->group[f->group];
                 const char *name = g->resource[f->resource].name;
-                const struct plan_made *made = f->made;
+                const struct prebuilt_plan *made = f->made;
                 int group = config_find_group(core->config, g->name);
-                struct director *d = group < 0 ? NULL : find(core, group, name);
+                struct director *d = group < 0 ? NULL : find_director(core, group, name);
                 char who[256];
                 snprintf(who, sizeof(who), "group %s, director %s", g->name, name);
                 if (made->error) {
                         fprintf(to, "%s: keeping the current table of virtual services: %s\n", who,
-                                made->why);
+                                made->error_text);
                         *ret_wrong = true;
-                } else if (d && differs(director_plan(d), &made->plan, who, to)) {
-                        print_changes(director_plan(d), &made->plan, who, to);
+                } else if (d && print_changed_files(director_get_plan(d), &made->plan, who, to)) {
+                        print_changes(director_get_plan(d), &made->plan, who, to);
                         any = true;
                 }
         }

@@ -5,46 +5,46 @@
 #pragma once
 
 #include "config/config.h"
-#include "resource/director/plan.h"
 #include "net/heartbeat/key.h"
+#include "resource/director/plan.h"
 
 #include <uv.h>
 
 /* The plan (the virtual services and real servers) of one director. The worker thread builds it, so that the
  * event loop does not have to. */
-struct fresh_plan {
+struct loaded_director_plan {
         int group;    /* index into config->group */
         int resource; /* index into the group's resources */
-        struct plan_made *made;
+        struct prebuilt_plan *made;
 };
 
 /* A mirror whose directory does not exist on this machine. */
-struct fresh_gap {
+struct missing_mirror_dir {
         int group;    /* index into config->group */
         int resource; /* index into the group's resources */
 };
 
 /* The result of reading the configuration. */
-struct fresh {
-        struct config *config; /* NULL after an error, which `said` describes */
+struct loaded_config {
+        struct config *config; /* NULL after an error, which `messages` describes */
         struct keyring keys;
         size_t plan_count;
-        struct fresh_plan *plan;
-        size_t gap_count;
-        struct fresh_gap *gap;
-        char *said; /* messages for the operator, one per line, or "" */
+        struct loaded_director_plan *plan;
+        size_t missing_dir_count;
+        struct missing_mirror_dir *missing_dir;
+        char *messages; /* messages for the operator, one per line, or "" */
 };
 
-struct fresh_reader;
+struct config_loader;
 
 /* Creates a reader. Returns 0 or a negative errno.
  *
  * `on_read` is called in the event loop. Its argument `fresh` is valid only during the call. The callback can
  * take ownership of the configuration by setting fresh->config to NULL. */
-int fresh_reader_new(uv_loop_t *loop, void (*on_read)(void *user, struct fresh *fresh), void *user,
-                     struct fresh_reader **ret_reader);
+int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded_config *fresh), void *user,
+                      struct config_loader **ret_reader);
 /* Frees the reader, which may be NULL. The callback is not called afterwards. If a read is in progress, the
  * reader is deliberately leaked, because waiting for the read might block forever. */
-void fresh_reader_free(struct fresh_reader *r);
+void config_loader_free(struct config_loader *r);
 /* Starts to read the file. Must not be called while a read is in progress. */
-void fresh_read(struct fresh_reader *r, const char *path);
+void config_loader_start(struct config_loader *r, const char *path);

@@ -7,40 +7,41 @@
 
 /* Returns the group that is defined last in the configuration files. The error about too many groups is
  * reported at that group's line. */
-static const struct config_group *last_in_file(const struct config *c)
+static const struct config_group *last_defined_group(const struct config *c)
 {
         const struct config_group *last = &c->group[0];
 
         for (size_t i = 1; i < c->group_count; i++) {
-                const struct config_place *at = &c->group[i].place, *end = &last->place;
+                const struct config_location *at = &c->group[i].place, *end = &last->place;
                 if (at->file > end->file || (at->file == end->file && at->line > end->line))
                         last = &c->group[i];
         }
         return last;
 }
 
-static void tell_group(const struct config *c, const struct config_group *g, const char *text, FILE *to)
+static void print_group_error(const struct config *c, const struct config_group *g, const char *text,
+                              FILE *to)
 {
-        config_print_mistake(to, c->file[g->place.file], g->place.line, text);
+        config_print_error(to, c->file[g->place.file], g->place.line, text);
 }
 
 /* Prints each lock with the node that holds it, for example "nightly (alpha), reports". */
-static void tell_locks(const struct core *core, FILE *to)
+static void print_locks(const struct core *core, FILE *to)
 {
-        const struct cluster_tenure *tenure = cluster_promise(core->brain)->tenure;
+        const struct cluster_ownership *tenure = cluster_get_shared_state(core->cluster)->ownership;
         size_t first = core->config->group_count;
 
         fputs("locks: ", to);
-        for (size_t i = first; i < cluster_group_count(core->brain); i++) {
-                struct cluster_lock lock;
+        for (size_t i = first; i < cluster_group_count(core->cluster); i++) {
+                struct cluster_lock_info lock;
                 fprintf(to, "%s%s", i > first ? ", " : "", tenure[i].lock + 1);
-                if (cluster_lock(core->brain, (uint8_t)i, &lock) && lock.owner != NODE_NONE)
+                if (cluster_get_lock_info(core->cluster, (uint8_t)i, &lock) && lock.owner != NODE_NONE)
                         fprintf(to, " (%s)", core->config->node[lock.owner].name);
         }
         fputs("; 'haven unlock NAME' releases a lock\n", to);
 }
 
-static bool fits_beside(const struct core *core, const struct config *fresh, size_t locks, FILE *to)
+static bool check_group_limit(const struct core *core, const struct config *fresh, size_t locks, FILE *to)
 {
         size_t all = fresh->group_count + locks;
         char text[160];
@@ -52,13 +53,13 @@ static bool fits_beside(const struct core *core, const struct config *fresh, siz
                         text, sizeof(text),
                         "too many groups (by %zu): the number of groups plus the number of cluster locks in use must not exceed %d",
                         all - GROUPS_MAX, GROUPS_MAX);
-                tell_group(fresh, last_in_file(fresh), text, to);
-                tell_locks(core, to);
+                print_group_error(fresh, last_defined_group(fresh), text, to);
+                print_locks(core, to);
         }
         return false;
 }
 
-static bool differs_from(const char *lock, uint32_t id, const struct config *fresh, FILE *to)
+static bool check_no_id_collision(const char *lock, uint32_t id, const struct config *fresh, FILE *to)
 {
         char text[160];
 
@@ -70,19 +71,19 @@ static bool differs_from(const char *lock, uint32_t id, const struct config *fre
                         "the name of group %s has the same hash as the lock '%s', which is in use; rename the group",
                         fresh->group[g].name, lock);
                 if (to)
-                        tell_group(fresh, &fresh->group[g], text, to);
+                        print_group_error(fresh, &fresh->group[g], text, to);
                 return false;
         }
         return true;
 }
 
-bool core_locks_leave_room(const struct core *core, const struct config *fresh, FILE *to)
+bool core_locks_allow_reload(const struct core *core, const struct config *fresh, FILE *to)
 {
-        const struct cluster_tenure *tenure = cluster_promise(core->brain)->tenure;
-        size_t first = core->config->group_count, end = cluster_group_count(core->brain);
-        bool fits = fits_beside(core, fresh, end - first, to);
+        const struct cluster_ownership *tenure = cluster_get_shared_state(core->cluster)->ownership;
+        size_t first = core->config->group_count, end = cluster_group_count(core->cluster);
+        bool fits = check_group_limit(core, fresh, end - first, to);
 
         for (size_t i = first; i < end; i++)
-                fits &= differs_from(tenure[i].lock + 1, tenure[i].group, fresh, to);
+                fits &= check_no_id_collision(tenure[i].lock + 1, tenure[i].group, fresh, to);
         return fits;
 }

@@ -2,8 +2,8 @@
  * compared with the current one and checked against the running cluster. Only then does it replace the
  * current configuration. */
 #include "config/node_overrides.h"
-#include "daemon/core/core.h"
 #include "daemon/core/control/detach.h"
+#include "daemon/core/core.h"
 
 #include "base/log.h"
 #include "config/output/diff.h"
@@ -19,46 +19,46 @@
 #include <string.h>
 
 /* Maximum size of the list of differences in a response. Further lines are only counted. */
-#define ANSWER_MAX (64 * 1024)
+#define RESPONSE_SIZE_MAX (64 * 1024)
 
-struct report {
+struct reload_report {
         FILE *to;
-        int mistakes;
-        bool check; /* only test whether the reload would succeed */
+        int errors;
+        bool dry_run; /* only test whether the reload would succeed */
 };
 
 /* A queued request: one `haven reload`, one SIGHUP, or one test for `haven apply`. */
-struct waiting {
-        struct waiting *next;
+struct reload_request {
+        struct reload_request *next;
         struct api_reply *reply; /* NULL: log the result instead */
         span confirm;
-        bool check; /* only test PATH_CANDIDATE, for `haven apply` */
-        bool again; /* the file is being read a second time; see put_off() */
+        bool dry_run;  /* only test PATH_CANDIDATE_CONFIG, for `haven apply` */
+        bool is_retry; /* the file is being read a second time; see postpone_if_key_mismatch() */
 };
 
-struct reload {
+struct reload_queue {
         struct core *core;
-        struct fresh_reader *reader;
-        uv_timer_t later;
-        struct waiting *first; /* the request whose file is being read; the others wait */
+        struct config_loader *loader;
+        uv_timer_t retry_timer;
+        struct reload_request *first; /* the request whose file is being read; the others wait */
 };
 
-static void on_mistake(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        struct report *r = user;
+        struct reload_report *r = user;
 
-        config_print_mistake(r->to, file, line, text);
-        r->mistakes++;
+        config_print_error(r->to, file, line, text);
+        r->errors++;
 }
 
-static bool keeps_what_runs(struct core *core, const struct config *fresh, FILE *to)
+static bool keeps_running_groups(struct core *core, const struct config *fresh, FILE *to)
 {
         bool keeps = true;
 
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 int same = config_find_group(fresh, g->name);
-                if (!cluster_holds(core->brain, g->id))
+                if (!cluster_holds_group(core->cluster, g->id))
                         continue;
                 if (same >= 0 && fresh->group[same].everywhere == g->everywhere)
                         continue;
@@ -80,15 +80,15 @@ static bool keeps_what_runs(struct core *core, const struct config *fresh, FILE 
 /* Returns false, and prints the reason, if the new configuration adds a mirror to a group that runs here, and
  * the mirror's directory does not exist. Such a reload is refused because it could leave the group unable to
  * start on any node. */
-static bool has_directories(const struct core *core, const struct fresh *fresh, FILE *to)
+static bool has_mirror_directories(const struct core *core, const struct loaded_config *fresh, FILE *to)
 {
         bool has = true;
 
-        for (size_t i = 0; i < fresh->gap_count; i++) {
-                const struct config_group *g = &fresh->config->group[fresh->gap[i].group];
-                const char *path = g->resource[fresh->gap[i].resource].name;
+        for (size_t i = 0; i < fresh->missing_dir_count; i++) {
+                const struct config_group *g = &fresh->config->group[fresh->missing_dir[i].group];
+                const char *path = g->resource[fresh->missing_dir[i].resource].name;
                 int same = config_find_group(core->config, g->name);
-                if (!cluster_holds(core->brain, g->id) || same < 0 ||
+                if (!cluster_holds_group(core->cluster, g->id) || same < 0 ||
                     config_has_mirror(&core->config->group[same], path))
                         continue;
                 fprintf(to,
@@ -100,10 +100,10 @@ static bool has_directories(const struct core *core, const struct fresh *fresh, 
         return has;
 }
 
-static bool keeps_names(const struct core *core, const struct config *fresh, FILE *to)
+static bool keeps_database_names(const struct core *core, const struct config *fresh, FILE *to)
 {
-        char *names = core_copies_names(core);
-        bool keeps = core_copies_keep_names(names, fresh, to);
+        char *names = core_list_database_names(core);
+        bool keeps = core_validate_database_names(names, fresh, to);
 
         free(names);
         return keeps;
@@ -114,12 +114,13 @@ static bool resources_may_change(const struct core *core, const struct config *f
         char why[512];
 
         if (!engine_refuses_reload(core->engine, fresh, why, sizeof(why)))
-                return core_unfence_may_change(core, fresh, to) && core_detach_allows_reload(core, fresh, to);
+                return core_unfence_allows_reload(core, fresh, to) &&
+                       core_detach_allows_reload(core, fresh, to);
         fprintf(to, "%s\n", why);
         return false;
 }
 
-static struct config *refuse(struct cluster_settings *settings, const char *why, FILE *to)
+static struct config *reject_config(struct cluster_settings *settings, const char *why, FILE *to)
 {
         if (to)
                 fprintf(to, "%s\n", why);
@@ -127,26 +128,27 @@ static struct config *refuse(struct cluster_settings *settings, const char *why,
         return NULL;
 }
 
-struct config *core_put_in_place(struct core *core, struct config *fresh, const span *confirm, FILE *to)
+struct config *core_apply_config(struct core *core, struct config *fresh, const span *confirm, FILE *to)
 {
         struct cluster_settings *settings = malloc(sizeof(*settings));
         struct config *old = core->config;
 
         if (!settings)
-                return refuse(NULL, "out of memory", to);
-        core_held_by(core, "a reload");
-        core_settings_make(fresh, core->self, settings);
-        if (cluster_reconfigure(core->brain, settings) < 0)
-                return refuse(settings,
-                              "a group that is no longer configured is still stopping on this node; try "
-                              "again in a few seconds",
-                              to);
+                return reject_config(NULL, "out of memory", to);
+        core_loop_latency_set_cause(core, "a reload");
+        core_build_cluster_settings(fresh, core->self, settings);
+        if (cluster_reconfigure(core->cluster, settings) < 0)
+                return reject_config(
+                        settings,
+                        "a group that is no longer configured is still stopping on this node; try "
+                        "again in a few seconds",
+                        to);
         free(core->settings);
         core->settings = settings;
         core_problems_suspend(core);
         core->config = fresh;
         if (confirm)
-                core_confirm_note(core, old, *confirm);
+                core_confirm_prepare_rollback(core, old, *confirm);
         if (core_checks_open(core) < 0)
                 log_error(
                         "reload: cannot start haven-checker, so no health checks run on this node; check that haven-checker is installed, and reload again");
@@ -160,40 +162,40 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
                         strerror(-error));
                 abort();
         }
-        core_gate_open(core, old);
+        core_lease_gate_configure(core, old);
         core_addresses_reload(core);
-        core_door_reload(core);
+        core_control_socket_reload(core);
         core_checks_reload(core, old);
         core_health_open(core, old);
         core_unfence_reload(core);
         if (core_watch_reload(core) < 0)
                 abort(); /* Out of memory; the next haven-core reads the new file at startup. */
         core_problems_resume(core);
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
-        core_before_keep(core);
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_TIME});
+        core_saved_config_write(core);
         return old;
 }
 
-static void on_again(uv_timer_t *timer)
+static void on_restart_timer(uv_timer_t *timer)
 {
         struct core *core = timer->data;
 
-        core->exiting = core->succeeded = true;
+        core->exiting = core->has_successor = true;
         uv_stop(core->loop);
 }
 
-void core_again(struct core *core, const char *why)
+void core_schedule_restart(struct core *core, const char *why)
 {
-        if (core->ends)
+        if (core->restart_scheduled)
                 return;
-        core->ends = true;
+        core->restart_scheduled = true;
         log_info("%s; restarting the haven-core process to apply the change (services keep running)", why);
-        uv_timer_start(&core->confirm, on_again, 20, 0);
+        uv_timer_start(&core->confirm_timer, on_restart_timer, 20, 0);
 }
 
 /* Returns how many node indices the new configuration needs. Removed nodes keep their indices, and new nodes
  * get the next free ones. */
-static size_t numbers_needed(const struct core *core, const struct config *fresh)
+static size_t count_node_slots_needed(const struct core *core, const struct config *fresh)
 {
         size_t n = core->config->node_count;
 
@@ -202,24 +204,25 @@ static size_t numbers_needed(const struct core *core, const struct config *fresh
         return n;
 }
 
-static bool arbiter_has_room(struct core *core, const struct config *fresh, FILE *to)
+static bool arbiter_allows_node_change(struct core *core, const struct config *fresh, FILE *to)
 {
-        size_t needed = numbers_needed(core, fresh);
+        size_t needed = count_node_slots_needed(core, fresh);
 
-        if (fresh->arbiter.kind == ARBITER_FENCE) {
+        if (fresh->arbiter.type == ARBITER_FENCE) {
                 fprintf(to,
                         "nodes cannot be changed by a reload while 'arbiter fence' is configured; stop havend on all nodes, install the new file, and start havend again\n");
                 return false;
         }
-        if (fresh->arbiter.kind != ARBITER_DISK || (core->disk && disk_slots(core->disk) >= needed))
+        if (fresh->arbiter.type != ARBITER_DISK ||
+            (core->disk && disk_arbiter_slot_count(core->disk) >= needed))
                 return true;
-        if (!core->disk || disk_slots(core->disk) == 0)
+        if (!core->disk || disk_arbiter_slot_count(core->disk) == 0)
                 fprintf(to,
                         "the arbiter disk has not been opened yet, so it is unknown whether it has slots for the new nodes; check the disk with 'haven status', then reload again\n");
         else
                 fprintf(to,
                         "the arbiter disk has %u node slots, but %zu are needed (removed nodes still occupy their slots); stop havend on all nodes, run 'haven disk init DEVICE --nodes %zu --force', and start havend again\n",
-                        disk_slots(core->disk), needed, needed);
+                        disk_arbiter_slot_count(core->disk), needed, needed);
         return false;
 }
 
@@ -234,17 +237,18 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
                         "this node is not in the new configuration; to remove this node from the cluster, stop havend here instead\n");
                 may = false;
         }
-        may &= arbiter_has_room(core, fresh, to);
-        if (confirm.us || core->before) {
+        may &= arbiter_allows_node_change(core, fresh, to);
+        if (confirm.us || core->rollback_config) {
                 fprintf(to, "adding or removing nodes cannot be reverted automatically; reload without "
                             "--confirm\n");
                 may = false;
         }
         for (size_t i = 0; i < core->config->node_count; i++) {
                 const struct config_node *n = &core->config->node[i];
-                char text[NOTE_TEXT];
+                char text[CLUSTER_TEXT_SIZE];
                 if (n->name[0] == '\0' || config_find_node(fresh, n->name) >= 0 || (int)i == core->self ||
-                    cluster_node(core->brain, (uint8_t)i, instant_now(), text, sizeof(text)) == NODE_OFFLINE)
+                    cluster_node_state(core->cluster, (uint8_t)i, instant_now(), text, sizeof(text)) ==
+                            NODE_OFFLINE)
                         continue;
                 fprintf(to, "cannot remove node %s while it is online; stop havend there first\n", n->name);
                 may = false;
@@ -254,35 +258,35 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
 
 /* Applies a change of the node list by restarting haven-core; with r->check, only tests whether that is
  * possible. Returns a short summary for the response, or NULL if the change is rejected. */
-static const char *change_nodes(struct core *core, const struct config *fresh, span confirm,
-                                const struct report *r)
+static const char *apply_node_changes(struct core *core, const struct config *fresh, span confirm,
+                                      const struct reload_report *r)
 {
         if (!nodes_may_change(core, fresh, confirm, r->to))
                 return NULL;
-        if (r->check) {
+        if (r->dry_run) {
                 fputs("(changes to other settings are not listed together with a change of nodes)\n", r->to);
                 return "";
         }
-        core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded: nodes were added or removed");
-        core_again(core, "the list of nodes has changed");
+        core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded: nodes were added or removed");
+        core_schedule_restart(core, "the list of nodes has changed");
         return "reloaded; the new list of nodes takes effect when all voting nodes have reloaded this file";
 }
 
 /* Returns whether a working link to `node` is the same in the current configuration and in `fresh`. The nodes
  * reload one after the other, and need such a link to stay connected in between. Also returns true if `node`
  * is offline, because there is then no connection to lose. */
-static bool is_heard_meanwhile(const struct core *core, const struct config *fresh, int node)
+static bool keeps_working_link(const struct core *core, const struct config *fresh, int node)
 {
         instant now = instant_now();
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
         span silent;
 
         if (node == core->self || core->config->node[node].name[0] == '\0' ||
-            cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) == NODE_OFFLINE)
+            cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) == NODE_OFFLINE)
                 return true;
         for (int l = 0; l < (int)core->config->link_count; l++)
-                if (config_link_stays(core->config, fresh, l, core->self, node) &&
-                    cluster_link(core->brain, (uint8_t)node, (uint8_t)l, now, &silent) == LINK_UP)
+                if (config_link_is_unchanged(core->config, fresh, l, core->self, node) &&
+                    cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)l, now, &silent) == LINK_UP)
                         return true;
         return false;
 }
@@ -290,19 +294,19 @@ static bool is_heard_meanwhile(const struct core *core, const struct config *fre
 /* Applies a change of the heartbeat links by restarting haven-core, which then opens the new links; with
  * r->check, only tests whether that is possible. Returns a short summary for the response, or NULL if the
  * change is rejected. */
-static const char *change_links(struct core *core, const struct config *fresh, span confirm,
-                                const struct report *r)
+static const char *apply_link_changes(struct core *core, const struct config *fresh, span confirm,
+                                      const struct reload_report *r)
 {
         FILE *to = r->to;
         bool may = true;
 
-        if (confirm.us || core->before) {
+        if (confirm.us || core->rollback_config) {
                 fprintf(to,
                         "heartbeat link changes cannot be reverted automatically; reload without --confirm\n");
                 may = false;
         }
         for (int i = 0; i < (int)core->config->node_count; i++) {
-                if (is_heard_meanwhile(core, fresh, i))
+                if (keeps_working_link(core, fresh, i))
                         continue;
                 fprintf(to,
                         "node %s: this change affects every working link to the node and would disconnect it. Change one address at a time. If the node has only one address, first append a second address on all nodes (see 'reload' in haven(8))\n",
@@ -311,38 +315,38 @@ static const char *change_links(struct core *core, const struct config *fresh, s
         }
         if (!may)
                 return NULL;
-        if (r->check) {
+        if (r->dry_run) {
                 fputs("the heartbeat links change\n", to);
-                config_difference(core->config, fresh, to);
+                config_diff(core->config, fresh, to);
                 return "";
         }
-        core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0,
-                  "reloaded: the heartbeat addresses have changed");
-        core_again(core, "the heartbeat links have changed");
+        core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0,
+                       "reloaded: the heartbeat addresses have changed");
+        core_schedule_restart(core, "the heartbeat links have changed");
         return "reloaded; now reload the other nodes";
 }
 
-int core_number_alike(const struct core *core, struct config *fresh)
+int core_renumber_nodes(const struct core *core, struct config *fresh)
 {
         uint32_t ids[NODES_MAX];
 
         for (size_t i = 0; i < core->config->node_count; i++)
                 ids[i] = core->config->node[i].id;
-        return config_arrange(fresh, ids, core->config->node_count);
+        return config_renumber_nodes(fresh, ids, core->config->node_count);
 }
 
 /* Switches to the keys from the key file: the first key is used for encryption, and all keys are accepted.
  * Returns false if the keys are unchanged. */
-static bool change_keys(struct core *core, const struct keyring *keys, FILE *to)
+static bool apply_key_changes(struct core *core, const struct keyring *keys, FILE *to)
 {
         char text[128];
 
         if (!transport_set_keys(core->transport, keys))
                 return false;
-        core_arbiter_disk_keys(core, keys);
-        core_pill_keys(core, keys);
-        core_copies_keys(core, keys);
-        core_arbiter_witness_keys(core, keys);
+        core_arbiter_disk_set_keys(core, keys);
+        core_pill_set_keys(core, keys);
+        core_replication_set_keys(core, keys);
+        core_arbiter_witness_set_keys(core, keys);
         if (keys->count > 1)
                 snprintf(text, sizeof(text), "now encrypting with key %u; key %u is also accepted",
                          keys->key[0].number, keys->key[1].number);
@@ -350,26 +354,27 @@ static bool change_keys(struct core *core, const struct keyring *keys, FILE *to)
                 snprintf(text, sizeof(text), "now encrypting with key %u; no other key is accepted",
                          keys->key[0].number);
         fprintf(to, "%s\n", text);
-        core_tell(core, "config", CODE_KEYS_CHANGED, "", 0, text);
+        core_log_event(core, "config", CODE_KEYS_CHANGED, "", 0, text);
         return true;
 }
 
 /* Returns whether `node` is online and encrypts with a key that is not in `keys`. Switching to these keys
  * would disconnect the node, and with a weak arbiter, both sides would then elect their own leader. */
-static bool is_left_behind(const struct core *core, int node, const struct keyring *keys)
+static bool would_keys_exclude_node(const struct core *core, int node, const struct keyring *keys)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
-        return node != core->self && !transport_keys_hear(core->transport, node, keys) &&
-               cluster_node(core->brain, (uint8_t)node, instant_now(), text, sizeof(text)) != NODE_OFFLINE;
+        return node != core->self && !transport_keyring_has_peer_key(core->transport, node, keys) &&
+               cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text, sizeof(text)) !=
+                       NODE_OFFLINE;
 }
 
-static bool all_are_heard(const struct core *core, const struct keyring *keys, FILE *to)
+static bool keys_cover_online_nodes(const struct core *core, const struct keyring *keys, FILE *to)
 {
         bool all = true;
 
         for (size_t i = 0; i < core->config->node_count; i++) {
-                if (!is_left_behind(core, (int)i, keys))
+                if (!would_keys_exclude_node(core, (int)i, keys))
                         continue;
                 if (to)
                         fprintf(to,
@@ -382,54 +387,59 @@ static bool all_are_heard(const struct core *core, const struct keyring *keys, F
         return all;
 }
 
-/* The result of replace() if nothing differs. It is compared by address. */
+/* The result of validate_and_apply() if nothing differs. It is compared by address. */
 static const char no_difference[] = "no difference";
 
 /* Validates the new configuration against the running cluster, and applies it unless r->check is set. Returns
  * a short summary for the response, or NULL if the reload is rejected. Takes ownership of fresh->config if
  * that configuration is put into effect. */
-static const char *replace(struct core *core, struct fresh *fresh, span confirm, struct report *r)
+static const char *validate_and_apply(struct core *core, struct loaded_config *fresh, span confirm,
+                                      struct reload_report *r)
 {
-        config_localize(fresh->config, core->options.node);
-        if (!config_reload_possible(core->config, fresh->config, on_mistake, r) ||
-            !keeps_what_runs(core, fresh->config, r->to) || !has_directories(core, fresh, r->to) ||
-            !keeps_names(core, fresh->config, r->to) || !core_locks_leave_room(core, fresh->config, r->to) ||
-            !resources_may_change(core, fresh->config, r->to) || !all_are_heard(core, &fresh->keys, r->to))
+        config_apply_interface_names(fresh->config, core->options.node);
+        if (!config_can_reload(core->config, fresh->config, on_config_error, r) ||
+            !keeps_running_groups(core, fresh->config, r->to) ||
+            !has_mirror_directories(core, fresh, r->to) ||
+            !keeps_database_names(core, fresh->config, r->to) ||
+            !core_locks_allow_reload(core, fresh->config, r->to) ||
+            !resources_may_change(core, fresh->config, r->to) ||
+            !keys_cover_online_nodes(core, &fresh->keys, r->to))
                 return NULL;
         bool same_links = config_links_equal(core->config, fresh->config);
-        if (config_nodes_difference(core->config, fresh->config, r->to)) {
+        if (config_diff_membership(core->config, fresh->config, r->to)) {
                 if (same_links)
-                        return change_nodes(core, fresh->config, confirm, r);
+                        return apply_node_changes(core, fresh->config, confirm, r);
                 fprintf(r->to,
                         "the list of nodes and the heartbeat links cannot change in the same reload; make one change at a time\n");
                 return NULL;
         }
-        if (core_number_alike(core, fresh->config) < 0)
+        if (core_renumber_nodes(core, fresh->config) < 0)
                 return NULL;
         if (!same_links)
-                return change_links(core, fresh->config, confirm, r);
-        bool wrong, differs = config_difference(core->config, fresh->config, r->to) != 0;
-        differs |= core_files_difference(core, fresh, r->to, &wrong);
-        if (r->check)
+                return apply_link_changes(core, fresh->config, confirm, r);
+        bool wrong, differs = config_diff(core->config, fresh->config, r->to) != 0;
+        differs |= core_diff_ldirectord_files(core, fresh, r->to, &wrong);
+        if (r->dry_run)
                 return wrong && !differs ? NULL : "";
-        struct config *old = differs ? core_put_in_place(core, fresh->config, &confirm, r->to) : NULL;
+        struct config *old = differs ? core_apply_config(core, fresh->config, &confirm, r->to) : NULL;
         if (differs && !old)
                 return NULL;
         if (!differs)
                 core_problems_recheck(core);
-        bool others = change_keys(core, &fresh->keys, r->to);
+        bool others = apply_key_changes(core, &fresh->keys, r->to);
         if (!differs)
                 return others ? "no other difference" : wrong ? NULL : no_difference;
         fresh->config = NULL;
-        core_tell(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded");
-        return core_confirm_reloaded(core, old);
+        core_log_event(core, "config", CODE_CONFIG_RELOADED, "", 0, "reloaded");
+        return core_confirm_finish_reload(core, old);
 }
 
 /* Truncates a text that is too long for one response, and appends the number of omitted lines. */
-static void cut(char *text)
+static void truncate_response(char *text)
 {
         const size_t suffix_size = 64;
-        char *end = strlen(text) > ANSWER_MAX ? memrchr(text, '\n', ANSWER_MAX - suffix_size) : NULL;
+        char *end = strlen(text) > RESPONSE_SIZE_MAX ? memrchr(text, '\n', RESPONSE_SIZE_MAX - suffix_size)
+                                                     : NULL;
         size_t more = 0;
 
         if (!end)
@@ -439,7 +449,7 @@ static void cut(char *text)
         snprintf(end + 1, suffix_size, "and %zu more lines\n", more);
 }
 
-static void tell_log(int error, char *text)
+static void log_reload_result(int error, char *text)
 {
         for (char *line; (line = strsep(&text, "\n"));) {
                 if (error)
@@ -449,60 +459,62 @@ static void tell_log(int error, char *text)
         }
 }
 
-static void answer(struct waiting *w, int error, char *text)
+static void finish_request(struct reload_request *w, int error, char *text)
 {
         if (w->reply)
                 api_reply_send(w->reply, error, text);
         else
-                tell_log(error, text);
+                log_reload_result(error, text);
         free(w);
 }
 
-static void read_first(const struct reload *reload)
+static void start_next_load(const struct reload_queue *reload)
 {
         char candidate[PATH_SIZE] = "";
 
-        (void)path_join(reload->core->options.run_dir, PATH_CANDIDATE, candidate);
-        fresh_read(reload->reader, reload->first->check ? candidate : reload->core->config->path);
+        (void)path_join(reload->core->options.run_dir, PATH_CANDIDATE_CONFIG, candidate);
+        config_loader_start(reload->loader, reload->first->dry_run ? candidate : reload->core->config->path);
 }
 
-static void on_later(uv_timer_t *timer)
+static void on_retry_timer(uv_timer_t *timer)
 {
-        const struct reload *reload = timer->data;
+        const struct reload_queue *reload = timer->data;
 
-        if (!reload->core->ends)
-                read_first(reload);
+        if (!reload->core->restart_scheduled)
+                start_next_load(reload);
 }
 
 /* If the new keys seem to disconnect a node, postpones the reload once by three heartbeat intervals and
  * returns true. The file is then read again. The delay helps if that node has just switched to a new key, but
  * has not sent a packet with it yet. */
-static bool put_off(struct reload *reload, const struct fresh *fresh)
+static bool postpone_if_key_mismatch(struct reload_queue *reload, const struct loaded_config *fresh)
 {
         const struct core *core = reload->core;
 
-        if (!fresh->config || reload->first->again || all_are_heard(core, &fresh->keys, NULL))
+        if (!fresh->config || reload->first->is_retry || keys_cover_online_nodes(core, &fresh->keys, NULL))
                 return false;
-        reload->first->again = true;
-        uv_timer_start(&reload->later, on_later, (uint64_t)(3 * core->config->heartbeat.us / 1000 + 1), 0);
+        reload->first->is_retry = true;
+        uv_timer_start(&reload->retry_timer, on_retry_timer,
+                       (uint64_t)(3 * core->config->heartbeat.us / 1000 + 1), 0);
         return true;
 }
 
-static void answer_check(struct core *core, struct waiting *w, struct fresh *fresh)
+static void complete_dry_run(struct core *core, struct reload_request *w, struct loaded_config *fresh)
 {
         char *text = NULL;
         size_t size;
-        struct report r = {.to = open_memstream(&text, &size), .check = true};
+        struct reload_report r = {.to = open_memstream(&text, &size), .dry_run = true};
 
         if (!r.to)
                 abort();
-        fputs(fresh->said, r.to);
-        if (core->before)
+        fputs(fresh->messages, r.to);
+        if (core->rollback_config)
                 fputs("'haven reload --confirm' is waiting for confirmation; run 'haven confirm' on this node first\n",
                       r.to);
-        bool possible = fresh->config && !core->before && replace(core, fresh, w->confirm, &r);
+        bool possible =
+                fresh->config && !core->rollback_config && validate_and_apply(core, fresh, w->confirm, &r);
         fclose(r.to);
-        cut(text);
+        truncate_response(text);
         if (possible)
                 api_reply_object(w->reply, "check",
                                  json_pack("{s:s, s:o}", "difference", text, "resources",
@@ -513,109 +525,111 @@ static void answer_check(struct core *core, struct waiting *w, struct fresh *fre
         free(w);
 }
 
-static void answer_reload(struct reload *reload, struct waiting *w, struct fresh *fresh)
+static void complete_reload(struct reload_queue *reload, struct reload_request *w,
+                            struct loaded_config *fresh)
 {
         const char *end = NULL;
         char *text = NULL, *whole;
         size_t size;
-        struct report r = {.to = open_memstream(&text, &size)};
+        struct reload_report r = {.to = open_memstream(&text, &size)};
 
         if (!r.to)
                 abort();
-        fputs(fresh->said, r.to);
+        fputs(fresh->messages, r.to);
         if (fresh->config)
-                end = replace(reload->core, fresh, w->confirm, &r);
+                end = validate_and_apply(reload->core, fresh, w->confirm, &r);
         else
                 fputs("until the configuration errors above are fixed, havend might fail to start when this machine boots\n",
                       r.to);
         fclose(r.to);
-        cut(text);
+        truncate_response(text);
         if (asprintf(&whole, "%s%s", text,
                      end ? end : "the reload was rejected as a whole, so nothing was changed") == -1)
                 abort();
         if (end == no_difference && w->reply)
-                api_reply_unchanged(w->reply);
-        answer(w, end ? 0 : -EINVAL, whole);
+                api_reply_mark_unchanged(w->reply);
+        finish_request(w, end ? 0 : -EINVAL, whole);
         free(whole);
         free(text);
 }
 
-static void on_read(void *user, struct fresh *fresh)
+static void on_config_loaded(void *user, struct loaded_config *fresh)
 {
-        struct reload *reload = user;
+        struct reload_queue *reload = user;
 
-        if (put_off(reload, fresh))
+        if (postpone_if_key_mismatch(reload, fresh))
                 return;
-        struct waiting *w = reload->first;
+        struct reload_request *w = reload->first;
         reload->first = w->next;
         /* Note now whether another request is waiting. Sending the response can make the client's next
-         * request arrive at once. If the queue is empty, enqueue() starts the read for that request, and it
+         * request arrive at once. If the queue is empty, enqueue_reload() starts the read for that request, and it
          * must not be started again below. */
         bool more = reload->first != NULL;
-        if (w->check)
-                answer_check(reload->core, w, fresh);
+        if (w->dry_run)
+                complete_dry_run(reload->core, w, fresh);
         else
-                answer_reload(reload, w, fresh);
-        if (more && !reload->core->ends)
-                read_first(reload);
+                complete_reload(reload, w, fresh);
+        if (more && !reload->core->restart_scheduled)
+                start_next_load(reload);
 }
 
-static int begin(struct core *core)
+static int create_reload_queue(struct core *core)
 {
-        struct reload *reload = calloc(1, sizeof(*reload));
-        int error = reload ? fresh_reader_new(core->loop, on_read, reload, &reload->reader) : -ENOMEM;
+        struct reload_queue *reload = calloc(1, sizeof(*reload));
+        int error =
+                reload ? config_loader_new(core->loop, on_config_loaded, reload, &reload->loader) : -ENOMEM;
 
         if (error) {
                 free(reload);
                 return error;
         }
-        uv_timer_init(core->loop, &reload->later);
-        reload->later.data = reload;
+        uv_timer_init(core->loop, &reload->retry_timer);
+        reload->retry_timer.data = reload;
         reload->core = core;
         core->reload = reload;
         return 0;
 }
 
-static void enqueue(struct core *core, span confirm, bool check, struct api_reply *reply)
+static void enqueue_reload(struct core *core, span confirm, bool check, struct api_reply *reply)
 {
-        struct waiting *w = calloc(1, sizeof(*w)), **last;
-        int error = core->reload ? 0 : begin(core);
+        struct reload_request *w = calloc(1, sizeof(*w)), **last;
+        int error = core->reload ? 0 : create_reload_queue(core);
         char text[] = "cannot start a thread to read the configuration: out of memory or threads";
 
         if (!w)
                 abort();
-        *w = (struct waiting){.reply = reply, .confirm = confirm, .check = check};
+        *w = (struct reload_request){.reply = reply, .confirm = confirm, .dry_run = check};
         if (error) {
-                answer(w, error, text);
+                finish_request(w, error, text);
                 return;
         }
         for (last = &core->reload->first; *last; last = &(*last)->next)
                 ;
         *last = w;
         if (core->reload->first == w)
-                read_first(core->reload);
+                start_next_load(core->reload);
 }
 
 void core_reload(struct core *core, span confirm, struct api_reply *reply)
 {
-        enqueue(core, confirm, false, reply);
+        enqueue_reload(core, confirm, false, reply);
 }
 
 void core_reload_check(struct core *core, span confirm, struct api_reply *reply)
 {
-        enqueue(core, confirm, true, reply);
+        enqueue_reload(core, confirm, true, reply);
 }
 
 void core_reload_close(struct core *core)
 {
         if (!core->reload)
                 return;
-        uv_timer_stop(&core->reload->later);
-        fresh_reader_free(core->reload->reader);
+        uv_timer_stop(&core->reload->retry_timer);
+        config_loader_free(core->reload->loader);
         while (core->reload->first) {
-                struct waiting *w = core->reload->first;
+                struct reload_request *w = core->reload->first;
                 char text[] = "havend is stopping or restarting; try again in a moment";
                 core->reload->first = w->next;
-                answer(w, -EAGAIN, text);
+                finish_request(w, -EAGAIN, text);
         }
 }

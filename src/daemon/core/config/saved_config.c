@@ -17,10 +17,10 @@
 #include "base/text.h"
 #include "cluster/groups/maintenance.h"
 #include "config/node_overrides.h"
-#include "config/resource_type.h"
 #include "config/output/secret.h"
-#include "state/state_file.h"
+#include "config/resource_type.h"
 #include "resource/engine/resource_ops.h"
+#include "state/state_file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -28,102 +28,104 @@
 #include <string.h>
 #include <unistd.h>
 
-static void on_mistake(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
         log_error("%s:%d: %s", file, line, text);
 }
 
 /* Returns whether the configuration `c` defines the running group `g`, with the `everywhere` setting under
  * which the group was started. That setting is inferred from the shared memory: only a group that runs
- * everywhere needs no lease, and is therefore in the state LEDGER_FREE while it runs. */
-static bool names(const struct config *c, struct ledger_group *g)
+ * everywhere needs no lease, and is therefore in the state SHARED_ENTRY_FREE while it runs. */
+static bool defines_group(const struct config *c, struct shared_group *g)
 {
         for (size_t i = 0; i < c->group_count; i++)
                 if (c->group[i].id == g->group)
-                        return c->group[i].everywhere == (ledger_state(&g->state) == LEDGER_FREE);
+                        return c->group[i].everywhere ==
+                               (shared_entry_get_state(&g->state) == SHARED_ENTRY_FREE);
         return false;
 }
 
-static bool names_what_runs(const struct config *c, struct ledger *l)
+static bool defines_running_groups(const struct config *c, struct shared_state *l)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (l->group[i].group && l->group[i].hold > HOLD_WARM && !names(c, &l->group[i]))
+                if (l->group[i].group && l->group[i].ownership > OWNERSHIP_WARM &&
+                    !defines_group(c, &l->group[i]))
                         return false;
         return true;
 }
 
 /* Loads a saved configuration, with this node's interface names. Returns NULL if the file is invalid. */
-static struct config *load_saved(const struct core *core, const char *path, config_mistake_fn *report)
+static struct config *load_saved_config(const struct core *core, const char *path, config_error_fn *report)
 {
         bool good;
-        struct config *saved = config_load_at_start(path, report, NULL, &good);
+        struct config *saved = config_load_lenient(path, report, NULL, &good);
 
         if (saved)
-                config_localize(saved, core->options.node);
+                config_apply_interface_names(saved, core->options.node);
         return saved;
 }
 
 /* Replaces the configuration with the one saved at `path`. Returns false, and changes nothing, if that file
  * cannot be read or lacks this node or a running group. */
-static bool go_on_with(struct core *core, const char *path)
+static bool switch_to_saved_config(struct core *core, const char *path)
 {
-        struct config *before = load_saved(core, path, on_mistake);
+        struct config *before = load_saved_config(core, path, on_config_error);
         int self = before ? config_find_node(before, core->options.node) : -1;
 
-        if (self < 0 || !names_what_runs(before, core->inherited.ledger)) {
+        if (self < 0 || !defines_running_groups(before, core->inherited.shared)) {
                 config_free(before);
                 return false;
         }
         text_copy(before->path, sizeof(before->path), core->config->path);
         config_free(core->config);
         core->config = before;
-        secret_register(before);
+        secret_register_all(before);
         core->self = self;
         return true;
 }
 
-static void ignore_mistake(void *user, const char *file, int line, const char *text)
+static void ignore_config_error(void *user, const char *file, int line, const char *text)
 {
 }
 
 static bool is_changed_in_maintenance(const struct core *core, const char *path)
 {
-        char text[STATE_TEXT];
-        struct state s;
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
 
         if (state_load(core->options.state_dir, &s, text) != 0 ||
-            !(s.document.maintenance || maintenance_any(&s.document)))
+            !(s.document.maintenance || maintenance_any_active(&s.document)))
                 return false;
-        struct config *before = load_saved(core, path, ignore_mistake);
+        struct config *before = load_saved_config(core, path, ignore_config_error);
         int self = before ? config_find_node(before, core->options.node) : -1;
-        bool changed = self >= 0 && engine_changed_group(before, self, core->config);
+        bool changed = self >= 0 && engine_find_changed_group(before, self, core->config);
 
         config_free(before);
         return changed;
 }
 
-static bool is_or_was_on(const struct document *d, const struct assignment *a, uint32_t node_id)
+static bool may_still_run_on_node(const struct document *d, const struct assignment *a, uint32_t node_id)
 {
         bool found = (a->owner != NODE_NONE && d->member[a->owner].name == node_id) ||
                      (a->from != NODE_NONE && d->member[a->from].name == node_id);
 
-        for (uint8_t i = 0; i < a->debt_count; i++)
-                found |= d->member[a->debt[i].node].name == node_id;
+        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
+                found |= d->member[a->unconfirmed[i].node].name == node_id;
         return found;
 }
 
 static bool has_resource(const struct config_group *g, const struct config_resource *r)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (resource_config_is(&g->resource[i], r) &&
-                    strcmp(config_copy_path(&g->resource[i]), config_copy_path(r)) == 0)
+                if (resource_configs_compatible(&g->resource[i], r) &&
+                    strcmp(config_replicated_path(&g->resource[i]), config_replicated_path(r)) == 0)
                         return true;
         return false;
 }
 
 /* Returns whether a haven-core with `config` could stop everything that runs as the group `old`. Virtual IPs
  * need not be in `config`, because they expire with the lease. */
-static bool can_stop(const struct config *config, const struct config_group *old)
+static bool can_stop_group(const struct config *config, const struct config_group *old)
 {
         int g = config_find_group(config, old->name);
 
@@ -134,10 +136,10 @@ static bool can_stop(const struct config *config, const struct config_group *old
         return g >= 0;
 }
 
-static bool runs_here(const struct ledger *l, uint32_t group_id)
+static bool is_running_locally(const struct shared_state *l, uint32_t group_id)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
-                if (l->group[i].group == group_id && l->group[i].hold > HOLD_WARM)
+                if (l->group[i].group == group_id && l->group[i].ownership > OWNERSHIP_WARM)
                         return true;
         return false;
 }
@@ -146,75 +148,76 @@ static bool runs_here(const struct ledger *l, uint32_t group_id)
  * left running. This haven-core would never stop that resource, but would report the group as released and
  * keep the watchdog from resetting the machine (rule 15). After a crash of havend, the shared memory is new,
  * so only the persistent state shows what may run. `path` does not exist after a reboot or a clean shutdown. */
-static bool lacks_leftover_data(const struct core *core, const char *path)
+static bool omits_leftover_data_group(const struct core *core, const char *path)
 {
-        char text[STATE_TEXT];
-        struct state s;
-        const struct ledger *l = core->inherited.ledger;
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
+        const struct shared_state *l = core->inherited.shared;
         bool lacks = false, first = l->core <= 1;
 
         if (access(path, F_OK) == -1 || (first && state_load(core->options.state_dir, &s, text) != 0))
                 return false;
-        struct config *before = load_saved(core, path, ignore_mistake);
+        struct config *before = load_saved_config(core, path, ignore_config_error);
         for (size_t i = 0; before && i < before->group_count; i++) {
                 const struct config_group *g = &before->group[i];
-                if (g->exclusive != EXCLUSIVE_DATA || can_stop(core->config, g))
+                if (g->exclusive != EXCLUSIVE_DATA || can_stop_group(core->config, g))
                         continue;
-                const struct assignment *a = first ? document_group_const(&s.document, g->id) : NULL;
-                lacks |= a ? is_or_was_on(&s.document, a, core->config->node[core->self].id)
-                           : runs_here(l, g->id);
+                const struct assignment *a = first ? document_find_group_const(&s.document, g->id) : NULL;
+                lacks |= a ? may_still_run_on_node(&s.document, a, core->config->node[core->self].id)
+                           : is_running_locally(l, g->id);
         }
         config_free(before);
         return lacks;
 }
 
-void core_before_choose(struct core *core)
+void core_select_startup_config(struct core *core)
 {
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
         char path[PATH_SIZE];
 
         if (l->core <= 1) {
-                if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
-                    lacks_leftover_data(core, path))
-                        core->file_refused = go_on_with(core, path);
+                if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
+                    omits_leftover_data_group(core, path))
+                        core->file_refused = switch_to_saved_config(core, path);
                 return;
         }
-        if (core_confirm_is_over(core, path) && go_on_with(core, path)) {
-                core->taken_back = true;
+        if (core_confirm_has_expired(core, path) && switch_to_saved_config(core, path)) {
+                core->reload_reverted = true;
                 return;
         }
         /* If the saved configuration does not match the running groups either, the configuration file stays
          * in effect. The supervisor then stops the unknown groups when the lease expires. */
-        if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
-            (!names_what_runs(core->config, l) || is_changed_in_maintenance(core, path) ||
-             lacks_leftover_data(core, path)))
-                core->file_refused = go_on_with(core, path);
+        if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0 &&
+            (!defines_running_groups(core->config, l) || is_changed_in_maintenance(core, path) ||
+             omits_leftover_data_group(core, path)))
+                core->file_refused = switch_to_saved_config(core, path);
 }
 
-void core_before_keep(struct core *core)
+void core_saved_config_write(struct core *core)
 {
-        char path[PATH_SIZE], *text = config_text_as_meant(core->config);
-        int error = path_join(core->options.run_dir, PATH_RUNNING, path);
+        char path[PATH_SIZE], *text = config_round_trip_text(core->config);
+        int error = path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path);
 
         if (!error)
                 error = file_replace(path, text, strlen(text), 0600);
         free(text);
         if (error)
-                log_warning("cannot write %s/%s: %s", core->options.run_dir, PATH_RUNNING, strerror(-error));
+                log_warning("cannot write %s/%s: %s", core->options.run_dir, PATH_RUNNING_CONFIG,
+                            strerror(-error));
 }
 
-void core_before_forget(const struct core *core)
+void core_saved_config_remove(const struct core *core)
 {
         char path[PATH_SIZE];
 
-        if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0)
+        if (path_join(core->options.run_dir, PATH_RUNNING_CONFIG, path) == 0)
                 unlink(path);
         /* Without its deadline, an unconfirmed `haven apply` is rolled back as soon as havend starts. */
         if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0)
                 unlink(path);
 }
 
-void core_before_tell(struct core *core)
+void core_log_config_fallback(struct core *core)
 {
         char text[2 * PATH_SIZE];
 
@@ -225,5 +228,5 @@ void core_before_tell(struct core *core)
                 text, sizeof(text),
                 "the previous configuration stays in effect, because %s removes a running group or makes another change that cannot be applied now; run 'haven reload' to see which group is affected and what to do",
                 core->config->path);
-        core_tell(core, "config", CODE_CONFIG_REJECTED, "", ALERT_BLOCKED, text);
+        core_log_event(core, "config", CODE_CONFIG_REJECTED, "", ALERT_BLOCKED, text);
 }

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-static void make_fence(const struct config_fence *f, struct cluster_settings *s)
+static void add_fence_settings(const struct config_fence *f, struct cluster_settings *s)
 {
         for (size_t i = 0; i < f->node_count; i++) {
                 s->fenceable |= 1ULL << f->node[i];
@@ -14,31 +14,31 @@ static void make_fence(const struct config_fence *f, struct cluster_settings *s)
         }
 }
 
-void core_settings_make(const struct config *config, int self, struct cluster_settings *ret_settings)
+void core_build_cluster_settings(const struct config *config, int self, struct cluster_settings *ret_settings)
 {
         struct cluster_settings *s = ret_settings;
 
         memset(s, 0, sizeof(*s));
         s->self = (uint8_t)self;
-        settings_groups(config, s);
+        config_to_cluster_settings(config, s);
         s->link_count = (uint8_t)config->link_count;
         s->timing = timing_derive(config->heartbeat, config->dead);
-        s->pace_round = config->pace || config->no_times ? PACE_ROUND : SPAN_ZERO;
-        s->pace_unasked = config->no_times;
-        s->pace_least = config_dead_least(config);
-        s->pace_least_is_set = config->dead_least.us > 0;
+        s->tuning_round = config->auto_tuning || config->timing_unset ? TUNING_ROUND_LENGTH : SPAN_ZERO;
+        s->tuning_by_default = config->timing_unset;
+        s->tuning_min_dead = config_min_failure_timeout(config);
+        s->tuning_min_is_set = config->dead_least.us > 0;
         s->warn = config->warn;
         s->start_wait = config->start_wait;
         s->ungated_wait = config->ungated_wait;
         s->members = config->members_digest;
         s->config = config->digest;
         s->arbiter_id = config->arbiter_digest;
-        s->arbiter = config->arbiter.kind == ARBITER_MAJORITY       ? CLUSTER_ARBITER_ABSENT
-                     : arbiter_kind_is_strong(config->arbiter.kind) ? CLUSTER_ARBITER_STRONG
-                                                                    : CLUSTER_ARBITER_WEAK;
-        s->arbiter_forgets = config->arbiter.kind == ARBITER_FENCE;
-        if (config->arbiter.kind == ARBITER_DISK)
-                s->arbiter_dead = config_disk_dead(config);
+        s->arbiter = config->arbiter.type == ARBITER_MAJORITY         ? CLUSTER_ARBITER_ABSENT
+                     : config_arbiter_is_strong(config->arbiter.type) ? CLUSTER_ARBITER_STRONG
+                                                                      : CLUSTER_ARBITER_WEAK;
+        s->arbiter_stateless = config->arbiter.type == ARBITER_FENCE;
+        if (config->arbiter.type == ARBITER_DISK)
+                s->arbiter_dead = config_disk_lease_time(config);
         for (size_t i = 0; i < config->fence_count; i++)
-                make_fence(&config->fence[i], s);
+                add_fence_settings(&config->fence[i], s);
 }

@@ -8,10 +8,10 @@
 #include "config/resource_type.h"
 #include "config/schema/schema.h"
 #include "daemon/core/config/admin.h"
+#include "daemon/core/control/command_effect.h"
 #include "daemon/core/control/database.h"
 #include "daemon/core/control/detach.h"
 #include "daemon/core/group/maintenance.h"
-#include "daemon/core/control/command_effect.h"
 #include "daemon/core/problems/problems.h"
 
 #include <assert.h>
@@ -19,34 +19,34 @@
 #include <stdio.h>
 #include <string.h>
 
-static enum order_kind maintenance_order_of(const struct request *r)
+static enum cluster_command_type maintenance_command_type(const struct request *r)
 {
         if (r->group[0])
-                return r->on ? ORDER_GROUP_MAINTENANCE_ON : ORDER_GROUP_MAINTENANCE_OFF;
+                return r->on ? COMMAND_GROUP_MAINTENANCE_ON : COMMAND_GROUP_MAINTENANCE_OFF;
         if (r->node[0])
-                return r->on ? ORDER_NODE_MAINTENANCE_ON : ORDER_NODE_MAINTENANCE_OFF;
-        return r->on ? ORDER_MAINTENANCE_ON : ORDER_MAINTENANCE_OFF;
+                return r->on ? COMMAND_NODE_MAINTENANCE_ON : COMMAND_NODE_MAINTENANCE_OFF;
+        return r->on ? COMMAND_MAINTENANCE_ON : COMMAND_MAINTENANCE_OFF;
 }
 
-static enum order_kind order_of(const struct request *r)
+static enum cluster_command_type command_type_for_request(const struct request *r)
 {
-        switch (r->kind) {
-        case REQUEST_MOVE: return r->accept_loss ? ORDER_ACCEPT : ORDER_MOVE;
-        case REQUEST_STOP: return ORDER_STOP;
-        case REQUEST_START: return ORDER_START;
+        switch (r->type) {
+        case REQUEST_MOVE: return r->accept_loss ? COMMAND_ACCEPT_LOSS : COMMAND_MOVE;
+        case REQUEST_STOP: return COMMAND_STOP;
+        case REQUEST_START: return COMMAND_START;
         case REQUEST_CLEAR:
-        case REQUEST_UNLOCK: return ORDER_CLEAR;
-        case REQUEST_STANDBY: return ORDER_STANDBY;
-        case REQUEST_ONLINE: return ORDER_ONLINE;
-        case REQUEST_MAINTENANCE: return maintenance_order_of(r);
-        case REQUEST_FENCE: return ORDER_FENCE;
-        case REQUEST_CONFIRM_OFF: return ORDER_CONFIRM_OFF;
-        default: return ORDER_NONE;
+        case REQUEST_UNLOCK: return COMMAND_CLEAR;
+        case REQUEST_STANDBY: return COMMAND_STANDBY;
+        case REQUEST_ONLINE: return COMMAND_ONLINE;
+        case REQUEST_MAINTENANCE: return maintenance_command_type(r);
+        case REQUEST_FENCE: return COMMAND_FENCE;
+        case REQUEST_CONFIRM_OFF: return COMMAND_CONFIRM_OFF;
+        default: return COMMAND_NONE;
         }
 }
 
-static void say_unknown(const struct core *core, const char *what, const char *name, const char *meant,
-                        char *text, size_t size)
+static void format_unknown_name(const struct core *core, const char *what, const char *name,
+                                const char *meant, char *text, size_t size)
 {
         snprintf(text, size, "there is no %s '%s' in %s%s%s%s", what, name, core->config->path,
                  meant ? ": did you mean " : "", meant ? meant : "", meant ? "?" : "");
@@ -61,7 +61,8 @@ int core_find_group(const struct core *core, const char *name, char *text, size_
                 return group;
         for (size_t i = 0; i < core->config->group_count; i++)
                 known[i] = core->config->group[i].name;
-        say_unknown(core, "group", name, nearest(name, known, core->config->group_count), text, size);
+        format_unknown_name(core, "group", name,
+                            config_suggest_spelling(name, known, core->config->group_count), text, size);
         return -ENOENT;
 }
 
@@ -75,9 +76,11 @@ int core_find_node(const struct core *core, const char *name, char *text, size_t
         for (size_t i = 0; i < core->config->node_count; i++)
                 known[i] = core->config->node[i].name;
         /* The operator may have typed the host name with its domain. */
-        int host = config_find_host(core->config, name);
-        say_unknown(core, "node", name,
-                    host >= 0 ? known[host] : nearest(name, known, core->config->node_count), text, size);
+        int host = config_find_node_by_hostname(core->config, name);
+        format_unknown_name(core, "node", name,
+                            host >= 0 ? known[host]
+                                      : config_suggest_spelling(name, known, core->config->node_count),
+                            text, size);
         return -ENOENT;
 }
 
@@ -111,19 +114,21 @@ static int find_node(const struct core *core, const struct request *c, char *tex
         const struct config *config = core->config;
         int node = core_find_node(core, c->node, text, size);
 
-        for (size_t i = 0; node < 0 && c->kind == REQUEST_CONFIRM_OFF && i < config->node_count; i++)
-                if (!config->node[i].name[0] && config->node[i].id == text_id(c->node))
+        for (size_t i = 0; node < 0 && c->type == REQUEST_CONFIRM_OFF && i < config->node_count; i++)
+                if (!config->node[i].name[0] && config->node[i].id == text_hash(c->node))
                         node = (int)i;
         return node;
 }
 
-static bool fill(struct core *core, const struct request *c, struct order *o, char *text, size_t size)
+static bool build_command(struct core *core, const struct request *c, struct cluster_command *o, char *text,
+                          size_t size)
 {
         char lock[NAME_SIZE + 1];
 
-        if (c->kind == REQUEST_UNLOCK) {
-                snprintf(lock, sizeof(lock), "%c%s", LOCK_MARK, c->group);
-                *o = (struct order){.kind = order_of(c), .group = text_id(lock), .node = NODE_NONE};
+        if (c->type == REQUEST_UNLOCK) {
+                snprintf(lock, sizeof(lock), "%c%s", LOCK_NAME_PREFIX, c->group);
+                *o = (struct cluster_command){
+                        .type = command_type_for_request(c), .group = text_hash(lock), .node = NODE_NONE};
                 return true;
         }
         int group = c->group[0] ? core_find_group(core, c->group, text, size) : -1;
@@ -132,95 +137,96 @@ static bool fill(struct core *core, const struct request *c, struct order *o, ch
         int node = c->node[0] ? find_node(core, c, text, size) : -1;
         if (c->node[0] && node < 0)
                 return false;
-        o->kind = order_of(c);
+        o->type = command_type_for_request(c);
         o->group = group < 0 ? 0 : core->config->group[group].id;
         o->node = node < 0 ? NODE_NONE : (uint8_t)node;
-        o->lasts = c->lasts;
+        o->duration = c->duration;
         if (group < 0 || !c->resource[0])
                 return true;
         int resource = core_find_resource(core, group, c->resource, text, size);
         if (resource < 0)
                 return false;
-        o->resource = text_id(c->resource);
+        o->resource = text_hash(c->resource);
         const struct config_resource *r = &core->config->group[group].resource[resource];
         text_format(text, size,
                     "%s %s cannot be in maintenance by itself; use 'haven maintenance group %s on'",
-                    resource_kind_name(r->kind), r->name, c->group);
+                    config_resource_type_name(r->kind), r->name, c->group);
         return core_resource_is_separable(r);
 }
 
 /* Returns true, with a message in `text`, for `haven start` on a failed group. That command only cancels
  * `haven stop`, so it cannot start a group that has failed. */
-static bool start_is_futile(const struct core *core, const struct request *c, char *text, size_t size)
+static bool is_start_of_failed_group(const struct core *core, const struct request *c, char *text,
+                                     size_t size)
 {
         int group = config_find_group(core->config, c->group);
         struct state_reason reason;
 
-        if (c->kind != REQUEST_START || group < 0 || core->config->group[group].everywhere ||
-            cluster_group_status(core->brain, (uint8_t)group, instant_now(), &reason) != GROUP_FAILED ||
+        if (c->type != REQUEST_START || group < 0 || core->config->group[group].everywhere ||
+            cluster_group_status(core->cluster, (uint8_t)group, instant_now(), &reason) != GROUP_FAILED ||
             reason.code != CODE_MARKED_FAILED)
                 return false;
         text_format(text, size, "cannot start %s: it %s", c->group, reason.text);
         return true;
 }
 
-static void give_order(struct core *core, const struct request *c, struct api_reply *reply)
+static void submit_command(struct core *core, const struct request *c, struct api_reply *reply)
 {
-        struct order o = {0};
+        struct cluster_command o = {0};
         char text[320];
 
-        if (!fill(core, c, &o, text, sizeof(text))) {
+        if (!build_command(core, c, &o, text, sizeof(text))) {
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
         /* Tell the client if the command changes nothing. This can be determined only while this node has a
          * lease, because its copy of the replicated state may otherwise be outdated. */
-        if (cluster_has_lease(core->brain, instant_now()) &&
-            order_is_in_effect(cluster_document(core->brain), &o)) {
-                if (start_is_futile(core, c, text, sizeof(text))) {
-                        api_reply_refuse(reply, API_ERROR_NOT_ELIGIBLE, text);
+        if (cluster_has_lease(core->cluster, instant_now()) &&
+            core_command_is_noop(cluster_document(core->cluster), &o)) {
+                if (is_start_of_failed_group(core, c, text, sizeof(text))) {
+                        api_reply_error(reply, API_ERROR_NOT_ELIGIBLE, text);
                         return;
                 }
-                api_reply_unchanged(reply);
+                api_reply_mark_unchanged(reply);
         }
-        for (size_t i = 0; i < CORE_ORDERS_MAX; i++) {
-                if (core->order[i].id)
+        for (size_t i = 0; i < CORE_COMMANDS_MAX; i++) {
+                if (core->pending[i].id)
                         continue;
-                o.id = ++core->next_order;
-                core->order[i] = (struct core_order){.id = o.id, .reply = reply, .command = *c};
-                core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_ORDER, .order = o});
+                o.id = ++core->next_command_id;
+                core->pending[i] = (struct core_pending_command){.id = o.id, .reply = reply, .command = *c};
+                core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_COMMAND, .command = o});
                 return;
         }
-        api_reply_send(reply, -EBUSY, order_error_text(ORDER_BUSY));
+        api_reply_send(reply, -EBUSY, cluster_command_error_text(COMMAND_ERR_BUSY));
 }
 
 /* Records in the event log which user gave an irreversible command, such as `haven fence`. `action` is the
  * text that follows the user's name. Each such command is recorded before it is carried out, and thus whether
  * or not it succeeds. `haven confirm-off` gets a second entry when it has succeeded. */
-static void tell_who(struct core *core, const struct request *c, const char *action)
+static void log_command_user(struct core *core, const struct request *c, const char *action)
 {
         char text[160];
 
         text_format(text, sizeof(text), "%s %s", c->text[0] ? c->text : "an unknown user", action);
-        core_tell(core, "order", CODE_COMMAND_RECEIVED, c->node, 0, text);
+        core_log_event(core, "order", CODE_COMMAND_RECEIVED, c->node, 0, text);
 }
 
-void core_command(void *user, const struct request *c, struct api_reply *reply)
+void core_handle_command(void *user, const struct request *c, struct api_reply *reply)
 {
         struct core *core = user;
         int error;
 
-        switch (c->kind) {
-        case REQUEST_RELOAD: core_reload(core, c->lasts, reply); break;
+        switch (c->type) {
+        case REQUEST_RELOAD: core_reload(core, c->duration, reply); break;
         case REQUEST_RESTART:
                 if (c->group[0])
                         core_restart_resource(core, c, reply);
                 else
-                        core_restart(core, reply);
+                        core_restart_daemon(core, reply);
                 break;
-        case REQUEST_DETACH: core_detach(core, reply); break;
+        case REQUEST_DETACH: core_detach_command(core, reply); break;
         case REQUEST_CONFIRM:
-                error = core_confirm(core);
+                error = core_confirm_reload(core);
                 api_reply_send(
                         reply, error,
                         error ? "no reload is waiting for confirmation; 'haven confirm' is needed only after 'haven reload --confirm'"
@@ -228,17 +234,17 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
                 break;
         case REQUEST_FENCE:
         case REQUEST_CONFIRM_OFF:
-                tell_who(core, c,
-                         c->kind == REQUEST_FENCE
-                                 ? "requested that the node be fenced"
-                                 : "ran 'haven confirm-off' to declare that the node is powered off");
-                if (c->kind == REQUEST_CONFIRM_OFF && config_find_node(core->config, c->node) >= 0)
-                        core_arbiter_confirmed(core, config_find_node(core->config, c->node));
-                give_order(core, c, reply);
+                log_command_user(core, c,
+                                 c->type == REQUEST_FENCE
+                                         ? "requested that the node be fenced"
+                                         : "ran 'haven confirm-off' to declare that the node is powered off");
+                if (c->type == REQUEST_CONFIRM_OFF && config_find_node(core->config, c->node) >= 0)
+                        core_arbiter_on_confirm_off(core, config_find_node(core->config, c->node));
+                submit_command(core, c, reply);
                 break;
         case REQUEST_CLEAR:
                 core_problems_recheck(core);
-                give_order(core, c, reply);
+                submit_command(core, c, reply);
                 break;
         case REQUEST_MOVE:
         case REQUEST_STOP:
@@ -246,40 +252,41 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
         case REQUEST_UNLOCK:
         case REQUEST_STANDBY:
         case REQUEST_ONLINE:
-        case REQUEST_MAINTENANCE: give_order(core, c, reply); break;
+        case REQUEST_MAINTENANCE: submit_command(core, c, reply); break;
         case REQUEST_ACK:
         case REQUEST_SILENCE:
         case REQUEST_DISABLE:
-        case REQUEST_ENABLE: core_watch_order(core, c, reply); break;
+        case REQUEST_ENABLE: core_watch_command(core, c, reply); break;
         case REQUEST_DATABASE: core_database_command(core, c, reply); break;
         case REQUEST_ADMIN: core_admin_command(core, c, reply); break;
-        case REQUEST_DRILL: core_drill(core, c, reply); break;
+        case REQUEST_DRILL: core_drill_command(core, c, reply); break;
         case REQUEST_DRAIN:
-        case REQUEST_UNDRAIN: core_drain(core, c, reply); break;
+        case REQUEST_UNDRAIN: core_drain_command(core, c, reply); break;
         default: assert(!"a question is not an order"); /* api/api.c answers the read-only requests. */
         }
 }
 
-static bool has_place(const struct core *core, const struct config_group *g)
+static bool has_online_node(const struct core *core, const struct config_group *g)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         for (size_t i = 0; i < g->node_count; i++)
-                if (cluster_node(core->brain, (uint8_t)g->node[i], instant_now(), text, sizeof(text)) ==
-                    NODE_ONLINE)
+                if (cluster_node_state(core->cluster, (uint8_t)g->node[i], instant_now(), text,
+                                       sizeof(text)) == NODE_ONLINE)
                         return true;
         return false;
 }
 
 /* Returns the first group on the node that is suspended by maintenance and is not stopped, or -1. */
-static int suspended_on(const struct core *core, int node)
+static int find_suspended_on_node(const struct core *core, int node)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
 
-        for (uint64_t left = maintenance_suspended(core->settings, d); left && node >= 0; left &= left - 1) {
+        for (uint64_t left = maintenance_suspended_groups(core->settings, d); left && node >= 0;
+             left &= left - 1) {
                 int group = __builtin_ctzll(left);
-                if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)node, instant_now()) !=
-                    GROUP_STOPPED)
+                if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node,
+                                                instant_now()) != GROUP_STOPPED)
                         return group;
         }
         return -1;
@@ -287,10 +294,10 @@ static int suspended_on(const struct core *core, int node)
 
 /* Returns the first group that `haven stop` would have to stop but that is suspended by maintenance, or -1.
  * The result is `group` itself or a group that depends on it. */
-static int suspended_dependent(const struct core *core, int group)
+static int find_suspended_dependent(const struct core *core, int group)
 {
         const struct cluster_settings *s = core->settings;
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
         uint64_t stopping = 1ULL << group, before = 0;
 
         while (stopping != before) {
@@ -298,25 +305,26 @@ static int suspended_dependent(const struct core *core, int group)
                 for (uint8_t g = 0; g < s->group_count; g++)
                         stopping |= (uint64_t)((s->group[g].after & before) != 0) << g;
         }
-        for (uint64_t left = stopping & maintenance_suspended(s, d); left; left &= left - 1)
-                if (!maintenance_never_managed(&s->group[__builtin_ctzll(left)], d))
+        for (uint64_t left = stopping & maintenance_suspended_groups(s, d); left; left &= left - 1)
+                if (!maintenance_was_never_managed(&s->group[__builtin_ctzll(left)], d))
                         return __builtin_ctzll(left);
         return -1;
 }
 
 /* Returns the response to a command that was recorded but has no effect yet because of maintenance. Returns
  * NULL for any other command. */
-static const char *deferred_text(const struct core *core, const struct request *c, char *text, size_t size)
+static const char *format_deferred_response(const struct core *core, const struct request *c, char *text,
+                                            size_t size)
 {
         int group = config_find_group(core->config, c->group);
-        char why[NOTE_TEXT];
+        char why[CLUSTER_TEXT_SIZE];
 
-        if (c->kind == REQUEST_STANDBY)
-                group = suspended_on(core, config_find_node(core->config, c->node));
-        else if (c->kind == REQUEST_STOP && group >= 0)
-                group = suspended_dependent(core, group);
-        else if (c->kind != REQUEST_START && c->kind != REQUEST_CLEAR &&
-                 (c->kind != REQUEST_MAINTENANCE || c->on))
+        if (c->type == REQUEST_STANDBY)
+                group = find_suspended_on_node(core, config_find_node(core->config, c->node));
+        else if (c->type == REQUEST_STOP && group >= 0)
+                group = find_suspended_dependent(core, group);
+        else if (c->type != REQUEST_START && c->type != REQUEST_CLEAR &&
+                 (c->type != REQUEST_MAINTENANCE || c->on))
                 return NULL;
         if (group < 0 || !core_maintenance_explain(core, group, why, sizeof(why)))
                 return NULL;
@@ -324,13 +332,13 @@ static const char *deferred_text(const struct core *core, const struct request *
         return text;
 }
 
-static const char *refused_maintenance_text(const struct request *c, enum order_error error, char *text,
+static const char *refused_maintenance_text(const struct request *c, enum command_error error, char *text,
                                             size_t size)
 {
-        if (error == ORDER_EARLIER)
+        if (error == COMMAND_ERR_OLD_RELEASE)
                 return "when maintenance of a single group, resource or node is first used, all nodes must be online and run a release that supports it; start or upgrade the other nodes, or use 'haven maintenance on' for the whole cluster";
-        if (error != ORDER_NOT_POSSIBLE)
-                return order_error_text(error);
+        if (error != COMMAND_ERR_NOT_POSSIBLE)
+                return cluster_command_error_text(error);
         text_format(
                 text, size,
                 "group %s or another of its resources is in maintenance; to work on several resources, use 'haven maintenance group %s on', and end it with 'haven maintenance group %s off'",
@@ -340,14 +348,14 @@ static const char *refused_maintenance_text(const struct request *c, enum order_
 
 /* Returns the response to `haven standby`, which names the groups that have no online node left. The operator
  * may not have intended to stop these groups. */
-static const char *standby_text(const struct core *core, char *text, size_t size)
+static const char *format_standby_response(const struct core *core, char *text, size_t size)
 {
         const char *before = "done; no online node is left to run ";
         size_t used = 0;
 
-        text_copy(text, size, order_error_text(ORDER_DONE));
+        text_copy(text, size, cluster_command_error_text(COMMAND_OK));
         for (size_t i = 0; i < core->config->group_count; i++)
-                if (!has_place(core, &core->config->group[i])) {
+                if (!has_online_node(core, &core->config->group[i])) {
                         used += text_format(text + used, size - used, "%s%s", before,
                                             core->config->group[i].name);
                         before = ", ";
@@ -359,10 +367,10 @@ static const char *refused_move_text(const struct core *core, const struct reque
                                      size_t size)
 {
         int group = config_find_group(core->config, c->group), node = config_find_node(core->config, c->node);
-        char why[NOTE_TEXT];
-        enum code code = group < 0 || node < 0 ? CODE_ELIGIBLE
-                                               : cluster_eligibility(core->brain, (uint8_t)group,
-                                                                     (uint8_t)node, why, sizeof(why));
+        char why[CLUSTER_TEXT_SIZE];
+        enum reason_code code = group < 0 || node < 0 ? CODE_ELIGIBLE
+                                                      : cluster_eligibility(core->cluster, (uint8_t)group,
+                                                                            (uint8_t)node, why, sizeof(why));
 
         if (group >= 0 && core_maintenance_explain(core, group, why, sizeof(why)))
                 text_format(text, size, "cannot move the group: %s", why);
@@ -386,23 +394,23 @@ static const char *refused_move_text(const struct core *core, const struct reque
 
 /* Returns the response to a completed command. The response to `haven clear` points out that the command may
  * move a healthy group. */
-static const char *order_text(const struct core *core, const struct request *c, enum order_error error,
-                              char *text, size_t size)
+static const char *format_command_response(const struct core *core, const struct request *c,
+                                           enum command_error error, char *text, size_t size)
 {
-        if (error == ORDER_DONE && deferred_text(core, c, text, size))
+        if (error == COMMAND_OK && format_deferred_response(core, c, text, size))
                 return text;
-        if (c->kind == REQUEST_MAINTENANCE && error != ORDER_DONE)
+        if (c->type == REQUEST_MAINTENANCE && error != COMMAND_OK)
                 return refused_maintenance_text(c, error, text, size);
-        if (c->kind == REQUEST_STANDBY && error == ORDER_DONE)
-                return standby_text(core, text, size);
-        if (c->kind == REQUEST_MOVE && error == ORDER_NOT_POSSIBLE)
+        if (c->type == REQUEST_STANDBY && error == COMMAND_OK)
+                return format_standby_response(core, text, size);
+        if (c->type == REQUEST_MOVE && error == COMMAND_ERR_NOT_POSSIBLE)
                 return refused_move_text(core, c, text, size);
-        if (c->kind == REQUEST_UNLOCK && error == ORDER_UNKNOWN)
-                return order_error_text(ORDER_FREE);
-        if (c->kind == REQUEST_UNLOCK && error == ORDER_DONE)
+        if (c->type == REQUEST_UNLOCK && error == COMMAND_ERR_UNKNOWN_TARGET)
+                return cluster_command_error_text(COMMAND_ERR_LOCK_NOT_HELD);
+        if (c->type == REQUEST_UNLOCK && error == COMMAND_OK)
                 return "done: the program that holds the lock was asked to exit";
-        if (error != ORDER_DONE || c->kind != REQUEST_CLEAR)
-                return order_error_text(error);
+        if (error != COMMAND_OK || c->type != REQUEST_CLEAR)
+                return cluster_command_error_text(error);
         int group = config_find_group(core->config, c->group);
         bool everywhere = group >= 0 && core->config->group[group].everywhere;
         snprintf(text, size, "done: the failure records are cleared, so %s can run on all its nodes again%s",
@@ -410,43 +418,44 @@ static const char *order_text(const struct core *core, const struct request *c, 
         return text;
 }
 
-static enum api_error error_code(const struct request *c, enum order_error error)
+static enum api_error to_api_error(const struct request *c, enum command_error error)
 {
         switch (error) {
-        case ORDER_DONE: return API_ERROR_NONE;
-        case ORDER_NO_LEADER: return API_ERROR_NO_LEADER;
-        case ORDER_UNKNOWN: return c->kind == REQUEST_UNLOCK ? API_ERROR_LOCK_NOT_HELD : API_ERROR_NOT_FOUND;
-        case ORDER_NOT_POSSIBLE: return API_ERROR_NOT_ELIGIBLE;
-        case ORDER_BUSY: return API_ERROR_BUSY;
-        case ORDER_ALIVE: return API_ERROR_NODE_ALIVE;
-        case ORDER_NO_DEVICE: return API_ERROR_NO_FENCE_DEVICE;
-        case ORDER_SELF: return API_ERROR_NODE_IS_LEADER;
-        case ORDER_SERVED: return API_ERROR_NO_LOSS_TO_ACCEPT;
-        case ORDER_EARLIER: return API_ERROR_UPGRADE_REQUIRED;
-        case ORDER_NO_DATA: return API_ERROR_NO_DATA;
-        case ORDER_FREE: return API_ERROR_LOCK_NOT_HELD;
+        case COMMAND_OK: return API_ERROR_NONE;
+        case COMMAND_ERR_NO_LEADER: return API_ERROR_NO_LEADER;
+        case COMMAND_ERR_UNKNOWN_TARGET:
+                return c->type == REQUEST_UNLOCK ? API_ERROR_LOCK_NOT_HELD : API_ERROR_NOT_FOUND;
+        case COMMAND_ERR_NOT_POSSIBLE: return API_ERROR_NOT_ELIGIBLE;
+        case COMMAND_ERR_BUSY: return API_ERROR_BUSY;
+        case COMMAND_ERR_NODE_ALIVE: return API_ERROR_NODE_ALIVE;
+        case COMMAND_ERR_NO_FENCE_DEVICE: return API_ERROR_NO_FENCE_DEVICE;
+        case COMMAND_ERR_SELF_FENCE: return API_ERROR_NODE_IS_LEADER;
+        case COMMAND_ERR_NO_DATA_LOSS: return API_ERROR_NO_LOSS_TO_ACCEPT;
+        case COMMAND_ERR_OLD_RELEASE: return API_ERROR_UPGRADE_REQUIRED;
+        case COMMAND_ERR_NO_DATA: return API_ERROR_NO_DATA;
+        case COMMAND_ERR_LOCK_NOT_HELD: return API_ERROR_LOCK_NOT_HELD;
         }
         return API_ERROR_UPGRADE_REQUIRED; /* The leader runs a later release, which has more results. */
 }
 
-void core_order_done(struct core *core, const struct order_done *done)
+void core_on_command_done(struct core *core, const struct completed_command *done)
 {
-        for (size_t i = 0; i < CORE_ORDERS_MAX; i++) {
-                if (core->order[i].id != done->id)
+        for (size_t i = 0; i < CORE_COMMANDS_MAX; i++) {
+                if (core->pending[i].id != done->id)
                         continue;
-                struct api_reply *reply = core->order[i].reply;
-                core->order[i].id = 0;
-                if (done->error == ORDER_DONE && core->order[i].command.kind == REQUEST_MAINTENANCE)
-                        core_maintenance_ordered(core, &core->order[i].command);
-                const struct request *c = &core->order[i].command;
-                if (done->error == ORDER_DONE && c->kind == REQUEST_CONFIRM_OFF)
-                        tell_who(core, c, "declared that the node is off");
-                char buffer[NOTE_TEXT];
-                const char *text = order_text(core, c, done->error, buffer, sizeof(buffer));
-                if (done->error == ORDER_DONE)
+                struct api_reply *reply = core->pending[i].reply;
+                core->pending[i].id = 0;
+                if (done->error == COMMAND_OK && core->pending[i].command.type == REQUEST_MAINTENANCE)
+                        core_maintenance_record_reason(core, &core->pending[i].command);
+                const struct request *c = &core->pending[i].command;
+                if (done->error == COMMAND_OK && c->type == REQUEST_CONFIRM_OFF)
+                        log_command_user(core, c, "declared that the node is off");
+                char buffer[CLUSTER_TEXT_SIZE];
+                const char *text = format_command_response(core, c, done->error, buffer, sizeof(buffer));
+                if (done->error == COMMAND_OK)
                         api_reply_send(reply, 0, text);
                 else
-                        api_reply_refuse(reply, error_code(c, done->error), text);
+                        api_reply_error(reply, to_api_error(c, done->error), text);
                 return;
         }
 }

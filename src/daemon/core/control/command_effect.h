@@ -5,4 +5,4 @@
 
 /* Returns true if the replicated state already matches what the command requests. A command that sets a time
  * limit always counts as a change. */
-bool order_is_in_effect(const struct document *d, const struct order *o);
+bool core_command_is_noop(const struct document *d, const struct cluster_command *o);

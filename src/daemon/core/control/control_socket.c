@@ -12,52 +12,52 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define LOOK_EACH span_s(2)
+#define RUN_DIR_CHECK_INTERVAL span_s(2)
 
 /* Returns the rights of a client of the main control socket. If no operators are configured, the socket's
  * file permissions restrict access, so every client may give commands. */
-static enum api_right right_to_order(void *user, const struct peer *who)
+static enum api_access get_control_rights(void *user, const struct peer_credentials *who)
 {
         const struct core *core = user;
 
-        return core->config->operator_count == 0 ? API_MAY_ORDER : core_access(user, who);
+        return core->config->operator_count == 0 ? API_ACCESS_FULL : core_access_get_rights(user, who);
 }
 
-static void order_given(void *user, const struct request *r, const struct peer *by)
+static void on_command_received(void *user, const struct request *r, const struct peer_credentials *by)
 {
-        core_access_tell(user, r, by);
+        core_access_log_command(user, r, by);
 }
 
 /* Opens a control socket. `looks` selects the read-only socket. */
-static int open_api(struct core *core, const char *path, bool looks)
+static int open_api_socket(struct core *core, const char *path, bool looks)
 {
-        const struct api_hooks hooks = {.right = looks ? core_access : right_to_order,
-                                        .looks_only = looks,
-                                        .view = core_view,
-                                        .explain = core_explain,
-                                        .command = core_command,
-                                        .ordered = order_given,
-                                        .checks = core_watch_report,
-                                        .lvs = core_lvs,
-                                        .foresee = core_foresee,
-                                        .gather = core_gather};
-        struct api **api = looks ? &core->looks : &core->api;
+        const struct api_hooks hooks = {.get_access = looks ? core_access_get_rights : get_control_rights,
+                                        .read_only = looks,
+                                        .view = core_build_view,
+                                        .explain = core_explain_group,
+                                        .command = core_handle_command,
+                                        .on_command = on_command_received,
+                                        .checks = core_watch_to_json,
+                                        .lvs = core_lvs_to_json,
+                                        .simulate = core_simulate,
+                                        .gather_events = core_gather_events};
+        struct api **api = looks ? &core->readonly_api : &core->api;
         int error = api_new(core->loop, path, &hooks, core, core->journal, api);
 
         if (!error)
-                api_open_to_all(*api, looks || core->config->operator_count > 0);
+                api_set_world_accessible(*api, looks || core->config->operator_count > 0);
         return error;
 }
 
-void core_door_reload(struct core *core)
+void core_control_socket_reload(struct core *core)
 {
         if (core->api)
-                api_open_to_all(core->api, core->config->operator_count > 0);
+                api_set_world_accessible(core->api, core->config->operator_count > 0);
 }
 
 /* Recreates the socket if it has been deleted. A failure is logged only if the error differs from
  * *last_error. */
-static void look_at(struct core *core, const char *name, struct api **api, int *last_error)
+static void recreate_socket_if_missing(struct core *core, const char *name, struct api **api, int *last_error)
 {
         char path[PATH_SIZE];
         struct stat st;
@@ -66,55 +66,55 @@ static void look_at(struct core *core, const char *name, struct api **api, int *
                 return;
         api_free(*api);
         *api = NULL;
-        int error = open_api(core, path, api == &core->looks);
+        int error = open_api_socket(core, path, api == &core->readonly_api);
         if (!error || error != *last_error)
                 log_warning("control socket %s was deleted; recreating it %s%s", path,
                             error ? "failed: " : "succeeded", error ? strerror(-error) : "");
         *last_error = error;
 }
 
-static void on_look(uv_timer_t *timer)
+static void on_run_dir_timer(uv_timer_t *timer)
 {
         struct core *core = timer->data;
 
-        if (core->ends)
+        if (core->restart_scheduled)
                 return;
-        look_at(core, PATH_SOCKET, &core->api, &core->door_error);
-        look_at(core, PATH_VIEW, &core->looks, &core->looks_error);
-        core_page_look(core);
-        core_runs_look(core);
-        core_locks_look(core);
-        core_admin_look(core);
+        recreate_socket_if_missing(core, PATH_SOCKET, &core->api, &core->api_error);
+        recreate_socket_if_missing(core, PATH_VIEW_SOCKET, &core->readonly_api, &core->readonly_api_error);
+        core_status_file_ensure(core);
+        core_run_commands_ensure_file(core);
+        core_locks_ensure_socket(core);
+        core_admin_tick(core);
 }
 
-int core_door_open(struct core *core)
+int core_control_socket_open(struct core *core)
 {
         char path[PATH_SIZE];
         int error = path_join(core->options.run_dir, PATH_SOCKET, path);
 
         if (!error)
-                error = open_api(core, path, false);
+                error = open_api_socket(core, path, false);
         if (error) {
                 log_error("cannot open control socket %s: %s", path, strerror(-error));
                 return error;
         }
-        error = path_join(core->options.run_dir, PATH_VIEW, path);
+        error = path_join(core->options.run_dir, PATH_VIEW_SOCKET, path);
         if (!error)
-                error = open_api(core, path, true);
+                error = open_api_socket(core, path, true);
         if (error) /* Not fatal, because operators can read the status from the main socket. */
                 log_warning("cannot open read-only control socket %s: %s", path, strerror(-error));
-        uv_timer_init(core->loop, &core->door);
-        core->door.data = core;
-        uv_timer_start(&core->door, on_look, (uint64_t)span_to_ms(LOOK_EACH),
-                       (uint64_t)span_to_ms(LOOK_EACH));
+        uv_timer_init(core->loop, &core->run_dir_timer);
+        core->run_dir_timer.data = core;
+        uv_timer_start(&core->run_dir_timer, on_run_dir_timer, (uint64_t)span_to_ms(RUN_DIR_CHECK_INTERVAL),
+                       (uint64_t)span_to_ms(RUN_DIR_CHECK_INTERVAL));
         return 0;
 }
 
-void core_door_close(struct core *core)
+void core_control_socket_close(struct core *core)
 {
-        if (core->door.data)
-                uv_timer_stop(&core->door);
+        if (core->run_dir_timer.data)
+                uv_timer_stop(&core->run_dir_timer);
         api_free(core->api);
-        api_free(core->looks);
-        core->api = core->looks = NULL;
+        api_free(core->readonly_api);
+        core->api = core->readonly_api = NULL;
 }

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 /* Returns why the resource needs havend on each node of its group, or NULL if it does not. */
-static const char *needs_havend(const struct config_resource *r)
+static const char *reason_to_need_havend(const struct config_resource *r)
 {
         if (r->kind == RESOURCE_ADDRESS || core_resource_is_separable(r))
                 return NULL;
@@ -24,26 +24,26 @@ static const char *needs_havend(const struct config_resource *r)
         return "to supervise its replication";
 }
 
-static bool group_objects(const struct core *core, int group, char *text, size_t size)
+static bool group_prevents_detach(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
 
         for (size_t i = 0; memchr(g->node, core->self, g->node_count) && i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                if (!needs_havend(r))
+                if (!reason_to_need_havend(r))
                         continue;
                 text_format(
                         text, size,
                         "%s %s of group %s needs havend %s; to upgrade or restart havend, use 'haven restart'",
-                        resource_kind_name(r->kind), r->name, g->name, needs_havend(r));
+                        config_resource_type_name(r->kind), r->name, g->name, reason_to_need_havend(r));
                 return true;
         }
-        if (core_runs_any(core, group))
+        if (core_has_run_commands(core, group))
                 text_format(
                         text, size,
                         "a program that 'haven run' has started for group %s would be terminated; stop that program first",
                         g->name);
-        else if (engine_restarting(core->engine, group) || core_drills(core, g->id))
+        else if (engine_is_restarting(core->engine, group) || core_drill_is_running(core, g->id))
                 text_format(
                         text, size,
                         "group %s is restarting, or a drill is testing it; try again when that has finished",
@@ -53,13 +53,13 @@ static bool group_objects(const struct core *core, int group, char *text, size_t
         return true;
 }
 
-static const char *node_objection(const struct core *core)
+static const char *find_detach_obstacle(const struct core *core)
 {
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
         int32_t watchdog = atomic_load(&l->watchdog_state);
         char path[PATH_SIZE];
 
-        if (core->detach_reply || core->ends)
+        if (core->detach_reply || core->restart_scheduled)
                 return "havend is already detaching or restarting";
         if (!l->can_detach)
                 return "the running havend is older than its haven-core process; run 'haven restart' first";
@@ -67,43 +67,44 @@ static const char *node_objection(const struct core *core)
                 return "havend is process 1 of a container, whose processes all end with it";
         if (l->cgroup_root[0] == '\0')
                 return "havend has no writable cgroup, so the next havend could not take over the resources' processes; see 'Running in a container' in havend(8)";
-        if ((watchdog == LEDGER_WATCHDOG_ARMED || watchdog == LEDGER_WATCHDOG_LOOSE) && !l->watchdog_disarms)
+        if ((watchdog == WATCHDOG_STATE_ARMED || watchdog == WATCHDOG_STATE_UNRELIABLE) &&
+            !l->watchdog_disarms)
                 return "the watchdog cannot be disarmed (nowayout), and would reset this machine; to upgrade or restart havend, use 'haven restart'";
-        if (fence_only_isolates(core->config, core->self))
+        if (config_fence_only_isolates(core->config, core->self))
                 return "fencing does not cut this node's power, so its groups would keep running after a failover; to upgrade or restart havend, use 'haven restart'";
-        if (core->before)
+        if (core->rollback_config)
                 return "a reload is waiting for confirmation; run 'haven confirm' first";
         if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0 && access(path, F_OK) == 0)
                 return "a change by 'haven apply' is waiting for confirmation; run 'haven confirm' first";
         return NULL;
 }
 
-static void refuse(struct api_reply *reply, enum api_error code, const char *why)
+static void refuse_detach(struct api_reply *reply, enum api_error code, const char *why)
 {
-        char text[2 * NOTE_TEXT];
+        char text[2 * CLUSTER_TEXT_SIZE];
 
         text_format(text, sizeof(text), "cannot detach: %s", why);
-        api_reply_refuse(reply, code, text);
+        api_reply_error(reply, code, text);
 }
 
-void core_detach(struct core *core, struct api_reply *reply)
+void core_detach_command(struct core *core, struct api_reply *reply)
 {
-        char text[NOTE_TEXT];
-        const char *why = node_objection(core);
+        char text[CLUSTER_TEXT_SIZE];
+        const char *why = find_detach_obstacle(core);
 
         for (int g = 0; !why && g < (int)core->config->group_count; g++)
-                why = group_objects(core, g, text, sizeof(text)) ? text : NULL;
+                why = group_prevents_detach(core, g, text, sizeof(text)) ? text : NULL;
         if (why) {
-                refuse(reply, API_ERROR_NOT_SUPPORTED, why);
+                refuse_detach(reply, API_ERROR_NOT_SUPPORTED, why);
                 return;
         }
         core->detach_reply = reply;
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_DETACH});
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_DETACH});
 }
 
-void core_detach_turn(struct core *core)
+void core_detach_update(struct core *core)
 {
-        const struct detach *d = cluster_detach(core->brain);
+        const struct detach_progress *d = cluster_detach_progress(core->cluster);
         struct api_reply *reply = core->detach_reply;
 
         if (!reply || d->state == DETACH_REQUESTED)
@@ -112,41 +113,42 @@ void core_detach_turn(struct core *core)
         if (d->state == DETACH_EXITING)
                 api_reply_send(reply, 0, "detaching");
         else
-                refuse(reply,
-                       d->error == ORDER_EARLIER     ? API_ERROR_UPGRADE_REQUIRED
-                       : d->error == ORDER_NO_LEADER ? API_ERROR_NO_LEADER
-                       : d->error == ORDER_BUSY      ? API_ERROR_BUSY
-                                                     : API_ERROR_FAILED,
-                       d->refusal);
+                refuse_detach(reply,
+                              d->error == COMMAND_ERR_OLD_RELEASE ? API_ERROR_UPGRADE_REQUIRED
+                              : d->error == COMMAND_ERR_NO_LEADER ? API_ERROR_NO_LEADER
+                              : d->error == COMMAND_ERR_BUSY      ? API_ERROR_BUSY
+                                                                  : API_ERROR_FAILED,
+                              d->refusal);
 }
 
 void core_detach_exit(struct core *core)
 {
-        int error = takeover_write_lifetimes(core->takeover);
+        int error = vip_write_all_lifetimes(core->vip_manager);
 
         if (error) {
                 log_error(
                         "cannot detach, because the virtual IPs could not be made permanent and would expire without havend: %s",
                         strerror(-error));
-                core->succeeded = true;
+                core->has_successor = true;
         } else {
-                inheritance_say(&core->inherited, SAY_DETACHED);
+                supervisor_ipc_send(&core->inherited, CORE_MSG_DETACHED);
         }
         core->exiting = true;
         uv_stop(core->loop);
 }
 
-/* fence_only_isolates() was false when the node detached, but the fence devices may have changed since. */
+/* config_fence_only_isolates() was false when the node detached, but the fence devices may have changed since. */
 const char *core_detach_forbids_fencing(const struct core *core, int node)
 {
-        if (!cluster_document(core->brain)->member[node].detached || !fence_only_isolates(core->config, node))
+        if (!cluster_document(core->cluster)->member[node].detached ||
+            !config_fence_only_isolates(core->config, node))
                 return NULL;
         return "the node is detached, and its groups would keep running, because the fence device does not cut the power";
 }
 
 bool core_detach_allows_reload(const struct core *core, const struct config *fresh, FILE *to)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
 
         for (size_t i = 0; i < core->config->node_count; i++) {
                 const char *name = core->config->node[i].name;
@@ -159,7 +161,7 @@ bool core_detach_allows_reload(const struct core *core, const struct config *fre
         }
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a = document_group_at(d, g->id, i);
+                const struct assignment *a = document_find_group_hinted(d, g->id, i);
                 if (!a || a->owner == NODE_NONE || !d->member[a->owner].detached ||
                     (config_find_group(fresh, g->name) >= 0 && !engine_group_is_changed(g, fresh)))
                         continue;

@@ -7,9 +7,9 @@
 
 /* Handles `haven detach`. Refuses if the node's resources need havend, and otherwise asks the cluster for
  * permission. `reply` is answered when the decision is known. */
-void core_detach(struct core *core, struct api_reply *reply);
+void core_detach_command(struct core *core, struct api_reply *reply);
 /* Answers a pending request once the cluster state machine has decided. Called after each event. */
-void core_detach_turn(struct core *core);
+void core_detach_update(struct core *core);
 /* Removes the lifetime limit of the virtual IPs, notifies the supervisor, and stops the event loop. Called
  * when the node has told its peers that it is exiting. */
 void core_detach_exit(struct core *core);

@@ -3,7 +3,7 @@
  * The node first reports that it is ineligible for the group, so that the leader looks for another node. Only
  * when the leader has found one does the node simulate an unrecoverable failure of the group. A group that no
  * other node can take over is therefore not interrupted. The node stays ineligible until the client has
- * measured the outage (haven(8), tools/cli/commands/drill.c), or for DRILL_MAX. The result is stored in the replicated
+ * measured the outage (haven(8), tools/cli/commands/drill.c), or for DRILL_DURATION_MAX. The result is stored in the replicated
  * alert state. */
 #include "daemon/core/monitoring/watch.h"
 
@@ -20,67 +20,70 @@
 #define RECORD_VERSION 1
 #define RECORD_MAX     (1 + 3 * (1 + NAME_SIZE) + 8 + 8)
 /* Minimum time in microseconds for which the group must have run on this node before a drill. */
-#define SETTLED 10000000
+#define GROUP_UPTIME_MIN_US 10000000
 /* The drill is canceled if the leader has not chosen a new owner within this time. That normally takes one or
  * two heartbeats. */
-#define TAKER_WITHIN span_s(5)
+#define NEW_OWNER_TIMEOUT span_s(5)
 /* Maximum duration of a drill, in case the client dies and never ends it. */
-#define DRILL_MAX span_s(90)
+#define DRILL_DURATION_MAX span_s(90)
 
-struct drill {
+struct failover_drill {
         uint32_t group; /* group ID, because a reload can change the index */
         instant began;
         struct api_reply *reply; /* the waiting client; NULL after it has been told which node takes over */
-        char who[32], taker[NAME_SIZE];
+        char who[32], new_owner[NAME_SIZE];
         struct epoch epoch;
 };
 
-struct proof {
+struct drill_result {
         char group[NAME_SIZE], from[NAME_SIZE], to[NAME_SIZE];
         int64_t wall_us, outage_us;
 };
 
 /* --- The record of the result --- */
 
-static void write_proof(struct core *core, const struct proof *p)
+static void write_drill_result(struct core *core, const struct drill_result *p)
 {
-        struct watching *w = core->watching;
+        struct monitoring *w = core->monitoring;
         uint8_t bytes[RECORD_MAX];
-        struct writer out;
+        struct state_writer out;
 
         if (!w)
                 return;
         writer_init(&out, bytes, sizeof(bytes));
-        put_u8(&out, RECORD_VERSION);
-        put_text(&out, p->group);
-        put_text(&out, p->from);
-        put_text(&out, p->to);
-        put_u64(&out, (uint64_t)p->wall_us);
-        put_u64(&out, (uint64_t)p->outage_us);
-        board_put(w->board, board_key(BOARD_DRILL, p->group), BOARD_DRILL, bytes, (size_t)(out.at - bytes),
-                  (uint32_t)(p->wall_us / 1000000));
-        keeper_changed(w->keeper);
+        writer_put_u8(&out, RECORD_VERSION);
+        writer_put_text(&out, p->group);
+        writer_put_text(&out, p->from);
+        writer_put_text(&out, p->to);
+        writer_put_u64(&out, (uint64_t)p->wall_us);
+        writer_put_u64(&out, (uint64_t)p->outage_us);
+        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, p->group),
+                        ALERT_RECORD_FAILOVER_TEST, bytes, (size_t)(out.at - bytes),
+                        (uint32_t)(p->wall_us / 1000000));
+        file_saver_mark_dirty(w->saver);
 }
 
 void core_drill_view(const struct core *core, const char *group, struct view_drill *v)
 {
-        const struct watching *w = core->watching;
-        const struct board_record *r = w ? board_get(w->board, board_key(BOARD_DRILL, group)) : NULL;
-        struct proof p;
+        const struct monitoring *w = core->monitoring;
+        const struct alert_record *r =
+                w ? alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, group))
+                  : NULL;
+        struct drill_result p;
         struct reader in;
 
         if (!r)
                 return;
-        reader_init(&in, r->bytes, r->n);
-        uint8_t version = get_u8(&in);
-        get_text(&in, p.group, sizeof(p.group));
-        get_text(&in, v->from, sizeof(v->from));
-        get_text(&in, v->to, sizeof(v->to));
-        p.wall_us = (int64_t)get_u64(&in);
-        p.outage_us = (int64_t)get_u64(&in);
+        reader_init(&in, r->bytes, r->size);
+        uint8_t version = reader_get_u8(&in);
+        reader_get_text(&in, p.group, sizeof(p.group));
+        reader_get_text(&in, v->from, sizeof(v->from));
+        reader_get_text(&in, v->to, sizeof(v->to));
+        p.wall_us = (int64_t)reader_get_u64(&in);
+        p.outage_us = (int64_t)reader_get_u64(&in);
         if (in.failed || version != RECORD_VERSION)
                 return;
-        int64_t age = watching_time().wall_us - p.wall_us;
+        int64_t age = monitoring_now().wall_us - p.wall_us;
         v->since_us = p.wall_us;
         v->age_us = age > 0 ? age : 0;
         v->outage_us = p.outage_us;
@@ -88,13 +91,13 @@ void core_drill_view(const struct core *core, const char *group, struct view_dri
 
 /* --- The simulated failure --- */
 
-bool core_drills(const struct core *core, uint32_t group)
+bool core_drill_is_running(const struct core *core, uint32_t group)
 {
         return core->drill && core->drill->group == group;
 }
 
 /* Returns the index of the drill's group, or -1 if a reload has removed the group. */
-static int group_of(const struct core *core, const struct drill *d)
+static int find_drill_group(const struct core *core, const struct failover_drill *d)
 {
         for (size_t i = 0; i < core->config->group_count; i++)
                 if (core->config->group[i].id == d->group)
@@ -102,31 +105,32 @@ static int group_of(const struct core *core, const struct drill *d)
         return -1;
 }
 
-static bool another_may_take(const struct core *core, const struct config_group *g,
-                             const struct assignment *a)
+static bool has_failover_target(const struct core *core, const struct config_group *g,
+                                const struct assignment *a)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         for (size_t i = 0; i < g->node_count; i++)
                 if (g->node[i] != core->self && !(a->failed & 1ULL << g->node[i]) &&
-                    cluster_node(core->brain, g->node[i], instant_now(), text, sizeof(text)) == NODE_ONLINE)
+                    cluster_node_state(core->cluster, g->node[i], instant_now(), text, sizeof(text)) ==
+                            NODE_ONLINE)
                         return true;
         return false;
 }
 
 /* Returns true, with the reason in `text`, if a drill is impossible or would cause a longer outage than a
  * failover. */
-static bool refuses(const struct core *core, int group, char *text, size_t size)
+static bool find_drill_obstacle(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct document *d = cluster_document(core->brain);
-        const struct assignment *a = document_group_const(d, g->id);
-        char state[NOTE_TEXT];
+        const struct document *d = cluster_document(core->cluster);
+        const struct assignment *a = document_find_group_const(d, g->id);
+        char state[CLUSTER_TEXT_SIZE];
         const char *name = g->name;
 
-        bool started = cluster_group(core->brain, (uint8_t)group, instant_now(), state, sizeof(state)) ==
-                       GROUP_STARTED;
-        int64_t since = a ? core_since(core, group, core->self, a->epoch) : 0;
+        bool started = cluster_group_state(core->cluster, (uint8_t)group, instant_now(), state,
+                                           sizeof(state)) == GROUP_STARTED;
+        int64_t since = a ? core_group_start_time(core, group, core->self, a->epoch) : 0;
         if (core->drill)
                 snprintf(
                         text, size,
@@ -147,12 +151,12 @@ static bool refuses(const struct core *core, int group, char *text, size_t size)
         else if (a->owner != core->self)
                 snprintf(text, size, "%s runs on %s; run 'haven drill %s' on that node", name,
                          core->config->node[a->owner].name, name);
-        else if (since && watching_time().wall_us - since < SETTLED)
+        else if (since && monitoring_now().wall_us - since < GROUP_UPTIME_MIN_US)
                 snprintf(
                         text, size,
                         "%s started on this node less than 10 s ago; wait until it has run for 10 s before you test its failover",
                         name);
-        else if (!another_may_take(core, g, a))
+        else if (!has_failover_target(core, g, a))
                 snprintf(text, size, "no other node can take over %s now; see 'haven explain %s'", name,
                          name);
         else
@@ -161,131 +165,133 @@ static bool refuses(const struct core *core, int group, char *text, size_t size)
 }
 
 /* Describes where clients reach the group, as "ADDRESS PORT". The port is 0 if no check names one. */
-static void target_of(const struct config_group *g, char *text, size_t size)
+static void format_service_endpoint(const struct config_group *g, char *text, size_t size)
 {
-        char address[IP_TEXT] = "none";
+        char address[IP_TEXT_SIZE] = "none";
         unsigned port = 0;
 
         for (size_t i = g->resource_count; i-- > 0;)
                 if (g->resource[i].kind == RESOURCE_ADDRESS)
                         ip_format(&g->resource[i].address.ip, address);
         for (size_t i = g->check_count; i-- > 0;)
-                if (g->check[i].kind == CHECK_TCP || g->check[i].kind == CHECK_TLS)
+                if (g->check[i].type == CHECK_TCP || g->check[i].type == CHECK_TLS)
                         port = g->check[i].port;
         snprintf(text, size, "%s %u", address, port);
 }
 
-static void end(struct core *core, const char *text)
+static void end_drill(struct core *core, const char *text)
 {
-        struct drill *d = core->drill;
-        int group = group_of(core, d);
+        struct failover_drill *d = core->drill;
+        int group = find_drill_group(core, d);
 
         core->drill = NULL;
         free(d);
         if (group >= 0)
-                core_health_tell(core, group, text);
+                core_report_eligibility(core, group, text);
 }
 
-static void begin(struct core *core, const struct request *c, int group, struct api_reply *reply)
+static void begin_drill(struct core *core, const struct request *c, int group, struct api_reply *reply)
 {
-        struct drill *d = calloc(1, sizeof(*d));
+        struct failover_drill *d = calloc(1, sizeof(*d));
         char text[160];
 
         if (!d) {
                 api_reply_send(reply, -ENOMEM, "");
                 return;
         }
-        *d = (struct drill){.group = core->config->group[group].id, .began = instant_now(), .reply = reply};
+        *d = (struct failover_drill){
+                .group = core->config->group[group].id, .began = instant_now(), .reply = reply};
         text_copy(d->who, sizeof(d->who), c->who[0] ? c->who : "an unknown user");
-        d->epoch = document_group_const(cluster_document(core->brain), core->config->group[group].id)->epoch;
+        d->epoch = document_find_group_const(cluster_document(core->cluster), core->config->group[group].id)
+                           ->epoch;
         core->drill = d;
         snprintf(text, sizeof(text), "%s started a failover drill; simulating a failure on this node",
                  d->who);
-        core_tell(core, "drill", CODE_DRILL_STARTED, core->config->group[group].name, 0, text);
-        core_health_tell(core, group, "failover drill");
+        core_log_event(core, "drill", CODE_DRILL_STARTED, core->config->group[group].name, 0, text);
+        core_report_eligibility(core, group, "failover drill");
 }
 
-static void finish(struct core *core, const struct request *c, struct api_reply *reply)
+static void handle_end_request(struct core *core, const struct request *c, struct api_reply *reply)
 {
-        struct drill *d = core->drill;
-        char text[160], outage[SPAN_TEXT];
-        struct proof p = {.wall_us = watching_time().wall_us, .outage_us = c->lasts.us};
+        struct failover_drill *d = core->drill;
+        char text[160], outage[SPAN_TEXT_SIZE];
+        struct drill_result p = {.wall_us = monitoring_now().wall_us, .outage_us = c->duration.us};
 
-        if (!d || d->reply || d->group != text_id(c->group)) {
+        if (!d || d->reply || d->group != text_hash(c->group)) {
                 api_reply_send(reply, -ENOENT,
                                "no failover test (drill) of this group is in progress on this node");
                 return;
         }
         text_copy(p.group, sizeof(p.group), c->group);
         text_copy(p.from, sizeof(p.from), core->config->node[core->self].name);
-        text_copy(p.to, sizeof(p.to), d->taker);
-        if (c->lasts.us) {
-                write_proof(core, &p);
-                snprintf(text, sizeof(text), "failed over to %s; the outage lasted %s", d->taker,
-                         duration_readable(c->lasts, outage));
-                core_tell(core, "drill", CODE_DRILL_FINISHED, c->group, 0, text);
+        text_copy(p.to, sizeof(p.to), d->new_owner);
+        if (c->duration.us) {
+                write_drill_result(core, &p);
+                snprintf(text, sizeof(text), "failed over to %s; the outage lasted %s", d->new_owner,
+                         duration_format(c->duration, outage));
+                core_log_event(core, "drill", CODE_DRILL_FINISHED, c->group, 0, text);
         }
-        end(core, "the failover test (drill) has finished");
+        end_drill(core, "the failover test (drill) has finished");
         api_reply_send(reply, 0, "the failover test (drill) has finished");
 }
 
-void core_drill(struct core *core, const struct request *c, struct api_reply *reply)
+void core_drill_command(struct core *core, const struct request *c, struct api_reply *reply)
 {
         char text[320];
         int group = core_find_group(core, c->group, text, sizeof(text));
 
         if (group >= 0 && strcmp(c->text, "end") == 0) {
-                finish(core, c, reply);
+                handle_end_request(core, c, reply);
                 return;
         }
-        if (group < 0 || refuses(core, group, text, sizeof(text))) {
+        if (group < 0 || find_drill_obstacle(core, group, text, sizeof(text))) {
                 api_reply_send(reply, group < 0 ? group : -EBUSY, text);
                 return;
         }
         if (strcmp(c->text, "begin") == 0) {
-                begin(core, c, group, reply);
+                begin_drill(core, c, group, reply);
                 return;
         }
-        target_of(&core->config->group[group], text, sizeof(text));
+        format_service_endpoint(&core->config->group[group], text, sizeof(text));
         api_reply_send(reply, 0, text);
 }
 
 /* Simulates the failure, after the leader has chosen `taker` as the new owner. */
-static void fail(struct core *core, struct drill *d, int group, uint8_t taker)
+static void inject_group_failure(struct core *core, struct failover_drill *d, int group, uint8_t taker)
 {
         struct api_reply *reply = d->reply;
 
         d->reply = NULL;
-        text_copy(d->taker, sizeof(d->taker), core->config->node[taker].name);
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_FAILED,
-                                                 .group = (uint8_t)group,
-                                                 .epoch = d->epoch,
-                                                 .text = "failover drill"});
-        api_reply_send(reply, 0, d->taker);
+        text_copy(d->new_owner, sizeof(d->new_owner), core->config->node[taker].name);
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_FAILED,
+                                                          .group = (uint8_t)group,
+                                                          .epoch = d->epoch,
+                                                          .text = "failover drill"});
+        api_reply_send(reply, 0, d->new_owner);
 }
 
-void core_drill_turn(struct core *core)
+void core_drill_update(struct core *core)
 {
-        struct drill *d = core->drill;
+        struct failover_drill *d = core->drill;
         instant now = instant_now();
         char text[200];
 
         if (!d)
                 return;
-        int group = group_of(core, d);
+        int group = find_drill_group(core, d);
         const char *name = group < 0 ? "the group" : core->config->group[group].name;
-        const struct assignment *a = document_group_const(cluster_document(core->brain), d->group);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), d->group);
         if (d->reply && group >= 0 && a && a->owner != core->self && a->owner != NODE_NONE) {
-                fail(core, d, group, a->owner);
-        } else if (d->reply && instant_reached(now, instant_add(d->began, TAKER_WITHIN))) {
+                inject_group_failure(core, d, group, a->owner);
+        } else if (d->reply && instant_reached(now, instant_add(d->began, NEW_OWNER_TIMEOUT))) {
                 struct api_reply *reply = d->reply;
-                end(core, "the failover test (drill) was canceled");
+                end_drill(core, "the failover test (drill) was canceled");
                 snprintf(text, sizeof(text),
                          "no other node is ready to take over %s, so the failover test was canceled; see "
                          "'haven explain %s'",
                          name, name);
                 api_reply_send(reply, -EBUSY, text);
-        } else if (instant_reached(now, instant_add(d->began, DRILL_MAX))) {
-                end(core, "the failover test (drill) has timed out");
+        } else if (instant_reached(now, instant_add(d->began, DRILL_DURATION_MAX))) {
+                end_drill(core, "the failover test (drill) has timed out");
         }
 }

@@ -4,9 +4,9 @@
  *
  * The trial detects an invalid configuration, a state that needs a later release, or a program that does not
  * start, while the running processes continue to serve. This file contains both sides: the running haven-core
- * starts the trial, and the new haven-core performs it in core_rehearse(). */
-#include "base/text.h"
+ * starts the trial, and the new haven-core performs it in core_restart_dry_run(). */
 #include "base/child/child.h"
+#include "base/text.h"
 #include "daemon/core/core.h"
 #include "resource/director/director.h"
 
@@ -17,16 +17,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REHEARSAL_MS 15000
+#define DRY_RUN_TIMEOUT_MS 15000
 
-struct rehearsal {
+struct restart_dry_run {
         struct core *core;
         struct api_reply *reply;
-        struct child *child; /* valid until `ended` is set */
-        uv_pipe_t words;     /* the trial's standard error */
-        uv_timer_t patience;
-        int open; /* number of libuv handles that are not closed yet */
-        bool ended, late;
+        struct child *child;   /* valid until `ended` is set */
+        uv_pipe_t stderr_pipe; /* the trial's standard error */
+        uv_timer_t timeout;
+        int open_handles; /* number of libuv handles that are not closed yet */
+        bool ended, timed_out;
         int status;
         char text[1024];
         size_t n;
@@ -34,25 +34,25 @@ struct rehearsal {
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct rehearsal *r = handle->data;
+        struct restart_dry_run *r = handle->data;
 
-        if (--r->open == 0)
+        if (--r->open_handles == 0)
                 free(r);
 }
 
 /* Answers the client and, after a success, asks the supervisor to restart. Does nothing until the trial has
  * exited and all its output has been read. */
-static void conclude(struct rehearsal *r)
+static void finish_dry_run(struct restart_dry_run *r)
 {
         char text[1200];
         size_t n = strcspn(r->text, "\n");
 
-        if (!r->ended || uv_is_active((uv_handle_t *)&r->words))
+        if (!r->ended || uv_is_active((uv_handle_t *)&r->stderr_pipe))
                 return;
         r->text[n] = '\0';
         if (r->status == 0)
                 api_reply_send(r->reply, 0, "restarting");
-        else if (r->late)
+        else if (r->timed_out)
                 api_reply_send(
                         r->reply, -ETIMEDOUT,
                         "cannot restart: a trial run of the installed havend executable did not finish within 15 s; nothing was "
@@ -65,33 +65,33 @@ static void conclude(struct rehearsal *r)
                 api_reply_send(r->reply, -EINVAL, text);
         }
         if (r->status == 0)
-                inheritance_say(&r->core->inherited, SAY_RESTART);
-        uv_close((uv_handle_t *)&r->patience, on_closed);
-        uv_close((uv_handle_t *)&r->words, on_closed);
+                supervisor_ipc_send(&r->core->inherited, CORE_MSG_RESTART);
+        uv_close((uv_handle_t *)&r->timeout, on_closed);
+        uv_close((uv_handle_t *)&r->stderr_pipe, on_closed);
 }
 
-static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
+static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buffer)
 {
         static char rest[256];
-        struct rehearsal *r = handle->data;
+        struct restart_dry_run *r = handle->data;
         size_t room = sizeof(r->text) - 1 - r->n;
 
         *ret_buffer = room ? uv_buf_init(r->text + r->n, (unsigned)room) : uv_buf_init(rest, sizeof(rest));
 }
 
-static void on_words(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
+static void on_stderr_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
 {
-        struct rehearsal *r = stream->data;
+        struct restart_dry_run *r = stream->data;
 
         if (n > 0 && buffer->base == r->text + r->n)
                 r->n += (size_t)n;
         if (n >= 0)
                 return;
         uv_read_stop(stream);
-        conclude(r);
+        finish_dry_run(r);
 }
 
-static void fail_to_start(struct rehearsal *r, int error)
+static void fail_to_start(struct restart_dry_run *r, int error)
 {
         r->ended = true;
         r->status = 1;
@@ -99,30 +99,30 @@ static void fail_to_start(struct rehearsal *r, int error)
                            strerror(error));
 }
 
-static void on_end(void *user, int status)
+static void on_process_exit(void *user, int status)
 {
-        struct rehearsal *r = user;
+        struct restart_dry_run *r = user;
 
         r->ended = true;
         r->status = status;
         if (child_status_error(status))
                 fail_to_start(r, child_status_error(status));
-        uv_timer_stop(&r->patience);
-        conclude(r);
+        uv_timer_stop(&r->timeout);
+        finish_dry_run(r);
 }
 
-static void on_late(uv_timer_t *timer)
+static void on_timeout(uv_timer_t *timer)
 {
-        struct rehearsal *r = timer->data;
+        struct restart_dry_run *r = timer->data;
 
-        r->late = true;
+        r->timed_out = true;
         child_signal(r->child, SIGKILL);
 }
 
 /* Passes the names of the groups that run on this node to the trial, in an environment variable. A "*" marks
  * a group that runs everywhere. The trial checks that the configuration file still defines these groups,
  * because the new haven-core could not otherwise stop them. */
-static void tell_held(const struct core *core)
+static void export_running_groups(const struct core *core)
 {
         char held[GROUPS_MAX * (NAME_SIZE + 2)];
         size_t n = 0;
@@ -130,44 +130,45 @@ static void tell_held(const struct core *core)
         held[0] = '\0';
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                if (cluster_holds(core->brain, g->id))
+                if (cluster_holds_group(core->cluster, g->id))
                         n += (size_t)snprintf(held + n, sizeof(held) - n, "%s%s%s", n ? " " : "", g->name,
                                               g->everywhere ? "*" : "");
         }
-        setenv(INHERIT_HELD, held, 1);
+        setenv(ENV_RUNNING_GROUPS, held, 1);
 }
 
-static void tell_copies(const struct core *core)
+static void export_database_names(const struct core *core)
 {
-        char *names = core_copies_names(core);
+        char *names = core_list_database_names(core);
 
-        setenv(INHERIT_COPIES, names, 1);
+        setenv(ENV_DATABASE_NAMES, names, 1);
         free(names);
 }
 
 /* Tells the trial, through an environment variable, if this node has a quorum only with the arbiter's vote.
  * The trial then tests the arbiter. A working lease is not proof enough: the arbiter may be able to renew it,
  * and yet be unable to vote in the election that follows the restart. */
-static void tell_alone(const struct core *core)
+static void export_needs_arbiter(const struct core *core)
 {
         instant now = instant_now();
-        struct survival s = cluster_survival(core->brain, now);
+        struct quorum_status s = cluster_quorum_status(core->cluster, now);
 
-        if (cluster_has_lease(core->brain, now) && s.arbiter_strong && s.votes - s.arbiter_present < s.needed)
-                setenv(INHERIT_ALONE, "1", 1);
+        if (cluster_has_lease(core->cluster, now) && s.arbiter_strong &&
+            s.votes - s.arbiter_present < s.needed)
+                setenv(ENV_NEEDS_ARBITER, "1", 1);
 }
 
-static int spawn_trial(struct rehearsal *r, int error_fd)
+static int spawn_trial(struct restart_dry_run *r, int error_fd)
 {
         struct core *core = r->core;
-        char *argv[OPTIONS_ARGV];
-        struct options options = core->options;
+        char *argv[OPTIONS_ARGV_SIZE];
+        struct daemon_options options = core->options;
 
-        options.ledger_layout = core->inherited.ledger->version;
-        options_argv(&options, core->inherited.program, argv);
-        tell_held(core);
-        tell_copies(core);
-        tell_alone(core);
+        options.shared_state_version = core->inherited.shared->version;
+        options_to_argv(&options, core->inherited.program, argv);
+        export_running_groups(core);
+        export_database_names(core);
+        export_needs_arbiter(core);
         const struct child_setup setup = {.loop = core->loop,
                                           .argv = argv,
                                           .environment = environ,
@@ -175,23 +176,23 @@ static int spawn_trial(struct rehearsal *r, int error_fd)
                                           .output_fd = error_fd,
                                           .discard_stdout = true,
                                           .extra_fd = -1,
-                                          .on_exit = on_end,
+                                          .on_exit = on_process_exit,
                                           .user = r};
         int error = child_start(&setup, &r->child); /* The call copies the environment. */
-        unsetenv(INHERIT_HELD);
-        unsetenv(INHERIT_COPIES);
-        unsetenv(INHERIT_ALONE);
+        unsetenv(ENV_RUNNING_GROUPS);
+        unsetenv(ENV_DATABASE_NAMES);
+        unsetenv(ENV_NEEDS_ARBITER);
         return error;
 }
 
 /* Starts the trial with its standard error connected to `words`. Returns 0 or a negative errno. */
-static int start_trial(struct rehearsal *r)
+static int start_trial(struct restart_dry_run *r)
 {
         int ends[2];
 
         if (pipe2(ends, O_CLOEXEC) == -1)
                 return -errno;
-        int error = uv_pipe_open(&r->words, ends[0]);
+        int error = uv_pipe_open(&r->stderr_pipe, ends[0]);
         if (error)
                 close(ends[0]);
         else
@@ -200,9 +201,9 @@ static int start_trial(struct rehearsal *r)
         return error;
 }
 
-void core_restart(struct core *core, struct api_reply *reply)
+void core_restart_daemon(struct core *core, struct api_reply *reply)
 {
-        struct rehearsal *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : NULL;
+        struct restart_dry_run *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : NULL;
 
         if (!r) {
                 api_reply_send(
@@ -210,33 +211,33 @@ void core_restart(struct core *core, struct api_reply *reply)
                         "havend cannot find its own executable to restart itself; stop havend and start it again");
                 return;
         }
-        *r = (struct rehearsal){.core = core, .reply = reply, .open = 2};
-        uv_pipe_init(core->loop, &r->words, 0);
-        uv_timer_init(core->loop, &r->patience);
-        r->words.data = r->patience.data = r;
+        *r = (struct restart_dry_run){.core = core, .reply = reply, .open_handles = 2};
+        uv_pipe_init(core->loop, &r->stderr_pipe, 0);
+        uv_timer_init(core->loop, &r->timeout);
+        r->stderr_pipe.data = r->timeout.data = r;
         int error = start_trial(r);
         if (error) {
                 fail_to_start(r, -error);
-                conclude(r);
+                finish_dry_run(r);
                 return;
         }
-        uv_timer_start(&r->patience, on_late, REHEARSAL_MS, 0);
-        uv_read_start((uv_stream_t *)&r->words, on_room, on_words);
+        uv_timer_start(&r->timeout, on_timeout, DRY_RUN_TIMEOUT_MS, 0);
+        uv_read_start((uv_stream_t *)&r->stderr_pipe, on_alloc, on_stderr_read);
 }
 
 /* Returns whether the ldirectord configuration files of the group's directors are valid, and prints the
  * reason if not. The running haven-core keeps the last valid contents of such a file, but a new one has only
  * the file itself. With an invalid file, it would empty a load balancing table that is working. */
-static bool has_plans(const struct config_group *g)
+static bool has_valid_director_files(const struct config_group *g)
 {
-        struct plan plan;
-        char why[PLAN_WHY];
+        struct director_plan plan;
+        char why[PLAN_ERROR_SIZE];
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_DIRECTOR || !r->director->ldirectord)
                         continue;
-                int error = plan_take(r->director, &plan, why);
+                int error = plan_take_or_build(r->director, &plan, why);
                 plan_free(&plan);
                 if (!error)
                         continue;
@@ -250,8 +251,8 @@ static bool has_plans(const struct config_group *g)
 }
 
 /* Returns whether this haven-core could adopt `group`, which is running on this node, and prints the reason
- * if not. `group` is one entry of INHERIT_HELD. */
-static bool goes_on_with(const struct core *core, char *group)
+ * if not. `group` is one entry of ENV_RUNNING_GROUPS. */
+static bool can_adopt_group(const struct core *core, char *group)
 {
         char *star = strchr(group, '*');
 
@@ -265,30 +266,30 @@ static bool goes_on_with(const struct core *core, char *group)
                         "the change\n",
                         group, i < 0 ? "is no longer in" : "has a different 'everywhere' setting in",
                         core->options.config, group);
-        return same && has_plans(&core->config->group[i]);
+        return same && has_valid_director_files(&core->config->group[i]);
 }
 
-static bool goes_on_with_all(const struct core *core)
+static bool can_adopt_all_groups(const struct core *core)
 {
-        const char *held = getenv(INHERIT_HELD);
+        const char *held = getenv(ENV_RUNNING_GROUPS);
         char *group, *rest, *words = strdup(held ? held : "");
         bool all = words != NULL;
 
         rest = words;
         while (all && (group = strsep(&rest, " ")))
-                all = group[0] == '\0' || goes_on_with(core, group);
+                all = group[0] == '\0' || can_adopt_group(core, group);
         free(words);
         return all;
 }
 
 /* Returns false, and prints the reason, if the new haven-core would need etcd's vote and could not get it.
  * Without that vote it would not be elected leader, and the groups on this node would stop. */
-static bool has_a_vote(struct core *core)
+static bool can_get_arbiter_vote(struct core *core)
 {
-        char why[ETCD_TEXT];
+        char why[ETCD_TEXT_SIZE];
 
-        if (!getenv(INHERIT_ALONE) || core->config->arbiter.kind != ARBITER_ETCD ||
-            core_arbiter_etcd_votes(core, why))
+        if (!getenv(ENV_NEEDS_ARBITER) || core->config->arbiter.type != ARBITER_ETCD ||
+            core_arbiter_etcd_can_vote(core, why))
                 return true;
         fprintf(stderr,
                 "cannot restart now: the other nodes are offline, so the restarted havend would need etcd's vote, which is unavailable: %s\n",
@@ -320,27 +321,28 @@ static bool can_write_state(const char *directory)
         return !error;
 }
 
-int core_rehearse(struct core *core)
+int core_restart_dry_run(struct core *core)
 {
-        char text[STATE_TEXT], reason[KEY_REASON];
-        const char *copies = getenv(INHERIT_COPIES);
+        char text[STATE_ERROR_SIZE], reason[KEY_ERROR_SIZE];
+        const char *copies = getenv(ENV_DATABASE_NAMES);
         struct keyring keys;
-        struct state s;
+        struct persistent_state s;
 
         if (key_load(core->config->key_path, &keys, reason) < 0) {
                 fprintf(stderr, "%s\n", reason);
                 return HAVEND_EXIT_CONFIG;
         }
         key_wipe(&keys);
-        if (!goes_on_with_all(core) || !core_copies_keep_names(copies ? copies : "", core->config, stderr))
+        if (!can_adopt_all_groups(core) ||
+            !core_validate_database_names(copies ? copies : "", core->config, stderr))
                 return HAVEND_EXIT_CONFIG;
         int error = state_load(core->options.state_dir, &s, text);
         if (error && error != -ENOENT) {
                 fprintf(stderr, "%s\n", text);
                 return HAVEND_EXIT_FAILURE;
         }
-        if ((!error && !core_understands(&s)) || !can_write_state(core->options.state_dir) ||
-            !has_a_vote(core))
+        if ((!error && !core_is_state_supported(&s)) || !can_write_state(core->options.state_dir) ||
+            !can_get_arbiter_vote(core))
                 return HAVEND_EXIT_FAILURE;
         return HAVEND_EXIT_OK;
 }

@@ -6,10 +6,10 @@
 
 #include <errno.h>
 
-static void say_not_here(const struct core *core, int group, char *text, size_t size)
+static void format_not_local_error(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
 
         if (a && a->owner != NODE_NONE && a->owner != core->self)
                 text_format(text, size, "group %s is assigned to %s; run the command on that node", g->name,
@@ -20,7 +20,7 @@ static void say_not_here(const struct core *core, int group, char *text, size_t 
 }
 
 /* Begins the restart. Returns the index of the group, or a negative errno with a message in `text`. */
-static int begin(struct core *core, const struct request *c, char *text, size_t size)
+static int begin_resource_restart(struct core *core, const struct request *c, char *text, size_t size)
 {
         int group = core_find_group(core, c->group, text, size);
         int resource = group < 0 ? group : core_find_resource(core, group, c->resource, text, size);
@@ -28,7 +28,7 @@ static int begin(struct core *core, const struct request *c, char *text, size_t 
         if (resource < 0)
                 return resource;
         const struct config_resource *r = &core->config->group[group].resource[resource];
-        const char *kind = resource_kind_name(r->kind);
+        const char *kind = config_resource_type_name(r->kind);
         if (!core_resource_is_separable(r)) {
                 text_format(text, size, "%s %s cannot be restarted by itself; use %s", kind, r->name,
                             resource_kind_is_database(r->kind)
@@ -36,14 +36,14 @@ static int begin(struct core *core, const struct request *c, char *text, size_t 
                                     : "'haven stop' and 'haven start' for its group");
                 return -EINVAL;
         }
-        if (!cluster_holds(core->brain, core->config->group[group].id)) {
-                say_not_here(core, group, text, size);
+        if (!cluster_holds_group(core->cluster, core->config->group[group].id)) {
+                format_not_local_error(core, group, text, size);
                 return -EINVAL;
         }
         const char *refusal =
                 core->started[group].restart
                         ? "another restart in its group is in progress; try again when it has finished"
-                        : engine_restart(core->engine, group, (size_t)resource);
+                        : engine_restart_resource(core->engine, group, (size_t)resource);
         if (refusal) {
                 text_format(text, size, "cannot restart %s %s, because %s", kind, r->name, refusal);
                 return -EBUSY;
@@ -53,23 +53,23 @@ static int begin(struct core *core, const struct request *c, char *text, size_t 
 
 void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply)
 {
-        char text[NOTE_TEXT];
-        int group = begin(core, c, text, sizeof(text));
+        char text[CLUSTER_TEXT_SIZE];
+        int group = begin_resource_restart(core, c, text, sizeof(text));
 
         if (group < 0) {
                 api_reply_send(reply, group, text);
                 return;
         }
         core->started[group].restart = reply;
-        core_restarts_turn(core);
+        core_report_group_restarts(core);
 }
 
-static const char *failure_of(const struct engine_report *r)
+static const char *get_failure_message(const struct engine_report *r)
 {
-        switch (r->kind) {
-        case ENGINE_BROKEN:
+        switch (r->type) {
+        case ENGINE_RESOURCE_FAILED:
         case ENGINE_FAILED:
-        case ENGINE_ENDED:
+        case ENGINE_PRIMARY_LOST:
         case ENGINE_START_FAILED:
         case ENGINE_STOP_FAILED: return r->text;
         case ENGINE_RELEASED:
@@ -78,19 +78,19 @@ static const char *failure_of(const struct engine_report *r)
         }
 }
 
-void core_restart_resource_report(struct core *core, const struct engine_report *r)
+void core_restart_resource_on_report(struct core *core, const struct engine_report *r)
 {
         struct api_reply *reply = core->started[r->group].restart;
-        char text[2 * NOTE_TEXT];
+        char text[2 * CLUSTER_TEXT_SIZE];
 
-        if (!reply || (r->kind != ENGINE_RESTARTED && !failure_of(r)))
+        if (!reply || (r->type != ENGINE_RESTARTED && !get_failure_message(r)))
                 return;
         core->started[r->group].restart = NULL;
-        if (r->kind == ENGINE_RESTARTED) {
+        if (r->type == ENGINE_RESTARTED) {
                 api_reply_send(reply, 0, "restarted");
                 return;
         }
         text_format(text, sizeof(text), "the restart did not complete: %s; see 'haven status'",
-                    failure_of(r));
-        api_reply_refuse(reply, API_ERROR_FAILED, text);
+                    get_failure_message(r));
+        api_reply_error(reply, API_ERROR_FAILED, text);
 }

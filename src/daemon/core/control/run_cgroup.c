@@ -1,8 +1,8 @@
 /* Moves client processes into cgroups on behalf of locks.c, in a worker thread of haven-core. */
 #include "daemon/core/control/run_cgroup.h"
 
-#include "base/child/worker.h"
 #include "api/library/run_commands.h"
+#include "base/child/worker.h"
 #include "resource/engine/exec/cgroup.h"
 
 #include <errno.h>
@@ -15,28 +15,28 @@
 
 /* Number of attempts to move a process. An attempt can fail because another command exits at the same moment
  * and removes the empty parent cgroup. */
-#define ATTEMPTS 3
+#define MOVE_ATTEMPTS_MAX 3
 
 struct run_cgroup_move {
         struct run_cgroup_request request;
-        struct beside *thread;
-        char path[CGROUP_PATH];
+        struct worker_thread *thread;
+        char path[CGROUP_PATH_SIZE];
         int error;
 };
 
 /* Builds the path of the cgroup into which havend moves all processes of the group or lock `name`. A
  * privileged client does not use it, and creates a sibling cgroup that is named after its PID instead. */
-static void make_path(const char *root, const char *name, char path[static CGROUP_PATH])
+static void build_cgroup_path(const char *root, const char *name, char path[static CGROUP_PATH_SIZE])
 {
-        runs_cgroup(root, name, path);
+        run_commands_cgroup_path(root, name, path);
         size_t used = strlen(path);
-        snprintf(path + used, CGROUP_PATH - used, "%s", used ? "/shared" : "");
+        snprintf(path + used, CGROUP_PATH_SIZE - used, "%s", used ? "/shared" : "");
 }
 
 static int add_process(const char *path, pid_t pid)
 {
-        char file[CGROUP_PATH + 16];
-        int error = resource_cgroup_make(path);
+        char file[CGROUP_PATH_SIZE + 16];
+        int error = resource_cgroup_create(path);
 
         if (error)
                 return error;
@@ -51,7 +51,7 @@ static int add_process(const char *path, pid_t pid)
 
 /* Returns whether the process belongs to the user. A connection can outlive the process that opened it, and
  * another user's process can then reuse the PID. */
-static bool belongs_to(pid_t pid, uid_t uid)
+static bool is_process_owned_by(pid_t pid, uid_t uid)
 {
         char path[32];
         struct stat st;
@@ -64,9 +64,10 @@ static void move_process(void *user)
 {
         struct run_cgroup_move *m = user;
 
-        for (int i = 0; i < ATTEMPTS; i++) {
-                m->error = belongs_to(m->request.pid, m->request.uid) ? add_process(m->path, m->request.pid)
-                                                                      : -ESRCH;
+        for (int i = 0; i < MOVE_ATTEMPTS_MAX; i++) {
+                m->error = is_process_owned_by(m->request.pid, m->request.uid)
+                                   ? add_process(m->path, m->request.pid)
+                                   : -ESRCH;
                 if (m->error != -ENOENT && m->error != -ENODEV)
                         return;
         }
@@ -77,7 +78,7 @@ static void on_moved(void *user)
         struct run_cgroup_move *m = user;
 
         m->request.on_done(m->request.user, m->error);
-        beside_leave(m->thread, free);
+        worker_abandon(m->thread, free);
 }
 
 int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_move **ret_move)
@@ -92,8 +93,8 @@ int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_
         if (!m)
                 return -ENOMEM;
         m->request = *request;
-        make_path(request->root, request->name, m->path);
-        int error = beside_new(&(struct beside_setup){.loop = request->loop,
+        build_cgroup_path(request->root, request->name, m->path);
+        int error = worker_new(&(struct worker_setup){.loop = request->loop,
                                                       .policy = SCHED_OTHER,
                                                       .work = move_process,
                                                       .on_done = on_moved,
@@ -103,20 +104,20 @@ int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_
                 free(m);
                 return error;
         }
-        beside_ask(m->thread);
+        worker_request_run(m->thread);
         *ret_move = m;
         return 0;
 }
 
 void run_cgroup_cancel(struct run_cgroup_move *move)
 {
-        beside_leave(move->thread, free);
+        worker_abandon(move->thread, free);
 }
 
 void run_cgroup_remove(const char *root, const char *name)
 {
-        char path[CGROUP_PATH];
+        char path[CGROUP_PATH_SIZE];
 
-        make_path(root, name, path);
+        build_cgroup_path(root, name, path);
         resource_cgroup_remove(path);
 }

@@ -10,7 +10,7 @@ struct run_cgroup_move;
 struct run_cgroup_request {
         uv_loop_t *loop;
         const char *root; /* havend's cgroup; "" if it has none */
-        const char *name; /* name of the group, or of the lock with LOCK_MARK */
+        const char *name; /* name of the group, or of the lock with LOCK_NAME_PREFIX */
         pid_t pid;
         uid_t uid; /* the process must belong to this user */
         /* Called in the event loop when the move has ended, with 0 or a negative errno. The struct

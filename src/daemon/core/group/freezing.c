@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#define CHECK_EVERY span_s(1)
+#define CHECK_INTERVAL span_s(1)
 
 static const struct problem_type freeze_unavailable = {
         .code = "freeze-unavailable",
@@ -32,36 +32,38 @@ static bool find_local_obstacle(const struct core *core, int group, char *text, 
         if (core->settings->group[group].freeze_timeout.us == 0)
                 return false;
         for (size_t i = 0; i < engine_resource_count(core->engine, group); i++) {
-                struct engine_resource_view r = engine_resource(core->engine, group, i);
-                if (r.freeze_obstacle) {
+                struct engine_resource_view r = engine_get_resource_view(core->engine, group, i);
+                if (r.freeze_blocker) {
                         text_format(text, size, "%s %s on %s: %s", r.kind, r.name,
-                                    core->config->node[core->self].name, r.freeze_obstacle);
+                                    core->config->node[core->self].name, r.freeze_blocker);
                         return true;
                 }
         }
         return false;
 }
 
-void core_freezing_turn(struct core *core)
+void core_freezing_update(struct core *core)
 {
         char text[PROBLEM_TEXT_SIZE];
         instant now = instant_now();
 
         if (instant_before(now, core->freezing_due))
                 return;
-        core->freezing_due = instant_add(now, CHECK_EVERY);
+        core->freezing_due = instant_add(now, CHECK_INTERVAL);
         for (int g = 0; g < (int)core->config->group_count; g++)
-                cluster_set_unfreezable(core->brain, (uint8_t)g,
+                cluster_set_unfreezable(core->cluster, (uint8_t)g,
                                         find_local_obstacle(core, g, text, sizeof(text)));
 }
 
-static void describe(const struct core *core, int group, uint8_t node, struct freeze_outlook outlook,
-                     char *text, size_t size)
+static void describe_freeze_obstacle(const struct core *core, int group, uint8_t node,
+                                     struct freeze_prediction outlook, char *text, size_t size)
 {
         text[0] = '\0';
         switch (outlook.obstacle) {
         case FREEZE_OBSTACLE_NONE: break;
-        case FREEZE_OBSTACLE_CONFIG: config_freeze_obstacle(&core->config->group[group], text, size); break;
+        case FREEZE_OBSTACLE_CONFIG:
+                config_find_freeze_blocker(&core->config->group[group], text, size);
+                break;
         case FREEZE_OBSTACLE_ARBITER: text_copy(text, size, FREEZE_WEAK_ARBITER_TEXT); break;
         case FREEZE_OBSTACLE_NODE:
                 if (node != core->self || !find_local_obstacle(core, group, text, size))
@@ -83,10 +85,10 @@ static void describe(const struct core *core, int group, uint8_t node, struct fr
 }
 
 /* Returns the node that the report is about: the group's owner, or else this node if it may run the group. */
-static uint8_t subject_node(const struct core *core, int group)
+static uint8_t node_to_report_on(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
 
         if (a && a->owner != NODE_NONE && a->owner < core->config->node_count)
                 return a->owner;
@@ -96,12 +98,12 @@ static uint8_t subject_node(const struct core *core, int group)
 
 void core_freezing_view(const struct core *core, int group, struct view_freezing *ret_view)
 {
-        uint8_t node = subject_node(core, group);
-        struct freeze_outlook outlook = cluster_freeze_outlook(core->brain, (uint8_t)group, node);
+        uint8_t node = node_to_report_on(core, group);
+        struct freeze_prediction outlook = cluster_predict_freeze(core->cluster, (uint8_t)group, node);
 
         ret_view->configured = outlook.obstacle != FREEZE_OBSTACLE_CONFIG;
         ret_view->possible = outlook.obstacle == FREEZE_OBSTACLE_NONE;
-        describe(core, group, node, outlook, ret_view->text, sizeof(ret_view->text));
+        describe_freeze_obstacle(core, group, node, outlook, ret_view->text, sizeof(ret_view->text));
 }
 
 /* Appends a line for each other node of the group that has found it cannot freeze the group. */
@@ -111,13 +113,13 @@ static void explain_other_nodes(const struct core *core, int group, char *text, 
         char why[PROBLEM_TEXT_SIZE];
 
         for (size_t i = 0; i < g->node_count; i++) {
-                struct freeze_outlook outlook =
-                        cluster_freeze_outlook(core->brain, (uint8_t)group, g->node[i]);
-                if (outlook.obstacle != FREEZE_OBSTACLE_NODE || g->node[i] == subject_node(core, group))
+                struct freeze_prediction outlook =
+                        cluster_predict_freeze(core->cluster, (uint8_t)group, g->node[i]);
+                if (outlook.obstacle != FREEZE_OBSTACLE_NODE || g->node[i] == node_to_report_on(core, group))
                         continue;
-                describe(core, group, g->node[i], outlook, why, sizeof(why));
-                append(text, size, "freezing after a move to %s: not possible: %s\n",
-                       core->config->node[g->node[i]].name, why);
+                describe_freeze_obstacle(core, group, g->node[i], outlook, why, sizeof(why));
+                append_formatted(text, size, "freezing after a move to %s: not possible: %s\n",
+                                 core->config->node[g->node[i]].name, why);
         }
 }
 
@@ -125,22 +127,24 @@ void core_freezing_explain(const struct core *core, int group, char *text, size_
 {
         const struct config_group *g = &core->config->group[group];
         struct view_freezing view;
-        char timeout[SPAN_TEXT];
+        char timeout[SPAN_TEXT_SIZE];
 
         if (g->everywhere)
                 return; /* The group needs no lease, so it keeps running during a disturbance. */
         core_freezing_view(core, group, &view);
         if (view.possible)
-                append(text, size, "freezing: possible; a short disturbance freezes the group for up to %s\n",
-                       duration_readable(g->freeze_timeout, timeout));
+                append_formatted(text, size,
+                                 "freezing: possible; a short disturbance freezes the group for up to %s\n",
+                                 duration_format(g->freeze_timeout, timeout));
         else
-                append(text, size, "freezing: not possible, so a short disturbance restarts the group: %s\n",
-                       view.text);
+                append_formatted(text, size,
+                                 "freezing: not possible, so a short disturbance restarts the group: %s\n",
+                                 view.text);
         explain_other_nodes(core, group, text, size);
 }
 
 /* A host without a freezer is ordinary, so the warning is only for groups whose settings rely on freezing. */
-static void examine_group(const struct core *core, int group, const struct problem_sink *to)
+static void check_group_freezable(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         char object[PROBLEM_OBJECT_SIZE], why[PROBLEM_TEXT_SIZE];
@@ -157,14 +161,15 @@ static void examine_group(const struct core *core, int group, const struct probl
 
 void core_freezing_problems(const struct core *core, const struct problem_sink *to)
 {
-        span longest = cluster_repeated_pause(core->brain, to->now);
-        char text[SPAN_TEXT];
+        span longest = cluster_repeated_pause(core->cluster, to->now);
+        char text[SPAN_TEXT_SIZE];
 
         for (int g = 0; g < (int)core->config->group_count; g++)
-                examine_group(core, g, to);
+                check_group_freezable(core, g, to);
         if (longest.us)
                 problem_raise(
                         to, &node_paused_repeatedly,
                         "%s was paused at least %d times in the last 24 hours; the longest of the last %d pauses took %s",
-                        to->node, PAUSES_REPEATED, PAUSES_REPEATED, duration_readable(longest, text));
+                        to->node, PAUSES_REPEAT_THRESHOLD, PAUSES_REPEAT_THRESHOLD,
+                        duration_format(longest, text));
 }

@@ -4,7 +4,7 @@
 #include "daemon/core/core.h"
 
 /* Passes the results of the resources' freezer checks to the state machine. Called in each turn. */
-void core_freezing_turn(struct core *core);
+void core_freezing_update(struct core *core);
 void core_freezing_view(const struct core *core, int group, struct view_freezing *ret_view);
 /* Appends a line about freezing to the output of `haven explain`. */
 void core_freezing_explain(const struct core *core, int group, char *text, size_t size);

@@ -9,26 +9,26 @@
 #include "cluster/groups/maintenance.h"
 #include "daemon/core/group/notify.h"
 #include "daemon/core/quorum/unfence.h"
-#include "state/state_file.h"
 #include "net/address/remove.h"
+#include "state/state_file.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-static struct ledger_group *entry(struct core *core, int group)
+static struct shared_group *get_shared_group(struct core *core, int group)
 {
-        return ledger_group(core->inherited.ledger, core->config->group[group].id);
+        return shared_group_find_or_add(core->inherited.shared, core->config->group[group].id);
 }
 
-static struct engine_epoch to_engine(struct epoch e)
+static struct engine_epoch to_engine_epoch(struct epoch e)
 {
         return (struct engine_epoch){.term = e.term, .n = e.n};
 }
 
 /* Records the group's addresses in shared memory. This must happen before they are added to the kernel, so
  * that the supervisor can find and remove them. Returns false if an address cannot be recorded. */
-static bool hold_addresses(struct core *core, int group)
+static bool mark_addresses_held(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         struct address *a;
@@ -38,15 +38,15 @@ static bool hold_addresses(struct core *core, int group)
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_ADDRESS)
                         continue;
-                a = engine_address(core->engine, group, n++);
-                if (!ledger_address_hold(core->inherited.ledger, &r->address.ip, r->address.prefix,
-                                         a ? address_ifindex(a) : 0))
+                a = engine_get_address(core->engine, group, n++);
+                if (!shared_address_mark_held(core->inherited.shared, &r->address.ip, r->address.prefix,
+                                              a ? address_ifindex(a) : 0))
                         return false;
         }
         return true;
 }
 
-static bool is_configured(const struct config *c, const struct ip *ip)
+static bool is_address_configured(const struct config *c, const struct ip *ip)
 {
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
@@ -56,106 +56,111 @@ static bool is_configured(const struct config *c, const struct ip *ip)
         return false;
 }
 
-bool core_address_forgotten(const struct core *core)
+bool core_has_unconfigured_address(const struct core *core)
 {
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
 
-        for (size_t i = 0; i < ledger_addresses(l); i++)
-                if (ledger_state(&ledger_address(l, i)->state) != LEDGER_FREE &&
-                    !is_configured(core->config, &ledger_address(l, i)->ip))
+        for (size_t i = 0; i < shared_address_capacity(l); i++)
+                if (shared_entry_get_state(&shared_address_at(l, i)->state) != SHARED_ENTRY_FREE &&
+                    !is_address_configured(core->config, &shared_address_at(l, i)->ip))
                         return true;
         return false;
 }
 
 void core_addresses_reload(struct core *core)
 {
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
 
-        for (size_t i = 0; i < ledger_addresses(l); i++) {
-                struct ledger_address *a = ledger_address(l, i);
-                if (ledger_state(&a->state) == LEDGER_HELD && !is_configured(core->config, &a->ip) &&
-                    ledger_address_release_begin(a))
-                        ledger_address_free(a);
+        for (size_t i = 0; i < shared_address_capacity(l); i++) {
+                struct shared_address *a = shared_address_at(l, i);
+                if (shared_entry_get_state(&a->state) == SHARED_ENTRY_HELD &&
+                    !is_address_configured(core->config, &a->ip) && shared_address_begin_release(a))
+                        shared_address_mark_free(a);
         }
         for (size_t g = 0; g < core->config->group_count; g++)
-                if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD && !hold_addresses(core, (int)g))
+                if (shared_entry_get_state(&get_shared_group(core, (int)g)->state) == SHARED_ENTRY_HELD &&
+                    !mark_addresses_held(core, (int)g))
                         log_error(
                                 "group %s: cannot record a virtual IP for cleanup after a crash; if the haven-core process crashes, havend will not remove that address from this node, and you might have to remove it with 'ip address del'",
                                 core->config->group[g].name);
 }
 
-static void each_address(struct core *core, int group, bool (*change)(struct ledger_address *))
+static void for_each_address(struct core *core, int group, bool (*change)(struct shared_address *))
 {
         const struct config_group *g = &core->config->group[group];
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
 
-        for (size_t i = 0; i < ledger_addresses(l); i++)
+        for (size_t i = 0; i < shared_address_capacity(l); i++)
                 for (size_t r = 0; r < g->resource_count; r++)
-                        if (g->resource[r].kind == RESOURCE_ADDRESS && ledger_address(l, i)->ip.family != 0 &&
-                            ip_equal(&ledger_address(l, i)->ip, &g->resource[r].address.ip))
-                                change(ledger_address(l, i));
+                        if (g->resource[r].kind == RESOURCE_ADDRESS &&
+                            shared_address_at(l, i)->ip.family != 0 &&
+                            ip_equal(&shared_address_at(l, i)->ip, &g->resource[r].address.ip))
+                                change(shared_address_at(l, i));
 }
 
-static void free_group(struct core *core, int group)
+static void mark_group_free(struct core *core, int group)
 {
-        each_address(core, group, ledger_address_release_begin);
-        each_address(core, group, ledger_address_free);
-        ledger_group_release_begin(entry(core, group));
-        ledger_group_free(entry(core, group));
+        for_each_address(core, group, shared_address_begin_release);
+        for_each_address(core, group, shared_address_mark_free);
+        shared_group_begin_release(get_shared_group(core, group));
+        shared_group_mark_free(get_shared_group(core, group));
 }
 
 /* Starts a group that runs on all its nodes. Such a group needs no lease, so it is not marked as held, and
  * the supervisor does not release it when the lease expires. The epoch is recorded for a restarted
  * haven-core. */
-static void start_everywhere(struct core *core, const struct cluster_action *a)
+static void start_everywhere_group(struct core *core, const struct cluster_action *a)
 {
-        struct ledger_group *g = entry(core, a->group);
+        struct shared_group *g = get_shared_group(core, a->group);
 
         g->epoch_term = a->epoch.term;
         g->epoch_n = a->epoch.n;
-        engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, false);
+        engine_start_group(core->engine, a->group, to_engine_epoch(a->epoch), ENGINE_START_ALL, false);
 }
 
 /* Records in shared memory whether the group has `exclusive = data`. The supervisor needs this flag because
  * it does not read the configuration. If such a group is still on this node when the lease has expired, the
  * supervisor lets the watchdog reset the machine. */
-static void note_data(struct core *core, int group)
+static void record_exclusive_data_flag(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
 
-        l->group_data[entry(core, group) - l->group] = g->exclusive == EXCLUSIVE_DATA;
+        l->exclusive_data[get_shared_group(core, group) - l->group] = g->exclusive == EXCLUSIVE_DATA;
 }
 
-static void start(struct core *core, const struct cluster_action *a)
+static void start_group(struct core *core, const struct cluster_action *a)
 {
         if (core->config->group[a->group].everywhere) {
-                start_everywhere(core, a);
+                start_everywhere_group(core, a);
                 return;
         }
-        note_data(core, a->group);
+        record_exclusive_data_flag(core, a->group);
         if (a->parked)
-                ledger_group_reassign(entry(core, a->group), a->epoch);
-        bool held = ledger_group_hold(core->inherited.ledger, entry(core, a->group), a->epoch);
+                shared_group_set_epoch(get_shared_group(core, a->group), a->epoch);
+        bool held =
+                shared_group_mark_held(core->inherited.shared, get_shared_group(core, a->group), a->epoch);
 
-        if (!held || !hold_addresses(core, a->group)) {
+        if (!held || !mark_addresses_held(core, a->group)) {
                 if (held)
-                        free_group(core, a->group);
-                core_event(
+                        mark_group_free(core, a->group);
+                core_dispatch_event(
                         core,
                         &(struct cluster_event){
-                                .kind = CLUSTER_EV_START_FAILED,
+                                .type = CLUSTER_EV_START_FAILED,
                                 .group = a->group,
                                 .epoch = a->epoch,
                                 .text = "havend is still cleaning up after the group's previous run on this node"});
                 return;
         }
-        engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, a->probe);
+        engine_start_group(core->engine, a->group, to_engine_epoch(a->epoch), ENGINE_START_ALL, a->probe);
 }
 
-static void migrate(struct core *core, const struct cluster_action *a, enum engine_migration_step step)
+static void run_migration_step(struct core *core, const struct cluster_action *a,
+                               enum engine_migration_step step)
 {
-        engine_migrate(core->engine, a->group, to_engine(a->epoch), step, core->config->node[a->node].name);
+        engine_migrate_group(core->engine, a->group, to_engine_epoch(a->epoch), step,
+                             core->config->node[a->node].name);
 }
 
 /* Prepares this node as the target of a live migration. The group is marked as held in shared memory before
@@ -163,73 +168,76 @@ static void migrate(struct core *core, const struct cluster_action *a, enum engi
  * here. */
 static void prepare_migration(struct core *core, const struct cluster_action *a)
 {
-        note_data(core, a->group);
-        if (ledger_group_hold(core->inherited.ledger, entry(core, a->group), a->epoch))
-                migrate(core, a, ENGINE_MIGRATE_PREPARE);
+        record_exclusive_data_flag(core, a->group);
+        if (shared_group_mark_held(core->inherited.shared, get_shared_group(core, a->group), a->epoch))
+                run_migration_step(core, a, ENGINE_MIGRATE_PREPARE);
         else
-                core_event(
+                core_dispatch_event(
                         core,
                         &(struct cluster_event){
-                                .kind = CLUSTER_EV_MIGRATED,
+                                .type = CLUSTER_EV_MIGRATED,
                                 .group = a->group,
                                 .epoch = a->epoch,
                                 .text = "havend is still cleaning up after the group's previous run on this node"});
 }
 
-void core_act_begins(struct core *core, const struct cluster_action *a)
+void core_prepare_action(struct core *core, const struct cluster_action *a)
 {
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
 
-        if (a->kind == ACTION_FREEZE) {
-                ledger_group_freeze(entry(core, a->group));
-                each_address(core, a->group, ledger_address_release_begin);
+        if (a->type == ACTION_FREEZE) {
+                shared_group_mark_frozen(get_shared_group(core, a->group));
+                for_each_address(core, a->group, shared_address_begin_release);
         }
-        if (a->kind != ACTION_STOP && a->kind != ACTION_STOP_LATER)
+        if (a->type != ACTION_STOP && a->type != ACTION_STOP_LATER)
                 return;
-        ledger_group_release_begin(ledger_group(l, a->lock ? a->lock : core->config->group[a->group].id));
+        shared_group_begin_release(
+                shared_group_find_or_add(l, a->lock ? a->lock : core->config->group[a->group].id));
         if (!a->lock)
-                each_address(core, a->group, ledger_address_release_begin);
+                for_each_address(core, a->group, shared_address_begin_release);
 }
 
-void core_act(struct core *core, const struct cluster_action *a)
+void core_execute_action(struct core *core, const struct cluster_action *a)
 {
         if (a->lock) {
-                core_locks_act(core, a);
+                core_locks_execute_action(core, a);
                 return;
         }
-        switch (a->kind) {
+        switch (a->type) {
         case ACTION_WARM:
                 core_unfence_verify(core, a->group);
-                engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_WARM, false);
+                engine_start_group(core->engine, a->group, to_engine_epoch(a->epoch), ENGINE_START_WARM,
+                                   false);
                 break;
         case ACTION_START:
                 core->started[a->group].adopted = false;
-                start(core, a);
+                start_group(core, a);
                 break;
         case ACTION_ADOPT:
                 core->started[a->group].adopted = true;
-                if (ledger_state(&entry(core, a->group)->state) != LEDGER_RELEASING)
-                        hold_addresses(core, a->group);
-                engine_adopt(core->engine, a->group, to_engine(a->epoch));
+                if (shared_entry_get_state(&get_shared_group(core, a->group)->state) !=
+                    SHARED_ENTRY_RELEASING)
+                        mark_addresses_held(core, a->group);
+                engine_adopt_group(core->engine, a->group, to_engine_epoch(a->epoch));
                 break;
         case ACTION_STOP:
-                if (a->early)
+                if (a->release_early)
                         engine_release_early(core->engine, a->group);
-                core_runs_stop(core, a->group);
+                core_stop_group_after_commands(core, a->group);
                 break;
-        case ACTION_FREEZE: core_runs_freeze(core, a->group, a->epoch); break;
+        case ACTION_FREEZE: core_try_freeze_group(core, a->group, a->epoch); break;
         case ACTION_ANNOUNCE:
-                engine_announce(core->engine, a->group);
-                core_notify_repeat(core, a->group);
+                engine_announce_addresses(core->engine, a->group);
+                core_notify_repeat_master(core, a->group);
                 break;
-        case ACTION_ASK: engine_ask(core->engine, a->group); break;
-        case ACTION_ASK_NO_MORE: engine_ask_no_more(core->engine, a->group); break;
+        case ACTION_PROBE_ADDRESSES: engine_start_address_probes(core->engine, a->group); break;
+        case ACTION_CANCEL_PROBE: engine_cancel_address_probes(core->engine, a->group); break;
         case ACTION_MIGRATE_PREPARE: prepare_migration(core, a); break;
-        case ACTION_MIGRATE_TO: migrate(core, a, ENGINE_MIGRATE_TO); break;
-        case ACTION_MIGRATE_ABORT: migrate(core, a, ENGINE_MIGRATE_ABORT); break;
-        case ACTION_MIGRATE_FROM: migrate(core, a, ENGINE_MIGRATE_FROM); break;
+        case ACTION_MIGRATE_TO: run_migration_step(core, a, ENGINE_MIGRATE_TO); break;
+        case ACTION_MIGRATE_ABORT: run_migration_step(core, a, ENGINE_MIGRATE_ABORT); break;
+        case ACTION_MIGRATE_FROM: run_migration_step(core, a, ENGINE_MIGRATE_FROM); break;
         case ACTION_STOP_LATER: break;
-        case ACTION_FENCE: core_fence(core, a->node); break;
+        case ACTION_FENCE: core_fence_node(core, a->node); break;
         }
 }
 
@@ -246,10 +254,10 @@ static const struct config_check *find_check(const struct config *c, uint32_t id
         return NULL;
 }
 
-static void look_anew(struct core *core, const struct config_check *check)
+static void restart_check(struct core *core, const struct config_check *check)
 {
-        checker_stop(core->checker, check->id);
-        int error = checker_start(core->checker, check->id, check);
+        checker_stop_check(core->checker, check->id);
+        int error = checker_start_check(core->checker, check->id, check);
         if (error)
                 log_error(
                         "check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
@@ -259,31 +267,31 @@ static void look_anew(struct core *core, const struct config_check *check)
 /* Logs that a check of the group has gone up or down, and raises an alert if that is news. A failure raises
  * an alert only once, even if the check fails again after the group was restarted. A recovery raises an alert
  * only if the failure did. */
-static void tell_check(struct core *core, int group, int check, bool up, const char *text)
+static void log_check_change(struct core *core, int group, int check, bool up, const char *text)
 {
-        uint8_t *down = &core->started[group].down, bit = (uint8_t)(1U << check);
+        uint8_t *down = &core->started[group].down_checks, bit = (uint8_t)(1U << check);
         bool was_down = *down & bit;
         unsigned alert = up && was_down ? ALERT_UP : !up && !was_down ? ALERT_DOWN : 0;
 
         *down = up ? *down & (uint8_t)~bit : *down | bit;
-        core_tell(core, up ? "check-up" : "check-down", up ? CODE_CHECK_PASSED : CODE_CHECK_FAILED,
-                  core->config->group[group].name, alert, text);
+        core_log_event(core, up ? "check-up" : "check-down", up ? CODE_CHECK_PASSED : CODE_CHECK_FAILED,
+                       core->config->group[group].name, alert, text);
 }
 
-enum engine_checks core_checks_result(void *user, const char *group)
+enum engine_check_result core_checks_result(void *user, const char *group)
 {
         struct core *core = user;
         int g = config_find_group(core->config, group);
-        enum engine_checks all = g < 0 ? ENGINE_CHECKS_UNKNOWN : ENGINE_CHECKS_PASS;
+        enum engine_check_result all = g < 0 ? ENGINE_CHECKS_UNKNOWN : ENGINE_CHECKS_PASS;
         struct check_result result;
-        char text[REASON_TEXT];
+        char text[REASON_TEXT_SIZE];
 
         for (size_t i = 0; g >= 0 && i < core->config->group[g].check_count; i++) {
                 uint32_t id = core->config->group[g].check[i].id;
-                bool known = core->checker && checker_result(core->checker, id, &result, text);
-                if (known && result.state == VERDICT_DOWN)
+                bool known = core->checker && checker_get_result(core->checker, id, &result, text);
+                if (known && result.state == CHECK_STATE_DOWN)
                         return ENGINE_CHECKS_FAIL;
-                if (!known || result.state != VERDICT_UP)
+                if (!known || result.state != CHECK_STATE_UP)
                         all = ENGINE_CHECKS_UNKNOWN;
         }
         return all;
@@ -292,15 +300,15 @@ enum engine_checks core_checks_result(void *user, const char *group)
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
 {
         struct core *core = user;
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
         int group;
         const struct config_check *check;
 
-        if (id & WATCH_CHECKS) {
-                core_watch_result(core, id, result);
+        if (id & WATCH_CHECK_ID_FLAG) {
+                core_watch_on_check_result(core, id, result);
                 return;
         }
-        if (core_health_result(core, id, result))
+        if (core_health_on_check_result(core, id, result))
                 return;
         check = find_check(core->config, id, &group);
         if (!check || !result->changed)
@@ -308,23 +316,25 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         const struct config_group *g = &core->config->group[group];
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
         if (g->everywhere)
-                engine_announce(core->engine, group);
+                engine_announce_addresses(core->engine, group);
         switch (result->state) {
-        case VERDICT_UNKNOWN: core_tell(core, "check-unknown", CODE_CHECK_UNKNOWN, g->name, 0, text); break;
-        case VERDICT_UP:
-                core->started[group].served |= (uint8_t)(1U << (check - g->check));
-                tell_check(core, group, (int)(check - g->check), true, text);
+        case CHECK_STATE_UNKNOWN:
+                core_log_event(core, "check-unknown", CODE_CHECK_UNKNOWN, g->name, 0, text);
                 break;
-        case VERDICT_DOWN:
+        case CHECK_STATE_UP:
+                core->started[group].passed_checks |= (uint8_t)(1U << (check - g->check));
+                log_check_change(core, group, (int)(check - g->check), true, text);
+                break;
+        case CHECK_STATE_DOWN:
                 /* A refused connection can mean that the server is still starting. Any other failure counts
                  * immediately. */
                 if (result->reason == REASON_REFUSED &&
-                    core_started_listens_later(core, group, (int)(check - g->check))) {
-                        look_anew(core, check);
+                    core_check_in_startup_grace(core, group, (int)(check - g->check))) {
+                        restart_check(core, check);
                         break;
                 }
-                tell_check(core, group, (int)(check - g->check), false, text);
-                engine_check_failed(core->engine, group, text);
+                log_check_change(core, group, (int)(check - g->check), false, text);
+                engine_on_check_failed(core->engine, group, text);
                 break;
         }
 }
@@ -346,16 +356,17 @@ int core_checks_open(struct core *core)
         any |= core->config->watch_count > 0 || core->config->node[core->self].check_count > 0;
         if (!any || core->checker)
                 return 0;
-        error = path_program("haven-checker", program);
+        error = path_find_program("haven-checker", program);
         if (!error)
                 error = checker_new(core->loop, program, on_check_result, core, &core->checker);
         if (!error)
-                checker_load(core->checker,
-                             /* Load the results that the previous haven-core saved. Without that file, all
+                checker_load_states(
+                        core->checker,
+                        /* Load the results that the previous haven-core saved. Without that file, all
                               * checks start as unknown. */
-                             checks_path(core, path));
+                        checks_path(core, path));
         if (!error)
-                checker_keep(core->checker, checks_path(core, path));
+                checker_enable_autosave(core->checker, checks_path(core, path));
         return error;
 }
 
@@ -363,19 +374,19 @@ static void checks_start(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         struct check_result result;
-        char text[REASON_TEXT];
+        char text[REASON_TEXT_SIZE];
 
-        core->started[group].served = 0;
+        core->started[group].passed_checks = 0;
         for (size_t i = 0; core->checker && i < g->check_count; i++) {
-                int error = checker_start(core->checker, g->check[i].id, &g->check[i]);
+                int error = checker_start_check(core->checker, g->check[i].id, &g->check[i]);
                 if (error)
                         log_error(
                                 "group %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                                 g->name, g->check[i].name, strerror(-error));
-                else if (checker_result(core->checker, g->check[i].id, &result, text) &&
+                else if (checker_get_result(core->checker, g->check[i].id, &result, text) &&
                          /* The check has already passed, and kept running through a reload. */
-                         result.state == VERDICT_UP)
-                        core->started[group].served |= (uint8_t)(1U << i);
+                         result.state == CHECK_STATE_UP)
+                        core->started[group].passed_checks |= (uint8_t)(1U << i);
         }
 }
 
@@ -384,30 +395,30 @@ static void checks_stop(struct core *core, int group)
         const struct config_group *g = &core->config->group[group];
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
-                checker_stop(core->checker, g->check[i].id);
+                checker_stop_check(core->checker, g->check[i].id);
 }
 
-void core_checks_repeat_failed(struct core *core, int group)
+void core_checks_restart_failed(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         struct check_result result;
-        char text[REASON_TEXT];
+        char text[REASON_TEXT_SIZE];
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
-                if (checker_result(core->checker, g->check[i].id, &result, text) &&
-                    result.state == VERDICT_DOWN)
-                        look_anew(core, &g->check[i]);
+                if (checker_get_result(core->checker, g->check[i].id, &result, text) &&
+                    result.state == CHECK_STATE_DOWN)
+                        restart_check(core, &g->check[i]);
 }
 
 /* Handles the failure of a group that was adopted from the previous haven-core: discards the saved check
  * results that contradict the failure. Those results describe the old resources, and must not be applied to
  * the ones that are started in their place. */
-static void begin_anew(struct core *core, int group)
+static void discard_adopted_results(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
 
         for (size_t i = 0; core->checker && core->started[group].adopted && i < g->check_count; i++)
-                checker_doubt(core->checker, g->check[i].id, true);
+                checker_discard_stale_state(core->checker, g->check[i].id, true);
         core->started[group].adopted = false;
 }
 
@@ -415,193 +426,198 @@ void core_checks_reload(struct core *core, const struct config *old)
 {
         int group;
 
-        core_started_renumber(core, old);
+        core_start_times_reindex(core, old);
         for (size_t g = 0; core->checker && g < old->group_count; g++)
                 for (size_t i = 0; i < old->group[g].check_count; i++) {
                         uint32_t id = old->group[g].check[i].id;
                         if (!find_check(core->config, id, &group))
-                                checker_stop(core->checker, id);
+                                checker_stop_check(core->checker, id);
                 }
         for (size_t g = 0; g < core->config->group_count; g++)
-                if (ledger_state(&entry(core, (int)g)->state) == LEDGER_HELD ||
+                if (shared_entry_get_state(&get_shared_group(core, (int)g)->state) == SHARED_ENTRY_HELD ||
                     (core->config->group[g].everywhere &&
-                     cluster_holds(core->brain, core->config->group[g].id)))
+                     cluster_holds_group(core->cluster, core->config->group[g].id)))
                         checks_start(core, (int)g);
 }
 
 /* --- Reports from the engine --- */
 
-static void tell_brain(struct core *core, const struct engine_report *r, enum cluster_event_kind kind,
-                       bool yes)
+static void post_group_event(struct core *core, const struct engine_report *r, enum cluster_event_type kind,
+                             bool yes)
 {
-        core_event(core, &(struct cluster_event){.kind = kind,
-                                                 .group = (uint8_t)r->group,
-                                                 .epoch = {.term = r->epoch.term, .n = r->epoch.n},
-                                                 .yes = yes,
-                                                 .text = r->text});
+        core_dispatch_event(core, &(struct cluster_event){.type = kind,
+                                                          .group = (uint8_t)r->group,
+                                                          .epoch = {.term = r->epoch.term, .n = r->epoch.n},
+                                                          .yes = yes,
+                                                          .text = r->text});
 }
 
 /* Returns the kind under which an event about a resource is logged. This is the name of the resource type,
  * except that PostgreSQL and MariaDB share the kind "database". */
-static const char *event_kind_of_resource(enum resource_kind kind)
+static const char *event_kind_of_resource(enum resource_type_id kind)
 {
-        return resource_kind_is_database(kind) ? "database" : resource_kind_name(kind);
+        return resource_kind_is_database(kind) ? "database" : config_resource_type_name(kind);
 }
 
 /* Records the failure of a resource. No alert is raised if a failed health check or an earlier failure has
  * already raised one, or if the group is in maintenance. */
-static void tell_broken(struct core *core, const struct engine_report *r)
+static void log_resource_failure(struct core *core, const struct engine_report *r)
 {
-        bool *missed = &core->started[r->group].missed;
-        bool news =
-                !*missed && !core->started[r->group].down && !engine_in_maintenance(core->engine, r->group);
+        bool *missed = &core->started[r->group].down_alerted;
+        bool news = !*missed && !core->started[r->group].down_checks &&
+                    !engine_in_maintenance(core->engine, r->group);
 
         *missed |= news;
-        core_tell(core, "group-broken", CODE_RESOURCE_FAILED, core->config->group[r->group].name,
-                  news ? ALERT_DOWN : 0, r->text);
+        core_log_event(core, "group-broken", CODE_RESOURCE_FAILED, core->config->group[r->group].name,
+                       news ? ALERT_DOWN : 0, r->text);
 }
 
-static void tell_restarted(struct core *core, const struct engine_report *r)
+static void log_group_restarted(struct core *core, const struct engine_report *r)
 {
         const char *name = core->config->group[r->group].name;
-        bool *missed = &core->started[r->group].missed;
-        char text[NOTE_TEXT];
+        bool *missed = &core->started[r->group].down_alerted;
+        char text[CLUSTER_TEXT_SIZE];
 
-        core_tell(core, "group-restarted", CODE_GROUP_RESTARTED, name, 0, r->text);
+        core_log_event(core, "group-restarted", CODE_GROUP_RESTARTED, name, 0, r->text);
         snprintf(text, sizeof(text), "restarted on the same node after this failure: %s", r->text);
         if (*missed)
-                core_watch_raise(core, ALERT_UP, "group-restarted", name, text);
+                core_raise_alert(core, ALERT_UP, "group-restarted", name, text);
         *missed = false;
 }
 
-static void tell_restarting(struct core *core, int group)
+static void report_restart_state(struct core *core, int group)
 {
         uint64_t providers = 0;
 
         for (uint8_t g = 0; g < core->settings->group_count; g++)
                 providers |= core->settings->group[g].restart_with;
-        bool restarting = providers & 1ULL << group && engine_restarting(core->engine, group);
-        if (!core->exiting && restarting != cluster_restarting(core->brain, (uint8_t)group))
-                core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_RESTARTING,
-                                                         .group = (uint8_t)group,
-                                                         .yes = restarting});
+        bool restarting = providers & 1ULL << group && engine_is_restarting(core->engine, group);
+        if (!core->exiting && restarting != cluster_is_group_restarting(core->cluster, (uint8_t)group))
+                core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_RESTARTING,
+                                                                  .group = (uint8_t)group,
+                                                                  .yes = restarting});
 }
 
-void core_restarts_turn(struct core *core)
+void core_report_group_restarts(struct core *core)
 {
         for (int g = 0; g < (int)core->config->group_count; g++)
-                if (cluster_restarting(core->brain, (uint8_t)g) || engine_restarting(core->engine, g))
-                        tell_restarting(core, g);
+                if (cluster_is_group_restarting(core->cluster, (uint8_t)g) ||
+                    engine_is_restarting(core->engine, g))
+                        report_restart_state(core, g);
 }
 
-void core_report(void *user, const struct engine_report *r)
+void core_on_engine_report(void *user, const struct engine_report *r)
 {
         struct core *core = user;
         const char *name = core->config->group[r->group].name;
 
-        core_restart_resource_report(core, r);
-        switch (r->kind) {
-        case ENGINE_WARMED: tell_brain(core, r, CLUSTER_EV_WARMED, false); break;
+        core_restart_resource_on_report(core, r);
+        switch (r->type) {
+        case ENGINE_WARM_STARTED: post_group_event(core, r, CLUSTER_EV_WARMED, false); break;
         case ENGINE_STARTED:
                 if (!core->started[r->group].adopted)
-                        core_started(core, r->group);
+                        core_record_group_start(core, r->group);
                 checks_start(core, r->group);
-                core->started[r->group].missed = false;
-                core->started[r->group].down = 0;
-                tell_brain(core, r, CLUSTER_EV_STARTED, false);
+                core->started[r->group].down_alerted = false;
+                core->started[r->group].down_checks = 0;
+                post_group_event(core, r, CLUSTER_EV_STARTED, false);
                 break;
         case ENGINE_START_FAILED:
-        case ENGINE_REFUSED:
-                free_group(core, r->group);
-                tell_brain(core, r, r->kind == ENGINE_REFUSED ? CLUSTER_EV_REFUSED : CLUSTER_EV_START_FAILED,
-                           false);
+        case ENGINE_ADDRESS_CONFLICT:
+                mark_group_free(core, r->group);
+                post_group_event(core, r,
+                                 r->type == ENGINE_ADDRESS_CONFLICT ? CLUSTER_EV_ADDRESS_CONFLICT
+                                                                    : CLUSTER_EV_START_FAILED,
+                                 false);
                 break;
         case ENGINE_RELEASED:
                 checks_stop(core, r->group);
-                each_address(core, r->group, ledger_address_free);
-                tell_brain(core, r, CLUSTER_EV_RELEASED, false);
+                for_each_address(core, r->group, shared_address_mark_free);
+                post_group_event(core, r, CLUSTER_EV_RELEASED, false);
                 break;
         case ENGINE_STOPPED:
                 checks_stop(core, r->group);
-                free_group(core, r->group);
-                tell_brain(core, r, CLUSTER_EV_STOPPED, false);
+                mark_group_free(core, r->group);
+                post_group_event(core, r, CLUSTER_EV_STOPPED, false);
                 break;
         case ENGINE_STOP_FAILED:
-                tell_brain(core, r, CLUSTER_EV_STOP_FAILED, false);
-                core_stop_failed(core, r->group);
+                post_group_event(core, r, CLUSTER_EV_STOP_FAILED, false);
+                core_handle_stop_failure(core, r->group);
                 break;
         case ENGINE_FROZEN:
                 checks_stop(core, r->group);
-                each_address(core, r->group, ledger_address_free);
-                tell_brain(core, r, CLUSTER_EV_FROZEN, true);
+                for_each_address(core, r->group, shared_address_mark_free);
+                post_group_event(core, r, CLUSTER_EV_FROZEN, true);
                 break;
-        case ENGINE_NOT_FROZEN: tell_brain(core, r, CLUSTER_EV_FROZEN, false); break;
-        case ENGINE_FAILED: tell_brain(core, r, CLUSTER_EV_FAILED, false); break;
-        case ENGINE_ENDED: tell_brain(core, r, CLUSTER_EV_ENDED, false); break;
-        case ENGINE_MIGRATED: tell_brain(core, r, CLUSTER_EV_MIGRATED, true); break;
-        case ENGINE_NOT_MIGRATED:
+        case ENGINE_FREEZE_FAILED: post_group_event(core, r, CLUSTER_EV_FROZEN, false); break;
+        case ENGINE_FAILED: post_group_event(core, r, CLUSTER_EV_FAILED, false); break;
+        case ENGINE_PRIMARY_LOST: post_group_event(core, r, CLUSTER_EV_EPOCH_ENDED, false); break;
+        case ENGINE_MIGRATED: post_group_event(core, r, CLUSTER_EV_MIGRATED, true); break;
+        case ENGINE_MIGRATION_FAILED:
                 /* Check failures were ignored during the migration, so have any check that is still down
                  * report again. */
-                core_checks_repeat_failed(core, r->group);
-                tell_brain(core, r, CLUSTER_EV_MIGRATED, false);
+                core_checks_restart_failed(core, r->group);
+                post_group_event(core, r, CLUSTER_EV_MIGRATED, false);
                 break;
-        case ENGINE_MIGRATION_LOST: tell_brain(core, r, CLUSTER_EV_MIGRATION_LOST, false); break;
-        case ENGINE_COPY: core_copy_said(core, r->group); break;
-        case ENGINE_BROKEN:
-                begin_anew(core, r->group);
-                tell_broken(core, r);
-                tell_restarting(core, r->group);
+        case ENGINE_MIGRATION_LOST: post_group_event(core, r, CLUSTER_EV_MIGRATION_LOST, false); break;
+        case ENGINE_REPLICA_STATUS: core_replication_on_report(core, r->group); break;
+        case ENGINE_RESOURCE_FAILED:
+                discard_adopted_results(core, r->group);
+                log_resource_failure(core, r);
+                report_restart_state(core, r->group);
                 break;
         case ENGINE_RESTARTED:
                 /* The previous results describe the failed resource, so the checks start again. */
-                core_started(core, r->group);
+                core_record_group_start(core, r->group);
                 checks_stop(core, r->group);
                 checks_start(core, r->group);
-                tell_restarted(core, r);
-                tell_restarting(core, r->group);
+                log_group_restarted(core, r);
+                report_restart_state(core, r->group);
                 break;
-        case ENGINE_UNFIT: core_health_fit(core, r->group, false, r->text); break;
-        case ENGINE_FIT: core_health_fit(core, r->group, true, r->text); break;
-        case ENGINE_LESSER: core_health_lesser(core, r->group, true, r->text); break;
-        case ENGINE_EQUAL: core_health_lesser(core, r->group, false, r->text); break;
-        case ENGINE_NOTE:
-                core_tell(core, event_kind_of_resource(r->resource), CODE_RESOURCE_NOTICE, name, 0, r->text);
+        case ENGINE_INELIGIBLE: core_health_set_runnable(core, r->group, false, r->text); break;
+        case ENGINE_ELIGIBLE: core_health_set_runnable(core, r->group, true, r->text); break;
+        case ENGINE_PREFERENCE_LOWERED: core_health_set_outdated(core, r->group, true, r->text); break;
+        case ENGINE_PREFERENCE_RESTORED: core_health_set_outdated(core, r->group, false, r->text); break;
+        case ENGINE_INFO:
+                core_log_event(core, event_kind_of_resource(r->resource), CODE_RESOURCE_NOTICE, name, 0,
+                               r->text);
                 break;
         }
 }
 
 /* Returns a bit mask of the groups that haven has never managed, because they have been in maintenance from
  * the beginning. Their addresses were not left behind by haven, and must not be removed. */
-static uint64_t never_managed(const struct core *core)
+static uint64_t never_managed_groups(const struct core *core)
 {
-        char text[STATE_TEXT];
+        char text[STATE_ERROR_SIZE];
         uint64_t groups = 0;
-        struct state s;
+        struct persistent_state s;
 
         if (state_load(core->options.state_dir, &s, text) != 0 || !s.valid)
                 return 0;
         for (size_t g = 0; g < core->config->group_count; g++)
-                groups |= (uint64_t)maintenance_never_managed(&core->settings->group[g], &s.document) << g;
+                groups |= (uint64_t)maintenance_was_never_managed(&core->settings->group[g], &s.document)
+                          << g;
         return groups;
 }
 
-void core_clear_leftovers(struct core *core)
+void core_remove_leftover_vips(struct core *core)
 {
         const struct config *config = core->config;
-        uint64_t kept = never_managed(core);
-        struct removal removal = {0};
+        uint64_t kept = never_managed_groups(core);
+        struct vip_remover removal = {0};
 
-        takeover_gate_clear_left(core->takeover, core_gate_instance(core));
+        vip_gate_remove_leftovers(core->vip_manager, core_lease_gate_id(core));
         for (size_t g = config->group_count; g > 0; g--)
                 for (size_t i = config->group[g - 1].resource_count; i > 0; i--) {
                         const struct config_resource *r = &config->group[g - 1].resource[i - 1];
                         if (r->kind != RESOURCE_ADDRESS || kept & 1ULL << (g - 1))
                                 continue;
-                        int error = removal_do(&removal, &r->address.ip, r->address.prefix, 0);
+                        int error = vip_remover_remove(&removal, &r->address.ip, r->address.prefix, 0);
                         if (error)
                                 log_warning(
                                         "cannot remove address %s, which an earlier run of havend left on this node: %s; remove it with 'ip address del'",
                                         r->name, strerror(-error));
                 }
-        removal_end(&removal);
+        vip_remover_close(&removal);
 }

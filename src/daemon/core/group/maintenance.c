@@ -12,35 +12,36 @@ const struct problem_type core_maintenance_problem = {
         .remedy = "run 'haven maintenance off' when the work is finished",
 };
 
-static struct suspension suspension_of(const struct core *core, int group)
+static struct suspension get_group_suspension(const struct core *core, int group)
 {
-        return maintenance_suspension(core->settings, cluster_document(core->brain), (uint8_t)group);
+        return maintenance_suspension_cause(core->settings, cluster_document(core->cluster), (uint8_t)group);
 }
 
-static struct maintenance recorded(const struct core *core, int group)
+static struct maintenance get_group_maintenance(const struct core *core, int group)
 {
-        const struct assignment *a = document_group_at(cluster_document(core->brain),
-                                                       core->config->group[group].id, (size_t)group);
+        const struct assignment *a = document_find_group_hinted(cluster_document(core->cluster),
+                                                                core->config->group[group].id, (size_t)group);
 
         return a ? a->maintenance : (struct maintenance){0};
 }
 
-void core_maintenance_turn(struct core *core)
+void core_maintenance_update(struct core *core)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
         uint64_t before = 0;
 
         for (int g = 0; g < (int)core->config->group_count; g++) {
-                struct engine_maintenance wanted = {.group = suspension_of(core, g).cause == SUSPENSION_GROUP,
+                struct engine_maintenance wanted = {.group = get_group_suspension(core, g).cause ==
+                                                             SUSPENSION_GROUP,
                                                     .node = member_is_unmanaged(&d->member[core->self]),
-                                                    .resource = recorded(core, g).resource};
+                                                    .resource = get_group_maintenance(core, g).resource};
                 before |= (uint64_t)engine_in_maintenance(core->engine, g) << g;
-                engine_group_maintenance(core->engine, g, wanted);
+                engine_set_group_maintenance(core->engine, g, wanted);
         }
-        engine_maintenance(core->engine, d->maintenance);
+        engine_set_maintenance(core->engine, d->maintenance);
         for (; before; before &= before - 1)
                 if (!engine_in_maintenance(core->engine, __builtin_ctzll(before)))
-                        core_checks_repeat_failed(core, __builtin_ctzll(before));
+                        core_checks_restart_failed(core, __builtin_ctzll(before));
 }
 
 /* Returns the name of the resource with this ID. The nodes' configurations can differ, so this node might not
@@ -48,17 +49,17 @@ void core_maintenance_turn(struct core *core)
 static const char *resource_name(const struct config_group *g, uint32_t id)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (text_id(g->resource[i].name) == id)
+                if (text_hash(g->resource[i].name) == id)
                         return g->resource[i].name;
         return "(not in this node's configuration)";
 }
 
-static const char *type_of(struct suspension s)
+static const char *suspension_source_type(struct suspension s)
 {
         return s.cause == SUSPENSION_NODE ? "node" : "group";
 }
 
-static const char *name_of(const struct core *core, struct suspension s)
+static const char *suspension_source_name(const struct core *core, struct suspension s)
 {
         return s.cause == SUSPENSION_NODE ? core->config->node[s.index].name
                                           : core->config->group[s.index].name;
@@ -66,19 +67,20 @@ static const char *name_of(const struct core *core, struct suspension s)
 
 static void append_cause(const struct core *core, int group, struct suspension s, char *text, size_t size)
 {
-        append(text, size, "in maintenance");
+        append_formatted(text, size, "in maintenance");
         if (s.cause == SUSPENSION_NODE || s.index != group)
-                append(text, size, " with %s %s", type_of(s), name_of(core, s));
+                append_formatted(text, size, " with %s %s", suspension_source_type(s),
+                                 suspension_source_name(core, s));
 }
 
 static void append_remedy(const char *type, const char *name, char *text, size_t size)
 {
-        append(text, size, "; 'haven maintenance %s %s off' ends the maintenance", type, name);
+        append_formatted(text, size, "; 'haven maintenance %s %s off' ends the maintenance", type, name);
 }
 
 bool core_maintenance_explain(const struct core *core, int group, char *text, size_t size)
 {
-        struct suspension s = suspension_of(core, group);
+        struct suspension s = get_group_suspension(core, group);
 
         if (s.cause == SUSPENSION_NONE)
                 return false;
@@ -89,42 +91,43 @@ bool core_maintenance_explain(const struct core *core, int group, char *text, si
         }
         text_format(text, size, "%s is ", core->config->group[group].name);
         append_cause(core, group, s, text, size);
-        append_remedy(type_of(s), name_of(core, s), text, size);
+        append_remedy(suspension_source_type(s), suspension_source_name(core, s), text, size);
         return true;
 }
 
 void core_maintenance_view_group(const struct core *core, int group, struct view_group *v)
 {
-        struct suspension s = suspension_of(core, group);
-        struct maintenance own = recorded(core, group);
+        struct suspension s = get_group_suspension(core, group);
+        struct maintenance own = get_group_maintenance(core, group);
 
         if (s.cause == SUSPENSION_DETACHED) /* The state of the group or node already shows this. */
                 s.cause = SUSPENSION_NONE;
         if (s.cause == SUSPENSION_NONE && !own.on)
                 return;
         text_copy(v->maintenance, sizeof(v->maintenance),
-                  s.cause == SUSPENSION_NONE ? "resource" : type_of(s));
-        append(v->text, sizeof(v->text), "%s", v->text[0] ? "; " : "");
+                  s.cause == SUSPENSION_NONE ? "resource" : suspension_source_type(s));
+        append_formatted(v->text, sizeof(v->text), "%s", v->text[0] ? "; " : "");
         if (s.cause == SUSPENSION_NONE) {
-                append(v->text, sizeof(v->text), "resource %s is ",
-                       resource_name(&core->config->group[group], own.resource));
+                append_formatted(v->text, sizeof(v->text), "resource %s is ",
+                                 resource_name(&core->config->group[group], own.resource));
                 s = (struct suspension){SUSPENSION_GROUP, (uint8_t)group};
         }
         append_cause(core, group, s, v->text, sizeof(v->text));
         if (s.cause == SUSPENSION_GROUP && s.index == group)
-                core_maintenance_append_reason(core, "group", v->name, own.left, v->text, sizeof(v->text));
-        append_remedy(type_of(s), name_of(core, s), v->text, sizeof(v->text));
+                core_maintenance_append_reason(core, "group", v->name, own.remaining, v->text,
+                                               sizeof(v->text));
+        append_remedy(suspension_source_type(s), suspension_source_name(core, s), v->text, sizeof(v->text));
 }
 
 void core_maintenance_view_node(const struct core *core, int node, struct view_node *v)
 {
-        struct maintenance own = cluster_document(core->brain)->member[node].maintenance;
+        struct maintenance own = cluster_document(core->cluster)->member[node].maintenance;
 
         v->maintenance = own.on;
         if (!own.on)
                 return;
-        append(v->text, sizeof(v->text), "%sin maintenance", v->text[0] ? "; " : "");
-        core_maintenance_append_reason(core, "node", v->name, own.left, v->text, sizeof(v->text));
+        append_formatted(v->text, sizeof(v->text), "%sin maintenance", v->text[0] ? "; " : "");
+        core_maintenance_append_reason(core, "node", v->name, own.remaining, v->text, sizeof(v->text));
         append_remedy("node", v->name, v->text, sizeof(v->text));
 }
 
@@ -133,11 +136,11 @@ static void set_remedy(struct problem *p, const char *type, const char *name)
         problem_set_remedy(p, "run 'haven maintenance %s %s off' when the work is finished", type, name);
 }
 
-static void examine_group(const struct core *core, int group, const struct problem_sink *to)
+static void raise_group_maintenance(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
-        struct suspension s = suspension_of(core, group);
-        struct maintenance own = recorded(core, group);
+        struct suspension s = get_group_suspension(core, group);
+        struct maintenance own = get_group_maintenance(core, group);
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
@@ -161,14 +164,14 @@ static void examine_group(const struct core *core, int group, const struct probl
                            "group", g->name);
 }
 
-static void examine_node(const struct core *core, int node, const struct problem_sink *to)
+static void raise_node_maintenance(const struct core *core, int node, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
         about.node = core->config->node[node].name;
         about.object = object;
-        if (!about.node[0] || !cluster_document(core->brain)->member[node].maintenance.on)
+        if (!about.node[0] || !cluster_document(core->cluster)->member[node].maintenance.on)
                 return;
         text_format(object, sizeof(object), "node %s", about.node);
         set_remedy(problem_raise(&about, &core_maintenance_problem,
@@ -181,7 +184,7 @@ static void examine_node(const struct core *core, int node, const struct problem
 void core_maintenance_problems(const struct core *core, const struct problem_sink *to)
 {
         for (int g = 0; g < (int)core->config->group_count; g++)
-                examine_group(core, g, to);
+                raise_group_maintenance(core, g, to);
         for (int node = 0; node < (int)core->config->node_count; node++)
-                examine_node(core, node, to);
+                raise_node_maintenance(core, node, to);
 }

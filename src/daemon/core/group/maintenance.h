@@ -9,7 +9,7 @@
 extern const struct problem_type core_maintenance_problem;
 
 /* Tells the engine which groups and resources it must not start, stop or recover. */
-void core_maintenance_turn(struct core *core);
+void core_maintenance_update(struct core *core);
 /* These functions add any maintenance of the group or node to its status. */
 void core_maintenance_view_group(const struct core *core, int group, struct view_group *v);
 void core_maintenance_view_node(const struct core *core, int node, struct view_node *v);

@@ -17,56 +17,60 @@
 #define RECORD_VERSION 1
 /* A record still counts for this long after its expiry time. The leader ends the maintenance by its own
  * clock, which can differ from that of the node that wrote the record. */
-#define SLACK_US 60000000
+#define EXPIRY_TOLERANCE_US 60000000
 
 /* Returns the key of the record. `name` is empty for the whole cluster. */
-static uint64_t key_of(const char *type, const char *name)
+static uint64_t reason_record_key(const char *type, const char *name)
 {
         char text[2 * NAME_SIZE];
 
         text_format(text, sizeof(text), "maintenance/%s/%s", type, name);
-        return board_key(BOARD_REASON, name[0] ? text : "maintenance");
+        return alert_state_key(ALERT_RECORD_MAINTENANCE_REASON, name[0] ? text : "maintenance");
 }
 
-static uint64_t key(const struct request *c)
+static uint64_t record_key_for_request(const struct request *c)
 {
-        return c->group[0] ? key_of("group", c->group) : key_of("node", c->node);
+        return c->group[0] ? reason_record_key("group", c->group) : reason_record_key("node", c->node);
 }
 
-static void write_reason(struct watching *w, const struct request *c)
+static void write_reason(struct monitoring *w, const struct request *c)
 {
         uint8_t bytes[1 + sizeof(c->who) + 1 + sizeof(c->text) + 1 + 8];
-        int64_t now = watching_time().wall_us;
-        struct writer out;
+        int64_t now = monitoring_now().wall_us;
+        struct state_writer out;
 
         writer_init(&out, bytes, sizeof(bytes));
-        put_u8(&out, RECORD_VERSION);
-        put_text(&out, c->who);
-        put_text(&out, c->text);
-        put_u64(&out, c->lasts.us ? (uint64_t)(now + c->lasts.us) : 0);
-        board_put(w->board, key(c), BOARD_REASON, bytes, (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
+        writer_put_u8(&out, RECORD_VERSION);
+        writer_put_text(&out, c->who);
+        writer_put_text(&out, c->text);
+        writer_put_u64(&out, c->duration.us ? (uint64_t)(now + c->duration.us) : 0);
+        alert_state_put(w->alert_state, record_key_for_request(c), ALERT_RECORD_MAINTENANCE_REASON, bytes,
+                        (size_t)(out.at - bytes), (uint32_t)(now / 1000000));
 }
 
-void core_maintenance_ordered(struct core *core, const struct request *c)
+void core_maintenance_record_reason(struct core *core, const struct request *c)
 {
-        char text[sizeof(c->who) + sizeof(c->text) + sizeof(c->resource) + SPAN_TEXT + 80], lasts[SPAN_TEXT];
-        struct watching *w = core->watching;
+        char text[sizeof(c->who) + sizeof(c->text) + sizeof(c->resource) + SPAN_TEXT_SIZE + 80],
+                lasts[SPAN_TEXT_SIZE];
+        struct monitoring *w = core->monitoring;
 
         if (w && c->on)
                 write_reason(w, c);
         else if (w)
-                board_erase(w->board, key(c), (uint32_t)(watching_time().wall_us / 1000000));
+                alert_state_erase(w->alert_state, record_key_for_request(c),
+                                  (uint32_t)(monitoring_now().wall_us / 1000000));
         if (w)
-                keeper_changed(w->keeper);
+                file_saver_mark_dirty(w->saver);
         snprintf(text, sizeof(text), "maintenance%s%s is %s%s%s, by %s%s%s",
                  c->resource[0] ? " of resource " : "", c->resource, c->on ? "on" : "off",
-                 c->lasts.us ? " for " : "", c->lasts.us ? duration_readable(c->lasts, lasts) : "",
+                 c->duration.us ? " for " : "", c->duration.us ? duration_format(c->duration, lasts) : "",
                  c->who[0] ? c->who : "an unknown user", c->text[0] ? ": " : "", c->text);
-        core_tell(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED,
-                  c->group[0] ? c->group : c->node, 0, text);
+        core_log_event(core, "order", c->on ? CODE_MAINTENANCE_STARTED : CODE_MAINTENANCE_ENDED,
+                       c->group[0] ? c->group : c->node, 0, text);
 }
 
-static void add(char *text, size_t size, const char *before, const char *part, const char *after)
+static void append_if_nonempty(char *text, size_t size, const char *before, const char *part,
+                               const char *after)
 {
         size_t n = strlen(text);
 
@@ -74,7 +78,7 @@ static void add(char *text, size_t size, const char *before, const char *part, c
                 text_format(text + n, size - n, "%s%s%s%s", n ? ", " : "", before, part, after);
 }
 
-struct explanation {
+struct maintenance_reason {
         char who[32], why[64];
         char text[160]; /* `who`, `why` and the remaining time, for display */
 };
@@ -82,36 +86,38 @@ struct explanation {
 /* Returns who turned the maintenance on and why, from the record with the key `record`. `left` is the
  * remaining time, or zero. An expired record is ignored, because it can belong to an earlier maintenance: a
  * node with an older release turns maintenance on without writing a new record. */
-static struct explanation read_reason(const struct core *core, uint64_t record, span left)
+static struct maintenance_reason read_reason(const struct core *core, uint64_t record, span left)
 {
-        const struct board_record *r = core->watching ? board_get(core->watching->board, record) : NULL;
-        struct explanation e = {0};
-        char remaining[AGE_TEXT] = "";
+        const struct alert_record *r =
+                core->monitoring ? alert_state_get(core->monitoring->alert_state, record) : NULL;
+        struct maintenance_reason e = {0};
+        char remaining[AGE_TEXT_SIZE] = "";
         struct reader in;
 
-        reader_init(&in, r ? r->bytes : NULL, r ? r->n : 0);
-        uint8_t version = get_u8(&in);
-        get_text(&in, e.who, sizeof(e.who));
-        get_text(&in, e.why, sizeof(e.why));
-        int64_t until = (int64_t)get_u64(&in);
-        if (in.failed || version != RECORD_VERSION || (until && until + SLACK_US < watching_time().wall_us))
+        reader_init(&in, r ? r->bytes : NULL, r ? r->size : 0);
+        uint8_t version = reader_get_u8(&in);
+        reader_get_text(&in, e.who, sizeof(e.who));
+        reader_get_text(&in, e.why, sizeof(e.why));
+        int64_t until = (int64_t)reader_get_u64(&in);
+        if (in.failed || version != RECORD_VERSION ||
+            (until && until + EXPIRY_TOLERANCE_US < monitoring_now().wall_us))
                 e.who[0] = e.why[0] = '\0';
         if (left.us)
-                age_format(left.us, remaining);
-        add(e.text, sizeof(e.text), "", e.why, "");
-        add(e.text, sizeof(e.text), "by ", e.who, "");
-        add(e.text, sizeof(e.text), "", remaining, " remaining");
+                view_format_age(left.us, remaining);
+        append_if_nonempty(e.text, sizeof(e.text), "", e.why, "");
+        append_if_nonempty(e.text, sizeof(e.text), "by ", e.who, "");
+        append_if_nonempty(e.text, sizeof(e.text), "", remaining, " remaining");
         return e;
 }
 
 void core_maintenance_view(const struct core *core, struct view *v)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
 
         v->maintenance = d->maintenance;
         if (!d->maintenance)
                 return;
-        struct explanation e = read_reason(core, key_of("", ""), d->maintenance_left);
+        struct maintenance_reason e = read_reason(core, reason_record_key("", ""), d->maintenance_left);
         text_copy(v->maintenance_who, sizeof(v->maintenance_who), e.who);
         text_copy(v->maintenance_why, sizeof(v->maintenance_why), e.why);
         text_copy(v->maintenance_text, sizeof(v->maintenance_text), e.text);
@@ -120,8 +126,8 @@ void core_maintenance_view(const struct core *core, struct view *v)
 void core_maintenance_append_reason(const struct core *core, const char *type, const char *name, span left,
                                     char *text, size_t size)
 {
-        struct explanation e = read_reason(core, key_of(type, name), left);
+        struct maintenance_reason e = read_reason(core, reason_record_key(type, name), left);
 
         if (e.text[0])
-                append(text, size, " (%s)", e.text);
+                append_formatted(text, size, " (%s)", e.text);
 }

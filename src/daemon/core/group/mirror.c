@@ -8,42 +8,44 @@
 
 /* Returns whether a switchover is in progress and the previous owner has not stopped the group yet. Replicas
  * keep replicating from that node until it has stopped, so that they receive all its changes. */
-static bool is_moving(const struct core *core, int group, const struct assignment *a)
+static bool is_switchover_pending(const struct core *core, int group, const struct assignment *a)
 {
         enum group_state s = GROUP_STOPPED;
 
         if (a->from != NODE_NONE && a->from != core->self)
-                s = cluster_group_on(core->brain, (uint8_t)group, a->from, instant_now());
+                s = cluster_group_state_on_node(core->cluster, (uint8_t)group, a->from, instant_now());
         return s == GROUP_STARTED || s == GROUP_STOPPING;
 }
 
 /* Returns the node that is the primary of the group's mirrors, or -1 if there is none. During a switchover
  * (`moves`), that is still the previous owner. If the group was assigned to this node before havend was last
  * started, the assignment has ended, and the result is -1. */
-static int primary_of(const struct core *core, const struct assignment *a, bool moves)
+static int find_primary_node(const struct core *core, const struct assignment *a, bool moves)
 {
         if (moves)
                 return a->from;
         if (!a || a->owner == NODE_NONE ||
-            (a->owner == core->self && a->owner_boot != cluster_incarnation(core->brain, a->owner).boot))
+            (a->owner == core->self && a->owner_boot != cluster_incarnation(core->cluster, a->owner).boot))
                 return -1;
         return a->owner;
 }
 
-void core_mirrors_turn(struct core *core)
+void core_mirrors_update(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a = document_group_at(cluster_document(core->brain), g->id, i);
+                const struct assignment *a =
+                        document_find_group_hinted(cluster_document(core->cluster), g->id, i);
                 if (!config_has_mirror(g, NULL) || !memchr(g->node, core->self, g->node_count))
                         continue;
-                bool moves = a && is_moving(core, (int)i, a);
+                bool moves = a && is_switchover_pending(core, (int)i, a);
                 uint8_t holder = !a ? NODE_NONE : a->from != NODE_NONE ? a->from : a->owner;
-                bool planned = holder != NODE_NONE && would_switch_over(core->brain, (uint8_t)i, holder);
+                bool planned =
+                        holder != NODE_NONE && what_if_is_switchover(core->cluster, (uint8_t)i, holder);
                 struct epoch epoch = {0};
                 if (a)
                         epoch = moves ? a->from_epoch : a->epoch;
-                engine_follow(core->engine, (int)i, primary_of(core, a, moves),
-                              (struct engine_epoch){.term = epoch.term, .n = epoch.n}, planned);
+                engine_set_group_owner(core->engine, (int)i, find_primary_node(core, a, moves),
+                                       (struct engine_epoch){.term = epoch.term, .n = epoch.n}, planned);
         }
 }

@@ -6,9 +6,9 @@
  * not reported. */
 #include "daemon/core/group/notify.h"
 
-#include "base/log.h"
 #include "base/child/child.h"
 #include "base/child/environment.h"
+#include "base/log.h"
 #include "daemon/core/core.h"
 
 #include <signal.h>
@@ -16,21 +16,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ARGUMENTS  64
-#define RUN_MAX_MS 60000 /* the program is killed after this time */
-#define END_MAX_MS 5000  /* how long a leaving node waits for the final calls */
+#define NOTIFY_ARGUMENTS_MAX 64
+#define NOTIFY_TIMEOUT_MS    60000 /* the program is killed after this time */
+#define SHUTDOWN_TIMEOUT_MS  5000  /* how long a leaving node waits for the final calls */
 
 /* Delay before the MASTER call is repeated. When a split brain ends, both nodes still run the group for a
  * moment. The delay ensures that only the node that keeps the group repeats the call. */
-#define REPEAT_AFTER span_s(1)
+#define REPEAT_DELAY span_s(1)
 
-enum part { PART_UNTOLD, PART_BACKUP, PART_MASTER, PART_FAULT, PART_STOP };
-static const char *const part_names[] = {"", "BACKUP", "MASTER", "FAULT", "STOP"};
+enum notify_role {
+        NOTIFY_ROLE_NONE,
+        NOTIFY_ROLE_BACKUP,
+        NOTIFY_ROLE_MASTER,
+        NOTIFY_ROLE_FAULT,
+        NOTIFY_ROLE_STOP
+};
+static const char *const role_names[] = {"", "BACKUP", "MASTER", "FAULT", "STOP"};
 
-struct notified {
+struct notify_state {
         struct core *core;
         uint32_t group; /* group ID; 0: unused entry */
-        enum part told;
+        enum notify_role reported_role;
         bool repeat; /* MASTER must be reported again at `repeat_at` */
         instant repeat_at;
         struct child *child; /* the running program, or NULL */
@@ -38,12 +44,12 @@ struct notified {
 };
 
 struct notifier {
-        struct notified group[GROUPS_MAX];
-        uv_timer_t end;
-        void (*left)(struct core *core); /* NULL unless this node is leaving */
+        struct notify_state group[GROUPS_MAX];
+        uv_timer_t shutdown_timer;
+        void (*on_finished)(struct core *core); /* NULL unless this node is leaving */
 };
 
-static const char *name_of(const struct core *core, uint32_t group)
+static const char *group_name_by_id(const struct core *core, uint32_t group)
 {
         for (size_t i = 0; i < core->config->group_count; i++)
                 if (core->config->group[i].id == group)
@@ -51,68 +57,69 @@ static const char *name_of(const struct core *core, uint32_t group)
         return NULL;
 }
 
-static struct notified *entry(struct core *core, uint32_t group)
+static struct notify_state *get_notify_state(struct core *core, uint32_t group)
 {
-        struct notified *unused = NULL;
+        struct notify_state *unused = NULL;
 
         for (size_t i = 0; i < GROUPS_MAX; i++) {
-                struct notified *n = &core->notifier->group[i];
+                struct notify_state *n = &core->notifier->group[i];
                 if (n->group == group)
                         return n;
-                if (!unused && !n->child && !name_of(core, n->group))
+                if (!unused && !n->child && !group_name_by_id(core, n->group))
                         unused = n;
         }
         if (unused)
-                *unused = (struct notified){.core = core, .group = group};
+                *unused = (struct notify_state){.core = core, .group = group};
         return unused;
 }
 
 /* Returns the group's state on this node. A started group that this haven-core is still adopting counts as
  * started, and a frozen group as not held. */
-static enum hold_state hold_of(const struct core *core, uint32_t group)
+static enum ownership_state get_ownership_state(const struct core *core, uint32_t group)
 {
-        const struct cluster_promise *p = cluster_promise(core->brain);
+        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
 
-        for (uint8_t i = 0; i < p->tenure_count; i++)
-                if (p->tenure[i].group == group && !p->tenure[i].frozen)
-                        return p->tenure[i].hold == HOLD_STARTING && p->tenure[i].goes_on ? HOLD_STARTED
-                                                                                          : p->tenure[i].hold;
-        return HOLD_NONE;
+        for (uint8_t i = 0; i < p->ownership_count; i++)
+                if (p->ownership[i].group == group && !p->ownership[i].frozen)
+                        return p->ownership[i].state == OWNERSHIP_STARTING && p->ownership[i].was_started
+                                       ? OWNERSHIP_STARTED
+                                       : p->ownership[i].state;
+        return OWNERSHIP_NONE;
 }
 
-static enum part part_of(const struct core *core, int group, enum part before)
+static enum notify_role get_current_role(const struct core *core, int group, enum notify_role before)
 {
         uint32_t id = core->config->group[group].id;
-        const struct assignment *a = document_group_const(cluster_document(core->brain), id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), id);
 
         if (core->exiting)
-                return PART_STOP;
-        switch (hold_of(core, id)) {
-        case HOLD_STARTED: return PART_MASTER;
-        case HOLD_STARTING:
-        case HOLD_STOPPING: return before ? before : PART_BACKUP;
-        case HOLD_STUCK:
-        case HOLD_FAILED: return PART_FAULT;
-        case HOLD_NONE:
-        case HOLD_WARM: break;
+                return NOTIFY_ROLE_STOP;
+        switch (get_ownership_state(core, id)) {
+        case OWNERSHIP_STARTED: return NOTIFY_ROLE_MASTER;
+        case OWNERSHIP_STARTING:
+        case OWNERSHIP_STOPPING: return before ? before : NOTIFY_ROLE_BACKUP;
+        case OWNERSHIP_STOP_FAILED:
+        case OWNERSHIP_FAILED: return NOTIFY_ROLE_FAULT;
+        case OWNERSHIP_NONE:
+        case OWNERSHIP_WARM: break;
         }
         bool failed = a && a->failed >> core->self & 1;
-        return failed || !core_health_serves(core, group) ? PART_FAULT : PART_BACKUP;
+        return failed || !core_health_is_eligible(core, group) ? NOTIFY_ROLE_FAULT : NOTIFY_ROLE_BACKUP;
 }
 
-static void on_ended(void *user, int status);
+static void on_program_exit(void *user, int status);
 
 /* Starts the program, with the four arguments of keepalived appended to the configured ones. Returns 0 or a
  * negative errno. */
-static int call(struct core *core, int group, struct notified *n)
+static int spawn_notify_program(struct core *core, int group, struct notify_state *n)
 {
         const struct config_group *g = &core->config->group[group];
         const uint8_t *at = memchr(g->node, core->self, g->node_count);
-        char number[16], text[3][NAME_SIZE + 16], *argv[ARGUMENTS + 5];
+        char number[16], text[3][NAME_SIZE + 16], *argv[NOTIFY_ARGUMENTS_MAX + 5];
         char *environment[] = {CHILD_PATH_VARIABLE, "LANG=C", text[0], text[1], text[2], NULL};
         size_t count = 0;
 
-        while (count < ARGUMENTS && g->notify[count]) {
+        while (count < NOTIFY_ARGUMENTS_MAX && g->notify[count]) {
                 argv[count] = g->notify[count];
                 count++;
         }
@@ -122,7 +129,7 @@ static int call(struct core *core, int group, struct notified *n)
         snprintf(text[2], sizeof(text[2]), "HAVEN_CLUSTER=%s", core->config->cluster);
         argv[count++] = "INSTANCE";
         argv[count++] = (char *)g->name;
-        argv[count++] = (char *)part_names[n->told];
+        argv[count++] = (char *)role_names[n->reported_role];
         argv[count++] = number;
         argv[count] = NULL;
         struct child_setup setup = {.loop = core->loop,
@@ -130,28 +137,28 @@ static int call(struct core *core, int group, struct notified *n)
                                     .environment = environment,
                                     .stdin_fd = -1,
                                     .extra_fd = -1,
-                                    .on_exit = on_ended,
+                                    .on_exit = on_program_exit,
                                     .user = n};
         return child_start(&setup, &n->child);
 }
 
-static void tell(struct core *core, int group, struct notified *n, enum part part)
+static void report_role(struct core *core, int group, struct notify_state *n, enum notify_role part)
 {
-        n->told = part;
+        n->reported_role = part;
         n->repeat = false;
         n->since = instant_now();
-        int error = call(core, group, n);
+        int error = spawn_notify_program(core, group, n);
         if (error)
                 log_error("group %s: cannot run notify program %s: %s", core->config->group[group].name,
                           core->config->group[group].notify[0], strerror(-error));
 }
 
-static void look(struct core *core, int group)
+static void notify_if_role_changed(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        struct notified *n = entry(core, g->id);
+        struct notify_state *n = get_notify_state(core, g->id);
 
-        if (n && n->child && span_between(n->since, instant_now()).us > RUN_MAX_MS * 1000LL) {
+        if (n && n->child && span_between(n->since, instant_now()).us > NOTIFY_TIMEOUT_MS * 1000LL) {
                 log_error("group %s: notify program %s has run for a minute; terminating it", g->name,
                           g->notify[0]);
                 child_signal(n->child, SIGKILL);
@@ -159,14 +166,14 @@ static void look(struct core *core, int group)
         }
         if (!n || n->child)
                 return;
-        enum part part = part_of(core, group, n->told);
+        enum notify_role part = get_current_role(core, group, n->reported_role);
         bool repeats = n->repeat && instant_reached(instant_now(), n->repeat_at) &&
-                       hold_of(core, g->id) == HOLD_STARTED;
-        if (part != n->told || repeats)
-                tell(core, group, n, part);
+                       get_ownership_state(core, g->id) == OWNERSHIP_STARTED;
+        if (part != n->reported_role || repeats)
+                report_role(core, group, n, part);
 }
 
-void core_notify_turn(struct core *core)
+void core_notify_update(struct core *core)
 {
         for (size_t g = 0; g < core->config->group_count; g++) {
                 const struct config_group *group = &core->config->group[g];
@@ -174,22 +181,22 @@ void core_notify_turn(struct core *core)
                         continue;
                 if (!core->notifier && !(core->notifier = calloc(1, sizeof(*core->notifier))))
                         return;
-                look(core, (int)g);
+                notify_if_role_changed(core, (int)g);
         }
 }
 
-void core_notify_repeat(struct core *core, int group)
+void core_notify_repeat_master(struct core *core, int group)
 {
         for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++) {
-                struct notified *n = &core->notifier->group[i];
-                if (n->group != core->config->group[group].id || n->told != PART_MASTER)
+                struct notify_state *n = &core->notifier->group[i];
+                if (n->group != core->config->group[group].id || n->reported_role != NOTIFY_ROLE_MASTER)
                         continue;
                 n->repeat = true;
-                n->repeat_at = instant_add(instant_now(), REPEAT_AFTER);
+                n->repeat_at = instant_add(instant_now(), REPEAT_DELAY);
         }
 }
 
-static bool any_runs(const struct core *core)
+static bool is_any_program_running(const struct core *core)
 {
         for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++)
                 if (core->notifier->group[i].child)
@@ -197,43 +204,43 @@ static bool any_runs(const struct core *core)
         return false;
 }
 
-static void end(struct core *core)
+static void finish_shutdown(struct core *core)
 {
-        void (*left)(struct core * core) = core->notifier->left;
+        void (*left)(struct core * core) = core->notifier->on_finished;
 
-        core->notifier->left = NULL;
-        uv_timer_stop(&core->notifier->end);
+        core->notifier->on_finished = NULL;
+        uv_timer_stop(&core->notifier->shutdown_timer);
         left(core);
 }
 
-static void on_ended(void *user, int status)
+static void on_program_exit(void *user, int status)
 {
-        struct notified *n = user;
+        struct notify_state *n = user;
         struct core *core = n->core;
-        char text[CHILD_STATUS_TEXT];
+        char text[CHILD_STATUS_TEXT_SIZE];
 
         n->child = NULL;
-        if (status && name_of(core, n->group))
-                log_error("group %s: notify program failed: %s", name_of(core, n->group),
+        if (status && group_name_by_id(core, n->group))
+                log_error("group %s: notify program failed: %s", group_name_by_id(core, n->group),
                           child_status_format(status, text));
-        core_notify_turn(core);
-        if (core->notifier->left && !any_runs(core))
-                end(core);
+        core_notify_update(core);
+        if (core->notifier->on_finished && !is_any_program_running(core))
+                finish_shutdown(core);
 }
 
-static void on_late(uv_timer_t *timer)
+static void on_shutdown_timeout(uv_timer_t *timer)
 {
-        end(timer->data);
+        finish_shutdown(timer->data);
 }
 
-bool core_notify_leave(struct core *core, void (*left)(struct core *core))
+bool core_notify_shutdown(struct core *core, void (*left)(struct core *core))
 {
-        core_notify_turn(core);
-        if (!any_runs(core))
+        core_notify_update(core);
+        if (!is_any_program_running(core))
                 return false;
-        core->notifier->left = left;
-        uv_timer_init(core->loop, &core->notifier->end);
-        core->notifier->end.data = core;
-        uv_timer_start(&core->notifier->end, on_late, END_MAX_MS, 0);
+        core->notifier->on_finished = left;
+        uv_timer_init(core->loop, &core->notifier->shutdown_timer);
+        core->notifier->shutdown_timer.data = core;
+        uv_timer_start(&core->notifier->shutdown_timer, on_shutdown_timeout, SHUTDOWN_TIMEOUT_MS, 0);
         return true;
 }

@@ -6,4 +6,4 @@ struct core;
 /* Schedules another call of the group's `notify` program with the role MASTER, if this node already has that
  * role. This is needed after a split brain: another node may have run the group meanwhile, and its `notify`
  * program may have pointed external systems at that node. */
-void core_notify_repeat(struct core *core, int group);
+void core_notify_repeat_master(struct core *core, int group);

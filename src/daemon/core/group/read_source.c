@@ -12,52 +12,53 @@
  * replica was over the limit before (`was_far`), a stricter limit applies, to prevent flapping. The stricter
  * limit is halfway between `lag` and the lowest possible lag, which is the replica's configured delay, or
  * zero. */
-static bool is_near(const struct core *core, const struct config_group *g, int read, const struct data_is *is,
-                    bool was_far)
+static bool is_lag_acceptable(const struct core *core, const struct config_group *g, int read,
+                              const struct data_observed_state *is, bool was_far)
 {
-        span delay = config_replica_on(config_copy(&core->config->group[read]),
-                                       core->config->node[core->self].name)
+        span delay = config_replica_for_node(config_replicated_resource(&core->config->group[read]),
+                                             core->config->node[core->self].name)
                              .delay;
         int64_t limit = (was_far ? (g->lag.us + delay.us) / 2 : g->lag.us) / 1000;
 
-        return is->role == DATA_ROLE_FOLLOWER && is->lag != DATA_LAG_UNKNOWN && is->lag <= limit;
+        return is->role == DATA_ROLE_REPLICA && is->lag != DATA_LAG_UNKNOWN && is->lag <= limit;
 }
 
-static void look(struct core *core, int group)
+static void update_read_source(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         int read = g->reads[0] ? config_find_group(core->config, g->reads) : -1;
-        const struct copy_view *v = read < 0 ? NULL : engine_copy(core->engine, read);
-        enum health_reading was = core_health_reading(core, group);
+        const struct replica_view *v = read < 0 ? NULL : engine_get_replica_view(core->engine, read);
+        enum read_source was = core_health_get_read_source(core, group);
         char text[NAME_SIZE + 96];
 
         if (read < 0) {
-                core_health_read(core, group, READS_WELL,
-                                 "the group is no longer configured to read from a database replica");
-        } else if (!v || !v->heard) {
+                core_health_set_read_source(
+                        core, group, READ_SOURCE_REPLICA,
+                        "the group is no longer configured to read from a database replica");
+        } else if (!v || !v->has_report) {
                 /* The database has not reported its state yet, so this node is not eligible. An exception is
                  * a group that already runs here, because a restart of haven-core must not stop it. */
-                if (!cluster_holds(core->brain, g->id))
-                        core_health_read(
-                                core, group, READS_NOT,
+                if (!cluster_holds_group(core->cluster, g->id))
+                        core_health_set_read_source(
+                                core, group, READ_SOURCE_NONE,
                                 "the group needs a readable local database replica (setting 'reads'), and the replica has not reported its state yet");
-        } else if (v->is.role == DATA_ROLE_LEADER) {
+        } else if (v->status.role == DATA_ROLE_PRIMARY) {
                 snprintf(text, sizeof(text),
                          "this node is the primary of %s, and the group prefers a replica (setting 'reads')",
                          g->reads);
-                core_health_read(core, group, READS_OWNER, text);
-        } else if (is_near(core, g, read, &v->is, was == READS_NOT)) {
+                core_health_set_read_source(core, group, READ_SOURCE_PRIMARY, text);
+        } else if (is_lag_acceptable(core, g, read, &v->status, was == READ_SOURCE_NONE)) {
                 snprintf(text, sizeof(text), "the local replica of %s is readable", g->reads);
-                core_health_read(core, group, READS_WELL, text);
+                core_health_set_read_source(core, group, READ_SOURCE_REPLICA, text);
         } else {
                 snprintf(text, sizeof(text),
                          "the local replica of %s lags too far behind the primary (setting 'lag')", g->reads);
-                core_health_read(core, group, READS_NOT, text);
+                core_health_set_read_source(core, group, READ_SOURCE_NONE, text);
         }
 }
 
-void core_reading_look(struct core *core)
+void core_update_read_sources(struct core *core)
 {
         for (size_t g = 0; g < core->config->group_count; g++)
-                look(core, (int)g);
+                update_read_source(core, (int)g);
 }

@@ -16,102 +16,108 @@
 #include <string.h>
 #include <unistd.h>
 
-void core_copies_keys(struct core *core, const struct keyring *keys)
+void core_replication_set_keys(struct core *core, const struct keyring *keys)
 {
-        key_for_data(keys, core->data_secret);
+        key_derive_replication_password(keys, core->data_secret);
 }
 
-static bool is_of(const struct config_group *g, int node)
+static bool group_has_node(const struct config_group *g, int node)
 {
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
 /* Returns whether the local database server should be stopped because the group is stopped (`haven stop`).
  * The primary stops first, and the replicas stop when there is no primary left to replicate from. */
-static bool rests(const struct core *core, const struct config_group *g, const struct cluster_copies *wish)
+static bool should_stop_server(const struct core *core, const struct config_group *g,
+                               const struct replication_instructions *wish)
 {
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
 
         return (a ? a->admin == GROUP_DISABLED : g->initial_state == INITIAL_STOPPED) &&
-               wish->follow == NODE_NONE && !cluster_holds(core->brain, g->id);
+               wish->upstream == NODE_NONE && !cluster_holds_group(core->cluster, g->id);
 }
 
-static bool has_alternative(const struct core *core, uint8_t group)
+static bool has_failover_target(const struct core *core, uint8_t group)
 {
         struct placement p[CLUSTER_GROUPS_MAX];
 
-        what_if(core->brain, &(struct what_if){.lost = 1ULL << core->self, .group = CLUSTER_GROUPS_MAX}, p,
-                NULL);
-        return p[group].to != NODE_NONE && p[group].why != PLACEMENT_LEAST_BAD &&
-               p[group].why != PLACEMENT_WAITS;
+        what_if_simulate(core->cluster,
+                         &(struct what_if_scenario){.lost = 1ULL << core->self, .group = CLUSTER_GROUPS_MAX},
+                         p, NULL);
+        return p[group].to != NODE_NONE && p[group].reason != PLACEMENT_DEGRADED_NODE &&
+               p[group].reason != PLACEMENT_WAITS;
 }
 
-static struct copy_placement placement_of(const struct core *core, uint8_t group)
+static struct replica_placement get_replica_placement(const struct core *core, uint8_t group)
 {
-        const struct assignment *a =
-                document_group_at(cluster_document(core->brain), core->config->group[group].id, group);
-        const struct copy_view *view = engine_copy(core->engine, group);
-        struct copy_placement p = {0};
+        const struct assignment *a = document_find_group_hinted(cluster_document(core->cluster),
+                                                                core->config->group[group].id, group);
+        const struct replica_view *view = engine_get_replica_view(core->engine, group);
+        struct replica_placement p = {0};
 
         if (a && a->owner == core->self && a->from != NODE_NONE && a->from != core->self &&
-            cluster_group_on(core->brain, group, a->from, instant_now()) == GROUP_STARTED &&
-            would_switch_over(core->brain, group, a->from))
+            cluster_group_state_on_node(core->cluster, group, a->from, instant_now()) == GROUP_STARTED &&
+            what_if_is_switchover(core->cluster, group, a->from))
                 p.switchover = a->epoch;
-        if (!epoch_none(p.switchover) || (view && view->unresponsive))
-                p.alternative = has_alternative(core, group);
+        if (!epoch_is_none(p.switchover) || (view && view->unresponsive))
+                p.has_alternative = has_failover_target(core, group);
         return p;
 }
 
-void core_copies_turn(struct core *core)
+void core_replication_update(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                if (!core->settings->group[i].copies)
+                if (!core->settings->group[i].replicated)
                         continue;
-                struct cluster_copies wish = cluster_copies(core->brain, (uint8_t)i);
-                struct copy_placement placement = placement_of(core, (uint8_t)i);
-                engine_copy_place(core->engine, (int)i, &placement);
-                engine_copies(core->engine, (int)i, is_of(g, core->self) ? &wish : NULL,
-                              rests(core, g, &wish));
+                struct replication_instructions wish =
+                        cluster_replication_instructions(core->cluster, (uint8_t)i);
+                struct replica_placement placement = get_replica_placement(core, (uint8_t)i);
+                engine_set_replica_placement(core->engine, (int)i, &placement);
+                engine_set_replication(core->engine, (int)i, group_has_node(g, core->self) ? &wish : NULL,
+                                       should_stop_server(core, g, &wish));
         }
 }
 
-void core_copy_said(struct core *core, int group)
+void core_replication_on_report(struct core *core, int group)
 {
-        static const enum copy_state states[DATA_COPIES] = {
-                [DATA_COPY_UNKNOWN] = COPY_UNKNOWN, [DATA_COPY_NONE] = COPY_NONE,
-                [DATA_COPY_FOUND] = COPY_FOUND,     [DATA_COPY_MARKED] = COPY_MARKED,
-                [DATA_COPY_STALE] = COPY_STALE,
+        static const enum replica_data_state states[DATA_REPLICA_STATE_COUNT] = {
+                [DATA_REPLICA_UNKNOWN] = REPLICA_DATA_UNKNOWN,
+                [DATA_REPLICA_EMPTY] = REPLICA_DATA_NONE,
+                [DATA_REPLICA_UNVERIFIED] = REPLICA_DATA_UNMARKED,
+                [DATA_REPLICA_VERIFIED] = REPLICA_DATA_MARKED,
+                [DATA_REPLICA_STALE] = REPLICA_DATA_STALE,
         };
-        const struct copy_view *v = engine_copy(core->engine, group);
+        const struct replica_view *v = engine_get_replica_view(core->engine, group);
 
-        if (!v || !v->heard)
+        if (!v || !v->has_report)
                 return;
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_COPY_STATE,
-                                                 .group = (uint8_t)group,
-                                                 .copy = states[v->is.data],
-                                                 .position = v->is.position,
-                                                 .text = v->is.text});
-        core_health_room(core, group, v->is.full);
-        core_reading_look(core);
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
+                                                          .group = (uint8_t)group,
+                                                          .replica_state = states[v->status.data],
+                                                          .position = v->status.position,
+                                                          .text = v->status.text});
+        core_health_set_disk_full(core, group, v->status.full);
+        core_update_read_sources(core);
         /* Report the state of the replicas whenever the server has an epoch. This includes a server that is
          * not the primary yet but is about to be promoted, because it may first have to learn from the state
          * machine which replicas it need not wait for. */
-        if (epoch_none(v->is.epoch) || v->is.answers_unknown)
+        if (epoch_is_none(v->status.epoch) || v->status.answers_unknown)
                 return;
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_COPIES,
-                                                 .group = (uint8_t)group,
-                                                 .epoch = v->is.epoch,
-                                                 .seen = {.revision = v->revision,
-                                                          .waits = v->is.waits,
-                                                          .complete = v->is.complete,
-                                                          .answers = v->is.answers}});
+        core_dispatch_event(core,
+                            &(struct cluster_event){.type = CLUSTER_EV_PRIMARY_REPORT,
+                                                    .group = (uint8_t)group,
+                                                    .epoch = v->status.epoch,
+                                                    .primary_report = {.revision = v->revision,
+                                                                       .awaited = v->status.waits,
+                                                                       .caught_up = v->status.complete,
+                                                                       .responsive = v->status.answers}});
 }
 
-void core_copies_recall(struct core *core)
+void core_restore_database_names(struct core *core)
 {
         struct data_settings s = {0};
-        char path[PATH_SIZE + 2 * NAME_SIZE + 16], name[DATA_NAME];
+        char path[PATH_SIZE + 2 * NAME_SIZE + 16], name[DATA_NAME_SIZE];
 
         text_copy(s.cluster, sizeof(s.cluster), core->config->cluster);
         text_copy(s.node[0].name, sizeof(s.node[0].name), core->options.node);
@@ -119,7 +125,8 @@ void core_copies_recall(struct core *core)
                 struct config_group *g = &core->config->group[i];
                 /* A database is always the group's first resource. */
                 struct config_resource *r = g->resource;
-                if (!config_copy(g) || !config_copy_path(r)[0] || !is_of(g, core->self))
+                if (!config_replicated_resource(g) || !config_replicated_path(r)[0] ||
+                    !group_has_node(g, core->self))
                         continue;
                 text_format(path, sizeof(path), "%s/%s.%s/memory", core->data_dir, g->name, r->name);
                 if (access(path, F_OK) == 0)
@@ -127,18 +134,19 @@ void core_copies_recall(struct core *core)
                          * database was not renamed. */
                         continue;
                 text_copy(s.group, sizeof(s.group), g->name);
-                text_copy(s.data, sizeof(s.data), config_copy_path(r));
-                data_memory_find(&s, core->data_dir, name);
+                text_copy(s.data, sizeof(s.data), config_replicated_path(r));
+                data_state_find_resource(&s, core->data_dir, name);
                 if (!name[0])
                         continue;
                 log_warning(
                         "group %s: %s %s was renamed to %s in %s, but its existing data is stored under the old name, so haven keeps using the old name %s; restore that name in the file",
-                        g->name, resource_kind_name(r->kind), name, r->name, core->options.config, name);
+                        g->name, config_resource_type_name(r->kind), name, r->name, core->options.config,
+                        name);
                 text_copy(r->name, sizeof(r->name), name);
         }
 }
 
-char *core_copies_names(const struct core *core)
+char *core_list_database_names(const struct core *core)
 {
         char *text = NULL;
         size_t size;
@@ -148,11 +156,11 @@ char *core_copies_names(const struct core *core)
                 abort();
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct config_resource *r = config_copy(g);
-                const struct copy_view *v = engine_copy(core->engine, (int)i);
-                if (r && v && v->is.data == DATA_COPY_MARKED)
-                        fprintf(to, "%s %s %s %s\n", g->name, resource_kind_name(r->kind), r->name,
-                                config_copy_path(r));
+                const struct config_resource *r = config_replicated_resource(g);
+                const struct replica_view *v = engine_get_replica_view(core->engine, (int)i);
+                if (r && v && v->status.data == DATA_REPLICA_VERIFIED)
+                        fprintf(to, "%s %s %s %s\n", g->name, config_resource_type_name(r->kind), r->name,
+                                config_replicated_path(r));
         }
         fclose(to);
         return text;
@@ -161,7 +169,7 @@ char *core_copies_names(const struct core *core)
 /* A database cannot be renamed, because its resource name identifies the data. The name is stored in a marker
  * file next to the data, and in each node's record of the database. Under a new name, every node would treat
  * its copy as data that does not belong to the cluster. */
-bool core_copies_keep_names(const char *names, const struct config *fresh, FILE *to)
+bool core_validate_database_names(const char *names, const struct config *fresh, FILE *to)
 {
         char *text = strdup(names), *rest = text, *data;
         bool keep = true;
@@ -172,10 +180,11 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
                 const char *group = strsep(&data, " "), *kind = strsep(&data, " "),
                            *name = strsep(&data, " ");
                 int same = config_find_group(fresh, group);
-                const struct config_resource *r = same < 0 ? NULL : config_copy(&fresh->group[same]);
+                const struct config_resource *r =
+                        same < 0 ? NULL : config_replicated_resource(&fresh->group[same]);
 
-                if (!r || !data || strcmp(resource_kind_name(r->kind), kind) != 0 ||
-                    strcmp(config_copy_path(r), data) != 0 || strcmp(r->name, name) == 0)
+                if (!r || !data || strcmp(config_resource_type_name(r->kind), kind) != 0 ||
+                    strcmp(config_replicated_path(r), data) != 0 || strcmp(r->name, name) == 0)
                         continue;
                 fprintf(to,
                         "group %s: %s %s cannot be renamed to %s, because haven identifies its existing data by the old name; keep the old name\n",
@@ -188,25 +197,27 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
 
 /* --- Status output --- */
 
-static const char *role_on(const struct core *core, int group, int node)
+static const char *role_name_on_node(const struct core *core, int group, int node)
 {
-        static const char *const roles[DATA_ROLES] = {
-                [DATA_ROLE_STARTING] = "starting", [DATA_ROLE_FOLLOWER] = "follows",
-                [DATA_ROLE_LEADER] = "leads",      [DATA_ROLE_DOWN] = "down",
+        static const char *const roles[DATA_ROLE_COUNT] = {
+                [DATA_ROLE_STARTING] = "starting", [DATA_ROLE_REPLICA] = "follows",
+                [DATA_ROLE_PRIMARY] = "leads",     [DATA_ROLE_DOWN] = "down",
                 [DATA_ROLE_FAILED] = "failed",
         };
-        const struct copy_view *own = engine_copy(core->engine, group);
-        char text[NOTE_TEXT];
+        const struct replica_view *own = engine_get_replica_view(core->engine, group);
+        char text[CLUSTER_TEXT_SIZE];
 
         if (node == core->self)
-                return own && own->heard ? roles[own->is.role] : "unknown";
-        if (cluster_node(core->brain, (uint8_t)node, instant_now(), text, sizeof(text)) == NODE_OFFLINE)
+                return own && own->has_report ? roles[own->status.role] : "unknown";
+        if (cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text, sizeof(text)) ==
+            NODE_OFFLINE)
                 return "offline";
-        if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)node, instant_now()) == GROUP_STARTED)
+        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node, instant_now()) ==
+            GROUP_STARTED)
                 return "leads";
-        switch (cluster_copy_on(core->brain, (uint8_t)group, (uint8_t)node).state) {
-        case COPY_UNKNOWN: return "unknown";
-        case COPY_NONE: return "none";
+        switch (cluster_replica_report(core->cluster, (uint8_t)group, (uint8_t)node).state) {
+        case REPLICA_DATA_UNKNOWN: return "unknown";
+        case REPLICA_DATA_NONE: return "none";
         default: return "follows";
         }
 }
@@ -214,70 +225,77 @@ static const char *role_on(const struct core *core, int group, int node)
 /* Fills in how far the replica on `node` lags behind the primary; -1 means unknown. If this node is the
  * primary, it knows the lag from the replica's confirmations. Otherwise the lag is the difference between the
  * log positions that the nodes last reported. `most` is the log position of the primary. */
-static void view_distance(const struct core *core, int group, int node, uint64_t most, struct view_copy *c)
+static void fill_replica_lag(const struct core *core, int group, int node, uint64_t most,
+                             struct view_replica *c)
 {
-        const struct copy_view *own = engine_copy(core->engine, group);
-        bool told = own && own->is.role == DATA_ROLE_LEADER && own->is.told >> node & 1 &&
-                    own->is.follower[node].stream != DATA_AWAY;
+        const struct replica_view *own = engine_get_replica_view(core->engine, group);
+        bool told = own && own->status.role == DATA_ROLE_PRIMARY &&
+                    own->status.reported_replicas >> node & 1 &&
+                    own->status.replica[node].stream != DATA_STREAM_DISCONNECTED;
         /* A MariaDB primary knows what a replica has received, but not how much of it the replica has
          * applied. While such a replica is still applying changes, use the reported log positions instead. */
-        bool unapplied = told && own->is.follower[node].behind_seconds > 0 &&
-                         config_copy(&core->config->group[group])->kind == RESOURCE_MARIADB;
+        bool unapplied = told && own->status.replica[node].behind_seconds > 0 &&
+                         config_replicated_resource(&core->config->group[group])->kind == RESOURCE_MARIADB;
 
-        c->behind = told && !unapplied            ? (int64_t)own->is.follower[node].behind_bytes
+        c->behind = told && !unapplied            ? (int64_t)own->status.replica[node].behind_bytes
                     : c->position > 0 && most > 0 ? (int64_t)(most > c->position ? most - c->position : 0)
                                                   : -1;
-        c->behind_seconds = told ? (int64_t)own->is.follower[node].behind_seconds : -1;
+        c->behind_seconds = told ? (int64_t)own->status.replica[node].behind_seconds : -1;
 }
 
 /* Returns an upper bound on the age of the data on this node's replica in microseconds, or -1 if it is
  * unknown. The bound grows while haven-data sends no reports. */
-static int64_t local_lag_us(const struct config_group *g, const struct copy_view *own, bool synchronous)
+static int64_t local_lag_us(const struct config_group *g, const struct replica_view *own, bool synchronous)
 {
-        if (!own || !own->heard || own->is.role != DATA_ROLE_FOLLOWER)
+        if (!own || !own->has_report || own->status.role != DATA_ROLE_REPLICA)
                 return -1;
-        span age = span_between(own->heard_at, instant_now());
-        if (config_copy(g)->kind == RESOURCE_DRBD) /* DRBD applies each write before it confirms the write. */
+        span age = span_between(own->reported_at, instant_now());
+        if (config_replicated_resource(g)->kind ==
+            RESOURCE_DRBD) /* DRBD applies each write before it confirms the write. */
                 return synchronous ? age.us : -1;
-        return own->is.lag == DATA_LAG_UNKNOWN ? -1 : span_add(span_ms(own->is.lag), age).us;
+        return own->status.lag == DATA_LAG_UNKNOWN ? -1 : span_add(span_ms(own->status.lag), age).us;
 }
 
-void core_copies_view(const struct core *core, int group, struct view_group *v)
+void core_replication_view(const struct core *core, int group, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct copy_view *own = engine_copy(core->engine, group);
-        uint64_t current = cluster_copies(core->brain, (uint8_t)group).current, most = 0;
+        const struct replica_view *own = engine_get_replica_view(core->engine, group);
+        uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set, most = 0;
 
-        if (!config_copy(g))
+        if (!config_replicated_resource(g))
                 return;
-        text_copy(v->copies_unit, sizeof(v->copies_unit), core->settings->group[group].copies_unit);
-        v->copy_count = (int)g->node_count;
-        for (int i = 0; i < v->copy_count; i++) {
-                struct view_copy *c = &v->copy[i];
+        text_copy(v->copies_unit, sizeof(v->copies_unit), core->settings->group[group].position_unit);
+        v->replica_count = (int)g->node_count;
+        for (int i = 0; i < v->replica_count; i++) {
+                struct view_replica *c = &v->replica[i];
                 text_copy(c->node, sizeof(c->node), core->config->node[g->node[i]].name);
-                text_copy(c->role, sizeof(c->role), role_on(core, group, g->node[i]));
+                text_copy(c->role, sizeof(c->role), role_name_on_node(core, group, g->node[i]));
                 c->counts = current >> g->node[i] & 1;
-                struct config_replica replica = config_replica_on(config_copy(g), c->node);
+                struct config_replica replica =
+                        config_replica_for_node(config_replicated_resource(g), c->node);
                 c->asynchronous = replica.asynchronous;
                 c->never_promoted = replica.never_promote;
                 c->delay_us = replica.delay.us;
-                c->position = cluster_copy_on(core->brain, (uint8_t)group, g->node[i]).position;
+                c->position = cluster_replica_report(core->cluster, (uint8_t)group, g->node[i]).position;
                 c->lag_us = g->node[i] == core->self ? local_lag_us(g, own, c->counts) : -1;
                 if (strcmp(c->role, "leads") == 0)
                         most = c->position;
-                if (g->node[i] == core->self && own && own->heard)
-                        text_copy(c->text, sizeof(c->text), own->is.text);
+                if (g->node[i] == core->self && own && own->has_report)
+                        text_copy(c->text, sizeof(c->text), own->status.text);
         }
-        for (int i = 0; i < v->copy_count; i++)
-                view_distance(core, group, g->node[i], most, &v->copy[i]);
+        for (int i = 0; i < v->replica_count; i++)
+                fill_replica_lag(core, group, g->node[i], most, &v->replica[i]);
 }
 
-uint32_t core_copies_digest(const struct core *core, int group)
+uint32_t core_replication_digest(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        uint32_t digest = config_copy(g) ? (uint32_t)cluster_copies(core->brain, (uint8_t)group).current : 0;
+        uint32_t digest =
+                config_replicated_resource(g)
+                        ? (uint32_t)cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set
+                        : 0;
 
-        for (size_t i = 0; config_copy(g) && i < g->node_count; i++)
-                digest = digest * 31 + text_id(role_on(core, group, g->node[i]));
+        for (size_t i = 0; config_replicated_resource(g) && i < g->node_count; i++)
+                digest = digest * 31 + text_hash(role_name_on_node(core, group, g->node[i]));
         return digest;
 }

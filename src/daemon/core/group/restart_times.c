@@ -10,19 +10,19 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LINE_SIZE 52
-#define TIME_MOST span_s(30 * 86400LL) /* a longer time in the file is damage */
+#define LINE_SIZE        52
+#define RESTART_TIME_MAX span_s(30 * 86400LL) /* a longer time in the file is damage */
 
 /* Returns the group's times, or zeros for a cheap restart, so that fast groups cause no writes. */
 static struct restart_times times_to_save(const struct core *core, size_t group)
 {
-        struct restart_times t = cluster_restart_times(core->brain, (uint8_t)group);
+        struct restart_times t = cluster_restart_times(core->cluster, (uint8_t)group);
 
-        return span_add(t.start, t.stop).us >= RESTART_CHEAP.us ? t : (struct restart_times){0};
+        return span_add(t.start, t.stop).us >= RESTART_SLOW_THRESHOLD.us ? t : (struct restart_times){0};
 }
 
 /* The file is not synced, because it is irrelevant after a power failure. */
-static void save(const struct core *core)
+static void save_restart_times(const struct core *core)
 {
         char path[PATH_SIZE];
         FILE *file =
@@ -40,7 +40,7 @@ static void save(const struct core *core)
                         core->options.run_dir, PATH_RESTART_TIMES, strerror(errno));
 }
 
-void core_restart_times_turn(struct core *core)
+void core_restart_times_update(struct core *core)
 {
         int64_t sum = 0;
 
@@ -49,24 +49,25 @@ void core_restart_times_turn(struct core *core)
                 sum += t.start.us + t.stop.us;
         }
         if (sum != core->restart_times_sum)
-                save(core);
+                save_restart_times(core);
         core->restart_times_sum = sum;
 }
 
-static void recall_line(struct core *core, const char *line)
+static void parse_times_line(struct core *core, const char *line)
 {
         struct restart_times t;
         uint32_t id;
 
         if (sscanf(line, "%" SCNx32 " %" SCNd64 " %" SCNd64, &id, &t.start.us, &t.stop.us) != 3 ||
-            t.start.us < 0 || t.stop.us < 0 || t.start.us > TIME_MOST.us || t.stop.us > TIME_MOST.us)
+            t.start.us < 0 || t.stop.us < 0 || t.start.us > RESTART_TIME_MAX.us ||
+            t.stop.us > RESTART_TIME_MAX.us)
                 return;
         for (size_t g = 0; g < core->config->group_count; g++)
                 if (core->config->group[g].id == id)
-                        cluster_restart_times_restore(core->brain, (uint8_t)g, t);
+                        cluster_restart_times_restore(core->cluster, (uint8_t)g, t);
 }
 
-void core_restart_times_recall(struct core *core)
+void core_restart_times_load(struct core *core)
 {
         char path[PATH_SIZE], text[GROUPS_MAX * LINE_SIZE + 1], *rest;
 
@@ -75,5 +76,5 @@ void core_restart_times_recall(struct core *core)
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
         for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
-                recall_line(core, line);
+                parse_times_line(core, line);
 }

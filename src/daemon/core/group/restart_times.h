@@ -8,6 +8,6 @@
 #include "daemon/core/core.h"
 
 /* Reads the times that an earlier haven-core has saved. The state machine must exist. */
-void core_restart_times_recall(struct core *core);
+void core_restart_times_load(struct core *core);
 /* Saves the times if they have changed. Called in each turn. */
-void core_restart_times_turn(struct core *core);
+void core_restart_times_update(struct core *core);

@@ -5,9 +5,9 @@
  * haven-core. Only root can open the file, because a lock keeps a group from moving. */
 #include "daemon/core/core.h"
 
+#include "api/library/run_commands.h"
 #include "base/handle.h"
 #include "base/log.h"
-#include "api/library/run_commands.h"
 #include "resource/engine/exec/cgroup.h"
 
 #include <errno.h>
@@ -17,69 +17,69 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LOOK_EACH_MS 10
+#define POLL_INTERVAL_MS 10
 
-struct runs {
+struct run_commands {
         struct core *core;
         uv_timer_t timer;
         int fd; /* -1 if the file could not be opened */
         /* the previous file after it was deleted, kept open because commands may still have locks on it;
          * otherwise -1 */
-        int before;
+        int unlinked_fd;
         size_t count;
         /* IDs of the groups whose stop is waiting for commands; IDs are used because a reload can change
          * indices */
         uint32_t stopping[GROUPS_MAX];
 };
 
-static int open_file(const struct core *core)
+static int open_lock_file(const struct core *core)
 {
         char path[PATH_SIZE];
 
-        return path_join(core->options.run_dir, RUNS_FILE, path) < 0
+        return path_join(core->options.run_dir, RUN_COMMANDS_LOCK_FILE, path) < 0
                        ? -1
                        : open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
-void core_runs_look(struct core *core)
+void core_run_commands_ensure_file(struct core *core)
 {
-        struct runs *r = core->runs;
+        struct run_commands *r = core->runs;
         struct stat st;
 
         if (r->fd == -1 || fstat(r->fd, &st) == -1 || st.st_nlink > 0)
                 return;
-        if (r->before != -1)
-                close(r->before);
-        r->before = r->fd;
-        r->fd = open_file(core);
+        if (r->unlinked_fd != -1)
+                close(r->unlinked_fd);
+        r->unlinked_fd = r->fd;
+        r->fd = open_lock_file(core);
 }
 
-int core_runs_open(struct core *core)
+int core_run_commands_open(struct core *core)
 {
-        struct runs *r = calloc(1, sizeof(*r));
+        struct run_commands *r = calloc(1, sizeof(*r));
 
         if (!r)
                 return -ENOMEM;
         r->core = core;
-        r->before = -1;
-        r->fd = open_file(core);
+        r->unlinked_fd = -1;
+        r->fd = open_lock_file(core);
         if (r->fd == -1)
                 log_warning("cannot open %s/%s: %s; 'haven run' will not start programs on this node",
-                            core->options.run_dir, RUNS_FILE, strerror(errno));
+                            core->options.run_dir, RUN_COMMANDS_LOCK_FILE, strerror(errno));
         uv_timer_init(core->loop, &r->timer);
         r->timer.data = r;
         core->runs = r;
         return 0;
 }
 
-void core_runs_close(struct core *core)
+void core_run_commands_close(struct core *core)
 {
         if (!core->runs)
                 return;
         if (core->runs->fd != -1)
                 close(core->runs->fd);
-        if (core->runs->before != -1)
-                close(core->runs->before);
+        if (core->runs->unlinked_fd != -1)
+                close(core->runs->unlinked_fd);
         uv_close((uv_handle_t *)&core->runs->timer, loop_free_data);
         core->runs = NULL;
 }
@@ -91,86 +91,86 @@ static bool is_locked(int fd, uint32_t group)
         return fd != -1 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-static bool any_runs(const struct runs *r, uint32_t group)
+static bool has_running_commands(const struct run_commands *r, uint32_t group)
 {
-        return is_locked(r->fd, group) || is_locked(r->before, group);
+        return is_locked(r->fd, group) || is_locked(r->unlinked_fd, group);
 }
 
-bool core_runs_any(const struct core *core, int group)
+bool core_has_run_commands(const struct core *core, int group)
 {
-        return any_runs(core->runs, core->config->group[group].id);
+        return has_running_commands(core->runs, core->config->group[group].id);
 }
 
 /* Kills any processes that a killed `haven run` has left behind. */
-static void kill_leftovers(const struct core *core, int group)
+static void kill_leftover_processes(const struct core *core, int group)
 {
-        char path[CGROUP_PATH];
+        char path[CGROUP_PATH_SIZE];
 
-        runs_cgroup(core->inherited.ledger->cgroup_root, core->config->group[group].name, path);
-        if (cgroup_populated(path))
+        run_commands_cgroup_path(core->inherited.shared->cgroup_root, core->config->group[group].name, path);
+        if (liveness_cgroup_is_populated(path))
                 resource_cgroup_kill(path);
 }
 
-static void stop_now(struct core *core, int group)
+static void stop_group_now(struct core *core, int group)
 {
-        kill_leftovers(core, group);
-        engine_stop(core->engine, group);
+        kill_leftover_processes(core, group);
+        engine_stop_group(core->engine, group);
 }
 
 /* Returns whether the stop must wait for a command. It never waits beyond the end of the lease. */
-static bool must_wait(struct core *core, uint32_t group)
+static bool must_wait_for_commands(struct core *core, uint32_t group)
 {
-        return any_runs(core->runs, group) &&
-               !instant_reached(instant_now(), ledger_lease_end(core->inherited.ledger));
+        return has_running_commands(core->runs, group) &&
+               !instant_reached(instant_now(), shared_state_lease_end(core->inherited.shared));
 }
 
-static void on_look(uv_timer_t *timer)
+static void on_poll_timer(uv_timer_t *timer)
 {
-        struct runs *r = timer->data;
+        struct run_commands *r = timer->data;
         struct core *core = r->core;
 
         for (size_t i = r->count; i-- > 0;) {
                 uint32_t id = r->stopping[i];
-                if (must_wait(core, id))
+                if (must_wait_for_commands(core, id))
                         continue;
                 r->stopping[i] = r->stopping[--r->count];
                 for (size_t g = 0; g < core->config->group_count; g++)
                         if (core->config->group[g].id == id)
-                                stop_now(core, (int)g);
+                                stop_group_now(core, (int)g);
         }
         if (r->count == 0)
                 uv_timer_stop(timer);
 }
 
-void core_runs_stop(struct core *core, int group)
+void core_stop_group_after_commands(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        struct runs *r = core->runs;
+        struct run_commands *r = core->runs;
 
         for (size_t i = 0; i < r->count; i++)
                 if (r->stopping[i] == g->id)
                         return;
-        if (!must_wait(core, g->id)) {
-                stop_now(core, group);
+        if (!must_wait_for_commands(core, g->id)) {
+                stop_group_now(core, group);
                 return;
         }
         r->stopping[r->count++] = g->id;
-        core_tell(
+        core_log_event(
                 core, "group-waits", CODE_WAITING_FOR_PROGRAMS, g->name, 0,
                 "waiting for the programs started by 'haven run' to exit before the group stops; the programs have been notified");
-        uv_timer_start(&r->timer, on_look, LOOK_EACH_MS, LOOK_EACH_MS);
+        uv_timer_start(&r->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
 }
 
-void core_runs_freeze(struct core *core, int group, struct epoch epoch)
+void core_try_freeze_group(struct core *core, int group, struct epoch epoch)
 {
-        if (must_wait(core, core->config->group[group].id)) {
-                core_event(core, &(struct cluster_event){
-                                         .kind = CLUSTER_EV_FROZEN,
-                                         .group = (uint8_t)group,
-                                         .epoch = epoch,
-                                         .text = "programs started by 'haven run' must exit first"});
+        if (must_wait_for_commands(core, core->config->group[group].id)) {
+                core_dispatch_event(core, &(struct cluster_event){
+                                                  .type = CLUSTER_EV_FROZEN,
+                                                  .group = (uint8_t)group,
+                                                  .epoch = epoch,
+                                                  .text = "programs started by 'haven run' must exit first"});
                 return;
         }
-        kill_leftovers(core, group);
-        engine_freeze(core->engine, group);
+        kill_leftover_processes(core, group);
+        engine_freeze_group(core->engine, group);
 }

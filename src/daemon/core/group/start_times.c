@@ -14,56 +14,56 @@
 #include <string.h>
 
 /* One line of the file: the group's ID, and its start time in microseconds of CLOCK_BOOTTIME. */
-#define LINE      "%08" PRIx32 " %" PRId64 "\n"
-#define LINE_SIZE 32
+#define LINE_FORMAT "%08" PRIx32 " %" PRId64 "\n"
+#define LINE_SIZE   32
 
 /* Saves the start times. The file is not synced, because it is irrelevant after a power failure. */
-static void keep(const struct core *core)
+static void save_start_times(const struct core *core)
 {
         char path[PATH_SIZE];
-        FILE *file = path_join(core->options.run_dir, PATH_STARTED, path) == 0 ? fopen(path, "we") : NULL;
+        FILE *file = path_join(core->options.run_dir, PATH_START_TIMES, path) == 0 ? fopen(path, "we") : NULL;
 
         for (size_t g = 0; file && g < core->config->group_count; g++)
                 if (core->started[g].at.us > 0)
-                        fprintf(file, LINE, core->config->group[g].id, core->started[g].at.us);
+                        fprintf(file, LINE_FORMAT, core->config->group[g].id, core->started[g].at.us);
         if (!file || fclose(file) != 0)
                 log_warning(
                         "cannot write %s/%s; check that the directory is writable and has free space. Without this file, a restart of havend might also restart a service that is still starting",
-                        core->options.run_dir, PATH_STARTED);
+                        core->options.run_dir, PATH_START_TIMES);
 }
 
-static void recall(struct core *core, uint32_t id, instant at)
+static void restore_start_time(struct core *core, uint32_t id, instant at)
 {
         for (size_t g = 0; g < core->config->group_count; g++)
                 if (core->config->group[g].id == id && instant_reached(instant_now(), at))
                         core->started[g].at = at;
 }
 
-void core_started_recall(struct core *core)
+void core_start_times_load(struct core *core)
 {
         char path[PATH_SIZE], text[GROUPS_MAX * LINE_SIZE + 1], *rest;
         uint32_t id;
         int64_t at;
 
-        if (core->inherited.ledger->core <= 1 || path_join(core->options.run_dir, PATH_STARTED, path) < 0)
+        if (core->inherited.shared->core <= 1 || path_join(core->options.run_dir, PATH_START_TIMES, path) < 0)
                 return;
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
         for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
                 if (sscanf(line, "%" SCNx32 " %" SCNd64, &id, &at) == 2)
-                        recall(core, id, (instant){at});
+                        restore_start_time(core, id, (instant){at});
 }
 
-void core_started(struct core *core, int group)
+void core_record_group_start(struct core *core, int group)
 {
         core->started[group].at = instant_now();
         if (core->config->group[group].check_count > 0)
-                keep(core);
+                save_start_times(core);
 }
 
-void core_started_renumber(struct core *core, const struct config *old)
+void core_start_times_reindex(struct core *core, const struct config *old)
 {
-        struct group_started before[GROUPS_MAX];
+        struct group_runtime before[GROUPS_MAX];
 
         memcpy(before, core->started, sizeof(before));
         memset(core->started, 0, sizeof(core->started));
@@ -76,7 +76,7 @@ void core_started_renumber(struct core *core, const struct config *old)
 /* Returns how long a group that has just started may take to begin listening, which is the longest start
  * timeout of the programs that it runs. A program can be reported as started before it listens; an example is
  * a systemd unit with Type=simple. */
-static span time_to_listen(const struct config_group *g)
+static span startup_grace_period(const struct config_group *g)
 {
         span most = SPAN_ZERO;
 
@@ -86,9 +86,10 @@ static span time_to_listen(const struct config_group *g)
         return most;
 }
 
-bool core_started_listens_later(const struct core *core, int group, int check)
+bool core_check_in_startup_grace(const struct core *core, int group, int check)
 {
-        instant until = instant_add(core->started[group].at, time_to_listen(&core->config->group[group]));
+        instant until =
+                instant_add(core->started[group].at, startup_grace_period(&core->config->group[group]));
 
-        return !(core->started[group].served & 1U << check) && !instant_reached(instant_now(), until);
+        return !(core->started[group].passed_checks & 1U << check) && !instant_reached(instant_now(), until);
 }

@@ -12,46 +12,49 @@
 /* Returns the key of a check's record. `g` is NULL for a check of the node itself. Each incarnation has its
  * own keys, because the logical clock can repeat a value after a restart, and the other nodes would then keep
  * the old record. */
-static uint64_t key_of(const struct watching *w, int node, const struct config_group *g,
-                       const struct config_check *check)
+static uint64_t check_record_key(const struct monitoring *w, int node, const struct config_group *g,
+                                 const struct config_check *check)
 {
-        struct incarnation now = cluster_incarnation(w->core->brain, (uint8_t)node);
+        struct incarnation now = cluster_incarnation(w->core->cluster, (uint8_t)node);
         char name[256];
 
         text_format(name, sizeof(name), "%s\n%llu.%u\n%s\n%s", w->core->config->node[node].name,
                     (unsigned long long)now.boot, (unsigned)now.core, g ? g->name : "", check->name);
-        return board_key(BOARD_CHECK, name);
+        return alert_state_key(ALERT_RECORD_CHECK_RESULT, name);
 }
 
-static bool read_current(const struct watching *w, int node, uint64_t key, struct check_record *ret_record)
+static bool read_current_record(const struct monitoring *w, int node, uint64_t key,
+                                struct check_record *ret_record)
 {
-        struct incarnation now = cluster_incarnation(w->core->brain, (uint8_t)node);
-        const struct board_record *r = board_get(w->board, key);
+        struct incarnation now = cluster_incarnation(w->core->cluster, (uint8_t)node);
+        const struct alert_record *r = alert_state_get(w->alert_state, key);
 
-        return r && check_record_decode(r->bytes, r->n, ret_record) && ret_record->boot == now.boot &&
+        return r && check_record_decode(r->bytes, r->size, ret_record) && ret_record->boot == now.boot &&
                ret_record->core == now.core;
 }
 
 /* Updates the check's record if the result has changed. Returns false if the check has no result on this
  * node, or if the record cannot be stored. */
-static bool publish(struct watching *w, uint64_t key, const struct config_check *check)
+static bool publish_check_result(struct monitoring *w, uint64_t key, const struct config_check *check)
 {
         const struct core *core = w->core;
         uint8_t bytes[CHECK_RECORD_MAX];
-        char text[REASON_TEXT];
+        char text[REASON_TEXT_SIZE];
         struct check_result result;
         struct check_record r;
 
-        if (!core->checker || !checker_result(core->checker, check->id, &result, text) ||
-            result.state == VERDICT_UNKNOWN)
+        if (!core->checker || !checker_get_result(core->checker, check->id, &result, text) ||
+            result.state == CHECK_STATE_UNKNOWN)
                 return false;
-        bool up = result.state == VERDICT_UP;
-        if (read_current(w, core->self, key, &r) && r.up == up && (up || r.reason == (uint8_t)result.reason))
+        bool up = result.state == CHECK_STATE_UP;
+        if (read_current_record(w, core->self, key, &r) && r.up == up &&
+            (up || r.reason == (uint8_t)result.reason))
                 return true;
-        if (!board_get(w->board, key) && board_count(w->board, BOARD_CHECK) >= RECORDS_MAX)
+        if (!alert_state_get(w->alert_state, key) &&
+            alert_state_count(w->alert_state, ALERT_RECORD_CHECK_RESULT) >= RECORDS_MAX)
                 return false;
-        struct incarnation self = cluster_incarnation(core->brain, (uint8_t)core->self);
-        int64_t wall_us = watching_time().wall_us;
+        struct incarnation self = cluster_incarnation(core->cluster, (uint8_t)core->self);
+        int64_t wall_us = monitoring_now().wall_us;
         r = (struct check_record){.boot = self.boot,
                                   .core = self.core,
                                   .up = up,
@@ -60,11 +63,11 @@ static bool publish(struct watching *w, uint64_t key, const struct config_check 
         /* Omit the text of a success. It contains a response time or a reading, which would soon be
          * outdated. */
         text_copy(r.text, sizeof(r.text), up ? "" : text);
-        return board_put(w->board, key, BOARD_CHECK, bytes, check_record_encode(&r, bytes),
-                         (uint32_t)(wall_us / 1000000)) == 0;
+        return alert_state_put(w->alert_state, key, ALERT_RECORD_CHECK_RESULT, bytes,
+                               check_record_encode(&r, bytes), (uint32_t)(wall_us / 1000000)) == 0;
 }
 
-static bool is_among(const uint64_t *keys, size_t count, uint64_t key)
+static bool contains_key(const uint64_t *keys, size_t count, uint64_t key)
 {
         for (size_t i = 0; i < count; i++)
                 if (keys[i] == key)
@@ -72,7 +75,7 @@ static bool is_among(const uint64_t *keys, size_t count, uint64_t key)
         return false;
 }
 
-void watching_publish_checks(struct watching *w)
+void monitoring_publish_checks(struct monitoring *w)
 {
         const struct config *c = w->core->config;
         const struct config_node *n = &c->node[w->core->self];
@@ -83,15 +86,17 @@ void watching_publish_checks(struct watching *w)
                 const struct config_group *g = i > 0 ? &c->group[i - 1] : NULL;
                 for (size_t k = 0; k < (g ? g->check_count : n->check_count) && count < RECORDS_MAX; k++) {
                         const struct config_check *check = g ? &g->check[k] : &n->check[k];
-                        uint64_t key = key_of(w, w->core->self, g, check);
-                        if (publish(w, key, check))
+                        uint64_t key = check_record_key(w, w->core->self, g, check);
+                        if (publish_check_result(w, key, check))
                                 keys[count++] = key;
                 }
         }
-        for (const struct board_record *r; (r = board_next(w->board, BOARD_CHECK, from));) {
+        for (const struct alert_record *r;
+             (r = alert_state_next(w->alert_state, ALERT_RECORD_CHECK_RESULT, from));) {
                 uint64_t key = r->key;
-                if (r->author == n->id && !is_among(keys, count, key))
-                        board_erase(w->board, key, (uint32_t)(watching_time().wall_us / 1000000));
+                if (r->author == n->id && !contains_key(keys, count, key))
+                        alert_state_erase(w->alert_state, key,
+                                          (uint32_t)(monitoring_now().wall_us / 1000000));
                 from = key + 1;
                 if (from == 0)
                         break;
@@ -100,13 +105,13 @@ void watching_publish_checks(struct watching *w)
 
 /* Appends the result of one check on `node` to `report`. A group's check is omitted if it has no result on
  * that node, because it usually runs on one node only. */
-static void report_check(const struct watching *w, int node, bool online, const struct config_group *g,
-                         const struct config_check *check, json_t *report)
+static void append_check_json(const struct monitoring *w, int node, bool online, const struct config_group *g,
+                              const struct config_check *check, json_t *report)
 {
         const struct config_node *n = &w->core->config->node[node];
         struct check_record r = {0};
-        bool known = online && read_current(w, node, key_of(w, node, g, check), &r);
-        int64_t age = known ? span_max(span_us(watching_time().wall_us - r.since_us), SPAN_ZERO).us : -1;
+        bool known = online && read_current_record(w, node, check_record_key(w, node, g, check), &r);
+        int64_t age = known ? span_max(span_us(monitoring_now().wall_us - r.since_us), SPAN_ZERO).us : -1;
         const char *state = r.up ? "up" : "down", *no_result = online ? "" : "the node is offline";
 
         if (known || !g)
@@ -114,27 +119,27 @@ static void report_check(const struct watching *w, int node, bool online, const 
                                       json_pack("{s:s, s:s?, s:s, s:s, s:I, s:o}", "node", n->name, "group",
                                                 g ? g->name : NULL, "name", check->name, "state",
                                                 known ? state : "unknown", "age_us", (json_int_t)age, "text",
-                                                text_to_json(known ? r.text : no_result)));
+                                                view_json_string(known ? r.text : no_result)));
 }
 
-json_t *watching_report_checks(const struct watching *w)
+json_t *monitoring_remote_checks_json(const struct monitoring *w)
 {
         const struct core *core = w->core;
         const struct config *c = core->config;
         json_t *report = json_array();
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         for (int node = 0; node < (int)c->node_count; node++) {
                 const struct config_node *n = &c->node[node];
                 if (node == core->self || !n->name[0])
                         continue;
-                bool online = cluster_node(core->brain, (uint8_t)node, instant_now(), text, sizeof(text)) !=
-                              NODE_OFFLINE;
+                bool online = cluster_node_state(core->cluster, (uint8_t)node, instant_now(), text,
+                                                 sizeof(text)) != NODE_OFFLINE;
                 for (size_t k = 0; k < n->check_count; k++)
-                        report_check(w, node, online, NULL, &n->check[k], report);
+                        append_check_json(w, node, online, NULL, &n->check[k], report);
                 for (const struct config_group *g = c->group; online && g < c->group + c->group_count; g++)
                         for (size_t k = 0; k < g->check_count; k++)
-                                report_check(w, node, online, g, &g->check[k], report);
+                                append_check_json(w, node, online, g, &g->check[k], report);
         }
         return report;
 }

@@ -9,67 +9,71 @@
 
 #include <string.h>
 
-#define SAME_US 100000
+#define TIME_TOLERANCE_US 100000
 
-static bool read_past(const struct watching *w, const char *name, struct watch_past *ret_past)
+static bool read_trap_record(const struct monitoring *w, const char *name, struct trap_record *ret_past)
 {
-        const struct board_record *r = board_get(w->board, board_key(BOARD_PAST, name));
+        const struct alert_record *r =
+                alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, name));
 
-        return r && watch_past_decode(r->bytes, r->n, ret_past) == 0;
+        return r && trap_record_decode(r->bytes, r->size, ret_past) == 0;
 }
 
 /* Returns whether both records describe the same trap. The times may differ slightly, because they are
  * computed from two clocks that are not read at the same moment. */
-static bool is_same(const struct watch_past *a, const struct watch_past *b)
+static bool is_same_trap(const struct trap_record *a, const struct trap_record *b)
 {
         int64_t apart = a->wall_us - b->wall_us;
 
-        return a->status == b->status && strcmp(a->said, b->said) == 0 && apart < SAME_US && apart > -SAME_US;
+        return a->status == b->status && strcmp(a->message, b->message) == 0 && apart < TIME_TOLERANCE_US &&
+               apart > -TIME_TOLERANCE_US;
 }
 
-void watching_note_told(struct watching *w, const struct watch_check_id *k, const struct check_result *result)
+void monitoring_record_trap(struct monitoring *w, const struct watch_check_id *k,
+                            const struct check_result *result)
 {
-        const struct watched *t = watches_get(w->watches, k->watched);
-        struct watch_time time = watching_time();
-        struct watch_past past = {.status = result->detail}, known;
-        uint8_t bytes[WATCH_PAST_MAX];
+        const struct watch_target *t = watches_get_target(w->watches, k->watched);
+        struct watch_time time = monitoring_now();
+        struct trap_record past = {.status = result->detail}, known;
+        uint8_t bytes[TRAP_RECORD_SIZE_MAX];
 
-        if (result->told.us == 0)
+        if (result->trap_at.us == 0)
                 return;
-        watch_past_name(w->watches, t, k->check, past.name);
-        text_copy(past.said, sizeof(past.said), result->said ? result->said : "");
-        past.wall_us = time.wall_us - span_between(result->told, time.now).us;
-        if (read_past(w, past.name, &known) && is_same(&past, &known))
+        trap_record_format_name(w->watches, t, k->check, past.name);
+        text_copy(past.message, sizeof(past.message), result->message ? result->message : "");
+        past.wall_us = time.wall_us - span_between(result->trap_at, time.now).us;
+        if (read_trap_record(w, past.name, &known) && is_same_trap(&past, &known))
                 return;
-        board_put(w->board, board_key(BOARD_PAST, past.name), BOARD_PAST, bytes,
-                  watch_past_encode(&past, bytes), (uint32_t)(time.wall_us / 1000000));
-        keeper_changed(w->keeper);
+        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_LAST_TRAP, past.name),
+                        ALERT_RECORD_LAST_TRAP, bytes, trap_record_encode(&past, bytes),
+                        (uint32_t)(time.wall_us / 1000000));
+        file_saver_mark_dirty(w->saver);
 }
 
-void watching_remember(struct watching *w, const struct watch_check_id *k)
+void monitoring_restore_trap(struct monitoring *w, const struct watch_check_id *k)
 {
-        const struct watched *t = watches_get(w->watches, k->watched);
-        struct watch_time time = watching_time();
-        char name[WATCH_PAST_NAME];
-        struct watch_past past;
+        const struct watch_target *t = watches_get_target(w->watches, k->watched);
+        struct watch_time time = monitoring_now();
+        char name[TRAP_RECORD_NAME_SIZE];
+        struct trap_record past;
 
-        if (read_past(w, watch_past_name(w->watches, t, k->check, name), &past))
-                checker_remember(w->core->checker, k->id, watch_instant(past.wall_us, &time), past.status,
-                                 past.said);
+        if (read_trap_record(w, trap_record_format_name(w->watches, t, k->check, name), &past))
+                checker_restore_trap(w->core->checker, k->id, watch_wall_to_instant(past.wall_us, &time),
+                                     past.status, past.message);
 }
 
-void watching_forget_strangers(struct watching *w)
+void monitoring_prune_traps(struct monitoring *w)
 {
-        uint32_t wall = (uint32_t)(watching_time().wall_us / 1000000);
-        const struct board_record *r;
+        uint32_t wall = (uint32_t)(monitoring_now().wall_us / 1000000);
+        const struct alert_record *r;
 
-        for (uint64_t from = 0; (r = board_next(w->board, BOARD_PAST, from));) {
+        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_LAST_TRAP, from));) {
                 uint64_t key = r->key;
-                struct watch_past past;
+                struct trap_record past;
 
-                if (watch_past_decode(r->bytes, r->n, &past) < 0 ||
-                    !watch_past_is_ours(w->core->config, past.name))
-                        board_erase(w->board, key, wall);
+                if (trap_record_decode(r->bytes, r->size, &past) < 0 ||
+                    !trap_record_is_configured(w->core->config, past.name))
+                        alert_state_erase(w->alert_state, key, wall);
                 from = key + 1;
         }
 }

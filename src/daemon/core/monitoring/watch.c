@@ -17,20 +17,21 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#define TICK_MS     1000
-#define SOON_MS     5
-#define ALONE_AFTER span_s(10) /* After this long without a leader, a node delivers its alerts itself. */
+#define TICK_MS             1000
+#define EVALUATION_DELAY_MS 5
+#define NO_LEADER_TIMEOUT                                                                                    \
+        span_s(10) /* After this long without a leader, a node delivers its alerts itself. */
 /* A new leader waits at least this long before it delivers alerts, so that it can learn which ones the
  * previous leader has delivered. */
-#define HANDOVER span_s(1)
+#define HANDOVER_DELAY_MIN span_s(1)
 /* A new leader starts to deliver alerts after this time, even if the alert state of some online node has not
  * arrived. */
-#define HANDOVER_MOST  span_s(5)
-#define COUNTED_EACH   span_s(60)
-#define BOARD_FILE_MAX (16 * 1024 * 1024)
-#define FILE_NAME      "watch"
+#define HANDOVER_DELAY_MAX      span_s(5)
+#define SILENCE_UPDATE_INTERVAL span_s(60)
+#define ALERT_STATE_FILE_MAX    (16 * 1024 * 1024)
+#define FILE_NAME               "watch"
 
-struct watch_time watching_time(void)
+struct watch_time monitoring_now(void)
 {
         struct watch_time t = {.now = instant_now()};
         struct timespec ts;
@@ -44,25 +45,25 @@ struct watch_time watching_time(void)
         return t;
 }
 
-static uint32_t wall_s(void)
+static uint32_t wall_clock_seconds(void)
 {
         return (uint32_t)time(NULL);
 }
 
-static void on_step(uv_timer_t *timer);
+static void on_evaluation_timer(uv_timer_t *timer);
 
-static void arm(struct watching *w, int64_t ms)
+static void arm_evaluation_timer(struct monitoring *w, int64_t ms)
 {
         if (uv_is_active((uv_handle_t *)&w->step) && uv_timer_get_due_in(&w->step) <= (uint64_t)ms)
                 return;
         uv_update_time(w->core->loop);
-        uv_timer_start(&w->step, on_step, (uint64_t)ms, 0);
+        uv_timer_start(&w->step, on_evaluation_timer, (uint64_t)ms, 0);
 }
 
 /* Schedules an evaluation of the notifications after a change. */
-static void soon(struct watching *w)
+static void schedule_evaluation(struct monitoring *w)
 {
-        arm(w, SOON_MS);
+        arm_evaluation_timer(w, EVALUATION_DELAY_MS);
 }
 
 /* --- Check IDs --- */
@@ -79,11 +80,11 @@ static int compare_ids(const void *a, const void *b)
 /* Builds the tables of check IDs and record keys. The ID of a check is a hash of the names of its watch,
  * service, host and check. It thus stays the same after a reload or a restart of haven-core, so that the
  * check's saved result is found again. If two hashes collide, one check gets the next free ID. */
-static int make_ids(struct watching *w)
+static int build_check_ids(struct monitoring *w)
 {
         const struct config *c = w->core->config;
-        size_t count = watches_count(w->watches), n = 0;
-        char name[WATCHED_NAME], text[WATCHED_NAME + NAME_SIZE];
+        size_t count = watches_target_count(w->watches), n = 0;
+        char name[WATCH_TARGET_NAME_SIZE], text[WATCH_TARGET_NAME_SIZE + NAME_SIZE];
 
         free(w->id);
         free(w->key);
@@ -93,13 +94,13 @@ static int make_ids(struct watching *w)
         if (!w->id || !w->key)
                 return -ENOMEM;
         for (size_t i = 0; i < count; i++) {
-                const struct watched *t = watches_get(w->watches, i);
+                const struct watch_target *t = watches_get_target(w->watches, i);
                 const struct config_service *s = &c->watch[t->watch].service[t->service];
-                watched_name(w->watches, t, name);
-                w->key[i] = board_key(BOARD_TARGET, name);
+                watch_target_name(w->watches, t, name);
+                w->key[i] = alert_state_key(ALERT_RECORD_TARGET, name);
                 for (size_t k = 0; k < s->check_count; k++) {
                         text_format(text, sizeof(text), "%s/%s", name, s->check[k].name);
-                        w->id[n++] = (struct watch_check_id){.id = WATCH_CHECKS | text_id(text) >> 2,
+                        w->id[n++] = (struct watch_check_id){.id = WATCH_CHECK_ID_FLAG | text_hash(text) >> 2,
                                                              .watched = (uint32_t)i,
                                                              .check = (uint8_t)k};
                 }
@@ -112,7 +113,7 @@ static int make_ids(struct watching *w)
         return 0;
 }
 
-static const struct watch_check_id *find_id(const struct watching *w, uint32_t id)
+static const struct watch_check_id *find_check_id(const struct monitoring *w, uint32_t id)
 {
         size_t low = 0, high = w->id_count;
 
@@ -126,9 +127,9 @@ static const struct watch_check_id *find_id(const struct watching *w, uint32_t i
         return low < w->id_count && w->id[low].id == id ? &w->id[low] : NULL;
 }
 
-static int watched_of_key(const struct watching *w, uint64_t key)
+static int find_service_by_key(const struct monitoring *w, uint64_t key)
 {
-        for (size_t i = 0; i < watches_count(w->watches); i++)
+        for (size_t i = 0; i < watches_target_count(w->watches); i++)
                 if (w->key[i] == key)
                         return (int)i;
         return -ENOENT;
@@ -136,202 +137,208 @@ static int watched_of_key(const struct watching *w, uint64_t key)
 
 /* --- The replicated alert state --- */
 
-static void changed(struct watching *w)
+static void schedule_save(struct monitoring *w)
 {
-        keeper_changed(w->keeper);
+        file_saver_mark_dirty(w->saver);
 }
 
-static void put_record(struct watching *w, size_t i)
+static void publish_service_state(struct monitoring *w, size_t i)
 {
         uint8_t bytes[WATCH_RECORD_MAX];
-        size_t n = watch_record(w->watches, i, bytes);
+        size_t n = watch_encode_target(w->watches, i, bytes);
 
         if (n == 0)
-                board_erase(w->board, w->key[i], wall_s());
-        else if (board_put(w->board, w->key[i], BOARD_TARGET, bytes, n, wall_s()) == -ENOSPC)
+                alert_state_erase(w->alert_state, w->key[i], wall_clock_seconds());
+        else if (alert_state_put(w->alert_state, w->key[i], ALERT_RECORD_TARGET, bytes, n,
+                                 wall_clock_seconds()) == -ENOSPC)
                 log_warning(
                         "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
 }
 
 /* Publishes how many services of a watch that runs on this node are in each state. The record consists of the
  * node's name (text), and the counts for up, down and unknown (u16 each). */
-static void put_summary(struct watching *w, int watch)
+static void publish_watch_summary(struct monitoring *w, int watch)
 {
         const struct config_watch *c = &w->core->config->watch[watch];
         uint16_t count[3] = {0};
         uint8_t bytes[NAME_SIZE + 8];
-        struct writer out;
+        struct state_writer out;
 
-        for (size_t i = 0; i < watches_count(w->watches); i++)
-                if (watches_get(w->watches, i)->watch == watch)
-                        /* The modulo maps WATCHED_BLIND (cannot be checked) to WATCHED_UNKNOWN. */
-                        count[watches_get(w->watches, i)->state % WATCHED_BLIND]++;
+        for (size_t i = 0; i < watches_target_count(w->watches); i++)
+                if (watches_get_target(w->watches, i)->watch == watch)
+                        /* The modulo maps WATCH_TARGET_UNCHECKABLE (cannot be checked) to WATCH_TARGET_UNKNOWN. */
+                        count[watches_get_target(w->watches, i)->state % WATCH_TARGET_UNCHECKABLE]++;
         writer_init(&out, bytes, sizeof(bytes));
-        put_text(&out, w->core->config->node[w->core->self].name);
-        put_u16(&out, count[WATCHED_UP]);
-        put_u16(&out, count[WATCHED_DOWN]);
-        put_u16(&out, count[WATCHED_UNKNOWN]);
-        board_put(w->board, board_key(BOARD_WATCH, c->name), BOARD_WATCH, bytes, (size_t)(out.at - bytes),
-                  wall_s());
+        writer_put_text(&out, w->core->config->node[w->core->self].name);
+        writer_put_u16(&out, count[WATCH_TARGET_UP]);
+        writer_put_u16(&out, count[WATCH_TARGET_DOWN]);
+        writer_put_u16(&out, count[WATCH_TARGET_UNKNOWN]);
+        alert_state_put(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY, c->name),
+                        ALERT_RECORD_WATCH_SUMMARY, bytes, (size_t)(out.at - bytes), wall_clock_seconds());
 }
 
-bool watching_summary(const struct watching *w, int watch, struct watch_summary *ret_summary)
+bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct watch_summary *ret_summary)
 {
-        const struct board_record *r =
-                board_get(w->board, board_key(BOARD_WATCH, w->core->config->watch[watch].name));
+        const struct alert_record *r =
+                alert_state_get(w->alert_state, alert_state_key(ALERT_RECORD_WATCH_SUMMARY,
+                                                                w->core->config->watch[watch].name));
         struct reader in;
 
         if (!r)
                 return false;
-        reader_init(&in, r->bytes, r->n);
-        get_text(&in, ret_summary->node, sizeof(ret_summary->node));
-        ret_summary->up = get_u16(&in);
-        ret_summary->down = get_u16(&in);
-        ret_summary->unknown = get_u16(&in);
+        reader_init(&in, r->bytes, r->size);
+        reader_get_text(&in, ret_summary->node, sizeof(ret_summary->node));
+        ret_summary->up = reader_get_u16(&in);
+        ret_summary->down = reader_get_u16(&in);
+        ret_summary->unknown = reader_get_u16(&in);
         return !in.failed;
 }
 
-static void put_records(struct watching *w)
+static void publish_changed_services(struct monitoring *w)
 {
-        uint32_t before = board_seq(w->board);
+        uint32_t before = alert_state_sequence(w->alert_state);
         bool any[WATCHES_MAX] = {false};
 
-        for (size_t i = 0; i < watches_count(w->watches); i++) {
-                int watch = watches_get(w->watches, i)->watch;
-                if (!watches_runs(w->watches, watch) || !watches_take_changed(w->watches, i))
+        for (size_t i = 0; i < watches_target_count(w->watches); i++) {
+                int watch = watches_get_target(w->watches, i)->watch;
+                if (!watches_is_run_locally(w->watches, watch) ||
+                    !watches_test_and_clear_changed(w->watches, i))
                         continue;
-                put_record(w, i);
+                publish_service_state(w, i);
                 any[watch] = true;
         }
         for (int i = 0; i < (int)w->core->config->watch_count; i++)
                 if (any[i])
-                        put_summary(w, i);
-        if (board_seq(w->board) != before)
-                changed(w);
+                        publish_watch_summary(w, i);
+        if (alert_state_sequence(w->alert_state) != before)
+                schedule_save(w);
 }
 
-static uint64_t mark_key(enum watch_mark_kind kind, const char *about)
+static uint64_t suppression_key(enum watch_suppression_type kind, const char *about)
 {
-        char name[WATCHED_NAME + 8];
+        char name[WATCH_TARGET_NAME_SIZE + 8];
 
         snprintf(name, sizeof(name), "%d %s", kind, about);
-        return board_key(BOARD_MARK, name);
+        return alert_state_key(ALERT_RECORD_SUPPRESSION, name);
 }
 
-int watching_mark(struct watching *w, const struct watch_mark *mark)
+int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark)
 {
-        struct watch_time time = watching_time();
+        struct watch_time time = monitoring_now();
         uint8_t bytes[WATCH_RECORD_MAX];
-        int error = watches_mark(w->watches, mark);
+        int error = watches_add_suppression(w->watches, mark);
 
         if (!error)
-                error = board_put(w->board, mark_key(mark->kind, mark->about), BOARD_MARK, bytes,
-                                  watch_mark_record(mark, &time, bytes), wall_s());
-        changed(w);
-        soon(w);
+                error = alert_state_put(w->alert_state, suppression_key(mark->type, mark->about),
+                                        ALERT_RECORD_SUPPRESSION, bytes,
+                                        watch_encode_suppression(mark, &time, bytes), wall_clock_seconds());
+        schedule_save(w);
+        schedule_evaluation(w);
         return error == -EALREADY ? 0 : error;
 }
 
-void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *about)
+void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about)
 {
-        board_erase(w->board, mark_key(kind, about), wall_s());
-        watches_unmark(w->watches, kind, about);
-        changed(w);
-        soon(w);
+        alert_state_erase(w->alert_state, suppression_key(kind, about), wall_clock_seconds());
+        watches_remove_suppression(w->watches, kind, about);
+        schedule_save(w);
+        schedule_evaluation(w);
 }
 
 /* Applies a record that sets or removes a mark (an acknowledgment, a silence or a disabled check). `ago` is
  * the time since the record was written. */
-static void learn_mark(struct watching *w, const struct board_record *r, span ago)
+static void apply_suppression_record(struct monitoring *w, const struct alert_record *r, span ago)
 {
-        struct watch_time time = watching_time();
-        struct watch_mark m;
+        struct watch_time time = monitoring_now();
+        struct watch_suppression m;
 
         if (!r->erased) {
-                if (watch_mark_read(r->bytes, r->n, ago, &time, &m) == 0)
-                        watches_mark(w->watches, &m);
+                if (watch_decode_suppression(r->bytes, r->size, ago, &time, &m) == 0)
+                        watches_add_suppression(w->watches, &m);
                 return;
         }
-        for (size_t i = 0; i < watches_mark_count(w->watches); i++) {
-                m = *watches_mark_get(w->watches, i);
-                if (mark_key(m.kind, m.about) == r->key) {
-                        watches_unmark(w->watches, m.kind, m.about);
+        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
+                m = *watches_get_suppression(w->watches, i);
+                if (suppression_key(m.type, m.about) == r->key) {
+                        watches_remove_suppression(w->watches, m.type, m.about);
                         return;
                 }
         }
 }
 
-static void learn_target(struct watching *w, const struct board_record *r)
+static void apply_service_record(struct monitoring *w, const struct alert_record *r)
 {
-        struct watch_time time = watching_time();
-        int i = r->erased ? watched_of_key(w, r->key) : watch_learn(w->watches, r->bytes, r->n, &time);
+        struct watch_time time = monitoring_now();
+        int i = r->erased ? find_service_by_key(w, r->key)
+                          : watch_apply_target_record(w->watches, r->bytes, r->size, &time);
 
         if (i >= 0 && r->erased)
-                watch_forget(w->watches, (size_t)i, &time);
+                watch_reset_target(w->watches, (size_t)i, &time);
         if (i == -EBUSY)
-                i = watched_of_key(w, r->key);
+                i = find_service_by_key(w, r->key);
         /* If this node runs the watch, the record is from another node that believed that it ran the watch
          * too. This node's results are newer, so publish them again to replace that record. */
-        if (i >= 0 && watches_runs(w->watches, watches_get(w->watches, (size_t)i)->watch))
-                watches_insist(w->watches, (size_t)i);
+        if (i >= 0 && watches_is_run_locally(w->watches, watches_get_target(w->watches, (size_t)i)->watch))
+                watches_mark_changed(w->watches, (size_t)i);
 }
 
-static void on_board(void *user, const struct board_record *r)
+static void on_alert_state_record(void *user, const struct alert_record *r)
 {
-        struct watching *w = user;
+        struct monitoring *w = user;
 
-        switch ((enum board_kind)r->kind) {
-        case BOARD_TARGET: learn_target(w, r); break;
-        case BOARD_MARK: learn_mark(w, r, SPAN_ZERO); break;
-        case BOARD_WATCH:
-        case BOARD_NOTICE:
-        case BOARD_PAST:
-        case BOARD_SENT:
-        case BOARD_PLACE:
-        case BOARD_REASON:
-        case BOARD_DRILL: break;
-        case BOARD_PROBLEM:
-        case BOARD_CHECK:
-        case BOARD_NOTE: return; /* These records cause no notifications. */
+        switch ((enum alert_record_type)r->type) {
+        case ALERT_RECORD_TARGET: apply_service_record(w, r); break;
+        case ALERT_RECORD_SUPPRESSION: apply_suppression_record(w, r, SPAN_ZERO); break;
+        case ALERT_RECORD_WATCH_SUMMARY:
+        case ALERT_RECORD_NOTIFICATION:
+        case ALERT_RECORD_LAST_TRAP:
+        case ALERT_RECORD_DELIVERY_HISTORY:
+        case ALERT_RECORD_GROUP_PLACEMENT:
+        case ALERT_RECORD_MAINTENANCE_REASON:
+        case ALERT_RECORD_FAILOVER_TEST: break;
+        case ALERT_RECORD_PROBLEM:
+        case ALERT_RECORD_CHECK_RESULT:
+        case ALERT_RECORD_SHARED_NOTE: return; /* These records cause no notifications. */
         }
-        soon(w);
+        schedule_evaluation(w);
 }
 
-size_t core_watch_post(void *user, int node, uint8_t *bytes, size_t size)
+size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size)
 {
         struct core *core = user;
 
-        return core->watching ? board_post(core->watching->board, node, bytes, size) : 0;
+        return core->monitoring ? alert_state_encode_update(core->monitoring->alert_state, node, bytes, size)
+                                : 0;
 }
 
-void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n)
+void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         struct core *core = user;
-        struct watching *w = core->watching;
+        struct monitoring *w = core->monitoring;
 
         if (!w)
                 return;
-        uint32_t before = board_seq(w->board);
-        if (board_take(w->board, node, bytes, n, on_board, w) < 0)
+        uint32_t before = alert_state_sequence(w->alert_state);
+        if (alert_state_merge_update(w->alert_state, node, bytes, n, on_alert_state_record, w) < 0)
                 log_debug(
                         "watch: received invalid alert state (check failures and acknowledgments) from node %s",
                         core->config->node[node].name);
-        if (board_seq(w->board) != before)
-                changed(w);
+        if (alert_state_sequence(w->alert_state) != before)
+                schedule_save(w);
 }
 
 /* --- Deciding on notifications --- */
 
-static void on_notice(void *user, const struct watch_notice *n)
+static void on_notification(void *user, const struct watch_notification *n)
 {
-        struct watching *w = user;
-        const struct watched *t = n->watched;
-        const struct watch_mark *m;
-        char name[WATCHED_NAME], text[WATCHED_TEXT + 96], lasted[SPAN_TEXT];
-        struct watch_time time = watching_time();
+        struct monitoring *w = user;
+        const struct watch_target *t = n->target;
+        const struct watch_suppression *m;
+        char name[WATCH_TARGET_NAME_SIZE], text[WATCH_TARGET_TEXT_SIZE + 96], lasted[SPAN_TEXT_SIZE];
+        struct watch_time time = monitoring_now();
 
-        duration_readable(span_between(t->since, time.now), lasted);
-        switch ((enum alert_on)n->on) {
+        duration_format(span_between(t->since, time.now), lasted);
+        switch ((enum alert_event)n->event) {
         case ALERT_FAILING: text_format(text, sizeof(text), "for %s: %s", lasted, t->text); break;
         case ALERT_FLAPPING:
                 text_format(
@@ -340,7 +347,7 @@ static void on_notice(void *user, const struct watch_notice *n)
                         t->text);
                 break;
         case ALERT_ACKNOWLEDGED:
-                m = watches_marked(w->watches, t, MARK_ACKNOWLEDGED, time.now);
+                m = watches_find_suppression(w->watches, t, SUPPRESSION_ACKNOWLEDGED, time.now);
                 text_format(text, sizeof(text), "by %s%s%s", m ? m->who : "an unknown user",
                             m && m->text[0] ? ": " : "", m ? m->text : "");
                 break;
@@ -355,315 +362,326 @@ static void on_notice(void *user, const struct watch_notice *n)
         case ALERT_RESOLVED:
         case ALERT_QUORUM: text_copy(text, sizeof(text), t->text); break;
         }
-        desk_take(w->desk, n->alert, n->on, "watch", watched_name(w->watches, t, name), text, n->id);
+        alert_queue_add(w->alert_queue, n->alert, n->event, "watch", watch_target_name(w->watches, t, name),
+                        text, n->id);
 }
 
 /* On the leader, removes the acknowledgments of failures that have ended, and the silences that have
  * expired. */
-static void clear_marks(struct watching *w)
+static void expire_suppressions(struct monitoring *w)
 {
         instant now = instant_now();
 
-        if (!instant_reached(now, w->leads_since))
+        if (!instant_reached(now, w->leader_since))
                 return;
-        for (size_t i = watches_mark_count(w->watches); i-- > 0;) {
-                struct watch_mark m = *watches_mark_get(w->watches, i);
+        for (size_t i = watches_suppression_count(w->watches); i-- > 0;) {
+                struct watch_suppression m = *watches_get_suppression(w->watches, i);
                 if (instant_reached(now, m.until) ||
-                    (m.kind == MARK_ACKNOWLEDGED && !watches_mark_matters(w->watches, &m)))
-                        watching_unmark(w, m.kind, m.about);
+                    (m.type == SUPPRESSION_ACKNOWLEDGED && !watches_suppression_has_failure(w->watches, &m)))
+                        monitoring_remove_suppression(w, m.type, m.about);
         }
 }
 
 /* On the leader, writes the remaining time of each silence to the replicated alert state once a minute. Only
  * the leader's clock decides when a silence ends. A node that joins later or becomes the leader continues
  * from the recorded value. */
-static void count_marks(struct watching *w, instant now)
+static void update_silence_times(struct monitoring *w, instant now)
 {
         bool any = false;
 
-        if (!instant_reached(now, w->leads_since) ||
-            !instant_reached(now, instant_add(w->marks_counted, COUNTED_EACH)))
+        if (!instant_reached(now, w->leader_since) ||
+            !instant_reached(now, instant_add(w->silences_updated, SILENCE_UPDATE_INTERVAL)))
                 return;
-        w->marks_counted = now;
-        clear_marks(w);
-        for (size_t i = 0; i < watches_mark_count(w->watches); i++) {
-                struct watch_mark m = *watches_mark_get(w->watches, i);
+        w->silences_updated = now;
+        expire_suppressions(w);
+        for (size_t i = 0; i < watches_suppression_count(w->watches); i++) {
+                struct watch_suppression m = *watches_get_suppression(w->watches, i);
                 if (m.until.us == INSTANT_NEVER.us)
                         continue;
-                watching_mark(w, &m);
+                monitoring_add_suppression(w, &m);
                 any = true;
         }
         if (any)
-                changed(w);
+                schedule_save(w);
 }
 
-static void on_step(uv_timer_t *timer)
+static void on_evaluation_timer(uv_timer_t *timer)
 {
-        struct watching *w = timer->data;
-        struct watch_time time = watching_time();
+        struct monitoring *w = timer->data;
+        struct watch_time time = monitoring_now();
 
-        put_records(w); /* Publish a failure before any notification about it. */
-        instant next = watches_step(w->watches, &time, on_notice, w);
-        put_records(w);
-        clear_marks(w);
-        desk_look(w->desk);
+        publish_changed_services(w); /* Publish a failure before any notification about it. */
+        instant next = watches_send_due_notifications(w->watches, &time, on_notification, w);
+        publish_changed_services(w);
+        expire_suppressions(w);
+        alert_queue_deliver_due(w->alert_queue);
         if (next.us != INSTANT_NEVER.us)
-                arm(w, span_to_ms(span_between(time.now, next)));
+                arm_evaluation_timer(w, span_to_ms(span_between(time.now, next)));
 }
 
-void core_watch_result(struct core *core, uint32_t id, const struct check_result *result)
+void core_watch_on_check_result(struct core *core, uint32_t id, const struct check_result *result)
 {
-        static const enum watched_state states[] = {[VERDICT_UNKNOWN] = WATCHED_UNKNOWN,
-                                                    [VERDICT_UP] = WATCHED_UP,
-                                                    [VERDICT_DOWN] = WATCHED_DOWN};
-        struct watching *w = core->watching;
-        const struct watch_check_id *k = w ? find_id(w, id) : NULL;
-        struct watch_time time = watching_time();
-        char text[WATCHED_TEXT + 96];
+        static const enum watch_target_state states[] = {[CHECK_STATE_UNKNOWN] = WATCH_TARGET_UNKNOWN,
+                                                         [CHECK_STATE_UP] = WATCH_TARGET_UP,
+                                                         [CHECK_STATE_DOWN] = WATCH_TARGET_DOWN};
+        struct monitoring *w = core->monitoring;
+        const struct watch_check_id *k = w ? find_check_id(w, id) : NULL;
+        struct watch_time time = monitoring_now();
+        char text[WATCH_TARGET_TEXT_SIZE + 96];
 
         if (!k)
                 return;
-        const struct watched *t = watches_get(w->watches, k->watched);
+        const struct watch_target *t = watches_get_target(w->watches, k->watched);
         const struct config_watch *c = &core->config->watch[t->watch];
-        enum watched_state before = t->state;
-        int failures = result->reason == REASON_NO_CHECKER || result->blind ? -1 : result->failures;
-        watches_result(w->watches, k->watched, k->check,
-                       result->blind ? WATCHED_BLIND : states[result->state], failures, result->text, &time);
-        watching_note_told(w, k, result);
-        if (t->state == WATCHED_DOWN && watches_reached(w->watches, k->watched))
-                soon(w);
+        enum watch_target_state before = t->state;
+        int failures = result->reason == REASON_NO_CHECKER || result->cannot_probe ? -1 : result->failures;
+        watches_record_result(w->watches, k->watched, k->check,
+                              result->cannot_probe ? WATCH_TARGET_UNCHECKABLE : states[result->state],
+                              failures, result->text, &time);
+        monitoring_record_trap(w, k, result);
+        if (t->state == WATCH_TARGET_DOWN && watches_is_threshold_reached(w->watches, k->watched))
+                schedule_evaluation(w);
         if (t->state == before)
                 return;
         text_format(text, sizeof(text), "%s@%s: %s", c->service[t->service].name, c->host[t->host], t->text);
-        if (t->state == WATCHED_DOWN)
-                core_tell(core, "watch-down", CODE_WATCH_FAILED, c->name, 0, text);
-        else if (t->state == WATCHED_BLIND)
-                core_tell(core, "watch-unknown", CODE_WATCH_UNKNOWN, c->name, 0, text);
-        else if (before == WATCHED_DOWN || before == WATCHED_BLIND)
-                core_tell(core, "watch-up", CODE_WATCH_RECOVERED, c->name, 0, text);
-        soon(w);
+        if (t->state == WATCH_TARGET_DOWN)
+                core_log_event(core, "watch-down", CODE_WATCH_FAILED, c->name, 0, text);
+        else if (t->state == WATCH_TARGET_UNCHECKABLE)
+                core_log_event(core, "watch-unknown", CODE_WATCH_UNKNOWN, c->name, 0, text);
+        else if (before == WATCH_TARGET_DOWN || before == WATCH_TARGET_UNCHECKABLE)
+                core_log_event(core, "watch-up", CODE_WATCH_RECOVERED, c->name, 0, text);
+        schedule_evaluation(w);
 }
 
 /* --- Which node runs a watch --- */
 
-static void run_checks(struct watching *w, int watch, bool here)
+static void start_or_stop_checks(struct monitoring *w, int watch, bool here)
 {
         struct core *core = w->core;
 
         for (size_t i = 0; i < w->id_count && core->checker; i++) {
-                const struct watched *t = watches_get(w->watches, w->id[i].watched);
+                const struct watch_target *t = watches_get_target(w->watches, w->id[i].watched);
                 const struct config_service *s = &core->config->watch[t->watch].service[t->service];
                 if (t->watch != watch)
                         continue;
                 if (!here) {
-                        checker_stop(core->checker, w->id[i].id);
+                        checker_stop_check(core->checker, w->id[i].id);
                         continue;
                 }
-                checker_doubt(core->checker, w->id[i].id, t->state == WATCHED_DOWN);
-                int error =
-                        checker_start(core->checker, w->id[i].id, s->check[w->id[i].check].check[t->host]);
+                checker_discard_stale_state(core->checker, w->id[i].id, t->state == WATCH_TARGET_DOWN);
+                int error = checker_start_check(core->checker, w->id[i].id,
+                                                s->check[w->id[i].check].check[t->host]);
                 if (error)
                         log_error(
                                 "watch %s: check %s of %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                                 core->config->watch[watch].name, s->check[w->id[i].check].name,
                                 core->config->watch[watch].host[t->host], strerror(-error));
-                checker_count(core->checker, w->id[i].id, watches_counted(w->watches, w->id[i].watched));
-                watching_remember(w, &w->id[i]);
+                checker_report_each_failure(core->checker, w->id[i].id,
+                                            watches_max_alert_threshold(w->watches, w->id[i].watched));
+                monitoring_restore_trap(w, &w->id[i]);
         }
 }
 
-static bool belongs_here(const struct core *core, const struct config_watch *watch, bool leads)
+static bool should_run_locally(const struct core *core, const struct config_watch *watch, bool leads)
 {
         int g = watch->group[0] ? config_find_group(core->config, watch->group) : -1;
 
         if (g < 0)
                 return leads;
-        return cluster_holds(core->brain, core->config->group[g].id) &&
-               !cluster_parks(core->brain, (uint8_t)g);
+        return cluster_holds_group(core->cluster, core->config->group[g].id) &&
+               !cluster_is_group_parked(core->cluster, (uint8_t)g);
 }
 
-static bool all_met(const struct watching *w, instant now)
+static bool is_synced_with_peers(const struct monitoring *w, instant now)
 {
         struct core *core = w->core;
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         for (int i = 0; i < (int)core->config->node_count; i++)
-                if (i != core->self && core->config->node[i].name[0] && !board_met(w->board, i) &&
-                    cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)) != NODE_OFFLINE)
+                if (i != core->self && core->config->node[i].name[0] &&
+                    !alert_state_is_peer_synced(w->alert_state, i) &&
+                    cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)) != NODE_OFFLINE)
                         return false;
         return true;
 }
 
-static enum desk_role role_now(const struct watching *w, instant now)
+static enum alert_queue_role current_delivery_role(const struct monitoring *w, instant now)
 {
-        if (w->leads_since.us == INSTANT_NEVER.us)
-                return instant_reached(now, instant_add(w->leader_seen, ALONE_AFTER)) ? DESK_ALONE
-                                                                                      : DESK_WAITS;
-        if (instant_reached(now, instant_add(w->leads_since, HANDOVER_MOST)))
-                return DESK_LEADS;
-        return instant_reached(now, instant_add(w->leads_since, HANDOVER)) && all_met(w, now) ? DESK_LEADS
-                                                                                              : DESK_WAITS;
+        if (w->leader_since.us == INSTANT_NEVER.us)
+                return instant_reached(now, instant_add(w->leader_seen, NO_LEADER_TIMEOUT))
+                               ? ALERT_QUEUE_LEADERLESS
+                               : ALERT_QUEUE_STANDBY;
+        if (instant_reached(now, instant_add(w->leader_since, HANDOVER_DELAY_MAX)))
+                return ALERT_QUEUE_LEADER;
+        return instant_reached(now, instant_add(w->leader_since, HANDOVER_DELAY_MIN)) &&
+                               is_synced_with_peers(w, now)
+                       ? ALERT_QUEUE_LEADER
+                       : ALERT_QUEUE_STANDBY;
 }
 
-void core_watch_turn(struct core *core)
+void core_watch_update(struct core *core)
 {
-        struct watching *w = core->watching;
+        struct monitoring *w = core->monitoring;
         instant now = instant_now();
 
         if (!w)
                 return;
-        uint8_t leader = cluster_leader(core->brain);
-        bool leads = leader == core->self && cluster_has_lease(core->brain, now);
+        uint8_t leader = cluster_leader(core->cluster);
+        bool leads = leader == core->self && cluster_has_lease(core->cluster, now);
         if (leader != NODE_NONE)
                 w->leader_seen = now;
         if (!leads)
-                w->leads_since = INSTANT_NEVER;
-        else if (w->leads_since.us == INSTANT_NEVER.us)
-                w->leads_since = now;
+                w->leader_since = INSTANT_NEVER;
+        else if (w->leader_since.us == INSTANT_NEVER.us)
+                w->leader_since = now;
         for (int i = 0; i < (int)core->config->watch_count; i++) {
-                bool here = belongs_here(core, &core->config->watch[i], leads);
-                if (here == watches_runs(w->watches, i))
+                bool here = should_run_locally(core, &core->config->watch[i], leads);
+                if (here == watches_is_run_locally(w->watches, i))
                         continue;
-                struct watch_time time = watching_time();
+                struct watch_time time = monitoring_now();
                 log_info("watch %s: %s", core->config->watch[i].name,
                          here ? "now runs on this node" : "no longer runs on this node");
-                watches_run(w->watches, i, here, &time);
-                run_checks(w, i, here);
-                soon(w);
+                watches_set_run_locally(w->watches, i, here, &time);
+                start_or_stop_checks(w, i, here);
+                schedule_evaluation(w);
         }
-        count_marks(w, now);
-        desk_role(w->desk, role_now(w, now));
+        update_silence_times(w, now);
+        alert_queue_set_role(w->alert_queue, current_delivery_role(w, now));
 }
 
 static void on_tick(uv_timer_t *timer)
 {
-        struct watching *w = timer->data;
+        struct monitoring *w = timer->data;
 
-        core_watch_turn(w->core);
-        watching_announce_problems(w, role_now(w, instant_now()));
-        watching_publish_checks(w);
+        core_watch_update(w->core);
+        monitoring_announce_problems(w, current_delivery_role(w, instant_now()));
+        monitoring_publish_checks(w);
 }
 
 /* --- Setup and shutdown --- */
 
-static int bytes_of(void *user, uint8_t **ret_bytes, size_t *ret_n)
+static int encode_alert_state(void *user, uint8_t **ret_bytes, size_t *ret_n)
 {
-        struct watching *w = user;
+        struct monitoring *w = user;
 
-        return board_encode(w->board, ret_bytes, ret_n);
+        return alert_state_encode(w->alert_state, ret_bytes, ret_n);
 }
 
-static void on_trouble(void *user, const char *alert, const char *text)
+static void on_delivery_error(void *user, const char *alert, const char *text)
 {
-        struct watching *w = user;
+        struct monitoring *w = user;
 
-        core_tell(w->core, "alert", CODE_ALERT_DELIVERY, alert, 0, text);
+        core_log_event(w->core, "alert", CODE_ALERT_DELIVERY, alert, 0, text);
 }
 
-static void on_desk_change(void *user)
+static void on_alert_queue_change(void *user)
 {
-        changed(user);
+        schedule_save(user);
 }
 
 /* Returns the time since the file was written, by the wall clock. */
-static span age_of(const char *path)
+static span get_file_age(const char *path)
 {
         struct stat st;
-        int64_t us = stat(path, &st) == 0 ? watching_time().wall_us - st.st_mtim.tv_sec * 1000000LL : 0;
+        int64_t us = stat(path, &st) == 0 ? monitoring_now().wall_us - st.st_mtim.tv_sec * 1000000LL : 0;
 
         return span_max(span_us(us), SPAN_ZERO);
 }
 
-static void load(struct watching *w, const char *path)
+static void load_alert_state(struct monitoring *w, const char *path)
 {
-        uint8_t *bytes = malloc(BOARD_FILE_MAX);
-        ssize_t n = bytes ? file_read(path, bytes, BOARD_FILE_MAX) : -ENOMEM;
-        const struct board_record *r;
-        span ago = age_of(path);
+        uint8_t *bytes = malloc(ALERT_STATE_FILE_MAX);
+        ssize_t n = bytes ? file_read(path, bytes, ALERT_STATE_FILE_MAX) : -ENOMEM;
+        const struct alert_record *r;
+        span ago = get_file_age(path);
 
-        if (n >= 0 && board_decode(w->board, bytes, (size_t)n) < 0)
+        if (n >= 0 && alert_state_decode(w->alert_state, bytes, (size_t)n) < 0)
                 log_error("%s is damaged; the recorded check failures and undelivered alerts are lost", path);
         else if (n < 0 && n != -ENOENT)
                 log_error("cannot read %s: %s", path, strerror((int)-n));
         free(bytes);
-        for (uint64_t from = 0; (r = board_next(w->board, BOARD_TARGET, from)); from = r->key + 1)
-                learn_target(w, r);
-        for (uint64_t from = 0; (r = board_next(w->board, BOARD_MARK, from)); from = r->key + 1)
-                learn_mark(w, r, ago);
+        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_TARGET, from));
+             from = r->key + 1)
+                apply_service_record(w, r);
+        for (uint64_t from = 0; (r = alert_state_next(w->alert_state, ALERT_RECORD_SUPPRESSION, from));
+             from = r->key + 1)
+                apply_suppression_record(w, r, ago);
 }
 
 int core_watch_open(struct core *core)
 {
-        struct watching *w = calloc(1, sizeof(*w));
+        struct monitoring *w = calloc(1, sizeof(*w));
         char program[PATH_SIZE], path[PATH_SIZE];
-        const struct desk_hooks hooks = {.on_trouble = on_trouble, .on_change = on_desk_change, .user = w};
+        const struct alert_queue_hooks hooks = {
+                .on_delivery_event = on_delivery_error, .on_change = on_alert_queue_change, .user = w};
         uint64_t instance;
 
         if (!w)
                 return -ENOMEM;
-        core->watching = w;
+        core->monitoring = w;
         w->core = core;
-        w->leads_since = INSTANT_NEVER;
+        w->leader_since = INSTANT_NEVER;
         w->leader_seen = instant_now();
         randombytes_buf(&instance, sizeof(instance));
         uv_timer_init(core->loop, &w->step);
         uv_timer_init(core->loop, &w->tick);
         w->step.data = w->tick.data = w;
-        w->board = board_new(core->config->node[core->self].id, instance);
+        w->alert_state = alert_state_new(core->config->node[core->self].id, instance);
         w->watches = watches_new(core->config);
-        int error = w->board && w->watches ? make_ids(w) : -ENOMEM;
+        int error = w->alert_state && w->watches ? build_check_ids(w) : -ENOMEM;
         if (!error)
                 error = path_join(core->options.state_dir, FILE_NAME, path);
         if (!error)
-                error = keeper_new(core->loop, path, bytes_of, w, &w->keeper);
+                error = file_saver_new(core->loop, path, encode_alert_state, w, &w->saver);
         if (!error)
-                error = path_program("haven-alert", program);
+                error = path_find_program("haven-alert", program);
         if (!error)
-                error = desk_new(core->loop, core->config, core->self, w->board, program, &hooks, &w->desk);
+                error = alert_queue_new(core->loop, core->config, core->self, w->alert_state, program, &hooks,
+                                        &w->alert_queue);
         if (error)
                 return error;
-        load(w, path);
+        load_alert_state(w, path);
         uv_timer_start(&w->tick, on_tick, TICK_MS, TICK_MS);
         return 0;
 }
 
 int core_watch_reload(struct core *core)
 {
-        struct watching *w = core->watching;
+        struct monitoring *w = core->monitoring;
         struct watches *before = w->watches, *fresh = watches_new(core->config);
         struct watch_check_id *old = w->id;
         size_t old_count = w->id_count;
 
         if (!fresh)
                 return -ENOMEM;
-        watches_inherit(fresh, before);
+        watches_inherit_state(fresh, before);
         w->watches = fresh;
         w->id = NULL;
-        int error = make_ids(w);
+        int error = build_check_ids(w);
         watches_free(before);
-        desk_reload(w->desk, core->config, core->self);
+        alert_queue_reload(w->alert_queue, core->config, core->self);
         for (size_t i = 0; core->checker && i < old_count; i++)
-                if (!find_id(w, old[i].id))
-                        checker_stop(core->checker, old[i].id);
+                if (!find_check_id(w, old[i].id))
+                        checker_stop_check(core->checker, old[i].id);
         free(old);
-        watching_forget_strangers(w);
+        monitoring_prune_traps(w);
         for (int i = 0; i < (int)core->config->watch_count; i++)
-                if (watches_runs(w->watches, i))
-                        run_checks(w, i, true);
-        core_watch_turn(core);
-        soon(w);
+                if (watches_is_run_locally(w->watches, i))
+                        start_or_stop_checks(w, i, true);
+        core_watch_update(core);
+        schedule_evaluation(w);
         return error;
 }
 
-void core_watch_raise(struct core *core, unsigned on, const char *kind, const char *subject, const char *text)
+void core_raise_alert(struct core *core, unsigned on, const char *kind, const char *subject, const char *text)
 {
-        if (core->watching)
-                desk_raise(core->watching->desk, on, kind, subject, text, NULL);
+        if (core->monitoring)
+                alert_queue_notify_subscribers(core->monitoring->alert_queue, on, kind, subject, text, NULL);
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct watching *w = handle->data;
+        struct monitoring *w = handle->data;
 
         if (--w->handles == 0)
                 free(w);
@@ -671,16 +689,16 @@ static void on_closed(uv_handle_t *handle)
 
 void core_watch_close(struct core *core)
 {
-        struct watching *w = core->watching;
+        struct monitoring *w = core->monitoring;
 
         if (!w)
                 return;
-        core->watching = NULL;
+        core->monitoring = NULL;
         alert_probes_free(w->probes);
-        desk_free(w->desk);
-        keeper_free(w->keeper);
+        alert_queue_free(w->alert_queue);
+        file_saver_free(w->saver);
         watches_free(w->watches);
-        board_free(w->board);
+        alert_state_free(w->alert_state);
         problem_list_free(&w->absent);
         free(w->id);
         free(w->key);

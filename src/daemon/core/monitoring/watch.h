@@ -1,17 +1,17 @@
 /* Internal header for the files of haven-core that deal with monitoring and alerts (watch*.c). They share the
- * state of the watched services, the alert queue (`desk`), and the replicated alert state (`board`). The
+ * state of the watched services, the alert queue (`alert_queue`), and the replicated alert state (`alert_state`). The
  * replicated alert state is what carries failures and pending alerts to all nodes. */
 #pragma once
 
-#include "monitor/alert/alert_queue.h"
-#include "monitor/alert/delivery_probe.h"
+#include "base/problem/list.h"
 #include "daemon/core/core.h"
 #include "daemon/core/file_saver.h"
-#include "base/problem/list.h"
+#include "monitor/alert/alert_queue.h"
+#include "monitor/alert/delivery_probe.h"
 #include "monitor/watch/alert_state.h"
 #include "monitor/watch/watch.h"
 
-#define WATCH_CHECKS 0x80000000U /* set in the ID of every check that belongs to a watch */
+#define WATCH_CHECK_ID_FLAG 0x80000000U /* set in the ID of every check that belongs to a watch */
 
 /* Maps the ID of a check to the watched service that it belongs to. */
 struct watch_check_id {
@@ -20,26 +20,26 @@ struct watch_check_id {
         uint8_t check;
 };
 
-struct watching {
+struct monitoring {
         struct core *core;
-        struct board *board;
+        struct alert_state *alert_state;
         struct watches *watches;
-        struct desk *desk;
+        struct alert_queue *alert_queue;
         struct alert_probes *probes; /* NULL until an alert is configured */
-        struct keeper *keeper;
+        struct file_saver *saver;
         uv_timer_t step; /* next evaluation of which notifications are due */
         /* fires every second, to update whether this node delivers the alerts and to announce problems */
         uv_timer_t tick;
         int handles; /* timers that libuv has not closed yet, during shutdown */
         size_t id_count;
         struct watch_check_id *id; /* sorted by ID */
-        uint64_t *key;             /* for each watched service, the key of its record in `board` */
-        instant leads_since;       /* INSTANT_NEVER unless this node is the leader and has a lease */
+        uint64_t *key;             /* for each watched service, the key of its record in `alert_state` */
+        instant leader_since;      /* INSTANT_NEVER unless this node is the leader and has a lease */
         instant leader_seen;
-        instant marks_counted; /* when this node last rewrote the remaining time of silences */
+        instant silences_updated; /* when this node last rewrote the remaining time of silences */
         /* Offset of the wall clock from instant_now(), used to detect a step of the wall clock; 0 if not
          * measured yet. */
-        int64_t wall_at_zero_us;
+        int64_t wall_offset_us;
         struct problem_list
                 /* Problems that were announced and have since disappeared, but not for long enough to
                  * announce their end. In these entries, `since_us` is the instant at which the problem
@@ -47,28 +47,28 @@ struct watching {
                 absent;
 };
 
-struct watch_time watching_time(void);
+struct watch_time monitoring_now(void);
 /* Sets a mark (an acknowledgment, a silence or a disabled check) for all nodes. Returns 0 or a negative
  * errno. */
-int watching_mark(struct watching *w, const struct watch_mark *mark);
+int monitoring_add_suppression(struct monitoring *w, const struct watch_suppression *mark);
 /* Removes a mark for all nodes. */
-void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *about);
+void monitoring_remove_suppression(struct monitoring *w, enum watch_suppression_type kind, const char *about);
 /* Records the last trap that a `trap` check has received, in the replicated alert state. A trap is a result
  * that an outside program sends to haven. This function and the next two are defined in trap_results.c. */
-void watching_note_told(struct watching *w, const struct watch_check_id *k,
-                        const struct check_result *result);
+void monitoring_record_trap(struct monitoring *w, const struct watch_check_id *k,
+                            const struct check_result *result);
 /* Passes the recorded trap to a check that is starting on this node. */
-void watching_remember(struct watching *w, const struct watch_check_id *k);
+void monitoring_restore_trap(struct monitoring *w, const struct watch_check_id *k);
 /* Erases the recorded traps of checks that are no longer configured. */
-void watching_forget_strangers(struct watching *w);
+void monitoring_prune_traps(struct monitoring *w);
 /* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
  * problem_alerts.c. */
-void watching_announce_problems(struct watching *w, enum desk_role role);
+void monitoring_announce_problems(struct monitoring *w, enum alert_queue_role role);
 /* Shares the results of this node's checks and of its groups' checks. Called once a second. Defined in
  * check_results.c. */
-void watching_publish_checks(struct watching *w);
+void monitoring_publish_checks(struct monitoring *w);
 /* Returns the results of the checks that run on other nodes, as a new JSON array. */
-json_t *watching_report_checks(const struct watching *w);
+json_t *monitoring_remote_checks_json(const struct monitoring *w);
 
 /* The number of services of a watch in each state, as reported by the node that runs the watch. */
 struct watch_summary {
@@ -76,4 +76,4 @@ struct watch_summary {
         uint16_t up, down, unknown;
 };
 /* Returns false if no node has reported a summary of the watch. */
-bool watching_summary(const struct watching *w, int watch, struct watch_summary *ret_summary);
+bool monitoring_get_watch_summary(const struct monitoring *w, int watch, struct watch_summary *ret_summary);

@@ -19,21 +19,21 @@
 #define MISSES_TO_CONFIRM  5
 #define REPLIES_TO_RECOVER 3
 
-/* This node counts as cut off when it has collected EVIDENCE_NEEDED points against one other node. Each probe
+/* This node counts as cut off when it has collected ISOLATION_SCORE_THRESHOLD points against one other node. Each probe
  * of the gateway that fails here, while that node seems to reach the gateway, adds one of the amounts below.
- * Probes are one second apart. EVIDENCE_LINK_UP is the normal amount. */
-#define EVIDENCE_NEEDED  16
-#define EVIDENCE_LINK_UP 1
+ * Probes are one second apart. ISOLATION_SCORE_LINK_UP is the normal amount. */
+#define ISOLATION_SCORE_THRESHOLD 16
+#define ISOLATION_SCORE_LINK_UP   1
 /* Points per probe if the other node's heartbeats do not arrive on the interface either. */
-#define EVIDENCE_LINK_DOWN 4
+#define ISOLATION_SCORE_LINK_DOWN 4
 /* Points per probe if the gateway has never replied to this node, and no group that uses the gateway runs
  * here. No group has to move in that case, and a quick decision keeps groups from failing back to this
  * node. */
-#define EVIDENCE_NEW 8
+#define ISOLATION_SCORE_NEW_GATEWAY 8
 
 #define INTERFACE_FAULTS_MAX 32
 
-_Static_assert(NODES_MAX <= SURVEY_NODES_MAX && GROUPS_MAX <= 64,
+_Static_assert(NODES_MAX <= REACHABILITY_NODES_MAX && GROUPS_MAX <= 64,
                "the survey has room for all nodes and groups");
 
 static const struct problem_type interface_missing = {
@@ -68,7 +68,7 @@ static bool has_node(const struct config_group *g, int node)
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
-static uint64_t groups_of(const struct core *core, int node)
+static uint64_t node_group_mask(const struct core *core, int node)
 {
         uint64_t groups = 0;
 
@@ -79,16 +79,16 @@ static uint64_t groups_of(const struct core *core, int node)
 
 static bool is_online(const struct core *core, int node, instant now)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
-        return cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
+        return cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
 /* Returns a copy of `to` for reporting a fault of `object` that affects the groups in the bit mask `groups`.
  * If exactly one group is affected, the problem names it. A fault that affects several groups is reported
  * once, without a group. */
-static struct problem_sink sink_for(const struct core *core, const struct problem_sink *to, uint64_t groups,
-                                    const char *object)
+static struct problem_sink problem_sink_for_groups(const struct core *core, const struct problem_sink *to,
+                                                   uint64_t groups, const char *object)
 {
         struct problem_sink about = *to;
 
@@ -103,20 +103,20 @@ static struct problem_sink sink_for(const struct core *core, const struct proble
  * node. For any other set of groups, it would also keep away groups that are not affected. */
 static bool can_disqualify(const struct core *core, uint64_t groups)
 {
-        return __builtin_popcountll(groups) == 1 || groups == groups_of(core, core->self);
+        return __builtin_popcountll(groups) == 1 || groups == node_group_mask(core, core->self);
 }
 
 /* Returns the first unicast heartbeat link on the interface, or -1. If `family` is not 0, only links of that
  * address family are considered. */
-static int link_on(struct core *core, const char *device, sa_family_t family)
+static int find_link_on_interface(struct core *core, const char *device, sa_family_t family)
 {
-        char name[TAKEOVER_NAME];
+        char name[VIP_IFNAME_SIZE];
         bool carrier;
 
         for (int link = 0; link < (int)core->config->link_count; link++) {
                 const struct ip *own = config_link_local_ip(core->config, link, core->self);
-                if (own && core->config->link[link].kind == LINK_UDP && (!family || own->family == family) &&
-                    takeover_interface_of(core->takeover, own, name, &carrier) && !strcmp(name, device))
+                if (own && core->config->link[link].type == LINK_UDP && (!family || own->family == family) &&
+                    vip_find_interface(core->vip_manager, own, name, &carrier) && !strcmp(name, device))
                         return link;
         }
         return -1;
@@ -138,7 +138,7 @@ static void add_interface_fault(struct interface_faults *faults, const struct co
 {
         const char *device = address_ifindex(a) ? address_device(a) : config_as_address(r)->device;
         struct ip network = ip_network(&config_as_address(r)->ip, config_as_address(r)->prefix);
-        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
+        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT_SIZE];
         size_t i = 0;
 
         if (device[0])
@@ -160,19 +160,20 @@ static void add_interface_fault(struct interface_faults *faults, const struct co
 static void raise_interface_fault(const struct core *core, const struct problem_sink *to,
                                   const struct interface_fault *f)
 {
-        const struct problem_sink about = sink_for(core, to, f->groups, f->object);
+        const struct problem_sink about = problem_sink_for_groups(core, to, f->groups, f->object);
         const struct problem_type *type = address_ifindex(f->address) ? &interface_down : &interface_missing;
 
-        problem_raise(&about, type, "%s cannot serve virtual IPs: %s", to->node, address_text(f->address))
+        problem_raise(&about, type, "%s cannot serve virtual IPs: %s", to->node,
+                      address_status_text(f->address))
                 ->disqualifies = can_disqualify(core, f->groups);
 }
 
-static enum address_holder holder_of(const struct core *core, int group, instant now, int *ret_owner)
+static enum address_holder get_address_holder(const struct core *core, int group, instant now, int *ret_owner)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
-        char text[NOTE_TEXT];
-        enum group_state state = cluster_group(core->brain, (uint8_t)group, now, text, sizeof(text));
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
+        char text[CLUSTER_TEXT_SIZE];
+        enum group_state state = cluster_group_state(core->cluster, (uint8_t)group, now, text, sizeof(text));
 
         if (g->everywhere)
                 return HOLDER_UNKNOWN;
@@ -188,7 +189,7 @@ static enum address_holder holder_of(const struct core *core, int group, instant
         return state == GROUP_STOPPED ? HOLDER_NOBODY : HOLDER_UNKNOWN;
 }
 
-static void assign_roles(struct core *core, int group, instant now, struct interface_faults *faults)
+static void assign_address_roles(struct core *core, int group, instant now, struct interface_faults *faults)
 {
         const struct config_group *g = &core->config->group[group];
         uint64_t bit = (uint64_t)has_node(g, core->self) << group;
@@ -199,15 +200,15 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 struct address *a =
-                        r->kind == RESOURCE_ADDRESS ? engine_address(core->engine, group, index++) : NULL;
+                        r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, index++) : NULL;
                 if (!a)
                         continue;
                 if (index == 1 && bit)
-                        holder = holder_of(core, group, now, &owner);
+                        holder = get_address_holder(core, group, now, &owner);
                 struct address_role role = {.group = bit, .holder = holder};
-                int link = holder == HOLDER_PEER
-                                   ? link_on(core, address_device(a), config_as_address(r)->ip.family)
-                                   : -1;
+                int link = holder == HOLDER_PEER ? find_link_on_interface(core, address_device(a),
+                                                                          config_as_address(r)->ip.family)
+                                                 : -1;
                 const struct ip *peer = link >= 0 ? config_link_local_ip(core->config, link, owner) : NULL;
                 if (peer)
                         role.peer = *peer;
@@ -217,7 +218,7 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
                          * checks the virtual IP. */
                         role.holder = HOLDER_UNKNOWN;
                 address_set_role(a, &role);
-                if (bit && !address_carrier(a))
+                if (bit && !address_has_carrier(a))
                         add_interface_fault(faults, r, a, bit);
         }
 }
@@ -226,9 +227,9 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
 
 /* Returns whether `node` reports any problem about `object`, which names a gateway or another neighbor on the
  * network. */
-static bool reports(const struct core *core, int node, const char *object)
+static bool node_reports_problem(const struct core *core, int node, const char *object)
 {
-        const struct problem_list *list = core_problems(core);
+        const struct problem_list *list = core_problems_get_list(core);
 
         for (size_t i = 0; i < list->count; i++)
                 if (!strcmp(list->item[i].object, object) &&
@@ -240,9 +241,9 @@ static bool reports(const struct core *core, int node, const char *object)
 /* Returns whether the absence of a gateway problem in the report of `node` proves nothing. That is the case
  * if its report is missing, or if it has no usable interface or no gateway for `groups`, so that it cannot be
  * probing the gateway. */
-static bool cannot_tell(const struct core *core, int node, uint64_t groups)
+static bool is_report_inconclusive(const struct core *core, int node, uint64_t groups)
 {
-        const struct problem_list *list = core_problems(core);
+        const struct problem_list *list = core_problems_get_list(core);
 
         for (size_t i = 0; i < list->count; i++) {
                 const struct problem *p = &list->item[i];
@@ -275,62 +276,64 @@ static bool link_is_down(const struct core *core, int node, int link, instant no
 {
         span silent;
         enum link_state state =
-                link < 0 ? LINK_UP : cluster_link(core->brain, (uint8_t)node, (uint8_t)link, now, &silent);
+                link < 0 ? LINK_UP
+                         : cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &silent);
 
         return state != LINK_UP && state != LINK_LATE;
 }
 
 /* Returns whether a network link to the node works. Serial and disk links carry no problem reports, so the
  * last report of a node that is reachable only over them may be outdated. */
-static bool receives_reports(const struct core *core, int node, instant now)
+static bool has_working_network_link(const struct core *core, int node, instant now)
 {
         for (int link = 0; link < (int)core->config->link_count; link++) {
-                enum link_kind kind = core->config->link[link].kind;
+                enum link_type kind = core->config->link[link].type;
                 if (kind != LINK_SERIAL && kind != LINK_DISK &&
-                    config_link_shared(core->config, link, core->self, node) &&
+                    config_link_is_shared(core->config, link, core->self, node) &&
                     !link_is_down(core, node, link, now))
                         return true;
         }
         return false;
 }
 
-static void compare_with_peers(struct core *core, struct neighbor *n, const char *object, instant now)
+static void update_isolation_score(struct core *core, struct neighbor *n, const char *object, instant now)
 {
         bool fails = n->misses > 0 && n->is_essential && !n->error && !is_cluster_node(core, &n->ip);
-        bool is_new = n->answered.us == INSTANT_LONG_AGO.us && !n->serves;
-        int link = link_on(core, n->device, 0);
+        bool is_new = n->answered.us == INSTANT_LONG_AGO.us && !n->has_active_vip;
+        int link = find_link_on_interface(core, n->device, 0);
 
         n->urgent = false;
         if (n->replies >= REPLIES_TO_RECOVER || (!n->is_essential && n->misses > 0))
-                n->cut_off = false;
+                n->isolated = false;
         for (int i = 0; i < (int)core->config->node_count; i++) {
-                bool is_peer = i != core->self && groups_of(core, i) & n->groups && is_online(core, i, now);
+                bool is_peer =
+                        i != core->self && node_group_mask(core, i) & n->groups && is_online(core, i, now);
                 bool down = is_peer && link_is_down(core, i, link, now),
-                     silent = is_peer && reports(core, i, object);
+                     silent = is_peer && node_reports_problem(core, i, object);
 
                 n->urgent |= down || silent;
-                if (!fails || !is_peer || silent || cannot_tell(core, i, n->groups) ||
-                    !receives_reports(core, i, now))
-                        n->evidence[i] = 0;
-                else if (n->missed && !n->cut_off)
-                        n->evidence[i] += is_new ? EVIDENCE_NEW
-                                          : down ? EVIDENCE_LINK_DOWN
-                                                 : EVIDENCE_LINK_UP;
-                n->cut_off |= n->evidence[i] >= EVIDENCE_NEEDED;
+                if (!fails || !is_peer || silent || is_report_inconclusive(core, i, n->groups) ||
+                    !has_working_network_link(core, i, now))
+                        n->isolation_score[i] = 0;
+                else if (n->missed && !n->isolated)
+                        n->isolation_score[i] += is_new ? ISOLATION_SCORE_NEW_GATEWAY
+                                                 : down ? ISOLATION_SCORE_LINK_DOWN
+                                                        : ISOLATION_SCORE_LINK_UP;
+                n->isolated |= n->isolation_score[i] >= ISOLATION_SCORE_THRESHOLD;
         }
 }
 
-static void examine_neighbor(struct core *core, const struct problem_sink *to, struct neighbor *n)
+static void check_neighbor(struct core *core, const struct problem_sink *to, struct neighbor *n)
 {
-        char object[PROBLEM_OBJECT_SIZE] = "", ip[IP_TEXT];
-        const struct problem_sink about = sink_for(core, to, n->groups, object);
+        char object[PROBLEM_OBJECT_SIZE] = "", ip[IP_TEXT_SIZE];
+        const struct problem_sink about = problem_sink_for_groups(core, to, n->groups, object);
         const struct problem_type *type = n->is_essential ? &gateway_unreachable : &neighbor_unreachable;
         struct problem *p;
 
         text_format(object, sizeof(object), "%s %s", n->is_gateway ? "gateway" : "neighbor",
                     ip_format(&n->ip, ip));
-        compare_with_peers(core, n, object, to->now);
-        if (!n->cut_off && n->answered.us != INSTANT_LONG_AGO.us &&
+        update_isolation_score(core, n, object, to->now);
+        if (!n->isolated && n->answered.us != INSTANT_LONG_AGO.us &&
             n->misses < (n->urgent ? 1 : MISSES_TO_SUSPECT))
                 return;
         if (n->error)
@@ -340,26 +343,26 @@ static void examine_neighbor(struct core *core, const struct problem_sink *to, s
                 p = problem_raise(&about, type, "%s does not reply to %s from %s on %s%s", ip,
                                   n->ip.family == AF_INET ? "ARP requests" : "neighbor solicitations",
                                   to->node, n->device,
-                                  n->cut_off ? ", although it replied to another node" : "");
+                                  n->isolated ? ", although it replied to another node" : "");
         if (n->error)
                 problem_set_remedy(
                         p,
                         "on that node, check that %s is up and that havend may use packet sockets (CAP_NET_RAW)",
                         n->device);
-        p->confirmed = n->cut_off || n->misses >= MISSES_TO_CONFIRM;
+        p->confirmed = n->isolated || n->misses >= MISSES_TO_CONFIRM;
         /* Keep groups away from this node only if another node can reach the gateway. If no node reaches it,
          * moving the groups would not help. */
-        p->disqualifies = n->cut_off && can_disqualify(core, n->groups);
-        if (n->is_essential && n->serves)
+        p->disqualifies = n->isolated && can_disqualify(core, n->groups);
+        if (n->is_essential && n->has_active_vip)
                 p->severity = SEVERITY_SERVICE_DOWN;
 }
 
 /* Handles the case that this node has no gateway at all, while another node reports that its gateway is
  * unreachable. This node must then raise a problem too. The other node would otherwise take this node's
  * silence as proof that this node can reach that gateway. */
-static void report_lack_of_gateway(const struct core *core, const struct problem_sink *to, uint64_t groups)
+static void report_missing_gateway(const struct core *core, const struct problem_sink *to, uint64_t groups)
 {
-        const struct problem_list *list = core_problems(core);
+        const struct problem_list *list = core_problems_get_list(core);
 
         for (size_t i = 0; groups && i < list->count; i++) {
                 const struct problem *p = &list->item[i];
@@ -386,18 +389,18 @@ void core_address_problems(struct core *core, const struct problem_sink *to)
 
         faults.count = 0;
         for (int g = 0; g < (int)core->config->group_count; g++) {
-                assign_roles(core, g, to->now, &faults);
-                groups |= (uint64_t)(engine_address(core->engine, g, 0) != NULL) << g;
+                assign_address_roles(core, g, to->now, &faults);
+                groups |= (uint64_t)(engine_get_address(core->engine, g, 0) != NULL) << g;
         }
         for (size_t i = 0; i < faults.count; i++)
                 raise_interface_fault(core, to, &faults.item[i]);
-        for (struct neighbor *n = survey_collect(core->takeover, to->now); n; n = n->next) {
+        for (struct neighbor *n = reachability_collect_replies(core->vip_manager, to->now); n; n = n->next) {
                 /* Drop the groups that a reload has removed since the neighbors were last probed. */
                 n->groups &= groups;
-                examine_neighbor(core, to, n);
+                check_neighbor(core, to, n);
                 has_gateway = true;
         }
         if (!has_gateway && faults.count == 0)
-                report_lack_of_gateway(core, to, groups & groups_of(core, core->self));
-        survey_ask(core->takeover, to->now);
+                report_missing_gateway(core, to, groups & node_group_mask(core, core->self));
+        reachability_send_probes(core->vip_manager, to->now);
 }

@@ -1,7 +1,7 @@
 /* Raises the problems that would keep this node from obtaining the arbiter's vote. The fence arbiter has no
  * state of its own, so its problems are those of the fence devices. */
-#include "daemon/core/quorum/arbiter_diagnosis.h"
 #include "daemon/core/problems/problems.h"
+#include "daemon/core/quorum/arbiter_diagnosis.h"
 
 #include "base/text.h"
 
@@ -84,10 +84,10 @@ static void raise_state_lost(const struct problem_sink *to, bool outdated)
                         "the arbiter (quorum tiebreaker) cannot vote, because it has no saved state (the record of its earlier votes in leader elections)");
 }
 
-static void examine_strong(struct core *core, const struct problem_sink *to)
+static void check_strong_arbiter(struct core *core, const struct problem_sink *to)
 {
-        struct survival s = cluster_survival(core->brain, to->now);
-        span max_age = span_max(RESPONSE_MAX_AGE, span_times(cluster_timing(core->brain).dead, 2));
+        struct quorum_status s = cluster_quorum_status(core->cluster, to->now);
+        span max_age = span_max(RESPONSE_MAX_AGE, span_multiply(cluster_timing(core->cluster).dead, 2));
         bool responds =
                 s.arbiter_answered.us && !instant_reached(to->now, instant_add(s.arbiter_answered, max_age));
         struct arbiter_diagnosis d = {0};
@@ -109,23 +109,23 @@ static void examine_strong(struct core *core, const struct problem_sink *to)
                               "%s receives no response from the arbiter within the failure timeout",
                               to->node);
         else if (s.arbiter_lost)
-                raise_state_lost(to, s.arbiter_older);
+                raise_state_lost(to, s.arbiter_outdated);
 }
 
 void core_arbiter_problems(struct core *core, const struct problem_sink *to)
 {
-        enum arbiter_kind kind = core->config->arbiter.kind;
+        enum arbiter_type kind = core->config->arbiter.type;
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
         struct arbiter_diagnosis d = {0};
 
         if (kind == ARBITER_NONE || kind == ARBITER_FENCE ||
-            cluster_arbiter(core->brain) == CLUSTER_ARBITER_ABSENT)
+            cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_ABSENT)
                 return;
-        text_format(object, sizeof(object), "arbiter %s", arbiter_kind_name(kind));
+        text_format(object, sizeof(object), "arbiter %s", config_arbiter_type_name(kind));
         about.object = object;
         if (kind != ARBITER_PING) {
-                examine_strong(core, &about);
+                check_strong_arbiter(core, &about);
                 return;
         }
         core_arbiter_ping_diagnose(core, &about, &d);

@@ -48,12 +48,12 @@ static const struct problem_type filter_required = {
                 "fix the reported error and run 'haven restart'. To run virtual IPs without the filter instead, set 'gate = try' in the cluster section; a hung node might then answer on its virtual IPs for up to 2 s after a failover",
 };
 
-static void check_limit(const struct core *core, uint8_t node, struct problem_sink to)
+static void check_fence_limit(const struct core *core, uint8_t node, struct problem_sink to)
 {
         const char *self = to.node;
         char object[PROBLEM_OBJECT_SIZE];
 
-        if (!cluster_fence_limit_reached(core->brain, node, to.now) &&
+        if (!cluster_fence_limit_reached(core->cluster, node, to.now) &&
             !arbiter_fence_limit_reached(&core->fence_arbiter, to.now))
                 return;
         to.node = core->config->node[node].name;
@@ -65,22 +65,22 @@ static void check_limit(const struct core *core, uint8_t node, struct problem_si
                 self, to.node);
 }
 
-static void check_devices(struct core *core, const struct problem_sink *to)
+static void check_fence_devices(struct core *core, const struct problem_sink *to)
 {
-        struct prober_view view = {.config = core->config};
-        char text[NOTE_TEXT];
+        struct fence_prober_input view = {.config = core->config};
+        char text[CLUSTER_TEXT_SIZE];
 
         /* Do not test the devices until this node's index is final. The test of a poison pill device writes
          * to the disk slot with that index, which might still belong to another node. */
-        if (!core_numbered(core))
+        if (!core_is_node_index_final(core))
                 return;
         for (uint8_t i = 0; core->config->fence_count && i < (uint8_t)core->config->node_count; i++) {
-                view.fencing |= cluster_fence(core->brain, i) == FENCE_RUNNING;
+                view.fencing |= cluster_fence_state(core->cluster, i) == FENCE_RUNNING;
                 if (i == core->self ||
-                    cluster_node(core->brain, i, to->now, text, sizeof(text)) == NODE_OFFLINE)
+                    cluster_node_state(core->cluster, i, to->now, text, sizeof(text)) == NODE_OFFLINE)
                         continue;
                 view.targets |= 1ULL << i;
-                check_limit(core, i, *to);
+                check_fence_limit(core, i, *to);
         }
         fencer_problems(core->fencer, view, to);
 }
@@ -88,15 +88,15 @@ static void check_devices(struct core *core, const struct problem_sink *to)
 static void check_watchdog(const struct core *core, struct problem_sink to)
 {
         const struct config_watchdog *w = &core->config->watchdog;
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
         int32_t state = atomic_load(&l->watchdog_state);
         char object[PROBLEM_OBJECT_SIZE];
 
-        if (!w->present || state == LEDGER_WATCHDOG_ARMED)
+        if (!w->present || state == WATCHDOG_STATE_ARMED)
                 return;
         text_format(object, sizeof(object), "watchdog %s", w->device);
         to.object = object;
-        if (state == LEDGER_WATCHDOG_LOOSE) {
+        if (state == WATCHDOG_STATE_UNRELIABLE) {
                 problem_raise(
                         &to, &watchdog_unreliable,
                         "the driver (%s) disarms the watchdog if havend is killed, so the other nodes cannot rely on a reset",
@@ -120,7 +120,7 @@ static void check_watchdog(const struct core *core, struct problem_sink to)
                         "run 'haven status' to find the group that is still stopping or is blocked, then wait until it has stopped, or stop its resources manually");
 }
 
-static bool needs_filter(const struct config_group *g, int node)
+static bool needs_lease_filter(const struct config_group *g, int node)
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_ADDRESS)
@@ -133,18 +133,18 @@ static bool needs_filter(const struct config_group *g, int node)
 static void check_lease_filter(const struct core *core, const struct problem_sink *to)
 {
         const struct config *c = core->config;
-        char text[TAKEOVER_REASON] = "", object[PROBLEM_OBJECT_SIZE];
+        char text[VIP_GATE_TEXT_SIZE] = "", object[PROBLEM_OBJECT_SIZE];
 
-        if (c->gate == GATE_WISH_OFF || takeover_gate_text(core->takeover, text))
+        if (c->gate == LEASE_GATE_POLICY_OFF || vip_gate_get_status(core->vip_manager, text))
                 return;
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
                 struct problem_sink about = *to;
-                if (!needs_filter(g, core->self))
+                if (!needs_lease_filter(g, core->self))
                         continue;
                 text_format(object, sizeof(object), "group %s", g->name);
                 about.group = g->name;
                 about.object = object;
-                if (c->gate == GATE_WISH_REQUIRE)
+                if (c->gate == LEASE_GATE_POLICY_REQUIRE)
                         problem_raise(
                                 &about, &filter_required,
                                 "the mandatory packet filter for virtual IPs ('gate = require') is not active: %s",
@@ -159,7 +159,7 @@ static void check_lease_filter(const struct core *core, const struct problem_sin
 
 void core_fencing_problems(struct core *core, const struct problem_sink *to)
 {
-        check_devices(core, to);
+        check_fence_devices(core, to);
         core_unfence_problems(core, to);
         check_watchdog(core, *to);
         check_lease_filter(core, to);

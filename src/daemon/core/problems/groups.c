@@ -10,7 +10,7 @@
 #include <string.h>
 
 /* Lag that an asynchronous replica may have, in addition to its configured delay, before it is reported. */
-#define ASYNCHRONOUS_LAG span_s(300)
+#define ASYNC_REPLICA_LAG_MAX span_s(300)
 
 static const struct problem_type group_failed = {
         .code = "group-failed",
@@ -88,12 +88,12 @@ static enum node_state node_state(const struct core *core, uint8_t node, instant
 {
         struct state_reason reason;
 
-        return cluster_node_status(core->brain, node, now, &reason);
+        return cluster_node_status(core->cluster, node, now, &reason);
 }
 
 /* Returns the time that the configuration allows for stopping and starting the group and the groups that it
  * depends on. */
-static span transition_limit(const struct core *core, int group)
+static span transition_timeout(const struct core *core, int group)
 {
         uint64_t groups = core->settings->group[group].after | 1ULL << group;
         int64_t us = 0;
@@ -107,7 +107,7 @@ static span transition_limit(const struct core *core, int group)
 }
 
 /* Returns whether the state is temporary and normally ends without an operator's action. */
-static bool is_transition(enum group_state state, enum code code)
+static bool is_transient_state(enum group_state state, enum reason_code code)
 {
         switch (code) {
         case CODE_NONE: return state != GROUP_BLOCKED;
@@ -120,11 +120,12 @@ static bool is_transition(enum group_state state, enum code code)
         }
 }
 
-static struct problem *raise_state(const struct core *core, int group, enum group_state state,
-                                   const struct state_reason *reason, const struct problem_sink *to)
+static struct problem *raise_group_state_problem(const struct core *core, int group, enum group_state state,
+                                                 const struct state_reason *reason,
+                                                 const struct problem_sink *to)
 {
         bool failed = state == GROUP_FAILED && reason->code == CODE_MARKED_FAILED;
-        bool transition = is_transition(state, reason->code);
+        bool transition = is_transient_state(state, reason->code);
         const struct problem_type *type = failed                                  ? &group_failed
                                           : state == GROUP_BLOCKED && !transition ? &group_blocked
                                                                                   : &group_not_running;
@@ -137,7 +138,7 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
                                   reason->text);
         else
                 p = problem_raise(to, type, "%s %s %s%s%s%s%s", to->group,
-                                  state == GROUP_FAILED ? "has" : "is", group_state_name(state),
+                                  state == GROUP_FAILED ? "has" : "is", cluster_group_state_name(state),
                                   to->node[0] ? " on " : "", to->node, reason->text[0] ? ": " : "",
                                   reason->text);
         if (failed)
@@ -149,27 +150,29 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
                         p,
                         "'haven explain %s' shows what prevents the group from running, and 'haven events --all %s' shows what happened",
                         to->group, to->group);
-        if (transition && to->wall_us - p->since_us < transition_limit(core, group).us)
+        if (transition && to->wall_us - p->since_us < transition_timeout(core, group).us)
                 p->confirmed = false;
         return p;
 }
 
 /* Raises a problem for each node that should run the `everywhere` group but does not. Nodes on which the
  * group has failed are left to examine_failure_records(). */
-static void examine_everywhere(const struct core *core, int group, const struct state_reason *overall,
-                               const struct problem_sink *to)
+static void examine_everywhere_group(const struct core *core, int group, const struct state_reason *overall,
+                                     const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
         struct problem_sink about = *to;
         bool runs = false, expected = false, failed = false;
 
         for (size_t i = 0; i < g->node_count; i++)
-                runs |= cluster_group_on(core->brain, (uint8_t)group, g->node[i], to->now) == GROUP_STARTED;
+                runs |= cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], to->now) ==
+                        GROUP_STARTED;
         for (size_t i = 0; i < g->node_count; i++) {
-                enum group_state state = cluster_group_on(core->brain, (uint8_t)group, g->node[i], to->now);
+                enum group_state state =
+                        cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], to->now);
                 struct state_reason reason = {0};
                 if (state == GROUP_STARTED || node_state(core, g->node[i], to->now) != NODE_ONLINE ||
-                    cluster_is_spare(core->brain, (uint8_t)group, g->node[i]))
+                    cluster_is_spare(core->cluster, (uint8_t)group, g->node[i]))
                         continue;
                 failed |= state == GROUP_FAILED;
                 if (state == GROUP_FAILED)
@@ -178,18 +181,19 @@ static void examine_everywhere(const struct core *core, int group, const struct 
                 if (overall->code != CODE_NONE && overall->code != CODE_MARKED_FAILED)
                         reason = *overall;
                 about.node = core->config->node[g->node[i]].name;
-                raise_state(core, group, state, &reason, &about)->severity =
+                raise_group_state_problem(core, group, state, &reason, &about)->severity =
                         runs ? SEVERITY_REDUNDANCY_LOST : SEVERITY_SERVICE_DOWN;
         }
         if (runs || expected)
                 return;
         if (failed)
-                raise_state(core, group, GROUP_FAILED,
-                            &(struct state_reason){CODE_MARKED_FAILED, "it runs on no node"}, to);
+                raise_group_state_problem(core, group, GROUP_FAILED,
+                                          &(struct state_reason){CODE_MARKED_FAILED, "it runs on no node"},
+                                          to);
         else
-                raise_state(core, group, GROUP_STOPPED,
-                            &(struct state_reason){CODE_NO_ELIGIBLE_NODE, "none of its nodes can run it"},
-                            to);
+                raise_group_state_problem(
+                        core, group, GROUP_STOPPED,
+                        &(struct state_reason){CODE_NO_ELIGIBLE_NODE, "none of its nodes can run it"}, to);
 }
 
 static void examine_failure_records(const struct core *core, int group, uint64_t failed,
@@ -201,8 +205,9 @@ static void examine_failure_records(const struct core *core, int group, uint64_t
         for (size_t i = 0; i < g->node_count; i++) {
                 if (!(failed & 1ULL << g->node[i]))
                         continue;
-                const char *why =
-                        g->node[i] == core->self ? cluster_failure(core->brain, (uint8_t)group) : "";
+                const char *why = g->node[i] == core->self
+                                          ? cluster_last_group_failure(core->cluster, (uint8_t)group)
+                                          : "";
                 about.node = core->config->node[g->node[i]].name;
                 struct problem *p = problem_raise(&about, &failure_recorded, "%s has failed on %s%s%s",
                                                   g->name, about.node, why[0] ? ": " : "", why);
@@ -214,38 +219,40 @@ static void examine_failure_records(const struct core *core, int group, uint64_t
 
 /* Raises a problem if this node's asynchronous replica is outdated. Only the replica's own node knows its
  * lag. */
-static void examine_asynchronous(const struct core *core, int group, const struct problem_sink *to)
+static void examine_async_replica(const struct core *core, int group, const struct problem_sink *to)
 {
-        const struct copy_view *own = engine_copy(core->engine, group);
+        const struct replica_view *own = engine_get_replica_view(core->engine, group);
         struct problem_sink about = *to;
 
         about.node = core->config->node[core->self].name;
-        span delay = config_replica_on(config_copy(&core->config->group[group]), about.node).delay;
+        span delay =
+                config_replica_for_node(config_replicated_resource(&core->config->group[group]), about.node)
+                        .delay;
         /* Without a report from the database, the lag is unknown. That is listed elsewhere as the problem
          * data-state-unknown. */
-        if (!own || !own->heard)
+        if (!own || !own->has_report)
                 return;
-        if (own->is.lag == DATA_LAG_UNKNOWN)
+        if (own->status.lag == DATA_LAG_UNKNOWN)
                 problem_raise(&about, &replica_outdated,
                               "the asynchronous replica on %s is not replicating; its status is \"%s\"",
-                              about.node, own->is.text);
-        else if (span_ms(own->is.lag).us > span_add(delay, ASYNCHRONOUS_LAG).us)
+                              about.node, own->status.text);
+        else if (span_ms(own->status.lag).us > span_add(delay, ASYNC_REPLICA_LAG_MAX).us)
                 problem_raise(
                         &about, &replica_outdated,
                         "the asynchronous replica on %s lags by more than 5 minutes%s; its status is \"%s\"",
-                        about.node, delay.us ? " in addition to its configured delay" : "", own->is.text);
+                        about.node, delay.us ? " in addition to its configured delay" : "", own->status.text);
 }
 
 static void examine_replicas(const struct core *core, int group, uint8_t primary,
                              const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
-        const struct copy_view *own = engine_copy(core->engine, group);
-        uint64_t current = cluster_copies(core->brain, (uint8_t)group).current;
-        /* Some database servers support at most `copies_max` synchronous replicas. Once that many exist, it
+        const struct replica_view *own = engine_get_replica_view(core->engine, group);
+        uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set;
+        /* Some database servers support at most `sync_replicas_max` synchronous replicas. Once that many exist, it
          * is no problem that the remaining replicas are not synchronous. `current` also includes the
          * primary. */
-        bool complete = g->copies_max > 0 && __builtin_popcountll(current) > g->copies_max;
+        bool complete = g->sync_replicas_max > 0 && __builtin_popcountll(current) > g->sync_replicas_max;
         struct problem_sink about = *to;
 
         if (g->strict && !(current & ~(1ULL << primary)))
@@ -254,16 +261,16 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
                         "commits on %s are waiting, because there is no synchronous replica and the setting 'synchronous-strict' requires one",
                         core->config->node[primary].name);
         if (primary != core->self && g->asynchronous & 1ULL << core->self)
-                examine_asynchronous(core, group, to);
+                examine_async_replica(core, group, to);
         for (size_t i = 0; i < g->node_count; i++) {
                 uint8_t node = g->node[i];
-                bool known = node == core->self && own && own->heard;
+                bool known = node == core->self && own && own->has_report;
                 if (node == primary || (current | g->asynchronous) & 1ULL << node ||
                     node_state(core, node, to->now) == NODE_OFFLINE)
                         continue;
-                if (complete && (!known || own->is.role == DATA_ROLE_FOLLOWER))
+                if (complete && (!known || own->status.role == DATA_ROLE_REPLICA))
                         continue;
-                const char *why = known ? own->is.text : "";
+                const char *why = known ? own->status.text : "";
                 about.node = core->config->node[node].name;
                 problem_raise(&about, &replica_not_synchronous,
                               "the replica on %s is not synchronous and cannot take over%s%s%s", about.node,
@@ -272,12 +279,12 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
 }
 
 /* Raises the problems that follow from the group's state in the cluster. `to` names the group and no node. */
-static void examine_state(const struct core *core, int group, const struct problem_sink *to)
+static void examine_group_state(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
         struct state_reason reason;
-        enum group_state state = cluster_group_status(core->brain, (uint8_t)group, to->now, &reason);
+        enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, to->now, &reason);
 
         if (a)
                 examine_failure_records(core, group, a->failed, to);
@@ -286,38 +293,40 @@ static void examine_state(const struct core *core, int group, const struct probl
         if (state == GROUP_UNKNOWN)
                 return; /* The problem node-detached covers the group. */
         if (g->everywhere)
-                examine_everywhere(core, group, &reason, to);
-        else if (!cluster_has_lease(core->brain, to->now))
+                examine_everywhere_group(core, group, &reason, to);
+        else if (!cluster_has_lease(core->cluster, to->now))
                 /* Without a lease, this node's view of the group may be outdated. The cause is already listed
                  * as the problem no-quorum. */
                 return;
         else if (state != GROUP_STARTED)
-                raise_state(core, group, state, &reason, to);
-        else if (g->copies && a)
+                raise_group_state_problem(core, group, state, &reason, to);
+        else if (g->replicated && a)
                 examine_replicas(core, group, a->owner, to);
 }
 
 /* Examines a group that an operator has stopped. Such a group has a problem only if this node cannot stop
  * it. */
-static void examine_stopped(const struct core *core, int group, const struct problem_sink *to)
+static void examine_stopped_group(const struct core *core, int group, const struct problem_sink *to)
 {
         static const struct state_reason reason = {
                 CODE_STOP_FAILED, "the group could not be stopped; stop its resources manually on that node"};
 
-        if (cluster_group_on(core->brain, (uint8_t)group, (uint8_t)core->self, to->now) == GROUP_BLOCKED)
-                raise_state(core, group, GROUP_BLOCKED, &reason, to)->severity = SEVERITY_REDUNDANCY_LOST;
+        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self, to->now) ==
+            GROUP_BLOCKED)
+                raise_group_state_problem(core, group, GROUP_BLOCKED, &reason, to)->severity =
+                        SEVERITY_REDUNDANCY_LOST;
 }
 
 static void examine_resources(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
-        bool here = cluster_holds(core->brain, g->id);
+        bool here = cluster_holds_group(core->cluster, g->id);
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
         about.object = object;
         for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
-                struct engine_resource_view r = engine_resource(core->engine, group, i);
+                struct engine_resource_view r = engine_get_resource_view(core->engine, group, i);
                 bool expected = here || config_as_ocf(&g->resource[i])->promotable ||
                                 g->resource[i].kind == RESOURCE_MIRROR;
                 bool stray = !here && r.stray;
@@ -335,15 +344,15 @@ static void examine_resources(const struct core *core, int group, const struct p
 }
 
 /* Returns a specific remedy for the reason of a failed check, or NULL if the general remedy applies. */
-static const char *check_remedy(enum reason reason)
+static const char *remedy_for_failed_check(enum probe_reason reason)
 {
-        if (reason == REASON_BAD_STATUS || reason == REASON_MISMATCH || reason == REASON_BAD_ANSWER)
+        if (reason == REASON_BAD_STATUS || reason == REASON_MISMATCH || reason == REASON_BAD_RESPONSE)
                 return "the service responds, but not as the check expects: repair the service, or adapt the check in haven.conf and run 'haven reload'";
         if (reason == REASON_DENIED)
                 return "correct the check's account on the server, or the check's login settings in haven.conf; after a change to the file, run 'haven reload'";
         if (reason == REASON_CERTIFICATE || reason == REASON_TLS)
                 return "renew or correct the server's certificate and TLS configuration, or correct the check's TLS settings in haven.conf and run 'haven reload'";
-        if (reason == REASON_NAME_NOT_FOUND || reason == REASON_NO_LOOKUP)
+        if (reason == REASON_NAME_NOT_FOUND || reason == REASON_LOOKUP_TIMEOUT)
                 return "repair the name servers or the DNS record, or correct the name in the check's settings and run 'haven reload'";
         return NULL;
 }
@@ -351,19 +360,19 @@ static const char *check_remedy(enum reason reason)
 static void examine_checks(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
-        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT];
+        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT_SIZE];
         struct problem_sink about = *to;
         struct check_result result;
 
         about.object = object;
         for (size_t i = 0; core->checker && i < g->check_count; i++) {
-                if (!checker_result(core->checker, g->check[i].id, &result, text) ||
-                    result.state != VERDICT_DOWN)
+                if (!checker_get_result(core->checker, g->check[i].id, &result, text) ||
+                    result.state != CHECK_STATE_DOWN)
                         continue;
                 text_format(object, sizeof(object), "check %s", g->check[i].name);
                 struct problem *p = problem_raise(&about, &group_check_down, "check %s of %s is down: %s",
                                                   g->check[i].name, g->name, text);
-                const char *remedy = check_remedy(result.reason);
+                const char *remedy = remedy_for_failed_check(result.reason);
                 if (remedy)
                         problem_set_remedy(p, "%s", remedy);
         }
@@ -371,7 +380,7 @@ static void examine_checks(const struct core *core, int group, const struct prob
 
 void core_group_problems(const struct core *core, const struct problem_sink *to)
 {
-        uint64_t stopped = placement_stopped(core->settings, cluster_document(core->brain));
+        uint64_t stopped = placement_stopped_groups(core->settings, cluster_document(core->cluster));
         char object[PROBLEM_OBJECT_SIZE];
 
         for (int i = 0; i < (int)core->config->group_count; i++) {
@@ -382,11 +391,11 @@ void core_group_problems(const struct core *core, const struct problem_sink *to)
                 struct problem_sink cluster = here;
                 cluster.node = "";
                 if (stopped & 1ULL << i)
-                        examine_stopped(core, i, &here);
+                        examine_stopped_group(core, i, &here);
                 else
-                        examine_state(core, i, &cluster);
+                        examine_group_state(core, i, &cluster);
                 examine_resources(core, i, &here);
-                if (cluster_holds(core->brain, core->config->group[i].id))
+                if (cluster_holds_group(core->cluster, core->config->group[i].id))
                         examine_checks(core, i, &here);
         }
 }

@@ -12,12 +12,12 @@
  * node. The links are tested with packets that have room for this growth. A group's entry can gain a former
  * owner that might still run it, the source node of a move, a failure record and a sealed (ended) epoch. A
  * node's entry can gain its fencing state. */
-#define GROWTH_PER_GROUP 51
-#define GROWTH_PER_NODE  14
+#define EXTRA_BYTES_PER_GROUP 51
+#define EXTRA_BYTES_PER_NODE  14
 
-#define SAMPLE_EVERY   span_ms(900)
-#define RECENT_SAMPLES ((1ULL << 40) - 1)
-/* A link is reported as unstable if it was interrupted this often in the last 40 samples (RECENT_SAMPLES). */
+#define SAMPLE_INTERVAL     span_ms(900)
+#define RECENT_SAMPLES_MASK ((1ULL << 40) - 1)
+/* A link is reported as unstable if it was interrupted this often in the last 40 samples (RECENT_SAMPLES_MASK). */
 #define INTERRUPTIONS_LIMIT 5
 
 static const struct problem_type link_down = {
@@ -75,32 +75,32 @@ static const struct problem_type link_cluster_mismatch = {
 
 /* For each other node and each link, the recent samples of the link's state, one per bit, with the newest in
  * bit 0. A bit is set if the link was not up. */
-static uint64_t history[NODES_MAX][LINKS_MAX];
+static uint64_t link_down_history[NODES_MAX][LINKS_MAX];
 static instant next_sample;
 
 /* Returns how many bytes a link must be able to carry in addition to an ordinary heartbeat. A heartbeat can
  * also contain the replicated state and one extra message (a post). The result is the larger of the two sizes
  * and not their sum, because each is sent again if it is lost, and can then arrive without the other. */
-static size_t largest_addition(const struct core *core)
+static size_t max_extra_payload_size(const struct core *core)
 {
         /* Static because it is large; only the event loop uses it. */
         static uint8_t bytes[DOCUMENT_BYTES_MAX];
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
         int n = document_encode(d, bytes, sizeof(bytes));
-        size_t state = (n > 0 ? (size_t)n : sizeof(bytes)) + GROWTH_PER_GROUP * (size_t)d->group_count +
-                       GROWTH_PER_NODE * (size_t)d->member_count;
+        size_t state = (n > 0 ? (size_t)n : sizeof(bytes)) + EXTRA_BYTES_PER_GROUP * (size_t)d->group_count +
+                       EXTRA_BYTES_PER_NODE * (size_t)d->member_count;
 
-        return state > POST_MAX ? state : POST_MAX;
+        return state > PIGGYBACK_SIZE_MAX ? state : PIGGYBACK_SIZE_MAX;
 }
 
 /* Returns whether the link's failure is the consequence of a problem that is already listed. */
-static bool is_explained(const struct core *core, int node, int link, const char *object)
+static bool has_known_root_cause(const struct core *core, int node, int link, const char *object)
 {
-        const struct problem_list *list = core_problems(core);
+        const struct problem_list *list = core_problems_get_list(core);
 
         for (size_t i = 0; i < list->count; i++) {
                 const struct problem *p = &list->item[i];
-                if (core->config->link[link].kind == LINK_DISK && strcmp(p->object, "arbiter disk") == 0)
+                if (core->config->link[link].type == LINK_DISK && strcmp(p->object, "arbiter disk") == 0)
                         return true;
                 if (strcmp(p->code, link_address_missing.code) == 0 && strcmp(p->object, object) == 0 &&
                     strcmp(p->node, core->config->node[node].name) == 0)
@@ -109,16 +109,16 @@ static bool is_explained(const struct core *core, int node, int link, const char
         return false;
 }
 
-static int interruptions(uint64_t samples)
+static int count_interruptions(uint64_t samples)
 {
-        return __builtin_popcountll(samples & ~(samples >> 1) & RECENT_SAMPLES);
+        return __builtin_popcountll(samples & ~(samples >> 1) & RECENT_SAMPLES_MASK);
 }
 
 /* Describes the node's end of the link to `other`, for example "alpha (10.0.0.1)". Returns `text`. */
-static const char *end_name(const struct config *c, int link, int node, int other,
-                            char text[static PROBLEM_OBJECT_SIZE])
+static const char *format_link_endpoint(const struct config *c, int link, int node, int other,
+                                        char text[static PROBLEM_OBJECT_SIZE])
 {
-        char name[LINK_NAME];
+        char name[LINK_NAME_SIZE];
 
         if (config_link_ip(c, link, node))
                 config_link_name(c, link, other, node, name);
@@ -135,13 +135,13 @@ static void examine_link(const struct core *core, int node, int link, enum link_
         /* Only a network link can be reported as unstable. Serial lines and disks are inherently slow, so
          * their heartbeats are often late. */
         bool unstable = config_link_ip(core->config, link, node) &&
-                        interruptions(history[node][link]) >= INTERRUPTIONS_LIMIT;
+                        count_interruptions(link_down_history[node][link]) >= INTERRUPTIONS_LIMIT;
         char here[PROBLEM_OBJECT_SIZE], there[PROBLEM_OBJECT_SIZE];
 
-        if ((state == LINK_UP && !dropped && !unstable) || is_explained(core, node, link, to->object))
+        if ((state == LINK_UP && !dropped && !unstable) || has_known_root_cause(core, node, link, to->object))
                 return;
-        end_name(core->config, link, core->self, node, here);
-        end_name(core->config, link, node, core->self, there);
+        format_link_endpoint(core->config, link, core->self, node, here);
+        format_link_endpoint(core->config, link, node, core->self, there);
         if (state == LINK_DOWN)
                 problem_raise(to, &link_down, "no heartbeats pass between %s and %s", here, there);
         else if (state == LINK_ONE_WAY_IN || state == LINK_ONE_WAY_OUT)
@@ -163,12 +163,12 @@ static void examine_link(const struct core *core, int node, int link, enum link_
 static bool examine_own_address(const struct core *core, int link, const struct problem_sink *to)
 {
         const struct ip *own = config_link_local_ip(core->config, link, core->self);
-        char device[TAKEOVER_NAME], address[IP_TEXT];
+        char device[VIP_IFNAME_SIZE], address[IP_TEXT_SIZE];
         bool carrier;
 
         /* A loopback address always counts as present. The whole loopback network is local, although its
          * addresses are not assigned individually. */
-        if (!own || ip_is_loopback(own) || takeover_interface_of(core->takeover, own, device, &carrier))
+        if (!own || ip_is_loopback(own) || vip_find_interface(core->vip_manager, own, device, &carrier))
                 return true;
         problem_raise(to, &link_address_missing, "no interface of %s has its heartbeat address %s", to->node,
                       ip_format(own, address));
@@ -205,11 +205,11 @@ static uint32_t examine_nodes(const struct core *core, const struct problem_sink
                 struct state_reason reason;
                 if (node == core->self || !core->config->node[node].name[0])
                         continue;
-                if (cluster_node_status(core->brain, (uint8_t)node, to->now, &reason) != NODE_OFFLINE) {
+                if (cluster_node_status(core->cluster, (uint8_t)node, to->now, &reason) != NODE_OFFLINE) {
                         online |= 1U << node;
                         continue;
                 }
-                memset(history[node], 0, sizeof(history[node]));
+                memset(link_down_history[node], 0, sizeof(link_down_history[node]));
                 examine_rejections(core, node, to);
         }
         return online;
@@ -221,8 +221,8 @@ void core_link_problems(struct core *core, const struct problem_sink *to)
         bool sample = instant_reached(to->now, next_sample);
 
         if (sample) {
-                next_sample = instant_add(to->now, SAMPLE_EVERY);
-                transport_set_test_padding(core->transport, largest_addition(core));
+                next_sample = instant_add(to->now, SAMPLE_INTERVAL);
+                transport_set_test_padding(core->transport, max_extra_payload_size(core));
         }
         for (int link = 0; link < (int)core->config->link_count; link++) {
                 char object[PROBLEM_OBJECT_SIZE];
@@ -236,12 +236,13 @@ void core_link_problems(struct core *core, const struct problem_sink *to)
                 for (int node = 0; node < (int)core->config->node_count; node++) {
                         span silent;
                         if (!(online & 1U << node) ||
-                            !config_link_shared(core->config, link, core->self, node))
+                            !config_link_is_shared(core->config, link, core->self, node))
                                 continue;
-                        enum link_state state =
-                                cluster_link(core->brain, (uint8_t)node, (uint8_t)link, to->now, &silent);
+                        enum link_state state = cluster_link_state(core->cluster, (uint8_t)node,
+                                                                   (uint8_t)link, to->now, &silent);
                         if (sample)
-                                history[node][link] = history[node][link] << 1 | (state != LINK_UP);
+                                link_down_history[node][link] =
+                                        link_down_history[node][link] << 1 | (state != LINK_UP);
                         examine_link(core, node, link, state, &about);
                 }
         }

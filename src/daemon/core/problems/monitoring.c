@@ -18,25 +18,26 @@ static const struct problem_type watch_unknown = {
 
 /* Summarizes the hosts on which one watched service is failing: their number, and the one that has been
  * failing longest. */
-struct failures {
-        const struct watched *oldest;
+struct failure_summary {
+        const struct watch_target *oldest;
         int count;
 };
 
 /* Returns whether the failure must be left out of the list of problems. That is the case if an operator has
  * acknowledged, silenced or disabled it, or if it results from a failed dependency. */
-static bool is_suppressed(const struct watching *w, const struct watched *t, instant now)
+static bool is_suppressed(const struct monitoring *w, const struct watch_target *t, instant now)
 {
-        return t->blocked || watches_marked(w->watches, t, MARK_ACKNOWLEDGED, now) ||
-               watches_marked(w->watches, t, MARK_SILENCED, now) ||
-               watches_marked(w->watches, t, MARK_DISABLED, now);
+        return t->blocked || watches_find_suppression(w->watches, t, SUPPRESSION_ACKNOWLEDGED, now) ||
+               watches_find_suppression(w->watches, t, SUPPRESSION_SILENCED, now) ||
+               watches_find_suppression(w->watches, t, SUPPRESSION_DISABLED, now);
 }
 
-static void raise_failures(const struct watching *w, const struct failures *f, const struct problem_sink *to)
+static void raise_service_problem(const struct monitoring *w, const struct failure_summary *f,
+                                  const struct problem_sink *to)
 {
-        const struct watched *t = f->oldest;
+        const struct watch_target *t = f->oldest;
         const struct config_watch *c = &w->core->config->watch[t->watch];
-        bool down = t->state == WATCHED_DOWN;
+        bool down = t->state == WATCH_TARGET_DOWN;
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
@@ -55,46 +56,48 @@ static void raise_failures(const struct watching *w, const struct failures *f, c
 /* Raises one problem for each watched service that is in `state` on at least one host. Watches that run on
  * another node are skipped, because only that node has current results. The loop relies on the hosts of a
  * service being adjacent in the list. */
-static void raise_watches(const struct watching *w, enum watched_state state, const struct problem_sink *to)
+static void raise_watch_problems(const struct monitoring *w, enum watch_target_state state,
+                                 const struct problem_sink *to)
 {
-        struct failures f = {0};
+        struct failure_summary f = {0};
 
-        for (size_t i = 0; i < watches_count(w->watches); i++) {
-                const struct watched *t = watches_get(w->watches, i);
+        for (size_t i = 0; i < watches_target_count(w->watches); i++) {
+                const struct watch_target *t = watches_get_target(w->watches, i);
 
-                if (t->state != state || !watches_runs(w->watches, t->watch) || is_suppressed(w, t, to->now))
+                if (t->state != state || !watches_is_run_locally(w->watches, t->watch) ||
+                    is_suppressed(w, t, to->now))
                         continue;
                 if (f.oldest && (f.oldest->watch != t->watch || f.oldest->service != t->service)) {
-                        raise_failures(w, &f, to);
-                        f = (struct failures){0};
+                        raise_service_problem(w, &f, to);
+                        f = (struct failure_summary){0};
                 }
                 if (!f.oldest || instant_before(t->since, f.oldest->since))
                         f.oldest = t;
                 f.count++;
         }
         if (f.oldest)
-                raise_failures(w, &f, to);
+                raise_service_problem(w, &f, to);
 }
 
 static void on_alert_recovered(void *user, const char *alert)
 {
-        struct watching *w = user;
+        struct monitoring *w = user;
 
-        desk_retry(w->desk, alert);
+        alert_queue_retry_now(w->alert_queue, alert);
 }
 
 void core_monitoring_problems(struct core *core, const struct problem_sink *to)
 {
-        struct watching *w = core->watching;
+        struct monitoring *w = core->monitoring;
         char program[PATH_SIZE];
 
-        if (!w || !w->desk)
+        if (!w || !w->alert_queue)
                 return;
-        raise_watches(w, WATCHED_DOWN, to);
-        raise_watches(w, WATCHED_BLIND, to);
-        desk_problems(w->desk, to);
-        if (!w->probes && core->config->alert_count > 0 && path_program("haven-alert", program) == 0)
+        raise_watch_problems(w, WATCH_TARGET_DOWN, to);
+        raise_watch_problems(w, WATCH_TARGET_UNCHECKABLE, to);
+        alert_queue_report_problems(w->alert_queue, to);
+        if (!w->probes && core->config->alert_count > 0 && path_find_program("haven-alert", program) == 0)
                 w->probes = alert_probes_new(core->loop, program, on_alert_recovered, w);
         if (w->probes)
-                alert_probes_problems(w->probes, core->config, to);
+                alert_probes_report_problems(w->probes, core->config, to);
 }

@@ -68,8 +68,8 @@ static const struct problem_type quorum_at_risk = {
                 "bring the missing node or arbiter back online before you stop another node, or the cluster loses its quorum",
 };
 
-static void raise_offline(const struct core *core, int node, struct state_reason *reason,
-                          const struct problem_sink *to)
+static void raise_node_offline(const struct core *core, int node, struct state_reason *reason,
+                               const struct problem_sink *to)
 {
         core_mismatch_explain(core, node, to->now, reason);
         const char *advice = strstr(reason->text, "; ");
@@ -106,7 +106,7 @@ static void raise_offline(const struct core *core, int node, struct state_reason
                         to->node, to->node);
 }
 
-static void raise_detached(bool online, const struct problem_sink *to)
+static void raise_node_detached(bool online, const struct problem_sink *to)
 {
         struct problem *p = problem_raise(
                 to, &node_detached,
@@ -151,13 +151,13 @@ static void raise_cannot_vote(const struct state_reason *reason, const struct pr
 
 /* Replaces the remedy of a quorum problem if a vote is missing because some node cannot write its state file.
  * That node is online, so the default advice to start offline nodes would be misleading. */
-static void set_quorum_remedy(struct problem *p, const struct survival *s)
+static void set_quorum_remedy(struct problem *p, const struct quorum_status *s)
 {
-        if (s->forgetful)
+        if (s->unwritable_node)
                 problem_set_remedy(
                         p,
                         "make the state directory of %s writable again, and bring any offline node or arbiter back online",
-                        s->forgetful);
+                        s->unwritable_node);
 }
 
 /* Raises the node's problems, and returns whether the node is online. */
@@ -170,12 +170,12 @@ static bool examine_node(const struct core *core, int node, const struct problem
         about.node = core->config->node[node].name;
         about.object = object;
         text_format(object, sizeof(object), "node %s", about.node);
-        bool online = cluster_node_status(core->brain, (uint8_t)node, to->now, &reason) != NODE_OFFLINE;
-        if (cluster_document(core->brain)->member[node].detached)
-                raise_detached(online, &about);
+        bool online = cluster_node_status(core->cluster, (uint8_t)node, to->now, &reason) != NODE_OFFLINE;
+        if (cluster_document(core->cluster)->member[node].detached)
+                raise_node_detached(online, &about);
         if (!online) {
                 if (reason.code != CODE_NODE_DETACHED)
-                        raise_offline(core, node, &reason, &about);
+                        raise_node_offline(core, node, &reason, &about);
                 return false;
         }
         if (reason.code == CODE_STATE_UNWRITABLE)
@@ -189,14 +189,14 @@ static bool examine_node(const struct core *core, int node, const struct problem
 static void examine_own_checks(const struct core *core, const struct problem_sink *to)
 {
         const struct config_node *n = &core->config->node[core->self];
-        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT];
+        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT_SIZE];
         struct problem_sink about = *to;
         struct check_result result;
 
         about.object = object;
         for (size_t i = 0; core->checker && i < n->check_count; i++) {
-                if (!checker_result(core->checker, n->check[i].id, &result, text) ||
-                    result.state != VERDICT_DOWN)
+                if (!checker_get_result(core->checker, n->check[i].id, &result, text) ||
+                    result.state != CHECK_STATE_DOWN)
                         continue;
                 text_format(object, sizeof(object), "check %s", n->check[i].name);
                 struct problem *p = problem_raise(&about, &node_check_down, "check %s of %s is down: %s",
@@ -213,21 +213,21 @@ static void examine_own_checks(const struct core *core, const struct problem_sin
 static void examine_quorum(const struct core *core, int online, const struct problem_sink *to)
 {
         const char *self = core->config->node[core->self].name;
-        struct survival s = cluster_survival(core->brain, to->now);
-        enum code code = survival_code(&s);
+        struct quorum_status s = cluster_quorum_status(core->cluster, to->now);
+        enum reason_code code = quorum_status_code(&s);
         struct problem_sink own = *to;
         char text[PROBLEM_TEXT_SIZE];
 
         own.node = self;
-        survival_text(&s, text, sizeof(text));
-        if (cluster_has_lease(core->brain, to->now)) {
+        quorum_status_text(&s, text, sizeof(text));
+        if (cluster_has_lease(core->cluster, to->now)) {
                 /* Report a quorum without a spare vote only if several nodes are online. With a single node
                  * left, that fact is obvious. */
                 if (code != CODE_QUORUM_REDUNDANT && online > 1)
                         set_quorum_remedy(problem_raise(to, &quorum_at_risk, "%s", text), &s);
         } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {
                 set_quorum_remedy(problem_raise(to, &no_quorum, "%s", text), &s);
-        } else if (cluster_leader(core->brain) == NODE_NONE) {
+        } else if (cluster_leader(core->cluster) == NODE_NONE) {
                 problem_raise(to, &no_quorum, "no quorum: no cluster leader has been elected%s%s",
                               core->arbiter_text[0] ? "; arbiter: " : "", core->arbiter_text);
         } else {
@@ -256,14 +256,14 @@ void core_node_problems(const struct core *core, const struct problem_sink *to)
                 if (!core->config->node[i].name[0] || !examine_node(core, i, to))
                         continue;
                 online++;
-                if (cluster_config_differs(core->brain, (uint8_t)i))
+                if (cluster_config_differs(core->cluster, (uint8_t)i))
                         problem_raise(&cluster, &config_differs, "%s and %s use different configurations",
                                       to->node, core->config->node[i].name);
         }
         examine_own_checks(core, to);
         examine_quorum(core, online, &cluster);
         core_maintenance_problems(core, to);
-        if (cluster_document(core->brain)->maintenance)
+        if (cluster_document(core->cluster)->maintenance)
                 problem_raise(&cluster, &core_maintenance_problem,
                               "maintenance mode is on: no group fails over or switches over");
 }

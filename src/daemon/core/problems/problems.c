@@ -3,17 +3,17 @@
 #include "daemon/core/problems/problems.h"
 
 #include "base/log.h"
+#include "base/problem/exchange.h"
+#include "base/problem/table.h"
 #include "base/text.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/health.h"
-#include "base/problem/exchange.h"
-#include "base/problem/table.h"
 
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 
-#define COLLECT_EVERY span_s(1)
+#define COLLECT_INTERVAL span_s(1)
 /* Age at which another node's report is discarded. If 20 heartbeat intervals are longer, that time is used
  * instead. */
 #define REPORT_MAX_AGE span_s(20)
@@ -21,13 +21,13 @@
 _Static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
                "a problem can name every node");
 
-struct problems {
+struct problem_collector {
         struct problem_table *table;
         struct problem_exchange *exchange;
         struct problem_list own, cluster;
         /* each node's incarnation at the last collection, to detect that its haven-core has restarted */
         struct incarnation incarnation[NODES_MAX];
-        struct health_marks marks;
+        struct eligibility_state eligibility;
         instant due;
         uint32_t recheck;
         bool incomplete; /* memory ran out in the last collection */
@@ -44,7 +44,7 @@ static const struct problem_type report_missing = {
 
 int core_problems_open(struct core *core)
 {
-        struct problems *p = calloc(1, sizeof(*p));
+        struct problem_collector *p = calloc(1, sizeof(*p));
 
         if (!p)
                 return -ENOMEM;
@@ -56,7 +56,7 @@ int core_problems_open(struct core *core)
 
 void core_problems_close(struct core *core)
 {
-        struct problems *p = core->problems;
+        struct problem_collector *p = core->problems;
 
         if (!p)
                 return;
@@ -70,37 +70,37 @@ void core_problems_close(struct core *core)
 
 static bool is_online_peer(const struct core *core, int node, instant now)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         return node != core->self && core->config->node[node].name[0] &&
-               cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
+               cluster_node_state(core->cluster, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
-static const struct problem_list *report_of(const struct core *core, int node, instant now)
+static const struct problem_list *get_node_report(const struct core *core, int node, instant now)
 {
-        span max_age = span_max(REPORT_MAX_AGE, span_times(cluster_timing(core->brain).heartbeat, 20));
+        span max_age = span_max(REPORT_MAX_AGE, span_multiply(cluster_timing(core->cluster).heartbeat, 20));
 
         if (node == core->self)
                 return &core->problems->own;
-        return problem_exchange_report(core->problems->exchange, node, now, max_age);
+        return problem_exchange_peer_report(core->problems->exchange, node, now, max_age);
 }
 
 /* Discards the report of each node that is offline or whose haven-core has restarted. Raises a problem for
  * each online node that has no report. */
-static void examine_reports(struct core *core, const struct problem_sink *to)
+static void check_peer_reports(struct core *core, const struct problem_sink *to)
 {
-        struct problems *p = core->problems;
+        struct problem_collector *p = core->problems;
 
         for (int i = 0; i < (int)core->config->node_count; i++) {
-                struct incarnation now = cluster_incarnation(core->brain, (uint8_t)i),
+                struct incarnation now = cluster_incarnation(core->cluster, (uint8_t)i),
                                    before = p->incarnation[i];
                 bool online = is_online_peer(core, i, to->now);
                 char object[PROBLEM_OBJECT_SIZE];
 
                 p->incarnation[i] = online ? now : (struct incarnation){0};
                 if (!online || (before.boot && (before.boot != now.boot || before.core != now.core)))
-                        problem_exchange_forget(p->exchange, i);
-                if (!online || report_of(core, i, to->now))
+                        problem_exchange_reset_peer(p->exchange, i);
+                if (!online || get_node_report(core, i, to->now))
                         continue;
                 struct problem_sink about = *to;
                 about.node = core->config->node[i].name;
@@ -113,7 +113,7 @@ static void examine_reports(struct core *core, const struct problem_sink *to)
         }
 }
 
-static void ask_sources(struct core *core, const struct problem_sink *to)
+static void run_problem_checks(struct core *core, const struct problem_sink *to)
 {
         core_node_problems(core, to);
         core_group_problems(core, to);
@@ -122,7 +122,7 @@ static void ask_sources(struct core *core, const struct problem_sink *to)
         core_address_problems(core, to);
         core_arbiter_problems(core, to);
         core_link_problems(core, to);
-        engine_problems(core->engine, to);
+        engine_report_problems(core->engine, to);
         core_fencing_problems(core, to);
         core_monitoring_problems(core, to);
         core_web_problems(core, to);
@@ -130,60 +130,60 @@ static void ask_sources(struct core *core, const struct problem_sink *to)
 
 static int merge_reports(struct core *core, instant now)
 {
-        struct problems *p = core->problems;
+        struct problem_collector *p = core->problems;
         int error = 0;
 
         p->cluster.count = 0;
         for (int i = 0; !error && i < (int)core->config->node_count; i++) {
-                const struct problem_list *report = report_of(core, i, now);
+                const struct problem_list *report = get_node_report(core, i, now);
                 if (report)
                         error = problem_list_merge(&p->cluster, report, core->config->node[i].name);
         }
-        problem_list_rank(&p->cluster);
+        problem_list_sort_by_priority(&p->cluster);
         return error;
 }
 
-static void collect(struct core *core)
+static void collect_problems(struct core *core)
 {
-        struct problems *p = core->problems;
+        struct problem_collector *p = core->problems;
         char object[PROBLEM_OBJECT_SIZE];
         const struct problem_sink to = {.table = p->table,
                                         .group = "",
                                         .object = object,
                                         .node = core->config->node[core->self].name,
                                         .now = instant_now(),
-                                        .wall_us = wall_now_us(),
-                                        .recheck = p->recheck};
+                                        .wall_us = instant_wall_clock_us(),
+                                        .recheck_generation = p->recheck};
 
         /* Block further collections. A probe can complete immediately and cause an event, which would
          * otherwise call this function recursively. */
         p->due = INSTANT_NEVER;
         text_format(object, sizeof(object), "node %s", to.node);
-        examine_reports(core, &to);
-        ask_sources(core, &to);
-        bool failed = problem_table_finish(&to, &p->own) < 0 ||
+        check_peer_reports(core, &to);
+        run_problem_checks(core, &to);
+        bool failed = problem_table_end_pass(&to, &p->own) < 0 ||
                       problem_exchange_publish(p->exchange, &p->own, to.now) < 0 ||
                       merge_reports(core, to.now) < 0;
         if (failed && !p->incomplete)
                 log_error("the list of problems is incomplete: out of memory");
         p->incomplete = failed;
-        p->due = instant_add(to.now, COLLECT_EVERY);
+        p->due = instant_add(to.now, COLLECT_INTERVAL);
 }
 
-void core_problems_turn(struct core *core)
+void core_problems_update(struct core *core)
 {
         if (!core->problems)
                 return;
         if (instant_reached(instant_now(), core->problems->due))
-                collect(core);
+                collect_problems(core);
         /* `due` is INSTANT_NEVER during a collection or a reload, when the list must not be used. */
         if (core->problems->due.us != INSTANT_NEVER.us)
-                core_health_turn(core);
+                core_health_update(core);
 }
 
-struct health_marks *core_health_marks(const struct core *core)
+struct eligibility_state *core_eligibility_state(const struct core *core)
 {
-        return core->problems ? &core->problems->marks : NULL;
+        return core->problems ? &core->problems->eligibility : NULL;
 }
 
 void core_problems_suspend(struct core *core)
@@ -202,12 +202,12 @@ void core_problems_recheck(struct core *core)
         core->problems->recheck++;
 }
 
-const struct problem_list *core_problems(const struct core *core)
+const struct problem_list *core_problems_get_list(const struct core *core)
 {
         return &core->problems->cluster;
 }
 
-static const char *health_of(const struct problems *p)
+static const char *overall_health_name(const struct problem_collector *p)
 {
         if (p->cluster.count == 0)
                 return p->incomplete ? "unknown" : "ok";
@@ -218,18 +218,18 @@ static const char *health_of(const struct problems *p)
 
 void core_problems_view(struct core *core, struct view *v)
 {
-        const struct problem_list *list = core_problems(core);
+        const struct problem_list *list = core_problems_get_list(core);
 
-        if (!core->exiting && !core->turning && core->problems->due.us != INSTANT_NEVER.us)
-                collect(core);
-        text_copy(v->health, sizeof(v->health), health_of(core->problems));
+        if (!core->exiting && !core->dispatching && core->problems->due.us != INSTANT_NEVER.us)
+                collect_problems(core);
+        text_copy(v->health, sizeof(v->health), overall_health_name(core->problems));
         v->problem_count = list->count < VIEW_PROBLEMS_MAX ? (int)list->count : VIEW_PROBLEMS_MAX;
         v->problems_omitted = (int)list->count - v->problem_count;
         for (int i = 0; i < v->problem_count; i++)
                 v->problem[i] = list->item[i];
 }
 
-bool core_problems_write(struct core *core, int node, struct writer *w)
+bool core_problems_write(struct core *core, int node, struct state_writer *w)
 {
         return core->problems && problem_exchange_write(core->problems->exchange, node, instant_now(), w);
 }

@@ -3,34 +3,34 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "daemon/core/core.h"
 #include "base/problem/list.h"
+#include "daemon/core/core.h"
 
 /* Creates the empty list. Returns 0 or -ENOMEM. */
 int core_problems_open(struct core *core);
 void core_problems_close(struct core *core);
 /* Collects this node's problems if a second has passed since the last collection. Called in each turn. */
-void core_problems_turn(struct core *core);
+void core_problems_update(struct core *core);
 /* These two functions pause and resume the collection of problems. A reload pauses it for as long as some
  * modules still use the previous configuration. */
 void core_problems_suspend(struct core *core);
 void core_problems_resume(struct core *core);
 /* Makes all readiness checks of this node run again immediately. */
 void core_problems_recheck(struct core *core);
-/* Returns the cluster's list as of the last collection, sorted by problem_list_rank(). The list is valid
+/* Returns the cluster's list as of the last collection, sorted by problem_list_sort_by_priority(). The list is valid
  * until the next collection. */
-const struct problem_list *core_problems(const struct core *core);
+const struct problem_list *core_problems_get_list(const struct core *core);
 /* Copies the cluster's list and the resulting health into the view. This node's problems are collected again
  * first, unless an event is being handled, a reload is in progress, or this process is exiting. */
 void core_problems_view(struct core *core, struct view *v);
 /* These functions write and read the problem reports that are attached to heartbeats. core_problems_write()
  * returns false if there is nothing to send. */
-bool core_problems_write(struct core *core, int node, struct writer *w);
+bool core_problems_write(struct core *core, int node, struct state_writer *w);
 void core_problems_read(struct core *core, int node, struct reader *r);
 
 /* Each of these functions examines one area, and reports the problems that it finds to `to`
  * (base/problem/problem.h). All of them are called in every collection, with `to` set to this node and to no
- * group. They must not block and must not call core_event(). */
+ * group. They must not block and must not call core_dispatch_event(). */
 void core_monitoring_problems(struct core *core, const struct problem_sink *to);
 void core_web_problems(struct core *core, const struct problem_sink *to);
 void core_node_problems(const struct core *core, const struct problem_sink *to);

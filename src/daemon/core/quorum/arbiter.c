@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-void core_arbiter_said(struct core *core, const char *format, ...)
+void core_arbiter_set_status(struct core *core, const char *format, ...)
 {
         va_list args;
 
@@ -19,47 +19,48 @@ void core_arbiter_said(struct core *core, const char *format, ...)
 }
 
 /* The returned text is meant to be appended to "HOST responds in TIME". */
-const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
+const char *core_arbiter_vote_text(enum arbiter_request_type ask, bool yes, bool lost, bool older)
 {
         if (older)
                 return ", but cannot vote, because its saved state is out of date (haven repairs this once a majority of nodes is online)";
         if (lost)
                 return ", but cannot vote, because it has lost its state (haven repairs this once a majority of nodes is online)";
-        if (ask == ARBITER_WATCH)
+        if (ask == ARBITER_PROBE)
                 return "";
         return yes ? " and votes for this node"
                    : ", but has not voted for this node; its vote is needed only if half of the nodes are unavailable";
 }
 
-static void answer(struct core *core, bool yes, instant asked, const char *text)
+static void deliver_weak_vote(struct core *core, bool yes, instant asked, const char *text)
 {
-        core_arbiter_said(core, "%s this node; %.120s", yes ? "votes for" : "does not vote for", text);
+        core_arbiter_set_status(core, "%s this node; %.120s", yes ? "votes for" : "does not vote for", text);
         core->arbiter_answered = instant_now();
-        core_event(core, &(struct cluster_event){
-                                 .kind = CLUSTER_EV_ARBITER, .yes = yes, .asked = asked, .text = text});
+        core_dispatch_event(
+                core, &(struct cluster_event){
+                              .type = CLUSTER_EV_ARBITER, .yes = yes, .requested_at = asked, .text = text});
 }
 
 /* Returns whether no interface with one of this node's addresses or virtual IPs has a carrier. Such a node
  * misses heartbeats because it is isolated itself, so it must not conclude that the other nodes have
  * failed. */
-static bool cut_off(const struct core *core)
+static bool is_isolated(const struct core *core)
 {
         const struct config_node *n = &core->config->node[core->self];
         char name[16];
         bool carrier, known = n->address_count > 0;
 
         for (size_t i = 0; i < n->address_count; i++)
-                if (takeover_interface_of(core->takeover, config_local_ip(n, &n->address[i]), name,
-                                          &carrier) &&
+                if (vip_find_interface(core->vip_manager, config_local_ip(n, &n->address[i]), name,
+                                       &carrier) &&
                     carrier)
                         return false;
         for (size_t g = 0; g < core->config->group_count; g++)
                 for (size_t i = 0;; i++) {
-                        const struct address *a = engine_address(core->engine, (int)g, i);
+                        const struct address *a = engine_get_address(core->engine, (int)g, i);
                         if (!a)
                                 break;
                         known = true;
-                        if (address_carrier(a))
+                        if (address_has_carrier(a))
                                 return false;
                 }
         /* No interface has a carrier. But if the configuration has neither node addresses nor virtual IPs, no
@@ -67,20 +68,22 @@ static bool cut_off(const struct core *core)
         return known;
 }
 
-static void on_ping(void *user, const struct ping_answer *a)
+static void on_ping_result(void *user, const struct ping_result *a)
 {
         struct core *core = user;
-        char target[IP_TEXT], text[120], rtt[SPAN_TEXT];
+        char target[IP_TEXT_SIZE], text[120], rtt[SPAN_TEXT_SIZE];
 
         core->pinging = false;
-        if (!a->any) {
-                answer(core, false, instant_now(),
-                       "this node considers itself isolated, because none of the hosts listed in 'arbiter ping' answers its pings");
+        if (!a->replied) {
+                deliver_weak_vote(
+                        core, false, instant_now(),
+                        "this node considers itself isolated, because none of the hosts listed in 'arbiter ping' answers its pings");
                 return;
         }
         snprintf(text, sizeof(text), "%s answered a ping in %s",
-                 ip_format(&core->config->arbiter.target[a->which], target), duration_readable(a->rtt, rtt));
-        answer(core, true, a->sent_at, text);
+                 ip_format(&core->config->arbiter.target[a->target_index], target),
+                 duration_format(a->rtt, rtt));
+        deliver_weak_vote(core, true, a->sent_at, text);
 }
 
 span core_arbiter_ping_timeout(const struct core *core)
@@ -88,7 +91,7 @@ span core_arbiter_ping_timeout(const struct core *core)
         return span_max(core->config->heartbeat, span_ms(50));
 }
 
-static void ask_ping(struct core *core)
+static void send_arbiter_pings(struct core *core)
 {
         const struct config_arbiter *arbiter = &core->config->arbiter;
         span timeout = core_arbiter_ping_timeout(core);
@@ -97,29 +100,32 @@ static void ask_ping(struct core *core)
         if (core->pinging)
                 return;
         core->pinging = true;
-        error = pinger_ask(core->pinger, arbiter->target, arbiter->target_count, timeout, on_ping, core);
+        error = pinger_start_query(core->pinger, arbiter->target, arbiter->target_count, timeout,
+                                   on_ping_result, core);
         if (error) {
                 core->pinging = false;
-                answer(core, false, instant_now(), strerror(-error));
+                deliver_weak_vote(core, false, instant_now(), strerror(-error));
         }
 }
 
-void core_ask_arbiter(struct core *core)
+void core_arbiter_send_request(struct core *core)
 {
-        if (core->config->arbiter.kind == ARBITER_DISK)
-                core_arbiter_disk_ask(core, &core->todo.question);
-        else if (core->config->arbiter.kind == ARBITER_FENCE)
-                core_arbiter_fence_ask(core, &core->todo.question);
-        else if (core->config->arbiter.kind == ARBITER_WITNESS)
-                core_arbiter_witness_ask(core, &core->todo.question);
-        else if (core->config->arbiter.kind == ARBITER_ETCD)
-                core_arbiter_etcd_ask(core, &core->todo.question);
-        else if (cut_off(core))
-                answer(core, false, instant_now(),
-                       "no interface of this node has a carrier (link signal), so this node considers itself isolated");
-        else if (core->config->arbiter.kind == ARBITER_PING)
-                ask_ping(core);
+        if (core->config->arbiter.type == ARBITER_DISK)
+                core_arbiter_disk_request(core, &core->output.arbiter_request);
+        else if (core->config->arbiter.type == ARBITER_FENCE)
+                core_arbiter_fence_request(core, &core->output.arbiter_request);
+        else if (core->config->arbiter.type == ARBITER_WITNESS)
+                core_arbiter_witness_request(core, &core->output.arbiter_request);
+        else if (core->config->arbiter.type == ARBITER_ETCD)
+                core_arbiter_etcd_request(core, &core->output.arbiter_request);
+        else if (is_isolated(core))
+                deliver_weak_vote(
+                        core, false, instant_now(),
+                        "no interface of this node has a carrier (link signal), so this node considers itself isolated");
+        else if (core->config->arbiter.type == ARBITER_PING)
+                send_arbiter_pings(core);
         else
-                answer(core, true, instant_now(),
-                       "no other node is reachable on any heartbeat link, so this node assumes that the others have failed");
+                deliver_weak_vote(
+                        core, true, instant_now(),
+                        "no other node is reachable on any heartbeat link, so this node assumes that the others have failed");
 }

@@ -2,8 +2,8 @@
  * problems/arbiter.c turns the result into a problem. */
 #pragma once
 
-#include "daemon/core/core.h"
 #include "base/problem/problem.h"
+#include "daemon/core/core.h"
 
 enum arbiter_fault {
         ARBITER_FAULT_NONE,

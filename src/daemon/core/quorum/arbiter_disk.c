@@ -4,69 +4,70 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "quorum/disk/fault.h"
 #include "net/heartbeat/disk_relay.h"
+#include "quorum/disk/fault.h"
 
 #include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
-static void on_answer(void *user, const struct arbiter_answer *a, instant asked, const char *text)
+static void on_arbiter_reply(void *user, const struct arbiter_reply *a, instant asked, const char *text)
 {
         struct core *core = user;
 
-        if (a->ask != ARBITER_WATCH)
+        if (a->type != ARBITER_PROBE)
                 text_format(core->arbiter_text, sizeof(core->arbiter_text),
                             "%s this node in leader election %u; %.150s",
-                            a->yes ? "voted for" : "did not vote for", a->term, text);
-        core_event(core, &(struct cluster_event){
-                                 .kind = CLUSTER_EV_ARBITER, .asked = asked, .arbiter = a, .text = text});
+                            a->granted ? "voted for" : "did not vote for", a->term, text);
+        core_dispatch_event(
+                core, &(struct cluster_event){
+                              .type = CLUSTER_EV_ARBITER, .requested_at = asked, .arbiter = a, .text = text});
 }
 
-static void on_mail(void *user, uint8_t from, const uint8_t *bytes, size_t n, instant received)
+static void on_disk_message(void *user, uint8_t from, const uint8_t *bytes, size_t n, instant received)
 {
         struct core *core = user;
-        struct medium *relay = transport_relay(core->transport);
+        struct medium *relay = transport_get_disk_relay(core->transport);
 
         if (relay)
-                relay_receive(relay, from, bytes, n, received);
+                disk_relay_receive(relay, from, bytes, n, received);
 }
 
-static void on_state(void *user, bool works, const char *text)
+static void on_disk_state_change(void *user, bool works, const char *text)
 {
         struct core *core = user;
-        struct medium *relay = transport_relay(core->transport);
+        struct medium *relay = transport_get_disk_relay(core->transport);
 
         if (works)
                 log_info("disk %s: accessible", core->config->arbiter.device);
         else
                 log_warning("disk %s: %s", core->config->arbiter.device, text);
         if (relay)
-                relay_changed(relay, works ? 0 : -EIO);
+                disk_relay_set_error(relay, works ? 0 : -EIO);
 }
 
-static int send_mail(void *user, int node, const uint8_t *bytes, size_t n)
+static int send_disk_message(void *user, int node, const uint8_t *bytes, size_t n)
 {
         struct core *core = user;
 
-        return core->disk ? disk_mail(core->disk, (uint8_t)node, bytes, n) : -EIO;
+        return core->disk ? disk_arbiter_send_packet(core->disk, (uint8_t)node, bytes, n) : -EIO;
 }
 
-void core_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys)
+void core_derive_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys)
 {
         *ret_keys = (struct disk_keys){.count = keys->count};
         for (size_t i = 0; i < keys->count; i++)
                 disk_key_derive(keys->key[i].secret, core->config->cluster, ret_keys->key[i]);
 }
 
-void core_arbiter_disk_keys(struct core *core, const struct keyring *keys)
+void core_arbiter_disk_set_keys(struct core *core, const struct keyring *keys)
 {
         struct disk_keys derived;
 
-        core_disk_keys(core, keys, &derived);
+        core_derive_disk_keys(core, keys, &derived);
         if (core->disk)
-                disk_set_keys(core->disk, &derived);
+                disk_arbiter_set_keys(core->disk, &derived);
         sodium_memzero(&derived, sizeof(derived));
 }
 
@@ -74,12 +75,12 @@ void core_arbiter_disk_keys(struct core *core, const struct keyring *keys)
  * this node under it; before that, the slot might belong to another node. A new cluster has no replicated
  * state yet. Its nodes take their indices from the configuration file, which is safe because all of them have
  * the same file. */
-bool core_numbered(const struct core *core)
+bool core_is_node_index_final(const struct core *core)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
 
         if (d->version.n == 0)
-                return core->founds;
+                return core->bootstrapping;
         return core->self < d->member_count &&
                d->member[core->self].name == core->config->node[core->self].id;
 }
@@ -87,7 +88,7 @@ bool core_numbered(const struct core *core)
 int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
 {
         const struct config *config = core->config;
-        const struct ledger *l = core->inherited.ledger;
+        const struct shared_state *l = core->inherited.shared;
         char program[PATH_SIZE], lock[PATH_SIZE];
         struct disk_setup setup = {.loop = core->loop,
                                    .program = program,
@@ -98,45 +99,46 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
                                    .node_count = (uint8_t)config->node_count,
                                    .writer = {.boot = l->boot, .core = l->core},
                                    .interval = config->heartbeat,
-                                   .on_answer = on_answer,
-                                   .on_mail = on_mail,
-                                   .on_state = on_state,
+                                   .on_reply = on_arbiter_reply,
+                                   .on_packet = on_disk_message,
+                                   .on_state = on_disk_state_change,
                                    .user = core};
-        int error = path_program("haven-disk", program);
+        int error = path_find_program("haven-disk", program);
 
         if (!error)
                 error = path_join(core->options.run_dir, "disk.lock", lock);
         if (error)
                 return error;
-        core_disk_keys(core, keys, &setup.keys);
-        error = disk_new(&setup, &core->disk);
+        core_derive_disk_keys(core, keys, &setup.keys);
+        error = disk_arbiter_new(&setup, &core->disk);
         sodium_memzero(&setup.keys, sizeof(setup.keys));
-        struct medium *relay = transport_relay(core->transport);
+        struct medium *relay = transport_get_disk_relay(core->transport);
         if (!error && relay)
-                relay_bind(relay, send_mail, core);
+                disk_relay_bind(relay, send_disk_message, core);
         return error;
 }
 
-void core_arbiter_disk_ask(struct core *core, const struct arbiter_question *q)
+void core_arbiter_disk_request(struct core *core, const struct arbiter_request *q)
 {
         if (!core->disk)
                 return;
-        if (core_numbered(core))
-                disk_start(core->disk);
-        if (!disk_works(core->disk)) {
+        if (core_is_node_index_final(core))
+                disk_arbiter_start(core->disk);
+        if (!disk_arbiter_is_healthy(core->disk)) {
                 char text[128];
-                core_event(core,
-                           &(struct cluster_event){.kind = CLUSTER_EV_ARBITER,
-                                                   .asked = instant_now(),
-                                                   .text = disk_describe(core->disk, text, sizeof(text))});
+                core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
+                                                                  .requested_at = instant_now(),
+                                                                  .text = disk_arbiter_describe(
+                                                                          core->disk, text, sizeof(text))});
         }
-        disk_set_interval(core->disk, core->config->heartbeat); /* A reload may have changed the interval. */
-        disk_ask(core->disk, q);
+        disk_arbiter_set_interval(core->disk,
+                                  core->config->heartbeat); /* A reload may have changed the interval. */
+        disk_arbiter_submit_request(core->disk, q);
 }
 
 void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosis *ret)
 {
-        switch (disk_fault(core->disk, ret->cause, sizeof(ret->cause))) {
+        switch (disk_arbiter_get_fault(core->disk, ret->cause, sizeof(ret->cause))) {
         case DISK_FAULT_NONE: break;
         case DISK_FAULT_ACCESS:
                 ret->fault = ARBITER_FAULT_UNREACHABLE;
@@ -167,5 +169,5 @@ void core_arbiter_disk_view(const struct core *core, char *text, size_t size)
         char disk[PROBLEM_TEXT_SIZE];
 
         text_format(text, size, "%s; %s", core->arbiter_text[0] ? core->arbiter_text : "not needed yet",
-                    disk_describe(core->disk, disk, sizeof(disk)));
+                    disk_arbiter_describe(core->disk, disk, sizeof(disk)));
 }

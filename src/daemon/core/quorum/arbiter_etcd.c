@@ -5,10 +5,10 @@
  * replaces any request that is already waiting. */
 #include "daemon/core/quorum/arbiter_diagnosis.h"
 
+#include "base/child/supervised.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "base/child/supervised.h"
 #include "cluster/arbiter/cas_arbiter.h"
 #include "quorum/etcd/ipc.h"
 
@@ -18,57 +18,57 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RESTART_AFTER span_s(1)
+#define HELPER_RESTART_DELAY span_s(1)
 /* Maximum number of compare-and-swap attempts for one request. An attempt fails if another node has changed
  * the key first. */
-#define TRIES_MAX 4
+#define CAS_ATTEMPTS_MAX 4
 /* Number of consecutive lease renewals that this node writes to etcd before it stops writing. It then moves
  * the value to a second etcd key, and renews the lease by only reading that key (cluster/arbiter/cas_arbiter.h).
  * Reaching this number normally takes a minute. The delay is for older releases, which know only the first
  * key: a node that restarts within that minute still finds the value there. */
-#define QUIET_AFTER 600
-/* Timeout in seconds of core_arbiter_etcd_votes(). haven-etcd makes two requests, and each gets half of this
+#define RENEWAL_WRITES_MAX 600
+/* Timeout in seconds of core_arbiter_etcd_can_vote(). haven-etcd makes two requests, and each gets half of this
  * time. */
-#define TRY_S 3
+#define VOTE_TEST_TIMEOUT_S 3
 /* No votes are written in normal operation, so a periodic test transaction checks that etcd would accept a
  * write. */
 #define WRITE_TEST_INTERVAL span_s(20)
 #define WRITE_TEST_RETRY    span_s(3)
 
-struct etcd_question {
-        struct witness_question q;
-        instant asked;
+struct etcd_vote_request {
+        struct witness_request q;
+        instant requested_at;
         uint8_t document[DOCUMENT_BYTES_MAX];
 };
 
-struct etcd_way {
+struct etcd_arbiter {
         struct core *core;
         char program[PATH_SIZE], key[192];
         struct supervised helper; /* haven-etcd, which is started when a request needs it */
-        struct register_arbiter judge;
-        bool busy, waits;
+        struct cas_arbiter cas;
+        bool busy, has_next;
         int tries;
         instant sent;
-        struct etcd_question now, next;
+        struct etcd_vote_request current, next;
         struct etcd_request request;
         struct etcd_reply reply;
-        struct witness_answer answer;
-        /* The text_id() of each error that was logged since the last successful reply. Several are kept,
+        struct witness_reply answer;
+        /* The text_hash() of each error that was logged since the last successful reply. Several are kept,
          * because errors can alternate. */
-        uint32_t told[8];
-        size_t next_told;
+        uint32_t logged_errors[8];
+        size_t next_logged;
         enum arbiter_fault fault; /* result of the latest request */
-        char fault_text[ETCD_TEXT];
-        char write_error[ETCD_TEXT]; /* error of the latest write or test; "" after a success */
+        char fault_text[ETCD_TEXT_SIZE];
+        char write_error[ETCD_TEXT_SIZE]; /* error of the latest write or test; "" after a success */
         instant write_test_due;
 };
 
 /* --- The helper process --- */
 
-static void on_exit_of(void *user, int status)
+static void on_helper_exit(void *user, int status)
 {
-        struct etcd_way *w = user;
-        char how[CHILD_STATUS_TEXT];
+        struct etcd_arbiter *w = user;
+        char how[CHILD_STATUS_TEXT_SIZE];
 
         log_warning("arbiter etcd: the helper process haven-etcd exited: %s",
                     child_status_format(status, how));
@@ -79,7 +79,7 @@ static void on_exit_of(void *user, int status)
         supervised_restart_later(&w->helper);
 }
 
-static int start(struct etcd_way *w)
+static int start_helper(struct etcd_arbiter *w)
 {
         const struct config_arbiter *a = &w->core->config->arbiter;
         size_t endpoints = 0, n = 0;
@@ -105,171 +105,178 @@ static int start(struct etcd_way *w)
 /* --- Sending requests --- */
 
 /* Logs an error, unless the same message has been logged since the last successful reply. */
-static void log_trouble(struct etcd_way *w, const char *why)
+static void log_error_once(struct etcd_arbiter *w, const char *why)
 {
-        uint32_t id = text_id(why);
+        uint32_t id = text_hash(why);
 
-        for (size_t i = 0; i < COUNT(w->told); i++)
-                if (w->told[i] == id)
+        for (size_t i = 0; i < ARRAY_SIZE(w->logged_errors); i++)
+                if (w->logged_errors[i] == id)
                         return;
         log_warning("arbiter etcd: %s", why);
-        w->told[w->next_told++ % COUNT(w->told)] = id;
+        w->logged_errors[w->next_logged++ % ARRAY_SIZE(w->logged_errors)] = id;
 }
 
-static void say_trouble(struct etcd_way *w, enum arbiter_fault fault, const char *why)
+static void report_unavailable(struct etcd_arbiter *w, enum arbiter_fault fault, const char *why)
 {
         w->fault = fault;
         text_copy(w->fault_text, sizeof(w->fault_text), why);
-        log_trouble(w, why);
-        core_arbiter_said(w->core, "unavailable: %.180s", why);
-        core_event(w->core, &(struct cluster_event){.kind = CLUSTER_EV_ARBITER, .text = why});
+        log_error_once(w, why);
+        core_arbiter_set_status(w->core, "unavailable: %.180s", why);
+        core_dispatch_event(w->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER, .text = why});
 }
 
-static void send_request(struct etcd_way *w, enum etcd_op op)
+static void send_request(struct etcd_arbiter *w, enum etcd_op op)
 {
         w->request.id++;
         w->request.op = op;
-        w->request.timeout_ms = (uint32_t)(w->now.q.dead.us / 1000);
+        w->request.timeout_ms = (uint32_t)(w->current.q.dead.us / 1000);
         w->busy = supervised_send(&w->helper, &w->request, sizeof(w->request)) == 0;
         w->sent = instant_now();
 }
 
-static void begin(struct etcd_way *w)
+static void start_next_request(struct etcd_arbiter *w)
 {
-        w->now = w->next;
-        w->now.q.document = w->now.document;
-        w->waits = false;
+        w->current = w->next;
+        w->current.q.document = w->current.document;
+        w->has_next = false;
         w->tries = 0;
         if (!w->helper.running && !supervised_may_start(&w->helper))
                 return;
-        int error = w->helper.running ? 0 : start(w);
+        int error = w->helper.running ? 0 : start_helper(w);
         if (error) {
                 supervised_restart_later(&w->helper);
-                say_trouble(w, ARBITER_FAULT_UNREACHABLE, strerror(-error));
+                report_unavailable(w, ARBITER_FAULT_UNREACHABLE, strerror(-error));
                 return;
         }
-        send_request(w, w->now.q.ask == ARBITER_WATCH ? ETCD_LOOK : ETCD_READ);
+        send_request(w, w->current.q.type == ARBITER_PROBE ? ETCD_PROBE : ETCD_READ);
 }
 
-void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q)
+void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *q)
 {
-        struct etcd_way *w = core->etcd;
-        struct etcd_question *next = &w->next;
-        const struct ledger *l = core->inherited.ledger;
+        struct etcd_arbiter *w = core->etcd;
+        struct etcd_vote_request *next = &w->next;
+        const struct shared_state *l = core->inherited.shared;
 
-        next->asked = instant_now();
-        next->q = witness_question_of(q, core->config->node[core->self].name,
-                                      (struct incarnation){.boot = l->boot, .core = l->core}, next->document);
-        w->waits = true;
-        if (w->busy && span_between(w->sent, next->asked).us > 2 * q->dead.us)
-                say_trouble(w, ARBITER_FAULT_UNREACHABLE, "the helper process haven-etcd does not respond");
+        next->requested_at = instant_now();
+        next->q = witness_convert_request(q, core->config->node[core->self].name,
+                                          (struct incarnation){.boot = l->boot, .core = l->core},
+                                          next->document);
+        w->has_next = true;
+        if (w->busy && span_between(w->sent, next->requested_at).us > 2 * q->dead.us)
+                report_unavailable(w, ARBITER_FAULT_UNREACHABLE,
+                                   "the helper process haven-etcd does not respond");
         if (!w->busy)
-                begin(w);
+                start_next_request(w);
 }
 
 /* --- Handling replies --- */
 
-static void tell_brain(struct etcd_way *w)
+static void post_reply_event(struct etcd_arbiter *w)
 {
         static struct document document; /* Static because it is large; only the event loop uses it. */
-        struct arbiter_answer told = witness_answer_for(&w->answer, &document);
+        struct arbiter_reply told = witness_convert_reply(&w->answer, &document);
 
-        core_event(w->core, &(struct cluster_event){.kind = CLUSTER_EV_ARBITER,
-                                                    .asked = w->now.asked,
-                                                    .arbiter = &told,
-                                                    .text = w->reply.text});
+        core_dispatch_event(w->core, &(struct cluster_event){.type = CLUSTER_EV_ARBITER,
+                                                             .requested_at = w->current.requested_at,
+                                                             .arbiter = &told,
+                                                             .text = w->reply.text});
 }
 
-static void tell(struct etcd_way *w)
+static void report_reply(struct etcd_arbiter *w)
 {
-        const struct witness_answer *a = &w->answer;
-        char took[SPAN_TEXT];
+        const struct witness_reply *a = &w->answer;
+        char took[SPAN_TEXT_SIZE];
 
         w->fault = ARBITER_FAULT_NONE;
-        memset(w->told, 0, sizeof(w->told));
-        core_arbiter_said(w->core, "%.48s responds in %s%s", w->reply.text,
-                          duration_readable(span_between(w->now.asked, instant_now()), took),
-                          core_arbiter_result(a->ask, a->yes, a->lost, a->older));
-        tell_brain(w);
+        memset(w->logged_errors, 0, sizeof(w->logged_errors));
+        core_arbiter_set_status(
+                w->core, "%.48s responds in %s%s", w->reply.text,
+                duration_format(span_between(w->current.requested_at, instant_now()), took),
+                core_arbiter_vote_text(a->type, a->granted, a->state_lost, a->state_outdated));
+        post_reply_event(w);
 }
 
 /* Tells the state machine that the lease was renewed, although etcd refused to store the renewal. An etcd
  * that is out of space must not cost the surviving node its lease, so the preceding read of the key is
  * accepted as the renewal. */
-static void tell_unwritten(struct etcd_way *w)
+static void report_unwritten_renewal(struct etcd_arbiter *w)
 {
-        log_trouble(w, w->reply.text);
-        core_arbiter_said(w->core, "granted its vote, but does not accept writes: %.100s; see 'haven health'",
-                          w->reply.text);
-        tell_brain(w);
+        log_error_once(w, w->reply.text);
+        core_arbiter_set_status(w->core,
+                                "granted its vote, but does not accept writes: %.100s; see 'haven health'",
+                                w->reply.text);
+        post_reply_event(w);
 }
 
-static void judge(struct etcd_way *w)
+static void evaluate_request(struct etcd_arbiter *w)
 {
         size_t n;
 
-        enum register_verdict verdict = register_judge(&w->judge, instant_now(), w->now.asked, &w->now.q,
-                                                       &w->answer, w->request.bytes, &n);
-        if (verdict == REGISTER_ANSWER) {
-                tell(w);
+        enum cas_action verdict =
+                cas_arbiter_evaluate_request(&w->cas, instant_now(), w->current.requested_at, &w->current.q,
+                                             &w->answer, w->request.bytes, &n);
+        if (verdict == CAS_ACTION_REPLY) {
+                report_reply(w);
                 return;
         }
-        if (w->tries++ == TRIES_MAX)
+        if (w->tries++ == CAS_ATTEMPTS_MAX)
                 /* Give up without an answer. The state machine repeats the request within one heartbeat
                  * interval. */
                 return;
         w->request.n = (uint32_t)n;
-        w->request.revision = w->judge.revision;
-        send_request(w, verdict == REGISTER_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
+        w->request.revision = w->cas.revision;
+        send_request(w, verdict == CAS_ACTION_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
 }
 
 /* Records the result of a write, and schedules the next write test. `error` is "" after a success. */
-static void record_write(struct etcd_way *w, const char *error)
+static void record_write_result(struct etcd_arbiter *w, const char *error)
 {
         text_copy(w->write_error, sizeof(w->write_error), error);
         w->write_test_due = instant_add(instant_now(), error[0] ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
 }
 
 /* If a write test is due, sends a transaction that tests whether etcd accepts writes. The test is sent only
- * after a successful routine read (ETCD_LOOK), so that it never delays a request while this node needs the
+ * after a successful routine read (ETCD_PROBE), so that it never delays a request while this node needs the
  * arbiter's vote. */
-static void test_write_if_due(struct etcd_way *w)
+static void test_write_if_due(struct etcd_arbiter *w)
 {
-        if (w->request.op == ETCD_LOOK && w->fault == ARBITER_FAULT_NONE &&
+        if (w->request.op == ETCD_PROBE && w->fault == ARBITER_FAULT_NONE &&
             instant_reached(instant_now(), w->write_test_due))
                 send_request(w, ETCD_TEST_WRITE);
 }
 
-static void take_failure(struct etcd_way *w)
+static void handle_failure(struct etcd_arbiter *w)
 {
         bool wrote = w->request.op == ETCD_SWAP || w->request.op == ETCD_SWAP_QUIET;
 
         if (wrote)
-                record_write(w, w->reply.text);
-        if (wrote && register_unwritten(&w->judge, instant_now(), w->now.asked, &w->now.q, &w->answer))
-                tell_unwritten(w);
+                record_write_result(w, w->reply.text);
+        if (wrote && cas_arbiter_on_swap_failed(&w->cas, instant_now(), w->current.requested_at,
+                                                &w->current.q, &w->answer))
+                report_unwritten_renewal(w);
         else
-                say_trouble(w, wrote || w->reply.full ? ARBITER_FAULT_UNWRITABLE : ARBITER_FAULT_UNREACHABLE,
-                            w->reply.text);
+                report_unavailable(
+                        w, wrote || w->reply.full ? ARBITER_FAULT_UNWRITABLE : ARBITER_FAULT_UNREACHABLE,
+                        w->reply.text);
 }
 
-static void take_reply(struct etcd_way *w)
+static void handle_reply(struct etcd_arbiter *w)
 {
         const struct etcd_reply *r = &w->reply;
 
         w->busy = false;
         if (w->request.op == ETCD_TEST_WRITE) {
-                record_write(w, r->result == ETCD_FAILED ? r->text : "");
+                record_write_result(w, r->result == ETCD_FAILED ? r->text : "");
         } else if (r->result == ETCD_FAILED) {
-                take_failure(w);
+                handle_failure(w);
         } else if (r->result == ETCD_SWAPPED) {
-                record_write(w, "");
-                register_swapped(&w->judge, instant_now(), r->revision);
-                tell(w);
-        } else if (register_observed(&w->judge, instant_now(), r->revision, r->quiet, r->bytes, r->n)) {
-                judge(w);
+                record_write_result(w, "");
+                cas_arbiter_on_swapped(&w->cas, instant_now(), r->revision);
+                report_reply(w);
+        } else if (cas_arbiter_on_read(&w->cas, instant_now(), r->revision, r->quiet, r->bytes, r->n)) {
+                evaluate_request(w);
         } else {
-                say_trouble(
+                report_unavailable(
                         w, ARBITER_FAULT_INVALID,
                         "the cluster's etcd key was not written by haven; delete it or change the setting 'key-prefix'");
         }
@@ -277,15 +284,15 @@ static void take_reply(struct etcd_way *w)
 
 static void on_reply(void *user, int events)
 {
-        struct etcd_way *w = user;
+        struct etcd_arbiter *w = user;
         size_t n = supervised_receive(&w->helper, &w->reply, sizeof(w->reply), 0);
 
         if (n != sizeof(w->reply) || w->reply.id != w->request.id || w->reply.n > sizeof(w->reply.bytes))
                 return;
         w->reply.text[sizeof(w->reply.text) - 1] = '\0';
-        take_reply(w);
-        if (!w->busy && w->waits)
-                begin(w);
+        handle_reply(w);
+        if (!w->busy && w->has_next)
+                start_next_request(w);
         else if (!w->busy)
                 test_write_if_due(w);
 }
@@ -300,7 +307,7 @@ void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct a
                 [ARBITER_FAULT_UNWRITABLE] =
                         "check etcd's free space ('etcdctl alarm list'), its disk latency, and the write permission for the cluster's key",
         };
-        const struct etcd_way *w = core->etcd;
+        const struct etcd_arbiter *w = core->etcd;
 
         if (!responds && w->fault != ARBITER_FAULT_NONE) {
                 ret->fault = w->fault;
@@ -318,27 +325,27 @@ void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct a
 
 int core_arbiter_etcd_open(struct core *core)
 {
-        struct etcd_way *w = calloc(1, sizeof(*w));
+        struct etcd_arbiter *w = calloc(1, sizeof(*w));
 
         if (!w)
                 return -ENOMEM;
         core->etcd = w;
         w->core = core;
-        w->judge.quiet_after = QUIET_AFTER;
+        w->cas.quiet_after = RENEWAL_WRITES_MAX;
         snprintf(w->key, sizeof(w->key), "%s%s", core->config->arbiter.key_prefix, core->config->cluster);
         const struct supervised_setup helper = {
                 .loop = core->loop,
-                .backoff = {.first = RESTART_AFTER, .max = RESTART_AFTER, .from_start = true},
+                .backoff = {.first = HELPER_RESTART_DELAY, .max = HELPER_RESTART_DELAY, .from_start = true},
                 .on_socket = on_reply,
-                .on_exit = on_exit_of,
+                .on_exit = on_helper_exit,
                 .user = w};
         int error = supervised_init(&w->helper, &helper);
-        return error ? error : path_program("haven-etcd", w->program);
+        return error ? error : path_find_program("haven-etcd", w->program);
 }
 
 void core_arbiter_etcd_close(struct core *core)
 {
-        struct etcd_way *w = core->etcd;
+        struct etcd_arbiter *w = core->etcd;
 
         if (!w)
                 return;
@@ -347,27 +354,27 @@ void core_arbiter_etcd_close(struct core *core)
         w->busy = false;
 }
 
-/* The test is a single read (ETCD_LOOK), and writes nothing. haven-etcd nevertheless reports a failure if
+/* The test is a single read (ETCD_PROBE), and writes nothing. haven-etcd nevertheless reports a failure if
  * etcd is out of space, because etcd could then not store a vote. */
-bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT])
+bool core_arbiter_etcd_can_vote(struct core *core, char why[static ETCD_TEXT_SIZE])
 {
         core->loop = uv_default_loop(); /* Required to start the child; this loop is never run. */
         int error = core_arbiter_etcd_open(core);
-        struct etcd_way *w = core->etcd;
+        struct etcd_arbiter *w = core->etcd;
 
         if (!error)
-                error = start(w);
+                error = start_helper(w);
         if (error) {
-                text_copy(why, ETCD_TEXT, strerror(-error));
+                text_copy(why, ETCD_TEXT_SIZE, strerror(-error));
                 return false;
         }
-        w->request = (struct etcd_request){.op = ETCD_LOOK, .timeout_ms = TRY_S * 1000 / 2};
+        w->request = (struct etcd_request){.op = ETCD_PROBE, .timeout_ms = VOTE_TEST_TIMEOUT_S * 1000 / 2};
         struct pollfd readable = {.fd = w->helper.socket, .events = POLLIN};
         bool answered = supervised_send(&w->helper, &w->request, sizeof(w->request)) == 0 &&
-                        poll(&readable, 1, TRY_S * 1000) == 1 &&
+                        poll(&readable, 1, VOTE_TEST_TIMEOUT_S * 1000) == 1 &&
                         supervised_receive(&w->helper, &w->reply, sizeof(w->reply), 0) == sizeof(w->reply);
         supervised_stop(&w->helper, 0);
         w->reply.text[sizeof(w->reply.text) - 1] = '\0';
-        text_copy(why, ETCD_TEXT, answered ? w->reply.text : "etcd does not respond");
+        text_copy(why, ETCD_TEXT_SIZE, answered ? w->reply.text : "etcd does not respond");
         return answered && w->reply.result != ETCD_FAILED;
 }

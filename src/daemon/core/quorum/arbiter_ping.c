@@ -3,8 +3,8 @@
 #include "daemon/core/quorum/arbiter_diagnosis.h"
 
 #include "base/duration.h"
-#include "base/text.h"
 #include "base/problem/readiness.h"
+#include "base/text.h"
 
 #include <string.h>
 
@@ -13,7 +13,7 @@
  * slow target can be distinguished from an unreachable one. */
 #define PROBE_TIMEOUT span_s(2)
 
-_Static_assert(TARGETS_MAX < PING_ASKS_MAX, "the probes leave room for an arbitration");
+_Static_assert(TARGETS_MAX < PING_QUERIES_MAX, "the probes leave room for an arbitration");
 
 static const struct problem_type ping_target_unreachable = {
         .code = "ping-target-unreachable",
@@ -28,57 +28,59 @@ static const struct problem_type ping_target_unreachable = {
 static struct target {
         struct ip ip;
         span limit; /* longest acceptable round-trip time */
-        struct readiness check;
+        struct readiness_check check;
         /* Advice for the operator about the last failure. If NULL, the default advice in
          * ping_target_unreachable is shown. */
         const char *remedy;
 } targets[TARGETS_MAX];
 
-static void on_reply(void *user, const struct ping_answer *a)
+static void on_reply(void *user, const struct ping_result *a)
 {
         struct target *t = user;
-        char ip[IP_TEXT], rtt[SPAN_TEXT], limit[SPAN_TEXT];
+        char ip[IP_TEXT_SIZE], rtt[SPAN_TEXT_SIZE], limit[SPAN_TEXT_SIZE];
 
         ip_format(&t->ip, ip);
         t->remedy =
-                a->any ? "look for congestion on the route to the target, or replace it in 'arbiter ping' with a host that replies faster"
-                       : NULL;
-        if (!a->any)
-                readiness_failed(&t->check, instant_now(), &ping_target_unreachable,
-                                 "%s does not answer ICMP echo requests", ip);
+                a->replied
+                        ? "look for congestion on the route to the target, or replace it in 'arbiter ping' with a host that replies faster"
+                        : NULL;
+        if (!a->replied)
+                readiness_record_failure(&t->check, instant_now(), &ping_target_unreachable,
+                                         "%s does not answer ICMP echo requests", ip);
         else if (a->rtt.us > t->limit.us)
-                readiness_failed(
+                readiness_record_failure(
                         &t->check, instant_now(), &ping_target_unreachable,
                         "%s is too slow as a ping target: its reply took %s, but the arbiter waits only %s",
-                        ip, duration_readable(a->rtt, rtt), duration_readable(t->limit, limit));
+                        ip, duration_format(a->rtt, rtt), duration_format(t->limit, limit));
         else
-                readiness_passed(&t->check, instant_now());
+                readiness_record_success(&t->check, instant_now());
 }
 
 static void probe_if_due(struct core *core, const struct problem_sink *to, struct target *t,
                          const struct ip *ip)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         if (!t->check.running && !ip_equal(&t->ip, ip))
                 *t = (struct target){.ip = *ip,
-                                     .check = {.what = "the ping target", .interval = PROBE_INTERVAL}};
-        if (!readiness_due(&t->check, to))
+                                     .check = {.subject = "the ping target", .interval = PROBE_INTERVAL}};
+        if (!readiness_begin_if_due(&t->check, to))
                 return;
         t->limit = core_arbiter_ping_timeout(core);
-        int error = pinger_ask(core->pinger, &t->ip, 1, span_max(PROBE_TIMEOUT, t->limit), on_reply, t);
+        int error =
+                pinger_start_query(core->pinger, &t->ip, 1, span_max(PROBE_TIMEOUT, t->limit), on_reply, t);
         if (error) {
                 t->remedy =
                         "on that node, check that havend may open ICMP sockets and has not run out of file descriptors";
-                readiness_failed(&t->check, to->now, &ping_target_unreachable,
-                                 "cannot open an ICMP socket for %s: %s", ip_format(ip, text),
-                                 strerror(-error));
+                readiness_record_failure(&t->check, to->now, &ping_target_unreachable,
+                                         "cannot open an ICMP socket for %s: %s", ip_format(ip, text),
+                                         strerror(-error));
         }
 }
 
-static void report_target(const struct problem_sink *to, const struct target *t)
+static void report_target_problem(const struct problem_sink *to, const struct target *t)
 {
-        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
+        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT_SIZE];
         struct problem_sink about = *to;
 
         text_format(object, sizeof(object), "ping-target %s", ip_format(&t->ip, ip));
@@ -100,7 +102,7 @@ void core_arbiter_ping_diagnose(struct core *core, const struct problem_sink *to
         }
         if (failing < arbiter->target_count) {
                 for (size_t i = 0; i < arbiter->target_count; i++)
-                        report_target(to, &targets[i]);
+                        report_target_problem(to, &targets[i]);
                 return;
         }
         ret->fault = ARBITER_FAULT_UNREACHABLE;

@@ -8,23 +8,24 @@
 #include <stdio.h>
 #include <string.h>
 
-uint32_t core_gate_instance(const struct core *core)
+uint32_t core_lease_gate_id(const struct core *core)
 {
-        return text_id(core->options.run_dir);
+        return text_hash(core->options.run_dir);
 }
 
 /* Adds the addresses of the previous haven-core to the filter. Traffic for an address that is still held
  * passes until the lease expires. Traffic for an address that is being released is blocked. */
-static bool guard_held(struct core *core)
+static bool add_inherited_addresses(struct core *core)
 {
-        struct ledger *l = core->inherited.ledger;
+        struct shared_state *l = core->inherited.shared;
         int error = 0;
 
-        for (size_t i = 0; i < ledger_addresses(l) && !error; i++) {
-                struct ledger_address *a = ledger_address(l, i);
-                enum ledger_hold state = ledger_state(&a->state);
-                if (state != LEDGER_FREE)
-                        error = takeover_gate_guard(core->takeover, &a->ip, a->prefix, state == LEDGER_HELD);
+        for (size_t i = 0; i < shared_address_capacity(l) && !error; i++) {
+                struct shared_address *a = shared_address_at(l, i);
+                enum shared_entry_state state = shared_entry_get_state(&a->state);
+                if (state != SHARED_ENTRY_FREE)
+                        error = vip_gate_add_address(core->vip_manager, &a->ip, a->prefix,
+                                                     state == SHARED_ENTRY_HELD);
         }
         if (error)
                 snprintf(core->gate_text, sizeof(core->gate_text),
@@ -32,46 +33,46 @@ static bool guard_held(struct core *core)
         return !error;
 }
 
-static bool open_gate(struct core *core)
+static bool open_lease_gate(struct core *core)
 {
-        if (takeover_gate_open(core->takeover, core_gate_instance(core), core->gate_text) < 0)
+        if (vip_gate_load(core->vip_manager, core_lease_gate_id(core), core->gate_text) < 0)
                 return false;
-        takeover_lease(core->takeover, ledger_lease_end(core->inherited.ledger));
-        return guard_held(core);
+        vip_set_lease_expiry(core->vip_manager, shared_state_lease_end(core->inherited.shared));
+        return add_inherited_addresses(core);
 }
 
-void core_gate_open(struct core *core, const struct config *old)
+void core_lease_gate_configure(struct core *core, const struct config *old)
 {
-        enum gate_wish wish = core->config->gate;
+        enum lease_gate_policy wish = core->config->gate;
 
-        if (takeover_gate_exclude(core->takeover, core->config->gate_exclude) < 0)
+        if (vip_gate_exclude_interfaces(core->vip_manager, core->config->gate_exclude) < 0)
                 log_warning("cannot apply the setting 'gate-exclude': out of memory; reload again");
         if (old && old->gate == wish)
                 return;
-        takeover_gate_require(core->takeover, wish == GATE_WISH_REQUIRE);
+        vip_gate_set_required(core->vip_manager, wish == LEASE_GATE_POLICY_REQUIRE);
         core->gate_text[0] = '\0';
-        if (wish != GATE_WISH_OFF && open_gate(core)) {
-                takeover_gate_hang(core->takeover);
+        if (wish != LEASE_GATE_POLICY_OFF && open_lease_gate(core)) {
+                vip_gate_attach_all(core->vip_manager);
                 return;
         }
         /* Remove any filter that an earlier haven-core attached. Nothing would renew its lease, so it would
          * block the addresses permanently. */
-        takeover_gate_turn_off(core->takeover, core_gate_instance(core));
-        if (wish == GATE_WISH_REQUIRE)
+        vip_gate_disable(core->vip_manager, core_lease_gate_id(core));
+        if (wish == LEASE_GATE_POLICY_REQUIRE)
                 log_error(
                         "this node brings up no virtual IP, because the mandatory eBPF packet filter ('gate = require') is unavailable: %s; fix this and run 'haven restart', or set 'gate = try' to run without the filter",
                         core->gate_text);
-        else if (wish == GATE_WISH_TRY)
+        else if (wish == LEASE_GATE_POLICY_TRY)
                 log_warning(
                         "the packet filter that blocks virtual IPs if haven hangs is unavailable: %s. Without it, a hung node might still answer on its virtual IPs for up to 2 s after a failover",
                         core->gate_text);
 }
 
-void core_gate_view(const struct core *core, struct view *v)
+void core_lease_gate_view(const struct core *core, struct view *v)
 {
-        bool in_force = takeover_gate_text(core->takeover, v->gate_text);
+        bool in_force = vip_gate_get_status(core->vip_manager, v->gate_text);
 
-        if (core->config->gate == GATE_WISH_OFF) {
+        if (core->config->gate == LEASE_GATE_POLICY_OFF) {
                 text_copy(v->gate, sizeof(v->gate), "off");
         } else if (core->gate_text[0]) {
                 text_copy(v->gate, sizeof(v->gate), "impossible");

@@ -2,9 +2,9 @@
  * and runs haven-pill, which reads the pills for this node. */
 #include "daemon/core/core.h"
 
+#include "base/child/supervised.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "base/child/supervised.h"
 #include "quorum/pill/format.h"
 
 #include <fcntl.h>
@@ -15,22 +15,22 @@
 #include <unistd.h>
 
 /* File in the run directory with the ID of the boot during which a pill was received. */
-#define PILL_MARK  "pill.taken"
-#define PILL_LOCK  "pill.lock"
-#define PILL_RETRY span_s(2)
+#define PILL_MARKER_FILE   "pill.taken"
+#define PILL_LOCK_FILE     "pill.lock"
+#define PILL_RESTART_DELAY span_s(2)
 
 /* --- Sending pills --- */
 
-void core_pill_tell(struct core *core)
+void core_pill_configure_fencer(struct core *core)
 {
-        struct fencer_pill pill = {.self = core->self, .keys = core->pill_keys};
+        struct fencer_pill_params pill = {.self = core->self, .keys = core->pill_keys};
         char path[PATH_SIZE];
 
-        if (!core->fencer || path_program("haven-fence-disk", path) != 0)
+        if (!core->fencer || path_find_program("haven-fence-disk", path) != 0)
                 return;
         text_copy(pill.program, sizeof(pill.program), path);
-        if (path_join(core->options.run_dir, PILL_LOCK, pill.lock) == 0)
-                fencer_set_pill(core->fencer, &pill);
+        if (path_join(core->options.run_dir, PILL_LOCK_FILE, pill.lock) == 0)
+                fencer_set_pill_params(core->fencer, &pill);
         sodium_memzero(&pill, sizeof(pill));
 }
 
@@ -39,18 +39,18 @@ void core_pill_tell(struct core *core)
 /* Requests a reset of the machine if the file `mark` shows that a poison pill was received since the machine
  * booted. The machine is still running in that case only because the supervisor was killed before it could
  * reset it. The reset must still happen, because the other nodes rely on it. */
-static void reset_if_taken(struct core *core, const char *mark)
+static void reset_if_pill_received(struct core *core, const char *mark)
 {
-        uint8_t noted[PILL_BOOT], boot[PILL_BOOT];
+        uint8_t noted[PILL_BOOT_ID_SIZE], boot[PILL_BOOT_ID_SIZE];
         int fd = open(mark, O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return;
-        if (read(fd, noted, sizeof(noted)) == PILL_BOOT && pill_boot(boot) == 0 &&
-            memcmp(noted, boot, PILL_BOOT) == 0) {
+        if (read(fd, noted, sizeof(noted)) == PILL_BOOT_ID_SIZE && pill_read_boot_id(boot) == 0 &&
+            memcmp(noted, boot, PILL_BOOT_ID_SIZE) == 0) {
                 log_error(
                         "pill: this machine must be reset, because it has received a poison pill (another node's fencing request on the shared disk) since it booted");
-                atomic_store(&core->inherited.ledger->reset_wanted, LEDGER_RESET_PILL);
+                atomic_store(&core->inherited.shared->reset_wanted, RESET_REASON_PILL);
         }
         close(fd);
 }
@@ -60,10 +60,10 @@ static void send_keys(struct core *core)
         (void)supervised_send(&core->pill, &core->pill_keys, sizeof(core->pill_keys));
 }
 
-static void on_exit_of(void *user, int status)
+static void on_helper_exit(void *user, int status)
 {
         struct core *core = user;
-        char how[CHILD_STATUS_TEXT];
+        char how[CHILD_STATUS_TEXT_SIZE];
 
         log_warning(
                 "pill: haven-pill, which watches the shared disk for fencing requests, exited (%s); restarting it",
@@ -71,17 +71,17 @@ static void on_exit_of(void *user, int status)
         supervised_restart_later(&core->pill);
 }
 
-static int run(struct core *core)
+static int spawn_helper(struct core *core)
 {
         char program[PATH_SIZE], mark[PATH_SIZE], nodes[8], self[8];
         char *argv[] = {program, core->pill_device, (char *)core->config->cluster, nodes, self, mark, NULL};
         char *environment[] = {NULL};
         const struct child_setup setup = {
-                .argv = argv, .environment = environment, .stdin_fd = core->inherited.ledger_fd};
-        int error = path_program("haven-pill", program);
+                .argv = argv, .environment = environment, .stdin_fd = core->inherited.shared_fd};
+        int error = path_find_program("haven-pill", program);
 
         if (!error)
-                error = path_join(core->options.run_dir, PILL_MARK, mark);
+                error = path_join(core->options.run_dir, PILL_MARKER_FILE, mark);
         if (error)
                 return error;
         snprintf(nodes, sizeof(nodes), "%zu", core->config->node_count);
@@ -89,9 +89,9 @@ static int run(struct core *core)
         return supervised_start(&core->pill, &setup);
 }
 
-static void start(struct core *core)
+static void start_helper(struct core *core)
 {
-        int error = run(core);
+        int error = spawn_helper(core);
 
         if (error) {
                 log_error(
@@ -103,7 +103,7 @@ static void start(struct core *core)
         send_keys(core);
 }
 
-static void stop(struct core *core)
+static void stop_helper(struct core *core)
 {
         supervised_stop(&core->pill, 2000); /* haven-pill exits when its socket is closed. */
 }
@@ -111,35 +111,35 @@ static void stop(struct core *core)
 /* Reads haven-pill's report of a received pill, if there is one, logs an event and wakes the supervisor. This
  * only speeds up the reset: haven-pill requests the reset through shared memory, so it also happens if
  * haven-core hangs. */
-static void hear(struct core *core)
+static void receive_pill_report(struct core *core)
 {
         uint8_t from;
 
         if (supervised_receive(&core->pill, &from, sizeof(from), 0) != sizeof(from))
                 return;
-        core_tell(
+        core_log_event(
                 core, "fence", CODE_POISON_PILL, core->config->node[core->self].name, ALERT_DOWN,
                 "resetting this node: another node has written a poison pill (a fencing request) for this node to the shared disk");
-        if (core->inherited.ledger->watch_fd != -1)
-                eventfd_write(core->inherited.ledger->watch_fd, 1);
+        if (core->inherited.shared->wake_fd != -1)
+                eventfd_write(core->inherited.shared->wake_fd, 1);
 }
 
-void core_pill_turn(struct core *core)
+void core_pill_update(struct core *core)
 {
         const char *device = config_pill_device(core->config);
 
         if (!device)
                 device = "";
         if (core->pill.running && strcmp(core->pill_device, device) != 0)
-                stop(core);
+                stop_helper(core);
         if (core->pill.running) {
-                hear(core);
+                receive_pill_report(core);
                 return;
         }
-        if (!device[0] || !core_numbered(core) || !supervised_may_start(&core->pill))
+        if (!device[0] || !core_is_node_index_final(core) || !supervised_may_start(&core->pill))
                 return;
         text_copy(core->pill_device, sizeof(core->pill_device), device);
-        start(core);
+        start_helper(core);
 }
 
 /* --- Setup and shutdown --- */
@@ -147,29 +147,30 @@ void core_pill_turn(struct core *core)
 int core_pill_open(struct core *core, const struct keyring *keys)
 {
         char mark[PATH_SIZE];
-        int error = path_join(core->options.run_dir, PILL_MARK, mark);
+        int error = path_join(core->options.run_dir, PILL_MARKER_FILE, mark);
 
         if (error)
                 return error;
-        core_disk_keys(core, keys, &core->pill_keys);
-        reset_if_taken(core, mark);
-        const struct supervised_setup helper = {.loop = core->loop,
-                                                .backoff = {.first = PILL_RETRY, .max = PILL_RETRY},
-                                                .on_exit = on_exit_of,
-                                                .user = core};
+        core_derive_disk_keys(core, keys, &core->pill_keys);
+        reset_if_pill_received(core, mark);
+        const struct supervised_setup helper = {
+                .loop = core->loop,
+                .backoff = {.first = PILL_RESTART_DELAY, .max = PILL_RESTART_DELAY},
+                .on_exit = on_helper_exit,
+                .user = core};
         return supervised_init(&core->pill, &helper);
 }
 
-void core_pill_keys(struct core *core, const struct keyring *keys)
+void core_pill_set_keys(struct core *core, const struct keyring *keys)
 {
-        core_disk_keys(core, keys, &core->pill_keys);
-        core_pill_tell(core);
+        core_derive_disk_keys(core, keys, &core->pill_keys);
+        core_pill_configure_fencer(core);
         send_keys(core);
 }
 
 void core_pill_close(struct core *core)
 {
-        stop(core);
+        stop_helper(core);
         supervised_done(&core->pill);
         sodium_memzero(&core->pill_keys, sizeof(core->pill_keys));
 }

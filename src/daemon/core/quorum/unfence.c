@@ -12,7 +12,7 @@
 
 /* A node that has a quorum but no storage access for this long becomes ineligible for its groups with
  * exclusive data. */
-#define EXCLUDE_AFTER span_s(15)
+#define STORAGE_ACCESS_TIMEOUT span_s(15)
 
 struct core_unfence {
         struct unfencer *unfencer;
@@ -27,7 +27,7 @@ static bool has_exclusive_data(const struct config_group *g)
         return g->exclusive == EXCLUSIVE_DATA && !g->everywhere;
 }
 
-static bool needs_access(const struct core *core, const struct config_group *g)
+static bool needs_storage_access(const struct core *core, const struct config_group *g)
 {
         return has_exclusive_data(g) && memchr(g->node, core->self, g->node_count);
 }
@@ -41,8 +41,8 @@ static void on_event(void *user, bool has_access, const char *text)
 {
         struct core *core = user;
 
-        core_tell(core, "fence", CODE_FENCE_OUTCOME, core->config->node[core->self].name,
-                  has_access ? 0 : ALERT_FENCED, text);
+        core_log_event(core, "fence", CODE_FENCE_OUTCOME, core->config->node[core->self].name,
+                       has_access ? 0 : ALERT_FENCED, text);
 }
 
 int core_unfence_open(struct core *core)
@@ -52,8 +52,8 @@ int core_unfence_open(struct core *core)
         if (!u)
                 return -ENOMEM;
         u->waiting_since = INSTANT_NEVER;
-        u->unfencer =
-                unfencer_new(core->loop, fencer_known(core->fencer), core->options.run_dir, on_event, core);
+        u->unfencer = unfencer_new(core->loop, fencer_get_cache(core->fencer), core->options.run_dir,
+                                   on_event, core);
         return u->unfencer ? 0 : -ENOMEM;
 }
 
@@ -70,7 +70,7 @@ void core_unfence_close(struct core *core)
 /* Returns whether the group of entry `t` might use the fenced storage, which is true for groups with
  * `exclusive = data`. A group that is no longer configured is assumed to use it, because its settings are
  * unknown. A cluster lock never does. */
-static bool may_use_storage(const struct config *c, const struct cluster_tenure *t)
+static bool may_use_storage(const struct config *c, const struct cluster_ownership *t)
 {
         for (size_t i = 0; i < c->group_count; i++)
                 if (c->group[i].id == t->group)
@@ -81,15 +81,15 @@ static bool may_use_storage(const struct config *c, const struct cluster_tenure 
 /* Returns whether groups on this node are using the fenced storage, are still stopping, or are not using it.
  * When havend starts, every group counts as stopping until the resources of the previous run are known to be
  * gone. */
-static enum unfencer_use storage_use(const struct core *core)
+static enum unfencer_storage_use storage_use(const struct core *core)
 {
-        const struct cluster_promise *p = cluster_promise(core->brain);
-        enum unfencer_use use = UNFENCER_UNUSED;
+        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
+        enum unfencer_storage_use use = UNFENCER_UNUSED;
 
-        for (const struct cluster_tenure *t = p->tenure; t < p->tenure + p->tenure_count; t++) {
-                if (t->hold < HOLD_STARTING || !may_use_storage(core->config, t))
+        for (const struct cluster_ownership *t = p->ownership; t < p->ownership + p->ownership_count; t++) {
+                if (t->state < OWNERSHIP_STARTING || !may_use_storage(core->config, t))
                         continue;
-                if (t->hold == HOLD_STARTING || t->hold == HOLD_STARTED)
+                if (t->state == OWNERSHIP_STARTING || t->state == OWNERSHIP_STARTED)
                         return UNFENCER_IN_USE;
                 use = UNFENCER_STOPPING;
         }
@@ -98,15 +98,15 @@ static enum unfencer_use storage_use(const struct core *core)
 
 static bool is_online_peer(const struct core *core, uint8_t node)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         return node != NODE_NONE && node != core->self &&
-               cluster_node(core->brain, node, instant_now(), text, sizeof(text)) != NODE_OFFLINE;
+               cluster_node_state(core->cluster, node, instant_now(), text, sizeof(text)) != NODE_OFFLINE;
 }
 
-static bool has_other_config(const struct core *core, uint8_t node)
+static bool has_different_config(const struct core *core, uint8_t node)
 {
-        return is_online_peer(core, node) && cluster_config_differs(core->brain, node);
+        return is_online_peer(core, node) && cluster_config_differs(core->cluster, node);
 }
 
 /* Returns whether unfencing this node could lock out a node that runs a group with `exclusive = data`. The
@@ -116,20 +116,21 @@ static bool may_lock_out_owner(const struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
-                const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+                const struct assignment *a =
+                        document_find_group_const(cluster_document(core->cluster), g->id);
                 if (a && has_exclusive_data(g) &&
-                    (has_other_config(core, a->from) ||
-                     (a->from == NODE_NONE && has_other_config(core, a->owner))))
+                    (has_different_config(core, a->from) ||
+                     (a->from == NODE_NONE && has_different_config(core, a->owner))))
                         return true;
         }
         return false;
 }
 
-static const char *find_obstacle(const struct core *core, enum unfencer_use use)
+static const char *find_unfence_obstacle(const struct core *core, enum unfencer_storage_use use)
 {
         if (use != UNFENCER_UNUSED)
                 return "a group with exclusive = data might be running on it";
-        if (!cluster_has_lease(core->brain, instant_now()))
+        if (!cluster_has_lease(core->cluster, instant_now()))
                 return "it has no quorum";
         if (may_lock_out_owner(core))
                 return "its configuration differs from that of a node that runs a group with exclusive = data";
@@ -138,7 +139,7 @@ static const char *find_obstacle(const struct core *core, enum unfencer_use use)
 
 /* --- Reports to the cluster state machine --- */
 
-static void report_access(struct core *core)
+static void report_storage_access(struct core *core)
 {
         struct core_unfence *u = core->unfence;
         bool access = uses_unfencing(core) && unfencer_has_access(u->unfencer) &&
@@ -147,7 +148,7 @@ static void report_access(struct core *core)
         if (access == u->has_access)
                 return;
         u->has_access = access;
-        core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_STORAGE, .yes = access});
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_STORAGE, .yes = access});
 }
 
 static void report_eligibility(struct core *core)
@@ -157,38 +158,38 @@ static void report_eligibility(struct core *core)
                                    : "the node has access to the storage";
 
         for (size_t i = 0; i < core->config->group_count; i++)
-                if (needs_access(core, &core->config->group[i]))
-                        core_health_tell(core, (int)i, text);
+                if (needs_storage_access(core, &core->config->group[i]))
+                        core_report_eligibility(core, (int)i, text);
 }
 
-void core_unfence_turn(struct core *core)
+void core_unfence_update(struct core *core)
 {
         struct core_unfence *u = core->unfence;
-        struct unfencer_view view = {
-                .config = core->config, .self = core->self, .boot = core->inherited.ledger->boot};
+        struct unfencer_input view = {
+                .config = core->config, .self = core->self, .boot = core->inherited.shared->boot};
         instant now = instant_now();
 
         if (uses_unfencing(core)) {
                 view.use = storage_use(core);
-                view.obstacle = find_obstacle(core, view.use);
+                view.obstacle = find_unfence_obstacle(core, view.use);
         }
         unfencer_run(u->unfencer, &view);
-        bool waits = !unfencer_has_access(u->unfencer) && cluster_has_lease(core->brain, now);
+        bool waits = !unfencer_has_access(u->unfencer) && cluster_has_lease(core->cluster, now);
         u->waiting_since = waits ? instant_min(u->waiting_since, now) : INSTANT_NEVER;
         bool excluded = unfencer_has_failed(u->unfencer) ||
-                        (waits && span_between(u->waiting_since, now).us >= EXCLUDE_AFTER.us);
+                        (waits && span_between(u->waiting_since, now).us >= STORAGE_ACCESS_TIMEOUT.us);
         if (excluded != u->excluded) {
                 u->excluded = excluded;
                 report_eligibility(core);
         }
-        report_access(core);
+        report_storage_access(core);
 }
 
 /* If this node lacks access to the storage, that is reported again after a reload, because the state machine
  * assumes that the node is eligible for any group that the reload has added. */
 void core_unfence_reload(struct core *core)
 {
-        core_unfence_turn(core);
+        core_unfence_update(core);
         if (core->unfence->excluded)
                 report_eligibility(core);
 }
@@ -199,17 +200,18 @@ void core_unfence_reload(struct core *core)
 void core_unfence_verify(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
 
-        if (!a || !needs_access(core, g) || !is_online_peer(core, a->from))
+        if (!a || !needs_storage_access(core, g) || !is_online_peer(core, a->from))
                 return;
         unfencer_verify(core->unfence->unfencer);
-        report_access(core);
+        report_storage_access(core);
 }
 
-bool core_unfence_excludes(const struct core *core, int group)
+bool core_unfence_excludes_group(const struct core *core, int group)
 {
-        return core->unfence && core->unfence->excluded && needs_access(core, &core->config->group[group]);
+        return core->unfence && core->unfence->excluded &&
+               needs_storage_access(core, &core->config->group[group]);
 }
 
 /* Fencing is restricted only while the arbiter is weak. A node whose storage access is cut keeps running, and
@@ -217,9 +219,9 @@ bool core_unfence_excludes(const struct core *core, int group)
  * but the situation still arises temporarily, while two voting nodes wait for a third one to join. */
 const char *core_unfence_forbids_fencing(const struct core *core, int node)
 {
-        if (cluster_arbiter(core->brain) != CLUSTER_ARBITER_WEAK)
+        if (cluster_get_arbiter_type(core->cluster) != CLUSTER_ARBITER_WEAK)
                 return NULL;
-        if (unfence_leaves_running(core->config, node))
+        if (config_fences_storage_only(core->config, node))
                 return "storage fencing is not safe while an even number of nodes vote without arbiter witness, disk or etcd";
         if (!unfencer_has_access(core->unfence->unfencer))
                 return "this node has no access to the storage itself, so it fences no other node";
@@ -235,30 +237,34 @@ void core_unfence_problems(struct core *core, const struct problem_sink *to)
 
 /* Returns whether the device `f` of the new configuration requires an existing node to be unfenced again.
  * That is the case if the old configuration has no device with the same unfencing settings for that node. */
-static bool is_new(const struct config *old, const struct config *fresh, const struct config_fence *f)
+static bool requires_new_unfencing(const struct config *old, const struct config *fresh,
+                                   const struct config_fence *f)
 {
         for (size_t i = 0; f->unfence && i < f->node_count; i++) {
                 int node = config_find_node(old, fresh->node[f->node[i]].name);
                 bool same = node < 0;
                 for (const struct config_fence *o = old->fence; !same && o < old->fence + old->fence_count;
                      o++)
-                        same = unfence_applies(o, node) &&
-                               unfence_digest(old, o, node) == unfence_digest(fresh, f, f->node[i]);
+                        same = config_unfence_is_required(o, node) &&
+                               config_unfence_digest(old, o, node) ==
+                                       config_unfence_digest(fresh, f, f->node[i]);
                 if (!same)
                         return true;
         }
         return false;
 }
 
-bool core_unfence_may_change(const struct core *core, const struct config *fresh, FILE *to)
+bool core_unfence_allows_reload(const struct core *core, const struct config *fresh, FILE *to)
 {
         const struct config *old = core->config;
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         for (const struct config_fence *f = fresh->fence; f < fresh->fence + fresh->fence_count; f++)
-                for (uint8_t g = 0; g < (uint8_t)old->group_count && is_new(old, fresh, f); g++) {
+                for (uint8_t g = 0; g < (uint8_t)old->group_count && requires_new_unfencing(old, fresh, f);
+                     g++) {
                         if (!has_exclusive_data(&old->group[g]) ||
-                            cluster_group(core->brain, g, instant_now(), text, sizeof(text)) == GROUP_STOPPED)
+                            cluster_group_state(core->cluster, g, instant_now(), text, sizeof(text)) ==
+                                    GROUP_STOPPED)
                                 continue;
                         fprintf(to,
                                 "fence %s: the change requires unfencing, which is not safe while group %s is running; run 'haven stop %s', reload on all nodes, and start the group again\n",

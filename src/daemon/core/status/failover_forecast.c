@@ -19,8 +19,8 @@ static const struct problem_type no_failover = {
         .remedy = "make another node able to run the group; see 'haven explain GROUP'",
 };
 
-struct forecast {
-        struct view_survival survival;
+struct failover_forecast {
+        struct view_failover_forecast survival;
         uint8_t active; /* the active node; NODE_NONE unless the group runs on a single node */
         /* The reason is already listed as another problem, so no-failover is not raised in addition. */
         bool has_problem;
@@ -28,9 +28,9 @@ struct forecast {
         const char *remedy;
 };
 
-static void conclude(struct forecast *f, int answer, bool has_problem, const char *format, ...)
+static void set_forecast(struct failover_forecast *f, int answer, bool has_problem, const char *format, ...)
         __attribute__((format(printf, 4, 5)));
-static void conclude(struct forecast *f, int answer, bool has_problem, const char *format, ...)
+static void set_forecast(struct failover_forecast *f, int answer, bool has_problem, const char *format, ...)
 {
         va_list args;
 
@@ -41,7 +41,7 @@ static void conclude(struct forecast *f, int answer, bool has_problem, const cha
         va_start(args, format);
         vsnprintf(f->survival.text, sizeof(f->survival.text), format, args);
         va_end(args);
-        text_cut(f->survival.text);
+        text_trim_partial_utf8(f->survival.text);
 }
 
 static bool has_prefix(const char *text, const char *prefix)
@@ -51,7 +51,8 @@ static bool has_prefix(const char *text, const char *prefix)
 
 /* Returns whether the problem is about `node`, and applies to at least one of the groups in the bit mask
  * `groups`. A problem that names no group applies to all groups. */
-static bool concerns(const struct core *core, const struct problem *p, const char *node, uint64_t groups)
+static bool problem_applies_to(const struct core *core, const struct problem *p, const char *node,
+                               uint64_t groups)
 {
         if (strcmp(p->node, node) != 0)
                 return false;
@@ -61,17 +62,17 @@ static bool concerns(const struct core *core, const struct problem *p, const cha
 
 static bool needs_arbiter(const struct core *core, instant now)
 {
-        struct survival s = cluster_survival(core->brain, now);
-        bool votes =
-                s.arbiter_strong ? s.arbiter_present : cluster_arbiter(core->brain) == CLUSTER_ARBITER_WEAK;
+        struct quorum_status s = cluster_quorum_status(core->cluster, now);
+        bool votes = s.arbiter_strong ? s.arbiter_present
+                                      : cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_WEAK;
 
         return votes && s.votes - 2 < s.needed;
 }
 
 static bool needs_fencing(const struct core *core, int group, uint8_t active, instant now)
 {
-        return (core->config->arbiter.kind == ARBITER_FENCE && needs_arbiter(core, now)) ||
-               core_stays_blocked(core, &core->settings->group[group], active, false);
+        return (core->config->arbiter.type == ARBITER_FENCE && needs_arbiter(core, now)) ||
+               core_group_would_block(core, &core->settings->group[group], active, false);
 }
 
 /* Returns whether the problem would prevent the group's failover from the active node to the target. */
@@ -80,18 +81,18 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
 {
         const char *target = core->config->node[to->to].name;
 
-        if (p->disqualifies && concerns(core, p, target, to->unit))
+        if (p->disqualifies && problem_applies_to(core, p, target, to->unit))
                 return true;
         if (p->severity == SEVERITY_WARNING)
                 return false;
         /* This problem prevents a failover. It does not disqualify the node, because a switchover may still
          * work. */
         if (strcmp(p->code, "mirror-replica-ineligible") == 0)
-                return concerns(core, p, target, to->unit);
+                return problem_applies_to(core, p, target, to->unit);
         /* An address conflict prevents a failover to any node, so the problem names no node. A switchover
          * still works. */
         if (strcmp(p->code, "address-conflict") == 0)
-                return concerns(core, p, "", to->unit);
+                return problem_applies_to(core, p, "", to->unit);
         if (has_prefix(p->object, "arbiter "))
                 return (!p->node[0] || strcmp(p->node, target) == 0) && needs_arbiter(core, now);
         if ((!has_prefix(p->object, "fence ") && strcmp(p->code, "fence-limit-reached") != 0) ||
@@ -100,35 +101,35 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
         return needs_fencing(core, group, active, now);
 }
 
-static bool lacks_result(const struct problem *p)
+static bool is_result_missing(const struct problem *p)
 {
         return strcmp(p->code, "readiness-unknown") == 0 || strcmp(p->code, "report-missing") == 0;
 }
 
 static void apply_problems(const struct core *core, int group, const struct placement *to, instant now,
-                           struct forecast *f)
+                           struct failover_forecast *f)
 {
-        const struct problem_list *list = core_problems(core);
+        const struct problem_list *list = core_problems_get_list(core);
         const char *target = core->config->node[to->to].name;
 
         for (const struct problem *p = list->item; p < list->item + list->count; p++) {
                 bool prevents = prevents_failover(core, p, group, f->active, to, now);
-                if (!prevents && !(lacks_result(p) && concerns(core, p, target, to->unit)))
+                if (!prevents && !(is_result_missing(p) && problem_applies_to(core, p, target, to->unit)))
                         continue;
                 bool certain = prevents && p->confirmed;
-                conclude(f, certain ? SURVIVES_NO : SURVIVES_UNKNOWN, true, "%s %s take over: %s", target,
-                         certain ? "could not" : "might be unable to", p->cause);
+                set_forecast(f, certain ? SURVIVES_NO : SURVIVES_UNKNOWN, true, "%s %s take over: %s", target,
+                             certain ? "could not" : "might be unable to", p->cause);
                 if (certain)
                         return;
         }
 }
 
 /* Explains what keeps each of the other nodes from running the group. */
-static void explain_no_target(const struct core *core, int group, struct forecast *f)
+static void explain_no_target(const struct core *core, int group, struct failover_forecast *f)
 {
         const struct cluster_group *g = &core->settings->group[group];
-        uint64_t current = cluster_copies(core->brain, (uint8_t)group).current;
-        char text[PROBLEM_TEXT_SIZE] = "", why[NOTE_TEXT];
+        uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set;
+        char text[PROBLEM_TEXT_SIZE] = "", why[CLUSTER_TEXT_SIZE];
         bool has_problem = true;
         size_t n = 0;
 
@@ -136,7 +137,8 @@ static void explain_no_target(const struct core *core, int group, struct forecas
                 uint8_t node = g->node[i];
                 if (node == f->active)
                         continue;
-                enum code code = cluster_eligibility(core->brain, (uint8_t)group, node, why, sizeof(why));
+                enum reason_code code =
+                        cluster_eligibility(core->cluster, (uint8_t)group, node, why, sizeof(why));
                 has_problem &= code == CODE_NODE_OFFLINE || code == CODE_MARKED_FAILED ||
                                code == CODE_REPLICA_NEVER_PROMOTED ||
                                (code == CODE_REPLICA_OUT_OF_SYNC && !(current & 1ULL << node));
@@ -146,11 +148,11 @@ static void explain_no_target(const struct core *core, int group, struct forecas
                                 ? "not enough capacity, or a group that must be kept apart from this group runs there"
                                 : why);
         }
-        conclude(f, SURVIVES_NO, has_problem, "no other node could run the group (%s)", text);
+        set_forecast(f, SURVIVES_NO, has_problem, "no other node could run the group (%s)", text);
 }
 
 /* Returns whether a third node could become the synchronous replica of the new primary. */
-static bool has_next_replica(const struct core *core, int group, uint8_t active, uint8_t target, instant now)
+static bool has_spare_replica(const struct core *core, int group, uint8_t active, uint8_t target, instant now)
 {
         const struct cluster_group *g = &core->settings->group[group];
         struct state_reason reason;
@@ -158,8 +160,8 @@ static bool has_next_replica(const struct core *core, int group, uint8_t active,
         for (uint8_t i = 0; i < g->node_count; i++) {
                 uint8_t node = g->node[i];
                 if (node != active && node != target && !(g->asynchronous & 1ULL << node) &&
-                    cluster_node_status(core->brain, node, now, &reason) != NODE_OFFLINE &&
-                    cluster_copy_on(core->brain, (uint8_t)group, node).state > COPY_NONE)
+                    cluster_node_status(core->cluster, node, now, &reason) != NODE_OFFLINE &&
+                    cluster_replica_report(core->cluster, (uint8_t)group, node).state > REPLICA_DATA_NONE)
                         return true;
         }
         return false;
@@ -168,30 +170,31 @@ static bool has_next_replica(const struct core *core, int group, uint8_t active,
 /* Predicts whether the group would fail over if its active node failed, and stores the result in `f`. `to`
  * says where the group would be placed without that node. */
 static void forecast_group(const struct core *core, int group, const struct placement *to, instant now,
-                           struct forecast *f)
+                           struct failover_forecast *f)
 {
         const struct cluster_group *g = &core->settings->group[group];
         const char *active = core->config->node[f->active].name;
 
         if (g->node_count < 2) {
-                conclude(f, SURVIVES_NO, false, "the group is configured for one node only");
-        } else if (cluster_document(core->brain)->maintenance) {
-                conclude(f, SURVIVES_NO, true, "maintenance mode is on");
-        } else if (to->why == PLACEMENT_SUSPENDED) {
-                conclude(f, SURVIVES_NO, true,
-                         cluster_document(core->brain)->member[f->active].detached ? "its node is detached"
-                                                                                   : "it is in maintenance");
+                set_forecast(f, SURVIVES_NO, false, "the group is configured for one node only");
+        } else if (cluster_document(core->cluster)->maintenance) {
+                set_forecast(f, SURVIVES_NO, true, "maintenance mode is on");
+        } else if (to->reason == PLACEMENT_SUSPENDED) {
+                set_forecast(f, SURVIVES_NO, true,
+                             cluster_document(core->cluster)->member[f->active].detached
+                                     ? "its node is detached"
+                                     : "it is in maintenance");
         } else if (!core_has_quorum_without(core, f->active, now)) {
-                conclude(f, SURVIVES_NO, true, "the quorum would be lost");
+                set_forecast(f, SURVIVES_NO, true, "the quorum would be lost");
         } else if (to->to == NODE_NONE) {
                 explain_no_target(core, group, f);
-        } else if (core_stays_blocked(core, g, f->active, true)) {
-                conclude(f, SURVIVES_NO, false,
-                         "no fence device or watchdog could confirm that %s has stopped using the data",
-                         active);
+        } else if (core_group_would_block(core, g, f->active, true)) {
+                set_forecast(f, SURVIVES_NO, false,
+                             "no fence device or watchdog could confirm that %s has stopped using the data",
+                             active);
                 f->remedy = "configure a fence device or a watchdog for every node of the group";
-        } else if (g->strict && !has_next_replica(core, group, f->active, to->to, now)) {
-                conclude(
+        } else if (g->strict && !has_spare_replica(core, group, f->active, to->to, now)) {
+                set_forecast(
                         f, SURVIVES_NO, true,
                         "%s would take over, but could not complete commits without a synchronous replica, which the setting 'synchronous-strict' requires",
                         core->config->node[to->to].name);
@@ -202,29 +205,31 @@ static void forecast_group(const struct core *core, int group, const struct plac
         }
 }
 
-static void forecast_everywhere(const struct core *core, int group, instant now, struct forecast *f)
+static void forecast_everywhere_group(const struct core *core, int group, instant now,
+                                      struct failover_forecast *f)
 {
         const struct cluster_group *g = &core->settings->group[group];
         int running = 0;
         bool spare = false;
-        char why[NOTE_TEXT];
+        char why[CLUSTER_TEXT_SIZE];
 
         for (uint8_t i = 0; i < g->node_count; i++) {
-                running += cluster_group_on(core->brain, (uint8_t)group, g->node[i], now) == GROUP_STARTED;
-                spare |= cluster_is_spare(core->brain, (uint8_t)group, g->node[i]) &&
-                         cluster_eligibility(core->brain, (uint8_t)group, g->node[i], why, sizeof(why)) ==
+                running += cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], now) ==
+                           GROUP_STARTED;
+                spare |= cluster_is_spare(core->cluster, (uint8_t)group, g->node[i]) &&
+                         cluster_eligibility(core->cluster, (uint8_t)group, g->node[i], why, sizeof(why)) ==
                                  CODE_ELIGIBLE &&
                          core_has_quorum_without(core, g->node[i], now);
         }
         if (running > 1 || (running == 1 && spare))
                 f->survival.answer = SURVIVES_YES;
         else if (running == 1)
-                conclude(f, SURVIVES_NO, true, "the group currently runs on one node only");
+                set_forecast(f, SURVIVES_NO, true, "the group currently runs on one node only");
 }
 
 /* Corrects the forecasts for dependencies (setting `after`). If a group depends on another group that runs on
  * the same node and cannot fail over, the dependent group cannot fail over either. */
-static void apply_dependencies(const struct core *core, struct forecast f[static GROUPS_MAX])
+static void apply_dependencies(const struct core *core, struct failover_forecast f[static GROUPS_MAX])
 {
         for (bool changed = true; changed;) {
                 changed = false;
@@ -234,9 +239,9 @@ static void apply_dependencies(const struct core *core, struct forecast f[static
                                 if (f[g].active == NODE_NONE || f[g].survival.answer == SURVIVES_NO ||
                                     f[first].active != f[g].active || f[first].survival.answer != SURVIVES_NO)
                                         continue;
-                                conclude(&f[g], SURVIVES_NO, core->config->group[first].node_count > 1,
-                                         "the group depends on %s, which would stop",
-                                         core->config->group[first].name);
+                                set_forecast(&f[g], SURVIVES_NO, core->config->group[first].node_count > 1,
+                                             "the group depends on %s, which would stop",
+                                             core->config->group[first].name);
                                 f[g].remedy =
                                         "add another node to the setting 'nodes' of the group that this group depends on";
                                 changed = true;
@@ -247,31 +252,34 @@ static void apply_dependencies(const struct core *core, struct forecast f[static
 static uint8_t active_node(const struct core *core, int group, instant now)
 {
         const struct cluster_group *g = &core->settings->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
         struct state_reason reason;
 
-        if (g->everywhere || !a || a->admin != GROUP_ENABLED || !cluster_has_lease(core->brain, now) ||
-            cluster_group_status(core->brain, (uint8_t)group, now, &reason) != GROUP_STARTED)
+        if (g->everywhere || !a || a->admin != GROUP_ENABLED || !cluster_has_lease(core->cluster, now) ||
+            cluster_group_status(core->cluster, (uint8_t)group, now, &reason) != GROUP_STARTED)
                 return NODE_NONE;
         return a->owner;
 }
 
-static void forecast_all(const struct core *core, instant now, struct forecast f[static GROUPS_MAX])
+static void forecast_all_groups(const struct core *core, instant now,
+                                struct failover_forecast f[static GROUPS_MAX])
 {
         int count = (int)core->config->group_count;
         struct placement to[CLUSTER_GROUPS_MAX];
         uint64_t nodes = 0;
 
         for (int g = 0; g < count; g++) {
-                f[g] = (struct forecast){.active = active_node(core, g, now)};
+                f[g] = (struct failover_forecast){.active = active_node(core, g, now)};
                 if (f[g].active != NODE_NONE)
                         nodes |= 1ULL << f[g].active;
                 else if (core->settings->group[g].everywhere)
-                        forecast_everywhere(core, g, now, &f[g]);
+                        forecast_everywhere_group(core, g, now, &f[g]);
         }
         for (; nodes; nodes &= nodes - 1) {
                 int node = __builtin_ctzll(nodes);
-                what_if(core->brain, &(struct what_if){.lost = 1ULL << node, .group = CLUSTER_GROUPS_MAX}, to,
+                what_if_simulate(
+                        core->cluster,
+                        &(struct what_if_scenario){.lost = 1ULL << node, .group = CLUSTER_GROUPS_MAX}, to,
                         NULL);
                 for (int g = 0; g < count; g++)
                         if (f[g].active == node)
@@ -282,7 +290,7 @@ static void forecast_all(const struct core *core, instant now, struct forecast f
 
 /* Returns whether the group should be able to fail over but cannot. A group with a single node is not
  * expected to fail over. */
-static bool lacks_failover(const struct core *core, int group, const struct forecast *f)
+static bool lacks_failover(const struct core *core, int group, const struct failover_forecast *f)
 {
         return f->survival.answer == SURVIVES_NO && f->active != NODE_NONE &&
                core->config->group[group].node_count > 1;
@@ -290,13 +298,13 @@ static bool lacks_failover(const struct core *core, int group, const struct fore
 
 void core_survival_problems(const struct core *core, const struct problem_sink *to)
 {
-        struct forecast f[GROUPS_MAX];
+        struct failover_forecast f[GROUPS_MAX];
         char object[PROBLEM_OBJECT_SIZE];
         struct problem_sink about = *to;
 
         about.node = "";
         about.object = object;
-        forecast_all(core, to->now, f);
+        forecast_all_groups(core, to->now, f);
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 if (!lacks_failover(core, g, &f[g]) || f[g].has_problem)
                         continue;
@@ -316,10 +324,11 @@ void core_survival_problems(const struct core *core, const struct problem_sink *
 
 /* Appends an item to the list of unverified preconditions. If the item does not fit, the list ends with ";
  * and more" instead. */
-static void add_unverified(struct view_survival *s, const char *what, const char *type, const char *name)
+static void add_unverified_condition(struct view_failover_forecast *s, const char *what, const char *type,
+                                     const char *name)
 {
         static const char more[] = "; and more";
-        char item[VIEW_UNVERIFIED];
+        char item[VIEW_UNVERIFIED_TEXT_SIZE];
         size_t n = strlen(s->unverified);
 
         if (n >= strlen(more) && strcmp(s->unverified + n - strlen(more), more) == 0)
@@ -331,8 +340,8 @@ static void add_unverified(struct view_survival *s, const char *what, const char
 
 /* Lists the preconditions of the group's failover that no readiness check can test. The list follows from the
  * configuration. */
-static void list_unverified(const struct core *core, int group, uint8_t active, instant now,
-                            struct view_survival *s)
+static void list_unverified_conditions(const struct core *core, int group, uint8_t active, instant now,
+                                       struct view_failover_forecast *s)
 {
         const struct config *c = core->config;
         const struct config_group *g = &c->group[group];
@@ -341,30 +350,30 @@ static void list_unverified(const struct core *core, int group, uint8_t active, 
                 const struct config_fence *f = &c->fence[i];
                 if (!f->confirm && !config_fence_is_pill(f) && memchr(f->node, active, f->node_count) &&
                     needs_fencing(core, group, active, now))
-                        add_unverified(s, "the device", "fence", f->name);
+                        add_unverified_condition(s, "the device", "fence", f->name);
         }
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
                 const char *what = NULL;
                 if (r->kind == RESOURCE_FILESYSTEM)
-                        what = storage_unverified(c, g, r);
+                        what = storage_health_untestable_parts(c, g, r);
                 else if (r->kind == RESOURCE_SCRIPT || r->kind == RESOURCE_OCF)
                         what = "any devices and files";
-                else if (!provider_tests_permission(config_as_address(r)->provider.kind))
+                else if (!config_provider_can_test_access(config_as_address(r)->provider.type))
                         what = "the provider's write permission";
                 if (what)
-                        add_unverified(s, what, resource_kind_name(r->kind), r->name);
+                        add_unverified_condition(s, what, config_resource_type_name(r->kind), r->name);
         }
 }
 
 void core_survival_view(const struct core *core, instant now, struct view *v)
 {
-        struct forecast f[GROUPS_MAX];
+        struct failover_forecast f[GROUPS_MAX];
 
-        forecast_all(core, now, f);
+        forecast_all_groups(core, now, f);
         for (int g = 0; g < (int)core->config->group_count; g++) {
-                v->group[g].survival = f[g].survival;
+                v->group[g].forecast = f[g].survival;
                 if (f[g].survival.node[0])
-                        list_unverified(core, g, f[g].active, now, &v->group[g].survival);
+                        list_unverified_conditions(core, g, f[g].active, now, &v->group[g].forecast);
                 if (!lacks_failover(core, g, &f[g]) || v->votes <= v->votes_needed)
                         continue;
                 if (!v->stops[0])

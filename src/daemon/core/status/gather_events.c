@@ -10,9 +10,9 @@
  * state rejects such a post, so its node is listed as not answering. The two types for events continue as
  * follows:
  *
- *   POST_ASK      request number u32, events wanted u16, pieces received without a gap u16,
+ *   PIGGYBACK_EVENTS_REQUEST      request number u32, events wanted u16, pieces received without a gap u16,
  *                 total pieces u16 (0: not known yet)
- *   POST_ANSWER   request number u32, index of this piece u16, total pieces u16, a part of the text
+ *   PIGGYBACK_EVENTS_REPLY   request number u32, index of this piece u16, total pieces u16, a part of the text
  *
  * The text has one event per line in JSON, oldest first, and is split into pieces that fit into a heartbeat.
  * The requester repeats its request until it has all pieces. For each request, the other node sends the
@@ -33,91 +33,91 @@
 
 /* Maximum number of bytes of event text in one heartbeat. With its header and the heartbeat, a piece of this
  * size fits into one Ethernet frame. */
-#define PIECE_MAX  1100
-#define PIECES_MAX 256
-#define EVENTS_MAX 200 /* per node */
-#define LOOK_MS    50
+#define EVENT_CHUNK_SIZE_MAX 1100
+#define CHUNKS_MAX           256
+#define EVENTS_MAX           200 /* per node */
+#define POLL_INTERVAL_MS     50
 /* How long to wait for the next piece of a node's answer before giving up on that node. If 20 heartbeat
  * intervals are longer, that time is used instead. */
-#define PATIENCE span_s(2)
+#define CHUNK_TIMEOUT span_s(2)
 
 enum {
-        POST_BOARD,
-        POST_ASK,
-        POST_ANSWER,
-        POST_PROBLEMS,
-        POST_DATABASE_CALL,
-        POST_DATABASE_ANSWER,
-        POST_ADMIN, /* has no content; asks the receiver to open its port for haven-admin */
-        POST_TYPES
+        PIGGYBACK_ALERT_STATE,
+        PIGGYBACK_EVENTS_REQUEST,
+        PIGGYBACK_EVENTS_REPLY,
+        PIGGYBACK_PROBLEMS,
+        PIGGYBACK_DATABASE_REQUEST,
+        PIGGYBACK_DATABASE_REPLY,
+        PIGGYBACK_ADMIN, /* has no content; asks the receiver to open its port for haven-admin */
+        PIGGYBACK_TYPE_COUNT
 };
 
 /* The answer that has been received from one node. */
-struct heard {
-        bool wanted, whole;
-        uint16_t pieces, first_missing;
-        bool got[PIECES_MAX];
+struct incoming_reply {
+        bool wanted, complete;
+        uint16_t chunks, first_missing;
+        bool received[CHUNKS_MAX];
         char *text;
         instant at;
 };
 
 struct timeline {
         size_t n;
-        struct entry {
+        struct timeline_entry {
                 struct view_event event;
                 int node;
         } * entry;
 };
 
 /* The request of a local client. Only one can run at a time. */
-struct asking {
+struct events_request {
         struct core *core;
         struct api_reply *reply;
         uv_timer_t timer;
         uint32_t number;
         uint16_t count;
-        struct heard answer[NODES_MAX];
+        struct incoming_reply answer[NODES_MAX];
         struct timeline timeline;
 };
 
 /* This node's answer to the request of another node. */
-struct answering {
+struct outgoing_reply {
         uint32_t number; /* number of the request; 0: none received */
-        uint16_t pieces, next, first_missing;
+        uint16_t chunks, next, first_missing;
         size_t n;
         char *text;
         bool due; /* a request has arrived, and pieces remain to be sent */
 };
 
-struct gather {
+struct event_collector {
         uint32_t number;
-        struct asking *asking; /* NULL if no local client is waiting */
-        struct answering answering[NODES_MAX];
-        uint8_t turn[NODES_MAX]; /* type of post to try first in the next heartbeat to each node */
+        struct events_request *request; /* NULL if no local client is waiting */
+        struct outgoing_reply outgoing[NODES_MAX];
+        uint8_t next_type[NODES_MAX]; /* type of post to try first in the next heartbeat to each node */
 };
 
 /* --- Answering requests --- */
 
-struct lines {
+struct line_buffer {
         char *text;
-        size_t n, room;
+        size_t n, capacity;
 };
 
-static void add_line(void *user, const struct view_event *e)
+static void append_event_line(void *user, const struct view_event *e)
 {
-        struct lines *l = user;
+        struct line_buffer *l = user;
         json_t *json = view_event_to_json(e);
         char *line = json_dumps(json, JSON_COMPACT);
         size_t n = line ? strlen(line) : 0;
 
         json_decref(json);
-        if (l->n + n + 1 > l->room) {
-                char *grown = realloc(l->text, 2 * l->room + n + 1);
+        if (l->n + n + 1 > l->capacity) {
+                char *grown = realloc(l->text, 2 * l->capacity + n + 1);
                 if (!grown)
                         n = 0;
                 else
                         l->text = grown;
-                l->room = grown ? 2 * l->room + n + 1 : l->room;
+                l->capacity = grown ? 2 * l->capacity + n + 1 : l->capacity;
         }
         if (n > 0) {
                 memcpy(l->text + l->n, line, n);
@@ -128,48 +128,49 @@ static void add_line(void *user, const struct view_event *e)
 }
 
 /* Prepares the answer to a new request. If the events do not fit, the oldest ones are dropped. */
-static void prepare(struct core *core, struct answering *a, uint32_t number, int count)
+static void prepare_reply(struct core *core, struct outgoing_reply *a, uint32_t number, int count)
 {
-        struct lines l = {0};
+        struct line_buffer l = {0};
 
-        journal_read(core->journal, 0, count < EVENTS_MAX ? count : EVENTS_MAX, add_line, &l);
-        if (l.n > PIECES_MAX * PIECE_MAX) {
-                const char *from =
-                        memchr(l.text + l.n - PIECES_MAX * PIECE_MAX, '\n', PIECES_MAX * PIECE_MAX);
+        journal_read(core->journal, 0, count < EVENTS_MAX ? count : EVENTS_MAX, append_event_line, &l);
+        if (l.n > CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX) {
+                const char *from = memchr(l.text + l.n - CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX, '\n',
+                                          CHUNKS_MAX * EVENT_CHUNK_SIZE_MAX);
                 l.n -= (size_t)(from + 1 - l.text);
                 memmove(l.text, from + 1, l.n);
         }
         free(a->text);
-        *a = (struct answering){.number = number, .n = l.n, .text = l.text};
-        a->pieces = (uint16_t)(l.n == 0 ? 1 : (l.n + PIECE_MAX - 1) / PIECE_MAX);
+        *a = (struct outgoing_reply){.number = number, .n = l.n, .text = l.text};
+        a->chunks = (uint16_t)(l.n == 0 ? 1 : (l.n + EVENT_CHUNK_SIZE_MAX - 1) / EVENT_CHUNK_SIZE_MAX);
 }
 
-static void take_question(struct core *core, int node, struct reader *r)
+static void handle_events_request(struct core *core, int node, struct reader *r)
 {
-        struct answering *a = &core->gather->answering[node];
-        uint32_t number = get_u32(r);
-        uint16_t count = get_u16(r), first_missing = get_u16(r), pieces = get_u16(r);
+        struct outgoing_reply *a = &core->gather->outgoing[node];
+        uint32_t number = reader_get_u32(r);
+        uint16_t count = reader_get_u16(r), first_missing = reader_get_u16(r), pieces = reader_get_u16(r);
 
         if (r->failed || number == 0)
                 return;
         if (a->number != number)
-                prepare(core, a, number, count);
-        a->first_missing = first_missing < a->pieces ? first_missing : 0;
+                prepare_reply(core, a, number, count);
+        a->first_missing = first_missing < a->chunks ? first_missing : 0;
         a->due = pieces == 0 || first_missing < pieces;
         if (a->next < a->first_missing)
                 a->next = a->first_missing;
 }
 
-static void put_answer(struct answering *a, struct writer *w)
+static void encode_reply_chunk(struct outgoing_reply *a, struct state_writer *w)
 {
-        size_t at = (size_t)a->next * PIECE_MAX;
+        size_t at = (size_t)a->next * EVENT_CHUNK_SIZE_MAX;
 
-        put_u8(w, POST_ANSWER);
-        put_u32(w, a->number);
-        put_u16(w, a->next);
-        put_u16(w, a->pieces);
-        put_bytes(w, a->text + at, a->n - at < PIECE_MAX ? a->n - at : PIECE_MAX);
-        if (++a->next == a->pieces) {
+        writer_put_u8(w, PIGGYBACK_EVENTS_REPLY);
+        writer_put_u32(w, a->number);
+        writer_put_u16(w, a->next);
+        writer_put_u16(w, a->chunks);
+        writer_put_bytes(w, a->text + at,
+                         a->n - at < EVENT_CHUNK_SIZE_MAX ? a->n - at : EVENT_CHUNK_SIZE_MAX);
+        if (++a->next == a->chunks) {
                 a->next = a->first_missing;
                 a->due = false; /* Wait until the requester reports which pieces are missing. */
         }
@@ -177,33 +178,33 @@ static void put_answer(struct answering *a, struct writer *w)
 
 /* --- Requesting events --- */
 
-static void put_question(const struct asking *q, int node, struct writer *w)
+static void encode_events_request(const struct events_request *q, int node, struct state_writer *w)
 {
-        put_u8(w, POST_ASK);
-        put_u32(w, q->number);
-        put_u16(w, q->count);
-        put_u16(w, q->answer[node].first_missing);
-        put_u16(w, q->answer[node].pieces);
+        writer_put_u8(w, PIGGYBACK_EVENTS_REQUEST);
+        writer_put_u32(w, q->number);
+        writer_put_u16(w, q->count);
+        writer_put_u16(w, q->answer[node].first_missing);
+        writer_put_u16(w, q->answer[node].chunks);
 }
 
-static void add_entry(void *user, const struct view_event *e)
+static void add_timeline_entry(void *user, const struct view_event *e)
 {
         struct timeline *t = user;
 
-        t->entry[t->n++] = (struct entry){.event = *e};
+        t->entry[t->n++] = (struct timeline_entry){.event = *e};
 }
 
 /* Adds the events of a complete answer to the timeline. Data from another node is validated like any other
  * input. */
-static void read_answer(struct asking *q, int node)
+static void merge_reply_events(struct events_request *q, int node)
 {
-        struct heard *a = &q->answer[node];
+        struct incoming_reply *a = &q->answer[node];
         char *rest = a->text;
         int count = 0;
 
         for (char *line; count < q->count && (line = strsep(&rest, "\n"));) {
                 json_t *json = json_loads(line, 0, NULL);
-                struct entry *entry = &q->timeline.entry[q->timeline.n];
+                struct timeline_entry *entry = &q->timeline.entry[q->timeline.n];
                 if (json && view_event_from_json(json, &entry->event) == 0) {
                         entry->node = node;
                         q->timeline.n++;
@@ -213,38 +214,38 @@ static void read_answer(struct asking *q, int node)
         }
 }
 
-static void take_answer(struct core *core, int node, struct reader *r)
+static void handle_reply_chunk(struct core *core, int node, struct reader *r)
 {
-        struct asking *q = core->gather->asking;
-        uint32_t number = get_u32(r);
-        uint16_t piece = get_u16(r), pieces = get_u16(r);
-        size_t n = reader_left(r);
+        struct events_request *q = core->gather->request;
+        uint32_t number = reader_get_u32(r);
+        uint16_t piece = reader_get_u16(r), pieces = reader_get_u16(r);
+        size_t n = reader_remaining(r);
 
-        if (!q || r->failed || number != q->number || pieces == 0 || pieces > PIECES_MAX || piece >= pieces ||
-            n > PIECE_MAX || (n < PIECE_MAX && piece + 1 < pieces))
+        if (!q || r->failed || number != q->number || pieces == 0 || pieces > CHUNKS_MAX || piece >= pieces ||
+            n > EVENT_CHUNK_SIZE_MAX || (n < EVENT_CHUNK_SIZE_MAX && piece + 1 < pieces))
                 return;
-        struct heard *a = &q->answer[node];
-        if (!a->wanted || a->whole || (a->pieces && a->pieces != pieces))
+        struct incoming_reply *a = &q->answer[node];
+        if (!a->wanted || a->complete || (a->chunks && a->chunks != pieces))
                 return;
         if (!a->text)
-                a->text = calloc(1, (size_t)pieces * PIECE_MAX + 1);
+                a->text = calloc(1, (size_t)pieces * EVENT_CHUNK_SIZE_MAX + 1);
         if (!a->text)
                 return;
-        a->pieces = pieces;
+        a->chunks = pieces;
         a->at = instant_now();
         if (n > 0)
-                memcpy(a->text + (size_t)piece * PIECE_MAX, get_bytes(r, n), n);
-        a->got[piece] = true;
-        while (a->first_missing < pieces && a->got[a->first_missing])
+                memcpy(a->text + (size_t)piece * EVENT_CHUNK_SIZE_MAX, reader_get_bytes(r, n), n);
+        a->received[piece] = true;
+        while (a->first_missing < pieces && a->received[a->first_missing])
                 a->first_missing++;
-        a->whole = a->first_missing == pieces;
-        if (a->whole)
-                read_answer(q, node);
+        a->complete = a->first_missing == pieces;
+        if (a->complete)
+                merge_reply_events(q, node);
 }
 
 static int compare_entries(const void *a, const void *b)
 {
-        const struct entry *x = a, *y = b;
+        const struct timeline_entry *x = a, *y = b;
 
         if (x->event.wall_us != y->event.wall_us)
                 return x->event.wall_us < y->event.wall_us ? -1 : 1;
@@ -255,7 +256,7 @@ static int compare_entries(const void *a, const void *b)
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct asking *q = handle->data;
+        struct events_request *q = handle->data;
 
         for (int i = 0; i < NODES_MAX; i++)
                 free(q->answer[i].text);
@@ -263,7 +264,7 @@ static void on_closed(uv_handle_t *handle)
         free(q);
 }
 
-static void finish(struct asking *q)
+static void send_merged_events(struct events_request *q)
 {
         const struct config *config = q->core->config;
         json_t *events = json_array(), *silent = json_array();
@@ -276,33 +277,34 @@ static void finish(struct asking *q)
                 json_array_append_new(events, event);
         }
         for (size_t i = 0; i < config->node_count; i++)
-                if ((int)i != q->core->self && config->node[i].name[0] && !q->answer[i].whole)
+                if ((int)i != q->core->self && config->node[i].name[0] && !q->answer[i].complete)
                         json_array_append_new(silent, json_string(config->node[i].name));
-        q->core->gather->asking = NULL;
+        q->core->gather->request = NULL;
         api_reply_events(q->reply, events, silent);
         uv_close((uv_handle_t *)&q->timer, on_closed);
 }
 
-static void on_look(uv_timer_t *timer)
+static void on_poll_timer(uv_timer_t *timer)
 {
-        struct asking *q = timer->data;
-        span patience = span_max(PATIENCE, span_times(cluster_timing(q->core->brain).heartbeat, 20));
+        struct events_request *q = timer->data;
+        span patience =
+                span_max(CHUNK_TIMEOUT, span_multiply(cluster_timing(q->core->cluster).heartbeat, 20));
         instant now = instant_now();
 
         for (int i = 0; i < NODES_MAX; i++)
-                if (q->answer[i].wanted && !q->answer[i].whole &&
+                if (q->answer[i].wanted && !q->answer[i].complete &&
                     instant_before(now, instant_add(q->answer[i].at, patience)))
                         return;
-        finish(q);
+        send_merged_events(q);
 }
 
-void core_gather(void *user, int count, struct api_reply *reply)
+void core_gather_events(void *user, int count, struct api_reply *reply)
 {
         struct core *core = user;
         instant now = instant_now();
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
-        if (core->gather->asking || count > EVENTS_MAX) {
+        if (core->gather->request || count > EVENTS_MAX) {
                 api_reply_send(
                         reply, -EBUSY,
                         count > EVENTS_MAX
@@ -310,108 +312,110 @@ void core_gather(void *user, int count, struct api_reply *reply)
                                 : "another client is collecting the events of all nodes; try again in a moment");
                 return;
         }
-        struct asking *q = calloc(1, sizeof(*q));
-        struct entry *entry = calloc((core->config->node_count + 1) * ((size_t)count + 1), sizeof(*entry));
+        struct events_request *q = calloc(1, sizeof(*q));
+        struct timeline_entry *entry =
+                calloc((core->config->node_count + 1) * ((size_t)count + 1), sizeof(*entry));
         if (!q || !entry) {
                 free(q);
                 free(entry);
                 api_reply_send(reply, -ENOMEM, "");
                 return;
         }
-        *q = (struct asking){.core = core, .reply = reply, .count = (uint16_t)count, .timeline.entry = entry};
+        *q = (struct events_request){
+                .core = core, .reply = reply, .count = (uint16_t)count, .timeline.entry = entry};
         q->number = ++core->gather->number ? core->gather->number : ++core->gather->number;
-        journal_read(core->journal, 0, count, add_entry, &q->timeline);
+        journal_read(core->journal, 0, count, add_timeline_entry, &q->timeline);
         for (size_t i = 0; i < q->timeline.n; i++)
                 entry[i].node = core->self;
         for (size_t i = 0; i < core->config->node_count; i++) {
-                q->answer[i].wanted =
-                        (int)i != core->self && core->config->node[i].name[0] &&
-                        cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)) != NODE_OFFLINE;
+                q->answer[i].wanted = (int)i != core->self && core->config->node[i].name[0] &&
+                                      cluster_node_state(core->cluster, (uint8_t)i, now, text,
+                                                         sizeof(text)) != NODE_OFFLINE;
                 q->answer[i].at = now;
         }
         uv_timer_init(core->loop, &q->timer);
         q->timer.data = q;
-        uv_timer_start(&q->timer, on_look, LOOK_MS, LOOK_MS);
-        core->gather->asking = q;
+        uv_timer_start(&q->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
+        core->gather->request = q;
 }
 
 /* --- Data attached to heartbeats --- */
 
-static bool ask(const struct gather *g, int node, struct writer *w)
+static bool write_request_if_pending(const struct event_collector *g, int node, struct state_writer *w)
 {
-        const struct asking *q = g->asking;
+        const struct events_request *q = g->request;
 
-        if (!q || !q->answer[node].wanted || q->answer[node].whole)
+        if (!q || !q->answer[node].wanted || q->answer[node].complete)
                 return false;
-        put_question(q, node, w);
+        encode_events_request(q, node, w);
         return true;
 }
 
-static bool answer(struct gather *g, int node, struct writer *w)
+static bool write_reply_if_due(struct event_collector *g, int node, struct state_writer *w)
 {
-        if (!g->answering[node].due)
+        if (!g->outgoing[node].due)
                 return false;
-        put_answer(&g->answering[node], w);
+        encode_reply_chunk(&g->outgoing[node], w);
         return true;
 }
 
-static bool write_post(struct core *core, int type, int node, struct writer *w)
+static bool write_piggyback(struct core *core, int type, int node, struct state_writer *w)
 {
-        if (type == POST_ASK)
-                return ask(core->gather, node, w);
-        if (type == POST_ANSWER)
-                return answer(core->gather, node, w);
-        put_u8(w, (uint8_t)type);
-        if (type == POST_ADMIN)
-                return core_admin_asks(node);
-        if (type == POST_PROBLEMS)
+        if (type == PIGGYBACK_EVENTS_REQUEST)
+                return write_request_if_pending(core->gather, node, w);
+        if (type == PIGGYBACK_EVENTS_REPLY)
+                return write_reply_if_due(core->gather, node, w);
+        writer_put_u8(w, (uint8_t)type);
+        if (type == PIGGYBACK_ADMIN)
+                return core_admin_take_listen_request(node);
+        if (type == PIGGYBACK_PROBLEMS)
                 return core_problems_write(core, node, w);
-        return type == POST_DATABASE_CALL ? core_database_write_call(node, w)
-                                          : core_database_write_answer(core, node, w);
+        return type == PIGGYBACK_DATABASE_REQUEST ? core_database_write_request(node, w)
+                                                  : core_database_write_reply(core, node, w);
 }
 
-size_t core_post(void *user, int node, uint8_t *bytes, size_t size)
+size_t core_piggyback_write(void *user, int node, uint8_t *bytes, size_t size)
 {
         struct core *core = user;
-        struct gather *g = core->gather;
-        struct writer w;
+        struct event_collector *g = core->gather;
+        struct state_writer w;
         size_t n = 0;
 
         /* Try the types of post in rotation, so that a long transfer of one type does not block the
          * others. */
-        for (int i = 0; i < POST_TYPES && n == 0; i++) {
-                int type = g->turn[node];
+        for (int i = 0; i < PIGGYBACK_TYPE_COUNT && n == 0; i++) {
+                int type = g->next_type[node];
 
-                g->turn[node] = (uint8_t)((type + 1) % POST_TYPES);
-                if (type == POST_BOARD) {
-                        n = core_watch_post(core, node, bytes, size);
+                g->next_type[node] = (uint8_t)((type + 1) % PIGGYBACK_TYPE_COUNT);
+                if (type == PIGGYBACK_ALERT_STATE) {
+                        n = core_alert_state_write(core, node, bytes, size);
                         continue;
                 }
                 writer_init(&w, bytes, size);
-                put_u64(&w, 0);
-                if (write_post(core, type, node, &w) && !w.failed)
+                writer_put_u64(&w, 0);
+                if (write_piggyback(core, type, node, &w) && !w.failed)
                         n = (size_t)(w.at - bytes);
         }
         return n;
 }
 
-void core_post_heard(void *user, int node, const uint8_t *bytes, size_t n)
+void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         struct core *core = user;
         struct reader r;
 
         reader_init(&r, bytes, n);
-        if (get_u64(&r) != 0 || r.failed) {
-                core_watch_heard(core, node, bytes, n);
+        if (reader_get_u64(&r) != 0 || r.failed) {
+                core_alert_state_read(core, node, bytes, n);
                 return;
         }
-        switch (get_u8(&r)) {
-        case POST_ASK: take_question(core, node, &r); break;
-        case POST_ANSWER: take_answer(core, node, &r); break;
-        case POST_PROBLEMS: core_problems_read(core, node, &r); break;
-        case POST_DATABASE_CALL: core_database_read_call(node, &r); break;
-        case POST_DATABASE_ANSWER: core_database_read_answer(node, &r); break;
-        case POST_ADMIN: core_admin_asked(core); break;
+        switch (reader_get_u8(&r)) {
+        case PIGGYBACK_EVENTS_REQUEST: handle_events_request(core, node, &r); break;
+        case PIGGYBACK_EVENTS_REPLY: handle_reply_chunk(core, node, &r); break;
+        case PIGGYBACK_PROBLEMS: core_problems_read(core, node, &r); break;
+        case PIGGYBACK_DATABASE_REQUEST: core_database_read_request(node, &r); break;
+        case PIGGYBACK_DATABASE_REPLY: core_database_read_reply(node, &r); break;
+        case PIGGYBACK_ADMIN: core_admin_open_port(core); break;
         default: break; /* A type from a later release is ignored. */
         }
 }
@@ -429,15 +433,15 @@ int core_gather_open(struct core *core)
 
 void core_gather_close(struct core *core)
 {
-        struct gather *g = core->gather;
+        struct event_collector *g = core->gather;
 
         if (!g)
                 return;
         core_database_close();
-        if (g->asking)
-                finish(g->asking);
+        if (g->request)
+                send_merged_events(g->request);
         for (int i = 0; i < NODES_MAX; i++)
-                free(g->answering[i].text);
+                free(g->outgoing[i].text);
         free(g);
         core->gather = NULL;
 }

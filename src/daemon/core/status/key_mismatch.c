@@ -7,10 +7,10 @@
 
 /* How long a report of rejected packets stays valid. This is a little more than a minute, because the
  * transport reports each node's rejected packets only once a minute. */
-#define REPORT_VALID span_s(70)
-#define QUIET_MIN    span_s(3)
+#define REPORT_MAX_AGE       span_s(70)
+#define REJECTION_WINDOW_MIN span_s(3)
 
-static void describe(const struct core *core, enum packet_refusal why, struct state_reason *reason)
+static void describe_mismatch(const struct core *core, enum packet_result why, struct state_reason *reason)
 {
         if (why == PACKET_OTHER_CLUSTER) {
                 reason->code = CODE_CLUSTER_MISMATCH;
@@ -27,38 +27,38 @@ static void describe(const struct core *core, enum packet_refusal why, struct st
 }
 
 /* Returns whether the node's packets were rejected recently, and none has been accepted since. */
-static bool is_current(const struct core *core, int node, instant now)
+static bool is_mismatch_current(const struct core *core, int node, instant now)
 {
         const struct core_mismatch *m = &core->mismatch[node];
 
-        return m->why != PACKET_ACCEPTED && instant_before(now, instant_add(m->at, REPORT_VALID)) &&
-               instant_before(cluster_sight(core->brain, (uint8_t)node).heard, m->at);
+        return m->why != PACKET_ACCEPTED && instant_before(now, instant_add(m->at, REPORT_MAX_AGE)) &&
+               instant_before(cluster_get_peer_liveness(core->cluster, (uint8_t)node).heard, m->at);
 }
 
-void core_mismatch_record(struct core *core, int node, enum packet_refusal why)
+void core_mismatch_record(struct core *core, int node, enum packet_result why)
 {
         instant now = instant_now();
         struct state_reason reason;
 
         if (node < 0 ||
-            (why != PACKET_UNKNOWN_KEY && why != PACKET_BROKEN_SEAL && why != PACKET_OTHER_CLUSTER))
+            (why != PACKET_UNKNOWN_KEY && why != PACKET_AUTH_FAILED && why != PACKET_OTHER_CLUSTER))
                 return;
         struct core_mismatch *m = &core->mismatch[node];
-        bool reported = m->reported && is_current(core, node, now);
+        bool reported = m->reported && is_mismatch_current(core, node, now);
         *m = (struct core_mismatch){.why = why, .at = now, .reported = reported};
-        if (reported || cluster_node_status(core->brain, (uint8_t)node, now, &reason) != NODE_OFFLINE)
+        if (reported || cluster_node_status(core->cluster, (uint8_t)node, now, &reason) != NODE_OFFLINE)
                 return;
         m->reported = true;
-        describe(core, why, &reason);
-        core_tell(core, "link", reason.code, core->config->node[node].name, 0, reason.text);
+        describe_mismatch(core, why, &reason);
+        core_log_event(core, "link", reason.code, core->config->node[node].name, 0, reason.text);
 }
 
 void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason)
 {
-        enum packet_refusal why = core->mismatch[node].why;
-        span quiet = span_max(QUIET_MIN, cluster_timing(core->brain).dead);
+        enum packet_result why = core->mismatch[node].why;
+        span quiet = span_max(REJECTION_WINDOW_MIN, cluster_timing(core->cluster).dead);
 
-        if (is_current(core, node, now) &&
-            instant_before(now, instant_add(transport_refusals(core->transport)[why].at, quiet)))
-                describe(core, why, reason);
+        if (is_mismatch_current(core, node, now) &&
+            instant_before(now, instant_add(transport_get_packet_counters(core->transport)[why].at, quiet)))
+                describe_mismatch(core, why, reason);
 }

@@ -8,11 +8,11 @@
 #include <string.h>
 
 /* Pressure below this percentage is normal on a busy machine, and is not mentioned. */
-#define WORTH_SAYING 10.0
+#define REPORT_THRESHOLD_PERCENT 10.0
 
 /* Returns the percentage of the last ten seconds in which some task was waiting for the resource, or 0 if it
  * is unknown. */
-static double some_avg10(const char *resource)
+static double read_pressure_avg10(const char *resource)
 {
         char path[64], line[512];
 
@@ -25,15 +25,15 @@ static double some_avg10(const char *resource)
         return avg10 ? strtod(avg10 + strlen("avg10="), NULL) : 0;
 }
 
-void pressure_text(char *text, size_t size)
+void pressure_describe(char *text, size_t size)
 {
         static const char *const resources[] = {"cpu", "io", "memory"};
         size_t n = 0;
 
         text[0] = '\0';
         for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
-                double percent = some_avg10(resources[i]);
-                if (percent < WORTH_SAYING || n >= size)
+                double percent = read_pressure_avg10(resources[i]);
+                if (percent < REPORT_THRESHOLD_PERCENT || n >= size)
                         continue;
                 n += (size_t)snprintf(text + n, size - n, "%s%s %.0f%%",
                                       n ? ", " : " (resource pressure on this node: ", resources[i], percent);

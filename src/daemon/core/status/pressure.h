@@ -8,4 +8,4 @@
 
 /* Stores a string such as " (resource pressure on this node: cpu 23%, io 14% of the last 10 s)". Stores "" if
  * the pressure is low or the kernel does not report it. */
-void pressure_text(char *text, size_t size);
+void pressure_describe(char *text, size_t size);

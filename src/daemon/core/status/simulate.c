@@ -9,22 +9,22 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *node_of(const struct core *core, uint8_t node)
+static const char *node_name_or_empty(const struct core *core, uint8_t node)
 {
         return node == NODE_NONE ? "" : core->config->node[node].name;
 }
 
-static bool is_there(const struct core *core, uint8_t node, instant now)
+static bool is_node_online(const struct core *core, uint8_t node, instant now)
 {
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
-        return cluster_node(core->brain, node, now, text, sizeof(text)) != NODE_OFFLINE;
+        return cluster_node_state(core->cluster, node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
 bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
 {
-        struct survival s = cluster_survival(core->brain, now);
-        bool counts = is_there(core, node, now) && cluster_votes(core->brain, node);
+        struct quorum_status s = cluster_quorum_status(core->cluster, now);
+        bool counts = is_node_online(core, node, now) && cluster_is_voter(core->cluster, node);
 
         return s.votes - counts >= s.needed;
 }
@@ -32,38 +32,39 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
 /* Only a group with `exclusive = data` can stay blocked, because it is not handed to another node while the
  * unreachable node might still write the data (rule 15). Fencing lifts the block. So does an armed watchdog,
  * or, with a weak arbiter, a setting that accepts the risk of split brain. */
-bool core_stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node, bool can_fence)
+bool core_group_would_block(const struct core *core, const struct cluster_group *g, uint8_t node,
+                            bool can_fence)
 {
-        bool weak = cluster_arbiter(core->brain) == CLUSTER_ARBITER_WEAK;
+        bool weak = cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_WEAK;
 
-        return g->data && !(can_fence && core->settings->fenceable & 1ULL << node) &&
-               !(weak ? g->accept_split : cluster_watchdog(core->brain, node).us != 0);
+        return g->exclusive_data && !(can_fence && core->settings->fenceable & 1ULL << node) &&
+               !(weak ? g->accept_split : cluster_watchdog_timeout(core->cluster, node).us != 0);
 }
 
-static uint8_t owner_of(const struct core *core, int group)
+static uint8_t group_owner(const struct core *core, int group)
 {
         const struct assignment *a =
-                document_group_const(cluster_document(core->brain), core->settings->group[group].id);
+                document_find_group_const(cluster_document(core->cluster), core->settings->group[group].id);
 
         return a ? a->owner : NODE_NONE;
 }
 
 /* Returns the node on which the group would run, or NODE_NONE, with the reason in *ret_why. `lost` has a bit
  * for each node that fails. */
-static uint8_t goes_to(const struct core *core, const struct placement *to, int group, uint64_t lost,
-                       const char **ret_why)
+static uint8_t predict_target_node(const struct core *core, const struct placement *to, int group,
+                                   uint64_t lost, const char **ret_why)
 {
-        uint8_t from = owner_of(core, group);
+        uint8_t from = group_owner(core, group);
 
-        *ret_why = placement_reason_text(to[group].why);
+        *ret_why = placement_reason_text(to[group].reason);
         if (to[group].to == NODE_NONE || from == NODE_NONE || !(lost & 1ULL << from) ||
-            !core_stays_blocked(core, &core->settings->group[group], from, true))
+            !core_group_would_block(core, &core->settings->group[group], from, true))
                 return to[group].to;
         *ret_why = "the cluster could not confirm that the failed node has stopped using the data";
         return NODE_NONE;
 }
 
-static json_t *moves_json(const struct core *core, const struct placement *to, uint64_t lost, bool quorum)
+static json_t *moves_to_json(const struct core *core, const struct placement *to, uint64_t lost, bool quorum)
 {
         json_t *moves = json_array();
 
@@ -71,56 +72,58 @@ static json_t *moves_json(const struct core *core, const struct placement *to, u
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 const struct cluster_group *group = &core->settings->group[g];
                 const char *why = "the quorum would be lost";
-                uint8_t from = owner_of(core, g),
-                        node = quorum ? goes_to(core, to, g, lost, &why) : NODE_NONE;
+                uint8_t from = group_owner(core, g),
+                        node = quorum ? predict_target_node(core, to, g, lost, &why) : NODE_NONE;
                 if (!group->everywhere && from != node)
                         json_array_append_new(moves, json_pack("{s:s, s:s, s:s, s:s}", "group", group->name,
-                                                               "from", node_of(core, from), "to",
-                                                               node_of(core, node), "why", why));
+                                                               "from", node_name_or_empty(core, from), "to",
+                                                               node_name_or_empty(core, node), "why", why));
         }
         return moves;
 }
 
-static json_t *case_json(const char *what, const char *group, const char *node, bool quorum, json_t *moves)
+static json_t *scenario_to_json(const char *what, const char *group, const char *node, bool quorum,
+                                json_t *moves)
 {
         return json_pack("{s:s, s:s, s:s, s:b, s:o}", "what", what, "group", group, "node", node, "quorum",
                          quorum, "moves", moves);
 }
 
-static json_t *node_case(const struct core *core, uint8_t node, bool lost)
+static json_t *simulate_node_outage(const struct core *core, uint8_t node, bool lost)
 {
-        const struct what_if what = {.lost = lost ? 1ULL << node : 0,
-                                     .standby = lost ? 0 : 1ULL << node,
-                                     .group = CLUSTER_GROUPS_MAX};
+        const struct what_if_scenario what = {.lost = lost ? 1ULL << node : 0,
+                                              .standby = lost ? 0 : 1ULL << node,
+                                              .group = CLUSTER_GROUPS_MAX};
         bool quorum = !lost || core_has_quorum_without(core, node, instant_now());
         struct placement to[CLUSTER_GROUPS_MAX];
 
-        what_if(core->brain, &what, to, NULL);
-        return case_json(lost ? "loss" : "standby", "", node_of(core, node), quorum,
-                         moves_json(core, to, what.lost, quorum));
+        what_if_simulate(core->cluster, &what, to, NULL);
+        return scenario_to_json(lost ? "loss" : "standby", "", node_name_or_empty(core, node), quorum,
+                                moves_to_json(core, to, what.lost, quorum));
 }
 
-static json_t *move_case(const struct core *core, uint8_t group, uint8_t node)
+static json_t *simulate_move(const struct core *core, uint8_t group, uint8_t node)
 {
-        const struct what_if what = {.group = group, .to = node};
+        const struct what_if_scenario what = {.group = group, .to = node};
         struct placement to[CLUSTER_GROUPS_MAX];
-        enum place place = PLACE_FIT;
+        enum eligibility place = ELIGIBILITY_OK;
 
-        what_if(core->brain, &what, to, &place);
-        json_t *json = case_json("move", core->settings->group[group].name, node_of(core, node), true,
-                                 moves_json(core, to, 0, true));
+        what_if_simulate(core->cluster, &what, to, &place);
+        json_t *json =
+                scenario_to_json("move", core->settings->group[group].name, node_name_or_empty(core, node),
+                                 true, moves_to_json(core, to, 0, true));
         if (to[group].to == node)
                 return json;
         json_object_set_new(json, "refused",
-                            json_string(place == PLACE_FIT ? placement_reason_text(PLACEMENT_NO_ROOM)
-                                                           : place_text(place)));
-        json_object_set_new(
-                json, "code",
-                json_string(code_name(place == PLACE_FIT ? CODE_NO_CAPACITY : place_code(place))));
+                            json_string(place == ELIGIBILITY_OK ? placement_reason_text(PLACEMENT_NO_CAPACITY)
+                                                                : eligibility_text(place)));
+        json_object_set_new(json, "code",
+                            json_string(reason_code_name(place == ELIGIBILITY_OK ? CODE_NO_CAPACITY
+                                                                                 : eligibility_code(place))));
         return json;
 }
 
-int core_foresee(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases)
+int core_simulate(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases)
 {
         const struct core *core = user;
         int node = r->node[0] ? core_find_node(core, r->node, text, size) : -1;
@@ -137,14 +140,14 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
         }
         *ret_cases = json_array();
         if (r->group[0]) {
-                json_array_append_new(*ret_cases, move_case(core, (uint8_t)group, (uint8_t)node));
+                json_array_append_new(*ret_cases, simulate_move(core, (uint8_t)group, (uint8_t)node));
                 return 0;
         }
         for (int i = 0; i < (int)core->config->node_count; i++) {
                 if (!core->config->node[i].name[0] || (node >= 0 && i != node))
                         continue;
-                json_array_append_new(*ret_cases, node_case(core, (uint8_t)i, true));
-                json_array_append_new(*ret_cases, node_case(core, (uint8_t)i, false));
+                json_array_append_new(*ret_cases, simulate_node_outage(core, (uint8_t)i, true));
+                json_array_append_new(*ret_cases, simulate_node_outage(core, (uint8_t)i, false));
         }
         return 0;
 }
@@ -154,18 +157,19 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
 /* Simulates the failure of the nodes in the bit mask `lost`. Returns a bit mask of the groups that run on
  * these nodes and would stop, because no other node could run them. Stores in *ret_next a bit mask of the
  * nodes that would take over the other groups of the failed nodes. */
-static uint64_t stopped_without(const struct core *core, uint64_t lost, uint64_t *ret_next)
+static uint64_t groups_stopped_by_failure(const struct core *core, uint64_t lost, uint64_t *ret_next)
 {
-        const struct what_if what = {.lost = lost, .group = CLUSTER_GROUPS_MAX};
+        const struct what_if_scenario what = {.lost = lost, .group = CLUSTER_GROUPS_MAX};
         struct placement to[CLUSTER_GROUPS_MAX];
         uint64_t stopped = 0;
         const char *why;
 
         *ret_next = 0;
-        what_if(core->brain, &what, to, NULL);
+        what_if_simulate(core->cluster, &what, to, NULL);
         for (int g = 0; g < (int)core->config->group_count; g++) {
-                uint8_t from = owner_of(core, g), next = goes_to(core, to, g, lost, &why);
-                bool wanted = to[g].why != PLACEMENT_DISABLED && to[g].why != PLACEMENT_HALTED;
+                uint8_t from = group_owner(core, g), next = predict_target_node(core, to, g, lost, &why);
+                bool wanted =
+                        to[g].reason != PLACEMENT_DISABLED && to[g].reason != PLACEMENT_DEPENDENCY_STOPPED;
                 if (from == NODE_NONE || !(lost & 1ULL << from) || !wanted)
                         continue;
                 if (next == NODE_NONE)
@@ -176,7 +180,8 @@ static uint64_t stopped_without(const struct core *core, uint64_t lost, uint64_t
         return stopped;
 }
 
-static void say_stopped(const struct core *core, uint64_t lost, uint64_t stopped, char *text, size_t size)
+static void describe_stopped_groups(const struct core *core, uint64_t lost, uint64_t stopped, char *text,
+                                    size_t size)
 {
         int node = __builtin_ctzll(lost), other = 63 - __builtin_clzll(lost),
             group = __builtin_ctzll(stopped), count = __builtin_popcountll(stopped);
@@ -194,7 +199,7 @@ static void say_stopped(const struct core *core, uint64_t lost, uint64_t stopped
                 text_format(text + n, size - n, " stops");
 }
 
-void core_foresee_stops(const struct core *core, int failures, char *text, size_t size)
+void core_describe_groups_at_risk(const struct core *core, int failures, char *text, size_t size)
 {
         uint64_t owners = 0, next[NODES_MAX] = {0}, none, stopped;
         uint8_t nodes = (uint8_t)core->config->node_count;
@@ -202,18 +207,18 @@ void core_foresee_stops(const struct core *core, int failures, char *text, size_
 
         text[0] = '\0';
         for (int g = 0; g < (int)core->config->group_count; g++) {
-                uint8_t owner = owner_of(core, g);
+                uint8_t owner = group_owner(core, g);
                 /* Simulate only the failure of owners that are online. An offline owner has already
                  * failed. */
-                if (owner != NODE_NONE && is_there(core, owner, now))
+                if (owner != NODE_NONE && is_node_online(core, owner, now))
                         owners |= 1ULL << owner;
         }
         for (uint8_t i = 0; failures > 0 && i < nodes; i++)
-                if (owners & 1ULL << i && (stopped = stopped_without(core, 1ULL << i, &next[i])))
-                        say_stopped(core, 1ULL << i, stopped, text, size);
+                if (owners & 1ULL << i && (stopped = groups_stopped_by_failure(core, 1ULL << i, &next[i])))
+                        describe_stopped_groups(core, 1ULL << i, stopped, text, size);
         for (uint8_t i = 0; failures > 1 && i < nodes; i++)
                 for (uint8_t k = 0; k < nodes && !text[0]; k++)
                         if (next[i] & 1ULL << k &&
-                            (stopped = stopped_without(core, 1ULL << i | 1ULL << k, &none)))
-                                say_stopped(core, 1ULL << i | 1ULL << k, stopped, text, size);
+                            (stopped = groups_stopped_by_failure(core, 1ULL << i | 1ULL << k, &none)))
+                                describe_stopped_groups(core, 1ULL << i | 1ULL << k, stopped, text, size);
 }

@@ -3,10 +3,10 @@
  * use it without contacting haven-core. */
 #include "daemon/core/core.h"
 
+#include "api/library/status_file.h"
 #include "base/boot_id.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "api/library/status_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,49 +20,52 @@
 /* How long after its planned wakeup readers of the status file still regard haven-core as running. The margin
  * must cover a restart: the supervisor waits one second for a delayed haven-core, and then starts a new
  * one. */
-#define AWAKE_MARGIN span_s(3)
+#define KEEPALIVE_MARGIN span_s(3)
 /* Maximum time by which the lease in the status file ends before the real lease, so that programs can stop
  * before the supervisor would kill them. The margin costs nothing in normal operation: the lease is renewed
  * with every heartbeat, so it gets this close to its end only if it is about to expire anyway. */
 #define LEASE_MARGIN span_ms(20)
 
-struct page_writer {
+struct status_file_writer {
         int fd;
-        struct page *page;
-        struct page_list next; /* the list that is being prepared */
+        struct status_file *mapping;
+        struct status_file_group_list next; /* the list that is being prepared */
 };
 
 /* Maps the file. Returns NULL on failure. */
-static struct page *page_map(int fd)
+static struct status_file *map_status_file(int fd)
 {
-        void *map = mmap(NULL, sizeof(struct page), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        void *map = mmap(NULL, sizeof(struct status_file), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 
         return map == MAP_FAILED ? NULL : map;
 }
 
 /* Reuses the file of the previous haven-core, so that programs that have mapped it keep receiving updates.
  * Returns 0 or a negative errno. */
-static int page_take(const char *path, struct page_writer *w)
+static int reuse_status_file(const char *path, struct status_file_writer *w)
 {
         struct stat st;
 
         w->fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
         if (w->fd == -1)
                 return -errno;
-        int error = fstat(w->fd, &st) == -1 ? -errno : st.st_size == sizeof(struct page) ? 0 : -EBADMSG;
-        w->page = error ? NULL : page_map(w->fd);
-        if (w->page && (w->page->magic != PAGE_MAGIC || w->page->group_size != sizeof(struct page_group))) {
-                munmap(w->page, sizeof(struct page));
-                w->page = NULL;
+        int error = fstat(w->fd, &st) == -1                    ? -errno
+                    : st.st_size == sizeof(struct status_file) ? 0
+                                                               : -EBADMSG;
+        w->mapping = error ? NULL : map_status_file(w->fd);
+        if (w->mapping && (w->mapping->magic != STATUS_FILE_MAGIC ||
+                           w->mapping->group_size != sizeof(struct status_file_group))) {
+                munmap(w->mapping, sizeof(struct status_file));
+                w->mapping = NULL;
         }
-        if (!error && !w->page)
+        if (!error && !w->mapping)
                 error = -EBADMSG;
         if (error)
                 close(w->fd);
         return error;
 }
 
-static int page_make(const char *path, struct page_writer *w)
+static int create_status_file(const char *path, struct status_file_writer *w)
 {
         char fresh[PATH_SIZE + 8];
 
@@ -73,16 +76,16 @@ static int page_make(const char *path, struct page_writer *w)
                 return -errno;
         /* Allocate all blocks in advance. On a full file system, a later write to the mapping would otherwise
          * raise SIGBUS. */
-        int error = -posix_fallocate(w->fd, 0, sizeof(struct page));
+        int error = -posix_fallocate(w->fd, 0, sizeof(struct status_file));
         if (!error && fchmod(w->fd, 0644) == -1)
                 error = -errno;
-        w->page = error ? NULL : page_map(w->fd);
-        if (!w->page) {
+        w->mapping = error ? NULL : map_status_file(w->fd);
+        if (!w->mapping) {
                 error = error ? error : -ENOMEM;
         } else {
-                w->page->magic = PAGE_MAGIC;
-                w->page->group_size = sizeof(struct page_group);
-                w->page->list_size = sizeof(struct page_list);
+                w->mapping->magic = STATUS_FILE_MAGIC;
+                w->mapping->group_size = sizeof(struct status_file_group);
+                w->mapping->list_size = sizeof(struct status_file_group_list);
                 error = rename(fresh, path) == -1 ? -errno : 0;
         }
         if (error) {
@@ -92,7 +95,7 @@ static int page_make(const char *path, struct page_writer *w)
         return error;
 }
 
-static void describe(const struct core *core, struct page *p)
+static void write_host_info(const struct core *core, struct status_file *p)
 {
         char boot[BOOT_ID_SIZE];
 
@@ -100,82 +103,85 @@ static void describe(const struct core *core, struct page *p)
                 boot[strcspn(boot, "\n")] = '\0';
                 text_copy(p->boot, sizeof(p->boot), boot);
         }
-        text_copy(p->cgroup_root, sizeof(p->cgroup_root), core->inherited.ledger->cgroup_root);
+        text_copy(p->cgroup_root, sizeof(p->cgroup_root), core->inherited.shared->cgroup_root);
 }
 
-void core_page_open(struct core *core)
+void core_status_file_open(struct core *core)
 {
-        struct page_writer *w = calloc(1, sizeof(*w));
+        struct status_file_writer *w = calloc(1, sizeof(*w));
         char path[PATH_SIZE];
 
         if (!w)
                 abort(); /* Out of memory; the supervisor restarts this process. */
-        int error = path_join(core->options.run_dir, PAGE_FILE, path);
-        if (!error && page_take(path, w) < 0)
-                error = page_make(path, w);
-        if (error || !w->page) {
-                if (core->page_error != error) /* Log each error once; this is retried every two seconds. */
+        int error = path_join(core->options.run_dir, STATUS_FILE_NAME, path);
+        if (!error && reuse_status_file(path, w) < 0)
+                error = create_status_file(path, w);
+        if (error || !w->mapping) {
+                if (core->status_file_error !=
+                    error) /* Log each error once; this is retried every two seconds. */
                         log_warning("cannot create %s/%s: %s; 'haven active' and libhaven will report no "
                                     "active group on this node",
-                                    core->options.run_dir, PAGE_FILE, strerror(-error));
-                core->page_error = error;
+                                    core->options.run_dir, STATUS_FILE_NAME, strerror(-error));
+                core->status_file_error = error;
                 free(w);
                 return;
         }
-        core->page_error = 0;
-        describe(core, w->page);
-        core->page = w;
+        core->status_file_error = 0;
+        write_host_info(core, w->mapping);
+        core->status_file = w;
 }
 
-void core_page_look(struct core *core)
+void core_status_file_ensure(struct core *core)
 {
         char path[PATH_SIZE];
 
-        if (path_join(core->options.run_dir, PAGE_FILE, path) < 0 || access(path, F_OK) == 0 ||
+        if (path_join(core->options.run_dir, STATUS_FILE_NAME, path) < 0 || access(path, F_OK) == 0 ||
             errno != ENOENT)
                 return;
-        core_page_close(core, false); /* Readers notice that their file is unlinked, and open the new one. */
-        core_page_open(core);
-        core_page_write(core);
+        core_status_file_close(core,
+                               false); /* Readers notice that their file is unlinked, and open the new one. */
+        core_status_file_open(core);
+        core_status_file_write(core);
 }
 
-static enum haven_state state_of(const struct cluster_tenure *t)
+static enum haven_state to_haven_state(const struct cluster_ownership *t)
 {
-        switch (t->hold) {
-        case HOLD_STARTING: return t->goes_on ? HAVEN_ACTIVE : HAVEN_STARTING;
-        case HOLD_STARTED: return HAVEN_ACTIVE;
-        case HOLD_STOPPING: return t->frozen ? HAVEN_AWAY : HAVEN_LEAVING;
-        case HOLD_STUCK:
-        case HOLD_FAILED: return HAVEN_LEAVING;
-        case HOLD_NONE:
-        case HOLD_WARM: break;
+        switch (t->state) {
+        case OWNERSHIP_STARTING: return t->was_started ? HAVEN_ACTIVE : HAVEN_STARTING;
+        case OWNERSHIP_STARTED: return HAVEN_ACTIVE;
+        case OWNERSHIP_STOPPING: return t->frozen ? HAVEN_AWAY : HAVEN_LEAVING;
+        case OWNERSHIP_STOP_FAILED:
+        case OWNERSHIP_FAILED: return HAVEN_LEAVING;
+        case OWNERSHIP_NONE:
+        case OWNERSHIP_WARM: break;
         }
         return HAVEN_AWAY;
 }
 
-static enum haven_state state_here(struct core *core, int group, const struct cluster_tenure *t)
+static enum haven_state local_group_state(struct core *core, int group, const struct cluster_ownership *t)
 {
         if (core->config->group[group].everywhere) {
-                enum group_state s =
-                        cluster_group_on(core->brain, (uint8_t)group, (uint8_t)core->self, instant_now());
+                enum group_state s = cluster_group_state_on_node(core->cluster, (uint8_t)group,
+                                                                 (uint8_t)core->self, instant_now());
                 return s == GROUP_STARTED ? HAVEN_ACTIVE : s == GROUP_STARTING ? HAVEN_STARTING : HAVEN_AWAY;
         }
-        return t ? state_of(t) : HAVEN_AWAY;
+        return t ? to_haven_state(t) : HAVEN_AWAY;
 }
 
-static void write_group(struct core *core, int group, struct page_group *to)
+static void write_group(struct core *core, int group, struct status_file_group *to)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_group_at(cluster_document(core->brain), g->id, (size_t)group);
-        const struct cluster_promise *p = cluster_promise(core->brain);
-        const struct cluster_tenure *t = NULL;
+        const struct assignment *a =
+                document_find_group_hinted(cluster_document(core->cluster), g->id, (size_t)group);
+        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
+        const struct cluster_ownership *t = NULL;
 
-        for (uint8_t i = 0; i < p->tenure_count && !t; i++)
-                if (p->tenure[i].group == g->id)
-                        t = &p->tenure[i];
+        for (uint8_t i = 0; i < p->ownership_count && !t; i++)
+                if (p->ownership[i].group == g->id)
+                        t = &p->ownership[i];
         text_copy(to->name, sizeof(to->name), g->name);
         to->everywhere = g->everywhere;
-        to->state = state_here(core, group, t);
+        to->state = local_group_state(core, group, t);
         /* A group that runs here keeps the epoch with which it was started, even if the replicated state has
          * a newer one. */
         struct epoch e = a ? a->epoch : (struct epoch){0};
@@ -187,68 +193,70 @@ static void write_group(struct core *core, int group, struct page_group *to)
 }
 
 /* Appends the locks that programs on this node hold to the list, after the groups. */
-static void write_locks(const struct core *core, struct page_list *list)
+static void write_locks(const struct core *core, struct status_file_group_list *list)
 {
-        const struct cluster_promise *p = cluster_promise(core->brain);
+        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
 
-        for (uint8_t i = 0; i < p->tenure_count && list->count < PAGE_GROUPS_MAX; i++) {
-                const struct cluster_tenure *t = &p->tenure[i];
-                if (!t->lock[0] || state_of(t) == HAVEN_AWAY || epoch_none(t->epoch) ||
-                    core_lock_is_away(core, t->group))
+        for (uint8_t i = 0; i < p->ownership_count && list->count < STATUS_FILE_GROUPS_MAX; i++) {
+                const struct cluster_ownership *t = &p->ownership[i];
+                if (!t->lock[0] || to_haven_state(t) == HAVEN_AWAY || epoch_is_none(t->epoch) ||
+                    core_lock_is_revoked(core, t->group))
                         continue;
-                struct page_group *to = &list->group[list->count++];
+                struct status_file_group *to = &list->group[list->count++];
                 text_copy(to->name, sizeof(to->name), t->lock);
                 text_copy(to->node, sizeof(to->node), core->config->node[core->self].name);
-                to->state = state_of(t);
+                to->state = to_haven_state(t);
                 to->token = (uint64_t)t->epoch.term << 32 | t->epoch.n;
         }
 }
 
-void core_page_write(struct core *core)
+void core_status_file_write(struct core *core)
 {
-        struct page_writer *w = core->page;
+        struct status_file_writer *w = core->status_file;
 
         if (!w)
                 return;
-        uint32_t serial = atomic_load(&w->page->serial);
+        uint32_t serial = atomic_load(&w->mapping->serial);
         memset(&w->next, 0, sizeof(w->next));
         w->next.count = (uint32_t)core->config->group_count;
         for (int i = 0; i < (int)core->config->group_count; i++)
                 write_group(core, i, &w->next.group[i]);
         write_locks(core, &w->next);
-        bool differs = memcmp(&w->next, &w->page->list[serial % 2], sizeof(w->next)) != 0;
+        bool differs = memcmp(&w->next, &w->mapping->list[serial % 2], sizeof(w->next)) != 0;
         if (differs) {
-                w->page->list[(serial + 1) % 2] = w->next;
-                atomic_store(&w->page->serial, serial + 1);
+                w->mapping->list[(serial + 1) % 2] = w->next;
+                atomic_store(&w->mapping->serial, serial + 1);
         }
         /* Publish the lease after the list. In the opposite order, a reader could combine the new lease with
          * the old list, and conclude that this node still holds a group that it has lost. */
-        struct timing t = cluster_timing(core->brain);
-        span margin = span_min(LEASE_MARGIN, span_min(t.again, span_us(t.heartbeat.us / 4)));
-        atomic_store(&w->page->until_us, instant_sub(cluster_promise(core->brain)->lease_end, margin).us);
+        struct timing t = cluster_timing(core->cluster);
+        span margin = span_min(LEASE_MARGIN, span_min(t.retransmit, span_us(t.heartbeat.us / 4)));
+        atomic_store(&w->mapping->until_us,
+                     instant_sub(cluster_get_shared_state(core->cluster)->lease_end, margin).us);
         if (differs)
                 futimens(w->fd, NULL); /* Wakes the readers that wait with inotify. */
 }
 
-void core_page_awake(struct core *core, instant due)
+void core_status_file_keepalive(struct core *core, instant due)
 {
-        if (core->page)
-                atomic_store(&core->page->page->awake_until_us, instant_add(due, AWAKE_MARGIN).us);
+        if (core->status_file)
+                atomic_store(&core->status_file->mapping->awake_until_us,
+                             instant_add(due, KEEPALIVE_MARGIN).us);
 }
 
-void core_page_close(struct core *core, bool nothing_held)
+void core_status_file_close(struct core *core, bool nothing_held)
 {
-        struct page_writer *w = core->page;
+        struct status_file_writer *w = core->status_file;
 
         if (!w)
                 return;
         if (nothing_held) {
-                atomic_store(&w->page->awake_until_us, 0);
-                atomic_store(&w->page->until_us, 0);
+                atomic_store(&w->mapping->awake_until_us, 0);
+                atomic_store(&w->mapping->until_us, 0);
                 futimens(w->fd, NULL);
         }
-        munmap(w->page, sizeof(*w->page));
+        munmap(w->mapping, sizeof(*w->mapping));
         close(w->fd);
         free(w);
-        core->page = NULL;
+        core->status_file = NULL;
 }

@@ -7,23 +7,23 @@
 #include "cluster/timing/restart_cost.h"
 #include "config/node_overrides.h"
 #include "daemon/core/config/admin.h"
-#include "daemon/core/status/simulate.h"
 #include "daemon/core/group/freezing.h"
-#include "daemon/core/loop_latency.h"
 #include "daemon/core/group/maintenance.h"
+#include "daemon/core/loop_latency.h"
 #include "daemon/core/problems/problems.h"
+#include "daemon/core/status/simulate.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 /* Sets the link's display name, which includes the local interface if there is one. */
-static void name_link(struct core *core, int node, int link, struct view_link *v)
+static void set_link_name(struct core *core, int node, int link, struct view_link *v)
 {
         const struct ip *own = config_link_local_ip(core->config, link, core->self);
-        enum link_kind kind = core->config->link[link].kind;
-        char device[TAKEOVER_NAME], name[LINK_NAME];
-        bool carrier, here = own && takeover_interface_of(core->takeover, own, device, &carrier);
+        enum link_type kind = core->config->link[link].type;
+        char device[VIP_IFNAME_SIZE], name[LINK_NAME_SIZE];
+        bool carrier, here = own && vip_find_interface(core->vip_manager, own, device, &carrier);
 
         config_link_name(core->config, link, core->self, node, name);
         if (here && kind == LINK_UDP)
@@ -34,91 +34,92 @@ static void name_link(struct core *core, int node, int link, struct view_link *v
                 text_copy(v->name, sizeof(v->name), name);
 }
 
-static void view_link(struct core *core, int node, int link, instant now, struct view_link *v)
+static void fill_link(struct core *core, int node, int link, instant now, struct view_link *v)
 {
         span silent;
 
-        name_link(core, node, link, v);
+        set_link_name(core, node, link, v);
         text_copy(v->state, sizeof(v->state),
-                  link_state_name(cluster_link(core->brain, (uint8_t)node, (uint8_t)link, now, &silent)));
+                  cluster_link_state_name(
+                          cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &silent)));
         v->silent_us = silent.us;
 }
 
-static void view_power(struct core *core, int node, struct view_node *v)
+static void fill_fencing_state(struct core *core, int node, struct view_node *v)
 {
         static const char *const power[] = {
                 [FENCE_NONE] = "", [FENCE_RUNNING] = "fencing", [FENCE_OFF] = "off"};
-        span watchdog = cluster_watchdog(core->brain, (uint8_t)node);
-        char time[SPAN_TEXT];
+        span watchdog = cluster_watchdog_timeout(core->cluster, (uint8_t)node);
+        char time[SPAN_TEXT_SIZE];
 
-        text_copy(v->power, sizeof(v->power), power[cluster_fence(core->brain, (uint8_t)node)]);
+        text_copy(v->power, sizeof(v->power), power[cluster_fence_state(core->cluster, (uint8_t)node)]);
         if (node == core->self)
                 core_watchdog_text(core, v->watchdog);
         else if (watchdog.us)
                 snprintf(v->watchdog, sizeof(v->watchdog), "armed, resets the node within %s",
-                         duration_readable(span_s((watchdog.us + 999999) / 1000000), time));
+                         duration_format(span_s((watchdog.us + 999999) / 1000000), time));
 }
 
 /* If no interface has one of this node's heartbeat addresses, writes a message about it to `text`. Otherwise
  * leaves `text` unchanged. Other nodes receive nothing from this node on a link whose address is missing. */
-static void own_address_text(const struct core *core, char *text, size_t size)
+static void describe_missing_address(const struct core *core, char *text, size_t size)
 {
-        char device[TAKEOVER_NAME], address[IP_TEXT];
+        char device[VIP_IFNAME_SIZE], address[IP_TEXT_SIZE];
         bool carrier;
 
         for (int l = 0; l < (int)core->config->link_count; l++) {
                 const struct ip *own = config_link_local_ip(core->config, l, core->self);
-                if (own && !takeover_interface_of(core->takeover, own, device, &carrier))
+                if (own && !vip_find_interface(core->vip_manager, own, device, &carrier))
                         snprintf(text, size, "no interface has this node's heartbeat address %s",
                                  ip_format(own, address));
         }
 }
 
 /* Describes problems of this node that the cluster state machine does not know about. */
-static void explain_self(struct core *core, struct state_reason *r)
+static void describe_local_problem(struct core *core, struct state_reason *r)
 {
-        core_health_text(core, r->text, sizeof(r->text));
+        core_health_describe_failure(core, r->text, sizeof(r->text));
         if (r->text[0]) {
                 r->code = CODE_CHECK_FAILED;
                 return;
         }
-        own_address_text(core, r->text, sizeof(r->text));
+        describe_missing_address(core, r->text, sizeof(r->text));
         if (r->text[0])
                 r->code = CODE_ADDRESS_MISSING;
 }
 
-static void view_node(struct core *core, int node, instant now, struct view_node *v)
+static void fill_node(struct core *core, int node, instant now, struct view_node *v)
 {
-        struct incarnation inc = cluster_incarnation(core->brain, (uint8_t)node);
+        struct incarnation inc = cluster_incarnation(core->cluster, (uint8_t)node);
         struct state_reason reason;
-        enum node_state state = cluster_node_status(core->brain, (uint8_t)node, now, &reason);
+        enum node_state state = cluster_node_status(core->cluster, (uint8_t)node, now, &reason);
 
         text_copy(v->name, sizeof(v->name), core->config->node[node].name);
-        text_copy(v->state, sizeof(v->state), node_state_name(state));
+        text_copy(v->state, sizeof(v->state), cluster_node_state_name(state));
         v->self = node == core->self;
         if (v->self && reason.code == CODE_NONE)
-                explain_self(core, &reason);
+                describe_local_problem(core, &reason);
         if (state == NODE_OFFLINE)
                 core_mismatch_explain(core, node, now, &reason);
-        text_copy(v->code, sizeof(v->code), code_name(reason.code));
+        text_copy(v->code, sizeof(v->code), reason_code_name(reason.code));
         text_copy(v->text, sizeof(v->text), reason.text);
         if (reason.code == CODE_NODE_OFF && fencer_outcome(core->fencer, node)[0])
                 text_format(v->text, sizeof(v->text), "fenced: %s", fencer_outcome(core->fencer, node));
         core_maintenance_view_node(core, node, v);
         if (v->self)
                 core_admin_view_self(core, now, v);
-        view_power(core, node, v);
-        v->config_differs = cluster_config_differs(core->brain, (uint8_t)node);
+        fill_fencing_state(core, node, v);
+        v->config_differs = cluster_config_differs(core->cluster, (uint8_t)node);
         v->boot = inc.boot;
         v->core = inc.core;
         if (v->self)
                 return;
         for (int l = 0; l < (int)core->config->link_count; l++)
-                if (config_link_shared(core->config, l, core->self, node))
-                        view_link(core, node, l, now, &v->link[v->link_count++]);
+                if (config_link_is_shared(core->config, l, core->self, node))
+                        fill_link(core, node, l, now, &v->link[v->link_count++]);
 }
 
-static void view_resources(struct core *core, int group, bool here, struct view_group *v)
+static void fill_resources(struct core *core, int group, bool here, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
 
@@ -126,11 +127,11 @@ static void view_resources(struct core *core, int group, bool here, struct view_
         for (int i = 0; i < v->resource_count; i++) {
                 struct view_resource *r = &v->resource[i];
                 text_copy(r->name, sizeof(r->name), g->resource[i].name);
-                text_copy(r->kind, sizeof(r->kind), resource_kind_name(g->resource[i].kind));
+                text_copy(r->kind, sizeof(r->kind), config_resource_type_name(g->resource[i].kind));
                 text_copy(r->state, sizeof(r->state), "unknown");
                 if ((size_t)i >= engine_resource_count(core->engine, group))
                         continue;
-                struct engine_resource_view e = engine_resource(core->engine, group, (size_t)i);
+                struct engine_resource_view e = engine_get_resource_view(core->engine, group, (size_t)i);
                 if (!here && !e.stray && !config_as_ocf(&g->resource[i])->promotable &&
                     g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
@@ -140,11 +141,11 @@ static void view_resources(struct core *core, int group, bool here, struct view_
         }
 }
 
-static void view_checks(struct core *core, int group, struct view_group *v)
+static void fill_checks(struct core *core, int group, struct view_group *v)
 {
         static const char *const names[] = {"unknown", "up", "down"};
         const struct config_group *g = &core->config->group[group];
-        char text[REASON_TEXT];
+        char text[REASON_TEXT_SIZE];
         struct check_result result;
 
         v->check_count = (int)g->check_count;
@@ -153,7 +154,7 @@ static void view_checks(struct core *core, int group, struct view_group *v)
                 text_copy(c->name, sizeof(c->name), g->check[i].name);
                 text_copy(c->state, sizeof(c->state), "unknown");
                 c->age_us = -1;
-                if (!core->checker || !checker_result(core->checker, g->check[i].id, &result, text))
+                if (!core->checker || !checker_get_result(core->checker, g->check[i].id, &result, text))
                         continue;
                 text_copy(c->state, sizeof(c->state), names[result.state]);
                 text_copy(c->text, sizeof(c->text), text);
@@ -161,7 +162,7 @@ static void view_checks(struct core *core, int group, struct view_group *v)
         }
 }
 
-static void name_nodes(const struct core *core, uint64_t failed, char *text, size_t size)
+static void format_node_names(const struct core *core, uint64_t failed, char *text, size_t size)
 {
         size_t n = 0;
 
@@ -173,42 +174,45 @@ static void name_nodes(const struct core *core, uint64_t failed, char *text, siz
 
 /* Computes the start time and age of a group on a node. This uses the wall clock, because no other clock is
  * common to all nodes or survives a reboot. */
-static void view_since(const struct core *core, int group, int node, struct epoch epoch,
-                       int64_t *ret_since_us, int64_t *ret_age_us)
+static void fill_start_time(const struct core *core, int group, int node, struct epoch epoch,
+                            int64_t *ret_since_us, int64_t *ret_age_us)
 {
-        int64_t since = core_since(core, group, node, epoch), age = wall_now_us() - since;
+        int64_t since = core_group_start_time(core, group, node, epoch),
+                age = instant_wall_clock_us() - since;
 
         *ret_since_us = since;
         *ret_age_us = since == 0 ? -1 : age > 0 ? age : 0;
 }
 
-static void view_places(struct core *core, int group, const struct assignment *a, instant now,
-                        struct view_group *v)
+static void fill_group_instances(struct core *core, int group, const struct assignment *a, instant now,
+                                 struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
 
-        v->place_count = (int)g->node_count;
-        for (int i = 0; i < v->place_count; i++) {
-                enum group_state s = cluster_group_on(core->brain, (uint8_t)group, g->node[i], now);
-                text_copy(v->place[i].node, sizeof(v->place[i].node), core->config->node[g->node[i]].name);
-                text_copy(v->place[i].state, sizeof(v->place[i].state), group_state_name(s));
-                view_since(core, group, g->node[i], a ? a->epoch : (struct epoch){0}, &v->place[i].since_us,
-                           &v->place[i].age_us);
+        v->instance_count = (int)g->node_count;
+        for (int i = 0; i < v->instance_count; i++) {
+                enum group_state s =
+                        cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], now);
+                text_copy(v->instance[i].node, sizeof(v->instance[i].node),
+                          core->config->node[g->node[i]].name);
+                text_copy(v->instance[i].state, sizeof(v->instance[i].state), cluster_group_state_name(s));
+                fill_start_time(core, group, g->node[i], a ? a->epoch : (struct epoch){0},
+                                &v->instance[i].since_us, &v->instance[i].age_us);
         }
 }
 
-static void view_eligibility(const struct core *core, int group, struct view_group *v)
+static void fill_eligibility(const struct core *core, int group, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
         v->eligibility_count = (int)g->node_count;
         for (int i = 0; i < v->eligibility_count; i++) {
                 struct view_eligibility *e = &v->eligibility[i];
                 text_copy(e->node, sizeof(e->node), core->config->node[g->node[i]].name);
                 text_copy(e->code, sizeof(e->code),
-                          code_name(cluster_eligibility(core->brain, (uint8_t)group, g->node[i], text,
-                                                        sizeof(text))));
+                          reason_code_name(cluster_eligibility(core->cluster, (uint8_t)group, g->node[i],
+                                                               text, sizeof(text))));
         }
 }
 
@@ -219,56 +223,59 @@ static uint64_t running_nodes(const struct core *core, int group, instant now)
         uint64_t nodes = 0;
 
         for (size_t i = 0; i < core->config->node_count; i++) {
-                enum group_state s = cluster_group_on(core->brain, (uint8_t)group, (uint8_t)i, now);
+                enum group_state s =
+                        cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)i, now);
                 if (core->config->node[i].name[0] && s != GROUP_STOPPED && s != GROUP_FAILED)
                         nodes |= 1ULL << i;
         }
         return nodes;
 }
 
-static void view_group(struct core *core, int group, instant now, struct view_group *v)
+static void fill_group(struct core *core, int group, instant now, struct view_group *v)
 {
         const struct config_group *g = &core->config->group[group];
-        const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
+        const struct assignment *a = document_find_group_const(cluster_document(core->cluster), g->id);
         struct state_reason reason;
-        enum group_state state = cluster_group_status(core->brain, (uint8_t)group, now, &reason);
+        enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, now, &reason);
 
         text_copy(v->name, sizeof(v->name), g->name);
-        text_copy(v->state, sizeof(v->state), group_state_name(state));
-        text_copy(v->code, sizeof(v->code), code_name(reason.code));
+        text_copy(v->state, sizeof(v->state), cluster_group_state_name(state));
+        text_copy(v->code, sizeof(v->code), reason_code_name(reason.code));
         text_copy(v->text, sizeof(v->text), reason.text);
         core_maintenance_view_group(core, group, v);
         v->age_us = -1;
         if (a && a->owner != NODE_NONE) {
                 if (reason.code != CODE_NO_QUORUM && reason.code != CODE_RECOVERY_SUSPENDED &&
                     state != GROUP_UNKNOWN)
-                        view_since(core, group, a->owner, a->epoch, &v->since_us, &v->age_us);
+                        fill_start_time(core, group, a->owner, a->epoch, &v->since_us, &v->age_us);
                 text_copy(v->node, sizeof(v->node), core->config->node[a->owner].name);
                 snprintf(v->epoch, sizeof(v->epoch), "%u.%u", a->epoch.term, a->epoch.n);
         }
         core_drill_view(core, g->name, &v->drill);
-        core_takeovers_view(core, g->id, &v->takeovers);
+        core_failover_stats_view(core, g->id, &v->takeovers);
         v->everywhere = g->everywhere;
         if (g->everywhere)
-                view_places(core, group, a, now, v);
+                fill_group_instances(core, group, a, now, v);
         if (a)
-                name_nodes(core, a->failed, v->failed_on, sizeof(v->failed_on));
+                format_node_names(core, a->failed, v->failed_on, sizeof(v->failed_on));
         if (a && a->failed & 1ULL << core->self)
-                text_copy(v->failure, sizeof(v->failure), cluster_failure(core->brain, (uint8_t)group));
-        name_nodes(core, running_nodes(core, group, now), v->running_on, sizeof(v->running_on));
-        view_eligibility(core, group, v);
-        view_resources(core, group, cluster_holds(core->brain, g->id), v);
-        view_checks(core, group, v);
-        core_copies_view(core, group, v);
+                text_copy(v->failure, sizeof(v->failure),
+                          cluster_last_group_failure(core->cluster, (uint8_t)group));
+        format_node_names(core, running_nodes(core, group, now), v->running_on, sizeof(v->running_on));
+        fill_eligibility(core, group, v);
+        fill_resources(core, group, cluster_holds_group(core->cluster, g->id), v);
+        fill_checks(core, group, v);
+        core_replication_view(core, group, v);
         core_freezing_view(core, group, &v->freezing);
 }
 
-static void view_locks(const struct core *core, struct view *v)
+static void fill_locks(const struct core *core, struct view *v)
 {
-        struct cluster_lock lock;
+        struct cluster_lock_info lock;
 
-        for (int g = (int)core->config->group_count; g < cluster_group_count(core->brain); g++) {
-                if (!cluster_lock(core->brain, (uint8_t)g, &lock) || v->lock_count == VIEW_LOCKS_MAX)
+        for (int g = (int)core->config->group_count; g < cluster_group_count(core->cluster); g++) {
+                if (!cluster_get_lock_info(core->cluster, (uint8_t)g, &lock) ||
+                    v->lock_count == VIEW_LOCKS_MAX)
                         continue;
                 struct view_lock *to = &v->lock[v->lock_count++];
                 text_copy(to->name, sizeof(to->name), lock.name);
@@ -276,43 +283,43 @@ static void view_locks(const struct core *core, struct view *v)
                         text_copy(to->node, sizeof(to->node), core->config->node[lock.owner].name);
                 snprintf(to->token, sizeof(to->token), "%llu",
                          (unsigned long long)lock.epoch.term << 32 | lock.epoch.n);
-                name_nodes(core, lock.waiting, to->waiting, sizeof(to->waiting));
+                format_node_names(core, lock.waiting, to->waiting, sizeof(to->waiting));
         }
 }
 
-static void view_refusals(const struct core *core, struct view *v)
+static void fill_rejected_packets(const struct core *core, struct view *v)
 {
-        const struct transport_refusal *r = transport_refusals(core->transport);
+        const struct transport_packet_counter *r = transport_get_packet_counters(core->transport);
 
-        for (int why = PACKET_ACCEPTED + 1; why < PACKET_REFUSALS && v->refusal_count < VIEW_REFUSALS_MAX;
-             why++) {
+        for (int why = PACKET_ACCEPTED + 1;
+             why < PACKET_RESULT_COUNT && v->refusal_count < VIEW_REJECT_REASONS_MAX; why++) {
                 if (r[why].count == 0)
                         continue;
-                struct view_refusal *to = &v->refusal[v->refusal_count++];
-                text_copy(to->reason, sizeof(to->reason), packet_refusal_name((enum packet_refusal)why));
+                struct view_rejected_packets *to = &v->refusal[v->refusal_count++];
+                text_copy(to->reason, sizeof(to->reason), packet_result_name((enum packet_result)why));
                 to->count = r[why].count;
                 ip_format(&r[why].from, to->last_from);
         }
 }
 
-static void view_quorum(struct core *core, instant now, struct view *v)
+static void fill_quorum(struct core *core, instant now, struct view *v)
 {
-        bool odd = cluster_arbiter(core->brain) == CLUSTER_ARBITER_ABSENT,
-             strong = arbiter_kind_is_strong(core->config->arbiter.kind);
-        struct survival s = cluster_survival(core->brain, now);
+        bool odd = cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_ABSENT,
+             strong = config_arbiter_is_strong(core->config->arbiter.type);
+        struct quorum_status s = cluster_quorum_status(core->cluster, now);
 
-        v->quorum_held = cluster_has_lease(core->brain, now);
-        text_copy(v->quorum_code, sizeof(v->quorum_code), code_name(survival_code(&s)));
-        text_copy(v->arbiter_code, sizeof(v->arbiter_code), code_name(survival_arbiter_code(&s)));
+        v->quorum_held = cluster_has_lease(core->cluster, now);
+        text_copy(v->quorum_code, sizeof(v->quorum_code), reason_code_name(quorum_status_code(&s)));
+        text_copy(v->arbiter_code, sizeof(v->arbiter_code), reason_code_name(quorum_status_arbiter_code(&s)));
         v->votes = s.votes;
         v->votes_needed = s.needed;
-        survival_text(&s, v->survives, sizeof(v->survives));
-        core_foresee_stops(core, s.votes - s.needed, v->stops, sizeof(v->stops));
-        text_copy(v->arbiter, sizeof(v->arbiter), arbiter_kind_name(core->config->arbiter.kind));
+        quorum_status_text(&s, v->survives, sizeof(v->survives));
+        core_describe_groups_at_risk(core, s.votes - s.needed, v->stops, sizeof(v->stops));
+        text_copy(v->arbiter, sizeof(v->arbiter), config_arbiter_type_name(core->config->arbiter.type));
         text_copy(v->strength, sizeof(v->strength), odd || strong ? "strong" : "weak");
         text_copy(v->arbiter_text, sizeof(v->arbiter_text),
                   core->arbiter_text[0] ? core->arbiter_text
-                  : core->config->arbiter.kind == ARBITER_MAJORITY
+                  : core->config->arbiter.type == ARBITER_MAJORITY
                           ? "no tiebreaker; an even split stops the groups"
                   : odd ? "not needed with an odd number of nodes"
                         : "not needed yet");
@@ -328,65 +335,66 @@ static void view_quorum(struct core *core, instant now, struct view *v)
                 snprintf(
                         v->promise, sizeof(v->promise),
                         "split brain cannot occur: groups run only with a majority of the votes (each node and the %s arbiter have one vote)",
-                        arbiter_kind_name(core->config->arbiter.kind));
+                        config_arbiter_type_name(core->config->arbiter.type));
         else
-                text_copy(v->promise, sizeof(v->promise), VIEW_SPLIT_WARNING);
+                text_copy(v->promise, sizeof(v->promise), VIEW_SPLIT_BRAIN_WARNING);
 }
 
-static void view_cause(struct core *core, const struct cluster_pace *p, char *text, size_t size)
+static void describe_delay_cause(struct core *core, const struct cluster_tuning_status *p, char *text,
+                                 size_t size)
 {
-        const struct pace_view *w = &p->worst;
-        const char *at = core->config->node[p->at].name;
-        char late[SPAN_TEXT];
+        const struct delay_summary *w = &p->worst;
+        const char *at = core->config->node[p->measured_by].name;
+        char late[SPAN_TEXT_SIZE];
         struct view_link link;
 
-        duration_readable(w->late, late);
-        if (w->source == PACE_SELF) {
+        duration_format(w->worst_delay, late);
+        if (w->source == DELAY_SOURCE_SELF) {
                 snprintf(text, size, "%s had a CPU scheduling delay of %s", at, late);
-        } else if (w->source == PACE_ARBITER) {
+        } else if (w->source == DELAY_SOURCE_ARBITER) {
                 snprintf(text, size, "the arbiter took %s to respond to %s", late, at);
         } else if (w->source < core->config->link_count && w->node < core->config->node_count) {
-                if (p->at == core->self)
-                        name_link(core, w->node, w->source, &link);
+                if (p->measured_by == core->self)
+                        set_link_name(core, w->node, w->source, &link);
                 else
-                        config_link_name(core->config, w->source, p->at, w->node, link.name);
+                        config_link_name(core->config, w->source, p->measured_by, w->node, link.name);
                 snprintf(text, size, "a heartbeat from %s to %s was %s late on %s",
                          core->config->node[w->node].name, at, late, link.name);
         }
 }
 
-static void view_speed(struct core *core, struct view_speed *s)
+static void fill_timing(struct core *core, struct view_timing *s)
 {
-        struct timing t = cluster_timing(core->brain);
-        struct cluster_pace p = cluster_pace(core->brain);
+        struct timing t = cluster_timing(core->cluster);
+        struct cluster_tuning_status p = cluster_get_tuning_status(core->cluster);
 
         s->heartbeat_us = t.heartbeat.us;
         s->dead_us = t.dead.us;
-        s->held_us = core_held_most(core).us;
-        s->chosen = p.chosen;
-        if (!p.chosen)
+        s->held_us = core_loop_latency_max(core).us;
+        s->chosen = p.active;
+        if (!p.active)
                 return;
-        s->least_us = p.least.us;
-        s->could_us = p.needs.us;
-        s->without_us = p.without.us;
-        struct restart_limit limit = cluster_restart_limit(core->brain);
+        s->least_us = p.min_dead.us;
+        s->could_us = p.required_dead.us;
+        s->without_us = p.dead_without_worst.us;
+        struct timeout_floor limit = cluster_timeout_floor(core->cluster);
         s->restart_least_us = limit.dead.us;
         if (limit.dead.us)
-                cluster_restart_limit_text(core->brain, &limit, s->restart_cause, sizeof(s->restart_cause));
-        s->late_us = p.worst.late.us;
-        if (p.worst.late.us == 0)
+                cluster_timeout_floor_text(core->cluster, &limit, s->restart_cause, sizeof(s->restart_cause));
+        s->late_us = p.worst.worst_delay.us;
+        if (p.worst.worst_delay.us == 0)
                 return;
-        s->wall_us = wall_now_us() - span_between(p.worst.when, instant_now()).us;
-        view_cause(core, &p, s->cause, sizeof(s->cause));
+        s->wall_us = instant_wall_clock_us() - span_between(p.worst.when, instant_now()).us;
+        describe_delay_cause(core, &p, s->cause, sizeof(s->cause));
 }
 
-static void view_timing(struct core *core, struct view *v)
+static void fill_timing_text(struct core *core, struct view *v)
 {
-        struct timing t = cluster_timing(core->brain);
+        struct timing t = cluster_timing(core->cluster);
         span heartbeat = core->config->heartbeat, dead = core->config->dead;
-        char h[SPAN_TEXT], d[SPAN_TEXT], file_h[SPAN_TEXT], file_d[SPAN_TEXT];
-        bool differs =
-                !cluster_pace(core->brain).chosen && (t.heartbeat.us != heartbeat.us || t.dead.us != dead.us);
+        char h[SPAN_TEXT_SIZE], d[SPAN_TEXT_SIZE], file_h[SPAN_TEXT_SIZE], file_d[SPAN_TEXT_SIZE];
+        bool differs = !cluster_get_tuning_status(core->cluster).active &&
+                       (t.heartbeat.us != heartbeat.us || t.dead.us != dead.us);
 
         v->timing_pending = differs;
         if (differs)
@@ -394,14 +402,14 @@ static void view_timing(struct core *core, struct view *v)
                         v->timing, sizeof(v->timing),
                         "heartbeat interval %s, failure timeout %s; the configured values (%s and %s) take effect when all nodes are online and "
                         "have reloaded the file",
-                        duration_exact(t.heartbeat, h), duration_exact(t.dead, d),
-                        duration_exact(heartbeat, file_h), duration_exact(dead, file_d));
+                        duration_format_exact(t.heartbeat, h), duration_format_exact(t.dead, d),
+                        duration_format_exact(heartbeat, file_h), duration_format_exact(dead, file_d));
         else /* Do not reword this string. It appears only in the JSON output, where scripts compare it. */
                 text_format(v->timing, sizeof(v->timing), "heartbeat %s, dead %s",
                             span_format(t.heartbeat, h), span_format(t.dead, d));
 }
 
-static void view_unavailable(const struct core *core, struct view *v)
+static void fill_missing_protections(const struct core *core, struct view *v)
 {
         _Static_assert(PROTECTION_COUNT <= VIEW_UNAVAILABLE_MAX, "the view holds every protection");
 
@@ -409,17 +417,17 @@ static void view_unavailable(const struct core *core, struct view *v)
         for (enum protection i = 0; i < PROTECTION_COUNT; i++) {
                 if (!core->protections.unavailable[i][0])
                         continue;
-                struct view_unavailable *entry = &v->unavailable[v->unavailable_count++];
+                struct view_unavailable_feature *entry = &v->unavailable[v->unavailable_count++];
                 text_copy(entry->name, sizeof(entry->name), protection_name(i));
                 text_copy(entry->text, sizeof(entry->text), core->protections.unavailable[i]);
         }
 }
 
-void core_view(void *user, struct view *v)
+void core_build_view(void *user, struct view *v)
 {
         struct core *core = user;
-        const struct document *d = cluster_document(core->brain);
-        uint8_t leader = cluster_leader(core->brain);
+        const struct document *d = cluster_document(core->cluster);
+        uint8_t leader = cluster_leader(core->cluster);
         instant now = instant_now();
 
         text_copy(v->version, sizeof(v->version), HAVEN_VERSION);
@@ -428,82 +436,84 @@ void core_view(void *user, struct view *v)
         text_copy(v->self, sizeof(v->self), core->config->node[core->self].name);
         if (leader != NODE_NONE)
                 text_copy(v->leader, sizeof(v->leader), core->config->node[leader].name);
-        v->term = cluster_term(core->brain);
+        v->term = cluster_term(core->cluster);
         snprintf(v->document, sizeof(v->document), "%u.%u.%u", d->version.term, d->version.author,
                  d->version.n);
         core_problems_view(core, v);
-        view_quorum(core, now, v);
-        view_timing(core, v);
-        view_speed(core, &v->speed);
-        core_gate_view(core, v);
-        view_unavailable(core, v);
+        fill_quorum(core, now, v);
+        fill_timing_text(core, v);
+        fill_timing(core, &v->speed);
+        core_lease_gate_view(core, v);
+        fill_missing_protections(core, v);
         core_maintenance_view(core, v);
         v->node_count = 0;
         for (int i = 0; i < (int)core->config->node_count; i++)
                 if (core->config->node[i].name[0])
-                        view_node(core, i, now, &v->node[v->node_count++]);
+                        fill_node(core, i, now, &v->node[v->node_count++]);
         v->group_count = (int)core->config->group_count;
         for (int i = 0; i < v->group_count; i++)
-                view_group(core, i, now, &v->group[i]);
+                fill_group(core, i, now, &v->group[i]);
         core_survival_view(core, now, v);
-        view_locks(core, v);
+        fill_locks(core, v);
         core_watch_view(core, v);
-        view_refusals(core, v);
+        fill_rejected_packets(core, v);
 }
 
-static void digest(uint32_t *hash, uint32_t value)
+static void add_to_hash(uint32_t *hash, uint32_t value)
 {
         *hash = (*hash ^ value) * 16777619U;
 }
 
-void core_view_turn(struct core *core)
+void core_notify_status_change(struct core *core)
 {
-        const struct document *d = cluster_document(core->brain);
+        const struct document *d = cluster_document(core->cluster);
         instant now = instant_now();
         uint32_t hash = 2166136261U;
-        char text[NOTE_TEXT];
+        char text[CLUSTER_TEXT_SIZE];
 
-        if ((!core->api || !api_is_watched(core->api)) && (!core->looks || !api_is_watched(core->looks)))
+        if ((!core->api || !api_has_view_subscribers(core->api)) &&
+            (!core->readonly_api || !api_has_view_subscribers(core->readonly_api)))
                 return;
-        digest(&hash, cluster_leader(core->brain));
-        digest(&hash, d->maintenance);
+        add_to_hash(&hash, cluster_leader(core->cluster));
+        add_to_hash(&hash, d->maintenance);
         for (size_t i = 0; i < core->config->node_count; i++) {
-                digest(&hash, cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)));
-                digest(&hash, d->member[i].maintenance.on + 2U * d->member[i].detached);
+                add_to_hash(&hash, cluster_node_state(core->cluster, (uint8_t)i, now, text, sizeof(text)));
+                add_to_hash(&hash, d->member[i].maintenance.on + 2U * d->member[i].detached);
         }
         for (size_t i = 0; i < core->config->group_count; i++) {
-                const struct assignment *a = document_group_const(d, core->config->group[i].id);
+                const struct assignment *a = document_find_group_const(d, core->config->group[i].id);
                 struct state_reason reason;
-                digest(&hash, cluster_group_status(core->brain, (uint8_t)i, now, &reason));
-                digest(&hash, a ? a->owner : NODE_NONE);
-                digest(&hash, a ? a->epoch.n : 0);
-                digest(&hash, a ? a->maintenance.on + a->maintenance.resource : 0);
-                digest(&hash, (uint32_t)running_nodes(core, (int)i, now));
-                digest(&hash, core_copies_digest(core, (int)i));
+                add_to_hash(&hash, cluster_group_status(core->cluster, (uint8_t)i, now, &reason));
+                add_to_hash(&hash, a ? a->owner : NODE_NONE);
+                add_to_hash(&hash, a ? a->epoch.n : 0);
+                add_to_hash(&hash, a ? a->maintenance.on + a->maintenance.resource : 0);
+                add_to_hash(&hash, (uint32_t)running_nodes(core, (int)i, now));
+                add_to_hash(&hash, core_replication_digest(core, (int)i));
         }
-        for (int g = (int)core->config->group_count; g < cluster_group_count(core->brain); g++) {
-                struct cluster_lock lock = {0};
-                digest(&hash, cluster_lock(core->brain, (uint8_t)g, &lock) ? lock.owner : NODE_NONE);
-                digest(&hash, lock.epoch.n ^ lock.held);
+        for (int g = (int)core->config->group_count; g < cluster_group_count(core->cluster); g++) {
+                struct cluster_lock_info lock = {0};
+                add_to_hash(&hash,
+                            cluster_get_lock_info(core->cluster, (uint8_t)g, &lock) ? lock.owner : NODE_NONE);
+                add_to_hash(&hash, lock.epoch.n ^ lock.held);
         }
-        if (hash != core->shown && core->api)
-                api_changed(core->api);
-        if (hash != core->shown && core->looks)
-                api_changed(core->looks);
-        core->shown = hash;
+        if (hash != core->status_digest && core->api)
+                api_notify_view_changed(core->api);
+        if (hash != core->status_digest && core->readonly_api)
+                api_notify_view_changed(core->readonly_api);
+        core->status_digest = hash;
 }
 
-int core_explain(void *user, const char *group, char *text, size_t size)
+int core_explain_group(void *user, const char *group, char *text, size_t size)
 {
         struct core *core = user;
         int g = core_find_group(core, group, text, size);
 
         if (g < 0)
                 return g;
-        cluster_explain(core->brain, (uint8_t)g, instant_now(), text, size);
+        cluster_explain(core->cluster, (uint8_t)g, instant_now(), text, size);
         core_freezing_explain(core, g, text, size);
-        char why[NOTE_TEXT];
-        core_health_text(core, why, sizeof(why));
+        char why[CLUSTER_TEXT_SIZE];
+        core_health_describe_failure(core, why, sizeof(why));
         size_t n = strlen(text);
         if (why[0])
                 snprintf(text + n, size - n, "%s: %s\n", core->config->node[core->self].name, why);

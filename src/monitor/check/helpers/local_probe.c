@@ -9,7 +9,7 @@
  *      haven-look load - PERCENT MINUTES       haven-look process PROGRAM LEAST -
  *      haven-look interface DEVICE SPEED -
  *
- * The exit status is an `enum finding`, and the first line of output describes the result. */
+ * The exit status is an `enum probe_exit_status`, and the first line of output describes the result. */
 #include "percent.h"
 
 #include "base/duration.h"
@@ -32,73 +32,79 @@
 #include <time.h>
 #include <unistd.h>
 
-enum finding { GOOD = 0, BEYOND_LIMIT = 1, NOT_THERE = 2, CANNOT_LOOK = 3 };
+enum probe_exit_status {
+        PROBE_EXIT_OK = 0,
+        PROBE_EXIT_THRESHOLD = 1,
+        PROBE_EXIT_MISSING = 2,
+        PROBE_EXIT_ERROR = 3
+};
 
 /* Prints the error in errno for `path`, and returns the exit status for it. A missing path means that the
- * check fails (NOT_THERE). Any other error, such as a lack of permission, says nothing about the checked
- * object, so the check has no result (CANNOT_LOOK). */
-static enum finding cannot(const char *path)
+ * check fails (PROBE_EXIT_MISSING). Any other error, such as a lack of permission, says nothing about the checked
+ * object, so the check has no result (PROBE_EXIT_ERROR). */
+static enum probe_exit_status report_path_error(const char *path)
 {
         int error = errno;
 
         printf("%s: %s\n", path, strerror(error));
-        return error == ENOENT || error == ENOTDIR ? NOT_THERE : CANNOT_LOOK;
+        return error == ENOENT || error == ENOTDIR ? PROBE_EXIT_MISSING : PROBE_EXIT_ERROR;
 }
 
-static enum finding look_file(const char *path, long long age_max, long long size_min)
+static enum probe_exit_status probe_file(const char *path, long long age_max, long long size_min)
 {
-        char text[DURATION_TEXT];
+        char text[DURATION_TEXT_SIZE];
         struct stat st;
 
         if (stat(path, &st) == -1)
-                return cannot(path);
+                return report_path_error(path);
         long long age = (long long)(time(NULL) - st.st_mtime);
-        printf("modified %s ago, %lld bytes\n", duration_readable(span_s(age), text), (long long)st.st_size);
-        return (age_max > 0 && age > age_max) || st.st_size < size_min ? BEYOND_LIMIT : GOOD;
+        printf("modified %s ago, %lld bytes\n", duration_format(span_s(age), text), (long long)st.st_size);
+        return (age_max > 0 && age > age_max) || st.st_size < size_min ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
 /* Checks the age of a heartbeat file. Uses CLOCK_REALTIME, because file timestamps use that clock. */
-static enum finding look_heartbeat(const char *path, long long ms_max)
+static enum probe_exit_status probe_heartbeat_file(const char *path, long long ms_max)
 {
-        char text[DURATION_TEXT];
+        char text[DURATION_TEXT_SIZE];
         struct timespec now;
         struct stat st;
 
         if (stat(path, &st) == -1)
-                return cannot(path);
+                return report_path_error(path);
         clock_gettime(CLOCK_REALTIME, &now);
         long long ms = (long long)(now.tv_sec - st.st_mtim.tv_sec) * 1000 +
                        (now.tv_nsec - st.st_mtim.tv_nsec) / 1000000;
         printf("%s %s ago\n", ms > ms_max ? "overdue, last updated" : "updated",
-               duration_readable(span_ms(ms / 100 * 100), text));
-        return ms > ms_max ? BEYOND_LIMIT : GOOD;
+               duration_format(span_ms(ms / 100 * 100), text));
+        return ms > ms_max ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
-static unsigned long long bytes_of(const struct statvfs *fs)
+static unsigned long long available_bytes(const struct statvfs *fs)
 {
         return (unsigned long long)fs->f_bavail * fs->f_frsize;
 }
 
-static enum finding look_disk(const char *path, long long free_min, long long inodes_min, long long space_min)
+static enum probe_exit_status probe_disk_space(const char *path, long long free_min, long long inodes_min,
+                                               long long space_min)
 {
         struct statvfs fs;
 
         if (statvfs(path, &fs) == -1)
-                return cannot(path);
+                return report_path_error(path);
         /* As in df, the space that is reserved for root counts as neither used nor free. */
-        unsigned long long space = percent(fs.f_bavail, fs.f_blocks - fs.f_bfree + fs.f_bavail);
-        unsigned long long inodes = percent(fs.f_favail, fs.f_files - fs.f_ffree + fs.f_favail);
-        unsigned long long mib = bytes_of(&fs) >> 20;
+        unsigned long long space = compute_percent(fs.f_bavail, fs.f_blocks - fs.f_bfree + fs.f_bavail);
+        unsigned long long inodes = compute_percent(fs.f_favail, fs.f_files - fs.f_ffree + fs.f_favail);
+        unsigned long long mib = available_bytes(&fs) >> 20;
         printf("%llu%% of space (%llu %s) and %llu%% of inodes free%s\n", space,
                mib < 10240 ? mib : mib >> 10, mib < 10240 ? "MiB" : "GiB", inodes,
                (fs.f_flag & ST_RDONLY) != 0 ? ", read-only" : "");
         return space < (unsigned long long)free_min || inodes < (unsigned long long)inodes_min ||
-                               bytes_of(&fs) < (unsigned long long)space_min
-                       ? BEYOND_LIMIT
-                       : GOOD;
+                               available_bytes(&fs) < (unsigned long long)space_min
+                       ? PROBE_EXIT_THRESHOLD
+                       : PROBE_EXIT_OK;
 }
 
-static enum finding look_load(long long percent_max, long long which)
+static enum probe_exit_status probe_load_average(long long percent_max, long long which)
 {
         static const int minutes[] = {1, 5, 15};
         double load[3];
@@ -106,16 +112,16 @@ static enum finding look_load(long long percent_max, long long which)
 
         if (which < 0 || which > 2 || processors < 1 || getloadavg(load, 3) != 3) {
                 printf("cannot read the load average\n");
-                return CANNOT_LOOK;
+                return PROBE_EXIT_ERROR;
         }
         double used = load[which] * 100 / (double)processors;
         printf("load is %.0f%% of the capacity of %ld processors (%d-minute average)", used, processors,
                minutes[which]);
-        return used > (double)percent_max ? BEYOND_LIMIT : GOOD;
+        return used > (double)percent_max ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
 /* Reads the small file /proc/PID/NAME as a string. Returns its length, or -1. */
-static ssize_t read_of(const char *pid, const char *name, char *text, size_t size)
+static ssize_t read_proc_file(const char *pid, const char *name, char *text, size_t size)
 {
         char path[300];
         ssize_t n;
@@ -132,7 +138,7 @@ static ssize_t read_of(const char *pid, const char *name, char *text, size_t siz
         return n;
 }
 
-static const char *base_of(const char *path)
+static const char *get_basename(const char *path)
 {
         const char *slash = strrchr(path, '/');
 
@@ -141,12 +147,12 @@ static const char *base_of(const char *path)
 
 /* Returns the state letter of a process. The letter follows the last ')', because the process name may
  * contain any character. */
-static char state_of(const char *pid)
+static char get_process_state(const char *pid)
 {
         char text[512];
         const char *end;
 
-        if (read_of(pid, "stat", text, sizeof(text)) <= 0 || (end = strrchr(text, ')')) == NULL ||
+        if (read_proc_file(pid, "stat", text, sizeof(text)) <= 0 || (end = strrchr(text, ')')) == NULL ||
             end[1] != ' ')
                 return '?';
         return end[2];
@@ -154,28 +160,28 @@ static char state_of(const char *pid)
 
 /* Returns nonzero if the process is `program`. Compares the kernel's process name (which is truncated to 15
  * characters), and the program or script on the command line. */
-static int is_program(const char *pid, const char *program)
+static int process_matches_program(const char *pid, const char *program)
 {
         char text[4096];
-        ssize_t n = read_of(pid, "comm", text, sizeof(text));
+        ssize_t n = read_proc_file(pid, "comm", text, sizeof(text));
 
         if (n > 0 && strcspn(text, "\n") < 15 && strlen(program) == strcspn(text, "\n") &&
             strncmp(text, program, strcspn(text, "\n")) == 0)
                 return 1;
-        n = read_of(pid, "cmdline", text, sizeof(text));
+        n = read_proc_file(pid, "cmdline", text, sizeof(text));
         if (n <= 0)
                 return 0;
-        if (strcmp(base_of(text), program) == 0 || strcmp(text, program) == 0)
+        if (strcmp(get_basename(text), program) == 0 || strcmp(text, program) == 0)
                 return 1;
         /* Also match command lines such as "python3 /usr/bin/service" and "nginx: master process ...". */
         const char *second = text + strlen(text) + 1;
         if (strncmp(text, program, strlen(program)) == 0 && text[strlen(program)] == ':')
                 return 1;
         return second < text + n && second[0] == '/' &&
-               (strcmp(base_of(second), program) == 0 || strcmp(second, program) == 0);
+               (strcmp(get_basename(second), program) == 0 || strcmp(second, program) == 0);
 }
 
-static enum finding look_process(const char *program, long long least)
+static enum probe_exit_status probe_process(const char *program, long long least)
 {
         DIR *all = opendir("/proc");
         const struct dirent *entry;
@@ -183,13 +189,13 @@ static enum finding look_process(const char *program, long long least)
         long long count = 0, dead = 0;
 
         if (all == NULL)
-                return cannot("/proc");
+                return report_path_error("/proc");
         snprintf(own, sizeof(own), "%d", (int)getpid());
         while ((entry = readdir(all)) != NULL) {
                 if (!isdigit((unsigned char)entry->d_name[0]) || strcmp(entry->d_name, own) == 0 ||
-                    !is_program(entry->d_name, program))
+                    !process_matches_program(entry->d_name, program))
                         continue;
-                char state = state_of(entry->d_name);
+                char state = get_process_state(entry->d_name);
                 if (state == 'Z' || state == 'X' || state == '?')
                         dead++;
                 else
@@ -198,11 +204,11 @@ static enum finding look_process(const char *program, long long least)
         closedir(all);
         printf("%lld running, at least %lld required%s\n", count, least,
                dead > 0 ? " (zombie processes are not counted)" : "");
-        return count == 0 ? NOT_THERE : count < least ? BEYOND_LIMIT : GOOD;
+        return count == 0 ? PROBE_EXIT_MISSING : count < least ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
 /* Returns the link speed in Mbit/s, or 0 if it is unknown, as for a bridge or an unplugged cable. */
-static long long speed_of(int fd, const char *device)
+static long long get_link_speed(int fd, const char *device)
 {
         struct ethtool_cmd settings = {.cmd = ETHTOOL_GSET};
         struct ifreq interface = {.ifr_data = (char *)&settings};
@@ -216,7 +222,7 @@ static long long speed_of(int fd, const char *device)
 
 /* Checks that the interface is up, has a carrier and is at least as fast as `speed_min` Mbit/s. `device` may
  * also be an alternative name of the interface, which the kernel resolves. */
-static enum finding look_interface(const char *device, long long speed_min)
+static enum probe_exit_status probe_interface(const char *device, long long speed_min)
 {
         struct ifreq interface = {0};
         int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -225,10 +231,10 @@ static enum finding look_interface(const char *device, long long speed_min)
         if (fd == -1 || ioctl(fd, SIOCGIFFLAGS, &interface) == -1) {
                 bool missing = errno == ENODEV;
                 printf("%s: %s\n", device, missing ? "no such interface" : strerror(errno));
-                return missing ? NOT_THERE : CANNOT_LOOK;
+                return missing ? PROBE_EXIT_MISSING : PROBE_EXIT_ERROR;
         }
         bool up = interface.ifr_flags & IFF_UP, runs = interface.ifr_flags & IFF_RUNNING;
-        long long speed = speed_of(fd, device);
+        long long speed = get_link_speed(fd, device);
         close(fd);
         if (!up || !runs)
                 printf("%s\n", up ? "no carrier" : "the interface is down");
@@ -236,7 +242,7 @@ static enum finding look_interface(const char *device, long long speed_min)
                 printf("carrier, %lld Mbit/s\n", speed);
         else
                 printf("carrier%s\n", speed_min > 0 ? ", speed unknown" : "");
-        return up && runs && (speed_min == 0 || speed >= speed_min) ? GOOD : BEYOND_LIMIT;
+        return up && runs && (speed_min == 0 || speed >= speed_min) ? PROBE_EXIT_OK : PROBE_EXIT_THRESHOLD;
 }
 
 int main(int argc, char **argv)
@@ -247,18 +253,18 @@ int main(int argc, char **argv)
                 const char *of = argv[2];
                 long long first = atoll(argv[3]), second = atoll(argv[4]);
                 if (strcmp(argv[1], "file") == 0)
-                        return look_file(of, first, second);
+                        return probe_file(of, first, second);
                 if (strcmp(argv[1], "heartbeat") == 0)
-                        return look_heartbeat(of, first);
+                        return probe_heartbeat_file(of, first);
                 if (strcmp(argv[1], "disk") == 0)
-                        return look_disk(of, first, second, argc == 6 ? atoll(argv[5]) : 0);
+                        return probe_disk_space(of, first, second, argc == 6 ? atoll(argv[5]) : 0);
                 if (strcmp(argv[1], "load") == 0)
-                        return look_load(first, second);
+                        return probe_load_average(first, second);
                 if (strcmp(argv[1], "process") == 0)
-                        return look_process(of, first);
+                        return probe_process(of, first);
                 if (strcmp(argv[1], "interface") == 0)
-                        return look_interface(of, first);
+                        return probe_interface(of, first);
         }
         fprintf(stderr, "haven-look is an internal helper of haven-checker; do not run it directly\n");
-        return CANNOT_LOOK;
+        return PROBE_EXIT_ERROR;
 }

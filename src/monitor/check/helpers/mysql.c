@@ -16,7 +16,7 @@ static bool connected;
 
 /* Extracts the errno from a message such as "Can't connect to server on '10.0.0.1' (111)" or "... system
  * error: 104". Returns 0 if there is none. */
-static int errno_in(const char *text)
+static int errno_from_message(const char *text)
 {
         const char *at = strstr(text, "system error: ");
 
@@ -26,9 +26,9 @@ static int errno_in(const char *text)
         return at == NULL ? 0 : atoi(at + 1);
 }
 
-static _Noreturn void fail_connection(unsigned code, const char *text)
+static _Noreturn void exit_with_connection_error(unsigned code, const char *text)
 {
-        int error = errno_in(text);
+        int error = errno_from_message(text);
 
         switch (code) {
         case CR_CONNECTION_ERROR:
@@ -37,26 +37,26 @@ static _Noreturn void fail_connection(unsigned code, const char *text)
         case CR_SERVER_LOST_EXTENDED:
         case CR_SERVER_GONE_ERROR:
                 if (error == 0)
-                        sql_look_end(REASON_CLOSED, "%s", "");
+                        sql_probe_exit(REASON_CLOSED, "%s", "");
                 /* These errno values are not the real cause. When the library rejects a packet with an
                  * invalid header, it reports whatever errno an earlier non-blocking call has left behind. */
                 if (error == EAGAIN || error == EINPROGRESS)
-                        sql_look_end(REASON_BAD_ANSWER, "%s", "");
-                sql_look_end(reason_from_errno(error, connected), "%s",
-                             error == ECONNREFUSED ? "" : strerror(error));
-        case CR_UNKNOWN_HOST: sql_look_end(REASON_NAME_NOT_FOUND, "%s", "");
+                        sql_probe_exit(REASON_BAD_RESPONSE, "%s", "");
+                sql_probe_exit(reason_from_errno(error, connected), "%s",
+                               error == ECONNREFUSED ? "" : strerror(error));
+        case CR_UNKNOWN_HOST: sql_probe_exit(REASON_NAME_NOT_FOUND, "%s", "");
         case CR_SSL_CONNECTION_ERROR:
-                sql_look_end(strstr(text, "certificate") != NULL ||
-                                             strstr(text, "Hostname verification") != NULL
-                                     ? REASON_CERTIFICATE
-                                     : REASON_TLS,
-                             "%s", text);
-        case CR_AUTH_PLUGIN_CANNOT_LOAD: sql_look_end(REASON_DENIED, "%s", text);
-        default: sql_look_end(REASON_BAD_ANSWER, "%s", text);
+                sql_probe_exit(strstr(text, "certificate") != NULL ||
+                                               strstr(text, "Hostname verification") != NULL
+                                       ? REASON_CERTIFICATE
+                                       : REASON_TLS,
+                               "%s", text);
+        case CR_AUTH_PLUGIN_CANNOT_LOAD: sql_probe_exit(REASON_DENIED, "%s", text);
+        default: sql_probe_exit(REASON_BAD_RESPONSE, "%s", text);
         }
 }
 
-static _Noreturn void fail(void)
+static _Noreturn void exit_with_mysql_error(void)
 {
         unsigned code = mysql_errno(mysql);
         const char *text = mysql_error(mysql);
@@ -67,18 +67,18 @@ static _Noreturn void fail(void)
         case ER_DBACCESS_DENIED_ERROR:
         case ER_HOST_NOT_PRIVILEGED:
         case ER_TABLEACCESS_DENIED_ERROR:
-        case ER_COLUMNACCESS_DENIED_ERROR: sql_look_end(REASON_DENIED, "%s", text);
+        case ER_COLUMNACCESS_DENIED_ERROR: sql_probe_exit(REASON_DENIED, "%s", text);
         default: break;
         }
         /* The client library's own errors, which concern the connection, have codes in these two ranges. Any
          * other code is an error that the server has reported. */
         if ((code >= CR_MIN_ERROR && code <= CR_MAX_ERROR) || code >= CER_MIN_ERROR)
-                fail_connection(code, text);
-        sql_look_end(REASON_MISMATCH, "%s", text);
+                exit_with_connection_error(code, text);
+        sql_probe_exit(REASON_MISMATCH, "%s", text);
 }
 
 /* Waits for the events that the library has asked for, and returns those that occurred. */
-static int wait_for(int wanted)
+static int wait_for_socket(int wanted)
 {
         short events = (short)(((wanted & MYSQL_WAIT_READ) != 0 ? POLLIN : 0) |
                                ((wanted & MYSQL_WAIT_WRITE) != 0 ? POLLOUT : 0) |
@@ -88,9 +88,9 @@ static int wait_for(int wanted)
 
         if ((wanted & MYSQL_WAIT_READ) != 0 && !connected) {
                 connected = true;
-                sql_look_connected();
+                sql_probe_report_connected();
         }
-        ready = sql_look_wait((int)mysql_get_socket(mysql), events, timeout_ms);
+        ready = sql_probe_wait_socket((int)mysql_get_socket(mysql), events, timeout_ms);
         if (ready == 0)
                 return MYSQL_WAIT_TIMEOUT;
         return ((ready & (POLLIN | POLLHUP | POLLERR)) != 0 ? wanted & MYSQL_WAIT_READ : 0) |
@@ -113,7 +113,7 @@ static void trust_system_certificates(void)
         mysql_options(mysql, MYSQL_OPT_SSL_CAPATH, "/etc/ssl/certs");
 }
 
-static void log_in(const struct sql_look *l)
+static void log_in(const struct sql_probe_settings *l)
 {
         MYSQL *done = NULL;
         my_bool yes = 1, verify = l->verify != NULL;
@@ -141,41 +141,41 @@ static void log_in(const struct sql_look *l)
         for (int wanted = mysql_real_connect_start(&done, mysql, host, l->user, l->password, l->database,
                                                    (unsigned)atoi(l->port), NULL, 0);
              wanted != 0;)
-                wanted = mysql_real_connect_cont(&done, mysql, wait_for(wanted));
+                wanted = mysql_real_connect_cont(&done, mysql, wait_for_socket(wanted));
         if (done == NULL)
-                fail();
+                exit_with_mysql_error();
 }
 
 /* Closes the connection cleanly on every exit. Remaining rows are not read. */
-static void hang_up(void)
+static void close_connection(void)
 {
         mysql_close(mysql);
 }
 
 int main(void)
 {
-        const struct sql_look l = sql_look_begin();
+        const struct sql_probe_settings l = sql_probe_init();
         MYSQL_RES *result;
         MYSQL_ROW row = NULL;
         int failed = 0;
 
         mysql = mysql_init(NULL);
         if (mysql == NULL)
-                sql_look_end(REASON_LOCAL, "out of memory");
-        atexit(hang_up);
+                sql_probe_exit(REASON_LOCAL_ERROR, "out of memory");
+        atexit(close_connection);
         log_in(&l);
         for (int wanted = mysql_real_query_start(&failed, mysql, l.query, strlen(l.query)); wanted != 0;)
-                wanted = mysql_real_query_cont(&failed, mysql, wait_for(wanted));
+                wanted = mysql_real_query_cont(&failed, mysql, wait_for_socket(wanted));
         if (failed != 0)
-                fail();
+                exit_with_mysql_error();
         if (mysql_field_count(mysql) == 0)
-                sql_look_answer(&l, ""); /* The statement has no result set. */
+                sql_probe_evaluate_and_exit(&l, ""); /* The statement has no result set. */
         result = mysql_use_result(mysql);
         if (result == NULL)
-                fail();
+                exit_with_mysql_error();
         for (int wanted = mysql_fetch_row_start(&row, result); wanted != 0;)
-                wanted = mysql_fetch_row_cont(&row, result, wait_for(wanted));
+                wanted = mysql_fetch_row_cont(&row, result, wait_for_socket(wanted));
         if (row == NULL && mysql_errno(mysql) != 0)
-                fail();
-        sql_look_answer(&l, row == NULL ? NULL : row[0] == NULL ? "" : row[0]);
+                exit_with_mysql_error();
+        sql_probe_evaluate_and_exit(&l, row == NULL ? NULL : row[0] == NULL ? "" : row[0]);
 }

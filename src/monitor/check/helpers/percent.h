@@ -5,7 +5,7 @@
 
 /* Returns part * 100 / whole, rounded down: 4.9% free is less than 5%. Returns 100 if `whole` is 0, and
  * ULLONG_MAX if the result does not fit. */
-static inline unsigned long long percent(unsigned long long part, unsigned long long whole)
+static inline unsigned long long compute_percent(unsigned long long part, unsigned long long whole)
 {
         unsigned long long rest, sum = 0, fraction = 0;
 

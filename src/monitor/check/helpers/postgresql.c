@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct sql_look *look;
+static const struct sql_probe_settings *probe_settings;
 static bool connected;
 
 /* Recovers the errno from an error message, because libpq provides only its text (in the C locale). Returns 0
  * if there is none. */
-static int errno_in(const char *text)
+static int errno_from_message(const char *text)
 {
         static const int known[] = {ECONNREFUSED, ETIMEDOUT, ECONNRESET, EPIPE,         EHOSTUNREACH,
                                     ENETUNREACH,  ENETDOWN,  EPROTO,     EADDRNOTAVAIL, EPERM,
@@ -28,7 +28,7 @@ static int errno_in(const char *text)
 
 /* Returns the reason code for a server error. SQLSTATE class 28 (invalid authorization) and 42501
  * (insufficient privilege) mean that access is denied. Any other error counts as an unexpected response. */
-static enum reason reason_of(const char *sqlstate)
+static enum probe_reason reason_from_sqlstate(const char *sqlstate)
 {
         return strncmp(sqlstate, "28", 2) == 0 || strncmp(sqlstate, "42501", 5) == 0 ? REASON_DENIED
                                                                                      : REASON_MISMATCH;
@@ -36,7 +36,7 @@ static enum reason reason_of(const char *sqlstate)
 
 /* Returns a pointer to the SQLSTATE in a server message, or NULL if there is none. With PQERRORS_VERBOSE, the
  * message has the form "FATAL:  28P01: ..." in every language. */
-static const char *sqlstate_in(const char *text)
+static const char *find_sqlstate(const char *text)
 {
         static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
@@ -47,51 +47,52 @@ static const char *sqlstate_in(const char *text)
 }
 
 /* Reports a connection or login error, and exits. */
-static _Noreturn void fail(PGconn *conn)
+static _Noreturn void exit_with_connection_error(PGconn *conn)
 {
         const char *text = PQerrorMessage(conn), *cause = strstr(text, " failed: ");
-        const char *sqlstate = sqlstate_in(text);
-        int error = errno_in(text);
+        const char *sqlstate = find_sqlstate(text);
+        int error = errno_from_message(text);
 
         text = cause == NULL ? text : cause + strlen(" failed: ");
         if (sqlstate != NULL)
-                sql_look_end(reason_of(sqlstate), "%s", sqlstate + strlen("28P01: "));
+                sql_probe_exit(reason_from_sqlstate(sqlstate), "%s", sqlstate + strlen("28P01: "));
         if (PQconnectionNeedsPassword(conn) == 1)
-                sql_look_end(REASON_DENIED, "the server requires a password");
+                sql_probe_exit(REASON_DENIED, "the server requires a password");
         if (strstr(text, "closed the connection") != NULL || strstr(text, "unexpected EOF") != NULL)
-                sql_look_end(REASON_CLOSED, "%s", "");
+                sql_probe_exit(REASON_CLOSED, "%s", "");
         if (error != 0)
-                sql_look_end(reason_from_errno(error, connected), "%s",
-                             error == ECONNREFUSED ? "" : strerror(error));
-        if (look->verify != NULL && strstr(text, "certificate") != NULL)
-                sql_look_end(REASON_CERTIFICATE, "%s", text);
-        sql_look_end(look->tls && strstr(text, "SSL") != NULL ? REASON_TLS : REASON_BAD_ANSWER, "%s", text);
+                sql_probe_exit(reason_from_errno(error, connected), "%s",
+                               error == ECONNREFUSED ? "" : strerror(error));
+        if (probe_settings->verify != NULL && strstr(text, "certificate") != NULL)
+                sql_probe_exit(REASON_CERTIFICATE, "%s", text);
+        sql_probe_exit(probe_settings->tls && strstr(text, "SSL") != NULL ? REASON_TLS : REASON_BAD_RESPONSE,
+                       "%s", text);
 }
 
 /* Starts connecting to the numeric address. Uses nothing from this user's own setup: no service file,
  * .pgpass, certificates or Kerberos ticket. */
-static PGconn *begin(void)
+static PGconn *start_connection(void)
 {
         const struct {
                 const char *name, *value;
         } options[] = {
-                {"hostaddr", look->address},
-                {"host", look->verify}, /* Used only to verify the certificate. */
-                {"port", look->port},
-                {"user", look->user},
-                {"password", look->password},
-                {"dbname", look->database},
-                {"sslmode", !look->tls             ? "disable"
-                            : look->verify == NULL ? "require"
-                                                   : "verify-full"},
-                {"sslrootcert", look->ca},
+                {"hostaddr", probe_settings->address},
+                {"host", probe_settings->verify}, /* Used only to verify the certificate. */
+                {"port", probe_settings->port},
+                {"user", probe_settings->user},
+                {"password", probe_settings->password},
+                {"dbname", probe_settings->database},
+                {"sslmode", !probe_settings->tls             ? "disable"
+                            : probe_settings->verify == NULL ? "require"
+                                                             : "verify-full"},
+                {"sslrootcert", probe_settings->ca},
                 {"passfile", "/dev/null/none"},
                 {"gssencmode", "disable"},
                 {"application_name", "haven"},
         };
-        const char *names[COUNT(options) + 1] = {0}, *values[COUNT(options) + 1] = {0};
+        const char *names[ARRAY_SIZE(options) + 1] = {0}, *values[ARRAY_SIZE(options) + 1] = {0};
 
-        for (size_t i = 0; i < COUNT(options); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
                 names[i] = options[i].name;
                 values[i] = options[i].value;
         }
@@ -102,7 +103,7 @@ static PGconn *begin(void)
         return PQconnectStartParams(names, values, 0);
 }
 
-static void forget_notice(void *user, const char *text)
+static void ignore_server_notice(void *user, const char *text)
 {
 }
 
@@ -111,68 +112,71 @@ static void log_in(PGconn *conn)
         PostgresPollingStatusType next = PGRES_POLLING_WRITING;
 
         if (PQstatus(conn) == CONNECTION_BAD)
-                fail(conn);
+                exit_with_connection_error(conn);
         PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
-        PQsetNoticeProcessor(conn, forget_notice, NULL);
+        PQsetNoticeProcessor(conn, ignore_server_notice, NULL);
         while (next != PGRES_POLLING_OK) {
-                sql_look_wait(PQsocket(conn), next == PGRES_POLLING_READING ? POLLIN : POLLOUT, -1);
+                sql_probe_wait_socket(PQsocket(conn), next == PGRES_POLLING_READING ? POLLIN : POLLOUT, -1);
                 next = PQconnectPoll(conn);
                 if (!connected && PQstatus(conn) != CONNECTION_BAD && PQstatus(conn) != CONNECTION_STARTED) {
                         connected = true;
-                        sql_look_connected();
+                        sql_probe_report_connected();
                 }
                 if (next == PGRES_POLLING_FAILED)
-                        fail(conn);
+                        exit_with_connection_error(conn);
         }
 }
 
 /* Evaluates the first result of the query, and exits. */
-static void judge(PGconn *conn, const PGresult *result)
+static void evaluate_query_result(PGconn *conn, const PGresult *result)
 {
         const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 
         switch (PQresultStatus(result)) {
-        case PGRES_SINGLE_TUPLE: sql_look_answer(look, PQnfields(result) > 0 ? PQgetvalue(result, 0, 0) : "");
-        case PGRES_TUPLES_OK: sql_look_answer(look, NULL);
+        case PGRES_SINGLE_TUPLE:
+                sql_probe_evaluate_and_exit(probe_settings,
+                                            PQnfields(result) > 0 ? PQgetvalue(result, 0, 0) : "");
+        case PGRES_TUPLES_OK: sql_probe_evaluate_and_exit(probe_settings, NULL);
         case PGRES_EMPTY_QUERY:
-        case PGRES_COMMAND_OK: sql_look_answer(look, "");
+        case PGRES_COMMAND_OK: sql_probe_evaluate_and_exit(probe_settings, "");
         default: break;
         }
         if (sqlstate != NULL)
-                sql_look_end(reason_of(sqlstate), "%s", PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY));
-        fail(conn);
+                sql_probe_exit(reason_from_sqlstate(sqlstate), "%s",
+                               PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY));
+        exit_with_connection_error(conn);
 }
 
 static PGconn *conn;
 
 /* Closes the connection cleanly on every exit. */
-static void hang_up(void)
+static void close_connection(void)
 {
         PQfinish(conn);
 }
 
 int main(void)
 {
-        const struct sql_look l = sql_look_begin();
+        const struct sql_probe_settings l = sql_probe_init();
         PGresult *result;
 
-        look = &l;
-        conn = begin();
+        probe_settings = &l;
+        conn = start_connection();
         if (conn == NULL)
-                sql_look_end(REASON_LOCAL, "out of memory");
-        atexit(hang_up);
+                sql_probe_exit(REASON_LOCAL_ERROR, "out of memory");
+        atexit(close_connection);
         log_in(conn);
         if (PQsendQuery(conn, l.query) != 1 || PQsetSingleRowMode(conn) != 1)
-                fail(conn);
+                exit_with_connection_error(conn);
         for (;;) {
                 while (PQisBusy(conn) == 0) {
                         result = PQgetResult(conn);
                         if (result == NULL)
-                                sql_look_end(REASON_BAD_ANSWER, "no response to the query");
-                        judge(conn, result);
+                                sql_probe_exit(REASON_BAD_RESPONSE, "no response to the query");
+                        evaluate_query_result(conn, result);
                 }
-                sql_look_wait(PQsocket(conn), POLLIN, -1);
+                sql_probe_wait_socket(PQsocket(conn), POLLIN, -1);
                 if (PQconsumeInput(conn) != 1)
-                        fail(conn);
+                        exit_with_connection_error(conn);
         }
 }

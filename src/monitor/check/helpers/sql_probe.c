@@ -32,13 +32,14 @@ static void limit_memory(void)
 static struct {
         char bytes[8192];
         size_t n;
-} told;
+} received_settings;
 
-static const char *setting(const char *name)
+static const char *get_setting(const char *name)
 {
         size_t length = strlen(name);
 
-        for (const char *at = told.bytes; at < told.bytes + told.n; at += strlen(at) + 1)
+        for (const char *at = received_settings.bytes; at < received_settings.bytes + received_settings.n;
+             at += strlen(at) + 1)
                 if (strncmp(at, name, length) == 0 && at[length] == '=')
                         return at[length + 1] == '\0' ? NULL : at + length + 1;
         return NULL;
@@ -46,7 +47,7 @@ static const char *setting(const char *name)
 
 /* Receives the settings from haven-checker. Returns false if none arrive, which means that the program was
  * started by hand. */
-static bool hear(void)
+static bool receive_settings(void)
 {
         ssize_t n;
 
@@ -55,10 +56,10 @@ static bool hear(void)
 #ifndef SANITIZED
         prctl(PR_SET_DUMPABLE, 0);
 #endif
-        fputs(LOOK_READY, stdout);
+        fputs(SQL_PROBE_READY_LINE, stdout);
         fflush(stdout);
-        n = recv(0, told.bytes, sizeof(told.bytes) - 1, 0);
-        told.n = n < 0 ? 0 : (size_t)n;
+        n = recv(0, received_settings.bytes, sizeof(received_settings.bytes) - 1, 0);
+        received_settings.n = n < 0 ? 0 : (size_t)n;
         return n > 0;
 }
 
@@ -71,61 +72,61 @@ static const char *read_password(const char *path)
         ssize_t n = fd == -1 ? -1 : read(fd, text, sizeof(text) - 1);
 
         if (n == -1)
-                sql_look_end(REASON_LOCAL, "password-file %s: %s", path, strerror(errno));
+                sql_probe_exit(REASON_LOCAL_ERROR, "password-file %s: %s", path, strerror(errno));
         close(fd);
-        const char *wrong = secret_line(text, (size_t)n, sizeof(text));
+        const char *wrong = secret_extract_first_line(text, (size_t)n, sizeof(text));
         if (wrong)
-                sql_look_end(REASON_LOCAL, "password-file %s %s", path, wrong);
+                sql_probe_exit(REASON_LOCAL_ERROR, "password-file %s %s", path, wrong);
         return text;
 }
 
-struct sql_look sql_look_begin(void)
+struct sql_probe_settings sql_probe_init(void)
 {
-        bool heard = hear();
-        struct sql_look l = {.address = setting("address"),
-                             .port = setting("port"),
-                             .source = setting("source"),
-                             .user = setting("user"),
-                             .password = setting("password"),
-                             .database = setting("database"),
-                             .tls = setting("tls") != NULL,
-                             .verify = setting("verify"),
-                             .ca = setting("ca"),
-                             .query = setting("query"),
-                             .expect = setting("expect")};
+        bool heard = receive_settings();
+        struct sql_probe_settings l = {.address = get_setting("address"),
+                                       .port = get_setting("port"),
+                                       .source = get_setting("source"),
+                                       .user = get_setting("user"),
+                                       .password = get_setting("password"),
+                                       .database = get_setting("database"),
+                                       .tls = get_setting("tls") != NULL,
+                                       .verify = get_setting("verify"),
+                                       .ca = get_setting("ca"),
+                                       .query = get_setting("query"),
+                                       .expect = get_setting("expect")};
 
         if (!heard || l.address == NULL || l.port == NULL || l.query == NULL) {
                 fprintf(stderr, "%s is an internal helper of haven-checker; do not run it directly\n",
                         program_invocation_short_name);
                 exit(2);
         }
-        if (setting("password-file") != NULL)
-                l.password = read_password(setting("password-file"));
+        if (get_setting("password-file") != NULL)
+                l.password = read_password(get_setting("password-file"));
         if (l.ca != NULL && access(l.ca, R_OK) == -1)
-                sql_look_end(REASON_LOCAL, "ca %s: %s", l.ca, strerror(errno));
+                sql_probe_exit(REASON_LOCAL_ERROR, "ca %s: %s", l.ca, strerror(errno));
         limit_memory();
         return l;
 }
 
-void sql_look_connected(void)
+void sql_probe_report_connected(void)
 {
-        fputs(LOOK_CONNECTED, stdout);
+        fputs(SQL_PROBE_CONNECTED_LINE, stdout);
         fflush(stdout);
 }
 
-short sql_look_wait(int fd, short events, int timeout_ms)
+short sql_probe_wait_socket(int fd, short events, int timeout_ms)
 {
         struct pollfd p = {.fd = fd, .events = events};
 
         while (poll(&p, 1, timeout_ms) == -1)
                 if (errno != EINTR)
-                        sql_look_end(REASON_LOCAL, "%s", strerror(errno));
+                        sql_probe_exit(REASON_LOCAL_ERROR, "%s", strerror(errno));
         return p.revents;
 }
 
-void sql_look_end(enum reason reason, const char *format, ...)
+void sql_probe_exit(enum probe_reason reason, const char *format, ...)
 {
-        char text[SAID_TEXT];
+        char text[PROBE_MESSAGE_SIZE];
         va_list args;
 
         va_start(args, format);
@@ -133,16 +134,17 @@ void sql_look_end(enum reason reason, const char *format, ...)
         va_end(args);
         text[strcspn(text, "\r\n")] = '\0';
         puts(text);
-        exit(LOOK_STATUS + (int)reason);
+        exit(SQL_PROBE_EXIT_BASE + (int)reason);
 }
 
-void sql_look_answer(const struct sql_look *l, const char *value)
+void sql_probe_evaluate_and_exit(const struct sql_probe_settings *l, const char *value)
 {
         if (l->expect == NULL)
-                sql_look_end(REASON_WORKS, value == NULL || value[0] == '\0' ? "%.*s" : "'%.*s'",
-                             value == NULL ? 0 : whole_letters(value, 100), value == NULL ? "" : value);
+                sql_probe_exit(REASON_OK, value == NULL || value[0] == '\0' ? "%.*s" : "'%.*s'",
+                               value == NULL ? 0 : probe_utf8_prefix_length(value, 100),
+                               value == NULL ? "" : value);
         if (value == NULL)
-                sql_look_end(REASON_MISMATCH, "the query returned no rows");
-        sql_look_end(pattern_matches(l->expect, value, strlen(value)) ? REASON_WORKS : REASON_MISMATCH,
-                     "'%.*s'", whole_letters(value, 100), value);
+                sql_probe_exit(REASON_MISMATCH, "the query returned no rows");
+        sql_probe_exit(pattern_matches(l->expect, value, strlen(value)) ? REASON_OK : REASON_MISMATCH,
+                       "'%.*s'", probe_utf8_prefix_length(value, 100), value);
 }

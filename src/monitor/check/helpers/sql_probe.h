@@ -10,7 +10,7 @@
  * be visible to all users, and the environment to all processes of the same user, which other daemons and
  * plugins share. The helper first makes its memory unreadable to other processes, prints "ready", and only
  * then reads the settings. It prints "connected" on a separate line once it is connected, and then the result
- * on one line. Its exit status is LOOK_STATUS plus an `enum reason`. */
+ * on one line. Its exit status is SQL_PROBE_EXIT_BASE plus an `enum probe_reason`. */
 #pragma once
 
 #include "monitor/check/reason.h"
@@ -20,11 +20,11 @@
 
 /* Added to the reason code to form the exit status. The offset keeps the result apart from the exit statuses
  * of shells, sanitizers and a failed exec. */
-#define LOOK_STATUS    64
-#define LOOK_READY     "ready\n"
-#define LOOK_CONNECTED "connected\n"
+#define SQL_PROBE_EXIT_BASE      64
+#define SQL_PROBE_READY_LINE     "ready\n"
+#define SQL_PROBE_CONNECTED_LINE "connected\n"
 
-struct sql_look {
+struct sql_probe_settings {
         const char *address, *port;
         const char *source;                     /* Source address, or NULL to let the kernel choose. */
         const char *user, *password, *database; /* NULL if not configured. */
@@ -36,16 +36,16 @@ struct sql_look {
 };
 
 /* Receives the settings, reads the password file and sets the memory limit. Exits on failure. */
-struct sql_look sql_look_begin(void);
+struct sql_probe_settings sql_probe_init(void);
 /* Reports that the connection is established. Call this once, as early as possible. */
-void sql_look_connected(void);
+void sql_probe_report_connected(void);
 /* Waits until the socket is ready for `events` (POLLIN, POLLOUT), for at most `timeout_ms` (-1 for no limit).
  * Returns the events that occurred, or 0 on timeout. */
-short sql_look_wait(int fd, short events, int timeout_ms);
+short sql_probe_wait_socket(int fd, short events, int timeout_ms);
 
 /* Prints the result and exits with the status for `reason`. */
-_Noreturn void sql_look_end(enum reason reason, const char *format, ...)
+_Noreturn void sql_probe_exit(enum probe_reason reason, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* Evaluates the query result and exits. `value` is the first column of the first row, or NULL if there are no
  * rows. */
-_Noreturn void sql_look_answer(const struct sql_look *l, const char *value);
+_Noreturn void sql_probe_evaluate_and_exit(const struct sql_probe_settings *l, const char *value);

@@ -2,11 +2,11 @@
  * and kills whatever they leave behind. */
 #include "monitor/check/runner/command_host.h"
 
+#include "base/child/account.h"
+#include "base/child/sandbox.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "base/child/account.h"
-#include "base/child/sandbox.h"
 
 #include <errno.h>
 #include <linux/close_range.h>
@@ -23,34 +23,34 @@
 #include <unistd.h>
 #include <uv.h>
 
-#define CORE_FD   3
-#define RUNS_MAX  512  /* Concurrent commands. Further requests fail as a local problem. */
-#define GRACE_MS  1000 /* Time from SIGTERM to SIGKILL. */
-#define WORDS_MAX 256
+#define CORE_FD              3
+#define RUNNING_COMMANDS_MAX 512  /* Concurrent commands. Further requests fail as a local problem. */
+#define GRACE_MS             1000 /* Time from SIGTERM to SIGKILL. */
+#define STRING_LIST_MAX      256
 /* Soft limit on open files for commands. It is lowered to the usual value, because some programs try to close
  * every descriptor up to the limit. */
-#define FILES_SOFT       1024
-#define REQUESTS_A_TURN  16
-#define ACCOUNT_SETTINGS 3 /* HOME, USER and LOGNAME */
+#define NOFILE_SOFT_LIMIT      1024
+#define REQUESTS_PER_ITERATION 16
+#define ACCOUNT_ENV_COUNT      3 /* HOME, USER and LOGNAME */
 
 /* A command that is running, or has not exited after being killed. */
-struct run {
-        struct run *next;
+struct running_command {
+        struct running_command *next;
         uint64_t key;
         pid_t pid; /* Also the ID of its session and process group. */
         int pidfd;
         int socket; /* The status socket, or -1. */
-        uv_poll_t exited;
-        uv_poll_t unwanted;
-        uv_timer_t grace;
+        uv_poll_t exit_poll;
+        uv_poll_t cancel_poll;
+        uv_timer_t grace_timer;
         int handles; /* Open libuv handles. The struct is freed with the last one. */
 };
 
 /* The strings of a request. Each list is NULL-terminated. */
 struct command {
         char *user[2];
-        char *arguments[WORDS_MAX];
-        char *settings[WORDS_MAX + ACCOUNT_SETTINGS];
+        char *arguments[STRING_LIST_MAX];
+        char *environment[STRING_LIST_MAX + ACCOUNT_ENV_COUNT];
 };
 
 static struct {
@@ -60,20 +60,20 @@ static struct {
         pid_t pid;
         uv_poll_t poll;
         uv_signal_t orphans;
-        struct run *runs;
+        struct running_command *runs;
         size_t count;
-} host;
+} host_state;
 
-static void tell(int socket, enum command_end end, int value)
+static void send_status(int socket, enum command_status_type end, int value)
 {
-        struct command_status status = {.end = end, .value = value};
+        struct command_status status = {.type = end, .value = value};
 
         (void)!send(socket, &status, sizeof(status), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 /* --- In the child process --- */
 
-static void add_default(char **settings, const char *name, const char *value)
+static void add_default_env(char **settings, const char *name, const char *value)
 {
         size_t n = strlen(name);
 
@@ -88,12 +88,12 @@ static void add_default(char **settings, const char *name, const char *value)
 
 /* Switches to the configured user. The lookup happens here in the child, so that a hanging name service
  * delays only this command. */
-static void become_user(struct command *c, const int fd[static COMMAND_FDS])
+static void switch_user(struct command *c, const int fd[static COMMAND_FD_COUNT])
 {
-        char error[ACCOUNT_ERROR], cause[PRIVILEGE_TEXT];
+        char error[ACCOUNT_ERROR_SIZE], cause[PRIVILEGE_TEXT_SIZE];
         struct named_account account;
         bool found = account_find(c->user[0], &account, error);
-        int r = found ? account_enter(&account) : -ENOENT;
+        int r = found ? account_switch_to(&account) : -ENOENT;
 
         if (found && r != 0)
                 text_format(error, sizeof(error), "cannot switch to user %s: %s", c->user[0],
@@ -101,19 +101,19 @@ static void become_user(struct command *c, const int fd[static COMMAND_FDS])
                                            : privilege_explain_user_switch(r, cause));
         if (r != 0) {
                 dprintf(STDERR_FILENO, "%s\n", error);
-                tell(fd[COMMAND_STATUS], COMMAND_NO_USER, 0);
+                send_status(fd[COMMAND_FD_STATUS], COMMAND_USER_SWITCH_FAILED, 0);
                 _exit(127);
         }
         prctl(PR_SET_PDEATHSIG, SIGKILL); /* Changing the user has cleared this setting. */
-        if (getppid() != host.pid)
+        if (getppid() != host_state.pid)
                 _exit(127);
-        add_default(c->settings, "HOME=", account.home);
-        add_default(c->settings, "USER=", account.user);
-        add_default(c->settings, "LOGNAME=", account.user);
-        tell(fd[COMMAND_STATUS], COMMAND_USER_ENTERED, 0);
+        add_default_env(c->environment, "HOME=", account.home);
+        add_default_env(c->environment, "USER=", account.user);
+        add_default_env(c->environment, "LOGNAME=", account.user);
+        send_status(fd[COMMAND_FD_STATUS], COMMAND_USER_SWITCHED, 0);
 }
 
-static _Noreturn void become_command(struct command *c, const int fd[static COMMAND_FDS])
+static _Noreturn void exec_command(struct command *c, const int fd[static COMMAND_FD_COUNT])
 {
         struct rlimit files;
         struct sigaction normal = {.sa_handler = SIG_DFL};
@@ -125,47 +125,47 @@ static _Noreturn void become_command(struct command *c, const int fd[static COMM
                 sigaction(s, &normal, NULL);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
-        if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur > FILES_SOFT) {
-                files.rlim_cur = FILES_SOFT;
+        if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur > NOFILE_SOFT_LIMIT) {
+                files.rlim_cur = NOFILE_SOFT_LIMIT;
                 setrlimit(RLIMIT_NOFILE, &files);
         }
         umask(022);
         if (chdir("/") == -1 || close_range(3, ~0U, CLOSE_RANGE_CLOEXEC) == -1 ||
-            dup2(fd[COMMAND_INPUT], 0) == -1 || dup2(fd[COMMAND_OUTPUT], 1) == -1 ||
-            dup2(fd[COMMAND_ERRORS], 2) == -1) {
-                tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, errno);
+            dup2(fd[COMMAND_FD_STDIN], 0) == -1 || dup2(fd[COMMAND_FD_STDOUT], 1) == -1 ||
+            dup2(fd[COMMAND_FD_STDERR], 2) == -1) {
+                send_status(fd[COMMAND_FD_STATUS], COMMAND_NOT_RUN, errno);
                 _exit(127);
         }
         if (c->user[0] != NULL)
-                become_user(c, fd);
-        execve(c->arguments[0], c->arguments, c->settings);
-        tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, errno);
+                switch_user(c, fd);
+        execve(c->arguments[0], c->arguments, c->environment);
+        send_status(fd[COMMAND_FD_STATUS], COMMAND_NOT_RUN, errno);
         _exit(127);
 }
 
 /* --- Orphaned processes --- */
 
-static struct run *find_pid(pid_t pid)
+static struct running_command *find_command_by_pid(pid_t pid)
 {
-        struct run *r = host.runs;
+        struct running_command *r = host_state.runs;
 
         while (r != NULL && r->pid != pid)
                 r = r->next;
         return r;
 }
 
-static void end_orphan(pid_t pid)
+static void reap_or_kill_orphan(pid_t pid)
 {
-        if (find_pid(pid) != NULL || waitpid(pid, NULL, WNOHANG) == pid)
+        if (find_command_by_pid(pid) != NULL || waitpid(pid, NULL, WNOHANG) == pid)
                 return;
-        if (find_pid(getsid(pid)) == NULL)
+        if (find_command_by_pid(getsid(pid)) == NULL)
                 kill(pid, SIGKILL);
 }
 
 /* Reaps or kills the processes that commands have left behind. Such orphans become children of this process
  * (PR_SET_CHILD_SUBREAPER). An orphan that is still in the session of a running command may continue. Every
  * other orphan is killed. */
-static void end_orphans(uv_signal_t *handle, int signal)
+static void reap_or_kill_orphans(uv_signal_t *handle, int signal)
 {
         char path[64];
         FILE *children;
@@ -175,10 +175,10 @@ static void end_orphans(uv_signal_t *handle, int signal)
         children = fopen(path, "re");
         if (children == NULL)
                 /* The kernel does not provide this file, so orphans cannot be listed. Those that remain in a
-                 * command's process group are still killed by on_exited(). */
+                 * command's process group are still killed by on_command_exited(). */
                 return;
         while (fscanf(children, "%d", &pid) == 1)
-                end_orphan(pid);
+                reap_or_kill_orphan(pid);
         fclose(children);
 }
 
@@ -186,7 +186,7 @@ static void end_orphans(uv_signal_t *handle, int signal)
 
 static void on_handle_closed(uv_handle_t *handle)
 {
-        struct run *r = handle->data;
+        struct running_command *r = handle->data;
 
         if (--r->handles > 0)
                 return;
@@ -196,22 +196,22 @@ static void on_handle_closed(uv_handle_t *handle)
         free(r);
 }
 
-static void run_close(struct run *r)
+static void remove_running_command(struct running_command *r)
 {
-        struct run **at = &host.runs;
+        struct running_command **at = &host_state.runs;
 
         while (*at != r)
                 at = &(*at)->next;
         *at = r->next;
-        host.count--;
-        uv_close((uv_handle_t *)&r->exited, on_handle_closed);
-        uv_close((uv_handle_t *)&r->unwanted, on_handle_closed);
-        uv_close((uv_handle_t *)&r->grace, on_handle_closed);
+        host_state.count--;
+        uv_close((uv_handle_t *)&r->exit_poll, on_handle_closed);
+        uv_close((uv_handle_t *)&r->cancel_poll, on_handle_closed);
+        uv_close((uv_handle_t *)&r->grace_timer, on_handle_closed);
 }
 
-static void on_exited(uv_poll_t *handle, int status, int events)
+static void on_command_exited(uv_poll_t *handle, int status, int events)
 {
-        struct run *r = handle->data;
+        struct running_command *r = handle->data;
         int wait_status = 0;
 
         /* Kill what is left of the command's process group. Do this before reaping the command, because the
@@ -220,96 +220,96 @@ static void on_exited(uv_poll_t *handle, int status, int events)
         if (waitpid(r->pid, &wait_status, WNOHANG) != r->pid)
                 return;
         if (r->socket != -1)
-                tell(r->socket, COMMAND_ENDED, wait_status);
-        run_close(r);
-        end_orphans(NULL, 0);
+                send_status(r->socket, COMMAND_EXITED, wait_status);
+        remove_running_command(r);
+        reap_or_kill_orphans(NULL, 0);
 }
 
-static void on_grace_over(uv_timer_t *timer)
+static void on_grace_expired(uv_timer_t *timer)
 {
-        struct run *r = timer->data;
+        struct running_command *r = timer->data;
 
         kill(-r->pid, SIGKILL);
         kill(r->pid, SIGKILL); /* The child may not have called setsid() yet. */
 }
 
-static void on_unwanted(uv_poll_t *handle, int status, int events)
+static void on_command_canceled(uv_poll_t *handle, int status, int events)
 {
-        struct run *r = handle->data;
+        struct running_command *r = handle->data;
 
         uv_poll_stop(handle);
         if (kill(-r->pid, SIGTERM) == -1)
                 kill(r->pid, SIGTERM);
         kill(-r->pid, SIGCONT);
-        uv_timer_start(&r->grace, on_grace_over, GRACE_MS, 0);
+        uv_timer_start(&r->grace_timer, on_grace_expired, GRACE_MS, 0);
 }
 
 /* Starts monitoring a child. Takes ownership of `socket` if it returns 0. */
-static int run_watch(pid_t pid, uint64_t key, int socket)
+static int monitor_child(pid_t pid, uint64_t key, int socket)
 {
-        struct run *r = calloc(1, sizeof(*r));
+        struct running_command *r = calloc(1, sizeof(*r));
 
         if (r == NULL)
                 return -ENOMEM;
         r->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
-        if (r->pidfd == -1 || uv_poll_init(&host.loop, &r->exited, r->pidfd) != 0) {
+        if (r->pidfd == -1 || uv_poll_init(&host_state.loop, &r->exit_poll, r->pidfd) != 0) {
                 if (r->pidfd != -1)
                         close(r->pidfd);
                 free(r);
                 return -EMFILE;
         }
-        uv_poll_init(&host.loop, &r->unwanted, socket);
-        uv_timer_init(&host.loop, &r->grace);
+        uv_poll_init(&host_state.loop, &r->cancel_poll, socket);
+        uv_timer_init(&host_state.loop, &r->grace_timer);
         r->handles = 3;
-        r->exited.data = r->unwanted.data = r->grace.data = r;
+        r->exit_poll.data = r->cancel_poll.data = r->grace_timer.data = r;
         r->key = key;
         r->pid = pid;
         r->socket = socket;
-        r->next = host.runs;
-        host.runs = r;
-        host.count++;
-        uv_poll_start(&r->exited, UV_READABLE, on_exited);
-        uv_poll_start(&r->unwanted, UV_READABLE, on_unwanted);
+        r->next = host_state.runs;
+        host_state.runs = r;
+        host_state.count++;
+        uv_poll_start(&r->exit_poll, UV_READABLE, on_command_exited);
+        uv_poll_start(&r->cancel_poll, UV_READABLE, on_command_canceled);
         return 0;
 }
 
-static bool is_there(uint64_t key)
+static bool is_command_running(uint64_t key)
 {
-        for (struct run *r = host.runs; r != NULL; r = r->next)
+        for (struct running_command *r = host_state.runs; r != NULL; r = r->next)
                 if (r->key == key)
                         return true;
         return false;
 }
 
 /* Starts a command. Takes ownership of the status socket, but not of the other descriptors. */
-static void run_start(uint64_t key, struct command *c, const int fd[static COMMAND_FDS])
+static void start_command(uint64_t key, struct command *c, const int fd[static COMMAND_FD_COUNT])
 {
-        int socket = fd[COMMAND_STATUS];
+        int socket = fd[COMMAND_FD_STATUS];
         pid_t pid = -1;
         int error = 0;
 
-        if (is_there(key)) {
-                tell(socket, COMMAND_STILL_THERE, 0);
+        if (is_command_running(key)) {
+                send_status(socket, COMMAND_ALREADY_RUNNING, 0);
                 close(socket);
                 return;
         }
-        if (host.count >= RUNS_MAX)
+        if (host_state.count >= RUNNING_COMMANDS_MAX)
                 error = EAGAIN;
         if (error == 0) {
                 pid = fork();
                 error = pid == -1 ? errno : 0;
         }
         if (pid == 0)
-                become_command(c, fd);
+                exec_command(c, fd);
         if (error == 0)
-                error = -run_watch(pid, key, socket);
+                error = -monitor_child(pid, key, socket);
         if (error == 0)
                 return;
         if (pid > 0) {
                 kill(pid, SIGKILL);
                 waitpid(pid, NULL, 0);
         }
-        tell(socket, COMMAND_NOT_RUN, error);
+        send_status(socket, COMMAND_NOT_RUN, error);
         close(socket);
 }
 
@@ -317,7 +317,7 @@ static void run_start(uint64_t key, struct command *c, const int fd[static COMMA
 
 /* Splits `count` strings into the NULL-terminated `list`. Returns the position after them, or NULL if they
  * are truncated. */
-static char *take_texts(char *at, const char *end, size_t count, char **list)
+static char *split_string_list(char *at, const char *end, size_t count, char **list)
 {
         for (size_t i = 0; i < count; i++) {
                 char *stop = memchr(at, '\0', (size_t)(end - at));
@@ -330,7 +330,7 @@ static char *take_texts(char *at, const char *end, size_t count, char **list)
         return at;
 }
 
-static bool serve(char *bytes, size_t n, const int fd[static COMMAND_FDS])
+static bool handle_request(char *bytes, size_t n, const int fd[static COMMAND_FD_COUNT])
 {
         struct command c;
         struct command_request request;
@@ -338,28 +338,28 @@ static bool serve(char *bytes, size_t n, const int fd[static COMMAND_FDS])
         if (n < sizeof(request))
                 return false;
         memcpy(&request, bytes, sizeof(request));
-        if (request.arguments == 0 || request.arguments >= WORDS_MAX || request.settings >= WORDS_MAX ||
-            request.users != host.as_users)
+        if (request.argument_count == 0 || request.argument_count >= STRING_LIST_MAX ||
+            request.env_count >= STRING_LIST_MAX || request.user_count != host_state.as_users)
                 return false;
-        char *at = take_texts(bytes + sizeof(request), bytes + n, request.users, c.user);
+        char *at = split_string_list(bytes + sizeof(request), bytes + n, request.user_count, c.user);
         if (at != NULL)
-                at = take_texts(at, bytes + n, request.arguments, c.arguments);
+                at = split_string_list(at, bytes + n, request.argument_count, c.arguments);
         if (at != NULL)
-                at = take_texts(at, bytes + n, request.settings, c.settings);
+                at = split_string_list(at, bytes + n, request.env_count, c.environment);
         if (at == NULL)
                 return false;
-        run_start(request.key, &c, fd);
+        start_command(request.key, &c, fd);
         return true;
 }
 
 /* Closes the descriptors of a request that arrived with only some of them. */
-static void close_received(const struct cmsghdr *c)
+static void close_received_fds(const struct cmsghdr *c)
 {
-        int fd[COMMAND_FDS];
+        int fd[COMMAND_FD_COUNT];
         size_t n = c == NULL || c->cmsg_type != SCM_RIGHTS ? 0 : (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
 
-        if (n > COMMAND_FDS)
-                n = COMMAND_FDS;
+        if (n > COMMAND_FD_COUNT)
+                n = COMMAND_FD_COUNT;
         if (n > 0)
                 memcpy(fd, CMSG_DATA(c), n * sizeof(int));
         for (size_t i = 0; i < n; i++)
@@ -372,7 +372,7 @@ static bool receive_request(void)
 {
         static char bytes[COMMAND_REQUEST_MAX];
         union {
-                char space[CMSG_SPACE(COMMAND_FDS * sizeof(int))];
+                char space[CMSG_SPACE(COMMAND_FD_COUNT * sizeof(int))];
                 struct cmsghdr align;
         } control;
         struct iovec part = {.iov_base = bytes, .iov_len = sizeof(bytes)};
@@ -380,43 +380,43 @@ static bool receive_request(void)
                            .msg_iovlen = 1,
                            .msg_control = &control,
                            .msg_controllen = sizeof(control)};
-        ssize_t n = recvmsg(host.fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+        ssize_t n = recvmsg(host_state.fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
         const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
-        int fd[COMMAND_FDS];
+        int fd[COMMAND_FD_COUNT];
 
         if (n == -1)
                 return false;
         if (n == 0) {
-                for (struct run *r = host.runs; r != NULL; r = r->next) {
+                for (struct running_command *r = host_state.runs; r != NULL; r = r->next) {
                         kill(-r->pid, SIGKILL);
                         kill(r->pid, SIGKILL);
                 }
-                uv_stop(&host.loop);
+                uv_stop(&host_state.loop);
                 return false;
         }
         if (c == NULL || c->cmsg_len != CMSG_LEN(sizeof(fd)) || c->cmsg_type != SCM_RIGHTS) {
-                close_received(c);
+                close_received_fds(c);
                 /* Some descriptors did not arrive, because this process has reached its limit of open files.
                  * Drop the request. haven-checker notices, because the status socket is closed. */
                 return true;
         }
         memcpy(fd, CMSG_DATA(c), sizeof(fd));
-        if (!serve(bytes, (size_t)n, fd)) {
-                tell(fd[COMMAND_STATUS], COMMAND_NOT_RUN, EINVAL);
-                close(fd[COMMAND_STATUS]);
+        if (!handle_request(bytes, (size_t)n, fd)) {
+                send_status(fd[COMMAND_FD_STATUS], COMMAND_NOT_RUN, EINVAL);
+                close(fd[COMMAND_FD_STATUS]);
         }
-        for (size_t i = 0; i < COMMAND_STATUS; i++)
+        for (size_t i = 0; i < COMMAND_FD_STATUS; i++)
                 close(fd[i]);
         return true;
 }
 
 static void on_request(uv_poll_t *poll, int status, int events)
 {
-        for (int i = 0; i < REQUESTS_A_TURN && receive_request(); i++)
+        for (int i = 0; i < REQUESTS_PER_ITERATION && receive_request(); i++)
                 ;
 }
 
-static _Noreturn void host_run(int fd)
+static _Noreturn void run_command_host(int fd)
 {
         int r = 0;
 
@@ -424,26 +424,26 @@ static _Noreturn void host_run(int fd)
         prctl(PR_SET_CHILD_SUBREAPER, 1);
         /* If the checker's process group is killed, this process must survive to kill the commands. */
         setsid();
-        host.pid = getpid();
-        if (host.as_users && geteuid() == 0)
+        host_state.pid = getpid();
+        if (host_state.as_users && geteuid() == 0)
                 sandbox_set_limits();
         else
                 r = sandbox_enter_for_commands();
         if (r == 0)
-                r = uv_loop_init(&host.loop);
-        host.fd = fd;
+                r = uv_loop_init(&host_state.loop);
+        host_state.fd = fd;
         if (r == 0)
-                r = uv_poll_init(&host.loop, &host.poll, fd);
+                r = uv_poll_init(&host_state.loop, &host_state.poll, fd);
         if (r != 0) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
                 log_error("checker: cannot run commands: %s", privilege_explain_user_switch(r, cause));
                 _exit(1);
         }
-        uv_signal_init(&host.loop, &host.orphans);
-        uv_signal_start(&host.orphans, end_orphans, SIGCHLD);
-        uv_poll_start(&host.poll, UV_READABLE, on_request);
-        uv_run(&host.loop, UV_RUN_DEFAULT);
+        uv_signal_init(&host_state.loop, &host_state.orphans);
+        uv_signal_start(&host_state.orphans, reap_or_kill_orphans, SIGCHLD);
+        uv_poll_start(&host_state.poll, UV_READABLE, on_request);
+        uv_run(&host_state.loop, UV_RUN_DEFAULT);
         _exit(0);
 }
 
@@ -451,7 +451,7 @@ int command_host_start(bool as_users)
 {
         int fd[2];
 
-        host.as_users = as_users;
+        host_state.as_users = as_users;
         if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fd) == -1)
                 return -errno;
         pid_t pid = fork();
@@ -464,7 +464,7 @@ int command_host_start(bool as_users)
         if (pid == 0) {
                 close(fd[0]);
                 close(CORE_FD); /* Only haven-checker may hold the socket to haven-core. */
-                host_run(fd[1]);
+                run_command_host(fd[1]);
         }
         close(fd[1]);
         return fd[0];

@@ -12,7 +12,7 @@
  * status socket. The command's process group then gets SIGTERM, and SIGKILL one second later. Processes that
  * a command leaves behind are always killed.
  *
- * Commands with a `user` setting run under a separate haven-checker (CHECKER_AS_USERS), whose command host
+ * Commands with a `user` setting run under a separate haven-checker (CHECKER_AS_USERS_OPTION), whose command host
  * remains root so that it can switch users. That host runs any command that its checker requests. To limit
  * the risk, that checker opens no network connection, and reads only the output of its commands. */
 #pragma once
@@ -23,33 +23,33 @@
 
 #define COMMAND_REQUEST_MAX ((size_t)24 * 1024)
 
-/* The header of a request. It is followed by `users` + `arguments` + `settings` NUL-terminated strings, in
+/* The header of a request. It is followed by `user_count` + `argument_count` + `env_count` NUL-terminated strings, in
  * the same SOCK_SEQPACKET packet. */
 struct command_request {
         /* Identifies the check. A command is not started while an earlier one with the same key is still
          * running. */
         uint64_t key;
-        uint16_t users;     /* 1 if USER or USER:GROUP follows; 0 to run as the checker's user. */
-        uint16_t arguments; /* The first argument is the absolute path of the program. */
-        uint16_t settings;  /* The complete environment, as NAME=VALUE strings. */
+        uint16_t user_count;     /* 1 if USER or USER:GROUP follows; 0 to run as the checker's user. */
+        uint16_t argument_count; /* The first argument is the absolute path of the program. */
+        uint16_t env_count;      /* The complete environment, as NAME=VALUE strings. */
 };
 
 /* The descriptors that accompany a request, in this order. */
-enum command_fd { COMMAND_INPUT, COMMAND_OUTPUT, COMMAND_ERRORS, COMMAND_STATUS };
-#define COMMAND_FDS (COMMAND_STATUS + 1)
+enum command_fd { COMMAND_FD_STDIN, COMMAND_FD_STDOUT, COMMAND_FD_STDERR, COMMAND_FD_STATUS };
+#define COMMAND_FD_COUNT (COMMAND_FD_STATUS + 1)
 
-enum command_end {
-        COMMAND_ENDED,       /* `value` is the status from waitpid(2). */
-        COMMAND_NOT_RUN,     /* `value` is an errno. */
-        COMMAND_STILL_THERE, /* Not run, because the previous command with this key has not exited. */
-        COMMAND_NO_USER,     /* Not run as the user; the cause was written to standard error. */
+enum command_status_type {
+        COMMAND_EXITED,             /* `value` is the status from waitpid(2). */
+        COMMAND_NOT_RUN,            /* `value` is an errno. */
+        COMMAND_ALREADY_RUNNING,    /* Not run, because the previous command with this key has not exited. */
+        COMMAND_USER_SWITCH_FAILED, /* Not run as the user; the cause was written to standard error. */
         /* An interim status: the child has switched to the configured user. The final status follows
          * later. */
-        COMMAND_USER_ENTERED
+        COMMAND_USER_SWITCHED
 };
 
 struct command_status {
-        int32_t end; /* An enum command_end. */
+        int32_t type; /* An enum command_status_type. */
         int32_t value;
 };
 

@@ -7,38 +7,38 @@
 #include <stdlib.h>
 
 /* One socket of c-ares. It is freed one event loop iteration after it is closed. */
-struct ares_watched {
+struct dns_loop_socket {
         uv_poll_t poll;
-        struct ares_loop *loop;
+        struct dns_loop *loop;
         ares_socket_t fd;
 };
 
 static void on_timer(uv_timer_t *timer)
 {
-        struct ares_loop *l = timer->data;
+        struct dns_loop *l = timer->data;
 
         ares_process_fd(l->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
-        l->on_turn(l->user);
+        l->on_processed(l->user);
 }
 
 static void on_ready(uv_poll_t *poll, int status, int events)
 {
-        struct ares_watched *s = poll->data;
-        struct ares_loop *l = s->loop;
+        struct dns_loop_socket *s = poll->data;
+        struct dns_loop *l = s->loop;
         bool failed = status < 0;
 
         if (l->on_readable != NULL && !failed && (events & UV_READABLE) != 0)
                 l->on_readable(l->user, s->fd);
         ares_process_fd(l->channel, failed || (events & UV_READABLE) != 0 ? s->fd : ARES_SOCKET_BAD,
                         failed || (events & UV_WRITABLE) != 0 ? s->fd : ARES_SOCKET_BAD);
-        l->on_turn(l->user);
+        l->on_processed(l->user);
 }
 
-static struct ares_watched **watched_of(struct ares_loop *l, ares_socket_t fd)
+static struct dns_loop_socket **find_socket_slot(struct dns_loop *l, ares_socket_t fd)
 {
-        struct ares_watched **free_place = NULL;
+        struct dns_loop_socket **free_place = NULL;
 
-        for (size_t i = 0; i < ARES_SOCKETS_MAX; i++) {
+        for (size_t i = 0; i < DNS_LOOP_SOCKETS_MAX; i++) {
                 if (l->socket[i] != NULL && l->socket[i]->fd == fd)
                         return &l->socket[i];
                 if (l->socket[i] == NULL)
@@ -47,9 +47,9 @@ static struct ares_watched **watched_of(struct ares_loop *l, ares_socket_t fd)
         return free_place;
 }
 
-static struct ares_watched *watched_new(struct ares_loop *l, ares_socket_t fd)
+static struct dns_loop_socket *new_polled_socket(struct dns_loop *l, ares_socket_t fd)
 {
-        struct ares_watched *s = calloc(1, sizeof(*s));
+        struct dns_loop_socket *s = calloc(1, sizeof(*s));
 
         if (s == NULL)
                 return NULL;
@@ -65,8 +65,8 @@ static struct ares_watched *watched_new(struct ares_loop *l, ares_socket_t fd)
 
 static void on_socket_state(void *user, ares_socket_t fd, int readable, int writable)
 {
-        struct ares_loop *l = user;
-        struct ares_watched **place = watched_of(l, fd), *s = place == NULL ? NULL : *place;
+        struct dns_loop *l = user;
+        struct dns_loop_socket **place = find_socket_slot(l, fd), *s = place == NULL ? NULL : *place;
 
         if (!readable && !writable) {
                 if (s == NULL)
@@ -79,29 +79,30 @@ static void on_socket_state(void *user, ares_socket_t fd, int readable, int writ
         if (place == NULL)
                 return; /* c-ares never uses this many sockets. If it did, the query would time out. */
         if (s == NULL)
-                s = *place = watched_new(l, fd);
+                s = *place = new_polled_socket(l, fd);
         if (s != NULL)
                 uv_poll_start(&s->poll, (readable ? UV_READABLE : 0) | (writable ? UV_WRITABLE : 0),
                               on_ready);
 }
 
-int ares_failure(int status)
+int dns_loop_status_to_errno(int status)
 {
         return status == ARES_SUCCESS ? 0 : status == ARES_ENOMEM ? -ENOMEM : -EINVAL;
 }
 
-int ares_loop_open(struct ares_loop *l, uv_loop_t *loop, struct ares_options *options, int mask,
-                   ares_turn_fn *on_turn, void *user)
+int dns_loop_open(struct dns_loop *l, uv_loop_t *loop, struct ares_options *options, int mask,
+                  dns_loop_processed_fn *on_turn, void *user)
 {
-        *l = (struct ares_loop){.on_turn = on_turn, .user = user};
+        *l = (struct dns_loop){.on_processed = on_turn, .user = user};
         uv_timer_init(loop, &l->timer);
         l->timer.data = l;
         options->sock_state_cb = on_socket_state;
         options->sock_state_cb_data = l;
-        return ares_failure(ares_init_options(&l->channel, options, mask | ARES_OPT_SOCK_STATE_CB));
+        return dns_loop_status_to_errno(
+                ares_init_options(&l->channel, options, mask | ARES_OPT_SOCK_STATE_CB));
 }
 
-void ares_loop_wait(struct ares_loop *l)
+void dns_loop_arm_timer(struct dns_loop *l)
 {
         struct timeval left, *at = ares_timeout(l->channel, NULL, &left);
 
@@ -110,12 +111,12 @@ void ares_loop_wait(struct ares_loop *l)
                                (uint64_t)at->tv_sec * 1000 + (uint64_t)at->tv_usec / 1000 + 1, 0);
 }
 
-void ares_loop_wake(struct ares_loop *l)
+void dns_loop_wake(struct dns_loop *l)
 {
         uv_timer_start(&l->timer, on_timer, 0, 0);
 }
 
-void ares_loop_close(struct ares_loop *l, uv_close_cb on_closed, void *owner)
+void dns_loop_close(struct dns_loop *l, uv_close_cb on_closed, void *owner)
 {
         if (l->channel != NULL)
                 ares_destroy(l->channel); /* Closes the sockets through on_socket_state(). */

@@ -8,25 +8,26 @@
 #include "base/net/ip.h"
 #include "monitor/check/probe.h"
 
-struct lookup;
+struct host_lookup;
 
-#define ADDRESSES_MAX 8 /* Further addresses of a name are ignored. */
+#define LOOKUP_ADDRESSES_MAX 8 /* Further addresses of a name are ignored. */
 
 /* Receives `count` addresses. If `count` is 0, `failure` has the reason. The lookup is invalid once this is
  * called. */
-typedef void lookup_done_fn(void *user, const struct ip *ip, size_t count, const struct ending *failure);
+typedef void lookup_done_fn(void *user, const struct ip *ip, size_t count,
+                            const struct probe_result *failure);
 
-struct lookup_kind {
+struct lookup_ops {
         /* Starts a lookup for addresses of `family` (0 for any), sorted according to RFC 6724. `on_done` is
          * called once from the event loop, never from within this function. The caller enforces the time
          * limit; `timeout` only determines the retransmission interval. Returns 0, or a negative errno, in
          * which case `on_done` is not called. */
-        int (*begin)(uv_loop_t *loop, const char *host, sa_family_t family, span timeout,
-                     lookup_done_fn *on_done, void *user, struct lookup **ret_lookup);
+        int (*start)(uv_loop_t *loop, const char *host, sa_family_t family, span timeout,
+                     lookup_done_fn *on_done, void *user, struct host_lookup **ret_lookup);
         /* Cancels the lookup without calling `on_done`. */
-        void (*cut)(struct lookup *lookup);
+        void (*cancel)(struct host_lookup *lookup);
 };
 
 /* Finds the resolver, and loads its shared object if necessary. Returns 0, or logs the cause and returns a
  * negative errno. */
-int lookup_kind_find(const char *object_dir, const struct lookup_kind **ret_kind);
+int lookup_load_resolver(const char *object_dir, const struct lookup_ops **ret_kind);

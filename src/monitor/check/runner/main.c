@@ -3,9 +3,9 @@
  *
  * Only haven-core starts this program, when it has a check to run. The program exits when haven-core closes
  * the socket. */
+#include "base/child/sandbox.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
-#include "base/child/sandbox.h"
 #include "monitor/check/icmp_socket.h"
 #include "monitor/check/protocol.h"
 #include "monitor/check/runner/command_host.h"
@@ -22,7 +22,7 @@
 #define CORE_FD 3
 
 /* Gets the directory of this program, which also contains its shared objects. */
-static int own_directory(char *path, size_t size)
+static int get_program_directory(char *path, size_t size)
 {
         ssize_t n = readlink("/proc/self/exe", path, size - 1);
         char *slash;
@@ -42,8 +42,8 @@ int main(int argc, char **argv)
         char directory[512];
         struct runner *runner;
         uv_loop_t loop;
-        struct probe_house house = {.loop = &loop,
-                                    .as_users = argc > 1 && strcmp(argv[1], CHECKER_AS_USERS) == 0};
+        struct probe_context house = {.loop = &loop,
+                                      .as_users = argc > 1 && strcmp(argv[1], CHECKER_AS_USERS_OPTION) == 0};
         int type = 0, r;
         socklen_t size = sizeof(type);
 
@@ -53,11 +53,11 @@ int main(int argc, char **argv)
                 return 2;
         }
         close_range(CORE_FD + 1, ~0U, 0);
-        house.commands = command_host_start(house.as_users);
+        house.command_host_fd = command_host_start(house.as_users);
         house.icmp4 = house.as_users ? -EPERM : icmp_socket_open(AF_INET);
         house.icmp6 = house.as_users ? -EPERM : icmp_socket_open(AF_INET6);
         house.directory = directory;
-        r = own_directory(directory, sizeof(directory));
+        r = get_program_directory(directory, sizeof(directory));
         if (r == 0)
                 r = sandbox_enter();
         /* In this mode, the process holds a socket to a haven-commands that runs any command as any user.
@@ -66,7 +66,7 @@ int main(int argc, char **argv)
         if (r == 0 && house.as_users && prctl(PR_SET_DUMPABLE, 0) == -1)
                 r = -errno;
         if (r != 0) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
                 log_error("checker: cannot drop privileges: %s; no checks will run",
                           privilege_explain_user_switch(r, cause));
@@ -85,6 +85,6 @@ int main(int argc, char **argv)
         runner_free(runner);
         poller_free(house.poller);
         uv_run(&loop, UV_RUN_DEFAULT);
-        close(house.commands); /* This makes haven-commands exit. */
+        close(house.command_host_fd); /* This makes haven-commands exit. */
         return uv_loop_close(&loop) == 0 ? 0 : 1;
 }

@@ -8,27 +8,27 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#define EVENTS_IN_TURN 64
-#define EVENTS_WANTED  (EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)
+#define EVENTS_PER_ITERATION 64
+#define SOCKET_EVENT_MASK    (EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET)
 
 struct poller {
         uv_poll_t poll;
         int epoll;
         /* The current batch. `data.ptr` is NULL if the socket has since been closed. */
-        struct epoll_event event[EVENTS_IN_TURN];
-        int at, count;
+        struct epoll_event event[EVENTS_PER_ITERATION];
+        int current, count;
 };
 
 static void on_events(uv_poll_t *poll, int status, int events)
 {
         struct poller *p = poll->data;
 
-        p->count = epoll_wait(p->epoll, p->event, EVENTS_IN_TURN, 0);
-        for (p->at = 0; p->at < p->count; p->at++) {
-                struct polled *polled = p->event[p->at].data.ptr;
+        p->count = epoll_wait(p->epoll, p->event, EVENTS_PER_ITERATION, 0);
+        for (p->current = 0; p->current < p->count; p->current++) {
+                struct polled_socket *polled = p->event[p->current].data.ptr;
 
                 if (polled != NULL)
-                        polled->on_ready(polled, p->event[p->at].events);
+                        polled->on_ready(polled, p->event[p->current].events);
         }
         p->count = 0;
 }
@@ -63,28 +63,28 @@ void poller_free(struct poller *p)
         uv_close((uv_handle_t *)&p->poll, loop_free_data);
 }
 
-int poller_add(struct poller *p, struct polled *polled, int fd, poller_fn *on_ready)
+int poller_add(struct poller *p, struct polled_socket *polled, int fd, poller_ready_fn *on_ready)
 {
-        struct epoll_event wanted = {.events = EVENTS_WANTED, .data.ptr = polled};
+        struct epoll_event wanted = {.events = SOCKET_EVENT_MASK, .data.ptr = polled};
 
-        *polled = (struct polled){.on_ready = on_ready, .fd = fd};
+        *polled = (struct polled_socket){.on_ready = on_ready, .fd = fd};
         return epoll_ctl(p->epoll, EPOLL_CTL_ADD, fd, &wanted) == -1 ? -errno : 0;
 }
 
-void poller_again(struct poller *p, struct polled *polled)
+void poller_rearm(struct poller *p, struct polled_socket *polled)
 {
-        struct epoll_event wanted = {.events = EVENTS_WANTED, .data.ptr = polled};
+        struct epoll_event wanted = {.events = SOCKET_EVENT_MASK, .data.ptr = polled};
 
         /* Registering the same events again makes epoll report a socket that is still ready once more. The
          * result is ignored, because EPOLL_CTL_MOD needs no memory and cannot fail here. */
         (void)epoll_ctl(p->epoll, EPOLL_CTL_MOD, polled->fd, &wanted);
 }
 
-void poller_close(struct poller *p, struct polled *polled)
+void poller_close_socket(struct poller *p, struct polled_socket *polled)
 {
         /* No other descriptor refers to the socket, so closing it also removes it from the epoll instance. */
         close(polled->fd);
-        for (int i = p->at + 1; i < p->count; i++)
+        for (int i = p->current + 1; i < p->count; i++)
                 if (p->event[i].data.ptr == polled)
                         p->event[i].data.ptr = NULL;
 }

@@ -9,17 +9,17 @@
 #include <uv.h>
 
 struct poller;
-struct polled;
+struct polled_socket;
 
 /* Called when the socket is ready. `events` are the epoll(7) events since the last call. Polling is
  * edge-triggered, so the callback must read until no data is left. A read that does not fill the buffer shows
  * that no data is left. If `events` includes EPOLLRDHUP, EPOLLHUP or EPOLLERR, however, the callback must
  * read on until it gets the EOF or the error. */
-typedef void poller_fn(struct polled *polled, uint32_t events);
+typedef void poller_ready_fn(struct polled_socket *polled, uint32_t events);
 
 /* One socket. The owner embeds this struct. */
-struct polled {
-        poller_fn *on_ready;
+struct polled_socket {
+        poller_ready_fn *on_ready;
         int fd;
 };
 
@@ -31,8 +31,8 @@ void poller_free(struct poller *p);
 
 /* Takes ownership of `fd`, and calls `on_ready` from the event loop when it is ready. Returns 0 or a negative
  * errno. On error, the caller still owns `fd`. */
-int poller_add(struct poller *p, struct polled *polled, int fd, poller_fn *on_ready);
+int poller_add(struct poller *p, struct polled_socket *polled, int fd, poller_ready_fn *on_ready);
 /* Requests another call of `on_ready`, because the owner has left data unread for the next iteration. */
-void poller_again(struct poller *p, struct polled *polled);
+void poller_rearm(struct poller *p, struct polled_socket *polled);
 /* Closes the socket. `on_ready` is not called again. */
-void poller_close(struct poller *p, struct polled *polled);
+void poller_close_socket(struct poller *p, struct polled_socket *polled);

@@ -9,12 +9,13 @@
 
 /* A check is reported at least once in this many probes, so that haven-core knows that its state is
  * current. */
-#define REPORT_EVERY  10
-#define SAID_EVERY_MS 1000 /* Minimum time between reports if only the text of a failure changes. */
+#define REPORT_EVERY_N_PROBES 10
+#define MESSAGE_REPORT_INTERVAL_MS                                                                           \
+        1000 /* Minimum time between reports if only the text of a failure changes. */
 
-bool runner_send(struct runner *r, const struct packet *p)
+bool runner_send_packet(struct runner *r, const struct checker_packet *p)
 {
-        uint8_t bytes[PACKET_MAX];
+        uint8_t bytes[CHECKER_PACKET_MAX];
         size_t n = checker_packet_encode(p, bytes);
 
         if (send(r->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL) != -1)
@@ -24,103 +25,106 @@ bool runner_send(struct runner *r, const struct packet *p)
         return false;
 }
 
-static bool look_send(struct look *l)
+static bool try_send_report(struct scheduled_check *l)
 {
-        struct packet p = {.type = PACKET_REPORT,
-                           .id = l->id,
-                           .generation = l->generation,
-                           .verdict = l->verdict,
-                           .outcome = l->outcome,
-                           .at = l->at};
+        struct checker_packet p = {.type = PACKET_REPORT,
+                                   .id = l->id,
+                                   .generation = l->generation,
+                                   .health = l->health,
+                                   .outcome = l->outcome,
+                                   .probed_at = l->probed_at};
 
-        if (l->outcome.said != NULL)
-                text_copy(p.said, sizeof(p.said), l->outcome.said);
-        if (!runner_send(l->runner, &p))
+        if (l->outcome.message != NULL)
+                text_copy(p.message, sizeof(p.message), l->outcome.message);
+        if (!runner_send_packet(l->runner, &p))
                 return false;
-        l->reported = l->at;
+        l->reported_at = l->probed_at;
         l->unreported = 0;
-        l->reworded = false;
-        l->waiting = false;
+        l->message_changed = false;
+        l->report_pending = false;
         return true;
 }
 
-static void tell(struct look *l)
+static void send_or_defer_report(struct scheduled_check *l)
 {
         struct runner *r = l->runner;
 
-        if (look_send(l))
+        if (try_send_report(l))
                 return;
-        l->waiting = true;
-        if (l->id < r->waiting_from)
-                r->waiting_from = l->id;
-        runner_want_room(r, true);
+        l->report_pending = true;
+        if (l->id < r->first_pending_id)
+                r->first_pending_id = l->id;
+        runner_poll_writable(r, true);
 }
 
 /* Adds the check to the batch of unchanged results. If the batch is lost because haven-core is not reading,
  * the check is reported again ten probes later. */
-static void tell_steady(struct look *l)
+static void batch_unchanged_report(struct scheduled_check *l)
 {
-        struct packet *p = &l->runner->steady;
+        struct checker_packet *p = &l->runner->unchanged_batch;
 
-        p->steady[p->steady_count++] = (struct steady){
-                .id = l->id, .generation = l->generation, .took = l->outcome.took, .at = l->at};
+        p->unchanged[p->unchanged_count++] = (struct unchanged_report){.id = l->id,
+                                                                       .generation = l->generation,
+                                                                       .duration = l->outcome.duration,
+                                                                       .probed_at = l->probed_at};
         l->unreported = 0;
-        if (p->steady_count == STEADY_MAX)
-                runner_send_steady(l->runner);
+        if (p->unchanged_count == UNCHANGED_REPORTS_MAX)
+                runner_flush_unchanged(l->runner);
 }
 
 /* Returns true if the probe must be reported although the state and the reason code are unchanged. There are
  * three such cases. The probe is one of the first `count` consecutive failures, which haven-core counts. Or a
  * command's output, which is a load balancing weight, has changed. Or the text of a failure has changed, and
- * the last report is at least SAID_EVERY_MS old. */
-static bool is_news(const struct look *l)
+ * the last report is at least MESSAGE_REPORT_INTERVAL_MS old. */
+static bool needs_extra_report(const struct scheduled_check *l)
 {
-        enum finding finding = reason_finding(l->outcome.reason);
+        enum probe_status finding = reason_to_probe_status(l->outcome.reason);
 
-        if (finding == FINDING_BROKEN && l->outcome.failures <= l->count)
+        if (finding == PROBE_FAILED && l->outcome.failures <= l->failures_to_report)
                 return true;
-        if (!l->reworded)
+        if (!l->message_changed)
                 return false;
-        return (l->check.kind == CHECK_COMMAND && l->check.command.weight) ||
-               (finding != FINDING_WORKS && span_between(l->reported, l->at).us >= SAID_EVERY_MS * 1000);
+        return (l->check.type == CHECK_COMMAND && l->check.command.weight) ||
+               (finding != PROBE_SUCCEEDED &&
+                span_between(l->reported_at, l->probed_at).us >= MESSAGE_REPORT_INTERVAL_MS * 1000);
 }
 
 /* Returns true if the last report is still correct except for the times: the check is up and the probe has
  * succeeded. */
-static bool is_steady(const struct look *l)
+static bool is_up_and_unchanged(const struct scheduled_check *l)
 {
-        return l->verdict.state == VERDICT_UP && reason_finding(l->outcome.reason) == FINDING_WORKS &&
-               !l->reworded;
+        return l->health.state == CHECK_STATE_UP &&
+               reason_to_probe_status(l->outcome.reason) == PROBE_SUCCEEDED && !l->message_changed;
 }
 
-void look_report(struct look *l, bool changed)
+void runner_report_result(struct scheduled_check *l, bool changed)
 {
-        bool is_due = ++l->unreported >= REPORT_EVERY;
+        bool is_due = ++l->unreported >= REPORT_EVERY_N_PROBES;
 
-        if (l->waiting) /* The pending report will carry the latest result. */
+        if (l->report_pending) /* The pending report will carry the latest result. */
                 return;
-        if (is_due && !changed && is_steady(l))
-                tell_steady(l);
-        else if (is_due || changed || is_news(l))
-                tell(l);
+        if (is_due && !changed && is_up_and_unchanged(l))
+                batch_unchanged_report(l);
+        else if (is_due || changed || needs_extra_report(l))
+                send_or_defer_report(l);
 }
 
-void runner_send_waiting(struct runner *r)
+void runner_send_pending_reports(struct runner *r)
 {
-        struct look *l;
+        struct scheduled_check *l;
 
-        for (uint32_t id = r->waiting_from; (l = table_next(&r->checks, &id)) != NULL; id++)
-                if (l->waiting && !look_send(l)) {
-                        r->waiting_from = id;
+        for (uint32_t id = r->first_pending_id; (l = check_map_next(&r->checks, &id)) != NULL; id++)
+                if (l->report_pending && !try_send_report(l)) {
+                        r->first_pending_id = id;
                         return;
                 }
-        r->waiting_from = UINT32_MAX;
-        runner_want_room(r, false);
+        r->first_pending_id = UINT32_MAX;
+        runner_poll_writable(r, false);
 }
 
-void runner_send_steady(struct runner *r)
+void runner_flush_unchanged(struct runner *r)
 {
-        if (r->steady.steady_count > 0)
-                runner_send(r, &r->steady);
-        r->steady.steady_count = 0;
+        if (r->unchanged_batch.unchanged_count > 0)
+                runner_send_packet(r, &r->unchanged_batch);
+        r->unchanged_batch.unchanged_count = 0;
 }

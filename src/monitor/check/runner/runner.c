@@ -11,14 +11,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define BEAT_MS           5000 /* Keepalive interval. After four missed ones, haven-core kills the checker. */
-#define PACKETS_IN_A_TURN 64
+#define KEEPALIVE_INTERVAL_MS                                                                                \
+        5000 /* Keepalive interval. After four missed ones, haven-core kills the checker. */
+#define PACKETS_PER_ITERATION 64
 /* Maximum number of probes that are started in one event loop iteration, so that responses are handled in
  * between. */
-#define LOOKS_IN_A_TURN 64
+#define PROBES_PER_ITERATION 64
 /* A timer that fires at least this late means that the process was stalled. Shorter delays are normal on a
  * busy machine. */
-#define MOMENT_MS 50
+#define STALL_THRESHOLD_MS 50
 
 /* --- Timing --- */
 
@@ -29,15 +30,15 @@ instant runner_now(struct runner *r)
         return r->now;
 }
 
-uint64_t runner_lost(struct runner *r)
+uint64_t runner_stalled_ms(struct runner *r)
 {
         uint64_t now = uv_now(r->loop);
 
-        if (r->timer_ms < now && now - r->timer_ms >= MOMENT_MS) {
-                r->lost_ms += now - r->timer_ms;
+        if (r->timer_ms < now && now - r->timer_ms >= STALL_THRESHOLD_MS) {
+                r->stalled_ms += now - r->timer_ms;
                 r->timer_ms = now;
         }
-        return r->lost_ms;
+        return r->stalled_ms;
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -46,14 +47,15 @@ static void on_timer(uv_timer_t *timer)
         uint64_t now = uv_now(r->loop), by_ms;
         int looks = 0;
 
-        runner_lost(r);
+        runner_stalled_ms(r);
         r->now = INSTANT_NEVER;
         r->timer_ms = UINT64_MAX;
-        for (struct due *d; (d = due_first(&r->due, &by_ms)) != NULL && d->from_ms <= now;) {
-                r->more_due = ++looks > LOOKS_IN_A_TURN;
+        for (struct timer_entry *d;
+             (d = timer_heap_peek(&r->timers, &by_ms)) != NULL && d->earliest_ms <= now;) {
+                r->more_due = ++looks > PROBES_PER_ITERATION;
                 if (r->more_due)
                         break;
-                look_turn((struct look *)d); /* `due` is the first member. */
+                runner_handle_check_timer((struct scheduled_check *)d); /* `due` is the first member. */
         }
 }
 
@@ -62,7 +64,7 @@ static void on_prepare(uv_prepare_t *prepare)
 {
         struct runner *r = prepare->data;
         uint64_t now = uv_now(r->loop), at = UINT64_MAX;
-        bool any = due_first(&r->due, &at) != NULL;
+        bool any = timer_heap_peek(&r->timers, &at) != NULL;
 
         if (any && r->more_due)
                 at = now;
@@ -77,18 +79,18 @@ static void on_prepare(uv_prepare_t *prepare)
                 uv_timer_stop(&r->timer);
 }
 
-static void on_beat(uv_timer_t *timer)
+static void on_keepalive_timer(uv_timer_t *timer)
 {
-        struct packet beat = {.type = PACKET_BEAT};
+        struct checker_packet beat = {.type = PACKET_KEEPALIVE};
         struct runner *r = timer->data;
 
-        runner_send(r, &beat);
-        runner_send_steady(r);
+        runner_send_packet(r, &beat);
+        runner_flush_unchanged(r);
 }
 
 /* --- Packets from haven-core --- */
 
-static void abort_without_memory(uint32_t id)
+static void abort_out_of_memory(uint32_t id)
 {
         log_error("checker: cannot run a health check (internal ID %u): out of memory; haven-checker is "
                   "exiting and will be restarted automatically",
@@ -99,35 +101,35 @@ static void abort_without_memory(uint32_t id)
 }
 
 /* Starts or replaces a check. Returns false if the definition is invalid. */
-static bool runner_start(struct runner *r, const struct packet *p)
+static bool handle_start_packet(struct runner *r, const struct checker_packet *p)
 {
-        struct look *old = table_take(&r->checks, p->id), *l = calloc(1, sizeof(*l));
+        struct scheduled_check *old = check_map_remove(&r->checks, p->id), *l = calloc(1, sizeof(*l));
 
-        if (l == NULL || table_put(&r->checks, p->id, l) != 0)
-                abort_without_memory(p->id);
+        if (l == NULL || check_map_put(&r->checks, p->id, l) != 0)
+                abort_out_of_memory(p->id);
         l->runner = r;
         l->id = p->id;
         l->generation = p->generation;
-        l->verdict = p->verdict;
-        l->count = p->count;
+        l->health = p->health;
+        l->failures_to_report = p->failures_to_report;
         l->outcome.failures = p->outcome.failures;
-        l->outcome.reason = REASON_NOT_YET; /* Makes the first result count as a change. */
-        l->place = old == NULL ? look_place(r->started++) : old->place;
-        look_free(old);
-        if (check_decode(p->check, p->check_size, &l->check) != 0 ||
-            check_names_user(&l->check) != r->house.as_users)
+        l->outcome.reason = REASON_PENDING; /* Makes the first result count as a change. */
+        l->phase = old == NULL ? runner_phase_offset(r->started++) : old->phase;
+        runner_free_check(old);
+        if (config_check_decode(p->check, p->check_size, &l->check) != 0 ||
+            checker_needs_user_switch(&l->check) != r->context.as_users)
                 return false;
-        if (look_add(l) != 0)
-                abort_without_memory(p->id);
-        look_remember(l, p);
+        if (runner_schedule_first_probe(l) != 0)
+                abort_out_of_memory(p->id);
+        runner_restore_trap(l, p);
         return true;
 }
 
 /* Handles one packet. Returns false if haven-core has closed the socket or sent an invalid packet. */
 static bool receive_packet(struct runner *r, bool *ret_more)
 {
-        uint8_t bytes[PACKET_MAX];
-        struct packet p;
+        uint8_t bytes[CHECKER_PACKET_MAX];
+        struct checker_packet p;
         ssize_t n = recv(r->fd, bytes, sizeof(bytes), MSG_DONTWAIT);
 
         *ret_more = n != -1;
@@ -136,13 +138,13 @@ static bool receive_packet(struct runner *r, bool *ret_more)
         if (n == 0)
                 return false;
         if (checker_packet_decode(bytes, (size_t)n, &p) != 0 ||
-            (p.type == PACKET_START && !runner_start(r, &p))) {
+            (p.type == PACKET_START && !handle_start_packet(r, &p))) {
                 log_error(
                         "checker: the health check process received an invalid request from havend and is exiting; haven restarts it automatically");
                 return false;
         }
         if (p.type == PACKET_STOP)
-                look_free(table_take(&r->checks, p.id));
+                runner_free_check(check_map_remove(&r->checks, p.id));
         return true;
 }
 
@@ -152,22 +154,22 @@ static void on_socket(uv_poll_t *poll, int status, int events)
         bool more = true;
 
         if ((events & UV_WRITABLE) != 0)
-                runner_send_waiting(r);
-        for (int i = 0; i < PACKETS_IN_A_TURN && more; i++)
+                runner_send_pending_reports(r);
+        for (int i = 0; i < PACKETS_PER_ITERATION && more; i++)
                 if (!receive_packet(r, &more)) {
                         uv_stop(r->loop);
                         return;
                 }
 }
 
-void runner_want_room(struct runner *r, bool wanted)
+void runner_poll_writable(struct runner *r, bool wanted)
 {
         uv_poll_start(&r->poll, UV_READABLE | (wanted ? UV_WRITABLE : 0), on_socket);
 }
 
 /* --- Creation and destruction --- */
 
-int runner_new(const struct probe_house *house, int fd, const char *object_dir, struct runner **ret_runner)
+int runner_new(const struct probe_context *house, int fd, const char *object_dir, struct runner **ret_runner)
 {
         uv_loop_t *loop = house->loop;
         struct runner *r = calloc(1, sizeof(*r));
@@ -176,26 +178,26 @@ int runner_new(const struct probe_house *house, int fd, const char *object_dir, 
         if (r == NULL)
                 return -ENOMEM;
         r->loop = loop;
-        r->house = *house;
+        r->context = *house;
         r->fd = fd;
         r->now = INSTANT_NEVER;
         r->timer_ms = UINT64_MAX;
-        r->waiting_from = UINT32_MAX;
-        r->steady.type = PACKET_STEADY;
+        r->first_pending_id = UINT32_MAX;
+        r->unchanged_batch.type = PACKET_UNCHANGED;
         text_copy(r->object_dir, sizeof(r->object_dir), object_dir);
         e = uv_poll_init(loop, &r->poll, fd);
         if (e != 0) {
                 free(r);
                 return e;
         }
-        uv_timer_init(loop, &r->beat);
+        uv_timer_init(loop, &r->keepalive_timer);
         uv_timer_init(loop, &r->timer);
-        uv_prepare_init(loop, &r->turn);
+        uv_prepare_init(loop, &r->prepare);
         r->handles = 4;
-        r->poll.data = r->beat.data = r->timer.data = r->turn.data = r;
-        uv_timer_start(&r->beat, on_beat, BEAT_MS, BEAT_MS);
-        uv_prepare_start(&r->turn, on_prepare);
-        runner_want_room(r, false);
+        r->poll.data = r->keepalive_timer.data = r->timer.data = r->prepare.data = r;
+        uv_timer_start(&r->keepalive_timer, on_keepalive_timer, KEEPALIVE_INTERVAL_MS, KEEPALIVE_INTERVAL_MS);
+        uv_prepare_start(&r->prepare, on_prepare);
+        runner_poll_writable(r, false);
         *ret_runner = r;
         return 0;
 }
@@ -210,20 +212,20 @@ static void on_closed(uv_handle_t *handle)
 
 void runner_free(struct runner *r)
 {
-        struct look *l;
+        struct scheduled_check *l;
 
-        for (uint32_t id = 0; (l = table_next(&r->checks, &id)) != NULL;)
-                look_free(table_take(&r->checks, id));
-        table_done(&r->checks);
-        due_done(&r->due);
-        for (size_t i = 0; i < r->room_count; i++)
-                if (r->room[i].door->close != NULL)
-                        r->room[i].door->close(r->room[i].shared);
-        pattern_forget();
+        for (uint32_t id = 0; (l = check_map_next(&r->checks, &id)) != NULL;)
+                runner_free_check(check_map_remove(&r->checks, id));
+        check_map_free(&r->checks);
+        timer_heap_free(&r->timers);
+        for (size_t i = 0; i < r->backend_count; i++)
+                if (r->backend[i].ops->close != NULL)
+                        r->backend[i].ops->close(r->backend[i].shared);
+        pattern_clear_cache();
         uv_poll_stop(&r->poll);
         close(r->fd);
         uv_close((uv_handle_t *)&r->poll, on_closed);
-        uv_close((uv_handle_t *)&r->beat, on_closed);
+        uv_close((uv_handle_t *)&r->keepalive_timer, on_closed);
         uv_close((uv_handle_t *)&r->timer, on_closed);
-        uv_close((uv_handle_t *)&r->turn, on_closed);
+        uv_close((uv_handle_t *)&r->prepare, on_closed);
 }

@@ -2,15 +2,15 @@
  * is a running check or one of its probes, and a "turn" is the scheduled start of a probe. */
 #pragma once
 
+#include "monitor/check/check_map.h"
 #include "monitor/check/protocol.h"
-#include "monitor/check/runner/timer_heap.h"
 #include "monitor/check/runner/host_lookup.h"
 #include "monitor/check/runner/runner.h"
-#include "monitor/check/check_map.h"
+#include "monitor/check/runner/timer_heap.h"
 
 /* An implementation of a check type that is in use, with its shared state. */
-struct room {
-        const struct probe_kind *door;
+struct probe_backend {
+        const struct probe_ops *ops;
         void *shared;
 };
 
@@ -18,69 +18,69 @@ struct runner {
         uv_loop_t *loop;
         int fd;
         uv_poll_t poll;
-        uv_timer_t beat;
-        struct table checks; /* The struct look of each check, by ID. */
-        struct due_heap due; /* Contains every check. */
-        uv_timer_t timer;    /* Fires for the first entry in `due`. */
-        uint64_t timer_ms;   /* Expiry time of `timer`, on the uv_now() clock. */
+        uv_timer_t keepalive_timer;
+        struct check_map checks;  /* The struct scheduled_check of each check, by ID. */
+        struct timer_heap timers; /* Contains every check. */
+        uv_timer_t timer;         /* Fires for the first entry in `timers`. */
+        uint64_t timer_ms;        /* Expiry time of `timer`, on the uv_now() clock. */
         /* Total time for which this process was stalled, for example because it was paused or got no CPU. */
-        uint64_t lost_ms;
+        uint64_t stalled_ms;
         /* More checks are due than one event loop iteration may start, so the next iteration must
          * continue. */
         bool more_due;
-        uv_prepare_t turn;
+        uv_prepare_t prepare;
         instant now; /* Cached time of this iteration, or INSTANT_NEVER if not read yet. */
-        struct probe_house house;
+        struct probe_context context;
         char object_dir[512];
         /* The implementations in use, in no particular order. A check type can have two. */
-        struct room room[2 * CHECK_KINDS];
-        size_t room_count;
-        const struct lookup_kind *names; /* The resolver, or NULL until the first lookup. */
+        struct probe_backend backend[2 * CHECK_TYPE_COUNT];
+        size_t backend_count;
+        const struct lookup_ops *resolver; /* The resolver, or NULL until the first lookup. */
         /* Number of checks started so far. It determines the offset of the next check within its interval. */
         uint32_t started;
-        int handles;           /* Open libuv handles. The runner is freed with the last one. */
-        uint32_t waiting_from; /* Lowest ID that may have an unsent report, or UINT32_MAX for none. */
+        int handles;               /* Open libuv handles. The runner is freed with the last one. */
+        uint32_t first_pending_id; /* Lowest ID that may have an unsent report, or UINT32_MAX for none. */
         /* The batch of "result unchanged" reports. It is sent when it is full, or with the next keepalive. */
-        struct packet steady;
+        struct checker_packet unchanged_batch;
 };
 
 /* The addresses of a host that has several. They are tried in turn until one accepts the connection. */
-struct addresses {
+struct host_addresses {
         size_t next, count;
-        uint64_t end_ms; /* Timeout of the whole probe, on the uv_now() clock. */
-        struct ip ip[ADDRESSES_MAX];
+        uint64_t deadline_ms; /* Timeout of the whole probe, on the uv_now() clock. */
+        struct ip ip[LOOKUP_ADDRESSES_MAX];
 };
 
 /* One check, which is either waiting for its next probe or running one. */
-struct look {
+struct scheduled_check {
         /* The timer entry: the start of the next probe, or the timeout of the running one. Must be the first
          * member. */
-        struct due due;
+        struct timer_entry timer;
         struct runner *runner;
         uint32_t id;
         uint32_t generation;
         struct config_check check;
-        struct verdict verdict;
-        uint32_t place;   /* Offset within the interval, as a fraction of 2^32. */
-        uint64_t turn_ms; /* Start time of the next or current probe, on the uv_now() clock. */
-        /* `turn_ms` belongs to the check's regular schedule (one probe per interval), and is not an extra
+        struct check_health health;
+        uint32_t phase;    /* Offset within the interval, as a fraction of 2^32. */
+        uint64_t start_ms; /* Start time of the next or current probe, on the uv_now() clock. */
+        /* `start_ms` belongs to the check's regular schedule (one probe per interval), and is not an extra
          * probe. */
-        bool on_grid;
-        uint64_t end_ms;       /* Timeout of the probe or of its current address, on the uv_now() clock. */
-        uint64_t lost_ms;      /* The runner's `lost_ms` when the probe began. */
-        bool repeated;         /* The previous probe was inconclusive and is being repeated. */
-        struct probe *probe;   /* The probe in progress, or NULL. */
-        struct lookup *lookup; /* The host name lookup that precedes the probe, or NULL. */
-        struct addresses *addresses; /* Set while one of several addresses is being tried. */
-        struct room *room;           /* NULL until the first probe. */
-        instant began;
-        struct outcome outcome; /* Owns its `said` string. */
-        instant at;
-        instant reported;
-        int unreported; /* Probes since the last report to haven-core. */
-        int count;      /* Number of consecutive failures that are reported individually. */
-        bool reworded;  /* `outcome.said` has changed since the last report. */
-        bool waiting;   /* A report is pending because the socket was full. */
+        bool on_schedule;
+        uint64_t deadline_ms; /* Timeout of the probe or of its current address, on the uv_now() clock. */
+        uint64_t stalled_ms;  /* The runner's `stalled_ms` when the probe began. */
+        bool repeated;        /* The previous probe was inconclusive and is being repeated. */
+        struct probe *probe;  /* The probe in progress, or NULL. */
+        struct host_lookup *lookup;       /* The host name lookup that precedes the probe, or NULL. */
+        struct host_addresses *addresses; /* Set while one of several addresses is being tried. */
+        struct probe_backend *backend;    /* NULL until the first probe. */
+        instant started_at;
+        struct probe_outcome outcome; /* Owns its `said` string. */
+        instant probed_at;
+        instant reported_at;
+        int unreported;         /* Probes since the last report to haven-core. */
+        int failures_to_report; /* Number of consecutive failures that are reported individually. */
+        bool message_changed;   /* `outcome.said` has changed since the last report. */
+        bool report_pending;    /* A report is pending because the socket was full. */
 };
 
 /* Returns the current time. The clock is read only once per event loop iteration. */
@@ -88,31 +88,31 @@ instant runner_now(struct runner *r);
 /* Returns the total time, in milliseconds, during which this process should have run but did not. This
  * happens when the process or the machine is paused, or the CPUs are overloaded. Short delays are not
  * counted. */
-uint64_t runner_lost(struct runner *r);
+uint64_t runner_stalled_ms(struct runner *r);
 
 /* --- scheduled_check.c --- */
 
 /* Returns the offset of the nth check within its interval. The offsets are spread evenly for any number of
  * checks. */
-uint32_t look_place(uint32_t n);
+uint32_t runner_phase_offset(uint32_t n);
 /* Schedules the first probe of a new check. Returns 0 or -ENOMEM. */
-int look_add(struct look *l);
+int runner_schedule_first_probe(struct scheduled_check *l);
 /* Restores the last trap message from a START packet, if the packet has one. */
-void look_remember(struct look *l, const struct packet *p);
+void runner_restore_trap(struct scheduled_check *l, const struct checker_packet *p);
 /* Handles a check whose timer has expired: starts a probe, or checks the running probe for a timeout. */
-void look_turn(struct look *l);
-void look_free(struct look *l);
+void runner_handle_check_timer(struct scheduled_check *l);
+void runner_free_check(struct scheduled_check *l);
 
 /* --- report.c --- */
 
 /* Sends a packet. Returns false if haven-core is not reading or has gone away. */
-bool runner_send(struct runner *r, const struct packet *p);
+bool runner_send_packet(struct runner *r, const struct checker_packet *p);
 /* Reports a finished probe to haven-core if necessary. `changed` means that the state or the reason has
  * changed. */
-void look_report(struct look *l, bool changed);
+void runner_report_result(struct scheduled_check *l, bool changed);
 /* Sends the pending reports. Called when the socket has become writable. */
-void runner_send_waiting(struct runner *r);
+void runner_send_pending_reports(struct runner *r);
 /* Sends the batched reports of unchanged results. */
-void runner_send_steady(struct runner *r);
+void runner_flush_unchanged(struct runner *r);
 /* Turns polling of the socket for writability on or off. */
-void runner_want_room(struct runner *r, bool wanted);
+void runner_poll_writable(struct runner *r, bool wanted);

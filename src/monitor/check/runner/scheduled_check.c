@@ -8,23 +8,24 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FIRST_LOOK_MS 1000 /* First probes are spread over this time, or over the interval if shorter. */
+#define FIRST_PROBE_SPREAD_MS                                                                                \
+        1000 /* First probes are spread over this time, or over the interval if shorter. */
 /* A probe may start late by 1/SLACK_PARTS of its interval, but by at most SLACK_MAX_MS. A result may be late
  * by a tenth of the interval in total. A late start may use half of that allowance, and a late read of the
  * response the other half. */
-#define SLACK_PARTS  20
-#define SLACK_MAX_MS 100
+#define SLACK_DIVISOR 20
+#define SLACK_MAX_MS  100
 /* While a probe runs, the runner wakes up this many times per timeout. A late wakeup reveals that the process
  * was paused. */
-#define TIME_PARTS 4
+#define WAKEUPS_PER_TIMEOUT 4
 /* Delay before a probe is repeated because this process was paused during it. The delay is long enough for an
  * aborted check command to have been killed. */
-#define AGAIN_MS 1500
+#define STALL_RETRY_DELAY_MS 1500
 
 /* Returns `n` with its bits reversed, which is the van der Corput sequence: as fractions of 2^32, the results
  * are 0, 1/2, 1/4, 3/4, 1/8 and so on. However many checks there are, their offsets are therefore spread
  * evenly. */
-uint32_t look_place(uint32_t n)
+uint32_t runner_phase_offset(uint32_t n)
 {
         uint32_t place = 0;
 
@@ -33,7 +34,7 @@ uint32_t look_place(uint32_t n)
         return place;
 }
 
-static uint64_t at_least_one_ms(span s)
+static uint64_t to_nonzero_ms(span s)
 {
         int64_t ms = span_to_ms(s);
 
@@ -42,33 +43,33 @@ static uint64_t at_least_one_ms(span s)
 
 /* Returns the latest time at which the next probe may start. The slack lets probes start in batches, which is
  * much cheaper than waking up for each one. */
-static uint64_t latest(const struct look *l)
+static uint64_t latest_start_time(const struct scheduled_check *l)
 {
-        span interval = l->on_grid ? l->check.interval : span_min(l->check.quick, l->check.interval);
-        uint64_t slack = at_least_one_ms(interval) / SLACK_PARTS;
+        span interval = l->on_schedule ? l->check.interval : span_min(l->check.quick, l->check.interval);
+        uint64_t slack = to_nonzero_ms(interval) / SLACK_DIVISOR;
 
-        return l->turn_ms + (slack < SLACK_MAX_MS ? slack : SLACK_MAX_MS);
+        return l->start_ms + (slack < SLACK_MAX_MS ? slack : SLACK_MAX_MS);
 }
 
-int look_add(struct look *l)
+int runner_schedule_first_probe(struct scheduled_check *l)
 {
         struct runner *r = l->runner;
-        uint64_t spread = (uint64_t)span_to_ms(span_min(l->check.interval, span_ms(FIRST_LOOK_MS)));
+        uint64_t spread = (uint64_t)span_to_ms(span_min(l->check.interval, span_ms(FIRST_PROBE_SPREAD_MS)));
 
-        l->turn_ms = uv_now(r->loop) + ((uint64_t)l->place * spread >> 32);
-        return due_add(&r->due, &l->due, l->turn_ms, latest(l));
+        l->start_ms = uv_now(r->loop) + ((uint64_t)l->phase * spread >> 32);
+        return timer_heap_add(&r->timers, &l->timer, l->start_ms, latest_start_time(l));
 }
 
 /* Returns true if the state of the check may be about to change: the state is unknown, or the latest probe
  * contradicts it. */
-static bool may_change(const struct look *l)
+static bool is_state_unsettled(const struct scheduled_check *l)
 {
-        bool worked = (l->verdict.history & 1) != 0;
+        bool worked = (l->health.history & 1) != 0;
 
-        switch (l->verdict.state) {
-        case VERDICT_UNKNOWN: return true;
-        case VERDICT_UP: return !worked;
-        case VERDICT_DOWN: return worked;
+        switch (l->health.state) {
+        case CHECK_STATE_UNKNOWN: return true;
+        case CHECK_STATE_UP: return !worked;
+        case CHECK_STATE_DOWN: return worked;
         }
         return false;
 }
@@ -80,43 +81,43 @@ static bool may_change(const struct look *l)
  * While the state may be about to change, probes follow each other at the shorter `quick` interval instead.
  * After such a probe, and after the first probe of a check, the next regular time is at most one interval
  * away. Times that have already passed are skipped. */
-static void choose_turn(struct look *l)
+static void choose_next_probe_time(struct scheduled_check *l)
 {
-        uint64_t interval = at_least_one_ms(l->check.interval), quick = at_least_one_ms(l->check.quick);
-        uint64_t place = (uint64_t)l->place * interval >> 32;
+        uint64_t interval = to_nonzero_ms(l->check.interval), quick = to_nonzero_ms(l->check.quick);
+        uint64_t place = (uint64_t)l->phase * interval >> 32;
         uint64_t now = uv_now(l->runner->loop);
-        uint64_t next = l->turn_ms + (l->on_grid ? interval - interval / 8 : 1);
+        uint64_t next = l->start_ms + (l->on_schedule ? interval - interval / 8 : 1);
 
-        if (quick < interval && may_change(l)) {
-                l->turn_ms += quick;
-                if (l->turn_ms <= now)
-                        l->turn_ms += (now - l->turn_ms) / quick * quick + quick;
-                l->on_grid = false;
+        if (quick < interval && is_state_unsettled(l)) {
+                l->start_ms += quick;
+                if (l->start_ms <= now)
+                        l->start_ms += (now - l->start_ms) / quick * quick + quick;
+                l->on_schedule = false;
                 return;
         }
         if (next <= now)
                 next = now + 1;
-        l->turn_ms = (next + interval - 1 - place) / interval * interval + place;
-        l->on_grid = true;
+        l->start_ms = (next + interval - 1 - place) / interval * interval + place;
+        l->on_schedule = true;
 }
 
-static void look_say(struct look *l, const char *said)
+static void set_outcome_message(struct scheduled_check *l, const char *said)
 {
-        const char *before = l->outcome.said == NULL ? "" : l->outcome.said;
+        const char *before = l->outcome.message == NULL ? "" : l->outcome.message;
 
         if (strcmp(before, said) == 0)
                 return;
-        free((char *)l->outcome.said);
-        l->outcome.said = said[0] == '\0' ? NULL : strdup(said);
-        l->reworded = true;
+        free((char *)l->outcome.message);
+        l->outcome.message = said[0] == '\0' ? NULL : strdup(said);
+        l->message_changed = true;
 }
 
-static void count_failure(struct look *l, enum finding finding)
+static void update_failure_count(struct scheduled_check *l, enum probe_status finding)
 {
         switch (finding) {
-        case FINDING_WORKS: l->outcome.failures = 0; break;
-        case FINDING_BROKEN: l->outcome.failures += l->outcome.failures < FAILURES_MAX; break;
-        case FINDING_NONE: break;
+        case PROBE_SUCCEEDED: l->outcome.failures = 0; break;
+        case PROBE_FAILED: l->outcome.failures += l->outcome.failures < FAILURES_MAX; break;
+        case PROBE_INCONCLUSIVE: break;
         }
 }
 
@@ -124,27 +125,28 @@ static void count_failure(struct look *l, enum finding finding)
  * failed while this process was paused for at least a quarter of the timeout. The pause may have caused the
  * failure: the service may have responded in time and then closed the connection. A probe is repeated only
  * once, so that a machine that pauses constantly still produces results. */
-static bool proves_nothing(struct look *l, enum finding finding)
+static bool should_retry_after_stall(struct scheduled_check *l, enum probe_status finding)
 {
-        uint64_t lost = runner_lost(l->runner) - l->lost_ms;
+        uint64_t lost = runner_stalled_ms(l->runner) - l->stalled_ms;
 
-        l->repeated = finding == FINDING_BROKEN && !l->repeated &&
-                      lost * TIME_PARTS >= at_least_one_ms(l->check.timeout);
+        l->repeated = finding == PROBE_FAILED && !l->repeated &&
+                      lost * WAKEUPS_PER_TIMEOUT >= to_nonzero_ms(l->check.timeout);
         return l->repeated;
 }
 
-static void look_again(struct look *l)
+static void schedule_retry(struct scheduled_check *l)
 {
-        uint64_t interval = at_least_one_ms(l->check.interval);
+        uint64_t interval = to_nonzero_ms(l->check.interval);
 
-        l->turn_ms = uv_now(l->runner->loop) + (interval < AGAIN_MS ? interval : AGAIN_MS);
-        l->on_grid = false;
-        due_move(&l->runner->due, &l->due, l->turn_ms, latest(l));
+        l->start_ms =
+                uv_now(l->runner->loop) + (interval < STALL_RETRY_DELAY_MS ? interval : STALL_RETRY_DELAY_MS);
+        l->on_schedule = false;
+        timer_heap_reschedule(&l->runner->timers, &l->timer, l->start_ms, latest_start_time(l));
 }
 
-static void look_ended(struct look *l, const struct ending *e)
+static void handle_probe_result(struct scheduled_check *l, const struct probe_result *e)
 {
-        enum finding finding = reason_finding(e->reason);
+        enum probe_status finding = reason_to_probe_status(e->reason);
         /* Replace a negative value with 0. The value can come from an untrusted server, and haven-core
          * rejects a report with a negative `detail`. */
         int detail = e->detail > 0 ? e->detail : 0;
@@ -153,269 +155,271 @@ static void look_ended(struct look *l, const struct ending *e)
         l->probe = NULL;
         free(l->addresses);
         l->addresses = NULL;
-        if (proves_nothing(l, finding)) {
-                look_again(l);
+        if (should_retry_after_stall(l, finding)) {
+                schedule_retry(l);
                 return;
         }
-        l->at = runner_now(l->runner);
-        changed = verdict_step(&l->verdict, l->check.rise, l->check.fall, finding, l->at);
+        l->probed_at = runner_now(l->runner);
+        changed = check_health_update(&l->health, l->check.rise, l->check.fall, finding, l->probed_at);
         changed |= e->reason != l->outcome.reason || detail != l->outcome.detail ||
-                   e->told.us != l->outcome.told.us || l->verdict.blind == l->check.fall;
-        count_failure(l, finding);
-        look_say(l, e->said);
+                   e->trap_at.us != l->outcome.trap_at.us || l->health.inconclusive_count == l->check.fall;
+        update_failure_count(l, finding);
+        set_outcome_message(l, e->message);
         l->outcome.reason = e->reason;
         l->outcome.detail = detail;
-        l->outcome.told = e->told;
-        l->outcome.took = span_between(l->began, l->at);
-        look_report(l, changed);
-        choose_turn(l);
-        due_move(&l->runner->due, &l->due, l->turn_ms, latest(l));
+        l->outcome.trap_at = e->trap_at;
+        l->outcome.duration = span_between(l->started_at, l->probed_at);
+        runner_report_result(l, changed);
+        choose_next_probe_time(l);
+        timer_heap_reschedule(&l->runner->timers, &l->timer, l->start_ms, latest_start_time(l));
 }
 
-static void look_failed(struct look *l, int error)
+static void handle_probe_error(struct scheduled_check *l, int error)
 {
-        struct ending ending = {.reason = reason_from_errno(-error, false), .detail = -error};
+        struct probe_result ending = {.reason = reason_from_errno(-error, false), .detail = -error};
 
-        look_ended(l, &ending);
+        handle_probe_result(l, &ending);
 }
 
 /* Attaches the check to an implementation, and opens the implementation on its first use. */
-static int enter_room(struct look *l, const struct probe_kind *door)
+static int attach_backend(struct scheduled_check *l, const struct probe_ops *door)
 {
         struct runner *r = l->runner;
-        struct room room = {.door = door};
+        struct probe_backend room = {.ops = door};
         int e = 0;
 
-        for (size_t i = 0; i < r->room_count; i++)
-                if (r->room[i].door == door) {
-                        l->room = &r->room[i];
+        for (size_t i = 0; i < r->backend_count; i++)
+                if (r->backend[i].ops == door) {
+                        l->backend = &r->backend[i];
                         return 0;
                 }
         if (door->open != NULL)
-                e = door->open(&r->house, &room.shared);
+                e = door->open(&r->context, &room.shared);
         if (e != 0)
                 return e;
-        assert(r->room_count < sizeof(r->room) / sizeof(r->room[0]));
-        r->room[r->room_count] = room;
-        l->room = &r->room[r->room_count++];
+        assert(r->backend_count < sizeof(r->backend) / sizeof(r->backend[0]));
+        r->backend[r->backend_count] = room;
+        l->backend = &r->backend[r->backend_count++];
         return 0;
 }
 
-static int find_room(struct look *l)
+static int ensure_backend(struct scheduled_check *l)
 {
-        const struct probe_kind *door;
+        const struct probe_ops *door;
         int e;
 
-        if (l->room != NULL)
+        if (l->backend != NULL)
                 return 0;
-        e = probe_kind_find(&l->check, l->runner->object_dir, &door);
-        return e != 0 ? e : enter_room(l, door);
+        e = probe_find_ops(&l->check, l->runner->object_dir, &door);
+        return e != 0 ? e : attach_backend(l, door);
 }
 
-static int find_other_room(struct look *l)
+static int switch_to_plugin_backend(struct scheduled_check *l)
 {
-        const struct probe_kind *door;
-        int e = probe_kind_find_other(&l->check, l->runner->object_dir, &door);
+        const struct probe_ops *door;
+        int e = probe_find_plugin_ops(&l->check, l->runner->object_dir, &door);
 
-        return e != 0 ? e : enter_room(l, door);
+        return e != 0 ? e : attach_backend(l, door);
 }
 
-static void on_probe_done(void *user, const struct ending *ending);
+static void on_probe_done(void *user, const struct probe_result *ending);
 
-static int ask(struct look *l)
+static int start_backend_probe(struct scheduled_check *l)
 {
-        return l->room->door->begin(l->room->shared, &l->runner->house, &l->check, on_probe_done, l,
-                                    &l->probe);
+        return l->backend->ops->start(l->backend->shared, &l->runner->context, &l->check, on_probe_done, l,
+                                      &l->probe);
 }
 
 /* Sets the timeout of the probe, or of its current address, to `end`. The timer is set to fire after at most
- * 1/TIME_PARTS of the check's timeout, so that a pause of this process is noticed. look_turn() then sets the
+ * 1/TIME_PARTS of the check's timeout, so that a pause of this process is noticed. runner_handle_check_timer() then sets the
  * timer again until `end` is reached. */
-static void look_until(struct look *l, uint64_t end)
+static void set_probe_deadline(struct scheduled_check *l, uint64_t end)
 {
-        uint64_t part = uv_now(l->runner->loop) + at_least_one_ms(l->check.timeout) / TIME_PARTS + 1;
+        uint64_t part = uv_now(l->runner->loop) + to_nonzero_ms(l->check.timeout) / WAKEUPS_PER_TIMEOUT + 1;
         uint64_t at = part < end ? part : end;
 
-        l->end_ms = end;
-        due_move(&l->runner->due, &l->due, at, at);
+        l->deadline_ms = end;
+        timer_heap_reschedule(&l->runner->timers, &l->timer, at, at);
 }
 
 /* Starts a probe of the host's next address. The remaining time is divided equally among the addresses that
  * have not been tried yet, and this address must connect within its share. */
-static int ask_next(struct look *l)
+static int probe_next_address(struct scheduled_check *l)
 {
-        struct addresses *a = l->addresses;
-        uint64_t now = uv_now(l->runner->loop), end = a->end_ms;
+        struct host_addresses *a = l->addresses;
+        uint64_t now = uv_now(l->runner->loop), end = a->deadline_ms;
 
         l->check.ip = a->ip[a->next++];
-        if (now < end && l->room->door->connects != NULL)
+        if (now < end && l->backend->ops->is_connecting != NULL)
                 end = now + (end - now) / (a->count - a->next + 1);
-        look_until(l, end);
-        return ask(l);
+        set_probe_deadline(l, end);
+        return start_backend_probe(l);
 }
 
 /* Starts a probe of the host's next address if the failure `e` means that the current address could not be
  * connected to. Returns true if such a probe is now running, and false if `e` is the final result. */
-static bool tries_another(struct look *l, const struct ending *e)
+static bool retry_with_next_address(struct scheduled_check *l, const struct probe_result *e)
 {
-        struct ending failure = *e;
+        struct probe_result failure = *e;
 
         while (l->addresses != NULL && l->addresses->next < l->addresses->count) {
                 int r;
 
                 if (failure.reason != REASON_REFUSED && failure.reason != REASON_UNREACHABLE &&
-                    failure.reason != REASON_NO_CONNECTION &&
-                    !(failure.reason == REASON_LOCAL && failure.detail == EADDRNOTAVAIL))
+                    failure.reason != REASON_CONNECT_TIMEOUT &&
+                    !(failure.reason == REASON_LOCAL_ERROR && failure.detail == EADDRNOTAVAIL))
                         return false;
-                r = ask_next(l);
+                r = probe_next_address(l);
                 if (r == 0)
                         return true;
-                failure = (struct ending){.reason = reason_from_errno(-r, false), .detail = -r};
+                failure = (struct probe_result){.reason = reason_from_errno(-r, false), .detail = -r};
         }
         return false;
 }
 
-static void on_probe_done(void *user, const struct ending *ending)
+static void on_probe_done(void *user, const struct probe_result *ending)
 {
-        struct look *l = user;
+        struct scheduled_check *l = user;
         int e;
 
         l->probe = NULL;
-        if (!ending->elsewhere) {
-                if (!tries_another(l, ending))
-                        look_ended(l, ending);
+        if (!ending->needs_plugin) {
+                if (!retry_with_next_address(l, ending))
+                        handle_probe_result(l, ending);
                 return;
         }
-        e = find_other_room(l);
+        e = switch_to_plugin_backend(l);
         if (e == 0)
-                e = ask(l); /* Retry within the remaining timeout. */
+                e = start_backend_probe(l); /* Retry within the remaining timeout. */
         if (e != 0)
-                look_failed(l, e);
+                handle_probe_error(l, e);
 }
 
-static void look_cut(struct look *l)
+static void abort_timed_out_probe(struct scheduled_check *l)
 {
-        struct ending ending = {.reason = REASON_NO_LOOKUP};
+        struct probe_result ending = {.reason = REASON_LOOKUP_TIMEOUT};
 
         if (l->lookup != NULL) {
-                l->runner->names->cut(l->lookup);
+                l->runner->resolver->cancel(l->lookup);
                 l->lookup = NULL;
         } else {
-                ending.reason = REASON_NO_ANSWER;
-                l->room->door->cut(l->probe, &ending);
+                ending.reason = REASON_RESPONSE_TIMEOUT;
+                l->backend->ops->abort(l->probe, &ending);
         }
-        look_ended(l, &ending);
+        handle_probe_result(l, &ending);
 }
 
 /* Handles the expiry of the probe's timer. If the whole timeout has passed, the probe fails. Otherwise only
  * the current address's share of the time has passed. A probe that is still connecting then moves on to the
  * next address, and one that is already connected gets the rest of the timeout. */
-static void look_late(struct look *l)
+static void handle_probe_deadline(struct scheduled_check *l)
 {
-        struct addresses *a = l->addresses;
+        struct host_addresses *a = l->addresses;
 
-        if (a == NULL || uv_now(l->runner->loop) >= a->end_ms) {
-                look_cut(l);
-        } else if (l->room->door->connects != NULL && l->room->door->connects(l->probe)) {
-                struct ending unwanted = {0};
+        if (a == NULL || uv_now(l->runner->loop) >= a->deadline_ms) {
+                abort_timed_out_probe(l);
+        } else if (l->backend->ops->is_connecting != NULL && l->backend->ops->is_connecting(l->probe)) {
+                struct probe_result unwanted = {0};
 
-                l->room->door->cut(l->probe, &unwanted);
-                on_probe_done(l, &(struct ending){.reason = REASON_NO_CONNECTION});
+                l->backend->ops->abort(l->probe, &unwanted);
+                on_probe_done(l, &(struct probe_result){.reason = REASON_CONNECT_TIMEOUT});
         } else {
-                look_until(l, a->end_ms);
+                set_probe_deadline(l, a->deadline_ms);
         }
 }
 
 /* Continues the probe after the host name lookup, within the remaining timeout. */
-static void on_addresses(void *user, const struct ip *ip, size_t count, const struct ending *failure)
+static void on_host_resolved(void *user, const struct ip *ip, size_t count,
+                             const struct probe_result *failure)
 {
-        struct look *l = user;
+        struct scheduled_check *l = user;
         int e;
 
         l->lookup = NULL;
         if (count == 0) {
-                look_ended(l, failure);
+                handle_probe_result(l, failure);
                 return;
         }
         l->check.ip = ip[0];
         /* If the allocation fails, the probe continues with the first address only. */
         l->addresses = count == 1 ? NULL : calloc(1, sizeof(*l->addresses));
         if (l->addresses == NULL) {
-                e = ask(l);
+                e = start_backend_probe(l);
         } else {
                 l->addresses->count = count;
-                l->addresses->end_ms = l->end_ms;
+                l->addresses->deadline_ms = l->deadline_ms;
                 memcpy(l->addresses->ip, ip, count * sizeof(*ip));
-                e = ask_next(l);
+                e = probe_next_address(l);
         }
         if (e != 0)
-                on_probe_done(l, &(struct ending){.reason = reason_from_errno(-e, false), .detail = -e});
+                on_probe_done(l,
+                              &(struct probe_result){.reason = reason_from_errno(-e, false), .detail = -e});
 }
 
-static int find_address(struct look *l)
+static int start_host_lookup(struct scheduled_check *l)
 {
         struct runner *r = l->runner;
 
-        if (r->names == NULL) {
-                int e = lookup_kind_find(r->object_dir, &r->names);
+        if (r->resolver == NULL) {
+                int e = lookup_load_resolver(r->object_dir, &r->resolver);
                 if (e != 0)
                         return e;
         }
-        assert(r->names != NULL);
-        return r->names->begin(r->loop, l->check.host, l->check.source.family, l->check.timeout, on_addresses,
-                               l, &l->lookup);
+        assert(r->resolver != NULL);
+        return r->resolver->start(r->loop, l->check.host, l->check.source.family, l->check.timeout,
+                                  on_host_resolved, l, &l->lookup);
 }
 
-static void look_begin(struct look *l)
+static void start_probe(struct scheduled_check *l)
 {
         struct runner *r = l->runner;
         uint64_t end = uv_now(r->loop) + (uint64_t)span_to_ms(l->check.timeout);
-        int e = find_room(l);
+        int e = ensure_backend(l);
 
-        l->began = runner_now(r);
-        l->lost_ms = runner_lost(r);
-        look_until(l, end);
+        l->started_at = runner_now(r);
+        l->stalled_ms = runner_stalled_ms(r);
+        set_probe_deadline(l, end);
         if (e == 0)
-                e = l->check.host != NULL ? find_address(l) : ask(l);
+                e = l->check.host != NULL ? start_host_lookup(l) : start_backend_probe(l);
         if (e != 0)
-                look_failed(l, e);
+                handle_probe_error(l, e);
 }
 
-void look_remember(struct look *l, const struct packet *p)
+void runner_restore_trap(struct scheduled_check *l, const struct checker_packet *p)
 {
-        struct ending past = {.told = p->outcome.told, .detail = p->outcome.detail};
+        struct probe_result past = {.trap_at = p->outcome.trap_at, .detail = p->outcome.detail};
 
-        if (past.told.us == 0 || find_room(l) != 0 || l->room->door->remember == NULL)
+        if (past.trap_at.us == 0 || ensure_backend(l) != 0 || l->backend->ops->restore == NULL)
                 return;
-        text_copy(past.said, sizeof(past.said), p->said);
-        l->room->door->remember(l->room->shared, &l->check, &past);
+        text_copy(past.message, sizeof(past.message), p->message);
+        l->backend->ops->restore(l->backend->shared, &l->check, &past);
 }
 
-void look_turn(struct look *l)
+void runner_handle_check_timer(struct scheduled_check *l)
 {
         if (l->probe == NULL && l->lookup == NULL)
-                look_begin(l);
-        else if (uv_now(l->runner->loop) < l->end_ms)
-                look_until(l, l->end_ms);
+                start_probe(l);
+        else if (uv_now(l->runner->loop) < l->deadline_ms)
+                set_probe_deadline(l, l->deadline_ms);
         else
-                look_late(l);
+                handle_probe_deadline(l);
 }
 
-void look_free(struct look *l)
+void runner_free_check(struct scheduled_check *l)
 {
-        struct ending unwanted = {0};
+        struct probe_result unwanted = {0};
 
         if (l == NULL)
                 return;
         if (l->lookup != NULL)
-                l->runner->names->cut(l->lookup);
+                l->runner->resolver->cancel(l->lookup);
         if (l->probe != NULL)
-                l->room->door->cut(l->probe, &unwanted);
-        if (l->room != NULL && l->room->door->forget != NULL)
-                l->room->door->forget(l->room->shared, &l->check);
-        due_remove(&l->runner->due, &l->due);
-        check_done(&l->check);
+                l->backend->ops->abort(l->probe, &unwanted);
+        if (l->backend != NULL && l->backend->ops->remove_check != NULL)
+                l->backend->ops->remove_check(l->backend->shared, &l->check);
+        timer_heap_remove(&l->runner->timers, &l->timer);
+        config_check_destroy(&l->check);
         free(l->addresses);
-        free((char *)l->outcome.said);
+        free((char *)l->outcome.message);
         free(l);
 }

@@ -5,95 +5,95 @@
 #include <errno.h>
 #include <stdlib.h>
 
-static void put_at(struct due_heap *h, size_t place, struct due_member m)
+static void set_heap_slot(struct timer_heap *h, size_t place, struct timer_heap_slot m)
 {
-        h->at[place] = m;
-        m.due->place = place;
+        h->slot[place] = m;
+        m.entry->heap_index = place;
 }
 
-static void rise(struct due_heap *h, size_t place, struct due_member m)
+static void sift_up(struct timer_heap *h, size_t place, struct timer_heap_slot m)
 {
-        for (; place > 1 && h->at[place / 2].by_ms > m.by_ms; place /= 2)
-                put_at(h, place, h->at[place / 2]);
-        put_at(h, place, m);
+        for (; place > 1 && h->slot[place / 2].deadline_ms > m.deadline_ms; place /= 2)
+                set_heap_slot(h, place, h->slot[place / 2]);
+        set_heap_slot(h, place, m);
 }
 
-static void sink(struct due_heap *h, size_t place, struct due_member m)
+static void sift_down(struct timer_heap *h, size_t place, struct timer_heap_slot m)
 {
         for (;;) {
                 size_t child = place * 2;
 
-                if (child < h->count && h->at[child + 1].by_ms < h->at[child].by_ms)
+                if (child < h->count && h->slot[child + 1].deadline_ms < h->slot[child].deadline_ms)
                         child++;
-                if (child > h->count || h->at[child].by_ms >= m.by_ms)
+                if (child > h->count || h->slot[child].deadline_ms >= m.deadline_ms)
                         break;
-                put_at(h, place, h->at[child]);
+                set_heap_slot(h, place, h->slot[child]);
                 place = child;
         }
-        put_at(h, place, m);
+        set_heap_slot(h, place, m);
 }
 
-static void settle(struct due_heap *h, size_t place, struct due_member m)
+static void restore_heap_order(struct timer_heap *h, size_t place, struct timer_heap_slot m)
 {
-        if (place > 1 && h->at[place / 2].by_ms > m.by_ms)
-                rise(h, place, m);
+        if (place > 1 && h->slot[place / 2].deadline_ms > m.deadline_ms)
+                sift_up(h, place, m);
         else
-                sink(h, place, m);
+                sift_down(h, place, m);
 }
 
-static int grow(struct due_heap *h)
+static int grow_heap(struct timer_heap *h)
 {
-        size_t room = h->room == 0 ? 16 : h->room * 2;
-        struct due_member *at = reallocarray(h->at, room, sizeof(*at));
+        size_t room = h->capacity == 0 ? 16 : h->capacity * 2;
+        struct timer_heap_slot *at = reallocarray(h->slot, room, sizeof(*at));
 
         if (at == NULL)
                 return -ENOMEM;
-        h->at = at;
-        h->room = room;
+        h->slot = at;
+        h->capacity = room;
         return 0;
 }
 
-int due_add(struct due_heap *h, struct due *d, uint64_t from_ms, uint64_t by_ms)
+int timer_heap_add(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms)
 {
-        assert(d->place == 0 && from_ms <= by_ms);
-        if (h->count + 1 >= h->room && grow(h) != 0)
+        assert(d->heap_index == 0 && from_ms <= by_ms);
+        if (h->count + 1 >= h->capacity && grow_heap(h) != 0)
                 return -ENOMEM;
-        d->from_ms = from_ms;
+        d->earliest_ms = from_ms;
         h->count++;
-        rise(h, h->count, (struct due_member){.by_ms = by_ms, .due = d});
+        sift_up(h, h->count, (struct timer_heap_slot){.deadline_ms = by_ms, .entry = d});
         return 0;
 }
 
-void due_move(struct due_heap *h, struct due *d, uint64_t from_ms, uint64_t by_ms)
+void timer_heap_reschedule(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms)
 {
-        assert(d->place != 0 && from_ms <= by_ms);
-        d->from_ms = from_ms;
-        settle(h, d->place, (struct due_member){.by_ms = by_ms, .due = d});
+        assert(d->heap_index != 0 && from_ms <= by_ms);
+        d->earliest_ms = from_ms;
+        restore_heap_order(h, d->heap_index, (struct timer_heap_slot){.deadline_ms = by_ms, .entry = d});
 }
 
-void due_remove(struct due_heap *h, struct due *d)
+void timer_heap_remove(struct timer_heap *h, struct timer_entry *d)
 {
-        size_t place = d->place;
-        struct due_member last;
+        size_t place = d->heap_index;
+        struct timer_heap_slot last;
 
         if (place == 0)
                 return;
-        last = h->at[h->count--];
-        d->place = 0;
-        if (last.due != d)
-                settle(h, place, last);
+        last = h->slot[h->count--];
+        d->heap_index = 0;
+        if (last.entry != d)
+                restore_heap_order(h, place, last);
 }
 
-struct due *due_first(const struct due_heap *h, uint64_t *ret_by_ms)
+struct timer_entry *timer_heap_peek(const struct timer_heap *h, uint64_t *ret_by_ms)
 {
         if (h->count == 0)
                 return NULL;
-        *ret_by_ms = h->at[1].by_ms;
-        return h->at[1].due;
+        *ret_by_ms = h->slot[1].deadline_ms;
+        return h->slot[1].entry;
 }
 
-void due_done(struct due_heap *h)
+void timer_heap_free(struct timer_heap *h)
 {
-        free(h->at);
-        *h = (struct due_heap){0};
+        free(h->slot);
+        *h = (struct timer_heap){0};
 }

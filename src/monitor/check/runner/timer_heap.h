@@ -9,26 +9,26 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct due {
-        uint64_t from_ms;
-        size_t place; /* Position in the heap, or 0 if not queued. Private to the heap. */
+struct timer_entry {
+        uint64_t earliest_ms;
+        size_t heap_index; /* Position in the heap, or 0 if not queued. Private to the heap. */
 };
 
-struct due_heap {
-        struct due_member {
-                uint64_t by_ms; /* Stored here to avoid a cache miss for each comparison. */
-                struct due *due;
-        } * at; /* Indexed from 1. */
-        size_t count, room;
+struct timer_heap {
+        struct timer_heap_slot {
+                uint64_t deadline_ms; /* Stored here to avoid a cache miss for each comparison. */
+                struct timer_entry *entry;
+        } * slot; /* Indexed from 1. */
+        size_t count, capacity;
 };
 
 /* Adds an entry that is not queued. `by_ms` must not be before `from_ms`. Returns 0 or -ENOMEM. */
-int due_add(struct due_heap *h, struct due *d, uint64_t from_ms, uint64_t by_ms);
+int timer_heap_add(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms);
 /* Changes the time window of a queued entry. */
-void due_move(struct due_heap *h, struct due *d, uint64_t from_ms, uint64_t by_ms);
+void timer_heap_reschedule(struct timer_heap *h, struct timer_entry *d, uint64_t from_ms, uint64_t by_ms);
 /* Removes an entry. Does nothing if the entry is not queued. */
-void due_remove(struct due_heap *h, struct due *d);
+void timer_heap_remove(struct timer_heap *h, struct timer_entry *d);
 /* Returns the entry with the earliest deadline and stores that deadline in `ret_by_ms`. Returns NULL if the
  * heap is empty. */
-struct due *due_first(const struct due_heap *h, uint64_t *ret_by_ms);
-void due_done(struct due_heap *h);
+struct timer_entry *timer_heap_peek(const struct timer_heap *h, uint64_t *ret_by_ms);
+void timer_heap_free(struct timer_heap *h);

@@ -2,9 +2,9 @@
  * query if there is no response, and switches to TCP if the response is too long for UDP. Local files such as
  * /etc/hosts are not consulted. */
 #include "base/handle.h"
-#include "monitor/check/types/dns_answer.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/runner/dns_loop.h"
+#include "monitor/check/types/dns_answer.h"
 
 #include <arpa/inet.h>
 #include <arpa/nameser.h>
@@ -15,7 +15,7 @@
 #include <strings.h>
 #include <sys/socket.h>
 
-#define TRIES 3
+#define QUERY_ATTEMPTS 3
 
 /* c-ares 1.28 added ares_query_dnsrec(), and deprecated ares_query() and ares_set_servers_ports(). */
 #define HAVE_DNSREC (ARES_VERSION >= 0x011c00)
@@ -23,30 +23,30 @@
 #define MAY_DISCARD_MALFORMED (ARES_VERSION >= 0x011300)
 
 struct probe {
-        struct ares_loop ares;
+        struct dns_loop ares;
         const struct config_check *check;
-        bool dead; /* The probe is being freed, so callbacks from c-ares are ignored. */
+        bool closing; /* The probe is being freed, so callbacks from c-ares are ignored. */
         bool done;
         bool malformed; /* The server has sent a malformed datagram. */
-        struct ending ending;
+        struct probe_result result;
         probe_done_fn *on_done;
         void *user;
 };
 
 static void probe_free(struct probe *p)
 {
-        p->dead = true;
-        ares_loop_close(&p->ares, loop_free_data, p);
+        p->closing = true;
+        dns_loop_close(&p->ares, loop_free_data, p);
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        ret_ending->reason = p->malformed ? REASON_BAD_ANSWER : REASON_SILENT;
+        ret_ending->reason = p->malformed ? REASON_BAD_RESPONSE : REASON_DATAGRAM_TIMEOUT;
         probe_free(p);
 }
 
 /* Compares two records. A trailing dot in a name is ignored, and addresses are compared by value. */
-static bool same_record(const char *a, const char *b)
+static bool records_equal(const char *a, const char *b)
 {
         size_t n = strlen(a), m = strlen(b);
         struct ip x, y;
@@ -59,79 +59,80 @@ static bool same_record(const char *a, const char *b)
         return n == m && strncasecmp(a, b, n) == 0;
 }
 
-static bool is_expected(const struct check_dns *check, const char *record)
+static bool is_expected_record(const struct check_dns *check, const char *record)
 {
         for (char **e = check->expect; *e != NULL; e++)
-                if (same_record(*e, record))
+                if (records_equal(*e, record))
                         return true;
         return false;
 }
 
-static void judge_answer(const struct check_dns *check, const uint8_t *bytes, size_t size, struct ending *e)
+static void evaluate_response(const struct check_dns *check, const uint8_t *bytes, size_t size,
+                              struct probe_result *e)
 {
         static struct dns_answer answer;
 
-        if (dns_answer_read(bytes, size, (enum dns_type)check->type, &answer) != 0) {
-                e->reason = REASON_BAD_ANSWER;
+        if (dns_answer_parse(bytes, size, (enum dns_type)check->type, &answer) != 0) {
+                e->reason = REASON_BAD_RESPONSE;
                 return;
         }
         if (answer.count == 0) {
                 e->reason = REASON_NAME_NOT_FOUND;
-                ending_say(e, "the DNS response contains no record of the requested type");
+                probe_set_message(e, "the DNS response contains no record of the requested type");
                 return;
         }
-        e->reason = REASON_WORKS;
-        ending_say(e, "%s%s", answer.text[0], answer.count > 1 ? " and others" : "");
+        e->reason = REASON_OK;
+        probe_set_message(e, "%s%s", answer.text[0], answer.count > 1 ? " and others" : "");
         for (size_t i = 0; check->expect != NULL && i < answer.count; i++) {
-                bool expected = is_expected(check, answer.text[i]);
-                e->reason = expected ? REASON_WORKS : REASON_MISMATCH;
+                bool expected = is_expected_record(check, answer.text[i]);
+                e->reason = expected ? REASON_OK : REASON_MISMATCH;
                 /* Stop at the first record that decides the result. If the check allows other records besides
                  * the expected ones (`others`), one expected record makes it succeed. Otherwise one
                  * unexpected record makes it fail. */
                 if (expected == check->others) {
-                        ending_say(e, "%s", answer.text[i]);
+                        probe_set_message(e, "%s", answer.text[i]);
                         return;
                 }
         }
 }
 
-static void judge(struct probe *p, int status, int timeouts, const uint8_t *bytes, int size)
+static void evaluate_query_result(struct probe *p, int status, int timeouts, const uint8_t *bytes, int size)
 {
-        struct ending *e = &p->ending;
+        struct probe_result *e = &p->result;
 
         switch (status) {
-        case ARES_SUCCESS: judge_answer(&p->check->dns, bytes, (size_t)size, e); break;
+        case ARES_SUCCESS: evaluate_response(&p->check->dns, bytes, (size_t)size, e); break;
         case ARES_ENODATA:
                 e->reason = REASON_NAME_NOT_FOUND;
-                ending_say(e, "the DNS response contains no record of the requested type");
+                probe_set_message(e, "the DNS response contains no record of the requested type");
                 break;
         case ARES_ENOTFOUND: e->reason = REASON_NAME_NOT_FOUND; break;
         case ARES_ETIMEOUT:
                 /* c-ares 1.27 also returns ARES_ETIMEOUT if the server refuses the connection. That case is
                  * recognized by `timeouts` being 0. */
                 if (p->malformed)
-                        e->reason = REASON_BAD_ANSWER;
+                        e->reason = REASON_BAD_RESPONSE;
                 else
-                        e->reason = timeouts == 0 ? REASON_REFUSED : REASON_SILENT;
+                        e->reason = timeouts == 0 ? REASON_REFUSED : REASON_DATAGRAM_TIMEOUT;
                 break;
 #if HAVE_DNSREC
         /* c-ares has discarded the only name server, because its address is link-local or site-local. */
         case ARES_ENOSERVER:
-                e->reason = REASON_LOCAL;
+                e->reason = REASON_LOCAL_ERROR;
                 e->detail = EAFNOSUPPORT;
-                ending_say(
+                probe_set_message(
                         e,
                         "the DNS library (c-ares) ignores link-local and site-local name servers; use another address");
                 break;
 #endif
         case ARES_ECONNREFUSED: e->reason = REASON_REFUSED; break;
         case ARES_ENOMEM:
-                e->reason = REASON_LOCAL;
+                e->reason = REASON_LOCAL_ERROR;
                 e->detail = ENOMEM;
                 break;
         default:
-                e->reason = REASON_BAD_ANSWER;
-                ending_say(e, "%s", ares_strerror(status));
+                e->reason = REASON_BAD_RESPONSE;
+                probe_set_message(e, "%s", ares_strerror(status));
                 break;
         }
 }
@@ -141,9 +142,9 @@ static void on_answer(void *user, int status, int timeouts, unsigned char *bytes
 {
         struct probe *p = user;
 
-        if (p->dead)
+        if (p->closing)
                 return;
-        judge(p, status, timeouts, bytes, size);
+        evaluate_query_result(p, status, timeouts, bytes, size);
         p->done = true;
 }
 
@@ -192,7 +193,7 @@ static void send_query(struct probe *p, const char *name, int type)
 static int set_server(struct probe *p)
 {
         const struct config_check *c = p->check;
-        char address[IP_TEXT], server[IP_TEXT + sizeof("[]:65535")];
+        char address[IP_TEXT_SIZE], server[IP_TEXT_SIZE + sizeof("[]:65535")];
 
         snprintf(server, sizeof(server), c->ip.family == AF_INET6 ? "[%s]:%u" : "%s:%u",
                  ip_format(&c->ip, address), (unsigned)c->port);
@@ -217,12 +218,12 @@ static int set_server(struct probe *p)
 #endif
 
 /* Ends the probe if it has a result, and otherwise waits for c-ares again. */
-static void on_turn(void *user)
+static void on_resolver_processed(void *user)
 {
         struct probe *p = user;
 
         if (p->done) {
-                struct ending e = p->ending;
+                struct probe_result e = p->result;
                 probe_done_fn *on_done = p->on_done;
                 void *look = p->user;
 
@@ -230,20 +231,20 @@ static void on_turn(void *user)
                 on_done(look, &e);
                 return;
         }
-        ares_loop_wait(&p->ares);
+        dns_loop_arm_timer(&p->ares);
 }
 
-static int set_up(struct probe *p, uv_loop_t *loop)
+static int open_resolver_channel(struct probe *p, uv_loop_t *loop)
 {
         const struct config_check *c = p->check;
         struct ares_options o = {.flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | ARES_FLAG_NOCHECKRESP,
-                                 .tries = TRIES,
-                                 .timeout = (int)span_to_ms(c->timeout) / TRIES + 1,
+                                 .tries = QUERY_ATTEMPTS,
+                                 .timeout = (int)span_to_ms(c->timeout) / QUERY_ATTEMPTS + 1,
                                  .lookups = (char *)"b"};
         uint32_t source4;
-        int r = ares_loop_open(&p->ares, loop, &o,
-                               ARES_OPT_FLAGS | ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS | ARES_OPT_LOOKUPS,
-                               on_turn, p);
+        int r = dns_loop_open(&p->ares, loop, &o,
+                              ARES_OPT_FLAGS | ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS | ARES_OPT_LOOKUPS,
+                              on_resolver_processed, p);
 
         if (r != 0)
                 return r;
@@ -256,11 +257,11 @@ static int set_up(struct probe *p, uv_loop_t *loop)
         } else if (c->source.family == AF_INET6) {
                 ares_set_local_ip6(p->ares.channel, c->source.bytes);
         }
-        return ares_failure(r);
+        return dns_loop_status_to_errno(r);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         int r;
@@ -270,30 +271,31 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         p->check = check;
         p->on_done = on_done;
         p->user = user;
-        r = set_up(p, house->loop);
+        r = open_resolver_channel(p, house->loop);
         if (r != 0) {
-                ares_loop_close(&p->ares, loop_free_data, p);
+                dns_loop_close(&p->ares, loop_free_data, p);
                 return r;
         }
         send_query(p, check->dns.name, dns_type_number((enum dns_type)check->dns.type));
         if (p->done) /* The query failed at once, but results must be reported from the event loop. */
-                ares_loop_wake(&p->ares);
+                dns_loop_wake(&p->ares);
         else
-                ares_loop_wait(&p->ares);
+                dns_loop_arm_timer(&p->ares);
         *ret_probe = p;
         return 0;
 }
 
-static int open_dns(const struct probe_house *house, void **ret_shared)
+static int init_dns_library(const struct probe_context *house, void **ret_shared)
 {
         *ret_shared = NULL;
-        return ares_failure(ares_library_init(ARES_LIB_INIT_ALL));
+        return dns_loop_status_to_errno(ares_library_init(ARES_LIB_INIT_ALL));
 }
 
-static void close_dns(void *shared)
+static void clean_up_dns_library(void *shared)
 {
         ares_library_cleanup();
 }
 
-PROBE_EXPORT extern const struct probe_kind probe_dns;
-const struct probe_kind probe_dns = {.open = open_dns, .close = close_dns, .begin = begin, .cut = cut};
+PROBE_EXPORT extern const struct probe_ops probe_dns;
+const struct probe_ops probe_dns = {
+        .open = init_dns_library, .close = clean_up_dns_library, .start = start_probe, .abort = abort_probe};

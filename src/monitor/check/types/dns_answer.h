@@ -6,15 +6,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DNS_RECORDS_MAX 64
-#define DNS_RECORD_TEXT 288
+#define DNS_RECORDS_MAX      64
+#define DNS_RECORD_TEXT_SIZE 288
 
 struct dns_answer {
         size_t count; /* At most DNS_RECORDS_MAX; further records are ignored. */
-        char text[DNS_RECORDS_MAX][DNS_RECORD_TEXT];
+        char text[DNS_RECORDS_MAX][DNS_RECORD_TEXT_SIZE];
 };
 
 /* Parses an untrusted response. Returns 0, or -EBADMSG if it is not a valid DNS message. */
-int dns_answer_read(const uint8_t *bytes, size_t size, enum dns_type type, struct dns_answer *ret_answer);
+int dns_answer_parse(const uint8_t *bytes, size_t size, enum dns_type type, struct dns_answer *ret_answer);
 /* Returns the number that represents `type` in the DNS protocol. */
 int dns_type_number(enum dns_type type);

@@ -7,8 +7,8 @@
  * ignored. */
 #include "base/duration.h"
 #include "base/handle.h"
-#include "base/poll.h"
 #include "base/net/vrf.h"
+#include "base/poll.h"
 #include "monitor/check/icmp_socket.h"
 #include "monitor/check/probe.h"
 
@@ -21,17 +21,18 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define BATCH 64
+#define BATCH_SIZE 64
 /* Maximum number of batches that are read in one event loop iteration, so that other checks are not
  * starved. */
 #define BATCHES_MAX 16
-#define HEARD_SIZE  128  /* Buffer for a reply: an IP header of up to 60 bytes, and struct echo. */
-#define DATA_MAX    8192 /* The largest `size` setting of a check. */
-#define PACKETS_MAX 20
+#define REPLY_BUFFER_SIZE                                                                                    \
+        128 /* Buffer for a reply: an IP header of up to 60 bytes, and struct echo_message. */
+#define PAYLOAD_SIZE_MAX 8192 /* The largest `size` setting of a check. */
+#define PACKETS_MAX      20
 
 /* The ICMP echo header and the start of the payload. The rest of the payload is zeros. The kernel computes
  * the checksum for ICMPv6. */
-struct echo {
+struct echo_message {
         uint8_t type;
         uint8_t code;
         uint16_t checksum;
@@ -42,27 +43,27 @@ struct echo {
         uint64_t secret;
 };
 #define TOKEN_SIZE 16
-_Static_assert(sizeof(struct echo) == 8 + TOKEN_SIZE, "as it is on the wire");
+_Static_assert(sizeof(struct echo_message) == 8 + TOKEN_SIZE, "as it is on the wire");
 
-struct icmp_room;
+struct icmp_shared;
 struct probe;
 
 /* Maps the `slot` number in a reply to its probe. */
-struct slot {
+struct probe_slot {
         struct probe *probe; /* NULL if the slot is free. */
 };
 
 struct probe {
-        struct icmp_room *icmp;
+        struct icmp_shared *icmp;
         const struct config_check *check;
         uint32_t slot;
         uint64_t secret;
         int sent; /* Number of requests sent. */
-        int back;
-        uint32_t back_bits; /* One bit per answered request, because a reply can be duplicated. */
+        int received;
+        uint32_t received_mask; /* One bit per answered request, because a reply can be duplicated. */
         span rtt_sum;
         instant sent_at[PACKETS_MAX];
-        struct loop_timer *pace; /* Spaces the packets apart. NULL if there is only one packet. */
+        struct loop_timer *send_timer; /* Spaces the packets apart. NULL if there is only one packet. */
         bool queued;
         struct probe *next;
         probe_done_fn *on_done;
@@ -70,9 +71,9 @@ struct probe {
 };
 
 /* The ICMP socket of one address family. */
-struct door {
+struct echo_socket {
         uv_poll_t poll;
-        struct icmp_room *icmp;
+        struct icmp_shared *icmp;
         int fd; /* The socket, or a negative errno. */
         int family;
         bool raw;
@@ -81,12 +82,12 @@ struct door {
 };
 
 /* The state that all icmp checks share. */
-struct icmp_room {
-        struct door v4, v6;
+struct icmp_shared {
+        struct echo_socket v4, v6;
         uv_prepare_t flush;
         int handles; /* Open libuv handles. The struct is freed with the last one. */
         uint16_t id;
-        struct slot *slot;
+        struct probe_slot *slot;
         uint32_t slot_count;
         uint32_t *free_slot;
         uint32_t free_count;
@@ -94,16 +95,16 @@ struct icmp_room {
         size_t secrets_left;
 };
 
-static struct door *door_of(struct icmp_room *icmp, int family)
+static struct echo_socket *socket_for_family(struct icmp_shared *icmp, int family)
 {
         return family == AF_INET6 ? &icmp->v6 : &icmp->v4;
 }
 
-static int take_slot(struct icmp_room *icmp, struct probe *p)
+static int allocate_slot(struct icmp_shared *icmp, struct probe *p)
 {
         if (icmp->free_count == 0) {
                 uint32_t count = icmp->slot_count == 0 ? 64 : icmp->slot_count * 2;
-                struct slot *slot = reallocarray(icmp->slot, count, sizeof(*slot));
+                struct probe_slot *slot = reallocarray(icmp->slot, count, sizeof(*slot));
                 uint32_t *list;
 
                 if (slot == NULL)
@@ -123,7 +124,7 @@ static int take_slot(struct icmp_room *icmp, struct probe *p)
         return 0;
 }
 
-static int take_secret(struct icmp_room *icmp, uint64_t *ret_secret)
+static int next_random_secret(struct icmp_shared *icmp, uint64_t *ret_secret)
 {
         if (icmp->secrets_left == 0) {
                 if (getrandom(icmp->secrets, sizeof(icmp->secrets), GRND_NONBLOCK) != sizeof(icmp->secrets))
@@ -134,9 +135,9 @@ static int take_secret(struct icmp_room *icmp, uint64_t *ret_secret)
         return 0;
 }
 
-static void unqueue(struct probe *p)
+static void remove_from_send_queue(struct probe *p)
 {
-        struct door *door = door_of(p->icmp, p->check->ip.family);
+        struct echo_socket *door = socket_for_family(p->icmp, p->check->ip.family);
         struct probe **at = &door->first;
 
         while (*at != p)
@@ -150,40 +151,40 @@ static void unqueue(struct probe *p)
 static void probe_free(struct probe *p)
 {
         if (p->queued)
-                unqueue(p);
-        loop_timer_free(p->pace);
+                remove_from_send_queue(p);
+        loop_timer_free(p->send_timer);
         p->icmp->slot[p->slot].probe = NULL;
         p->icmp->free_slot[p->icmp->free_count++] = p->slot;
         free(p);
 }
 
-static void judge(const struct probe *p, struct ending *e)
+static void evaluate_replies(const struct probe *p, struct probe_result *e)
 {
         const struct check_icmp *want = &p->check->icmp;
-        int lost = want->packets - p->back;
-        span mean = p->back == 0 ? SPAN_ZERO : span_us(p->rtt_sum.us / p->back);
-        char is[DURATION_TEXT], most[DURATION_TEXT];
+        int lost = want->packets - p->received;
+        span mean = p->received == 0 ? SPAN_ZERO : span_us(p->rtt_sum.us / p->received);
+        char is[DURATION_TEXT_SIZE], most[DURATION_TEXT_SIZE];
 
-        if (p->back == 0) {
-                e->reason = REASON_SILENT;
+        if (p->received == 0) {
+                e->reason = REASON_DATAGRAM_TIMEOUT;
                 return;
         }
-        e->reason = REASON_WORKS;
+        e->reason = REASON_OK;
         if (lost * 100 > want->loss_max * want->packets) {
-                e->reason = REASON_LIMIT;
-                ending_say(e, "%d of %d packets lost, but the limit is %d%%", lost, want->packets,
-                           want->loss_max);
+                e->reason = REASON_THRESHOLD;
+                probe_set_message(e, "%d of %d packets lost, but the limit is %d%%", lost, want->packets,
+                                  want->loss_max);
         } else if (want->rtt_max.us > 0 && mean.us > want->rtt_max.us) {
-                e->reason = REASON_LIMIT;
-                ending_say(e, "mean round trip time is %s, but the limit is %s", duration_readable(mean, is),
-                           duration_readable(want->rtt_max, most));
+                e->reason = REASON_THRESHOLD;
+                probe_set_message(e, "mean round trip time is %s, but the limit is %s",
+                                  duration_format(mean, is), duration_format(want->rtt_max, most));
         } else if (want->packets > 1) {
-                ending_say(e, "mean round trip %s, %d of %d packets lost", duration_readable(mean, is), lost,
-                           want->packets);
+                probe_set_message(e, "mean round trip %s, %d of %d packets lost", duration_format(mean, is),
+                                  lost, want->packets);
         }
 }
 
-static void probe_over(struct probe *p, const struct ending *e)
+static void finish_probe(struct probe *p, const struct probe_result *e)
 {
         probe_done_fn *on_done = p->on_done;
         void *user = p->user;
@@ -194,9 +195,9 @@ static void probe_over(struct probe *p, const struct ending *e)
 
 static void on_flush(uv_prepare_t *prepare);
 
-static void queue(struct probe *p)
+static void add_to_send_queue(struct probe *p)
 {
-        struct door *door = door_of(p->icmp, p->check->ip.family);
+        struct echo_socket *door = socket_for_family(p->icmp, p->check->ip.family);
 
         p->next = NULL;
         p->queued = true;
@@ -205,31 +206,31 @@ static void queue(struct probe *p)
         uv_prepare_start(&p->icmp->flush, on_flush);
 }
 
-static void on_pace(void *user)
+static void on_send_timer(void *user)
 {
         struct probe *p = user;
 
         if (!p->queued)
-                queue(p);
+                add_to_send_queue(p);
 }
 
 /* --- Sending --- */
 
-struct outgoing {
-        struct mmsghdr header[BATCH];
-        struct iovec part[BATCH][2];
-        struct echo echo[BATCH];
-        struct sockaddr_storage to[BATCH];
+struct packet_batch {
+        struct mmsghdr header[BATCH_SIZE];
+        struct iovec part[BATCH_SIZE][2];
+        struct echo_message echo[BATCH_SIZE];
+        struct sockaddr_storage to[BATCH_SIZE];
         union {
                 struct cmsghdr align;
                 char bytes[CMSG_SPACE(sizeof(struct in6_pktinfo))];
-        } control[BATCH];
+        } control[BATCH_SIZE];
 };
 
 /* Sets the source address of a packet with IP_PKTINFO or IPV6_PKTINFO (RFC 3542). */
-static void set_source(struct msghdr *m, void *bytes, const struct ip *source)
+static void set_source_address(struct msghdr *m, void *bytes, const struct ip *source)
 {
-        struct in_pktinfo v4 = {.ipi_ifindex = (int)vrf_of(source)};
+        struct in_pktinfo v4 = {.ipi_ifindex = (int)vrf_for_local_address(source)};
         struct in6_pktinfo v6 = {.ipi6_ifindex = (unsigned)v4.ipi_ifindex};
         bool six = source->family == AF_INET6;
         struct cmsghdr *c;
@@ -245,18 +246,18 @@ static void set_source(struct msghdr *m, void *bytes, const struct ip *source)
         memcpy(CMSG_DATA(c), six ? (void *)&v6 : (void *)&v4, six ? sizeof(v6) : sizeof(v4));
 }
 
-static void write_packet(struct outgoing *o, int i, const struct probe *p)
+static void build_echo_request(struct packet_batch *o, int i, const struct probe *p)
 {
-        static char zeros[DATA_MAX];
+        static char zeros[PAYLOAD_SIZE_MAX];
         bool six = p->check->ip.family == AF_INET6;
         struct msghdr *m = &o->header[i].msg_hdr;
 
-        o->echo[i] = (struct echo){.type = six ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
-                                   .id = p->icmp->id,
-                                   .sequence = htons((uint16_t)p->sent),
-                                   .slot = p->slot,
-                                   .number = (uint32_t)p->sent,
-                                   .secret = p->secret};
+        o->echo[i] = (struct echo_message){.type = six ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
+                                           .id = p->icmp->id,
+                                           .sequence = htons((uint16_t)p->sent),
+                                           .slot = p->slot,
+                                           .number = (uint32_t)p->sent,
+                                           .secret = p->secret};
         if (!six)
                 o->echo[i].checksum = icmp_checksum(&o->echo[i], sizeof(o->echo[i]));
         o->part[i][0] = (struct iovec){&o->echo[i], sizeof(o->echo[i])};
@@ -264,11 +265,11 @@ static void write_packet(struct outgoing *o, int i, const struct probe *p)
         *m = (struct msghdr){.msg_iov = o->part[i], .msg_iovlen = 2, .msg_name = &o->to[i]};
         m->msg_namelen = ip_to_sockaddr(&p->check->ip, 0, &o->to[i]);
         if (p->check->source.family == p->check->ip.family)
-                set_source(m, o->control[i].bytes, &p->check->source);
+                set_source_address(m, o->control[i].bytes, &p->check->source);
 }
 
 /* Removes the first probe from the send queue and returns it. */
-static struct probe *take_head(struct door *door)
+static struct probe *pop_send_queue(struct echo_socket *door)
 {
         struct probe *p = door->first;
 
@@ -280,47 +281,47 @@ static struct probe *take_head(struct door *door)
         return p;
 }
 
-static void head_sent(struct door *door, instant now)
+static void mark_queue_head_sent(struct echo_socket *door, instant now)
 {
-        struct probe *p = take_head(door);
+        struct probe *p = pop_send_queue(door);
 
         p->sent_at[p->sent++] = now;
-        if (p->sent == p->check->icmp.packets && p->pace != NULL)
-                loop_timer_clear(p->pace);
+        if (p->sent == p->check->icmp.packets && p->send_timer != NULL)
+                loop_timer_cancel(p->send_timer);
 }
 
-static void head_failed(struct door *door, int error)
+static void fail_queue_head(struct echo_socket *door, int error)
 {
-        struct ending e = {.reason = reason_from_errno(error, false), .detail = error};
+        struct probe_result e = {.reason = reason_from_errno(error, false), .detail = error};
 
-        probe_over(take_head(door), &e);
+        finish_probe(pop_send_queue(door), &e);
 }
 
 /* Sends one batch from the queue. Returns false if the socket's buffer is full. */
-static bool send_batch(struct door *door)
+static bool send_batch(struct echo_socket *door)
 {
-        static struct outgoing o;
+        static struct packet_batch o;
         instant now = instant_now();
         int count = 0, sent;
 
-        for (struct probe *p = door->first; p != NULL && count < BATCH; p = p->next)
-                write_packet(&o, count++, p);
+        for (struct probe *p = door->first; p != NULL && count < BATCH_SIZE; p = p->next)
+                build_echo_request(&o, count++, p);
         sent = sendmmsg(door->fd, o.header, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (sent == -1 && (errno == EAGAIN || errno == ENOBUFS))
                 return false;
         if (sent == -1) {
                 /* The error concerns only the first packet; the others are retried. */
-                head_failed(door, errno);
+                fail_queue_head(door, errno);
                 return true;
         }
         while (sent-- > 0)
-                head_sent(door, now);
+                mark_queue_head_sent(door, now);
         return true;
 }
 
 static void on_socket(uv_poll_t *poll, int status, int events);
 
-static void door_flush(struct door *door)
+static void flush_send_queue(struct echo_socket *door)
 {
         while (door->first != NULL && !door->full)
                 if (!send_batch(door)) {
@@ -331,34 +332,36 @@ static void door_flush(struct door *door)
 
 static void on_flush(uv_prepare_t *prepare)
 {
-        struct icmp_room *icmp = prepare->data;
+        struct icmp_shared *icmp = prepare->data;
 
         uv_prepare_stop(prepare);
-        door_flush(&icmp->v4);
-        door_flush(&icmp->v6);
+        flush_send_queue(&icmp->v4);
+        flush_send_queue(&icmp->v6);
 }
 
 /* --- Receiving --- */
 
-static void take_echo(struct icmp_room *icmp, const struct echo *echo, const struct ip *from, instant now)
+static void handle_echo_reply(struct icmp_shared *icmp, const struct echo_message *echo,
+                              const struct ip *from, instant now)
 {
         struct probe *p = echo->slot < icmp->slot_count ? icmp->slot[echo->slot].probe : NULL;
-        struct ending e = {0};
+        struct probe_result e = {0};
 
         if (p == NULL || p->secret != echo->secret || echo->number >= (uint32_t)p->sent ||
-            !ip_equal(from, &p->check->ip) || (p->back_bits >> echo->number & 1) != 0)
+            !ip_equal(from, &p->check->ip) || (p->received_mask >> echo->number & 1) != 0)
                 return;
-        p->back_bits |= 1U << echo->number;
-        p->back++;
+        p->received_mask |= 1U << echo->number;
+        p->received++;
         p->rtt_sum = span_add(p->rtt_sum, span_between(p->sent_at[echo->number], now));
-        if (p->back < p->check->icmp.packets)
+        if (p->received < p->check->icmp.packets)
                 return;
-        judge(p, &e);
-        probe_over(p, &e);
+        evaluate_replies(p, &e);
+        finish_probe(p, &e);
 }
 
 /* Extracts the echo reply from a packet. Returns false if the packet is not one. */
-static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, struct echo *ret_echo)
+static bool parse_echo_reply(const struct echo_socket *door, const uint8_t *bytes, size_t n,
+                             struct echo_message *ret_echo)
 {
         uint8_t wanted = door->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
         size_t skip = 0;
@@ -373,25 +376,25 @@ static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, s
 }
 
 /* Receives one batch of replies. Returns false if there are no more. */
-static bool hear_batch(struct door *door)
+static bool receive_batch(struct echo_socket *door)
 {
-        static struct mmsghdr header[BATCH];
-        static struct iovec part[BATCH];
-        static uint8_t bytes[BATCH][HEARD_SIZE];
-        static struct sockaddr_storage from[BATCH];
-        struct echo echo;
+        static struct mmsghdr header[BATCH_SIZE];
+        static struct iovec part[BATCH_SIZE];
+        static uint8_t bytes[BATCH_SIZE][REPLY_BUFFER_SIZE];
+        static struct sockaddr_storage from[BATCH_SIZE];
+        struct echo_message echo;
         instant now;
         struct ip ip;
         int count;
 
-        for (int i = 0; i < BATCH; i++) {
-                part[i] = (struct iovec){bytes[i], HEARD_SIZE};
+        for (int i = 0; i < BATCH_SIZE; i++) {
+                part[i] = (struct iovec){bytes[i], REPLY_BUFFER_SIZE};
                 header[i].msg_hdr = (struct msghdr){.msg_iov = &part[i],
                                                     .msg_iovlen = 1,
                                                     .msg_name = &from[i],
                                                     .msg_namelen = sizeof(from[i])};
         }
-        count = recvmmsg(door->fd, header, BATCH, MSG_DONTWAIT, NULL);
+        count = recvmmsg(door->fd, header, BATCH_SIZE, MSG_DONTWAIT, NULL);
         if (count == -1)
                 /* EAGAIN means that nothing is left. Any other errno is an ICMP error that was pending on the
                  * socket. The call has cleared that error, and replies may still be waiting. */
@@ -399,34 +402,34 @@ static bool hear_batch(struct door *door)
         now = instant_now();
         for (int i = 0; i < count; i++) {
                 ip_from_sockaddr((struct sockaddr *)&from[i], &ip);
-                if (find_echo(door, bytes[i], header[i].msg_len, &echo))
-                        take_echo(door->icmp, &echo, &ip, now);
+                if (parse_echo_reply(door, bytes[i], header[i].msg_len, &echo))
+                        handle_echo_reply(door->icmp, &echo, &ip, now);
         }
-        return count == BATCH;
+        return count == BATCH_SIZE;
 }
 
 static void on_socket(uv_poll_t *poll, int status, int events)
 {
-        struct door *door = poll->data;
+        struct echo_socket *door = poll->data;
 
-        poll_go_on(poll, status, UV_READABLE, on_socket);
+        poll_restart_after_error(poll, status, UV_READABLE, on_socket);
         if ((events & UV_WRITABLE) != 0 && door->full) {
                 door->full = false;
                 uv_poll_start(poll, UV_READABLE, on_socket);
-                door_flush(door);
+                flush_send_queue(door);
         }
-        for (int i = 0; i < BATCHES_MAX && hear_batch(door); i++)
+        for (int i = 0; i < BATCHES_MAX && receive_batch(door); i++)
                 ;
 }
 
-/* --- The probe_kind interface --- */
+/* --- The probe_ops interface --- */
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        struct icmp_room *icmp = shared;
+        struct icmp_shared *icmp = shared;
         struct probe *p;
-        int r = door_of(icmp, check->ip.family)->fd;
+        int r = socket_for_family(icmp, check->ip.family)->fd;
 
         if (r < 0)
                 return r;
@@ -437,9 +440,9 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         p->check = check;
         p->on_done = on_done;
         p->user = user;
-        r = take_secret(icmp, &p->secret);
+        r = next_random_secret(icmp, &p->secret);
         if (r == 0)
-                r = take_slot(icmp, p);
+                r = allocate_slot(icmp, p);
         if (r != 0) {
                 free(p);
                 return r;
@@ -449,27 +452,27 @@ static int begin(void *shared, const struct probe_house *house, const struct con
                  * replies. */
                 int64_t pace = span_to_ms(check->timeout) / (2 * check->icmp.packets) + 1;
 
-                p->pace = loop_timer_new(house->loop, on_pace, p);
-                if (p->pace == NULL) {
+                p->send_timer = loop_timer_new(house->loop, on_send_timer, p);
+                if (p->send_timer == NULL) {
                         probe_free(p);
                         return -ENOMEM;
                 }
-                loop_timer_start(p->pace, span_ms(pace), span_ms(pace));
+                loop_timer_start(p->send_timer, span_ms(pace), span_ms(pace));
         }
-        queue(p);
+        add_to_send_queue(p);
         *ret_probe = p;
         return 0;
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        judge(p, ret_ending);
+        evaluate_replies(p, ret_ending);
         probe_free(p);
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct icmp_room *icmp = ((struct door *)handle->data)->icmp;
+        struct icmp_shared *icmp = ((struct echo_socket *)handle->data)->icmp;
 
         if (--icmp->handles > 0)
                 return;
@@ -480,13 +483,14 @@ static void on_closed(uv_handle_t *handle)
 
 static void on_flush_closed(uv_handle_t *handle)
 {
-        struct icmp_room *icmp = handle->data;
+        struct icmp_shared *icmp = handle->data;
 
         handle->data = &icmp->v4;
         on_closed(handle);
 }
 
-static void door_open(struct icmp_room *icmp, uv_loop_t *loop, int fd, int family, struct door *door)
+static void init_echo_socket(struct icmp_shared *icmp, uv_loop_t *loop, int fd, int family,
+                             struct echo_socket *door)
 {
         door->icmp = icmp;
         door->family = family;
@@ -505,9 +509,9 @@ static void door_open(struct icmp_room *icmp, uv_loop_t *loop, int fd, int famil
         uv_poll_start(&door->poll, UV_READABLE, on_socket);
 }
 
-static int open_icmp(const struct probe_house *house, void **ret_shared)
+static int open_icmp(const struct probe_context *house, void **ret_shared)
 {
-        struct icmp_room *icmp = calloc(1, sizeof(*icmp));
+        struct icmp_shared *icmp = calloc(1, sizeof(*icmp));
 
         if (icmp == NULL)
                 return -ENOMEM;
@@ -518,13 +522,13 @@ static int open_icmp(const struct probe_house *house, void **ret_shared)
         uv_prepare_init(house->loop, &icmp->flush);
         icmp->flush.data = icmp;
         icmp->handles = 1;
-        door_open(icmp, house->loop, house->icmp4, AF_INET, &icmp->v4);
-        door_open(icmp, house->loop, house->icmp6, AF_INET6, &icmp->v6);
+        init_echo_socket(icmp, house->loop, house->icmp4, AF_INET, &icmp->v4);
+        init_echo_socket(icmp, house->loop, house->icmp6, AF_INET6, &icmp->v6);
         *ret_shared = icmp;
         return 0;
 }
 
-static void door_close(struct door *door)
+static void close_echo_socket(struct echo_socket *door)
 {
         if (door->fd < 0)
                 return;
@@ -535,11 +539,12 @@ static void door_close(struct door *door)
 
 static void close_icmp(void *shared)
 {
-        struct icmp_room *icmp = shared;
+        struct icmp_shared *icmp = shared;
 
-        door_close(&icmp->v4);
-        door_close(&icmp->v6);
+        close_echo_socket(&icmp->v4);
+        close_echo_socket(&icmp->v6);
         uv_close((uv_handle_t *)&icmp->flush, on_flush_closed);
 }
 
-const struct probe_kind probe_icmp = {.open = open_icmp, .close = close_icmp, .begin = begin, .cut = cut};
+const struct probe_ops probe_icmp = {
+        .open = open_icmp, .close = close_icmp, .start = start_probe, .abort = abort_probe};

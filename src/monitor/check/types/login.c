@@ -14,34 +14,35 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWER_MAX ((size_t)64 * 1024)
-#define FILE_MAX   ((size_t)64 * 1024)
-#define NUDGE_MS   20
+#define RESPONSE_SIZE_MAX ((size_t)64 * 1024)
+#define FTP_FILE_SIZE_MAX ((size_t)64 * 1024)
+#define POLL_INTERVAL_MS  20
 
 /* URL schemes. Appending "s" selects TLS from the first byte. */
-static const char *const schemes[CHECK_KINDS] = {[CHECK_FTP] = "ftp",
-                                                 [CHECK_SMTP] = "smtp",
-                                                 [CHECK_IMAP] = "imap",
-                                                 [CHECK_POP3] = "pop3",
-                                                 [CHECK_LDAP] = "ldap"};
+static const char *const schemes[CHECK_TYPE_COUNT] = {[CHECK_FTP] = "ftp",
+                                                      [CHECK_SMTP] = "smtp",
+                                                      [CHECK_IMAP] = "imap",
+                                                      [CHECK_POP3] = "pop3",
+                                                      [CHECK_LDAP] = "ldap"};
 
 /* The SASL mechanisms to fall back on if the server rejects a challenge-response login. Both send the
  * password itself. */
-enum fallback { FALLBACK_NONE, FALLBACK_PLAIN, FALLBACK_LOGIN, FALLBACKS };
+enum sasl_fallback { FALLBACK_NONE, FALLBACK_PLAIN, FALLBACK_LOGIN, FALLBACK_COUNT };
 
 struct probe {
-        struct curl_loop *loop;
+        struct probe_curl_loop *loop;
         const struct config_check *check;
         CURL *easy;
-        struct curl_slist *ends;
-        struct loop_timer *nudge; /* Polls libcurl periodically. NULL unless needs_nudge() is true. */
-        size_t bytes;             /* Size of the response so far. */
-        bool greeted;             /* The first line was "+OK" (POP3). */
+        struct curl_slist *connect_to;
+        struct loop_timer
+                *poll_timer; /* Polls libcurl periodically. NULL unless needs_periodic_polling() is true. */
+        size_t bytes;        /* Size of the response so far. */
+        bool greeted;        /* The first line was "+OK" (POP3). */
         /* The fallback mechanism that the server offers in addition to a challenge-response mechanism. */
-        enum fallback offered;
-        enum fallback used;
-        char refusal[200]; /* The server's latest error line, or empty. */
-        char *file;        /* The first FILE_MAX bytes of the FTP file, or NULL if nothing was fetched. */
+        enum sasl_fallback offered;
+        enum sasl_fallback used;
+        char error_line[200]; /* The server's latest error line, or empty. */
+        char *file; /* The first FTP_FILE_SIZE_MAX bytes of the FTP file, or NULL if nothing was fetched. */
         size_t file_bytes;
         char error[CURL_ERROR_SIZE];
         probe_done_fn *on_done;
@@ -50,63 +51,64 @@ struct probe {
 
 /* Returns true if the probe opens an FTP data connection with TLS. That connection must resume the TLS
  * session of the control connection, or vsftpd refuses it. */
-static bool has_data_in_tls(const struct config_check *c)
+static bool uses_tls_data_connection(const struct config_check *c)
 {
-        return c->kind == CHECK_FTP && c->login.path != NULL && c->login.tls != LOGIN_TLS_NONE;
+        return c->type == CHECK_FTP && c->login.path != NULL && c->login.tls != LOGIN_TLS_NONE;
 }
 
-static void on_nudge(void *user)
+static void on_poll_timer(void *user)
 {
         const struct probe *p = user;
 
-        curl_loop_nudge(p->loop); /* This may end the probe. */
+        probe_curl_perform(p->loop); /* This may end the probe. */
 }
 
 /* Returns true if this check must call libcurl periodically, instead of only when a socket is ready. libcurl
  * (seen with 7.88) can otherwise stall in two cases. With FTP over TLS, data that arrived in the same TLS
  * record as an earlier reply stays in OpenSSL's buffer while libcurl waits for the socket. With LDAP, libcurl
  * never checks again for a response that was not available at once. */
-static bool needs_nudge(const struct config_check *c)
+static bool needs_periodic_polling(const struct config_check *c)
 {
-        return c->kind == CHECK_LDAP || has_data_in_tls(c);
+        return c->type == CHECK_LDAP || uses_tls_data_connection(c);
 }
 
-static int nudge_start(struct probe *p, uv_loop_t *loop)
+static int start_poll_timer(struct probe *p, uv_loop_t *loop)
 {
-        if (!needs_nudge(p->check))
+        if (!needs_periodic_polling(p->check))
                 return 0;
-        p->nudge = loop_timer_new(loop, on_nudge, p);
-        if (p->nudge == NULL)
+        p->poll_timer = loop_timer_new(loop, on_poll_timer, p);
+        if (p->poll_timer == NULL)
                 return -ENOMEM;
-        loop_timer_start(p->nudge, span_ms(NUDGE_MS), span_ms(NUDGE_MS));
+        loop_timer_start(p->poll_timer, span_ms(POLL_INTERVAL_MS), span_ms(POLL_INTERVAL_MS));
         return 0;
 }
 
 static void probe_free(struct probe *p)
 {
-        loop_timer_free(p->nudge);
-        if (has_data_in_tls(p->check))
-                curl_loop_forget(p->loop, p->easy);
+        loop_timer_free(p->poll_timer);
+        if (uses_tls_data_connection(p->check))
+                probe_curl_destroy_handle(p->loop, p->easy);
         else
-                curl_loop_return(p->loop, p->easy);
-        curl_slist_free_all(p->ends);
+                probe_curl_release_handle(p->loop, p->easy);
+        curl_slist_free_all(p->connect_to);
         free(p->file);
         free(p);
 }
 
-/* Evaluates the file that was fetched by FTP, or its first FILE_MAX bytes. */
-static void judge_file(const struct probe *p, struct ending *e)
+/* Evaluates the file that was fetched by FTP, or its first FTP_FILE_SIZE_MAX bytes. */
+static void evaluate_ftp_file(const struct probe *p, struct probe_result *e)
 {
         const char *expect = p->check->login.expect;
 
-        *e = (struct ending){.reason = REASON_WORKS};
-        ending_say(e, p->file_bytes == FILE_MAX ? "at least %zu bytes" : "%zu bytes", p->file_bytes);
+        *e = (struct probe_result){.reason = REASON_OK};
+        probe_set_message(e, p->file_bytes == FTP_FILE_SIZE_MAX ? "at least %zu bytes" : "%zu bytes",
+                          p->file_bytes);
         if (expect == NULL || pattern_matches(expect, p->file != NULL ? p->file : "", p->file_bytes))
                 return;
         e->reason = REASON_MISMATCH;
-        ending_say(e, "the first 64 KiB of %.*s do not match '%.*s'",
-                   whole_letters(p->check->login.path, 100), p->check->login.path, whole_letters(expect, 100),
-                   expect);
+        probe_set_message(e, "the first 64 KiB of %.*s do not match '%.*s'",
+                          probe_utf8_prefix_length(p->check->login.path, 100), p->check->login.path,
+                          probe_utf8_prefix_length(expect, 100), expect);
 }
 
 /* --- Login mechanisms --- */
@@ -115,20 +117,20 @@ static void judge_file(const struct probe *p, struct ending *e)
  * that a server offers, such as CRAM-MD5. A server that stores password hashes rejects CRAM-MD5, so the probe
  * retries with PLAIN or LOGIN. The check is then added to this set, and its later probes use the working
  * mechanism at once. Otherwise every probe would cause a failed login, which can get this node locked out. */
-static void *fallback_checks[FALLBACKS]; /* tsearch(3) trees of pointers to struct config_check. */
+static void *fallback_checks[FALLBACK_COUNT]; /* tsearch(3) trees of pointers to struct config_check. */
 
-static int compare(const void *a, const void *b)
+static int compare_pointers(const void *a, const void *b)
 {
         return a < b ? -1 : a > b;
 }
 
-static void forget(void *shared, const struct config_check *check)
+static void clear_sasl_fallback(void *shared, const struct config_check *check)
 {
-        for (int i = FALLBACK_PLAIN; i < FALLBACKS; i++)
-                tdelete(check, &fallback_checks[i], compare);
+        for (int i = FALLBACK_PLAIN; i < FALLBACK_COUNT; i++)
+                tdelete(check, &fallback_checks[i], compare_pointers);
 }
 
-static void use_fallback(struct probe *p, enum fallback mechanism)
+static void use_sasl_fallback(struct probe *p, enum sasl_fallback mechanism)
 {
         p->used = mechanism;
         curl_easy_setopt(p->easy, CURLOPT_LOGIN_OPTIONS,
@@ -136,7 +138,7 @@ static void use_fallback(struct probe *p, enum fallback mechanism)
         curl_easy_setopt(p->easy, CURLOPT_SASL_IR, mechanism == FALLBACK_PLAIN ? 1L : 0L);
 }
 
-static bool names_mechanism(const char *line, const char *name)
+static bool line_has_mechanism(const char *line, const char *name)
 {
         size_t n = strlen(name);
 
@@ -149,21 +151,21 @@ static bool names_mechanism(const char *line, const char *name)
 /* Returns the fallback mechanism that a capability line offers alongside a challenge-response mechanism.
  * Examples of such lines are "250-AUTH CRAM-MD5 LOGIN", "* CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5" and
  * "SASL PLAIN SCRAM-SHA-1". */
-static enum fallback offered_fallback(const char *line)
+static enum sasl_fallback find_offered_fallback(const char *line)
 {
         if ((strstr(line, "AUTH") == NULL && strstr(line, "SASL") == NULL) ||
             (strstr(line, "MD5") == NULL && strstr(line, "SCRAM") == NULL && strstr(line, "NTLM") == NULL))
                 return FALLBACK_NONE;
-        if (names_mechanism(line, "PLAIN"))
+        if (line_has_mechanism(line, "PLAIN"))
                 return FALLBACK_PLAIN;
-        return names_mechanism(line, "LOGIN") ? FALLBACK_LOGIN : FALLBACK_NONE;
+        return line_has_mechanism(line, "LOGIN") ? FALLBACK_LOGIN : FALLBACK_NONE;
 }
 
 /* --- Server responses --- */
 
 /* Returns true for an error line, such as "-ERR busy", "421 too many connections" or "A002 NO login
  * failed". */
-static bool is_refusal(const char *line)
+static bool is_error_line(const char *line)
 {
         const char *word = strchr(line, ' ');
 
@@ -175,30 +177,30 @@ static bool is_refusal(const char *line)
 
 /* Receives the server's responses. Limits their total size, and records only the greeting, errors and the
  * offered login mechanisms. */
-static size_t on_bytes(char *bytes, size_t size, size_t n, void *user)
+static size_t on_server_response(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;
-        char line[sizeof(p->refusal)];
+        char line[sizeof(p->error_line)];
 
         snprintf(line, sizeof(line), "%.*s", (int)n, bytes);
         line[strcspn(line, "\r\n")] = '\0';
         if (p->bytes == 0)
                 p->greeted = strncmp(line, "+OK", 3) == 0;
-        if (is_refusal(line))
-                text_copy(p->refusal, sizeof(p->refusal), line);
-        if (offered_fallback(line) != FALLBACK_NONE)
-                p->offered = offered_fallback(line);
+        if (is_error_line(line))
+                text_copy(p->error_line, sizeof(p->error_line), line);
+        if (find_offered_fallback(line) != FALLBACK_NONE)
+                p->offered = find_offered_fallback(line);
         p->bytes += size * n;
-        return p->bytes > ANSWER_MAX ? 0 : size * n;
+        return p->bytes > RESPONSE_SIZE_MAX ? 0 : size * n;
 }
 
-static void judge(struct probe *p, CURLcode code, struct ending *e)
+static void evaluate_transfer(struct probe *p, CURLcode code, struct probe_result *e)
 {
-        enum check_kind kind = p->check->kind;
+        enum check_type kind = p->check->type;
 
-        curl_ending(p->easy, code, p->error, e);
-        if (code == CURLE_WRITE_ERROR && p->bytes > ANSWER_MAX)
-                ending_say(e, "more than %zu KiB", ANSWER_MAX / 1024);
+        probe_curl_convert_result(p->easy, code, p->error, e);
+        if (code == CURLE_WRITE_ERROR && p->bytes > RESPONSE_SIZE_MAX)
+                probe_set_message(e, "more than %zu KiB", RESPONSE_SIZE_MAX / 1024);
         else if (code == CURLE_LDAP_CANNOT_BIND)
                 e->reason = REASON_DENIED;
         else if (code == CURLE_LDAP_SEARCH_FAILED)
@@ -209,58 +211,58 @@ static void judge(struct probe *p, CURLcode code, struct ending *e)
         else if (kind == CHECK_POP3 && code == CURLE_WEIRD_SERVER_REPLY && p->greeted)
                 /* The POP3 server has sent a valid greeting but rejected the CAPA command. RFC 1939 does not
                  * require CAPA, so the server counts as working. */
-                *e = (struct ending){.reason = REASON_WORKS};
-        else if (p->check->login.path != NULL && (code == CURLE_OK || p->file_bytes == FILE_MAX))
-                judge_file(p, e);
+                *e = (struct probe_result){.reason = REASON_OK};
+        else if (p->check->login.path != NULL && (code == CURLE_OK || p->file_bytes == FTP_FILE_SIZE_MAX))
+                evaluate_ftp_file(p, e);
         else if (code == CURLE_WRITE_ERROR)
-                *e = (struct ending){.reason = REASON_LOCAL, .detail = ENOMEM};
-        else if (p->refusal[0] != '\0' && (e->reason == REASON_DENIED || e->reason == REASON_BAD_ANSWER))
-                ending_say(e, "%s", p->refusal);
+                *e = (struct probe_result){.reason = REASON_LOCAL_ERROR, .detail = ENOMEM};
+        else if (p->error_line[0] != '\0' && (e->reason == REASON_DENIED || e->reason == REASON_BAD_RESPONSE))
+                probe_set_message(e, "%s", p->error_line);
 }
 
-static void on_over(void *user, CURL *easy, CURLcode code)
+static void on_transfer_done(void *user, CURL *easy, CURLcode code)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
         void *look = p->user;
-        struct ending ending = {0};
+        struct probe_result ending = {0};
 
         if (code == CURLE_LOGIN_DENIED && p->offered != FALLBACK_NONE && p->used == FALLBACK_NONE) {
-                use_fallback(p, p->offered);
-                if (curl_loop_begin(p->loop, easy, on_over, p) == 0)
+                use_sasl_fallback(p, p->offered);
+                if (probe_curl_start_transfer(p->loop, easy, on_transfer_done, p) == 0)
                         return; /* Retry within the remaining timeout. */
         }
         if (code == CURLE_OK && p->used != FALLBACK_NONE)
-                tsearch(p->check, &fallback_checks[p->used], compare);
-        judge(p, code, &ending);
-        if (ending.reason == REASON_WORKS && p->check->login.days > 0)
-                curl_judge_certificate(easy, p->check->login.days, &ending);
+                tsearch(p->check, &fallback_checks[p->used], compare_pointers);
+        evaluate_transfer(p, code, &ending);
+        if (ending.reason == REASON_OK && p->check->login.days > 0)
+                probe_curl_check_cert_expiry(easy, p->check->login.days, &ending);
         probe_free(p);
         on_done(look, &ending);
 }
 
-/* Stores the first FILE_MAX bytes of an FTP file. Aborts the transfer as soon as the buffer is full, rather
+/* Stores the first FTP_FILE_SIZE_MAX bytes of an FTP file. Aborts the transfer as soon as the buffer is full, rather
  * than when it overflows, because a stalled server might never send another byte. */
-static size_t on_file(char *bytes, size_t size, size_t n, void *user)
+static size_t on_file_data(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;
-        size_t room = FILE_MAX - p->file_bytes, take = n < room ? n : room;
+        size_t room = FTP_FILE_SIZE_MAX - p->file_bytes, take = n < room ? n : room;
 
         if (p->file == NULL)
-                p->file = malloc(FILE_MAX + 1);
+                p->file = malloc(FTP_FILE_SIZE_MAX + 1);
         if (p->file == NULL)
                 return 0;
         memcpy(p->file + p->file_bytes, bytes, take);
         p->file_bytes += take;
         p->file[p->file_bytes] = '\0';
-        return p->file_bytes == FILE_MAX ? 0 : n;
+        return p->file_bytes == FTP_FILE_SIZE_MAX ? 0 : n;
 }
 
 /* Returns the part of the URL that the user has configured as free text (an LDAP entry or a file name), or
  * NULL. */
-static const char *place_of(const struct config_check *c)
+static const char *get_url_path(const struct config_check *c)
 {
-        return c->kind == CHECK_LDAP ? c->login.base : c->kind == CHECK_FTP ? c->login.path : NULL;
+        return c->type == CHECK_LDAP ? c->login.base : c->type == CHECK_FTP ? c->login.path : NULL;
 }
 
 /* Sets a URL such as "ldap://127.0.0.1:389/cn%3Da?objectClass?base". The entry or file name is
@@ -269,21 +271,21 @@ static bool set_url(struct probe *p)
 {
         const struct config_check *c = p->check;
         bool at_once = c->login.tls == LOGIN_TLS_TLS;
-        char url[1280], ip[IP_TEXT], *place = NULL;
+        char url[1280], ip[IP_TEXT_SIZE], *place = NULL;
         int n;
 
         const char *host = c->login.name != NULL ? c->login.name
                            : c->host != NULL     ? c->host
                                                  : ip_format(&c->ip, ip);
-        if (place_of(c) != NULL) {
-                place = curl_easy_escape(p->easy, place_of(c), 0);
+        if (get_url_path(c) != NULL) {
+                place = curl_easy_escape(p->easy, get_url_path(c), 0);
                 if (place == NULL)
                         return false;
         }
         n = snprintf(url, sizeof(url),
                      strchr(host, ':') != NULL ? "%s%s://[%s]:%u/%s%s" : "%s%s://%s:%u/%s%s",
-                     schemes[c->kind], at_once ? "s" : "", host, c->port, place == NULL ? "" : place,
-                     c->kind == CHECK_LDAP ? "?objectClass?base" : "");
+                     schemes[c->type], at_once ? "s" : "", host, c->port, place == NULL ? "" : place,
+                     c->type == CHECK_LDAP ? "?objectClass?base" : "");
         curl_free(place);
         if (n >= (int)sizeof(url))
                 return false;
@@ -294,7 +296,7 @@ static void set_command(struct probe *p)
 {
         CURL *e = p->easy;
 
-        switch (p->check->kind) {
+        switch (p->check->type) {
         case CHECK_FTP:
                 if (p->check->login.path == NULL)
                         curl_easy_setopt(e, CURLOPT_NOBODY, 1L);
@@ -321,24 +323,24 @@ static void set_options(struct probe *p)
                                                 CURLPROTO_POP3S | CURLPROTO_LDAP | CURLPROTO_LDAPS));
         curl_easy_setopt(e, CURLOPT_USE_SSL,
                          (long)(login->tls == LOGIN_TLS_NONE ? CURLUSESSL_NONE : CURLUSESSL_ALL));
-        curl_set_trust(e, login->verify, login->ca);
+        probe_curl_set_tls_verify(e, login->verify, login->ca);
         curl_easy_setopt(e, CURLOPT_CERTINFO, login->days > 0 ? 1L : 0L);
         if (login->user != NULL) {
                 curl_easy_setopt(e, CURLOPT_USERNAME, login->user);
                 curl_easy_setopt(e, CURLOPT_PASSWORD, login->password == NULL ? "" : login->password);
         }
-        for (enum fallback i = FALLBACK_PLAIN; i < FALLBACKS; i++)
-                if (tfind(p->check, &fallback_checks[i], compare) != NULL)
-                        use_fallback(p, i);
-        curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, has_data_in_tls(p->check) ? 1L : 0L);
-        curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, login->path != NULL ? on_file : on_bytes);
+        for (enum sasl_fallback i = FALLBACK_PLAIN; i < FALLBACK_COUNT; i++)
+                if (tfind(p->check, &fallback_checks[i], compare_pointers) != NULL)
+                        use_sasl_fallback(p, i);
+        curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, uses_tls_data_connection(p->check) ? 1L : 0L);
+        curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, login->path != NULL ? on_file_data : on_server_response);
         curl_easy_setopt(e, CURLOPT_WRITEDATA, p);
-        curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_bytes);
+        curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_server_response);
         curl_easy_setopt(e, CURLOPT_HEADERDATA, p);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         static const struct ip as_it_is;
         bool is_named = check->host != NULL || check->login.name != NULL;
@@ -351,14 +353,15 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         p->check = check;
         p->on_done = on_done;
         p->user = user;
-        p->easy = curl_loop_borrow(p->loop);
+        p->easy = probe_curl_acquire_handle(p->loop);
         if (p->easy != NULL && set_url(p)) {
                 set_options(p);
                 set_command(p);
-                p->ends = curl_set_ends(p->easy, &check->source, is_named ? &check->ip : &as_it_is);
-                r = nudge_start(p, house->loop);
+                p->connect_to =
+                        probe_curl_set_addresses(p->easy, &check->source, is_named ? &check->ip : &as_it_is);
+                r = start_poll_timer(p, house->loop);
                 if (r == 0)
-                        r = curl_loop_begin(p->loop, p->easy, on_over, p);
+                        r = probe_curl_start_transfer(p->loop, p->easy, on_transfer_done, p);
         }
         if (r != 0) {
                 probe_free(p);
@@ -368,26 +371,27 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-static bool connects(const struct probe *p)
+static bool is_probe_connecting(const struct probe *p)
 {
-        return curl_progress(p->easy) == REASON_NO_CONNECTION;
+        return probe_curl_timeout_reason(p->easy) == REASON_CONNECT_TIMEOUT;
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        ret_ending->reason = curl_progress(p->easy);
+        ret_ending->reason = probe_curl_timeout_reason(p->easy);
         probe_free(p);
 }
 
-#define LOGIN_KIND                                                                                           \
+#define LOGIN_PROBE_OPS                                                                                      \
         {                                                                                                    \
-                .open = curl_room_open, .close = curl_room_close, .begin = begin, .cut = cut,                \
-                .connects = connects, .forget = forget                                                       \
+                .open = probe_curl_open, .close = probe_curl_close, .start = start_probe,                    \
+                .abort = abort_probe, .is_connecting = is_probe_connecting,                                  \
+                .remove_check = clear_sasl_fallback                                                          \
         }
 
-PROBE_EXPORT extern const struct probe_kind probe_ftp, probe_smtp, probe_imap, probe_pop3, probe_ldap;
-const struct probe_kind probe_ftp = LOGIN_KIND;
-const struct probe_kind probe_smtp = LOGIN_KIND;
-const struct probe_kind probe_imap = LOGIN_KIND;
-const struct probe_kind probe_pop3 = LOGIN_KIND;
-const struct probe_kind probe_ldap = LOGIN_KIND;
+PROBE_EXPORT extern const struct probe_ops probe_ftp, probe_smtp, probe_imap, probe_pop3, probe_ldap;
+const struct probe_ops probe_ftp = LOGIN_PROBE_OPS;
+const struct probe_ops probe_smtp = LOGIN_PROBE_OPS;
+const struct probe_ops probe_imap = LOGIN_PROBE_OPS;
+const struct probe_ops probe_pop3 = LOGIN_PROBE_OPS;
+const struct probe_ops probe_ldap = LOGIN_PROBE_OPS;

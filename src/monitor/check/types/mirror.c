@@ -12,64 +12,65 @@
 #include <sys/epoll.h>
 
 struct probe {
-        struct connection connection;
+        struct tcp_request connection;
         const struct check_mirror *check;
-        char line[LAG_LINE];
+        char line[LAG_RESPONSE_SIZE];
         size_t n;
 };
 
 /* Computes the lag of a replica and compares it with the check's limit (`behind`). If the replica lacks more
  * files than the check permits, the lag is the time since the replica was last up to date. Otherwise the lag
  * is the time since the replica last heard from the primary, which may have changed files since then. */
-static void judge_copy(const struct check_mirror *c, const struct lag *l, struct ending *e)
+static void evaluate_replica_lag(const struct check_mirror *c, const struct lag_response *l,
+                                 struct probe_result *e)
 {
-        bool lacks = l->missing > (uint64_t)c->files;
-        span lag = span_ms(lacks ? l->behind_ms : l->silent_ms);
-        char late[DURATION_TEXT], most[DURATION_TEXT];
+        bool lacks = l->missing_files > (uint64_t)c->files;
+        span lag = span_ms(lacks ? l->behind_ms : l->since_contact_ms);
+        char late[DURATION_TEXT_SIZE], most[DURATION_TEXT_SIZE];
 
         if (lag.us <= c->behind.us) {
-                e->reason = l->copy == LAG_NEW ? REASON_NOT_YET : REASON_WORKS;
-                if (l->missing > 0)
-                        ending_say(e, "%" PRIu64 " files are missing", l->missing);
+                e->reason = l->role == LAG_NEW_REPLICA ? REASON_PENDING : REASON_OK;
+                if (l->missing_files > 0)
+                        probe_set_message(e, "%" PRIu64 " files are missing", l->missing_files);
                 return;
         }
-        e->reason = REASON_LIMIT;
+        e->reason = REASON_THRESHOLD;
         /* Round to seconds, so that the message changes less often. */
-        duration_readable(span_s(lag.us / 1000000), late);
-        duration_readable(c->behind, most);
+        duration_format(span_s(lag.us / 1000000), late);
+        duration_format(c->behind, most);
         if (lacks)
-                ending_say(
+                probe_set_message(
                         e,
                         "%" PRIu64
                         " files have been missing from the checked server's copy for %s, but the limit is %s (setting 'behind')",
-                        l->missing, late, most);
+                        l->missing_files, late, most);
         else
-                ending_say(
+                probe_set_message(
                         e,
                         "the checked replica has had no contact with the active node for %s, but the limit is %s (setting 'behind')",
                         late, most);
 }
 
-static void judge(const struct check_mirror *c, const char *line, struct ending *e)
+static void evaluate_response(const struct check_mirror *c, const char *line, struct probe_result *e)
 {
-        struct lag l;
+        struct lag_response l;
 
-        if (!lag_read(line, &l)) {
-                e->reason = REASON_BAD_ANSWER;
+        if (!lag_parse_response(line, &l)) {
+                e->reason = REASON_BAD_RESPONSE;
                 return;
         }
-        switch (l.copy) {
-        case LAG_OWNER: e->reason = REASON_WORKS; break;
-        case LAG_COPY:
-        case LAG_NEW: judge_copy(c, &l, e); break;
-        case LAG_NONE:
+        switch (l.role) {
+        case LAG_PRIMARY: e->reason = REASON_OK; break;
+        case LAG_REPLICA:
+        case LAG_NEW_REPLICA: evaluate_replica_lag(c, &l, e); break;
+        case LAG_NO_REPLICA:
                 e->reason = REASON_MISSING;
-                ending_say(e, "the checked server has no complete copy of %s", c->path);
+                probe_set_message(e, "the checked server has no complete copy of %s", c->path);
                 break;
         }
 }
 
-static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
+static bool on_response_data(struct probe *p, const char *bytes, size_t n, struct probe_result *e)
 {
         size_t room = sizeof(p->line) - 1 - p->n, more = n < room ? n : room;
 
@@ -78,44 +79,44 @@ static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
         /* haven-mirror closes the connection without a response if it does not mirror this directory. */
         if (n == 0 && p->n == 0) {
                 e->reason = REASON_MISSING;
-                ending_say(e, "haven on the target host does not mirror %s", p->check->path);
+                probe_set_message(e, "haven on the target host does not mirror %s", p->check->path);
         } else if (n == 0) {
                 e->reason = REASON_CLOSED;
         } else if (memchr(p->line, '\n', p->n) || p->n == sizeof(p->line) - 1) {
-                judge(p->check, p->line, e);
+                evaluate_response(p->check, p->line, e);
         } else {
                 return false;
         }
         return true;
 }
 
-static bool ask(struct probe *p)
+static bool send_lag_request(struct probe *p)
 {
-        uint8_t question[LAG_QUESTION];
+        uint8_t question[LAG_REQUEST_SIZE];
 
-        lag_question_write(p->check->path, question);
-        return connection_ask(&p->connection, question, sizeof(question));
+        lag_encode_request(p->check->path, question);
+        return tcp_request_send(&p->connection, question, sizeof(question));
 }
 
-static void on_ready(struct polled *polled, uint32_t events)
+static void on_ready(struct polled_socket *polled, uint32_t events)
 {
         struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
 
-        if ((p->connection.connected || ask(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
-                connection_hear(&p->connection, take);
+        if ((p->connection.connected || send_lag_request(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
+                tcp_request_read_response(&p->connection, on_response_data);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         int r;
 
         if (p == NULL)
                 return -ENOMEM;
-        p->connection = (struct connection){.poller = house->poller, .on_done = on_done, .user = user};
+        p->connection = (struct tcp_request){.poller = house->poller, .on_done = on_done, .user = user};
         p->check = &check->mirror;
-        r = connection_open(&p->connection, &check->ip, check->port, &check->source, on_ready);
+        r = tcp_request_connect(&p->connection, &check->ip, check->port, &check->source, on_ready);
         if (r != 0) {
                 free(p);
                 return r;
@@ -124,5 +125,5 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-const struct probe_kind probe_mirror = {
-        .begin = begin, .cut = connection_cut, .connects = connection_connects};
+const struct probe_ops probe_mirror = {
+        .start = start_probe, .abort = tcp_request_abort, .is_connecting = tcp_request_is_connecting};

@@ -8,17 +8,19 @@
 #include <stdio.h>
 #include <string.h>
 
-#define WORD 8 /* Buffer size for a name in `copies`. */
+#define ROLE_NAME_SIZE 8 /* Buffer size for a name in `copies`. */
 
 /* The first bytes of a request, without a terminating NUL. They have the same length as the magic bytes that
  * begin a replication connection (resource/mirror/net/channel.c), and distinguish the request from such a connection. */
 static const uint8_t magic[16] = "haven mirror ?\r\n";
 
-static const char *const copies[LAG_COPIES] = {
-        [LAG_OWNER] = "owner", [LAG_COPY] = "copy", [LAG_NEW] = "new", [LAG_NONE] = "none"};
+static const char *const role_names[LAG_ROLE_COUNT] = {[LAG_PRIMARY] = "owner",
+                                                       [LAG_REPLICA] = "copy",
+                                                       [LAG_NEW_REPLICA] = "new",
+                                                       [LAG_NO_REPLICA] = "none"};
 
 /* The path is normalized as in the configuration, so "/srv//www/" has the same ID as "/srv/www". */
-uint32_t lag_id(const char *path)
+uint32_t lag_directory_id(const char *path)
 {
         char text[1024] = "lag ";
         size_t n = strlen(text);
@@ -27,40 +29,40 @@ uint32_t lag_id(const char *path)
                 if (c[0] != '/' || (c[1] != '/' && c[1] != '\0'))
                         text[n++] = *c;
         text[n] = '\0';
-        return text_id(text);
+        return text_hash(text);
 }
 
-void lag_question_write(const char *path, uint8_t question[static LAG_QUESTION])
+void lag_encode_request(const char *path, uint8_t question[static LAG_REQUEST_SIZE])
 {
-        uint32_t to = htonl(lag_id(path));
+        uint32_t to = htonl(lag_directory_id(path));
 
-        memset(question, 0, LAG_QUESTION);
+        memset(question, 0, LAG_REQUEST_SIZE);
         memcpy(question, magic, sizeof(magic));
         memcpy(question + sizeof(magic), &to, sizeof(to));
 }
 
-bool lag_is_question(const uint8_t question[static LAG_QUESTION])
+bool lag_is_request(const uint8_t question[static LAG_REQUEST_SIZE])
 {
         return memcmp(question, magic, sizeof(magic)) == 0;
 }
 
-size_t lag_write(const struct lag *l, char line[static LAG_LINE])
+size_t lag_format_response(const struct lag_response *l, char line[static LAG_RESPONSE_SIZE])
 {
-        return text_format(line, LAG_LINE, "haven mirror 1 %s %" PRIu64 " %" PRId64 " %" PRId64 "\n",
-                           copies[l->copy], l->missing, l->behind_ms, l->silent_ms);
+        return text_format(line, LAG_RESPONSE_SIZE, "haven mirror 1 %s %" PRIu64 " %" PRId64 " %" PRId64 "\n",
+                           role_names[l->role], l->missing_files, l->behind_ms, l->since_contact_ms);
 }
 
-bool lag_read(const char *line, struct lag *ret)
+bool lag_parse_response(const char *line, struct lag_response *ret)
 {
-        char word[WORD];
+        char word[ROLE_NAME_SIZE];
 
-        if (sscanf(line, "haven mirror 1 %7s %18" SCNu64 " %15" SCNd64 " %15" SCNd64, word, &ret->missing,
-                   &ret->behind_ms, &ret->silent_ms) != 4 ||
-            ret->behind_ms < 0 || ret->silent_ms < 0)
+        if (sscanf(line, "haven mirror 1 %7s %18" SCNu64 " %15" SCNd64 " %15" SCNd64, word,
+                   &ret->missing_files, &ret->behind_ms, &ret->since_contact_ms) != 4 ||
+            ret->behind_ms < 0 || ret->since_contact_ms < 0)
                 return false;
-        for (int c = 0; c < LAG_COPIES; c++)
-                if (strcmp(copies[c], word) == 0) {
-                        ret->copy = (enum lag_copy)c;
+        for (int c = 0; c < LAG_ROLE_COUNT; c++)
+                if (strcmp(role_names[c], word) == 0) {
+                        ret->role = (enum lag_role)c;
                         return true;
                 }
         return false;

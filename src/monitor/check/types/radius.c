@@ -10,40 +10,40 @@
 
 struct probe {
         const struct config_check *check;
-        struct question *question;
+        struct udp_request *udp;
         probe_done_fn *on_done;
         void *user;
-        bool unsigned_came;
+        bool saw_bad_signature;
         struct radius_request request;
 };
 
-static bool on_heard(void *user, const uint8_t *bytes, size_t n, struct ending *e)
+static bool on_radius_response(void *user, const uint8_t *bytes, size_t n, struct probe_result *e)
 {
         struct probe *p = user;
-        char said[RADIUS_SAID];
+        char said[RADIUS_REPLY_MESSAGE_SIZE];
 
-        switch (radius_answer_read(&p->request, p->check->radius.secret, bytes, n, said)) {
+        switch (radius_parse_response(&p->request, p->check->radius.secret, bytes, n, said)) {
         case RADIUS_ACCEPT:
-                e->reason = REASON_WORKS;
-                ending_say(e, "%s", said);
+                e->reason = REASON_OK;
+                probe_set_message(e, "%s", said);
                 return true;
         case RADIUS_REJECT:
                 e->reason = REASON_DENIED;
-                ending_say(e, "%s", said);
+                probe_set_message(e, "%s", said);
                 return true;
         case RADIUS_CHALLENGE:
                 e->reason = REASON_DENIED;
-                ending_say(
+                probe_set_message(
                         e,
                         "the RADIUS server sent an Access-Challenge, which the check does not support; use a test account that needs only a password");
                 return true;
-        case RADIUS_UNSIGNED: p->unsigned_came = true; return false;
-        case RADIUS_FOREIGN: return false;
+        case RADIUS_BAD_SIGNATURE: p->saw_bad_signature = true; return false;
+        case RADIUS_UNRELATED: return false;
         }
         return false;
 }
 
-static void on_done(void *user, const struct ending *e)
+static void on_request_done(void *user, const struct probe_result *e)
 {
         struct probe *p = user;
         probe_done_fn *told = p->on_done;
@@ -53,23 +53,23 @@ static void on_done(void *user, const struct ending *e)
         told(whose, e);
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        ret_ending->reason = p->unsigned_came ? REASON_BAD_ANSWER : REASON_SILENT;
-        if (p->unsigned_came)
-                ending_say(
+        ret_ending->reason = p->saw_bad_signature ? REASON_BAD_RESPONSE : REASON_DATAGRAM_TIMEOUT;
+        if (p->saw_bad_signature)
+                probe_set_message(
                         ret_ending,
                         "the RADIUS response is not signed with the configured shared secret; check that the server uses the same secret");
-        question_free(p->question);
+        udp_request_free(p->udp);
         free(p);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *told, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *told, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
-        const struct question_setup setup = {
-                .check = check, .on_heard = on_heard, .on_done = on_done, .user = p};
+        const struct udp_request_setup setup = {
+                .check = check, .on_response = on_radius_response, .on_done = on_request_done, .user = p};
         int r;
 
         if (p == NULL)
@@ -80,17 +80,17 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         bool random = getrandom(p->request.authenticator, sizeof(p->request.authenticator), 0) ==
                               sizeof(p->request.authenticator) &&
                       getrandom(&p->request.id, sizeof(p->request.id), 0) == sizeof(p->request.id);
-        r = random ? radius_request_write(&p->request, &check->radius) : -EIO;
+        r = random ? radius_encode_request(&p->request, &check->radius) : -EIO;
         if (r == 0)
-                r = question_new(house->loop, &setup, &p->question);
+                r = udp_request_new(house->loop, &setup, &p->udp);
         if (r != 0) {
                 free(p);
                 return r;
         }
-        question_ask(p->question, p->request.bytes, p->request.n);
+        udp_request_send(p->udp, p->request.bytes, p->request.n);
         *ret_probe = p;
         return 0;
 }
 
-PROBE_EXPORT extern const struct probe_kind probe_radius;
-const struct probe_kind probe_radius = {.begin = begin, .cut = cut};
+PROBE_EXPORT extern const struct probe_ops probe_radius;
+const struct probe_ops probe_radius = {.start = start_probe, .abort = abort_probe};

@@ -10,45 +10,45 @@
 #include <sys/epoll.h>
 
 struct probe {
-        struct connection connection;
+        struct tcp_request connection;
         const struct check_login *login;
-        struct redis_answer answer;
+        struct redis_response_parser answer;
 };
 
-static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
+static bool on_response_data(struct probe *p, const char *bytes, size_t n, struct probe_result *e)
 {
         if (n == 0)
                 e->reason = REASON_CLOSED;
-        return n == 0 || redis_answer_read(&p->answer, bytes, n, e);
+        return n == 0 || redis_parse_response(&p->answer, bytes, n, e);
 }
 
-static bool ask(struct probe *p)
+static bool send_ping_request(struct probe *p)
 {
         char request[REDIS_REQUEST_MAX];
 
-        return connection_ask(&p->connection, request, redis_request_write(p->login, request));
+        return tcp_request_send(&p->connection, request, redis_encode_request(p->login, request));
 }
 
-static void on_ready(struct polled *polled, uint32_t events)
+static void on_ready(struct polled_socket *polled, uint32_t events)
 {
         struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
 
-        if ((p->connection.connected || ask(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
-                connection_hear(&p->connection, take);
+        if ((p->connection.connected || send_ping_request(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
+                tcp_request_read_response(&p->connection, on_response_data);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         int r;
 
         if (p == NULL)
                 return -ENOMEM;
-        p->connection = (struct connection){.poller = house->poller, .on_done = on_done, .user = user};
+        p->connection = (struct tcp_request){.poller = house->poller, .on_done = on_done, .user = user};
         p->login = &check->login;
-        p->answer.login = check->login.password != NULL;
-        r = connection_open(&p->connection, &check->ip, check->port, &check->source, on_ready);
+        p->answer.awaiting_auth = check->login.password != NULL;
+        r = tcp_request_connect(&p->connection, &check->ip, check->port, &check->source, on_ready);
         if (r != 0) {
                 free(p);
                 return r;
@@ -59,10 +59,12 @@ static int begin(void *shared, const struct probe_house *house, const struct con
 
 /* Returns true if this implementation can run the check, which requires that the check does not use TLS.
  * redis_tls.c runs the checks with TLS. */
-static bool suits(const struct config_check *check)
+static bool is_check_supported(const struct config_check *check)
 {
         return check->login.tls == LOGIN_TLS_NONE;
 }
 
-const struct probe_kind probe_redis = {
-        .suits = suits, .begin = begin, .cut = connection_cut, .connects = connection_connects};
+const struct probe_ops probe_redis_plain = {.supports = is_check_supported,
+                                            .start = start_probe,
+                                            .abort = tcp_request_abort,
+                                            .is_connecting = tcp_request_is_connecting};

@@ -16,14 +16,15 @@
 #define REDIS_REQUEST_MAX 1024
 
 /* Writes the request and returns its length. */
-size_t redis_request_write(const struct check_login *login, char text[static REDIS_REQUEST_MAX]);
+size_t redis_encode_request(const struct check_login *login, char text[static REDIS_REQUEST_MAX]);
 
-struct redis_answer {
-        bool login; /* The response to AUTH is still expected. */
+struct redis_response_parser {
+        bool awaiting_auth; /* The response to AUTH is still expected. */
         char line[REDIS_LINE_MAX];
         size_t n;
 };
 
 /* Parses the next bytes of the response. Returns true when the result is in `ret_ending`; nothing more needs
  * to be read then. */
-bool redis_answer_read(struct redis_answer *a, const char *bytes, size_t n, struct ending *ret_ending);
+bool redis_parse_response(struct redis_response_parser *a, const char *bytes, size_t n,
+                          struct probe_result *ret_ending);

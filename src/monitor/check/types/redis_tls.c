@@ -7,17 +7,17 @@
 /* Returns true if the server has probably closed the connection because the check has no client certificate.
  * The cause can only be guessed. In TLS 1.3, the server verifies the client after the client has finished its
  * handshake, and the TLS alert that names the cause can be lost when the connection closes. */
-static bool wants_certificate(const struct probe *p, int error)
+static bool may_need_client_certificate(const struct probe *p, int error)
 {
         return p->check->login.certificate == NULL &&
                (error == SSL_ERROR_SYSCALL ||
                 ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_UNEXPECTED_EOF_WHILE_READING);
 }
 
-static void hear(uv_poll_t *poll, int status, int events)
+static void on_readable(uv_poll_t *poll, int status, int events)
 {
         struct probe *p = poll->data;
-        struct ending e = {0};
+        struct probe_result e = {0};
         char bytes[REDIS_LINE_MAX];
 
         for (;;) {
@@ -25,66 +25,67 @@ static void hear(uv_poll_t *poll, int status, int events)
                 errno = 0;
                 int n = SSL_read(p->ssl, bytes, sizeof(bytes));
 
-                if (n > 0 && !redis_answer_read(&p->answer, bytes, (size_t)n, &e))
+                if (n > 0 && !redis_parse_response(&p->answer, bytes, (size_t)n, &e))
                         continue;
                 int error = n > 0 ? SSL_ERROR_NONE : SSL_get_error(p->ssl, n);
                 if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) {
-                        uv_poll_start(poll, error == SSL_ERROR_WANT_READ ? UV_READABLE : UV_WRITABLE, hear);
+                        uv_poll_start(poll, error == SSL_ERROR_WANT_READ ? UV_READABLE : UV_WRITABLE,
+                                      on_readable);
                         return;
                 }
                 if (error == SSL_ERROR_ZERO_RETURN)
                         e.reason = REASON_CLOSED;
-                if (wants_certificate(p, error)) {
+                if (may_need_client_certificate(p, error)) {
                         e.reason = REASON_TLS;
-                        ending_say(&e,
-                                   "the server closed the connection immediately; it may require a client "
-                                   "certificate");
-                        tls_session_over(p, &e);
+                        probe_set_message(
+                                &e, "the server closed the connection immediately; it may require a client "
+                                    "certificate");
+                        tls_session_finish(p, &e);
                 } else if (error == SSL_ERROR_NONE || error == SSL_ERROR_ZERO_RETURN) {
-                        tls_session_over(p, &e);
+                        tls_session_finish(p, &e);
                 } else {
-                        tls_session_failed(p, error);
+                        tls_session_fail(p, error);
                 }
                 return;
         }
 }
 
-static void on_session(struct probe *p)
+static void on_handshake_done(struct probe *p)
 {
         const struct check_login *login = &p->check->login;
         char request[REDIS_REQUEST_MAX];
-        struct ending e = {0};
+        struct probe_result e = {0};
 
         if (login->verify) {
-                tls_session_judge(p, 0, true, &e);
-                if (e.reason != REASON_WORKS) {
-                        tls_session_over(p, &e);
+                tls_session_check_certificate(p, 0, true, &e);
+                if (e.reason != REASON_OK) {
+                        tls_session_finish(p, &e);
                         return;
                 }
         }
-        p->answer.login = login->password != NULL;
+        p->answer.awaiting_auth = login->password != NULL;
         /* The request is small enough to fit into the buffer of a new socket. */
-        int n = SSL_write(p->ssl, request, (int)redis_request_write(login, request));
+        int n = SSL_write(p->ssl, request, (int)redis_encode_request(login, request));
         if (n <= 0)
-                tls_session_failed(p, SSL_get_error(p->ssl, n));
+                tls_session_fail(p, SSL_get_error(p->ssl, n));
         else
-                uv_poll_start(&p->poll, UV_READABLE, hear);
+                uv_poll_start(&p->poll, UV_READABLE, on_readable);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        const struct tls_wish wish = {.name = check->login.name,
-                                      .ca = check->login.ca,
-                                      .certificate = check->login.certificate,
-                                      .key = check->login.key};
+        const struct tls_session_options wish = {.name = check->login.name,
+                                                 .ca = check->login.ca,
+                                                 .certificate = check->login.certificate,
+                                                 .key = check->login.key};
 
-        return tls_session_begin(shared, house, check, &wish, on_session, on_done, user, ret_probe);
+        return tls_session_start(shared, house, check, &wish, on_handshake_done, on_done, user, ret_probe);
 }
 
-PROBE_EXPORT extern const struct probe_kind probe_redis;
-const struct probe_kind probe_redis = {.open = tls_session_open,
-                                       .close = tls_session_close,
-                                       .begin = begin,
-                                       .cut = tls_session_cut,
-                                       .connects = tls_session_connects};
+PROBE_EXPORT extern const struct probe_ops probe_redis;
+const struct probe_ops probe_redis = {.open = tls_session_create_context,
+                                      .close = tls_session_free_context,
+                                      .start = start_probe,
+                                      .abort = tls_session_abort,
+                                      .is_connecting = tls_session_is_connecting};

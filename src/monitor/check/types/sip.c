@@ -1,9 +1,9 @@
 /* The `sip` check type of haven-checker. It sends an OPTIONS request (RFC 3261 section 11), which every SIP
  * server answers without a login. */
 #include "base/handle.h"
+#include "monitor/check/types/common/status_code.h"
 #include "monitor/check/types/common/udp_request.h"
 #include "monitor/check/types/sip_response.h"
-#include "monitor/check/types/common/status_code.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -19,22 +19,22 @@
 
 struct probe {
         const struct config_check *check;
-        char branch[SIP_BRANCH];
+        char branch[SIP_BRANCH_SIZE];
         probe_done_fn *on_done;
         void *user;
-        struct question *question; /* Used with UDP. */
-        uv_poll_t poll;            /* Used with TCP. */
+        struct udp_request *udp; /* Used with UDP. */
+        uv_poll_t poll;          /* Used with TCP. */
         int fd;
         bool connected;
         size_t n;
-        char bytes[SIP_HEAD_MAX];
+        char bytes[SIP_HEADERS_MAX];
 };
 
 /* --- The request --- */
 
 /* Chooses a random `branch` parameter, which identifies the request in the server's response. The prefix
  * "z9hG4bK" is required by RFC 3261 8.1.1.7. */
-static int choose_branch(struct probe *p)
+static int generate_branch_id(struct probe *p)
 {
         uint64_t random;
 
@@ -50,7 +50,7 @@ static size_t write_request(const struct probe *p, const struct ip *from, uint16
                             char text[static REQUEST_MAX])
 {
         const struct config_check *c = p->check;
-        char own[IP_TEXT], whom[IP_TEXT], address[IP_TEXT + 16];
+        char own[IP_TEXT_SIZE], whom[IP_TEXT_SIZE], address[IP_TEXT_SIZE + 16];
         const char *uri = c->sip.uri;
 
         if (!uri) {
@@ -80,34 +80,34 @@ static size_t write_request(const struct probe *p, const struct ip *from, uint16
 
 /* Evaluates a response, stores the result in `e` and returns true. Returns false if the response must be
  * ignored, because it is provisional (1xx) or belongs to another request. */
-static bool judge(const struct probe *p, const struct sip_answer *a, struct ending *e)
+static bool evaluate_response(const struct probe *p, const struct sip_response *a, struct probe_result *e)
 {
-        if (!a->ours || a->status < 200)
+        if (!a->matches_request || a->status < 200)
                 return false;
-        if (status_is_good(&p->check->sip.status, a->status)) {
-                e->reason = REASON_WORKS;
-                ending_say(e, "%d %s", a->status, a->phrase);
+        if (status_code_is_accepted(&p->check->sip.status, a->status)) {
+                e->reason = REASON_OK;
+                probe_set_message(e, "%d %s", a->status, a->phrase);
         } else {
                 e->reason = REASON_BAD_STATUS;
                 e->detail = a->status;
-                ending_say(e, "%s", a->phrase);
+                probe_set_message(e, "%s", a->phrase);
         }
         return true;
 }
 
-static void bad(struct ending *e)
+static void set_bad_response(struct probe_result *e)
 {
-        e->reason = REASON_BAD_ANSWER;
-        ending_say(e, "not a SIP response");
+        e->reason = REASON_BAD_RESPONSE;
+        probe_set_message(e, "not a SIP response");
 }
 
-static bool on_packet(void *user, const uint8_t *bytes, size_t n, struct ending *e)
+static bool on_packet(void *user, const uint8_t *bytes, size_t n, struct probe_result *e)
 {
-        struct sip_answer a;
+        struct sip_response a;
 
-        if (sip_answer_read((const char *)bytes, n, ((struct probe *)user)->branch, &a) == 0)
-                return judge(user, &a, e);
-        bad(e);
+        if (sip_parse_response((const char *)bytes, n, ((struct probe *)user)->branch, &a) == 0)
+                return evaluate_response(user, &a, e);
+        set_bad_response(e);
         return true;
 }
 
@@ -122,7 +122,7 @@ static void probe_free(struct probe *p)
         uv_close((uv_handle_t *)&p->poll, loop_free_data);
 }
 
-static void over(void *user, const struct ending *e)
+static void finish_probe(void *user, const struct probe_result *e)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
@@ -132,26 +132,27 @@ static void over(void *user, const struct ending *e)
         on_done(whose, e);
 }
 
-static void over_by_errno(struct probe *p, int error, bool connected)
+static void finish_with_errno(struct probe *p, int error, bool connected)
 {
-        over(p, &(struct ending){.reason = reason_from_errno(error, connected), .detail = error});
+        finish_probe(p,
+                     &(struct probe_result){.reason = reason_from_errno(error, connected), .detail = error});
 }
 
 /* Parses the responses that have arrived over TCP. Returns true if one of them decides the result. */
-static bool read_stream(struct probe *p, struct ending *e)
+static bool parse_tcp_responses(struct probe *p, struct probe_result *e)
 {
-        struct sip_answer a;
+        struct sip_response a;
 
         for (;;) {
-                int r = p->n ? sip_answer_read(p->bytes, p->n, p->branch, &a) : -EAGAIN;
+                int r = p->n ? sip_parse_response(p->bytes, p->n, p->branch, &a) : -EAGAIN;
                 if (r == -EAGAIN)
                         return false;
-                if (r == 0 && judge(p, &a, e))
+                if (r == 0 && evaluate_response(p, &a, e))
                         return true;
                 /* The response is invalid, or is one that must be skipped. Skipping is possible only if its
                  * whole body has already arrived. Otherwise the probe fails. */
                 if (r < 0 || a.size > p->n) {
-                        bad(e);
+                        set_bad_response(e);
                         return true;
                 }
                 p->n -= a.size;
@@ -159,23 +160,23 @@ static bool read_stream(struct probe *p, struct ending *e)
         }
 }
 
-static void on_stream(uv_poll_t *poll, int status, int events)
+static void on_tcp_readable(uv_poll_t *poll, int status, int events)
 {
         struct probe *p = poll->data;
-        struct ending e = {0};
+        struct probe_result e = {0};
         ssize_t n = recv(p->fd, p->bytes + p->n, sizeof(p->bytes) - p->n, MSG_DONTWAIT);
 
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
         if (n == -1) {
-                over_by_errno(p, errno, true);
+                finish_with_errno(p, errno, true);
                 return;
         }
         p->n += (size_t)n;
         if (n == 0)
-                over(p, &(struct ending){.reason = REASON_CLOSED});
-        else if (read_stream(p, &e))
-                over(p, &e);
+                finish_probe(p, &(struct probe_result){.reason = REASON_CLOSED});
+        else if (parse_tcp_responses(p, &e))
+                finish_probe(p, &e);
 }
 
 static void on_connected(uv_poll_t *poll, int status, int events)
@@ -194,45 +195,45 @@ static void on_connected(uv_poll_t *poll, int status, int events)
             send(p->fd, text, write_request(p, &from, port, text), MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
                 error = errno;
         if (error) {
-                over_by_errno(p, error, false);
+                finish_with_errno(p, error, false);
                 return;
         }
         p->connected = true;
-        uv_poll_start(poll, UV_READABLE, on_stream);
+        uv_poll_start(poll, UV_READABLE, on_tcp_readable);
 }
 
-/* --- The probe_kind interface --- */
+/* --- The probe_ops interface --- */
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        ret_ending->reason = p->question    ? REASON_SILENT
-                             : p->connected ? REASON_NO_ANSWER
-                                            : REASON_NO_CONNECTION;
-        if (p->question)
-                question_free(p->question);
+        ret_ending->reason = p->udp         ? REASON_DATAGRAM_TIMEOUT
+                             : p->connected ? REASON_RESPONSE_TIMEOUT
+                                            : REASON_CONNECT_TIMEOUT;
+        if (p->udp)
+                udp_request_free(p->udp);
         probe_free(p);
 }
 
-static int begin_udp(struct probe *p, uv_loop_t *loop)
+static int start_udp_probe(struct probe *p, uv_loop_t *loop)
 {
-        const struct question_setup setup = {
-                .check = p->check, .on_heard = on_packet, .on_done = over, .user = p};
+        const struct udp_request_setup setup = {
+                .check = p->check, .on_response = on_packet, .on_done = finish_probe, .user = p};
         char text[REQUEST_MAX];
         struct ip from;
         uint16_t port;
-        int r = question_new(loop, &setup, &p->question);
+        int r = udp_request_new(loop, &setup, &p->udp);
 
         if (r != 0)
                 return r;
-        r = question_source(p->question, &from, &port);
+        r = udp_request_local_address(p->udp, &from, &port);
         if (r != 0)
-                question_free(p->question);
+                udp_request_free(p->udp);
         else
-                question_ask(p->question, text, write_request(p, &from, port, text));
+                udp_request_send(p->udp, text, write_request(p, &from, port, text));
         return r;
 }
 
-static int begin_tcp(struct probe *p, uv_loop_t *loop)
+static int start_tcp_probe(struct probe *p, uv_loop_t *loop)
 {
         int r;
 
@@ -248,8 +249,8 @@ static int begin_tcp(struct probe *p, uv_loop_t *loop)
         return 0;
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         int r;
@@ -257,9 +258,10 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         if (p == NULL)
                 return -ENOMEM;
         *p = (struct probe){.check = check, .on_done = on_done, .user = user, .fd = -1};
-        r = choose_branch(p);
+        r = generate_branch_id(p);
         if (r == 0)
-                r = check->sip.transport == SIP_UDP ? begin_udp(p, house->loop) : begin_tcp(p, house->loop);
+                r = check->sip.transport == SIP_UDP ? start_udp_probe(p, house->loop)
+                                                    : start_tcp_probe(p, house->loop);
         if (r != 0) {
                 free(p);
                 return r;
@@ -268,4 +270,4 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-const struct probe_kind probe_sip = {.begin = begin, .cut = cut};
+const struct probe_ops probe_sip = {.start = start_probe, .abort = abort_probe};

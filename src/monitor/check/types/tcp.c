@@ -1,7 +1,7 @@
 /* The `tcp` check type of haven-checker. It opens a connection, and optionally sends a string and matches the
  * response. */
-#include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/probe.h"
+#include "monitor/check/types/common/pattern_cache.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -10,51 +10,53 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define HEARD_MAX 4096
-#define SEND_MAX  512 /* Maximum size of the data that a check sends. */
+#define RESPONSE_SIZE_MAX 4096
+#define SEND_MAX          512 /* Maximum size of the data that a check sends. */
 
 struct probe {
-        struct polled polled;
+        struct polled_socket polled;
         struct poller *poller;
         const struct config_check *check;
         bool connected;
-        char *heard; /* The bytes received so far, or NULL if the check has no `expect`. */
-        size_t heard_n;
+        char *response; /* The bytes received so far, or NULL if the check has no `expect`. */
+        size_t response_size;
         probe_done_fn *on_done;
         void *user;
 };
 
 static void probe_free(struct probe *probe)
 {
-        poller_close(probe->poller, &probe->polled);
-        free(probe->heard);
+        poller_close_socket(probe->poller, &probe->polled);
+        free(probe->response);
         free(probe);
 }
 
-static bool connects(const struct probe *probe)
+static bool is_probe_connecting(const struct probe *probe)
 {
         return !probe->connected;
 }
 
-static void cut(struct probe *probe, struct ending *ret_ending)
+static void abort_probe(struct probe *probe, struct probe_result *ret_ending)
 {
-        ret_ending->reason = probe->connected ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
-        if (probe->heard_n > 0) {
+        ret_ending->reason = probe->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
+        if (probe->response_size > 0) {
                 ret_ending->reason = REASON_MISMATCH;
-                probe->heard[probe->heard_n] = '\0';
-                ending_say(ret_ending, "received '%.*s'", whole_letters(probe->heard, 100), probe->heard);
+                probe->response[probe->response_size] = '\0';
+                probe_set_message(ret_ending, "received '%.*s'",
+                                  probe_utf8_prefix_length(probe->response, 100), probe->response);
         }
         probe_free(probe);
 }
 
-static void over(struct probe *probe, enum reason reason, int detail)
+static void finish_probe(struct probe *probe, enum probe_reason reason, int detail)
 {
-        struct ending ending = {.reason = reason, .detail = detail};
+        struct probe_result ending = {.reason = reason, .detail = detail};
         probe_done_fn *on_done = probe->on_done;
         void *user = probe->user;
 
         if (reason == REASON_MISMATCH)
-                ending_say(&ending, "received '%.*s'", whole_letters(probe->heard, 100), probe->heard);
+                probe_set_message(&ending, "received '%.*s'", probe_utf8_prefix_length(probe->response, 100),
+                                  probe->response);
         probe_free(probe);
         on_done(user, &ending);
 }
@@ -62,7 +64,7 @@ static void over(struct probe *probe, enum reason reason, int detail)
 /* Returns true if the socket is connected to itself. If nothing listens on a local port in the ephemeral
  * range, the kernel may choose that same port as the source, and TCP's simultaneous open then succeeds. A
  * stopped service would appear to be up. */
-static bool connected_to_itself(const struct probe *probe)
+static bool is_connected_to_itself(const struct probe *probe)
 {
         struct sockaddr_storage own = {0};
         struct ip ip;
@@ -74,7 +76,7 @@ static bool connected_to_itself(const struct probe *probe)
                ip_equal(&ip, &probe->check->ip);
 }
 
-static int digit_of(char c)
+static int hex_digit_value(char c)
 {
         static const char digits[] = "0123456789abcdef";
         const char *at = c == '\0' ? NULL : strchr(digits, c | 0x20);
@@ -84,7 +86,7 @@ static int digit_of(char c)
 
 /* Converts the escapes \r, \n, \t, \\ and \xHH to bytes, and keeps any other backslash. Returns the number of
  * bytes. */
-static size_t unescape(const char *text, char bytes[static SEND_MAX])
+static size_t unescape_send_string(const char *text, char bytes[static SEND_MAX])
 {
         size_t n = 0;
 
@@ -93,7 +95,7 @@ static size_t unescape(const char *text, char bytes[static SEND_MAX])
                 if (*text == '\\' && text[1] != '\0') {
                         static const char names[] = "rnt\\", means[] = "\r\n\t\\";
                         const char *name = strchr(names, text[1]);
-                        int high = digit_of(text[2]), low = high < 0 ? -1 : digit_of(text[3]);
+                        int high = hex_digit_value(text[2]), low = high < 0 ? -1 : hex_digit_value(text[3]);
 
                         if (name != NULL) {
                                 bytes[n] = means[name - names];
@@ -109,40 +111,40 @@ static size_t unescape(const char *text, char bytes[static SEND_MAX])
 }
 
 /* Processes `n` newly received bytes; 0 means EOF. Returns false if the probe has ended and was freed. */
-static bool take_heard(struct probe *probe, size_t n)
+static bool handle_received_data(struct probe *probe, size_t n)
 {
         /* regexec(3) stops at a NUL, so replace NUL bytes with spaces. */
         for (size_t i = 0; i < n; i++)
-                if (probe->heard[probe->heard_n + i] == '\0')
-                        probe->heard[probe->heard_n + i] = ' ';
-        probe->heard_n += n;
-        probe->heard[probe->heard_n] = '\0';
-        if (pattern_matches(probe->check->tcp.expect, probe->heard, probe->heard_n))
-                over(probe, REASON_WORKS, 0);
-        else if (probe->heard_n == HEARD_MAX)
-                over(probe, REASON_MISMATCH, 0);
+                if (probe->response[probe->response_size + i] == '\0')
+                        probe->response[probe->response_size + i] = ' ';
+        probe->response_size += n;
+        probe->response[probe->response_size] = '\0';
+        if (pattern_matches(probe->check->tcp.expect, probe->response, probe->response_size))
+                finish_probe(probe, REASON_OK, 0);
+        else if (probe->response_size == RESPONSE_SIZE_MAX)
+                finish_probe(probe, REASON_MISMATCH, 0);
         else if (n == 0)
-                over(probe, probe->heard_n > 0 ? REASON_MISMATCH : REASON_CLOSED, 0);
+                finish_probe(probe, probe->response_size > 0 ? REASON_MISMATCH : REASON_CLOSED, 0);
         else
                 return true;
         return false;
 }
 
-static void hear(struct probe *probe)
+static void read_response(struct probe *probe)
 {
         ssize_t n;
 
         do {
-                n = recv(probe->polled.fd, probe->heard + probe->heard_n, HEARD_MAX - probe->heard_n,
-                         MSG_DONTWAIT);
+                n = recv(probe->polled.fd, probe->response + probe->response_size,
+                         RESPONSE_SIZE_MAX - probe->response_size, MSG_DONTWAIT);
                 if (n == -1 && errno != EAGAIN)
-                        over(probe, reason_from_errno(errno, true), errno);
-        } while (n != -1 && take_heard(probe, (size_t)n));
+                        finish_probe(probe, reason_from_errno(errno, true), errno);
+        } while (n != -1 && handle_received_data(probe, (size_t)n));
 }
 
 /* Handles the result of connect() and sends the check's string. Returns false if the probe has ended and was
  * freed. */
-static bool take_connection(struct probe *probe, uint32_t events)
+static bool handle_connect_result(struct probe *probe, uint32_t events)
 {
         char bytes[SEND_MAX];
         const char *text = probe->check->tcp.send;
@@ -154,30 +156,30 @@ static bool take_connection(struct probe *probe, uint32_t events)
                 error = errno;
         probe->connected = error == 0;
         if (error != 0)
-                over(probe, reason_from_errno(error, false), error);
-        else if (connected_to_itself(probe))
-                over(probe, REASON_REFUSED, 0);
-        else if (text != NULL &&
-                 send(probe->polled.fd, bytes, unescape(text, bytes), MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
+                finish_probe(probe, reason_from_errno(error, false), error);
+        else if (is_connected_to_itself(probe))
+                finish_probe(probe, REASON_REFUSED, 0);
+        else if (text != NULL && send(probe->polled.fd, bytes, unescape_send_string(text, bytes),
+                                      MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
                 /* The string fits into a new socket's buffer, so any error is fatal. */
-                over(probe, reason_from_errno(errno, true), errno);
+                finish_probe(probe, reason_from_errno(errno, true), errno);
         else if (probe->check->tcp.expect == NULL)
-                over(probe, REASON_WORKS, 0);
+                finish_probe(probe, REASON_OK, 0);
         else
                 return true;
         return false;
 }
 
-static void on_ready(struct polled *polled, uint32_t events)
+static void on_ready(struct polled_socket *polled, uint32_t events)
 {
         struct probe *probe = (struct probe *)polled; /* `polled` is the first member. */
 
-        if ((probe->connected || take_connection(probe, events)) && (events & ~(uint32_t)EPOLLOUT) != 0)
-                hear(probe);
+        if ((probe->connected || handle_connect_result(probe, events)) && (events & ~(uint32_t)EPOLLOUT) != 0)
+                read_response(probe);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *probe = calloc(1, sizeof(*probe));
         int fd = -ENOMEM, r;
@@ -189,14 +191,14 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         probe->on_done = on_done;
         probe->user = user;
         if (check->tcp.expect != NULL)
-                probe->heard = malloc(HEARD_MAX + 1);
-        if (check->tcp.expect == NULL || probe->heard != NULL)
+                probe->response = malloc(RESPONSE_SIZE_MAX + 1);
+        if (check->tcp.expect == NULL || probe->response != NULL)
                 fd = probe_connect(&check->ip, check->port, &check->source);
         r = fd < 0 ? fd : poller_add(house->poller, &probe->polled, fd, on_ready);
         if (r != 0) {
                 if (fd >= 0)
                         close(fd);
-                free(probe->heard);
+                free(probe->response);
                 free(probe);
                 return r;
         }
@@ -204,4 +206,5 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-const struct probe_kind probe_tcp = {.begin = begin, .cut = cut, .connects = connects};
+const struct probe_ops probe_tcp = {
+        .start = start_probe, .abort = abort_probe, .is_connecting = is_probe_connecting};

@@ -2,26 +2,26 @@
  * its remaining validity. */
 #include "monitor/check/types/common/tls_session.h"
 
-static void on_session(struct probe *p)
+static void on_handshake_done(struct probe *p)
 {
         const struct check_tls *want = &p->check->tls;
-        struct ending e = {0};
+        struct probe_result e = {0};
 
-        tls_session_judge(p, want->days, want->verify, &e);
-        tls_session_over(p, &e);
+        tls_session_check_certificate(p, want->days, want->verify, &e);
+        tls_session_finish(p, &e);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        const struct tls_wish wish = {.name = check->tls.name, .ca = check->tls.ca};
+        const struct tls_session_options wish = {.name = check->tls.name, .ca = check->tls.ca};
 
-        return tls_session_begin(shared, house, check, &wish, on_session, on_done, user, ret_probe);
+        return tls_session_start(shared, house, check, &wish, on_handshake_done, on_done, user, ret_probe);
 }
 
-PROBE_EXPORT extern const struct probe_kind probe_tls;
-const struct probe_kind probe_tls = {.open = tls_session_open,
-                                     .close = tls_session_close,
-                                     .begin = begin,
-                                     .cut = tls_session_cut,
-                                     .connects = tls_session_connects};
+PROBE_EXPORT extern const struct probe_ops probe_tls;
+const struct probe_ops probe_tls = {.open = tls_session_create_context,
+                                    .close = tls_session_free_context,
+                                    .start = start_probe,
+                                    .abort = tls_session_abort,
+                                    .is_connecting = tls_session_is_connecting};

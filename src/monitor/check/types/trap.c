@@ -6,8 +6,8 @@
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/poll.h"
-#include "monitor/check/types/trap_parser.h"
 #include "monitor/check/probe.h"
+#include "monitor/check/types/trap_parser.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -16,39 +16,39 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define TRAP_MAX     65536 /* Buffer for a whole datagram. The detail text of a trap is discarded. */
-#define TRAPS_A_TURN 64
-#define HEARING_MAX  8 /* Maximum number of sockets, one per pair of port and `source` address. */
+#define TRAP_SIZE_MAX       65536 /* Buffer for a whole datagram. The detail text of a trap is discarded. */
+#define TRAPS_PER_ITERATION 64
+#define LISTENERS_MAX       8 /* Maximum number of sockets, one per pair of port and `source` address. */
 
 /* The last trap of one check. */
-struct told {
-        struct told *next;
+struct trap_state {
+        struct trap_state *next;
         const struct config_check *check;
-        instant since; /* When the check started listening. */
-        instant at;    /* When the last trap arrived. */
-        bool any;
+        instant since;       /* When the check started listening. */
+        instant received_at; /* When the last trap arrived. */
+        bool received;
         int status;
-        char summary[SAID_TEXT];
+        char summary[PROBE_MESSAGE_SIZE];
 };
 
-struct hearing {
+struct trap_listener {
         uv_poll_t poll;
         int fd;
         uint16_t port;
         struct ip source;
-        struct traps *traps;
+        struct trap_shared *traps;
 };
 
-struct traps {
-        struct hearing *hearing[HEARING_MAX];
-        struct told *told;
+struct trap_shared {
+        struct trap_listener *listener[LISTENERS_MAX];
+        struct trap_state *states;
 };
 
 /* One probe. Its result is known immediately, but `on_done` must be called from the event loop, so the probe
  * reports the result from a timer that expires at once. */
 struct probe {
         uv_timer_t timer;
-        const struct told *told;
+        const struct trap_state *state;
         probe_done_fn *on_done;
         void *user;
 };
@@ -57,7 +57,7 @@ struct probe {
 
 /* Converts an IPv4-mapped address such as ::ffff:10.0.0.1, which a dual-stack socket reports, to plain
  * IPv4. */
-static struct ip plain(const struct ip *ip)
+static struct ip unmap_ipv4_address(const struct ip *ip)
 {
         static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
         struct ip four = {.family = AF_INET};
@@ -68,8 +68,8 @@ static struct ip plain(const struct ip *ip)
         return four;
 }
 
-static bool is_for(const struct trap *t, const struct ip *from, const struct hearing *h,
-                   const struct config_check *c)
+static bool trap_matches_check(const struct trap *t, const struct ip *from, const struct trap_listener *h,
+                               const struct config_check *c)
 {
         if (c->port != h->port || (c->source.family != 0) != (h->source.family != 0) ||
             (c->source.family != 0 && !ip_equal(&c->source, &h->source)))
@@ -83,29 +83,29 @@ static bool is_for(const struct trap *t, const struct ip *from, const struct hea
         return strcmp(c->trap.group, t->group) == 0 && strcmp(c->trap.service, t->service) == 0;
 }
 
-static void on_trap(struct hearing *h, const char *bytes, size_t n, const struct ip *from)
+static void on_trap(struct trap_listener *h, const char *bytes, size_t n, const struct ip *from)
 {
         struct trap trap;
 
-        if (trap_read(bytes, n, &trap) != 0)
+        if (trap_parse(bytes, n, &trap) != 0)
                 return;
-        for (struct told *t = h->traps->told; t != NULL; t = t->next) {
-                if (!is_for(&trap, from, h, t->check))
+        for (struct trap_state *t = h->traps->states; t != NULL; t = t->next) {
+                if (!trap_matches_check(&trap, from, h, t->check))
                         continue;
-                t->any = true;
-                t->at = instant_now();
+                t->received = true;
+                t->received_at = instant_now();
                 t->status = trap.status;
                 memcpy(t->summary, trap.summary, sizeof(t->summary));
         }
 }
 
-static void on_heard(uv_poll_t *poll, int status, int events)
+static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        static char bytes[TRAP_MAX];
-        struct hearing *h = poll->data;
+        static char bytes[TRAP_SIZE_MAX];
+        struct trap_listener *h = poll->data;
 
-        poll_go_on(poll, status, UV_READABLE, on_heard);
-        for (int i = 0; i < TRAPS_A_TURN; i++) {
+        poll_restart_after_error(poll, status, UV_READABLE, on_readable);
+        for (int i = 0; i < TRAPS_PER_ITERATION; i++) {
                 struct sockaddr_storage peer = {0};
                 socklen_t size = sizeof(peer);
                 struct ip from;
@@ -115,14 +115,14 @@ static void on_heard(uv_poll_t *poll, int status, int events)
                 if (n == -1)
                         return;
                 ip_from_sockaddr((struct sockaddr *)&peer, &from);
-                from = plain(&from);
+                from = unmap_ipv4_address(&from);
                 on_trap(h, bytes, (size_t)n, &from);
         }
 }
 
 /* --- Listening sockets --- */
 
-static int listen_at(uint16_t port, const struct ip *source)
+static int open_trap_socket(uint16_t port, const struct ip *source)
 {
         static const struct ip any4 = {.family = AF_INET}, any6 = {.family = AF_INET6};
         const struct ip *at = source->family != 0 ? source : &any6;
@@ -145,29 +145,29 @@ static int listen_at(uint16_t port, const struct ip *source)
         return fd;
 }
 
-static bool is_heard(const struct hearing *h, const struct config_check *c)
+static bool listener_serves_check(const struct trap_listener *h, const struct config_check *c)
 {
         return h != NULL && h->port == c->port && h->source.family == c->source.family &&
                (h->source.family == 0 || ip_equal(&h->source, &c->source));
 }
 
-static int hear(struct traps *traps, uv_loop_t *loop, const struct config_check *c)
+static int ensure_listener(struct trap_shared *traps, uv_loop_t *loop, const struct config_check *c)
 {
-        struct hearing **place = NULL, *h;
+        struct trap_listener **place = NULL, *h;
         int r;
 
-        for (size_t i = 0; i < HEARING_MAX; i++) {
-                if (is_heard(traps->hearing[i], c))
+        for (size_t i = 0; i < LISTENERS_MAX; i++) {
+                if (listener_serves_check(traps->listener[i], c))
                         return 0;
-                if (place == NULL && traps->hearing[i] == NULL)
-                        place = &traps->hearing[i];
+                if (place == NULL && traps->listener[i] == NULL)
+                        place = &traps->listener[i];
         }
         if (place == NULL)
                 return -EMFILE;
         h = calloc(1, sizeof(*h));
         if (h == NULL)
                 return -ENOMEM;
-        r = h->fd = listen_at(c->port, &c->source);
+        r = h->fd = open_trap_socket(c->port, &c->source);
         if (r >= 0)
                 r = uv_poll_init(loop, &h->poll, h->fd);
         if (r != 0) {
@@ -180,12 +180,12 @@ static int hear(struct traps *traps, uv_loop_t *loop, const struct config_check 
         h->source = c->source;
         h->traps = traps;
         h->poll.data = h;
-        uv_poll_start(&h->poll, UV_READABLE, on_heard);
+        uv_poll_start(&h->poll, UV_READABLE, on_readable);
         *place = h;
         return 0;
 }
 
-static void hearing_free(struct hearing *h)
+static void free_listener(struct trap_listener *h)
 {
         if (h == NULL)
                 return;
@@ -196,9 +196,9 @@ static void hearing_free(struct hearing *h)
 
 /* --- Probes --- */
 
-static struct told *find_or_make(struct traps *traps, const struct config_check *check)
+static struct trap_state *find_or_add_trap_state(struct trap_shared *traps, const struct config_check *check)
 {
-        struct told *t = traps->told;
+        struct trap_state *t = traps->states;
 
         while (t != NULL && t->check != check)
                 t = t->next;
@@ -209,95 +209,96 @@ static struct told *find_or_make(struct traps *traps, const struct config_check 
                 return NULL;
         t->check = check;
         t->since = instant_now();
-        t->next = traps->told;
-        traps->told = t;
+        t->next = traps->states;
+        traps->states = t;
         return t;
 }
 
-static void judge(const struct told *t, instant now, struct ending *e)
+static void evaluate_last_trap(const struct trap_state *t, instant now, struct probe_result *e)
 {
         const struct check_trap *c = &t->check->trap;
-        span age = span_between(t->any ? t->at : t->since, now);
-        char text[DURATION_TEXT];
+        span age = span_between(t->received ? t->received_at : t->since, now);
+        char text[DURATION_TEXT_SIZE];
 
-        if (t->any) {
-                e->told = t->at;
+        if (t->received) {
+                e->trap_at = t->received_at;
                 e->detail = t->status;
         }
         if (c->within.us > 0 && age.us > c->within.us) {
                 e->reason = REASON_MISSING;
-                ending_say(e, "no status report (trap) from the external program within %s",
-                           duration_readable(c->within, text));
-        } else if (!t->any) {
-                e->reason = REASON_NOT_YET;
-                ending_say(e, "no trap (status report from an external program) has been received yet");
+                probe_set_message(e, "no status report (trap) from the external program within %s",
+                                  duration_format(c->within, text));
+        } else if (!t->received) {
+                e->reason = REASON_PENDING;
+                probe_set_message(e,
+                                  "no trap (status report from an external program) has been received yet");
         } else if (t->status == 0 || (c->lasts.us > 0 && age.us > c->lasts.us)) {
-                e->reason = REASON_WORKS;
-                ending_say(
+                e->reason = REASON_OK;
+                probe_set_message(
                         e, "%s",
                         t->status == 0
                                 ? t->summary
                                 : "the last reported failure (trap) has expired, because it is older than the setting 'lasts' allows");
         } else {
-                e->reason = REASON_FAILED;
-                ending_say(e, "%s", t->summary);
+                e->reason = REASON_COMMAND_FAILED;
+                probe_set_message(e, "%s", t->summary);
         }
 }
 
-static void on_turn(uv_timer_t *timer)
+static void on_result_timer(uv_timer_t *timer)
 {
         struct probe *p = timer->data;
-        struct ending e = {0};
+        struct probe_result e = {0};
         probe_done_fn *on_done = p->on_done;
         void *user = p->user;
 
-        judge(p->told, instant_now(), &e);
+        evaluate_last_trap(p->state, instant_now(), &e);
         uv_close((uv_handle_t *)&p->timer, loop_free_data);
         on_done(user, &e);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
-        struct told *told = find_or_make(shared, check);
-        int r = told == NULL ? -ENOMEM : hear(shared, house->loop, check);
+        struct trap_state *told = find_or_add_trap_state(shared, check);
+        int r = told == NULL ? -ENOMEM : ensure_listener(shared, house->loop, check);
         struct probe *p = r == 0 ? calloc(1, sizeof(*p)) : NULL;
 
         if (p == NULL)
                 return r == 0 ? -ENOMEM : r;
-        p->told = told;
+        p->state = told;
         p->on_done = on_done;
         p->user = user;
         uv_timer_init(house->loop, &p->timer);
         p->timer.data = p;
-        uv_timer_start(&p->timer, on_turn, 0, 0);
+        uv_timer_start(&p->timer, on_result_timer, 0, 0);
         *ret_probe = p;
         return 0;
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        judge(p->told, instant_now(), ret_ending);
+        evaluate_last_trap(p->state, instant_now(), ret_ending);
         uv_close((uv_handle_t *)&p->timer, loop_free_data);
 }
 
-static void remember(void *shared, const struct config_check *check, const struct ending *past)
+static void restore_last_trap(void *shared, const struct config_check *check, const struct probe_result *past)
 {
-        struct told *told = find_or_make(shared, check);
+        struct trap_state *told = find_or_add_trap_state(shared, check);
 
-        if (told == NULL || told->any)
+        if (told == NULL || told->received)
                 return;
-        told->any = true;
-        told->at = past->told;
+        told->received = true;
+        told->received_at = past->trap_at;
         told->status = past->detail;
-        memcpy(told->summary, past->said, sizeof(told->summary));
+        memcpy(told->summary, past->message, sizeof(told->summary));
 }
 
 /* Removes the check's state, and closes the sockets that no other check uses. */
-static void forget(void *shared, const struct config_check *check)
+static void remove_trap_state(void *shared, const struct config_check *check)
 {
-        struct traps *traps = shared;
-        struct told **at = &traps->told, *t;
+        struct trap_shared *traps = shared;
+        struct trap_state **at = &traps->states, *t;
 
         while (*at != NULL && (*at)->check != check)
                 at = &(*at)->next;
@@ -306,35 +307,35 @@ static void forget(void *shared, const struct config_check *check)
                 return;
         *at = t->next;
         free(t);
-        for (size_t i = 0; i < HEARING_MAX; i++) {
+        for (size_t i = 0; i < LISTENERS_MAX; i++) {
                 bool wanted = false;
-                for (t = traps->told; t != NULL; t = t->next)
-                        wanted |= is_heard(traps->hearing[i], t->check);
+                for (t = traps->states; t != NULL; t = t->next)
+                        wanted |= listener_serves_check(traps->listener[i], t->check);
                 if (!wanted) {
-                        hearing_free(traps->hearing[i]);
-                        traps->hearing[i] = NULL;
+                        free_listener(traps->listener[i]);
+                        traps->listener[i] = NULL;
                 }
         }
 }
 
-static int open_traps(const struct probe_house *house, void **ret_shared)
+static int create_shared_state(const struct probe_context *house, void **ret_shared)
 {
-        *ret_shared = calloc(1, sizeof(struct traps));
+        *ret_shared = calloc(1, sizeof(struct trap_shared));
         return *ret_shared == NULL ? -ENOMEM : 0;
 }
 
-static void close_traps(void *shared)
+static void free_shared_state(void *shared)
 {
-        struct traps *traps = shared;
+        struct trap_shared *traps = shared;
 
-        while (traps->told != NULL)
-                forget(traps, traps->told->check);
+        while (traps->states != NULL)
+                remove_trap_state(traps, traps->states->check);
         free(traps);
 }
 
-const struct probe_kind probe_trap = {.open = open_traps,
-                                      .close = close_traps,
-                                      .begin = begin,
-                                      .cut = cut,
-                                      .remember = remember,
-                                      .forget = forget};
+const struct probe_ops probe_trap = {.open = create_shared_state,
+                                     .close = free_shared_state,
+                                     .start = start_probe,
+                                     .abort = abort_probe,
+                                     .restore = restore_last_trap,
+                                     .remove_check = remove_trap_state};

@@ -7,14 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int digit_of(char c)
+static int hex_digit_value(char c)
 {
         return isdigit((unsigned char)c) ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* Copies a value without its quotes and escapes. Returns false if the value was too long and has been
  * truncated. */
-static bool unescape(const char *from, size_t n, char *to, size_t size)
+static bool unescape_value(const char *from, size_t n, char *to, size_t size)
 {
         size_t used = 0;
 
@@ -24,8 +24,8 @@ static bool unescape(const char *from, size_t n, char *to, size_t size)
         }
         for (size_t i = 0; i < n; i++) {
                 char c = from[i];
-                int high = c == '\\' && i + 2 < n ? digit_of(from[i + 1]) : -1;
-                int low = high < 0 ? -1 : digit_of(from[i + 2]);
+                int high = c == '\\' && i + 2 < n ? hex_digit_value(from[i + 1]) : -1;
+                int low = high < 0 ? -1 : hex_digit_value(from[i + 2]);
 
                 if (low >= 0) {
                         c = (char)(high * 16 + low);
@@ -43,7 +43,7 @@ static bool unescape(const char *from, size_t n, char *to, size_t size)
         return true;
 }
 
-static bool read_number(const char *text, int *ret_number)
+static bool parse_status_number(const char *text, int *ret_number)
 {
         char *end;
         long number = strtol(text, &end, 10);
@@ -53,7 +53,7 @@ static bool read_number(const char *text, int *ret_number)
 }
 
 /* Parses one line. Returns false if the line makes the trap invalid. */
-static bool read_line(struct trap *t, const char *line, size_t n, bool *ret_has_status)
+static bool parse_trap_line(struct trap *t, const char *line, size_t n, bool *ret_has_status)
 {
         const struct {
                 const char *tag;
@@ -63,20 +63,21 @@ static bool read_line(struct trap *t, const char *line, size_t n, bool *ret_has_
 
         for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
                 if (n >= 4 && memcmp(line, names[i].tag, 4) == 0)
-                        return unescape(line + 4, n - 4, names[i].to, TRAP_NAME);
+                        return unescape_value(line + 4, n - 4, names[i].to, TRAP_NAME_SIZE);
         if (n >= 4 && memcmp(line, "sta=", 4) == 0) {
-                *ret_has_status =
-                        unescape(line + 4, n - 4, number, sizeof(number)) && read_number(number, &t->status);
+                *ret_has_status = unescape_value(line + 4, n - 4, number, sizeof(number)) &&
+                                  parse_status_number(number, &t->status);
                 return *ret_has_status;
         }
         if (n >= 4 && memcmp(line, "sum=", 4) == 0) {
-                unescape(line + 4, n - 4, t->summary, sizeof(t->summary)); /* A long summary is truncated. */
+                unescape_value(line + 4, n - 4, t->summary,
+                               sizeof(t->summary)); /* A long summary is truncated. */
                 t->summary[strcspn(t->summary, "\r\n")] = '\0';
         }
         return true;
 }
 
-int trap_read(const char *bytes, size_t n, struct trap *ret_trap)
+int trap_parse(const char *bytes, size_t n, struct trap *ret_trap)
 {
         bool has_status = false;
 
@@ -85,7 +86,7 @@ int trap_read(const char *bytes, size_t n, struct trap *ret_trap)
                 const char *end = memchr(bytes, '\n', n);
                 size_t line = end == NULL ? n : (size_t)(end - bytes);
 
-                if (!read_line(ret_trap, bytes, line, &has_status))
+                if (!parse_trap_line(ret_trap, bytes, line, &has_status))
                         return -EBADMSG;
                 line += end == NULL ? 0 : 1;
                 bytes += line;

@@ -8,15 +8,16 @@
 
 #include <stddef.h>
 
-#define TRAP_NAME 128 /* Buffer size for a name, including the terminating NUL. */
+#define TRAP_NAME_SIZE 128 /* Buffer size for a name, including the terminating NUL. */
 
 struct trap {
-        char group[TRAP_NAME], service[TRAP_NAME];
-        char user[TRAP_NAME], password[TRAP_NAME]; /* Empty if absent. */
-        int status;              /* Like the exit status of a mon monitor: 0 means success. */
-        char summary[SAID_TEXT]; /* The first line of the summary. May contain any byte except NUL. */
+        char group[TRAP_NAME_SIZE], service[TRAP_NAME_SIZE];
+        char user[TRAP_NAME_SIZE], password[TRAP_NAME_SIZE]; /* Empty if absent. */
+        int status; /* Like the exit status of a mon monitor: 0 means success. */
+        char summary
+                [PROBE_MESSAGE_SIZE]; /* The first line of the summary. May contain any byte except NUL. */
 };
 
 /* Returns 0, or -EBADMSG if the group, the service or a valid status is missing, or a name is too long.
  * Unknown tags are ignored. */
-int trap_read(const char *bytes, size_t n, struct trap *ret_trap);
+int trap_parse(const char *bytes, size_t n, struct trap *ret_trap);

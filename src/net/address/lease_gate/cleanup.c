@@ -2,8 +2,8 @@
  * from the static library without pulling in libbpf or the event loop. */
 #include "net/address/lease_gate/gate.h"
 #include "net/address/lease_gate/hook.h"
-#include "net/address/netlink/interfaces.h"
 #include "net/address/lease_gate/tcx.h"
+#include "net/address/netlink/interfaces.h"
 #include "net/address/vmac_link.h"
 
 #include <errno.h>
@@ -19,7 +19,7 @@ static int delete_macvlans(struct netlink *n, struct interfaces *all, uint32_t i
                 if (!vmac_link_is_ours(instance, &all->links[i]))
                         continue;
                 if (!have_addresses)
-                        r = netlink_dump(n, RTM_GETADDR, interfaces_collect, all);
+                        r = netlink_dump(n, RTM_GETADDR, interfaces_on_message, all);
                 have_addresses = true;
                 if (r == 0 && !vmac_link_is_used(all, &all->links[i]))
                         r = vmac_link_delete(n, all->links[i].index);
@@ -27,7 +27,7 @@ static int delete_macvlans(struct netlink *n, struct interfaces *all, uint32_t i
         return r;
 }
 
-int gate_sweep(uint32_t instance)
+int lease_gate_detach_all(uint32_t instance)
 {
         struct interfaces all = {0};
         struct netlink n;
@@ -36,15 +36,15 @@ int gate_sweep(uint32_t instance)
 
         if (r < 0)
                 return r;
-        r = netlink_dump(&n, RTM_GETLINK, interfaces_collect, &all);
+        r = netlink_dump(&n, RTM_GETLINK, interfaces_on_message, &all);
         if (r == 0)
                 r = delete_macvlans(&n, &all, instance);
         /* An interface keeps its TCX programs when it moves to another network namespace, where they cannot
          * be detached from here. */
-        if (gate_hook_find(&n, LOOPBACK_IFINDEX, instance, true, &id) == 0)
-                tcx_disarm(id);
+        if (gate_hook_find_program(&n, LOOPBACK_IFINDEX, instance, true, &id) == 0)
+                tcx_clear_gate_maps(id);
         for (size_t i = 0; i < all.link_count; i++) {
-                int failed = gate_hook_take_off(&n, all.links[i].index, instance);
+                int failed = gate_hook_detach(&n, all.links[i].index, instance);
                 if (failed < 0 && failed != -ENODEV)
                         r = failed; /* Continue with the other interfaces. */
         }

@@ -32,16 +32,16 @@
 #define VLAN_TAGS_MAX 2
 /* The maximum number of IPv6 extension headers that the filter skips. RFC 8200 4.1 names six types of
  * extension header, and all but one may occur only once. Linux itself accepts at least eight headers. */
-#define EXTENSIONS_MAX 6
+#define IPV6_EXTENSION_HEADERS_MAX 6
 /* Enough for the link header, tags, IPv6 with extensions, and neighbor discovery. */
-#define HEADERS_MAX 256
+#define HEADER_BYTES_MAX 256
 
 #define ND_SOLICITATION  135
 #define ND_ADVERTISEMENT 136
 
 /* The fixed part of an ARP packet. It is followed by the sender's hardware and protocol addresses, and then
  * the target's. */
-struct arp_head {
+struct arp_header {
         __be16 hardware, protocol;
         __u8 hardware_size, protocol_size;
         __be16 operation;
@@ -64,19 +64,19 @@ struct {
         __type(value, __u8);
 } gate_macs SEC(".maps");
 
-enum way { IN, OUT };
+enum direction { INGRESS, EGRESS };
 
-/* How a packet concerns the address: as its source or destination (TRAFFIC), or as the subject of ARP or
- * neighbor discovery (DISCOVERY). */
-enum matter { TRAFFIC, DISCOVERY };
+/* How a packet concerns the address: as its source or destination (CLASS_TRAFFIC), or as the subject of ARP or
+ * neighbor discovery (CLASS_DISCOVERY). */
+enum packet_class { CLASS_TRAFFIC, CLASS_DISCOVERY };
 
 /* Reads `size` bytes at `offset` from the start of the network header. Returns false if the packet is too
  * short; the kernel would reject such a packet anyway. bpf_skb_load_bytes_relative() can read only the
  * packet's linear part, and some drivers put only the link header there. If the read fails, the headers are
  * therefore pulled into the linear part and the read is repeated. */
-static __noinline bool read_at(struct __sk_buff *skb, __u32 offset, void *to, __u32 size)
+static __noinline bool read_packet_bytes(struct __sk_buff *skb, __u32 offset, void *to, __u32 size)
 {
-        __u32 most = skb->len < HEADERS_MAX ? skb->len : HEADERS_MAX;
+        __u32 most = skb->len < HEADER_BYTES_MAX ? skb->len : HEADER_BYTES_MAX;
 
         if (bpf_skb_load_bytes_relative(skb, offset, to, size, BPF_HDR_START_NET) == 0)
                 return true;
@@ -84,8 +84,8 @@ static __noinline bool read_at(struct __sk_buff *skb, __u32 offset, void *to, __
                bpf_skb_load_bytes_relative(skb, offset, to, size, BPF_HDR_START_NET) == 0;
 }
 
-static __always_inline bool is_shut(struct __sk_buff *skb, const struct gate_key *key, enum way way,
-                                    enum matter matter)
+static __always_inline bool is_address_blocked(struct __sk_buff *skb, const struct gate_key *key,
+                                               enum direction way, enum packet_class matter)
 {
         const struct gate_entry *e = bpf_map_lookup_elem(&gate_guarded, key);
 
@@ -93,73 +93,77 @@ static __always_inline bool is_shut(struct __sk_buff *skb, const struct gate_key
                 return false;
         switch (e->mode) {
         case GATE_LEASED: return bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns;
-        case GATE_SERVED:
-                if (matter == TRAFFIC)
+        case GATE_REAL_SERVER:
+                if (matter == CLASS_TRAFFIC)
                         return false;
                 /* fall through */
-        case GATE_LEFT:
+        case GATE_REMOVED:
                 /* Drop only packets that this host itself sends. An outgoing packet that has an ingress
                  * interface is merely being forwarded, to or from the new owner of the address. */
-                return way == OUT && skb->ingress_ifindex == 0 && bpf_ktime_get_boot_ns() < e->until_ns;
+                return way == EGRESS && skb->ingress_ifindex == 0 && bpf_ktime_get_boot_ns() < e->until_ns;
         default: return true;
         }
 }
 
 /* Returns true if the packet must be dropped because of the IPv4 address at `offset`. */
-static __always_inline bool is_shut_v4(struct __sk_buff *skb, __u32 offset, enum way way, enum matter matter)
+static __always_inline bool is_ipv4_address_blocked(struct __sk_buff *skb, __u32 offset, enum direction way,
+                                                    enum packet_class matter)
 {
         struct gate_key key = {.bytes = {[10] = 0xff, [11] = 0xff}};
 
-        return read_at(skb, offset, key.bytes + 12, 4) && is_shut(skb, &key, way, matter);
+        return read_packet_bytes(skb, offset, key.bytes + 12, 4) &&
+               is_address_blocked(skb, &key, way, matter);
 }
 
-static __always_inline bool is_shut_v6(struct __sk_buff *skb, __u32 offset, enum way way, enum matter matter)
+static __always_inline bool is_ipv6_address_blocked(struct __sk_buff *skb, __u32 offset, enum direction way,
+                                                    enum packet_class matter)
 {
         struct gate_key key;
 
-        return read_at(skb, offset, &key, sizeof(key)) && is_shut(skb, &key, way, matter);
+        return read_packet_bytes(skb, offset, &key, sizeof(key)) &&
+               is_address_blocked(skb, &key, way, matter);
 }
 
-static __always_inline bool ipv4_is_shut(struct __sk_buff *skb, __u32 at, enum way way)
+static __always_inline bool should_drop_ipv4(struct __sk_buff *skb, __u32 at, enum direction way)
 {
-        return is_shut_v4(skb,
-                          at + (way == IN ? offsetof(struct iphdr, daddr) : offsetof(struct iphdr, saddr)),
-                          way, TRAFFIC);
+        return is_ipv4_address_blocked(
+                skb, at + (way == INGRESS ? offsetof(struct iphdr, daddr) : offsetof(struct iphdr, saddr)),
+                way, CLASS_TRAFFIC);
 }
 
 /* Returns true if the ARP packet at offset `at` must be dropped. The positions of its IP addresses are
  * computed from the hardware address length in the packet. That field can be trusted, because the kernel
  * ignores an ARP packet in which it differs from the interface's address length. */
-static __always_inline bool arp_is_shut(struct __sk_buff *skb, __u32 at, enum way way)
+static __always_inline bool should_drop_arp(struct __sk_buff *skb, __u32 at, enum direction way)
 {
-        struct arp_head arp;
+        struct arp_header arp;
 
-        if (!read_at(skb, at, &arp, sizeof(arp)) || arp.protocol != bpf_htons(ETH_P_IP) ||
+        if (!read_packet_bytes(skb, at, &arp, sizeof(arp)) || arp.protocol != bpf_htons(ETH_P_IP) ||
             arp.protocol_size != 4)
                 return false;
         __u32 sender = at + sizeof(arp) + arp.hardware_size, target = sender + 4 + arp.hardware_size;
 
-        return is_shut_v4(skb, way == IN ? target : sender, way, DISCOVERY);
+        return is_ipv4_address_blocked(skb, way == INGRESS ? target : sender, way, CLASS_DISCOVERY);
 }
 
 /* Finds the ICMPv6 header behind the IPv6 header at `at`. Returns false if there is none. Fragments and
  * encrypted packets can be ignored: the kernel drops fragmented neighbor discovery (RFC 6980), and a
  * decrypted packet passes through the filter again. */
-static __always_inline bool icmpv6_find(struct __sk_buff *skb, __u32 at, __u32 *ret_at)
+static __always_inline bool find_icmpv6_header(struct __sk_buff *skb, __u32 at, __u32 *ret_at)
 {
         __u8 next, head[2];
 
-        if (!read_at(skb, at + offsetof(struct ipv6hdr, nexthdr), &next, sizeof(next)))
+        if (!read_packet_bytes(skb, at + offsetof(struct ipv6hdr, nexthdr), &next, sizeof(next)))
                 return false;
         at += sizeof(struct ipv6hdr);
-        for (int i = 0; i <= EXTENSIONS_MAX; i++) {
+        for (int i = 0; i <= IPV6_EXTENSION_HEADERS_MAX; i++) {
                 if (next == IPPROTO_ICMPV6) {
                         *ret_at = at;
                         return true;
                 }
                 if (next != IPPROTO_HOPOPTS && next != IPPROTO_ROUTING && next != IPPROTO_DSTOPTS)
                         return false;
-                if (!read_at(skb, at, head, sizeof(head)))
+                if (!read_packet_bytes(skb, at, head, sizeof(head)))
                         return false;
                 next = head[0];
                 at += (head[1] + 1U) * 8;
@@ -167,56 +171,57 @@ static __always_inline bool icmpv6_find(struct __sk_buff *skb, __u32 at, __u32 *
         return false;
 }
 
-static __always_inline bool ipv6_is_shut(struct __sk_buff *skb, __u32 at, enum way way)
+static __always_inline bool should_drop_ipv6(struct __sk_buff *skb, __u32 at, enum direction way)
 {
         __u32 icmp;
         __u8 type;
 
-        if (is_shut_v6(skb,
-                       at + (way == IN ? offsetof(struct ipv6hdr, daddr) : offsetof(struct ipv6hdr, saddr)),
-                       way, TRAFFIC))
+        if (is_ipv6_address_blocked(
+                    skb,
+                    at + (way == INGRESS ? offsetof(struct ipv6hdr, daddr) : offsetof(struct ipv6hdr, saddr)),
+                    way, CLASS_TRAFFIC))
                 return true;
-        if (!icmpv6_find(skb, at, &icmp) || !read_at(skb, icmp, &type, sizeof(type)))
+        if (!find_icmpv6_header(skb, at, &icmp) || !read_packet_bytes(skb, icmp, &type, sizeof(type)))
                 return false;
         /* Check incoming solicitations and outgoing advertisements. */
-        return type == (way == IN ? ND_SOLICITATION : ND_ADVERTISEMENT) &&
-               is_shut_v6(skb, icmp + 8, way, DISCOVERY);
+        return type == (way == INGRESS ? ND_SOLICITATION : ND_ADVERTISEMENT) &&
+               is_ipv6_address_blocked(skb, icmp + 8, way, CLASS_DISCOVERY);
 }
 
 /* Returns true if the frame is to or from a virtual MAC address that this node must not use. */
-static __always_inline bool mac_is_shut(struct __sk_buff *skb, enum way way)
+static __always_inline bool is_mac_blocked(struct __sk_buff *skb, enum direction way)
 {
         struct gate_mac_key key = {.ifindex = skb->ifindex};
 
         if (!gate_shared.has_macs ||
-            bpf_skb_load_bytes(skb, way == IN ? 0 : ETH_ALEN, key.mac, ETH_ALEN) != 0)
+            bpf_skb_load_bytes(skb, way == INGRESS ? 0 : ETH_ALEN, key.mac, ETH_ALEN) != 0)
                 return false;
         const __u8 *mode = bpf_map_lookup_elem(&gate_macs, &key);
         return mode && (*mode != GATE_LEASED || bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns);
 }
 
-static __always_inline int judge(struct __sk_buff *skb, enum way way)
+static __always_inline int filter_packet(struct __sk_buff *skb, enum direction way)
 {
         __be16 protocol = (__be16)skb->protocol, tag[2];
         bool shut = false;
         __u32 at = 0;
 
-        if (mac_is_shut(skb, way))
+        if (is_mac_blocked(skb, way))
                 return TC_ACT_SHOT;
         for (int i = 0; i < VLAN_TAGS_MAX; i++) {
                 if (protocol != bpf_htons(ETH_P_8021Q) && protocol != bpf_htons(ETH_P_8021AD))
                         break;
-                if (!read_at(skb, at, tag, sizeof(tag)))
+                if (!read_packet_bytes(skb, at, tag, sizeof(tag)))
                         return TC_ACT_UNSPEC;
                 protocol = tag[1];
                 at += sizeof(tag);
         }
         if (protocol == bpf_htons(ETH_P_IP))
-                shut = ipv4_is_shut(skb, at, way);
+                shut = should_drop_ipv4(skb, at, way);
         else if (protocol == bpf_htons(ETH_P_IPV6))
-                shut = ipv6_is_shut(skb, at, way);
+                shut = should_drop_ipv6(skb, at, way);
         else if (protocol == bpf_htons(ETH_P_ARP))
-                shut = arp_is_shut(skb, at, way);
+                shut = should_drop_arp(skb, at, way);
         /* Unlike TC_ACT_OK, TC_ACT_UNSPEC lets the filters of other software run after this one. */
         return shut ? TC_ACT_SHOT : TC_ACT_UNSPEC;
 }
@@ -224,13 +229,13 @@ static __always_inline int judge(struct __sk_buff *skb, enum way way)
 SEC("tc")
 int haven_gate_in(struct __sk_buff *skb)
 {
-        return judge(skb, IN);
+        return filter_packet(skb, INGRESS);
 }
 
 SEC("tc")
 int haven_gate_out(struct __sk_buff *skb)
 {
-        return judge(skb, OUT);
+        return filter_packet(skb, EGRESS);
 }
 
 char gate_license[] SEC("license") = "GPL";

@@ -21,8 +21,8 @@
 
 /* The number of attempts at the self-test. One attempt can fail spuriously if the process is preempted
  * between reading the clock and running the test packet. */
-#define TRIAL_TRIES 5
-#define TRIAL_MS    50
+#define SELF_TEST_ATTEMPTS 5
+#define SELF_TEST_LEASE_MS 50
 
 #define PROGRAM_MAPS_MAX 8
 #define OBJECT_NAME      "gate_bpf"
@@ -32,23 +32,23 @@ static _Alignas(8) const unsigned char object_file[] = {
 #include "gate.bpf.inc"
 };
 
-struct gate {
+struct lease_gate {
         struct bpf_object *bpf;
-        int program[GATE_WAYS];     /* The descriptors of the programs, owned by `bpf`. */
-        int guarded;                /* The descriptor of the map gate_guarded, owned by `bpf`. */
-        int macs;                   /* The same for the map gate_macs. */
-        struct gate_shared *shared; /* A mapping of the programs' only global variable. */
+        int program[GATE_DIRECTIONS]; /* The descriptors of the programs, owned by `bpf`. */
+        int addresses;                /* The descriptor of the map gate_guarded, owned by `bpf`. */
+        int macs;                     /* The same for the map gate_macs. */
+        struct gate_shared *shared;   /* A mapping of the programs' only global variable. */
         uint32_t instance;
 };
 
-__attribute__((format(printf, 2, 0))) static int on_libbpf(enum libbpf_print_level level, const char *format,
-                                                           va_list args)
+__attribute__((format(printf, 2, 0))) static int on_libbpf_log(enum libbpf_print_level level,
+                                                               const char *format, va_list args)
 {
         log_line_va(LOG_LEVEL_DEBUG, format, args);
         return 0;
 }
 
-static struct gate_key key_of(const struct ip *ip)
+static struct gate_key ip_to_key(const struct ip *ip)
 {
         struct gate_key key = {.bytes = {[10] = 0xff, [11] = 0xff}};
 
@@ -59,7 +59,7 @@ static struct gate_key key_of(const struct ip *ip)
         return key;
 }
 
-static struct ip ip_of(const struct gate_key *key)
+static struct ip key_to_ip(const struct gate_key *key)
 {
         static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
         struct ip ip = {.family = AF_INET6};
@@ -73,31 +73,31 @@ static struct ip ip_of(const struct gate_key *key)
         return ip;
 }
 
-static uint64_t nanoseconds(instant t)
+static uint64_t to_nanoseconds(instant t)
 {
         if (t.us <= 0)
                 return 0;
         return (uint64_t)t.us > UINT64_MAX / 1000 ? UINT64_MAX : (uint64_t)t.us * 1000;
 }
 
-uint32_t gate_instance(const struct gate *g)
+uint32_t lease_gate_instance_id(const struct lease_gate *g)
 {
         return g->instance;
 }
 
-void gate_lease(struct gate *g, instant end)
+void lease_gate_set_expiry(struct lease_gate *g, instant end)
 {
-        __atomic_store_n(&g->shared->lease_end_ns, nanoseconds(end), __ATOMIC_RELEASE);
+        __atomic_store_n(&g->shared->lease_end_ns, to_nanoseconds(end), __ATOMIC_RELEASE);
 }
 
-static bool has_left(const struct gate_entry *e)
+static bool is_marked_removed(const struct gate_entry *e)
 {
-        return e->mode == GATE_LEFT || e->mode == GATE_SERVED;
+        return e->mode == GATE_REMOVED || e->mode == GATE_REAL_SERVER;
 }
 
 /* Frees space in a full map by deleting the entries of addresses that have been removed from this node. Only
  * such leftover entries can have filled the map. Returns 0, or -E2BIG if nothing could be deleted. */
-static int make_room(int map)
+static int evict_removed_entries(int map)
 {
         struct gate_key keys[GATE_ADDRESSES_MAX], *before = NULL;
         struct gate_entry entry;
@@ -106,52 +106,52 @@ static int make_room(int map)
         while (count < GATE_ADDRESSES_MAX && bpf_map_get_next_key(map, before, &keys[count]) == 0)
                 before = &keys[count++];
         for (size_t i = 0; i < count; i++)
-                if (bpf_map_lookup_elem(map, &keys[i], &entry) == 0 && has_left(&entry))
+                if (bpf_map_lookup_elem(map, &keys[i], &entry) == 0 && is_marked_removed(&entry))
                         removed += bpf_map_delete_elem(map, &keys[i]) == 0;
         return removed ? 0 : -E2BIG;
 }
 
-static int set_entry(struct gate *g, const struct ip *ip, const struct gate_entry *entry)
+static int set_entry(struct lease_gate *g, const struct ip *ip, const struct gate_entry *entry)
 {
-        int map = g->guarded;
-        struct gate_key key = key_of(ip);
+        int map = g->addresses;
+        struct gate_key key = ip_to_key(ip);
         int r = bpf_map_update_elem(map, &key, entry, BPF_ANY);
 
-        if (r == -E2BIG && make_room(map) == 0)
+        if (r == -E2BIG && evict_removed_entries(map) == 0)
                 r = bpf_map_update_elem(map, &key, entry, BPF_ANY);
         return r;
 }
 
-int gate_guard(struct gate *g, const struct ip *ip, uint8_t prefix, bool leased)
+int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix, bool leased)
 {
-        const struct gate_entry entry = {.mode = leased ? GATE_LEASED : GATE_SHUT, .prefix = prefix};
+        const struct gate_entry entry = {.mode = leased ? GATE_LEASED : GATE_BLOCKED, .prefix = prefix};
 
         return set_entry(g, ip, &entry);
 }
 
-void gate_leave(struct gate *g, const struct ip *ip, bool served)
+void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served)
 {
         const struct gate_entry entry = {
-                .mode = served ? GATE_SERVED : GATE_LEFT,
-                .until_ns = nanoseconds(instant_add(instant_now(), span_s(GATE_LEFT_S)))};
+                .mode = served ? GATE_REAL_SERVER : GATE_REMOVED,
+                .until_ns = to_nanoseconds(instant_add(instant_now(), span_s(GATE_REMOVED_LINGER_S)))};
 
         /* A failure, which means that the map is full, is ignored. The only consequence is that packets from
          * the address that are still queued in this host can be sent. */
         set_entry(g, ip, &entry);
 }
 
-void gate_serve(struct gate *g, const struct ip *ip)
+void lease_gate_mark_real_server(struct lease_gate *g, const struct ip *ip)
 {
-        struct gate_key key = key_of(ip);
+        struct gate_key key = ip_to_key(ip);
         struct gate_entry entry;
 
-        if (bpf_map_lookup_elem(g->guarded, &key, &entry) != 0 || entry.mode != GATE_LEFT)
+        if (bpf_map_lookup_elem(g->addresses, &key, &entry) != 0 || entry.mode != GATE_REMOVED)
                 return;
-        entry.mode = GATE_SERVED;
+        entry.mode = GATE_REAL_SERVER;
         set_entry(g, ip, &entry);
 }
 
-static struct gate_mac_key mac_key_of(unsigned ifindex, struct mac mac)
+static struct gate_mac_key make_mac_key(unsigned ifindex, struct mac mac)
 {
         struct gate_mac_key key = {.ifindex = ifindex};
 
@@ -159,30 +159,31 @@ static struct gate_mac_key mac_key_of(unsigned ifindex, struct mac mac)
         return key;
 }
 
-int gate_guard_mac(struct gate *g, unsigned ifindex, struct mac mac, bool leased)
+int lease_gate_add_mac(struct lease_gate *g, unsigned ifindex, struct mac mac, bool leased)
 {
-        const struct gate_mac_key key = mac_key_of(ifindex, mac);
-        const uint8_t mode = leased ? GATE_LEASED : GATE_SHUT;
+        const struct gate_mac_key key = make_mac_key(ifindex, mac);
+        const uint8_t mode = leased ? GATE_LEASED : GATE_BLOCKED;
 
         __atomic_store_n(&g->shared->has_macs, 1, __ATOMIC_RELEASE);
         return bpf_map_update_elem(g->macs, &key, &mode, BPF_ANY);
 }
 
-void gate_forget_mac(struct gate *g, unsigned ifindex, struct mac mac)
+void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac mac)
 {
-        const struct gate_mac_key key = mac_key_of(ifindex, mac);
+        const struct gate_mac_key key = make_mac_key(ifindex, mac);
 
         bpf_map_delete_elem(g->macs, &key);
 }
 
-static void forget(struct gate *g, const struct ip *ip)
+static void delete_entry(struct lease_gate *g, const struct ip *ip)
 {
-        struct gate_key key = key_of(ip);
+        struct gate_key key = ip_to_key(ip);
 
-        bpf_map_delete_elem(g->guarded, &key);
+        bpf_map_delete_elem(g->addresses, &key);
 }
 
-int gate_try(struct gate *g, enum gate_way way, const void *frame, size_t size, bool *ret_dropped)
+int lease_gate_test_frame(struct lease_gate *g, enum gate_direction way, const void *frame, size_t size,
+                          bool *ret_dropped)
 {
         struct bpf_test_run_opts run = {.sz = sizeof(run), .data_in = frame, .data_size_in = (uint32_t)size};
         int r = bpf_prog_test_run_opts(g->program[way], &run);
@@ -192,7 +193,7 @@ int gate_try(struct gate *g, enum gate_way way, const void *frame, size_t size, 
 }
 
 /* Tests whether a packet to `ip` is dropped at ingress. */
-static int trial_packet(struct gate *g, const struct ip *ip, bool *ret_dropped)
+static int run_test_packet(struct lease_gate *g, const struct ip *ip, bool *ret_dropped)
 {
         struct {
                 struct ethhdr ethernet;
@@ -201,59 +202,59 @@ static int trial_packet(struct gate *g, const struct ip *ip, bool *ret_dropped)
         frame = {.ethernet.h_proto = htons(ETH_P_IP), .ip = {.ihl = 5, .version = 4}};
 
         memcpy(&frame.ip.daddr, ip->bytes, sizeof(frame.ip.daddr));
-        return gate_try(g, GATE_IN, &frame, sizeof(frame), ret_dropped);
+        return lease_gate_test_frame(g, GATE_INGRESS, &frame, sizeof(frame), ret_dropped);
 }
 
 /* Returns 1 if the filter passes a packet before the deadline and drops one after it, by this process's
  * clock. Otherwise returns 0 or a negative errno. */
-static int trial(struct gate *g, const struct ip *ip)
+static int self_test_once(struct lease_gate *g, const struct ip *ip)
 {
         bool early, late;
 
-        gate_lease(g, instant_add(instant_now(), span_ms(TRIAL_MS)));
-        int r = trial_packet(g, ip, &early);
+        lease_gate_set_expiry(g, instant_add(instant_now(), span_ms(SELF_TEST_LEASE_MS)));
+        int r = run_test_packet(g, ip, &early);
         if (r < 0)
                 return r;
-        gate_lease(g, instant_sub(instant_now(), span_us(1)));
-        r = trial_packet(g, ip, &late);
+        lease_gate_set_expiry(g, instant_sub(instant_now(), span_us(1)));
+        r = run_test_packet(g, ip, &late);
         if (r < 0)
                 return r;
         return !early && late;
 }
 
-static int prove(struct gate *g)
+static int run_self_test(struct lease_gate *g)
 {
         const struct ip ip = {.family = AF_INET, .bytes = {192, 0, 2, 1}}; /* Reserved by RFC 5737. */
-        int r = gate_guard(g, &ip, 32, true);
+        int r = lease_gate_add_address(g, &ip, 32, true);
 
-        for (int i = 0; r == 0 && i < TRIAL_TRIES; i++)
-                r = trial(g, &ip);
-        gate_lease(g, INSTANT_LONG_AGO);
-        forget(g, &ip);
+        for (int i = 0; r == 0 && i < SELF_TEST_ATTEMPTS; i++)
+                r = self_test_once(g, &ip);
+        lease_gate_set_expiry(g, INSTANT_LONG_AGO);
+        delete_entry(g, &ip);
         return r;
 }
 
-static int refuse(struct gate *g, char *reason, const char *what, int error, const char *advice)
+static int fail_load(struct lease_gate *g, char *reason, const char *what, int error, const char *advice)
 {
-        snprintf(reason, GATE_REASON, "%s: %s%s", what, strerror(-error), advice);
-        gate_free(g);
+        snprintf(reason, LEASE_GATE_ERROR_SIZE, "%s: %s%s", what, strerror(-error), advice);
+        lease_gate_free(g);
         return error;
 }
 
 /* Finds the programs and maps of the loaded object, and maps its global variable. */
-static int find_parts(struct gate *g)
+static int find_programs_and_maps(struct lease_gate *g)
 {
         const struct bpf_program *in = bpf_object__find_program_by_name(g->bpf, "haven_gate_in");
         const struct bpf_program *out = bpf_object__find_program_by_name(g->bpf, "haven_gate_out");
         const struct bpf_map *globals = bpf_object__find_map_by_name(g->bpf, OBJECT_NAME ".bss");
 
-        g->guarded = bpf_object__find_map_fd_by_name(g->bpf, "gate_guarded");
+        g->addresses = bpf_object__find_map_fd_by_name(g->bpf, "gate_guarded");
         g->macs = bpf_object__find_map_fd_by_name(g->bpf, "gate_macs");
         if (!in || !out || g->macs < 0 || !globals || bpf_map__value_size(globals) != sizeof(*g->shared) ||
-            g->guarded < 0)
+            g->addresses < 0)
                 return -ENOENT;
-        g->program[GATE_IN] = bpf_program__fd(in);
-        g->program[GATE_OUT] = bpf_program__fd(out);
+        g->program[GATE_INGRESS] = bpf_program__fd(in);
+        g->program[GATE_EGRESS] = bpf_program__fd(out);
         void *shared =
                 mmap(NULL, sizeof(*g->shared), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(globals), 0);
         if (shared == MAP_FAILED)
@@ -262,39 +263,40 @@ static int find_parts(struct gate *g)
         return 0;
 }
 
-int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_REASON])
+int lease_gate_new(uint32_t instance, struct lease_gate **ret_gate, char reason[static LEASE_GATE_ERROR_SIZE])
 {
         const struct bpf_object_open_opts options = {.sz = sizeof(options), .object_name = OBJECT_NAME};
-        struct gate *g = calloc(1, sizeof(*g));
+        struct lease_gate *g = calloc(1, sizeof(*g));
 
         if (!g)
-                return refuse(g, reason, "bpf", -ENOMEM, "");
+                return fail_load(g, reason, "bpf", -ENOMEM, "");
         g->instance = instance;
-        libbpf_set_print(on_libbpf);
+        libbpf_set_print(on_libbpf_log);
         g->bpf = bpf_object__open_mem(object_file, sizeof(object_file), &options);
         if (!g->bpf)
-                return refuse(g, reason, "cannot open the eBPF program", -errno, "");
+                return fail_load(g, reason, "cannot open the eBPF program", -errno, "");
         int r = bpf_object__load(g->bpf);
         if (r == -EPERM || r == -EACCES)
-                return refuse(
+                return fail_load(
                         g, reason, "bpf", r,
                         privilege_in_user_namespace()
                                 ? " (CAP_BPF has no effect in a user namespace; use a privileged container, or set gate = off to run without the filter)"
                                 : " (the filter requires CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN; in a container, use --cap-add "
                                   "BPF --cap-add PERFMON --cap-add NET_ADMIN, or set gate = off)");
         if (r == -ENOSYS || r == -EINVAL)
-                return refuse(g, reason, "bpf", r, " (requires Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
+                return fail_load(g, reason, "bpf", r,
+                                 " (requires Linux 5.8 or later with CONFIG_BPF_SYSCALL)");
         if (r < 0)
-                return refuse(g, reason, "the kernel rejected the eBPF program", r, "");
-        r = find_parts(g);
+                return fail_load(g, reason, "the kernel rejected the eBPF program", r, "");
+        r = find_programs_and_maps(g);
         if (!g->shared)
-                return refuse(g, reason, "cannot map the memory of the eBPF program", r, "");
+                return fail_load(g, reason, "cannot map the memory of the eBPF program", r, "");
         g->shared->instance = instance;
-        r = prove(g);
+        r = run_self_test(g);
         if (r < 0)
-                return refuse(g, reason, "cannot run the self-test of the eBPF program", r, "");
+                return fail_load(g, reason, "cannot run the self-test of the eBPF program", r, "");
         if (r == 0)
-                return refuse(
+                return fail_load(
                         g, reason,
                         "the self-test of the eBPF program failed, because haven and the kernel use different clocks",
                         -ETIME, " (is havend running in a time namespace?)");
@@ -302,7 +304,7 @@ int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_
         return 0;
 }
 
-void gate_free(struct gate *g)
+void lease_gate_free(struct lease_gate *g)
 {
         if (!g)
                 return;
@@ -312,20 +314,20 @@ void gate_free(struct gate *g)
         free(g);
 }
 
-void gate_programs(const struct gate *g, int ret_program[static GATE_WAYS])
+void lease_gate_get_program_fds(const struct lease_gate *g, int ret_program[static GATE_DIRECTIONS])
 {
         memcpy(ret_program, g->program, sizeof(g->program));
 }
 
-int gate_hang(struct gate *g, struct netlink *n, unsigned ifindex)
+int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex)
 {
-        int program[GATE_WAYS];
+        int program[GATE_DIRECTIONS];
 
-        gate_programs(g, program);
-        return gate_hook_hang(n, ifindex, g->instance, program);
+        lease_gate_get_program_fds(g, program);
+        return gate_hook_attach_clsact(n, ifindex, g->instance, program);
 }
 
-const char *gate_hang_error(int error)
+const char *lease_gate_attach_error_text(int error)
 {
         switch (error) {
         case -EMEDIUMTYPE:
@@ -335,7 +337,7 @@ const char *gate_hang_error(int error)
         case -ENOENT:
                 return "the kernel lacks the clsact qdisc or the bpf classifier (modules sch_ingress, "
                        "cls_bpf)";
-        case GATE_EXCLUDED: return "the interface has a virtual IP, but is listed in 'gate-exclude'";
+        case GATE_ERROR_EXCLUDED: return "the interface has a virtual IP, but is listed in 'gate-exclude'";
         case -EPERM: return "permission denied; CAP_NET_ADMIN is required";
         default: return strerror(-error);
         }
@@ -344,7 +346,7 @@ const char *gate_hang_error(int error)
 /* --- The filter of an earlier process --- */
 
 /* Returns a descriptor of the program's address map, or a negative errno. */
-static int guarded_of(uint32_t program_id)
+static int open_address_map(uint32_t program_id)
 {
         uint32_t ids[PROGRAM_MAPS_MAX] = {0};
         struct bpf_prog_info program = {.nr_map_ids = PROGRAM_MAPS_MAX, .map_ids = (uintptr_t)ids};
@@ -369,22 +371,22 @@ static int guarded_of(uint32_t program_id)
         return r < 0 ? r : -ENOENT;
 }
 
-int gate_each_left(uint32_t instance, struct netlink *n, unsigned ifindex, gate_found_fn *on_found,
-                   void *user)
+int lease_gate_for_each_leftover(uint32_t instance, struct netlink *n, unsigned ifindex,
+                                 lease_gate_address_fn *on_found, void *user)
 {
         struct gate_key key, *before = NULL;
         struct gate_entry entry;
         uint32_t id;
 
-        if (gate_hook_find(n, ifindex, instance, true, &id) < 0)
+        if (gate_hook_find_program(n, ifindex, instance, true, &id) < 0)
                 return 0;
-        int map = guarded_of(id);
+        int map = open_address_map(id);
         if (map < 0)
                 return map;
         while (bpf_map_get_next_key(map, before, &key) == 0) {
-                struct ip ip = ip_of(&key);
+                struct ip ip = key_to_ip(&key);
                 if (bpf_map_lookup_elem(map, &key, &entry) == 0 &&
-                    (!has_left(&entry) || entry.until_ns > nanoseconds(instant_now())))
+                    (!is_marked_removed(&entry) || entry.until_ns > to_nanoseconds(instant_now())))
                         on_found(user, &ip, entry.prefix);
                 before = &key;
         }

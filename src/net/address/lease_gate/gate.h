@@ -6,7 +6,7 @@
  * memory, so renewing the lease needs no system call. It is an absolute time on the kernel's CLOCK_BOOTTIME,
  * so it takes effect even if all of haven's processes are frozen.
  *
- * Attached programs stay in the kernel after their process has exited. gate_new() loads new programs and
+ * Attached programs stay in the kernel after their process has exited. lease_gate_new() loads new programs and
  * maps, and attaching them atomically replaces those of an earlier process. The caller must therefore
  * register the addresses before it attaches the filter. This module makes no decisions. */
 #pragma once
@@ -21,57 +21,59 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-struct gate;
+struct lease_gate;
 
-#define GATE_REASON 200
+#define LEASE_GATE_ERROR_SIZE 200
 
 /* Loads the filter with an expired lease, and verifies with test packets that it blocks traffic after the
  * deadline. `instance` distinguishes this havend from others. Returns 0, or a negative errno with a message
  * in `reason`. */
-int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_REASON]);
+int lease_gate_new(uint32_t instance, struct lease_gate **ret_gate,
+                   char reason[static LEASE_GATE_ERROR_SIZE]);
 /* Frees `g`, which may be NULL. Attached programs stay in the kernel. */
-void gate_free(struct gate *g);
+void lease_gate_free(struct lease_gate *g);
 
-uint32_t gate_instance(const struct gate *g);
+uint32_t lease_gate_instance_id(const struct lease_gate *g);
 
 /* Sets the time until which the traffic of leased addresses passes. */
-void gate_lease(struct gate *g, instant end);
+void lease_gate_set_expiry(struct lease_gate *g, instant end);
 /* Registers an address. With `leased`, its traffic passes until the lease expires; otherwise it is blocked
  * immediately. Returns 0 or a negative errno. */
-int gate_guard(struct gate *g, const struct ip *ip, uint8_t prefix, bool leased);
-/* gate_leave() records that the address has been removed from the kernel. For GATE_LEFT_S more seconds, the
+int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix, bool leased);
+/* lease_gate_mark_removed() records that the address has been removed from the kernel. For GATE_REMOVED_LINGER_S more seconds, the
  * filter drops packets that this host still sends from the address; all other traffic passes. `served` means
  * that the address stays configured for a real server (resource/director/loopback_vip.h). In that case only the host's ARP
  * and neighbor discovery packets that advertise the address are dropped. */
-#define GATE_LEFT_S 5
-void gate_leave(struct gate *g, const struct ip *ip, bool served);
-/* Records that an address that gate_leave() has marked as removed is now configured for a real server, as if
- * gate_leave() had been called with `served`. Does nothing for other addresses. */
-void gate_serve(struct gate *g, const struct ip *ip);
+#define GATE_REMOVED_LINGER_S 5
+void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served);
+/* Records that an address that lease_gate_mark_removed() has marked as removed is now configured for a real server, as if
+ * lease_gate_mark_removed() had been called with `served`. Does nothing for other addresses. */
+void lease_gate_mark_real_server(struct lease_gate *g, const struct ip *ip);
 
-/* Registers a virtual MAC address on its macvlan interface, like gate_guard(). Returns 0 or a negative
+/* Registers a virtual MAC address on its macvlan interface, like lease_gate_add_address(). Returns 0 or a negative
  * errno. */
-int gate_guard_mac(struct gate *g, unsigned ifindex, struct mac mac, bool leased);
-void gate_forget_mac(struct gate *g, unsigned ifindex, struct mac mac);
+int lease_gate_add_mac(struct lease_gate *g, unsigned ifindex, struct mac mac, bool leased);
+void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac mac);
 
 /* Tests whether an Ethernet frame would be dropped now. Returns 0 or a negative errno. */
-int gate_try(struct gate *g, enum gate_way way, const void *frame, size_t size, bool *ret_dropped);
+int lease_gate_test_frame(struct lease_gate *g, enum gate_direction way, const void *frame, size_t size,
+                          bool *ret_dropped);
 
 /* Stores the descriptors of the two programs, which remain valid as long as `g` exists. */
-void gate_programs(const struct gate *g, int ret_program[static GATE_WAYS]);
+void lease_gate_get_program_fds(const struct lease_gate *g, int ret_program[static GATE_DIRECTIONS]);
 /* Attaches the filter to one interface in clsact. Returns 0 or a negative errno. */
-int gate_hang(struct gate *g, struct netlink *n, unsigned ifindex);
-/* Returns an explanation for an error of gate_hang(), or for GATE_EXCLUDED. */
-#define GATE_EXCLUDED (-ECANCELED)
-const char *gate_hang_error(int error);
+int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex);
+/* Returns an explanation for an error of lease_gate_attach(), or for GATE_ERROR_EXCLUDED. */
+#define GATE_ERROR_EXCLUDED (-ECANCELED)
+const char *lease_gate_attach_error_text(int error);
 
-/* gate_each_left() calls `on_found` for each address in the filter that an earlier process has attached to
+/* lease_gate_for_each_leftover() calls `on_found` for each address in the filter that an earlier process has attached to
  * the interface: the registered ones, and those that have recently left. It returns 0, even if no filter is
  * attached, or a negative errno. -EPERM means that this process may not read the filter. */
-typedef void gate_found_fn(void *user, const struct ip *ip, uint8_t prefix);
-int gate_each_left(uint32_t instance, struct netlink *n, unsigned ifindex, gate_found_fn *on_found,
-                   void *user);
+typedef void lease_gate_address_fn(void *user, const struct ip *ip, uint8_t prefix);
+int lease_gate_for_each_leftover(uint32_t instance, struct netlink *n, unsigned ifindex,
+                                 lease_gate_address_fn *on_found, void *user);
 
 /* Disarms this instance's filter and detaches it from all interfaces, which is slow (cleanup.c). Also
- * deletes the unused interfaces of virtual MAC addresses. Needs neither libbpf nor a struct gate. */
-int gate_sweep(uint32_t instance);
+ * deletes the unused interfaces of virtual MAC addresses. Needs neither libbpf nor a struct lease_gate. */
+int lease_gate_detach_all(uint32_t instance);

@@ -11,30 +11,31 @@
 #include <unistd.h>
 
 /* The lease filter must run first, because an earlier filter could accept a packet that must be dropped. */
-#define PRIORITY 1
+#define FILTER_PRIORITY 1
 
 /* The lowest bit of a handle is set if haven created the clsact qdisc. */
-#define OTHERS_CLSACT 0U
-#define OUR_CLSACT    1U
+#define CLSACT_FOREIGN 0U
+#define CLSACT_OWNED   1U
 
-static const char *const names[GATE_WAYS] = {[GATE_IN] = "haven_gate_in", [GATE_OUT] = "haven_gate_out"};
+static const char *const program_names[GATE_DIRECTIONS] = {
+        [GATE_INGRESS] = "haven_gate_in", [GATE_EGRESS] = "haven_gate_out"};
 
-static uint32_t parent_of(enum gate_way way)
+static uint32_t tc_parent_for_direction(enum gate_direction way)
 {
-        return TC_H_MAKE(TC_H_CLSACT, way == GATE_IN ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS);
+        return TC_H_MAKE(TC_H_CLSACT, way == GATE_INGRESS ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS);
 }
 
-static uint32_t handle_of(uint32_t instance, uint32_t whose)
+static uint32_t make_filter_handle(uint32_t instance, uint32_t whose)
 {
         uint32_t handle = (instance & ~1U) | whose;
 
         return handle > 1 ? handle : 2 | whose; /* Handle 0 would make the kernel choose one. */
 }
 
-static struct nlmsghdr *begin(struct netlink *n, void *buffer, uint16_t type, uint16_t flags,
-                              const struct tcmsg *place)
+static struct nlmsghdr *begin_tc_request(struct netlink *n, void *buffer, uint16_t type, uint16_t flags,
+                                         const struct tcmsg *place)
 {
-        struct nlmsghdr *request = netlink_begin(n, buffer, type, (uint16_t)(NLM_F_ACK | flags));
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, type, (uint16_t)(NLM_F_ACK | flags));
         struct tcmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
         *head = *place;
@@ -47,33 +48,34 @@ static int clsact_request(struct netlink *n, uint16_t type, uint16_t flags, unsi
                                     .tcm_parent = TC_H_CLSACT,
                                     .tcm_handle = TC_H_MAKE(TC_H_CLSACT, 0)};
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = begin(n, buffer, type, flags, &place);
+        struct nlmsghdr *request = begin_tc_request(n, buffer, type, flags, &place);
 
         mnl_attr_put_strz(request, TCA_KIND, "clsact");
-        return netlink_run(n, request, NULL, NULL);
+        return netlink_transact(n, request, NULL, NULL);
 }
 
-static struct tcmsg filter_place(unsigned ifindex, enum gate_way way, uint32_t handle)
+static struct tcmsg make_filter_tcmsg(unsigned ifindex, enum gate_direction way, uint32_t handle)
 {
         return (struct tcmsg){.tcm_ifindex = (int)ifindex,
-                              .tcm_parent = parent_of(way),
+                              .tcm_parent = tc_parent_for_direction(way),
                               .tcm_handle = handle,
-                              .tcm_info = TC_H_MAKE(PRIORITY << 16, htons(ETH_P_ALL))};
+                              .tcm_info = TC_H_MAKE(FILTER_PRIORITY << 16, htons(ETH_P_ALL))};
 }
 
-static int filter_set(struct netlink *n, unsigned ifindex, enum gate_way way, uint32_t handle, int program)
+static int filter_set(struct netlink *n, unsigned ifindex, enum gate_direction way, uint32_t handle,
+                      int program)
 {
-        const struct tcmsg place = filter_place(ifindex, way, handle);
+        const struct tcmsg place = make_filter_tcmsg(ifindex, way, handle);
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = begin(n, buffer, RTM_NEWTFILTER, NLM_F_CREATE, &place);
+        struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_NEWTFILTER, NLM_F_CREATE, &place);
 
         mnl_attr_put_strz(request, TCA_KIND, "bpf");
         struct nlattr *options = mnl_attr_nest_start(request, TCA_OPTIONS);
         mnl_attr_put_u32(request, TCA_BPF_FD, (uint32_t)program);
-        mnl_attr_put_strz(request, TCA_BPF_NAME, names[way]);
+        mnl_attr_put_strz(request, TCA_BPF_NAME, program_names[way]);
         mnl_attr_put_u32(request, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
         mnl_attr_nest_end(request, options);
-        return netlink_run(n, request, NULL, NULL);
+        return netlink_transact(n, request, NULL, NULL);
 }
 
 static int on_filter(const struct nlmsghdr *message, void *user)
@@ -97,34 +99,35 @@ static int on_filter(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static int filter_get(struct netlink *n, unsigned ifindex, enum gate_way way, uint32_t handle,
+static int filter_get(struct netlink *n, unsigned ifindex, enum gate_direction way, uint32_t handle,
                       uint32_t *ret_id)
 {
-        const struct tcmsg place = filter_place(ifindex, way, handle);
+        const struct tcmsg place = make_filter_tcmsg(ifindex, way, handle);
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = begin(n, buffer, RTM_GETTFILTER, 0, &place);
+        struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_GETTFILTER, 0, &place);
 
         *ret_id = 0;
         mnl_attr_put_strz(request, TCA_KIND, "bpf");
-        int r = netlink_run(n, request, on_filter, ret_id);
+        int r = netlink_transact(n, request, on_filter, ret_id);
         return r < 0 || *ret_id == 0 ? -ENOENT : 0;
 }
 
 /* Returns a descriptor of this instance's TCX program, or -ENOENT. */
-static int open_tcx(unsigned ifindex, enum gate_way way, uint32_t instance)
+static int open_tcx_program(unsigned ifindex, enum gate_direction way, uint32_t instance)
 {
         struct tcx_list list;
 
-        return tcx_list(ifindex, way, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
+        return tcx_list_programs(ifindex, way, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
 }
 
-int gate_hook_find(struct netlink *n, unsigned ifindex, uint32_t instance, bool tcx_too, uint32_t *ret_id)
+int gate_hook_find_program(struct netlink *n, unsigned ifindex, uint32_t instance, bool tcx_too,
+                           uint32_t *ret_id)
 {
-        for (enum gate_way way = 0; way < GATE_WAYS; way++) {
-                if (filter_get(n, ifindex, way, handle_of(instance, OUR_CLSACT), ret_id) == 0 ||
-                    filter_get(n, ifindex, way, handle_of(instance, OTHERS_CLSACT), ret_id) == 0)
+        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
+                if (filter_get(n, ifindex, way, make_filter_handle(instance, CLSACT_OWNED), ret_id) == 0 ||
+                    filter_get(n, ifindex, way, make_filter_handle(instance, CLSACT_FOREIGN), ret_id) == 0)
                         return 0;
-                int program = tcx_too ? open_tcx(ifindex, way, instance) : -ENOENT;
+                int program = tcx_too ? open_tcx_program(ifindex, way, instance) : -ENOENT;
                 if (program < 0)
                         continue;
                 *ret_id = tcx_program_id(program);
@@ -135,9 +138,10 @@ int gate_hook_find(struct netlink *n, unsigned ifindex, uint32_t instance, bool 
 }
 
 /* Returns 1 if the direction has a program, 0 if not, or a negative errno. */
-static int replace_one(struct netlink *n, unsigned ifindex, enum gate_way way, uint32_t instance, int program)
+static int replace_in_direction(struct netlink *n, unsigned ifindex, enum gate_direction way,
+                                uint32_t instance, int program)
 {
-        int old = open_tcx(ifindex, way, instance), r = 0;
+        int old = open_tcx_program(ifindex, way, instance), r = 0;
         bool found = old >= 0;
         uint32_t id;
 
@@ -146,28 +150,28 @@ static int replace_one(struct netlink *n, unsigned ifindex, enum gate_way way, u
                         r = tcx_replace(ifindex, way, old, program);
                 close(old);
         }
-        for (uint32_t whose = OTHERS_CLSACT; whose <= OUR_CLSACT && r == 0; whose++) {
-                if (filter_get(n, ifindex, way, handle_of(instance, whose), &id) < 0)
+        for (uint32_t whose = CLSACT_FOREIGN; whose <= CLSACT_OWNED && r == 0; whose++) {
+                if (filter_get(n, ifindex, way, make_filter_handle(instance, whose), &id) < 0)
                         continue;
                 found = true;
-                r = filter_set(n, ifindex, way, handle_of(instance, whose), program);
+                r = filter_set(n, ifindex, way, make_filter_handle(instance, whose), program);
         }
         return r < 0 ? r : found;
 }
 
 int gate_hook_replace(struct netlink *n, unsigned ifindex, uint32_t instance,
-                      const int program[static GATE_WAYS])
+                      const int program[static GATE_DIRECTIONS])
 {
-        int in = replace_one(n, ifindex, GATE_IN, instance, program[GATE_IN]);
-        int out = replace_one(n, ifindex, GATE_OUT, instance, program[GATE_OUT]);
+        int in = replace_in_direction(n, ifindex, GATE_INGRESS, instance, program[GATE_INGRESS]);
+        int out = replace_in_direction(n, ifindex, GATE_EGRESS, instance, program[GATE_EGRESS]);
 
         return in < out ? in : out;
 }
 
-int gate_hook_hang(struct netlink *n, unsigned ifindex, uint32_t instance,
-                   const int program[static GATE_WAYS])
+int gate_hook_attach_clsact(struct netlink *n, unsigned ifindex, uint32_t instance,
+                            const int program[static GATE_DIRECTIONS])
 {
-        uint32_t whose = OUR_CLSACT, id;
+        uint32_t whose = CLSACT_OWNED, id;
         int r = clsact_request(n, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, ifindex);
 
         if (r == -EEXIST) {
@@ -175,11 +179,11 @@ int gate_hook_hang(struct netlink *n, unsigned ifindex, uint32_t instance,
                 r = clsact_request(n, RTM_NEWQDISC, NLM_F_CREATE, ifindex);
                 if (r == -EINVAL)
                         return -EMEDIUMTYPE;
-                if (filter_get(n, ifindex, GATE_IN, handle_of(instance, OUR_CLSACT), &id) < 0)
-                        whose = OTHERS_CLSACT;
+                if (filter_get(n, ifindex, GATE_INGRESS, make_filter_handle(instance, CLSACT_OWNED), &id) < 0)
+                        whose = CLSACT_FOREIGN;
         }
-        for (enum gate_way way = 0; r == 0 && way < GATE_WAYS; way++)
-                r = filter_set(n, ifindex, way, handle_of(instance, whose), program[way]);
+        for (enum gate_direction way = 0; r == 0 && way < GATE_DIRECTIONS; way++)
+                r = filter_set(n, ifindex, way, make_filter_handle(instance, whose), program[way]);
         return r;
 }
 
@@ -191,29 +195,30 @@ static int count_filters(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static bool is_empty(struct netlink *n, unsigned ifindex)
+static bool has_no_filters(struct netlink *n, unsigned ifindex)
 {
         unsigned count = 0;
         int r = 0;
 
-        for (enum gate_way way = 0; r == 0 && way < GATE_WAYS; way++) {
-                const struct tcmsg place = {.tcm_ifindex = (int)ifindex, .tcm_parent = parent_of(way)};
+        for (enum gate_direction way = 0; r == 0 && way < GATE_DIRECTIONS; way++) {
+                const struct tcmsg place = {.tcm_ifindex = (int)ifindex,
+                                            .tcm_parent = tc_parent_for_direction(way)};
                 char buffer[NETLINK_REQUEST_SIZE];
-                struct nlmsghdr *request = begin(n, buffer, RTM_GETTFILTER, NLM_F_DUMP, &place);
-                r = netlink_run(n, request, count_filters, &count);
+                struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_GETTFILTER, NLM_F_DUMP, &place);
+                r = netlink_transact(n, request, count_filters, &count);
         }
         return r == 0 && count == 0;
 }
 
-static int take_off_tcx(unsigned ifindex, uint32_t instance)
+static int detach_tcx(unsigned ifindex, uint32_t instance)
 {
         int result = 0;
 
-        for (enum gate_way way = 0; way < GATE_WAYS; way++) {
-                int old = open_tcx(ifindex, way, instance);
+        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
+                int old = open_tcx_program(ifindex, way, instance);
                 if (old < 0)
                         continue;
-                int r = tcx_take_off(ifindex, way, old);
+                int r = tcx_detach(ifindex, way, old);
                 close(old);
                 if (r < 0)
                         result = r;
@@ -221,35 +226,35 @@ static int take_off_tcx(unsigned ifindex, uint32_t instance)
         return result;
 }
 
-int gate_hook_take_off_clsact(struct netlink *n, unsigned ifindex, uint32_t instance)
+int gate_hook_detach_clsact(struct netlink *n, unsigned ifindex, uint32_t instance)
 {
         int result = 0;
 
-        for (uint32_t whose = OTHERS_CLSACT; whose <= OUR_CLSACT; whose++) {
+        for (uint32_t whose = CLSACT_FOREIGN; whose <= CLSACT_OWNED; whose++) {
                 bool was_there = false;
-                for (enum gate_way way = 0; way < GATE_WAYS; way++) {
-                        uint32_t id, handle = handle_of(instance, whose);
-                        const struct tcmsg place = filter_place(ifindex, way, handle);
+                for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
+                        uint32_t id, handle = make_filter_handle(instance, whose);
+                        const struct tcmsg place = make_filter_tcmsg(ifindex, way, handle);
                         char buffer[NETLINK_REQUEST_SIZE];
                         if (filter_get(n, ifindex, way, handle, &id) < 0)
                                 continue;
                         was_there = true;
-                        struct nlmsghdr *request = begin(n, buffer, RTM_DELTFILTER, 0, &place);
+                        struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_DELTFILTER, 0, &place);
                         mnl_attr_put_strz(request, TCA_KIND, "bpf");
-                        int r = netlink_run(n, request, NULL, NULL);
+                        int r = netlink_transact(n, request, NULL, NULL);
                         if (r < 0)
                                 result = r;
                 }
-                if (was_there && whose == OUR_CLSACT && is_empty(n, ifindex))
+                if (was_there && whose == CLSACT_OWNED && has_no_filters(n, ifindex))
                         /* A failure is ignored, because an empty qdisc is harmless. */
                         clsact_request(n, RTM_DELQDISC, 0, ifindex);
         }
         return result;
 }
 
-int gate_hook_take_off(struct netlink *n, unsigned ifindex, uint32_t instance)
+int gate_hook_detach(struct netlink *n, unsigned ifindex, uint32_t instance)
 {
-        int tcx = take_off_tcx(ifindex, instance), clsact = gate_hook_take_off_clsact(n, ifindex, instance);
+        int tcx = detach_tcx(ifindex, instance), clsact = gate_hook_detach_clsact(n, ifindex, instance);
 
         return tcx < 0 ? tcx : clsact;
 }

@@ -2,9 +2,9 @@
  * software has removed it. Implements the takeover_gate_*() functions of vip.h. */
 #include "net/address/address.h"
 #include "net/address/lease_gate/gate.h"
+#include "net/address/lease_gate/tcx.h"
 #include "net/address/lease_gate/worker.h"
 #include "net/address/remove.h"
-#include "net/address/lease_gate/tcx.h"
 
 #include "base/log.h"
 #include "base/text.h"
@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_excluded(const struct takeover *t, const struct link *link)
+static bool is_excluded(const struct vip_manager *t, const struct net_interface *link)
 {
         for (const char *p = t->gate_exclude; p && *p; p += strlen(p) + 1)
                 if (fnmatch(p, link->name, 0) == 0)
@@ -24,7 +24,7 @@ static bool is_excluded(const struct takeover *t, const struct link *link)
         return false;
 }
 
-static bool has_virtual_ip(const struct takeover *t, const struct link *link)
+static bool has_virtual_ip(const struct vip_manager *t, const struct net_interface *link)
 {
         for (const struct address *a = t->first; a; a = a->next)
                 if (a->ifindex == link->index)
@@ -32,14 +32,14 @@ static bool has_virtual_ip(const struct takeover *t, const struct link *link)
         return false;
 }
 
-static void set_result(struct link *link, int error)
+static void record_attach_result(struct net_interface *link, int error)
 {
         if (error == -ENODEV) /* The interface is gone, and its notification has not arrived yet. */
                 error = 0;
         if (error < 0 && error != link->hook_error)
                 log_error(
                         "cannot attach haven's eBPF packet filter to %s: %s. Without the filter, this node might keep answering on its virtual IPs on that interface for a short time if haven hangs",
-                        link->name, gate_hang_error(error));
+                        link->name, lease_gate_attach_error_text(error));
         else if (error == 0 && link->hook_error != 0 && !link->hook_excluded)
                 log_info(
                         "haven's eBPF packet filter, which blocks virtual IPs if haven hangs, is now attached to %s",
@@ -50,127 +50,129 @@ static void set_result(struct link *link, int error)
 
 /* Attaches the filter to an interface, or leaves that to the thread. A new interface must not get a clsact
  * qdisc if TCX is available, because its creator might be about to add an ingress qdisc. */
-static void hang(struct takeover *t, struct link *link)
+static void attach_to_interface(struct vip_manager *t, struct net_interface *link)
 {
         bool was_attached = link->hook_known && !link->hook_excluded;
 
         link->hook_tried = link->hook_known = true;
         link->hook_excluded = is_excluded(t, link);
         if (link->hook_excluded)
-                set_result(link, has_virtual_ip(t, link) ? GATE_EXCLUDED : 0);
+                record_attach_result(link, has_virtual_ip(t, link) ? GATE_ERROR_EXCLUDED : 0);
         else if (!t->tcx_only)
-                set_result(link, gate_hang(t->gate, &t->requests, link->index));
+                record_attach_result(link, lease_gate_attach(t->gate, &t->requests, link->index));
         else if (!was_attached)
                 link->hook_pending = true;
 }
 
 /* Protects an interface at startup, without any delay: replaces the filter of an earlier process, or uses
  * clsact until the thread has attached the filter through TCX. Returns false if an earlier filter remains. */
-static bool hang_at_startup(struct takeover *t, struct link *link)
+static bool attach_at_startup(struct vip_manager *t, struct net_interface *link)
 {
-        int program[GATE_WAYS];
+        int program[GATE_DIRECTIONS];
 
-        gate_programs(t->gate, program);
-        int replaced = gate_hook_replace(&t->requests, link->index, gate_instance(t->gate), program);
+        lease_gate_get_program_fds(t->gate, program);
+        int replaced = gate_hook_replace(&t->requests, link->index, lease_gate_instance_id(t->gate), program);
         link->hook_tried = link->hook_known = true;
         link->hook_excluded = is_excluded(t, link);
         /* The kernel drops all outgoing packets of an interface while it removes a qdisc. */
         link->keeps_clsact = replaced > 0 && t->gate_in_use;
         int r = replaced < 0 ? replaced : 0;
         if (link->hook_excluded)
-                r = has_virtual_ip(t, link) ? GATE_EXCLUDED : 0;
+                r = has_virtual_ip(t, link) ? GATE_ERROR_EXCLUDED : 0;
         else if (replaced == 0)
-                r = gate_hang(t->gate, &t->requests, link->index);
+                r = lease_gate_attach(t->gate, &t->requests, link->index);
         if (r < 0 && t->tcx_only && !link->hook_excluded)
                 link->hook_pending = true;
         else
-                set_result(link, r);
+                record_attach_result(link, r);
         return replaced >= 0;
 }
 
 /* Passes all interfaces to the thread, the unprotected ones first. */
-static void keep_ahead(struct takeover *t)
+static void send_interfaces_to_worker(struct vip_manager *t)
 {
-        struct gate_ahead_list *list = t->ahead ? gate_ahead_list_new(t->interfaces.link_count) : NULL;
+        struct gate_worker_list *list =
+                t->gate_worker ? gate_worker_list_new(t->interfaces.link_count) : NULL;
 
         if (!list)
                 return;
         for (int pending = 1; pending >= 0; pending--)
                 for (size_t i = 0; i < t->interfaces.link_count; i++) {
-                        const struct link *link = &t->interfaces.links[i];
+                        const struct net_interface *link = &t->interfaces.links[i];
                         bool wanted = t->gate && !link->hook_excluded;
                         if (link->hook_pending == pending)
                                 list->link[list->count++] =
-                                        (struct gate_ahead_link){.ifindex = link->index,
-                                                                 .wanted = wanted,
-                                                                 .tidy = wanted && link->keeps_clsact};
+                                        (struct gate_worker_link){.ifindex = link->index,
+                                                                  .wanted = wanted,
+                                                                  .cleaned_up = wanted && link->keeps_clsact};
                 }
-        gate_ahead_watch(t->ahead, list);
+        gate_worker_set_interfaces(t->gate_worker, list);
 }
 
-static void update_gated(struct takeover *t)
+static void update_gate_coverage(struct vip_manager *t)
 {
         bool complete = t->gate != NULL;
 
         for (size_t i = 0; complete && i < t->interfaces.link_count; i++)
                 complete = t->interfaces.links[i].hook_error == 0;
         if (t->gated && !complete)
-                lease_shorten(t);
+                vip_lifetime_invalidate_all(t);
         t->gated = complete;
 }
 
 /* Applies the latest results of the thread, if there are any. */
-static void collect_results(struct takeover *t)
+static void collect_results(struct vip_manager *t)
 {
-        struct gate_ahead_list *list = t->ahead ? gate_ahead_results(t->ahead) : NULL;
+        struct gate_worker_list *list = t->gate_worker ? gate_worker_take_results(t->gate_worker) : NULL;
 
         if (!list)
                 return;
-        t->beaten = list->beaten;
-        text_copy(t->beaten_text, sizeof(t->beaten_text), list->text);
+        t->bypassed_ifindex = list->bypassed_ifindex;
+        text_copy(t->bypassed_text, sizeof(t->bypassed_text), list->text);
         for (size_t i = 0; t->tcx_only && i < list->count; i++) {
-                struct link *link = (struct link *)interfaces_by_index(&t->interfaces, list->link[i].ifindex);
-                if (link && !link->hook_excluded && list->link[i].result != GATE_AHEAD_PENDING)
-                        set_result(link, list->link[i].result);
+                struct net_interface *link =
+                        (struct net_interface *)interfaces_by_index(&t->interfaces, list->link[i].ifindex);
+                if (link && !link->hook_excluded && list->link[i].result != GATE_WORKER_PENDING)
+                        record_attach_result(link, list->link[i].result);
         }
         free(list);
-        update_gated(t);
+        update_gate_coverage(t);
 }
 
-void gate_keep(struct takeover *t)
+void vip_gate_attach_missing(struct vip_manager *t)
 {
         bool hung = false;
 
         for (size_t i = 0; t->gate && i < t->interfaces.link_count; i++) {
-                struct link *link = &t->interfaces.links[i];
+                struct net_interface *link = &t->interfaces.links[i];
                 hung |= !link->hook_tried;
                 if (!link->hook_tried)
-                        hang(t, link);
+                        attach_to_interface(t, link);
         }
-        update_gated(t);
+        update_gate_coverage(t);
         if (hung)
-                keep_ahead(t);
+                send_interfaces_to_worker(t);
 }
 
-bool gate_is_pending(struct takeover *t, unsigned ifindex)
+bool vip_gate_is_attach_pending(struct vip_manager *t, unsigned ifindex)
 {
-        const struct link *link = interfaces_by_index(&t->interfaces, ifindex);
+        const struct net_interface *link = interfaces_by_index(&t->interfaces, ifindex);
 
         collect_results(t);
         return t->gate && link && link->hook_pending;
 }
 
-void gate_review(struct takeover *t, unsigned ifindex)
+void vip_gate_recheck_interface(struct vip_manager *t, unsigned ifindex)
 {
-        struct link *link = (struct link *)interfaces_by_index(&t->interfaces, ifindex);
+        struct net_interface *link = (struct net_interface *)interfaces_by_index(&t->interfaces, ifindex);
 
         if (!t->gate || !link || !link->hook_excluded)
                 return;
-        hang(t, link);
-        update_gated(t);
+        attach_to_interface(t, link);
+        update_gate_coverage(t);
 }
 
-int takeover_gate_exclude(struct takeover *t, char *const *patterns)
+int vip_gate_exclude_interfaces(struct vip_manager *t, char *const *patterns)
 {
         size_t size = 1, used = 0;
 
@@ -184,72 +186,74 @@ int takeover_gate_exclude(struct takeover *t, char *const *patterns)
         free(t->gate_exclude);
         t->gate_exclude = copy;
         for (size_t i = 0; i < t->interfaces.link_count; i++) {
-                struct link *link = &t->interfaces.links[i];
+                struct net_interface *link = &t->interfaces.links[i];
                 link->hook_tried &= link->hook_excluded == is_excluded(t, link);
         }
-        gate_keep(t);
+        vip_gate_attach_missing(t);
         return 0;
 }
 
-static void stop_thread(struct takeover *t)
+static void stop_thread(struct vip_manager *t)
 {
-        gate_ahead_free(t->ahead);
-        t->ahead = NULL;
+        gate_worker_free(t->gate_worker);
+        t->gate_worker = NULL;
         t->tcx_only = false;
-        t->beaten = 0;
+        t->bypassed_ifindex = 0;
 }
 
-static int each_left(struct takeover *t, uint32_t instance, gate_found_fn *on_found, void *user)
+static int for_each_leftover(struct vip_manager *t, uint32_t instance, lease_gate_address_fn *on_found,
+                             void *user)
 {
-        return gate_each_left(instance, &t->requests, LOOPBACK_IFINDEX, on_found, user);
+        return lease_gate_for_each_leftover(instance, &t->requests, LOOPBACK_IFINDEX, on_found, user);
 }
 
-struct leaving {
-        const struct takeover *takeover;
-        struct gate *fresh;
+struct carry_over_context {
+        const struct vip_manager *manager;
+        struct lease_gate *new_gate;
 };
 
-static void on_left(void *user, const struct ip *ip, uint8_t prefix)
+static void carry_over_address(void *user, const struct ip *ip, uint8_t prefix)
 {
-        const struct leaving *l = user;
+        const struct carry_over_context *l = user;
 
-        gate_leave(l->fresh, ip, interfaces_serve(&l->takeover->interfaces, ip));
+        lease_gate_mark_removed(l->new_gate, ip, interfaces_has_noarp_address(&l->manager->interfaces, ip));
 }
 
-int takeover_gate_open(struct takeover *t, uint32_t instance, char reason[static TAKEOVER_REASON])
+int vip_gate_load(struct vip_manager *t, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE])
 {
-        struct gate *fresh;
-        int r = gate_new(instance, &fresh, reason);
+        struct lease_gate *fresh;
+        int r = lease_gate_new(instance, &fresh, reason);
 
         if (r < 0)
                 return r;
         /* Carry the addresses of the previous filter over, so that packets that are still queued from them
          * cannot get out. */
-        each_left(t, instance, on_left, &(struct leaving){.takeover = t, .fresh = fresh});
+        for_each_leftover(t, instance, carry_over_address,
+                          &(struct carry_over_context){.manager = t, .new_gate = fresh});
         stop_thread(t);
-        gate_free(t->gate);
+        lease_gate_free(t->gate);
         t->gate = fresh;
         t->instance = instance;
         vmac_block_all(t);
-        vmac_keep(t);
+        vmac_schedule_update(t);
         return 0;
 }
 
-int takeover_gate_guard(struct takeover *t, const struct ip *ip, uint8_t prefix, bool leased)
+int vip_gate_add_address(struct vip_manager *t, const struct ip *ip, uint8_t prefix, bool leased)
 {
-        int r = t->gate ? gate_guard(t->gate, ip, prefix, leased) : 0;
+        int r = t->gate ? lease_gate_add_address(t->gate, ip, prefix, leased) : 0;
 
         t->gate_in_use |= leased;
-        return r == 0 && t->gate ? vmac_guard(t, ip, leased) : r;
+        return r == 0 && t->gate ? vmac_register_in_gate(t, ip, leased) : r;
 }
 
-static void start_thread(struct takeover *t)
+static void start_thread(struct vip_manager *t)
 {
-        int program[GATE_WAYS];
+        int program[GATE_DIRECTIONS];
 
-        gate_programs(t->gate, program);
-        t->tcx_only = tcx_is_usable(program[GATE_IN]);
-        int r = gate_ahead_new(gate_instance(t->gate), program, t->tcx_only, &t->ahead);
+        lease_gate_get_program_fds(t->gate, program);
+        t->tcx_only = tcx_is_usable(program[GATE_INGRESS]);
+        int r = gate_worker_new(lease_gate_instance_id(t->gate), program, t->tcx_only, &t->gate_worker);
         if (r == 0)
                 return;
         t->tcx_only = false;
@@ -259,37 +263,38 @@ static void start_thread(struct takeover *t)
                 strerror(-r));
 }
 
-void takeover_gate_hang(struct takeover *t)
+void vip_gate_attach_all(struct vip_manager *t)
 {
         bool replaced = true;
         uint32_t earlier;
 
-        assert(t->gate && !t->ahead);
-        if (gate_hook_find(&t->requests, LOOPBACK_IFINDEX, gate_instance(t->gate), true, &earlier) < 0)
+        assert(t->gate && !t->gate_worker);
+        if (gate_hook_find_program(&t->requests, LOOPBACK_IFINDEX, lease_gate_instance_id(t->gate), true,
+                                   &earlier) < 0)
                 earlier = 0;
         start_thread(t);
         for (size_t i = 0; i < t->interfaces.link_count; i++)
-                replaced &= hang_at_startup(t, &t->interfaces.links[i]);
+                replaced &= attach_at_startup(t, &t->interfaces.links[i]);
         /* An interface that was moved to another network namespace still has the earlier filter, whose lease
          * nobody renews. If no interface has that filter, the kernel has already unloaded it. */
         if (earlier && replaced)
-                tcx_disarm(earlier);
-        update_gated(t);
-        keep_ahead(t);
+                tcx_clear_gate_maps(earlier);
+        update_gate_coverage(t);
+        send_interfaces_to_worker(t);
 }
 
-static void unload(struct takeover *t)
+static void unload_gate(struct vip_manager *t)
 {
         stop_thread(t);
-        gate_free(t->gate);
+        lease_gate_free(t->gate);
         t->gate = NULL;
-        update_gated(t);
+        update_gate_coverage(t);
 }
 
-void takeover_gate_close(struct takeover *t, uint32_t instance)
+void vip_gate_close(struct vip_manager *t, uint32_t instance)
 {
-        unload(t);
-        int r = gate_sweep(instance);
+        unload_gate(t);
+        int r = lease_gate_detach_all(instance);
         if (r < 0)
                 log_warning(
                         "cannot remove haven's eBPF packet filter (which blocks virtual IPs if haven hangs) from at "
@@ -297,24 +302,25 @@ void takeover_gate_close(struct takeover *t, uint32_t instance)
                         strerror(-r));
 }
 
-void takeover_gate_turn_off(struct takeover *t, uint32_t instance)
+void vip_gate_disable(struct vip_manager *t, uint32_t instance)
 {
         uint32_t id;
 
-        unload(t);
+        unload_gate(t);
         t->instance = instance;
-        vmac_keep(t);
-        if (gate_hook_find(&t->requests, LOOPBACK_IFINDEX, instance, true, &id) == 0 && tcx_disarm(id) == 0 &&
-            gate_ahead_new(instance, (const int[]){-1, -1}, false, &t->ahead) == 0)
-                keep_ahead(t);
+        vmac_schedule_update(t);
+        if (gate_hook_find_program(&t->requests, LOOPBACK_IFINDEX, instance, true, &id) == 0 &&
+            tcx_clear_gate_maps(id) == 0 &&
+            gate_worker_new(instance, (const int[]){-1, -1}, false, &t->gate_worker) == 0)
+                send_interfaces_to_worker(t);
         else /* Nothing is attached, or only in clsact. */
-                takeover_gate_close(t, instance);
+                vip_gate_close(t, instance);
 }
 
-static void remove_left(void *user, const struct ip *ip, uint8_t prefix)
+static void remove_leftover_address(void *user, const struct ip *ip, uint8_t prefix)
 {
-        char text[IP_TEXT];
-        int r = removal_do(user, ip, prefix, 0);
+        char text[IP_TEXT_SIZE];
+        int r = vip_remover_remove(user, ip, prefix, 0);
 
         if (r < 0)
                 log_warning(
@@ -322,12 +328,12 @@ static void remove_left(void *user, const struct ip *ip, uint8_t prefix)
                         ip_format(ip, text), strerror(-r));
 }
 
-void takeover_gate_clear_left(struct takeover *t, uint32_t instance)
+void vip_gate_remove_leftovers(struct vip_manager *t, uint32_t instance)
 {
-        struct removal removal = {0};
-        int r = each_left(t, instance, remove_left, &removal);
+        struct vip_remover removal = {0};
+        int r = for_each_leftover(t, instance, remove_leftover_address, &removal);
 
-        removal_end(&removal);
+        vip_remover_close(&removal);
         if (r < 0)
                 log_warning(
                         "cannot list the virtual IPs that a previous havend left behind (%s); havend removes only "
@@ -335,44 +341,44 @@ void takeover_gate_clear_left(struct takeover *t, uint32_t instance)
                         strerror(-r));
 }
 
-void takeover_lease(struct takeover *t, instant end)
+void vip_set_lease_expiry(struct vip_manager *t, instant end)
 {
         t->lease_end = end;
         if (t->gate)
-                gate_lease(t->gate, end);
+                lease_gate_set_expiry(t->gate, end);
         collect_results(t);
 }
 
-void takeover_gate_require(struct takeover *t, bool required)
+void vip_gate_set_required(struct vip_manager *t, bool required)
 {
         t->gate_required = required;
 }
 
-bool takeover_gate_text(struct takeover *t, char text[static TAKEOVER_REASON])
+bool vip_gate_get_status(struct vip_manager *t, char text[static VIP_GATE_TEXT_SIZE])
 {
         size_t hung = 0, excluded = 0;
 
         if (!t->gate)
                 return false;
         collect_results(t);
-        if (t->beaten) {
-                const struct link *link = interfaces_by_index(&t->interfaces, t->beaten);
-                snprintf(text, TAKEOVER_REASON, "can be bypassed on %s: %s",
-                         link ? link->name : "an interface", t->beaten_text);
+        if (t->bypassed_ifindex) {
+                const struct net_interface *link = interfaces_by_index(&t->interfaces, t->bypassed_ifindex);
+                snprintf(text, VIP_GATE_TEXT_SIZE, "can be bypassed on %s: %s",
+                         link ? link->name : "an interface", t->bypassed_text);
                 return false;
         }
         for (size_t i = 0; i < t->interfaces.link_count; i++) {
-                const struct link *link = &t->interfaces.links[i];
+                const struct net_interface *link = &t->interfaces.links[i];
                 if (link->hook_error) {
-                        snprintf(text, TAKEOVER_REASON, "not attached to %s: %s", link->name,
-                                 gate_hang_error(link->hook_error));
+                        snprintf(text, VIP_GATE_TEXT_SIZE, "not attached to %s: %s", link->name,
+                                 lease_gate_attach_error_text(link->hook_error));
                         return false;
                 }
                 excluded += link->hook_excluded;
                 hung += link->hook_tried && !link->hook_pending && !link->hook_excluded;
         }
-        size_t n = text_format(text, TAKEOVER_REASON, "%zu interface%s", hung, hung == 1 ? "" : "s");
+        size_t n = text_format(text, VIP_GATE_TEXT_SIZE, "%zu interface%s", hung, hung == 1 ? "" : "s");
         if (excluded)
-                text_format(text + n, TAKEOVER_REASON - n, ", %zu excluded", excluded);
+                text_format(text + n, VIP_GATE_TEXT_SIZE - n, ", %zu excluded", excluded);
         return true;
 }

@@ -19,7 +19,7 @@ struct gate_key {
         __u8 bytes[16];
 };
 
-/* A virtual MAC address on its macvlan interface, as a map key. The value is GATE_LEASED or GATE_SHUT. The
+/* A virtual MAC address on its macvlan interface, as a map key. The value is GATE_LEASED or GATE_BLOCKED. The
  * interface is part of the key, because a bridge on this node must still forward the active node's frames. */
 struct gate_mac_key {
         __u32 ifindex;
@@ -28,16 +28,16 @@ struct gate_mac_key {
 };
 
 enum gate_mode {
-        GATE_LEASED, /* Traffic passes until the lease expires. */
-        GATE_SHUT,   /* All traffic is blocked. */
-        GATE_LEFT,   /* The address was removed; drop what this host still sends from it until `until_ns`. */
-        /* Like GATE_LEFT, but a real server still uses the address, so drop only its ARP and neighbor
+        GATE_LEASED,  /* Traffic passes until the lease expires. */
+        GATE_BLOCKED, /* All traffic is blocked. */
+        GATE_REMOVED, /* The address was removed; drop what this host still sends from it until `until_ns`. */
+        /* Like GATE_REMOVED, but a real server still uses the address, so drop only its ARP and neighbor
          * discovery. */
-        GATE_SERVED,
+        GATE_REAL_SERVER,
 };
 
 struct gate_entry {
-        __u64 until_ns; /* On CLOCK_BOOTTIME; for GATE_LEFT and GATE_SERVED. */
+        __u64 until_ns; /* On CLOCK_BOOTTIME; for GATE_REMOVED and GATE_REAL_SERVER. */
         __u8 mode;      /* A value of enum gate_mode. */
         __u8 prefix;    /* The prefix length, which a later havend needs to remove the address. */
         __u8 unused[6];

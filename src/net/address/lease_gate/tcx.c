@@ -18,12 +18,12 @@
 #define MAPS_MAX 8
 
 /* The attributes of BPF_PROG_ATTACH and BPF_PROG_DETACH in Linux 6.6. */
-struct attach {
+struct attach_attr {
         uint32_t ifindex, program, type, flags, replace, relative;
         uint64_t revision;
 };
 
-struct query {
+struct query_attr {
         uint32_t ifindex, type, query_flags, attach_flags;
         uint64_t ids;
         uint32_t count, unused;
@@ -31,66 +31,69 @@ struct query {
 };
 
 /* The attributes of BPF_MAP_GET_NEXT_KEY and BPF_MAP_DELETE_ELEM. */
-struct element {
+struct map_element_attr {
         uint32_t map, unused;
         uint64_t key, next_key;
 };
 
-static int call(int command, void *attributes, size_t size)
+static int sys_bpf(int command, void *attributes, size_t size)
 {
         long r = syscall(SYS_bpf, command, attributes, size);
 
         return r < 0 ? -errno : (int)r;
 }
 
-static uint32_t type_of(enum gate_way way)
+static uint32_t to_attach_type(enum gate_direction way)
 {
-        return way == GATE_IN ? ATTACH_INGRESS : ATTACH_EGRESS;
+        return way == GATE_INGRESS ? ATTACH_INGRESS : ATTACH_EGRESS;
 }
 
-int tcx_list(unsigned ifindex, enum gate_way way, struct tcx_list *ret_list)
+int tcx_list_programs(unsigned ifindex, enum gate_direction way, struct tcx_list *ret_list)
 {
-        struct query query = {.ifindex = ifindex,
-                              .type = type_of(way),
-                              .ids = (uintptr_t)ret_list->id,
-                              .count = TCX_PROGRAMS_MAX};
-        int r = call(BPF_PROG_QUERY, &query, sizeof(query));
+        struct query_attr query = {.ifindex = ifindex,
+                                   .type = to_attach_type(way),
+                                   .ids = (uintptr_t)ret_list->id,
+                                   .count = TCX_PROGRAMS_MAX};
+        int r = sys_bpf(BPF_PROG_QUERY, &query, sizeof(query));
 
         ret_list->count = r == 0 ? query.count : 0;
         return r == -ENOENT ? 0 : r;
 }
 
-int tcx_add_first(unsigned ifindex, enum gate_way way, int program)
+int tcx_attach_first(unsigned ifindex, enum gate_direction way, int program)
 {
-        struct attach attach = {
-                .ifindex = ifindex, .program = (uint32_t)program, .type = type_of(way), .flags = FLAG_BEFORE};
+        struct attach_attr attach = {.ifindex = ifindex,
+                                     .program = (uint32_t)program,
+                                     .type = to_attach_type(way),
+                                     .flags = FLAG_BEFORE};
 
-        return call(BPF_PROG_ATTACH, &attach, sizeof(attach));
+        return sys_bpf(BPF_PROG_ATTACH, &attach, sizeof(attach));
 }
 
-int tcx_take_off(unsigned ifindex, enum gate_way way, int program)
+int tcx_detach(unsigned ifindex, enum gate_direction way, int program)
 {
-        struct attach attach = {.ifindex = ifindex, .program = (uint32_t)program, .type = type_of(way)};
+        struct attach_attr attach = {
+                .ifindex = ifindex, .program = (uint32_t)program, .type = to_attach_type(way)};
 
-        return call(BPF_PROG_DETACH, &attach, sizeof(attach));
+        return sys_bpf(BPF_PROG_DETACH, &attach, sizeof(attach));
 }
 
-int tcx_replace(unsigned ifindex, enum gate_way way, int old, int program)
+int tcx_replace(unsigned ifindex, enum gate_direction way, int old, int program)
 {
-        struct attach attach = {.ifindex = ifindex,
-                                .program = (uint32_t)program,
-                                .type = type_of(way),
-                                .flags = BPF_F_REPLACE,
-                                .replace = (uint32_t)old};
+        struct attach_attr attach = {.ifindex = ifindex,
+                                     .program = (uint32_t)program,
+                                     .type = to_attach_type(way),
+                                     .flags = BPF_F_REPLACE,
+                                     .replace = (uint32_t)old};
 
-        return call(BPF_PROG_ATTACH, &attach, sizeof(attach));
+        return sys_bpf(BPF_PROG_ATTACH, &attach, sizeof(attach));
 }
 
-static int open_id(int command, uint32_t id)
+static int open_by_id(int command, uint32_t id)
 {
         union bpf_attr attributes = {.prog_id = id}; /* map_id shares this field. */
 
-        return call(command, &attributes, sizeof(attributes));
+        return sys_bpf(command, &attributes, sizeof(attributes));
 }
 
 static int get_info(int fd, void *info, uint32_t size)
@@ -98,16 +101,16 @@ static int get_info(int fd, void *info, uint32_t size)
         union bpf_attr attributes = {
                 .info = {.bpf_fd = (uint32_t)fd, .info_len = size, .info = (uintptr_t)info}};
 
-        return call(BPF_OBJ_GET_INFO_BY_FD, &attributes, sizeof(attributes));
+        return sys_bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes, sizeof(attributes));
 }
 
 /* Returns true if the map is the shared global variable of this instance's lease filter. */
-static bool is_of_instance(uint32_t map_id, uint32_t instance)
+static bool map_belongs_to_instance(uint32_t map_id, uint32_t instance)
 {
         struct bpf_map_info info = {0};
         struct gate_shared shared = {0};
         const uint32_t key = 0;
-        int map = open_id(BPF_MAP_GET_FD_BY_ID, map_id);
+        int map = open_by_id(BPF_MAP_GET_FD_BY_ID, map_id);
 
         if (map < 0)
                 return false;
@@ -117,12 +120,12 @@ static bool is_of_instance(uint32_t map_id, uint32_t instance)
         if (r == 0)
                 r = info.type == BPF_MAP_TYPE_ARRAY && info.value_size == sizeof(shared) ? 0 : -ENOENT;
         if (r == 0)
-                r = call(BPF_MAP_LOOKUP_ELEM, &lookup, sizeof(lookup));
+                r = sys_bpf(BPF_MAP_LOOKUP_ELEM, &lookup, sizeof(lookup));
         close(map);
         return r == 0 && shared.instance == instance;
 }
 
-static bool is_gate(int program, uint32_t instance)
+static bool is_lease_gate_program(int program, uint32_t instance)
 {
         uint32_t maps[MAPS_MAX] = {0};
         struct bpf_prog_info info = {.nr_map_ids = MAPS_MAX, .map_ids = (uintptr_t)maps};
@@ -130,7 +133,7 @@ static bool is_gate(int program, uint32_t instance)
         if (get_info(program, &info, sizeof(info)) < 0 || strncmp(info.name, "haven_gate", 10) != 0)
                 return false;
         for (uint32_t i = 0; i < info.nr_map_ids && i < MAPS_MAX; i++)
-                if (is_of_instance(maps[i], instance))
+                if (map_belongs_to_instance(maps[i], instance))
                         return true;
         return false;
 }
@@ -138,8 +141,8 @@ static bool is_gate(int program, uint32_t instance)
 int tcx_find_gate(const struct tcx_list *list, uint32_t instance)
 {
         for (size_t i = 0; i < list->count; i++) {
-                int program = open_id(BPF_PROG_GET_FD_BY_ID, list->id[i]);
-                if (program >= 0 && is_gate(program, instance))
+                int program = open_by_id(BPF_PROG_GET_FD_BY_ID, list->id[i]);
+                if (program >= 0 && is_lease_gate_program(program, instance))
                         return program;
                 if (program >= 0)
                         close(program);
@@ -150,44 +153,44 @@ int tcx_find_gate(const struct tcx_list *list, uint32_t instance)
 bool tcx_is_usable(int program)
 {
         struct tcx_list list;
-        int again = tcx_list(LOOPBACK_IFINDEX, GATE_IN, &list) < 0
+        int again = tcx_list_programs(LOOPBACK_IFINDEX, GATE_INGRESS, &list) < 0
                             ? -1
-                            : open_id(BPF_PROG_GET_FD_BY_ID, tcx_program_id(program));
+                            : open_by_id(BPF_PROG_GET_FD_BY_ID, tcx_program_id(program));
 
         if (again >= 0)
                 close(again);
         return again >= 0;
 }
 
-static int empty_map(uint32_t id)
+static int clear_map(uint32_t id)
 {
         struct bpf_map_info info = {0};
         struct gate_key key;
-        int map = open_id(BPF_MAP_GET_FD_BY_ID, id);
+        int map = open_by_id(BPF_MAP_GET_FD_BY_ID, id);
 
         if (map < 0)
                 return map;
-        struct element first = {.map = (uint32_t)map, .next_key = (uintptr_t)&key};
-        struct element entry = {.map = (uint32_t)map, .key = (uintptr_t)&key};
+        struct map_element_attr first = {.map = (uint32_t)map, .next_key = (uintptr_t)&key};
+        struct map_element_attr entry = {.map = (uint32_t)map, .key = (uintptr_t)&key};
         int r = get_info(map, &info, sizeof(info));
         while (r == 0 && info.type == BPF_MAP_TYPE_HASH && info.key_size <= sizeof(key) &&
-               (r = call(BPF_MAP_GET_NEXT_KEY, &first, sizeof(first))) == 0)
-                r = call(BPF_MAP_DELETE_ELEM, &entry, sizeof(entry));
+               (r = sys_bpf(BPF_MAP_GET_NEXT_KEY, &first, sizeof(first))) == 0)
+                r = sys_bpf(BPF_MAP_DELETE_ELEM, &entry, sizeof(entry));
         close(map);
         return r == -ENOENT ? 0 : r;
 }
 
-int tcx_disarm(uint32_t program_id)
+int tcx_clear_gate_maps(uint32_t program_id)
 {
         uint32_t maps[MAPS_MAX] = {0};
         struct bpf_prog_info info = {.nr_map_ids = MAPS_MAX, .map_ids = (uintptr_t)maps};
-        int program = open_id(BPF_PROG_GET_FD_BY_ID, program_id);
+        int program = open_by_id(BPF_PROG_GET_FD_BY_ID, program_id);
 
         if (program < 0)
                 return program;
         int r = get_info(program, &info, sizeof(info));
         for (uint32_t i = 0; r == 0 && i < info.nr_map_ids && i < MAPS_MAX; i++)
-                r = empty_map(maps[i]);
+                r = clear_map(maps[i]);
         close(program);
         return r;
 }
@@ -199,15 +202,15 @@ uint32_t tcx_program_id(int program)
         return get_info(program, &info, sizeof(info)) < 0 ? 0 : info.id;
 }
 
-void tcx_program_name(uint32_t id, char name[static TCX_NAME])
+void tcx_program_name(uint32_t id, char name[static TCX_NAME_SIZE])
 {
         struct bpf_prog_info info = {0};
-        int program = open_id(BPF_PROG_GET_FD_BY_ID, id);
+        int program = open_by_id(BPF_PROG_GET_FD_BY_ID, id);
 
         if (program >= 0 && get_info(program, &info, sizeof(info)) == 0)
-                text_copy(name, TCX_NAME, info.name);
+                text_copy(name, TCX_NAME_SIZE, info.name);
         else
-                text_copy(name, TCX_NAME, "unknown");
+                text_copy(name, TCX_NAME_SIZE, "unknown");
         if (program >= 0)
                 close(program);
 }

@@ -19,22 +19,22 @@ struct tcx_list {
 
 /* Lists the attached programs. Returns 0, even if there are none, or a negative errno. -EINVAL means that the
  * kernel has no TCX. */
-int tcx_list(unsigned ifindex, enum gate_way way, struct tcx_list *ret_list);
-int tcx_add_first(unsigned ifindex, enum gate_way way, int program);
-int tcx_take_off(unsigned ifindex, enum gate_way way, int program);
-int tcx_replace(unsigned ifindex, enum gate_way way, int old, int program);
+int tcx_list_programs(unsigned ifindex, enum gate_direction way, struct tcx_list *ret_list);
+int tcx_attach_first(unsigned ifindex, enum gate_direction way, int program);
+int tcx_detach(unsigned ifindex, enum gate_direction way, int program);
+int tcx_replace(unsigned ifindex, enum gate_direction way, int old, int program);
 
 /* Returns true if the kernel has TCX, and a later process with these privileges could replace or detach the
  * program. Opening an attached program requires CAP_SYS_ADMIN. */
 bool tcx_is_usable(int program);
 /* Removes all entries from the maps of a lease filter, so that the filter passes every packet, wherever it is
  * still attached. Returns 0 or a negative errno. */
-int tcx_disarm(uint32_t program_id);
+int tcx_clear_gate_maps(uint32_t program_id);
 
 /* Returns a descriptor of the program in `list` that is this instance's lease filter, or -ENOENT. The caller
  * closes the descriptor. */
 int tcx_find_gate(const struct tcx_list *list, uint32_t instance);
 /* Returns the kernel's ID of a program, or 0 on error. */
 uint32_t tcx_program_id(int program);
-#define TCX_NAME 16
-void tcx_program_name(uint32_t id, char name[static TCX_NAME]);
+#define TCX_NAME_SIZE 16
+void tcx_program_name(uint32_t id, char name[static TCX_NAME_SIZE]);

@@ -16,195 +16,196 @@
 #include <unistd.h>
 
 /* The polling interval. Each check makes two quick system calls for each interface. */
-#define LOOK_EVERY_MS 250
+#define POLL_INTERVAL_MS 250
 /* The kernel holds its lock on the network configuration (RTNL) while it attaches or detaches a program. This
  * pause after each change lets the event loop's requests through. */
 #define PAUSE_US 2000
 
 /* The event loop and the thread pass data to each other by atomically exchanging pointers, so neither waits
  * for the other. */
-struct gate_ahead {
+struct gate_worker {
         pthread_t thread;
         int wake; /* An eventfd. */
-        atomic_bool end;
-        _Atomic(struct gate_ahead_list *) fresh; /* A new list for the thread; NULL once it is taken. */
-        _Atomic(struct gate_ahead_list *) found; /* New results for the event loop. */
+        atomic_bool stop;
+        _Atomic(struct gate_worker_list *) next_list; /* A new list for the thread; NULL once it is taken. */
+        _Atomic(struct gate_worker_list *) results;   /* New results for the event loop. */
 
         uint32_t instance; /* The remaining fields belong to the thread. */
-        int program[GATE_WAYS];
-        uint32_t id[GATE_WAYS];
+        int program[GATE_DIRECTIONS];
+        uint32_t id[GATE_DIRECTIONS];
         bool tcx_only;
         bool no_tcx; /* The kernel has no TCX. */
         struct netlink requests;
-        struct gate_ahead_list *list;
+        struct gate_worker_list *list;
         bool unpublished; /* `list` has results that the event loop has not been given. */
-        bool worked;      /* A slow change was made since `list` was taken. */
+        bool made_change; /* A slow change was made since `list` was taken. */
 };
 
-struct gate_ahead_list *gate_ahead_list_new(size_t count)
+struct gate_worker_list *gate_worker_list_new(size_t count)
 {
-        return calloc(1, sizeof(struct gate_ahead_list) + count * sizeof(struct gate_ahead_link));
+        return calloc(1, sizeof(struct gate_worker_list) + count * sizeof(struct gate_worker_link));
 }
 
-static void publish(struct gate_ahead *g)
+static void publish_results(struct gate_worker *g)
 {
-        struct gate_ahead_list *copy = g->unpublished ? gate_ahead_list_new(g->list->count) : NULL;
+        struct gate_worker_list *copy = g->unpublished ? gate_worker_list_new(g->list->count) : NULL;
 
         if (!copy)
                 return;
         memcpy(copy, g->list, sizeof(*copy) + g->list->count * sizeof(copy->link[0]));
-        free(atomic_exchange(&g->found, copy));
+        free(atomic_exchange(&g->results, copy));
         g->unpublished = false;
 }
 
-static void pause_after_change(struct gate_ahead *g)
+static void pause_after_change(struct gate_worker *g)
 {
-        g->worked = true;
+        g->made_change = true;
         usleep(PAUSE_US);
 }
 
 /* Attaches the lease filter at the front of the TCX list. If it is already further back, it is detached
  * first, because a program can be attached only once. A clsact filter covers that gap, also if the process is
  * killed in it. */
-static int go_first(struct gate_ahead *g, struct gate_ahead_link *link, enum gate_way way,
-                    const struct tcx_list *list)
+static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link, enum gate_direction way,
+                           const struct tcx_list *list)
 {
         int old = tcx_find_gate(list, g->instance), r = 0;
 
         if (old >= 0) {
                 if (g->tcx_only)
-                        gate_hook_hang(&g->requests, link->ifindex, g->instance, g->program);
-                link->tidy = false;
-                r = tcx_take_off(link->ifindex, way, old);
+                        gate_hook_attach_clsact(&g->requests, link->ifindex, g->instance, g->program);
+                link->cleaned_up = false;
+                r = tcx_detach(link->ifindex, way, old);
                 close(old);
         }
         if (r == 0)
-                r = tcx_add_first(link->ifindex, way, g->program[way]);
+                r = tcx_attach_first(link->ifindex, way, g->program[way]);
         pause_after_change(g);
         return r;
 }
 
 /* Checks one direction of an interface, and attaches the filter at the front if necessary. Returns 0 or a
  * negative errno. If another program stays in front, writes a message to `text`. */
-static int look(struct gate_ahead *g, struct gate_ahead_link *link, enum gate_way way,
-                char text[static GATE_AHEAD_TEXT])
+static int ensure_first_in_chain(struct gate_worker *g, struct gate_worker_link *link,
+                                 enum gate_direction way, char text[static GATE_WORKER_TEXT_SIZE])
 {
-        char name[TCX_NAME];
+        char name[TCX_NAME_SIZE];
         struct tcx_list list;
-        int r = tcx_list(link->ifindex, way, &list);
+        int r = tcx_list_programs(link->ifindex, way, &list);
 
         g->no_tcx = r == -EINVAL;
         if (r < 0 || (list.count == 0 ? !g->tcx_only : list.id[0] == g->id[way]))
                 return r;
-        r = go_first(g, link, way, &list);
+        r = attach_at_front(g, link, way, &list);
         if (r == 0 || r == -ENODEV || list.count == 0)
                 return r;
         tcx_program_name(list.id[0], name);
-        snprintf(text, GATE_AHEAD_TEXT,
+        snprintf(text, GATE_WORKER_TEXT_SIZE,
                  "another eBPF program ('%s') runs first, and haven cannot move its filter ahead: %s", name,
                  strerror(-r));
         return r;
 }
 
 /* Attaches the filter to one interface, or confirms that it is attached. If TCX fails, uses clsact. */
-static void attach(struct gate_ahead *g, struct gate_ahead_link *link)
+static void attach_to_interface(struct gate_worker *g, struct gate_worker_link *link)
 {
-        char text[GATE_AHEAD_TEXT] = "";
-        int r = look(g, link, GATE_IN, text), out = look(g, link, GATE_OUT, text);
+        char text[GATE_WORKER_TEXT_SIZE] = "";
+        int r = ensure_first_in_chain(g, link, GATE_INGRESS, text),
+            out = ensure_first_in_chain(g, link, GATE_EGRESS, text);
 
         r = r < 0 ? r : out;
         if (g->tcx_only && r < 0 && r != -ENODEV) {
-                link->tidy = true; /* Keep the clsact filter. */
-                r = gate_hook_hang(&g->requests, link->ifindex, g->instance, g->program);
+                link->cleaned_up = true; /* Keep the clsact filter. */
+                r = gate_hook_attach_clsact(&g->requests, link->ifindex, g->instance, g->program);
         }
         if (r == -ENODEV)
                 r = 0;
         g->unpublished |= r != link->result;
         link->result = r;
-        if (text[0] ? g->list->beaten == 0 : g->list->beaten == link->ifindex) {
-                g->list->beaten = text[0] ? link->ifindex : 0;
+        if (text[0] ? g->list->bypassed_ifindex == 0 : g->list->bypassed_ifindex == link->ifindex) {
+                g->list->bypassed_ifindex = text[0] ? link->ifindex : 0;
                 text_copy(g->list->text, sizeof(g->list->text), text);
                 g->unpublished = true;
         }
 }
 
 /* Detaches what is not needed on the interface. Errors are ignored, because a surplus filter is harmless. */
-static void tidy(struct gate_ahead *g, struct gate_ahead_link *link)
+static void detach_unneeded(struct gate_worker *g, struct gate_worker_link *link)
 {
         uint32_t id;
 
-        link->tidy = true;
+        link->cleaned_up = true;
         if ((link->wanted && !g->tcx_only) ||
-            gate_hook_find(&g->requests, link->ifindex, g->instance, !link->wanted, &id) < 0)
+            gate_hook_find_program(&g->requests, link->ifindex, g->instance, !link->wanted, &id) < 0)
                 return;
         if (link->wanted)
-                gate_hook_take_off_clsact(&g->requests, link->ifindex, g->instance);
+                gate_hook_detach_clsact(&g->requests, link->ifindex, g->instance);
         else
-                gate_hook_take_off(&g->requests, link->ifindex, g->instance);
+                gate_hook_detach(&g->requests, link->ifindex, g->instance);
         pause_after_change(g);
 }
 
 /* Returns true if the pass over the list should be abandoned. A new list can have more urgent interfaces. */
-static bool is_interrupted(struct gate_ahead *g)
+static bool is_interrupted(struct gate_worker *g)
 {
-        return atomic_load(&g->end) || (g->worked && atomic_load(&g->fresh));
+        return atomic_load(&g->stop) || (g->made_change && atomic_load(&g->next_list));
 }
 
-static void work_on_list(struct gate_ahead *g)
+static void process_interfaces(struct gate_worker *g)
 {
-        struct gate_ahead_link *first = g->list->link, *end = first + g->list->count;
+        struct gate_worker_link *first = g->list->link, *end = first + g->list->count;
 
-        for (struct gate_ahead_link *link = first; link < end && !g->no_tcx && !is_interrupted(g); link++) {
+        for (struct gate_worker_link *link = first; link < end && !g->no_tcx && !is_interrupted(g); link++) {
                 if (link->wanted)
-                        attach(g, link);
-                if (g->worked)
-                        publish(g);
+                        attach_to_interface(g, link);
+                if (g->made_change)
+                        publish_results(g);
         }
-        publish(g);
-        for (struct gate_ahead_link *link = first; link < end && !is_interrupted(g); link++)
-                if (!link->tidy && (!link->wanted || link->result == 0))
-                        tidy(g, link);
+        publish_results(g);
+        for (struct gate_worker_link *link = first; link < end && !is_interrupted(g); link++)
+                if (!link->cleaned_up && (!link->wanted || link->result == 0))
+                        detach_unneeded(g, link);
 }
 
-static void *run(void *user)
+static void *worker_thread_main(void *user)
 {
-        struct gate_ahead *g = user;
+        struct gate_worker *g = user;
         struct pollfd wake = {.fd = g->wake, .events = POLLIN};
         eventfd_t count;
 
-        while (!atomic_load(&g->end)) {
-                struct gate_ahead_list *fresh = atomic_exchange(&g->fresh, NULL);
+        while (!atomic_load(&g->stop)) {
+                struct gate_worker_list *fresh = atomic_exchange(&g->next_list, NULL);
                 if (fresh) {
                         free(g->list);
                         g->list = fresh;
                 }
-                g->worked = false;
+                g->made_change = false;
                 if (g->list)
-                        work_on_list(g);
-                if (poll(&wake, 1, g->no_tcx || g->program[GATE_IN] < 0 ? -1 : LOOK_EVERY_MS) > 0)
+                        process_interfaces(g);
+                if (poll(&wake, 1, g->no_tcx || g->program[GATE_INGRESS] < 0 ? -1 : POLL_INTERVAL_MS) > 0)
                         eventfd_read(g->wake, &count);
         }
         return NULL;
 }
 
-static void done(struct gate_ahead *g)
+static void destroy_worker(struct gate_worker *g)
 {
-        for (enum gate_way way = 0; way < GATE_WAYS; way++)
+        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++)
                 if (g->program[way] >= 0)
                         close(g->program[way]);
         if (g->wake >= 0)
                 close(g->wake);
         netlink_close(&g->requests);
-        free(atomic_load(&g->fresh));
-        free(atomic_load(&g->found));
+        free(atomic_load(&g->next_list));
+        free(atomic_load(&g->results));
         free(g->list);
         free(g);
 }
 
-int gate_ahead_new(uint32_t instance, const int program[static GATE_WAYS], bool tcx_only,
-                   struct gate_ahead **ret_ahead)
+int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS], bool tcx_only,
+                    struct gate_worker **ret_ahead)
 {
-        struct gate_ahead *g = calloc(1, sizeof(*g));
+        struct gate_worker *g = calloc(1, sizeof(*g));
 
         if (!g)
                 return -ENOMEM;
@@ -214,7 +215,7 @@ int gate_ahead_new(uint32_t instance, const int program[static GATE_WAYS], bool 
         g->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         if (g->wake == -1)
                 r = -errno;
-        for (enum gate_way way = 0; way < GATE_WAYS; way++) {
+        for (enum gate_direction way = 0; way < GATE_DIRECTIONS; way++) {
                 g->program[way] = program[way] < 0 ? -1 : fcntl(program[way], F_DUPFD_CLOEXEC, 0);
                 if (g->program[way] == -1 && program[way] >= 0)
                         r = -errno;
@@ -222,34 +223,34 @@ int gate_ahead_new(uint32_t instance, const int program[static GATE_WAYS], bool 
                         g->id[way] = tcx_program_id(g->program[way]);
         }
         if (r == 0)
-                r = -pthread_create(&g->thread, NULL, run, g);
+                r = -pthread_create(&g->thread, NULL, worker_thread_main, g);
         if (r < 0) {
-                done(g);
+                destroy_worker(g);
                 return r;
         }
         *ret_ahead = g;
         return 0;
 }
 
-void gate_ahead_free(struct gate_ahead *g)
+void gate_worker_free(struct gate_worker *g)
 {
         if (!g)
                 return;
-        atomic_store(&g->end, true);
+        atomic_store(&g->stop, true);
         eventfd_write(g->wake, 1);
         pthread_join(g->thread, NULL);
-        done(g);
+        destroy_worker(g);
 }
 
-void gate_ahead_watch(struct gate_ahead *g, struct gate_ahead_list *list)
+void gate_worker_set_interfaces(struct gate_worker *g, struct gate_worker_list *list)
 {
         for (size_t i = 0; i < list->count; i++)
-                list->link[i].result = GATE_AHEAD_PENDING;
-        free(atomic_exchange(&g->fresh, list));
+                list->link[i].result = GATE_WORKER_PENDING;
+        free(atomic_exchange(&g->next_list, list));
         eventfd_write(g->wake, 1);
 }
 
-struct gate_ahead_list *gate_ahead_results(struct gate_ahead *g)
+struct gate_worker_list *gate_worker_take_results(struct gate_worker *g)
 {
-        return atomic_exchange(&g->found, NULL);
+        return atomic_exchange(&g->results, NULL);
 }

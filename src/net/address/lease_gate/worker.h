@@ -8,38 +8,38 @@
 
 #include "net/address/lease_gate/hook.h"
 
-struct gate_ahead;
+struct gate_worker;
 
 /* Starts the thread. The descriptors in `program` are duplicated; they may be -1 if the thread is only to
  * detach the filter. Without `tcx_only`, the filter stays in clsact, and is added to TCX only where other
  * software uses TCX. Returns 0 or a negative errno. */
-int gate_ahead_new(uint32_t instance, const int program[static GATE_WAYS], bool tcx_only,
-                   struct gate_ahead **ret_ahead);
+int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS], bool tcx_only,
+                    struct gate_worker **ret_ahead);
 /* Stops the thread, and waits until it has finished with its current interface. Attached programs stay in the
  * kernel. Accepts NULL. */
-void gate_ahead_free(struct gate_ahead *g);
+void gate_worker_free(struct gate_worker *g);
 
-#define GATE_AHEAD_PENDING 1
-#define GATE_AHEAD_TEXT    128
+#define GATE_WORKER_PENDING   1
+#define GATE_WORKER_TEXT_SIZE 128
 
-struct gate_ahead_list {
+struct gate_worker_list {
         /* An interface on which another program still runs first, or 0, and an explanation. */
-        unsigned beaten;
-        char text[GATE_AHEAD_TEXT];
+        unsigned bypassed_ifindex;
+        char text[GATE_WORKER_TEXT_SIZE];
         size_t count;
-        struct gate_ahead_link {
+        struct gate_worker_link {
                 unsigned ifindex;
-                bool wanted; /* If false, the thread detaches the filter. */
-                int result;  /* GATE_AHEAD_PENDING, 0, or the negative errno of attaching the filter. */
-                bool tidy;   /* The thread has nothing to detach. */
+                bool wanted;     /* If false, the thread detaches the filter. */
+                int result;      /* GATE_WORKER_PENDING, 0, or the negative errno of attaching the filter. */
+                bool cleaned_up; /* The thread has nothing to detach. */
         } link[];
 };
 
 /* Returns an empty list with room for `count` interfaces, or NULL. */
-struct gate_ahead_list *gate_ahead_list_new(size_t count);
+struct gate_worker_list *gate_worker_list_new(size_t count);
 /* Sets the interfaces to work on, which should be all of them, the most urgent first. Takes ownership of
  * `list`. */
-void gate_ahead_watch(struct gate_ahead *g, struct gate_ahead_list *list);
+void gate_worker_set_interfaces(struct gate_worker *g, struct gate_worker_list *list);
 /* Returns a copy of the list with the thread's results, or NULL if they have not changed since the last call.
  * The caller frees the copy. */
-struct gate_ahead_list *gate_ahead_results(struct gate_ahead *g);
+struct gate_worker_list *gate_worker_take_results(struct gate_worker *g);

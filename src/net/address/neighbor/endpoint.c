@@ -17,19 +17,19 @@
 #include <string.h>
 #include <unistd.h>
 
-struct wire {
-        struct ear ear;
+struct neighbor_endpoint {
+        struct neighbor_subscription subscription;
         int sender;
         unsigned ifindex;
         char device[IFNAMSIZ];
         struct mac own;
         struct ip ip;
-        bool routes; /* This host forwards packets on the interface. */
-        wire_heard_fn *on_heard;
+        bool is_router; /* This host forwards packets on the interface. */
+        neighbor_event_fn *on_event;
         void *user;
 };
 
-int wire_sender_open(void)
+int neighbor_open_send_socket(void)
 {
         const int priority = TC_PRIO_CONTROL;
         /* With protocol 0, the socket receives no packets. */
@@ -42,39 +42,41 @@ int wire_sender_open(void)
         return fd;
 }
 
-static void on_said(void *user, const struct said *said)
+static void on_packet(void *user, const struct neighbor_packet *said)
 {
-        struct wire *w = user;
-        struct heard heard = w->ip.family == AF_INET
-                                     ? heard_arp(&said->arp, said->to_us, &w->ip, w->own)
-                                     : heard_ndp(&said->ndp, &said->source, &said->to, &w->ip, w->own);
+        struct neighbor_endpoint *w = user;
+        struct neighbor_event heard =
+                w->ip.family == AF_INET
+                        ? neighbor_classify_arp(&said->arp, said->to_us, &w->ip, w->own)
+                        : neighbor_classify_ndp(&said->ndp, &said->source, &said->to, &w->ip, w->own);
 
-        if (heard.kind != HEARD_NOTHING)
-                w->on_heard(w->user, &heard); /* The callback might free the wire. */
+        if (heard.type != NEIGHBOR_EVENT_NONE)
+                w->on_event(w->user, &heard); /* The callback might free the wire. */
 }
 
-void wire_hear(struct wire *w)
+void neighbor_receive_pending(struct neighbor_endpoint *w)
 {
-        ears_hear(w->ear.ears);
+        neighbor_listener_drain(w->subscription.listener);
 }
 
-int wire_new(uv_loop_t *loop, int sender, struct ears **all, const struct wire_place *place,
-             const struct ip *ip, wire_heard_fn *on_heard, void *user, struct wire **ret_wire)
+int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
+                          const struct neighbor_interface *place, const struct ip *ip,
+                          neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_wire)
 {
-        struct wire *w = calloc(1, sizeof(*w));
+        struct neighbor_endpoint *w = calloc(1, sizeof(*w));
 
         if (!w)
                 return -ENOMEM;
-        *w = (struct wire){.sender = sender,
-                           .ifindex = place->ifindex,
-                           .own = place->own,
-                           .ip = *ip,
-                           .on_heard = on_heard,
-                           .user = user};
+        *w = (struct neighbor_endpoint){.sender = sender,
+                                        .ifindex = place->ifindex,
+                                        .own = place->own,
+                                        .ip = *ip,
+                                        .on_event = on_heard,
+                                        .user = user};
         text_copy(w->device, sizeof(w->device), place->device);
-        wire_refresh(w);
-        w->ear = (struct ear){.ip = *ip, .on_said = on_said, .user = w};
-        int r = ears_join(loop, all, w->ifindex, &w->ear);
+        neighbor_refresh_router_flag(w);
+        w->subscription = (struct neighbor_subscription){.ip = *ip, .on_packet = on_packet, .user = w};
+        int r = neighbor_listener_subscribe(loop, all, w->ifindex, &w->subscription);
         if (r < 0) {
                 free(w);
                 return r;
@@ -83,25 +85,25 @@ int wire_new(uv_loop_t *loop, int sender, struct ears **all, const struct wire_p
         return 0;
 }
 
-void wire_free(struct wire *w)
+void neighbor_endpoint_free(struct neighbor_endpoint *w)
 {
         if (!w)
                 return;
-        ears_leave(&w->ear);
+        neighbor_listener_unsubscribe(&w->subscription);
         free(w);
 }
 
-void wire_set_own_mac(struct wire *w, struct mac own)
+void neighbor_endpoint_set_mac(struct neighbor_endpoint *w, struct mac own)
 {
         w->own = own;
 }
 
-void wire_listen(struct wire *w, enum wire_attention attention)
+void neighbor_set_listen_mode(struct neighbor_endpoint *w, enum neighbor_listen_mode attention)
 {
-        ears_listen(&w->ear, attention);
+        neighbor_listener_set_mode(&w->subscription, attention);
 }
 
-void wire_refresh(struct wire *w)
+void neighbor_refresh_router_flag(struct neighbor_endpoint *w)
 {
         char path[64 + IFNAMSIZ];
         char value = '0';
@@ -113,11 +115,11 @@ void wire_refresh(struct wire *w)
         if (fd == -1)
                 return;
         if (read(fd, &value, 1) == 1)
-                w->routes = value != '0';
+                w->is_router = value != '0';
         close(fd);
 }
 
-static int send_to(struct wire *w, struct mac to, const uint8_t *packet, size_t size)
+static int send_frame(struct neighbor_endpoint *w, struct mac to, const uint8_t *packet, size_t size)
 {
         struct sockaddr_ll address = {.sll_family = AF_PACKET,
                                       .sll_protocol = htons(w->ip.family == AF_INET ? ETH_P_ARP : ETH_P_IPV6),
@@ -130,59 +132,61 @@ static int send_to(struct wire *w, struct mac to, const uint8_t *packet, size_t 
         return 0;
 }
 
-static int send_arp(struct wire *w, const struct arp *arp)
+static int send_arp(struct neighbor_endpoint *w, const struct arp_packet *arp)
 {
-        uint8_t packet[ARP_SIZE];
+        uint8_t packet[ARP_PACKET_SIZE];
 
         arp_encode(arp, packet);
-        return send_to(w, MAC_BROADCAST, packet, sizeof(packet));
+        return send_frame(w, MAC_BROADCAST, packet, sizeof(packet));
 }
 
-static int send_ndp(struct wire *w, struct ip destination, const uint8_t packet[static NDP_PACKET_SIZE])
+static int send_ndp(struct neighbor_endpoint *w, struct ip destination,
+                    const uint8_t packet[static NDP_PACKET_SIZE])
 {
-        return send_to(w, ndp_group_mac(&destination), packet, NDP_PACKET_SIZE);
+        return send_frame(w, ndp_multicast_mac(&destination), packet, NDP_PACKET_SIZE);
 }
 
-int wire_announce(struct wire *w)
+int neighbor_send_announcement(struct neighbor_endpoint *w)
 {
         uint8_t packet[NDP_PACKET_SIZE];
 
         if (w->ip.family == AF_INET6) {
-                struct ip all = ndp_announcement(&w->ip, w->own, w->routes, packet);
+                struct ip all = ndp_build_announcement(&w->ip, w->own, w->is_router, packet);
                 return send_ndp(w, all, packet);
         }
-        struct arp request = arp_announcement(ARP_REQUEST, &w->ip, w->own);
-        struct arp reply = arp_announcement(ARP_REPLY, &w->ip, w->own);
+        struct arp_packet request = arp_build_announcement(ARP_REQUEST, &w->ip, w->own);
+        struct arp_packet reply = arp_build_announcement(ARP_REPLY, &w->ip, w->own);
         int r = send_arp(w, &request);
         int second = send_arp(w, &reply);
         return r < 0 ? r : second;
 }
 
-int wire_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
-                 const struct ip *target)
+int neighbor_send_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
+                          const struct ip *target)
 {
-        struct wire w = {.sender = sender, .ifindex = ifindex, .ip = *target};
+        struct neighbor_endpoint w = {.sender = sender, .ifindex = ifindex, .ip = *target};
         uint8_t packet[NDP_PACKET_SIZE];
 
         if (target->family == AF_INET6) {
-                struct ip group =
-                        source ? ndp_question(target, source, own, packet) : ndp_probe(target, own, packet);
+                struct ip group = source ? ndp_build_solicitation(target, source, own, packet)
+                                         : ndp_build_probe(target, own, packet);
                 return send_ndp(&w, group, packet);
         }
-        struct arp arp = source ? arp_question(target, source, own) : arp_probe(target, own);
+        struct arp_packet arp =
+                source ? arp_build_request(target, source, own) : arp_build_probe(target, own);
         return send_arp(&w, &arp);
 }
 
-int wire_probe(struct wire *w, bool early)
+int neighbor_send_probe(struct neighbor_endpoint *w, bool early)
 {
         if (w->ip.family == AF_INET6)
-                ears_join_askers(&w->ear, early);
-        return wire_request(w->sender, w->ifindex, w->own, NULL, &w->ip);
+                neighbor_listener_join_multicast(&w->subscription, early);
+        return neighbor_send_request(w->sender, w->ifindex, w->own, NULL, &w->ip);
 }
 
-int wire_ask(struct wire *w, const struct ip *neighbour)
+int neighbor_send_verify_request(struct neighbor_endpoint *w, const struct ip *neighbour)
 {
         if (neighbour->family != w->ip.family)
                 return -EAFNOSUPPORT;
-        return wire_request(w->sender, w->ifindex, w->own, &w->ip, neighbour);
+        return neighbor_send_request(w->sender, w->ifindex, w->own, &w->ip, neighbour);
 }

@@ -12,122 +12,129 @@
 #include <unistd.h>
 
 /* The packet limit for one loop iteration, so that a packet storm cannot starve other work. */
-#define PACKETS_PER_TURN 256
-/* The packet limit for ears_hear(). It covers the socket buffer, which holds the replies for thousands of
+#define PACKETS_PER_ITERATION 256
+/* The packet limit for neighbor_listener_drain(). It covers the socket buffer, which holds the replies for thousands of
  * addresses. */
-#define PACKETS_MOST 8192
+#define DRAIN_PACKETS_MAX 8192
 /* The number of sockets that hold multicast group memberships. Addresses that end in the same three bytes
  * share a solicited-node group, and a socket can join a group only once, so each such address needs a
  * different socket. */
-#define ASKERS_SOCKETS 4
+#define MULTICAST_SOCKETS_MAX 4
 /* The maximum number of multicast groups that early probes may join. Many memberships would slow down adding
  * the addresses, because Linux then compares every group with every group that was left in the last few
  * seconds. */
-#define ASKERS_EARLY 32
-#define BUCKET_BITS  8
-#define BUCKETS      (1U << BUCKET_BITS)
+#define EARLY_PROBE_MEMBERSHIPS_MAX 32
+#define BUCKET_BITS                 8
+#define BUCKET_COUNT                (1U << BUCKET_BITS)
 
-struct ears {
-        struct ears *next, **all;
+struct neighbor_listener {
+        struct neighbor_listener *next, **all;
         uv_poll_t poll;
         int fd;
         unsigned ifindex;
         sa_family_t family;
-        int askers[ASKERS_SOCKETS]; /* These sockets only hold group memberships, and receive nothing. */
-        size_t askers_count, joined;
-        struct ear *bucket[BUCKETS]; /* Hashed by address, because a packet concerns at most two addresses. */
-        /* While a packet is being dispatched, the subscription whose turn is next. ears_leave() advances this
+        int multicast_fd
+                [MULTICAST_SOCKETS_MAX]; /* These sockets only hold group memberships, and receive nothing. */
+        size_t multicast_fd_count, joined;
+        struct neighbor_subscription *bucket
+                [BUCKET_COUNT]; /* Hashed by address, because a packet concerns at most two addresses. */
+        /* While a packet is being dispatched, the subscription whose turn is next. neighbor_listener_unsubscribe() advances this
          * pointer if it removes that subscription. */
-        struct ear *cursor;
-        bool telling;
+        struct neighbor_subscription *cursor;
+        bool dispatching;
         size_t count;
-        size_t attentive, asking; /* How many subscriptions are not WIRE_DEAF, and how many are WIRE_ALL. */
-        uint32_t lowest, highest; /* The range of filter_number() over all addresses ever subscribed. */
+        size_t active_count,
+                listen_all_count; /* How many subscriptions are not NEIGHBOR_LISTEN_NONE, and how many are NEIGHBOR_LISTEN_ALL. */
+        uint32_t lowest,
+                highest; /* The range of socket_filter_address_key() over all addresses ever subscribed. */
 };
 
 /* Returns the hash bucket of an address. Fibonacci hashing (Knuth 6.4) spreads consecutive addresses well. */
-static struct ear **bucket_of(struct ears *ears, const struct ip *ip)
+static struct neighbor_subscription **hash_bucket(struct neighbor_listener *ears, const struct ip *ip)
 {
-        return &ears->bucket[filter_number(ip) * 2654435769U >> (32 - BUCKET_BITS)];
+        return &ears->bucket[socket_filter_address_key(ip) * 2654435769U >> (32 - BUCKET_BITS)];
 }
 
 /* Updates the socket filter. Errors are ignored: a filter that is too narrow only loses a verification, and
  * one that is too wide only causes extra wakeups. */
-static void tune(const struct ears *ears)
+static void update_socket_filter(const struct neighbor_listener *ears)
 {
-        struct filter_set claimed = {.lowest = ears->lowest, .highest = ears->highest}, asking = claimed;
-        bool many = ears->count > FILTER_MOST;
+        struct filter_address_set claimed = {.lowest = ears->lowest, .highest = ears->highest},
+                                  asking = claimed;
+        bool many = ears->count > FILTER_ADDRESSES_MAX;
 
-        claimed.count = many && ears->attentive > 0 ? ears->count : 0;
-        asking.count = many && ears->asking > 0 ? ears->count : 0;
-        for (size_t i = 0; !many && i < BUCKETS; i++)
-                for (const struct ear *e = ears->bucket[i]; e; e = e->next) {
-                        if (e->attention != WIRE_DEAF)
-                                claimed.one[claimed.count++] = filter_number(&e->ip);
-                        if (e->attention == WIRE_ALL)
-                                asking.one[asking.count++] = filter_number(&e->ip);
+        claimed.count = many && ears->active_count > 0 ? ears->count : 0;
+        asking.count = many && ears->listen_all_count > 0 ? ears->count : 0;
+        for (size_t i = 0; !many && i < BUCKET_COUNT; i++)
+                for (const struct neighbor_subscription *e = ears->bucket[i]; e; e = e->next) {
+                        if (e->mode != NEIGHBOR_LISTEN_NONE)
+                                claimed.key[claimed.count++] = socket_filter_address_key(&e->ip);
+                        if (e->mode == NEIGHBOR_LISTEN_ALL)
+                                asking.key[asking.count++] = socket_filter_address_key(&e->ip);
                 }
-        (void)filter_attach(ears->fd, ears->family, &claimed, &asking);
+        (void)socket_filter_attach(ears->fd, ears->family, &claimed, &asking);
 }
 
-static bool concerns(const struct ear *e, const struct said *said)
+static bool subscription_matches(const struct neighbor_subscription *e, const struct neighbor_packet *said)
 {
-        if (e->attention == WIRE_ALL)
-                return ip_equal(&said->of, &e->ip) || ip_equal(&said->to, &e->ip);
-        return e->attention == WIRE_CLAIMS && ip_equal(&said->of, &e->ip);
+        if (e->mode == NEIGHBOR_LISTEN_ALL)
+                return ip_equal(&said->subject, &e->ip) || ip_equal(&said->to, &e->ip);
+        return e->mode == NEIGHBOR_LISTEN_CLAIMS && ip_equal(&said->subject, &e->ip);
 }
 
-static void tell_those(struct ears *ears, struct ear *first, const struct said *said)
+static void dispatch_to_bucket(struct neighbor_listener *ears, struct neighbor_subscription *first,
+                               const struct neighbor_packet *said)
 {
-        for (struct ear *e = first; e; e = ears->cursor) {
+        for (struct neighbor_subscription *e = first; e; e = ears->cursor) {
                 ears->cursor = e->next;
-                if (concerns(e, said))
-                        e->on_said(e->user, said);
+                if (subscription_matches(e, said))
+                        e->on_packet(e->user, said);
         }
 }
 
-static void tell(struct ears *ears, const struct said *said)
+static void dispatch_packet(struct neighbor_listener *ears, const struct neighbor_packet *said)
 {
-        struct ear **of = bucket_of(ears, &said->of), **to = bucket_of(ears, &said->to);
+        struct neighbor_subscription **of = hash_bucket(ears, &said->subject),
+                                     **to = hash_bucket(ears, &said->to);
 
-        tell_those(ears, *of, said);
+        dispatch_to_bucket(ears, *of, said);
         if (to != of)
-                tell_those(ears, *to, said);
+                dispatch_to_bucket(ears, *to, said);
 }
 
-static void hear(struct ears *ears, int most)
+static void receive_packets(struct neighbor_listener *ears, int most)
 {
-        struct said said;
+        struct neighbor_packet said;
 
-        if (ears->telling)
+        if (ears->dispatching)
                 return;
-        ears->telling = true;
+        ears->dispatching = true;
         for (int i = 0; i < most && ears->fd != -1; i++) {
-                int r = said_receive(ears->fd, ears->family, &said);
+                int r = neighbor_socket_receive(ears->fd, ears->family, &said);
                 if (r == -EAGAIN)
                         break;
                 if (r == 1)
-                        tell(ears, &said);
+                        dispatch_packet(ears, &said);
         }
-        ears->telling = false;
+        ears->dispatching = false;
 }
 
-void ears_hear(struct ears *ears)
+void neighbor_listener_drain(struct neighbor_listener *ears)
 {
-        hear(ears, PACKETS_MOST);
+        receive_packets(ears, DRAIN_PACKETS_MAX);
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        hear(poll->data, PACKETS_PER_TURN);
+        receive_packets(poll->data, PACKETS_PER_ITERATION);
         /* Keep polling after a socket error. The error means that the interface went down, which netlink/monitor.c
          * reports. */
-        poll_go_on(poll, status, UV_READABLE, on_readable);
+        poll_restart_after_error(poll, status, UV_READABLE, on_readable);
 }
 
-static void close_ears(struct ears *ears)
+static void close_listener(struct neighbor_listener *ears)
 {
-        struct ears **at = ears->all;
+        struct neighbor_listener **at = ears->all;
 
         while (*at != ears)
                 at = &(*at)->next;
@@ -135,20 +142,21 @@ static void close_ears(struct ears *ears)
         uv_poll_stop(&ears->poll);
         close(ears->fd);
         ears->fd = -1;
-        while (ears->askers_count > 0)
-                close(ears->askers[--ears->askers_count]);
+        while (ears->multicast_fd_count > 0)
+                close(ears->multicast_fd[--ears->multicast_fd_count]);
         uv_close((uv_handle_t *)&ears->poll, loop_free_data);
 }
 
-static int open_ears(uv_loop_t *loop, struct ears **all, unsigned ifindex, sa_family_t family)
+static int open_listener(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
+                         sa_family_t family)
 {
-        struct ears *ears = calloc(1, sizeof(*ears));
+        struct neighbor_listener *ears = calloc(1, sizeof(*ears));
 
         if (!ears)
                 return -ENOMEM;
-        *ears = (struct ears){
+        *ears = (struct neighbor_listener){
                 .next = *all, .all = all, .ifindex = ifindex, .family = family, .lowest = UINT32_MAX};
-        ears->fd = said_open(family, ifindex);
+        ears->fd = neighbor_socket_open(family, ifindex);
         int r = ears->fd < 0 ? ears->fd : uv_poll_init(loop, &ears->poll, ears->fd);
         if (r < 0) {
                 if (ears->fd >= 0)
@@ -160,24 +168,26 @@ static int open_ears(uv_loop_t *loop, struct ears **all, unsigned ifindex, sa_fa
         *all = ears;
         r = uv_poll_start(&ears->poll, UV_READABLE, on_readable);
         if (r < 0)
-                close_ears(ears);
+                close_listener(ears);
         return r;
 }
 
-static struct ears *find(struct ears *all, unsigned ifindex, sa_family_t family)
+static struct neighbor_listener *find_listener(struct neighbor_listener *all, unsigned ifindex,
+                                               sa_family_t family)
 {
         while (all && (all->ifindex != ifindex || all->family != family))
                 all = all->next;
         return all;
 }
 
-int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *e)
+int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
+                                struct neighbor_subscription *e)
 {
-        struct ears *ears = find(*all, ifindex, e->ip.family);
-        uint32_t ip = filter_number(&e->ip);
+        struct neighbor_listener *ears = find_listener(*all, ifindex, e->ip.family);
+        uint32_t ip = socket_filter_address_key(&e->ip);
 
         if (!ears) {
-                int r = open_ears(loop, all, ifindex, e->ip.family);
+                int r = open_listener(loop, all, ifindex, e->ip.family);
                 if (r < 0)
                         return r;
                 ears = *all;
@@ -185,21 +195,22 @@ int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *
         bool wider = ip < ears->lowest || ip > ears->highest;
         ears->lowest = ip < ears->lowest ? ip : ears->lowest;
         ears->highest = ip > ears->highest ? ip : ears->highest;
-        e->ears = ears;
-        e->attention = WIRE_DEAF;
-        e->askers = -1;
-        e->next = *bucket_of(ears, &e->ip);
-        *bucket_of(ears, &e->ip) = e;
+        e->listener = ears;
+        e->mode = NEIGHBOR_LISTEN_NONE;
+        e->multicast_fd = -1;
+        e->next = *hash_bucket(ears, &e->ip);
+        *hash_bucket(ears, &e->ip) = e;
         ears->count++;
-        if (ears->count == FILTER_MOST + 1 || (ears->count > FILTER_MOST && wider && ears->attentive > 0))
-                tune(ears);
+        if (ears->count == FILTER_ADDRESSES_MAX + 1 ||
+            (ears->count > FILTER_ADDRESSES_MAX && wider && ears->active_count > 0))
+                update_socket_filter(ears);
         return 0;
 }
 
-static bool be_among_askers(const struct ear *e, int fd, int option)
+static bool set_multicast_membership(const struct neighbor_subscription *e, int fd, int option)
 {
         struct ip group = ndp_solicited_node(&e->ip);
-        struct ipv6_mreq request = {.ipv6mr_interface = e->ears->ifindex};
+        struct ipv6_mreq request = {.ipv6mr_interface = e->listener->ifindex};
 
         memcpy(&request.ipv6mr_multiaddr, group.bytes, sizeof(request.ipv6mr_multiaddr));
         return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
@@ -207,53 +218,54 @@ static bool be_among_askers(const struct ear *e, int fd, int option)
 
 /* A failure to join the group is ignored. A host that already has the address sends its reply to all nodes,
  * so that reply still arrives. Only a simultaneous probe by another host would be missed. */
-void ears_join_askers(struct ear *e, bool early)
+void neighbor_listener_join_multicast(struct neighbor_subscription *e, bool early)
 {
-        struct ears *ears = e->ears;
+        struct neighbor_listener *ears = e->listener;
 
-        if (early && ears->joined >= ASKERS_EARLY)
+        if (early && ears->joined >= EARLY_PROBE_MEMBERSHIPS_MAX)
                 return;
-        for (size_t i = 0; e->askers == -1 && i < ASKERS_SOCKETS; i++) {
-                if (i == ears->askers_count) {
-                        ears->askers[i] = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-                        if (ears->askers[i] == -1)
+        for (size_t i = 0; e->multicast_fd == -1 && i < MULTICAST_SOCKETS_MAX; i++) {
+                if (i == ears->multicast_fd_count) {
+                        ears->multicast_fd[i] = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+                        if (ears->multicast_fd[i] == -1)
                                 return;
-                        ears->askers_count++;
+                        ears->multicast_fd_count++;
                 }
-                if (be_among_askers(e, ears->askers[i], IPV6_JOIN_GROUP)) {
-                        e->askers = ears->askers[i];
+                if (set_multicast_membership(e, ears->multicast_fd[i], IPV6_JOIN_GROUP)) {
+                        e->multicast_fd = ears->multicast_fd[i];
                         ears->joined++;
                 }
         }
 }
 
-void ears_listen(struct ear *e, enum wire_attention attention)
+void neighbor_listener_set_mode(struct neighbor_subscription *e, enum neighbor_listen_mode attention)
 {
-        struct ears *ears = e->ears;
-        bool any = ears->attentive > 0, all = ears->asking > 0;
+        struct neighbor_listener *ears = e->listener;
+        bool any = ears->active_count > 0, all = ears->listen_all_count > 0;
 
-        if (e->attention == attention)
+        if (e->mode == attention)
                 return;
-        if (e->askers != -1) {
-                be_among_askers(e, e->askers, IPV6_LEAVE_GROUP);
+        if (e->multicast_fd != -1) {
+                set_multicast_membership(e, e->multicast_fd, IPV6_LEAVE_GROUP);
                 ears->joined--;
-                e->askers = -1;
+                e->multicast_fd = -1;
         }
-        ears->attentive -= e->attention != WIRE_DEAF;
-        ears->asking -= e->attention == WIRE_ALL;
-        e->attention = attention;
-        ears->attentive += attention != WIRE_DEAF;
-        ears->asking += attention == WIRE_ALL;
-        if (ears->count <= FILTER_MOST || any != (ears->attentive > 0) || all != (ears->asking > 0))
-                tune(ears);
+        ears->active_count -= e->mode != NEIGHBOR_LISTEN_NONE;
+        ears->listen_all_count -= e->mode == NEIGHBOR_LISTEN_ALL;
+        e->mode = attention;
+        ears->active_count += attention != NEIGHBOR_LISTEN_NONE;
+        ears->listen_all_count += attention == NEIGHBOR_LISTEN_ALL;
+        if (ears->count <= FILTER_ADDRESSES_MAX || any != (ears->active_count > 0) ||
+            all != (ears->listen_all_count > 0))
+                update_socket_filter(ears);
 }
 
-void ears_leave(struct ear *e)
+void neighbor_listener_unsubscribe(struct neighbor_subscription *e)
 {
-        struct ears *ears = e->ears;
-        struct ear **at = bucket_of(ears, &e->ip);
+        struct neighbor_listener *ears = e->listener;
+        struct neighbor_subscription **at = hash_bucket(ears, &e->ip);
 
-        ears_listen(e, WIRE_DEAF);
+        neighbor_listener_set_mode(e, NEIGHBOR_LISTEN_NONE);
         while (*at != e)
                 at = &(*at)->next;
         *at = e->next;
@@ -261,7 +273,7 @@ void ears_leave(struct ear *e)
                 ears->cursor = e->next;
         ears->count--;
         if (ears->count == 0)
-                close_ears(ears);
-        else if (ears->count == FILTER_MOST)
-                tune(ears);
+                close_listener(ears);
+        else if (ears->count == FILTER_ADDRESSES_MAX)
+                update_socket_filter(ears);
 }

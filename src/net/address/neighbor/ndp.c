@@ -8,12 +8,12 @@
 #include <errno.h>
 #include <string.h>
 
-#define HEADER_SIZE  40
-#define MESSAGE_SIZE (NDP_PACKET_SIZE - HEADER_SIZE)
-#define NEXT_ICMPV6  58
-#define CHECKSUM_AT  (HEADER_SIZE + 2)
+#define HEADER_SIZE        40
+#define MESSAGE_SIZE       (NDP_PACKET_SIZE - HEADER_SIZE)
+#define NEXT_HEADER_ICMPV6 58
+#define CHECKSUM_OFFSET    (HEADER_SIZE + 2)
 
-enum option { OPTION_SOURCE_MAC = 1, OPTION_TARGET_MAC = 2, OPTION_NONCE = 14 };
+enum ndp_option { OPTION_SOURCE_MAC = 1, OPTION_TARGET_MAC = 2, OPTION_NONCE = 14 };
 
 struct ip ndp_solicited_node(const struct ip *ip)
 {
@@ -23,7 +23,7 @@ struct ip ndp_solicited_node(const struct ip *ip)
         return group;
 }
 
-struct mac ndp_group_mac(const struct ip *group)
+struct mac ndp_multicast_mac(const struct ip *group)
 {
         struct mac mac = {{0x33, 0x33}};
 
@@ -42,101 +42,101 @@ static uint32_t sum_words(uint32_t sum, const uint8_t *bytes, size_t n)
  * 2.3). */
 static void put_checksum(uint8_t packet[static NDP_PACKET_SIZE])
 {
-        uint32_t sum = MESSAGE_SIZE + NEXT_ICMPV6;
+        uint32_t sum = MESSAGE_SIZE + NEXT_HEADER_ICMPV6;
 
         sum = sum_words(sum, packet + 8, 32);
         sum = sum_words(sum, packet + HEADER_SIZE, MESSAGE_SIZE);
         while (sum >> 16)
                 sum = (sum & 0xffff) + (sum >> 16);
-        packet[CHECKSUM_AT] = (uint8_t)(~sum >> 8);
-        packet[CHECKSUM_AT + 1] = (uint8_t)~sum;
+        packet[CHECKSUM_OFFSET] = (uint8_t)(~sum >> 8);
+        packet[CHECKSUM_OFFSET + 1] = (uint8_t)~sum;
 }
 
-struct form {
+struct packet_fields {
         struct ip source, destination;
         enum ndp_type type;
         uint8_t flags;
         struct ip target;
-        enum option option;
+        enum ndp_option option;
         struct mac own;
 };
 
-static void encode(const struct form *f, uint8_t packet[static NDP_PACKET_SIZE])
+static void encode_packet(const struct packet_fields *f, uint8_t packet[static NDP_PACKET_SIZE])
 {
-        struct writer w;
+        struct state_writer w;
 
         writer_init(&w, packet, NDP_PACKET_SIZE);
-        put_u32(&w, 6u << 28); /* Version 6, with no traffic class or flow label. */
-        put_u16(&w, MESSAGE_SIZE);
-        put_u8(&w, NEXT_ICMPV6);
-        put_u8(&w, NDP_HOP_LIMIT);
-        put_bytes(&w, f->source.bytes, 16);
-        put_bytes(&w, f->destination.bytes, 16);
-        put_u8(&w, (uint8_t)f->type);
-        put_u8(&w, 0);  /* The code. */
-        put_u16(&w, 0); /* The checksum, which put_checksum() fills in. */
-        put_u8(&w, f->flags);
-        put_bytes(&w, (const uint8_t[3]){0}, 3);
-        put_bytes(&w, f->target.bytes, 16);
-        put_u8(&w, (uint8_t)f->option);
-        put_u8(&w, 1); /* The option length, in units of eight bytes. */
-        put_bytes(&w, f->own.bytes, 6);
+        writer_put_u32(&w, 6u << 28); /* Version 6, with no traffic class or flow label. */
+        writer_put_u16(&w, MESSAGE_SIZE);
+        writer_put_u8(&w, NEXT_HEADER_ICMPV6);
+        writer_put_u8(&w, NDP_HOP_LIMIT);
+        writer_put_bytes(&w, f->source.bytes, 16);
+        writer_put_bytes(&w, f->destination.bytes, 16);
+        writer_put_u8(&w, (uint8_t)f->type);
+        writer_put_u8(&w, 0);  /* The code. */
+        writer_put_u16(&w, 0); /* The checksum, which put_checksum() fills in. */
+        writer_put_u8(&w, f->flags);
+        writer_put_bytes(&w, (const uint8_t[3]){0}, 3);
+        writer_put_bytes(&w, f->target.bytes, 16);
+        writer_put_u8(&w, (uint8_t)f->option);
+        writer_put_u8(&w, 1); /* The option length, in units of eight bytes. */
+        writer_put_bytes(&w, f->own.bytes, 6);
         assert(!w.failed && w.at == w.end);
         put_checksum(packet);
 }
 
-struct ip ndp_announcement(const struct ip *ip, struct mac own, bool router,
-                           uint8_t packet[static NDP_PACKET_SIZE])
+struct ip ndp_build_announcement(const struct ip *ip, struct mac own, bool router,
+                                 uint8_t packet[static NDP_PACKET_SIZE])
 {
-        struct form f = {.source = *ip,
-                         .destination = {.family = AF_INET6, .bytes = {0xff, 0x02, [15] = 0x01}},
-                         .type = NDP_ADVERTISEMENT,
-                         .flags = (uint8_t)(NDP_OVERRIDE | (router ? NDP_ROUTER : 0)),
-                         .target = *ip,
-                         .option = OPTION_TARGET_MAC,
-                         .own = own};
+        struct packet_fields f = {.source = *ip,
+                                  .destination = {.family = AF_INET6, .bytes = {0xff, 0x02, [15] = 0x01}},
+                                  .type = NDP_ADVERTISEMENT,
+                                  .flags = (uint8_t)(NDP_OVERRIDE | (router ? NDP_ROUTER : 0)),
+                                  .target = *ip,
+                                  .option = OPTION_TARGET_MAC,
+                                  .own = own};
 
-        encode(&f, packet);
+        encode_packet(&f, packet);
         return f.destination;
 }
 
-struct ip ndp_probe(const struct ip *ip, struct mac own, uint8_t packet[static NDP_PACKET_SIZE])
+struct ip ndp_build_probe(const struct ip *ip, struct mac own, uint8_t packet[static NDP_PACKET_SIZE])
 {
-        struct form f = {.source = {.family = AF_INET6},
-                         .destination = ndp_solicited_node(ip),
-                         .type = NDP_SOLICITATION,
-                         .target = *ip,
-                         .option = OPTION_NONCE,
-                         .own = own};
+        struct packet_fields f = {.source = {.family = AF_INET6},
+                                  .destination = ndp_solicited_node(ip),
+                                  .type = NDP_SOLICITATION,
+                                  .target = *ip,
+                                  .option = OPTION_NONCE,
+                                  .own = own};
 
-        encode(&f, packet);
+        encode_packet(&f, packet);
         return f.destination;
 }
 
-struct ip ndp_question(const struct ip *neighbour, const struct ip *ip, struct mac own,
-                       uint8_t packet[static NDP_PACKET_SIZE])
+struct ip ndp_build_solicitation(const struct ip *neighbour, const struct ip *ip, struct mac own,
+                                 uint8_t packet[static NDP_PACKET_SIZE])
 {
-        struct form f = {.source = *ip,
-                         .destination = ndp_solicited_node(neighbour),
-                         .type = NDP_SOLICITATION,
-                         .target = *neighbour,
-                         .option = OPTION_SOURCE_MAC,
-                         .own = own};
+        struct packet_fields f = {.source = *ip,
+                                  .destination = ndp_solicited_node(neighbour),
+                                  .type = NDP_SOLICITATION,
+                                  .target = *neighbour,
+                                  .option = OPTION_SOURCE_MAC,
+                                  .own = own};
 
-        encode(&f, packet);
+        encode_packet(&f, packet);
         return f.destination;
 }
 
 /* Decodes the options. An option of length zero invalidates the message, and unknown options are skipped (RFC
  * 4861 4.6). */
-static int decode_options(struct reader *r, struct ndp *ndp)
+static int decode_options(struct reader *r, struct ndp_message *ndp)
 {
-        enum option mac_option = ndp->type == NDP_ADVERTISEMENT ? OPTION_TARGET_MAC : OPTION_SOURCE_MAC;
+        enum ndp_option mac_option = ndp->type == NDP_ADVERTISEMENT ? OPTION_TARGET_MAC : OPTION_SOURCE_MAC;
 
-        while (reader_left(r) > 0) {
-                uint8_t option = get_u8(r);
-                size_t size = (size_t)get_u8(r) * 8;
-                const uint8_t *value = size > 0 ? get_bytes(r, size - 2) : NULL;
+        while (reader_remaining(r) > 0) {
+                uint8_t option = reader_get_u8(r);
+                size_t size = (size_t)reader_get_u8(r) * 8;
+                const uint8_t *value = size > 0 ? reader_get_bytes(r, size - 2) : NULL;
                 if (!value)
                         return -EBADMSG;
                 if (option == (uint8_t)mac_option && size == 8) {
@@ -150,17 +150,17 @@ static int decode_options(struct reader *r, struct ndp *ndp)
         return 0;
 }
 
-int ndp_decode(const void *message, size_t size, struct ndp *ret_ndp)
+int ndp_decode(const void *message, size_t size, struct ndp_message *ret_ndp)
 {
         struct reader r;
-        struct ndp ndp = {.target = {.family = AF_INET6}};
+        struct ndp_message ndp = {.target = {.family = AF_INET6}};
 
         reader_init(&r, message, size);
-        uint8_t type = get_u8(&r), code = get_u8(&r);
-        get_u16(&r); /* The kernel has verified the checksum. */
-        ndp.flags = get_u8(&r);
-        get_bytes(&r, 3);
-        const uint8_t *target = get_bytes(&r, 16);
+        uint8_t type = reader_get_u8(&r), code = reader_get_u8(&r);
+        reader_get_u16(&r); /* The kernel has verified the checksum. */
+        ndp.flags = reader_get_u8(&r);
+        reader_get_bytes(&r, 3);
+        const uint8_t *target = reader_get_bytes(&r, 16);
         if (!target || (type != NDP_SOLICITATION && type != NDP_ADVERTISEMENT) || code != 0 ||
             target[0] == 0xff)
                 return -EBADMSG;

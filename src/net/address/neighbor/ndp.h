@@ -22,7 +22,7 @@ enum ndp_type { NDP_SOLICITATION = 135, NDP_ADVERTISEMENT = 136 };
 
 enum ndp_flag { NDP_ROUTER = 0x80, NDP_SOLICITED = 0x40, NDP_OVERRIDE = 0x20 };
 
-struct ndp {
+struct ndp_message {
         enum ndp_type type;
         uint8_t flags; /* For an advertisement, a mask of enum ndp_flag. */
         struct ip target;
@@ -34,22 +34,22 @@ struct ndp {
 
 /* Decodes a message. Returns 0, or -EBADMSG if it is too short, or has another type or code, an invalid
  * option, or a multicast target. */
-int ndp_decode(const void *message, size_t size, struct ndp *ret_ndp);
+int ndp_decode(const void *message, size_t size, struct ndp_message *ret_ndp);
 
 /* Returns the solicited-node group ff02::1:ffXX:XXXX, on which the owner of `ip` listens. */
 struct ip ndp_solicited_node(const struct ip *ip);
 /* Returns the Ethernet address of an IPv6 multicast group. */
-struct mac ndp_group_mac(const struct ip *group);
+struct mac ndp_multicast_mac(const struct ip *group);
 
 /* Builds an unsolicited, overriding advertisement to all nodes (RFC 4861 7.2.6). Set `router` if this host
  * forwards packets on the interface; otherwise neighbors would remove it from their router lists (7.2.5).
  * Like the two functions below, it returns the destination address. */
-struct ip ndp_announcement(const struct ip *ip, struct mac own, bool router,
-                           uint8_t packet[static NDP_PACKET_SIZE]);
+struct ip ndp_build_announcement(const struct ip *ip, struct mac own, bool router,
+                                 uint8_t packet[static NDP_PACKET_SIZE]);
 /* Builds a duplicate address probe (RFC 4862 5.4.2). It is sent from the unspecified address, so it changes
  * no neighbor cache. The nonce is the MAC address `own`. */
-struct ip ndp_probe(const struct ip *ip, struct mac own, uint8_t packet[static NDP_PACKET_SIZE]);
+struct ip ndp_build_probe(const struct ip *ip, struct mac own, uint8_t packet[static NDP_PACKET_SIZE]);
 /* Builds a solicitation for `neighbour` with `ip` as the source. The neighbor must record `own` as the MAC
  * address of `ip` before it replies (RFC 4861 7.2.3). */
-struct ip ndp_question(const struct ip *neighbour, const struct ip *ip, struct mac own,
-                       uint8_t packet[static NDP_PACKET_SIZE]);
+struct ip ndp_build_solicitation(const struct ip *neighbour, const struct ip *ip, struct mac own,
+                                 uint8_t packet[static NDP_PACKET_SIZE]);

@@ -8,31 +8,32 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The packet limit for one segment_receive(). It is high because, while a thousand addresses are being
+/* The packet limit for one segment_receive_replies(). It is high because, while a thousand addresses are being
  * verified, the gateway's replies for them arrive here too. */
 #define RECEIVE_MAX 2048
 
-struct segment *segment_get(struct segment **list, unsigned ifindex, sa_family_t family)
+struct network_segment *segment_find_or_add(struct network_segment **list, unsigned ifindex,
+                                            sa_family_t family)
 {
-        struct segment *s = *list;
+        struct network_segment *s = *list;
 
         while (s && (s->ifindex != ifindex || s->family != family))
                 s = s->next;
         if (s || !(s = malloc(sizeof(*s))))
                 return s;
-        *s = (struct segment){.next = *list,
-                              .ifindex = ifindex,
-                              .family = family,
-                              .fd = -1,
-                              .gateway_due = INSTANT_LONG_AGO};
+        *s = (struct network_segment){.next = *list,
+                                      .ifindex = ifindex,
+                                      .family = family,
+                                      .fd = -1,
+                                      .gateway_due = INSTANT_LONG_AGO};
         *list = s;
         return s;
 }
 
-void segment_sweep(struct segment **list)
+void segment_free_unused(struct network_segment **list)
 {
         while (*list) {
-                struct segment *s = *list;
+                struct network_segment *s = *list;
                 if (s->used) {
                         s->used = false;
                         list = &s->next;
@@ -45,7 +46,7 @@ void segment_sweep(struct segment **list)
         }
 }
 
-struct query *segment_query(struct segment *s, const struct ip *ip)
+struct neighbor_query *segment_find_query(struct network_segment *s, const struct ip *ip)
 {
         for (size_t i = 0; i < s->count; i++)
                 if (ip_equal(&s->query[i].ip, ip))
@@ -53,27 +54,27 @@ struct query *segment_query(struct segment *s, const struct ip *ip)
         return NULL;
 }
 
-bool segment_add(struct segment *s, const struct ip *ip, bool anonymous)
+bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anonymous)
 {
-        if (segment_query(s, ip))
+        if (segment_find_query(s, ip))
                 return true;
-        if (s->count == FILTER_MOST)
+        if (s->count == FILTER_ADDRESSES_MAX)
                 return false;
-        s->query[s->count++] = (struct query){.ip = *ip, .anonymous = anonymous};
+        s->query[s->count++] = (struct neighbor_query){.ip = *ip, .anonymous = anonymous};
         return true;
 }
 
 /* Returns the node's own address on the interface, preferably in the network of `target`, or NULL. */
-static const struct local_address *source_for(const struct segment *s, struct takeover *t,
-                                              const struct ip *target)
+static const struct local_address *select_source_address(const struct network_segment *s,
+                                                         struct vip_manager *t, const struct ip *target)
 {
-        const struct locals *all = &t->interfaces.addresses;
+        const struct address_table *all = &t->interfaces.addresses;
         const struct local_address *other = NULL;
 
         for (size_t i = 0; i < all->count; i++) {
                 const struct local_address *a = &all->list[i];
-                if (a->floats || a->ifindex != s->ifindex || a->ip.family != s->family ||
-                    takeover_floats(t, &a->ip))
+                if (a->is_vip || a->ifindex != s->ifindex || a->ip.family != s->family ||
+                    vip_is_managed(t, &a->ip))
                         continue;
                 if (ip_same_network(&a->ip, target, a->prefix))
                         return a;
@@ -84,39 +85,40 @@ static const struct local_address *source_for(const struct segment *s, struct ta
 }
 
 /* Sends one request. A request that cannot be queued counts as lost, like one that the network drops. */
-static void send_query(const struct segment *s, struct takeover *t, struct mac own, const struct query *q)
+static void send_query(const struct network_segment *s, struct vip_manager *t, struct mac own,
+                       const struct neighbor_query *q)
 {
-        const struct local_address *source = source_for(s, t, &q->ip);
+        const struct local_address *source = select_source_address(s, t, &q->ip);
 
         if (source)
-                wire_request(t->sender, s->ifindex, own, &source->ip, &q->ip);
+                neighbor_send_request(t->sender, s->ifindex, own, &source->ip, &q->ip);
         /* If the node has no address in the target's network, also send the request without a source address.
          * Both forms are needed: some routers ignore a request from outside their network, and others ignore
          * one without a source. */
         if (q->anonymous && (!source || !ip_same_network(&source->ip, &q->ip, source->prefix)))
-                wire_request(t->sender, s->ifindex, own, NULL, &q->ip);
+                neighbor_send_request(t->sender, s->ifindex, own, NULL, &q->ip);
 }
 
-static int listen_for_replies(struct segment *s)
+static int listen_for_replies(struct network_segment *s)
 {
-        const struct filter_set none = {0};
-        struct filter_set senders = {.count = s->count};
+        const struct filter_address_set none = {0};
+        struct filter_address_set senders = {.count = s->count};
 
         if (s->fd < 0) {
-                int fd = said_open(s->family, s->ifindex);
+                int fd = neighbor_socket_open(s->family, s->ifindex);
                 if (fd < 0)
                         return fd;
                 s->fd = fd;
         }
         for (size_t i = 0; i < s->count; i++)
-                senders.one[i] = filter_number(&s->query[i].ip);
+                senders.key[i] = socket_filter_address_key(&s->query[i].ip);
         s->listening = s->count > 0;
-        return filter_attach(s->fd, s->family, &senders, &none);
+        return socket_filter_attach(s->fd, s->family, &senders, &none);
 }
 
-void segment_send(struct segment *s, struct takeover *t)
+void segment_send_queries(struct network_segment *s, struct vip_manager *t)
 {
-        const struct link *link = interfaces_by_index(&t->interfaces, s->ifindex);
+        const struct net_interface *link = interfaces_by_index(&t->interfaces, s->ifindex);
 
         if (!link || (s->count == 0 && !s->listening))
                 return;
@@ -125,29 +127,30 @@ void segment_send(struct segment *s, struct takeover *t)
                 send_query(s, t, link->mac, &s->query[i]);
 }
 
-static void record_reply(struct segment *s, const struct takeover *t, const struct said *said)
+static void record_reply(struct network_segment *s, const struct vip_manager *t,
+                         const struct neighbor_packet *said)
 {
         bool ipv4 = s->family == AF_INET, has_mac = ipv4 || said->ndp.has_mac;
         struct mac mac = ipv4 ? said->arp.sender_mac : said->ndp.mac;
-        struct query *q = segment_query(s, &said->of);
+        struct neighbor_query *q = segment_find_query(s, &said->subject);
 
         if (!q || (ipv4 ? said->arp.operation != ARP_REPLY : said->ndp.type != NDP_ADVERTISEMENT))
                 return;
-        if (has_mac && interfaces_own_mac(&t->interfaces, mac))
+        if (has_mac && interfaces_has_mac(&t->interfaces, mac))
                 return; /* The reply is from another interface of this node on the same network. */
         q->answered = true;
         for (size_t i = 0; has_mac && i < q->mac_count; i++)
                 has_mac = !mac_equal(q->mac[i], mac);
-        if (has_mac && q->mac_count < QUERY_MACS)
+        if (has_mac && q->mac_count < QUERY_MACS_MAX)
                 q->mac[q->mac_count++] = mac;
 }
 
-void segment_receive(struct segment *s, const struct takeover *t)
+void segment_receive_replies(struct network_segment *s, const struct vip_manager *t)
 {
-        struct said said;
+        struct neighbor_packet said;
 
         for (int i = 0; s->listening && i < RECEIVE_MAX; i++) {
-                int r = said_receive(s->fd, s->family, &said);
+                int r = neighbor_socket_receive(s->fd, s->family, &said);
                 if (r == -EAGAIN)
                         break;
                 if (r == 1)

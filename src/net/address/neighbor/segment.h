@@ -2,30 +2,30 @@
  * "segment" is the state for one interface and address family.
  *
  * The requests carry the node's own address, so they do not change what a neighbor has cached for a virtual
- * IP. The event loop does not poll the socket. The replies wait in the socket buffer until segment_receive()
+ * IP. The event loop does not poll the socket. The replies wait in the socket buffer until segment_receive_replies()
  * reads them, so they do not wake the process, and none is missed if the process is delayed. */
 #pragma once
 
 #include "base/instant.h"
-#include "net/address/neighbor/socket_filter.h"
 #include "net/address/mac.h"
+#include "net/address/neighbor/socket_filter.h"
 
-#define QUERY_MACS 4
+#define QUERY_MACS_MAX 4
 
-struct takeover;
+struct vip_manager;
 
-struct query {
+struct neighbor_query {
         struct ip ip;
         /* The request may be sent without a source address. Other hosts interpret such a request as a
          * duplicate address probe. */
         bool anonymous;
         bool answered;
         size_t mac_count;
-        struct mac mac[QUERY_MACS]; /* The MAC addresses of the hosts that replied. */
+        struct mac mac[QUERY_MACS_MAX]; /* The MAC addresses of the hosts that replied. */
 };
 
-struct segment {
-        struct segment *next;
+struct network_segment {
+        struct network_segment *next;
         unsigned ifindex;
         sa_family_t family;
         int fd;    /* -1 if the socket is not open. */
@@ -34,17 +34,18 @@ struct segment {
         struct ip gateway; /* The gateway of the default route; the family is 0 if there is none. */
         instant gateway_due;
         size_t count;
-        struct query query[FILTER_MOST];
+        struct neighbor_query query[FILTER_ADDRESSES_MAX];
 };
 
 /* Finds or creates the segment. Returns NULL if memory runs out. */
-struct segment *segment_get(struct segment **list, unsigned ifindex, sa_family_t family);
+struct network_segment *segment_find_or_add(struct network_segment **list, unsigned ifindex,
+                                            sa_family_t family);
 /* Frees the segments that are not marked as used, and clears the mark of the others. */
-void segment_sweep(struct segment **list);
-/* Adds a request for `ip` to the round that segment_send() sends next. The caller begins a new round by
+void segment_free_unused(struct network_segment **list);
+/* Adds a request for `ip` to the round that segment_send_queries() sends next. The caller begins a new round by
  * setting `count` to 0. Returns false if the round is full. */
-bool segment_add(struct segment *s, const struct ip *ip, bool anonymous);
-void segment_send(struct segment *s, struct takeover *t);
-void segment_receive(struct segment *s, const struct takeover *t);
+bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anonymous);
+void segment_send_queries(struct network_segment *s, struct vip_manager *t);
+void segment_receive_replies(struct network_segment *s, const struct vip_manager *t);
 /* Returns this round's request for the address, or NULL. */
-struct query *segment_query(struct segment *s, const struct ip *ip);
+struct neighbor_query *segment_find_query(struct network_segment *s, const struct ip *ip);

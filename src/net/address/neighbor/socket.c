@@ -11,11 +11,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ARP_ROOM 64
+#define ARP_BUFFER_SIZE 64
 /* Larger than any supported neighbor message. Longer ones are truncated and then rejected. */
-#define NDP_ROOM 512
+#define NDP_BUFFER_SIZE 512
 /* The receive buffer size, enough for the replies for thousands of addresses. */
-#define BUFFER (4 << 20)
+#define SOCKET_BUFFER_SIZE (4 << 20)
 
 static int bind_arp(int fd, unsigned ifindex)
 {
@@ -47,17 +47,17 @@ static int bind_ndp(int fd, unsigned ifindex)
 
 /* IPv6 uses a raw socket, which sees only ICMPv6. A packet socket would run its filter on all IPv6 traffic of
  * the machine. */
-int said_open(sa_family_t family, unsigned ifindex)
+int neighbor_socket_open(sa_family_t family, unsigned ifindex)
 {
-        const struct filter_set none = {0};
-        const int room = BUFFER, flags = SOCK_CLOEXEC | SOCK_NONBLOCK;
+        const struct filter_address_set none = {0};
+        const int room = SOCKET_BUFFER_SIZE, flags = SOCK_CLOEXEC | SOCK_NONBLOCK;
         int fd = family == AF_INET ? socket(AF_PACKET, SOCK_DGRAM | flags, 0)
                                    : socket(AF_INET6, SOCK_RAW | flags, IPPROTO_ICMPV6);
 
         if (fd == -1)
                 return -errno;
         setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &room, sizeof(room));
-        int error = filter_attach(fd, family, &none, &none);
+        int error = socket_filter_attach(fd, family, &none, &none);
         if (error == 0)
                 error = family == AF_INET ? bind_arp(fd, ifindex) : bind_ndp(fd, ifindex);
         if (error < 0) {
@@ -67,9 +67,9 @@ int said_open(sa_family_t family, unsigned ifindex)
         return fd;
 }
 
-static int receive_arp(int fd, struct said *said)
+static int receive_arp(int fd, struct neighbor_packet *said)
 {
-        uint8_t packet[ARP_ROOM];
+        uint8_t packet[ARP_BUFFER_SIZE];
         struct sockaddr_ll from = {0};
         socklen_t size = sizeof(from);
         ssize_t n = recvfrom(fd, packet, sizeof(packet), 0, (struct sockaddr *)&from, &size);
@@ -78,15 +78,15 @@ static int receive_arp(int fd, struct said *said)
                 return -errno;
         if (from.sll_pkttype == PACKET_OUTGOING || arp_decode(packet, (size_t)n, &said->arp) < 0)
                 return 0;
-        said->of = said->arp.sender_ip;
+        said->subject = said->arp.sender_ip;
         said->to = said->arp.target_ip;
         said->to_us = from.sll_pkttype == PACKET_HOST;
         return 1;
 }
 
-static int receive_ndp(int fd, struct said *said)
+static int receive_ndp(int fd, struct neighbor_packet *said)
 {
-        uint8_t packet[NDP_ROOM];
+        uint8_t packet[NDP_BUFFER_SIZE];
         _Alignas(struct cmsghdr) char
                 control[CMSG_SPACE(sizeof(struct in6_pktinfo)) + CMSG_SPACE(sizeof(int))];
         struct sockaddr_in6 from = {0};
@@ -114,12 +114,12 @@ static int receive_ndp(int fd, struct said *said)
         if (hop_limit != NDP_HOP_LIMIT || ndp_decode(packet, (size_t)n, &said->ndp) < 0)
                 return 0;
         ip_from_sockaddr((struct sockaddr *)&from, &said->source);
-        said->of = said->ndp.target;
+        said->subject = said->ndp.target;
         return 1;
 }
 
-int said_receive(int fd, sa_family_t family, struct said *ret_said)
+int neighbor_socket_receive(int fd, sa_family_t family, struct neighbor_packet *ret_said)
 {
-        *ret_said = (struct said){0};
+        *ret_said = (struct neighbor_packet){0};
         return family == AF_INET ? receive_arp(fd, ret_said) : receive_ndp(fd, ret_said);
 }

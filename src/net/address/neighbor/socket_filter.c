@@ -10,22 +10,22 @@
 
 /* The offsets of the fields in an ARP packet and in an ICMPv6 neighbor message. For addresses, the offset is
  * that of the last four bytes. */
-#define ARP_SENDER_IP 14
-#define ARP_TARGET_IP 24
-#define NDP_TYPE      0
-#define NDP_TARGET    20
+#define ARP_SENDER_IP_OFFSET 14
+#define ARP_TARGET_IP_OFFSET 24
+#define NDP_TYPE_OFFSET      0
+#define NDP_TARGET_OFFSET    20
 /* This field is in the IPv6 header, which a raw socket does not deliver but its filter can read. */
-#define IPV6_DESTINATION ((uint32_t)(SKF_NET_OFF + 36))
+#define IPV6_DESTINATION_OFFSET ((uint32_t)(SKF_NET_OFF + 36))
 
-#define ACCEPT UINT32_MAX
-#define REFUSE 0
+#define FILTER_ACCEPT UINT32_MAX
+#define FILTER_DROP   0
 
-struct program {
+struct filter_program {
         unsigned short count;
-        struct sock_filter code[3 * (1 + 2 * FILTER_MOST) + 4];
+        struct sock_filter code[3 * (1 + 2 * FILTER_ADDRESSES_MAX) + 4];
 };
 
-uint32_t filter_number(const struct ip *ip)
+uint32_t socket_filter_address_key(const struct ip *ip)
 {
         const uint8_t *b = ip->bytes + ip_size(ip) - 4;
 
@@ -33,49 +33,49 @@ uint32_t filter_number(const struct ip *ip)
 }
 
 /* Appends an instruction. For a jump, `yes` and `no` are the numbers of instructions to skip. */
-static void put(struct program *p, uint16_t code, uint32_t k, uint8_t yes, uint8_t no)
+static void emit_instruction(struct filter_program *p, uint16_t code, uint32_t k, uint8_t yes, uint8_t no)
 {
-        assert(p->count < COUNT(p->code));
+        assert(p->count < ARRAY_SIZE(p->code));
         p->code[p->count++] = (struct sock_filter)BPF_JUMP(code, k, yes, no);
 }
 
-static void end_with(struct program *p, uint32_t verdict)
+static void emit_return(struct filter_program *p, uint32_t verdict)
 {
-        put(p, BPF_RET | BPF_K, verdict, 0, 0);
+        emit_instruction(p, BPF_RET | BPF_K, verdict, 0, 0);
 }
 
-static void accept_if_in(struct program *p, uint32_t at, const struct filter_set *set)
+static void emit_accept_if_in_set(struct filter_program *p, uint32_t at, const struct filter_address_set *set)
 {
-        put(p, BPF_LD | BPF_W | BPF_ABS, at, 0, 0);
-        if (set->count > FILTER_MOST) {
-                put(p, BPF_JMP | BPF_JGE | BPF_K, set->lowest, 0, 2);
-                put(p, BPF_JMP | BPF_JGT | BPF_K, set->highest, 1, 0);
-                end_with(p, ACCEPT);
+        emit_instruction(p, BPF_LD | BPF_W | BPF_ABS, at, 0, 0);
+        if (set->count > FILTER_ADDRESSES_MAX) {
+                emit_instruction(p, BPF_JMP | BPF_JGE | BPF_K, set->lowest, 0, 2);
+                emit_instruction(p, BPF_JMP | BPF_JGT | BPF_K, set->highest, 1, 0);
+                emit_return(p, FILTER_ACCEPT);
                 return;
         }
         for (size_t i = 0; i < set->count; i++) {
-                put(p, BPF_JMP | BPF_JEQ | BPF_K, set->one[i], 0, 1);
-                end_with(p, ACCEPT);
+                emit_instruction(p, BPF_JMP | BPF_JEQ | BPF_K, set->key[i], 0, 1);
+                emit_return(p, FILTER_ACCEPT);
         }
 }
 
-int filter_attach(int fd, sa_family_t family, const struct filter_set *claimed,
-                  const struct filter_set *asking)
+int socket_filter_attach(int fd, sa_family_t family, const struct filter_address_set *claimed,
+                         const struct filter_address_set *asking)
 {
-        struct program p = {0};
+        struct filter_program p = {0};
 
         if (family == AF_INET) {
-                accept_if_in(&p, ARP_SENDER_IP, claimed);
-                accept_if_in(&p, ARP_TARGET_IP, asking);
+                emit_accept_if_in_set(&p, ARP_SENDER_IP_OFFSET, claimed);
+                emit_accept_if_in_set(&p, ARP_TARGET_IP_OFFSET, asking);
         } else {
-                accept_if_in(&p, IPV6_DESTINATION, asking);
-                accept_if_in(&p, NDP_TARGET, asking);
-                put(&p, BPF_LD | BPF_B | BPF_ABS, NDP_TYPE, 0, 0);
-                put(&p, BPF_JMP | BPF_JEQ | BPF_K, NDP_ADVERTISEMENT, 1, 0);
-                end_with(&p, REFUSE);
-                accept_if_in(&p, NDP_TARGET, claimed);
+                emit_accept_if_in_set(&p, IPV6_DESTINATION_OFFSET, asking);
+                emit_accept_if_in_set(&p, NDP_TARGET_OFFSET, asking);
+                emit_instruction(&p, BPF_LD | BPF_B | BPF_ABS, NDP_TYPE_OFFSET, 0, 0);
+                emit_instruction(&p, BPF_JMP | BPF_JEQ | BPF_K, NDP_ADVERTISEMENT, 1, 0);
+                emit_return(&p, FILTER_DROP);
+                emit_accept_if_in_set(&p, NDP_TARGET_OFFSET, claimed);
         }
-        end_with(&p, REFUSE);
+        emit_return(&p, FILTER_DROP);
         struct sock_fprog program = {.len = p.count, .filter = p.code};
         return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) == -1 ? -errno : 0;
 }

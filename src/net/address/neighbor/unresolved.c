@@ -8,15 +8,15 @@
 /* Further neighbors are left to the kernel's timer, so that the event loop is not delayed. */
 #define UNRESOLVED_MAX 128
 
-struct unresolved {
+struct unresolved_neighbors {
         unsigned ifindex;
         size_t count;
         struct ip ip[UNRESOLVED_MAX];
 };
 
-static int collect(const struct nlmsghdr *message, void *user)
+static int collect_unresolved(const struct nlmsghdr *message, void *user)
 {
-        struct unresolved *u = user;
+        struct unresolved_neighbors *u = user;
         const struct ndmsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *attribute;
 
@@ -36,10 +36,10 @@ static int collect(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static int change(struct netlink *n, unsigned ifindex, const struct ip *ip, uint8_t flags)
+static int update_neighbor_entry(struct netlink *n, unsigned ifindex, const struct ip *ip, uint8_t flags)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_NEWNEIGH, NLM_F_ACK | NLM_F_REPLACE);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, RTM_NEWNEIGH, NLM_F_ACK | NLM_F_REPLACE);
         struct ndmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
         *head = (struct ndmsg){.ndm_family = (uint8_t)ip->family,
@@ -47,32 +47,32 @@ static int change(struct netlink *n, unsigned ifindex, const struct ip *ip, uint
                                .ndm_state = NUD_NONE,
                                .ndm_flags = flags};
         mnl_attr_put(request, NDA_DST, ip_size(ip), ip->bytes);
-        return netlink_run(n, request, NULL, NULL);
+        return netlink_transact(n, request, NULL, NULL);
 }
 
 /* Errors are ignored, because the kernel's own timer still resolves the neighbors. */
-static void retry(struct netlink *n, unsigned ifindex)
+static void retry_on_interface(struct netlink *n, unsigned ifindex)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_GETNEIGH, NLM_F_DUMP);
-        struct unresolved u = {.ifindex = ifindex};
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, RTM_GETNEIGH, NLM_F_DUMP);
+        struct unresolved_neighbors u = {.ifindex = ifindex};
 
         mnl_nlmsg_put_extra_header(request, sizeof(struct ndmsg));
         mnl_attr_put_u32(request, NDA_IFINDEX, ifindex);
-        netlink_run(n, request, collect, &u);
+        netlink_transact(n, request, collect_unresolved, &u);
         /* Resetting an entry keeps the packets that wait for it, unlike deleting it. NTF_USE then makes the
          * kernel send a request at once. */
         for (size_t i = 0; i < u.count; i++)
-                if (change(n, ifindex, &u.ip[i], 0) == 0)
-                        change(n, ifindex, &u.ip[i], NTF_USE);
+                if (update_neighbor_entry(n, ifindex, &u.ip[i], 0) == 0)
+                        update_neighbor_entry(n, ifindex, &u.ip[i], NTF_USE);
 }
 
-void unresolved_retry(struct netlink *n, struct interfaces *all)
+void neighbor_retry_unresolved(struct netlink *n, struct interfaces *all)
 {
         for (size_t i = 0; i < all->link_count; i++) {
-                struct link *link = &all->links[i];
-                if (link->carrier && link->was_down && link->speaks_arp)
-                        retry(n, link->index);
+                struct net_interface *link = &all->links[i];
+                if (link->carrier && link->was_down && link->uses_arp)
+                        retry_on_interface(n, link->index);
                 link->was_down = !link->carrier;
         }
 }

@@ -9,4 +9,4 @@
 #include "net/address/netlink/netlink.h"
 
 /* Must be called after each change of `all`. */
-void unresolved_retry(struct netlink *n, struct interfaces *all);
+void neighbor_retry_unresolved(struct netlink *n, struct interfaces *all);

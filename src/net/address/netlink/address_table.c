@@ -5,45 +5,45 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ROOM_FIRST 16
+#define INITIAL_CAPACITY 16
 
-void locals_free(struct locals *l)
+void address_table_free(struct address_table *l)
 {
         free(l->list);
         free(l->bucket);
-        *l = (struct locals){0};
+        *l = (struct address_table){0};
 }
 
 /* Uses FNV-1a, which works well although virtual IPs often differ only in the last byte. */
-static uint32_t *bucket_of(const struct locals *l, const struct ip *ip)
+static uint32_t *hash_bucket(const struct address_table *l, const struct ip *ip)
 {
         uint32_t hash = 2166136261U;
 
         for (size_t i = 0; i < ip_size(ip); i++)
                 hash = (hash ^ ip->bytes[i]) * 16777619U;
-        return &l->bucket[(hash ^ hash >> 16) % l->room];
+        return &l->bucket[(hash ^ hash >> 16) % l->capacity];
 }
 
-static void chain(struct locals *l, size_t i)
+static void link_into_bucket(struct address_table *l, size_t i)
 {
-        uint32_t *bucket = bucket_of(l, &l->list[i].ip);
+        uint32_t *bucket = hash_bucket(l, &l->list[i].ip);
 
         l->list[i].next = *bucket;
         *bucket = (uint32_t)i + 1;
 }
 
-static void unchain(struct locals *l, size_t i)
+static void unlink_from_bucket(struct address_table *l, size_t i)
 {
-        uint32_t *at = bucket_of(l, &l->list[i].ip);
+        uint32_t *at = hash_bucket(l, &l->list[i].ip);
 
         while (*at != i + 1)
                 at = &l->list[*at - 1].next;
         *at = l->list[i].next;
 }
 
-static int grow(struct locals *l)
+static int grow_table(struct address_table *l)
 {
-        size_t room = l->room ? 2 * l->room : ROOM_FIRST;
+        size_t room = l->capacity ? 2 * l->capacity : INITIAL_CAPACITY;
         uint32_t *bucket = calloc(room, sizeof(*bucket));
         struct local_address *list = bucket ? reallocarray(l->list, room, sizeof(*list)) : NULL;
 
@@ -54,44 +54,44 @@ static int grow(struct locals *l)
         free(l->bucket);
         l->bucket = bucket;
         l->list = list;
-        l->room = room;
+        l->capacity = room;
         for (size_t i = 0; i < l->count; i++)
-                chain(l, i);
+                link_into_bucket(l, i);
         return 0;
 }
 
-struct local_address *locals_find(const struct locals *l, const struct ip *ip,
-                                  const struct local_address *after)
+struct local_address *address_table_find(const struct address_table *l, const struct ip *ip,
+                                         const struct local_address *after)
 {
-        if (l->room == 0)
+        if (l->capacity == 0)
                 return NULL;
-        for (uint32_t at = after ? after->next : *bucket_of(l, ip); at; at = l->list[at - 1].next)
+        for (uint32_t at = after ? after->next : *hash_bucket(l, ip); at; at = l->list[at - 1].next)
                 if (ip_equal(&l->list[at - 1].ip, ip))
                         return &l->list[at - 1];
         return NULL;
 }
 
-int locals_put(struct locals *l, const struct local_address *a)
+int address_table_add(struct address_table *l, const struct local_address *a)
 {
-        int r = l->count == l->room ? grow(l) : 0;
+        int r = l->count == l->capacity ? grow_table(l) : 0;
 
         if (r < 0)
                 return r;
         l->list[l->count] = *a;
-        l->list[l->count].since = ++l->came;
-        chain(l, l->count++);
+        l->list[l->count].sequence = ++l->insertions;
+        link_into_bucket(l, l->count++);
         return 0;
 }
 
-void locals_remove(struct locals *l, struct local_address *a)
+void address_table_remove(struct address_table *l, struct local_address *a)
 {
         size_t i = (size_t)(a - l->list), last = l->count - 1;
 
-        unchain(l, i);
+        unlink_from_bucket(l, i);
         if (i != last) {
-                unchain(l, last);
+                unlink_from_bucket(l, last);
                 l->list[i] = l->list[last];
-                chain(l, i);
+                link_into_bucket(l, i);
         }
         l->count--;
 }

@@ -19,13 +19,13 @@
 void interfaces_free(struct interfaces *all)
 {
         free(all->links);
-        locals_free(&all->addresses);
+        address_table_free(&all->addresses);
         *all = (struct interfaces){0};
 }
 
 /* Returns `list`, reallocated if necessary to hold `count` + 1 elements. Returns NULL and leaves the list
  * unchanged if memory runs out. */
-static void *grown(void *list, size_t *room, size_t count, size_t size)
+static void *grow_array(void *list, size_t *room, size_t count, size_t size)
 {
         size_t wanted = *room ? *room * 2 : 16;
 
@@ -37,7 +37,7 @@ static void *grown(void *list, size_t *room, size_t count, size_t size)
         return list;
 }
 
-static struct link *link_find(const struct interfaces *all, unsigned index)
+static struct net_interface *link_find(const struct interfaces *all, unsigned index)
 {
         for (size_t i = 0; i < all->link_count; i++)
                 if (all->links[i].index == index)
@@ -46,32 +46,33 @@ static struct link *link_find(const struct interfaces *all, unsigned index)
 }
 
 /* Finds or creates the entry of an interface. Returns NULL if memory runs out. */
-static struct link *link_get(struct interfaces *all, unsigned index)
+static struct net_interface *link_find_or_add(struct interfaces *all, unsigned index)
 {
-        struct link *known = link_find(all, index);
+        struct net_interface *known = link_find(all, index);
 
         if (known)
                 return known;
-        struct link *links = grown(all->links, &all->link_room, all->link_count, sizeof(*links));
+        struct net_interface *links =
+                grow_array(all->links, &all->link_capacity, all->link_count, sizeof(*links));
         if (!links)
                 return NULL;
         all->links = links;
         known = &all->links[all->link_count++];
-        *known = (struct link){.index = index, .operstate = OPERSTATE_UNKNOWN};
+        *known = (struct net_interface){.index = index, .operstate = OPERSTATE_UNKNOWN};
         return known;
 }
 
 static void address_drop(struct interfaces *all, struct local_address *a)
 {
         all->changes++;
-        all->own_changes += !a->floats;
-        locals_remove(&all->addresses, a);
+        all->own_changes += !a->is_vip;
+        address_table_remove(&all->addresses, a);
 }
 
 /* Removes an interface and its addresses, even if the kernel has not reported each address. */
 static void link_drop(struct interfaces *all, unsigned index)
 {
-        struct link *known = link_find(all, index);
+        struct net_interface *known = link_find(all, index);
 
         if (known)
                 *known = all->links[--all->link_count];
@@ -81,14 +82,14 @@ static void link_drop(struct interfaces *all, unsigned index)
         all->changes++;
 }
 
-static bool differs(const struct link *a, const struct link *b)
+static bool links_differ(const struct net_interface *a, const struct net_interface *b)
 {
-        return strcmp(a->name, b->name) != 0 || !mac_equal(a->mac, b->mac) ||
-               a->speaks_arp != b->speaks_arp || a->carrier != b->carrier || a->up != b->up ||
-               a->in_vrf != b->in_vrf || memcmp(a->other_name, b->other_name, sizeof(a->other_name)) != 0;
+        return strcmp(a->name, b->name) != 0 || !mac_equal(a->mac, b->mac) || a->uses_arp != b->uses_arp ||
+               a->carrier != b->carrier || a->up != b->up || a->in_vrf != b->in_vrf ||
+               memcmp(a->alt_name, b->alt_name, sizeof(a->alt_name)) != 0;
 }
 
-static void read_other_names(struct link *link, const struct nlattr *list)
+static void read_alt_names(struct net_interface *link, const struct nlattr *list)
 {
         const struct nlattr *attribute;
         size_t count = 0;
@@ -96,14 +97,14 @@ static void read_other_names(struct link *link, const struct nlattr *list)
         mnl_attr_for_each_nested(attribute, list)
         {
                 const char *name = mnl_attr_get_payload(attribute);
-                if (mnl_attr_get_type(attribute) != IFLA_ALT_IFNAME || count == LINK_NAMES ||
+                if (mnl_attr_get_type(attribute) != IFLA_ALT_IFNAME || count == LINK_ALT_NAMES_MAX ||
                     !memchr(name, '\0', mnl_attr_get_payload_len(attribute)) || strlen(name) >= IFNAMSIZ)
                         continue;
-                text_copy(link->other_name[count++], IFNAMSIZ, name);
+                text_copy(link->alt_name[count++], IFNAMSIZ, name);
         }
 }
 
-static void read_kinds(struct link *link, const struct nlattr *info)
+static void read_link_info(struct net_interface *link, const struct nlattr *info)
 {
         const struct nlattr *attribute;
 
@@ -132,10 +133,10 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
                 link_drop(all, (unsigned)head->ifi_index);
                 return 0;
         }
-        struct link *link = link_get(all, (unsigned)head->ifi_index);
+        struct net_interface *link = link_find_or_add(all, (unsigned)head->ifi_index);
         if (!link)
                 return -ENOMEM;
-        const struct link before = *link;
+        const struct net_interface before = *link;
         /* The list of alternative names is applied after the loop, because kernels differ in the order of the
          * attributes. */
         const struct nlattr *other_names = NULL, *kinds = NULL;
@@ -171,20 +172,20 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
         /* A message that has IFLA_OPERSTATE describes the interface completely. If such a message has no list
          * of alternative names, the interface has none. */
         if (complete || other_names)
-                memset(link->other_name, 0, sizeof(link->other_name));
+                memset(link->alt_name, 0, sizeof(link->alt_name));
         if (other_names)
-                read_other_names(link, other_names);
+                read_alt_names(link, other_names);
         link->in_vrf &= !complete;
         if (kinds)
-                read_kinds(link, kinds);
-        link->speaks_arp = head->ifi_type == ARPHRD_ETHER && !(head->ifi_flags & IFF_NOARP);
+                read_link_info(link, kinds);
+        link->uses_arp = head->ifi_type == ARPHRD_ETHER && !(head->ifi_flags & IFF_NOARP);
         link->infiniband = head->ifi_type == ARPHRD_INFINIBAND;
         link->up = head->ifi_flags & IFF_UP;
         link->carrier = (head->ifi_flags & IFF_UP) && (head->ifi_flags & FLAG_LOWER_UP) &&
                         (link->operstate == OPERSTATE_UP || link->operstate == OPERSTATE_UNKNOWN);
         if (strcmp(before.name, link->name) != 0)
                 link->hook_tried = false; /* The name decides whether the interface is excluded. */
-        all->changes += differs(&before, link);
+        all->changes += links_differ(&before, link);
         return 0;
 }
 
@@ -192,13 +193,13 @@ static struct local_address *address_find(const struct interfaces *all, const st
 {
         struct local_address *known = NULL;
 
-        while ((known = locals_find(&all->addresses, &a->ip, known)) != NULL)
+        while ((known = address_table_find(&all->addresses, &a->ip, known)) != NULL)
                 if (known->ifindex == a->ifindex && known->prefix == a->prefix)
                         return known;
         return NULL;
 }
 
-int interfaces_note(struct interfaces *all, const struct local_address *a, bool there)
+int interfaces_record_address(struct interfaces *all, const struct local_address *a, bool there)
 {
         struct local_address *known = address_find(all, a);
 
@@ -214,8 +215,8 @@ int interfaces_note(struct interfaces *all, const struct local_address *a, bool 
                 return 0;
         }
         all->changes++;
-        all->own_changes += !a->floats;
-        return locals_put(&all->addresses, a);
+        all->own_changes += !a->is_vip;
+        return address_table_add(&all->addresses, a);
 }
 
 static int apply_address(struct interfaces *all, const struct nlmsghdr *message)
@@ -245,25 +246,25 @@ static int apply_address(struct interfaces *all, const struct nlmsghdr *message)
                 memcpy(address.ip.bytes, mnl_attr_get_payload(attribute), ip_size(&address.ip));
                 has_local = has_local || type == IFA_LOCAL;
         }
-        return interfaces_note(all, &address, message->nlmsg_type == RTM_NEWADDR);
+        return interfaces_record_address(all, &address, message->nlmsg_type == RTM_NEWADDR);
 }
 
 /* Marks an interface for reattaching the lease filter after a qdisc or filter was deleted. Deleting a qdisc
  * removes all of its filters without separate notifications. */
-static void apply_unhooked(struct interfaces *all, const struct nlmsghdr *message)
+static void apply_tc_deletion(struct interfaces *all, const struct nlmsghdr *message)
 {
         const struct tcmsg *head = mnl_nlmsg_get_payload(message);
 
         if (mnl_nlmsg_get_payload_len(message) < sizeof(*head))
                 return;
-        struct link *known = link_find(all, (unsigned)head->tcm_ifindex);
+        struct net_interface *known = link_find(all, (unsigned)head->tcm_ifindex);
         if (!known)
                 return;
         known->hook_tried = false;
         all->changes++;
 }
 
-int interfaces_apply(struct interfaces *all, const struct nlmsghdr *message)
+int interfaces_apply_message(struct interfaces *all, const struct nlmsghdr *message)
 {
         switch (message->nlmsg_type) {
         case RTM_NEWLINK:
@@ -271,14 +272,14 @@ int interfaces_apply(struct interfaces *all, const struct nlmsghdr *message)
         case RTM_NEWADDR:
         case RTM_DELADDR: return apply_address(all, message);
         case RTM_DELQDISC:
-        case RTM_DELTFILTER: apply_unhooked(all, message); return 0;
+        case RTM_DELTFILTER: apply_tc_deletion(all, message); return 0;
         default: return 0;
         }
 }
 
-int interfaces_collect(const struct nlmsghdr *message, void *all)
+int interfaces_on_message(const struct nlmsghdr *message, void *all)
 {
-        int r = interfaces_apply(all, message);
+        int r = interfaces_apply_message(all, message);
 
         if (r < 0) {
                 errno = -r;
@@ -287,59 +288,59 @@ int interfaces_collect(const struct nlmsghdr *message, void *all)
         return MNL_CB_OK;
 }
 
-const struct link *interfaces_by_index(const struct interfaces *all, unsigned index)
+const struct net_interface *interfaces_by_index(const struct interfaces *all, unsigned index)
 {
         return link_find(all, index);
 }
 
-const struct link *interfaces_by_name(const struct interfaces *all, const char *name)
+const struct net_interface *interfaces_by_name(const struct interfaces *all, const char *name)
 {
         for (size_t i = 0; i < all->link_count; i++)
                 if (strcmp(all->links[i].name, name) == 0)
                         return &all->links[i];
         for (size_t i = 0; i < all->link_count; i++)
-                for (size_t n = 0; n < LINK_NAMES && all->links[i].other_name[n][0] != '\0'; n++)
-                        if (strcmp(all->links[i].other_name[n], name) == 0)
+                for (size_t n = 0; n < LINK_ALT_NAMES_MAX && all->links[i].alt_name[n][0] != '\0'; n++)
+                        if (strcmp(all->links[i].alt_name[n], name) == 0)
                                 return &all->links[i];
         return NULL;
 }
 
-const struct link *interfaces_carrying(const struct interfaces *all, const struct ip *ip)
+const struct net_interface *interfaces_by_address(const struct interfaces *all, const struct ip *ip)
 {
-        const struct local_address *a = locals_find(&all->addresses, ip, NULL);
+        const struct local_address *a = address_table_find(&all->addresses, ip, NULL);
 
         return a ? link_find(all, a->ifindex) : NULL;
 }
 
-bool interfaces_serve(const struct interfaces *all, const struct ip *ip)
+bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip *ip)
 {
         const struct local_address *a = NULL;
 
-        while ((a = locals_find(&all->addresses, ip, a)) != NULL) {
-                const struct link *link = link_find(all, a->ifindex);
-                if (link && !link->speaks_arp)
+        while ((a = address_table_find(&all->addresses, ip, a)) != NULL) {
+                const struct net_interface *link = link_find(all, a->ifindex);
+                if (link && !link->uses_arp)
                         return true;
         }
         return false;
 }
 
-const struct local_address *interfaces_find(const struct interfaces *all, unsigned ifindex,
-                                            const struct ip *ip)
+const struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
+                                                    const struct ip *ip)
 {
         const struct local_address *a = NULL;
 
-        while ((a = locals_find(&all->addresses, ip, a)) != NULL)
+        while ((a = address_table_find(&all->addresses, ip, a)) != NULL)
                 if (a->ifindex == ifindex)
                         return a;
         return NULL;
 }
 
-bool interfaces_has(const struct interfaces *all, unsigned ifindex, const struct ip *ip)
+bool interfaces_has_address(const struct interfaces *all, unsigned ifindex, const struct ip *ip)
 {
-        return interfaces_find(all, ifindex, ip) != NULL;
+        return interfaces_find_address(all, ifindex, ip) != NULL;
 }
 
-bool interfaces_own_mac(const struct interfaces *all, struct mac mac)
+bool interfaces_has_mac(const struct interfaces *all, struct mac mac)
 {
         for (size_t i = 0; i < all->link_count; i++)
                 if (mac_equal(all->links[i].mac, mac))
@@ -359,10 +360,10 @@ bool interfaces_shares_network(const struct interfaces *all, unsigned ifindex, c
         return false;
 }
 
-const struct link *interfaces_covering(const struct interfaces *all, const struct ip *ip,
-                                       interfaces_ignore_fn *ignore, void *user)
+const struct net_interface *interfaces_by_subnet(const struct interfaces *all, const struct ip *ip,
+                                                 interfaces_ignore_fn *ignore, void *user)
 {
-        const struct link *best = NULL;
+        const struct net_interface *best = NULL;
         uint8_t best_prefix = 0;
 
         for (size_t i = 0; i < all->addresses.count; i++) {
@@ -370,7 +371,7 @@ const struct link *interfaces_covering(const struct interfaces *all, const struc
                 bool no_better = best && a->ifindex == best->index && a->prefix <= best_prefix;
                 if (no_better || !ip_same_network(&a->ip, ip, a->prefix) || ignore(user, &a->ip))
                         continue;
-                const struct link *link = link_find(all, a->ifindex);
+                const struct net_interface *link = link_find(all, a->ifindex);
                 if (!link)
                         continue;
                 bool better = !best || a->prefix > best_prefix;

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "base/net/ip.h"
-#include "net/address/netlink/address_table.h"
 #include "net/address/mac.h"
+#include "net/address/netlink/address_table.h"
 
 #include <linux/netlink.h>
 #include <net/if.h>
@@ -14,16 +14,16 @@
 
 /* The maximum number of alternative names of an interface; udev assigns at most four. Further names, and
  * names that are too long, are ignored. */
-#define LINK_NAMES 8
+#define LINK_ALT_NAMES_MAX 8
 
-struct link {
+struct net_interface {
         unsigned index;
         char name[IFNAMSIZ];
-        char other_name[LINK_NAMES][IFNAMSIZ]; /* The alternative names, up to the first empty one. */
+        char alt_name[LINK_ALT_NAMES_MAX][IFNAMSIZ]; /* The alternative names, up to the first empty one. */
         struct mac mac;
-        bool was_down;     /* unresolved_retry() last saw the interface without a carrier. */
+        bool was_down;     /* neighbor_retry_unresolved() last saw the interface without a carrier. */
         uint8_t operstate; /* The RFC 2863 operational state, in Linux's numbering. */
-        bool speaks_arp;   /* An Ethernet with neighbors, unlike lo, a dummy interface or a tunnel. */
+        bool uses_arp;     /* An Ethernet with neighbors, unlike lo, a dummy interface or a tunnel. */
         bool infiniband;   /* IP over InfiniBand, which has neighbors that haven cannot announce to. */
         bool macvlan;
         bool in_vrf;
@@ -32,17 +32,17 @@ struct link {
         bool carrier;    /* The interface is up and has a link. */
         /* Attaching the lease filter was attempted; cleared when any tc filter is removed. */
         bool hook_tried;
-        int hook_error;    /* The error of that attempt, or 0. */
+        int hook_error; /* The error of that attempt, or 0. */
         bool hook_pending; /* The filter is not attached yet, and the thread of lease_gate/worker.h will attach it. */
-        bool hook_known;   /* The interface has been examined before. */
+        bool hook_known;    /* The interface has been examined before. */
         bool hook_excluded; /* The interface is not to have the filter. */
         bool keeps_clsact;  /* An inherited clsact filter stays attached beside the TCX program. */
 };
 
 struct interfaces {
-        struct link *links;
-        size_t link_count, link_room;
-        struct locals addresses;
+        struct net_interface *links;
+        size_t link_count, link_capacity;
+        struct address_table addresses;
         uint64_t changes;     /* Counts the changes to the tables. */
         uint64_t own_changes; /* Counts the changes of addresses that are not known to be virtual IPs. */
 };
@@ -51,38 +51,38 @@ void interfaces_free(struct interfaces *all);
 
 /* Applies an RTM_NEWLINK, RTM_DELLINK, RTM_NEWADDR, RTM_DELADDR, RTM_DELQDISC or RTM_DELTFILTER message, and
  * ignores all others. Returns 0 or -ENOMEM. */
-int interfaces_apply(struct interfaces *all, const struct nlmsghdr *message);
-/* Calls interfaces_apply() as a libmnl callback; `all` is a struct interfaces. Returns MNL_CB_OK, or
+int interfaces_apply_message(struct interfaces *all, const struct nlmsghdr *message);
+/* Calls interfaces_apply_message() as a libmnl callback; `all` is a struct interfaces. Returns MNL_CB_OK, or
  * MNL_CB_ERROR with errno set. */
-int interfaces_collect(const struct nlmsghdr *message, void *all);
+int interfaces_on_message(const struct nlmsghdr *message, void *all);
 
 /* Records an address that haven itself has added (`there`) or removed, before the kernel's notification
  * arrives. Returns 0 or -ENOMEM. */
-int interfaces_note(struct interfaces *all, const struct local_address *a, bool there);
+int interfaces_record_address(struct interfaces *all, const struct local_address *a, bool there);
 
 /* The following lookups return NULL if there is no match. The pointers are valid until the next
- * interfaces_apply(). */
-const struct link *interfaces_by_index(const struct interfaces *all, unsigned index);
+ * interfaces_apply_message(). */
+const struct net_interface *interfaces_by_index(const struct interfaces *all, unsigned index);
 /* Finds an interface by its name or an alternative name. */
-const struct link *interfaces_by_name(const struct interfaces *all, const char *name);
-const struct link *interfaces_carrying(const struct interfaces *all, const struct ip *ip);
+const struct net_interface *interfaces_by_name(const struct interfaces *all, const char *name);
+const struct net_interface *interfaces_by_address(const struct interfaces *all, const struct ip *ip);
 /* Returns true if the address is on an interface that does not use ARP, such as lo. A real server behind a
  * director has the virtual IP on such an interface. */
-bool interfaces_serve(const struct interfaces *all, const struct ip *ip);
+bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip *ip);
 /* Returns the entry of the address on that interface, or NULL. */
-const struct local_address *interfaces_find(const struct interfaces *all, unsigned ifindex,
-                                            const struct ip *ip);
-bool interfaces_has(const struct interfaces *all, unsigned ifindex, const struct ip *ip);
+const struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
+                                                    const struct ip *ip);
+bool interfaces_has_address(const struct interfaces *all, unsigned ifindex, const struct ip *ip);
 /* Returns true if any interface of this machine has this MAC address. */
-bool interfaces_own_mac(const struct interfaces *all, struct mac mac);
+bool interfaces_has_mac(const struct interfaces *all, struct mac mac);
 /* Returns true if another address of the interface is in the same network, with the same prefix length. */
 bool interfaces_shares_network(const struct interfaces *all, unsigned ifindex, const struct ip *ip,
                                uint8_t prefix);
 
-/* interfaces_covering() returns the interface that has an address whose network contains `ip`. It prefers the
+/* interfaces_by_subnet() returns the interface that has an address whose network contains `ip`. It prefers the
  * longest prefix, then an interface with a carrier, and then the lowest index. Addresses for which `ignore`
  * returns true do not count, because a virtual IP does not prove that the interface is connected to its
  * network. */
 typedef bool interfaces_ignore_fn(void *user, const struct ip *ip);
-const struct link *interfaces_covering(const struct interfaces *all, const struct ip *ip,
-                                       interfaces_ignore_fn *ignore, void *user);
+const struct net_interface *interfaces_by_subnet(const struct interfaces *all, const struct ip *ip,
+                                                 interfaces_ignore_fn *ignore, void *user);

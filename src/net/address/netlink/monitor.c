@@ -12,30 +12,30 @@
 
 /* A link message has 1 to 2 KiB, or more with many virtual functions. The kernel truncates a message that
  * does not fit. */
-#define MESSAGE_ROOM 32768
+#define MESSAGE_BUFFER_SIZE 32768
 /* The size of the socket buffer. It is large enough for the burst of notifications when a routing daemon or
  * container engine restarts. An overflow would force all tables to be read again. */
-#define QUEUE_SIZE (1024 * 1024)
+#define SOCKET_BUFFER_SIZE (1024 * 1024)
 
 /* The delay before rereading a table whose dump failed or was inconsistent. */
-#define READ_AGAIN_MS 1000
+#define RESYNC_RETRY_MS 1000
 
-struct watch {
+struct netlink_monitor {
         uv_poll_t poll;
-        uv_timer_t again;
+        uv_timer_t retry_timer;
         int handles; /* The number of handles that are not closed yet. */
         struct mnl_socket *socket;
         struct netlink *requests;
         struct interfaces *tables;
-        watch_change_fn *on_change;
+        netlink_monitor_change_fn *on_change;
         void *user;
 };
 
 /* Dumps one table into `fresh`. An inconsistent dump (-EAGAIN) is accepted for now and sets `*ret_again`; the
  * queued notifications will remove any stale entries. */
-static int read_table(struct watch *w, uint16_t type, struct interfaces *fresh, bool *ret_again)
+static int read_table(struct netlink_monitor *w, uint16_t type, struct interfaces *fresh, bool *ret_again)
 {
-        int r = netlink_dump(w->requests, type, interfaces_collect, fresh);
+        int r = netlink_dump(w->requests, type, interfaces_on_message, fresh);
 
         if (r != -EAGAIN)
                 return r;
@@ -43,10 +43,10 @@ static int read_table(struct watch *w, uint16_t type, struct interfaces *fresh, 
         return 0;
 }
 
-static void on_again(uv_timer_t *timer);
+static void on_retry_timer(uv_timer_t *timer);
 
 /* Reads all interfaces and addresses into new tables, which then replace the old ones. */
-static int read_all(struct watch *w)
+static int read_all_tables(struct netlink_monitor *w)
 {
         struct interfaces fresh = {0};
         bool again = false;
@@ -55,7 +55,7 @@ static int read_all(struct watch *w)
         if (r == 0)
                 r = read_table(w, RTM_GETADDR, &fresh, &again);
         if (again || r < 0)
-                uv_timer_start(&w->again, on_again, READ_AGAIN_MS, 0);
+                uv_timer_start(&w->retry_timer, on_retry_timer, RESYNC_RETRY_MS, 0);
         if (r < 0) {
                 interfaces_free(&fresh);
                 return r;
@@ -67,9 +67,9 @@ static int read_all(struct watch *w)
         return 0;
 }
 
-static void read_lost(struct watch *w)
+static void resync_tables(struct netlink_monitor *w)
 {
-        int r = read_all(w);
+        int r = read_all_tables(w);
 
         if (r < 0)
                 log_warning(
@@ -77,54 +77,54 @@ static void read_lost(struct watch *w)
                         strerror(-r));
 }
 
-static void on_again(uv_timer_t *timer)
+static void on_retry_timer(uv_timer_t *timer)
 {
-        struct watch *w = timer->data;
+        struct netlink_monitor *w = timer->data;
 
-        read_lost(w);
+        resync_tables(w);
         w->on_change(w->user);
 }
 
 /* Applies one message. Returns 1 on success, 0 if none is waiting, or a negative errno. -ENOBUFS means that
  * messages were lost. */
-static int receive(struct watch *w)
+static int receive_notification(struct netlink_monitor *w)
 {
-        char buffer[MESSAGE_ROOM];
+        char buffer[MESSAGE_BUFFER_SIZE];
         ssize_t size = recv(mnl_socket_get_fd(w->socket), buffer, sizeof(buffer), MSG_DONTWAIT);
 
         if (size == -1)
                 return errno == EAGAIN || errno == EINTR ? 0 : -errno;
-        if (mnl_cb_run(buffer, (size_t)size, 0, 0, interfaces_collect, w->tables) == MNL_CB_ERROR)
+        if (mnl_cb_run(buffer, (size_t)size, 0, 0, interfaces_on_message, w->tables) == MNL_CB_ERROR)
                 return -errno;
         return 1;
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        struct watch *w = poll->data;
+        struct netlink_monitor *w = poll->data;
         const uint64_t before = w->tables->changes;
         bool lost = status < 0;
         int r;
 
-        while ((r = receive(w)) != 0)
+        while ((r = receive_notification(w)) != 0)
                 if (r < 0) {
                         lost = true;
                         if (r != -ENOBUFS)
                                 break;
                 }
         if (lost)
-                read_lost(w);
+                resync_tables(w);
         /* Keep polling after a socket error, because a buffer overrun is reported as one. */
-        poll_go_on(poll, status, UV_READABLE, on_readable);
+        poll_restart_after_error(poll, status, UV_READABLE, on_readable);
         /* Skip the callback if the tables are unchanged, as after a notification that only renews the
          * lifetime of an address. */
         if (lost || w->tables->changes != before)
                 w->on_change(w->user);
 }
 
-static int subscribe(struct watch *w)
+static int open_notification_socket(struct netlink_monitor *w)
 {
-        const int size = QUEUE_SIZE;
+        const int size = SOCKET_BUFFER_SIZE;
 
         w->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (!w->socket)
@@ -140,15 +140,15 @@ static int subscribe(struct watch *w)
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct watch *w = handle->data;
+        struct netlink_monitor *w = handle->data;
 
         if (--w->handles == 0)
                 free(w);
 }
 
-static int begin(struct watch *w, uv_loop_t *loop)
+static int start_monitor(struct netlink_monitor *w, uv_loop_t *loop)
 {
-        int r = subscribe(w);
+        int r = open_notification_socket(w);
 
         if (r == 0)
                 r = uv_poll_init(loop, &w->poll, mnl_socket_get_fd(w->socket));
@@ -156,41 +156,42 @@ static int begin(struct watch *w, uv_loop_t *loop)
                 w->handles++;
                 r = uv_poll_start(&w->poll, UV_READABLE, on_readable);
         }
-        return r == 0 ? read_all(w) : r;
+        return r == 0 ? read_all_tables(w) : r;
 }
 
-int watch_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,
-              watch_change_fn *on_change, void *user, struct watch **ret_watch)
+int netlink_monitor_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,
+                        netlink_monitor_change_fn *on_change, void *user, struct netlink_monitor **ret_watch)
 {
-        struct watch *w = calloc(1, sizeof(*w));
+        struct netlink_monitor *w = calloc(1, sizeof(*w));
         int r;
 
         if (!w)
                 return -ENOMEM;
-        *w = (struct watch){.requests = requests, .tables = tables, .on_change = on_change, .user = user};
-        w->poll.data = w->again.data = w;
-        r = uv_timer_init(loop, &w->again);
+        *w = (struct netlink_monitor){
+                .requests = requests, .tables = tables, .on_change = on_change, .user = user};
+        w->poll.data = w->retry_timer.data = w;
+        r = uv_timer_init(loop, &w->retry_timer);
         if (r < 0) {
                 free(w);
                 return r;
         }
         w->handles = 1;
-        r = begin(w, loop);
+        r = start_monitor(w, loop);
         if (r < 0) {
-                watch_free(w);
+                netlink_monitor_free(w);
                 return r;
         }
         *ret_watch = w;
         return 0;
 }
 
-void watch_free(struct watch *w)
+void netlink_monitor_free(struct netlink_monitor *w)
 {
         if (!w)
                 return;
         if (w->handles > 1)
                 uv_close((uv_handle_t *)&w->poll, on_closed);
-        uv_close((uv_handle_t *)&w->again, on_closed);
+        uv_close((uv_handle_t *)&w->retry_timer, on_closed);
         if (w->socket)
                 mnl_socket_close(w->socket);
         w->socket = NULL;

@@ -46,7 +46,7 @@ void netlink_close(struct netlink *n)
         n->socket = NULL;
 }
 
-struct nlmsghdr *netlink_begin(struct netlink *n, void *buffer, uint16_t type, uint16_t flags)
+struct nlmsghdr *netlink_begin_request(struct netlink *n, void *buffer, uint16_t type, uint16_t flags)
 {
         struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
 
@@ -56,17 +56,17 @@ struct nlmsghdr *netlink_begin(struct netlink *n, void *buffer, uint16_t type, u
         return request;
 }
 
-struct answer {
+struct reply_state {
         mnl_cb_t on_message;
         void *user;
-        bool over;
+        bool done;
         bool changed; /* The table changed during the dump, so entries might be missing. */
         int error;    /* The first error from the kernel or from `on_message`. */
 };
 
 /* Returns the error code in an NLMSG_ERROR or NLMSG_DONE message. The latter carries any error that occurred
  * during the dump. */
-static int error_in(const struct nlmsghdr *message)
+static int get_message_error(const struct nlmsghdr *message)
 {
         int error;
 
@@ -76,15 +76,15 @@ static int error_in(const struct nlmsghdr *message)
         return error;
 }
 
-static void take_message(struct answer *answer, const struct nlmsghdr *message)
+static void handle_reply_message(struct reply_state *answer, const struct nlmsghdr *message)
 {
         answer->changed = answer->changed || message->nlmsg_flags & NLM_F_DUMP_INTR;
         switch (message->nlmsg_type) {
         case NLMSG_ERROR:
         case NLMSG_DONE:
-                answer->over = true;
+                answer->done = true;
                 if (answer->error == 0)
-                        answer->error = error_in(message);
+                        answer->error = get_message_error(message);
                 break;
         case NLMSG_NOOP:
         case NLMSG_OVERRUN: break;
@@ -97,14 +97,14 @@ static void take_message(struct answer *answer, const struct nlmsghdr *message)
 
 /* The reply is read to its end even after `on_message` has failed, because the kernel refuses a new dump
  * while one is in progress. */
-int netlink_run(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user)
+int netlink_transact(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user)
 {
-        struct answer answer = {.on_message = on_message, .user = user};
+        struct reply_state answer = {.on_message = on_message, .user = user};
         _Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
 
         if (mnl_socket_sendto(n->socket, request, request->nlmsg_len) == -1)
                 return -errno;
-        while (!answer.over) {
+        while (!answer.done) {
                 ssize_t size = mnl_socket_recvfrom(n->socket, reply, sizeof(reply));
                 if (size == -1 && errno == EINTR)
                         continue;
@@ -115,7 +115,7 @@ int netlink_run(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_m
                      message = mnl_nlmsg_next(message, &left))
                         /* Skip replies to abandoned requests. */
                         if (message->nlmsg_seq == request->nlmsg_seq)
-                                take_message(&answer, message);
+                                handle_reply_message(&answer, message);
         }
         return answer.error == 0 && answer.changed ? -EINTR : answer.error;
 }
@@ -135,7 +135,7 @@ static void put_broadcast(struct nlmsghdr *request, const struct ip *ip, uint8_t
         mnl_attr_put_u32(request, IFA_BROADCAST, address | htonl(UINT32_MAX >> prefix));
 }
 
-static uint8_t scope_of(const struct ip *ip)
+static uint8_t get_address_scope(const struct ip *ip)
 {
         if (ip->family == AF_INET && ip->bytes[0] == 127)
                 return RT_SCOPE_HOST;
@@ -146,7 +146,7 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a)
 {
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request =
-                netlink_begin(n, buffer, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE | NLM_F_ACK);
+                netlink_begin_request(n, buffer, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE | NLM_F_ACK);
         struct ifaddrmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
         struct ifa_cacheinfo lifetime = {.ifa_prefered = a->valid_s, .ifa_valid = a->valid_s};
 
@@ -156,7 +156,7 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a)
                 lifetime.ifa_prefered = 0;
         head->ifa_family = (uint8_t)a->ip.family;
         head->ifa_prefixlen = a->prefix;
-        head->ifa_scope = a->passive && a->ip.family == AF_INET ? RT_SCOPE_HOST : scope_of(&a->ip);
+        head->ifa_scope = a->passive && a->ip.family == AF_INET ? RT_SCOPE_HOST : get_address_scope(&a->ip);
         head->ifa_index = a->ifindex;
         put_ip(request, IFA_LOCAL, &a->ip);
         put_ip(request, IFA_ADDRESS, &a->ip);
@@ -172,13 +172,13 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a)
                          (a->ip.family == AF_INET6 ? IFA_F_NODAD : 0u) |
                                  (a->no_route ? IFA_F_NOPREFIXROUTE : 0u));
         mnl_attr_put(request, IFA_CACHEINFO, sizeof(lifetime), &lifetime);
-        return netlink_run(n, request, NULL, NULL);
+        return netlink_transact(n, request, NULL, NULL);
 }
 
 int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefix, unsigned ifindex)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_DELADDR, NLM_F_ACK);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, RTM_DELADDR, NLM_F_ACK);
         struct ifaddrmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
         head->ifa_family = (uint8_t)ip->family;
@@ -186,26 +186,26 @@ int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefi
         head->ifa_index = ifindex;
         put_ip(request, IFA_LOCAL, ip);
         put_ip(request, IFA_ADDRESS, ip);
-        return netlink_run(n, request, NULL, NULL);
+        return netlink_transact(n, request, NULL, NULL);
 }
 
-struct kept {
+struct message_buffer {
         char *bytes;
-        size_t size, room;
+        size_t size, capacity;
 };
 
-static int keep(const struct nlmsghdr *message, void *user)
+static int buffer_message(const struct nlmsghdr *message, void *user)
 {
-        struct kept *kept = user;
+        struct message_buffer *kept = user;
         size_t size = NLMSG_ALIGN(message->nlmsg_len);
 
-        if (kept->size + size > kept->room) {
-                size_t room = 2 * kept->room + REPLY_SIZE;
+        if (kept->size + size > kept->capacity) {
+                size_t room = 2 * kept->capacity + REPLY_SIZE;
                 char *bytes = realloc(kept->bytes, room);
                 if (!bytes)
                         return MNL_CB_ERROR;
                 kept->bytes = bytes;
-                kept->room = room;
+                kept->capacity = room;
         }
         assert(kept->bytes);
         memcpy(kept->bytes + kept->size, message, message->nlmsg_len);
@@ -213,21 +213,21 @@ static int keep(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static int dump_once(struct netlink *n, uint16_t type, struct kept *kept)
+static int dump_once(struct netlink *n, uint16_t type, struct message_buffer *kept)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, type, NLM_F_DUMP);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, type, NLM_F_DUMP);
 
         if (type == RTM_GETLINK)
                 mnl_nlmsg_put_extra_header(request, sizeof(struct ifinfomsg));
         else
                 mnl_nlmsg_put_extra_header(request, sizeof(struct ifaddrmsg));
-        return netlink_run(n, request, keep, kept);
+        return netlink_transact(n, request, buffer_message, kept);
 }
 
 int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *user)
 {
-        struct kept kept = {0};
+        struct message_buffer kept = {0};
         int error = -EINTR;
         size_t from = 0;
 
@@ -277,10 +277,11 @@ static int on_route(const struct nlmsghdr *message, void *user)
 }
 
 /* Finds the default route on the interface, or on any interface if `ifindex` is 0. */
-static int default_route(struct netlink *n, sa_family_t family, unsigned ifindex, struct next_hop *ret_hop)
+static int find_default_route(struct netlink *n, sa_family_t family, unsigned ifindex,
+                              struct next_hop *ret_hop)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_GETROUTE, NLM_F_ACK);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, RTM_GETROUTE, NLM_F_ACK);
         struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
         struct ip far;
 
@@ -293,13 +294,13 @@ static int default_route(struct netlink *n, sa_family_t family, unsigned ifindex
         put_ip(request, RTA_DST, &far);
         mnl_attr_put_u32(request, RTA_OIF, ifindex);
         *ret_hop = (struct next_hop){0};
-        return netlink_run(n, request, on_route, ret_hop);
+        return netlink_transact(n, request, on_route, ret_hop);
 }
 
-int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway)
+int netlink_get_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway)
 {
         struct next_hop hop;
-        int r = default_route(n, family, ifindex, &hop);
+        int r = find_default_route(n, family, ifindex, &hop);
 
         if (r < 0)
                 return r;
@@ -313,17 +314,17 @@ unsigned netlink_default_interface(struct netlink *n, sa_family_t family)
 {
         struct next_hop hop;
 
-        return default_route(n, family, 0, &hop) < 0 ? 0 : hop.ifindex;
+        return find_default_route(n, family, 0, &hop) < 0 ? 0 : hop.ifindex;
 }
 
-struct neighbour_list {
+struct neighbor_list {
         unsigned ifindex;
         struct ip *list;
         size_t n, max;
         size_t fresh; /* The number of leading entries that were recently reachable. */
 };
 
-static void neighbour_put(struct neighbour_list *known, const struct ip *ip, bool fresh)
+static void add_neighbor(struct neighbor_list *known, const struct ip *ip, bool fresh)
 {
         if (fresh && known->fresh < known->max) {
                 if (known->n < known->max)
@@ -336,9 +337,9 @@ static void neighbour_put(struct neighbour_list *known, const struct ip *ip, boo
         }
 }
 
-static int on_neighbour(const struct nlmsghdr *message, void *user)
+static int on_neighbor(const struct nlmsghdr *message, void *user)
 {
-        struct neighbour_list *known = user;
+        struct neighbor_list *known = user;
         const struct ndmsg *head = mnl_nlmsg_get_payload(message);
         const uint16_t usable = NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT;
         const struct nlattr *attribute;
@@ -353,22 +354,22 @@ static int on_neighbour(const struct nlmsghdr *message, void *user)
                     mnl_attr_get_payload_len(attribute) != ip_size(&ip))
                         continue;
                 memcpy(ip.bytes, mnl_attr_get_payload(attribute), ip_size(&ip));
-                neighbour_put(known, &ip, head->ndm_state & NUD_REACHABLE);
+                add_neighbor(known, &ip, head->ndm_state & NUD_REACHABLE);
         }
         return MNL_CB_OK;
 }
 
-size_t netlink_neighbours(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_list,
-                          size_t max)
+size_t netlink_list_neighbors(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_list,
+                              size_t max)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, RTM_GETNEIGH, NLM_F_DUMP);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, RTM_GETNEIGH, NLM_F_DUMP);
         struct ndmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
-        struct neighbour_list known = {.ifindex = ifindex, .list = ret_list, .max = max};
+        struct neighbor_list known = {.ifindex = ifindex, .list = ret_list, .max = max};
 
         head->ndm_family = (uint8_t)family;
         mnl_attr_put_u32(request, NDA_IFINDEX, ifindex);
         /* Errors are ignored, because they only shorten the list. */
-        netlink_run(n, request, on_neighbour, &known);
+        netlink_transact(n, request, on_neighbor, &known);
         return known.n;
 }

@@ -19,7 +19,7 @@ struct netlink {
         uint32_t sequence;
 };
 
-#define NETLINK_FOREVER UINT32_MAX /* A lifetime that never expires (INFINITY_LIFE_TIME). */
+#define NETLINK_INFINITE_LIFETIME UINT32_MAX /* A lifetime that never expires (INFINITY_LIFE_TIME). */
 
 struct netlink_address {
         struct ip ip;
@@ -40,12 +40,12 @@ struct netlink_address {
 int netlink_open(struct netlink *n);
 void netlink_close(struct netlink *n);
 
-/* For custom requests. netlink_begin() starts a request in `buffer`, which has NETLINK_REQUEST_SIZE bytes.
- * netlink_run() sends it, and reads until the acknowledgment (NLM_F_ACK) or the end of the dump. It returns
+/* For custom requests. netlink_begin_request() starts a request in `buffer`, which has NETLINK_REQUEST_SIZE bytes.
+ * netlink_transact() sends it, and reads until the acknowledgment (NLM_F_ACK) or the end of the dump. It returns
  * -EINTR if the table changed during the dump, so that entries might be missing. */
 #define NETLINK_REQUEST_SIZE 512
-struct nlmsghdr *netlink_begin(struct netlink *n, void *buffer, uint16_t type, uint16_t flags);
-int netlink_run(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user);
+struct nlmsghdr *netlink_begin_request(struct netlink *n, void *buffer, uint16_t type, uint16_t flags);
+int netlink_transact(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user);
 
 /* Adds the address, or renews the lifetime of an existing one. An IPv6 address is usable immediately
  * (IFA_F_NODAD). */
@@ -54,7 +54,7 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a);
 int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefix, unsigned ifindex);
 
 struct netlink_route {
-        struct route way;
+        struct route route;
         struct ip source; /* The preferred source, which is an address of this machine. */
         unsigned ifindex;
         uint32_t table;   /* 0 for the main table. */
@@ -80,10 +80,10 @@ int netlink_rule_remove(struct netlink *n, const struct ip *ip, uint32_t table);
 int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *user);
 
 /* Finds the default gateway on the interface. Returns -ENOENT if there is none. */
-int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway);
+int netlink_get_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway);
 /* Returns the index of the interface of the default route, or 0 if there is none. */
 unsigned netlink_default_interface(struct netlink *n, sa_family_t family);
 /* Lists up to `max` neighbors that the kernel knows on the interface, the recently reachable ones first.
  * Returns their number. */
-size_t netlink_neighbours(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_list,
-                          size_t max);
+size_t netlink_list_neighbors(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_list,
+                              size_t max);

@@ -13,7 +13,7 @@
 
 /* The metric for an IPv6 route that specifies none. IPv6 merges routes with the same metric into one
  * multipath route, and no other route gets this metric by default. */
-#define METRIC_FIRST_IPV6 1
+#define IPV6_DEFAULT_METRIC 1
 
 /* The priority of haven's policy rules. They must precede the rule for the main table (32766). The priority
  * is given explicitly, because otherwise the kernel would add a duplicate each time the same rule is
@@ -28,19 +28,19 @@ static void put_ip(struct nlmsghdr *request, uint16_t attribute, const struct ip
 static int change_route(struct netlink *n, const struct netlink_route *r, uint16_t type, uint16_t flags)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, type, flags | NLM_F_ACK);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, type, flags | NLM_F_ACK);
         struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
-        const struct route *way = &r->way;
-        bool ipv6 = way->to.family == AF_INET6;
-        uint32_t metric = way->metric == 0 && ipv6 ? METRIC_FIRST_IPV6 : way->metric;
+        const struct route *way = &r->route;
+        bool ipv6 = way->destination.family == AF_INET6;
+        uint32_t metric = way->metric == 0 && ipv6 ? IPV6_DEFAULT_METRIC : way->metric;
 
-        head->rtm_family = (uint8_t)way->to.family;
-        head->rtm_dst_len = way->bits;
+        head->rtm_family = (uint8_t)way->destination.family;
+        head->rtm_dst_len = way->prefix_length;
         head->rtm_protocol = PROTOCOL_HAVEN;
         head->rtm_scope = way->via.family || ipv6 ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
         head->rtm_type = RTN_UNICAST;
-        if (way->bits > 0)
-                put_ip(request, RTA_DST, &way->to);
+        if (way->prefix_length > 0)
+                put_ip(request, RTA_DST, &way->destination);
         if (way->via.family)
                 put_ip(request, RTA_GATEWAY, &way->via);
         put_ip(request, RTA_PREFSRC, &r->source);
@@ -48,16 +48,17 @@ static int change_route(struct netlink *n, const struct netlink_route *r, uint16
         mnl_attr_put_u32(request, RTA_TABLE, r->table ? r->table : RT_TABLE_MAIN);
         if (metric)
                 mnl_attr_put_u32(request, RTA_PRIORITY, metric);
-        if (ipv6 && type == RTM_NEWROUTE && r->valid_s != NETLINK_FOREVER)
+        if (ipv6 && type == RTM_NEWROUTE && r->valid_s != NETLINK_INFINITE_LIFETIME)
                 mnl_attr_put_u32(request, RTA_EXPIRES, r->valid_s);
-        return netlink_run(n, request, NULL, NULL);
+        return netlink_transact(n, request, NULL, NULL);
 }
 
 int netlink_route_add(struct netlink *n, const struct netlink_route *r)
 {
         /* An IPv6 route to its own source address outlives that address, but loses the source. Only replacing
          * the route restores the source. */
-        bool replace = r->source.family == AF_INET6 && r->way.bits == 128 && ip_equal(&r->way.to, &r->source);
+        bool replace = r->source.family == AF_INET6 && r->route.prefix_length == 128 &&
+                       ip_equal(&r->route.destination, &r->source);
 
         return change_route(n, r, RTM_NEWROUTE, NLM_F_CREATE | (replace ? NLM_F_REPLACE : 0));
 }
@@ -73,7 +74,7 @@ int netlink_route_flush(struct netlink *n, const struct ip *ip)
 
         do {
                 char buffer[NETLINK_REQUEST_SIZE];
-                struct nlmsghdr *request = netlink_begin(n, buffer, RTM_DELROUTE, NLM_F_ACK);
+                struct nlmsghdr *request = netlink_begin_request(n, buffer, RTM_DELROUTE, NLM_F_ACK);
                 struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
                 head->rtm_family = (uint8_t)ip->family;
@@ -82,7 +83,7 @@ int netlink_route_flush(struct netlink *n, const struct ip *ip)
                 head->rtm_protocol = PROTOCOL_HAVEN;
                 head->rtm_scope = RT_SCOPE_NOWHERE; /* Matches any scope. */
                 put_ip(request, RTA_DST, ip);
-                error = netlink_run(n, request, NULL, NULL);
+                error = netlink_transact(n, request, NULL, NULL);
         } while (error == 0);
         return error == -ESRCH ? 0 : error;
 }
@@ -90,7 +91,7 @@ int netlink_route_flush(struct netlink *n, const struct ip *ip)
 static int change_rule(struct netlink *n, const struct ip *ip, uint32_t table, uint16_t type, uint16_t flags)
 {
         char buffer[NETLINK_REQUEST_SIZE];
-        struct nlmsghdr *request = netlink_begin(n, buffer, type, flags | NLM_F_ACK);
+        struct nlmsghdr *request = netlink_begin_request(n, buffer, type, flags | NLM_F_ACK);
         struct fib_rule_hdr *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
         head->family = (uint8_t)ip->family;
@@ -100,7 +101,7 @@ static int change_rule(struct netlink *n, const struct ip *ip, uint32_t table, u
         mnl_attr_put_u32(request, FRA_TABLE, table);
         mnl_attr_put_u32(request, FRA_PRIORITY, RULE_PRIORITY);
         mnl_attr_put_u8(request, FRA_PROTOCOL, PROTOCOL_HAVEN);
-        return netlink_run(n, request, NULL, NULL);
+        return netlink_transact(n, request, NULL, NULL);
 }
 
 int netlink_rule_add(struct netlink *n, const struct ip *ip, uint32_t table)

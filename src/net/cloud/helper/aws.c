@@ -6,20 +6,21 @@
 
 #define QUERY_SIZE 1024
 
-static bool find_interface_id(struct job *j, const char *key, char to[static PROVIDER_ID_SIZE])
+static bool find_interface_id(struct cloud_job *j, const char *key, char to[static PROVIDER_ID_SIZE])
 {
         char id[PROVIDER_ID_SIZE];
 
-        return to[0] || (aws_interface_metadata(j, key, id, sizeof(id)) && job_keep_id(j, to, id, key));
+        return to[0] ||
+               (aws_interface_metadata(j, key, id, sizeof(id)) && cloud_job_store_id(j, to, id, key));
 }
 
-static bool find_self(struct job *j)
+static bool find_own_interface(struct cloud_job *j)
 {
-        return find_interface_id(j, "interface-id", j->memory->self);
+        return find_interface_id(j, "interface-id", j->cache->self);
 }
 
 /* Calls an action whose response has no information. */
-static bool act(struct job *j, enum aws_mode mode, const char *action, const char *parameters)
+static bool call_action(struct cloud_job *j, enum aws_mode mode, const char *action, const char *parameters)
 {
         json_t *xml = aws_call(j, mode, action, parameters);
         bool ok = xml != NULL;
@@ -29,67 +30,69 @@ static bool act(struct job *j, enum aws_mode mode, const char *action, const cha
 }
 
 /* Calls a Describe action, and returns the list `name` of its response, or NULL. */
-static json_t *describe(struct job *j, const char *action, const char *parameters, const char *name)
+static json_t *call_describe_action(struct cloud_job *j, const char *action, const char *parameters,
+                                    const char *name)
 {
         json_t *xml = aws_call(j, AWS_READ, action, parameters),
                *list = json_incref(json_object_get(xml, name));
 
         json_decref(xml);
         if (!list)
-                job_fail(j, CLOUD_FAILED, "the response of AWS to %s has no %s", action, name);
+                cloud_job_fail(j, CLOUD_FAILED, "the response of AWS to %s has no %s", action, name);
         return list;
 }
 
 /* Returns the list that contains the description of this node's interface, or NULL. */
-static json_t *describe_self(struct job *j)
+static json_t *describe_own_interface(struct cloud_job *j)
 {
         char query[QUERY_SIZE];
 
-        text_format(query, sizeof(query), "&NetworkInterfaceId.1=%s", j->memory->self);
-        return describe(j, "DescribeNetworkInterfaces", query, "networkInterfaceSet");
+        text_format(query, sizeof(query), "&NetworkInterfaceId.1=%s", j->cache->self);
+        return call_describe_action(j, "DescribeNetworkInterfaces", query, "networkInterfaceSet");
 }
 
 /* --- Secondary private addresses --- */
 
 /* An assignment is asynchronous, and is complete only when the metadata lists the address. */
-static bool confirm_in_metadata(struct job *j)
+static bool confirm_in_metadata(struct cloud_job *j)
 {
         char list[4096], *rest = NULL;
 
         if (!aws_interface_metadata(j, "local-ipv4s", list, sizeof(list)))
                 return false;
         for (const char *line = strtok_r(list, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest))
-                if (job_is_address(j, line))
-                        return job_found(j, CLOUD_HERE, j->memory->self);
-        return job_found(j, CLOUD_MOVING, "");
+                if (cloud_job_matches_address(j, line))
+                        return cloud_job_set_location(j, CLOUD_ASSIGNED_HERE, j->cache->self);
+        return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
 }
 
-static bool private_read(struct job *j)
+static bool private_ip_read(struct cloud_job *j)
 {
         char query[QUERY_SIZE];
 
-        if (!find_self(j) || !find_interface_id(j, "vpc-id", j->memory->network))
+        if (!find_own_interface(j) || !find_interface_id(j, "vpc-id", j->cache->network))
                 return false;
         text_format(query, sizeof(query),
                     "&Filter.1.Name=addresses.private-ip-address&Filter.1.Value.1=%s"
                     "&Filter.2.Name=vpc-id&Filter.2.Value.1=%s",
-                    j->ip, j->memory->network);
-        json_t *list = describe(j, "DescribeNetworkInterfaces", query, "networkInterfaceSet");
+                    j->ip, j->cache->network);
+        json_t *list = call_describe_action(j, "DescribeNetworkInterfaces", query, "networkInterfaceSet");
         if (!list)
                 return false;
         const json_t *interface = json_array_get(list, 0);
         const char *holder = json_get_string(interface, "networkInterfaceId");
-        bool ok = job_is_address(j, json_get_string(interface, "privateIpAddress"))
-                          ? job_fail(j, CLOUD_REFUSED, "%s is the primary address of %s, and cannot be moved",
-                                     j->ip, holder)
-                  : strcmp(holder, j->memory->self) == 0 ? confirm_in_metadata(j)
-                                                         : job_found_at(j, holder);
+        bool ok = cloud_job_matches_address(j, json_get_string(interface, "privateIpAddress"))
+                          ? cloud_job_fail(j, CLOUD_REFUSED,
+                                           "%s is the primary address of %s, and cannot be moved", j->ip,
+                                           holder)
+                  : strcmp(holder, j->cache->self) == 0 ? confirm_in_metadata(j)
+                                                        : cloud_job_set_holder(j, holder);
         json_decref(list);
         return ok;
 }
 
 /* AssignPrivateIpAddresses has no dry run, so its permission is not tested. */
-static bool private_check(struct job *j)
+static bool private_ip_check(struct cloud_job *j)
 {
         char subnet[PROVIDER_ID_SIZE];
         struct ip ip;
@@ -97,89 +100,92 @@ static bool private_check(struct job *j)
 
         if (!aws_interface_metadata(j, "subnet-ipv4-cidr-block", subnet, sizeof(subnet)))
                 return false;
-        return (ip_parse_prefix(subnet, &ip, &bits) == 0 && ip_same_network(&ip, &j->subject->ip, bits)) ||
-               job_fail(j, CLOUD_REFUSED,
-                        "%s is outside the subnet %s of %s; use provider = aws-route across subnets", j->ip,
-                        subnet, j->subject->device);
+        return (ip_parse_prefix(subnet, &ip, &bits) == 0 && ip_same_network(&ip, &j->vip->ip, bits)) ||
+               cloud_job_fail(j, CLOUD_REFUSED,
+                              "%s is outside the subnet %s of %s; use provider = aws-route across subnets",
+                              j->ip, subnet, j->vip->device);
 }
 
-static bool private_assign(struct job *j)
+static bool private_ip_assign(struct cloud_job *j)
 {
         char query[QUERY_SIZE];
 
-        if (!find_self(j))
+        if (!find_own_interface(j))
                 return false;
         text_format(query, sizeof(query),
-                    "&NetworkInterfaceId=%s&PrivateIpAddress.1=%s&AllowReassignment=true", j->memory->self,
+                    "&NetworkInterfaceId=%s&PrivateIpAddress.1=%s&AllowReassignment=true", j->cache->self,
                     j->ip);
-        return act(j, AWS_WRITE, "AssignPrivateIpAddresses", query);
+        return call_action(j, AWS_WRITE, "AssignPrivateIpAddresses", query);
 }
 
-const struct job_provider aws_private = {private_read, private_check, private_assign};
+const struct cloud_provider_ops aws_private_ip_ops = {private_ip_read, private_ip_check, private_ip_assign};
 
 /* --- Elastic IPs --- */
 
-static bool elastic_read(struct job *j)
+static bool elastic_ip_read(struct cloud_job *j)
 {
         char query[QUERY_SIZE];
 
         text_format(query, sizeof(query), "&PublicIp.1=%s", j->ip);
-        json_t *list = find_self(j) ? describe(j, "DescribeAddresses", query, "addressesSet") : NULL;
+        json_t *list = find_own_interface(j)
+                               ? call_describe_action(j, "DescribeAddresses", query, "addressesSet")
+                               : NULL;
         const json_t *address = json_array_get(list, 0);
         bool ok = list &&
-                  job_keep_id(j, j->memory->object, json_get_string(address, "allocationId"),
-                              "allocation ID") &&
-                  job_found_at(j, json_get_string(address, "networkInterfaceId"));
+                  cloud_job_store_id(j, j->cache->object, json_get_string(address, "allocationId"),
+                                     "allocation ID") &&
+                  cloud_job_set_holder(j, json_get_string(address, "networkInterfaceId"));
 
         json_decref(list);
         return ok;
 }
 
 /* The association would displace another Elastic IP of the interface's primary address. */
-static bool has_no_other_elastic_ip(struct job *j)
+static bool has_no_other_elastic_ip(struct cloud_job *j)
 {
-        json_t *list = describe_self(j);
+        json_t *list = describe_own_interface(j);
         const json_t *association = json_object_get(json_array_get(list, 0), "association");
         const char *other = json_get_string(association, "publicIp");
         bool ok = list != NULL;
 
-        if (json_get_string(association, "allocationId")[0] && !job_is_address(j, other))
-                ok = job_fail(j, CLOUD_REFUSED, "%s already has the Elastic IP %s, and can have only one",
-                              j->subject->device, other);
+        if (json_get_string(association, "allocationId")[0] && !cloud_job_matches_address(j, other))
+                ok = cloud_job_fail(j, CLOUD_REFUSED,
+                                    "%s already has the Elastic IP %s, and can have only one", j->vip->device,
+                                    other);
         json_decref(list);
         return ok;
 }
 
-static bool associate(struct job *j, enum aws_mode mode)
+static bool associate_address(struct cloud_job *j, enum aws_mode mode)
 {
         char query[QUERY_SIZE];
 
         text_format(query, sizeof(query), "&AllocationId=%s&NetworkInterfaceId=%s&AllowReassociation=true",
-                    j->memory->object, j->memory->self);
-        return has_no_other_elastic_ip(j) && act(j, mode, "AssociateAddress", query);
+                    j->cache->object, j->cache->self);
+        return has_no_other_elastic_ip(j) && call_action(j, mode, "AssociateAddress", query);
 }
 
-static bool elastic_check(struct job *j)
+static bool elastic_ip_check(struct cloud_job *j)
 {
-        return associate(j, AWS_DRY_RUN);
+        return associate_address(j, AWS_DRY_RUN);
 }
 
-static bool elastic_assign(struct job *j)
+static bool elastic_ip_assign(struct cloud_job *j)
 {
-        return (j->memory->object[0] || elastic_read(j)) && associate(j, AWS_WRITE);
+        return (j->cache->object[0] || elastic_ip_read(j)) && associate_address(j, AWS_WRITE);
 }
 
-const struct job_provider aws_elastic = {elastic_read, elastic_check, elastic_assign};
+const struct cloud_provider_ops aws_elastic_ip_ops = {elastic_ip_read, elastic_ip_check, elastic_ip_assign};
 
 /* --- Routes --- */
 
-static bool is_ipv6(const struct job *j)
+static bool is_ipv6(const struct cloud_job *j)
 {
-        return j->subject->ip.family == AF_INET6;
+        return j->vip->ip.family == AF_INET6;
 }
 
 /* The route is a host route, whatever the address's prefix length on its interface is. */
-static const json_t *find_route(const struct job *j, const json_t *tables, const char *id)
+static const json_t *find_route(const struct cloud_job *j, const json_t *tables, const char *id)
 {
         const char *name = is_ipv6(j) ? "destinationIpv6CidrBlock" : "destinationCidrBlock";
         json_t *table, *route;
@@ -190,23 +196,24 @@ static const json_t *find_route(const struct job *j, const json_t *tables, const
                 for (size_t r = 0; (route = json_array_get(json_object_get(table, "routeSet"), r)); r++)
                         if (strcmp(json_get_string(table, "routeTableId"), id) == 0 &&
                             ip_parse_prefix(json_get_string(route, name), &ip, &bits) == 0 &&
-                            ip_equal(&ip, &j->subject->ip) && bits == 8 * ip_size(&ip))
+                            ip_equal(&ip, &j->vip->ip) && bits == 8 * ip_size(&ip))
                                 return route;
         return NULL;
 }
 
 /* Finds the interface to which each table routes the address: "" if the route has no working one. */
-static bool get_targets(struct job *j, char target[static PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE])
+static bool get_route_targets(struct cloud_job *j, char target[static PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE])
 {
-        const struct cloud_subject *s = j->subject;
+        const struct cloud_vip *s = j->vip;
         char query[QUERY_SIZE];
         size_t used = 0;
 
         for (uint32_t i = 0; i < s->route_table_count; i++)
                 used += text_format(query + used, sizeof(query) - used, "&RouteTableId.%u=%s", i + 1,
                                     s->route_table[i]);
-        json_t *tables =
-                used && find_self(j) ? describe(j, "DescribeRouteTables", query, "routeTableSet") : NULL;
+        json_t *tables = used && find_own_interface(j)
+                                 ? call_describe_action(j, "DescribeRouteTables", query, "routeTableSet")
+                                 : NULL;
         bool ok = tables != NULL;
         for (uint32_t i = 0; ok && i < s->route_table_count; i++) {
                 const json_t *route = find_route(j, tables, s->route_table[i]);
@@ -214,61 +221,61 @@ static bool get_targets(struct job *j, char target[static PROVIDER_TABLES_MAX][P
                 text_copy(target[i], PROVIDER_ID_SIZE,
                           active ? json_get_string(route, "networkInterfaceId") : "");
                 if (!route)
-                        ok = job_fail(j, CLOUD_REFUSED,
-                                      "the route table %s has no route for %s/%zu; create the route",
-                                      s->route_table[i], j->ip, 8 * ip_size(&s->ip));
+                        ok = cloud_job_fail(j, CLOUD_REFUSED,
+                                            "the route table %s has no route for %s/%zu; create the route",
+                                            s->route_table[i], j->ip, 8 * ip_size(&s->ip));
         }
         json_decref(tables);
         return ok;
 }
 
-static bool route_read(struct job *j)
+static bool route_read(struct cloud_job *j)
 {
         char target[PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE];
 
-        if (!get_targets(j, target))
+        if (!get_route_targets(j, target))
                 return false;
-        for (uint32_t i = 0; i < j->subject->route_table_count; i++)
-                if (strcmp(target[i], j->memory->self) != 0)
-                        return job_found_at(j, target[i]);
-        return job_found_at(j, j->memory->self);
+        for (uint32_t i = 0; i < j->vip->route_table_count; i++)
+                if (strcmp(target[i], j->cache->self) != 0)
+                        return cloud_job_set_holder(j, target[i]);
+        return cloud_job_set_holder(j, j->cache->self);
 }
 
-static bool replace_route(struct job *j, enum aws_mode mode, const char *table)
+static bool replace_route(struct cloud_job *j, enum aws_mode mode, const char *table)
 {
         char query[QUERY_SIZE];
 
         text_format(query, sizeof(query), "&RouteTableId=%s&%s=%s%%2F%zu&NetworkInterfaceId=%s", table,
                     is_ipv6(j) ? "DestinationIpv6CidrBlock" : "DestinationCidrBlock", j->ip,
-                    8 * ip_size(&j->subject->ip), j->memory->self);
-        return act(j, mode, "ReplaceRoute", query);
+                    8 * ip_size(&j->vip->ip), j->cache->self);
+        return call_action(j, mode, "ReplaceRoute", query);
 }
 
-static bool route_check(struct job *j)
+static bool route_check(struct cloud_job *j)
 {
-        json_t *list = describe_self(j);
+        json_t *list = describe_own_interface(j);
         bool ok = strcmp(json_get_string(json_array_get(list, 0), "sourceDestCheck"), "false") == 0;
 
         json_decref(list);
         if (!ok)
-                return job_fail(
+                return cloud_job_fail(
                         j, CLOUD_REFUSED,
                         "the source/destination check of %s (%s) would drop the traffic; disable that check",
-                        j->subject->device, j->memory->self);
-        for (uint32_t i = 0; ok && i < j->subject->route_table_count; i++)
-                ok = replace_route(j, AWS_DRY_RUN, j->subject->route_table[i]);
+                        j->vip->device, j->cache->self);
+        for (uint32_t i = 0; ok && i < j->vip->route_table_count; i++)
+                ok = replace_route(j, AWS_DRY_RUN, j->vip->route_table[i]);
         return ok;
 }
 
-static bool route_assign(struct job *j)
+static bool route_assign(struct cloud_job *j)
 {
         char target[PROVIDER_TABLES_MAX][PROVIDER_ID_SIZE];
-        bool ok = get_targets(j, target);
+        bool ok = get_route_targets(j, target);
 
-        for (uint32_t i = 0; ok && i < j->subject->route_table_count; i++)
-                if (strcmp(target[i], j->memory->self) != 0)
-                        ok = replace_route(j, AWS_WRITE, j->subject->route_table[i]);
+        for (uint32_t i = 0; ok && i < j->vip->route_table_count; i++)
+                if (strcmp(target[i], j->cache->self) != 0)
+                        ok = replace_route(j, AWS_WRITE, j->vip->route_table[i]);
         return ok;
 }
 
-const struct job_provider aws_route = {route_read, route_check, route_assign};
+const struct cloud_provider_ops aws_route_ops = {route_read, route_check, route_assign};

@@ -10,7 +10,7 @@ enum aws_mode {
 };
 
 /* Calls the action. `parameters` is a query string that begins with '&'. Returns the response (xml.h), or NULL
- * after job_fail(). */
-json_t *aws_call(struct job *j, enum aws_mode mode, const char *action, const char *parameters);
+ * after cloud_job_fail(). */
+json_t *aws_call(struct cloud_job *j, enum aws_mode mode, const char *action, const char *parameters);
 /* Reads a key of the metadata that describes the address's interface, such as "interface-id". */
-bool aws_interface_metadata(struct job *j, const char *key, char *text, size_t size);
+bool aws_interface_metadata(struct cloud_job *j, const char *key, char *text, size_t size);

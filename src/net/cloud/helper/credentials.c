@@ -11,17 +11,17 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#define CA_SIZE ((size_t)1 << 20)
-#define PADDING " \t\"'"
+#define CA_FILE_SIZE_MAX ((size_t)1 << 20)
+#define TRIM_CHARACTERS  " \t\"'"
 
 /* Returns the value of a line NAME=VALUE, or the whole line if it has no name. */
-static const char *value_of(const char *line, size_t *ret_length)
+static const char *get_line_value(const char *line, size_t *ret_length)
 {
         const char *end = line + strcspn(line, "\r\n"), *sign = memchr(line, '=', (size_t)(end - line));
         const char *value = sign ? sign + 1 : line;
 
-        value += strspn(value, PADDING);
-        while (end > value && strchr(PADDING, end[-1]))
+        value += strspn(value, TRIM_CHARACTERS);
+        while (end > value && strchr(TRIM_CHARACTERS, end[-1]))
                 end--;
         *ret_length = (size_t)(end - value);
         return value;
@@ -29,7 +29,7 @@ static const char *value_of(const char *line, size_t *ret_length)
 
 static const char *first_line(const struct credentials *c)
 {
-        return c->text + encoding_mark_size(c->text);
+        return c->text + encoding_bom_size(c->text);
 }
 
 static const char *next_line(const char *line)
@@ -42,9 +42,9 @@ static void register_secrets(const struct credentials *c)
 {
         for (const char *line = first_line(c); *line; line = next_line(line)) {
                 size_t length;
-                const char *value = value_of(line, &length);
-                redact_add(value, length);
-                redact_add(line, strcspn(line, "\r\n"));
+                const char *value = get_line_value(line, &length);
+                redact_add_secret(value, length);
+                redact_add_secret(line, strcspn(line, "\r\n"));
         }
 }
 
@@ -71,8 +71,8 @@ static void load_secrets(struct credentials *c, const char *path)
 
 static void load_ca(struct credentials *c, const char *path)
 {
-        c->ca = malloc(CA_SIZE);
-        ssize_t n = c->ca ? file_read(path, c->ca, CA_SIZE) : -ENOMEM;
+        c->ca = malloc(CA_FILE_SIZE_MAX);
+        ssize_t n = c->ca ? file_read(path, c->ca, CA_FILE_SIZE_MAX) : -ENOMEM;
 
         if (n <= 0)
                 text_format(c->error, sizeof(c->error), "cannot read the CA file %s: %s", path,
@@ -97,7 +97,7 @@ bool credentials_find(const struct credentials *c, const char *name, char value[
                 word += strncmp(word, "export ", 7) == 0 ? 7 : 0;
                 if (strncasecmp(word, name, n) != 0 || word[n + strspn(word + n, " \t")] != '=')
                         continue;
-                const char *found = value_of(word, &length);
+                const char *found = get_line_value(word, &length);
                 text_format(value, CREDENTIAL_VALUE_SIZE, "%.*s", (int)length, found);
                 return length > 0;
         }

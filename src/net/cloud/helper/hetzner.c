@@ -10,13 +10,13 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define PATH_SIZE   160
-#define PAGE_SIZE   50
-#define PAGES_MOST  100
-#define ACTION_WAIT span_s(60) /* An action that runs longer is no longer waited for. */
+#define PATH_SIZE      160
+#define PAGE_SIZE      50
+#define PAGES_MAX      100
+#define ACTION_TIMEOUT span_s(60) /* An action that runs longer is no longer waited for. */
 
 /* Makes an API call, and returns the response or NULL. Takes over the reference to `body`. */
-static json_t *call(struct job *j, const char *method, const char *path, json_t *body)
+static json_t *call_api(struct cloud_job *j, const char *method, const char *path, json_t *body)
 {
         char url[HTTP_URL_SIZE], token[CREDENTIALS_SIZE], bearer[HTTP_TOKEN_SIZE];
         struct http_request request = {.method = method,
@@ -28,17 +28,17 @@ static json_t *call(struct job *j, const char *method, const char *path, json_t 
         json_t *json;
 
         memcpy(token, j->credentials->text, sizeof(token));
-        const char *why = secret_line(token, j->credentials->size, sizeof(token));
+        const char *why = secret_extract_first_line(token, j->credentials->size, sizeof(token));
         if (why) {
                 json_decref(body);
-                job_fail(j, CLOUD_REFUSED, "the credentials file %s %s", j->account->credentials, why);
+                cloud_job_fail(j, CLOUD_REFUSED, "the credentials file %s %s", j->account->credentials, why);
                 return NULL;
         }
         text_format(bearer, sizeof(bearer), "Bearer %s", token);
         text_format(url, sizeof(url), "%s%s", j->account->url, path);
-        if (!http_call_json(j, &request, body, &response, &json))
+        if (!cloud_http_call_json(j, &request, body, &response, &json))
                 return NULL;
-        enum cloud_result result = http_classify(response.status);
+        enum cloud_result result = cloud_http_classify_status(response.status);
         if (result == CLOUD_OK && json_is_object(json))
                 return json;
         const json_t *error = json_object_get(json, "error");
@@ -46,15 +46,16 @@ static json_t *call(struct job *j, const char *method, const char *path, json_t 
         /* The previous server might still have an alias IP, although a read has said otherwise. */
         if (result == CLOUD_OK || strcmp(code, "ip_not_available") == 0)
                 result = CLOUD_FAILED;
-        job_fail(j, result, "Hetzner Cloud answered %s %s with status %ld: %s: %s", method ? method : "GET",
-                 path, response.status, code[0] ? code : "invalid response",
-                 json_get_string(error, "message"));
+        cloud_job_fail(j, result, "Hetzner Cloud answered %s %s with status %ld: %s: %s",
+                       method ? method : "GET", path, response.status, code[0] ? code : "invalid response",
+                       json_get_string(error, "message"));
         json_decref(json);
         return NULL;
 }
 
 /* Formats the numeric member `name` of `object`, or returns "" if there is none. */
-static const char *id_of(const json_t *object, const char *name, char text[static PROVIDER_ID_SIZE])
+static const char *format_id_member(const json_t *object, const char *name,
+                                    char text[static PROVIDER_ID_SIZE])
 {
         const json_t *id = json_object_get(object, name);
 
@@ -64,79 +65,80 @@ static const char *id_of(const json_t *object, const char *name, char text[stati
         return text;
 }
 
-static json_int_t number(const char *id)
+static json_int_t parse_id(const char *id)
 {
         return strtoll(id, NULL, 10);
 }
 
-static bool find_self(struct job *j)
+static bool find_own_server_id(struct cloud_job *j)
 {
         char url[HTTP_URL_SIZE], id[PROVIDER_ID_SIZE];
 
         text_format(url, sizeof(url), "%s/instance-id", j->account->metadata_url);
-        return j->memory->self[0] || (http_metadata(j, &(struct http_request){.url = url},
-                                                    "the ID of this server", id, sizeof(id)) &&
-                                      job_keep_id(j, j->memory->self, id, "server ID"));
+        return j->cache->self[0] || (cloud_http_get_metadata(j, &(struct http_request){.url = url},
+                                                             "the ID of this server", id, sizeof(id)) &&
+                                     cloud_job_store_id(j, j->cache->self, id, "server ID"));
 }
 
-static bool found_at(struct job *j, const char *server)
+static bool set_holder_server(struct cloud_job *j, const char *server)
 {
-        job_found_at(j, server);
+        cloud_job_set_holder(j, server);
         if (server[0])
                 text_format(j->reply.holder, sizeof(j->reply.holder), "server %s", server);
         return true;
 }
 
 /* Remembers the action of a response until it has finished. Takes over the reference to `json`. */
-static bool follow_action(struct job *j, json_t *json)
+static bool track_action(struct cloud_job *j, json_t *json)
 {
         const json_t *action = json_object_get(json, "action"), *error = json_object_get(action, "error");
         bool ok = json != NULL;
 
         if (strcmp(json_get_string(action, "status"), "error") == 0)
-                ok = job_fail(j, CLOUD_FAILED, "the action %s failed at Hetzner Cloud: %s: %s",
-                              json_get_string(action, "command"), json_get_string(error, "code"),
-                              json_get_string(error, "message"));
-        j->memory->action[0] = '\0';
+                ok = cloud_job_fail(j, CLOUD_FAILED, "the action %s failed at Hetzner Cloud: %s: %s",
+                                    json_get_string(action, "command"), json_get_string(error, "code"),
+                                    json_get_string(error, "message"));
+        j->cache->action[0] = '\0';
         if (strcmp(json_get_string(action, "status"), "running") == 0)
-                id_of(action, "id", j->memory->action);
+                format_id_member(action, "id", j->cache->action);
         json_decref(json);
         return ok;
 }
 
-static bool begin_action(struct job *j, const char *path, json_t *body)
+static bool begin_action(struct cloud_job *j, const char *path, json_t *body)
 {
-        j->memory->action_began = instant_now();
-        return follow_action(j, call(j, "POST", path, body));
+        j->cache->action_began = instant_now();
+        return track_action(j, call_api(j, "POST", path, body));
 }
 
 /* Polls the action that this process has begun, if any. The memory keeps its ID while it is running. */
-static bool poll_action(struct job *j)
+static bool poll_action(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        if (span_between(j->memory->action_began, instant_now()).us > ACTION_WAIT.us)
-                j->memory->action[0] = '\0';
-        if (!j->memory->action[0])
+        if (span_between(j->cache->action_began, instant_now()).us > ACTION_TIMEOUT.us)
+                j->cache->action[0] = '\0';
+        if (!j->cache->action[0])
                 return true;
-        text_format(path, sizeof(path), "/actions/%s", j->memory->action);
-        json_t *json = call(j, NULL, path, NULL);
-        return json && follow_action(j, json);
+        text_format(path, sizeof(path), "/actions/%s", j->cache->action);
+        json_t *json = call_api(j, NULL, path, NULL);
+        return json && track_action(j, json);
 }
 
 /* Returns true if this entry of a collection matches the search. */
-typedef bool match_fn(struct job *j, const json_t *entry);
+typedef bool match_fn(struct cloud_job *j, const json_t *entry);
 
 /* Searches all pages of a collection. Sets `*ret_entry` to a new reference, or to NULL if nothing matches. */
-static bool search(struct job *j, const char *collection, match_fn *matches, json_t **ret_entry)
+static bool search_collection(struct cloud_job *j, const char *collection, match_fn *matches,
+                              json_t **ret_entry)
 {
         char path[PATH_SIZE];
         json_t *entry;
 
         *ret_entry = NULL;
-        for (int page = 1; page <= PAGES_MOST; page++) {
+        for (int page = 1; page <= PAGES_MAX; page++) {
                 text_format(path, sizeof(path), "/%s?page=%d&per_page=%d", collection, page, PAGE_SIZE);
-                json_t *json = call(j, NULL, path, NULL);
+                json_t *json = call_api(j, NULL, path, NULL);
                 const json_t *list = json_object_get(json, collection);
                 const json_t *pagination = json_object_get(json_object_get(json, "meta"), "pagination");
                 bool valid = json_is_array(list),
@@ -146,164 +148,168 @@ static bool search(struct job *j, const char *collection, match_fn *matches, jso
                                 *ret_entry = json_incref(entry);
                 json_decref(json);
                 if (!valid)
-                        return job_fail(j, CLOUD_FAILED, "Hetzner Cloud sent no list of %s", collection);
+                        return cloud_job_fail(j, CLOUD_FAILED, "Hetzner Cloud sent no list of %s",
+                                              collection);
                 if (*ret_entry || !more)
                         return true;
         }
-        return job_fail(j, CLOUD_REFUSED, "cannot search the project: it exceeds haven's limit of %d %s",
-                        PAGES_MOST * PAGE_SIZE, collection);
+        return cloud_job_fail(j, CLOUD_REFUSED,
+                              "cannot search the project: it exceeds haven's limit of %d %s",
+                              PAGES_MAX * PAGE_SIZE, collection);
 }
 
 /* --- Floating IPs --- */
 
 /* An IPv6 floating IP is a whole network. */
-static bool is_floating_ip(struct job *j, const json_t *entry)
+static bool is_floating_ip(struct cloud_job *j, const json_t *entry)
 {
         struct ip ip;
         uint8_t bits;
 
         return ip_parse_prefix(json_get_string(entry, "ip"), &ip, &bits) == 0 &&
-               ip_same_network(&ip, &j->subject->ip, bits);
+               ip_same_network(&ip, &j->vip->ip, bits);
 }
 
 /* Returns the floating IP's description, or NULL. */
-static json_t *get_floating_ip(struct job *j)
+static json_t *get_floating_ip(struct cloud_job *j)
 {
         char path[PATH_SIZE], id[PROVIDER_ID_SIZE];
         json_t *entry = NULL;
 
-        if (j->memory->object[0]) {
-                text_format(path, sizeof(path), "/floating_ips/%s", j->memory->object);
-                json_t *json = call(j, NULL, path, NULL);
+        if (j->cache->object[0]) {
+                text_format(path, sizeof(path), "/floating_ips/%s", j->cache->object);
+                json_t *json = call_api(j, NULL, path, NULL);
                 entry = json_incref(json_object_get(json, "floating_ip"));
                 json_decref(json);
-        } else if (search(j, "floating_ips", is_floating_ip, &entry) && !entry) {
-                job_fail(j, CLOUD_REFUSED, "%s is not a floating IP of the token's Hetzner Cloud project",
-                         j->ip);
+        } else if (search_collection(j, "floating_ips", is_floating_ip, &entry) && !entry) {
+                cloud_job_fail(j, CLOUD_REFUSED,
+                               "%s is not a floating IP of the token's Hetzner Cloud project", j->ip);
         }
-        if (job_keep_id(j, j->memory->object, id_of(entry, "id", id), "floating IP"))
+        if (cloud_job_store_id(j, j->cache->object, format_id_member(entry, "id", id), "floating IP"))
                 return entry;
         json_decref(entry);
         return NULL;
 }
 
-static bool floating_read(struct job *j)
+static bool floating_ip_read(struct cloud_job *j)
 {
         char server[PROVIDER_ID_SIZE];
 
-        if (!find_self(j) || !poll_action(j))
+        if (!find_own_server_id(j) || !poll_action(j))
                 return false;
-        if (j->memory->action[0])
-                return job_found(j, CLOUD_MOVING, "");
+        if (j->cache->action[0])
+                return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
         json_t *entry = get_floating_ip(j);
         if (!entry)
                 return false;
         bool blocked = json_is_true(json_object_get(entry, "blocked"));
-        found_at(j, id_of(entry, "server", server));
+        set_holder_server(j, format_id_member(entry, "server", server));
         json_decref(entry);
-        return !blocked || job_fail(j, CLOUD_REFUSED, "Hetzner Cloud has blocked the floating IP %s", j->ip);
+        return !blocked ||
+               cloud_job_fail(j, CLOUD_REFUSED, "Hetzner Cloud has blocked the floating IP %s", j->ip);
 }
 
 /* Tests that the token can write, with an update that changes no attribute. */
-static bool floating_check(struct job *j)
+static bool floating_ip_check(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        text_format(path, sizeof(path), "/floating_ips/%s", j->memory->object);
-        json_t *json = call(j, "PUT", path, json_object());
+        text_format(path, sizeof(path), "/floating_ips/%s", j->cache->object);
+        json_t *json = call_api(j, "PUT", path, json_object());
         bool ok = json != NULL;
         json_decref(json);
         return ok;
 }
 
-static bool floating_assign(struct job *j)
+static bool floating_ip_assign(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        if (!j->memory->object[0])
+        if (!j->cache->object[0])
                 json_decref(get_floating_ip(j));
-        if (!j->memory->object[0] || !find_self(j))
+        if (!j->cache->object[0] || !find_own_server_id(j))
                 return false;
-        text_format(path, sizeof(path), "/floating_ips/%s/actions/assign", j->memory->object);
-        return begin_action(j, path, json_pack("{sI}", "server", number(j->memory->self)));
+        text_format(path, sizeof(path), "/floating_ips/%s/actions/assign", j->cache->object);
+        return begin_action(j, path, json_pack("{sI}", "server", parse_id(j->cache->self)));
 }
 
-const struct job_provider hetzner_floating = {floating_read, floating_check, floating_assign};
+const struct cloud_provider_ops hetzner_floating_ip_ops = {floating_ip_read, floating_ip_check,
+                                                           floating_ip_assign};
 
 /* --- Alias IPs --- */
 
 /* Returns the server's alias IPs in the address's network, or NULL if it is not attached to that network. */
-static json_t *aliases_of(const struct job *j, const json_t *server)
+static json_t *get_alias_ips(const struct cloud_job *j, const json_t *server)
 {
         char id[PROVIDER_ID_SIZE];
         json_t *attachment;
 
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
-                if (strcmp(id_of(attachment, "network", id), j->memory->network) == 0)
+                if (strcmp(format_id_member(attachment, "network", id), j->cache->network) == 0)
                         return json_object_get(attachment, "alias_ips");
         return NULL;
 }
 
-static bool has_alias(struct job *j, const json_t *server)
+static bool has_alias(struct cloud_job *j, const json_t *server)
 {
         json_t *alias;
 
-        for (size_t i = 0; (alias = json_array_get(aliases_of(j, server), i)); i++)
-                if (job_is_address(j, json_string_value(alias)))
+        for (size_t i = 0; (alias = json_array_get(get_alias_ips(j, server), i)); i++)
+                if (cloud_job_matches_address(j, json_string_value(alias)))
                         return true;
         return false;
 }
 
 /* Returns this server's description or NULL, and finds the network of the address's interface. */
-static json_t *get_own_server(struct job *j)
+static json_t *get_own_server(struct cloud_job *j)
 {
         char path[PATH_SIZE], mac[JOB_MAC_SIZE];
         json_t *attachment;
 
-        if (!find_self(j) || !job_mac(j, mac))
+        if (!find_own_server_id(j) || !cloud_job_get_mac(j, mac))
                 return NULL;
-        text_format(path, sizeof(path), "/servers/%s", j->memory->self);
-        json_t *json = call(j, NULL, path, NULL), *server = json_incref(json_object_get(json, "server"));
+        text_format(path, sizeof(path), "/servers/%s", j->cache->self);
+        json_t *json = call_api(j, NULL, path, NULL), *server = json_incref(json_object_get(json, "server"));
         json_decref(json);
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
                 if (strcasecmp(json_get_string(attachment, "mac_address"), mac) == 0 &&
-                    id_of(attachment, "network", j->memory->network)[0])
+                    format_id_member(attachment, "network", j->cache->network)[0])
                         return server;
-        job_fail(j, server ? CLOUD_REFUSED : CLOUD_FAILED,
-                 "%s is not an interface of this server in a private network of Hetzner Cloud",
-                 j->subject->device);
+        cloud_job_fail(j, server ? CLOUD_REFUSED : CLOUD_FAILED,
+                       "%s is not an interface of this server in a private network of Hetzner Cloud",
+                       j->vip->device);
         json_decref(server);
         return NULL;
 }
 
 /* Returns the server that has the alias IP, or this server if none has it; NULL after a failure. */
-static json_t *get_holder(struct job *j)
+static json_t *get_alias_holder(struct cloud_job *j)
 {
         json_t *own = get_own_server(j), *other = NULL;
 
-        if (!own || has_alias(j, own) || (search(j, "servers", has_alias, &other) && !other))
+        if (!own || has_alias(j, own) || (search_collection(j, "servers", has_alias, &other) && !other))
                 return own;
         json_decref(own);
         return other;
 }
 
-static bool alias_read(struct job *j)
+static bool alias_read(struct cloud_job *j)
 {
         char id[PROVIDER_ID_SIZE];
 
         if (!poll_action(j))
                 return false;
-        if (j->memory->action[0])
-                return job_found(j, CLOUD_MOVING, "");
-        json_t *server = get_holder(j);
+        if (j->cache->action[0])
+                return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
+        json_t *server = get_alias_holder(j);
         if (!server)
                 return false;
-        found_at(j, has_alias(j, server) ? id_of(server, "id", id) : "");
+        set_holder_server(j, has_alias(j, server) ? format_id_member(server, "id", id) : "");
         json_decref(server);
         return true;
 }
 
-static bool is_in_subnet(const struct job *j, const json_t *network)
+static bool is_in_subnet(const struct cloud_job *j, const json_t *network)
 {
         json_t *subnet;
         struct ip ip;
@@ -311,51 +317,53 @@ static bool is_in_subnet(const struct job *j, const json_t *network)
 
         for (size_t i = 0; (subnet = json_array_get(json_object_get(network, "subnets"), i)); i++)
                 if (ip_parse_prefix(json_get_string(subnet, "ip_range"), &ip, &bits) == 0 &&
-                    ip_same_network(&ip, &j->subject->ip, bits))
+                    ip_same_network(&ip, &j->vip->ip, bits))
                         return true;
         return false;
 }
 
 /* The update changes no attribute. It tests that the token can write, and returns the subnets. */
-static bool alias_check(struct job *j)
+static bool alias_check(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        text_format(path, sizeof(path), "/networks/%s", j->memory->network);
-        json_t *json = call(j, "PUT", path, json_object());
+        text_format(path, sizeof(path), "/networks/%s", j->cache->network);
+        json_t *json = call_api(j, "PUT", path, json_object());
         bool ok = is_in_subnet(j, json_object_get(json, "network"));
         json_decref(json);
-        return ok || job_fail(j, CLOUD_REFUSED, "%s is in no subnet of the private network of %s", j->ip,
-                              j->subject->device);
+        return ok || cloud_job_fail(j, CLOUD_REFUSED, "%s is in no subnet of the private network of %s",
+                                    j->ip, j->vip->device);
 }
 
 /* Removes the alias IP from the server if it has it, and otherwise adds it. The API replaces the whole list. */
-static bool toggle_alias(struct job *j, const json_t *server)
+static bool toggle_alias(struct cloud_job *j, const json_t *server)
 {
         char path[PATH_SIZE], id[PROVIDER_ID_SIZE];
         json_t *list = json_array(), *alias;
 
-        for (size_t i = 0; (alias = json_array_get(aliases_of(j, server), i)); i++)
-                if (!job_is_address(j, json_string_value(alias)))
+        for (size_t i = 0; (alias = json_array_get(get_alias_ips(j, server), i)); i++)
+                if (!cloud_job_matches_address(j, json_string_value(alias)))
                         json_array_append(list, alias);
         if (!has_alias(j, server))
                 json_array_append_new(list, json_string(j->ip));
-        text_format(path, sizeof(path), "/servers/%s/actions/change_alias_ips", id_of(server, "id", id));
+        text_format(path, sizeof(path), "/servers/%s/actions/change_alias_ips",
+                    format_id_member(server, "id", id));
         return begin_action(j, path,
-                            json_pack("{sIso}", "network", number(j->memory->network), "alias_ips", list));
+                            json_pack("{sIso}", "network", parse_id(j->cache->network), "alias_ips", list));
 }
 
-static bool alias_assign(struct job *j)
+static bool alias_assign(struct cloud_job *j)
 {
         char id[PROVIDER_ID_SIZE];
-        json_t *server = get_holder(j);
+        json_t *server = get_alias_holder(j);
 
         if (!server)
                 return false;
-        bool is_here = has_alias(j, server) && strcmp(id_of(server, "id", id), j->memory->self) == 0;
+        bool is_here =
+                has_alias(j, server) && strcmp(format_id_member(server, "id", id), j->cache->self) == 0;
         bool ok = is_here || toggle_alias(j, server);
         json_decref(server);
         return ok;
 }
 
-const struct job_provider hetzner_alias = {alias_read, alias_check, alias_assign};
+const struct cloud_provider_ops hetzner_alias_ip_ops = {alias_read, alias_check, alias_assign};

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define BODY_MOST        ((size_t)8 << 20)
-#define CALL_LIMIT       span_s(10)
-#define METADATA_LIMIT   span_s(3)
-#define CONNECT_LIMIT_MS 5000L
+#define BODY_SIZE_MAX      ((size_t)8 << 20)
+#define CALL_TIMEOUT       span_s(10)
+#define METADATA_TIMEOUT   span_s(3)
+#define CONNECT_TIMEOUT_MS 5000L
 
 static struct {
         CURL *curl;
@@ -20,13 +20,13 @@ static struct {
         char error[CURL_ERROR_SIZE];
 } client;
 
-bool http_open(void)
+bool cloud_http_init(void)
 {
         client.curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : NULL;
         return client.curl != NULL;
 }
 
-void http_close(void)
+void cloud_http_cleanup(void)
 {
         curl_easy_cleanup(client.curl);
         free(client.body);
@@ -35,7 +35,7 @@ void http_close(void)
 
 static size_t on_body(const char *bytes, size_t one, size_t n, void *user)
 {
-        char *grown = client.size + n <= BODY_MOST ? realloc(client.body, client.size + n + 1) : NULL;
+        char *grown = client.size + n <= BODY_SIZE_MAX ? realloc(client.body, client.size + n + 1) : NULL;
 
         if (!grown)
                 return 0;
@@ -62,26 +62,26 @@ static size_t on_header(const char *line, size_t one, size_t n, void *user)
         return n;
 }
 
-static bool add_header(struct job *j, struct curl_slist **headers, const char *name, const char *value)
+static bool add_header(struct cloud_job *j, struct curl_slist **headers, const char *name, const char *value)
 {
         char line[HTTP_TOKEN_SIZE + 64];
 
         if (!value)
                 return true;
-        if (!text_is_clean(value))
-                return job_fail(j, CLOUD_REFUSED, "the value for the header %s contains an invalid character",
-                                name);
+        if (!text_is_sanitized(value))
+                return cloud_job_fail(j, CLOUD_REFUSED,
+                                      "the value for the header %s contains an invalid character", name);
         text_format(line, sizeof(line), "%s: %s", name, value);
         struct curl_slist *longer = curl_slist_append(*headers, line);
         if (!longer)
-                return job_fail(j, CLOUD_FAILED, "out of memory");
+                return cloud_job_fail(j, CLOUD_FAILED, "out of memory");
         *headers = longer;
         return true;
 }
 
-static void set_options(const struct job *j, const struct http_request *r, struct curl_slist *headers)
+static void set_options(const struct cloud_job *j, const struct http_request *r, struct curl_slist *headers)
 {
-        span limit = span_min(r->is_metadata ? METADATA_LIMIT : CALL_LIMIT,
+        span limit = span_min(r->is_metadata ? METADATA_TIMEOUT : CALL_TIMEOUT,
                               span_between(instant_now(), j->deadline));
         struct curl_blob ca = {j->credentials->ca, j->credentials->ca_size, CURL_BLOB_NOCOPY};
         CURL *c = client.curl;
@@ -93,13 +93,13 @@ static void set_options(const struct job *j, const struct http_request *r, struc
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(c, CURLOPT_USERAGENT, "haven");
         curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)span_to_ms(span_max(limit, span_ms(1))));
-        curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_LIMIT_MS);
+        curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
         curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
         curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
         curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
         curl_easy_setopt(c, CURLOPT_ERRORBUFFER, client.error);
         if (ca.data) {
-                curl_trust_certificates(c, &ca);
+                compat_curl_trust_certificates(c, &ca);
                 curl_easy_setopt(c, CURLOPT_CAPATH, (char *)NULL);
         }
         if (r->body)
@@ -113,7 +113,8 @@ static void set_options(const struct job *j, const struct http_request *r, struc
         }
 }
 
-static bool perform(struct job *j, const struct http_request *r, struct http_response *ret_response)
+static bool perform_request(struct cloud_job *j, const struct http_request *r,
+                            struct http_response *ret_response)
 {
         curl_off_t retry_after = 0;
 
@@ -122,11 +123,11 @@ static bool perform(struct job *j, const struct http_request *r, struct http_res
         j->reply.calls += !r->is_metadata;
         CURLcode code = curl_easy_perform(client.curl);
         if (code != CURLE_OK)
-                return job_fail(j, CLOUD_FAILED, "no response from the %s: %s",
-                                r->is_metadata ? "metadata service" : "provider's API",
-                                code == CURLE_WRITE_ERROR ? "the response is too large"
-                                : client.error[0]         ? client.error
-                                                          : curl_easy_strerror(code));
+                return cloud_job_fail(j, CLOUD_FAILED, "no response from the %s: %s",
+                                      r->is_metadata ? "metadata service" : "provider's API",
+                                      code == CURLE_WRITE_ERROR ? "the response is too large"
+                                      : client.error[0]         ? client.error
+                                                                : curl_easy_strerror(code));
         *ret_response = (struct http_response){.body = client.size ? client.body : "",
                                                .size = client.size,
                                                .subject_token = client.subject_token};
@@ -138,23 +139,24 @@ static bool perform(struct job *j, const struct http_request *r, struct http_res
         return true;
 }
 
-bool http_call(struct job *j, const struct http_request *request, struct http_response *ret_response)
+bool cloud_http_call(struct cloud_job *j, const struct http_request *request,
+                     struct http_response *ret_response)
 {
         struct curl_slist *headers = NULL;
         bool ok = add_header(j, &headers, "Content-Type", request->content_type) &&
                   add_header(j, &headers, request->header, request->header_value) &&
-                  (!request->assigns || job_permit(j));
+                  (!request->assigns || cloud_job_request_permission(j));
 
         *ret_response = (struct http_response){.body = "", .subject_token = ""};
         if (ok) {
                 set_options(j, request, headers);
-                ok = perform(j, request, ret_response);
+                ok = perform_request(j, request, ret_response);
         }
         curl_slist_free_all(headers);
         return ok;
 }
 
-enum cloud_result http_classify(long status)
+enum cloud_result cloud_http_classify_status(long status)
 {
         if (status / 100 == 2)
                 return CLOUD_OK;
@@ -166,28 +168,32 @@ enum cloud_result http_classify(long status)
         return CLOUD_REFUSED;
 }
 
-bool http_metadata(struct job *j, struct http_request *request, const char *what, char *text, size_t size)
+bool cloud_http_get_metadata(struct cloud_job *j, struct http_request *request, const char *what, char *text,
+                             size_t size)
 {
         struct http_response response;
 
         request->is_metadata = true;
-        if (!http_call(j, request, &response))
+        if (!cloud_http_call(j, request, &response))
                 return false;
         if (response.status != 200)
-                return job_fail(
-                        j, http_classify(response.status) == CLOUD_REFUSED ? CLOUD_REFUSED : CLOUD_FAILED,
+                return cloud_job_fail(
+                        j,
+                        cloud_http_classify_status(response.status) == CLOUD_REFUSED ? CLOUD_REFUSED
+                                                                                     : CLOUD_FAILED,
                         "the metadata service does not provide %s (HTTP status %ld)", what, response.status);
         while (response.size > 0 && (unsigned char)response.body[response.size - 1] <= ' ')
                 response.size--;
         if (response.size >= size)
-                return job_fail(j, CLOUD_FAILED, "the metadata service sent too long a value for %s", what);
+                return cloud_job_fail(j, CLOUD_FAILED, "the metadata service sent too long a value for %s",
+                                      what);
         memcpy(text, response.body, response.size);
         text[response.size] = '\0';
         return true;
 }
 
-bool http_call_json(struct job *j, struct http_request *request, json_t *body,
-                    struct http_response *ret_response, json_t **ret_json)
+bool cloud_http_call_json(struct cloud_job *j, struct http_request *request, json_t *body,
+                          struct http_response *ret_response, json_t **ret_json)
 {
         char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
 
@@ -195,10 +201,10 @@ bool http_call_json(struct job *j, struct http_request *request, json_t *body,
         *ret_json = NULL;
         *ret_response = (struct http_response){.body = "", .subject_token = ""};
         if (request->method && !text)
-                return job_fail(j, CLOUD_FAILED, "cannot encode the request as JSON");
+                return cloud_job_fail(j, CLOUD_FAILED, "cannot encode the request as JSON");
         request->body = text;
         request->content_type = text ? "application/json" : NULL;
-        bool ok = http_call(j, request, ret_response);
+        bool ok = cloud_http_call(j, request, ret_response);
         request->body = NULL;
         free(text);
         if (ok)

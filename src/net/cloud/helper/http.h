@@ -29,17 +29,19 @@ struct http_response {
 };
 
 /* Initializes libcurl. Returns false if memory runs out. */
-bool http_open(void);
-void http_close(void);
+bool cloud_http_init(void);
+void cloud_http_cleanup(void);
 /* Returns true if the server has responded, with any status. */
-bool http_call(struct job *j, const struct http_request *request, struct http_response *ret_response);
+bool cloud_http_call(struct cloud_job *j, const struct http_request *request,
+                     struct http_response *ret_response);
 /* Returns the usual meaning of an HTTP status. */
-enum cloud_result http_classify(long status);
+enum cloud_result cloud_http_classify_status(long status);
 /* Makes a request to a metadata service, and stores the response without its final newline. `what` names the
  * value in the error. */
-bool http_metadata(struct job *j, struct http_request *request, const char *what, char *text, size_t size);
+bool cloud_http_get_metadata(struct cloud_job *j, struct http_request *request, const char *what, char *text,
+                             size_t size);
 
 /* Sends `body` as JSON unless it is NULL, and takes over the reference to it. Sets `*ret_json` to the parsed
  * response, or to NULL if the response is not JSON. */
-bool http_call_json(struct job *j, struct http_request *request, json_t *body,
-                    struct http_response *ret_response, json_t **ret_json);
+bool cloud_http_call_json(struct cloud_job *j, struct http_request *request, json_t *body,
+                          struct http_response *ret_response, json_t **ret_json);

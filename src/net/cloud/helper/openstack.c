@@ -14,23 +14,24 @@ static struct {
 } session;
 
 /* Returns `json` if the response reports a success. Otherwise frees it and returns NULL. */
-static json_t *evaluate(struct job *j, const char *what, long status, json_t *json)
+static json_t *check_response(struct cloud_job *j, const char *what, long status, json_t *json)
 {
-        enum cloud_result result = http_classify(status);
+        enum cloud_result result = cloud_http_classify_status(status);
         const json_t *error =
                 json_object_get(json, json_object_get(json, "error") ? "error" : "NeutronError");
         const char *message = json_get_string(error, "message");
 
         if (result == CLOUD_OK && json_is_object(json))
                 return json;
-        job_fail(j, result == CLOUD_OK ? CLOUD_FAILED : result, "OpenStack answered %s with status %ld: %s",
-                 what, status, message[0] ? message : "invalid response");
+        cloud_job_fail(j, result == CLOUD_OK ? CLOUD_FAILED : result,
+                       "OpenStack answered %s with status %ld: %s", what, status,
+                       message[0] ? message : "invalid response");
         json_decref(json);
         return NULL;
 }
 
 /* Copies the URL of a service, and appends `version` unless the URL already ends with it. */
-static void copy_versioned(char *to, size_t size, const char *url, const char *version)
+static void copy_versioned_url(char *to, size_t size, const char *url, const char *version)
 {
         size_t n = strlen(url), m = strlen(version);
 
@@ -40,7 +41,7 @@ static void copy_versioned(char *to, size_t size, const char *url, const char *v
                     n >= m && strncmp(url + n - m, version, m) == 0 ? "" : version);
 }
 
-static bool find_network_service(struct job *j, const json_t *catalog)
+static bool find_network_service(struct cloud_job *j, const json_t *catalog)
 {
         const char *region = j->account->region, *url = NULL;
         json_t *service, *endpoint;
@@ -55,7 +56,7 @@ static bool find_network_service(struct job *j, const json_t *catalog)
                                 count++;
                         }
         if (!url || (count > 1 && !region[0]))
-                return job_fail(
+                return cloud_job_fail(
                         j, CLOUD_REFUSED,
                         "the catalog of OpenStack has %s%s; set 'provider-region' to the nodes' region",
                         url         ? "network services in several regions"
@@ -63,10 +64,10 @@ static bool find_network_service(struct job *j, const json_t *catalog)
                                     : "no network service",
                         region);
         if (strncmp(j->account->url, "https:", 6) == 0 && strncmp(url, "https:", 6) != 0)
-                return job_fail(j, CLOUD_REFUSED,
-                                "the network service %s does not use https, so the token is not sent to it",
-                                url);
-        copy_versioned(session.network_url, sizeof(session.network_url), url, "/v2.0");
+                return cloud_job_fail(
+                        j, CLOUD_REFUSED,
+                        "the network service %s does not use https, so the token is not sent to it", url);
+        copy_versioned_url(session.network_url, sizeof(session.network_url), url, "/v2.0");
         return true;
 }
 
@@ -76,7 +77,7 @@ static bool has_only_reader_role(const json_t *roles)
                strcmp(json_get_string(json_array_get(roles, 0), "name"), "reader") == 0;
 }
 
-static bool log_in(struct job *j)
+static bool log_in(struct cloud_job *j)
 {
         char base[PROVIDER_TEXT_SIZE + 8], url[HTTP_URL_SIZE], id[CREDENTIAL_VALUE_SIZE],
                 secret[CREDENTIAL_VALUE_SIZE];
@@ -85,29 +86,31 @@ static bool log_in(struct job *j)
 
         if (!credentials_find(j->credentials, "OS_APPLICATION_CREDENTIAL_ID", id) ||
             !credentials_find(j->credentials, "OS_APPLICATION_CREDENTIAL_SECRET", secret))
-                return job_fail(j, CLOUD_REFUSED,
-                                "the credentials file %s must set OS_APPLICATION_CREDENTIAL_ID and "
-                                "OS_APPLICATION_CREDENTIAL_SECRET",
-                                j->account->credentials);
-        copy_versioned(base, sizeof(base), j->account->url, "/v3");
+                return cloud_job_fail(j, CLOUD_REFUSED,
+                                      "the credentials file %s must set OS_APPLICATION_CREDENTIAL_ID and "
+                                      "OS_APPLICATION_CREDENTIAL_SECRET",
+                                      j->account->credentials);
+        copy_versioned_url(base, sizeof(base), j->account->url, "/v3");
         text_format(url, sizeof(url), "%s/auth/tokens", base);
         json_t *body =
                 json_pack("{s{s{s[s]s{ssss}}}}", "auth", "identity", "methods", "application_credential",
                           "application_credential", "id", id, "secret", secret);
-        if (!http_call_json(j, &(struct http_request){.method = "POST", .url = url}, body, &response, &json))
+        if (!cloud_http_call_json(j, &(struct http_request){.method = "POST", .url = url}, body, &response,
+                                  &json))
                 return false;
-        json = evaluate(j, "the login", response.status, json);
+        json = check_response(j, "the login", response.status, json);
         const json_t *token = json_object_get(json, "token");
         bool ok = json && find_network_service(j, json_object_get(token, "catalog"));
         session.is_read_only = has_only_reader_role(json_object_get(token, "roles"));
         json_decref(json);
         text_copy(session.token, sizeof(session.token), ok ? response.subject_token : "");
-        redact_add(session.token, strlen(session.token));
-        return session.token[0] || job_fail(j, CLOUD_FAILED, "OpenStack answered the login without a token");
+        redact_add_secret(session.token, strlen(session.token));
+        return session.token[0] ||
+               cloud_job_fail(j, CLOUD_FAILED, "OpenStack answered the login without a token");
 }
 
 /* Calls the network service, and returns the response or NULL. `body` is NULL for a read. */
-static json_t *call(struct job *j, const char *path, json_t *body)
+static json_t *call_network_api(struct cloud_job *j, const char *path, json_t *body)
 {
         char url[HTTP_URL_SIZE], what[PATH_SIZE];
         struct http_request request = {.method = body ? "PUT" : NULL,
@@ -124,26 +127,27 @@ static json_t *call(struct job *j, const char *path, json_t *body)
                 if (is_new && !log_in(j))
                         return NULL;
                 text_format(url, sizeof(url), "%s%s", session.network_url, path);
-                if (!http_call_json(j, &request, json_incref(body), &response, &json))
+                if (!cloud_http_call_json(j, &request, json_incref(body), &response, &json))
                         return NULL;
                 if (response.status != 401 || is_new)
-                        return evaluate(j, what, response.status, json);
+                        return check_response(j, what, response.status, json);
                 json_decref(json);
                 session.token[0] = '\0';
         }
 }
 
 /* Returns the entries of a collection whose attribute has this value, or NULL. */
-static json_t *list(struct job *j, const char *collection, const char *attribute, const char *value)
+static json_t *list_collection(struct cloud_job *j, const char *collection, const char *attribute,
+                               const char *value)
 {
         char path[PATH_SIZE];
 
         text_format(path, sizeof(path), "/%s?%s=%s", collection, attribute, value);
-        json_t *json = call(j, path, NULL), *entries = json_object_get(json, collection);
+        json_t *json = call_network_api(j, path, NULL), *entries = json_object_get(json, collection);
         entries = json_is_array(entries) ? json_incref(entries) : NULL;
         json_decref(json);
         if (!entries)
-                job_fail(j, CLOUD_FAILED, "OpenStack sent no list of %s", collection);
+                cloud_job_fail(j, CLOUD_FAILED, "OpenStack sent no list of %s", collection);
         return entries;
 }
 
@@ -159,72 +163,79 @@ static const char *first_ipv4(const json_t *port)
 }
 
 /* Finds the port of the address's interface, and the fixed address to which the floating IP is translated. */
-static bool find_self(struct job *j)
+static bool find_own_port(struct cloud_job *j)
 {
         char mac[JOB_MAC_SIZE];
 
-        if (j->memory->self[0])
+        if (j->cache->self[0])
                 return true;
-        json_t *ports = job_mac(j, mac) ? list(j, "ports", "mac_address", mac) : NULL;
+        json_t *ports = cloud_job_get_mac(j, mac) ? list_collection(j, "ports", "mac_address", mac) : NULL;
         const json_t *port = json_array_size(ports) == 1 ? json_array_get(ports, 0) : NULL;
         const char *fixed = first_ipv4(port);
         bool ok =
-                fixed ? job_keep_id(j, j->memory->network, fixed, "address") &&
-                                job_keep_id(j, j->memory->self, json_get_string(port, "id"), "port ID")
-                      : job_fail(j, CLOUD_REFUSED,
-                                 "the project does not have exactly one IPv4 port with the MAC address of %s",
-                                 j->subject->device);
+                fixed ? cloud_job_store_id(j, j->cache->network, fixed, "address") &&
+                                cloud_job_store_id(j, j->cache->self, json_get_string(port, "id"), "port ID")
+                      : cloud_job_fail(
+                                j, CLOUD_REFUSED,
+                                "the project does not have exactly one IPv4 port with the MAC address of %s",
+                                j->vip->device);
         json_decref(ports);
         return ok;
 }
 
-static bool floating_read(struct job *j)
+static bool floating_ip_read(struct cloud_job *j)
 {
-        json_t *entries = find_self(j) ? list(j, "floatingips", "floating_ip_address", j->ip) : NULL;
+        json_t *entries =
+                find_own_port(j) ? list_collection(j, "floatingips", "floating_ip_address", j->ip) : NULL;
         const json_t *entry = json_array_get(entries, 0);
-        bool ok = job_is_address(j, json_get_string(entry, "floating_ip_address"))
-                          ? job_keep_id(j, j->memory->object, json_get_string(entry, "id"), "floating IP") &&
-                                    job_found_at(j, json_get_string(entry, "port_id"))
-                          : job_fail(j, CLOUD_REFUSED, "%s is not a floating IP of the OpenStack project",
-                                     j->ip);
+        bool ok = cloud_job_matches_address(j, json_get_string(entry, "floating_ip_address"))
+                          ? cloud_job_store_id(j, j->cache->object, json_get_string(entry, "id"),
+                                               "floating IP") &&
+                                    cloud_job_set_holder(j, json_get_string(entry, "port_id"))
+                          : cloud_job_fail(j, CLOUD_REFUSED,
+                                           "%s is not a floating IP of the OpenStack project", j->ip);
 
-        if (j->reply.place == CLOUD_HERE && strcmp(json_get_string(entry, "status"), "ACTIVE") != 0)
-                job_found(j, CLOUD_MOVING, "");
+        if (j->reply.location == CLOUD_ASSIGNED_HERE &&
+            strcmp(json_get_string(entry, "status"), "ACTIVE") != 0)
+                cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
         json_decref(entries);
         return ok;
 }
 
 /* No update of a floating IP is known to change nothing, so the write permission is not fully tested. */
-static bool floating_check(struct job *j)
+static bool floating_ip_check(struct cloud_job *j)
 {
-        json_t *entries = list(j, "floatingips", "port_id", j->memory->self), *entry;
+        json_t *entries = list_collection(j, "floatingips", "port_id", j->cache->self), *entry;
 
         for (size_t i = 0; (entry = json_array_get(entries, i)); i++)
-                if (strcmp(json_get_string(entry, "fixed_ip_address"), j->memory->network) == 0 &&
-                    !job_is_address(j, json_get_string(entry, "floating_ip_address")))
-                        job_fail(j, CLOUD_REFUSED, "%s already has the floating IP %s, and can have only one",
-                                 j->subject->device, json_get_string(entry, "floating_ip_address"));
+                if (strcmp(json_get_string(entry, "fixed_ip_address"), j->cache->network) == 0 &&
+                    !cloud_job_matches_address(j, json_get_string(entry, "floating_ip_address")))
+                        cloud_job_fail(j, CLOUD_REFUSED,
+                                       "%s already has the floating IP %s, and can have only one",
+                                       j->vip->device, json_get_string(entry, "floating_ip_address"));
         json_decref(entries);
         if (session.is_read_only)
-                job_fail(j, CLOUD_REFUSED,
-                         "the application credential has only the role reader, and needs the role member");
+                cloud_job_fail(
+                        j, CLOUD_REFUSED,
+                        "the application credential has only the role reader, and needs the role member");
         return j->reply.result == CLOUD_OK;
 }
 
-static bool floating_assign(struct job *j)
+static bool floating_ip_assign(struct cloud_job *j)
 {
         char path[PATH_SIZE];
 
-        if (!j->memory->object[0] && !floating_read(j))
+        if (!j->cache->object[0] && !floating_ip_read(j))
                 return false;
-        text_format(path, sizeof(path), "/floatingips/%s", j->memory->object);
-        json_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->memory->self, "fixed_ip_address",
-                                 j->memory->network);
-        json_t *json = body ? call(j, path, body) : NULL;
-        bool ok = json || job_fail(j, CLOUD_FAILED, "out of memory");
+        text_format(path, sizeof(path), "/floatingips/%s", j->cache->object);
+        json_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->cache->self, "fixed_ip_address",
+                                 j->cache->network);
+        json_t *json = body ? call_network_api(j, path, body) : NULL;
+        bool ok = json || cloud_job_fail(j, CLOUD_FAILED, "out of memory");
         json_decref(json);
         json_decref(body);
         return ok;
 }
 
-const struct job_provider openstack_floating = {floating_read, floating_check, floating_assign};
+const struct cloud_provider_ops openstack_floating_ip_ops = {floating_ip_read, floating_ip_check,
+                                                             floating_ip_assign};

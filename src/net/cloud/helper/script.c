@@ -2,8 +2,8 @@
  *
  * The program stays in this process's group. To end the program together with its children, this process asks
  * haven-core to kill that group. */
-#include "base/text.h"
 #include "base/child/environment.h"
+#include "base/text.h"
 #include "net/cloud/helper/job.h"
 
 #include <errno.h>
@@ -17,17 +17,17 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#define OUTPUT_SIZE     1024
-#define PERMIT_EVERY_MS 250
+#define OUTPUT_SIZE           1024
+#define PERMISSION_RECHECK_MS 250
 
 /* The program's standard input, output and error are files in memory, so it never blocks on them. */
-struct run {
+struct script_process {
         int fd[3];
         pid_t pid;
         int status;
 };
 
-static int spawn(const struct job *j, const char *action, struct run *run)
+static int spawn_script(const struct cloud_job *j, const char *action, struct script_process *run)
 {
         char *argv[PROVIDER_COMMAND_SIZE + 3], node[PROVIDER_ID_SIZE + 16], device[32];
         char *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", node, device, NULL};
@@ -35,13 +35,13 @@ static int spawn(const struct job *j, const char *action, struct run *run)
         posix_spawn_file_actions_t actions;
         size_t n = 0;
 
-        for (; n < j->account->command_words; word += strlen(word) + 1)
+        for (; n < j->account->command_argc; word += strlen(word) + 1)
                 argv[n++] = (char *)word;
         argv[n++] = (char *)action;
         argv[n++] = (char *)j->ip;
         argv[n] = NULL;
         text_format(node, sizeof(node), "HAVEN_NODE=%s", j->account->node);
-        text_format(device, sizeof(device), "HAVEN_DEVICE=%s", j->subject->device);
+        text_format(device, sizeof(device), "HAVEN_DEVICE=%s", j->vip->device);
         for (int i = 0; i < 3; i++)
                 if ((run->fd[i] = memfd_create("script", MFD_CLOEXEC)) < 0)
                         return errno;
@@ -59,21 +59,22 @@ static int spawn(const struct job *j, const char *action, struct run *run)
 }
 
 /* Waits for the program. An assignment is abandoned as soon as this node may no longer assign. */
-static bool await_exit(struct job *j, const char *action, bool assigns, struct run *run)
+static bool await_exit(struct cloud_job *j, const char *action, bool assigns, struct script_process *run)
 {
-        struct pollfd events[] = {{.fd = CLOUD_FD},
+        struct pollfd events[] = {{.fd = CLOUD_IPC_FD},
                                   {.fd = (int)syscall(SYS_pidfd_open, run->pid, 0), .events = POLLIN}};
         bool ok = true;
 
         while (ok && waitpid(run->pid, &run->status, WNOHANG) != run->pid) {
-                if (poll(events, COUNT(events), PERMIT_EVERY_MS) > 0 && events[0].revents)
+                if (poll(events, ARRAY_SIZE(events), PERMISSION_RECHECK_MS) > 0 && events[0].revents)
                         kill(0, SIGKILL); /* haven-core has exited. */
                 if (events[1].revents)
                         continue;
                 if (instant_reached(instant_now(), j->deadline))
-                        ok = job_fail(j, CLOUD_FAILED, "'%s %s' timed out", j->account->command, action);
+                        ok = cloud_job_fail(j, CLOUD_FAILED, "'%s %s' timed out", j->account->command,
+                                            action);
                 else if (assigns)
-                        ok = job_permit(j);
+                        ok = cloud_job_request_permission(j);
         }
         if (events[1].fd >= 0)
                 close(events[1].fd);
@@ -90,35 +91,35 @@ static void read_output(int fd, char text[static OUTPUT_SIZE])
         text[n > 0 ? n : 0] = '\0';
 }
 
-static bool evaluate(struct job *j, const char *action, const struct run *run)
+static bool check_exit_status(struct cloud_job *j, const char *action, const struct script_process *run)
 {
         char error[OUTPUT_SIZE];
         int code = WEXITSTATUS(run->status);
 
         if (WIFSIGNALED(run->status))
-                return job_fail(j, CLOUD_FAILED, "'%s %s' was killed by signal %d", j->account->command,
-                                action, WTERMSIG(run->status));
+                return cloud_job_fail(j, CLOUD_FAILED, "'%s %s' was killed by signal %d", j->account->command,
+                                      action, WTERMSIG(run->status));
         read_output(run->fd[2], error);
-        return code == 0 || job_fail(j,
-                                     code == EX_NOPERM     ? CLOUD_REFUSED
-                                     : code == EX_TEMPFAIL ? CLOUD_THROTTLED
-                                                           : CLOUD_FAILED,
-                                     "'%s %s' failed with exit status %d%s%s", j->account->command, action,
-                                     code, error[0] ? ": " : "", error);
+        return code == 0 || cloud_job_fail(j,
+                                           code == EX_NOPERM     ? CLOUD_REFUSED
+                                           : code == EX_TEMPFAIL ? CLOUD_THROTTLED
+                                                                 : CLOUD_FAILED,
+                                           "'%s %s' failed with exit status %d%s%s", j->account->command,
+                                           action, code, error[0] ? ": " : "", error);
 }
 
-static bool run_action(struct job *j, const char *action, char output[static OUTPUT_SIZE])
+static bool run_action(struct cloud_job *j, const char *action, char output[static OUTPUT_SIZE])
 {
-        struct run run = {.fd = {-1, -1, -1}};
+        struct script_process run = {.fd = {-1, -1, -1}};
         bool assigns = strcmp(action, "assign") == 0;
 
-        if (assigns && !job_permit(j))
+        if (assigns && !cloud_job_request_permission(j))
                 return false;
-        int error = spawn(j, action, &run);
-        bool ok = error ? job_fail(j, error == EAGAIN || error == ENOMEM ? CLOUD_FAILED : CLOUD_REFUSED,
-                                   "cannot run %s as an unprivileged user: %s", j->account->command,
-                                   strerror(error))
-                        : await_exit(j, action, assigns, &run) && evaluate(j, action, &run);
+        int error = spawn_script(j, action, &run);
+        bool ok = error ? cloud_job_fail(j, error == EAGAIN || error == ENOMEM ? CLOUD_FAILED : CLOUD_REFUSED,
+                                         "cannot run %s as an unprivileged user: %s", j->account->command,
+                                         strerror(error))
+                        : await_exit(j, action, assigns, &run) && check_exit_status(j, action, &run);
         read_output(run.fd[1], output);
         for (int i = 0; i < 3; i++)
                 if (run.fd[i] >= 0)
@@ -126,39 +127,39 @@ static bool run_action(struct job *j, const char *action, char output[static OUT
         return ok;
 }
 
-static bool script_read(struct job *j)
+static bool script_read(struct cloud_job *j)
 {
-        static const char *const words[] = {[CLOUD_HERE] = "here",
-                                            [CLOUD_ELSEWHERE] = "elsewhere",
-                                            [CLOUD_NOWHERE] = "nowhere",
-                                            [CLOUD_MOVING] = "moving"};
+        static const char *const words[] = {[CLOUD_ASSIGNED_HERE] = "here",
+                                            [CLOUD_ASSIGNED_ELSEWHERE] = "elsewhere",
+                                            [CLOUD_UNASSIGNED] = "nowhere",
+                                            [CLOUD_ASSIGNMENT_PENDING] = "moving"};
         char output[OUTPUT_SIZE];
 
         if (!run_action(j, "status", output))
                 return false;
         output[strcspn(output, "\r\n")] = '\0';
         size_t n = strcspn(output, " ");
-        for (enum cloud_place place = CLOUD_HERE; place <= CLOUD_MOVING; place++)
+        for (enum cloud_location place = CLOUD_ASSIGNED_HERE; place <= CLOUD_ASSIGNMENT_PENDING; place++)
                 if (strlen(words[place]) == n && strncmp(output, words[place], n) == 0)
-                        return job_found(j, place, output + n + strspn(output + n, " "));
-        return job_fail(j, CLOUD_FAILED,
-                        "'%s status' must print here, elsewhere, nowhere or moving, but printed '%s'",
-                        j->account->command, output);
+                        return cloud_job_set_location(j, place, output + n + strspn(output + n, " "));
+        return cloud_job_fail(j, CLOUD_FAILED,
+                              "'%s status' must print here, elsewhere, nowhere or moving, but printed '%s'",
+                              j->account->command, output);
 }
 
-static bool script_check(struct job *j)
+static bool script_check(struct cloud_job *j)
 {
         char output[OUTPUT_SIZE];
 
         return run_action(j, "check", output);
 }
 
-static bool script_assign(struct job *j)
+static bool script_assign(struct cloud_job *j)
 {
         char output[OUTPUT_SIZE];
 
-        j->deadline = instant_add(instant_now(), j->subject->timeout);
+        j->deadline = instant_add(instant_now(), j->vip->timeout);
         return run_action(j, "assign", output);
 }
 
-const struct job_provider script_provider = {script_read, script_check, script_assign};
+const struct cloud_provider_ops script_provider_ops = {script_read, script_check, script_assign};

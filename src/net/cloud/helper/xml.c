@@ -6,46 +6,46 @@
 #include <expat.h>
 #include <string.h>
 
-#define DEPTH_MOST 16
+#define DEPTH_MAX  16
 #define VALUE_SIZE 512 /* Longer strings are truncated. */
 
-struct reader {
+struct xml_reader {
         XML_Parser parser;
         int depth;
-        json_t *open[DEPTH_MOST + 1]; /* The children of each open element so far; NULL if there are none. */
+        json_t *open[DEPTH_MAX + 1]; /* The children of each open element so far; NULL if there are none. */
         json_t *root;
         char text[VALUE_SIZE];
         bool failed;
 };
 
-static void fail(struct reader *r)
+static void abort_parsing(struct xml_reader *r)
 {
         r->failed = true;
         XML_StopParser(r->parser, XML_FALSE);
 }
 
-static void on_start(void *user, const char *name, const char **attributes)
+static void on_element_start(void *user, const char *name, const char **attributes)
 {
-        struct reader *r = user;
+        struct xml_reader *r = user;
 
         r->text[0] = '\0';
-        if (r->depth == DEPTH_MOST)
-                fail(r);
+        if (r->depth == DEPTH_MAX)
+                abort_parsing(r);
         else
                 r->depth++;
 }
 
 static void on_text(void *user, const char *text, int length)
 {
-        struct reader *r = user;
+        struct xml_reader *r = user;
         size_t used = strlen(r->text);
 
         text_format(r->text + used, sizeof(r->text) - used, "%.*s", length, text);
 }
 
-static void on_end(void *user, const char *name)
+static void on_element_end(void *user, const char *name)
 {
-        struct reader *r = user;
+        struct xml_reader *r = user;
         bool is_item = strcmp(name, "item") == 0;
 
         if (r->failed)
@@ -60,28 +60,28 @@ static void on_end(void *user, const char *name)
                 r->open[r->depth] = is_item ? json_array() : json_object();
         if (is_item ? json_array_append_new(r->open[r->depth], value)
                     : json_object_set_new(r->open[r->depth], name, value))
-                fail(r);
+                abort_parsing(r);
 }
 
 /* A document type could define entities that expand without limit. */
 static void on_doctype(void *user, const char *name, const char *system, const char *public, int subset)
 {
-        fail(user);
+        abort_parsing(user);
 }
 
-json_t *xml_parse(const char *text, size_t size)
+json_t *cloud_xml_to_json(const char *text, size_t size)
 {
-        struct reader r = {.parser = XML_ParserCreate(NULL)};
+        struct xml_reader r = {.parser = XML_ParserCreate(NULL)};
 
         if (!r.parser)
                 return NULL;
         XML_SetUserData(r.parser, &r);
-        XML_SetElementHandler(r.parser, on_start, on_end);
+        XML_SetElementHandler(r.parser, on_element_start, on_element_end);
         XML_SetCharacterDataHandler(r.parser, on_text);
         XML_SetStartDoctypeDeclHandler(r.parser, on_doctype);
         bool ok = XML_Parse(r.parser, text, (int)size, XML_TRUE) == XML_STATUS_OK;
         XML_ParserFree(r.parser);
-        for (int i = 0; i <= DEPTH_MOST; i++)
+        for (int i = 0; i <= DEPTH_MAX; i++)
                 json_decref(r.open[i]);
         if (ok)
                 return r.root;

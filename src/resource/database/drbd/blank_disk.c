@@ -8,12 +8,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PIECE (1024 * 1024)
-#define BLOCK 4096
+#define SAMPLE_SIZE         (1024 * 1024)
+#define DIRECT_IO_ALIGNMENT 4096
 
-static int is_zero_at(int fd, off_t at, char *bytes)
+static int is_region_zeroed(int fd, off_t at, char *bytes)
 {
-        ssize_t n = pread(fd, bytes, PIECE, at);
+        ssize_t n = pread(fd, bytes, SAMPLE_SIZE, at);
 
         if (n < 0)
                 return -errno;
@@ -29,13 +29,14 @@ int drbd_disk_is_blank(const char *path, bool whole)
 
         if (fd == -1)
                 return -errno;
-        char *bytes = aligned_alloc(BLOCK, PIECE);
+        char *bytes = aligned_alloc(DIRECT_IO_ALIGNMENT, SAMPLE_SIZE);
         if (bytes == NULL)
                 abort();
         off_t size = lseek(fd, 0, SEEK_END);
-        int blank = is_zero_at(fd, 0, bytes);
-        if (blank == 1 && whole && size > PIECE)
-                blank = is_zero_at(fd, (size - PIECE) / BLOCK * BLOCK, bytes);
+        int blank = is_region_zeroed(fd, 0, bytes);
+        if (blank == 1 && whole && size > SAMPLE_SIZE)
+                blank = is_region_zeroed(fd, (size - SAMPLE_SIZE) / DIRECT_IO_ALIGNMENT * DIRECT_IO_ALIGNMENT,
+                                         bytes);
         free(bytes);
         close(fd);
         return blank;

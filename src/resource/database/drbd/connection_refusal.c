@@ -9,13 +9,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#define RECORD_MAX  8192  /* Maximum size of a kernel log record. */
-#define RECORDS_MAX 2000  /* Records read per loop iteration. */
-#define VALID_MS    60000 /* A refusal is forgotten unless it is repeated within this time. */
+#define LOG_RECORD_SIZE_MAX       8192  /* Maximum size of a kernel log record. */
+#define LOG_RECORDS_PER_ITERATION 2000  /* Records read per loop iteration. */
+#define REFUSAL_EXPIRY_MS         60000 /* A refusal is forgotten unless it is repeated within this time. */
 
 static const struct {
         const char *logged, *cause, *remedy;
-} reasons[] = {
+} refusal_reasons[] = {
         {"The peer's disk size is too small", "that node's backing disk is too small",
          "enlarge it to the size of the local backing disk, and restart havend on that node"},
         {"Unrelated data, aborting", "that node's disk holds the data of another DRBD device",
@@ -24,18 +24,18 @@ static const struct {
          "check that both nodes have the same cluster key"},
 };
 
-void drbd_refusal_open(struct drbd_refusal *r)
+void drbd_refusal_open_log(struct drbd_refusal *r)
 {
-        *r = (struct drbd_refusal){.log = open("/dev/kmsg", O_RDONLY | O_NONBLOCK | O_CLOEXEC)};
-        if (r->log != -1)
-                (void)lseek(r->log, 0, SEEK_END);
+        *r = (struct drbd_refusal){.kmsg_fd = open("/dev/kmsg", O_RDONLY | O_NONBLOCK | O_CLOEXEC)};
+        if (r->kmsg_fd != -1)
+                (void)lseek(r->kmsg_fd, 0, SEEK_END);
 }
 
 /* Returns true if a kernel message is about this device. DRBD 8.4 begins a message with "block drbd0: " or
  * "drbd files: ", DRBD 9 with "drbd files/0 drbd0 beta: " or "drbd files beta: ". */
-static bool is_about(const char *message, const char *resource, unsigned minor)
+static bool is_message_for_device(const char *message, const char *resource, unsigned minor)
 {
-        char prefix[DATA_NAME + 16];
+        char prefix[DATA_NAME_SIZE + 16];
         size_t n = text_format(prefix, sizeof(prefix), "block drbd%u:", minor);
 
         if (strncmp(message, prefix, n) == 0)
@@ -44,12 +44,12 @@ static bool is_about(const char *message, const char *resource, unsigned minor)
         return strncmp(message, prefix, n) == 0 && message[n] != '\0' && strchr(":/ ", message[n]) != NULL;
 }
 
-static void read_log(struct drbd_refusal *r, const char *resource, unsigned minor)
+static void read_kernel_log(struct drbd_refusal *r, const char *resource, unsigned minor)
 {
-        char record[RECORD_MAX + 1];
+        char record[LOG_RECORD_SIZE_MAX + 1];
 
-        for (int i = 0; r->log != -1 && i < RECORDS_MAX; i++) {
-                ssize_t n = read(r->log, record, RECORD_MAX);
+        for (int i = 0; r->kmsg_fd != -1 && i < LOG_RECORDS_PER_ITERATION; i++) {
+                ssize_t n = read(r->kmsg_fd, record, LOG_RECORD_SIZE_MAX);
 
                 if (n == -1 && errno == EPIPE) /* Older records were overwritten. */
                         continue;
@@ -57,28 +57,29 @@ static void read_log(struct drbd_refusal *r, const char *resource, unsigned mino
                         return;
                 record[n] = '\0';
                 const char *message = strchr(record, ';');
-                if (message == NULL || !is_about(message + 1, resource, minor))
+                if (message == NULL || !is_message_for_device(message + 1, resource, minor))
                         continue;
-                for (size_t k = 0; k < COUNT(reasons); k++)
-                        if (strstr(message, reasons[k].logged) != NULL) {
+                for (size_t k = 0; k < ARRAY_SIZE(refusal_reasons); k++)
+                        if (strstr(message, refusal_reasons[k].logged) != NULL) {
                                 r->reason = k;
-                                r->until = data_now_ms() + VALID_MS;
+                                r->expires_at = data_now_ms() + REFUSAL_EXPIRY_MS;
                         }
         }
 }
 
-void drbd_refusal_look(struct data *d, struct drbd_refusal *r, unsigned minor, const char *peer, bool linked)
+void drbd_refusal_update(struct data_context *d, struct drbd_refusal *r, unsigned minor, const char *peer,
+                         bool linked)
 {
         bool is_new = r->text[0] == '\0';
 
-        read_log(r, d->settings.resource, minor);
+        read_kernel_log(r, d->settings.resource, minor);
         if (linked)
-                r->until = 0;
+                r->expires_at = 0;
         r->text[0] = '\0';
-        if (data_now_ms() < r->until)
+        if (data_now_ms() < r->expires_at)
                 text_format(r->text, sizeof(r->text), "DRBD refuses the connection to %s, because %s; %s",
-                            peer, reasons[r->reason].cause, reasons[r->reason].remedy);
+                            peer, refusal_reasons[r->reason].cause, refusal_reasons[r->reason].remedy);
         if (is_new && r->text[0] != '\0')
-                data_event(d, "%s", r->text);
-        data_warn(d, DATA_WARN_REFUSED, r->text);
+                data_log_event(d, "%s", r->text);
+        data_set_warning(d, DATA_WARN_REFUSED, r->text);
 }

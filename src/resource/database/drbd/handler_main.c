@@ -11,14 +11,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PAUSE_NS 200000000L
+#define RETRY_DELAY_NS 200000000L
 /* Number of attempts to get a reply to fence-peer, which take ten minutes in total. If this program then
  * gives up, I/O stays suspended until haven-data finds it safe to run `drbdadm resume-io`. */
-#define TRIES     3000
-#define TELLS     10 /* Attempts for a notification, which needs no reply. */
-#define NOT_KNOWN 1
+#define FENCE_PEER_ATTEMPTS     3000
+#define NOTIFY_ATTEMPTS         10 /* Attempts for a notification, which needs no reply. */
+#define EXIT_PEER_STATE_UNKNOWN 1
 
-static int ask(const char *word, const struct sockaddr_un *address)
+static int send_request(const char *word, const struct sockaddr_un *address)
 {
         int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
         char answer = 0;
@@ -35,19 +35,19 @@ static int ask(const char *word, const struct sockaddr_un *address)
 
 int main(int argc, char **argv)
 {
-        const struct timespec pause = {.tv_nsec = PAUSE_NS};
+        const struct timespec pause = {.tv_nsec = RETRY_DELAY_NS};
         struct sockaddr_un address = {.sun_family = AF_UNIX};
 
         if (argc != 3 || !text_copy(address.sun_path, sizeof(address.sun_path), argv[2])) {
                 fprintf(stderr, "haven-drbd is a handler that DRBD runs; see haven-databases(5)\n");
-                return NOT_KNOWN;
+                return EXIT_PEER_STATE_UNKNOWN;
         }
-        int tries = strcmp(argv[1], "fence-peer") == 0 ? TRIES : TELLS;
+        int tries = strcmp(argv[1], "fence-peer") == 0 ? FENCE_PEER_ATTEMPTS : NOTIFY_ATTEMPTS;
         for (int i = 0; i < tries; i++) {
-                int answer = ask(argv[1], &address);
+                int answer = send_request(argv[1], &address);
                 if (answer >= 0)
                         return answer;
                 nanosleep(&pause, NULL);
         }
-        return NOT_KNOWN;
+        return EXIT_PEER_STATE_UNKNOWN;
 }

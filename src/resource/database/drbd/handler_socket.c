@@ -11,73 +11,74 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-int drbd_ask_open(struct drbd_ask *a, const char *path)
+int drbd_handler_listen(struct drbd_handler_socket *a, const char *path)
 {
         struct sockaddr_un address = {.sun_family = AF_UNIX};
 
-        *a = (struct drbd_ask){.listens = -1};
+        *a = (struct drbd_handler_socket){.listen_fd = -1};
         if (!text_copy(address.sun_path, sizeof(address.sun_path), path))
                 return -ENAMETOOLONG;
         (void)unlink(path);
         int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
         if (fd == -1)
                 return -errno;
-        if (bind(fd, (struct sockaddr *)&address, sizeof(address)) == -1 || listen(fd, DRBD_CALLS) == -1) {
+        if (bind(fd, (struct sockaddr *)&address, sizeof(address)) == -1 ||
+            listen(fd, DRBD_PENDING_REQUESTS_MAX) == -1) {
                 int error = -errno;
                 close(fd);
                 return error;
         }
-        a->listens = fd;
+        a->listen_fd = fd;
         return 0;
 }
 
 /* Reads the request of a new connection. If no request arrives in time, the connection is closed and
- * haven-drbd tries again. A fence-peer request is queued for drbd_ask_answer(); any other request reports a
+ * haven-drbd tries again. A fence-peer request is queued for drbd_handler_reply_all(); any other request reports a
  * split brain. */
-static void take(struct drbd_ask *a, int fd)
+static void read_handler_request(struct drbd_handler_socket *a, int fd)
 {
         char word[32] = "";
 
         if (recv(fd, word, sizeof(word) - 1, 0) <= 0) {
                 close(fd);
         } else if (strcmp(word, "fence-peer") != 0) {
-                a->split = true;
+                a->split_brain = true;
                 (void)send(fd, "", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
                 close(fd);
         } else {
-                a->call[a->count++] = fd;
+                a->pending_fd[a->pending_count++] = fd;
         }
 }
 
-void drbd_ask_hear(struct drbd_ask *a)
+void drbd_handler_accept_requests(struct drbd_handler_socket *a)
 {
         const struct timeval soon = {.tv_usec = 200000};
         int fd;
 
         /* Drop the queued requests whose handler has closed its connection. */
-        for (size_t i = 0; i < a->count;) {
+        for (size_t i = 0; i < a->pending_count;) {
                 char byte;
-                if (recv(a->call[i], &byte, 1, MSG_DONTWAIT) == 0) {
-                        close(a->call[i]);
-                        a->call[i] = a->call[--a->count];
+                if (recv(a->pending_fd[i], &byte, 1, MSG_DONTWAIT) == 0) {
+                        close(a->pending_fd[i]);
+                        a->pending_fd[i] = a->pending_fd[--a->pending_count];
                 } else {
                         i++;
                 }
         }
-        while (a->listens != -1 && a->count < DRBD_CALLS &&
-               (fd = accept4(a->listens, NULL, NULL, SOCK_CLOEXEC)) != -1) {
+        while (a->listen_fd != -1 && a->pending_count < DRBD_PENDING_REQUESTS_MAX &&
+               (fd = accept4(a->listen_fd, NULL, NULL, SOCK_CLOEXEC)) != -1) {
                 setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &soon, sizeof(soon));
-                take(a, fd);
+                read_handler_request(a, fd);
         }
 }
 
-void drbd_ask_answer(struct drbd_ask *a, int answer)
+void drbd_handler_reply_all(struct drbd_handler_socket *a, int answer)
 {
         const char byte = (char)answer;
 
-        while (a->count > 0) {
-                a->count--;
-                (void)send(a->call[a->count], &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
-                close(a->call[a->count]);
+        while (a->pending_count > 0) {
+                a->pending_count--;
+                (void)send(a->pending_fd[a->pending_count], &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+                close(a->pending_fd[a->pending_count]);
         }
 }

@@ -7,10 +7,11 @@
 #include <string.h>
 #include <sys/sysmacros.h>
 
-#define SPARE (16U << 20) /* Added to every snapshot for LVM's metadata and for rounding to extents. */
+#define SNAPSHOT_OVERHEAD_BYTES                                                                              \
+        (16U << 20) /* Added to every snapshot for LVM's metadata and for rounding to extents. */
 
 /* A logical volume is a device mapper device whose UUID begins with "LVM-". */
-bool drbd_volume_find(const char *disk, struct stat *ret_at)
+bool drbd_disk_is_lvm_volume(const char *disk, struct stat *ret_at)
 {
         char path[64], text[8] = "";
 
@@ -26,12 +27,12 @@ bool drbd_volume_find(const char *disk, struct stat *ret_at)
         return any && strncmp(text, "LVM-", 4) == 0;
 }
 
-bool drbd_volume_read(const char *text, struct drbd_volume *ret_volume)
+bool drbd_volume_parse(const char *text, struct drbd_volume *ret_volume)
 {
         for (const char *at = text; *at; at += strcspn(at, "\n"), at += *at == '\n') {
                 struct drbd_volume v = {0};
                 if (sscanf(at, " %127[^/ \n]/%127[^/ \n]/%" SCNu64 "/%" SCNu64 "/%127[^/ \n]", v.group,
-                           v.name, &v.size, &v.spare, v.pool) < 4)
+                           v.name, &v.size, &v.group_free_bytes, v.pool) < 4)
                         continue;
                 *ret_volume = v;
                 return true;
@@ -39,14 +40,15 @@ bool drbd_volume_read(const char *text, struct drbd_volume *ret_volume)
         return false;
 }
 
-uint64_t drbd_volume_least(const struct drbd_volume *v, uint64_t differs)
+uint64_t drbd_snapshot_min_size(const struct drbd_volume *v, uint64_t differs)
 {
-        return 2 * differs + v->size / 10 + SPARE;
+        return 2 * differs + v->size / 10 + SNAPSHOT_OVERHEAD_BYTES;
 }
 
-uint64_t drbd_volume_room(const struct drbd_volume *v, uint64_t differs)
+uint64_t drbd_snapshot_size(const struct drbd_volume *v, uint64_t differs)
 {
-        uint64_t all = v->size + v->size / 64 + SPARE, least = drbd_volume_least(v, differs);
+        uint64_t all = v->size + v->size / 64 + SNAPSHOT_OVERHEAD_BYTES,
+                 least = drbd_snapshot_min_size(v, differs);
 
-        return v->spare >= all ? all : v->spare >= least ? least : 0;
+        return v->group_free_bytes >= all ? all : v->group_free_bytes >= least ? least : 0;
 }

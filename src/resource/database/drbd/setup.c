@@ -2,9 +2,9 @@
  * once when haven-data starts. */
 #include "resource/database/drbd/drbd.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
 #include "resource/database/error_text.h"
 
 #include <errno.h>
@@ -16,33 +16,34 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#define FILES    "/etc/drbd.d"
-#define LIMIT_MS 3000 /* Timeout for a short-lived program; allows for a busy machine. */
+#define RESOURCE_FILE_DIR  "/etc/drbd.d"
+#define PROGRAM_TIMEOUT_MS 3000 /* Timeout for a short-lived program; allows for a busy machine. */
 
-static int fail(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static int fail(struct data *d, const char *format, ...)
+static int report_error(struct data_context *d, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+static int report_error(struct data_context *d, const char *format, ...)
 {
-        char text[DATA_TEXT];
+        char text[DATA_TEXT_SIZE];
         va_list args;
 
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        data_text(d, "%s", text);
+        data_set_status(d, "%s", text);
         return -1;
 }
 
-int drbd_run(char *const argv[], char said[static DRBD_SAID])
+int drbd_run_program(char *const argv[], char said[static DRBD_OUTPUT_SIZE])
 {
-        return child_run_tool(argv, span_ms(LIMIT_MS), said, DRBD_SAID);
+        return child_run_tool(argv, span_ms(PROGRAM_TIMEOUT_MS), said, DRBD_OUTPUT_SIZE);
 }
 
-static bool find_program(const struct data_settings *s, const char *name, char path[static DATA_PATH])
+static bool find_program(const struct data_settings *s, const char *name, char path[static DATA_PATH_SIZE])
 {
         const char *const places[] = {s->programs, "/usr/sbin", "/sbin", "/usr/local/sbin"};
 
-        for (size_t i = 0; i < COUNT(places); i++) {
-                text_format(path, DATA_PATH, "%s/%s", places[i], name);
+        for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+                text_format(path, DATA_PATH_SIZE, "%s/%s", places[i], name);
                 if (places[i][0] != '\0' && access(path, X_OK) == 0)
                         return true;
         }
@@ -51,14 +52,14 @@ static bool find_program(const struct data_settings *s, const char *name, char p
 
 /* Returns the major version of the DRBD kernel module, loading the module if necessary. Returns 0 if it is
  * unavailable. */
-static unsigned find_version(void)
+static unsigned detect_module_version(void)
 {
-        char said[DRBD_SAID], *modprobe[] = {"/sbin/modprobe", "drbd", NULL};
+        char said[DRBD_OUTPUT_SIZE], *modprobe[] = {"/sbin/modprobe", "drbd", NULL};
         unsigned version = 0;
 
-        if (access(DRBD_KERNEL, F_OK) == -1)
-                drbd_run(modprobe, said);
-        FILE *file = fopen(DRBD_KERNEL, "re");
+        if (access(DRBD_PROC_PATH, F_OK) == -1)
+                drbd_run_program(modprobe, said);
+        FILE *file = fopen(DRBD_PROC_PATH, "re");
         if (file == NULL)
                 return 0;
         if (fscanf(file, "version: %u.", &version) != 1)
@@ -70,9 +71,9 @@ static unsigned find_version(void)
 /* Chooses the other named node with the highest index as the peer. A node that was removed from the group
  * stays named while the primary still waits for it. The choice assumes that its replacement has a higher
  * index. */
-static void find_peer(const struct data *d, struct drbd_setup *m)
+static void find_peer(const struct data_context *d, struct drbd_setup *m)
 {
-        m->peer = DATA_NOBODY;
+        m->peer = DATA_NO_NODE;
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
                 if (i != d->settings.self && d->settings.node[i].name[0] != '\0')
                         m->peer = i;
@@ -80,117 +81,121 @@ static void find_peer(const struct data *d, struct drbd_setup *m)
 
 /* Writes the resource file if its contents have changed. Refuses to overwrite a file that haven did not
  * write. */
-static int write_resource(struct data *d, struct drbd_setup *m, const struct drbd_file *file)
+static int write_resource_file(struct data_context *d, struct drbd_setup *m,
+                               const struct drbd_resource_file *file)
 {
-        char text[DRBD_FILE_MAX], there[DRBD_FILE_MAX], path[DATA_PATH];
-        size_t n = drbd_file_write(&d->settings, file, text);
+        char text[DRBD_RESOURCE_FILE_MAX], there[DRBD_RESOURCE_FILE_MAX], path[DATA_PATH_SIZE];
+        size_t n = drbd_resource_file_format(&d->settings, file, text);
 
         if (n == 0)
-                return fail(
+                return report_error(
                         d,
                         "one of the paths %s, %s and %s contains a character that DRBD's configuration does not allow; use paths without special characters",
                         d->settings.disk, file->program, file->socket);
-        text_format(path, sizeof(path), FILES "/%s.res", d->settings.resource);
+        text_format(path, sizeof(path), RESOURCE_FILE_DIR "/%s.res", d->settings.resource);
         ssize_t had = file_read(path, there, sizeof(there));
         if (had == (ssize_t)n && memcmp(text, there, n) == 0)
                 return 0;
-        if (had != -ENOENT && (had < (ssize_t)strlen(DRBD_FILE_HEAD) ||
-                               memcmp(there, DRBD_FILE_HEAD, strlen(DRBD_FILE_HEAD)) != 0))
-                return fail(
+        if (had != -ENOENT &&
+            (had < (ssize_t)strlen(DRBD_RESOURCE_FILE_HEADER) ||
+             memcmp(there, DRBD_RESOURCE_FILE_HEADER, strlen(DRBD_RESOURCE_FILE_HEADER)) != 0))
+                return report_error(
                         d,
-                        "cannot write the DRBD configuration: %s already exists and was not written by haven. Move that file out of " FILES
+                        "cannot write the DRBD configuration: %s already exists and was not written by haven. Move that file out of " RESOURCE_FILE_DIR
                         ", so that haven can write its own file",
                         path);
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
-                return fail(d, "cannot write %s: %s", path, data_error_text(-r));
-        m->changed = had != -ENOENT;
+                return report_error(d, "cannot write %s: %s", path, data_error_text(-r));
+        m->config_changed = had != -ENOENT;
         return 0;
 }
 
 /* Writes a private drbd.conf for the commands that haven runs and for the handlers that the kernel runs
  * later. With the system-wide file, DRBD's programs might first contact a server on the internet
  * (usage-count). */
-static int write_config(struct data *d, struct drbd_setup *m)
+static int write_drbd_conf(struct data_context *d, struct drbd_setup *m)
 {
-        char text[DATA_PATH];
+        char text[DATA_PATH_SIZE];
 
         text_format(m->config, sizeof(m->config), "%s/drbd.conf", d->settings.data);
-        size_t n =
-                text_format(text, sizeof(text), "global { usage-count no; }\ninclude \"" FILES "/%s.res\";\n",
-                            d->settings.resource);
+        size_t n = text_format(text, sizeof(text),
+                               "global { usage-count no; }\ninclude \"" RESOURCE_FILE_DIR "/%s.res\";\n",
+                               d->settings.resource);
         int r = file_replace(m->config, text, n, 0600);
-        return r == 0 ? 0 : fail(d, "cannot write %s: %s", m->config, data_error_text(-r));
+        return r == 0 ? 0 : report_error(d, "cannot write %s: %s", m->config, data_error_text(-r));
 }
 
 /* Length in bytes of DRBD's shared secret. DRBD gets its own derived secret, because its programs pass the
  * secret on the command line, where all local users can see it. */
-#define SECRET 20
-static void make_secret(const struct data_settings *s, char text[static 2 * SECRET + 1])
+#define SECRET_SIZE 20
+static void derive_secret(const struct data_settings *s, char text[static 2 * SECRET_SIZE + 1])
 {
-        uint8_t secret[SECRET];
+        uint8_t secret[SECRET_SIZE];
 
         crypto_generichash(secret, sizeof(secret), (const uint8_t *)s->resource, strlen(s->resource),
                            (const uint8_t *)s->secret, strnlen(s->secret, crypto_generichash_KEYBYTES_MAX));
-        sodium_bin2hex(text, 2 * SECRET + 1, secret, sizeof(secret));
+        sodium_bin2hex(text, 2 * SECRET_SIZE + 1, secret, sizeof(secret));
 }
 
-static int write_files(struct data *d, struct drbd_setup *m)
+static int write_config_files(struct data_context *d, struct drbd_setup *m)
 {
-        char secret[2 * SECRET + 1];
+        char secret[2 * SECRET_SIZE + 1];
         struct utsname host;
-        char program[DATA_PATH + 16];
-        ssize_t n = readlink("/proc/self/exe", program, DATA_PATH);
+        char program[DATA_PATH_SIZE + 16];
+        ssize_t n = readlink("/proc/self/exe", program, DATA_PATH_SIZE);
 
         program[n < 0 ? 0 : n] = '\0';
         char *slash = strrchr(program, '/');
         if (slash == NULL || uname(&host) == -1)
-                return fail(
+                return report_error(
                         d,
                         "cannot generate the DRBD configuration: cannot read /proc/self/exe or the host name; check that /proc is mounted");
         snprintf(slash, sizeof(program) - (size_t)(slash - program), "/haven-drbd");
-        make_secret(&d->settings, secret);
-        const struct drbd_file file = {.version = find_version(),
-                                       .host = host.nodename,
-                                       .device = m->device,
-                                       .program = program,
-                                       .socket = m->socket,
-                                       .peer = m->peer,
-                                       .secret = secret};
+        derive_secret(&d->settings, secret);
+        const struct drbd_resource_file file = {.version = detect_module_version(),
+                                                .host = host.nodename,
+                                                .device = m->device,
+                                                .program = program,
+                                                .socket = m->socket,
+                                                .peer = m->peer,
+                                                .secret = secret};
         m->version = file.version;
         if (file.version < 8)
-                return fail(d, "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
-        return write_resource(d, m, &file) != 0 || write_config(d, m) != 0 ? -1 : 0;
+                return report_error(
+                        d, "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
+        return write_resource_file(d, m, &file) != 0 || write_drbd_conf(d, m) != 0 ? -1 : 0;
 }
 
 /* Keeps the device and disk of the existing resource file while that device is up, even if haven.conf
  * specifies others. Otherwise drbdadm would detach the old disk while it is in use. */
-static void leave_what_is_up(struct data *d, struct drbd_setup *m)
+static void retain_active_device(struct data_context *d, struct drbd_setup *m)
 {
-        char text[DRBD_FILE_MAX + 1], path[DATA_PATH + 16], device[DATA_PATH], disk[DATA_PATH];
+        char text[DRBD_RESOURCE_FILE_MAX + 1], path[DATA_PATH_SIZE + 16], device[DATA_PATH_SIZE],
+                disk[DATA_PATH_SIZE];
 
-        text_format(path, sizeof(path), FILES "/%s.res", d->settings.resource);
+        text_format(path, sizeof(path), RESOURCE_FILE_DIR "/%s.res", d->settings.resource);
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
-        if (!drbd_file_read(text, device, disk) ||
+        if (!drbd_resource_file_parse(text, device, disk) ||
             (strcmp(device, m->device) == 0 && strcmp(disk, d->settings.disk) == 0))
                 return;
         text_format(path, sizeof(path), "/sys/block/%s", strrchr(device, '/') + 1);
         if (access(path, F_OK) == -1)
                 return;
-        data_event(d,
-                   "DRBD still uses device %s on disk %s, but haven.conf now specifies "
-                   "device %s on disk %s. To apply the change, run 'systemctl restart "
-                   "havend' on this node while the other node is in sync",
-                   device, disk, m->device, d->settings.disk);
+        data_log_event(d,
+                       "DRBD still uses device %s on disk %s, but haven.conf now specifies "
+                       "device %s on disk %s. To apply the change, run 'systemctl restart "
+                       "havend' on this node while the other node is in sync",
+                       device, disk, m->device, d->settings.disk);
         text_copy(m->device, sizeof(m->device), device);
         text_copy(d->settings.disk, sizeof(d->settings.disk), disk);
 }
 
-int drbd_set_up(struct data *d, struct drbd_setup *m)
+int drbd_setup_init(struct data_context *d, struct drbd_setup *m)
 {
         text_copy(m->device, sizeof(m->device), d->settings.data);
-        leave_what_is_up(d, m);
+        retain_active_device(d, m);
         m->minor = (unsigned)strtoul(m->device + strcspn(m->device, "0123456789"), NULL, 10);
         /* A raw disk has no place for the marker file, so the marker is stored next to the state file. DRBD's
          * generation identifiers identify the data itself. */
@@ -198,8 +203,8 @@ int drbd_set_up(struct data *d, struct drbd_setup *m)
         *strrchr(d->settings.data, '/') = '\0';
         text_format(m->socket, sizeof(m->socket), "%s/ask", d->settings.data);
         find_peer(d, m);
-        if (!find_program(&d->settings, "drbdadm", m->adm) ||
-            !find_program(&d->settings, "drbdsetup", m->setup))
-                return fail(d, "drbdadm or drbdsetup not found: install drbd-utils");
-        return write_files(d, m);
+        if (!find_program(&d->settings, "drbdadm", m->drbdadm) ||
+            !find_program(&d->settings, "drbdsetup", m->drbdsetup))
+                return report_error(d, "drbdadm or drbdsetup not found: install drbd-utils");
+        return write_config_files(d, m);
 }

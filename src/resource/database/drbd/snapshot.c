@@ -15,81 +15,82 @@
 #include <time.h>
 #include <unistd.h>
 
-#define AGAIN_MS 10000
-#define MB       (UINT64_C(1) << 20)
+#define RETRY_DELAY_MS 10000
+#define MB             (UINT64_C(1) << 20)
 
 /* Keeps LVM from scanning DRBD devices, because a read can block for as long as DRBD waits for its peer. */
-#define FILTER "devices { filter=[\"r|/dev/drbd.*|\"] }"
+#define LVM_DEVICE_FILTER "devices { filter=[\"r|/dev/drbd.*|\"] }"
 
 /* The note in the state file holds the data generation, followed by the name of its snapshot:
  * "f1c4d0b9a3e2c450 vg0/files.haven-7.1-20261224-040000". The separator is a question mark until the snapshot
  * is known to exist, because haven-data may be restarted while lvcreate is running. */
-#define KEPT  ' '
-#define BEGUN '?'
+#define SEPARATOR_SNAPSHOT_DONE    ' '
+#define SEPARATOR_SNAPSHOT_STARTED '?'
 
-bool drbd_is_kept(const struct data_memory *m)
+bool drbd_snapshot_exists(const struct data_persistent_state *m)
 {
-        return strchr(m->note, KEPT) != NULL;
+        return strchr(m->note, SEPARATOR_SNAPSHOT_DONE) != NULL;
 }
 
 /* The snapshot must be forgotten explicitly. DRBD keeps the same data generation until the peer reconnects,
  * so comparing generations would not reveal that the device was written after the snapshot was taken. */
-void drbd_keep_again(struct data *d)
+void drbd_snapshot_forget(struct data_context *d)
 {
-        char *snapshot = strpbrk(d->memory.note, (char[]){KEPT, BEGUN, '\0'});
+        char *snapshot = strpbrk(d->persistent.note,
+                                 (char[]){SEPARATOR_SNAPSHOT_DONE, SEPARATOR_SNAPSHOT_STARTED, '\0'});
 
         if (snapshot == NULL)
                 return;
         *snapshot = '\0';
-        data_memory_save(&d->settings, &d->memory);
+        data_state_save(&d->settings, &d->persistent);
 }
 
-static int note_begun(struct data *d, const struct drbd_keep *k)
+static int record_snapshot_started(struct data_context *d, const struct drbd_snapshot *k)
 {
-        char note[DATA_NOTE];
+        char note[DATA_ENGINE_NOTE_SIZE];
 
-        drbd_keep_again(d);
-        text_format(note, sizeof(note), "%s%c%s/%s", d->memory.note[0] ? d->memory.note : "0", BEGUN,
-                    k->volume.group, k->name);
-        text_copy(d->memory.note, sizeof(d->memory.note), note);
-        return data_memory_save(&d->settings, &d->memory);
+        drbd_snapshot_forget(d);
+        text_format(note, sizeof(note), "%s%c%s/%s", d->persistent.note[0] ? d->persistent.note : "0",
+                    SEPARATOR_SNAPSHOT_STARTED, k->volume.group, k->name);
+        text_copy(d->persistent.note, sizeof(d->persistent.note), note);
+        return data_state_save(&d->settings, &d->persistent);
 }
 
-static void note_kept(struct data *d, struct drbd_keep *k)
+static void record_snapshot_created(struct data_context *d, struct drbd_snapshot *k)
 {
-        char *snapshot = strchr(d->memory.note, BEGUN);
+        char *snapshot = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
 
-        k->told = false;
+        k->failure_logged = false;
         /* The device was written in the meantime, so the snapshot is already outdated. */
         if (snapshot == NULL)
                 return;
-        *snapshot = KEPT;
-        data_memory_save(&d->settings, &d->memory);
-        data_event(
+        *snapshot = SEPARATOR_SNAPSHOT_DONE;
+        data_state_save(&d->settings, &d->persistent);
+        data_log_event(
                 d,
                 "the data that only this node has is kept as snapshot /dev/%s; 'haven files' shows how to inspect and remove the snapshot",
                 snapshot + 1);
 }
 
-static enum data_step run(struct data *d, const char *name, char *const argv[])
+static enum data_step_result start_lvm_job(struct data_context *d, const char *name, char *const argv[])
 {
         char *environment[] = {"LC_ALL=C", "LVM_SUPPRESS_FD_WARNINGS=1", NULL};
         int r = data_job_start(d, name, argv, environment);
 
         if (r == 0)
-                return DATA_AGAIN;
-        data_text(d, "cannot create a snapshot of the data that only this node has: cannot run %s: %s",
-                  argv[0], data_error_text(-r));
-        return DATA_FAILED;
+                return DATA_STEP_PENDING;
+        data_set_status(d, "cannot create a snapshot of the data that only this node has: cannot run %s: %s",
+                        argv[0], data_error_text(-r));
+        return DATA_STEP_FAILED;
 }
 
-static enum data_step ask(struct data *d, char *lvm, const struct stat *at)
+static enum data_step_result query_volume(struct data_context *d, char *lvm, const struct stat *at)
 {
         char which[96];
         char *argv[] = {lvm,
                         "lvs",
                         "--config",
-                        FILTER,
+                        LVM_DEVICE_FILTER,
                         "--noheadings",
                         "--nosuffix",
                         "--units",
@@ -104,75 +105,78 @@ static enum data_step ask(struct data *d, char *lvm, const struct stat *at)
 
         snprintf(which, sizeof(which), "lv_kernel_major=%u && lv_kernel_minor=%u", major(at->st_rdev),
                  minor(at->st_rdev));
-        return run(d, "lvs", argv);
+        return start_lvm_job(d, "lvs", argv);
 }
 
 /* Looks for a snapshot that an earlier haven-data process began to create. The snapshot is selected with -S
  * instead of being named, so that lvs does not fail merely because the snapshot is missing. */
-static enum data_step ask_for(struct data *d, char *lvm, const char *snapshot)
+static enum data_step_result query_snapshot(struct data_context *d, char *lvm, const char *snapshot)
 {
-        char which[2 * DRBD_VOLUME_NAME + 32];
+        char which[2 * DRBD_VOLUME_NAME_SIZE + 32];
         int group = (int)strcspn(snapshot, "/");
-        char *argv[] = {lvm, "lvs", "--config",       FILTER, "--noheadings", "--separator",
-                        "/", "-o",  "lv_name,origin", "-S",   which,          NULL};
+        char *argv[] = {lvm,           "lvs", "--config", LVM_DEVICE_FILTER, "--noheadings",
+                        "--separator", "/",   "-o",       "lv_name,origin",  "-S",
+                        which,         NULL};
 
         snprintf(which, sizeof(which), "vg_name=\"%.*s\" && lv_name=\"%s\"", group, snapshot,
                  snapshot + group + (snapshot[group] == '/'));
-        return run(d, "lvs of it", argv);
+        return start_lvm_job(d, "lvs of it", argv);
 }
 
-static void fail(struct data *d, struct drbd_keep *k, const char *why)
+static void report_snapshot_failure(struct data_context *d, struct drbd_snapshot *k, const char *why)
 {
-        data_text(
+        data_set_status(
                 d,
                 "split brain: this node has data that the primary lacks, and is not resynchronized because the snapshot of that data failed: %s",
                 why);
-        if (!k->told)
-                data_event(d, "%s", d->is.text);
-        k->told = true;
+        if (!k->failure_logged)
+                data_log_event(d, "%s", d->observed.text);
+        k->failure_logged = true;
 }
 
-/* Processes the result of ask_for(): a line such as "files.haven-7.1-20261224-040000/files", possibly among
+/* Processes the result of query_snapshot(): a line such as "files.haven-7.1-20261224-040000/files", possibly among
  * warnings. A snapshot without an origin is incomplete. */
-static void take_begun(struct data *d, struct drbd_keep *k)
+static void handle_snapshot_query(struct data_context *d, struct drbd_snapshot *k)
 {
         if (!WIFEXITED(d->job.status) || WEXITSTATUS(d->job.status) != 0) {
-                k->next = data_now_ms() + AGAIN_MS;
-                fail(d, k,
-                     d->job.said[0] ? d->job.said : "the LVM command 'lvs' failed to list the snapshots");
+                k->retry_at = data_now_ms() + RETRY_DELAY_MS;
+                report_snapshot_failure(d, k,
+                                        d->job.output_tail[0]
+                                                ? d->job.output_tail
+                                                : "the LVM command 'lvs' failed to list the snapshots");
                 return;
         }
-        const char *snapshot = strchr(d->memory.note, BEGUN);
+        const char *snapshot = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
         const char *name = snapshot ? strchr(snapshot, '/') : NULL;
-        const char *line = name ? strstr(d->job.said, name + 1) : NULL;
+        const char *line = name ? strstr(d->job.output_tail, name + 1) : NULL;
         const char *origin = line ? line + strlen(name + 1) : "";
 
         if (origin[0] == '/' && origin[1] != '\0' && strchr(" \n", origin[1]) == NULL)
-                note_kept(d, k);
+                record_snapshot_created(d, k);
         else
-                drbd_keep_again(d);
+                drbd_snapshot_forget(d);
 }
 
 /* Names the snapshot after the last epoch in which this node was the primary, and the current time. */
-static void name_it(const struct data *d, struct drbd_keep *k)
+static void choose_snapshot_name(const struct data_context *d, struct drbd_snapshot *k)
 {
-        char epoch[DATA_EPOCH_TEXT], date[32];
+        char epoch[DATA_EPOCH_TEXT_SIZE], date[32];
         time_t now = time(NULL);
         struct tm at;
 
         strftime(date, sizeof(date), "%Y%m%d-%H%M%S", gmtime_r(&now, &at));
         text_format(k->name, sizeof(k->name), "%.60s.haven-%s-%s", k->volume.name,
-                    data_epoch_format(d->memory.led, epoch), date);
+                    data_epoch_format(d->persistent.led, epoch), date);
 }
 
-static enum data_step make(struct data *d, char *lvm, struct drbd_keep *k)
+static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, struct drbd_snapshot *k)
 {
-        char size[32], origin[2 * DRBD_VOLUME_NAME];
+        char size[32], origin[2 * DRBD_VOLUME_NAME_SIZE];
         bool thin = k->volume.pool[0] != '\0';
         char *argv[] = {lvm,
                         "lvcreate",
                         "--config",
-                        FILTER,
+                        LVM_DEVICE_FILTER,
                         "-y",
                         "-s",
                         "--addtag",
@@ -184,89 +188,93 @@ static enum data_step make(struct data *d, char *lvm, struct drbd_keep *k)
                         origin,
                         NULL};
 
-        name_it(d, k);
-        snprintf(size, sizeof(size), "%" PRIu64 "m", k->room / MB + 1);
+        choose_snapshot_name(d, k);
+        snprintf(size, sizeof(size), "%" PRIu64 "m", k->size / MB + 1);
         snprintf(origin, sizeof(origin), "%s/%s", k->volume.group, k->volume.name);
-        int r = note_begun(d, k);
+        int r = record_snapshot_started(d, k);
         if (r != 0) {
-                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
-                return DATA_FAILED;
+                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
+                                data_error_text(-r));
+                return DATA_STEP_FAILED;
         }
-        data_text(d, "creating snapshot %s/%s of the data that only this node has", k->volume.group, k->name);
-        return run(d, "lvcreate", argv);
+        data_set_status(d, "creating snapshot %s/%s of the data that only this node has", k->volume.group,
+                        k->name);
+        return start_lvm_job(d, "lvcreate", argv);
 }
 
-static enum data_step wait_for_operator(struct data *d, struct drbd_keep *k)
+static enum data_step_result wait_for_operator(struct data_context *d, struct drbd_snapshot *k)
 {
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
 
         text_format(
                 why, sizeof(why),
                 "%s is not an LVM volume. Back up any data that you need from this node, then run 'drbdadm invalidate %s' here to overwrite the disk with the primary's data",
                 d->settings.disk, d->settings.resource);
-        fail(d, k, why);
-        return DATA_FAILED;
+        report_snapshot_failure(d, k, why);
+        return DATA_STEP_FAILED;
 }
 
-enum data_step drbd_keep(struct data *d, struct drbd_keep *k, bool invalidated)
+enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_snapshot *k, bool invalidated)
 {
         char *lvm = access("/sbin/lvm", X_OK) == 0 ? "/sbin/lvm" : "/usr/sbin/lvm";
         struct stat at;
 
-        if (!d->settings.keep || drbd_is_kept(&d->memory))
-                return DATA_DONE;
-        if (!drbd_volume_find(d->settings.disk, &at)) {
-                k->told &= !invalidated;
-                return invalidated ? DATA_DONE : wait_for_operator(d, k);
+        if (!d->settings.keep || drbd_snapshot_exists(&d->persistent))
+                return DATA_STEP_DONE;
+        if (!drbd_disk_is_lvm_volume(d->settings.disk, &at)) {
+                k->failure_logged &= !invalidated;
+                return invalidated ? DATA_STEP_DONE : wait_for_operator(d, k);
         }
-        char *begun = strchr(d->memory.note, BEGUN);
-        if (begun == NULL && k->room != 0)
-                return make(d, lvm, k);
-        if (data_now_ms() < k->next)
-                return DATA_FAILED; /* The status text already has the reason. */
+        char *begun = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
+        if (begun == NULL && k->size != 0)
+                return start_lvcreate(d, lvm, k);
+        if (data_now_ms() < k->retry_at)
+                return DATA_STEP_FAILED; /* The status text already has the reason. */
         if (begun != NULL)
-                return ask_for(d, lvm, begun + 1);
-        k->next = data_now_ms() + AGAIN_MS;
-        return ask(d, lvm, &at);
+                return query_snapshot(d, lvm, begun + 1);
+        k->retry_at = data_now_ms() + RETRY_DELAY_MS;
+        return query_volume(d, lvm, &at);
 }
 
-static void take_volume(struct data *d, struct drbd_keep *k, uint64_t differs)
+static void handle_volume_query(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
 {
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
 
-        if (!drbd_volume_read(d->job.said, &k->volume)) {
-                fail(d, k,
-                     d->job.said[0]
-                             ? d->job.said
-                             : "the LVM command 'lvs' does not list the DRBD backing disk as a logical volume");
+        if (!drbd_volume_parse(d->job.output_tail, &k->volume)) {
+                report_snapshot_failure(
+                        d, k,
+                        d->job.output_tail[0]
+                                ? d->job.output_tail
+                                : "the LVM command 'lvs' does not list the DRBD backing disk as a logical volume");
                 return;
         }
-        k->room = k->volume.pool[0] ? 1 : drbd_volume_room(&k->volume, differs);
-        if (k->room != 0)
+        k->size = k->volume.pool[0] ? 1 : drbd_snapshot_size(&k->volume, differs);
+        if (k->size != 0)
                 return;
         text_format(
                 why, sizeof(why),
                 "volume group %s has %" PRIu64 " MB free, and %" PRIu64
                 " MB are needed. Free some space in the volume group, or set 'keep = no' in haven.conf to overwrite this node's data without a snapshot",
-                k->volume.group, k->volume.spare / MB, drbd_volume_least(&k->volume, differs) / MB + 1);
-        fail(d, k, why);
+                k->volume.group, k->volume.group_free_bytes / MB,
+                drbd_snapshot_min_size(&k->volume, differs) / MB + 1);
+        report_snapshot_failure(d, k, why);
 }
 
-void drbd_keep_take(struct data *d, struct drbd_keep *k, uint64_t differs)
+void drbd_snapshot_handle_result(struct data_context *d, struct drbd_snapshot *k, uint64_t differs)
 {
         if (strcmp(d->job.name, "lvs") == 0) {
-                take_volume(d, k, differs);
+                handle_volume_query(d, k, differs);
                 return;
         }
         if (strcmp(d->job.name, "lvs of it") == 0) {
-                take_begun(d, k);
+                handle_snapshot_query(d, k);
                 return;
         }
-        k->room = 0;
+        k->size = 0;
         if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == 0) {
-                note_kept(d, k);
+                record_snapshot_created(d, k);
                 return;
         }
-        drbd_keep_again(d);
-        fail(d, k, d->job.said[0] ? d->job.said : "lvcreate failed");
+        drbd_snapshot_forget(d);
+        report_snapshot_failure(d, k, d->job.output_tail[0] ? d->job.output_tail : "lvcreate failed");
 }

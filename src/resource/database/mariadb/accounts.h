@@ -3,44 +3,44 @@
 
 #include "resource/database/engine.h"
 
-#define MARIA_HOST 256
+#define MARIA_HOST_SIZE 256
 
 /* Name of the user locks (GET_LOCK) on the primary with which the nodes agree on restricting haven's accounts
- * to the nodes' addresses. A replica holds the lock MARIA_NARROW followed by its node name, to show that its
- * haven release supports restricted accounts. The primary holds the lock MARIA_NARROW itself while its
+ * to the nodes' addresses. A replica holds the lock MARIA_RESTRICT_HOSTS_LOCK followed by its node name, to show that its
+ * haven release supports restricted accounts. The primary holds the lock MARIA_RESTRICT_HOSTS_LOCK itself while its
  * accounts are restricted. */
-#define MARIA_NARROW "haven:narrow:"
+#define MARIA_RESTRICT_HOSTS_LOCK "haven:narrow:"
 
 struct maria_accounts {
-        uint64_t next;         /* Time of the next check, as data_now_ms(). */
-        uint64_t unblock_next; /* Earliest time at which blocked hosts are unblocked again. */
-        char aborted[24];      /* Value of Aborted_connects when hosts were last unblocked. */
-        unsigned error;        /* Error code of the last repair; 0 if it succeeded. */
+        uint64_t next_check;       /* Time of the next check, as data_now_ms(). */
+        uint64_t unblock_next;     /* Earliest time at which blocked hosts are unblocked again. */
+        char aborted_connects[24]; /* Value of Aborted_connects when hosts were last unblocked. */
+        unsigned error;            /* Error code of the last repair; 0 if it succeeded. */
         bool any_host; /* The accounts have the host '%', which nodes of an earlier release require. */
         struct {
                 /* Address or host name from which the node's replication connection comes; "" if that is the
                  * node's configured address. */
-                char host[MARIA_HOST];
+                char host[MARIA_HOST_SIZE];
                 /* Time since which the node has been refused because it connects from an unexpected host; 0
                  * if it is not refused. */
-                uint64_t named_since;
+                uint64_t refused_since;
         } source[DATA_NODES_MAX];
 };
 
 /* Creates or corrects the accounts, and drops those that are no longer needed. Returns false and sets
  * `sql_error` on failure. */
-bool maria_make_accounts(struct data *d);
+bool maria_accounts_create(struct data_context *d);
 /* Checks and repairs the accounts every few seconds, because a restored dump or an administrator can remove
  * them. */
-void maria_accounts_repair(struct data *d);
+void maria_accounts_repair(struct data_context *d);
 /* Unlocks the account with which `node` acknowledges commits, and locks those of the other nodes. Returns
  * false and sets `sql_error` on failure. */
-bool maria_accounts_admit(struct data *d, uint8_t node);
+bool maria_accounts_unlock_only(struct data_context *d, uint8_t node);
 /* Adapts the accounts to the haven release that `node` runs: an earlier release needs accounts that can log
  * in from any host. Must be called before `node` gets a copy of the data, which includes the accounts.
  * Returns false and sets `sql_error` on failure. */
-bool maria_accounts_prepare_copy(struct data *d, uint8_t node);
+bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node);
 /* Handles the replication error that `node` reports when it cannot connect to the local server. If the local
  * server has blocked the node's host, unblocks it. If the node connects from an unexpected host, lets the
  * node's accounts log in from there. */
-void maria_accounts_refused(struct data *d, uint8_t node, unsigned code, const char *message);
+void maria_accounts_handle_refusal(struct data_context *d, uint8_t node, unsigned code, const char *message);

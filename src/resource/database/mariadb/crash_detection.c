@@ -14,9 +14,9 @@
  *   restored      `haven database adopt` has chosen this data; its promotion also records a new ID.
  *
  * The recovery ID is the comment of the empty table mysql.haven_recovery. Only a full copy transfers it. */
-#include "resource/database/mariadb/replication/binlog.h"
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/binlog.h"
 #include "resource/database/mariadb/saved_state.h"
 
 #include "base/text.h"
@@ -29,49 +29,50 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define RUNNING  "running-"
-#define STOPPED  "stopped"
-#define CRASHED  "crashed"
-#define RESTORED "restored"
-#define SCAN_MS  2000
+#define RUNNING_MARKER_PREFIX "running-"
+#define STOPPED_MARKER        "stopped"
+#define CRASHED_MARKER        "crashed"
+#define RESTORED_MARKER       "restored"
+#define SCAN_INTERVAL_MS      2000
 
 static int create_marker(const struct data_settings *s, const char *name)
 {
-        char directory[MARIA_PATH], path[MARIA_PATH];
+        char directory[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
 
-        if (access(maria_own(s, name, path), F_OK) == 0)
+        if (access(maria_private_path(s, name, path), F_OK) == 0)
                 return 0;
-        if (mkdir(maria_own(s, "", directory), 0700) == -1 && errno != EEXIST)
+        if (mkdir(maria_private_path(s, "", directory), 0700) == -1 && errno != EEXIST)
                 return -errno;
         int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
         close(fd);
-        int r = files_sync_directory(directory);
-        return r != 0 ? r : files_sync_directory(s->data);
+        int r = maria_dir_sync(directory);
+        return r != 0 ? r : maria_dir_sync(s->data);
 }
 
-static const char *running_marker(char name[static 32])
+static const char *format_running_marker(char name[static 32])
 {
-        char boot[MARIA_BOOT];
+        char boot[MARIA_BOOT_ID_SIZE];
 
-        maria_boot_id(boot);
-        text_format(name, 32, RUNNING "%s", boot);
+        maria_read_boot_id(boot);
+        text_format(name, 32, RUNNING_MARKER_PREFIX "%s", boot);
         return name;
 }
 
 /* Returns true if a "running" marker from an earlier boot exists. With `remove`, deletes those markers. */
-static bool find_earlier_markers(const struct data_settings *s, bool remove)
+static bool find_previous_boot_markers(const struct data_settings *s, bool remove)
 {
-        char path[MARIA_PATH], current[32];
-        DIR *dir = opendir(maria_own(s, "", path));
+        char path[MARIA_PATH_SIZE], current[32];
+        DIR *dir = opendir(maria_private_path(s, "", path));
         bool found = false;
 
         if (dir == NULL)
                 return errno != ENOENT;
-        running_marker(current);
+        format_running_marker(current);
         for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-                if (strncmp(e->d_name, RUNNING, strlen(RUNNING)) != 0 || strcmp(e->d_name, current) == 0)
+                if (strncmp(e->d_name, RUNNING_MARKER_PREFIX, strlen(RUNNING_MARKER_PREFIX)) != 0 ||
+                    strcmp(e->d_name, current) == 0)
                         continue;
                 found = true;
                 if (remove)
@@ -86,122 +87,124 @@ static bool find_earlier_markers(const struct data_settings *s, bool remove)
  * that log is missing, only the "stopped" marker proves a clean shutdown. */
 static bool may_have_crashed(const struct data_settings *s)
 {
-        char path[MARIA_PATH];
+        char path[MARIA_PATH_SIZE];
 
-        return maria_data_belongs(s) && !maria_clone_is_fresh(s) &&
-               access(maria_own(s, STOPPED, path), F_OK) == -1;
+        return maria_data_belongs_to_group(s) && !maria_clone_needs_position(s) &&
+               access(maria_private_path(s, STOPPED_MARKER, path), F_OK) == -1;
 }
 
-void maria_read_files(struct data *d)
+void maria_read_on_disk_state(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        struct binlog_end end = {0};
-        char path[BINLOG_PATH];
-        int r = binlog_newest(m->config.log_index, m->config.log_bin, path);
+        struct maria_engine *m = maria_get_engine(d);
+        struct binlog_end_state end = {0};
+        char path[BINLOG_PATH_SIZE];
+        int r = binlog_find_newest(m->config.log_index, m->config.log_bin, path);
 
         if (r == 0)
-                r = binlog_read_end(path, &end);
+                r = binlog_read_end_state(path, &end);
         else
                 end.unclean = r != -ENOENT || may_have_crashed(&d->settings);
         m->on_disk_known = r == 0;
-        m->on_disk = end.end;
-        m->unclean = end.unclean || find_earlier_markers(&d->settings, false);
+        m->on_disk_position = end.position;
+        m->unclean = end.unclean || find_previous_boot_markers(&d->settings, false);
 }
 
 /* Syncs the file system and records a clean shutdown. Even at a clean shutdown, the server syncs neither
  * MyISAM tables nor its replication state. */
-void maria_crash_after_stop(struct data *d)
+void maria_record_clean_stop(struct data_context *d)
 {
-        char path[MARIA_PATH], stopped[MARIA_PATH], name[32];
+        char path[MARIA_PATH_SIZE], stopped[MARIA_PATH_SIZE], name[32];
 
-        if (maria_of(d)->unclean)
+        if (maria_get_engine(d)->unclean)
                 return;
-        int fd = open(maria_own(&d->settings, running_marker(name), path), O_RDONLY | O_CLOEXEC);
+        int fd = open(maria_private_path(&d->settings, format_running_marker(name), path),
+                      O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return;
-        if (syncfs(fd) == 0 && rename(path, maria_own(&d->settings, STOPPED, stopped)) == 0)
-                (void)files_sync_directory(maria_own(&d->settings, "", path));
+        if (syncfs(fd) == 0 && rename(path, maria_private_path(&d->settings, STOPPED_MARKER, stopped)) == 0)
+                (void)maria_dir_sync(maria_private_path(&d->settings, "", path));
         close(fd);
 }
 
-void maria_scan_tables(struct data *d, bool now)
+void maria_scan_tables(struct data_context *d, bool now)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
         uint64_t begin = data_now_ms();
 
         if (!now && begin < m->scan_next)
                 return;
-        int r = maria_tables_find(d->settings.data, &m->tables, m->table_names, sizeof(m->table_names));
+        int r = maria_find_nontransactional(d->settings.data, &m->tables, m->table_names,
+                                            sizeof(m->table_names));
         /* A permission error does not make the result incomplete. The server runs as the same user, so it
          * cannot use those files either. */
         m->tables_unknown = r != 0 && r != -EACCES;
-        m->scan_next = begin + SCAN_MS + 100 * (data_now_ms() - begin);
+        m->scan_next = begin + SCAN_INTERVAL_MS + 100 * (data_now_ms() - begin);
 }
 
-int maria_crash_before_start(struct data *d)
+int maria_record_server_start(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        char path[MARIA_PATH], name[32];
+        struct maria_engine *m = maria_get_engine(d);
+        char path[MARIA_PATH_SIZE], name[32];
         int r = 0;
 
         maria_scan_tables(d, true);
         if (m->unclean && (m->tables.on_disk > 0 || m->tables_unknown)) {
-                r = create_marker(&d->settings, CRASHED);
+                r = create_marker(&d->settings, CRASHED_MARKER);
                 /* Reset the count that limits repeated full copies. The next copy is needed because of the
                  * crash, not because the earlier copies were faulty. */
-                m->clones = 0;
+                m->recent_clones = 0;
         }
-        unlink(maria_own(&d->settings, STOPPED, path));
+        unlink(maria_private_path(&d->settings, STOPPED_MARKER, path));
         if (r == 0)
-                r = create_marker(&d->settings, running_marker(name));
+                r = create_marker(&d->settings, format_running_marker(name));
         if (r == 0)
-                find_earlier_markers(&d->settings, true);
+                find_previous_boot_markers(&d->settings, true);
         return r;
 }
 
-bool maria_tables_crashed(const struct data_settings *s)
+bool maria_has_crashed_tables(const struct data_settings *s)
 {
-        char path[MARIA_PATH];
+        char path[MARIA_PATH_SIZE];
 
-        return access(maria_own(s, CRASHED, path), F_OK) == 0 || errno != ENOENT;
+        return access(maria_private_path(s, CRASHED_MARKER, path), F_OK) == 0 || errno != ENOENT;
 }
 
-void maria_crash_forget(const struct data_settings *s)
+void maria_clear_crash_markers(const struct data_settings *s)
 {
-        char path[MARIA_PATH];
+        char path[MARIA_PATH_SIZE];
 
-        find_earlier_markers(s, true);
-        unlink(maria_own(s, CRASHED, path));
-        unlink(maria_own(s, RESTORED, path));
-        (void)files_sync_directory(maria_own(s, "", path));
+        find_previous_boot_markers(s, true);
+        unlink(maria_private_path(s, CRASHED_MARKER, path));
+        unlink(maria_private_path(s, RESTORED_MARKER, path));
+        (void)maria_dir_sync(maria_private_path(s, "", path));
 }
 
-int maria_crash_mark_restored(const struct data_settings *s)
+int maria_mark_restored(const struct data_settings *s)
 {
-        return create_marker(s, RESTORED);
+        return create_marker(s, RESTORED_MARKER);
 }
 
-bool maria_crash_announce(struct data *d)
+bool maria_update_recovery_id(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        char id[MARIA_RECOVERY], path[MARIA_PATH];
-        bool crashed = maria_tables_crashed(&d->settings);
-        bool restored = access(maria_own(&d->settings, RESTORED, path), F_OK) == 0;
+        struct maria_engine *m = maria_get_engine(d);
+        char id[MARIA_RECOVERY_ID_SIZE], path[MARIA_PATH_SIZE];
+        bool crashed = maria_has_crashed_tables(&d->settings);
+        bool restored = access(maria_private_path(&d->settings, RESTORED_MARKER, path), F_OK) == 0;
 
         if (!crashed && !restored)
                 return true;
-        text_format(id, sizeof(id), "%s%08x%08x", restored ? MARIA_RESTORED : "", maria_number(),
-                    maria_number());
-        if (!maria_do(
+        text_format(id, sizeof(id), "%s%08x%08x", restored ? MARIA_RESTORED_ID_PREFIX : "", maria_random_id(),
+                    maria_random_id());
+        if (!maria_execute(
                     m,
                     "create or replace table mysql.haven_recovery (unused int primary key) engine = innodb comment = '%s'",
                     id) ||
-            !maria_make_accounts(d))
+            !maria_accounts_create(d))
                 return false;
-        maria_crash_forget(&d->settings);
+        maria_clear_crash_markers(&d->settings);
         if (!crashed)
                 return true;
-        data_event(
+        data_log_event(
                 d,
                 "the server is becoming the primary after a crash. Its non-transactional tables might lack recent changes or contain incomplete ones; verify these tables: %s",
                 m->table_names);

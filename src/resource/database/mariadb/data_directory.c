@@ -27,7 +27,7 @@ static bool is_one_of(const char *name, const char *const names[])
 
 static bool is_directory(const char *directory, const char *name)
 {
-        char path[DATA_PATH + 300];
+        char path[DATA_PATH_SIZE + 300];
         struct stat st;
 
         text_format(path, sizeof(path), "%s/%s", directory, name);
@@ -36,7 +36,7 @@ static bool is_directory(const char *directory, const char *name)
 
 static bool has_tables(const char *directory, const char *name)
 {
-        char path[DATA_PATH + 300];
+        char path[DATA_PATH_SIZE + 300];
         bool any = false;
 
         text_format(path, sizeof(path), "%s/%s", directory, name);
@@ -49,25 +49,26 @@ static bool has_tables(const char *directory, const char *name)
         return any;
 }
 
-enum maria_data maria_data_is(const struct data_settings *s, char why[static DATA_TEXT])
+enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
+                                                char why[static DATA_TEXT_SIZE])
 {
-        static const char *const passed_over[] = {".", "..", MARIA_OWN, "lost+found", NULL};
+        static const char *const passed_over[] = {".", "..", MARIA_PRIVATE_DIR, "lost+found", NULL};
         static const char *const makers[] = {"mysql", "performance_schema", "sys", NULL};
         bool any = false, system = false, databases = false;
         char stranger[256] = "";
         /* The directory need not exist if the database user is allowed to create it. */
         if (mkdir(s->data, 0700) == -1 && errno != EEXIST) {
-                text_format(why, DATA_TEXT,
+                text_format(why, DATA_TEXT_SIZE,
                             "cannot create the data directory %s: %s; create it and make user %s its owner",
                             s->data, strerror(errno), s->user);
-                return MARIA_UNREADABLE;
+                return MARIA_DATADIR_UNREADABLE;
         }
         DIR *dir = opendir(s->data);
         if (dir == NULL) {
-                text_format(why, DATA_TEXT, "cannot read the data directory %s: %s%s%s", s->data,
+                text_format(why, DATA_TEXT_SIZE, "cannot read the data directory %s: %s%s%s", s->data,
                             strerror(errno), errno == EACCES ? "; it must be owned by user " : "",
                             errno == EACCES ? s->user : "");
-                return MARIA_UNREADABLE;
+                return MARIA_DATADIR_UNREADABLE;
         }
         for (struct dirent *e; (e = readdir(dir)) != NULL;) {
                 if (is_one_of(e->d_name, passed_over))
@@ -83,63 +84,65 @@ enum maria_data maria_data_is(const struct data_settings *s, char why[static DAT
         }
         closedir(dir);
         if (!any)
-                return MARIA_NONE;
+                return MARIA_DATADIR_EMPTY;
         if (system)
-                return databases ? MARIA_DATA : MARIA_FRESH;
+                return databases ? MARIA_DATADIR_HAS_DATA : MARIA_DATADIR_NO_USER_DATA;
         text_format(
-                why, DATA_TEXT,
+                why, DATA_TEXT_SIZE,
                 "%s is not a MariaDB data directory and is not empty (it contains %s); empty it or correct the setting 'data'",
-                s->data, text_clean(stranger));
-        return MARIA_FOREIGN;
+                s->data, text_sanitize(stranger));
+        return MARIA_DATADIR_NOT_DATABASE;
 }
 
-static void identity(const struct data_settings *s, char text[static 128])
+static void format_group_identity(const struct data_settings *s, char text[static 128])
 {
         text_format(text, 128, "%s %s %s\n", s->cluster, s->group, s->resource);
 }
 
-bool maria_data_belongs(const struct data_settings *s)
+bool maria_data_belongs_to_group(const struct data_settings *s)
 {
-        char path[DATA_PATH + 32], mine[128], there[128] = "";
+        char path[DATA_PATH_SIZE + 32], mine[128], there[128] = "";
 
-        identity(s, mine);
-        text_format(path, sizeof(path), "%s/" MARIA_OWN "/group", s->data);
+        format_group_identity(s, mine);
+        text_format(path, sizeof(path), "%s/" MARIA_PRIVATE_DIR "/group", s->data);
         return file_read(path, there, sizeof(there) - 1) > 0 && strcmp(mine, there) == 0;
 }
 
-int maria_data_belongs_now(const struct data_settings *s)
+int maria_write_group_marker(const struct data_settings *s)
 {
-        char path[DATA_PATH + 32], mine[128];
+        char path[DATA_PATH_SIZE + 32], mine[128];
 
-        if (maria_data_belongs(s))
+        if (maria_data_belongs_to_group(s))
                 return 0;
-        text_format(path, sizeof(path), "%s/" MARIA_OWN, s->data);
+        text_format(path, sizeof(path), "%s/" MARIA_PRIVATE_DIR, s->data);
         if (mkdir(path, 0700) == -1 && errno != EEXIST)
                 return -errno;
-        identity(s, mine);
-        text_format(path, sizeof(path), "%s/" MARIA_OWN "/group", s->data);
+        format_group_identity(s, mine);
+        text_format(path, sizeof(path), "%s/" MARIA_PRIVATE_DIR "/group", s->data);
         return file_replace(path, mine, strlen(mine), 0600);
 }
 
-const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH])
+const char *maria_private_path(const struct data_settings *s, const char *name,
+                               char path[static MARIA_PATH_SIZE])
 {
-        text_format(path, MARIA_PATH, "%s/" MARIA_OWN "/%s", s->data, name);
+        text_format(path, MARIA_PATH_SIZE, "%s/" MARIA_PRIVATE_DIR "/%s", s->data, name);
         return path;
 }
 
-bool maria_invalidate(struct data *d)
+bool maria_invalidate_data(struct data_context *d)
 {
-        int r = data_copy_void(d);
+        int r = data_invalidate_replica(d);
 
         if (r != 0)
-                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
+                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
+                                data_error_text(-r));
         return r == 0;
 }
 
 /* Each server needs its own directory, because a starting server deletes all temporary tables there,
  * including those of another running server. The directory is next to the state file instead of on the data
  * disk, so that haven's queries still work when the data disk is full. */
-char *maria_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR])
+char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR_SIZE])
 {
         static const char name[] = "TMPDIR=";
         const char *slash = strrchr(s->memory, '/');
@@ -147,41 +150,41 @@ char *maria_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR]
         /* MariaDB treats a colon as a separator between directories. */
         if (slash == NULL || strchr(s->memory, ':') != NULL)
                 return NULL;
-        text_format(text, MARIA_TMPDIR, "%s%.*s/tmp", name, (int)(slash - s->memory), s->memory);
+        text_format(text, MARIA_TMPDIR_SIZE, "%s%.*s/tmp", name, (int)(slash - s->memory), s->memory);
         return mkdir(text + strlen(name), 0700) == 0 || errno == EEXIST ? text : NULL;
 }
 
 /* Creates or empties MARIA_OWN/new. The database is built there, so that an interrupted attempt is not
  * mistaken for a database. */
-static int prepare_new(const struct data_settings *s, char path[static DATA_PATH + 32])
+static int prepare_staging_directory(const struct data_settings *s, char path[static DATA_PATH_SIZE + 32])
 {
-        text_format(path, DATA_PATH + 32, "%s/" MARIA_OWN, s->data);
+        text_format(path, DATA_PATH_SIZE + 32, "%s/" MARIA_PRIVATE_DIR, s->data);
         if (mkdir(path, 0700) == -1 && errno != EEXIST)
                 return -errno;
-        text_format(path, DATA_PATH + 32, "%s/" MARIA_OWN "/new", s->data);
-        int r = files_empty(path);
+        text_format(path, DATA_PATH_SIZE + 32, "%s/" MARIA_PRIVATE_DIR "/new", s->data);
+        int r = maria_dir_clear(path);
         return r == 0 && mkdir(path, 0700) == -1 && errno != EEXIST ? -errno : r;
 }
 
 /* Starts mariadb-install-db. Without --force, the program looks up the host name in DNS, and blocks if the
  * name server is unreachable. */
-static enum data_step start_creating(struct data *d)
+static enum data_step_result start_install_db(struct data_context *d)
 {
         static const char *const names[] = {"mariadb-install-db", "mysql_install_db", NULL};
-        const struct maria *m = maria_of(d);
-        char program[DATA_PATH], why[DATA_TEXT], file[DATA_PATH + 32], new[DATA_PATH + 32],
-                data[DATA_PATH + 64], user[64];
+        const struct maria_engine *m = maria_get_engine(d);
+        char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE], file[DATA_PATH_SIZE + 32],
+                new[DATA_PATH_SIZE + 32], data[DATA_PATH_SIZE + 64], user[64];
         char *argv[] = {program, file, data, (char *)"--skip-test-db", user, (char *)"--force", NULL};
-        char tmpdir[MARIA_TMPDIR];
+        char tmpdir[MARIA_TMPDIR_SIZE];
 
-        if (!maria_program(&d->settings, names, program, why)) {
-                data_text(d, "%s", why);
-                return DATA_FAILED;
+        if (!maria_find_program(&d->settings, names, program, why)) {
+                data_set_status(d, "%s", why);
+                return DATA_STEP_FAILED;
         }
-        int r = prepare_new(&d->settings, new);
+        int r = prepare_staging_directory(&d->settings, new);
         if (r != 0) {
-                data_text(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
-                return DATA_FAILED;
+                data_set_status(d, "cannot prepare the directory %s: %s", new, data_error_text(-r));
+                return DATA_STEP_FAILED;
         }
         if (m->config.file[0] != '\0')
                 text_format(file, sizeof(file), "--defaults-file=%s", m->config.file);
@@ -189,30 +192,31 @@ static enum data_step start_creating(struct data *d)
                 text_copy(file, sizeof(file), "--no-defaults");
         text_format(data, sizeof(data), "--datadir=%s", new);
         text_format(user, sizeof(user), "--auth-root-socket-user=%s", d->settings.user);
-        char *environment[] = {maria_tmpdir(&d->settings, tmpdir), NULL};
+        char *environment[] = {maria_create_tmpdir(&d->settings, tmpdir), NULL};
         r = data_job_start(d, "create", argv, environment);
         if (r != 0) {
-                data_text(d, "cannot run %s: %s", program, data_error_text(-r));
-                return DATA_FAILED;
+                data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
+                return DATA_STEP_FAILED;
         }
-        data_text(d, "creating an empty database");
-        return DATA_AGAIN;
+        data_set_status(d, "creating an empty database");
+        return DATA_STEP_PENDING;
 }
 
-enum data_step maria_create(struct data *d)
+enum data_step_result maria_create_database(struct data_context *d)
 {
-        if (data_job_runs(d))
-                return DATA_AGAIN;
-        if (!data_job_ended(d, "create")) {
+        if (data_job_is_running(d))
+                return DATA_STEP_PENDING;
+        if (!data_job_has_exited(d, "create")) {
                 data_job_clear(d);
-                return start_creating(d);
+                return start_install_db(d);
         }
         bool made = d->job.status == 0;
         if (!made)
-                data_text(d, "cannot create a database in %s: %s", d->settings.data, d->job.said);
+                data_set_status(d, "cannot create a database in %s: %s", d->settings.data,
+                                d->job.output_tail);
         data_job_clear(d);
-        if (!made || maria_take_new(d, "before") != 0)
-                return DATA_FAILED;
-        data_event(d, "created an empty database in %s", d->settings.data);
-        return DATA_AGAIN;
+        if (!made || maria_install_new_data(d, "before") != 0)
+                return DATA_STEP_FAILED;
+        data_log_event(d, "created an empty database in %s", d->settings.data);
+        return DATA_STEP_PENDING;
 }

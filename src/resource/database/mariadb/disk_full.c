@@ -8,52 +8,52 @@
 
 #include <stdlib.h>
 
-void maria_look_at_room(struct data *d)
+void maria_count_disk_full_threads(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
-        m->was_full = m->was_full || d->was.full;
-        if (!m->was_full)
+        m->disk_was_full = m->disk_was_full || d->previous.full;
+        if (!m->disk_was_full)
                 return;
-        MYSQL_RES *result = maria_ask(m, "select count(*) from information_schema.processlist"
-                                         " where state = 'Waiting for someone to free space'");
+        MYSQL_RES *result = maria_query(m, "select count(*) from information_schema.processlist"
+                                           " where state = 'Waiting for someone to free space'");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool room = !data_room_is_full(d->settings.data, NULL, false);
+        bool room = !data_disk_is_full(d->settings.data, NULL, false);
         if (row != NULL && row[0] != NULL) {
-                m->now.sleeping = (uint32_t)atoi(row[0]);
-                m->was_full = !room || m->now.sleeping > 0;
+                m->state.disk_full_threads = (uint32_t)atoi(row[0]);
+                m->disk_was_full = !room || m->state.disk_full_threads > 0;
         }
-        m->now.oversleeps = room && m->now.sleeping > 0;
+        m->state.stuck_after_disk_full = room && m->state.disk_full_threads > 0;
         mysql_free_result(result);
 }
 
 /* A starting server waits for disk space before it accepts connections, so it cannot be asked whether it is
  * waiting. The free space on the disk is checked instead. */
-bool maria_starts_asleep(struct data *d)
+bool maria_handle_disk_full_start(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
-        if (data_room_is_full(d->settings.data, NULL, false)) {
-                m->starts_full = true;
-                data_text(
+        if (data_disk_is_full(d->settings.data, NULL, false)) {
+                m->disk_full_at_start = true;
+                data_set_status(
                         d,
                         "the server cannot start: the disk is full; free space on the file system of the data directory");
-        } else if (m->starts_full) {
-                m->starts_full = false;
-                maria_kill(d);
+        } else if (m->disk_full_at_start) {
+                m->disk_full_at_start = false;
+                maria_kill_server(d);
         } else {
                 return false;
         }
         return true;
 }
 
-bool maria_wake(struct data *d)
+bool maria_kill_after_disk_full(struct data_context *d)
 {
-        if (!maria_of(d)->now.oversleeps)
+        if (!maria_get_engine(d)->state.stuck_after_disk_full)
                 return false;
-        data_event(
+        data_log_event(
                 d,
                 "disk space is available again; restarting the server, which would otherwise wait up to a minute before it tries to write again");
-        maria_kill(d);
+        maria_kill_server(d);
         return true;
 }

@@ -9,18 +9,18 @@
 
 /* Returns the message of a log line such as "2026-12-23 12:34:54 0 [ERROR] InnoDB: ...", or NULL if the line
  * is not an error. */
-static const char *trouble_in(const char *line)
+static const char *extract_error_message(const char *line)
 {
         const char *at = strstr(line, "[ERROR] ");
 
         return at == NULL ? NULL : at + strlen("[ERROR] ");
 }
 
-struct known {
-        const char *said, *means;
+struct known_error {
+        const char *pattern, *explanation;
 };
 
-static const struct known known[] = {
+static const struct known_error known_errors[] = {
         {"Address already in use", "port %u is in use"},
         {"No space left on device", "the disk is full; free space on it"},
         {"Disk is full", "the disk is full; free space on it"},
@@ -33,49 +33,50 @@ static const struct known known[] = {
         {"Can't lock aria control file", "another server is using the data directory; stop that server"},
 };
 
-static void explain(struct data *d, const char *said, const char *log, char why[static DATA_TEXT])
+static void explain_error(struct data_context *d, const char *said, const char *log,
+                          char why[static DATA_TEXT_SIZE])
 {
-        const struct maria *m = maria_of(d);
-        char means[DATA_TEXT] = "";
+        const struct maria_engine *m = maria_get_engine(d);
+        char means[DATA_TEXT_SIZE] = "";
 
-        for (size_t i = 0; i < COUNT(known) && means[0] == '\0'; i++)
-                if (strcasestr(said, known[i].said) != NULL) {
-                        if (strstr(known[i].means, "%u") != NULL)
+        for (size_t i = 0; i < ARRAY_SIZE(known_errors) && means[0] == '\0'; i++)
+                if (strcasestr(said, known_errors[i].pattern) != NULL) {
+                        if (strstr(known_errors[i].explanation, "%u") != NULL)
                                 text_format(
                                         means, sizeof(means),
                                         "port %u is in use; stop the program that uses it, or configure another port",
                                         m->config.port);
                         else
-                                text_copy(means, sizeof(means), known[i].means);
+                                text_copy(means, sizeof(means), known_errors[i].explanation);
                 }
         if (means[0] == '\0' && m->damaged)
                 text_copy(means, sizeof(means), "the data is damaged");
-        text_format(why, DATA_TEXT, "%s%s%s (see %s)", means, means[0] != '\0' ? ". The server logged: " : "",
-                    said, log);
+        text_format(why, DATA_TEXT_SIZE, "%s%s%s (see %s)", means,
+                    means[0] != '\0' ? ". The server logged: " : "", said, log);
 }
 
-void maria_why_ended(struct data *d, char why[static DATA_TEXT])
+void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
-        struct maria *m = maria_of(d);
-        const char *log = m->config.log_error[0] != '\0' ? m->config.log_error : m->log;
-        char line[1024], first[DATA_TEXT] = "", last[DATA_TEXT] = "";
+        struct maria_engine *m = maria_get_engine(d);
+        const char *log = m->config.log_error[0] != '\0' ? m->config.log_error : m->log_path;
+        char line[1024], first[DATA_TEXT_SIZE] = "", last[DATA_TEXT_SIZE] = "";
         FILE *file = fopen(log, "re");
 
         if (file != NULL) {
                 /* In the log file that haven has set up, read from the offset at which this start began. In
                  * the server's own error log, that offset is unknown, so read the last 16 kB. */
-                if (fseeko(file, log == m->log ? m->log_from : -16384, log == m->log ? SEEK_SET : SEEK_END) ==
-                    -1)
+                if (fseeko(file, log == m->log_path ? m->log_start_offset : -16384,
+                           log == m->log_path ? SEEK_SET : SEEK_END) == -1)
                         (void)fseek(file, 0, SEEK_SET);
                 while (fgets(line, sizeof(line), file) != NULL) {
-                        const char *trouble = trouble_in(line);
+                        const char *trouble = extract_error_message(line);
 
                         line[strcspn(line, "\r\n")] = '\0';
                         text_copy(last, sizeof(last), line);
                         if (strstr(line, " as process ") !=
                             NULL) { /* The preceding lines belong to an earlier start. */
                                 first[0] = '\0';
-                                m->damaged = m->keep_tail = false;
+                                m->damaged = m->keep_unacked = false;
                         }
                         if (trouble != NULL && first[0] == '\0')
                                 text_copy(first, sizeof(first), trouble);
@@ -83,15 +84,15 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT])
                          * that cannot be rolled back. The next start must keep them. */
                         if (strstr(line, "Cannot trim the binary log") != NULL ||
                             strstr(line, "Cannot truncate the binary log") != NULL)
-                                m->keep_tail = true;
+                                m->keep_unacked = true;
                         if (strcasestr(line, "InnoDB") != NULL && strcasestr(line, "corrupt") != NULL)
                                 m->damaged = true;
                 }
                 fclose(file);
         }
-        explain(d,
-                first[0] != '\0'  ? first
-                : last[0] != '\0' ? last
-                                  : "the server logged no error",
-                log, why);
+        explain_error(d,
+                      first[0] != '\0'  ? first
+                      : last[0] != '\0' ? last
+                                        : "the server logged no error",
+                      log, why);
 }

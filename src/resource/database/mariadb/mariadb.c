@@ -1,8 +1,8 @@
 /* Entry points of haven-data's engine for MariaDB 10.5 and later. See engine.h and mariadb.h. */
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/config/compatibility.h"
-#include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mariadb/operations.h"
+#include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mariadb/sessions.h"
 
 #include "base/text.h"
@@ -15,7 +15,7 @@
 
 /* Derives a 32-character password from the secret, because MariaDB silently truncates longer replication
  * passwords. */
-static void make_password(const struct data_settings *s, char password[static 33])
+static void derive_password(const struct data_settings *s, char password[static 33])
 {
         static const char purpose[] = "haven mariadb";
         uint8_t hash[16];
@@ -25,98 +25,99 @@ static void make_password(const struct data_settings *s, char password[static 33
         sodium_bin2hex(password, 33, hash, sizeof(hash));
 }
 
-static struct maria maria = {.owner = DATA_NOBODY};
+static struct maria_engine engine_state = {.owner = DATA_NO_NODE};
 
-static bool read_installation(struct data *d, char why[static DATA_TEXT])
+static bool detect_installation(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
         static const char *const names[] = {"mariadbd", "mysqld", NULL};
         unsigned version;
 
-        d->own = &maria;
-        if (!maria_program(&d->settings, names, maria.server, why) ||
-            maria_config_identify(&d->settings, maria.server, &version, why) != 0 ||
-            maria_config_read(&d->settings, &maria.config, why) != 0)
+        d->engine_state = &engine_state;
+        if (!maria_find_program(&d->settings, names, engine_state.server_path, why) ||
+            maria_detect_version(&d->settings, engine_state.server_path, &version, why) != 0 ||
+            maria_config_read(&d->settings, &engine_state.config, why) != 0)
                 return false;
-        maria.config.version = version;
+        engine_state.config.version = version;
         return true;
 }
 
-static void check(struct data *d)
+static void check_config(struct data_context *d)
 {
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
 
-        if (read_installation(d, why))
-                maria_handover_print(d);
+        if (detect_installation(d, why))
+                maria_print_compatibility(d);
         else
-                printf("incompatible: %s\n", text_clean(why));
+                printf("incompatible: %s\n", text_sanitize(why));
 }
 
-static int begin(struct data *d)
+static int engine_init(struct data_context *d)
 {
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
 
         /* Keep the client library from parsing the system's CA certificates for each connection. haven never
          * uses them. */
         setenv("SSL_CERT_FILE", "/dev/null", 1);
         if (sodium_init() < 0 || mysql_library_init(0, NULL, NULL) != 0) {
-                data_text(
+                data_set_status(
                         d,
                         "cannot initialize the MariaDB client library or libsodium; check the installation of these libraries");
                 return -ENOTSUP;
         }
         /* Refuse an incompatible server now, before haven has taken control of it, so that it keeps running
-         * undisturbed. For data that haven already manages, the faults that maria_handover_is_possible()
+         * undisturbed. For data that haven already manages, the faults that maria_is_compatible()
          * finds are only reported. */
-        if (!read_installation(d, why) || !maria_config_is_supported(&maria.config, why) ||
-            (!maria_data_belongs(&d->settings) && !maria_handover_is_possible(d, why))) {
-                data_text(d, "%s", why);
+        if (!detect_installation(d, why) || !maria_config_is_supported(&engine_state.config, why) ||
+            (!maria_data_belongs_to_group(&d->settings) && !maria_is_compatible(d, why))) {
+                data_set_status(d, "%s", why);
                 return -ENOENT;
         }
-        make_password(&d->settings, maria.password);
-        text_copy(maria.log, sizeof(maria.log), d->settings.memory);
-        char *slash = strrchr(maria.log, '/');
-        size_t at = slash == NULL ? 0 : (size_t)(slash + 1 - maria.log);
-        text_copy(maria.log + at, sizeof(maria.log) - at, "mariadb.log");
-        text_format(maria.options, sizeof(maria.options), "%.*smariadb.cnf", (int)at, maria.log);
+        derive_password(&d->settings, engine_state.password);
+        text_copy(engine_state.log_path, sizeof(engine_state.log_path), d->settings.memory);
+        char *slash = strrchr(engine_state.log_path, '/');
+        size_t at = slash == NULL ? 0 : (size_t)(slash + 1 - engine_state.log_path);
+        text_copy(engine_state.log_path + at, sizeof(engine_state.log_path) - at, "mariadb.log");
+        text_format(engine_state.options_path, sizeof(engine_state.options_path), "%.*smariadb.cnf", (int)at,
+                    engine_state.log_path);
         int r = maria_clone_resume(d);
-        maria_read_files(d);
-        maria_note_judge_crash(d);
+        maria_read_on_disk_state(d);
+        maria_invalidate_if_crashed(d);
         return r;
 }
 
-static enum data_step down(struct data *d)
+static enum data_step_result step_to_shutdown(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
-        if (data_job_runs(d)) {
-                data_job_end(d);
-                return DATA_AGAIN;
+        if (data_job_is_running(d)) {
+                data_job_terminate(d);
+                return DATA_STEP_PENDING;
         }
         data_job_clear(d);
-        m->want_clone = false;
-        if (m->now.pid <= 0) {
-                m->since = 0;
-                data_text(d, "the server is stopped");
-                return DATA_DONE;
+        m->needs_clone = false;
+        if (m->state.pid <= 0) {
+                m->transition_start = 0;
+                data_set_status(d, "the server is stopped");
+                return DATA_STEP_DONE;
         }
         /* Demote first, because a clean shutdown would complete the waiting commits as if they had been
          * acknowledged. */
-        if (m->now.ours && m->now.answers && d->is.role == DATA_ROLE_LEADER)
-                return maria_demote(d) == DATA_FAILED ? DATA_FAILED : DATA_AGAIN;
-        data_text(d, "the server is shutting down");
-        return maria_end(d);
+        if (m->state.managed && m->state.responsive && d->observed.role == DATA_ROLE_PRIMARY)
+                return maria_demote(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
+        data_set_status(d, "the server is shutting down");
+        return maria_stop_server(d);
 }
 
 const struct data_engine data_engine = {
         .name = "mariadb",
-        .set_max = 2,
-        .begin = begin,
-        .look = maria_look,
-        .follow = maria_follow,
-        .lead = maria_lead,
-        .down = down,
-        .probe = maria_probe,
-        .unblock = maria_unblock,
-        .check = check,
+        .sync_set_max = 2,
+        .init = engine_init,
+        .inspect = maria_inspect,
+        .step_as_replica = maria_step_as_replica,
+        .step_as_primary = maria_step_as_primary,
+        .step_to_shutdown = step_to_shutdown,
+        .probe = maria_probe_server,
+        .kill_blocking_sessions = maria_kill_blocking_sessions,
+        .check_config = check_config,
         .operations = &maria_operations,
 };

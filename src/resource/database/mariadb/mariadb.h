@@ -16,51 +16,51 @@
 #include "resource/database/engine.h"
 #include "resource/database/mariadb/accounts.h"
 #include "resource/database/mariadb/config/option_files.h"
-#include "resource/database/mariadb/replication/gtid.h"
 #include "resource/database/mariadb/config/readiness.h"
+#include "resource/database/mariadb/replication/gtid.h"
 #include "resource/database/mariadb/table_scan.h"
 
 #include <mysql.h>
 
-#define MARIA_OWN     ".haven" /* haven's subdirectory of the data directory, which the server ignores. */
-#define MARIA_CONFIRM "haven:confirm:"
-#define MARIA_FOLLOW  "haven:follow:"
-#define MARIA_CLONE   "haven:clone:"
-#define MARIA_RELAY   "haven-relay" /* Base name of the relay log. */
-#define MARIA_PATH    (DATA_PATH + 300)
+#define MARIA_PRIVATE_DIR       ".haven" /* haven's subdirectory of the data directory, which the server ignores. */
+#define MARIA_SYNC_USER_PREFIX  "haven:confirm:"
+#define MARIA_ASYNC_USER_PREFIX "haven:follow:"
+#define MARIA_CLONE_LOCK_PREFIX "haven:clone:"
+#define MARIA_RELAY_LOG_NAME    "haven-relay" /* Base name of the relay log. */
+#define MARIA_PATH_SIZE         (DATA_PATH_SIZE + 300)
 
 /* Buffer size for a recovery ID. A server gets a new recovery ID when it is promoted with crashed or restored
  * data, and a replica with a different ID must take a new copy (crash_detection.c). The ID is "" if the data has
  * none. */
-#define MARIA_RECOVERY 32
-#define MARIA_RESTORED "restored-" /* Prefix of the recovery ID of restored data. */
-#define MARIA_RECOVERY_SQL                                                                                   \
+#define MARIA_RECOVERY_ID_SIZE   32
+#define MARIA_RESTORED_ID_PREFIX "restored-" /* Prefix of the recovery ID of restored data. */
+#define MARIA_RECOVERY_ID_SQL                                                                                \
         "ifnull((select table_comment from information_schema.tables"                                        \
         " where table_schema = 'mysql' and table_name = 'haven_recovery'), '')"
 
 /* Overrides the global variables that would change the results of haven's queries. Needs no privileges. */
-#define MARIA_SESSION_SQL                                                                                             \
+#define MARIA_SESSION_SETUP_SQL                                                                                       \
         "set session autocommit = 1, sql_mode = '', slow_query_log = 0, max_statement_time = 0, sql_big_selects = 1," \
         " sql_select_limit = 18446744073709551615, group_concat_max_len = 65536"
 
 /* Error codes of a server that cannot use its replication state. */
-#define MARIA_NO_MASTER_INFO 1201
-#define MARIA_RELAY_LOG_INIT 1380
+#define MARIA_ERROR_NO_MASTER_INFO 1201
+#define MARIA_ERROR_RELAY_LOG_INIT 1380
 
-/* The state of the local server's replication threads. `set` is false if no replication source is
+/* The state of the local server's replication threads. `configured` is false if no replication source is
  * configured. */
-struct maria_slave {
-        bool set, io_runs, io_connected, sql_runs;
+struct maria_slave_status {
+        bool configured, io_running, io_connected, sql_running;
         bool drained; /* The SQL thread has applied the whole relay log. */
-        bool by_gtid;
+        bool uses_gtid;
         unsigned io_error, sql_error;
-        char io_text[DATA_TEXT], sql_text[DATA_TEXT];
-        char host[IP_TEXT], user[64];
+        char io_error_text[DATA_TEXT_SIZE], sql_error_text[DATA_TEXT_SIZE];
+        char host[IP_TEXT_SIZE], user[64];
         uint16_t port;
-        bool uses_tls, verifies;
-        char ca[DATA_PATH];
+        bool uses_tls, verifies_cert;
+        char ca[DATA_PATH_SIZE];
         char relay_file[256];
-        uint64_t relay_at;
+        uint64_t relay_offset;
         struct gtid_set received;
         bool received_unknown; /* The received position has more domains than a gtid_set can hold. */
         const char *filter;    /* Name of a replication filter that is in effect; NULL if there is none. */
@@ -69,147 +69,154 @@ struct maria_slave {
 };
 
 /* The state of the local server, as found by the current look. */
-struct maria_server {
-        pid_t pid;   /* The process that has the data open; 0 if there is none. */
-        bool hidden; /* The data is in use by a process in another PID namespace. */
-        bool answers;
-        bool ours; /* The server was started with haven's options. */
+struct maria_server_state {
+        pid_t pid;               /* The process that has the data open; 0 if there is none. */
+        bool in_other_namespace; /* The data is in use by a process in another PID namespace. */
+        bool responsive;
+        bool managed; /* The server was started with haven's options. */
         /* A variable that does not have the value that haven requires; "" if there is none. */
-        char changed[32];
+        char changed_variable[32];
         bool read_only;
-        bool leads; /* The server accepts writes, or its demotion is incomplete. */
-        uint32_t number;
+        bool is_primary; /* The server accepts writes, or its demotion is incomplete. */
+        uint32_t server_id;
         /* gtid_binlog_pos, gtid_slave_pos, and the later of the two for each domain. */
-        struct gtid_set written, applied, all;
+        struct gtid_set binlog_pos, slave_pos, current_pos;
         /* Semi-synchronous replication on the primary. */
-        /* `enabled`: semi-synchronous replication is on. `holds`: in addition, it has no timeout, so a commit
+        /* `semisync_enabled`: semi-synchronous replication is on. `semisync_enforced`: in addition, it has no timeout, so a commit
          * waits until it is acknowledged or an administrator intervenes. */
-        bool enabled, holds;
-        bool gave_up; /* Enabled, but the server fell back to asynchronous replication after a timeout. */
-        uint32_t confirming_clients; /* Number of semi-synchronous replicas, including external ones. */
-        bool foreign_confirms; /* One of the semi-synchronous replicas does not use a confirm account. */
-        uint32_t waiting;      /* Commits that are waiting for an acknowledgment. */
+        bool semisync_enabled, semisync_enforced;
+        bool semisync_timed_out; /* Enabled, but the server fell back to asynchronous replication after a timeout. */
+        uint32_t semisync_clients;  /* Number of semi-synchronous replicas, including external ones. */
+        bool has_external_semisync; /* One of the semi-synchronous replicas does not use a confirm account. */
+        uint32_t waiting_commits;   /* Commits that are waiting for an acknowledgment. */
         /* Commits with and without an acknowledgment since semi-synchronous replication was enabled. */
-        uint64_t confirmed, alone;
-        uint64_t allowed; /* Nodes whose confirm account is unlocked. */
-        /* Nodes that are connected for replication: `confirms` with their confirm account, which acknowledges
-         * commits, and `follows` with their follow account, which does not. */
-        uint64_t confirms, follows;
-        uint64_t clone_wanted; /* Nodes that request a copy of the data. */
-        uint32_t sleeping;     /* Threads that are waiting for disk space. */
-        bool oversleeps;       /* Threads are still waiting although disk space is available again. */
-        struct maria_slave slave;
+        uint64_t acked_commits, unacked_commits;
+        uint64_t unlocked_nodes; /* Nodes whose confirm account is unlocked. */
+        /* Nodes that are connected for replication: `semisync_nodes` with their confirm account, which acknowledges
+         * commits, and `async_nodes` with their follow account, which does not. */
+        uint64_t semisync_nodes, async_nodes;
+        uint64_t clone_requests;    /* Nodes that request a copy of the data. */
+        uint32_t disk_full_threads; /* Threads that are waiting for disk space. */
+        bool stuck_after_disk_full; /* Threads are still waiting although disk space is available again. */
+        struct maria_slave_status slave;
 };
 
 /* A nonblocking connection to another node's server, and the results of the queries on it. */
 struct maria_peer {
         MYSQL *sql;
-        int state;  /* One of the PEER_* states in replication/peer.c. */
-        int wanted; /* The MYSQL_WAIT_* events that the client library is waiting for. */
-        uint64_t began, next;
-        uint64_t heard; /* Time of the last response; 0 if there was none on this connection. */
+        int state;       /* One of the PEER_* states in replication/peer.c. */
+        int wait_events; /* The MYSQL_WAIT_* events that the client library is waiting for. */
+        uint64_t started_at, next_poll;
+        uint64_t last_response; /* Time of the last response; 0 if there was none on this connection. */
         /* The next four fields are valid if the peer is a replica. */
         struct gtid_set received;
-        uint64_t written; /* gtid_set_sum() of the local binary log when the query was sent. */
+        uint64_t
+                local_position; /* gtid_set_sequence_sum() of the local binary log when the query was sent. */
         uint32_t behind_seconds;
-        bool receives;
+        bool is_receiving;
         /* ID of the replica's replication connection to the local server, and the time at which it was first
          * seen. */
-        uint64_t connection, connected;
+        uint64_t connection_id, connected_at;
         /* The remaining fields are valid if the peer is the primary. */
-        bool leads, lets_confirm, narrow, asked_events, asked_end, asked_settings;
+        bool is_primary, accepts_acks, hosts_restricted, querying_events, querying_clone_end,
+                querying_settings;
         uint64_t events_next, settings_next;
 };
 
 /* Describes why another node's server refuses connections from this node. */
-struct maria_refusal {
+struct maria_connection_refusal {
         unsigned code; /* Error code; 0 if connections are not refused. */
         uint64_t since;
-        char text[DATA_TEXT]; /* Message; "" until the refusal has lasted a few seconds. */
+        char text[DATA_TEXT_SIZE]; /* Message; "" until the refusal has lasted a few seconds. */
 };
 
 /* The private state of the MariaDB engine (data.own). */
-struct maria {
+struct maria_engine {
         struct maria_config config;
-        char server[DATA_PATH];  /* Path of the server executable. */
-        char log[DATA_PATH];     /* File that receives the output of a server that haven starts. */
-        char options[DATA_PATH]; /* Path of the option file that maria_config_filter() writes. */
-        char account[64];        /* Account used to query the servers of other nodes. */
-        char password[33];       /* Password of all of haven's accounts. */
-        MYSQL *sql;              /* Connection to the local server. */
-        MYSQL *spare;            /* Replaces `sql` when the primary refuses a new connection. */
+        char server_path[DATA_PATH_SIZE]; /* Path of the server executable. */
+        char log_path[DATA_PATH_SIZE];    /* File that receives the output of a server that haven starts. */
+        char options_path
+                [DATA_PATH_SIZE]; /* Path of the option file that maria_config_write_filtered() writes. */
+        char account[64];         /* Account used to query the servers of other nodes. */
+        char password[33];        /* Password of all of haven's accounts. */
+        MYSQL *sql;               /* Connection to the local server. */
+        MYSQL *spare_conn;        /* Replaces `sql` when the primary refuses a new connection. */
         uint64_t spare_due;
-        char sql_error[DATA_TEXT]; /* Error message of the last failed statement. */
+        char sql_error[DATA_TEXT_SIZE]; /* Error message of the last failed statement. */
         unsigned sql_code;
-        struct maria_server now;
+        struct maria_server_state state;
         struct maria_peer peer[DATA_NODES_MAX];
-        struct maria_refusal refusal[DATA_NODES_MAX];
+        struct maria_connection_refusal refusal[DATA_NODES_MAX];
         struct maria_accounts accounts;
         struct maria_readiness readiness;
 
         /* State that applies to the current process of the local server. */
         /* Connection whose global read lock blocks all writers, even privileged ones; NULL if there is
          * none. */
-        MYSQL *lock;
-        /* The primary holds `lock` to pause writes, because an external replica acknowledges commits
-         * (`foreign_confirms`). */
-        bool pauses_writes;
+        MYSQL *lock_conn;
+        /* The primary holds `lock_conn` to pause writes, because an external replica acknowledges commits
+         * (`has_external_semisync`). */
+        bool writes_paused;
         bool killed_commits; /* replication/strict_mode.c has killed waiting commits since the previous look. */
-        uint64_t unlocking;  /* Time of the first attempt to release `lock`; 0 if there was none. */
-        pid_t watched;       /* The process whose exit wakes the loop. */
-        pid_t settled;       /* The process for which maria_settle() has completed. */
-        bool account_lacks;  /* The server denies access, so the next start creates haven-data's account. */
-        bool keep_tail;   /* The next start keeps unacknowledged transactions instead of rolling them back. */
-        bool starts_full; /* The disk has been full at some time during this start. */
-        bool was_full;    /* The disk was full, and threads may still be waiting for space. */
-        uint64_t since; /* Time at which the current start, shutdown or demotion began; 0 if there is none. */
-        off_t log_from; /* Offset in `log` at which the output of this start begins. */
-        unsigned failed;    /* Number of consecutive failed starts. */
-        uint64_t failed_at; /* Time of the last failed start. */
-        bool damaged;       /* The server's log reports that the data is corrupt. */
+        uint64_t
+                unlock_started_at; /* Time of the first attempt to release `lock_conn`; 0 if there was none. */
+        pid_t watched_pid;         /* The process whose exit wakes the loop. */
+        pid_t prepared_pid;        /* The process for which maria_prepare_server() has completed. */
+        bool account_missing; /* The server denies access, so the next start creates haven-data's account. */
+        bool keep_unacked; /* The next start keeps unacknowledged transactions instead of rolling them back. */
+        bool disk_full_at_start; /* The disk has been full at some time during this start. */
+        bool disk_was_full;      /* The disk was full, and threads may still be waiting for space. */
+        uint64_t
+                transition_start; /* Time at which the current start, shutdown or demotion began; 0 if there is none. */
+        off_t log_start_offset; /* Offset in `log_path` at which the output of this start begins. */
+        unsigned failed_starts; /* Number of consecutive failed starts. */
+        uint64_t failed_at;     /* Time of the last failed start. */
+        bool damaged;           /* The server's log reports that the data is corrupt. */
 
         /* State of a primary. */
-        uint64_t waits; /* is.waits of the last look. */
+        uint64_t sync_nodes; /* is.waits of the last look. */
         /* Time at which each replica was asked to acknowledge commits, or 0. */
-        uint64_t invited[DATA_NODES_MAX];
-        /* The server's position when it began to wait for the replica in `waits`. */
-        struct gtid_set waits_from;
+        uint64_t invited_at[DATA_NODES_MAX];
+        /* The server's position when it began to wait for the replica in `sync_nodes`. */
+        struct gtid_set sync_start_position;
         uint64_t joining; /* want.may_join of the last look. */
-        /* `confirmed`: count of acknowledged commits at the last look. `confirmed_at`: the last time at which
+        /* `acked_commits`: count of acknowledged commits at the last look. `last_ack_at`: the last time at which
          * that count had grown or no commit was waiting. */
-        uint64_t confirmed, confirmed_at;
-        uint64_t alone;
+        uint64_t acked_commits, last_ack_at;
+        uint64_t unacked_commits;
 
         /* State of a replica. */
-        /* The primary for which `confirm`, the choice between the confirm and the follow account, was
+        /* The primary for which `use_semisync`, the choice between the confirm and the follow account, was
          * made. */
         uint8_t owner;
-        bool confirm;
-        bool owner_led;      /* The primary had been promoted before the last attempt to replicate from it. */
-        uint64_t began;      /* Time of the last CHANGE MASTER. */
-        uint32_t follows_as; /* server_id since replication was started; 0 if unknown. */
-        struct gtid stray;   /* The last transaction that a client wrote directly to this replica. */
+        bool use_semisync;
+        bool primary_was_promoted; /* The primary had been promoted before the last attempt to replicate from it. */
+        uint64_t change_master_at;  /* Time of the last CHANGE MASTER. */
+        uint32_t replica_server_id; /* server_id since replication was started; 0 if unknown. */
+        struct gtid
+                last_direct_write; /* The last transaction that a client wrote directly to this replica. */
         /* The primary's response to the last status query; valid while its entry in `peer` has `leads`
          * set. */
         struct {
                 char *history; /* The primary's gtid_binlog_state. */
-                char recovery[MARIA_RECOVERY];
+                char recovery_id[MARIA_RECOVERY_ID_SIZE];
         } primary;
-        char recovery[MARIA_RECOVERY];    /* Recovery ID of the local data. */
-        char cloned_for[MARIA_RECOVERY];  /* The primary's recovery ID that last caused a full copy. */
-        bool primary_recovered;           /* The primary's recovery ID differs from the local one. */
-        char differs[DATA_TEXT];          /* Why the data must be replaced; "" if no reason is known. */
-        bool conflicts;                   /* The tables differ in a way that the binary log does not show. */
-        bool relay_pending;               /* The relay log has transactions that could not be applied. */
-        bool relay_lost;                  /* The relay log is unusable. */
-        bool idempotent;                  /* slave_exec_mode is temporarily IDEMPOTENT. */
-        struct gtid_set idempotent_until; /* Position at which slave_exec_mode is reset. */
-        bool tail_saved; /* clone/preserve_data.c has saved the transactions that the primary lacks since the last crash. */
-        bool redundant;  /* The data that the current copy replaces also exists on the primary. */
+        char recovery_id[MARIA_RECOVERY_ID_SIZE]; /* Recovery ID of the local data. */
+        char cloned_recovery_id
+                [MARIA_RECOVERY_ID_SIZE];  /* The primary's recovery ID that last caused a full copy. */
+        bool primary_recovered;            /* The primary's recovery ID differs from the local one. */
+        char clone_reason[DATA_TEXT_SIZE]; /* Why the data must be replaced; "" if no reason is known. */
+        bool tables_differ;                /* The tables differ in a way that the binary log does not show. */
+        bool relay_pending;                /* The relay log has transactions that could not be applied. */
+        bool relay_lost;                   /* The relay log is unusable. */
+        bool idempotent;                   /* slave_exec_mode is temporarily IDEMPOTENT. */
+        struct gtid_set idempotent_until;  /* Position at which slave_exec_mode is reset. */
+        bool divergence_saved; /* clone/preserve_data.c has saved the transactions that the primary lacks since the last crash. */
+        bool redundant; /* The data that the current copy replaces also exists on the primary. */
         /* An operator allows the next copy to delete data that is not redundant, if the copy needs the
          * space. */
         bool may_discard;
-        bool want_clone;
+        bool needs_clone;
         /* The binary log position at which a received copy of the data ends. clone/clone.c has the primary
          * translate it to GTIDs, and replication/peer.c stores the response. */
         struct {
@@ -219,246 +226,256 @@ struct maria {
                 /* The position that mariabackup recorded, later merged with the primary's response. */
                 struct gtid_set position;
                 bool answered, known;
-        } end;
-        struct {                     /* Describes a copy that the local MariaDB release is too old to read. */
-                char why[DATA_TEXT]; /* Error message; "" if there was no such copy. */
+        } clone_end;
+        struct { /* Describes a copy that the local MariaDB release is too old to read. */
+                char why[DATA_TEXT_SIZE]; /* Error message; "" if there was no such copy. */
                 uint8_t owner;
                 struct timespec program; /* Change time of the mariabackup executable that failed. */
-        } too_new;
-        unsigned clones; /* Number of recent full copies. */
-        uint64_t cloned_at, give_next;
-        unsigned sql_tries;
-        uint64_t sql_tried;
+        } version_mismatch;
+        unsigned recent_clones; /* Number of recent full copies. */
+        uint64_t cloned_at, next_clone_send;
+        unsigned sql_restarts;
+        uint64_t sql_restarted_at;
 
-        struct gtid_set on_disk; /* End position of the binary log while the server is stopped. */
+        struct gtid_set on_disk_position; /* End position of the binary log while the server is stopped. */
         bool on_disk_read, on_disk_known, unclean;
-        struct gtid_set note_next; /* The position that saved_state.c records next. */
-        uint64_t noted_at;
+        struct gtid_set next_recorded_position; /* The position that saved_state.c records next. */
+        uint64_t recorded_at;
 
-        struct maria_tables tables; /* Counts of non-transactional tables. */
+        struct maria_table_counts tables; /* Counts of non-transactional tables. */
         char table_names[240];
         bool tables_unknown;
         uint64_t scan_next;
 };
 
-static inline struct maria *maria_of(struct data *d)
+static inline struct maria_engine *maria_get_engine(struct data_context *d)
 {
-        return d->own;
+        return d->engine_state;
 }
 
 /* Returns true for a replica with a configured replication delay. Such a replica has acknowledged no commits,
  * so its relay log may be discarded and fetched again. Applying the log early would defeat the delay. */
-static inline bool maria_is_delayed(struct data *d)
+static inline bool maria_is_delayed_replica(struct data_context *d)
 {
-        return d->want.delay != 0 || maria_of(d)->now.slave.delay != 0;
+        return d->desired.delay != 0 || maria_get_engine(d)->state.slave.delay != 0;
 }
 
 /* Connects to the local server if necessary (sql.c). Statements on this connection are written to neither the
  * binary log nor the general log. Strings that are inserted into statements without maria_quote() must be
- * unable to end a quote: names (text_is_name()), numbers, addresses and positions. */
-bool maria_connect(struct data *d);
+ * unable to end a quote: names (text_is_valid_name()), numbers, addresses and positions. */
+bool maria_connect(struct data_context *d);
 /* Opens an additional connection to the local server. Returns NULL and sets `sql_error` and `sql_code` on
  * failure. */
-MYSQL *maria_open(struct data *d);
-void maria_disconnect(struct maria *m);
-/* Keeps a second connection (`spare`) open while the server is the primary, and closes it otherwise. Called
+MYSQL *maria_open_connection(struct data_context *d);
+void maria_disconnect(struct maria_engine *m);
+/* Keeps a second connection (`spare_conn`) open while the server is the primary, and closes it otherwise. Called
  * after each look. */
-void maria_keep_spare(struct data *d);
+void maria_maintain_spare_connection(struct data_context *d);
 /* Blocks all writers with a global read lock, waiting at most one second for running statements. The lock has
  * its own connection, so that closing the main connection after a timeout does not release it. */
-bool maria_lock(struct data *d);
-void maria_lock_end(struct maria *m);
+bool maria_lock_writes(struct data_context *d);
+void maria_close_lock_connection(struct maria_engine *m);
 /* Runs a statement. Returns false and sets `sql_error` and `sql_code` on failure. */
-bool maria_do(struct maria *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
+bool maria_execute(struct maria_engine *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Runs a query and returns all rows, which the caller must free with mysql_free_result(). Returns NULL and
  * sets `sql_error` and `sql_code` on failure. */
-MYSQL_RES *maria_ask(struct maria *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Like maria_ask(), but fetches the rows one at a time. Use this for large results, and for results that may
- * end with an error after valid rows. No other statement may run until maria_read_end() is called. */
-MYSQL_RES *maria_read(struct maria *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Frees the result of maria_read(), which may be NULL. Returns false if the query failed or ended with an
+MYSQL_RES *maria_query(struct maria_engine *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Like maria_query(), but fetches the rows one at a time. Use this for large results, and for results that may
+ * end with an error after valid rows. No other statement may run until maria_finish_unbuffered() is called. */
+MYSQL_RES *maria_query_unbuffered(struct maria_engine *m, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+/* Frees the result of maria_query_unbuffered(), which may be NULL. Returns false if the query failed or ended with an
  * error. */
-bool maria_read_end(struct maria *m, MYSQL_RES *result);
+bool maria_finish_unbuffered(struct maria_engine *m, MYSQL_RES *result);
 /* Runs a query and copies the first column of the first row to `ret_text`; SQL NULL becomes "". Returns false
  * if there is no row. */
-bool maria_ask_text(struct maria *m, const char *question, char *ret_text, size_t size);
+bool maria_query_string(struct maria_engine *m, const char *question, char *ret_text, size_t size);
 /* Quotes a string (') or an identifier (`). Returns false if the result does not fit. */
 bool maria_quote(const char *name, char quote, char *to, size_t size);
 /* Returns a column of the row by name, or "" if the column is NULL or does not exist. */
-const char *maria_column(MYSQL_RES *result, MYSQL_ROW row, const char *name);
+const char *maria_column_value(MYSQL_RES *result, MYSQL_ROW row, const char *name);
 
-/* Implements data_engine.look() (inspect.c). */
-void maria_look(struct data *d);
+/* Implements data_engine.inspect() (inspect.c). */
+void maria_inspect(struct data_context *d);
 /* Counts the server threads that are waiting for disk space (disk_full.c). */
-void maria_look_at_room(struct data *d);
+void maria_count_disk_full_threads(struct data_context *d);
 /* Kills the server if its threads are still sleeping because of a full disk although space is available
  * again. The next step then restarts the server. Returns true if the server was killed. */
-bool maria_wake(struct data *d);
+bool maria_kill_after_disk_full(struct data_context *d);
 /* Handles a full disk while the server is starting. Returns true if the disk is full, or if it was full and
  * the server has been killed so that it is restarted. */
-bool maria_starts_asleep(struct data *d);
+bool maria_handle_disk_full_start(struct data_context *d);
 /* Explains why the server that haven started has exited, using the first error in its log, and suggests a
  * fix. Also updates `damaged` and `keep_tail` (exit_reason.c). */
-void maria_why_ended(struct data *d, char why[static DATA_TEXT]);
+void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE]);
 
 /* Advances the nonblocking queries to the server of each node in the mask `peers`, and disconnects from the
  * other nodes (replication/peer.c). */
-void maria_peers(struct data *d, uint64_t peers);
+void maria_poll_peers(struct data_context *d, uint64_t peers);
 /* Returns true if the next response of `node` is needed urgently, so that its server should be polled more
  * often. On the primary, this applies to a replica that is catching up to become synchronous. On a replica,
  * it applies to the primary until that is promoted and, unless the replica is asynchronous, accepts the
  * replica's acknowledgments. */
-bool maria_peer_is_awaited(const struct data *d, uint8_t node);
+bool maria_peer_needs_fast_poll(const struct data_context *d, uint8_t node);
 
 /* Starts the server (server.c). With `keep_tail`, crash recovery keeps unacknowledged transactions. */
-enum data_step maria_start(struct data *d, bool keep_tail);
+enum data_step_result maria_start_server(struct data_context *d, bool keep_tail);
 /* Returns true if the server has exited during its start, and this has not been reported yet. The next
- * maria_start() then reports the failure instead of starting the server. */
-bool maria_start_failed(const struct data *d);
-enum data_step maria_await(struct data *d); /* Waits for a running server that does not respond. */
-enum data_step maria_end(struct data *d);   /* Takes one step toward a clean shutdown. */
+ * maria_start_server() then reports the failure instead of starting the server. */
+bool maria_has_start_failed(const struct data_context *d);
+enum data_step_result maria_wait_for_server(
+        struct data_context *d); /* Waits for a running server that does not respond. */
+enum data_step_result maria_stop_server(struct data_context *d); /* Takes one step toward a clean shutdown. */
 /* Kills the server with SIGKILL. Unlike a clean shutdown, this does not complete the commits that are waiting
  * for an acknowledgment; crash recovery decides later whether to keep them. */
-void maria_kill(struct data *d);
+void maria_kill_server(struct data_context *d);
 /* Prepares a newly started server: creates the accounts and applies the remaining relay log (post_start.c).
- * Returns DATA_DONE when the server can replicate or be promoted. */
-enum data_step maria_settle(struct data *d);
-/* Takes one step toward making the primary read-only. Returns DATA_DONE when it is read-only and no commit is
+ * Returns DATA_STEP_DONE when the server can replicate or be promoted. */
+enum data_step_result maria_prepare_server(struct data_context *d);
+/* Takes one step toward making the primary read-only. Returns DATA_STEP_DONE when it is read-only and no commit is
  * waiting. The global read lock stays in place, to block clients that can bypass read_only, until
- * maria_unlock() succeeds. */
-enum data_step maria_demote(struct data *d);
+ * maria_unlock_writes() succeeds. */
+enum data_step_result maria_demote(struct data_context *d);
 /* Releases the global read lock. Returns false if clients are still waiting to write; call it again later. */
-bool maria_unlock(struct data *d);
+bool maria_unlock_writes(struct data_context *d);
 /* Disconnects all clients and returns their number. */
-unsigned maria_end_clients(struct maria *m);
+unsigned maria_disconnect_clients(struct maria_engine *m);
 /* Returns a random nonzero number, such as a new server_id. */
-uint32_t maria_number(void);
+uint32_t maria_random_id(void);
 /* Stops the replication I/O thread without waiting for the primary, which the server would otherwise try to
  * contact. */
-bool maria_stop_receiving(struct maria *m);
+bool maria_stop_io_thread(struct maria_engine *m);
 
 /* Clears the replication filters, such as replicate_do_db, that the option files may have set. The SQL thread
  * must be stopped. */
-bool maria_leave_nothing_out(struct maria *m);
+bool maria_clear_replication_filters(struct maria_engine *m);
 
 /* The relay log (replication/relay_log.c). */
 /* Returns true if the replica has applied every transaction that it is known to have received. */
-bool maria_relay_is_applied(const struct maria *m);
+bool maria_relay_is_applied(const struct maria_engine *m);
 /* Must be called before any statement that deletes the relay log. If that would lose acknowledged
  * transactions, marks the data as invalid, so that this replica is not promoted. Returns true if the log may
  * be deleted, or false with the status text set. */
-bool maria_relay_may_discard(struct data *d);
+bool maria_relay_prepare_discard(struct data_context *d);
 /* Handles a missing or duplicate row in a table that is expected to differ from the primary's: a MEMORY
  * table, or a table that a crash has affected. If that is the error that stopped the SQL thread, tells the
- * server to ignore such rows and returns true. maria_relay_end_tolerance() undoes this once the replica has
+ * server to ignore such rows and returns true. maria_end_idempotent_mode() undoes this once the replica has
  * caught up. */
-bool maria_relay_tolerate(struct data *d);
-void maria_relay_end_tolerance(struct maria *m);
-/* Applies the transactions that the replica has received and acknowledged. Returns DATA_DONE when none is
+bool maria_try_idempotent_mode(struct data_context *d);
+void maria_end_idempotent_mode(struct maria_engine *m);
+/* Applies the transactions that the replica has received and acknowledged. Returns DATA_STEP_DONE when none is
  * left. The I/O thread must be stopped. Afterwards the server still shows a replication source, but
  * replication must be configured again. */
-enum data_step maria_execute_received(struct data *d);
+enum data_step_result maria_apply_relay_log(struct data_context *d);
 
 /* Crash detection (crash_detection.c). */
-/* Reads the binary log and the crash markers of the stopped server. Stores its last position in `on_disk` and
+/* Reads the binary log and the crash markers of the stopped server. Stores its last position in `on_disk_position` and
  * `on_disk_known`, and sets `unclean` if the server crashed. */
-void maria_read_files(struct data *d);
+void maria_read_on_disk_state(struct data_context *d);
 /* Scans the data directory for non-transactional tables and updates `tables`. A recent scan is repeated only
  * if `now` is set. */
-void maria_scan_tables(struct data *d, bool now);
+void maria_scan_tables(struct data_context *d, bool now);
 /* Updates the crash markers before a start. Returns 0, or a negative errno, in which case the server must not
  * be started. */
-int maria_crash_before_start(struct data *d);
-void maria_crash_after_stop(struct data *d);
+int maria_record_server_start(struct data_context *d);
+void maria_record_clean_stop(struct data_context *d);
 /* Returns true if a crash may have damaged non-transactional tables. */
-bool maria_tables_crashed(const struct data_settings *s);
-void maria_crash_forget(const struct data_settings *s);
+bool maria_has_crashed_tables(const struct data_settings *s);
+void maria_clear_crash_markers(const struct data_settings *s);
 /* Records that the data was restored from a backup. Returns 0 or a negative errno. */
-int maria_crash_mark_restored(const struct data_settings *s);
+int maria_mark_restored(const struct data_settings *s);
 /* Makes all replicas take a new copy if tables may be damaged or the data was restored. Called before a
  * promotion. Returns false and sets `sql_error` on failure. */
-bool maria_crash_announce(struct data *d);
+bool maria_update_recovery_id(struct data_context *d);
 
 /* Preservation of data that may exist on no other node (clone/preserve_data.c). Functions that can fail and return bool set
  * the status text on failure. */
 /* Saves the transactions that the primary does not have. Must be called before crash recovery truncates the
  * binary log. */
-bool maria_keep_tail(struct data *d);
+bool maria_preserve_diverged_binlog(struct data_context *d);
 /* Returns true if the local data could be deleted without loss, because each change in it is on the primary
- * or was saved by maria_keep_tail(). The server must be stopped. */
-bool maria_data_is_redundant(struct data *d);
+ * or was saved by maria_preserve_diverged_binlog(). The server must be stopped. */
+bool maria_data_is_redundant(struct data_context *d);
 /* Marks MARIA_OWN/before as redundant, which allows the next copy to delete it. */
-void maria_keep_mark_redundant(const struct data_settings *s);
+void maria_mark_old_data_redundant(const struct data_settings *s);
 /* Protects the data that an earlier full copy has moved to MARIA_OWN/before, by renaming that directory. A
  * directory that is marked as redundant is left to be deleted. Called before a copy is received. */
-bool maria_keep_earlier(struct data *d);
+bool maria_preserve_old_data(struct data_context *d);
 /* Moves binary logs that are outside the data directory out of the way, after the data has been moved to
  * `kept`. Returns 0 or a negative errno. */
-int maria_keep_outside_logs(const struct maria_config *c, const char *kept);
-bool maria_keep_relay_log(struct data *d);
+int maria_preserve_external_logs(const struct maria_config *c, const char *kept);
+bool maria_preserve_relay_log(struct data_context *d);
 bool maria_is_relay_file(const char *file);
 
 /* Scheduled events (scheduled_events.c). */
 /* Copies the status of each event from the primary. Each row of `result` holds the database, name and
  * status. */
-void maria_events_take(struct data *d, MYSQL_RES *result);
+void maria_events_copy_status(struct data_context *d, MYSQL_RES *result);
 /* Enables the events and the scheduler after a promotion. */
-void maria_events_begin(struct data *d);
+void maria_events_enable(struct data_context *d);
 
-/* Implements data_engine.lead() (replication/primary.c). */
-enum data_step maria_lead(struct data *d);
-/* Implements data_engine.follow() (replication/replica.c). */
-enum data_step maria_follow(struct data *d);
-/* Sets the status text while d->want.owner has not been seen to accept writes. Returns DATA_AGAIN. */
-enum data_step maria_wait_for_promotion(struct data *d);
+/* Implements data_engine.step_as_primary() (replication/primary.c). */
+enum data_step_result maria_step_as_primary(struct data_context *d);
+/* Implements data_engine.step_as_replica() (replication/replica.c). */
+enum data_step_result maria_step_as_replica(struct data_context *d);
+/* Sets the status text while d->want.owner has not been seen to accept writes. Returns DATA_STEP_PENDING. */
+enum data_step_result maria_wait_for_promotion(struct data_context *d);
 
 /* Contents of the data directory (data_directory.c):
- *   MARIA_NONE        nothing
- *   MARIA_FRESH       a database without user data
- *   MARIA_DATA        a database with user data
- *   MARIA_FOREIGN     files that are not a database
- *   MARIA_UNREADABLE  unknown because of an error */
-enum maria_data { MARIA_NONE, MARIA_FRESH, MARIA_DATA, MARIA_FOREIGN, MARIA_UNREADABLE };
+ *   MARIA_DATADIR_EMPTY        nothing
+ *   MARIA_DATADIR_NO_USER_DATA       a database without user data
+ *   MARIA_DATADIR_HAS_DATA        a database with user data
+ *   MARIA_DATADIR_NOT_DATABASE     files that are not a database
+ *   MARIA_DATADIR_UNREADABLE  unknown because of an error */
+enum maria_datadir_state {
+        MARIA_DATADIR_EMPTY,
+        MARIA_DATADIR_NO_USER_DATA,
+        MARIA_DATADIR_HAS_DATA,
+        MARIA_DATADIR_NOT_DATABASE,
+        MARIA_DATADIR_UNREADABLE
+};
 /* Classifies the contents of the data directory, which is created if it is missing. Sets `why` for
- * MARIA_FOREIGN and MARIA_UNREADABLE. */
-enum maria_data maria_data_is(const struct data_settings *s, char why[static DATA_TEXT]);
+ * MARIA_DATADIR_NOT_DATABASE and MARIA_DATADIR_UNREADABLE. */
+enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
+                                                char why[static DATA_TEXT_SIZE]);
 /* Returns true if the data was copied from this group's primary, or has been this group's primary. */
-bool maria_data_belongs(const struct data_settings *s);
+bool maria_data_belongs_to_group(const struct data_settings *s);
 /* Records that the data belongs to this group. Returns 0 or a negative errno. */
-int maria_data_belongs_now(const struct data_settings *s);
-/* Writes the path of `name` in MARIA_OWN to `path`, and returns `path`. */
-const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH]);
-/* Marks the local data as invalid with data_copy_void(), so that this node is not promoted until it has
+int maria_write_group_marker(const struct data_settings *s);
+/* Writes the path of `name` in MARIA_PRIVATE_DIR to `path`, and returns `path`. */
+const char *maria_private_path(const struct data_settings *s, const char *name,
+                               char path[static MARIA_PATH_SIZE]);
+/* Marks the local data as invalid with data_invalidate_replica(), so that this node is not promoted until it has
  * caught up. Returns false and sets the status text on failure. */
-bool maria_invalidate(struct data *d);
-#define MARIA_TMPDIR (DATA_PATH + 48)
+bool maria_invalidate_data(struct data_context *d);
+#define MARIA_TMPDIR_SIZE (DATA_PATH_SIZE + 48)
 /* Creates a private directory for the server's temporary files, and returns "TMPDIR=..." for its environment.
  * Returns NULL if that fails; the server then uses the system's directory. The option files may specify
  * another directory. */
-char *maria_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR]);
+char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR_SIZE]);
 /* Takes one step toward creating a new, empty database. */
-enum data_step maria_create(struct data *d);
+enum data_step_result maria_create_database(struct data_context *d);
 /* Full copies of the primary's data (clone/clone.c). */
 /* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
  * MARIA_OWN/before, or in MARIA_OWN/found-TIME if it never belonged to this group. If the disk cannot hold
  * both, previous data that is `redundant` or covered by `may_discard` is deleted instead. `why` is the reason
  * to log, and may be NULL. */
-enum data_step maria_clone(struct data *d, const char *why);
+enum data_step_result maria_clone_from_primary(struct data_context *d, const char *why);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
-int maria_clone_resume(struct data *d);
+int maria_clone_resume(struct data_context *d);
 /* Makes MARIA_OWN/new the data, and moves the previous data to MARIA_OWN/`name`. Returns 0, or a negative
  * errno with the status text set. */
-int maria_take_new(struct data *d, const char *name);
+int maria_install_new_data(struct data_context *d, const char *name);
 /* Returns true if the data is a new copy whose GTID position has not been set in the server yet. */
-bool maria_clone_is_fresh(const struct data_settings *s);
+bool maria_clone_needs_position(const struct data_settings *s);
 /* Reads the GTID position of a new copy. Returns false on failure. */
-bool maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position);
-void maria_clone_settled(const struct data_settings *s);
+bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *ret_position);
+void maria_clone_remove_metadata(const struct data_settings *s);
 
 /* Returns true if the data may contain duplicate rows, because an earlier haven release copied it with
  * MariaDB 11.1 or later. Such a release did not find the end position of the copy, so the primary's earlier
  * transactions were applied twice. */
-bool maria_clone_is_doubtful(const struct data_settings *s);
+bool maria_clone_may_have_duplicates(const struct data_settings *s);
 /* Sends a copy of the data to a replica that requests one. Called on the primary. */
-void maria_give_copies(struct data *d);
+void maria_serve_clone_requests(struct data_context *d);

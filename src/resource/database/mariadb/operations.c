@@ -1,9 +1,9 @@
 /* Implements pause, resume, check, rebuild and adopt for MariaDB. Called by operation.c and replay_pause.c in
  * haven-data. */
 #include "resource/database/mariadb/operations.h"
+#include "resource/database/mariadb/config/validate.h"
 #include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/saved_state.h"
-#include "resource/database/mariadb/config/validate.h"
 
 #include "base/file.h"
 #include "base/text.h"
@@ -13,138 +13,142 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REQUESTED "an operator requested a rebuild of this replica"
+#define MANUAL_REBUILD_REASON "an operator requested a rebuild of this replica"
 
 static bool rebuild_has_begun;
 
-static pid_t server(struct data *d)
+static pid_t get_server_pid(struct data_context *d)
 {
-        return maria_of(d)->now.pid > 0 ? maria_of(d)->now.pid : 0;
+        return maria_get_engine(d)->state.pid > 0 ? maria_get_engine(d)->state.pid : 0;
 }
 
-static enum data_replay replay(struct data *d)
+static enum data_replay_state get_replay_state(struct data_context *d)
 {
-        const struct maria *m = maria_of(d);
-        const struct maria_slave *s = &m->now.slave;
+        const struct maria_engine *m = maria_get_engine(d);
+        const struct maria_slave_status *s = &m->state.slave;
 
-        if (m->now.pid > 0 && !m->now.answers)
+        if (m->state.pid > 0 && !m->state.responsive)
                 return DATA_REPLAY_UNKNOWN;
-        if (d->is.role != DATA_ROLE_FOLLOWER || !s->set || !s->by_gtid || s->sql_error != 0 ||
-            m->differs[0] != '\0' || m->want_clone)
+        if (d->observed.role != DATA_ROLE_REPLICA || !s->configured || !s->uses_gtid || s->sql_error != 0 ||
+            m->clone_reason[0] != '\0' || m->needs_clone)
                 return DATA_REPLAY_OTHER;
-        if (!s->io_runs)
+        if (!s->io_running)
                 return s->io_error == 0 ? DATA_REPLAY_STOPPED : DATA_REPLAY_OTHER;
-        if (!s->sql_runs)
+        if (!s->sql_running)
                 return DATA_REPLAY_PAUSED;
         return s->io_connected && data_has_primary(d) &&
-                               strcmp(s->host, d->settings.node[d->want.owner].address) == 0
-                       ? DATA_REPLAY_RUNS
+                               strcmp(s->host, d->settings.node[d->desired.owner].address) == 0
+                       ? DATA_REPLAY_RUNNING
                        : DATA_REPLAY_OTHER;
 }
 
 /* Stops the SQL thread. If the statement times out, the server still completes it. */
-static enum data_step pause_replay(struct data *d)
+static enum data_step_result pause_replay(struct data_context *d)
 {
-        (void)maria_do(maria_of(d), "stop slave sql_thread");
-        return DATA_AGAIN;
+        (void)maria_execute(maria_get_engine(d), "stop slave sql_thread");
+        return DATA_STEP_PENDING;
 }
 
 /* Restarts the SQL thread. This does not discard the relay log, which the server deletes only if replication
  * is started while both threads are stopped (replication/relay_log.c). */
-static void resume_replay(struct data *d)
+static void resume_replay(struct data_context *d)
 {
-        maria_of(d)->now.slave.sql_runs = maria_do(maria_of(d), "start slave sql_thread");
+        maria_get_engine(d)->state.slave.sql_running =
+                maria_execute(maria_get_engine(d), "start slave sql_thread");
 }
 
 /* Checks whether the server can be restarted. No MariaDB option requires the nodes to restart in a particular
  * order. */
-static bool check(struct data *d, bool *ret_lowers_limits)
+static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
 {
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
 
         *ret_lowers_limits = false;
-        if (maria_of(d)->want_clone) { /* A restart would discard the unfinished copy. */
-                data_text(d, DATA_RESYNCHRONIZING);
+        if (maria_get_engine(d)->needs_clone) { /* A restart would discard the unfinished copy. */
+                data_set_status(d, DATA_RESYNC_MESSAGE);
                 return false;
         }
-        if (maria_validate(d, why))
+        if (maria_validate_options(d, why))
                 return true;
-        data_text(d, "%s", why);
+        data_set_status(d, "%s", why);
         return false;
 }
 
-static bool rebuild_begin(struct data *d, bool accept_loss)
+static bool rebuild_begin(struct data_context *d, bool accept_loss)
 {
-        struct maria *m = maria_of(d);
-        char why[DATA_TEXT];
-        enum maria_data is = m->want_clone ? MARIA_DATA : maria_data_is(&d->settings, why);
+        struct maria_engine *m = maria_get_engine(d);
+        char why[DATA_TEXT_SIZE];
+        enum maria_datadir_state is =
+                m->needs_clone ? MARIA_DATADIR_HAS_DATA : maria_classify_datadir(&d->settings, why);
 
-        if (is == MARIA_FOREIGN || is == MARIA_UNREADABLE) {
-                data_text(d, "%s", why);
+        if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE) {
+                data_set_status(d, "%s", why);
                 return false;
         }
-        if (m->config.outside[0] != '\0') {
-                data_text(
+        if (m->config.external_data_option[0] != '\0') {
+                data_set_status(
                         d,
                         "the MariaDB option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
-                        m->config.outside, d->settings.data);
+                        m->config.external_data_option, d->settings.data);
                 return false;
         }
-        m->clones = 0;
+        m->recent_clones = 0;
         m->may_discard = accept_loss;
-        rebuild_has_begun = m->want_clone;
+        rebuild_has_begun = m->needs_clone;
         return true;
 }
 
 /* Stops replication and waits until the cluster removes this node from the synchronous set. Only a working
- * primary can request that removal. Until then, a failover might need the local data, so maria_clone() must
+ * primary can request that removal. Until then, a failover might need the local data, so maria_clone_from_primary() must
  * not invalidate it yet. */
-static enum data_step leave_set(struct data *d)
+static enum data_step_result leave_sync_set(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
-        if (m->now.slave.io_runs && !maria_stop_receiving(m)) {
-                data_text(d, "cannot stop replication: %s", m->sql_error);
-                return DATA_FAILED;
+        if (m->state.slave.io_running && !maria_stop_io_thread(m)) {
+                data_set_status(d, "cannot stop replication: %s", m->sql_error);
+                return DATA_STEP_FAILED;
         }
-        data_text(d, "waiting until %s no longer counts this replica as synchronous",
-                  d->settings.node[d->want.owner].name);
-        return DATA_AGAIN;
+        data_set_status(d, "waiting until %s no longer counts this replica as synchronous",
+                        d->settings.node[d->desired.owner].name);
+        return DATA_STEP_PENDING;
 }
 
 /* Starts the rebuild, which clone/clone.c completes. The old data is deleted only if the disk has no space for both
  * copies. */
-static enum data_step rebuild_prepare(struct data *d)
+static enum data_step_result rebuild_prepare(struct data_context *d)
 {
-        const struct maria *m = maria_of(d);
+        const struct maria_engine *m = maria_get_engine(d);
 
         if (rebuild_has_begun)
-                return DATA_DONE;
-        if ((d->want.set >> d->settings.self & 1) != 0)
-                return leave_set(d);
-        enum data_step step = maria_clone(d, m->differs[0] != '\0' ? m->differs : REQUESTED);
-        rebuild_has_begun = m->want_clone;
+                return DATA_STEP_DONE;
+        if ((d->desired.set >> d->settings.self & 1) != 0)
+                return leave_sync_set(d);
+        enum data_step_result step = maria_clone_from_primary(
+                d, m->clone_reason[0] != '\0' ? m->clone_reason : MANUAL_REBUILD_REASON);
+        rebuild_has_begun = m->needs_clone;
         return step;
 }
 
-static bool rebuild_is_done(struct data *d)
+static bool rebuild_is_done(struct data_context *d)
 {
-        return rebuild_has_begun && !maria_of(d)->want_clone;
+        return rebuild_has_begun && !maria_get_engine(d)->needs_clone;
 }
 
 /* Cancels the rebuild and returns true if the old data is still intact. haven-data-copy deletes the file that
- * names the group before it deletes any data, so maria_data_belongs() is false for partly deleted data. */
-static bool rebuild_cancel(struct data *d)
+ * names the group before it deletes any data, so maria_data_belongs_to_group() is false for partly deleted data. */
+static bool rebuild_cancel(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
         m->may_discard = false;
-        if (!rebuild_has_begun && m->differs[0] == '\0')
+        if (!rebuild_has_begun && m->clone_reason[0] == '\0')
                 return true;
-        if (d->job.name != NULL || !maria_data_belongs(&d->settings) || strcmp(m->differs, REQUESTED) != 0)
+        if (d->job.name != NULL || !maria_data_belongs_to_group(&d->settings) ||
+            strcmp(m->clone_reason, MANUAL_REBUILD_REASON) != 0)
                 return false;
-        m->want_clone = false;
-        m->differs[0] = '\0';
+        m->needs_clone = false;
+        m->clone_reason[0] = '\0';
         return true;
 }
 
@@ -152,8 +156,8 @@ static bool is_unprepared_backup(const struct data_settings *s)
 {
         static const char *const files[] = {"xtrabackup_checkpoints", "mariadb_backup_checkpoints"};
 
-        for (size_t i = 0; i < COUNT(files); i++) {
-                char path[MARIA_PATH], text[1024] = "";
+        for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+                char path[MARIA_PATH_SIZE], text[1024] = "";
 
                 text_format(path, sizeof(path), "%s/%s", s->data, files[i]);
                 if (file_read(path, text, sizeof(text) - 1) > 0 && strstr(text, "full-backuped") != NULL)
@@ -162,23 +166,23 @@ static bool is_unprepared_backup(const struct data_settings *s)
         return false;
 }
 
-static bool is_usable(struct data *d)
+static bool is_restored_data_usable(struct data_context *d)
 {
         const struct data_settings *s = &d->settings;
-        char why[DATA_TEXT], path[MARIA_PATH];
-        enum maria_data is = maria_data_is(s, why);
+        char why[DATA_TEXT_SIZE], path[MARIA_PATH_SIZE];
+        enum maria_datadir_state is = maria_classify_datadir(s, why);
 
         text_format(path, sizeof(path), "%s/mysql", s->data);
-        if (is == MARIA_FOREIGN || is == MARIA_UNREADABLE)
-                data_text(d, "%s", why);
-        else if (is != MARIA_DATA)
-                data_text(d, "%s contains no database; restore the backup into it first", s->data);
+        if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE)
+                data_set_status(d, "%s", why);
+        else if (is != MARIA_DATADIR_HAS_DATA)
+                data_set_status(d, "%s contains no database; restore the backup into it first", s->data);
         else if (access(path, R_OK | W_OK | X_OK) == -1)
-                data_text(d, "cannot use %s: %s; the restored files must belong to user %s", path,
-                          strerror(errno), s->user);
+                data_set_status(d, "cannot use %s: %s; the restored files must belong to user %s", path,
+                                strerror(errno), s->user);
         else if (is_unprepared_backup(s))
-                data_text(d, "the backup in %s is not prepared; run 'mariadb-backup --prepare' on it",
-                          s->data);
+                data_set_status(d, "the backup in %s is not prepared; run 'mariadb-backup --prepare' on it",
+                                s->data);
         else
                 return true;
         return false;
@@ -186,35 +190,35 @@ static bool is_usable(struct data *d)
 
 /* Prepares restored data to become the primary. A restored server may accept a replica's GTID position
  * although their data differs, so every replica must take a new copy. */
-static enum data_step adopt(struct data *d)
+static enum data_step_result adopt_restored_data(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
-        if (data_job_runs(d))
-                return d->engine->down(d);
-        if (!is_usable(d) || !maria_invalidate(d))
-                return DATA_FAILED;
-        int r = maria_note_forget(d);
+        if (data_job_is_running(d))
+                return d->engine->step_to_shutdown(d);
+        if (!is_restored_data_usable(d) || !maria_invalidate_data(d))
+                return DATA_STEP_FAILED;
+        int r = maria_clear_saved_position(d);
         if (r == 0)
-                r = maria_crash_mark_restored(&d->settings);
+                r = maria_mark_restored(&d->settings);
         if (r != 0) {
-                data_text(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
-                          data_error_text(-r));
-                return DATA_FAILED;
+                data_set_status(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
+                                data_error_text(-r));
+                return DATA_STEP_FAILED;
         }
-        maria_clone_settled(&d->settings);
+        maria_clone_remove_metadata(&d->settings);
         m->on_disk_read = m->damaged = false;
-        m->failed = 0;
-        return DATA_DONE;
+        m->failed_starts = 0;
+        return DATA_STEP_DONE;
 }
 
-const struct data_operations maria_operations = {.server = server,
-                                                 .replay = replay,
+const struct data_operations maria_operations = {.get_server_pid = get_server_pid,
+                                                 .get_replay_state = get_replay_state,
                                                  .pause = pause_replay,
                                                  .resume = resume_replay,
-                                                 .check = check,
+                                                 .check_restart = check_restart,
                                                  .rebuild_begin = rebuild_begin,
                                                  .rebuild_prepare = rebuild_prepare,
                                                  .rebuild_is_done = rebuild_is_done,
                                                  .rebuild_cancel = rebuild_cancel,
-                                                 .adopt = adopt};
+                                                 .adopt = adopt_restored_data};

@@ -1,7 +1,7 @@
 /* Computes the password hash that MariaDB stores for mysql_native_password. */
 #pragma once
 
-#define MARIA_HASH 42
+#define MARIA_HASH_SIZE 42
 
 /* Writes the hash of `password`, which must not exceed 55 bytes, to `hash`. Returns `hash`. */
-const char *maria_password_hash(const char *password, char hash[static MARIA_HASH]);
+const char *maria_password_hash(const char *password, char hash[static MARIA_HASH_SIZE]);

@@ -15,165 +15,170 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define UNKNOWN  "unknown"
-#define EVERY_MS 2000
+#define UNKNOWN_BOOT_ID  "unknown"
+#define SAVE_INTERVAL_MS 2000
 
-struct note {
-        char boot[MARIA_BOOT], role;
-        struct gtid_set end;
+struct saved_state {
+        char boot_id[MARIA_BOOT_ID_SIZE], role;
+        struct gtid_set position;
 };
 
-static struct note read_note(const struct data_memory *memory)
+static struct saved_state parse_saved_state(const struct data_persistent_state *memory)
 {
-        struct note n = {0};
+        struct saved_state n = {0};
         int at = 0;
 
-        if (sscanf(memory->note, "%8s %c %n", n.boot, &n.role, &at) != 2 || at == 0 ||
-            !gtid_set_read(memory->note + at, &n.end))
-                return (struct note){0};
+        if (sscanf(memory->note, "%8s %c %n", n.boot_id, &n.role, &at) != 2 || at == 0 ||
+            !gtid_set_parse(memory->note + at, &n.position))
+                return (struct saved_state){0};
         return n;
 }
 
-void maria_boot_id(char boot[static MARIA_BOOT])
+void maria_read_boot_id(char boot[static MARIA_BOOT_ID_SIZE])
 {
         char id[BOOT_ID_SIZE];
 
-        text_copy(boot, MARIA_BOOT, boot_id_read(id) < MARIA_BOOT ? UNKNOWN : id);
+        text_copy(boot, MARIA_BOOT_ID_SIZE, boot_id_read(id) < MARIA_BOOT_ID_SIZE ? UNKNOWN_BOOT_ID : id);
 }
 
-bool maria_note_is_older(struct data *d, const struct gtid_set *position)
+bool maria_is_behind_saved_position(struct data_context *d, const struct gtid_set *position)
 {
-        struct note n = read_note(&d->memory);
+        struct saved_state n = parse_saved_state(&d->persistent);
 
-        return d->is.role != DATA_ROLE_LEADER && !gtid_set_reaches(position, &n.end);
+        return d->observed.role != DATA_ROLE_PRIMARY && !gtid_set_includes(position, &n.position);
 }
 
-static int write_note(struct data *d, const struct note *n)
+static int write_saved_state(struct data_context *d, const struct saved_state *n)
 {
-        char end[DATA_NOTE - MARIA_BOOT - 4], text[DATA_NOTE];
+        char end[DATA_ENGINE_NOTE_SIZE - MARIA_BOOT_ID_SIZE - 4], text[DATA_ENGINE_NOTE_SIZE];
 
-        text_format(text, sizeof(text), "%s %c %s", n->boot, n->role,
-                    gtid_set_write(&n->end, end, sizeof(end)));
-        if (strcmp(text, d->memory.note) == 0)
+        text_format(text, sizeof(text), "%s %c %s", n->boot_id, n->role,
+                    gtid_set_format(&n->position, end, sizeof(end)));
+        if (strcmp(text, d->persistent.note) == 0)
                 return 0;
-        struct data_memory memory = d->memory;
+        struct data_persistent_state memory = d->persistent;
         text_copy(memory.note, sizeof(memory.note), text);
-        int r = data_memory_save(&d->settings, &memory);
+        int r = data_state_save(&d->settings, &memory);
         if (r != 0)
                 log_error("cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
         else
-                d->memory = memory;
+                d->persistent = memory;
         return r;
 }
 
 /* Returns true if the server may have commits that await an acknowledgment, and that would be rolled back
  * after a crash. */
-static bool is_owner(const struct maria *m)
+static bool may_have_unacked_commits(const struct maria_engine *m)
 {
-        return !m->now.read_only || m->now.enabled;
+        return !m->state.read_only || m->state.semisync_enabled;
 }
 
-static char role_now(struct maria *m)
+static char current_role_letter(struct maria_engine *m)
 {
-        MYSQL_RES *result = !is_owner(m) ? maria_ask(m, "select @@global.sync_relay_log = 1") : NULL;
+        MYSQL_RES *result =
+                !may_have_unacked_commits(m) ? maria_query(m, "select @@global.sync_relay_log = 1") : NULL;
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         char role = row != NULL && row[0] != NULL && row[0][0] == '1' ? 's' : 'f';
 
         mysql_free_result(result);
-        return is_owner(m) ? 'l' : role;
+        return may_have_unacked_commits(m) ? 'l' : role;
 }
 
 /* Records the position of a server that has shut down cleanly. Its binary log gives the exact position. */
-static void note_rest(struct data *d, struct note *n)
+static void save_shutdown_position(struct data_context *d, struct saved_state *n)
 {
-        const struct maria *m = maria_of(d);
+        const struct maria_engine *m = maria_get_engine(d);
 
-        if (!m->on_disk_known || m->unclean || n->end.n == 0)
+        if (!m->on_disk_known || m->unclean || n->position.count == 0)
                 return;
-        n->end = m->on_disk;
-        write_note(d, n);
+        n->position = m->on_disk_position;
+        write_saved_state(d, n);
 }
 
-void maria_note_keep(struct data *d)
+void maria_update_saved_state(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        struct note old = read_note(&d->memory), new = {0};
+        struct maria_engine *m = maria_get_engine(d);
+        struct saved_state old = parse_saved_state(&d->persistent), new = {0};
 
         /* Forget the recorded position once the data is marked as invalid. Such a replica can become
          * synchronous again as soon as it has received everything. Its applied position may then still be
          * behind the recorded one, which would make the data look like an old backup. */
-        if (d->memory.unproven && old.end.n > 0) {
-                maria_note_forget(d);
+        if (d->persistent.unproven && old.position.count > 0) {
+                maria_clear_saved_position(d);
                 return;
         }
-        if (d->is.data != DATA_COPY_FOUND)
+        if (d->observed.data != DATA_REPLICA_UNVERIFIED)
                 return;
-        if (m->now.pid <= 0) {
-                note_rest(d, &old);
+        if (m->state.pid <= 0) {
+                save_shutdown_position(d, &old);
                 return;
         }
         /* Record only a stable position. Waiting commits may be rolled back, and a replica that has just
          * started may be behind a position that it had before. */
-        if (!m->now.answers || !m->now.ours || m->settled == 0 || m->now.waiting > 0 || m->now.sleeping > 0 ||
-            d->was.full)
+        if (!m->state.responsive || !m->state.managed || m->prepared_pid == 0 ||
+            m->state.waiting_commits > 0 || m->state.disk_full_threads > 0 || d->previous.full)
                 return;
-        maria_boot_id(new.boot);
-        bool changed = strcmp(new.boot, old.boot) != 0 || (old.role == 'l') != is_owner(m);
-        if (!changed && data_now_ms() < m->noted_at + EVERY_MS)
+        maria_read_boot_id(new.boot_id);
+        bool changed =
+                strcmp(new.boot_id, old.boot_id) != 0 || (old.role == 'l') != may_have_unacked_commits(m);
+        if (!changed && data_now_ms() < m->recorded_at + SAVE_INTERVAL_MS)
                 return;
-        new.role = role_now(m);
+        new.role = current_role_letter(m);
         /* The server reports a transaction before it is on disk. Record the position from the previous update
          * instead of the current one, because that position is on disk by now. */
-        new.end = m->note_next.n == 0 ? m->now.all : m->note_next;
-        m->note_next = m->now.all;
-        m->noted_at = data_now_ms();
-        write_note(d, &new);
+        new.position =
+                m->next_recorded_position.count == 0 ? m->state.current_pos : m->next_recorded_position;
+        m->next_recorded_position = m->state.current_pos;
+        m->recorded_at = data_now_ms();
+        write_saved_state(d, &new);
 }
 
-int maria_note_leads(struct data *d)
+int maria_save_primary_role(struct data_context *d)
 {
-        struct note n = {.role = 'l', .end = maria_of(d)->now.all};
+        struct saved_state n = {.role = 'l', .position = maria_get_engine(d)->state.current_pos};
 
-        maria_of(d)->note_next = n.end;
-        maria_boot_id(n.boot);
-        return write_note(d, &n);
+        maria_get_engine(d)->next_recorded_position = n.position;
+        maria_read_boot_id(n.boot_id);
+        return write_saved_state(d, &n);
 }
 
-int maria_note_follows(struct data *d)
+int maria_save_replica_role(struct data_context *d)
 {
-        struct note n = read_note(&d->memory);
+        struct saved_state n = parse_saved_state(&d->persistent);
 
-        n.role = role_now(maria_of(d)) == 's' ? 's' : 'f';
-        maria_boot_id(n.boot);
-        return write_note(d, &n);
+        n.role = current_role_letter(maria_get_engine(d)) == 's' ? 's' : 'f';
+        maria_read_boot_id(n.boot_id);
+        return write_saved_state(d, &n);
 }
 
-bool maria_note_led(const struct data *d)
+bool maria_was_primary(const struct data_context *d)
 {
-        return read_note(&d->memory).role == 'l';
+        return parse_saved_state(&d->persistent).role == 'l';
 }
 
-int maria_note_forget(struct data *d)
+int maria_clear_saved_position(struct data_context *d)
 {
-        struct note n = {.role = 'f'};
+        struct saved_state n = {.role = 'f'};
 
-        maria_of(d)->note_next = n.end;
-        maria_boot_id(n.boot);
-        return write_note(d, &n);
+        maria_get_engine(d)->next_recorded_position = n.position;
+        maria_read_boot_id(n.boot_id);
+        return write_saved_state(d, &n);
 }
 
-void maria_note_judge_crash(struct data *d)
+void maria_invalidate_if_crashed(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        struct note n = read_note(&d->memory);
-        char boot[MARIA_BOOT];
+        struct maria_engine *m = maria_get_engine(d);
+        struct saved_state n = parse_saved_state(&d->persistent);
+        char boot[MARIA_BOOT_ID_SIZE];
 
-        maria_boot_id(boot);
-        bool may_have_replicated = n.role == 'f' || (n.role == '\0' && data_memory_knows(&d->memory));
-        if (!may_have_replicated || !m->unclean || (strcmp(n.boot, boot) == 0 && strcmp(boot, UNKNOWN) != 0))
+        maria_read_boot_id(boot);
+        bool may_have_replicated =
+                n.role == 'f' || (n.role == '\0' && data_state_has_history(&d->persistent));
+        if (!may_have_replicated || !m->unclean ||
+            (strcmp(n.boot_id, boot) == 0 && strcmp(boot, UNKNOWN_BOOT_ID) != 0))
                 return;
         log_warning(
                 "data directory %s: this node crashed while it was a replica, so its relay log might be incomplete. The node cannot be promoted until it has caught up with the primary",
                 d->settings.data);
-        data_copy_void(d);
+        data_invalidate_replica(d);
 }

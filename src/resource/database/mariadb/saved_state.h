@@ -4,25 +4,25 @@
 
 #include "resource/database/mariadb/mariadb.h"
 
-#define MARIA_BOOT 9
+#define MARIA_BOOT_ID_SIZE 9
 
 /* Returns the first part of the kernel's boot ID in `boot`. */
-void maria_boot_id(char boot[static MARIA_BOOT]);
+void maria_read_boot_id(char boot[static MARIA_BOOT_ID_SIZE]);
 /* Returns true if the server is not the primary and `position` is behind the recorded position. */
-bool maria_note_is_older(struct data *d, const struct gtid_set *position);
+bool maria_is_behind_saved_position(struct data_context *d, const struct gtid_set *position);
 /* Updates the record periodically and when the role changes. Called in every look. */
-void maria_note_keep(struct data *d);
+void maria_update_saved_state(struct data_context *d);
 /* Records the primary role. Must be called before the server accepts writes. Returns 0 or a negative
  * errno. */
-int maria_note_leads(struct data *d);
+int maria_save_primary_role(struct data_context *d);
 /* Records the replica role. Must be called before the replica acknowledges anything. Returns 0 or a negative
  * errno. */
-int maria_note_follows(struct data *d);
+int maria_save_replica_role(struct data_context *d);
 /* Returns true if the last recorded role is that of the primary. */
-bool maria_note_led(const struct data *d);
+bool maria_was_primary(const struct data_context *d);
 /* Clears the recorded position, because the data is being replaced. Returns 0 or a negative errno. */
-int maria_note_forget(struct data *d);
+int maria_clear_saved_position(struct data_context *d);
 /* Invalidates the data if the machine crashed while the server was a replica, unless the replica had
  * sync_relay_log = 1. Any other replica does not sync its relay log at once, so it may have lost acknowledged
  * transactions and must catch up again. Called at startup. */
-void maria_note_judge_crash(struct data *d);
+void maria_invalidate_if_crashed(struct data_context *d);

@@ -10,29 +10,29 @@
 
 #include <string.h>
 
-#define NAME_MOST 256 /* A name has at most 64 characters of up to 4 bytes each. */
+#define IDENTIFIER_SIZE 256 /* A name has at most 64 characters of up to 4 bytes each. */
 
-void maria_events_take(struct data *d, MYSQL_RES *result)
+void maria_events_copy_status(struct data_context *d, MYSQL_RES *result)
 {
-        struct maria *m = maria_of(d);
-        char database[NAME_MOST * 2], name[NAME_MOST * 2];
+        struct maria_engine *m = maria_get_engine(d);
+        char database[IDENTIFIER_SIZE * 2], name[IDENTIFIER_SIZE * 2];
 
         for (MYSQL_ROW row; m->sql != NULL && (row = mysql_fetch_row(result)) != NULL;) {
                 const char *status = strcmp(row[2], "ENABLED") == 0 ? "ENABLED" : "DISABLED";
 
                 if (maria_quote(row[0], '\'', database, sizeof(database)) &&
                     maria_quote(row[1], '\'', name, sizeof(name)))
-                        maria_do(m,
-                                 "update mysql.event set status = '%s' where db = %s and name = %s"
-                                 " and status <> '%s'",
-                                 status, database, name, status);
+                        maria_execute(m,
+                                      "update mysql.event set status = '%s' where db = %s and name = %s"
+                                      " and status <> '%s'",
+                                      status, database, name, status);
         }
 }
 
 /* Quotes an account such as "shop@%". The user name may contain '@', but the host cannot. */
 static bool quote_account(const char *account, char *to, size_t size)
 {
-        char user[NAME_MOST], quoted[NAME_MOST * 2], host[NAME_MOST * 2];
+        char user[IDENTIFIER_SIZE], quoted[IDENTIFIER_SIZE * 2], host[IDENTIFIER_SIZE * 2];
         const char *at = strrchr(account, '@');
 
         if (at == NULL || (size_t)(at - account) >= sizeof(user))
@@ -45,29 +45,30 @@ static bool quote_account(const char *account, char *to, size_t size)
 
 /* The server reads mysql.event only at startup, so each event that should run is enabled again with ALTER
  * EVENT. */
-void maria_events_begin(struct data *d)
+void maria_events_enable(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        char database[NAME_MOST * 2], name[NAME_MOST * 2], account[NAME_MOST * 4];
+        struct maria_engine *m = maria_get_engine(d);
+        char database[IDENTIFIER_SIZE * 2], name[IDENTIFIER_SIZE * 2], account[IDENTIFIER_SIZE * 4];
 
-        if (!m->config.events)
+        if (!m->config.event_scheduler)
                 return;
         MYSQL_RES *result =
-                maria_ask(m, "select db, name, definer from mysql.event where status <> 'DISABLED'");
+                maria_query(m, "select db, name, definer from mysql.event where status <> 'DISABLED'");
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
-                bool done = maria_quote(row[0], '`', database, sizeof(database)) &&
-                            maria_quote(row[1], '`', name, sizeof(name)) &&
-                            quote_account(row[2], account, sizeof(account)) &&
-                            maria_do(m, "alter definer = %s event %s.%s enable", account, database, name);
+                bool done =
+                        maria_quote(row[0], '`', database, sizeof(database)) &&
+                        maria_quote(row[1], '`', name, sizeof(name)) &&
+                        quote_account(row[2], account, sizeof(account)) &&
+                        maria_execute(m, "alter definer = %s event %s.%s enable", account, database, name);
                 if (!done)
-                        data_event(
+                        data_log_event(
                                 d,
                                 "cannot enable the scheduled event %s.%s on the new primary: %s; enable it manually with ALTER EVENT",
                                 row[0], row[1], m->sql_error);
         }
         mysql_free_result(result);
-        if (!maria_do(m, "set global event_scheduler = on"))
-                data_event(
+        if (!maria_execute(m, "set global event_scheduler = on"))
+                data_log_event(
                         d,
                         "cannot start MariaDB's event scheduler: %s; scheduled events do not run until you run SET GLOBAL event_scheduler = ON",
                         m->sql_error);

@@ -9,9 +9,9 @@
 #include <errno.h>
 #include <string.h>
 
-#define LOCK_WAIT_TIMEOUT 1205
+#define ERROR_LOCK_WAIT_TIMEOUT 1205
 
-bool maria_probe(struct data *d)
+bool maria_probe_server(struct data_context *d)
 {
         static const char question[] =
                 "set statement lock_wait_timeout = 1 for select 1 from mysql.gtid_slave_pos limit 1";
@@ -20,8 +20,8 @@ bool maria_probe(struct data *d)
 
         if (sql == NULL)
                 return true;
-        if (mysql_real_connect(sql, NULL, d->settings.user, NULL, NULL, 0, maria_of(d)->config.socket, 0) !=
-                    NULL &&
+        if (mysql_real_connect(sql, NULL, d->settings.user, NULL, NULL, 0, maria_get_engine(d)->config.socket,
+                               0) != NULL &&
             mysql_query(sql, question) == 0)
                 mysql_free_result(mysql_store_result(sql));
         text_format(queue_is_full, sizeof(queue_is_full), "(%d)", EAGAIN);
@@ -31,36 +31,37 @@ bool maria_probe(struct data *d)
         return !again;
 }
 
-void maria_report_seen(struct data *d)
+void maria_report_inspection(struct data_context *d)
 {
-        const struct maria *m = maria_of(d);
-        const struct gtid_set *received = &m->now.slave.received, *all = &m->now.all;
+        const struct maria_engine *m = maria_get_engine(d);
+        const struct gtid_set *received = &m->state.slave.received, *all = &m->state.current_pos;
 
-        d->seen.pid = m->now.pid > 0 ? m->now.pid : 0;
-        d->seen.silent = m->now.pid > 0 && !m->now.answers;
-        d->seen.received = gtid_set_sum(received);
-        for (uint8_t i = 0; i < received->n; i++)
-                for (uint8_t k = 0; k < all->n; k++) {
-                        const struct gtid *r = &received->at[i], *a = &all->at[k];
+        d->inspection.pid = m->state.pid > 0 ? m->state.pid : 0;
+        d->inspection.unresponsive = m->state.pid > 0 && !m->state.responsive;
+        d->inspection.received = gtid_set_sequence_sum(received);
+        for (uint8_t i = 0; i < received->count; i++)
+                for (uint8_t k = 0; k < all->count; k++) {
+                        const struct gtid *r = &received->entry[i], *a = &all->entry[k];
 
                         if (r->domain == a->domain)
-                                d->seen.applied += a->sequence < r->sequence ? a->sequence : r->sequence;
+                                d->inspection.applied +=
+                                        a->sequence < r->sequence ? a->sequence : r->sequence;
                 }
 }
 
 /* Returns true if a session holds FLUSH TABLES WITH READ LOCK or BACKUP STAGE. These block the promotion
  * itself, and every write after it. */
-static bool are_writes_locked(struct maria *m)
+static bool are_writes_locked(struct maria_engine *m)
 {
-        return !maria_do(
+        return !maria_execute(
                        m,
                        "set statement lock_wait_timeout = 0 for select 1 from mysql.global_priv limit 0 for update") &&
-               m->sql_code == LOCK_WAIT_TIMEOUT;
+               m->sql_code == ERROR_LOCK_WAIT_TIMEOUT;
 }
 
 /* Returns true if a replication thread is waiting for a lock. Parallel workers also wait for each other's row
  * locks, so row locks count only if a client holds them. */
-static bool is_apply_blocked(struct maria *m)
+static bool is_apply_blocked(struct maria_engine *m)
 {
         static const char question[] =
                 "select 1 from information_schema.processlist where user = 'system user' and state like 'Waiting for %lock'"
@@ -72,17 +73,17 @@ static bool is_apply_blocked(struct maria *m)
                 " where wp.user = 'system user' and hp.user <> 'system user' limit 1";
         char row[8];
 
-        return maria_ask_text(m, question, row, sizeof(row));
+        return maria_query_string(m, question, row, sizeof(row));
 }
 
 /* Without a plugin, MariaDB does not show which session holds a metadata lock, so all clients are
  * disconnected. */
-unsigned maria_unblock(struct data *d)
+unsigned maria_kill_blocking_sessions(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        bool backlog = d->seen.silent || d->seen.applied < d->seen.received;
+        struct maria_engine *m = maria_get_engine(d);
+        bool backlog = d->inspection.unresponsive || d->inspection.applied < d->inspection.received;
 
-        if (!m->now.ours || m->lock != NULL || (m->sql == NULL && !maria_connect(d)))
+        if (!m->state.managed || m->lock_conn != NULL || (m->sql == NULL && !maria_connect(d)))
                 return 0;
-        return (backlog && is_apply_blocked(m)) || are_writes_locked(m) ? maria_end_clients(m) : 0;
+        return (backlog && is_apply_blocked(m)) || are_writes_locked(m) ? maria_disconnect_clients(m) : 0;
 }

@@ -3,8 +3,8 @@
 
 #include "resource/database/engine.h"
 
-/* Implement probe() and unblock() of struct data_engine. */
-bool maria_probe(struct data *d);
-unsigned maria_unblock(struct data *d);
+/* Implement probe() and kill_blocking_sessions() of struct data_engine. */
+bool maria_probe_server(struct data_context *d);
+unsigned maria_kill_blocking_sessions(struct data_context *d);
 /* Fills in d->seen from the results of the current look. */
-void maria_report_seen(struct data *d);
+void maria_report_inspection(struct data_context *d);

@@ -13,14 +13,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ENGINE_AT           3
-#define PARTITION_ENGINE_AT 61
-#define ENGINE_MEMORY       6
-#define ENGINE_PARTITIONED  20
-#define MORE_SIZE           sizeof(" and 4294967295 more")
+#define ENGINE_OFFSET           3
+#define PARTITION_ENGINE_OFFSET 61
+#define ENGINE_MEMORY           6
+#define ENGINE_PARTITIONED      20
+#define OVERFLOW_SUFFIX_SIZE    sizeof(" and 4294967295 more")
 
-struct scan {
-        struct maria_tables *tables;
+struct table_scan {
+        struct maria_table_counts *tables;
         char *names;
         size_t size, used;
         unsigned omitted;
@@ -43,7 +43,7 @@ static const char *engine_name(uint8_t number)
 
 /* Converts a file name to a table or database name. File names encode ASCII punctuation as in "@002d". Other
  * encoded characters are left unchanged. */
-static void decode_name(const char *file, size_t length, char name[static NAME_MAX + 1])
+static void decode_file_name(const char *file, size_t length, char name[static NAME_MAX + 1])
 {
         size_t n = 0;
 
@@ -63,17 +63,18 @@ static void decode_name(const char *file, size_t length, char name[static NAME_M
                 }
         }
         name[n] = '\0';
-        text_clean(name);
+        text_sanitize(name);
 }
 
-static void add_name(struct scan *s, const char *database, const char *file, const char *engine)
+static void append_table_name(struct table_scan *s, const char *database, const char *file,
+                              const char *engine)
 {
         char schema[NAME_MAX + 1], table[NAME_MAX + 1], entry[2 * NAME_MAX + 32];
 
-        decode_name(database, strlen(database), schema);
-        decode_name(file, strlen(file) - strlen(".frm"), table);
+        decode_file_name(database, strlen(database), schema);
+        decode_file_name(file, strlen(file) - strlen(".frm"), table);
         text_format(entry, sizeof(entry), "%s%s.%s (%s)", s->used == 0 ? "" : ", ", schema, table, engine);
-        if (s->used + strlen(entry) + MORE_SIZE > s->size) {
+        if (s->used + strlen(entry) + OVERFLOW_SUFFIX_SIZE > s->size) {
                 s->omitted++;
                 return;
         }
@@ -83,32 +84,33 @@ static void add_name(struct scan *s, const char *database, const char *file, con
 
 /* Records errno, unless the error is expected. A table or database may be dropped during the scan, and the
  * data directory also contains plain files. */
-static void record_error(struct scan *s)
+static void record_error(struct table_scan *s)
 {
         if (errno != ENOENT && errno != ENOTDIR)
                 s->error = -errno;
 }
 
-static void scan_table(struct scan *s, int directory, const char *database, const char *file)
+static void scan_table(struct table_scan *s, int directory, const char *database, const char *file)
 {
-        uint8_t head[PARTITION_ENGINE_AT + 1] = {0};
+        uint8_t head[PARTITION_ENGINE_OFFSET + 1] = {0};
         int fd = openat(directory, file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 
         if (fd == -1 || read(fd, head, sizeof(head)) == -1)
                 record_error(s);
         if (fd != -1)
                 close(fd);
-        uint8_t number = head[head[ENGINE_AT] == ENGINE_PARTITIONED ? PARTITION_ENGINE_AT : ENGINE_AT];
+        uint8_t number =
+                head[head[ENGINE_OFFSET] == ENGINE_PARTITIONED ? PARTITION_ENGINE_OFFSET : ENGINE_OFFSET];
         if (head[0] != 0xfe || head[1] != 0x01 || engine_name(number) == NULL)
                 return;
         if (number == ENGINE_MEMORY)
                 s->tables->in_memory++;
         else
                 s->tables->on_disk++;
-        add_name(s, database, file, engine_name(number));
+        append_table_name(s, database, file, engine_name(number));
 }
 
-static void scan_database(struct scan *s, int data, const char *database)
+static void scan_database(struct table_scan *s, int data, const char *database)
 {
         int fd = openat(data, database, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         DIR *dir = fd == -1 ? NULL : fdopendir(fd);
@@ -134,12 +136,13 @@ static bool is_user_database(const char *name)
                strcmp(name, "performance_schema") != 0 && strcmp(name, "lost+found") != 0;
 }
 
-int maria_tables_find(const char *data, struct maria_tables *ret_tables, char *names, size_t size)
+int maria_find_nontransactional(const char *data, struct maria_table_counts *ret_tables, char *names,
+                                size_t size)
 {
-        struct scan s = {.tables = ret_tables, .names = names, .size = size};
+        struct table_scan s = {.tables = ret_tables, .names = names, .size = size};
         DIR *dir = opendir(data);
 
-        *ret_tables = (struct maria_tables){0};
+        *ret_tables = (struct maria_table_counts){0};
         names[0] = '\0';
         if (dir == NULL)
                 return -errno;

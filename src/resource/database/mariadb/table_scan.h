@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-struct maria_tables {
+struct maria_table_counts {
         /* MyISAM, Aria, CSV and ARCHIVE tables, in which a crash can leave a statement partly applied. */
         unsigned on_disk;
         unsigned in_memory; /* MEMORY tables, which are empty after each start of the server. */
@@ -13,4 +13,5 @@ struct maria_tables {
 /* Counts the non-transactional tables outside the system databases. Lists as many as fit in `names`, which
  * must have at least 64 bytes: "shop.stock (MyISAM), shop.cart (MEMORY) and 3 more". Returns 0, or the
  * negative errno of a file that could not be read; the result then covers the other files. */
-int maria_tables_find(const char *data, struct maria_tables *ret_tables, char *names, size_t size);
+int maria_find_nontransactional(const char *data, struct maria_table_counts *ret_tables, char *names,
+                                size_t size);

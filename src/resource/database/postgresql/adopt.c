@@ -17,47 +17,49 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define JOB      "recover"
-#define SIGNAL   "recovery.signal"
-#define FILE_MAX (1024 * 1024)
+#define RECOVERY_JOB         "recover"
+#define RECOVERY_SIGNAL_FILE "recovery.signal"
+#define FILE_SIZE_MAX        (1024 * 1024)
 
-static bool exists(const struct data *d, const char *file)
+static bool data_file_exists(const struct data_context *d, const char *file)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        return !pg_is_absent(pg_path(d, file, path));
+        return !pg_is_file_absent(pg_data_path(d, file, path));
 }
 
 /* Returns the name of the recovery target parameter that is set, or NULL if there is none. */
-static const char *find_target(struct data *d)
+static const char *find_recovery_target(struct data_context *d)
 {
         static const char *const names[] = {"recovery_target", "recovery_target_lsn", "recovery_target_name",
                                             "recovery_target_time", "recovery_target_xid"};
         char value[256];
 
-        for (size_t i = 0; i < COUNT(names); i++)
-                if (pg_setting_read(d, names[i], value, sizeof(value)) && value[0] != '\0')
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+                if (pg_read_startup_parameter(d, names[i], value, sizeof(value)) && value[0] != '\0')
                         return names[i];
         return NULL;
 }
 
-static bool is_usable(struct data *d)
+static bool is_restored_data_usable(struct data_context *d)
 {
-        if (pg_data_refuses(d))
+        if (pg_report_unusable_data_dir(d))
                 return false;
-        if (!pg_has_data(d) || !exists(d, "global/pg_control") || !exists(d, "base")) {
-                data_text(d, "%s contains no complete database; restore the backup into it first",
-                          d->settings.data);
+        if (!pg_has_data(d) || !data_file_exists(d, "global/pg_control") || !data_file_exists(d, "base")) {
+                data_set_status(d, "%s contains no complete database; restore the backup into it first",
+                                d->settings.data);
                 return false;
         }
-        pg_place_find(d);
-        if (!pg_programs_fit(d))
+        pg_find_installation(d);
+        if (!pg_check_program_version(d))
                 return false;
-        const char *target = exists(d, "backup_label") && !exists(d, SIGNAL) ? find_target(d) : NULL;
+        const char *target = data_file_exists(d, "backup_label") && !data_file_exists(d, RECOVERY_SIGNAL_FILE)
+                                     ? find_recovery_target(d)
+                                     : NULL;
         if (target != NULL)
-                data_text(
+                data_set_status(
                         d,
-                        "%s is set, but %s/" SIGNAL
+                        "%s is set, but %s/" RECOVERY_SIGNAL_FILE
                         " does not exist; create that file to run a point-in-time recovery, or remove the setting",
                         target, d->settings.data);
         return target == NULL;
@@ -65,27 +67,27 @@ static bool is_usable(struct data *d)
 
 /* Discards what this node knew about the previous data. Also flags the restored data as existing on no other
  * node, so that haven never deletes it. */
-static bool forget_previous_data(struct data *d)
+static bool forget_previous_data(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
 
-        pg->replacing = pg->needs_clone = pg->diverged = pg->worthless = pg->swapping = pg->was_marked =
+        pg->replacing = pg->needs_clone = pg->diverged = pg->redundant = pg->swapping = pg->was_marked =
                 false;
-        pg->control.known = false;
+        pg->control.valid = false;
         pg->position = pg->position_next = pg->last_position = 0;
-        pg_note_write(d);
-        int r = pg_mark(d, PG_MARK_UNIQUE);
+        pg_save_engine_state(d);
+        int r = pg_create_marker(d, PG_MARKER_UNIQUE_DATA);
         if (r == 0)
-                r = data_copy_void(d);
+                r = data_invalidate_replica(d);
         if (r != 0)
-                data_text(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
-                          data_error_text(-r));
+                data_set_status(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
+                                data_error_text(-r));
         return r == 0;
 }
 
-static enum data_step start_recovery(struct data *d)
+static enum data_step_result start_recovery(struct data_context *d)
 {
-        char program[PG_PATH], config[PG_PATH], path[PG_PATH];
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], path[PG_PATH_SIZE];
         char *argv[] = {program, (char[]){"--single"}, (char[]){"-D"}, d->settings.data, config,
                         (char[]){"--recovery_target_action=promote"},
                         /* With hot standby, max_connections would have to be as high as on the server that
@@ -94,29 +96,30 @@ static enum data_step start_recovery(struct data *d)
                         (char[]){"--log_destination=stderr"}, (char[]){"--log_min_messages=log"},
                         (char[]){"--lc_messages=C"}, (char[]){"template1"}, NULL};
 
-        text_format(program, sizeof(program), "%s/postgres", pg_of(d)->place.programs);
-        text_format(config, sizeof(config), "--config_file=%s", pg_of(d)->place.config);
+        text_format(program, sizeof(program), "%s/postgres", pg_get_engine(d)->install.bin_dir);
+        text_format(config, sizeof(config), "--config_file=%s", pg_get_engine(d)->install.config);
         /* Remove standby.signal, which takes precedence over recovery.signal. A backup of a server under
          * haven always contains that file. */
-        (void)unlink(pg_path(d, "standby.signal", path));
-        int r = data_job_start(d, JOB, argv, NULL);
+        (void)unlink(pg_data_path(d, "standby.signal", path));
+        int r = data_job_start(d, RECOVERY_JOB, argv, NULL);
         if (r != 0) {
-                data_text(d, "cannot run %s: %s", program, data_error_text(-r));
-                return DATA_FAILED;
+                data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
+                return DATA_STEP_FAILED;
         }
-        data_text(d, "starting the recovery");
-        return DATA_AGAIN;
+        data_set_status(d, "starting the recovery");
+        return DATA_STEP_PENDING;
 }
 
 /* Copies the last message of the given severity in the server's output to `to`, or "" if there is none.
  * Returns `to`. */
-static const char *last_message(const struct data *d, const char *severity, char to[static DATA_TEXT])
+static const char *find_last_log_message(const struct data_context *d, const char *severity,
+                                         char to[static DATA_TEXT_SIZE])
 {
         const char *last = "";
 
-        for (const char *at = d->job.said; (at = strstr(at, severity)) != NULL;)
+        for (const char *at = d->job.output_tail; (at = strstr(at, severity)) != NULL;)
                 last = at += strlen(severity);
-        text_format(to, DATA_TEXT, "%.*s", (int)strcspn(last, "\n"), last);
+        text_format(to, DATA_TEXT_SIZE, "%.*s", (int)strcspn(last, "\n"), last);
         return to;
 }
 
@@ -129,15 +132,15 @@ static bool is_recovery_setting(const char *line)
 
 /* Comments out the recovery settings in postgresql.auto.conf, because the replicas would inherit them with
  * the data. */
-static bool disable_recovery_settings(struct data *d)
+static bool disable_recovery_settings(struct data_context *d)
 {
-        char path[PG_PATH], *old = calloc(1, FILE_MAX + 1), *at = old, *line, *text = NULL;
+        char path[PG_PATH_SIZE], *old = calloc(1, FILE_SIZE_MAX + 1), *at = old, *line, *text = NULL;
         size_t size = 0;
         FILE *to = open_memstream(&text, &size);
 
         if (old == NULL || to == NULL)
                 abort();
-        ssize_t n = file_read(pg_path(d, "postgresql.auto.conf", path), old, FILE_MAX);
+        ssize_t n = file_read(pg_data_path(d, "postgresql.auto.conf", path), old, FILE_SIZE_MAX);
         while (n > 0 && (line = strsep(&at, "\n")) != NULL)
                 fprintf(to, "%s%s%s", is_recovery_setting(line) ? "# " : "", line, at == NULL ? "" : "\n");
         if (fclose(to) != 0)
@@ -146,49 +149,51 @@ static bool disable_recovery_settings(struct data *d)
         free(text);
         free(old);
         if (r != 0)
-                data_text(d, "cannot remove the recovery settings from %s: %s", path, data_error_text(-r));
+                data_set_status(d, "cannot remove the recovery settings from %s: %s", path,
+                                data_error_text(-r));
         return r == 0;
 }
 
-static enum data_step end_recovery(struct data *d)
+static enum data_step_result finish_recovery(struct data_context *d)
 {
-        char why[DATA_TEXT];
-        bool complete = d->job.status == 0 && !exists(d, SIGNAL);
+        char why[DATA_TEXT_SIZE];
+        bool complete = d->job.status == 0 && !data_file_exists(d, RECOVERY_SIGNAL_FILE);
 
-        if (!complete && last_message(d, "FATAL:  ", why)[0] == '\0' &&
-            last_message(d, "PANIC:  ", why)[0] == '\0')
+        if (!complete && find_last_log_message(d, "FATAL:  ", why)[0] == '\0' &&
+            find_last_log_message(d, "PANIC:  ", why)[0] == '\0')
                 text_copy(why, sizeof(why), "the server exited without an error message");
         data_job_clear(d);
         if (!complete) {
-                data_text(
+                data_set_status(
                         d,
                         "the recovery failed: %s; correct the backup or the recovery settings, and run 'haven database adopt' again",
                         why);
-                return DATA_FAILED;
+                return DATA_STEP_FAILED;
         }
         if (!disable_recovery_settings(d))
-                return DATA_FAILED;
-        pg_of(d)->control.known = false;
-        data_event(
+                return DATA_STEP_FAILED;
+        pg_get_engine(d)->control.valid = false;
+        data_log_event(
                 d,
                 "completed the recovery of the restored backup, and disabled restore_command and the recovery target in postgresql.auto.conf");
-        return DATA_DONE;
+        return DATA_STEP_DONE;
 }
 
-enum data_step pg_adopt(struct data *d)
+enum data_step_result pg_adopt_restored_data(struct data_context *d)
 {
-        char message[DATA_TEXT];
+        char message[DATA_TEXT_SIZE];
 
-        if (data_job_runs(d) && strcmp(d->job.name, JOB) == 0) {
-                if (last_message(d, "LOG:  ", message)[0] != '\0')
-                        data_text(d, "recovering: %s", message);
-                return DATA_AGAIN;
+        if (data_job_is_running(d) && strcmp(d->job.name, RECOVERY_JOB) == 0) {
+                if (find_last_log_message(d, "LOG:  ", message)[0] != '\0')
+                        data_set_status(d, "recovering: %s", message);
+                return DATA_STEP_PENDING;
         }
-        if (!pg_clone_end(d) || data_job_runs(d) || !pg_archive_is_idle(d) || pg_of(d)->running.leftovers)
-                return DATA_AGAIN;
-        if (data_job_ended(d, JOB))
-                return end_recovery(d);
-        if (!is_usable(d) || !forget_previous_data(d))
-                return DATA_FAILED;
-        return exists(d, SIGNAL) ? start_recovery(d) : DATA_DONE;
+        if (!pg_clone_cancel(d) || data_job_is_running(d) || !pg_archive_is_idle(d) ||
+            pg_get_engine(d)->postmaster.has_orphans)
+                return DATA_STEP_PENDING;
+        if (data_job_has_exited(d, RECOVERY_JOB))
+                return finish_recovery(d);
+        if (!is_restored_data_usable(d) || !forget_previous_data(d))
+                return DATA_STEP_FAILED;
+        return data_file_exists(d, RECOVERY_SIGNAL_FILE) ? start_recovery(d) : DATA_STEP_DONE;
 }

@@ -11,22 +11,22 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static pid_t postmaster;
+static pid_t postmaster_pid;
 
-static void __attribute__((constructor)) begin(void)
+static void __attribute__((constructor)) on_library_load(void)
 {
-        postmaster = getpid();
+        postmaster_pid = getpid();
         unsetenv("LD_PRELOAD"); /* Keep the library out of archive_command and other programs. */
 }
 
-int bind_freely(int fd, const struct sockaddr *address, socklen_t size) __asm__("bind")
+int freebind_bind_wrapper(int fd, const struct sockaddr *address, socklen_t size) __asm__("bind")
         __attribute__((visibility("default")));
 
-int bind_freely(int fd, const struct sockaddr *address, socklen_t size)
+int freebind_bind_wrapper(int fd, const struct sockaddr *address, socklen_t size)
 {
         int r = (int)syscall(SYS_bind, fd, address, size), one = 1;
 
-        if (r == -1 && errno == EADDRNOTAVAIL && getpid() == postmaster &&
+        if (r == -1 && errno == EADDRNOTAVAIL && getpid() == postmaster_pid &&
             setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one)) == 0)
                 r = (int)syscall(SYS_bind, fd, address, size);
         return r;

@@ -1,10 +1,10 @@
-/* Locates the programs and files of the local PostgreSQL server, and reads its state from pg_control and
+/* Locates the programs and files of the local PostgreSQL server, and reads its state from pg_control_data and
  * postmaster.pid. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -20,32 +20,32 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define DEBIAN_DATA       "/var/lib/postgresql/"
-#define FIRST_USER_OBJECT 16384 /* Only initdb assigns smaller OIDs. */
-#define PROGRAM_MS        5000
+#define DEBIAN_DATA_ROOT   "/var/lib/postgresql/"
+#define FIRST_USER_OID     16384 /* Only initdb assigns smaller OIDs. */
+#define PROGRAM_TIMEOUT_MS 5000
 
-bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms)
+bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms)
 {
         struct child_run run = {.argv = argv, .limit = span_ms(ms), .output = to, .size = size};
 
         return child_run(&run) == 0 && run.status == 0;
 }
 
-int pg_data_version(const struct data *d)
+int pg_data_version(const struct data_context *d)
 {
-        char path[DATA_PATH + 16], text[16] = "";
+        char path[DATA_PATH_SIZE + 16], text[16] = "";
 
         text_format(path, sizeof(path), "%s/PG_VERSION", d->settings.data);
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         return n > 0 ? atoi(text) : 0;
 }
 
-bool pg_has_data(const struct data *d)
+bool pg_has_data(const struct data_context *d)
 {
         return pg_data_version(d) != 0;
 }
 
-int pg_data_error(const struct data *d)
+int pg_check_data_dir(const struct data_context *d)
 {
         DIR *folder = opendir(d->settings.data);
         const struct dirent *entry;
@@ -61,27 +61,28 @@ int pg_data_error(const struct data *d)
 
 /* Returns true if the data directory has a Debian path, such as /var/lib/postgresql/15/main, and extracts the
  * version and cluster name. */
-static bool is_debian(const struct data *d, int *ret_version, char name[static DATA_NAME])
+static bool parse_debian_data_path(const struct data_context *d, int *ret_version,
+                                   char name[static DATA_NAME_SIZE])
 {
-        char rest[DATA_PATH];
+        char rest[DATA_PATH_SIZE];
         int n = 0;
 
-        if (strncmp(d->settings.data, DEBIAN_DATA, strlen(DEBIAN_DATA)) != 0)
+        if (strncmp(d->settings.data, DEBIAN_DATA_ROOT, strlen(DEBIAN_DATA_ROOT)) != 0)
                 return false;
-        text_copy(rest, sizeof(rest), d->settings.data + strlen(DEBIAN_DATA));
+        text_copy(rest, sizeof(rest), d->settings.data + strlen(DEBIAN_DATA_ROOT));
         return sscanf(rest, "%d/%31[^/]%n", ret_version, name, &n) == 2 &&
                strspn(rest + n, "/") == strlen(rest + n);
 }
 
 /* Returns the major version of the postgres executable in `directory`, or 0 if there is none. */
-static int version_of_programs(const char *directory)
+static int query_program_version(const char *directory)
 {
-        char path[DATA_PATH + 16], said[256];
+        char path[DATA_PATH_SIZE + 16], said[256];
         char *argv[] = {path, (char[]){"-V"}, NULL};
         const char *number;
 
         text_format(path, sizeof(path), "%s/postgres", directory);
-        if (access(path, X_OK) == -1 || !pg_capture(argv, said, sizeof(said), PROGRAM_MS))
+        if (access(path, X_OK) == -1 || !pg_run_and_capture(argv, said, sizeof(said), PROGRAM_TIMEOUT_MS))
                 return 0;
         number = strpbrk(said, "0123456789");
         return number == NULL ? 0 : atoi(number);
@@ -89,9 +90,9 @@ static int version_of_programs(const char *directory)
 
 /* Finds the directory that really contains the postgres executable of `directory`. /usr/local/bin often has
  * links to only some of the programs. */
-static bool server_directory(const char *directory, char ret_path[static PATH_MAX])
+static bool resolve_bin_directory(const char *directory, char ret_path[static PATH_MAX])
 {
-        char server[DATA_PATH];
+        char server[DATA_PATH_SIZE];
 
         text_format(server, sizeof(server), "%s/postgres", directory);
         if (access(server, X_OK) == -1 || realpath(server, ret_path) == NULL)
@@ -103,26 +104,26 @@ static bool server_directory(const char *directory, char ret_path[static PATH_MA
 /* Finds the programs of `version`, or the newest ones if it is 0. The version of a package is taken from its
  * directory name, so that a server that is slow to report its version does not make haven choose other
  * programs. */
-static void find_programs(struct pg_place *p, int version)
+static void find_programs(struct pg_installation *p, int version)
 {
         static const char *const single[] = {"/usr/bin", "/usr/local/pgsql/bin", "/usr/local/bin"};
         char path[64], real[PATH_MAX];
 
-        for (int v = version == 0 ? 40 : version; v >= (version == 0 ? PG_VERSION_LEAST : version); v--)
+        for (int v = version == 0 ? 40 : version; v >= (version == 0 ? PG_VERSION_MIN : version); v--)
                 for (int i = 0; i < 2; i++) {
                         text_format(path, sizeof(path),
                                     i == 0 ? "/usr/lib/postgresql/%d/bin" : "/usr/pgsql-%d/bin", v);
-                        if (server_directory(path, real)) {
-                                text_copy(p->programs, sizeof(p->programs), path);
+                        if (resolve_bin_directory(path, real)) {
+                                text_copy(p->bin_dir, sizeof(p->bin_dir), path);
                                 p->version = v;
                                 return;
                         }
                 }
-        for (size_t i = 0; i < COUNT(single); i++) {
-                int v = server_directory(single[i], real) ? version_of_programs(real) : 0;
+        for (size_t i = 0; i < ARRAY_SIZE(single); i++) {
+                int v = resolve_bin_directory(single[i], real) ? query_program_version(real) : 0;
 
                 if (v != 0 && (version == 0 || v == version)) {
-                        text_copy(p->programs, sizeof(p->programs), real);
+                        text_copy(p->bin_dir, sizeof(p->bin_dir), real);
                         p->version = v;
                         return;
                 }
@@ -130,9 +131,10 @@ static void find_programs(struct pg_place *p, int version)
 }
 
 /* Uses Debian's usual log file if possible, and otherwise a file next to the state file. */
-static void find_log(const struct data *d, struct pg_place *p, int version, const char *name)
+static void choose_log_file(const struct data_context *d, struct pg_installation *p, int version,
+                            const char *name)
 {
-        char memory[DATA_PATH];
+        char memory[DATA_PATH_SIZE];
 
         if (name[0] != '\0') {
                 text_format(p->log, sizeof(p->log), "/var/log/postgresql/postgresql-%d-%s.log", version,
@@ -148,23 +150,23 @@ static void find_log(const struct data *d, struct pg_place *p, int version, cons
         text_format(p->log, sizeof(p->log), "%s/postgresql.log", memory);
 }
 
-void pg_place_find(struct data *d)
+void pg_find_installation(struct data_context *d)
 {
-        struct pg_place *p = &pg_of(d)->place;
+        struct pg_installation *p = &pg_get_engine(d)->install;
         int data_version = pg_data_version(d), version = data_version, named = 0;
-        char name[DATA_NAME] = "", memory[DATA_PATH];
-        bool debian = is_debian(d, &named, name);
+        char name[DATA_NAME_SIZE] = "", memory[DATA_PATH_SIZE];
+        bool debian = parse_debian_data_path(d, &named, name);
 
         if (version == 0 && debian)
                 version = named;
-        if (p->programs[0] == '\0' || (version != 0 && p->version != version)) {
-                p->programs[0] = '\0';
+        if (p->bin_dir[0] == '\0' || (version != 0 && p->version != version)) {
+                p->bin_dir[0] = '\0';
                 p->version = version;
                 if (d->settings.programs[0] == '\0')
                         find_programs(p, version);
                 else {
-                        text_copy(p->programs, sizeof(p->programs), d->settings.programs);
-                        p->version = version_of_programs(p->programs);
+                        text_copy(p->bin_dir, sizeof(p->bin_dir), d->settings.programs);
+                        p->version = query_program_version(p->bin_dir);
                 }
         }
         text_copy(p->config, sizeof(p->config), d->settings.config);
@@ -174,37 +176,37 @@ void pg_place_find(struct data *d)
         if (d->settings.config[0] == '\0' && (p->config[0] == '\0' || access(p->config, F_OK) == -1))
                 text_format(p->config, sizeof(p->config), "%s/postgresql.conf", d->settings.data);
         if (p->log[0] == '\0')
-                find_log(d, p, named, debian ? name : "");
+                choose_log_file(d, p, named, debian ? name : "");
         text_copy(memory, sizeof(memory), d->settings.memory);
         *strrchr(memory, '/') = '\0';
         text_format(p->passfile, sizeof(p->passfile), "%s/replica.pgpass", memory);
 }
 
-bool pg_programs_fit(struct data *d)
+bool pg_check_program_version(struct data_context *d)
 {
-        const struct pg_place *p = &pg_of(d)->place;
+        const struct pg_installation *p = &pg_get_engine(d)->install;
         int data = pg_data_version(d);
 
-        if (p->programs[0] == '\0')
-                data_text(
+        if (p->bin_dir[0] == '\0')
+                data_set_status(
                         d,
                         "PostgreSQL %d is not installed on this node; install postgresql-%d, or set 'programs' in haven.conf to the directory of its executables",
                         p->version, p->version);
         else if (p->version == 0)
-                data_text(
+                data_set_status(
                         d,
                         "'programs' is set to %s, which contains no working postgres executable; correct that setting in haven.conf",
-                        p->programs);
+                        p->bin_dir);
         else if (data != 0 && data != p->version)
-                data_text(
+                data_set_status(
                         d,
                         "the data directory requires PostgreSQL %d, but %s contains PostgreSQL %d; correct the setting 'programs' in haven.conf",
-                        data, p->programs, p->version);
-        else if (p->version < PG_VERSION_LEAST)
-                data_text(
+                        data, p->bin_dir, p->version);
+        else if (p->version < PG_VERSION_MIN)
+                data_set_status(
                         d,
                         "PostgreSQL %d is not supported; version %d or later is required; upgrade PostgreSQL",
-                        p->version, PG_VERSION_LEAST);
+                        p->version, PG_VERSION_MIN);
         else
                 return true;
         return false;
@@ -212,7 +214,7 @@ bool pg_programs_fit(struct data *d)
 
 /* Returns the value of a line such as "Database system identifier: 7642011472967116994", or NULL if there is
  * no such line. */
-static const char *line_of(const char *text, const char *name)
+static const char *find_field_value(const char *text, const char *name)
 {
         const char *at = strstr(text, name);
 
@@ -222,63 +224,63 @@ static const char *line_of(const char *text, const char *name)
         return at + strspn(at, ": \t");
 }
 
-static uint32_t number_of(const char *text, const char *name)
+static uint32_t parse_numeric_field(const char *text, const char *name)
 {
-        const char *at = line_of(text, name);
+        const char *at = find_field_value(text, name);
 
         return at == NULL ? 0 : (uint32_t)strtoul(at, NULL, 10);
 }
 
-static uint64_t position_of(const char *text)
+static uint64_t parse_lsn(const char *text)
 {
         unsigned int high, low;
 
         return text != NULL && sscanf(text, "%X/%X", &high, &low) == 2 ? (uint64_t)high << 32 | low : 0;
 }
 
-void pg_control_read(struct data *d)
+void pg_control_read(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        char program[DATA_PATH + 32], said[16384];
+        struct pg_engine *pg = pg_get_engine(d);
+        char program[DATA_PATH_SIZE + 32], said[16384];
         char *argv[] = {program, d->settings.data, NULL};
 
-        pg->control = (struct pg_control){0};
-        text_format(program, sizeof(program), "%s/pg_controldata", pg->place.programs);
-        if (!pg_has_data(d) || !pg_capture(argv, said, sizeof(said), PROGRAM_MS))
+        pg->control = (struct pg_control_data){0};
+        text_format(program, sizeof(program), "%s/pg_controldata", pg->install.bin_dir);
+        if (!pg_has_data(d) || !pg_run_and_capture(argv, said, sizeof(said), PROGRAM_TIMEOUT_MS))
                 return;
-        const char *system = line_of(said, "Database system identifier"),
-                   *state = line_of(said, "Database cluster state");
-        const char *level = line_of(said, "wal_level setting");
+        const char *system = find_field_value(said, "Database system identifier"),
+                   *state = find_field_value(said, "Database cluster state");
+        const char *level = find_field_value(said, "wal_level setting");
         if (system == NULL || state == NULL)
                 return;
-        pg->control = (struct pg_control){
-                .known = true,
-                .system = strtoull(system, NULL, 10),
-                .next_oid = number_of(said, "Latest checkpoint's NextOID"),
-                .checkpoint = position_of(line_of(said, "Latest checkpoint location")),
-                .timeline = number_of(said, "Latest checkpoint's TimeLineID"),
-                .least = position_of(line_of(said, "Minimum recovery ending location")),
-                .least_timeline = number_of(said, "Min recovery ending loc's timeline"),
+        pg->control = (struct pg_control_data){
+                .valid = true,
+                .system_id = strtoull(system, NULL, 10),
+                .next_oid = parse_numeric_field(said, "Latest checkpoint's NextOID"),
+                .checkpoint = parse_lsn(find_field_value(said, "Latest checkpoint location")),
+                .timeline = parse_numeric_field(said, "Latest checkpoint's TimeLineID"),
+                .min_recovery_lsn = parse_lsn(find_field_value(said, "Minimum recovery ending location")),
+                .min_recovery_timeline = parse_numeric_field(said, "Min recovery ending loc's timeline"),
                 .in_production = strncmp(state, "shut down", strlen("shut down")) != 0,
-                .connections = number_of(said, "max_connections setting"),
-                .workers = number_of(said, "max_worker_processes setting"),
-                .senders = number_of(said, "max_wal_senders setting"),
-                .prepared = number_of(said, "max_prepared_xacts setting"),
-                .locks = number_of(said, "max_locks_per_xact setting"),
+                .max_connections = parse_numeric_field(said, "max_connections setting"),
+                .max_workers = parse_numeric_field(said, "max_worker_processes setting"),
+                .max_wal_senders = parse_numeric_field(said, "max_wal_senders setting"),
+                .max_prepared_xacts = parse_numeric_field(said, "max_prepared_xacts setting"),
+                .max_locks = parse_numeric_field(said, "max_locks_per_xact setting"),
                 .wal_minimal = level != NULL && strncmp(level, "minimal", strlen("minimal")) == 0,
         };
 }
 
-bool pg_is_fresh(const struct data *d)
+bool pg_is_unused_database(const struct data_context *d)
 {
-        const struct pg_control *c = &pg_of(d)->control;
+        const struct pg_control_data *c = &pg_get_engine(d)->control;
 
-        return c->known && !c->in_production && c->next_oid < FIRST_USER_OBJECT;
+        return c->valid && !c->in_production && c->next_oid < FIRST_USER_OID;
 }
 
 /* Returns true if `pid` is a PostgreSQL process whose working directory is `data`. The check is needed
  * because the process ID in an old PID file may have been reused. */
-static bool is_server(pid_t pid, const char *data)
+static bool is_server_process(pid_t pid, const char *data)
 {
         char path[64], there[PATH_MAX], name[32] = "";
 
@@ -293,55 +295,56 @@ static bool is_server(pid_t pid, const char *data)
         return strcmp(there, data) == 0;
 }
 
-static bool any_server(const char *data)
+static bool has_server_process(const char *data)
 {
         DIR *proc = opendir("/proc");
         const struct dirent *entry;
         bool any = false;
 
         while (proc != NULL && !any && (entry = readdir(proc)) != NULL)
-                any = isdigit((unsigned char)entry->d_name[0]) && is_server((pid_t)atoi(entry->d_name), data);
+                any = isdigit((unsigned char)entry->d_name[0]) &&
+                      is_server_process((pid_t)atoi(entry->d_name), data);
         if (proc != NULL)
                 closedir(proc);
         return any;
 }
 
-static void watch(struct data *d, pid_t pid)
+static void watch_server_exit(struct data_context *d, pid_t pid)
 {
-        if (d->gone != -1)
-                close(d->gone);
-        d->gone = pid == 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
+        if (d->wakeup_fd != -1)
+                close(d->wakeup_fd);
+        d->wakeup_fd = pid == 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
 }
 
 /* The first lines of postmaster.pid are the process ID, data directory, start time, port and socket
  * directory. */
-void pg_running_read(struct data *d)
+void pg_read_pid_file(struct data_context *d)
 {
-        struct pg_running *r = &pg_of(d)->running;
-        char path[DATA_PATH + 32], data[PATH_MAX], text[2048], *line[6] = {0}, *at = text;
-        struct pg_running was = *r;
+        struct pg_postmaster *r = &pg_get_engine(d)->postmaster;
+        char path[DATA_PATH_SIZE + 32], data[PATH_MAX], text[2048], *line[6] = {0}, *at = text;
+        struct pg_postmaster was = *r;
 
-        *r = (struct pg_running){0};
+        *r = (struct pg_postmaster){0};
         if (realpath(d->settings.data, data) == NULL)
                 text_copy(data, sizeof(data), d->settings.data);
         text_format(path, sizeof(path), "%s/postmaster.pid", data);
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
-        for (size_t i = 0; i < COUNT(line); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(line); i++)
                 line[i] = at == NULL ? NULL : strsep(&at, "\n");
         pid_t pid = line[0] == NULL ? 0 : (pid_t)atoi(line[0]);
-        if (pid > 0 && is_server(pid, data)) {
+        if (pid > 0 && is_server_process(pid, data)) {
                 r->pid = pid;
                 r->port = line[3] == NULL ? 0 : (uint16_t)atoi(line[3]);
-                text_copy(r->socket, sizeof(r->socket), line[4] == NULL ? "" : line[4]);
+                text_copy(r->socket_dir, sizeof(r->socket_dir), line[4] == NULL ? "" : line[4]);
                 if (pid != was.pid)
-                        watch(d, pid);
-        } else if (was.pid != 0 && d->gone != -1 &&
-                   poll(&(struct pollfd){.fd = d->gone, .events = POLLIN}, 1, 0) == 0) {
+                        watch_server_exit(d, pid);
+        } else if (was.pid != 0 && d->wakeup_fd != -1 &&
+                   poll(&(struct pollfd){.fd = d->wakeup_fd, .events = POLLIN}, 1, 0) == 0) {
                 *r = was; /* The PID file is missing or unreadable, but the process has not exited. */
-        } else if (was.pid != 0 || was.leftovers || pid > 0) {
-                r->leftovers = any_server(data);
+        } else if (was.pid != 0 || was.has_orphans || pid > 0) {
+                r->has_orphans = has_server_process(data);
         }
         if (r->pid == 0)
-                watch(d, 0);
+                watch_server_exit(d, 0);
 }

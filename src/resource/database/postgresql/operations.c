@@ -1,116 +1,119 @@
 /* Implements pausing and resuming replay, and the check before a restart, for PostgreSQL. Called by
  * operation.c and replay_pause.c in haven-data. */
 #include "resource/database/postgresql/operations.h"
-#include "resource/database/postgresql/replication/apply_delay.h"
 #include "resource/database/postgresql/config/settings.h"
+#include "resource/database/postgresql/replication/apply_delay.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-static pid_t server(struct data *d)
+static pid_t get_server_pid(struct data_context *d)
 {
-        return pg_of(d)->running.pid;
+        return pg_get_engine(d)->postmaster.pid;
 }
 
-static enum data_replay replay(struct data *d)
+static enum data_replay_state get_replay_state(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
 
-        if (d->is.role != DATA_ROLE_FOLLOWER)
-                return pg->running.pid != 0 && d->was.role == DATA_ROLE_STARTING && pg->start_began == 0
+        if (d->observed.role != DATA_ROLE_REPLICA)
+                return pg->postmaster.pid != 0 && d->previous.role == DATA_ROLE_STARTING &&
+                                       pg->started_at == 0
                                /* This haven-data process has not reached the server yet. */
                                ? DATA_REPLAY_UNKNOWN
                                : DATA_REPLAY_OTHER;
-        if (!pg->seen.up)
+        if (!pg->state.responsive)
                 return DATA_REPLAY_UNKNOWN;
         /* A paused replica that has lost its connection is reported as cut off, which ends the pause. A
          * delayed replica stays paused, because no commit waits for it, and its pause might be all that
          * preserves data that was deleted on the primary. */
-        if (pg->seen.paused)
-                return pg->seen.streams || d->want.delay != 0 ? DATA_REPLAY_PAUSED : DATA_REPLAY_CUT_OFF;
-        if (!pg->seen.streams && pg_delay_holds(d))
+        if (pg->state.paused)
+                return pg->state.streaming || d->desired.delay != 0 ? DATA_REPLAY_PAUSED
+                                                                    : DATA_REPLAY_PAUSED_DISCONNECTED;
+        if (!pg->state.streaming && pg_is_replay_delayed(d))
                 return DATA_REPLAY_LOCAL;
-        return pg->seen.streams && data_has_primary(d) &&
-                               strcmp(pg->seen.from, d->settings.node[d->want.owner].address) == 0
-                       ? DATA_REPLAY_RUNS
+        return pg->state.streaming && data_has_primary(d) &&
+                               strcmp(pg->state.sender_host, d->settings.node[d->desired.owner].address) == 0
+                       ? DATA_REPLAY_RUNNING
                        : DATA_REPLAY_OTHER;
 }
 
-static enum data_step pause_replay(struct data *d)
+static enum data_step_result pause_replay(struct data_context *d)
 {
         static const char sql[] =
                 "select exists (select from pg_file_settings where name = 'synchronous_commit' and "
                 "lower(setting) = 'remote_apply') or exists (select from pg_db_role_setting, unnest(setconfig) one "
                 "where lower(one) = 'synchronous_commit=remote_apply')";
-        PGconn *conn = pg_of(d)->conn;
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
-        char waits = pg_value(r, 0, 0)[0];
+        PGconn *conn = pg_get_engine(d)->conn;
+        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        char waits = pg_get_string(r, 0, 0)[0];
 
         PQclear(r);
         if (waits == 't') {
-                data_text(
+                data_set_status(
                         d,
                         "cannot pause replay: commits on the primary would wait until the end of the pause, because synchronous_commit is set to remote_apply; set synchronous_commit = on first");
-                return DATA_FAILED;
+                return DATA_STEP_FAILED;
         }
         if (waits == 'f')
-                (void)pg_do(conn, DATA_PATIENCE_MS, "select pg_wal_replay_pause()");
-        return DATA_AGAIN;
+                (void)pg_execute(conn, DATA_TIMEOUT_MS, "select pg_wal_replay_pause()");
+        return DATA_STEP_PENDING;
 }
 
-static void resume_replay(struct data *d)
+static void resume_replay(struct data_context *d)
 {
-        (void)pg_do(pg_of(d)->conn, DATA_PATIENCE_MS, "select pg_wal_replay_resume()");
+        (void)pg_execute(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, "select pg_wal_replay_resume()");
 }
 
-static bool lowers_limits(struct data *d)
+static bool config_lowers_limits(struct data_context *d)
 {
-        const struct pg_control *control = &pg_of(d)->control;
+        const struct pg_control_data *control = &pg_get_engine(d)->control;
 
         pg_control_read(d);
-        for (int i = 0; i < PG_LIMITS && control->known; i++)
-                if (pg_limit_wanted(d, i) < pg_limit_recorded(control, i))
+        for (int i = 0; i < PG_LIMIT_COUNT && control->valid; i++)
+                if (pg_limit_configured(d, i) < pg_limit_in_control_file(control, i))
                         return true;
         return false;
 }
 
-static bool check(struct data *d, bool *ret_lowers_limits)
+static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
 {
-        const struct pg *pg = pg_of(d);
-        char why[DATA_TEXT];
+        const struct pg_engine *pg = pg_get_engine(d);
+        char why[DATA_TEXT_SIZE];
 
         *ret_lowers_limits = false;
         if (!pg_has_data(d)) {
-                data_text(d, "this node has no data yet; wait until it has copied the data from the primary");
+                data_set_status(
+                        d, "this node has no data yet; wait until it has copied the data from the primary");
                 return false;
         }
         /* A restart would discard the unfinished copy. */
         if (pg->needs_clone || pg->diverged || pg->swapping) {
-                data_text(d, DATA_RESYNCHRONIZING);
+                data_set_status(d, DATA_RESYNC_MESSAGE);
                 return false;
         }
-        pg_place_find(d);
-        if (!pg_programs_fit(d))
+        pg_find_installation(d);
+        if (!pg_check_program_version(d))
                 return false;
-        if (!pg_would_start(d, why)) {
-                data_text(
+        if (!pg_config_allows_start(d, why)) {
+                data_set_status(
                         d,
                         "not restarting the server, because it would fail to start: %s; correct that error first",
                         why);
                 return false;
         }
-        *ret_lowers_limits = d->is.role == DATA_ROLE_LEADER && lowers_limits(d);
+        *ret_lowers_limits = d->observed.role == DATA_ROLE_PRIMARY && config_lowers_limits(d);
         return true;
 }
 
-const struct data_operations pg_operations = {.server = server,
-                                              .replay = replay,
+const struct data_operations pg_operations = {.get_server_pid = get_server_pid,
+                                              .get_replay_state = get_replay_state,
                                               .pause = pause_replay,
                                               .resume = resume_replay,
-                                              .check = check,
+                                              .check_restart = check_restart,
                                               .rebuild_begin = pg_rebuild_begin,
                                               .rebuild_prepare = pg_rebuild_prepare,
                                               .rebuild_is_done = pg_rebuild_is_done,
                                               .rebuild_cancel = pg_rebuild_cancel,
-                                              .adopt = pg_adopt};
+                                              .adopt = pg_adopt_restored_data};

@@ -6,10 +6,10 @@
 extern const struct data_operations pg_operations;
 
 /* The rebuild_* functions of struct data_operations (replication/rebuild.c). */
-bool pg_rebuild_begin(struct data *d, bool accept_loss);
-enum data_step pg_rebuild_prepare(struct data *d);
-bool pg_rebuild_is_done(struct data *d);
-bool pg_rebuild_cancel(struct data *d);
+bool pg_rebuild_begin(struct data_context *d, bool accept_loss);
+enum data_step_result pg_rebuild_prepare(struct data_context *d);
+bool pg_rebuild_is_done(struct data_context *d);
+bool pg_rebuild_cancel(struct data_context *d);
 
 /* The adopt() function of struct data_operations (adopt.c). */
-enum data_step pg_adopt(struct data *d);
+enum data_step_result pg_adopt_restored_data(struct data_context *d);

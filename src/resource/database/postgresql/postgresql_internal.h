@@ -13,129 +13,130 @@
 
 #include <libpq-fe.h>
 
-#define PG_VERSION_LEAST 13
-#define PG_ROLE          "haven_replica"
-#define PG_STANDBY_NAME  "haven-" /* Followed by the node name, this is a replica's application_name. */
-#define PG_SLOT_NAME     "haven_"
-#define PG_HBA_FILE      "haven_hba.conf"
-#define PG_FOREIGN_FILE  "haven.foreign"
+#define PG_VERSION_MIN           13
+#define PG_REPLICATION_USER      "haven_replica"
+#define PG_STANDBY_PREFIX        "haven-" /* Followed by the node name, this is a replica's application_name. */
+#define PG_SLOT_PREFIX           "haven_"
+#define PG_HBA_FILE              "haven_hba.conf"
+#define PG_UNMANAGED_MARKER_FILE "haven.foreign"
 /* A synchronous_standby_names that no replica matches, so that no commit is acknowledged. */
-#define PG_NOBODY       "FIRST 1 (\"-\")"
-#define PG_PATH         (DATA_PATH + 512)
-#define PG_WAL_NAME     64
-#define PG_WARNING_TEXT 300
+#define PG_SYNC_NAMES_BLOCK_ALL "FIRST 1 (\"-\")"
+#define PG_PATH_SIZE            (DATA_PATH_SIZE + 512)
+#define PG_WAL_NAME_SIZE        64
+#define PG_WARNING_SIZE         300
 /* Flag file in a database's directory; see storage/unlogged_tables.c. */
 #define PG_REINDEX_FILE "pgsql_tmp.haven-reindex"
 
 /* Cluster states in global/pg_control. */
-#define PG_SHUT_DOWN     1 /* Shut down cleanly as a primary. */
-#define PG_IN_PRODUCTION 6
+#define PG_STATE_SHUT_DOWN     1 /* Shut down cleanly as a primary. */
+#define PG_STATE_IN_PRODUCTION 6
 
 /* The locations of the server's programs and files. */
-struct pg_place {
-        int version;              /* Major version, such as 15; 0 if there are neither data nor programs. */
-        char programs[DATA_PATH]; /* Directory of the executables; "" if none was found. */
-        char config[DATA_PATH + 32]; /* The user's postgresql.conf. */
-        char log[DATA_PATH + 64];
-        char passfile[DATA_PATH + 32];
+struct pg_installation {
+        int version; /* Major version, such as 15; 0 if there are neither data nor programs. */
+        char bin_dir[DATA_PATH_SIZE];     /* Directory of the executables; "" if none was found. */
+        char config[DATA_PATH_SIZE + 32]; /* The user's postgresql.conf. */
+        char log[DATA_PATH_SIZE + 64];
+        char passfile[DATA_PATH_SIZE + 32];
 };
 
 /* The output of pg_controldata. */
-struct pg_control {
-        bool known;
-        uint64_t system; /* Database system identifier. */
+struct pg_control_data {
+        bool valid;
+        uint64_t system_id; /* Database system identifier. */
         uint32_t next_oid;
         uint64_t checkpoint;
         uint32_t timeline; /* Timeline of `checkpoint`. */
-        uint64_t least; /* Minimum recovery point; 0 if the data is consistent or needs only its own WAL. */
-        uint32_t least_timeline;
+        uint64_t
+                min_recovery_lsn; /* Minimum recovery point; 0 if the data is consistent or needs only its own WAL. */
+        uint32_t min_recovery_timeline;
         bool in_production; /* The server has not been shut down cleanly. */
-        uint32_t connections, workers, senders, prepared, locks;
+        uint32_t max_connections, max_workers, max_wal_senders, max_prepared_xacts, max_locks;
         bool wal_minimal;
 };
 
 /* The running server, according to postmaster.pid. */
-struct pg_running {
-        pid_t pid;      /* 0 if no server is running on this directory. */
-        bool leftovers; /* The postmaster has exited, but some of its children have not. */
+struct pg_postmaster {
+        pid_t pid;        /* 0 if no server is running on this directory. */
+        bool has_orphans; /* The postmaster has exited, but some of its children have not. */
         uint16_t port;
-        char socket[DATA_PATH]; /* Directory of the Unix socket. */
+        char socket_dir[DATA_PATH_SIZE]; /* Directory of the Unix socket. */
 };
 
 /* The state of the server at the last look. */
-struct pg_seen {
-        bool up;        /* The server responded. */
-        bool recovery;  /* The server is a standby, with or without a primary. */
-        bool ours;      /* The server runs with haven's settings. */
-        bool exhausted; /* The server has replayed all WAL that it has, and is waiting for more. */
-        bool streams;
-        bool paused;        /* Replay is paused. */
-        bool delaying;      /* Replay is waiting for recovery_min_apply_delay. */
-        uint32_t delay;     /* recovery_min_apply_delay in seconds. */
-        char from[64];      /* Address of the server from which WAL is streamed. */
-        uint64_t silent_ms; /* Time since the last message from that server. */
+struct pg_server_state {
+        bool responsive;      /* The server responded. */
+        bool in_recovery;     /* The server is a standby, with or without a primary. */
+        bool managed;         /* The server runs with haven's settings. */
+        bool waiting_for_wal; /* The server has replayed all WAL that it has, and is waiting for more. */
+        bool streaming;
+        bool paused;                  /* Replay is paused. */
+        bool delaying;                /* Replay is waiting for recovery_min_apply_delay. */
+        uint32_t delay;               /* recovery_min_apply_delay in seconds. */
+        char sender_host[64];         /* Address of the server from which WAL is streamed. */
+        uint64_t last_message_age_ms; /* Time since the last message from that server. */
         uint64_t position, replayed;
-        bool whole; /* No WAL record is partly flushed. */
-        char names[4096], conninfo[2048], started[40];
-        char reloaded[40]; /* When the server last read its configuration. */
+        bool at_record_boundary; /* No WAL record is partly flushed. */
+        char sync_names[4096], conninfo[2048], start_time[40];
+        char reload_time[40]; /* When the server last read its configuration. */
 };
 
 /* Warnings, in the order in which the status shows them. */
 enum pg_warning {
         PG_WARN_PROMOTION,
         PG_WARN_CONFIG,
-        PG_WARN_RESTART,   /* Not shown in the status. */
-        PG_WARN_DIFFERENT, /* Not shown in the status. */
+        PG_WARN_RESTART,         /* Not shown in the status. */
+        PG_WARN_CONFIG_MISMATCH, /* Not shown in the status. */
         PG_WARN_COMMIT,
         PG_WARN_ARCHIVE,
-        PG_WARN_FORMER,
+        PG_WARN_ARCHIVE_GAP,
         PG_WARN_UNLOGGED,
         PG_WARN_REINDEX,
         PG_WARN_COLLATION,
         PG_WARN_OVERRIDDEN,
         PG_WARN_SLOTS_STALE,
         PG_WARN_SLOTS_MISSING,
-        PG_WARNINGS
+        PG_WARNING_COUNT
 };
 
 enum pg_archive_mode { PG_ARCHIVE_ON, PG_ARCHIVE_OFF, PG_ARCHIVE_ALWAYS };
 
-struct pg_archive {
+struct pg_archive_state {
         /* The node from which this node last replicated, as a bit mask. After a promotion, that is the former
          * primary, which may have unarchived WAL. 0 once that node has returned. */
-        uint64_t former;
-        uint64_t former_due;
+        uint64_t former_primary;
+        uint64_t gap_warning_due;
         /* archive_mode in the user's files; assumed to be on until they are read. */
         enum pg_archive_mode mode;
-        char name[PG_WAL_NAME]; /* The file for which archive_command ran last. */
-        char error[160];        /* Error of that run; "" if it succeeded. */
-        uint64_t began, due;    /* Start times of the last and the next run. */
+        char name[PG_WAL_NAME_SIZE]; /* The file for which archive_command ran last. */
+        char error[160];             /* Error of that run; "" if it succeeded. */
+        uint64_t started_at, due;    /* Start times of the last and the next run. */
         /* A timeline whose number the primary uses for different WAL; 0 if there is none. */
-        uint32_t conflict;
+        uint32_t conflicting_timeline;
         bool spooled; /* The spool had files at the last check. */
         bool copying; /* More files must be copied to the spool. */
 };
 
-struct pg_unlogged {
+struct pg_unlogged_state {
         uint32_t digest; /* Digest of the init forks at the last scan. */
         uint64_t scan_due, names_due;
-        PGconn *reindex; /* Connection of the running REINDEX; NULL if there is none. */
-        char reindex_file[PG_PATH];
+        PGconn *reindex_conn; /* Connection of the running REINDEX; NULL if there is none. */
+        char reindex_file[PG_PATH_SIZE];
 };
 
 /* The user's configuration files (config/settings.c). */
-struct pg_files {
+struct pg_config_files {
         struct pg_conf conf;
         bool validated; /* PostgreSQL has validated the files whose digest is `digest`. */
         uint32_t digest;
-        char error[DATA_TEXT]; /* "" if the files are valid. */
+        char error[DATA_TEXT_SIZE]; /* "" if the files are valid. */
         /* When to validate invalid files again. The cause can be elsewhere, such as a missing locale. */
-        uint64_t error_until;
+        uint64_t revalidate_at;
         bool blocks_reload; /* Because of this error, a reload applies nothing. */
-        bool followed;      /* haven's files have been generated from the current files. */
+        bool generated;     /* haven's files have been generated from the current files. */
         bool reload_due;
-        int hba_error;     /* Result of the last pg_hba_write(); an error if negative. */
-        uint32_t reported; /* Digest of the list of overrides that was last logged as an event. */
+        int hba_error;            /* Result of the last pg_hba_write(); an error if negative. */
+        uint32_t reported_digest; /* Digest of the list of overrides that was last logged as an event. */
 };
 
 enum pg_limits_phase {
@@ -146,80 +147,80 @@ enum pg_limits_phase {
         PG_LIMITS_STARTING
 };
 
-struct pg_limits {
+struct pg_limits_state {
         enum pg_limits_phase phase;
         struct epoch epoch; /* Epoch of the promotion. */
         /* Digest of the configuration files with which the last restart was attempted; 0 once a restart has
          * succeeded. */
-        uint32_t tried;
-        uint64_t restart_from; /* Earliest time for the next restart of a replica with raised limits. */
+        uint32_t attempted_digest;
+        uint64_t restart_not_before; /* Earliest time for the next restart of a replica with raised limits. */
 };
 
 struct pg_readiness {
         uint64_t files_due, tls_due, compare_due;
-        char compared[40]; /* pg_seen.reloaded at the last comparison with the primary. */
-        char tls_error[DATA_TEXT];
+        char compared_reload_time[40]; /* pg_server_state.reloaded at the last comparison with the primary. */
+        char tls_error[DATA_TEXT_SIZE];
 };
 
 /* The private state of the PostgreSQL engine (data.own). Times are from data_now_ms(). */
-struct pg {
-        struct pg_files files;
-        struct pg_limits limits;
+struct pg_engine {
+        struct pg_config_files files;
+        struct pg_limits_state limits;
         struct pg_readiness readiness;
-        struct pg_place place;
-        struct pg_control control; /* Invalidated by each look while the server is running. */
-        struct pg_running running;
-        struct pg_seen seen;
-        PGconn *conn; /* Connection to the local server; NULL if there is none. */
-        PGconn *side; /* Second connection, for a checkpoint that runs in the background. */
-        bool side_proves;
+        struct pg_installation install;
+        struct pg_control_data control; /* Invalidated by each look while the server is running. */
+        struct pg_postmaster postmaster;
+        struct pg_server_state state;
+        PGconn *conn;            /* Connection to the local server; NULL if there is none. */
+        PGconn *checkpoint_conn; /* Second connection, for a checkpoint that runs in the background. */
+        bool checkpoint_verifies_sync;
 
-        uint8_t start_owner; /* The primary at the time that the server was started. */
+        uint8_t primary_at_start; /* The primary at the time that the server was started. */
         /* When haven started the server; 0 if it did not, or once the server has responded. */
-        uint64_t start_began;
-        off_t log_before; /* Size of the server's log at that time. */
-        pid_t stopping;   /* The process that was told to shut down. */
+        uint64_t started_at;
+        off_t log_start_offset; /* Size of the server's log at that time. */
+        pid_t stopping_pid;     /* The process that was told to shut down. */
         /* When the shutdown and the checkpoint before it began; 0 if not yet. */
-        uint64_t stop_began, flush_began;
+        uint64_t stop_started_at, checkpoint_started_at;
         int starts_failed;
 
         /* Synchronous replication (replication/synchronous.c). */
-        bool defined;      /* Commits are known to honor synchronous_standby_names; see the top of replication/synchronous.c. */
-        uint64_t asked;    /* The nodes of the last pg_wait_set(). */
-        bool asked_any;    /* `asked` is valid. */
-        uint64_t waits;    /* The nodes that commits are known to wait for. */
-        uint64_t joining;  /* want.may_join of the previous look. */
-        char proven[4096]; /* The last list that every WAL sender is known to have read. */
+        bool sync_enforced; /* Commits are known to honor synchronous_standby_names; see the top of replication/synchronous.c. */
+        uint64_t requested_sync_nodes;  /* The nodes of the last pg_set_sync_replicas(). */
+        bool sync_requested;            /* `requested_sync_nodes` is valid. */
+        uint64_t sync_nodes;            /* The nodes that commits are known to wait for. */
+        uint64_t joining;               /* want.may_join of the previous look. */
+        char verified_sync_names[4096]; /* The last list that every WAL sender is known to have read. */
         /* For each replica, the position at which commits began to wait for it. Once it has flushed that
          * position, it has every acknowledged commit. */
-        uint64_t since[DATA_NODES_MAX];
-        uint64_t heard[DATA_NODES_MAX]; /* When each replica last sent a reply. */
-        char reply[DATA_NODES_MAX][48];
+        uint64_t sync_start_lsn[DATA_NODES_MAX];
+        uint64_t last_reply_at[DATA_NODES_MAX]; /* When each replica last sent a reply. */
+        char reply_timestamp[DATA_NODES_MAX][48];
 
-        /* `position`, `replacing` and `defined_for` are stored in the note of the state file. */
+        /* `position`, `replacing` and `sync_enforced_for` are stored in the note of the state file. */
         uint64_t position;
         bool rewound;   /* The latest resynchronization was a rewind. */
         bool replacing; /* A rewind or deletion is incomplete, so the data must not be started. */
-        char defined_for[40];
+        char sync_enforced_for[40];
 
         /* For measuring the lag: a WAL position that is not replayed yet, and the time at which it was
          * received. */
-        uint64_t mark, mark_at;
-        uint64_t position_saved, position_next;
-        bool position_proven;
-        bool prepared;       /* The replication role, slots and checkpoint after a promotion are done. */
-        bool restart;        /* The server must be stopped and started again. */
-        char why[DATA_TEXT]; /* Why the server cannot be queried. */
-        uint64_t house_due, ask_due, commit_due;
-        uint64_t slots_due;  /* Time of the next comparison with the primary's slots. */
-        uint64_t house_from; /* Nonurgent work is deferred until this time after a promotion. */
+        uint64_t lag_sample_lsn, lag_sample_at;
+        uint64_t position_saved_at, position_next;
+        bool position_verified;
+        bool post_promotion_done; /* The replication role, slots and checkpoint after a promotion are done. */
+        bool needs_restart;       /* The server must be stopped and started again. */
+        char query_error[DATA_TEXT_SIZE]; /* Why the server cannot be queried. */
+        uint64_t housekeeping_due, divergence_check_due, durability_check_due;
+        uint64_t slots_due;               /* Time of the next comparison with the primary's slots. */
+        uint64_t housekeeping_not_before; /* Nonurgent work is deferred until this time after a promotion. */
         /* When to restore the user's wal_init_zero; UINT64_MAX once it is restored. */
-        uint64_t hurries_until;
+        uint64_t wal_init_zero_due;
         bool marked; /* The data had a valid marker when the server last ran. */
         /* The rewound data had a valid marker, which is restored once the data is consistent. */
         bool was_marked;
-        bool diverged;  /* The data must be rewound before it can replicate. */
-        bool worthless; /* The data may be deleted: the primary has all of it, except the WAL after `fork`. */
+        bool diverged; /* The data must be rewound before it can replicate. */
+        bool redundant; /* The data may be deleted: the primary has all of it, except the WAL after `divergence_lsn`. */
         bool needs_clone; /* The data can neither replicate nor be rewound, and needs a new copy. */
         bool swapping;    /* The new copy is complete, and is being moved into place. */
         uint8_t copied_from;
@@ -231,314 +232,324 @@ struct pg {
         uint64_t last_position; /* Position of the server when it last ran. */
         /* Position at which the local WAL diverges from the primary's; UINT64_MAX if it does not, 0 if
          * unknown. */
-        uint64_t fork;
-        uint64_t stuck_at,
+        uint64_t divergence_lsn;
+        uint64_t stuck_lsn,
                 /* The position at which replay stands although more WAL has been received, and the time since
                  * which it has stood there. */
                 stuck_since;
-        uint8_t judged_by; /* The primary to which `fork`, `diverged` and `worthless` refer. */
+        uint8_t compared_primary; /* The primary to which `divergence_lsn`, `diverged` and `redundant` refer. */
 
-        char warning[PG_WARNINGS][PG_WARNING_TEXT]; /* "" means no warning. */
-        bool commit_checked; /* config/durability.c has checked the settings since the server last read them. */
-        struct pg_archive archive;
-        struct pg_unlogged unlogged;
-        char saved[PG_PATH]; /* The directory of the last pg_keep_save(). */
-        bool saving;         /* The last pg_keep_save() failed. */
+        char warning[PG_WARNING_COUNT][PG_WARNING_SIZE]; /* "" means no warning. */
+        bool durability_checked; /* config/durability.c has checked the settings since the server last read them. */
+        struct pg_archive_state archive;
+        struct pg_unlogged_state unlogged;
+        char saved_dir[PG_PATH_SIZE]; /* The directory of the last pg_save_config_and_wal(). */
+        bool save_incomplete;         /* The last pg_save_config_and_wal() failed. */
 };
 
-static inline struct pg *pg_of(const struct data *d)
+static inline struct pg_engine *pg_get_engine(const struct data_context *d)
 {
-        return d->own;
+        return d->engine_state;
 }
 
 /* Returns true if this node is to replicate from another node. */
-static inline bool pg_has_owner(const struct data *d)
+static inline bool pg_has_primary(const struct data_context *d)
 {
-        return d->want.goal == DATA_FOLLOW && d->want.owner != DATA_NOBODY &&
-               d->want.owner != d->settings.self;
+        return d->desired.goal == DATA_GOAL_REPLICA && d->desired.owner != DATA_NO_NODE &&
+               d->desired.owner != d->settings.self;
 }
 
 /* A libpq connection parameter. The libpq wrappers that follow (sql.c) wait for at most `ms` milliseconds. */
-struct pg_option {
+struct pg_connect_option {
         const char *name, *value;
 };
 /* Makes all waits end at once while `fd` is readable; -1 turns this off. Used for queries to other nodes, so
  * that a message from haven-core is not delayed. */
-void pg_interrupt_by(int fd);
+void pg_set_interrupt_fd(int fd);
 /* Connects to a server. `options` ends with a NULL name. Returns NULL with a message in `why` on failure. */
-PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size_t why_size);
+PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size);
 /* Pass as `n` to use the simple query protocol, which replication connections require. */
-#define PG_SIMPLE (-1)
+#define PG_SIMPLE_QUERY (-1)
 /* Runs a statement with `n` parameters and returns its last result, which the caller frees with PQclear().
  * Returns NULL after a timeout or an error, or if `conn` is NULL. `state`, which may be NULL, receives the
  * SQLSTATE of an error. */
-PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values, char state[6]);
-bool pg_do(PGconn *conn, uint32_t ms, const char *sql);
+PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
+                   char state[6]);
+bool pg_execute(PGconn *conn, uint32_t ms, const char *sql);
 /* Returns "" for SQL NULL or a missing value. */
-const char *pg_value(const PGresult *result, int row, int column);
-uint64_t pg_number(const PGresult *result, int row, int column);
+const char *pg_get_string(const PGresult *result, int row, int column);
+uint64_t pg_get_number(const PGresult *result, int row, int column);
 /* Copies the first line of the connection's error message, without the severity. */
-void pg_reason(const PGconn *conn, char *to, size_t size);
+void pg_copy_error_message(const PGconn *conn, char *to, size_t size);
 /* Appends name='value' to a connection string, escaping backslashes and quotes. */
 void pg_conninfo_add(char *to, size_t size, const char *name, const char *value);
 
 /* Locates the server's programs, configuration and log (installation.c). */
-void pg_place_find(struct data *d);
+void pg_find_installation(struct data_context *d);
 /* Returns true if the programs that were found can run the local data. Otherwise sets the status text. */
-bool pg_programs_fit(struct data *d);
-void pg_control_read(struct data *d);
-void pg_running_read(struct data *d);
+bool pg_check_program_version(struct data_context *d);
+void pg_control_read(struct data_context *d);
+void pg_read_pid_file(struct data_context *d);
 /* Returns the major version in PG_VERSION, or 0 if there is no data. */
-int pg_data_version(const struct data *d);
-bool pg_has_data(const struct data *d);
+int pg_data_version(const struct data_context *d);
+bool pg_has_data(const struct data_context *d);
 /* Returns 0 if the data directory is missing, is empty or contains a database. Otherwise returns a positive
  * errno, which is ENOTEMPTY for other contents. */
-int pg_data_error(const struct data *d);
-/* Returns true and sets the status text if the server is stopped and pg_data_error() reports an error. The
+int pg_check_data_dir(const struct data_context *d);
+/* Returns true and sets the status text if the server is stopped and pg_check_data_dir() reports an error. The
  * step must then fail. */
-bool pg_data_refuses(struct data *d);
+bool pg_report_unusable_data_dir(struct data_context *d);
 /* Returns true if the stopped database has never been used, meaning that no object was created after
  * initdb. */
-bool pg_is_fresh(const struct data *d);
+bool pg_is_unused_database(const struct data_context *d);
 /* Runs a program, waits for it, and captures its standard output. Returns false if it fails or takes longer
  * than `ms`. */
-bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms);
+bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms);
 
 /* Parameters and configuration files (config/settings.c). */
 /* Reads the value with which the server would start, by running `postgres -C`. */
-bool pg_setting_read(struct data *d, const char *name, char *to, size_t size);
+bool pg_read_startup_parameter(struct data_context *d, const char *name, char *to, size_t size);
 /* Returns the port of the server, even if it is not running. */
-uint16_t pg_port(const struct data *d);
+uint16_t pg_port(const struct data_context *d);
 /* Changes a parameter of the running server and reloads it. A NULL `value` restores the user's value. Returns
  * false and sets the status text on failure. */
-bool pg_set(struct data *d, const char *name, const char *value);
+bool pg_set_parameter(struct data_context *d, const char *name, const char *value);
 /* Copies a line of pg_hba.conf, making the file names that are relative to `directory` absolute. */
-void pg_hba_line(const char *line, const char *directory, char *to, size_t size);
-bool pg_signal_write(const struct data *d); /* Creates and syncs standby.signal. */
-bool pg_passfile_write(struct data *d);
+void pg_hba_resolve_paths(const char *line, const char *directory, char *to, size_t size);
+bool pg_create_standby_signal(const struct data_context *d); /* Creates and syncs standby.signal. */
+bool pg_passfile_write(struct data_context *d);
 
 /* Starting and stopping (server.c). */
-enum data_step pg_start(struct data *d); /* Starts a standby; DATA_AGAIN until it responds. */
-enum data_step pg_stop(struct data *d);  /* DATA_AGAIN until the server has exited, then DATA_DONE. */
+enum data_step_result pg_start_standby(
+        struct data_context *d); /* Starts a standby; DATA_STEP_PENDING until it responds. */
+enum data_step_result pg_stop_server(
+        struct data_context *d); /* DATA_STEP_PENDING until the server has exited, then DATA_STEP_DONE. */
 /* Returns true if a server that is shutting down has written its shutdown checkpoint and sent all WAL to its
  * replicas. Its process may still exist. */
-bool pg_has_ended(const struct data *d);
+bool pg_is_shutdown_complete(const struct data_context *d);
 
 /* The restart after a promotion that applies lower limits (config/limits.c). */
 /* Decides whether the server is restarted after its promotion. Call this immediately before the promotion. */
-void pg_limits_plan(struct data *d);
+void pg_limits_plan_restart(struct data_context *d);
 /* Returns true while that restart is in progress. The engine then skips its look, and must call
  * pg_limits_restart() instead of its normal step. */
-bool pg_limits_restarting(const struct data *d);
-void pg_limits_before_look(struct data *d);
-void pg_limits_after_look(struct data *d);
-enum data_step pg_limits_restart(struct data *d);
+bool pg_limits_is_restarting(const struct data_context *d);
+void pg_limits_before_inspect(struct data_context *d);
+void pg_limits_after_inspect(struct data_context *d);
+enum data_step_result pg_limits_restart(struct data_context *d);
 
 /* Checks the server's configuration (config/readiness.c). Without `thorough`, only applies changes in the user's
  * files. */
-void pg_readiness_look(struct data *d, bool thorough);
+void pg_readiness_check(struct data_context *d, bool thorough);
 /* Returns true if the server would start with the user's current files. Otherwise stores the reason in
  * `why`. */
-bool pg_would_start(struct data *d, char why[static DATA_TEXT]);
+bool pg_config_allows_start(struct data_context *d, char why[static DATA_TEXT_SIZE]);
 
-/* Implements data_engine.check() (config/check.c). */
-void pg_check(struct data *d);
+/* Implements data_engine.check_config() (config/check.c). */
+void pg_check_config(struct data_context *d);
 
 /* Synchronous replication (replication/synchronous.c). */
 /* Builds the value of synchronous_standby_names for `nodes`. Each node gets a different position than in the
  * current list. A WAL sender reports its position as its priority, which then shows whether it has read the
- * new list. For an empty set, the value is "", or PG_NOBODY in strict mode. */
-void pg_wait_list(const struct data *d, uint64_t nodes, char *to, size_t size);
+ * new list. For an empty set, the value is "", or PG_SYNC_NAMES_BLOCK_ALL in strict mode. */
+void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to, size_t size);
 /* Returns the nodes that a value of synchronous_standby_names names. */
-uint64_t pg_wait_nodes(const struct data *d, const char *list);
+uint64_t pg_sync_names_parse(const struct data_context *d, const char *list);
 /* Queries the state of the replicas, and fills in `waits`, `complete`, `answers`, `told` and `follower` of
  * d->is. */
-void pg_wait_look(struct data *d);
+void pg_inspect_replicas(struct data_context *d);
 /* Ends the connections of unresponsive and asynchronous replicas. Called before a shutdown. */
-void pg_wait_give_up(struct data *d);
+void pg_disconnect_slow_replicas(struct data_context *d);
 /* Starts a checkpoint in the background. Set `proves` if synchronous_standby_names has just become nonempty.
  * The completion of the checkpoint then proves that commits honor the setting (see replication/synchronous.c), and sets
  * pg->defined. */
-void pg_checkpoint(struct data *d, bool proves);
+void pg_start_checkpoint(struct data_context *d, bool proves);
 /* Takes one step toward making commits wait for `nodes`. Returns true once that is in effect. */
-bool pg_wait_set(struct data *d, uint64_t nodes);
+bool pg_set_sync_replicas(struct data_context *d, uint64_t nodes);
 
 /* Connect to the server of another node as the replication role (replication/divergence.c). Return NULL with a message in
  * `why` on failure. */
-PGconn *pg_node_connect(struct data *d, uint8_t node, bool replication, char *why, size_t why_size);
-PGconn *pg_owner_connect(struct data *d, bool replication, char *why, size_t why_size);
-void pg_owner_conninfo(const struct data *d, char *to, size_t size);
+PGconn *pg_connect_to_node(struct data_context *d, uint8_t node, bool replication, char *why,
+                           size_t why_size);
+PGconn *pg_connect_to_primary(struct data_context *d, bool replication, char *why, size_t why_size);
+void pg_build_primary_conninfo(const struct data_context *d, char *to, size_t size);
 /* The result of comparing this replica with the primary. */
-enum pg_verdict {
-        PG_OWNER_SILENT,  /* The comparison is not possible now; the status text has the reason. */
-        PG_OWNER_NOT_YET, /* The primary's promotion or the replay of the local WAL is not complete. */
-        PG_CAN_FOLLOW,    /* The primary can send the WAL that the replica needs. */
-        PG_HAS_DIVERGED,  /* The replica has WAL that the primary does not have. */
-        /* The primary uses the replica's timeline number for different WAL, which pg_rewind cannot detect. */
-        PG_SAME_NUMBER,
-        PG_LOG_IS_GONE, /* The primary no longer has the WAL that the replica needs. */
-        PG_IS_ANOTHER,  /* The primary has a different system identifier. */
+enum pg_compare_result {
+        PG_COMPARE_UNAVAILABLE, /* The comparison is not possible now; the status text has the reason. */
+        PG_COMPARE_NOT_READY,   /* The primary's promotion or the replay of the local WAL is not complete. */
+        PG_COMPARE_CAN_STREAM,  /* The primary can send the WAL that the replica needs. */
+        PG_COMPARE_DIVERGED,    /* The replica has WAL that the primary does not have. */
+        /* The primary uses the replica's timeline number for different WAL, which pg_run_rewind cannot detect. */
+        PG_COMPARE_TIMELINE_CONFLICT,
+        PG_COMPARE_WAL_REMOVED,       /* The primary no longer has the WAL that the replica needs. */
+        PG_COMPARE_SYSTEM_ID_DIFFERS, /* The primary has a different system identifier. */
 };
-enum pg_verdict pg_owner_judge(struct data *d);
+enum pg_compare_result pg_check_divergence(struct data_context *d);
 /* Repairs a replica that cannot start because of timeline history files that it has received from the
  * primary. PostgreSQL refuses to start if the newest history branched off before the replica's last
  * checkpoint. The function deletes those files, so that the server can start and then be rewound. If the data
  * may exist on no other node, it requests a new copy instead. Returns true if it did either. */
-bool pg_owner_forget(struct data *d);
+bool pg_repair_timeline_history(struct data_context *d);
 
 /* Resynchronization (replication/resync.c). */
 /* Takes one step toward a new copy, which is made next to the old data. The server is stopped only to move
- * the copy into place. Returns DATA_DONE when that is done. */
-enum data_step pg_clone(struct data *d);
-/* Takes one step toward rewinding the data to where the histories diverge. Returns DATA_DONE when the server
+ * the copy into place. Returns DATA_STEP_DONE when that is done. */
+enum data_step_result pg_clone_from_primary(struct data_context *d);
+/* Takes one step toward rewinding the data to where the histories diverge. Returns DATA_STEP_DONE when the server
  * can replicate. If the rewind fails, requests a new copy. */
-enum data_step pg_rewind(struct data *d);
+enum data_step_result pg_run_rewind(struct data_context *d);
 /* Cancels a copy that is no longer needed. Returns false while the caller must wait for a job to exit. */
-bool pg_clone_end(struct data *d);
+bool pg_clone_cancel(struct data_context *d);
 /* Removes the remains of an abandoned copy. Called periodically while the server runs. */
-void pg_clone_tidy(struct data *d);
+void pg_clone_cleanup(struct data_context *d);
 
 /* Replication slots for the other nodes (replication/slots.c). A replica has these slots too, so that they already exist
  * when it is promoted; until then, they retain no WAL. */
-void pg_slot_name(const struct data *d, uint8_t node, char *to, size_t size);
-void pg_slots_keep(struct data *d);
+void pg_slot_name(const struct data_context *d, uint8_t node, char *to, size_t size);
+void pg_slots_maintain(struct data_context *d);
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal);
 void pg_slot_drop(PGconn *conn, const char *name);
 
 /* Copies the primary's other physical slots to a replica, and reports stale and missing slots
  * (replication/user_slots.c). */
-void pg_user_slots_keep(struct data *d);
+void pg_user_slots_maintain(struct data_context *d);
 
-/* Implements data_engine.lead() (replication/primary.c). */
-enum data_step pg_lead(struct data *d);
+/* Implements data_engine.step_as_primary() (replication/primary.c). */
+enum data_step_result pg_step_as_primary(struct data_context *d);
 
 /* Checks the settings that affect the durability of commits (config/durability.c). Without `thorough`, runs only the
  * urgent checks. */
-void pg_commit_look(struct data *d, bool thorough);
+void pg_check_durability(struct data_context *d, bool thorough);
 
 /* Sets a warning, and logs an event if it is new (warnings.c). */
-void pg_warn(struct data *d, enum pg_warning kind, const char *format, ...)
+void pg_set_warning(struct data_context *d, enum pg_warning kind, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-void pg_warn_clear(struct data *d, enum pg_warning kind);
+void pg_clear_warning(struct data_context *d, enum pg_warning kind);
 /* Passes the warnings that need an administrator's attention to haven-core. Called in every loop
  * iteration. */
-void pg_warnings_report(struct data *d);
+void pg_warnings_report(struct data_context *d);
 /* Sets the status text to `state`, followed by all warnings. */
-void pg_status(struct data *d, const char *state);
+void pg_set_status(struct data_context *d, const char *state);
 /* A list of names for a warning, such as "a, b and 3 more". */
-struct pg_names {
+struct pg_name_list {
         char text[200];
-        unsigned int more;
+        unsigned int omitted;
 };
-void pg_names_add(struct pg_names *names, const char *name);
-const char *pg_names_text(const struct pg_names *names, char to[static PG_WARNING_TEXT]);
+void pg_name_list_add(struct pg_name_list *names, const char *name);
+const char *pg_name_list_format(const struct pg_name_list *names, char to[static PG_WARNING_SIZE]);
 
 /* File helpers (storage/files.c). Those that build a path return `to`; those that return int return 0 or a negative
  * errno. */
-char *pg_path(const struct data *d, const char *file, char to[static PG_PATH]);     /* DATA/file */
-char *pg_beside(const struct data *d, const char *suffix, char to[static PG_PATH]); /* DATA.suffix */
-/* Like pg_beside(), but uses the directory of the state file if nothing can be created next to the data
+char *pg_data_path(const struct data_context *d, const char *file,
+                   char to[static PG_PATH_SIZE]); /* DATA/file */
+char *pg_sibling_path(const struct data_context *d, const char *suffix,
+                      char to[static PG_PATH_SIZE]); /* DATA.suffix */
+/* Like pg_sibling_path(), but uses the directory of the state file if nothing can be created next to the data
  * directory. */
-char *pg_outside(const struct data *d, const char *suffix, char to[static PG_PATH]);
+char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,
+                               char to[static PG_PATH_SIZE]);
 /* Returns true only if the file is known not to exist. */
-bool pg_is_absent(const char *path);
-int pg_sync(const char *path);
-int pg_sync_parent(const char *path);
-int pg_touch(const char *path);
+bool pg_is_file_absent(const char *path);
+int pg_fsync_path(const char *path);
+int pg_fsync_parent(const char *path);
+int pg_touch_file(const char *path);
 int pg_make_directory(const char *path);
 int pg_copy_file(const char *from, const char *to);
 /* Reads the cluster state and the position of the last checkpoint from global/pg_control. */
-int pg_state_read(const struct data *d, uint32_t *ret_state, uint64_t *ret_checkpoint);
+int pg_read_cluster_state(const struct data_context *d, uint32_t *ret_state, uint64_t *ret_checkpoint);
 
 /* A WAL segment file (storage/wal.c). */
-struct pg_segment {
+struct pg_wal_segment {
         uint32_t timeline;
         uint64_t start, size;
 };
 /* Describes the segment `name`. Returns false if the file is not a WAL segment, or has not been written
  * yet. */
-bool pg_wal_segment(const char *directory, const char *name, struct pg_segment *ret_segment);
+bool pg_wal_read_segment_info(const char *directory, const char *name, struct pg_wal_segment *ret_segment);
 /* Returns true if the server has continued with the next segment of the same timeline. */
-bool pg_wal_is_complete(const char *directory, const char *name);
+bool pg_wal_segment_is_complete(const char *directory, const char *name);
 /* Copies the used pages of a segment, starting with the page that contains `from`, into a sparse file. */
-int pg_wal_copy_from(const char *source, const struct pg_segment *segment, uint64_t from, const char *target);
+int pg_wal_copy_segment_tail(const char *source, const struct pg_wal_segment *segment, uint64_t from,
+                             const char *target);
 /* Returns the position up to which two timelines share their WAL, given their history files; UINT64_MAX if
  * they share all of it. */
-uint64_t pg_history_fork(const char *ours, uint32_t our_timeline, const char *theirs,
-                         uint32_t their_timeline);
+uint64_t pg_history_find_divergence(const char *ours, uint32_t our_timeline, const char *theirs,
+                                    uint32_t their_timeline);
 
 /* Flag files in the data directory that record where the data came from (storage/preserve_data.c). */
-enum pg_mark {
+enum pg_marker {
         /* The server was a primary outside haven's control, so its history cannot be trusted. */
-        PG_MARK_FOREIGN,
+        PG_MARKER_RAN_UNMANAGED,
         /* The data may exist on no other node: it predates haven, was restored from a backup, or has commits
          * that no replica has confirmed. */
-        PG_MARK_UNIQUE,
+        PG_MARKER_UNIQUE_DATA,
         /* The server has been promoted, and other nodes may not know its timeline. Before it replicates
          * again, its history must be compared with the primary's. */
-        PG_MARK_PROMOTED,
-        PG_MARK_PROMOTING, /* standby.signal may be missing because haven has promoted the server. */
-        PG_MARKS
+        PG_MARKER_PROMOTED,
+        PG_MARKER_PROMOTING, /* standby.signal may be missing because haven has promoted the server. */
+        PG_MARKER_COUNT
 };
-bool pg_has_mark(const struct data *d, enum pg_mark mark);
-int pg_mark(const struct data *d, enum pg_mark mark);
-void pg_unmark(const struct data *d, enum pg_mark mark);
-bool pg_is_foreign(const struct data *d);
+bool pg_has_marker(const struct data_context *d, enum pg_marker mark);
+int pg_create_marker(const struct data_context *d, enum pg_marker mark);
+void pg_remove_marker(const struct data_context *d, enum pg_marker mark);
+bool pg_has_run_unmanaged(const struct data_context *d);
 /* Returns true if the data may exist on no other node. If such data cannot replicate as it is, the whole data
  * directory is kept instead of being rewound or deleted. */
-bool pg_is_unique(const struct data *d);
+bool pg_may_have_unique_data(const struct data_context *d);
 /* Returns true if pg_wal still has all the WAL after `fork`, the position at which the local WAL diverges
- * from the primary's. pg_keep_save() can then save everything that only this node has. */
-bool pg_keep_is_possible(const struct data *d, uint64_t fork);
+ * from the primary's. pg_save_config_and_wal() can then save everything that only this node has. */
+bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork);
 /* Saves the configuration files and the WAL after `fork` in pg->saved. Returns false and sets the status text
  * on failure. */
-bool pg_keep_save(struct data *d, uint64_t fork);
+bool pg_save_config_and_wal(struct data_context *d, uint64_t fork);
 
 /* Preservation of UNLOGGED tables (storage/unlogged_stash.c). The functions return false and set the status text on
  * failure. */
 /* Saves the tables' files; call before a start. */
-bool pg_unlogged_stash(struct data *d, uint32_t state, uint64_t checkpoint);
-bool pg_unlogged_restore(struct data *d);  /* Puts the files back; call immediately before the promotion. */
-bool pg_unlogged_promoted(struct data *d); /* Removes the saved files; call when recovery has ended. */
+bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoint);
+bool pg_unlogged_restore(
+        struct data_context *d); /* Puts the files back; call immediately before the promotion. */
+bool pg_unlogged_remove_stash(
+        struct data_context *d); /* Removes the saved files; call when recovery has ended. */
 /* Discards the saved files once they are outdated; call on a running standby. */
-void pg_unlogged_expire(struct data *d);
-/* pg_each_database() calls `visit` for the directory of each database in each tablespace. It stops at the
+void pg_unlogged_expire_stash(struct data_context *d);
+/* pg_for_each_database() calls `visit` for the directory of each database in each tablespace. It stops at the
  * first nonzero result, and returns that result. */
-typedef int pg_visit(const char *directory, void *user);
-int pg_each_database(const struct data *d, pg_visit *visit, void *user);
+typedef int pg_database_visitor(const char *directory, void *user);
+int pg_for_each_database(const struct data_context *d, pg_database_visitor *visit, void *user);
 /* Lists the file numbers of the unlogged relations in a database directory, in sorted order. The caller frees
  * the list. Returns 0 or a negative errno. */
 int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t *ret_count);
 
 /* Updates the warning that lists the UNLOGGED tables (storage/unlogged_tables.c). */
-void pg_unlogged_report(struct data *d);
+void pg_unlogged_report(struct data_context *d);
 /* Continues a REINDEX. With `search`, also looks for a database that needs one. */
-void pg_unlogged_reindex(struct data *d, bool search);
+void pg_unlogged_reindex(struct data_context *d, bool search);
 
 /* WAL that a former primary has not archived (storage/wal_archive.c). */
 /* Sets the unarchived WAL files aside in a spool directory, before a start. `state` is the cluster state from
- * pg_control. If *ret_any is set, the spool has files, which can be hard links to segments, so the server
+ * pg_control_data. If *ret_any is set, the spool has files, which can be hard links to segments, so the server
  * must not recycle segments. Returns false and sets the status text on failure. */
-bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any);
+bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_any);
 /* Returns the spooled files to the server's own archiver. Call this before the promotion. */
-void pg_archive_hand_back(const struct data *d);
+void pg_archive_requeue_spooled(const struct data_context *d);
 /* Takes one step toward moving the spool out of the data directory. Call this before pg_wal is overwritten or
  * replaced. */
-enum data_step pg_archive_move_out(struct data *d);
+enum data_step_result pg_archive_move_spool_out(struct data_context *d);
 /* Clears the .ready files that a rewind has copied from its source, which archives those segments itself.
  * Does nothing with archive_mode = always. */
-void pg_archive_rewound(const struct data *d);
+void pg_archive_after_rewind(const struct data_context *d);
 /* Returns false while archive_command is running. Terminates the command if it takes too long. */
-bool pg_archive_is_idle(struct data *d);
-void pg_archive_look(struct data *d, bool thorough);
+bool pg_archive_is_idle(struct data_context *d);
+void pg_archive_maintain(struct data_context *d, bool thorough);
 /* Replaces %p, %f and %% in an archive_command. */
-void pg_archive_expand(const char *command, const char *name, char *to, size_t size);
+void pg_archive_expand_command(const char *command, const char *name, char *to, size_t size);
 
 /* Saves the engine's note in the state file (postgresql.c). */
-void pg_note_write(struct data *d);
-void pg_disconnect(struct data *d);
+void pg_save_engine_state(struct data_context *d);
+void pg_disconnect(struct data_context *d);
 /* Opens a session in a database of the local server. Its commits do not wait for any replica. Returns NULL
  * with a message in `why` on failure. */
-PGconn *pg_connect_local(const struct data *d, const char *database, char *why, size_t why_size);
+PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size);
 /* Returns true if there is a primary and the server may connect to it. */
-bool pg_may_replicate(const struct data *d);
+bool pg_may_replicate(const struct data_context *d);

@@ -1,13 +1,13 @@
 /* Starts and stops the local PostgreSQL server on behalf of haven-data, and explains a failed start. */
 #include "resource/database/postgresql/config/settings.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
 #include "resource/database/error_text.h"
 #include "resource/database/postgresql/replication/history_check.h"
-#include "resource/database/postgresql/storage/layout.h"
 #include "resource/database/postgresql/sessions.h"
+#include "resource/database/postgresql/storage/layout.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -22,17 +22,18 @@
 #include <time.h>
 #include <unistd.h>
 
-#define START_MS   300000 /* After this time, the status reports a slow start. */
-#define STOP_MS    60000
-#define HURRY_MS   5000
-#define FLUSH_MS   10000
-#define SENDERS_MS 2000 /* Time for replication clients outside the cluster to confirm the last WAL. */
-#define LOCK_AGE_S 2
-#define LOG_MAX    (64 * 1024 * 1024)
-#define LOG_READ   16384
-#define FREEBIND   "haven-freebind.so"
+#define START_TIMEOUT_MS         300000 /* After this time, the status reports a slow start. */
+#define STOP_TIMEOUT_MS          60000
+#define WAL_INIT_ZERO_RESTORE_MS 5000
+#define CHECKPOINT_TIMEOUT_MS    10000
+#define EXTERNAL_SENDER_GRACE_MS                                                                             \
+        2000 /* Time for replication clients outside the cluster to confirm the last WAL. */
+#define STALE_LOCK_AGE_S 2
+#define LOG_SIZE_MAX     (64 * 1024 * 1024)
+#define LOG_TAIL_BYTES   16384
+#define FREEBIND_LIBRARY "haven-freebind.so"
 
-static off_t size_of(const char *path)
+static off_t get_file_size(const char *path)
 {
         struct stat st;
 
@@ -41,14 +42,15 @@ static off_t size_of(const char *path)
 
 /* Finds the reason for a failed start in the log output since that start. Uses the last FATAL or PANIC
  * message, or else the first line with "postgres: ". */
-static void read_why(const struct data *d, char *to, size_t size)
+static void read_startup_error(const struct data_context *d, char *to, size_t size)
 {
-        const struct pg *pg = pg_of(d);
-        char text[LOG_READ + 1], *at = text, *line;
-        int fd = open(pg->place.log, O_RDONLY | O_CLOEXEC);
-        off_t end = size_of(pg->place.log),
-              start = end - LOG_READ > pg->log_before ? end - LOG_READ : pg->log_before;
-        ssize_t n = fd == -1 ? 0 : pread(fd, text, LOG_READ, start);
+        const struct pg_engine *pg = pg_get_engine(d);
+        char text[LOG_TAIL_BYTES + 1], *at = text, *line;
+        int fd = open(pg->install.log, O_RDONLY | O_CLOEXEC);
+        off_t end = get_file_size(pg->install.log), start = end - LOG_TAIL_BYTES > pg->log_start_offset
+                                                                    ? end - LOG_TAIL_BYTES
+                                                                    : pg->log_start_offset;
+        ssize_t n = fd == -1 ? 0 : pread(fd, text, LOG_TAIL_BYTES, start);
 
         if (fd != -1)
                 close(fd);
@@ -58,7 +60,7 @@ static void read_why(const struct data *d, char *to, size_t size)
                 const char *fatal = strstr(line, "FATAL:  "), *panic = strstr(line, "PANIC:  ");
                 const char *said = fatal != NULL ? fatal + 8 : panic != NULL ? panic + 8 : NULL;
 
-                if (said != NULL && strstr(pg->why, said) != NULL)
+                if (said != NULL && strstr(pg->query_error, said) != NULL)
                         /* This message only rejected an early connection attempt by haven-data; it is not why
                          * the start failed. */
                         continue;
@@ -67,12 +69,12 @@ static void read_why(const struct data *d, char *to, size_t size)
                 else if (to[0] == '\0' && strstr(line, "postgres: ") != NULL)
                         text_copy(to, size, line);
         }
-        text_clean(to);
+        text_sanitize(to);
 }
 
 /* Returns true if the port is in use for IPv4 or IPv6. The server would start if only one of them were free,
  * but be unreachable over the other. */
-static bool port_is_taken(uint16_t port)
+static bool is_port_in_use(uint16_t port)
 {
         struct sockaddr_in any4 = {.sin_family = AF_INET, .sin_port = htons(port)};
         struct sockaddr_in6 any6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
@@ -97,106 +99,108 @@ static bool port_is_taken(uint16_t port)
 
 /* Removes an empty lock file unless it is new. A starting server has an empty lock file too, but only for a
  * moment. */
-static bool remove_if_empty(struct data *d, const char *lock)
+static bool remove_lock_if_empty(struct data_context *d, const char *lock)
 {
         struct stat st;
 
         if (lstat(lock, &st) == -1 || !S_ISREG(st.st_mode) || st.st_size != 0 ||
-            llabs((long long)(time(NULL) - st.st_mtime)) < LOCK_AGE_S || unlink(lock) == -1)
+            llabs((long long)(time(NULL) - st.st_mtime)) < STALE_LOCK_AGE_S || unlink(lock) == -1)
                 return false;
-        data_event(d, "removed the empty lock file %s, which a crash had left behind", lock);
+        data_log_event(d, "removed the empty lock file %s, which a crash had left behind", lock);
         return true;
 }
 
 /* Returns true if it has removed any empty lock file. A power failure can leave one behind, and PostgreSQL
  * then refuses to start. */
-static bool remove_empty_locks(struct data *d)
+static bool remove_empty_locks(struct data_context *d)
 {
-        char path[PG_PATH], directories[2048], directory[DATA_PATH];
-        bool any = remove_if_empty(d, pg_path(d, "postmaster.pid", path));
+        char path[PG_PATH_SIZE], directories[2048], directory[DATA_PATH_SIZE];
+        bool any = remove_lock_if_empty(d, pg_data_path(d, "postmaster.pid", path));
         const char *at = directories;
 
-        if (!pg_setting_read(d, "unix_socket_directories", directories, sizeof(directories)))
+        if (!pg_read_startup_parameter(d, "unix_socket_directories", directories, sizeof(directories)))
                 return any;
         if (directories[0] == '\0')
                 at = d->settings.data;
         while (pg_conf_next_item(&at, directory, sizeof(directory))) {
                 text_format(path, sizeof(path), "%s/.s.PGSQL.%u.lock", directory, pg_port(d));
-                any |= directory[0] == '/' && remove_if_empty(d, path);
+                any |= directory[0] == '/' && remove_lock_if_empty(d, path);
         }
         return any;
 }
 
-static enum data_step failed_start(struct data *d)
+static enum data_step_result handle_start_failure(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        char why[DATA_TEXT];
+        struct pg_engine *pg = pg_get_engine(d);
+        char why[DATA_TEXT_SIZE];
 
-        pg->start_began = 0;
+        pg->started_at = 0;
         if (remove_empty_locks(d))
-                return DATA_AGAIN;
+                return DATA_STEP_PENDING;
         pg->starts_failed++;
-        read_why(d, why, sizeof(why));
-        data_text(d, "the server failed to start: %s (see %s)", why[0] == '\0' ? "no error was logged" : why,
-                  pg->place.log);
-        return DATA_FAILED;
+        read_startup_error(d, why, sizeof(why));
+        data_set_status(d, "the server failed to start: %s (see %s)",
+                        why[0] == '\0' ? "no error was logged" : why, pg->install.log);
+        return DATA_STEP_FAILED;
 }
 
 /* Rotates a large log file, keeping one old file. Files in /var/log are left to the system. */
-static void turn_log(const struct pg *pg)
+static void rotate_log(const struct pg_engine *pg)
 {
-        char old[sizeof(pg->place.log) + 4];
+        char old[sizeof(pg->install.log) + 4];
 
-        if (strncmp(pg->place.log, "/var/log/", 9) == 0 || size_of(pg->place.log) < LOG_MAX)
+        if (strncmp(pg->install.log, "/var/log/", 9) == 0 || get_file_size(pg->install.log) < LOG_SIZE_MAX)
                 return;
-        text_format(old, sizeof(old), "%s.1", pg->place.log);
-        (void)rename(pg->place.log, old);
+        text_format(old, sizeof(old), "%s.1", pg->install.log);
+        (void)rename(pg->install.log, old);
 }
 
 /* Prepares the data directory for a start as a standby. Such a start would destroy the contents of UNLOGGED
  * tables and recycle unarchived WAL, so both are saved first. It would also hide that the server was a
  * primary outside haven, so that is recorded in a flag file. */
-static bool prepare_files(struct data *d, bool *ret_spooled)
+static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
         uint64_t checkpoint;
         uint32_t state;
-        int r = pg_state_read(d, &state, &checkpoint);
+        int r = pg_read_cluster_state(d, &state, &checkpoint);
 
         if (r != 0) {
-                data_text(d, "cannot read %s/global/pg_control: %s", d->settings.data, data_error_text(-r));
+                data_set_status(d, "cannot read %s/global/pg_control: %s", d->settings.data,
+                                data_error_text(-r));
                 return false;
         }
-        /* In a base backup, PG_MARK_PROMOTED was inherited from the primary. Remove it, because it would keep
+        /* In a base backup, PG_MARKER_PROMOTED was inherited from the primary. Remove it, because it would keep
          * the server from fetching the WAL that it needs to start. */
-        if (access(pg_path(d, "backup_label", path), F_OK) == 0)
-                pg_unmark(d, PG_MARK_PROMOTED);
-        r = pg_is_foreign(d) ? pg_mark(d, PG_MARK_FOREIGN) : 0;
+        if (access(pg_data_path(d, "backup_label", path), F_OK) == 0)
+                pg_remove_marker(d, PG_MARKER_PROMOTED);
+        r = pg_has_run_unmanaged(d) ? pg_create_marker(d, PG_MARKER_RAN_UNMANAGED) : 0;
         if (r != 0) {
-                data_text(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
+                data_set_status(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
                 return false;
         }
-        pg_history_before_start(d);
+        pg_history_reset(d);
         return pg_unlogged_stash(d, state, checkpoint) && pg_settings_write(d) &&
-               pg_archive_spool(d, state, ret_spooled);
+               pg_archive_spool_pending(d, state, ret_spooled);
 }
 
-static bool read_settings(struct data *d)
+static bool read_settings(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
-        char why[DATA_TEXT];
+        const struct pg_engine *pg = pg_get_engine(d);
+        char why[DATA_TEXT_SIZE];
 
-        if (access(pg->place.config, R_OK) == -1)
-                data_text(d, "cannot read the server's configuration file %s: %s%s", pg->place.config,
-                          strerror(errno),
-                          errno == ENOENT
-                                  ? "; copy it from another node, or set 'config' in haven.conf to its path"
-                                  : "");
+        if (access(pg->install.config, R_OK) == -1)
+                data_set_status(
+                        d, "cannot read the server's configuration file %s: %s%s", pg->install.config,
+                        strerror(errno),
+                        errno == ENOENT
+                                ? "; copy it from another node, or set 'config' in haven.conf to its path"
+                                : "");
         else if (!pg_settings_read(d))
-                data_text(d, "PostgreSQL rejects the configuration in %s: %s", pg->place.config,
-                          pg->files.error);
-        else if (pg_prevents_start(d, why))
-                data_text(d, "cannot start the server: %s", why);
+                data_set_status(d, "PostgreSQL rejects the configuration in %s: %s", pg->install.config,
+                                pg->files.error);
+        else if (pg_config_prevents_start(d, why))
+                data_set_status(d, "cannot start the server: %s", why);
         else
                 return true;
         return false;
@@ -206,10 +210,10 @@ static bool read_settings(struct data *d)
  * server was a primary outside haven and was shut down cleanly, the function runs it once in single-user mode
  * with a higher wal_level. That records the new level, and no client can connect. Returns false and sets the
  * status text if the level is still minimal. */
-static bool raise_wal_level(struct data *d)
+static bool raise_wal_level(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
-        char program[PG_PATH], config[PG_PATH], path[PG_PATH], output[256];
+        const struct pg_engine *pg = pg_get_engine(d);
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], path[PG_PATH_SIZE], output[256];
         char *argv[] = {program,
                         (char[]){"--single"},
                         (char[]){"-D"},
@@ -219,56 +223,57 @@ static bool raise_wal_level(struct data *d)
                         (char[]){"template1"},
                         NULL};
         struct child_run run = {
-                .argv = argv, .limit = span_ms(STOP_MS), .output = output, .size = sizeof(output)};
+                .argv = argv, .limit = span_ms(STOP_TIMEOUT_MS), .output = output, .size = sizeof(output)};
 
         if (!pg->control.wal_minimal)
                 return true;
-        text_format(program, sizeof(program), "%s/postgres", pg->place.programs);
-        text_format(config, sizeof(config), "--config_file=%s", pg->place.config);
-        if (!pg->control.in_production && pg_is_absent(pg_path(d, "standby.signal", path)) &&
+        text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);
+        text_format(config, sizeof(config), "--config_file=%s", pg->install.config);
+        if (!pg->control.in_production && pg_is_file_absent(pg_data_path(d, "standby.signal", path)) &&
             child_run(&run) == 0)
                 pg_control_read(d);
         if (pg->control.wal_minimal)
-                data_text(d, "cannot start the server, because it last ran with wal_level = minimal; "
-                             "set wal_level = replica, remove standby.signal if it exists, and then "
-                             "start and stop PostgreSQL once without haven");
+                data_set_status(d, "cannot start the server, because it last ran with wal_level = minimal; "
+                                   "set wal_level = replica, remove standby.signal if it exists, and then "
+                                   "start and stop PostgreSQL once without haven");
         return !pg->control.wal_minimal;
 }
 
 /* Starts the postmaster with protection from the OOM killer. PG_OOM_ADJUST_FILE makes its children give up
  * that protection. */
-static int run_postmaster(struct data *d, char *const argv[])
+static int run_postmaster(struct data_context *d, char *const argv[])
 {
-        const char *addresses = pg_conf_value(&pg_of(d)->files.conf, "listen_addresses", "");
-        char preload[PG_PATH];
+        const char *addresses = pg_conf_value(&pg_get_engine(d)->files.conf, "listen_addresses", "");
+        char preload[PG_PATH_SIZE];
         char *environment[] = {(char[]){"PG_OOM_ADJUST_FILE=/proc/self/oom_score_adj"}, NULL, NULL};
         Dl_info module;
 
         if (strcmp(addresses, "*") != 0 && dladdr(&data_engine, &module) != 0 &&
             strrchr(module.dli_fname, '/') != NULL) {
-                text_format(preload, sizeof(preload), "LD_PRELOAD=%.*s/" FREEBIND,
+                text_format(preload, sizeof(preload), "LD_PRELOAD=%.*s/" FREEBIND_LIBRARY,
                             (int)(strrchr(module.dli_fname, '/') - module.dli_fname), module.dli_fname);
                 environment[1] = preload;
         }
         data_oom_protect(true);
-        int r = data_server_start(d, argv, environment, pg_of(d)->place.log);
+        int r = data_server_start(d, argv, environment, pg_get_engine(d)->install.log);
         data_oom_protect(false);
         return r;
 }
 
 /* Starts the server with haven's overrides. `control` is NULL for a start as a primary. With `spooled`, the
  * server must not recycle WAL segments. */
-static enum data_step launch(struct data *d, const struct pg_control *control, bool spooled)
+static enum data_step_result launch_server(struct data_context *d, const struct pg_control_data *control,
+                                           bool spooled)
 {
         static char options[PG_OVERRIDES_MAX][sizeof(((struct pg_override *)NULL)->value) + 64];
-        struct pg *pg = pg_of(d);
-        const struct pg_overrides *all = pg_overrides_make(d, control);
-        char program[PG_PATH], config[PG_PATH], set[] = "-c", keep[] = "wal_recycle=off";
+        struct pg_engine *pg = pg_get_engine(d);
+        const struct pg_overrides *all = pg_overrides_compute(d, control);
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], set[] = "-c", keep[] = "wal_recycle=off";
         char *argv[8 + 2 * PG_OVERRIDES_MAX] = {program, (char[]){"-D"}, d->settings.data, set, config};
         size_t n = 5;
 
-        text_format(program, sizeof(program), "%s/postgres", pg->place.programs);
-        text_format(config, sizeof(config), "config_file=%s/" PG_MAIN_FILE, d->settings.data);
+        text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);
+        text_format(config, sizeof(config), "config_file=%s/" PG_MAIN_CONF_FILE, d->settings.data);
         for (size_t i = 0; i < all->count; i++) {
                 if (!all->item[i].on_command_line)
                         continue;
@@ -280,126 +285,130 @@ static enum data_step launch(struct data *d, const struct pg_control *control, b
                 argv[n++] = set;
                 argv[n] = keep;
         }
-        turn_log(pg);
-        pg->log_before = size_of(pg->place.log);
+        rotate_log(pg);
+        pg->log_start_offset = get_file_size(pg->install.log);
         int r = run_postmaster(d, argv);
         if (r != 0) {
-                data_text(d, "cannot start %s: %s", program, data_error_text(-r));
-                return DATA_FAILED;
+                data_set_status(d, "cannot start %s: %s", program, data_error_text(-r));
+                return DATA_STEP_FAILED;
         }
-        pg->start_began = data_now_ms();
+        pg->started_at = data_now_ms();
         /* synchronous_standby_names is nonempty from the start, so commits honor it (replication/synchronous.c). */
-        pg->defined = true;
-        pg->defined_for[0] = '\0';
+        pg->sync_enforced = true;
+        pg->sync_enforced_for[0] = '\0';
         /* Run the periodic checks at once, because the warnings describe the previous server process. */
-        pg->house_due = 0;
+        pg->housekeeping_due = 0;
         if (pg->starts_failed == 0)
-                data_text(d, "starting the server");
-        return DATA_AGAIN;
+                data_set_status(d, "starting the server");
+        return DATA_STEP_PENDING;
 }
 
-static enum data_step begin_start(struct data *d)
+static enum data_step_result prepare_and_launch(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
         bool spooled;
 
-        pg_place_find(d);
-        if (!pg_programs_fit(d))
-                return DATA_FAILED;
+        pg_find_installation(d);
+        if (!pg_check_program_version(d))
+                return DATA_STEP_FAILED;
         pg_control_read(d);
-        if (!pg_layout_settle(d) || !read_settings(d) || !raise_wal_level(d) || !prepare_files(d, &spooled))
-                return DATA_FAILED;
-        if (port_is_taken(pg_port(d))) {
-                data_text(
+        if (!pg_layout_move_into_place(d) || !read_settings(d) || !raise_wal_level(d) ||
+            !prepare_data_directory(d, &spooled))
+                return DATA_STEP_FAILED;
+        if (is_port_in_use(pg_port(d))) {
+                data_set_status(
                         d,
                         "cannot start the server: port %u is in use by another program; stop that program, or configure another port",
                         pg_port(d));
-                return DATA_FAILED;
+                return DATA_STEP_FAILED;
         }
-        pg->hurries_until = data_now_ms() + HURRY_MS;
-        pg->start_owner = pg_has_owner(d) ? d->want.owner : DATA_NOBODY;
-        pg->asked_any = false;
-        return launch(d, &pg->control, spooled);
+        pg->wal_init_zero_due = data_now_ms() + WAL_INIT_ZERO_RESTORE_MS;
+        pg->primary_at_start = pg_has_primary(d) ? d->desired.owner : DATA_NO_NODE;
+        pg->sync_requested = false;
+        return launch_server(d, &pg->control, spooled);
 }
 
 /* The list of synchronous replicas is still in haven's files, so it is in effect from the first commit on. */
-enum data_step pg_start_as_primary(struct data *d)
+enum data_step_result pg_start_as_primary(struct data_context *d)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
         uint64_t checkpoint;
         uint32_t state;
 
-        if (pg_state_read(d, &state, &checkpoint) != 0 || state != PG_SHUT_DOWN) {
-                data_text(
+        if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN) {
+                data_set_status(
                         d,
                         "cannot apply a lowered value of max_connections or a similar limit, because the server did not shut down cleanly; run 'haven database restart GROUP' later to apply the value");
-                return DATA_FAILED;
+                return DATA_STEP_FAILED;
         }
-        int r = pg_mark(d, PG_MARK_PROMOTING);
+        int r = pg_create_marker(d, PG_MARKER_PROMOTING);
         if (r == 0)
-                r = pg_sync(d->settings.data);
+                r = pg_fsync_path(d->settings.data);
         /* Remove recovery.signal too. The promotion of a restored backup leaves it behind, and it would begin
          * another recovery. */
-        if (r == 0 && unlink(pg_path(d, "recovery.signal", path)) == -1 && errno != ENOENT)
+        if (r == 0 && unlink(pg_data_path(d, "recovery.signal", path)) == -1 && errno != ENOENT)
                 r = -errno;
-        if (r == 0 && unlink(pg_path(d, "standby.signal", path)) == -1 && errno != ENOENT)
+        if (r == 0 && unlink(pg_data_path(d, "standby.signal", path)) == -1 && errno != ENOENT)
                 r = -errno;
         if (r == 0)
-                return launch(d, NULL, false);
-        data_text(d, "cannot write to %s: %s", d->settings.data, data_error_text(-r));
-        return DATA_FAILED;
+                return launch_server(d, NULL, false);
+        data_set_status(d, "cannot write to %s: %s", d->settings.data, data_error_text(-r));
+        return DATA_STEP_FAILED;
 }
 
-enum data_step pg_start(struct data *d)
+enum data_step_result pg_start_standby(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        uint64_t limit = d->settings.start_timeout == 0 ? START_MS : d->settings.start_timeout * 1000ULL;
+        struct pg_engine *pg = pg_get_engine(d);
+        uint64_t limit =
+                d->settings.start_timeout == 0 ? START_TIMEOUT_MS : d->settings.start_timeout * 1000ULL;
 
-        if (pg->running.leftovers) {
-                data_text(d,
-                          "waiting for the processes of the previous PostgreSQL server on this node to exit");
-                return DATA_AGAIN;
+        if (pg->postmaster.has_orphans) {
+                data_set_status(
+                        d,
+                        "waiting for the processes of the previous PostgreSQL server on this node to exit");
+                return DATA_STEP_PENDING;
         }
-        if (pg->running.pid == 0 && d->server.pid == 0)
-                return pg->start_began != 0 ? failed_start(d) : begin_start(d);
-        if (pg->seen.up) {
-                pg->start_began = 0;
+        if (pg->postmaster.pid == 0 && d->server.pid == 0)
+                return pg->started_at != 0 ? handle_start_failure(d) : prepare_and_launch(d);
+        if (pg->state.responsive) {
+                pg->started_at = 0;
                 pg->starts_failed = 0;
-                return DATA_DONE;
+                return DATA_STEP_DONE;
         }
-        if (pg->start_began != 0 && data_now_ms() > pg->start_began + limit)
-                data_text(d, "the server has been starting for %llu s; see %s for its progress",
-                          (unsigned long long)(data_now_ms() - pg->start_began) / 1000, pg->place.log);
-        return DATA_AGAIN;
+        if (pg->started_at != 0 && data_now_ms() > pg->started_at + limit)
+                data_set_status(d, "the server has been starting for %llu s; see %s for its progress",
+                                (unsigned long long)(data_now_ms() - pg->started_at) / 1000, pg->install.log);
+        return DATA_STEP_PENDING;
 }
 
 /* Runs a checkpoint before a shutdown, and returns true while it is in progress. Clients are still served
  * during this checkpoint, which shortens the one in the shutdown. */
-static bool writes_pages(struct data *d)
+static bool checkpoint_before_stop(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
 
-        if (d->is.role != DATA_ROLE_LEADER || d->is.answers == 0 || !pg->seen.up)
+        if (d->observed.role != DATA_ROLE_PRIMARY || d->observed.answers == 0 || !pg->state.responsive)
                 return false;
-        if (pg->flush_began == 0) {
-                pg->flush_began = data_now_ms();
-                pg_checkpoint(d, false);
-                data_text(d, "running a checkpoint before the shutdown");
+        if (pg->checkpoint_started_at == 0) {
+                pg->checkpoint_started_at = data_now_ms();
+                pg_start_checkpoint(d, false);
+                data_set_status(d, "running a checkpoint before the shutdown");
         }
-        return pg->side != NULL && data_now_ms() < pg->flush_began + FLUSH_MS;
+        return pg->checkpoint_conn != NULL &&
+               data_now_ms() < pg->checkpoint_started_at + CHECKPOINT_TIMEOUT_MS;
 }
 
-/* Once pg_control shows a clean shutdown, the remaining processes only reject clients. The final WAL has
+/* Once pg_control_data shows a clean shutdown, the remaining processes only reject clients. The final WAL has
  * reached the replicas when no WAL sender is left. */
-bool pg_has_ended(const struct data *d)
+bool pg_is_shutdown_complete(const struct data_context *d)
 {
         char path[64], children[4096] = "", title[8192], *at = children, *child;
-        pid_t pid = pg_of(d)->running.pid;
+        pid_t pid = pg_get_engine(d)->postmaster.pid;
         uint64_t checkpoint;
         uint32_t state;
 
         text_format(path, sizeof(path), "/proc/%d/task/%d/children", (int)pid, (int)pid);
-        if (pg_state_read(d, &state, &checkpoint) != 0 || state != PG_SHUT_DOWN ||
+        if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN ||
             file_read(path, children, sizeof(children) - 1) < 0)
                 return false;
         while ((child = strsep(&at, " ")) != NULL) {
@@ -414,11 +423,12 @@ bool pg_has_ended(const struct data *d)
 
 /* Waits briefly for the shutdown, so that the next look can report it at once to the nodes that are waiting
  * for it. */
-static void await_end(const struct data *d)
+static void wait_for_shutdown(const struct data_context *d)
 {
-        uint64_t until = data_now_ms() + DATA_PATIENCE_MS / 2;
+        uint64_t until = data_now_ms() + DATA_TIMEOUT_MS / 2;
 
-        while (data_now_ms() < until && !pg_has_ended(d) && kill(pg_of(d)->running.pid, 0) == 0)
+        while (data_now_ms() < until && !pg_is_shutdown_complete(d) &&
+               kill(pg_get_engine(d)->postmaster.pid, 0) == 0)
                 usleep(5000);
 }
 
@@ -426,37 +436,37 @@ static void await_end(const struct data *d)
  * only four fifths of the stop timeout, because haven-core kills all processes when the timeout expires. It
  * is followed by an immediate shutdown and finally by SIGKILL, both of which require crash recovery at the
  * next start. */
-enum data_step pg_stop(struct data *d)
+enum data_step_result pg_stop_server(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
         uint64_t now = data_now_ms(),
-                 limit = d->settings.stop_timeout == 0 ? STOP_MS : d->settings.stop_timeout * 800ULL;
-        pid_t pid = pg->running.pid != 0 ? pg->running.pid : d->server.pid;
+                 limit = d->settings.stop_timeout == 0 ? STOP_TIMEOUT_MS : d->settings.stop_timeout * 800ULL;
+        pid_t pid = pg->postmaster.pid != 0 ? pg->postmaster.pid : d->server.pid;
 
-        if (pid == 0 && !pg->running.leftovers) {
-                /* Keep pg_start() from mistaking this exit for a failed start. */
-                pg->start_began = pg->flush_began = 0;
-                return DATA_DONE;
+        if (pid == 0 && !pg->postmaster.has_orphans) {
+                /* Keep pg_start_standby() from mistaking this exit for a failed start. */
+                pg->started_at = pg->checkpoint_started_at = 0;
+                return DATA_STEP_DONE;
         }
-        if (pid == 0 || (pg->stopping != pid && writes_pages(d)))
-                return DATA_AGAIN;
-        if (pg->stopping != pid)
-                pg_wait_give_up(d);
+        if (pid == 0 || (pg->stopping_pid != pid && checkpoint_before_stop(d)))
+                return DATA_STEP_PENDING;
+        if (pg->stopping_pid != pid)
+                pg_disconnect_slow_replicas(d);
         pg_disconnect(d);
-        if (pg->stopping != pid) {
-                pg->stopping = pid;
-                pg->stop_began = now;
+        if (pg->stopping_pid != pid) {
+                pg->stopping_pid = pid;
+                pg->stop_started_at = now;
                 kill(pid, SIGINT);
-                data_text(d, "shutting down the server");
-                d->is.answers = 0;
-                await_end(d);
-        } else if (now > pg->stop_began + limit) {
-                kill(pid, now > pg->stop_began + limit + 5000 ? SIGKILL : SIGQUIT);
-                data_text(
+                data_set_status(d, "shutting down the server");
+                d->observed.answers = 0;
+                wait_for_shutdown(d);
+        } else if (now > pg->stop_started_at + limit) {
+                kill(pid, now > pg->stop_started_at + limit + 5000 ? SIGKILL : SIGQUIT);
+                data_set_status(
                         d,
                         "the shutdown is taking too long; forcing an immediate shutdown, which requires crash recovery at the next start");
-        } else if (now > pg->stop_began + SENDERS_MS) {
-                pg_end_foreign_senders(d);
+        } else if (now > pg->stop_started_at + EXTERNAL_SENDER_GRACE_MS) {
+                pg_kill_external_wal_senders(d);
         }
-        return DATA_AGAIN;
+        return DATA_STEP_PENDING;
 }

@@ -12,11 +12,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ENDLESS_MS INT32_MAX
-#define FIRST_MS   2000 /* Timeout of the probe's first connection attempt. */
-#define TITLE_MAX  512
+#define INFINITE_TIMEOUT_MS      INT32_MAX
+#define FIRST_CONNECT_TIMEOUT_MS 2000 /* Timeout of the probe's first connection attempt. */
+#define PROCESS_TITLE_MAX        512
 
-static bool read_title(pid_t pid, char title[static TITLE_MAX])
+static bool read_process_title(pid_t pid, char title[static PROCESS_TITLE_MAX])
 {
         char path[64];
 
@@ -24,17 +24,17 @@ static bool read_title(pid_t pid, char title[static TITLE_MAX])
         int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return false;
-        ssize_t n = read(fd, title, TITLE_MAX - 1);
+        ssize_t n = read(fd, title, PROCESS_TITLE_MAX - 1);
         close(fd);
         title[n > 0 ? n : 0] = '\0';
         return n > 0;
 }
 
 /* Returns the server's child processes for next_child(). The list is valid until the next call. */
-static char *list_children(struct data *d)
+static char *list_children(struct data_context *d)
 {
         static char children[1 << 17];
-        pid_t server = pg_of(d)->running.pid;
+        pid_t server = pg_get_engine(d)->postmaster.pid;
         char path[64];
 
         text_format(path, sizeof(path), "/proc/%d/task/%d/children", (int)server, (int)server);
@@ -44,12 +44,12 @@ static char *list_children(struct data *d)
 }
 
 /* Returns the next child in the list and reads its process title. Returns 0 at the end of the list. */
-static pid_t next_child(char **list, char title[static TITLE_MAX])
+static pid_t next_child(char **list, char title[static PROCESS_TITLE_MAX])
 {
         for (const char *word; (word = strsep(list, " ")) != NULL;) {
                 pid_t child = (pid_t)strtol(word, NULL, 10);
 
-                if (child > 1 && read_title(child, title))
+                if (child > 1 && read_process_title(child, title))
                         return child;
         }
         return 0;
@@ -57,9 +57,9 @@ static pid_t next_child(char **list, char title[static TITLE_MAX])
 
 /* Returns true if a new session is waiting for a lock. A lock on a system catalog, which VACUUM FULL or
  * REINDEX takes, blocks new sessions before any timeout applies. */
-static bool are_new_sessions_locked_out(struct data *d)
+static bool are_new_sessions_locked_out(struct data_context *d)
 {
-        char title[TITLE_MAX], *children = list_children(d);
+        char title[PROCESS_TITLE_MAX], *children = list_children(d);
 
         while (next_child(&children, title) != 0)
                 if (strstr(title, "[local] startup waiting") != NULL ||
@@ -71,33 +71,34 @@ static bool are_new_sessions_locked_out(struct data *d)
 /* A probe that waits for a lock of another session must not count as a hang. The statement timeout turns such
  * a wait into an error, which counts as a response. The search path is set explicitly because the probe runs
  * as a superuser, and the owner of the database could otherwise choose which functions it calls. */
-bool pg_probe(struct data *d)
+bool pg_probe_server(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
-        char port[16], why[DATA_TEXT];
-        const struct pg_option options[] = {{"host", pg->running.socket},
-                                            {"port", port},
-                                            {"user", d->settings.user},
-                                            {"dbname", pg->conn != NULL ? PQdb(pg->conn) : "postgres"},
-                                            {"application_name", "haven"},
-                                            {"options", "-c search_path=pg_catalog -c statement_timeout=1s"},
-                                            {NULL, NULL}};
+        const struct pg_engine *pg = pg_get_engine(d);
+        char port[16], why[DATA_TEXT_SIZE];
+        const struct pg_connect_option options[] = {
+                {"host", pg->postmaster.socket_dir},
+                {"port", port},
+                {"user", d->settings.user},
+                {"dbname", pg->conn != NULL ? PQdb(pg->conn) : "postgres"},
+                {"application_name", "haven"},
+                {"options", "-c search_path=pg_catalog -c statement_timeout=1s"},
+                {NULL, NULL}};
         uint64_t began = data_now_ms();
 
-        pg_interrupt_by(-1);
-        text_format(port, sizeof(port), "%u", pg->running.port);
+        pg_set_interrupt_fd(-1);
+        text_format(port, sizeof(port), "%u", pg->postmaster.port);
         if (are_new_sessions_locked_out(
                     d)) /* Each attempt would occupy a connection slot until the lock is released. */
                 return true;
-        PGconn *conn = pg_connect(options, FIRST_MS, why, sizeof(why));
-        if (conn == NULL && data_now_ms() >= began + FIRST_MS) {
+        PGconn *conn = pg_connect(options, FIRST_CONNECT_TIMEOUT_MS, why, sizeof(why));
+        if (conn == NULL && data_now_ms() >= began + FIRST_CONNECT_TIMEOUT_MS) {
                 if (are_new_sessions_locked_out(d))
                         return true;
-                conn = pg_connect(options, ENDLESS_MS, why, sizeof(why));
+                conn = pg_connect(options, INFINITE_TIMEOUT_MS, why, sizeof(why));
         }
         if (conn == NULL)
                 return strcmp(why, strerror(EAGAIN)) != 0;
-        (void)pg_do(conn, ENDLESS_MS, "select count(*) from pg_catalog.pg_stat_activity");
+        (void)pg_execute(conn, INFINITE_TIMEOUT_MS, "select count(*) from pg_catalog.pg_stat_activity");
         PQfinish(conn);
         return true;
 }
@@ -106,7 +107,7 @@ bool pg_probe(struct data *d)
  * so their sessions are terminated. For a lock conflict, only the sessions that hold the lock are terminated.
  * For any other conflict, the server does not show the cause, so all sessions that have a snapshot are
  * terminated. */
-unsigned pg_unblock(struct data *d)
+unsigned pg_kill_blocking_sessions(struct data_context *d)
 {
         static const char sql[] =
                 "select pg_terminate_backend(a.pid) from pg_stat_activity a, pg_stat_activity s "
@@ -116,11 +117,11 @@ unsigned pg_unblock(struct data *d)
                 "where w.pid = s.pid and not w.granted and h.granted) "
                 "else (lower(s.wait_event_type) in ('bufferpin', 'buffer') or s.wait_event like 'RecoveryConflict%') "
                 "and a.backend_xmin is not null end";
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
 
-        if (!pg->seen.up || d->seen.applied >= d->seen.received)
+        if (!pg->state.responsive || d->inspection.applied >= d->inspection.received)
                 return 0;
-        PGresult *rows = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
+        PGresult *rows = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
         unsigned ended = (unsigned)PQntuples(rows);
         PQclear(rows);
         return ended;
@@ -128,15 +129,16 @@ unsigned pg_unblock(struct data *d)
 
 /* The server no longer accepts connections, so the senders are found by their process titles: "postgres:
  * 15/main: walsender USER DATABASE HOST(PORT) ...". */
-void pg_end_foreign_senders(struct data *d)
+void pg_kill_external_wal_senders(struct data_context *d)
 {
-        char title[TITLE_MAX], *children = list_children(d);
+        char title[PROCESS_TITLE_MAX], *children = list_children(d);
 
         for (pid_t child; (child = next_child(&children, title)) != 0;) {
                 const char *sender = strstr(title, ": walsender ");
-                if (sender == NULL || strstr(sender, " " PG_ROLE " ") != NULL || kill(child, SIGTERM) == -1)
+                if (sender == NULL || strstr(sender, " " PG_REPLICATION_USER " ") != NULL ||
+                    kill(child, SIGTERM) == -1)
                         continue;
-                data_event(d, "ended a replication connection that delayed the shutdown: walsender %s",
-                           sender + strlen(": walsender "));
+                data_log_event(d, "ended a replication connection that delayed the shutdown: walsender %s",
+                               sender + strlen(": walsender "));
         }
 }

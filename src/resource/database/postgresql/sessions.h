@@ -4,9 +4,9 @@
 
 #include "resource/database/engine.h"
 
-/* Implement probe() and unblock() of struct data_engine. */
-bool pg_probe(struct data *d);
-unsigned pg_unblock(struct data *d);
+/* Implement probe() and kill_blocking_sessions() of struct data_engine. */
+bool pg_probe_server(struct data_context *d);
+unsigned pg_kill_blocking_sessions(struct data_context *d);
 /* Terminates the WAL senders of clients outside the cluster, which a shutdown would wait for. Called during a
  * shutdown. */
-void pg_end_foreign_senders(struct data *d);
+void pg_kill_external_wal_senders(struct data_context *d);

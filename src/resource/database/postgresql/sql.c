@@ -10,18 +10,19 @@
 
 #define OPTIONS_MAX 24
 
-static int interrupt = -1;
+static int interrupt_fd = -1;
 
-void pg_interrupt_by(int fd)
+void pg_set_interrupt_fd(int fd)
 {
-        interrupt = fd;
+        interrupt_fd = fd;
 }
 
-/* Waits for the socket. Returns false after the deadline, or if the descriptor of pg_interrupt_by() is
+/* Waits for the socket. Returns false after the deadline, or if the descriptor of pg_set_interrupt_fd() is
  * readable. */
-static bool wait_for(const PGconn *conn, short events, uint64_t until)
+static bool wait_for_socket(const PGconn *conn, short events, uint64_t until)
 {
-        struct pollfd p[] = {{.fd = PQsocket(conn), .events = events}, {.fd = interrupt, .events = POLLIN}};
+        struct pollfd p[] = {{.fd = PQsocket(conn), .events = events},
+                             {.fd = interrupt_fd, .events = POLLIN}};
         int r;
 
         do {
@@ -31,7 +32,7 @@ static bool wait_for(const PGconn *conn, short events, uint64_t until)
         return r > 0 && p[1].revents == 0;
 }
 
-void pg_reason(const PGconn *conn, char *to, size_t size)
+void pg_copy_error_message(const PGconn *conn, char *to, size_t size)
 {
         const char *text = conn == NULL ? "out of memory" : PQerrorMessage(conn);
         const char *cause = strstr(text, " failed: ");
@@ -41,14 +42,14 @@ void pg_reason(const PGconn *conn, char *to, size_t size)
         if (colon != NULL && colon - start < 16)
                 start = colon + 3;
         text_format(to, size, "%.*s", (int)strcspn(start, "\n"), start);
-        text_clean(to);
+        text_sanitize(to);
 }
 
 static void ignore_notice(void *user, const PGresult *result)
 {
 }
 
-PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size_t why_size)
+PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size)
 {
         const char *names[OPTIONS_MAX + 1] = {0}, *values[OPTIONS_MAX + 1] = {0};
         PostgresPollingStatusType next = PGRES_POLLING_WRITING;
@@ -62,7 +63,7 @@ PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size
         while (conn != NULL && PQstatus(conn) != CONNECTION_BAD && next != PGRES_POLLING_OK) {
                 if (next == PGRES_POLLING_FAILED)
                         break;
-                if (!wait_for(conn, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, until)) {
+                if (!wait_for_socket(conn, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, until)) {
                         text_format(why, why_size, "the connection timed out");
                         PQfinish(conn);
                         return NULL;
@@ -70,7 +71,7 @@ PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size
                 next = PQconnectPoll(conn);
         }
         if (conn == NULL || PQstatus(conn) != CONNECTION_OK) {
-                pg_reason(conn, why, why_size);
+                pg_copy_error_message(conn, why, why_size);
                 PQfinish(conn);
                 return NULL;
         }
@@ -80,7 +81,8 @@ PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size
 
 /* After a timeout, the statement is still in progress and the connection is unusable. The caller notices this
  * through PQtransactionStatus() or the failure of the next call. */
-PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values, char state[6])
+PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
+                   char state[6])
 {
         uint64_t until = data_now_ms() + ms;
         PGresult *last = NULL, *next;
@@ -88,12 +90,12 @@ PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *
         if (state != NULL)
                 state[0] = '\0';
         if (conn == NULL ||
-            (n == PG_SIMPLE ? PQsendQuery(conn, sql)
-                            : PQsendQueryParams(conn, sql, n, NULL, values, NULL, NULL, 0)) != 1)
+            (n == PG_SIMPLE_QUERY ? PQsendQuery(conn, sql)
+                                  : PQsendQueryParams(conn, sql, n, NULL, values, NULL, NULL, 0)) != 1)
                 return NULL;
         for (;;) {
                 while (PQisBusy(conn)) {
-                        if (!wait_for(conn, POLLIN, until) || PQconsumeInput(conn) != 1) {
+                        if (!wait_for_socket(conn, POLLIN, until) || PQconsumeInput(conn) != 1) {
                                 PQclear(last);
                                 return NULL;
                         }
@@ -113,22 +115,22 @@ PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *
         return NULL;
 }
 
-bool pg_do(PGconn *conn, uint32_t ms, const char *sql)
+bool pg_execute(PGconn *conn, uint32_t ms, const char *sql)
 {
-        PGresult *result = pg_ask(conn, ms, sql, 0, NULL, NULL);
+        PGresult *result = pg_query(conn, ms, sql, 0, NULL, NULL);
 
         PQclear(result);
         return result != NULL;
 }
 
-const char *pg_value(const PGresult *result, int row, int column)
+const char *pg_get_string(const PGresult *result, int row, int column)
 {
         return row < PQntuples(result) && column < PQnfields(result) ? PQgetvalue(result, row, column) : "";
 }
 
-uint64_t pg_number(const PGresult *result, int row, int column)
+uint64_t pg_get_number(const PGresult *result, int row, int column)
 {
-        return strtoull(pg_value(result, row, column), NULL, 10);
+        return strtoull(pg_get_string(result, row, column), NULL, 10);
 }
 
 void pg_conninfo_add(char *to, size_t size, const char *name, const char *value)

@@ -8,69 +8,70 @@
 #include <stdio.h>
 #include <string.h>
 
-void pg_warn(struct data *d, enum pg_warning kind, const char *format, ...)
+void pg_set_warning(struct data_context *d, enum pg_warning kind, const char *format, ...)
 {
-        char *text = pg_of(d)->warning[kind];
+        char *text = pg_get_engine(d)->warning[kind];
         bool is_new = text[0] == '\0';
         va_list args;
 
         va_start(args, format);
-        vsnprintf(text, PG_WARNING_TEXT, format, args);
+        vsnprintf(text, PG_WARNING_SIZE, format, args);
         va_end(args);
-        text_cut(text);
+        text_trim_partial_utf8(text);
         if (is_new)
-                data_event(d, "%s", text);
+                data_log_event(d, "%s", text);
 }
 
-void pg_warn_clear(struct data *d, enum pg_warning kind)
+void pg_clear_warning(struct data_context *d, enum pg_warning kind)
 {
-        pg_of(d)->warning[kind][0] = '\0';
+        pg_get_engine(d)->warning[kind][0] = '\0';
 }
 
-void pg_warnings_report(struct data *d)
+void pg_warnings_report(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
 
-        data_warn(d, DATA_WARN_PROMOTION, pg->warning[PG_WARN_PROMOTION]);
-        data_warn(d, DATA_WARN_CONFIG, pg->warning[PG_WARN_CONFIG]);
-        data_warn(d, DATA_WARN_RESTART, pg->warning[PG_WARN_RESTART]);
-        data_warn(d, DATA_WARN_DIFFERENT, pg->warning[PG_WARN_DIFFERENT]);
-        data_warn(d, DATA_WARN_COMMITS, pg->warning[PG_WARN_COMMIT]);
-        data_warn(d, DATA_WARN_ARCHIVE, pg->warning[PG_WARN_ARCHIVE]);
-        data_warn(d, DATA_WARN_SLOTS_STALE, pg->warning[PG_WARN_SLOTS_STALE]);
-        data_warn(d, DATA_WARN_SLOTS_MISSING, pg->warning[PG_WARN_SLOTS_MISSING]);
-        data_warn(d, DATA_WARN_TABLES, pg->warning[PG_WARN_UNLOGGED]);
-        data_warn(
+        data_set_warning(d, DATA_WARN_PROMOTION, pg->warning[PG_WARN_PROMOTION]);
+        data_set_warning(d, DATA_WARN_CONFIG, pg->warning[PG_WARN_CONFIG]);
+        data_set_warning(d, DATA_WARN_RESTART, pg->warning[PG_WARN_RESTART]);
+        data_set_warning(d, DATA_WARN_CONFIG_MISMATCH, pg->warning[PG_WARN_CONFIG_MISMATCH]);
+        data_set_warning(d, DATA_WARN_UNSAFE_COMMITS, pg->warning[PG_WARN_COMMIT]);
+        data_set_warning(d, DATA_WARN_ARCHIVE, pg->warning[PG_WARN_ARCHIVE]);
+        data_set_warning(d, DATA_WARN_SLOTS_STALE, pg->warning[PG_WARN_SLOTS_STALE]);
+        data_set_warning(d, DATA_WARN_SLOTS_MISSING, pg->warning[PG_WARN_SLOTS_MISSING]);
+        data_set_warning(d, DATA_WARN_UNSAFE_TABLES, pg->warning[PG_WARN_UNLOGGED]);
+        data_set_warning(
                 d, DATA_WARN_INDEXES,
                 pg->warning[pg->warning[PG_WARN_COLLATION][0] != '\0' ? PG_WARN_COLLATION : PG_WARN_REINDEX]);
 }
 
-void pg_status(struct data *d, const char *state)
+void pg_set_status(struct data_context *d, const char *state)
 {
-        char text[DATA_TEXT];
+        char text[DATA_TEXT_SIZE];
         size_t n = text_format(text, sizeof(text), "%s", state);
 
-        for (int i = 0; i < PG_WARNINGS; i++)
-                if (pg_of(d)->warning[i][0] != '\0' && i != PG_WARN_RESTART && i != PG_WARN_DIFFERENT)
-                        n += text_format(text + n, sizeof(text) - n, "; %s", pg_of(d)->warning[i]);
-        data_text(d, "%s", text);
+        for (int i = 0; i < PG_WARNING_COUNT; i++)
+                if (pg_get_engine(d)->warning[i][0] != '\0' && i != PG_WARN_RESTART &&
+                    i != PG_WARN_CONFIG_MISMATCH)
+                        n += text_format(text + n, sizeof(text) - n, "; %s", pg_get_engine(d)->warning[i]);
+        data_set_status(d, "%s", text);
 }
 
-void pg_names_add(struct pg_names *names, const char *name)
+void pg_name_list_add(struct pg_name_list *names, const char *name)
 {
         size_t n = strlen(names->text);
 
         if (n == 0 || n + strlen(name) + 2 < sizeof(names->text))
                 text_format(names->text + n, sizeof(names->text) - n, "%s%s", n == 0 ? "" : ", ", name);
         else
-                names->more++;
+                names->omitted++;
 }
 
-const char *pg_names_text(const struct pg_names *names, char to[static PG_WARNING_TEXT])
+const char *pg_name_list_format(const struct pg_name_list *names, char to[static PG_WARNING_SIZE])
 {
-        size_t n = text_format(to, PG_WARNING_TEXT, "%s", names->text);
+        size_t n = text_format(to, PG_WARNING_SIZE, "%s", names->text);
 
-        if (names->more != 0)
-                text_format(to + n, PG_WARNING_TEXT - n, " and %u more", names->more);
+        if (names->omitted != 0)
+                text_format(to + n, PG_WARNING_SIZE - n, " and %u more", names->omitted);
         return to;
 }

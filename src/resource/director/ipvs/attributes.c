@@ -26,7 +26,7 @@ static const uint16_t checksum_flag[] = {
         [TUNNEL_REMOTE_CHECKSUM] = IP_VS_TUNNEL_ENCAP_FLAG_REMCSUM,
 };
 
-static void put_key(struct nlmsghdr *request, const struct virtual_key *key)
+static void put_key_attributes(struct nlmsghdr *request, const struct lb_service_key *key)
 {
         mnl_attr_put_u16(request, IPVS_SVC_ATTR_AF, key->family);
         if (key->mark) {
@@ -38,36 +38,36 @@ static void put_key(struct nlmsghdr *request, const struct virtual_key *key)
         mnl_attr_put_u16(request, IPVS_SVC_ATTR_PORT, htons(key->port));
 }
 
-void service_put_key(struct nlmsghdr *request, const struct virtual_key *key)
+void ipvs_put_service_key(struct nlmsghdr *request, const struct lb_service_key *key)
 {
         struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_SERVICE);
 
-        put_key(request, key);
+        put_key_attributes(request, key);
         mnl_attr_nest_end(request, nest);
 }
 
 /* Returns the persistence netmask in the kernel's format (ip_vs_ctl.c): a mask in network byte order for
  * IPv4, and a prefix length for IPv6. */
-static uint32_t mask_of(const struct virtual_service *s)
+static uint32_t persistence_netmask(const struct virtual_service *s)
 {
         if (s->key.family == AF_INET6)
                 return s->mask_bits ? s->mask_bits : 128;
         return s->mask_bits ? htonl(UINT32_MAX << (32 - s->mask_bits)) : UINT32_MAX;
 }
 
-void service_put(struct nlmsghdr *request, const struct virtual_service *s)
+void ipvs_put_service(struct nlmsghdr *request, const struct virtual_service *s)
 {
         struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_SERVICE);
         uint32_t flags = s->flags | (s->persistence_s ? IP_VS_SVC_F_PERSISTENT : 0);
-        struct ip_vs_flags masked = {.flags = flags, .mask = SERVICE_FLAGS | IP_VS_SVC_F_PERSISTENT};
+        struct ip_vs_flags masked = {.flags = flags, .mask = SERVICE_FLAGS_MASK | IP_VS_SVC_F_PERSISTENT};
 
-        put_key(request, &s->key);
+        put_key_attributes(request, &s->key);
         mnl_attr_put_strz(request, IPVS_SVC_ATTR_SCHED_NAME, s->scheduler);
-        if (s->retriever[0])
-                mnl_attr_put_strz(request, IPVS_SVC_ATTR_PE_NAME, s->retriever);
+        if (s->persistence_engine[0])
+                mnl_attr_put_strz(request, IPVS_SVC_ATTR_PE_NAME, s->persistence_engine);
         mnl_attr_put(request, IPVS_SVC_ATTR_FLAGS, sizeof(masked), &masked);
         mnl_attr_put_u32(request, IPVS_SVC_ATTR_TIMEOUT, s->persistence_s);
-        mnl_attr_put_u32(request, IPVS_SVC_ATTR_NETMASK, mask_of(s));
+        mnl_attr_put_u32(request, IPVS_SVC_ATTR_NETMASK, persistence_netmask(s));
         mnl_attr_nest_end(request, nest);
 }
 
@@ -78,7 +78,7 @@ static void put_endpoint(struct nlmsghdr *request, const struct real_server *r)
         mnl_attr_put_u16(request, IPVS_DEST_ATTR_PORT, htons(r->port));
 }
 
-void server_put_key(struct nlmsghdr *request, const struct real_server *r)
+void ipvs_put_server_key(struct nlmsghdr *request, const struct real_server *r)
 {
         struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_DEST);
 
@@ -86,7 +86,7 @@ void server_put_key(struct nlmsghdr *request, const struct real_server *r)
         mnl_attr_nest_end(request, nest);
 }
 
-void server_put(struct nlmsghdr *request, const struct real_server *r)
+void ipvs_put_server(struct nlmsghdr *request, const struct real_server *r)
 {
         struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_DEST);
 
@@ -103,7 +103,7 @@ void server_put(struct nlmsghdr *request, const struct real_server *r)
         mnl_attr_nest_end(request, nest);
 }
 
-void sync_put(struct nlmsghdr *request, enum sync_role role, const struct sync_daemon *d)
+void ipvs_put_sync_daemon(struct nlmsghdr *request, enum sync_role role, const struct sync_daemon *d)
 {
         struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_DAEMON);
 
@@ -126,17 +126,17 @@ void sync_put(struct nlmsghdr *request, enum sync_role role, const struct sync_d
         mnl_attr_nest_end(request, nest);
 }
 
-#define ATTRIBUTES 24 /* greater than any IPVS attribute type */
+#define ATTRIBUTES_MAX 24 /* greater than any IPVS attribute type */
 
 /* Stores the attributes that are nested in the message's attribute `type` in `by`, indexed by their types.
  * Unknown types are skipped. Returns false if the message has no such attribute. */
-static bool open_nest(const struct nlmsghdr *message, uint16_t type,
-                      const struct nlattr *by[static ATTRIBUTES])
+static bool parse_nested_attributes(const struct nlmsghdr *message, uint16_t type,
+                                    const struct nlattr *by[static ATTRIBUTES_MAX])
 {
         const struct nlattr *nest, *a;
         bool found = false;
 
-        for (size_t i = 0; i < ATTRIBUTES; i++)
+        for (size_t i = 0; i < ATTRIBUTES_MAX; i++)
                 by[i] = NULL;
         mnl_attr_for_each(nest, message, sizeof(struct genlmsghdr))
         {
@@ -145,7 +145,7 @@ static bool open_nest(const struct nlmsghdr *message, uint16_t type,
                 found = true;
                 mnl_attr_for_each_nested(a, nest)
                 {
-                        if (mnl_attr_get_type(a) < ATTRIBUTES)
+                        if (mnl_attr_get_type(a) < ATTRIBUTES_MAX)
                                 by[mnl_attr_get_type(a)] = a;
                 }
         }
@@ -153,7 +153,7 @@ static bool open_nest(const struct nlmsghdr *message, uint16_t type,
 }
 
 /* Returns the value of an integer attribute of any width, or 0 if the attribute is missing. */
-static uint64_t number(const struct nlattr *a)
+static uint64_t get_integer(const struct nlattr *a)
 {
         if (!a)
                 return 0;
@@ -166,7 +166,7 @@ static uint64_t number(const struct nlattr *a)
         }
 }
 
-static void get_name(const struct nlattr *a, char *to, size_t size)
+static void get_string(const struct nlattr *a, char *to, size_t size)
 {
         size_t n = a ? mnl_attr_get_payload_len(a) : 0;
 
@@ -186,64 +186,65 @@ static struct ip get_ip(const struct nlattr *a, sa_family_t family)
         return ip;
 }
 
-static struct traffic get_traffic(const struct nlattr *nest)
+static struct traffic_counters get_traffic(const struct nlattr *nest)
 {
-        const struct nlattr *by[ATTRIBUTES] = {NULL}, *a;
+        const struct nlattr *by[ATTRIBUTES_MAX] = {NULL}, *a;
 
         if (nest)
-                mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) < ATTRIBUTES)
+                mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) < ATTRIBUTES_MAX)
                         by[mnl_attr_get_type(a)] = a;
-        return (struct traffic){
-                .connections = number(by[IPVS_STATS_ATTR_CONNS]),
-                .packets_in = number(by[IPVS_STATS_ATTR_INPKTS]),
-                .packets_out = number(by[IPVS_STATS_ATTR_OUTPKTS]),
-                .bytes_in = number(by[IPVS_STATS_ATTR_INBYTES]),
-                .bytes_out = number(by[IPVS_STATS_ATTR_OUTBYTES]),
-                .connections_s = number(by[IPVS_STATS_ATTR_CPS]),
-                .packets_in_s = number(by[IPVS_STATS_ATTR_INPPS]),
-                .packets_out_s = number(by[IPVS_STATS_ATTR_OUTPPS]),
-                .bytes_in_s = number(by[IPVS_STATS_ATTR_INBPS]),
-                .bytes_out_s = number(by[IPVS_STATS_ATTR_OUTBPS]),
+        return (struct traffic_counters){
+                .connections = get_integer(by[IPVS_STATS_ATTR_CONNS]),
+                .packets_in = get_integer(by[IPVS_STATS_ATTR_INPKTS]),
+                .packets_out = get_integer(by[IPVS_STATS_ATTR_OUTPKTS]),
+                .bytes_in = get_integer(by[IPVS_STATS_ATTR_INBYTES]),
+                .bytes_out = get_integer(by[IPVS_STATS_ATTR_OUTBYTES]),
+                .connections_s = get_integer(by[IPVS_STATS_ATTR_CPS]),
+                .packets_in_s = get_integer(by[IPVS_STATS_ATTR_INPPS]),
+                .packets_out_s = get_integer(by[IPVS_STATS_ATTR_OUTPPS]),
+                .bytes_in_s = get_integer(by[IPVS_STATS_ATTR_INBPS]),
+                .bytes_out_s = get_integer(by[IPVS_STATS_ATTR_OUTBPS]),
         };
 }
 
-static uint8_t bits_of(uint32_t mask, sa_family_t family)
+static uint8_t netmask_to_prefix_length(uint32_t mask, sa_family_t family)
 {
         return (uint8_t)(family == AF_INET6 ? mask : (uint32_t)__builtin_popcount(mask));
 }
 
-bool service_get(const struct nlmsghdr *message, struct virtual_service *ret_service)
+bool ipvs_parse_service(const struct nlmsghdr *message, struct virtual_service *ret_service)
 {
-        const struct nlattr *by[ATTRIBUTES];
+        const struct nlattr *by[ATTRIBUTES_MAX];
         struct ip_vs_flags flags = {0};
 
-        if (!open_nest(message, IPVS_CMD_ATTR_SERVICE, by))
+        if (!parse_nested_attributes(message, IPVS_CMD_ATTR_SERVICE, by))
                 return false;
-        struct virtual_service s = {.key.family = (sa_family_t)number(by[IPVS_SVC_ATTR_AF])};
+        struct virtual_service s = {.key.family = (sa_family_t)get_integer(by[IPVS_SVC_ATTR_AF])};
         if (s.key.family != AF_INET && s.key.family != AF_INET6)
                 return false;
-        s.key.mark = (uint32_t)number(by[IPVS_SVC_ATTR_FWMARK]);
+        s.key.mark = (uint32_t)get_integer(by[IPVS_SVC_ATTR_FWMARK]);
         if (!s.key.mark) {
-                s.key.protocol = (uint8_t)number(by[IPVS_SVC_ATTR_PROTOCOL]);
-                s.key.port = ntohs((uint16_t)number(by[IPVS_SVC_ATTR_PORT]));
+                s.key.protocol = (uint8_t)get_integer(by[IPVS_SVC_ATTR_PROTOCOL]);
+                s.key.port = ntohs((uint16_t)get_integer(by[IPVS_SVC_ATTR_PORT]));
                 s.key.ip = get_ip(by[IPVS_SVC_ATTR_ADDR], s.key.family);
         }
-        get_name(by[IPVS_SVC_ATTR_SCHED_NAME], s.scheduler, sizeof(s.scheduler));
-        get_name(by[IPVS_SVC_ATTR_PE_NAME], s.retriever, sizeof(s.retriever));
+        get_string(by[IPVS_SVC_ATTR_SCHED_NAME], s.scheduler, sizeof(s.scheduler));
+        get_string(by[IPVS_SVC_ATTR_PE_NAME], s.persistence_engine, sizeof(s.persistence_engine));
         const struct nlattr *f = by[IPVS_SVC_ATTR_FLAGS];
         if (f && mnl_attr_get_payload_len(f) == sizeof(flags))
                 memcpy(&flags, mnl_attr_get_payload(f), sizeof(flags));
-        s.flags = flags.flags & SERVICE_FLAGS;
+        s.flags = flags.flags & SERVICE_FLAGS_MASK;
         if (flags.flags & IP_VS_SVC_F_PERSISTENT)
-                s.persistence_s = (uint32_t)number(by[IPVS_SVC_ATTR_TIMEOUT]);
-        s.mask_bits = bits_of((uint32_t)number(by[IPVS_SVC_ATTR_NETMASK]), s.key.family);
+                s.persistence_s = (uint32_t)get_integer(by[IPVS_SVC_ATTR_TIMEOUT]);
+        s.mask_bits =
+                netmask_to_prefix_length((uint32_t)get_integer(by[IPVS_SVC_ATTR_NETMASK]), s.key.family);
         const struct nlattr *wide = by[IPVS_SVC_ATTR_STATS64];
         s.traffic = get_traffic(wide ? wide : by[IPVS_SVC_ATTR_STATS]);
         *ret_service = s;
         return true;
 }
 
-static enum forward get_forward(uint64_t flags, bool *ret_local)
+static enum forward_method parse_forward_method(uint64_t flags, bool *ret_local)
 {
         *ret_local = false;
         switch (flags & IP_VS_CONN_F_FWD_MASK) {
@@ -254,41 +255,41 @@ static enum forward get_forward(uint64_t flags, bool *ret_local)
         }
 }
 
-static enum tunnel_checksum get_checksum(uint64_t flags)
+static enum tunnel_checksum parse_checksum_mode(uint64_t flags)
 {
         if (flags & IP_VS_TUNNEL_ENCAP_FLAG_REMCSUM)
                 return TUNNEL_REMOTE_CHECKSUM;
         return flags & IP_VS_TUNNEL_ENCAP_FLAG_CSUM ? TUNNEL_CHECKSUM : TUNNEL_NO_CHECKSUM;
 }
 
-bool server_get(const struct nlmsghdr *message, sa_family_t family, struct real_server *ret_server)
+bool ipvs_parse_server(const struct nlmsghdr *message, sa_family_t family, struct real_server *ret_server)
 {
-        const struct nlattr *by[ATTRIBUTES];
+        const struct nlattr *by[ATTRIBUTES_MAX];
 
-        if (!open_nest(message, IPVS_CMD_ATTR_DEST, by))
+        if (!parse_nested_attributes(message, IPVS_CMD_ATTR_DEST, by))
                 return false;
         if (by[IPVS_DEST_ATTR_ADDR_FAMILY])
-                family = (sa_family_t)number(by[IPVS_DEST_ATTR_ADDR_FAMILY]);
+                family = (sa_family_t)get_integer(by[IPVS_DEST_ATTR_ADDR_FAMILY]);
         if (family != AF_INET && family != AF_INET6)
                 return false;
         struct real_server r = {
                 .ip = get_ip(by[IPVS_DEST_ATTR_ADDR], family),
-                .port = ntohs((uint16_t)number(by[IPVS_DEST_ATTR_PORT])),
-                .weight = (uint32_t)number(by[IPVS_DEST_ATTR_WEIGHT]),
-                .upper = (uint32_t)number(by[IPVS_DEST_ATTR_U_THRESH]),
-                .lower = (uint32_t)number(by[IPVS_DEST_ATTR_L_THRESH]),
-                .active = (uint32_t)number(by[IPVS_DEST_ATTR_ACTIVE_CONNS]),
-                .inactive = (uint32_t)number(by[IPVS_DEST_ATTR_INACT_CONNS]),
-                .persistent = (uint32_t)number(by[IPVS_DEST_ATTR_PERSIST_CONNS]),
+                .port = ntohs((uint16_t)get_integer(by[IPVS_DEST_ATTR_PORT])),
+                .weight = (uint32_t)get_integer(by[IPVS_DEST_ATTR_WEIGHT]),
+                .upper = (uint32_t)get_integer(by[IPVS_DEST_ATTR_U_THRESH]),
+                .lower = (uint32_t)get_integer(by[IPVS_DEST_ATTR_L_THRESH]),
+                .active = (uint32_t)get_integer(by[IPVS_DEST_ATTR_ACTIVE_CONNS]),
+                .inactive = (uint32_t)get_integer(by[IPVS_DEST_ATTR_INACT_CONNS]),
+                .persistent = (uint32_t)get_integer(by[IPVS_DEST_ATTR_PERSIST_CONNS]),
         };
-        r.forward = get_forward(number(by[IPVS_DEST_ATTR_FWD_METHOD]), &r.local);
+        r.forward = parse_forward_method(get_integer(by[IPVS_DEST_ATTR_FWD_METHOD]), &r.local);
         if (r.forward == FORWARD_TUNNEL) {
-                uint64_t type = number(by[IPVS_DEST_ATTR_TUN_TYPE]);
+                uint64_t type = get_integer(by[IPVS_DEST_ATTR_TUN_TYPE]);
                 r.tunnel = type == IP_VS_CONN_F_TUNNEL_TYPE_GUE   ? TUNNEL_GUE
                            : type == IP_VS_CONN_F_TUNNEL_TYPE_GRE ? TUNNEL_GRE
                                                                   : TUNNEL_IPIP;
-                r.tunnel_port = ntohs((uint16_t)number(by[IPVS_DEST_ATTR_TUN_PORT]));
-                r.checksum = get_checksum(number(by[IPVS_DEST_ATTR_TUN_FLAGS]));
+                r.tunnel_port = ntohs((uint16_t)get_integer(by[IPVS_DEST_ATTR_TUN_PORT]));
+                r.checksum = parse_checksum_mode(get_integer(by[IPVS_DEST_ATTR_TUN_FLAGS]));
         }
         const struct nlattr *wide = by[IPVS_DEST_ATTR_STATS64];
         r.traffic = get_traffic(wide ? wide : by[IPVS_DEST_ATTR_STATS]);
@@ -296,25 +297,25 @@ bool server_get(const struct nlmsghdr *message, sa_family_t family, struct real_
         return true;
 }
 
-void sync_get(const struct nlmsghdr *message, struct sync_daemon daemon[static 2])
+void ipvs_parse_sync_daemon(const struct nlmsghdr *message, struct sync_daemon daemon[static 2])
 {
-        const struct nlattr *by[ATTRIBUTES];
+        const struct nlattr *by[ATTRIBUTES_MAX];
 
-        if (!open_nest(message, IPVS_CMD_ATTR_DAEMON, by))
+        if (!parse_nested_attributes(message, IPVS_CMD_ATTR_DAEMON, by))
                 return;
         struct sync_daemon d = {
                 .running = true,
-                .id = (uint8_t)number(by[IPVS_DAEMON_ATTR_SYNC_ID]),
-                .size = (uint16_t)number(by[IPVS_DAEMON_ATTR_SYNC_MAXLEN]),
-                .port = (uint16_t)number(by[IPVS_DAEMON_ATTR_MCAST_PORT]),
-                .hops = (uint8_t)number(by[IPVS_DAEMON_ATTR_MCAST_TTL]),
+                .id = (uint8_t)get_integer(by[IPVS_DAEMON_ATTR_SYNC_ID]),
+                .size = (uint16_t)get_integer(by[IPVS_DAEMON_ATTR_SYNC_MAXLEN]),
+                .port = (uint16_t)get_integer(by[IPVS_DAEMON_ATTR_MCAST_PORT]),
+                .hops = (uint8_t)get_integer(by[IPVS_DAEMON_ATTR_MCAST_TTL]),
         };
-        get_name(by[IPVS_DAEMON_ATTR_MCAST_IFN], d.interface, sizeof(d.interface));
+        get_string(by[IPVS_DAEMON_ATTR_MCAST_IFN], d.interface, sizeof(d.interface));
         if (by[IPVS_DAEMON_ATTR_MCAST_GROUP6])
                 d.group = get_ip(by[IPVS_DAEMON_ATTR_MCAST_GROUP6], AF_INET6);
         else if (by[IPVS_DAEMON_ATTR_MCAST_GROUP])
                 d.group = get_ip(by[IPVS_DAEMON_ATTR_MCAST_GROUP], AF_INET);
-        uint64_t state = number(by[IPVS_DAEMON_ATTR_STATE]);
+        uint64_t state = get_integer(by[IPVS_DAEMON_ATTR_STATE]);
         if (state == IP_VS_STATE_MASTER)
                 daemon[SYNC_MASTER] = d;
         else if (state == IP_VS_STATE_BACKUP)

@@ -9,9 +9,9 @@
 
 #include <libmnl/libmnl.h>
 
-#define IPVS_INTERFACE 16 /* IP_VS_IFNAME_MAXLEN */
+#define IPVS_IFNAME_SIZE 16 /* IP_VS_IFNAME_MAXLEN */
 
-struct ipvs {
+struct ipvs_client {
         struct mnl_socket *socket; /* NULL when closed */
         unsigned port;
         uint32_t sequence;
@@ -19,26 +19,26 @@ struct ipvs {
 };
 
 /* Opens the netlink socket. Returns -ENOENT if the kernel has no IPVS or the module ip_vs is not loaded. */
-int ipvs_open(struct ipvs *k);
-void ipvs_close(struct ipvs *k);
+int ipvs_open(struct ipvs_client *k);
+void ipvs_close(struct ipvs_client *k);
 
-/* Reads the virtual services, sorted, without their servers. The caller frees the table with table_free(). */
-int ipvs_read_services(struct ipvs *k, struct table *ret_table);
+/* Reads the virtual services, sorted, without their servers. The caller frees the table with lb_table_free(). */
+int ipvs_read_services(struct ipvs_client *k, struct lb_table *ret_table);
 /* Replaces the servers of `s` with those in the kernel, sorted. */
-int ipvs_read_servers(struct ipvs *k, struct virtual_service *s);
+int ipvs_read_servers(struct ipvs_client *k, struct virtual_service *s);
 /* Reads all services with their servers. On failure, the table is empty. */
-int ipvs_read(struct ipvs *k, struct table *ret_table);
+int ipvs_read_table(struct ipvs_client *k, struct lb_table *ret_table);
 
 /* Reports a change that the kernel rejected. `error` is a negative errno. */
-typedef void ipvs_refused_fn(void *user, const struct change *c, int error);
+typedef void ipvs_rejected_fn(void *user, const struct lb_change *c, int error);
 /* Applies the changes in order. A rejected change does not stop the rest; each rejection is passed to
  * `on_refused`, in order. Returns 0, or a negative errno if it is unknown which changes were applied. */
-int ipvs_make(struct ipvs *k, const struct change *change, size_t count, ipvs_refused_fn *on_refused,
-              void *user);
-/* Size of the message from ipvs_why(), which explains why the kernel rejected a change and how to fix the
+int ipvs_apply_changes(struct ipvs_client *k, const struct lb_change *change, size_t count,
+                       ipvs_rejected_fn *on_refused, void *user);
+/* Size of the message from ipvs_explain_error(), which explains why the kernel rejected a change and how to fix the
  * problem. */
-#define IPVS_WHY 200
-const char *ipvs_why(const struct change *c, int error, char text[static IPVS_WHY]);
+#define IPVS_ERROR_SIZE 200
+const char *ipvs_explain_error(const struct lb_change *c, int error, char text[static IPVS_ERROR_SIZE]);
 
 /* The kernel's two sync daemons: the master sends connection state to other directors, and the backup
  * receives it. Both can run at the same time. */
@@ -46,7 +46,7 @@ enum sync_role { SYNC_MASTER, SYNC_BACKUP };
 
 struct sync_daemon {
         bool running;
-        char interface[IPVS_INTERFACE];
+        char interface[IPVS_IFNAME_SIZE];
         uint8_t id;      /* sync ID that a master sends or a backup accepts; a backup with 0 accepts all */
         uint16_t size;   /* message size in bytes; 0 for the kernel's default */
         struct ip group; /* multicast group; family 0 for the kernel's default, 224.0.0.81 */
@@ -54,21 +54,21 @@ struct sync_daemon {
         uint8_t hops;    /* multicast TTL; 0 for the kernel's default, 1 */
 };
 
-int ipvs_sync_read(struct ipvs *k, struct sync_daemon ret_daemon[static 2]); /* indexed by role */
+int ipvs_sync_read(struct ipvs_client *k, struct sync_daemon ret_daemon[static 2]); /* indexed by role */
 /* Starts a sync daemon. Returns -EEXIST if it is already running. */
-int ipvs_sync_start(struct ipvs *k, enum sync_role role, const struct sync_daemon *d);
+int ipvs_sync_start(struct ipvs_client *k, enum sync_role role, const struct sync_daemon *d);
 /* Stops a sync daemon. Returns -ESRCH if it is not running. */
-int ipvs_sync_stop(struct ipvs *k, enum sync_role role);
+int ipvs_sync_stop(struct ipvs_client *k, enum sync_role role);
 
 struct ipvs_info {
         unsigned version; /* 0x010201 is 1.2.1 */
         unsigned connection_table_size;
 };
-int ipvs_info(struct ipvs *k, struct ipvs_info *ret_info);
+int ipvs_get_info(struct ipvs_client *k, struct ipvs_info *ret_info);
 
 /* Timeouts of idle connection entries, in seconds. In ipvs_timeouts_set(), 0 leaves a timeout unchanged. */
 struct ipvs_timeouts {
         uint32_t tcp_s, tcp_fin_s, udp_s;
 };
-int ipvs_timeouts_read(struct ipvs *k, struct ipvs_timeouts *ret_timeouts);
-int ipvs_timeouts_set(struct ipvs *k, const struct ipvs_timeouts *t);
+int ipvs_timeouts_read(struct ipvs_client *k, struct ipvs_timeouts *ret_timeouts);
+int ipvs_timeouts_set(struct ipvs_client *k, const struct ipvs_timeouts *t);

@@ -14,26 +14,26 @@
  * make it miss the 3rd packet, which leaves the connection unprotected until the 53rd. With these settings,
  * the state is sent when the connection is established, and then every ten seconds while it is in use. It is
  * also repeated once, because multicast packets can be lost. */
-static void set_when_told(void)
+static void set_sync_sysctls(void)
 {
         const char *consequence = "a failover can break recently opened connections";
 
-        ipvs_set("sync_refresh_period", "10", consequence);
-        ipvs_set("sync_retries", "1", consequence);
-        ipvs_set("sync_threshold", "0\t0", consequence);
+        ipvs_set_sysctl("sync_refresh_period", "10", consequence);
+        ipvs_set_sysctl("sync_retries", "1", consequence);
+        ipvs_set_sysctl("sync_threshold", "0\t0", consequence);
 }
 
-void director_sync(struct director *d, enum sync_role role, bool run)
+void director_set_sync_daemon(struct director *d, enum sync_role role, bool run)
 {
         struct sync_daemon there[2];
         int error;
 
-        if (!d->setup.sync.interface[0] || !d->ipvs.kernel.socket || d->setup.idle)
+        if (!d->setup.sync.interface[0] || !d->ipvs.kernel.socket || d->setup.never_active)
                 return;
         error = ipvs_sync_read(&d->ipvs.kernel, there);
         if (!error && run != there[role].running) {
                 if (run)
-                        set_when_told();
+                        set_sync_sysctls();
                 error = run ? ipvs_sync_start(&d->ipvs.kernel, role, &d->setup.sync)
                             : ipvs_sync_stop(&d->ipvs.kernel, role);
         }

@@ -8,4 +8,4 @@ struct director;
 
 /* Starts or stops the sync daemon with the given role. Every node runs the backup daemon, and the active node
  * also runs the master. Does nothing if no sync interface is configured. Errors are logged. */
-void director_sync(struct director *d, enum sync_role role, bool run);
+void director_set_sync_daemon(struct director *d, enum sync_role role, bool run);

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-void ipvs_set(const char *name, const char *value, const char *consequence)
+void ipvs_set_sysctl(const char *name, const char *value, const char *consequence)
 {
         char path[96];
 
@@ -26,7 +26,7 @@ void ipvs_set(const char *name, const char *value, const char *consequence)
  * These sysctls let the kernel choose a server for a packet from the middle of a connection. After a
  * failover, the hash selects the same server as before, so even a connection that was never synchronized
  * survives. */
-static void take_up(const struct director *d)
+static void enable_sloppy_mode_if_hashing(const struct director *d)
 {
         bool hashed = false;
 
@@ -36,14 +36,14 @@ static void take_up(const struct director *d)
         }
         if (!hashed)
                 return;
-        ipvs_set("sloppy_tcp", "1", "a failover can break established TCP connections");
-        ipvs_set("sloppy_sctp", "1", "a failover can break established SCTP connections");
+        ipvs_set_sysctl("sloppy_tcp", "1", "a failover can break established TCP connections");
+        ipvs_set_sysctl("sloppy_sctp", "1", "a failover can break established SCTP connections");
 }
 
 /* Writes to `text` a string that identifies the loaded IPVS module and the network namespace by their inode
  * numbers. If the string changes, the sysctls must be set again, because a reloaded module or a new namespace
  * begins with the kernel's defaults. */
-static void name_settings(char text[static 64])
+static void format_ipvs_instance_id(char text[static 64])
 {
         struct stat module = {0}, space = {0};
 
@@ -59,20 +59,20 @@ static void name_settings(char text[static 64])
 
 /* Makes IPVS reassign clients whose server was removed or has weight 0. By default, IPVS keeps sending them
  * to that server. The sysctls are set only once, so that an administrator can change them afterwards. */
-static void let_go_of_clients(const struct director *d)
+static void enable_connection_expiry(const struct director *d)
 {
-        char path[DIRECTOR_PATH], now[64], before[64] = "";
-        const char *slash = strrchr(d->keep_path, '/');
+        char path[DIRECTOR_PATH_SIZE], now[64], before[64] = "";
+        const char *slash = strrchr(d->state_prefix, '/');
 
-        snprintf(path, sizeof(path), "%.*s/ipvs-settings", slash ? (int)(slash - d->keep_path) : 1,
-                 slash ? d->keep_path : ".");
-        name_settings(now);
+        snprintf(path, sizeof(path), "%.*s/ipvs-settings", slash ? (int)(slash - d->state_prefix) : 1,
+                 slash ? d->state_prefix : ".");
+        format_ipvs_instance_id(now);
         file_read(path, before, sizeof(before) - 1);
         if (strcmp(now, before) == 0)
                 return;
-        ipvs_set("expire_nodest_conn", "1", "connections to a removed real server can hang");
-        ipvs_set("expire_quiescent_template", "1",
-                 "persistent clients can stay on a real server whose weight is 0");
+        ipvs_set_sysctl("expire_nodest_conn", "1", "connections to a removed real server can hang");
+        ipvs_set_sysctl("expire_quiescent_template", "1",
+                        "persistent clients can stay on a real server whose weight is 0");
         FILE *file = fopen(path, "we");
         if (!file || fputs(now, file) == EOF || fclose(file) == EOF)
                 log_warning(
@@ -81,8 +81,8 @@ static void let_go_of_clients(const struct director *d)
                         path, strerror(errno));
 }
 
-void director_set_ipvs(const struct director *d)
+void director_apply_ipvs_sysctls(const struct director *d)
 {
-        take_up(d);
-        let_go_of_clients(d);
+        enable_sloppy_mode_if_hashing(d);
+        enable_connection_expiry(d);
 }

@@ -18,7 +18,7 @@ static void free_service(struct ldirectord_service *s)
                          s->virtualhost, s->login,        s->passwd,      s->database,
                          s->secret,      s->monitorfile,  s->servicename, s->comment};
 
-        for (size_t i = 0; i < COUNT(texts); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
                 free(texts[i]);
         for (size_t i = 0; i < s->server_count; i++) {
                 free(s->server[i].request);

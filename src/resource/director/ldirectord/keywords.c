@@ -1,4 +1,4 @@
-/* The table of ldirectord.cf keywords, and the parsers for their values. parser.c calls ldirectord_take()
+/* The table of ldirectord.cf keywords, and the parsers for their values. parser.c calls ldirectord_parse_value()
  * for each setting. */
 #include "resource/director/ldirectord/parser_internal.h"
 
@@ -14,78 +14,79 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define COMMON(field)                                                                                        \
-        .in_file = offsetof(struct ldirectord_file, common.field),                                           \
-        .in_service = offsetof(struct ldirectord_service, common.field)
-#define WIDE(field)  .in_file = offsetof(struct ldirectord_file, field)
-#define INNER(field) .in_service = offsetof(struct ldirectord_service, field)
+#define COMMON_FIELD(field)                                                                                  \
+        .global_offset = offsetof(struct ldirectord_file, common.field),                                     \
+        .service_offset = offsetof(struct ldirectord_service, common.field)
+#define GLOBAL_FIELD(field)  .global_offset = offsetof(struct ldirectord_file, field)
+#define SERVICE_FIELD(field) .service_offset = offsetof(struct ldirectord_service, field)
 
-const struct word ldirectord_words[] = {
-        {"checktimeout", FILE_WIDE | IN_SERVICE, FORM_POSITIVE, COMMON(checktimeout)},
-        {"negotiatetimeout", FILE_WIDE | IN_SERVICE, FORM_POSITIVE, COMMON(negotiatetimeout)},
-        {"checkinterval", FILE_WIDE | IN_SERVICE, FORM_POSITIVE, COMMON(checkinterval)},
-        {"checkcount", FILE_WIDE | IN_SERVICE, FORM_POSITIVE, COMMON(checkcount)},
-        {"failurecount", FILE_WIDE | IN_SERVICE, FORM_POSITIVE, COMMON(failurecount)},
-        {"quiescent", FILE_WIDE | IN_SERVICE, FORM_YES, COMMON(quiescent)},
-        {"cleanstop", FILE_WIDE | IN_SERVICE, FORM_YES, COMMON(cleanstop)},
-        {"fallbackcommand", FILE_WIDE | IN_SERVICE, FORM_MAYBE_QUOTED, COMMON(fallbackcommand)},
-        {"emailalertfreq", FILE_WIDE | IN_SERVICE, FORM_NUMBER, COMMON(emailalertfreq)},
-        {"emailalertstatus", FILE_WIDE | IN_SERVICE, FORM_OWN, COMMON(emailalertstatus)},
-        {"emailalert", FILE_WIDE | IN_SERVICE, FORM_MAYBE_QUOTED, COMMON(emailalert)},
-        {"smtp", FILE_WIDE | IN_SERVICE, FORM_OWN, COMMON(smtp)},
-        {"fallback", FILE_WIDE | IN_SERVICE, FORM_OWN, COMMON(fallback)},
-        {"fallback6", FILE_WIDE | IN_SERVICE, FORM_OWN, COMMON(fallback)},
-        {"autoreload", FILE_WIDE, FORM_YES, WIDE(autoreload)},
-        {"fork", FILE_WIDE, FORM_YES, WIDE(fork)},
-        {"supervised", FILE_WIDE, FORM_YES, WIDE(supervised)},
-        {"readdquiescent", FILE_WIDE, FORM_YES, WIDE(readdquiescent)},
-        {"callback", FILE_WIDE, FORM_QUOTED_OR_EMPTY, WIDE(callback)},
-        {"logfile", FILE_WIDE, FORM_QUOTED_OR_EMPTY, WIDE(logfile)},
-        {"execute", FILE_WIDE, FORM_OWN, 0, 0},
-        {"maintenancedir", FILE_WIDE, FORM_TEXT, WIDE(maintenancedir)},
-        {"emailalertfrom", FILE_WIDE, FORM_TEXT, WIDE(emailalertfrom)},
-        {"timeout", FILE_WIDE, FORM_WRONG, 0, 0},
-        {"connecttimeout", FILE_WIDE | IN_SERVICE, FORM_WRONG, 0, 0},
-        {"real", IN_SERVICE, FORM_OWN, 0, 0},
-        {"real6", IN_SERVICE, FORM_OWN, 0, 0},
-        {"checktype", IN_SERVICE, FORM_OWN, 0, 0},
-        {"service", IN_SERVICE, FORM_OWN, 0, 0},
-        {"checkcommand", IN_SERVICE, FORM_MAYBE_QUOTED, INNER(checkcommand)},
-        {"checkport", IN_SERVICE, FORM_OWN, 0, 0},
-        {"request", IN_SERVICE, FORM_QUOTED, INNER(request)},
-        {"receive", IN_SERVICE, FORM_QUOTED, INNER(receive)},
-        {"httpmethod", IN_SERVICE, FORM_OWN, 0, 0},
-        {"virtualhost", IN_SERVICE, FORM_MAYBE_QUOTED, INNER(virtualhost)},
-        {"login", IN_SERVICE, FORM_QUOTED, INNER(login)},
-        {"passwd", IN_SERVICE, FORM_QUOTED, INNER(passwd)},
-        {"database", IN_SERVICE, FORM_QUOTED, INNER(database)},
-        {"secret", IN_SERVICE, FORM_QUOTED, INNER(secret)},
-        {"load", IN_SERVICE, FORM_OWN, 0, 0},
-        {"scheduler", IN_SERVICE, FORM_OWN, 0, 0},
-        {"schedflags", IN_SERVICE, FORM_TEXT, INNER(schedflags)},
-        {"persistent", IN_SERVICE, FORM_NUMBER, INNER(persistent)},
-        {"netmask", IN_SERVICE, FORM_OWN, 0, 0},
-        {"protocol", IN_SERVICE, FORM_OWN, 0, 0},
-        {"ops", IN_SERVICE, FORM_YES, INNER(ops)},
-        {"monitorfile", IN_SERVICE, FORM_MAYBE_QUOTED, INNER(monitorfile)},
-        {"servicename", IN_SERVICE, FORM_TEXT_OR_EMPTY, INNER(servicename)},
-        {"comment", IN_SERVICE, FORM_TEXT_OR_EMPTY, INNER(comment)},
+const struct ldirectord_keyword ldirectord_keywords[] = {
+        {"checktimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checktimeout)},
+        {"negotiatetimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER,
+         COMMON_FIELD(negotiatetimeout)},
+        {"checkinterval", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checkinterval)},
+        {"checkcount", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checkcount)},
+        {"failurecount", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(failurecount)},
+        {"quiescent", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_YES_NO, COMMON_FIELD(quiescent)},
+        {"cleanstop", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_YES_NO, COMMON_FIELD(cleanstop)},
+        {"fallbackcommand", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, COMMON_FIELD(fallbackcommand)},
+        {"emailalertfreq", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_NUMBER, COMMON_FIELD(emailalertfreq)},
+        {"emailalertstatus", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(emailalertstatus)},
+        {"emailalert", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, COMMON_FIELD(emailalert)},
+        {"smtp", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(smtp)},
+        {"fallback", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(fallback)},
+        {"fallback6", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(fallback)},
+        {"autoreload", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(autoreload)},
+        {"fork", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(fork)},
+        {"supervised", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(supervised)},
+        {"readdquiescent", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(readdquiescent)},
+        {"callback", SCOPE_GLOBAL, SYNTAX_QUOTED_OR_EMPTY, GLOBAL_FIELD(callback)},
+        {"logfile", SCOPE_GLOBAL, SYNTAX_QUOTED_OR_EMPTY, GLOBAL_FIELD(logfile)},
+        {"execute", SCOPE_GLOBAL, SYNTAX_CUSTOM, 0, 0},
+        {"maintenancedir", SCOPE_GLOBAL, SYNTAX_TEXT, GLOBAL_FIELD(maintenancedir)},
+        {"emailalertfrom", SCOPE_GLOBAL, SYNTAX_TEXT, GLOBAL_FIELD(emailalertfrom)},
+        {"timeout", SCOPE_GLOBAL, SYNTAX_OBSOLETE, 0, 0},
+        {"connecttimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_OBSOLETE, 0, 0},
+        {"real", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"real6", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"checktype", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"service", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"checkcommand", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(checkcommand)},
+        {"checkport", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"request", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(request)},
+        {"receive", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(receive)},
+        {"httpmethod", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"virtualhost", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(virtualhost)},
+        {"login", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(login)},
+        {"passwd", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(passwd)},
+        {"database", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(database)},
+        {"secret", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(secret)},
+        {"load", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"scheduler", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"schedflags", SCOPE_SERVICE, SYNTAX_TEXT, SERVICE_FIELD(schedflags)},
+        {"persistent", SCOPE_SERVICE, SYNTAX_NUMBER, SERVICE_FIELD(persistent)},
+        {"netmask", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"protocol", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
+        {"ops", SCOPE_SERVICE, SYNTAX_YES_NO, SERVICE_FIELD(ops)},
+        {"monitorfile", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(monitorfile)},
+        {"servicename", SCOPE_SERVICE, SYNTAX_TEXT_OR_EMPTY, SERVICE_FIELD(servicename)},
+        {"comment", SCOPE_SERVICE, SYNTAX_TEXT_OR_EMPTY, SERVICE_FIELD(comment)},
 };
-const size_t ldirectord_word_count = COUNT(ldirectord_words);
+const size_t ldirectord_keyword_count = ARRAY_SIZE(ldirectord_keywords);
 
-int ldirectord_wrong(struct reading *r, const char *format, ...)
+int ldirectord_set_error(struct ldirectord_parser *r, const char *format, ...)
 {
         va_list args;
 
-        r->mistake->line = r->line;
+        r->error->line = r->line;
         va_start(args, format);
-        vsnprintf(r->mistake->text, sizeof(r->mistake->text), format, args);
+        vsnprintf(r->error->text, sizeof(r->error->text), format, args);
         va_end(args);
-        text_cut(r->mistake->text);
+        text_trim_partial_utf8(r->error->text);
         return -EINVAL;
 }
 
-void ldirectord_warn(const struct reading *r, const char *format, ...)
+void ldirectord_warn(const struct ldirectord_parser *r, const char *format, ...)
 {
         char text[200];
         va_list args;
@@ -93,19 +94,19 @@ void ldirectord_warn(const struct reading *r, const char *format, ...)
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        text_cut(text);
+        text_trim_partial_utf8(text);
         if (r->lookup && r->lookup->warn)
                 r->lookup->warn(r->lookup->user, r->line, text);
 }
 
-int ldirectord_keep(char **field, const char *text, size_t n)
+int ldirectord_set_string(char **field, const char *text, size_t n)
 {
         free(*field);
         *field = strndup(text, n);
         return *field ? 0 : -ENOMEM;
 }
 
-bool ldirectord_in_quotes(const char *value, const char **ret_text, size_t *ret_n)
+bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n)
 {
         const char *end = strrchr(value, '"');
 
@@ -118,42 +119,44 @@ bool ldirectord_in_quotes(const char *value, const char **ret_text, size_t *ret_
 
 /* Stores the value of `logfile` or `monitorfile`, and checks that the file is writable. A `logfile` that does
  * not begin with '/' is a syslog facility. */
-static int take_path(struct reading *r, const struct word *w, char **field, const char *text, size_t n)
+static int parse_log_path(struct ldirectord_parser *r, const struct ldirectord_keyword *w, char **field,
+                          const char *text, size_t n)
 {
-        int error = ldirectord_keep(field, text, n);
+        int error = ldirectord_set_string(field, text, n);
         bool file = !error && ((*field)[0] == '/' || w->name[0] == 'm');
 
-        if (file && r->lookup && r->lookup->append)
-                error = r->lookup->append(r->lookup->user, *field);
-        return error && error != -ENOMEM
-                       ? ldirectord_wrong(r, "unable to open %s: %s: %s", w->name, *field, strerror(-error))
-                       : error;
+        if (file && r->lookup && r->lookup->check_writable)
+                error = r->lookup->check_writable(r->lookup->user, *field);
+        return error && error != -ENOMEM ? ldirectord_set_error(r, "unable to open %s: %s: %s", w->name,
+                                                                *field, strerror(-error))
+                                         : error;
 }
 
 /* Returns whether the keyword accepts an empty value, which clears the setting. */
-static bool may_be_empty(const struct reading *r, const struct word *w)
+static bool allows_empty_value(const struct ldirectord_parser *r, const struct ldirectord_keyword *w)
 {
-        return w->form == FORM_QUOTED_OR_EMPTY || w->form == FORM_TEXT_OR_EMPTY ||
+        return w->syntax == SYNTAX_QUOTED_OR_EMPTY || w->syntax == SYNTAX_TEXT_OR_EMPTY ||
                strcmp(w->name, "virtualhost") == 0 ||
                (!r->service && strcmp(w->name, "fallbackcommand") == 0);
 }
 
-static int take_text(struct reading *r, const struct word *w, char **field, const char *value)
+static int parse_string(struct ldirectord_parser *r, const struct ldirectord_keyword *w, char **field,
+                        const char *value)
 {
         const char *text = value;
         size_t n = strlen(value);
-        bool plain = w->form == FORM_TEXT || w->form == FORM_TEXT_OR_EMPTY;
-        bool quoted = !plain && ldirectord_in_quotes(value, &text, &n);
+        bool plain = w->syntax == SYNTAX_TEXT || w->syntax == SYNTAX_TEXT_OR_EMPTY;
+        bool quoted = !plain && ldirectord_unquote(value, &text, &n);
 
-        if ((w->form == FORM_QUOTED || w->form == FORM_QUOTED_OR_EMPTY) && !quoted)
-                return ldirectord_wrong(
+        if ((w->syntax == SYNTAX_QUOTED || w->syntax == SYNTAX_QUOTED_OR_EMPTY) && !quoted)
+                return ldirectord_set_error(
                         r,
                         "the value of '%s' must be in double quotes and cannot contain '#'; ldirectord rejects such a line as \"Unknown command\"",
                         w->name);
         if (strcmp(w->name, "logfile") == 0 || (n && strcmp(w->name, "monitorfile") == 0))
-                return take_path(r, w, field, text, n);
-        if (n == 0 && !may_be_empty(r, w))
-                return ldirectord_wrong(r, "%s: no value set; add a value after '='", w->name);
+                return parse_log_path(r, w, field, text, n);
+        if (n == 0 && !allows_empty_value(r, w))
+                return ldirectord_set_error(r, "%s: no value set; add a value after '='", w->name);
         if (n == 0) {
                 free(*field);
                 *field = NULL;
@@ -166,31 +169,32 @@ static int take_text(struct reading *r, const struct word *w, char **field, cons
         if (r->service && strcmp(w->name, "request") == 0) {
                 r->service->request_line = r->line;
                 free(*field);
-                *field = ldirectord_request(text, n);
+                *field = ldirectord_normalize_request(text, n);
                 return *field ? 0 : -ENOMEM;
         }
-        return ldirectord_keep(field, text, n);
+        return ldirectord_set_string(field, text, n);
 }
 
 /* Parses `smtp`. The value must begin with a host name or address, and the rest is ignored. */
-static int take_smtp(struct reading *r, char **field, const char *value)
+static int parse_smtp(struct ldirectord_parser *r, char **field, const char *value)
 {
         size_t n = 0;
 
         while (isalnum((unsigned char)value[n]) || (value[n] && strchr("._+-", value[n])))
                 n++;
         if (n == 0)
-                return ldirectord_wrong(
+                return ldirectord_set_error(
                         r, "smtp must be a mail server's name or address without quotes, not %s", value);
         if (value[n])
                 ldirectord_warn(r, "smtp: '%s' is read as '%.*s'; the rest of the value is ignored", value,
                                 (int)n, value);
-        return ldirectord_keep(field, value, n);
+        return ldirectord_set_string(field, value, n);
 }
 
 /* Warns if a numeric value has characters besides its `digits`, because these characters are ignored. The
  * number always means seconds or a count, so a unit that starts with 's' is harmless and gets no warning. */
-static void warn_of_rest(const struct reading *r, const struct word *w, const char *value, const char *digits)
+static void warn_ignored_characters(const struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+                                    const char *value, const char *digits)
 {
         size_t n = strspn(digits, "0123456789");
         char next = digits[n + strspn(digits + n, " \t\"")];
@@ -200,33 +204,35 @@ static void warn_of_rest(const struct reading *r, const struct word *w, const ch
                                 w->name, value, (int)n, digits);
 }
 
-static int take_number(struct reading *r, const struct word *w, unsigned *field, const char *value)
+static int parse_number(struct ldirectord_parser *r, const struct ldirectord_keyword *w, unsigned *field,
+                        const char *value)
 {
         const char *digits = strpbrk(value, "0123456789");
         unsigned long number = digits ? strtoul(digits, NULL, 10) : 0;
 
         if (strcmp(w->name, "emailalertfreq") == 0 && digits != value)
                 digits = NULL; /* This value must begin with its digits. */
-        if (!digits || number > INT32_MAX || (w->form == FORM_POSITIVE && number == 0))
-                return ldirectord_wrong(r, "%s must be a number%s", w->name,
-                                        w->form == FORM_POSITIVE ? " greater than 0" : "");
+        if (!digits || number > INT32_MAX || (w->syntax == SYNTAX_POSITIVE_NUMBER && number == 0))
+                return ldirectord_set_error(r, "%s must be a number%s", w->name,
+                                            w->syntax == SYNTAX_POSITIVE_NUMBER ? " greater than 0" : "");
         *field = (unsigned)number;
-        warn_of_rest(r, w, value, digits);
+        warn_ignored_characters(r, w, value, digits);
         return 0;
 }
 
-static int take_yes(struct reading *r, const struct word *w, bool *field, const char *value)
+static int parse_yes_no(struct ldirectord_parser *r, const struct ldirectord_keyword *w, bool *field,
+                        const char *value)
 {
         if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
-                return ldirectord_wrong(r, "%s must be 'yes' or 'no', not '%s'", w->name, value);
-        if (r->blank_behind)
+                return ldirectord_set_error(r, "%s must be 'yes' or 'no', not '%s'", w->name, value);
+        if (r->trailing_space)
                 ldirectord_warn(
                         r, "the trailing space on this line is ignored; ldirectord would reject the line");
         *field = value[0] == 'y';
         return 0;
 }
 
-static int take_status(struct reading *r, char **field, const char *value)
+static int parse_alert_status(struct ldirectord_parser *r, char **field, const char *value)
 {
         static const char *const known[] = {"all", "none", "starting", "running", "stopping", "reloading"};
         size_t count = 0;
@@ -235,10 +241,10 @@ static int take_status(struct reading *r, char **field, const char *value)
         for (const char *at = value; *at;) {
                 size_t n = strcspn(at, ", \t");
                 bool found = n == 0;
-                for (size_t i = 0; i < COUNT(known) && !found; i++)
+                for (size_t i = 0; i < ARRAY_SIZE(known) && !found; i++)
                         found = strlen(known[i]) == n && !strncmp(at, known[i], n);
                 if (!found)
-                        return ldirectord_wrong(
+                        return ldirectord_set_error(
                                 r,
                                 "emailalertstatus: unknown status in %s; use all, none, starting, running, stopping or reloading",
                                 value);
@@ -247,83 +253,84 @@ static int take_status(struct reading *r, char **field, const char *value)
                 at += n + strspn(at + n, ", \t");
         }
         if (none && count > 1)
-                return ldirectord_wrong(
+                return ldirectord_set_error(
                         r, "emailalertstatus: the value 'none' cannot be combined with other values");
-        return ldirectord_keep(field, count ? value : "none", count ? strlen(value) : 4);
+        return ldirectord_set_string(field, count ? value : "none", count ? strlen(value) : 4);
 }
 
-struct ldirectord_place ldirectord_place_of(const struct reading *r, char *why)
+struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *r, char *why)
 {
-        return (struct ldirectord_place){.lookup = r->lookup,
-                                         .family = r->service ? r->service->family : AF_INET,
-                                         .protocol = r->service ? r->service->protocol : IPPROTO_TCP,
-                                         .why = why};
+        return (struct ldirectord_address_context){.lookup = r->lookup,
+                                                   .family = r->service ? r->service->family : AF_INET,
+                                                   .protocol =
+                                                           r->service ? r->service->protocol : IPPROTO_TCP,
+                                                   .error = why};
 }
 
-int ldirectord_right_family(struct reading *r, const struct word *w)
+int ldirectord_validate_family(struct ldirectord_parser *r, const struct ldirectord_keyword *w)
 {
         bool six = w->name[strlen(w->name) - 1] == '6',
              section6 = r->service && r->service->family == AF_INET6;
 
         if (!r->service || six == section6)
                 return 0;
-        return ldirectord_wrong(r, "%s= cannot be used in a virtual%s section; write %.*s%s= instead",
-                                w->name, section6 ? "6" : "", (int)(strlen(w->name) - six), w->name,
-                                section6 ? "6" : "");
+        return ldirectord_set_error(r, "%s= cannot be used in a virtual%s section; write %.*s%s= instead",
+                                    w->name, section6 ? "6" : "", (int)(strlen(w->name) - six), w->name,
+                                    section6 ? "6" : "");
 }
 
-int ldirectord_end_fallback(struct reading *r)
+int ldirectord_resolve_fallback(struct ldirectord_parser *r)
 {
-        char why[WHY_SIZE] = "";
-        struct ldirectord_place at = ldirectord_place_of(r, why);
+        char why[LDIRECTORD_ERROR_SIZE] = "";
+        struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
         struct ldirectord_common *c = &r->service->common;
 
         if (!r->fallback)
                 return 0;
         r->line = r->fallback_line;
-        int error = ldirectord_fallback(&at, r->fallback, &c->fallback);
+        int error = ldirectord_parse_fallback(&at, r->fallback, &c->fallback);
         free(r->fallback);
         r->fallback = NULL;
         c->has_fallback = true;
-        return error ? ldirectord_wrong(r, "%s", why) : 0;
+        return error ? ldirectord_set_error(r, "%s", why) : 0;
 }
 
-static int take_fallback(struct reading *r, const struct word *w, const char *value)
+static int parse_fallback(struct ldirectord_parser *r, const struct ldirectord_keyword *w, const char *value)
 {
         bool six = w->name[strlen(w->name) - 1] == '6';
-        char why[WHY_SIZE] = "";
-        struct ldirectord_place at = ldirectord_place_of(r, why);
-        struct config_real *to = six ? &r->file->fallback6 : &r->file->common.fallback;
-        int error = ldirectord_right_family(r, w);
+        char why[LDIRECTORD_ERROR_SIZE] = "";
+        struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
+        struct config_real_server *to = six ? &r->file->fallback6 : &r->file->common.fallback;
+        int error = ldirectord_validate_family(r, w);
 
         if (error)
                 return error;
         if (r->service) {
                 r->fallback_line = r->line;
-                return ldirectord_keep(&r->fallback, value, strlen(value));
+                return ldirectord_set_string(&r->fallback, value, strlen(value));
         }
         at.family = six ? AF_INET6 : AF_INET;
         at.protocol = 0;
-        if (ldirectord_fallback(&at, value, to) < 0)
-                return ldirectord_wrong(r, "%s", why);
+        if (ldirectord_parse_fallback(&at, value, to) < 0)
+                return ldirectord_set_error(r, "%s", why);
         *(six ? &r->file->has_fallback6 : &r->file->common.has_fallback) = true;
         return 0;
 }
 
 /* Parses `execute`, which names the configuration of another ldirectord instance that runs together with this
  * one. */
-static int take_execute(struct reading *r, const char *value)
+static int parse_execute(struct ldirectord_parser *r, const char *value)
 {
         struct ldirectord_file *f = r->file;
 
         if (!value[0])
-                return ldirectord_wrong(r, "execute: no value set; add a command after '='");
+                return ldirectord_set_error(r, "execute: no value set; add a command after '='");
         for (size_t i = 0; i < f->execute_count; i++)
                 if (strcmp(f->execute[i], value) == 0)
                         return 0;
         if (f->execute_count == LDIRECTORD_EXECUTE_MAX)
-                return ldirectord_wrong(r, "too many 'execute' lines; the maximum is %d",
-                                        LDIRECTORD_EXECUTE_MAX);
+                return ldirectord_set_error(r, "too many 'execute' lines; the maximum is %d",
+                                            LDIRECTORD_EXECUTE_MAX);
         char **grown = reallocarray(f->execute, f->execute_count + 1, sizeof(*grown));
         char *name = strdup(value);
         if (grown)
@@ -336,40 +343,42 @@ static int take_execute(struct reading *r, const char *value)
         return 0;
 }
 
-static int take_own(struct reading *r, const struct word *w, void *field, const char *value)
+static int parse_custom_syntax(struct ldirectord_parser *r, const struct ldirectord_keyword *w, void *field,
+                               const char *value)
 {
         if (strcmp(w->name, "emailalertstatus") == 0)
-                return take_status(r, field, value);
+                return parse_alert_status(r, field, value);
         if (strcmp(w->name, "smtp") == 0)
-                return take_smtp(r, field, value);
+                return parse_smtp(r, field, value);
         if (strncmp(w->name, "fallback", 8) == 0)
-                return take_fallback(r, w, value);
+                return parse_fallback(r, w, value);
         if (strcmp(w->name, "execute") == 0)
-                return take_execute(r, value);
-        return ldirectord_take_in_section(r, w, value);
+                return parse_execute(r, value);
+        return ldirectord_parse_service_value(r, w, value);
 }
 
-int ldirectord_take(struct reading *r, const struct word *w, const char *value)
+int ldirectord_parse_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w, const char *value)
 {
-        void *field = r->service ? (char *)r->service + w->in_service : (char *)r->file + w->in_file;
+        void *field =
+                r->service ? (char *)r->service + w->service_offset : (char *)r->file + w->global_offset;
         struct ldirectord_common *c = r->service ? &r->service->common : &r->file->common;
 
-        if ((size_t)(w - ldirectord_words) < 32)
-                c->given |= 1U << (w - ldirectord_words);
+        if ((size_t)(w - ldirectord_keywords) < 32)
+                c->given |= 1U << (w - ldirectord_keywords);
         if (strcmp(w->name, "checkcount") == 0)
                 ldirectord_warn(r, "checkcount option is deprecated: please see 'failurecount'");
-        switch (w->form) {
-        case FORM_NUMBER:
-        case FORM_POSITIVE: return take_number(r, w, field, value);
-        case FORM_YES: return take_yes(r, w, field, value);
-        case FORM_QUOTED:
-        case FORM_QUOTED_OR_EMPTY:
-        case FORM_MAYBE_QUOTED:
-        case FORM_TEXT:
-        case FORM_TEXT_OR_EMPTY: return take_text(r, w, field, value);
-        case FORM_OWN: return take_own(r, w, field, value);
-        case FORM_WRONG:
-                return ldirectord_wrong(
+        switch (w->syntax) {
+        case SYNTAX_NUMBER:
+        case SYNTAX_POSITIVE_NUMBER: return parse_number(r, w, field, value);
+        case SYNTAX_YES_NO: return parse_yes_no(r, w, field, value);
+        case SYNTAX_QUOTED:
+        case SYNTAX_QUOTED_OR_EMPTY:
+        case SYNTAX_MAYBE_QUOTED:
+        case SYNTAX_TEXT:
+        case SYNTAX_TEXT_OR_EMPTY: return parse_string(r, w, field, value);
+        case SYNTAX_CUSTOM: return parse_custom_syntax(r, w, field, value);
+        case SYNTAX_OBSOLETE:
+                return ldirectord_set_error(
                         r,
                         "the setting '%s' is deprecated and no longer accepted; use 'checktimeout' and 'negotiatetimeout'",
                         w->name);

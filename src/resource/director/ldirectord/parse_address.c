@@ -13,20 +13,20 @@
 
 #define HOST_SIZE 256
 
-static int wrong(const struct ldirectord_place *at, const char *format, ...)
+static int set_error(const struct ldirectord_address_context *at, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-static int wrong(const struct ldirectord_place *at, const char *format, ...)
+static int set_error(const struct ldirectord_address_context *at, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        vsnprintf(at->why, WHY_SIZE, format, args);
+        vsnprintf(at->error, LDIRECTORD_ERROR_SIZE, format, args);
         va_end(args);
-        text_cut(at->why);
+        text_trim_partial_utf8(at->error);
         return -EINVAL;
 }
 
-static size_t blanks(const char *text)
+static size_t whitespace_length(const char *text)
 {
         return strspn(text, " \t");
 }
@@ -46,46 +46,50 @@ static size_t host_length(const char *text, sa_family_t family)
         return n;
 }
 
-static int find_host(const struct ldirectord_place *at, const char *text, size_t n, struct ip *ret_ip)
+static int resolve_host(const struct ldirectord_address_context *at, const char *text, size_t n,
+                        struct ip *ret_ip)
 {
         char host[HOST_SIZE];
 
         if (n == 0 || n >= sizeof(host))
-                return wrong(at, "'%s' is not a valid address; use an IP address or a host name", text);
+                return set_error(at, "'%s' is not a valid address; use an IP address or a host name", text);
         bool brackets = text[0] == '[';
         memcpy(host, text + brackets, n - 2 * brackets);
         host[n - 2 * brackets] = '\0';
         if (ip_parse(host, ret_ip) == 0)
                 return ret_ip->family == at->family
                                ? 0
-                               : wrong(at,
-                                       "%s has the wrong IP version; use virtual6=, real6= and fallback6= for IPv6, and virtual=, real= and fallback= for IPv4",
-                                       host);
+                               : set_error(
+                                         at,
+                                         "%s has the wrong IP version; use virtual6=, real6= and fallback6= for IPv6, and virtual=, real= and fallback= for IPv4",
+                                         host);
         if (host[strspn(host, "0123456789.")] == '\0') /* libc would read 011 as 9, and 10.1 as 10.0.0.1. */
-                return wrong(at,
-                             "%s is not a valid IPv4 address; use four numbers from 0 to 255 without leading "
-                             "zeros",
-                             host);
-        if (brackets || !at->lookup || at->lookup->host(at->lookup->user, host, at->family, ret_ip) < 0)
-                return wrong(at, "unknown host %s", host);
+                return set_error(
+                        at,
+                        "%s is not a valid IPv4 address; use four numbers from 0 to 255 without leading "
+                        "zeros",
+                        host);
+        if (brackets || !at->lookup ||
+            at->lookup->resolve_host(at->lookup->user, host, at->family, ret_ip) < 0)
+                return set_error(at, "unknown host %s", host);
         return 0;
 }
 
-int ldirectord_port(const struct ldirectord_place *at, const char *text, uint16_t *ret_port)
+int ldirectord_parse_port(const struct ldirectord_address_context *at, const char *text, uint16_t *ret_port)
 {
         char *rest;
 
         if (isdigit((unsigned char)text[0])) {
                 unsigned long port = strtoul(text, &rest, 10);
                 if (*rest || port > UINT16_MAX)
-                        return wrong(at,
-                                     "'%s' is not a valid port; use a number up to 65535 or a service name",
-                                     text);
+                        return set_error(
+                                at, "'%s' is not a valid port; use a number up to 65535 or a service name",
+                                text);
                 *ret_port = (uint16_t)port;
                 return 0;
         }
-        if (!at->lookup || at->lookup->port(at->lookup->user, text, at->protocol, ret_port) < 0)
-                return wrong(at, "unknown port %s", text);
+        if (!at->lookup || at->lookup->resolve_port(at->lookup->user, text, at->protocol, ret_port) < 0)
+                return set_error(at, "unknown port %s", text);
         return 0;
 }
 
@@ -102,8 +106,8 @@ static size_t port_length(const char *text)
         return n > 1 ? n - 1 : 0;
 }
 
-int ldirectord_virtual(const struct ldirectord_place *at, const char *text, struct ip *ret_ip,
-                       char ret_port[static 32], uint32_t *ret_mark)
+int ldirectord_parse_virtual(const struct ldirectord_address_context *at, const char *text, struct ip *ret_ip,
+                             char ret_port[static 32], uint32_t *ret_mark)
 {
         size_t host = host_length(text, at->family), port = port_length(text + host);
 
@@ -111,44 +115,44 @@ int ldirectord_virtual(const struct ldirectord_place *at, const char *text, stru
         ret_port[0] = '\0';
         if (host && port) {
                 if (port >= 32)
-                        return wrong(
+                        return set_error(
                                 at,
                                 "the port in '%s' is too long; use a number up to 65535 or a service name",
                                 text);
                 memcpy(ret_port, text + host + 1, port);
                 ret_port[port] = '\0';
-                return find_host(at, text, host, ret_ip);
+                return resolve_host(at, text, host, ret_ip);
         }
         if (text[0] == '[')
-                return wrong(at, "'%s' %s", text,
-                             at->family == AF_INET6
-                                     ? "has no port"
-                                     : "is an IPv6 address and requires virtual6= instead of virtual=");
+                return set_error(at, "'%s' %s", text,
+                                 at->family == AF_INET6
+                                         ? "has no port"
+                                         : "is an IPv6 address and requires virtual6= instead of virtual=");
         /* Like ldirectord, treat an address without a port as a firewall mark with the value of its first
          * number. */
         unsigned long mark = strtoul(text, NULL, 10);
         if (!isdigit((unsigned char)text[0]) || mark == 0 || mark > UINT32_MAX)
-                return wrong(at,
-                             "invalid address for virtual server: %s; write ADDRESS:PORT or a firewall mark",
-                             text);
+                return set_error(
+                        at, "invalid address for virtual server: %s; write ADDRESS:PORT or a firewall mark",
+                        text);
         *ret_mark = (uint32_t)mark;
         return 0;
 }
 
-static bool parse_forward(const char *text, size_t n, enum forward *ret_forward)
+static bool parse_forward_method(const char *text, size_t n, enum forward_method *ret_forward)
 {
         static const char *const names[] = {
                 [FORWARD_MASQ] = "masq", [FORWARD_DIRECT] = "gate", [FORWARD_TUNNEL] = "ipip"};
 
-        for (size_t i = 0; i < COUNT(names); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
                 if (strlen(names[i]) == n && !strncmp(text, names[i], n)) {
-                        *ret_forward = (enum forward)i;
+                        *ret_forward = (enum forward_method)i;
                         return true;
                 }
         return false;
 }
 
-char *ldirectord_request(const char *text, size_t n)
+char *ldirectord_normalize_request(const char *text, size_t n)
 {
         char *request = NULL;
 
@@ -161,14 +165,14 @@ char *ldirectord_request(const char *text, size_t n)
  * a comma or a space, optionally followed by more whitespace. Both strings can themselves contain quotes, so
  * the last such separator is used. Returns the closing quote of the first string, and sets `*ret_two` to the
  * start of the second. Returns NULL if there is no separator. */
-static const char *find_seam(const char *text, const char *end, const char **ret_two)
+static const char *find_string_separator(const char *text, const char *end, const char **ret_two)
 {
         const char *seam = NULL;
 
         for (const char *at = text; at < end; at++) {
                 if (*at != '"' || (at[1] != ',' && at[1] != ' ' && at[1] != '\t'))
                         continue;
-                const char *next = at + 2 + blanks(at + 2);
+                const char *next = at + 2 + whitespace_length(at + 2);
                 if (*next == '"' && next < end) {
                         seam = at;
                         *ret_two = next + 1;
@@ -178,39 +182,40 @@ static const char *find_seam(const char *text, const char *end, const char **ret
 }
 
 /* Parses "REQUEST", "RECEIVE", and advances `text` past the pair. */
-static int take_pair(const struct ldirectord_place *at, const char **text, struct ldirectord_server *s)
+static int parse_request_and_receive(const struct ldirectord_address_context *at, const char **text,
+                                     struct ldirectord_server *s)
 {
         const char *one = *text + 1, *end = strrchr(*text, '"'), *two = NULL;
-        const char *seam = find_seam(one, end, &two);
+        const char *seam = find_string_separator(one, end, &two);
 
         if (!seam)
-                return wrong(
+                return set_error(
                         at,
                         "request and receive must be given together as \"request\", \"receive\", but the line has %s",
                         *text);
-        s->request = ldirectord_request(one, (size_t)(seam - one));
+        s->request = ldirectord_normalize_request(one, (size_t)(seam - one));
         s->receive = strndup(two, (size_t)(end - two));
         *text = end + 1;
         return s->request && s->receive ? 0 : -ENOMEM;
 }
 
 /* Returns the first occurrence of `sign` that follows a space or tab, or NULL. */
-static const char *find_sign(const char *text, const char *sign)
+static const char *find_after_whitespace(const char *text, const char *sign)
 {
         for (const char *at = text; (at = strstr(at, sign)); at++)
-                if (at > text && blanks(at - 1))
+                if (at > text && whitespace_length(at - 1))
                         return at;
         return NULL;
 }
 
 /* Returns the weight, which is the first number that follows whitespace, or 1 if there is none. Other text
  * before the number is skipped, as in "gate -w 3". The search ends at the first quoted string. */
-static unsigned take_weight(const char **text)
+static unsigned parse_weight(const char **text)
 {
-        const char *end = find_sign(*text, "\"");
+        const char *end = find_after_whitespace(*text, "\"");
 
         for (const char *at = *text; *at && at != end; at++) {
-                if (at == *text || !isdigit((unsigned char)*at) || !blanks(at - 1))
+                if (at == *text || !isdigit((unsigned char)*at) || !whitespace_length(at - 1))
                         continue;
                 unsigned long weight = strtoul(at, (char **)text, 10);
                 return weight > INT32_MAX ? INT32_MAX : (unsigned)weight;
@@ -218,9 +223,9 @@ static unsigned take_weight(const char **text)
         return 1;
 }
 
-static void take_threshold(const char **text, const char *sign, unsigned *ret_number)
+static void parse_threshold(const char **text, const char *sign, unsigned *ret_number)
 {
-        const char *at = find_sign(*text, sign);
+        const char *at = find_after_whitespace(*text, sign);
         char *rest;
 
         if (!at || !isdigit((unsigned char)at[2]))
@@ -229,84 +234,90 @@ static void take_threshold(const char **text, const char *sign, unsigned *ret_nu
         *text = rest;
 }
 
-static int take_endpoint(const struct ldirectord_place *at, const char **text, struct ldirectord_server *s)
+static int parse_endpoint(const struct ldirectord_address_context *at, const char **text,
+                          struct ldirectord_server *s)
 {
         char port[32];
         size_t n = host_length(*text, at->family);
-        int error = find_host(at, *text, n, &s->ip);
+        int error = resolve_host(at, *text, n, &s->ip);
 
         *text += n;
         s->last = s->ip;
         if (!error && strncmp(*text, "->", 2) == 0) {
                 *text += 2;
                 n = host_length(*text, at->family);
-                error = find_host(at, *text, n, &s->last);
+                error = resolve_host(at, *text, n, &s->last);
                 *text += n;
                 if (!error && at->family == AF_INET6)
-                        return wrong(at, "address ranges are supported only for IPv4");
+                        return set_error(at, "address ranges are supported only for IPv4");
                 if (!error && memcmp(s->ip.bytes, s->last.bytes, 4) > 0)
-                        return wrong(at,
-                                     "the address range ends before it begins; put the lower address first");
+                        return set_error(
+                                at, "the address range ends before it begins; put the lower address first");
         }
         n = error ? 0 : port_length(*text);
         if (n == 0)
                 return error;
         snprintf(port, sizeof(port), "%.*s", n < sizeof(port) ? (int)n : 0, *text + 1);
         *text += n + 1;
-        return ldirectord_port(at, port, &s->port);
+        return ldirectord_parse_port(at, port, &s->port);
 }
 
-int ldirectord_real(const struct ldirectord_place *at, const char *text, struct ldirectord_server *ret_server)
+int ldirectord_parse_real_server(const struct ldirectord_address_context *at, const char *text,
+                                 struct ldirectord_server *ret_server)
 {
         const char *whole = text;
         struct ldirectord_server *s = ret_server;
-        int error = take_endpoint(at, &text, s);
+        int error = parse_endpoint(at, &text, s);
         size_t n;
 
         if (error)
                 return error;
-        n = blanks(text);
+        n = whitespace_length(text);
         if (n == 0 || text[n] == '\0')
-                return wrong(at, "real server %s has no forward method; add gate, masq or ipip", whole);
+                return set_error(at, "real server %s has no forward method; add gate, masq or ipip", whole);
         text += n + strspn(text + n, "\"'");
         for (n = 0; isalnum((unsigned char)text[n]) || text[n] == '_';)
                 n++;
-        if (!parse_forward(text, n, &s->forward))
-                return wrong(at, "forward method must be gate, masq or ipip, not '%s'", text);
+        if (!parse_forward_method(text, n, &s->forward))
+                return set_error(at, "forward method must be gate, masq or ipip, not '%s'", text);
         text += n;
-        s->weight = take_weight(&text);
-        const char *quote = find_sign(text, "\"");
+        s->weight = parse_weight(&text);
+        const char *quote = find_after_whitespace(text, "\"");
         if (quote) {
                 text = quote;
-                error = take_pair(at, &text, s);
+                error = parse_request_and_receive(at, &text, s);
                 if (error)
                         return error;
         }
-        take_threshold(&text, "l:", &s->lower);
+        parse_threshold(&text, "l:", &s->lower);
         /* As in ldirectord, a "u:" that is written before the "l:" is skipped. */
-        take_threshold(&text, "u:", &s->upper);
-        text += blanks(text);
-        return *text ? wrong(at,
-                             "invalid real server line, around %s; write real=ADDRESS:PORT gate|masq|ipip [WEIGHT]",
-                             text)
+        parse_threshold(&text, "u:", &s->upper);
+        text += whitespace_length(text);
+        return *text ? set_error(
+                               at,
+                               "invalid real server line, around %s; write real=ADDRESS:PORT gate|masq|ipip [WEIGHT]",
+                               text)
                      : 0;
 }
 
-int ldirectord_fallback(const struct ldirectord_place *at, const char *text, struct config_real *ret_real)
+int ldirectord_parse_fallback(const struct ldirectord_address_context *at, const char *text,
+                              struct config_real_server *ret_real)
 {
         struct ldirectord_server s = {0};
-        int error = take_endpoint(at, &text, &s);
+        int error = parse_endpoint(at, &text, &s);
 
         if (error)
                 return error;
-        *ret_real = (struct config_real){.ip = s.ip, .port = s.port, .forward = FORWARD_DIRECT, .weight = 1};
-        text += blanks(text);
+        *ret_real = (struct config_real_server){
+                .ip = s.ip, .port = s.port, .forward = FORWARD_DIRECT, .weight = 1};
+        text += whitespace_length(text);
         size_t n = strcspn(text, " \t");
-        if (n && !parse_forward(text, n, &ret_real->forward))
-                return wrong(at, "forward method must be gate, masq or ipip, not '%s'", text);
-        text += n + blanks(text + n);
-        return *text ? wrong(at,
-                             "invalid fallback server line, around %s; write fallback=ADDRESS[:PORT] [gate|masq|ipip]",
-                             text)
+        if (n && !parse_forward_method(text, n, &ret_real->forward))
+                return set_error(at, "forward method must be gate, masq or ipip, not '%s'", text);
+        text += n + whitespace_length(text + n);
+        return *text ? set_error(
+                               at,
+                               "invalid fallback server line, around %s; write fallback=ADDRESS[:PORT] [gate|masq|ipip]",
+                               text)
                      : 0;
 }

@@ -19,7 +19,7 @@
 static const struct {
         uint16_t port;
         const char *service;
-} usual[] = {
+} well_known_ports[] = {
         {21, "ftp"},          {25, "smtp"},    {53, "dns"},   {80, "http"},     {110, "pop"},
         {119, "nntp"},        {143, "imap"},   {389, "ldap"}, {443, "https"},   {587, "submission"},
         {636, "ldaps"},       {993, "imaps"},  {995, "pops"}, {1521, "oracle"}, {1812, "radius"},
@@ -28,7 +28,7 @@ static const struct {
 
 /* Parses "NAME = VALUE" at the start of the line. Returns the keyword, or NULL if it is unknown or not
  * allowed in `where`. */
-static const struct word *find_word(const char *line, unsigned where, const char **ret_value)
+static const struct ldirectord_keyword *find_keyword(const char *line, unsigned where, const char **ret_value)
 {
         size_t n = strspn(line, "abcdefghijklmnopqrstuvwxyz0123456789"), blank = strspn(line + n, " \t");
 
@@ -36,16 +36,16 @@ static const struct word *find_word(const char *line, unsigned where, const char
                 return NULL;
         *ret_value = line + n + blank + 1;
         *ret_value += strspn(*ret_value, " \t");
-        for (size_t i = 0; i < ldirectord_word_count; i++)
-                if ((ldirectord_words[i].where & where) && strlen(ldirectord_words[i].name) == n &&
-                    !strncmp(line, ldirectord_words[i].name, n))
-                        return &ldirectord_words[i];
+        for (size_t i = 0; i < ldirectord_keyword_count; i++)
+                if ((ldirectord_keywords[i].scope & where) && strlen(ldirectord_keywords[i].name) == n &&
+                    !strncmp(line, ldirectord_keywords[i].name, n))
+                        return &ldirectord_keywords[i];
         return NULL;
 }
 
 /* --- services --- */
 
-static bool same_key(const struct ldirectord_service *a, const struct ldirectord_service *b)
+static bool has_same_key(const struct ldirectord_service *a, const struct ldirectord_service *b)
 {
         if (a->mark || b->mark)
                 return a->mark == b->mark && a->family == b->family;
@@ -62,20 +62,20 @@ static size_t hash_key(const struct ldirectord_service *s)
 }
 
 /* Returns the hash slot of the service with the same key as `s`, or the empty slot where `s` belongs. */
-static size_t *find_slot(const struct reading *r, const struct ldirectord_service *s)
+static size_t *find_hash_slot(const struct ldirectord_parser *r, const struct ldirectord_service *s)
 {
-        size_t at = hash_key(s) & (r->slots - 1);
+        size_t at = hash_key(s) & (r->slot_count - 1);
 
-        while (r->slot[at] && !same_key(&r->file->service[r->slot[at] - 1], s))
-                at = (at + 1) & (r->slots - 1);
+        while (r->slot[at] && !has_same_key(&r->file->service[r->slot[at] - 1], s))
+                at = (at + 1) & (r->slot_count - 1);
         return &r->slot[at];
 }
 
 /* Doubles the capacity of the service array, and rebuilds the hash table. */
-static int make_room(struct reading *r)
+static int grow_service_table(struct ldirectord_parser *r)
 {
         struct ldirectord_file *f = r->file;
-        size_t room = r->room ? 2 * r->room : 16, *slot = calloc(2 * room, sizeof(*slot));
+        size_t room = r->capacity ? 2 * r->capacity : 16, *slot = calloc(2 * room, sizeof(*slot));
         struct ldirectord_service *grown = slot ? reallocarray(f->service, room, sizeof(*grown)) : NULL;
 
         if (!grown) {
@@ -84,83 +84,83 @@ static int make_room(struct reading *r)
         }
         free(r->slot);
         f->service = grown;
-        r->room = room;
+        r->capacity = room;
         r->slot = slot;
-        r->slots = 2 * room;
+        r->slot_count = 2 * room;
         for (size_t i = 0; i < f->service_count; i++)
-                *find_slot(r, &f->service[i]) = i + 1;
+                *find_hash_slot(r, &f->service[i]) = i + 1;
         return 0;
 }
 
-static int open_service(struct reading *r, const char *value, sa_family_t family)
+static int open_service_section(struct ldirectord_parser *r, const char *value, sa_family_t family)
 {
         struct ldirectord_file *f = r->file;
         struct ldirectord_service *s;
-        char why[WHY_SIZE] = "";
-        struct ldirectord_place at;
+        char why[LDIRECTORD_ERROR_SIZE] = "";
+        struct ldirectord_address_context at;
 
-        if (f->service_count == r->room && make_room(r) < 0)
+        if (f->service_count == r->capacity && grow_service_table(r) < 0)
                 return -ENOMEM;
         s = &f->service[f->service_count++];
         *s = (struct ldirectord_service){
                 .line = r->line, .family = family, .protocol = IPPROTO_TCP, .scheduler = "wrr"};
         r->service = s;
-        at = ldirectord_place_of(r, why);
-        if (ldirectord_virtual(&at, value, &s->ip, r->port, &s->mark) < 0)
-                return ldirectord_wrong(r, "%s", why);
+        at = ldirectord_get_address_context(r, why);
+        if (ldirectord_parse_virtual(&at, value, &s->ip, r->port, &s->mark) < 0)
+                return ldirectord_set_error(r, "%s", why);
         bool dns = strcmp(r->port, "53") == 0 || strcmp(r->port, "domain") == 0;
         s->protocol = s->mark ? 0 : dns ? IPPROTO_UDP : IPPROTO_TCP;
         return 0;
 }
 
-uint16_t ldirectord_usual_port(const char *service)
+uint16_t ldirectord_default_port(const char *service)
 {
-        for (size_t i = 0; i < COUNT(usual); i++)
-                if (strcmp(usual[i].service, service) == 0)
-                        return usual[i].port;
+        for (size_t i = 0; i < ARRAY_SIZE(well_known_ports); i++)
+                if (strcmp(well_known_ports[i].service, service) == 0)
+                        return well_known_ports[i].port;
         return 0;
 }
 
-static void usual_service(struct ldirectord_service *s)
+static void set_default_service_type(struct ldirectord_service *s)
 {
         const char *service = "none";
 
-        for (size_t i = 0; i < COUNT(usual) && !s->mark; i++)
-                if (usual[i].port == s->port)
-                        service = usual[i].service;
+        for (size_t i = 0; i < ARRAY_SIZE(well_known_ports) && !s->mark; i++)
+                if (well_known_ports[i].port == s->port)
+                        service = well_known_ports[i].service;
         if (!s->service[0])
                 text_copy(s->service, sizeof(s->service), service);
 }
 
 /* Ends the open section. Resolves the settings that depend on the protocol, and rejects a duplicate
  * service. */
-static int close_service(struct reading *r)
+static int close_service_section(struct ldirectord_parser *r)
 {
         struct ldirectord_service *s = r->service;
-        char why[WHY_SIZE] = "";
-        struct ldirectord_place at;
+        char why[LDIRECTORD_ERROR_SIZE] = "";
+        struct ldirectord_address_context at;
 
         if (!s)
                 return 0;
         r->line = s->line; /* Report errors at the section's first line. */
-        at = ldirectord_place_of(r, why);
-        if (!s->mark && ldirectord_port(&at, r->port, &s->port) < 0)
-                return ldirectord_wrong(r, "%s", why);
-        int error = ldirectord_end_fallback(r);
+        at = ldirectord_get_address_context(r, why);
+        if (!s->mark && ldirectord_parse_port(&at, r->port, &s->port) < 0)
+                return ldirectord_set_error(r, "%s", why);
+        int error = ldirectord_resolve_fallback(r);
         if (error)
                 return error;
         r->line = s->line;
-        usual_service(s);
+        set_default_service_type(s);
         r->service = NULL;
-        size_t *slot = find_slot(r, s);
+        size_t *slot = find_hash_slot(r, s);
         if (*slot)
-                return ldirectord_wrong(r, "duplicate virtual server, see line %d",
-                                        r->file->service[*slot - 1].line);
+                return ldirectord_set_error(r, "duplicate virtual server, see line %d",
+                                            r->file->service[*slot - 1].line);
         *slot = r->file->service_count;
         return 0;
 }
 
-static int file_line(struct reading *r, const char *line)
+static int parse_global_line(struct ldirectord_parser *r, const char *line)
 {
         const char *value;
 
@@ -170,7 +170,8 @@ static int file_line(struct reading *r, const char *line)
                 bool six = line[7] == '6';
                 const char *rest = line + 7 + six + strspn(line + 7 + six, " \t");
                 if (*rest == '=')
-                        return open_service(r, rest + 1 + strspn(rest + 1, " \t"), six ? AF_INET6 : AF_INET);
+                        return open_service_section(r, rest + 1 + strspn(rest + 1, " \t"),
+                                                    six ? AF_INET6 : AF_INET);
         }
         if (strcmp(line, "supervised") == 0) {
                 r->file->supervised = true;
@@ -179,20 +180,20 @@ static int file_line(struct reading *r, const char *line)
                         "please update your config not to use a bare supervised directive; write supervised=yes");
                 return 0;
         }
-        const struct word *w = find_word(line, FILE_WIDE, &value);
+        const struct ldirectord_keyword *w = find_keyword(line, SCOPE_GLOBAL, &value);
         if (w)
-                return ldirectord_take(r, w, value);
+                return ldirectord_parse_value(r, w, value);
         bool indented = line[0] == ' ' || line[0] == '\t';
         const char *why = !indented ? ""
                           : strspn(line, " ") < 4 && line[0] != '\t'
                                   ? " (indent the lines of a section with a tab or four spaces)"
                                   : " (this line is outside any section; an empty line ends a section)";
-        return ldirectord_wrong(r, "Unknown command %.100s%s", line, why);
+        return ldirectord_set_error(r, "Unknown command %.100s%s", line, why);
 }
 
 /* Removes trailing spaces and tabs, and returns whether there were any. A line that contains only whitespace
  * is left unchanged. */
-static bool cut_blanks(char *line)
+static bool trim_trailing_space(char *line)
 {
         size_t n = strlen(line), end = n;
 
@@ -206,12 +207,12 @@ static bool cut_blanks(char *line)
 
 /* Strips the comment and the indentation from the line. Returns false if the line does not belong to the open
  * section. */
-static bool in_section(struct reading *r, char *line, const char **ret_text)
+static bool extract_section_line(struct ldirectord_parser *r, char *line, const char **ret_text)
 {
         size_t indent = 0, i = 0;
 
         line[strcspn(line, "#")] = '\0';
-        r->blank_behind |= cut_blanks(line);
+        r->trailing_space |= trim_trailing_space(line);
         for (; line[i] == ' ' || line[i] == '\t'; i++)
                 indent += line[i] == '\t' ? 4 : 1;
         *ret_text = line + i;
@@ -220,33 +221,33 @@ static bool in_section(struct reading *r, char *line, const char **ret_text)
         return indent >= 4 && (line[i] != '\0' || indent > 4);
 }
 
-static int one_line(struct reading *r, char *line)
+static int parse_line(struct ldirectord_parser *r, char *line)
 {
         const char *text, *value;
         int error;
 
-        r->blank_behind = cut_blanks(line);
+        r->trailing_space = trim_trailing_space(line);
         if (!r->service)
-                return file_line(r, line);
+                return parse_global_line(r, line);
         if (line[strspn(line, " \t")] == '#')
                 return 0;
         char *whole = strdup(line);
         if (!whole)
                 return -ENOMEM;
-        if (in_section(r, line, &text)) {
-                const struct word *w = find_word(text, IN_SERVICE, &value);
-                error = w ? ldirectord_take(r, w, value)
+        if (extract_section_line(r, line, &text)) {
+                const struct ldirectord_keyword *w = find_keyword(text, SCOPE_SERVICE, &value);
+                error = w ? ldirectord_parse_value(r, w, value)
                         : text[0]
-                                ? ldirectord_wrong(r, "Unknown command %.100s", text)
-                                : ldirectord_wrong(
+                                ? ldirectord_set_error(r, "Unknown command %.100s", text)
+                                : ldirectord_set_error(
                                           r,
                                           "the line contains only spaces, which ldirectord rejects as \"Unknown command\"; remove the spaces");
         } else {
                 int at = r->line;
-                error = close_service(r);
+                error = close_service_section(r);
                 if (!error) {
                         r->line = at;
-                        error = file_line(r, whole);
+                        error = parse_global_line(r, whole);
                 }
         }
         free(whole);
@@ -254,20 +255,20 @@ static int one_line(struct reading *r, char *line)
 }
 
 /* Copies the global value of each setting that the service does not set itself. */
-static int inherit(struct ldirectord_file *f, struct ldirectord_service *s)
+static int inherit_global_settings(struct ldirectord_file *f, struct ldirectord_service *s)
 {
-        for (size_t i = 0; i < ldirectord_word_count; i++) {
-                const struct word *w = &ldirectord_words[i];
-                if (!(w->where & FILE_WIDE) || !(w->where & IN_SERVICE) || (s->common.given & 1U << i))
+        for (size_t i = 0; i < ldirectord_keyword_count; i++) {
+                const struct ldirectord_keyword *w = &ldirectord_keywords[i];
+                if (!(w->scope & SCOPE_GLOBAL) || !(w->scope & SCOPE_SERVICE) || (s->common.given & 1U << i))
                         continue;
-                void *from = (char *)f + w->in_file, *to = (char *)s + w->in_service;
-                if (w->form == FORM_YES)
+                void *from = (char *)f + w->global_offset, *to = (char *)s + w->service_offset;
+                if (w->syntax == SYNTAX_YES_NO)
                         *(bool *)to = *(bool *)from;
-                else if (w->form == FORM_NUMBER || w->form == FORM_POSITIVE)
+                else if (w->syntax == SYNTAX_NUMBER || w->syntax == SYNTAX_POSITIVE_NUMBER)
                         *(unsigned *)to = *(unsigned *)from;
-                else if (w->form != FORM_WRONG && strcmp(w->name, "fallback") != 0 &&
+                else if (w->syntax != SYNTAX_OBSOLETE && strcmp(w->name, "fallback") != 0 &&
                          strcmp(w->name, "fallback6") != 0 && *(char **)from &&
-                         ldirectord_keep(to, *(char **)from, strlen(*(char **)from)) < 0)
+                         ldirectord_set_string(to, *(char **)from, strlen(*(char **)from)) < 0)
                         return -ENOMEM;
         }
         bool six = s->family == AF_INET6;
@@ -284,7 +285,7 @@ static int inherit(struct ldirectord_file *f, struct ldirectord_service *s)
  * set: the service's `negotiatetimeout`, the global `checktimeout`, and the global `negotiatetimeout`.
  * `negotiatetimeout` is filled in the same way, with the two names exchanged. The defaults are 5 s and 30
  * s. */
-static void set_timeouts(const struct ldirectord_common *f, struct ldirectord_common *s)
+static void apply_default_timeouts(const struct ldirectord_common *f, struct ldirectord_common *s)
 {
         unsigned check = s->checktimeout, negotiate = s->negotiatetimeout;
         unsigned or_check = f->checktimeout ? f->checktimeout : f->negotiatetimeout;
@@ -294,54 +295,54 @@ static void set_timeouts(const struct ldirectord_common *f, struct ldirectord_co
         s->negotiatetimeout = negotiate ? negotiate : check ? check : or_negotiate ? or_negotiate : 30;
 }
 
-/* Index of "checkinterval" in ldirectord_words. */
-#define CHECKINTERVAL 2
+/* Index of "checkinterval" in ldirectord_keywords. */
+#define CHECKINTERVAL_INDEX 2
 
-static int finish(struct reading *r)
+static int finalize_services(struct ldirectord_parser *r)
 {
         struct ldirectord_file *f = r->file;
         int error = 0;
 
         for (size_t i = 0; i < f->service_count && !error; i++) {
-                if (!f->fork && (f->service[i].common.given & 1U << CHECKINTERVAL)) {
+                if (!f->fork && (f->service[i].common.given & 1U << CHECKINTERVAL_INDEX)) {
                         r->line = f->service[i].line;
                         ldirectord_warn(
                                 r,
                                 "'checkinterval' in a virtual service is ignored when fork=no; set 'checkinterval' globally, or set fork=yes");
-                        f->service[i].common.given &= ~(1U << CHECKINTERVAL);
+                        f->service[i].common.given &= ~(1U << CHECKINTERVAL_INDEX);
                 }
-                set_timeouts(&f->common, &f->service[i].common);
-                /* Mark both timeouts (keywords 0 and 1) as set, so that inherit() does not overwrite them. */
+                apply_default_timeouts(&f->common, &f->service[i].common);
+                /* Mark both timeouts (keywords 0 and 1) as set, so that inherit_global_settings() does not overwrite them. */
                 f->service[i].common.given |= 3;
-                error = inherit(f, &f->service[i]);
+                error = inherit_global_settings(f, &f->service[i]);
         }
         return error;
 }
 
 /* Removes trailing carriage returns, and warns about them once per file. */
-static void cut_return(struct reading *r, char *line)
+static void strip_carriage_returns(struct ldirectord_parser *r, char *line)
 {
         size_t n = strlen(line), end = n;
 
         while (end > 0 && line[end - 1] == '\r')
                 end--;
         line[end] = '\0';
-        if (end < n && !r->returns)
+        if (end < n && !r->seen_crlf)
                 ldirectord_warn(r, "the file has CRLF line endings; haven ignores the carriage returns, but "
                                    "ldirectord reads them as part of some values");
-        r->returns |= end < n;
+        r->seen_crlf |= end < n;
 }
 
-int ldirectord_read(const char *text, const struct ldirectord_lookup *lookup,
-                    struct ldirectord_file *ret_file, struct ldirectord_mistake *ret_mistake)
+int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup,
+                     struct ldirectord_file *ret_file, struct ldirectord_error *ret_mistake)
 {
-        struct reading r = {.file = ret_file, .lookup = lookup, .mistake = ret_mistake};
+        struct ldirectord_parser r = {.file = ret_file, .lookup = lookup, .error = ret_mistake};
         int error = 0;
 
         static_assert(offsetof(struct ldirectord_common, given) == 0, "bits enough");
         *ret_file = (struct ldirectord_file){
                 .common = {.checkinterval = 10, .checkcount = 1, .failurecount = 1, .cleanstop = true}};
-        *ret_mistake = (struct ldirectord_mistake){0};
+        *ret_mistake = (struct ldirectord_error){0};
         if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
                 text += strlen(BYTE_ORDER_MARK);
         for (int line = 1; *text && !error; line++) {
@@ -349,27 +350,27 @@ int ldirectord_read(const char *text, const struct ldirectord_lookup *lookup,
                 char *copy = strndup(text, n);
                 r.line = line;
                 if (copy)
-                        cut_return(&r, copy);
-                error = copy ? one_line(&r, copy) : -ENOMEM;
+                        strip_carriage_returns(&r, copy);
+                error = copy ? parse_line(&r, copy) : -ENOMEM;
                 free(copy);
                 text += n + (text[n] == '\n');
         }
         if (!error)
-                error = close_service(&r);
+                error = close_service_section(&r);
         if (!error)
-                error = finish(&r);
+                error = finalize_services(&r);
         free(r.slot);
         free(r.fallback);
         return error;
 }
 
-int ldirectord_is_text(const char *bytes, size_t n, struct ldirectord_mistake *ret_mistake)
+int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_error *ret_mistake)
 {
         const char *zero = memchr(bytes, '\0', n);
         bool wide = n >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0 ||
                                (!bytes[0] != !bytes[1]));
 
-        *ret_mistake = (struct ldirectord_mistake){0};
+        *ret_mistake = (struct ldirectord_error){0};
         if (!zero && !wide && bytes[strspn(bytes, " \t\r\n")] != '\0')
                 return 0;
         for (const char *at = bytes; zero && at <= zero; at++)

@@ -21,25 +21,25 @@
 #include <stdint.h>
 
 enum ldirectord_checktype {
-        LD_NEGOTIATE,
-        LD_CONNECT,
-        LD_PING,
-        LD_EXTERNAL,
-        LD_EXTERNAL_PERL,
-        LD_ON,
-        LD_OFF,
-        LD_COMBINED /* A numeric `checktype`: `connects` connect checks, and then one negotiate check. */
+        LD_CHECK_NEGOTIATE,
+        LD_CHECK_CONNECT,
+        LD_CHECK_PING,
+        LD_CHECK_EXTERNAL,
+        LD_CHECK_EXTERNAL_PERL,
+        LD_CHECK_ON,
+        LD_CHECK_OFF,
+        LD_CHECK_COMBINED /* A numeric `checktype`: `connects` connect checks, and then one negotiate check. */
 };
 
 /* Settings that can appear both globally and in a service's section. */
 struct ldirectord_common {
-        unsigned given; /* bit mask of the keywords set at this level, by index in ldirectord_words */
+        unsigned given; /* bit mask of the keywords set at this level, by index in ldirectord_keywords */
         /* The two timeouts and `checkinterval` are in seconds. `checkcount` is the number of pings per check,
          * and `failurecount` is the number of failed checks before a server is down. */
         unsigned checktimeout, negotiatetimeout, checkinterval, checkcount, failurecount;
         bool quiescent, cleanstop;
         bool has_fallback;
-        struct config_real fallback; /* port 0 means the service's port */
+        struct config_real_server fallback; /* port 0 means the service's port */
         char *fallbackcommand;
         char *emailalert, *emailalertstatus, *smtp;
         unsigned emailalertfreq;
@@ -49,7 +49,7 @@ struct ldirectord_server {
         int line;
         struct ip ip, last; /* `last` is the end of an address range */
         uint16_t port;
-        enum forward forward;
+        enum forward_method forward;
         unsigned weight, upper, lower;
         char *request, *receive; /* NULL to use the service's values */
 };
@@ -67,7 +67,7 @@ struct ldirectord_service {
         uint8_t mask_bits;   /* 0 if no netmask was given */
         bool ops;
         enum ldirectord_checktype checktype;
-        unsigned connects; /* number of connect checks, for LD_COMBINED */
+        unsigned connects; /* number of connect checks, for LD_CHECK_COMBINED */
         char service[16];  /* service type, such as "http" or "none" */
         char *checkcommand, *request, *receive, *virtualhost, *login, *passwd, *database, *secret;
         int request_line, receive_line;
@@ -88,41 +88,42 @@ struct ldirectord_file {
         char **execute; /* without duplicates */
         struct ldirectord_common common;
         bool has_fallback6; /* global fallback for virtual6; `common` has the one for virtual */
-        struct config_real fallback6;
+        struct config_real_server fallback6;
         size_t service_count;
         struct ldirectord_service *service;
 };
 
-/* Callbacks through which the parser accesses the system. `host` and `port` resolve a name, and return 0 or
- * -ENOENT. `append` tests whether a log file is writable. `warn` receives warnings about lines that are valid
- * but might not do what their author intended. `append` and `warn` may be NULL. A caller may also pass NULL
+/* Callbacks through which the parser accesses the system. `resolve_host` and `resolve_port` resolve a name, and return 0 or
+ * -ENOENT. `check_writable` tests whether a log file is writable. `warn` receives warnings about lines that are valid
+ * but might not do what their author intended. `check_writable` and `warn` may be NULL. A caller may also pass NULL
  * instead of the whole structure. */
-struct ldirectord_lookup {
-        int (*host)(void *user, const char *name, sa_family_t family, struct ip *ret_ip);
-        int (*port)(void *user, const char *name, uint8_t protocol /* 0 for any */, uint16_t *ret_port);
-        int (*append)(void *user, const char *path);          /* 0 if the file is writable, or -errno */
+struct ldirectord_callbacks {
+        int (*resolve_host)(void *user, const char *name, sa_family_t family, struct ip *ret_ip);
+        int (*resolve_port)(void *user, const char *name, uint8_t protocol /* 0 for any */,
+                            uint16_t *ret_port);
+        int (*check_writable)(void *user, const char *path);  /* 0 if the file is writable, or -errno */
         void (*warn)(void *user, int line, const char *text); /* line 0 means the whole file */
         void *user;
 };
 
-struct ldirectord_mistake {
+struct ldirectord_error {
         int line; /* 0 if the error concerns the whole file */
         char text[200];
 };
 
 /* Checks that the `n` bytes, which must be followed by a NUL, are text and are not blank. Returns 0, or
  * -EINVAL with `ret_mistake` set. */
-int ldirectord_is_text(const char *bytes, size_t n, struct ldirectord_mistake *ret_mistake);
+int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_error *ret_mistake);
 /* Parses `text`. Returns 0, -EINVAL with `ret_mistake` set, or -ENOMEM. The caller must call
  * ldirectord_free() even on failure. */
-int ldirectord_read(const char *text, const struct ldirectord_lookup *lookup,
-                    struct ldirectord_file *ret_file, struct ldirectord_mistake *ret_mistake);
+int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup,
+                     struct ldirectord_file *ret_file, struct ldirectord_error *ret_mistake);
 void ldirectord_free(struct ldirectord_file *f);
 /* Returns the well-known port of a service type, or 0 if there is none. */
-uint16_t ldirectord_usual_port(const char *service);
+uint16_t ldirectord_default_port(const char *service);
 
-struct plan;
+struct director_plan;
 /* Converts a parsed file to a director's plan, which the caller frees with plan_free(). Returns 0, -EINVAL
  * with `ret_mistake` set, or -ENOMEM. */
-int ldirectord_plan(const struct ldirectord_file *f, const struct ldirectord_lookup *lookup,
-                    struct plan *ret_plan, struct ldirectord_mistake *ret_mistake);
+int ldirectord_build_plan(const struct ldirectord_file *f, const struct ldirectord_callbacks *lookup,
+                          struct director_plan *ret_plan, struct ldirectord_error *ret_mistake);

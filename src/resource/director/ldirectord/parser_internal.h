@@ -8,69 +8,74 @@
 #include "resource/director/ldirectord/parse_address.h"
 
 /* Flags for where a keyword is allowed: globally, or in a service's section. */
-#define FILE_WIDE  1U
-#define IN_SERVICE 2U
+#define SCOPE_GLOBAL  1U
+#define SCOPE_SERVICE 2U
 
-/* The syntax of a keyword's value. FORM_WRONG marks an obsolete keyword that is always rejected. */
-enum form {
-        FORM_NUMBER,   /* the first run of digits in the value */
-        FORM_POSITIVE, /* like FORM_NUMBER, but not 0 */
-        FORM_YES,      /* exactly "yes" or "no" */
-        FORM_QUOTED,
-        FORM_QUOTED_OR_EMPTY, /* "" clears the setting */
-        FORM_MAYBE_QUOTED,
-        FORM_TEXT,
-        FORM_TEXT_OR_EMPTY,
-        FORM_OWN, /* special syntax; see take_own() */
-        FORM_WRONG,
+/* The syntax of a keyword's value. SYNTAX_OBSOLETE marks an obsolete keyword that is always rejected. */
+enum value_syntax {
+        SYNTAX_NUMBER,          /* the first run of digits in the value */
+        SYNTAX_POSITIVE_NUMBER, /* like SYNTAX_NUMBER, but not 0 */
+        SYNTAX_YES_NO,          /* exactly "yes" or "no" */
+        SYNTAX_QUOTED,
+        SYNTAX_QUOTED_OR_EMPTY, /* "" clears the setting */
+        SYNTAX_MAYBE_QUOTED,
+        SYNTAX_TEXT,
+        SYNTAX_TEXT_OR_EMPTY,
+        SYNTAX_CUSTOM, /* special syntax; see parse_custom_syntax() */
+        SYNTAX_OBSOLETE,
 };
 
-struct word {
+struct ldirectord_keyword {
         const char *name;
-        unsigned where;
-        enum form form;
-        size_t in_file;    /* offset of the field in struct ldirectord_file */
-        size_t in_service; /* offset of the field in struct ldirectord_service */
+        unsigned scope;
+        enum value_syntax syntax;
+        size_t global_offset;  /* offset of the field in struct ldirectord_file */
+        size_t service_offset; /* offset of the field in struct ldirectord_service */
 };
 
-extern const struct word ldirectord_words[];
-extern const size_t ldirectord_word_count;
+extern const struct ldirectord_keyword ldirectord_keywords[];
+extern const size_t ldirectord_keyword_count;
 
-struct reading {
+struct ldirectord_parser {
         struct ldirectord_file *file;
-        size_t room;  /* capacity of file->service */
-        size_t *slot; /* hash table of services by key; holds index + 1, or 0 if empty */
-        size_t slots; /* size of `slot`, a power of two */
-        const struct ldirectord_lookup *lookup;
+        size_t capacity;   /* capacity of file->service */
+        size_t *slot;      /* hash table of services by key; holds index + 1, or 0 if empty */
+        size_t slot_count; /* size of `slot`, a power of two */
+        const struct ldirectord_callbacks *lookup;
         struct ldirectord_service *service; /* the open section, or NULL */
         /* The open section's port as written. A port name can be resolved only once the protocol is known. */
         char port[32];
         char *fallback; /* the open section's fallback as written, for the same reason */
         int fallback_line;
         int line;
-        bool blank_behind; /* the current line had trailing whitespace */
-        bool returns;      /* a line ending in CRLF has been seen */
-        struct ldirectord_mistake *mistake;
+        bool trailing_space; /* the current line had trailing whitespace */
+        bool seen_crlf;      /* a line ending in CRLF has been seen */
+        struct ldirectord_error *error;
 };
 
 /* Records an error for the current line. Returns -EINVAL. */
-int ldirectord_wrong(struct reading *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void ldirectord_warn(const struct reading *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+int ldirectord_set_error(struct ldirectord_parser *r, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+void ldirectord_warn(const struct ldirectord_parser *r, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 /* Parses the fallback of the open section, once the section's protocol is known. Returns 0, or -EINVAL with
- * `r->mistake` set. */
-int ldirectord_end_fallback(struct reading *r);
+ * `r->error` set. */
+int ldirectord_resolve_fallback(struct ldirectord_parser *r);
 /* Parses the value of keyword `w` into the open section, or into the global settings if no section is open.
- * Returns 0, -EINVAL with `r->mistake` set, or -ENOMEM. */
-int ldirectord_take(struct reading *r, const struct word *w, const char *value);
-int ldirectord_take_in_section(struct reading *r, const struct word *w, const char *value);
+ * Returns 0, -EINVAL with `r->error` set, or -ENOMEM. */
+int ldirectord_parse_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+                           const char *value);
+int ldirectord_parse_service_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+                                   const char *value);
 /* Checks that the keyword ends in "6" in a virtual6 section, and does not in a virtual section. Returns 0, or
- * -EINVAL with `r->mistake` set. */
-int ldirectord_right_family(struct reading *r, const struct word *w);
+ * -EINVAL with `r->error` set. */
+int ldirectord_validate_family(struct ldirectord_parser *r, const struct ldirectord_keyword *w);
 /* If `value` starts with '"', finds the text between that quote and the last '"'. Returns false if the value
  * is not quoted. */
-bool ldirectord_in_quotes(const char *value, const char **ret_text, size_t *ret_n);
+bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n);
 /* Replaces `*field` with a copy of the first `n` bytes of `text`. Returns 0 or -ENOMEM. */
-int ldirectord_keep(char **field, const char *text, size_t n);
+int ldirectord_set_string(char **field, const char *text, size_t n);
 /* Returns the context for parsing an address on the current line. `why` is a buffer of WHY_SIZE bytes for the
  * error message. */
-struct ldirectord_place ldirectord_place_of(const struct reading *r, char *why);
+struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *r,
+                                                                 char *why);

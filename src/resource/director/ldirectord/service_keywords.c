@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const services[] = {
+static const char *const service_names[] = {
         "dns",  "ftp",   "http",   "https",     "http_proxy", "imap",   "imaps",
         "ldap", "ldaps", "mysql",  "nntp",      "none",       "oracle", "pgsql",
         "pop",  "pops",  "radius", "simpletcp", "sip",        "smtp",   "submission",
@@ -20,7 +20,7 @@ static const char *const services[] = {
 
 /* Finds the first word in the value, quoted or not, and returns its length. A word consists of letters,
  * digits, '_' and the characters in `more`. */
-static size_t first_word(const char *value, const char *more, const char **ret_word)
+static size_t find_first_token(const char *value, const char *more, const char **ret_word)
 {
         size_t n = 0;
 
@@ -32,80 +32,80 @@ static size_t first_word(const char *value, const char *more, const char **ret_w
         return n;
 }
 
-static bool is_word(const char *word, size_t n, const char *name)
+static bool token_equals(const char *word, size_t n, const char *name)
 {
         return strlen(name) == n && strncmp(word, name, n) == 0;
 }
 
-static int take_checktype(struct reading *r, const char *value)
+static int parse_checktype(struct ldirectord_parser *r, const char *value)
 {
         static const char *const types[] = {
-                [LD_NEGOTIATE] = "negotiate",
-                [LD_CONNECT] = "connect",
-                [LD_PING] = "ping",
-                [LD_EXTERNAL] = "external",
-                [LD_EXTERNAL_PERL] = "external-perl",
-                [LD_ON] = "on",
-                [LD_OFF] = "off",
+                [LD_CHECK_NEGOTIATE] = "negotiate",
+                [LD_CHECK_CONNECT] = "connect",
+                [LD_CHECK_PING] = "ping",
+                [LD_CHECK_EXTERNAL] = "external",
+                [LD_CHECK_EXTERNAL_PERL] = "external-perl",
+                [LD_CHECK_ON] = "on",
+                [LD_CHECK_OFF] = "off",
         };
         const char *digits = strpbrk(value, "0123456789");
 
         if (digits) {
                 r->service->connects = (unsigned)strtoul(digits, NULL, 10);
-                r->service->checktype = r->service->connects ? LD_COMBINED : LD_NEGOTIATE;
+                r->service->checktype = r->service->connects ? LD_CHECK_COMBINED : LD_CHECK_NEGOTIATE;
                 return 0;
         }
         const char *word;
-        size_t n = first_word(value, "-", &word);
-        for (size_t i = 0; i < COUNT(types); i++)
-                if (is_word(word, n, types[i])) {
+        size_t n = find_first_token(value, "-", &word);
+        for (size_t i = 0; i < ARRAY_SIZE(types); i++)
+                if (token_equals(word, n, types[i])) {
                         r->service->checktype = (enum ldirectord_checktype)i;
                         return 0;
                 }
-        return ldirectord_wrong(
+        return ldirectord_set_error(
                 r,
                 "checktype must be connect, negotiate, ping, external, external-perl, on, off or a number");
 }
 
-static int take_service(struct reading *r, const char *value)
+static int parse_service_type(struct ldirectord_parser *r, const char *value)
 {
         const char *word;
-        size_t n = first_word(value, "", &word);
+        size_t n = find_first_token(value, "", &word);
         struct ldirectord_service *s = r->service;
 
-        for (size_t i = 0; i < COUNT(services); i++) {
-                if (!is_word(word, n, services[i]))
+        for (size_t i = 0; i < ARRAY_SIZE(service_names); i++) {
+                if (!token_equals(word, n, service_names[i]))
                         continue;
-                text_copy(s->service, sizeof(s->service), services[i]);
-                if (strcmp(services[i], "ftp") != 0)
+                text_copy(s->service, sizeof(s->service), service_names[i]);
+                if (strcmp(service_names[i], "ftp") != 0)
                         return 0;
-                int error = s->login ? 0 : ldirectord_keep(&s->login, "anonymous", 9);
-                return error || s->passwd ? error : ldirectord_keep(&s->passwd, "ldirectord@", 11);
+                int error = s->login ? 0 : ldirectord_set_string(&s->login, "anonymous", 9);
+                return error || s->passwd ? error : ldirectord_set_string(&s->passwd, "ldirectord@", 11);
         }
-        return ldirectord_wrong(
+        return ldirectord_set_error(
                 r, "unknown service type %s; use one that ldirectord supports, such as http, smtp or none",
                 value);
 }
 
-static int take_protocol(struct reading *r, const char *value)
+static int parse_protocol(struct ldirectord_parser *r, const char *value)
 {
         const char *word;
-        size_t n = first_word(value, "", &word);
-        bool mark = is_word(word, n, "fwm"), tcp = is_word(word, n, "tcp");
+        size_t n = find_first_token(value, "", &word);
+        bool mark = token_equals(word, n, "fwm"), tcp = token_equals(word, n, "tcp");
 
         if (mark != (r->service->mark != 0))
-                return ldirectord_wrong(
+                return ldirectord_set_error(
                         r,
                         mark ? "protocol cannot be fwm if the virtual service is not a fwmark (a number); use tcp or udp"
                              : "protocol must be fwm if the virtual service is a fwmark (a number)");
-        if (!mark && !tcp && !is_word(word, n, "udp"))
-                return ldirectord_wrong(r, "protocol must be tcp, udp or fwm");
+        if (!mark && !tcp && !token_equals(word, n, "udp"))
+                return ldirectord_set_error(r, "protocol must be tcp, udp or fwm");
         if (!mark)
                 r->service->protocol = tcp ? IPPROTO_TCP : IPPROTO_UDP;
         return 0;
 }
 
-static int take_netmask(struct reading *r, const char *value)
+static int parse_netmask(struct ldirectord_parser *r, const char *value)
 {
         struct ip mask;
         char *rest;
@@ -113,18 +113,18 @@ static int take_netmask(struct reading *r, const char *value)
         if (r->service->family == AF_INET6) {
                 unsigned long given = strtoul(value, &rest, 10);
                 if (rest == value || *rest || given < 1 || given > 128)
-                        return ldirectord_wrong(
+                        return ldirectord_set_error(
                                 r, "netmask must be a prefix length from 1 to 128 in a virtual6 section");
                 r->service->mask_bits = (uint8_t)given;
                 return 0;
         }
         if (ip_parse(value, &mask) < 0 || mask.family != AF_INET)
-                return ldirectord_wrong(r, "netmask must be a dotted quad, such as 255.255.255.0");
+                return ldirectord_set_error(r, "netmask must be a dotted quad, such as 255.255.255.0");
         r->service->mask_bits = ip_mask_bits(&mask);
         return 0;
 }
 
-static struct ldirectord_server *new_server(struct ldirectord_service *s)
+static struct ldirectord_server *append_server(struct ldirectord_service *s)
 {
         struct ldirectord_server *grown = reallocarray(s->server, s->server_count + 1, sizeof(*grown));
 
@@ -136,32 +136,33 @@ static struct ldirectord_server *new_server(struct ldirectord_service *s)
 }
 
 /* Maximum number of servers per service. A larger address range is probably a typing error. */
-#define RANGE_MOST 4096
+#define ADDRESS_RANGE_MAX 4096
 
-static int take_real(struct reading *r, const struct word *w, const char *value)
+static int parse_real_server(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+                             const char *value)
 {
-        char why[WHY_SIZE] = "";
-        struct ldirectord_place at = ldirectord_place_of(r, why);
-        int error = ldirectord_right_family(r, w);
-        struct ldirectord_server *s = error ? NULL : new_server(r->service);
+        char why[LDIRECTORD_ERROR_SIZE] = "";
+        struct ldirectord_address_context at = ldirectord_get_address_context(r, why);
+        int error = ldirectord_validate_family(r, w);
+        struct ldirectord_server *s = error ? NULL : append_server(r->service);
 
         if (!s)
                 return error ? error : -ENOMEM;
         s->line = r->line;
         at.protocol = 0;
-        error = ldirectord_real(&at, value, s);
+        error = ldirectord_parse_real_server(&at, value, s);
         if (error)
-                return error == -ENOMEM ? error : ldirectord_wrong(r, "%s", why);
+                return error == -ENOMEM ? error : ldirectord_set_error(r, "%s", why);
         /* Expand the rest of the address range into separate servers. */
         while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
-                if (r->service->server_count >= RANGE_MOST)
-                        return ldirectord_wrong(
+                if (r->service->server_count >= ADDRESS_RANGE_MAX)
+                        return ldirectord_set_error(
                                 r, "too many real servers; the maximum is %d per virtual service",
-                                RANGE_MOST);
+                                ADDRESS_RANGE_MAX);
                 struct ldirectord_server next = *s;
                 for (size_t i = 4; i-- > 0 && ++next.ip.bytes[i] == 0;)
                         ;
-                s = new_server(r->service);
+                s = append_server(r->service);
                 if (!s)
                         return -ENOMEM;
                 *s = next;
@@ -171,13 +172,13 @@ static int take_real(struct reading *r, const struct word *w, const char *value)
         return 0;
 }
 
-static int take_scheduler(struct reading *r, const char *value)
+static int parse_scheduler(struct ldirectord_parser *r, const char *value)
 {
         size_t from = strcspn(value, "abcdefghijklmnopqrstuvwxyz");
         size_t n = strspn(value + from, "abcdefghijklmnopqrstuvwxyz");
 
         if (n == 0 || n >= SCHEDULER_SIZE)
-                return ldirectord_wrong(r, "invalid scheduler: %s", value);
+                return ldirectord_set_error(r, "invalid scheduler: %s", value);
         snprintf(r->service->scheduler, SCHEDULER_SIZE, "%.*s", (int)n, value + from);
         if (isalnum((unsigned char)value[0]) && (from || isalnum((unsigned char)value[n])))
                 ldirectord_warn(
@@ -186,54 +187,55 @@ static int take_scheduler(struct reading *r, const char *value)
         return 0;
 }
 
-static int take_checkport(struct reading *r, const char *value)
+static int parse_checkport(struct ldirectord_parser *r, const char *value)
 {
         const char *digits = strpbrk(value, "0123456789");
         unsigned long port = digits ? strtoul(digits, NULL, 10) : 0;
 
         if (port < 1 || port > UINT16_MAX)
-                return ldirectord_wrong(r, "checkport must be a port from 1 to 65535");
+                return ldirectord_set_error(r, "checkport must be a port from 1 to 65535");
         r->service->checkport = (uint16_t)port;
         return 0;
 }
 
-static int take_method(struct reading *r, const char *value)
+static int parse_http_method(struct ldirectord_parser *r, const char *value)
 {
         const char *word;
-        size_t n = first_word(value, "", &word);
+        size_t n = find_first_token(value, "", &word);
 
         r->service->head = n == 4 && strncasecmp(word, "HEAD", n) == 0;
         return r->service->head || (n == 3 && strncasecmp(word, "GET", n) == 0)
                        ? 0
-                       : ldirectord_wrong(r, "httpmethod must be GET or HEAD");
+                       : ldirectord_set_error(r, "httpmethod must be GET or HEAD");
 }
 
-int ldirectord_take_in_section(struct reading *r, const struct word *w, const char *value)
+int ldirectord_parse_service_value(struct ldirectord_parser *r, const struct ldirectord_keyword *w,
+                                   const char *value)
 {
         const char *text;
         size_t n;
 
         assert(r->service);
         if (strncmp(w->name, "real", 4) == 0)
-                return take_real(r, w, value);
+                return parse_real_server(r, w, value);
         if (strcmp(w->name, "checktype") == 0)
-                return take_checktype(r, value);
+                return parse_checktype(r, value);
         if (strcmp(w->name, "service") == 0)
-                return take_service(r, value);
+                return parse_service_type(r, value);
         if (strcmp(w->name, "checkport") == 0)
-                return take_checkport(r, value);
+                return parse_checkport(r, value);
         if (strcmp(w->name, "httpmethod") == 0)
-                return take_method(r, value);
+                return parse_http_method(r, value);
         if (strcmp(w->name, "scheduler") == 0)
-                return take_scheduler(r, value);
+                return parse_scheduler(r, value);
         if (strcmp(w->name, "netmask") == 0)
-                return take_netmask(r, value);
+                return parse_netmask(r, value);
         if (strcmp(w->name, "protocol") == 0)
-                return take_protocol(r, value);
+                return parse_protocol(r, value);
         assert(strcmp(w->name, "load") == 0);
         /* `load` is obsolete, but is still accepted. */
-        return ldirectord_in_quotes(value, &text, &n) && n
+        return ldirectord_unquote(value, &text, &n) && n
                        ? 0
-                       : ldirectord_wrong(r,
-                                          "the value of 'load' must be in double quotes and cannot be empty");
+                       : ldirectord_set_error(
+                                 r, "the value of 'load' must be in double quotes and cannot be empty");
 }

@@ -9,8 +9,8 @@
 #include "resource/director/nft/digest.h"
 #include "resource/director/nft/events.h"
 #include "resource/director/nft/object_names.h"
-#include "resource/director/nft/ruleset.h"
 #include "resource/director/nft/protocol.h"
+#include "resource/director/nft/ruleset.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -19,50 +19,50 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRAM "haven-nft"
-/* Counters are read only while someone is interested in them: every COUNT_EACH, for the time ASKED_FOR after
+#define HELPER_PROGRAM "haven-nft"
+/* Counters are read only while someone is interested in them: every COUNTER_REFRESH_INTERVAL, for the time COUNTER_REFRESH_DURATION after
  * the most recent request. */
-#define COUNT_EACH span_s(1)
-#define ASKED_FOR  span_s(5)
+#define COUNTER_REFRESH_INTERVAL span_s(1)
+#define COUNTER_REFRESH_DURATION span_s(5)
 /* The minimum interval between comparisons that notifications cause. It limits the load if another program
  * keeps changing the table. */
-#define REACT_EVERY span_ms(200)
+#define VERIFY_MIN_INTERVAL span_ms(200)
 
 /* State that is saved for a restarted daemon: the digest of the kernel's table after the last change, and a
  * hash of the services and servers from which the table was built. */
-struct kept {
-        char digest[NFT_DIGEST];
-        uint64_t text;
+struct saved_state {
+        char digest[NFT_DIGEST_SIZE];
+        uint64_t table_hash;
 };
 
-static void init(struct director *d)
+static void init_backend(struct director *d)
 {
-        const char *name = strrchr(d->keep_path, '/'), *end = strrchr(d->checker_path, '/');
+        const char *name = strrchr(d->state_prefix, '/'), *end = strrchr(d->checker_path, '/');
 
-        name = name ? name + 1 : d->keep_path;
+        name = name ? name + 1 : d->state_prefix;
         snprintf(d->nft.table, sizeof(d->nft.table), "haven.%s",
                  strncmp(name, "director.", 9) == 0 ? name + 9 : name);
         /* haven-nft is in the same directory as haven-checker. */
         snprintf(d->nft.program, sizeof(d->nft.program), "%.*s%s", end ? (int)(end + 1 - d->checker_path) : 0,
-                 d->checker_path, PROGRAM);
+                 d->checker_path, HELPER_PROGRAM);
 }
 
 /* --- saved state --- */
 
-static bool kept_read(const struct director *d, struct kept *ret_kept)
+static bool load_saved_state(const struct director *d, struct saved_state *ret_kept)
 {
-        char path[DIRECTOR_PATH], text[64];
-        ssize_t n = file_read(director_file(d, "nft", path), text, sizeof(text) - 1);
+        char path[DIRECTOR_PATH_SIZE], text[64];
+        ssize_t n = file_read(director_state_path(d, "nft", path), text, sizeof(text) - 1);
 
-        *ret_kept = (struct kept){0};
+        *ret_kept = (struct saved_state){0};
         if (n < 0)
                 return false;
         text[n] = '\0';
-        sscanf(text, "%16s %" SCNx64, ret_kept->digest, &ret_kept->text);
+        sscanf(text, "%16s %" SCNx64, ret_kept->digest, &ret_kept->table_hash);
         return true;
 }
 
-static uint64_t digest_of(const char *text, size_t n)
+static uint64_t hash_bytes(const char *text, size_t n)
 {
         uint64_t digest = UINT64_C(0xcbf29ce484222325);
 
@@ -71,7 +71,7 @@ static uint64_t digest_of(const char *text, size_t n)
         return digest;
 }
 
-static uint64_t digest_of_table(const struct table *t)
+static uint64_t hash_table_contents(const struct lb_table *t)
 {
         char *text = NULL;
         size_t n = 0;
@@ -79,120 +79,122 @@ static uint64_t digest_of_table(const struct table *t)
 
         if (!to)
                 return 0;
-        nft_wire_put(t, to);
-        uint64_t digest = fclose(to) == 0 ? digest_of(text, n) : 0;
+        nft_protocol_write_table(t, to);
+        uint64_t digest = fclose(to) == 0 ? hash_bytes(text, n) : 0;
         free(text);
         return digest;
 }
 
-static void keep(struct director *d)
+static void save_state(struct director *d)
 {
-        char path[DIRECTOR_PATH], text[64];
+        char path[DIRECTOR_PATH_SIZE], text[64];
         int n = snprintf(text, sizeof(text), "%s %016" PRIx64 "\n", d->nft.digest[0] ? d->nft.digest : "-",
-                         digest_of_table(&d->actual));
+                         hash_table_contents(&d->actual));
 
-        if (file_replace(director_file(d, "nft", path), text, (size_t)n, 0600) < 0)
+        if (file_replace(director_state_path(d, "nft", path), text, (size_t)n, 0600) < 0)
                 log_warning(
                         "director: cannot write the state file %s; load balancing continues, but the nftables table "
                         "will be rebuilt when havend restarts",
                         path);
 }
 
-bool backend_nft_was_used(const struct director *d)
+bool director_nft_was_used(const struct director *d)
 {
-        struct kept kept;
+        struct saved_state kept;
 
-        return kept_read(d, &kept);
+        return load_saved_state(d, &kept);
 }
 
 /* --- calls to haven-nft --- */
 
-static void on_end(void *user, int error, const char *text);
+static void on_job_finished(void *user, int error, const char *text);
 
-static void fail_to_run(struct director *d, int error)
+static void report_spawn_failure(struct director *d, int error)
 {
-        char text[sizeof(d->trouble)];
+        char text[sizeof(d->error_text)];
 
-        text_format(text, sizeof(text), "cannot run " PROGRAM ", which updates nftables: %s",
+        text_format(text, sizeof(text), "cannot run " HELPER_PROGRAM ", which updates nftables: %s",
                     strerror(-error));
-        director_failed(d, text);
+        director_fail_task(d, text);
 }
 
-static void call(struct director *d, enum nft_what what, const char *text, size_t n)
+static void start_helper_job(struct director *d, enum nft_job_type what, const char *text, size_t n)
 {
-        int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, what, text, n, on_end, d,
-                                  &d->nft.job);
+        int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, what, text, n, on_job_finished,
+                                  d, &d->nft.job);
 
-        d->nft.what = what;
-        d->nft.order = d->order;
-        if (error && what == NFT_COUNTS)
-                d->counted = instant_now(); /* Try again at the next interval. */
+        d->nft.job_type = what;
+        d->nft.task_serial = d->task_serial;
+        if (error && what == NFT_JOB_READ_COUNTERS)
+                d->counters_read_at = instant_now(); /* Try again at the next interval. */
         else if (error == -ENOENT && d->task == TASK_STOP && d->actual.count == 0)
-                director_end(d, DIRECTOR_EV_STOPPED, ""); /* Without haven-nft, nothing was ever set up. */
+                director_finish_task(d, DIRECTOR_EV_STOPPED,
+                                     ""); /* Without haven-nft, nothing was ever set up. */
         else if (error == -ENOENT)
-                director_failed(d, PROGRAM " is missing; install it, or rebuild haven with libnftables");
+                director_fail_task(d, HELPER_PROGRAM
+                                   " is missing; install it, or rebuild haven with libnftables");
         else if (error)
-                fail_to_run(d, error);
+                report_spawn_failure(d, error);
 }
 
 /* Runs `haven-nft apply`. `how` is "whole" to replace the table, "changes" to update it, or "nothing" to
  * delete it. The program's input is the desired table, followed by the current table for "changes". */
-static void apply(struct director *d, const char *how)
+static void start_apply_job(struct director *d, const char *how)
 {
-        char path[DIRECTOR_PATH], *text = NULL;
-        struct kept kept;
+        char path[DIRECTOR_PATH_SIZE], *text = NULL;
+        struct saved_state kept;
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
         if (to) {
                 fprintf(to, "%s %d\n", how, d->setup.masquerade);
-                nft_wire_put(&d->wanted, to);
+                nft_protocol_write_table(&d->desired, to);
                 if (strcmp(how, "changes") == 0)
-                        nft_wire_put(&d->actual, to);
+                        nft_protocol_write_table(&d->actual, to);
         }
         if (!to || fclose(to) != 0) {
-                director_failed(d, strerror(ENOMEM));
+                director_fail_task(d, strerror(ENOMEM));
         } else {
-                if (d->task == TASK_START && !kept_read(d, &kept))
+                if (d->task == TASK_START && !load_saved_state(d, &kept))
                         /* Create the state file first, so that a process that starts after a crash knows that
                          * a table might exist. */
-                        file_replace(director_file(d, "nft", path), "-\n", 2, 0600);
-                call(d, NFT_APPLY, text, n);
+                        file_replace(director_state_path(d, "nft", path), "-\n", 2, 0600);
+                start_helper_job(d, NFT_JOB_APPLY, text, n);
         }
         free(text);
 }
 
-static bool can_all(struct director *d)
+static bool check_services_supported(struct director *d)
 {
-        char why[NFT_WHY];
+        char why[NFT_ERROR_SIZE];
 
-        for (size_t i = 0; i < d->wanted.count; i++)
-                if (!nft_can(&d->wanted.service[i], why)) {
-                        director_failed(d, why);
+        for (size_t i = 0; i < d->desired.count; i++)
+                if (!nft_supports_service(&d->desired.service[i], why)) {
+                        director_fail_task(d, why);
                         return false;
                 }
         return true;
 }
 
-static bool want(struct director *d)
+static bool build_desired_table(struct director *d)
 {
-        int error = director_want(d);
+        int error = director_build_desired_table(d);
 
         if (error)
-                director_failed(d, strerror(-error));
-        return !error && can_all(d);
+                director_fail_task(d, strerror(-error));
+        return !error && check_services_supported(d);
 }
 
 /* --- results --- */
 
 /* Copies the counters of the servers that exist in both tables. */
-static void carry_counts(const struct table *from, struct table *to)
+static void copy_counters(const struct lb_table *from, struct lb_table *to)
 {
         for (size_t i = 0; i < to->count; i++) {
-                const struct virtual_service *old = table_service(from, &to->service[i].key);
+                const struct virtual_service *old = lb_table_find_service(from, &to->service[i].key);
                 for (size_t k = 0; old && k < to->service[i].count; k++) {
                         struct real_server *r = &to->service[i].server[k];
-                        const struct real_server *was = service_server(old, &r->ip, r->port);
+                        const struct real_server *was = lb_service_find_server(old, &r->ip, r->port);
                         if (!was)
                                 continue;
                         r->active = was->active;
@@ -202,13 +204,13 @@ static void carry_counts(const struct table *from, struct table *to)
         }
 }
 
-static void now_it_is(struct director *d)
+static void update_cached_table(struct director *d)
 {
-        carry_counts(&d->actual, &d->wanted);
-        table_free(&d->actual);
-        d->actual = d->wanted;
-        d->wanted = (struct table){0};
-        d->nft.known = true;
+        copy_counters(&d->actual, &d->desired);
+        lb_table_free(&d->actual);
+        d->actual = d->desired;
+        d->desired = (struct lb_table){0};
+        d->nft.cache_valid = true;
 }
 
 static void on_notification(void *user)
@@ -216,7 +218,7 @@ static void on_notification(void *user)
         struct director *d = user;
 
         d->nft.notified = true;
-        director_turn_soon(d);
+        director_reschedule(d);
 }
 
 /* Errors are ignored, because the periodic comparison still finds changes. */
@@ -234,94 +236,95 @@ static void stop_listening(struct director *d)
         d->nft.notified = false;
 }
 
-static void made(struct director *d)
+static void complete_task(struct director *d)
 {
-        char path[DIRECTOR_PATH];
+        char path[DIRECTOR_PATH_SIZE];
 
-        d->trouble[0] = '\0';
-        d->renewed = false;
-        d->look_again = instant_add(instant_now(), LOOK_AGAIN);
+        d->error_text[0] = '\0';
+        d->plan_changed = false;
+        d->verify_due = instant_add(instant_now(), TABLE_VERIFY_INTERVAL);
         if (d->task == TASK_STOP) {
-                unlink(director_file(d, "nft", path));
+                unlink(director_state_path(d, "nft", path));
                 stop_listening(d);
-                table_free(&d->actual);
-                d->nft.known = false;
-                director_end(d, DIRECTOR_EV_STOPPED, "");
+                lb_table_free(&d->actual);
+                d->nft.cache_valid = false;
+                director_finish_task(d, DIRECTOR_EV_STOPPED, "");
                 return;
         }
-        now_it_is(d);
-        keep(d);
+        update_cached_table(d);
+        save_state(d);
         listen_for_changes(d);
         if (d->task == TASK_START)
-                d->active = d->more = true;
-        director_look_at_forwarding(d);
+                d->active = d->changes_pending = true;
+        director_check_ip_forwarding(d);
         if (d->task == TASK_START)
-                director_end(d, DIRECTOR_EV_STARTED, "");
+                director_finish_task(d, DIRECTOR_EV_STARTED, "");
         else
-                director_begin(d, TASK_NONE);
+                director_begin_task(d, TASK_NONE);
 }
 
-static void make_changes(struct director *d)
+static void apply_changes(struct director *d)
 {
-        struct changes c = {0};
-        int error = changes_between(&d->wanted, &d->actual, &d->actual, false, &c);
+        struct lb_change_list c = {0};
+        int error = lb_table_diff(&d->desired, &d->actual, &d->actual, false, &c);
 
         if (error) {
-                director_failed(d, strerror(-error));
+                director_fail_task(d, strerror(-error));
         } else if (c.count) {
-                director_tell(d, &c);
-                apply(d, "changes");
+                director_report_changes(d, &c);
+                start_apply_job(d, "changes");
         } else {
-                made(d);
+                complete_task(d);
         }
-        changes_free(&c);
+        lb_change_list_free(&c);
 }
 
 /* Returns true if no nftables table in the kernel has changed since the director last read its own. */
-static bool is_untouched(const struct director *d)
+static bool is_ruleset_unchanged(const struct director *d)
 {
         uint32_t now;
 
-        return d->nft.known && nft_generation(&now) == 0 && now == d->nft.generation;
+        return d->nft.cache_valid && nft_read_generation(&now) == 0 && now == d->nft.generation;
 }
 
 /* Handles the result of `haven-nft look`. `digest` describes the kernel's table, and is "" if the table does
  * not exist. */
-static void looked(struct director *d, const char *digest)
+static void handle_probe_result(struct director *d, const char *digest)
 {
-        struct kept kept;
-        bool known = d->nft.known && strcmp(digest, d->nft.digest) == 0;
+        struct saved_state kept;
+        bool known = d->nft.cache_valid && strcmp(digest, d->nft.digest) == 0;
 
-        if (d->task == TASK_LOOK && !digest[0]) {
-                director_end(
+        if (d->task == TASK_PROBE && !digest[0]) {
+                director_finish_task(
                         d, DIRECTOR_EV_ABSENT,
                         "the load balancer is not running on this node (its nftables table does not exist)");
                 return;
         }
-        if (d->task == TASK_LOOK) {
-                d->active = d->renewed = true;
+        if (d->task == TASK_PROBE) {
+                d->active = d->plan_changed = true;
                 d->task = TASK_VERIFY;
                 d->setup.on_event(d->setup.user, DIRECTOR_EV_PRESENT, "");
         }
-        if (!want(d))
+        if (!build_desired_table(d))
                 return;
-        if (!d->nft.known && kept_read(d, &kept) && strcmp(digest, kept.digest) == 0 &&
-            digest_of_table(&d->wanted) == kept.text) {
+        if (!d->nft.cache_valid && load_saved_state(d, &kept) && strcmp(digest, kept.digest) == 0 &&
+            hash_table_contents(&d->desired) == kept.table_hash) {
                 text_copy(d->nft.digest, sizeof(d->nft.digest), digest);
-                made(d);
+                complete_task(d);
         } else if (known) {
-                make_changes(d);
+                apply_changes(d);
         } else {
-                if (!d->renewed && d->nft.known)
+                if (!d->plan_changed && d->nft.cache_valid)
                         d->setup.on_event(
-                                d->setup.user, DIRECTOR_EV_NOTE,
+                                d->setup.user, DIRECTOR_EV_MESSAGE,
                                 "the nftables table was modified outside haven and has been restored");
-                apply(d, "whole");
+                start_apply_job(d, "whole");
         }
 }
 
 /* Parses haven-nft's output, "digest HEX GENERATION" or "none". Returns `digest`, which is "" for "none". */
-static const char *digest_in(const char *text, char digest[static NFT_DIGEST], uint32_t *ret_generation)
+static const char *parse_digest_output(const char *text, char digest[static NFT_DIGEST_SIZE],
+                                       uint32_t *ret_generation)
 {
         digest[0] = '\0';
         *ret_generation = 0;
@@ -331,28 +334,28 @@ static const char *digest_in(const char *text, char digest[static NFT_DIGEST], u
 
 /* --- counters --- */
 
-struct named {
-        char name[NFT_NAME];
+struct named_server {
+        char name[NFT_OBJECT_NAME_SIZE];
         struct real_server *server;
 };
 
-static int compare_named(const void *a, const void *b)
+static int compare_by_name(const void *a, const void *b)
 {
-        return strcmp(((const struct named *)a)->name, ((const struct named *)b)->name);
+        return strcmp(((const struct named_server *)a)->name, ((const struct named_server *)b)->name);
 }
 
-static int by_name(const void *name, const void *one)
+static int compare_key_to_name(const void *name, const void *one)
 {
-        return strcmp(name, ((const struct named *)one)->name);
+        return strcmp(name, ((const struct named_server *)one)->name);
 }
 
-static struct named *name_all(struct table *t, size_t *ret_count)
+static struct named_server *index_servers_by_name(struct lb_table *t, size_t *ret_count)
 {
         size_t count = 0, n = 0;
 
         for (size_t i = 0; i < t->count; i++)
                 count += t->service[i].count;
-        struct named *all = calloc(count + 1, sizeof(*all));
+        struct named_server *all = calloc(count + 1, sizeof(*all));
         for (size_t i = 0; all && i < t->count; i++)
                 for (size_t k = 0; k < t->service[i].count; k++) {
                         struct virtual_service *s = &t->service[i];
@@ -361,208 +364,209 @@ static struct named *name_all(struct table *t, size_t *ret_count)
                         nft_server_name(&s->key, &r->ip, r->port ? r->port : s->key.port, all[n++].name);
                 }
         if (all)
-                qsort(all, n, sizeof(*all), compare_named);
+                qsort(all, n, sizeof(*all), compare_by_name);
         *ret_count = n;
         return all;
 }
 
-static void count_one(const struct named *all, size_t count, const char *line, uint64_t ms)
+static void parse_counter_line(const struct named_server *all, size_t count, const char *line, uint64_t ms)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
         unsigned long long made;
         unsigned active, inactive;
 
         if (sscanf(line, "%127s %llu %u %u", name, &made, &active, &inactive) != 4)
                 return;
-        const struct named *one = bsearch(name, all, count, sizeof(*all), by_name);
+        const struct named_server *one = bsearch(name, all, count, sizeof(*all), compare_key_to_name);
         if (!one)
                 return;
-        struct traffic *t = &one->server->traffic;
+        struct traffic_counters *t = &one->server->traffic;
         t->connections_s = ms && made >= t->connections ? (made - t->connections) * 1000 / ms : 0;
         t->connections = made;
         one->server->active = active;
         one->server->inactive = inactive;
 }
 
-static void counted(struct director *d, const char *text)
+static void handle_counter_output(struct director *d, const char *text)
 {
         instant now = instant_now();
         size_t count;
-        struct named *all = name_all(&d->actual, &count);
-        bool first = d->counted.us == INSTANT_LONG_AGO.us;
-        uint64_t ms = first ? 0 : (uint64_t)span_to_ms(span_between(d->counted, now));
+        struct named_server *all = index_servers_by_name(&d->actual, &count);
+        bool first = d->counters_read_at.us == INSTANT_LONG_AGO.us;
+        uint64_t ms = first ? 0 : (uint64_t)span_to_ms(span_between(d->counters_read_at, now));
 
         for (const char *line = text; all && *line; line += strcspn(line, "\n") + 1) {
-                count_one(all, count, line, ms);
+                parse_counter_line(all, count, line, ms);
                 if (!strchr(line, '\n'))
                         break;
         }
         for (size_t i = 0; i < d->actual.count; i++) {
                 struct virtual_service *s = &d->actual.service[i];
-                s->traffic = (struct traffic){0};
+                s->traffic = (struct traffic_counters){0};
                 for (size_t k = 0; k < s->count; k++) {
                         s->traffic.connections += s->server[k].traffic.connections;
                         s->traffic.connections_s += s->server[k].traffic.connections_s;
                 }
         }
         free(all);
-        d->counted = now;
+        d->counters_read_at = now;
 }
 
 /* --- event loop steps --- */
 
-static void on_end(void *user, int error, const char *text)
+static void on_job_finished(void *user, int error, const char *text)
 {
         struct director *d = user;
-        bool late = d->nft.order != d->order;
-        char digest[NFT_DIGEST];
+        bool late = d->nft.task_serial != d->task_serial;
+        char digest[NFT_DIGEST_SIZE];
 
         d->now = instant_now();
         d->nft.job = NULL;
-        if (d->nft.what == NFT_COUNTS) {
+        if (d->nft.job_type == NFT_JOB_READ_COUNTERS) {
                 if (!error)
-                        counted(d, text);
+                        handle_counter_output(d, text);
                 else
-                        d->counted = instant_now();
+                        d->counters_read_at = instant_now();
         } else if (late) {
                 /* Another task began during the call, so the result is discarded. If the call might have
                  * changed the table, the cached copy is invalid. */
-                d->nft.known = d->nft.known && d->nft.what == NFT_LOOK;
+                d->nft.cache_valid = d->nft.cache_valid && d->nft.job_type == NFT_JOB_PROBE;
         } else if (error) {
-                d->nft.known = false;
-                director_failed(d, text);
-        } else if (d->nft.what == NFT_LOOK) {
-                looked(d, digest_in(text, digest, &d->nft.generation));
+                d->nft.cache_valid = false;
+                director_fail_task(d, text);
+        } else if (d->nft.job_type == NFT_JOB_PROBE) {
+                handle_probe_result(d, parse_digest_output(text, digest, &d->nft.generation));
         } else {
-                digest_in(text, d->nft.digest, &d->nft.generation);
-                made(d);
+                parse_digest_output(text, d->nft.digest, &d->nft.generation);
+                complete_task(d);
         }
-        director_turn_soon(d);
+        director_reschedule(d);
 }
 
 /* Performs the next step of the task. No step is scheduled while haven-nft is running. */
-static void turn(struct director *d)
+static void step_task(struct director *d)
 {
         switch (d->task) {
         case TASK_START:
-                if (want(d))
-                        apply(d, "whole");
+                if (build_desired_table(d))
+                        start_apply_job(d, "whole");
                 break;
-        case TASK_STOP: apply(d, "nothing"); break;
-        case TASK_LOOK: call(d, NFT_LOOK, NULL, 0); break;
+        case TASK_STOP: start_apply_job(d, "nothing"); break;
+        case TASK_PROBE: start_helper_job(d, NFT_JOB_PROBE, NULL, 0); break;
         case TASK_VERIFY:
-                if (!is_untouched(d))
-                        call(d, NFT_LOOK, NULL, 0);
-                else if (want(d))
-                        make_changes(d);
+                if (!is_ruleset_unchanged(d))
+                        start_helper_job(d, NFT_JOB_PROBE, NULL, 0);
+                else if (build_desired_table(d))
+                        apply_changes(d);
                 break;
         case TASK_NONE: break;
         }
 }
 
-static bool busy(const struct director *d)
+static bool is_busy(const struct director *d)
 {
         return d->nft.job != NULL;
 }
 
-static instant counts_due(const struct director *d)
+static instant counter_refresh_deadline(const struct director *d)
 {
-        instant end = instant_add(d->nft.asked, ASKED_FOR), due = instant_add(d->counted, COUNT_EACH);
+        instant end = instant_add(d->nft.counters_requested_at, COUNTER_REFRESH_DURATION),
+                due = instant_add(d->counters_read_at, COUNTER_REFRESH_INTERVAL);
 
-        if (!d->nft.known || !instant_reached(end, due))
+        if (!d->nft.cache_valid || !instant_reached(end, due))
                 return INSTANT_NEVER;
         return due;
 }
 
-static instant notification_due(const struct director *d)
+static instant notification_deadline(const struct director *d)
 {
-        return d->nft.notified ? d->nft.react_at : INSTANT_NEVER;
+        return d->nft.notified ? d->nft.verify_not_before : INSTANT_NEVER;
 }
 
-static instant next_due(const struct director *d)
+static instant next_deadline(const struct director *d)
 {
-        return instant_min(counts_due(d), notification_due(d));
+        return instant_min(counter_refresh_deadline(d), notification_deadline(d));
 }
 
 /* Makes the comparison due, unless the notification was about the director's own change. After a failure the
  * table is unknown, and the comparison is already scheduled. */
-static void react(struct director *d, instant now)
+static void handle_change_notification(struct director *d, instant now)
 {
         d->nft.notified = false;
-        if (!d->nft.known || is_untouched(d))
+        if (!d->nft.cache_valid || is_ruleset_unchanged(d))
                 return;
-        d->nft.react_at = instant_add(now, REACT_EVERY);
-        d->look_again = now;
+        d->nft.verify_not_before = instant_add(now, VERIFY_MIN_INTERVAL);
+        d->verify_due = now;
 }
 
-static void tend(struct director *d)
+static void maintain_table(struct director *d)
 {
         instant now = instant_now();
         bool changed = false;
 
-        while (farm_next_changed(d->farm) != SIZE_MAX)
+        while (farm_pop_changed_service(d->farm) != SIZE_MAX)
                 changed = true;
-        if (instant_reached(now, notification_due(d)))
-                react(d, now);
-        if (instant_reached(now, d->look_again) || (changed && !d->nft.known)) {
-                director_begin(d, TASK_VERIFY);
+        if (instant_reached(now, notification_deadline(d)))
+                handle_change_notification(d, now);
+        if (instant_reached(now, d->verify_due) || (changed && !d->nft.cache_valid)) {
+                director_begin_task(d, TASK_VERIFY);
         } else if (changed) {
-                director_begin(d, TASK_VERIFY);
-                if (want(d))
-                        make_changes(d);
-        } else if (instant_reached(now, counts_due(d))) {
-                call(d, NFT_COUNTS, NULL, 0);
+                director_begin_task(d, TASK_VERIFY);
+                if (build_desired_table(d))
+                        apply_changes(d);
+        } else if (instant_reached(now, counter_refresh_deadline(d))) {
+                start_helper_job(d, NFT_JOB_READ_COUNTERS, NULL, 0);
         }
 }
 
-/* Returns a copy of the cached table, for director_read(). If the counters are more than a second old, this
+/* Returns a copy of the cached table, for director_read_table(). If the counters are more than a second old, this
  * call also starts refreshing them in the background for a few seconds. */
-static int read_table(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age)
+static int read_table(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age)
 {
         instant now = instant_now();
         int error = 0;
 
         *ret_foreign = 0;
-        *ret_age = span_between(d->counted, now);
+        *ret_age = span_between(d->counters_read_at, now);
         if (ret_age->us > span_s(1).us)
-                d->nft.asked = now;
+                d->nft.counters_requested_at = now;
 
         for (size_t i = 0; i < d->actual.count && !error; i++) {
                 const struct virtual_service *s = &d->actual.service[i];
-                struct virtual_service *copy = table_add(ret_table, s);
+                struct virtual_service *copy = lb_table_add_service(ret_table, s);
                 error = copy ? 0 : -ENOMEM;
                 for (size_t k = 0; k < s->count && !error; k++)
-                        error = service_add(copy, &s->server[k]);
+                        error = lb_service_add_server(copy, &s->server[k]);
         }
         return error;
 }
 
-static void done(struct director *d)
+static void free_backend(struct director *d)
 {
         nft_job_free(d->nft.job);
         stop_listening(d);
 }
 
-static void stand_by(struct director *d)
+static void prepare_standby(struct director *d)
 {
         (void)d;
 }
 
-static void withdraw(struct director *d)
+static void remove_standby_table(struct director *d)
 {
         (void)d; /* A standby node has no nftables table. */
 }
 
-const struct backend backend_nft = {
+const struct director_backend_ops director_nft_backend = {
         .name = "nft",
         .counts_bytes = false,
-        .init = init,
-        .free = done,
-        .stand_by = stand_by,
-        .withdraw = withdraw,
-        .turn = turn,
-        .tend = tend,
-        .busy = busy,
-        .due = next_due,
-        .read = read_table,
+        .init = init_backend,
+        .free = free_backend,
+        .prepare_standby = prepare_standby,
+        .remove_standby_table = remove_standby_table,
+        .step_task = step_task,
+        .maintain_table = maintain_table,
+        .is_busy = is_busy,
+        .next_deadline = next_deadline,
+        .read_table = read_table,
 };

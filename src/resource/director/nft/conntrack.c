@@ -12,46 +12,47 @@
 #include <time.h>
 
 /* One direction of a connection (a conntrack tuple). */
-struct way {
+struct conntrack_tuple {
         struct ip from, to;
         uint16_t from_port, to_port;
         uint8_t protocol;
 };
 
-struct walk {
-        struct mnl_socket *socket, *ending; /* `ending` sends deletions while `socket` is reading the dump */
-        struct nft_connections *list;
+struct conntrack_scan {
+        struct mnl_socket *socket,
+                *delete_socket; /* `delete_socket` sends deletions while `socket` is reading the dump */
+        struct nft_server_connections *list;
         size_t count;
 };
 
-static int by_name(const void *name, const void *one)
+static int compare_key_to_name(const void *name, const void *one)
 {
-        return strcmp(name, ((const struct nft_connections *)one)->name);
+        return strcmp(name, ((const struct nft_server_connections *)one)->name);
 }
 
-static void take_ip(const struct nlattr *a, sa_family_t family, struct ip *to)
+static void parse_ip(const struct nlattr *a, sa_family_t family, struct ip *to)
 {
         to->family = family;
         if (mnl_attr_get_payload_len(a) == ip_size(to))
                 memcpy(to->bytes, mnl_attr_get_payload(a), ip_size(to));
 }
 
-static void take_addresses(const struct nlattr *nest, struct way *way)
+static void parse_tuple_addresses(const struct nlattr *nest, struct conntrack_tuple *way)
 {
         const struct nlattr *a;
 
         mnl_attr_for_each_nested(a, nest)
         {
                 switch (mnl_attr_get_type(a)) {
-                case CTA_IP_V4_SRC: take_ip(a, AF_INET, &way->from); break;
-                case CTA_IP_V4_DST: take_ip(a, AF_INET, &way->to); break;
-                case CTA_IP_V6_SRC: take_ip(a, AF_INET6, &way->from); break;
-                case CTA_IP_V6_DST: take_ip(a, AF_INET6, &way->to); break;
+                case CTA_IP_V4_SRC: parse_ip(a, AF_INET, &way->from); break;
+                case CTA_IP_V4_DST: parse_ip(a, AF_INET, &way->to); break;
+                case CTA_IP_V6_SRC: parse_ip(a, AF_INET6, &way->from); break;
+                case CTA_IP_V6_DST: parse_ip(a, AF_INET6, &way->to); break;
                 }
         }
 }
 
-static void take_ports(const struct nlattr *nest, struct way *way)
+static void parse_tuple_ports(const struct nlattr *nest, struct conntrack_tuple *way)
 {
         const struct nlattr *a;
 
@@ -65,20 +66,20 @@ static void take_ports(const struct nlattr *nest, struct way *way)
         }
 }
 
-static void take_way(const struct nlattr *tuple, struct way *way)
+static void parse_tuple(const struct nlattr *tuple, struct conntrack_tuple *way)
 {
         const struct nlattr *a;
 
         mnl_attr_for_each_nested(a, tuple)
         {
                 if (mnl_attr_get_type(a) == CTA_TUPLE_IP)
-                        take_addresses(a, way);
+                        parse_tuple_addresses(a, way);
                 else if (mnl_attr_get_type(a) == CTA_TUPLE_PROTO)
-                        take_ports(a, way);
+                        parse_tuple_ports(a, way);
         }
 }
 
-static uint8_t tcp_state(const struct nlattr *protocol_info)
+static uint8_t parse_tcp_state(const struct nlattr *protocol_info)
 {
         const struct nlattr *tcp, *a;
 
@@ -97,7 +98,8 @@ static uint8_t tcp_state(const struct nlattr *protocol_info)
 
 /* Deletes a conntrack entry. The client is not notified; it finds out when the next packet in either
  * direction matches no connection. */
-static void end(struct walk *w, sa_family_t family, const struct nlattr *original, const struct nlattr *zone)
+static void delete_connection(struct conntrack_scan *w, sa_family_t family, const struct nlattr *original,
+                              const struct nlattr *zone)
 {
         char buffer[512];
         struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
@@ -112,30 +114,30 @@ static void end(struct walk *w, sa_family_t family, const struct nlattr *origina
         if (zone)
                 mnl_attr_put(request, CTA_ZONE, mnl_attr_get_payload_len(zone), mnl_attr_get_payload(zone));
         /* Errors are ignored, because the connection might already have ended by itself. */
-        (void)mnl_socket_sendto(w->ending, request, request->nlmsg_len);
+        (void)mnl_socket_sendto(w->delete_socket, request, request->nlmsg_len);
 }
 
 static int on_connection(const struct nlmsghdr *message, void *user)
 {
-        struct walk *w = user;
+        struct conntrack_scan *w = user;
         const struct nfgenmsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *a, *original = NULL, *zone = NULL;
-        struct way asked = {0}, answered = {0};
+        struct conntrack_tuple asked = {0}, answered = {0};
         uint32_t status = 0;
         uint8_t state = TCP_CONNTRACK_NONE;
-        struct virtual_key key = {0};
-        char name[NFT_NAME];
+        struct lb_service_key key = {0};
+        char name[NFT_OBJECT_NAME_SIZE];
 
         mnl_attr_for_each(a, message, sizeof(*head))
         {
                 switch (mnl_attr_get_type(a)) {
                 case CTA_TUPLE_ORIG:
                         original = a;
-                        take_way(a, &asked);
+                        parse_tuple(a, &asked);
                         break;
-                case CTA_TUPLE_REPLY: take_way(a, &answered); break;
+                case CTA_TUPLE_REPLY: parse_tuple(a, &answered); break;
                 case CTA_STATUS: status = ntohl(mnl_attr_get_u32(a)); break;
-                case CTA_PROTOINFO: state = tcp_state(a); break;
+                case CTA_PROTOINFO: state = parse_tcp_state(a); break;
                 case CTA_ZONE: zone = a; break;
                 }
         }
@@ -151,11 +153,12 @@ static int on_connection(const struct nlmsghdr *message, void *user)
                 key.port = answered.to_port;
                 nft_server_name(&key, &asked.from, asked.from_port, name);
         }
-        struct nft_connections *c = bsearch(name, w->list, w->count, sizeof(*w->list), by_name);
+        struct nft_server_connections *c =
+                bsearch(name, w->list, w->count, sizeof(*w->list), compare_key_to_name);
         if (!c)
                 return MNL_CB_OK;
-        if (c->forget)
-                end(w, (sa_family_t)head->nfgen_family, original, zone);
+        if (c->flush)
+                delete_connection(w, (sa_family_t)head->nfgen_family, original, zone);
         else if (asked.protocol == IPPROTO_TCP ? state == TCP_CONNTRACK_ESTABLISHED
                                                : (status & IPS_SEEN_REPLY) != 0)
                 c->active++;
@@ -164,7 +167,7 @@ static int on_connection(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-static int read_all(struct walk *w)
+static int dump_connections(struct conntrack_scan *w)
 {
         static char buffer[1 << 16];
         struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
@@ -188,7 +191,7 @@ static int read_all(struct walk *w)
         return r == MNL_CB_ERROR ? -errno : 0;
 }
 
-static struct mnl_socket *socket_new(void)
+static struct mnl_socket *open_netlink_socket(void)
 {
         struct mnl_socket *s = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
 
@@ -199,14 +202,17 @@ static struct mnl_socket *socket_new(void)
         return s;
 }
 
-int nft_connections_walk(struct nft_connections *list, size_t count)
+int nft_conntrack_scan(struct nft_server_connections *list, size_t count)
 {
-        struct walk w = {.socket = socket_new(), .ending = socket_new(), .list = list, .count = count};
-        int error = w.socket && w.ending ? read_all(&w) : -errno;
+        struct conntrack_scan w = {.socket = open_netlink_socket(),
+                                   .delete_socket = open_netlink_socket(),
+                                   .list = list,
+                                   .count = count};
+        int error = w.socket && w.delete_socket ? dump_connections(&w) : -errno;
 
         if (w.socket)
                 mnl_socket_close(w.socket);
-        if (w.ending)
-                mnl_socket_close(w.ending);
+        if (w.delete_socket)
+                mnl_socket_close(w.delete_socket);
         return error;
 }

@@ -4,14 +4,14 @@
 
 #include "resource/director/nft/object_names.h"
 
-struct nft_connections {
-        char name[NFT_NAME];
+struct nft_server_connections {
+        char name[NFT_OBJECT_NAME_SIZE];
         /* `active` counts established connections. `inactive` counts the rest: opening, closing, and UDP
          * without a reply. */
         unsigned long active, inactive;
-        bool forget;
+        bool flush;
 };
 
-/* Scans all conntrack entries. Deletes the connections of the servers in `list` that have `forget` set, and
+/* Scans all conntrack entries. Deletes the connections of the servers in `list` that have `flush` set, and
  * counts those of the other servers. `list` must be sorted by name. Returns 0 or a negative errno. */
-int nft_connections_walk(struct nft_connections *list, size_t count);
+int nft_conntrack_scan(struct nft_server_connections *list, size_t count);

@@ -11,37 +11,37 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TRIES        5
-#define REPLY_SIZE   (1 << 16)
-#define SETS_AT_ONCE 64
-#define ATTRIBUTES   32 /* higher attribute types of chains, rules and sets are not needed */
+#define ATTEMPTS_MAX        5
+#define REPLY_SIZE          (1 << 16)
+#define SET_ARRAY_INCREMENT 64
+#define ATTRIBUTES_MAX      32 /* higher attribute types of chains, rules and sets are not needed */
 
-struct set {
+struct set_entry {
         char name[256]; /* NFT_SET_MAXNAMELEN */
 };
 
-struct walk {
+struct digest_context {
         struct mnl_socket *socket;
         const char *table;
         uint32_t sequence;
-        uint64_t sum;   /* sum of all hashes; independent of order, because set elements are unordered */
-        uint64_t chain; /* hash of the chain of the previous rule */
-        uint64_t place; /* position of that rule in its chain */
-        bool found;     /* the table exists */
-        struct set *set;
-        size_t set_count, set_room;
-        uint64_t set_name; /* hash of the name of the set whose elements are being read */
+        uint64_t sum;        /* sum of all hashes; independent of order, because set elements are unordered */
+        uint64_t chain_hash; /* hash of the chain of the previous rule */
+        uint64_t rule_position; /* position of that rule in its chain */
+        bool found;             /* the table exists */
+        struct set_entry *set;
+        size_t set_count, set_capacity;
+        uint64_t set_name_hash; /* hash of the name of the set whose elements are being read */
 };
 
-/* Continues an FNV-1a hash. Results go through mix(), the Murmur3 finalizer, before they are summed. */
-static uint64_t hash(uint64_t digest, const void *bytes, size_t n)
+/* Continues an FNV-1a hash. Results go through finalize_hash(), the Murmur3 finalizer, before they are summed. */
+static uint64_t hash_bytes(uint64_t digest, const void *bytes, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 digest = (digest ^ ((const unsigned char *)bytes)[i]) * UINT64_C(0x100000001b3);
         return digest;
 }
 
-static uint64_t mix(uint64_t x)
+static uint64_t finalize_hash(uint64_t x)
 {
         x = (x ^ x >> 33) * UINT64_C(0xff51afd7ed558ccd);
         x = (x ^ x >> 33) * UINT64_C(0xc4ceb9fe1a85ec53);
@@ -53,101 +53,101 @@ static uint64_t hash_attribute(uint64_t digest, const struct nlattr *a)
         uint16_t type;
 
         if (!a)
-                return hash(digest, "", 1);
+                return hash_bytes(digest, "", 1);
         type = mnl_attr_get_type(a);
-        digest = hash(digest, &type, sizeof(type));
-        return hash(digest, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
+        digest = hash_bytes(digest, &type, sizeof(type));
+        return hash_bytes(digest, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
 }
 
 /* --- reply handlers --- */
 
-static void by_type(const struct nlmsghdr *message, const struct nlattr *by[static ATTRIBUTES])
+static void index_attributes(const struct nlmsghdr *message, const struct nlattr *by[static ATTRIBUTES_MAX])
 {
         const struct nlattr *a;
 
-        for (size_t i = 0; i < ATTRIBUTES; i++)
+        for (size_t i = 0; i < ATTRIBUTES_MAX; i++)
                 by[i] = NULL;
         mnl_attr_for_each(a, message, sizeof(struct nfgenmsg))
         {
-                if (mnl_attr_get_type(a) < ATTRIBUTES)
+                if (mnl_attr_get_type(a) < ATTRIBUTES_MAX)
                         by[mnl_attr_get_type(a)] = a;
         }
 }
 
-static bool is_ours(const struct walk *w, const struct nlattr *table)
+static bool is_target_table(const struct digest_context *w, const struct nlattr *table)
 {
         return table && strcmp(mnl_attr_get_str(table), w->table) == 0;
 }
 
-static int on_chain(const struct nlmsghdr *message, void *user)
+static int on_chain_reply(const struct nlmsghdr *message, void *user)
 {
         static const unsigned counts[] = {NFTA_CHAIN_NAME, NFTA_CHAIN_HOOK, NFTA_CHAIN_POLICY,
                                           NFTA_CHAIN_TYPE, NFTA_CHAIN_FLAGS};
-        const struct nlattr *by[ATTRIBUTES];
-        struct walk *w = user;
+        const struct nlattr *by[ATTRIBUTES_MAX];
+        struct digest_context *w = user;
         uint64_t digest = 1;
 
-        by_type(message, by);
-        if (!is_ours(w, by[NFTA_CHAIN_TABLE]))
+        index_attributes(message, by);
+        if (!is_target_table(w, by[NFTA_CHAIN_TABLE]))
                 return MNL_CB_OK;
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
                 digest = hash_attribute(digest, by[counts[i]]);
-        w->sum += mix(digest);
+        w->sum += finalize_hash(digest);
         w->found = true;
         return MNL_CB_OK;
 }
 
 /* Hashes a rule together with its position. The kernel sends the rules of a chain in order. */
-static int on_rule(const struct nlmsghdr *message, void *user)
+static int on_rule_reply(const struct nlmsghdr *message, void *user)
 {
-        const struct nlattr *by[ATTRIBUTES];
-        struct walk *w = user;
+        const struct nlattr *by[ATTRIBUTES_MAX];
+        struct digest_context *w = user;
 
-        by_type(message, by);
-        if (!is_ours(w, by[NFTA_RULE_TABLE]))
+        index_attributes(message, by);
+        if (!is_target_table(w, by[NFTA_RULE_TABLE]))
                 return MNL_CB_OK;
         uint64_t chain = hash_attribute(2, by[NFTA_RULE_CHAIN]);
-        w->place = chain == w->chain ? w->place + 1 : 0;
-        w->chain = chain;
-        chain = hash(chain, &w->place, sizeof(w->place));
-        w->sum += mix(hash_attribute(chain, by[NFTA_RULE_EXPRESSIONS]));
+        w->rule_position = chain == w->chain_hash ? w->rule_position + 1 : 0;
+        w->chain_hash = chain;
+        chain = hash_bytes(chain, &w->rule_position, sizeof(w->rule_position));
+        w->sum += finalize_hash(hash_attribute(chain, by[NFTA_RULE_EXPRESSIONS]));
         return MNL_CB_OK;
 }
 
-static int on_set(const struct nlmsghdr *message, void *user)
+static int on_set_reply(const struct nlmsghdr *message, void *user)
 {
         static const unsigned counts[] = {NFTA_SET_NAME,    NFTA_SET_FLAGS,     NFTA_SET_KEY_TYPE,
                                           NFTA_SET_KEY_LEN, NFTA_SET_DATA_TYPE, NFTA_SET_DATA_LEN,
                                           NFTA_SET_TIMEOUT};
-        const struct nlattr *by[ATTRIBUTES];
-        struct walk *w = user;
+        const struct nlattr *by[ATTRIBUTES_MAX];
+        struct digest_context *w = user;
         uint64_t digest = 3;
 
-        by_type(message, by);
-        if (!is_ours(w, by[NFTA_SET_TABLE]) || !by[NFTA_SET_NAME])
+        index_attributes(message, by);
+        if (!is_target_table(w, by[NFTA_SET_TABLE]) || !by[NFTA_SET_NAME])
                 return MNL_CB_OK;
         for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
                 digest = hash_attribute(digest, by[counts[i]]);
-        w->sum += mix(digest);
+        w->sum += finalize_hash(digest);
         if (by[NFTA_SET_FLAGS] && ntohl(mnl_attr_get_u32(by[NFTA_SET_FLAGS])) & NFT_SET_EVAL)
                 return MNL_CB_OK; /* Traffic fills a dynamic set, so skip its elements. */
-        if (w->set_count == w->set_room) {
-                size_t room = 2 * w->set_room + SETS_AT_ONCE;
-                struct set *grown = reallocarray(w->set, room, sizeof(*grown));
+        if (w->set_count == w->set_capacity) {
+                size_t room = 2 * w->set_capacity + SET_ARRAY_INCREMENT;
+                struct set_entry *grown = reallocarray(w->set, room, sizeof(*grown));
                 if (!grown)
                         return MNL_CB_ERROR;
                 w->set = grown;
-                w->set_room = room;
+                w->set_capacity = room;
         }
-        struct set *s = &w->set[w->set_count++];
+        struct set_entry *s = &w->set[w->set_count++];
         strncpy(s->name, mnl_attr_get_str(by[NFTA_SET_NAME]), sizeof(s->name) - 1);
         s->name[sizeof(s->name) - 1] = '\0';
         return MNL_CB_OK;
 }
 
-static void take_element(struct walk *w, const struct nlattr *element)
+static void hash_set_element(struct digest_context *w, const struct nlattr *element)
 {
-        uint64_t digest = w->set_name;
+        uint64_t digest = w->set_name_hash;
         const struct nlattr *a;
 
         mnl_attr_for_each_nested(a, element)
@@ -160,13 +160,13 @@ static void take_element(struct walk *w, const struct nlattr *element)
                 default: break;
                 }
         }
-        w->sum += mix(digest);
+        w->sum += finalize_hash(digest);
 }
 
-static int on_elements(const struct nlmsghdr *message, void *user)
+static int on_elements_reply(const struct nlmsghdr *message, void *user)
 {
         const struct nlattr *list, *element;
-        struct walk *w = user;
+        struct digest_context *w = user;
 
         mnl_attr_for_each(list, message, sizeof(struct nfgenmsg))
         {
@@ -174,13 +174,13 @@ static int on_elements(const struct nlmsghdr *message, void *user)
                         continue;
                 mnl_attr_for_each_nested(element, list)
                 {
-                        take_element(w, element);
+                        hash_set_element(w, element);
                 }
         }
         return MNL_CB_OK;
 }
 
-static int on_generation(const struct nlmsghdr *message, void *user)
+static int on_generation_reply(const struct nlmsghdr *message, void *user)
 {
         const struct nlattr *a;
 
@@ -194,7 +194,7 @@ static int on_generation(const struct nlmsghdr *message, void *user)
 
 /* --- requests --- */
 
-static struct nlmsghdr *begin(struct walk *w, void *buffer, int what, uint16_t flags)
+static struct nlmsghdr *init_request(struct digest_context *w, void *buffer, int what, uint16_t flags)
 {
         struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
         struct nfgenmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
@@ -207,7 +207,8 @@ static struct nlmsghdr *begin(struct walk *w, void *buffer, int what, uint16_t f
         return request;
 }
 
-static int ask(struct walk *w, const struct nlmsghdr *request, mnl_cb_t on_message, void *user)
+static int execute_request(struct digest_context *w, const struct nlmsghdr *request, mnl_cb_t on_message,
+                           void *user)
 {
         static char reply[REPLY_SIZE];
         unsigned port = mnl_socket_get_portid(w->socket);
@@ -224,47 +225,48 @@ static int ask(struct walk *w, const struct nlmsghdr *request, mnl_cb_t on_messa
         return r == MNL_CB_ERROR ? -errno : 0;
 }
 
-static int ask_generation(struct walk *w, uint32_t *ret_generation)
+static int query_generation(struct digest_context *w, uint32_t *ret_generation)
 {
         char buffer[256];
 
-        return ask(w, begin(w, buffer, NFT_MSG_GETGEN, NLM_F_ACK), on_generation, ret_generation);
+        return execute_request(w, init_request(w, buffer, NFT_MSG_GETGEN, NLM_F_ACK), on_generation_reply,
+                               ret_generation);
 }
 
-static int dump(struct walk *w, int what, unsigned table_attribute, mnl_cb_t on_message)
+static int dump_objects(struct digest_context *w, int what, unsigned table_attribute, mnl_cb_t on_message)
 {
         char buffer[512];
-        struct nlmsghdr *request = begin(w, buffer, what, NLM_F_DUMP);
+        struct nlmsghdr *request = init_request(w, buffer, what, NLM_F_DUMP);
 
         mnl_attr_put_strz(request, (uint16_t)table_attribute, w->table);
-        return ask(w, request, on_message, w);
+        return execute_request(w, request, on_message, w);
 }
 
-static int dump_elements(struct walk *w, const char *set)
+static int dump_elements(struct digest_context *w, const char *set)
 {
         char buffer[1024];
-        struct nlmsghdr *request = begin(w, buffer, NFT_MSG_GETSETELEM, NLM_F_DUMP);
+        struct nlmsghdr *request = init_request(w, buffer, NFT_MSG_GETSETELEM, NLM_F_DUMP);
 
         mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_TABLE, w->table);
         mnl_attr_put_strz(request, NFTA_SET_ELEM_LIST_SET, set);
-        w->set_name = hash(4, set, strlen(set));
-        return ask(w, request, on_elements, w);
+        w->set_name_hash = hash_bytes(4, set, strlen(set));
+        return execute_request(w, request, on_elements_reply, w);
 }
 
-static int read_once(struct walk *w)
+static int hash_table_objects(struct digest_context *w)
 {
         int error;
 
-        w->sum = w->chain = w->place = 0;
+        w->sum = w->chain_hash = w->rule_position = 0;
         w->set_count = 0;
         w->found = false;
-        error = dump(w, NFT_MSG_GETCHAIN, NFTA_CHAIN_TABLE, on_chain);
+        error = dump_objects(w, NFT_MSG_GETCHAIN, NFTA_CHAIN_TABLE, on_chain_reply);
         if (!error && !w->found)
                 return -ENOENT;
         if (!error)
-                error = dump(w, NFT_MSG_GETRULE, NFTA_RULE_TABLE, on_rule);
+                error = dump_objects(w, NFT_MSG_GETRULE, NFTA_RULE_TABLE, on_rule_reply);
         if (!error)
-                error = dump(w, NFT_MSG_GETSET, NFTA_SET_TABLE, on_set);
+                error = dump_objects(w, NFT_MSG_GETSET, NFTA_SET_TABLE, on_set_reply);
         for (size_t i = 0; i < w->set_count && !error; i++)
                 error = dump_elements(w, w->set[i].name);
         return error;
@@ -272,7 +274,7 @@ static int read_once(struct walk *w)
 
 /* --- public functions --- */
 
-static int open_socket(struct walk *w)
+static int open_socket(struct digest_context *w)
 {
         w->socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
         if (!w->socket)
@@ -280,52 +282,52 @@ static int open_socket(struct walk *w)
         return mnl_socket_bind(w->socket, 0, MNL_SOCKET_AUTOPID) == -1 ? -errno : 0;
 }
 
-static void close_socket(struct walk *w)
+static void close_socket(struct digest_context *w)
 {
         if (w->socket)
                 mnl_socket_close(w->socket);
         w->socket = NULL;
 }
 
-int nft_generation(uint32_t *ret_generation)
+int nft_read_generation(uint32_t *ret_generation)
 {
-        struct walk w = {0};
+        struct digest_context w = {0};
         int error = open_socket(&w);
 
         *ret_generation = 0;
         if (!error)
-                error = ask_generation(&w, ret_generation);
+                error = query_generation(&w, ret_generation);
         close_socket(&w);
         return error;
 }
 
 /* Reads the table once. Returns -EAGAIN if the ruleset changed during the read. */
-static int try_digest(struct walk *w, uint32_t *ret_generation)
+static int try_compute_digest(struct digest_context *w, uint32_t *ret_generation)
 {
         uint32_t after = 0;
         int error = open_socket(w), read;
 
         if (!error)
-                error = ask_generation(w, ret_generation);
+                error = query_generation(w, ret_generation);
         if (error)
                 return error;
-        read = read_once(w);
+        read = hash_table_objects(w);
         close_socket(w); /* Discard the unread replies of an aborted dump. */
         error = open_socket(w);
         if (!error)
-                error = ask_generation(w, &after);
+                error = query_generation(w, &after);
         if (!error && after != *ret_generation)
                 error = -EAGAIN;
         return error ? error : read;
 }
 
-int nft_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation)
+int nft_compute_table_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation)
 {
-        struct walk w = {.table = table};
+        struct digest_context w = {.table = table};
         int error = -EAGAIN;
 
-        for (int i = 0; i < TRIES && error == -EAGAIN; i++) {
-                error = try_digest(&w, ret_generation);
+        for (int i = 0; i < ATTEMPTS_MAX && error == -EAGAIN; i++) {
+                error = try_compute_digest(&w, ret_generation);
                 close_socket(&w);
         }
         *ret_digest = w.sum;

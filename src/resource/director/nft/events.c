@@ -32,7 +32,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         char bytes[MESSAGE_SIZE];
         bool changed = status < 0;
 
-        poll_go_on(poll, status, UV_READABLE, on_readable);
+        poll_restart_after_error(poll, status, UV_READABLE, on_readable);
         for (int i = 0; i < READS_MAX; i++) {
                 ssize_t n = recv(e->fd, bytes, sizeof(bytes), MSG_TRUNC);
                 if (n == -1 && errno != ENOBUFS)

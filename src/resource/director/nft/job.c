@@ -1,8 +1,8 @@
 /* Starts haven-nft for a director, collects its output and enforces a timeout. See job.h. */
 #include "resource/director/nft/job.h"
 
-#include "base/handle.h"
 #include "base/child/child.h"
+#include "base/handle.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -14,28 +14,28 @@
 
 /* Timeout of a job. A thousand services take less than ten seconds if they select servers by a hash, and less
  * than two seconds otherwise. */
-#define JOB_MS     60000
-#define OUTPUT_MAX (8 << 20)
+#define JOB_TIMEOUT_MS 60000
+#define OUTPUT_MAX     (8 << 20)
 
 struct nft_job {
         struct child *child;
         struct loop_timer *timer;
-        int output;
-        nft_job_fn *on_end;
+        int output_fd;
+        nft_job_done_fn *on_end;
         void *user;
 };
 
-static void done(struct nft_job *job)
+static void destroy_job(struct nft_job *job)
 {
         loop_timer_free(job->timer);
-        if (job->output != -1)
-                close(job->output);
+        if (job->output_fd != -1)
+                close(job->output_fd);
         free(job);
 }
 
 /* Returns the program's whole output as an allocated string. Returns NULL if the output is too large or
  * cannot be read. */
-static char *said(int fd)
+static char *read_output(int fd)
 {
         struct stat status;
         char *text = NULL;
@@ -50,15 +50,16 @@ static char *said(int fd)
         return text;
 }
 
-static void on_exit_of(void *user, int status)
+static void on_helper_exit(void *user, int status)
 {
         struct nft_job *job = user;
-        nft_job_fn *on_end = job->on_end;
+        nft_job_done_fn *on_end = job->on_end;
         void *to = job->user;
-        char *text = said(job->output), how[CHILD_STATUS_TEXT], whole[CHILD_STATUS_TEXT + 16];
+        char *text = read_output(job->output_fd), how[CHILD_STATUS_TEXT_SIZE],
+             whole[CHILD_STATUS_TEXT_SIZE + 16];
 
         snprintf(whole, sizeof(whole), "haven-nft: %s", child_status_format(status, how));
-        done(job);
+        destroy_job(job);
         if (status == 0 && text)
                 on_end(to, 0, text);
         else if (text && text[0]) {
@@ -69,21 +70,21 @@ static void on_exit_of(void *user, int status)
         free(text);
 }
 
-static void on_late(void *user)
+static void on_timeout(void *user)
 {
         struct nft_job *job = user;
-        nft_job_fn *on_end = job->on_end;
+        nft_job_done_fn *on_end = job->on_end;
         void *to = job->user;
 
-        child_forget(job->child, 0);
-        done(job);
+        child_abandon_and_kill(job->child, 0);
+        destroy_job(job);
         on_end(to, -ETIMEDOUT,
                "the helper process that updates nftables (haven-nft) did not finish within 60 s and was killed; check whether the machine is overloaded");
 }
 
 /* Creates an in-memory file that contains `bytes`. Unlike a pipe, such a file never blocks the writer.
  * Returns a descriptor or a negative errno. */
-static int memory_file(const char *bytes, size_t n)
+static int create_memory_file(const char *bytes, size_t n)
 {
         int fd = memfd_create("haven-nft", MFD_CLOEXEC);
 
@@ -96,8 +97,8 @@ static int memory_file(const char *bytes, size_t n)
         return fd;
 }
 
-static int run(struct nft_job *job, uv_loop_t *loop, const char *program, const char *table, const char *word,
-               int input)
+static int spawn_helper(struct nft_job *job, uv_loop_t *loop, const char *program, const char *table,
+                        const char *word, int input)
 {
         char *argv[] = {(char *)program, (char *)table, (char *)word, NULL};
         char *environment[] = {"LC_ALL=C", NULL};
@@ -105,39 +106,39 @@ static int run(struct nft_job *job, uv_loop_t *loop, const char *program, const 
                                     .argv = argv,
                                     .environment = environment,
                                     .stdin_fd = input,
-                                    .output_fd = job->output,
+                                    .output_fd = job->output_fd,
                                     .extra_fd = -1,
-                                    .on_exit = on_exit_of,
+                                    .on_exit = on_helper_exit,
                                     .user = job};
 
         return child_start(&setup, &job->child);
 }
 
-int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum nft_what what,
-                  const char *input, size_t n, nft_job_fn *on_end, void *user, struct nft_job **ret_job)
+int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum nft_job_type what,
+                  const char *input, size_t n, nft_job_done_fn *on_end, void *user, struct nft_job **ret_job)
 {
         static const char *const words[] = {
-                [NFT_APPLY] = "apply", [NFT_LOOK] = "look", [NFT_COUNTS] = "counts"};
+                [NFT_JOB_APPLY] = "apply", [NFT_JOB_PROBE] = "look", [NFT_JOB_READ_COUNTERS] = "counts"};
         struct nft_job *job = calloc(1, sizeof(*job));
         int in = -1, error = job ? 0 : -ENOMEM;
 
         if (!job)
                 return error;
-        *job = (struct nft_job){.output = memory_file(NULL, 0), .on_end = on_end, .user = user};
-        job->timer = loop_timer_new(loop, on_late, job);
-        in = memory_file(input, n);
-        if (job->output < 0 || in < 0 || !job->timer)
+        *job = (struct nft_job){.output_fd = create_memory_file(NULL, 0), .on_end = on_end, .user = user};
+        job->timer = loop_timer_new(loop, on_timeout, job);
+        in = create_memory_file(input, n);
+        if (job->output_fd < 0 || in < 0 || !job->timer)
                 error = -ENOMEM;
         if (!error)
-                error = run(job, loop, program, table, words[what], in);
+                error = spawn_helper(job, loop, program, table, words[what], in);
         if (in >= 0)
                 close(in);
         if (error) {
-                job->output = job->output < 0 ? -1 : job->output;
-                done(job);
+                job->output_fd = job->output_fd < 0 ? -1 : job->output_fd;
+                destroy_job(job);
                 return error;
         }
-        loop_timer_start(job->timer, span_ms(JOB_MS), SPAN_ZERO);
+        loop_timer_start(job->timer, span_ms(JOB_TIMEOUT_MS), SPAN_ZERO);
         *ret_job = job;
         return 0;
 }
@@ -146,6 +147,6 @@ void nft_job_free(struct nft_job *job)
 {
         if (!job)
                 return;
-        child_release(job->child);
-        done(job);
+        child_detach(job->child);
+        destroy_job(job);
 }

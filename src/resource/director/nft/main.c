@@ -13,8 +13,8 @@
  * On failure, the program prints one line to standard output and exits with status 1. */
 #include "resource/director/nft/conntrack.h"
 #include "resource/director/nft/digest.h"
-#include "resource/director/nft/ruleset.h"
 #include "resource/director/nft/protocol.h"
+#include "resource/director/nft/ruleset.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -24,14 +24,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FORGET "forget "
+#define FLUSH_DIRECTIVE "forget "
 
-struct forgotten {
-        struct nft_connections *list;
-        size_t count, room;
+struct flush_list {
+        struct nft_server_connections *list;
+        size_t count, capacity;
 };
 
-static int fail(const char *what, const char *why)
+static int report_error(const char *what, const char *why)
 {
         printf("%s: %.*s\n", what, (int)strcspn(why, "\n"), why);
         return EXIT_FAILURE;
@@ -39,32 +39,33 @@ static int fail(const char *what, const char *why)
 
 static int compare_names(const void *a, const void *b)
 {
-        return strcmp(((const struct nft_connections *)a)->name, ((const struct nft_connections *)b)->name);
+        return strcmp(((const struct nft_server_connections *)a)->name,
+                      ((const struct nft_server_connections *)b)->name);
 }
 
 /* Runs nftables commands. The location that precedes "Error: " in an error message is dropped, because it
  * refers to generated text that the operator never sees. */
-static int run(struct nft_ctx *nft, const char *text, const char *what)
+static int run_nft_commands(struct nft_ctx *nft, const char *text, const char *what)
 {
         if (nft_run_cmd_from_buffer(nft, text) == 0)
                 return 0;
         const char *why = nft_ctx_get_error_buffer(nft), *error = strstr(why, "Error: ");
 
-        return fail(what, error ? error + strlen("Error: ") : why);
+        return report_error(what, error ? error + strlen("Error: ") : why);
 }
 
 /* --- look --- */
 
-static int look(const char *table)
+static int print_table_digest(const char *table)
 {
         uint32_t generation;
         uint64_t digest;
-        int error = nft_digest(table, &digest, &generation);
+        int error = nft_compute_table_digest(table, &digest, &generation);
 
         if (error == -ENOENT)
                 puts("none");
         else if (error)
-                return fail("cannot read the nftables table", strerror(-error));
+                return report_error("cannot read the nftables table", strerror(-error));
         else
                 printf("digest %016" PRIx64 " %" PRIu32 "\n", digest, generation);
         return EXIT_SUCCESS;
@@ -72,28 +73,28 @@ static int look(const char *table)
 
 /* --- apply --- */
 
-static int put_commands(const struct nft_style *style, const char *how, FILE *to)
+static int write_commands(const struct nft_ruleset_options *style, const char *how, FILE *to)
 {
-        struct table wanted = {0}, actual = {0};
+        struct lb_table wanted = {0}, actual = {0};
         bool changes = strcmp(how, "changes") == 0;
-        int error = nft_wire_get(stdin, &wanted);
+        int error = nft_protocol_read_table(stdin, &wanted);
 
         if (!error && changes)
-                error = nft_wire_get(stdin, &actual);
+                error = nft_protocol_read_table(stdin, &actual);
         if (!error && changes)
-                nft_put_changes(style, &wanted, &actual, to);
+                nft_emit_changes(style, &wanted, &actual, to);
         else if (!error)
-                nft_put_whole(style, &wanted, to);
-        table_free(&wanted);
-        table_free(&actual);
+                nft_emit_replace_table(style, &wanted, to);
+        lb_table_free(&wanted);
+        lb_table_free(&actual);
         return error;
 }
 
 /* Reads standard input and returns the allocated nftables commands. Returns NULL if the input is invalid or
  * memory is exhausted. */
-static char *commands(const char *table)
+static char *build_commands_from_stdin(const char *table)
 {
-        struct nft_style style = {.table = table};
+        struct nft_ruleset_options style = {.table = table};
         unsigned masquerade = 0;
         char how[16], *text = NULL;
         size_t n = 0;
@@ -102,9 +103,9 @@ static char *commands(const char *table)
 
         style.masquerade = masquerade != 0;
         if (!error && strcmp(how, "nothing") == 0)
-                nft_put_nothing(&style, to);
+                nft_emit_delete_table(&style, to);
         else if (!error)
-                error = put_commands(&style, how, to);
+                error = write_commands(&style, how, to);
         if (to && fclose(to) == EOF)
                 error = -ENOMEM;
         if (!error)
@@ -115,26 +116,26 @@ static char *commands(const char *table)
 
 /* Moves the "forget NAME" lines, which are not nftables commands, from `text` into `f`. Returns false if out
  * of memory. */
-static bool take_forgotten(char *text, struct forgotten *f)
+static bool extract_flush_list(char *text, struct flush_list *f)
 {
         char *to = text;
 
         for (char *line = text; *line;) {
                 size_t n = strcspn(line, "\n"), whole = n + (line[n] == '\n');
-                if (strncmp(line, FORGET, strlen(FORGET)) != 0) {
+                if (strncmp(line, FLUSH_DIRECTIVE, strlen(FLUSH_DIRECTIVE)) != 0) {
                         memmove(to, line, whole);
                         to += whole;
                 } else {
-                        if (f->count == f->room) {
-                                f->room = 2 * f->room + 16;
-                                f->list = reallocarray(f->list, f->room, sizeof(*f->list));
+                        if (f->count == f->capacity) {
+                                f->capacity = 2 * f->capacity + 16;
+                                f->list = reallocarray(f->list, f->capacity, sizeof(*f->list));
                                 if (!f->list)
                                         return false;
                         }
-                        struct nft_connections *c = &f->list[f->count++];
-                        *c = (struct nft_connections){.forget = true};
-                        snprintf(c->name, sizeof(c->name), "%.*s", (int)(n - strlen(FORGET)),
-                                 line + strlen(FORGET));
+                        struct nft_server_connections *c = &f->list[f->count++];
+                        *c = (struct nft_server_connections){.flush = true};
+                        snprintf(c->name, sizeof(c->name), "%.*s", (int)(n - strlen(FLUSH_DIRECTIVE)),
+                                 line + strlen(FLUSH_DIRECTIVE));
                 }
                 line += whole;
         }
@@ -142,34 +143,35 @@ static bool take_forgotten(char *text, struct forgotten *f)
         return true;
 }
 
-static int apply(struct nft_ctx *nft, const char *table)
+static int apply_table(struct nft_ctx *nft, const char *table)
 {
-        struct forgotten f = {0};
-        char *text = commands(table);
+        struct flush_list f = {0};
+        char *text = build_commands_from_stdin(table);
         int error =
-                text && take_forgotten(text, &f)
+                text && extract_flush_list(text, &f)
                         ? 0
-                        : fail("cannot process the nftables table",
-                               "the helper process haven-nft received invalid commands on its standard input; after an upgrade of haven, run 'haven restart'");
+                        : report_error(
+                                  "cannot process the nftables table",
+                                  "the helper process haven-nft received invalid commands on its standard input; after an upgrade of haven, run 'haven restart'");
 
         if (!error)
-                error = run(nft, text, "nftables");
+                error = run_nft_commands(nft, text, "nftables");
         free(text);
         if (!error && f.count) {
                 qsort(f.list, f.count, sizeof(*f.list), compare_names);
                 /* Errors are ignored: without conntrack, there are no connections to delete. */
-                (void)nft_connections_walk(f.list, f.count);
+                (void)nft_conntrack_scan(f.list, f.count);
         }
         free(f.list);
-        return error ? error : look(table);
+        return error ? error : print_table_digest(table);
 }
 
 /* --- counts --- */
 
 /* Extracts the table's counters from the JSON listing, and returns their number. Each counter is named after
  * a server, so the result is also the list of servers. */
-static size_t take_counters(const json_t *all, const char *table, struct nft_connections *list,
-                            unsigned long *made)
+static size_t parse_counters(const json_t *all, const char *table, struct nft_server_connections *list,
+                             unsigned long *made)
 {
         const json_t *object, *counter;
         size_t i, count = 0;
@@ -181,27 +183,30 @@ static size_t take_counters(const json_t *all, const char *table, struct nft_con
                            *name = json_string_value(json_object_get(counter, "name"));
                 if (!in || !name || strcmp(in, table) != 0)
                         continue;
-                list[count] = (struct nft_connections){0};
+                list[count] = (struct nft_server_connections){0};
                 snprintf(list[count].name, sizeof(list[count].name), "%s", name);
                 made[count++] = (unsigned long)json_integer_value(json_object_get(counter, "packets"));
         }
         return count;
 }
 
-static int tell_counts(const json_t *all, const char *table)
+static int print_server_counters(const json_t *all, const char *table)
 {
         size_t room = json_array_size(all) + 1;
-        struct nft_connections *list = calloc(room, sizeof(*list)), *sorted = calloc(room, sizeof(*sorted));
+        struct nft_server_connections *list = calloc(room, sizeof(*list)),
+                                      *sorted = calloc(room, sizeof(*sorted));
         unsigned long *made = calloc(room, sizeof(*made));
-        int error = list && sorted && made ? 0 : fail("cannot process the nftables table", strerror(ENOMEM));
+        int error = list && sorted && made
+                            ? 0
+                            : report_error("cannot process the nftables table", strerror(ENOMEM));
 
         if (!error) {
-                size_t count = take_counters(all, table, list, made);
+                size_t count = parse_counters(all, table, list, made);
                 memcpy(sorted, list, count * sizeof(*list));
                 qsort(sorted, count, sizeof(*sorted), compare_names);
-                (void)nft_connections_walk(sorted, count);
+                (void)nft_conntrack_scan(sorted, count);
                 for (size_t i = 0; i < count; i++) {
-                        const struct nft_connections *c =
+                        const struct nft_server_connections *c =
                                 bsearch(&list[i], sorted, count, sizeof(*sorted), compare_names);
                         printf("%s %lu %lu %lu\n", c->name, made[i], c->active, c->inactive);
                 }
@@ -212,16 +217,16 @@ static int tell_counts(const json_t *all, const char *table)
         return error;
 }
 
-static int tell(struct nft_ctx *nft, const char *table)
+static int list_counters(struct nft_ctx *nft, const char *table)
 {
         json_t *all;
 
         nft_ctx_output_set_flags(nft, NFT_CTX_OUTPUT_JSON);
-        int error = run(nft, "list counters", "cannot read the nftables counters");
+        int error = run_nft_commands(nft, "list counters", "cannot read the nftables counters");
         if (error)
                 return error;
         all = json_loads(nft_ctx_get_output_buffer(nft), 0, NULL);
-        error = tell_counts(json_object_get(all, "nftables"), table);
+        error = print_server_counters(json_object_get(all, "nftables"), table);
         json_decref(all);
         return error;
 }
@@ -234,11 +239,11 @@ int main(int argc, char **argv)
         if (argc != 3 || !nft || nft_ctx_buffer_output(nft) != 0 || nft_ctx_buffer_error(nft) != 0)
                 puts("usage: haven-nft TABLE apply|look|counts");
         else if (strcmp(argv[2], "apply") == 0)
-                status = apply(nft, argv[1]);
+                status = apply_table(nft, argv[1]);
         else if (strcmp(argv[2], "look") == 0)
-                status = look(argv[1]);
+                status = print_table_digest(argv[1]);
         else if (strcmp(argv[2], "counts") == 0)
-                status = tell(nft, argv[1]);
+                status = list_counters(nft, argv[1]);
         if (nft)
                 nft_ctx_free(nft);
         return status;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *plain(const struct ip *ip, char text[static IP_TEXT])
+static const char *format_ip_for_name(const struct ip *ip, char text[static IP_TEXT_SIZE])
 {
         ip_format(ip, text);
         for (char *c = text; *c; c++)
@@ -13,21 +13,22 @@ static const char *plain(const struct ip *ip, char text[static IP_TEXT])
         return text;
 }
 
-const char *nft_service_name(const struct virtual_key *key, char name[static NFT_NAME])
+const char *nft_service_name(const struct lb_service_key *key, char name[static NFT_OBJECT_NAME_SIZE])
 {
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
-        snprintf(name, NFT_NAME, "%s/%s/%u", protocol_name(key->protocol), plain(&key->ip, ip), key->port);
+        snprintf(name, NFT_OBJECT_NAME_SIZE, "%s/%s/%u", lb_protocol_name(key->protocol),
+                 format_ip_for_name(&key->ip, ip), key->port);
         return name;
 }
 
-const char *nft_server_name(const struct virtual_key *key, const struct ip *ip, uint16_t port,
-                            char name[static NFT_NAME])
+const char *nft_server_name(const struct lb_service_key *key, const struct ip *ip, uint16_t port,
+                            char name[static NFT_OBJECT_NAME_SIZE])
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         nft_service_name(key, name);
         size_t n = strlen(name);
-        snprintf(name + n, NFT_NAME - n, "/%s/%u", plain(ip, text), port);
+        snprintf(name + n, NFT_OBJECT_NAME_SIZE - n, "/%s/%u", format_ip_for_name(ip, text), port);
         return name;
 }

@@ -7,9 +7,9 @@
 
 #define LINE_SIZE 256
 
-void nft_wire_put(const struct table *t, FILE *to)
+void nft_protocol_write_table(const struct lb_table *t, FILE *to)
 {
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < t->count; i++) {
                 const struct virtual_service *s = &t->service[i];
@@ -21,14 +21,14 @@ void nft_wire_put(const struct table *t, FILE *to)
                         fprintf(to, "server %s %u %" PRIu32 "\n", ip_format(&r->ip, ip), r->port, r->weight);
                 }
         }
-        fputs(NFT_WIRE_END "\n", to);
+        fputs(NFT_PROTOCOL_END_MARKER "\n", to);
 }
 
-static int take_service(const char *line, struct table *to, struct virtual_service **ret_service)
+static int parse_service_line(const char *line, struct lb_table *to, struct virtual_service **ret_service)
 {
         struct virtual_service s = {0};
         unsigned protocol, port, mask;
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
         if (sscanf(line, "service %u %45s %u %15s %" SCNu32 " %" SCNu32 " %u", &protocol, ip, &port,
                    s.scheduler, &s.flags, &s.persistence_s, &mask) != 7 ||
@@ -38,24 +38,24 @@ static int take_service(const char *line, struct table *to, struct virtual_servi
         s.key.port = (uint16_t)port;
         s.key.family = s.key.ip.family;
         s.mask_bits = (uint8_t)mask;
-        *ret_service = table_add(to, &s);
+        *ret_service = lb_table_add_service(to, &s);
         return *ret_service ? 0 : -ENOMEM;
 }
 
-static int take_server(const char *line, struct virtual_service *to)
+static int parse_server_line(const char *line, struct virtual_service *to)
 {
         struct real_server r = {0};
         unsigned port;
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
         if (!to || sscanf(line, "server %45s %u %" SCNu32, ip, &port, &r.weight) != 3 ||
             ip_parse(ip, &r.ip) < 0)
                 return -EBADMSG;
         r.port = (uint16_t)port;
-        return service_add(to, &r);
+        return lb_service_add_server(to, &r);
 }
 
-int nft_wire_get(FILE *from, struct table *ret_table)
+int nft_protocol_read_table(FILE *from, struct lb_table *ret_table)
 {
         struct virtual_service *service = NULL;
         const struct virtual_service *twin;
@@ -63,17 +63,17 @@ int nft_wire_get(FILE *from, struct table *ret_table)
         bool whole = false;
         int error = 0;
 
-        *ret_table = (struct table){0};
+        *ret_table = (struct lb_table){0};
         while (!error && !whole && fgets(line, sizeof(line), from)) {
-                whole = strcmp(line, NFT_WIRE_END "\n") == 0;
+                whole = strcmp(line, NFT_PROTOCOL_END_MARKER "\n") == 0;
                 if (whole)
                         break;
-                error = strncmp(line, "server ", 7) == 0 ? take_server(line, service)
-                                                         : take_service(line, ret_table, &service);
+                error = strncmp(line, "server ", 7) == 0 ? parse_server_line(line, service)
+                                                         : parse_service_line(line, ret_table, &service);
         }
-        if (!error && (!whole || !table_sort(ret_table, &twin)))
+        if (!error && (!whole || !lb_table_sort(ret_table, &twin)))
                 error = -EBADMSG;
         if (error)
-                table_free(ret_table);
+                lb_table_free(ret_table);
         return error;
 }

@@ -7,10 +7,10 @@
 
 #include <stdio.h>
 
-#define NFT_WIRE_END "end"
+#define NFT_PROTOCOL_END_MARKER "end"
 
 /* Writes the fields of the table that ruleset.h needs. */
-void nft_wire_put(const struct table *t, FILE *to);
-/* Reads one table, up to the line NFT_WIRE_END, and sorts it. Returns 0, -ENOMEM or -EBADMSG. On failure, the
+void nft_protocol_write_table(const struct lb_table *t, FILE *to);
+/* Reads one table, up to the line NFT_PROTOCOL_END_MARKER, and sorts it. Returns 0, -ENOMEM or -EBADMSG. On failure, the
  * table is empty. */
-int nft_wire_get(FILE *from, struct table *ret_table);
+int nft_protocol_read_table(FILE *from, struct lb_table *ret_table);

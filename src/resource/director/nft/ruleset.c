@@ -13,10 +13,10 @@
 
 /* Seed of the hash that selects a client's server. The value is arbitrary, but must be the same on every
  * director. Otherwise a client would hash to a different server after a failover. */
-#define HASH_SEED        "0x68617665"
-#define PERSISTENTS_MOST 65535 /* maximum number of persistent clients per server */
+#define HASH_SEED              "0x68617665"
+#define PERSISTENT_CLIENTS_MAX 65535 /* maximum number of persistent clients per server */
 
-static_assert(NFT_SERVERS_MAX == SLOTS_MAX - 1 && NFT_HASHED_SERVERS_MAX == HASH_SLOTS - 1,
+static_assert(NFT_SERVERS_MAX == SLOTS_MAX - 1 && NFT_HASHED_SERVERS_MAX == HASH_SLOT_COUNT - 1,
               "the configuration is validated against the same limits");
 
 static bool is_one_of(const char *name, const char *const *list, size_t count)
@@ -27,27 +27,27 @@ static bool is_one_of(const char *name, const char *const *list, size_t count)
         return false;
 }
 
-static bool picks_by_hash(const struct virtual_service *s)
+static bool uses_hash_scheduler(const struct virtual_service *s)
 {
         static const char *const hashing[] = {"sh", "mh"};
 
-        return is_one_of(s->scheduler, hashing, COUNT(hashing));
+        return is_one_of(s->scheduler, hashing, ARRAY_SIZE(hashing));
 }
 
-static bool scheduler_is_known(const struct virtual_service *s)
+static bool is_scheduler_supported(const struct virtual_service *s)
 {
         /* In IPVS, lc, wlc, sed and nq count connections. Here they are treated as weighted round robin. */
         static const char *const turning[] = {"rr", "wrr", "lc", "wlc", "sed", "nq"};
 
-        return picks_by_hash(s) || is_one_of(s->scheduler, turning, COUNT(turning));
+        return uses_hash_scheduler(s) || is_one_of(s->scheduler, turning, ARRAY_SIZE(turning));
 }
 
-bool nft_can(const struct virtual_service *s, char why[static NFT_WHY])
+bool nft_supports_service(const struct virtual_service *s, char why[static NFT_ERROR_SIZE])
 {
-        char key[VIRTUAL_TEXT];
+        char key[SERVICE_KEY_TEXT_SIZE];
         char limit[48], scheduler[SCHEDULER_SIZE + 16];
         const char *no = NULL;
-        size_t most = picks_by_hash(s) ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX;
+        size_t most = uses_hash_scheduler(s) ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX;
 
         snprintf(scheduler, sizeof(scheduler), "the scheduler %s", s->scheduler);
         if (s->key.mark)
@@ -56,9 +56,9 @@ bool nft_can(const struct virtual_service *s, char why[static NFT_WHY])
                 no = "forwarding all ports";
         else if (s->flags & SERVICE_ONE_PACKET)
                 no = "one-packet";
-        else if (s->retriever[0])
+        else if (s->persistence_engine[0])
                 no = "persistence-engine";
-        else if (!scheduler_is_known(s))
+        else if (!is_scheduler_supported(s))
                 no = scheduler;
         for (size_t i = 0; i < s->count && !no; i++) {
                 const struct real_server *r = &s->server[i];
@@ -72,31 +72,32 @@ bool nft_can(const struct virtual_service *s, char why[static NFT_WHY])
                 no = limit;
         }
         if (no)
-                snprintf(why, NFT_WHY, "%s: the nftables backend does not support %s; use backend = ipvs",
-                         virtual_key_format(&s->key, key), no);
+                snprintf(why, NFT_ERROR_SIZE,
+                         "%s: the nftables backend does not support %s; use backend = ipvs",
+                         lb_service_key_format(&s->key, key), no);
         return !no;
 }
 
 /* --- names --- */
 
-static uint16_t port_of(const struct virtual_service *s, const struct real_server *r)
+static uint16_t effective_port(const struct virtual_service *s, const struct real_server *r)
 {
         return r->port ? r->port : s->key.port;
 }
 
 static const char *server_name(const struct virtual_service *s, const struct real_server *r,
-                               char name[static NFT_NAME])
+                               char name[static NFT_OBJECT_NAME_SIZE])
 {
-        return nft_server_name(&s->key, &r->ip, port_of(s, r), name);
+        return nft_server_name(&s->key, &r->ip, effective_port(s, r), name);
 }
 
-static char version_of(const struct virtual_service *s)
+static char ip_version_digit(const struct virtual_service *s)
 {
         return s->key.family == AF_INET6 ? '6' : '4';
 }
 
 /* Returns the nftables keyword for the address family. */
-static const char *ip_word(sa_family_t family)
+static const char *family_keyword(sa_family_t family)
 {
         return family == AF_INET6 ? "ip6" : "ip";
 }
@@ -112,13 +113,13 @@ static bool is_loopback(const struct ip *ip)
 
 /* Writes the expression that identifies a persistent client: its address, or its network if the service has a
  * mask. */
-static void put_client(const struct virtual_service *s, FILE *to)
+static void emit_client_key(const struct virtual_service *s, FILE *to)
 {
         unsigned bits = s->key.family == AF_INET6 ? 128 : 32;
         struct ip mask = {.family = s->key.family};
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
-        fprintf(to, "%s saddr", ip_word(s->key.family));
+        fprintf(to, "%s saddr", family_keyword(s->key.family));
         if (s->mask_bits == 0 || s->mask_bits >= bits)
                 return;
         for (unsigned i = 0; i < s->mask_bits; i++)
@@ -126,10 +127,10 @@ static void put_client(const struct virtual_service *s, FILE *to)
         fprintf(to, " & %s", ip_format(&mask, text));
 }
 
-static void put_server(const struct nft_style *style, const struct virtual_service *s,
-                       const struct real_server *r, FILE *to)
+static void emit_add_server(const struct nft_ruleset_options *style, const struct virtual_service *s,
+                            const struct real_server *r, FILE *to)
 {
-        char name[NFT_NAME], ip[IP_TEXT];
+        char name[NFT_OBJECT_NAME_SIZE], ip[IP_TEXT_SIZE];
         bool six = s->key.family == AF_INET6;
 
         server_name(s, r, name);
@@ -137,28 +138,28 @@ static void put_server(const struct nft_style *style, const struct virtual_servi
         fprintf(to, "add chain inet %s %s\n", style->table, name);
         if (s->persistence_s)
                 fprintf(to, "add set inet %s %s { type %s; size %d; flags dynamic,timeout; timeout %us; }\n",
-                        style->table, name, six ? "ipv6_addr" : "ipv4_addr", PERSISTENTS_MOST,
+                        style->table, name, six ? "ipv6_addr" : "ipv4_addr", PERSISTENT_CLIENTS_MAX,
                         s->persistence_s);
         fprintf(to, "add rule inet %s %s ", style->table, name);
         if (s->persistence_s) {
                 fprintf(to, "update @%s { ", name);
-                put_client(s, to);
+                emit_client_key(s, to);
                 fputs(" } ", to);
         }
-        fprintf(to, "counter name \"%s\" meta l4proto %s ", name, protocol_name(s->key.protocol));
+        fprintf(to, "counter name \"%s\" meta l4proto %s ", name, lb_protocol_name(s->key.protocol));
         /* DNAT to a loopback address would be rejected for packets from other hosts. */
         if (is_loopback(&r->ip))
-                fprintf(to, "redirect to :%u\n", port_of(s, r));
+                fprintf(to, "redirect to :%u\n", effective_port(s, r));
         else
                 fprintf(to, six ? "dnat ip6 to [%s]:%u\n" : "dnat ip to %s:%u\n", ip_format(&r->ip, ip),
-                        port_of(s, r));
+                        effective_port(s, r));
 }
 
 /* Deletes a server's objects. The service's chain and map must no longer refer to them. */
-static void put_server_gone(const struct nft_style *style, const struct virtual_service *s,
-                            const struct real_server *r, FILE *to)
+static void emit_delete_server(const struct nft_ruleset_options *style, const struct virtual_service *s,
+                               const struct real_server *r, FILE *to)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
 
         server_name(s, r, name);
         fprintf(to, "delete chain inet %s %s\n", style->table, name);
@@ -169,43 +170,44 @@ static void put_server_gone(const struct nft_style *style, const struct virtual_
 
 /* Writes a "forget" line for each server of `actual` that is being removed. Changing the rules alone would
  * leave the server's existing connections intact. */
-static void put_forgotten(const struct table *wanted, const struct virtual_service *actual, FILE *to)
+static void emit_connection_flushes(const struct lb_table *wanted, const struct virtual_service *actual,
+                                    FILE *to)
 {
-        const struct virtual_service *s = table_service(wanted, &actual->key);
-        char name[NFT_NAME];
+        const struct virtual_service *s = lb_table_find_service(wanted, &actual->key);
+        char name[NFT_OBJECT_NAME_SIZE];
 
         for (size_t i = 0; i < actual->count; i++)
-                if (!s || !service_server(s, &actual->server[i].ip, actual->server[i].port))
+                if (!s || !lb_service_find_server(s, &actual->server[i].ip, actual->server[i].port))
                         fprintf(to, "forget %s\n", server_name(actual, &actual->server[i], name));
 }
 
 /* --- server selection --- */
 
-static size_t slots_of(const struct virtual_service *s, uint16_t slot[static SLOTS_MAX])
+static size_t assign_slots(const struct virtual_service *s, uint16_t slot[static SLOTS_MAX])
 {
         uint32_t *weight = calloc(s->count + 1, sizeof(*weight)), *seed = calloc(s->count + 1, sizeof(*seed));
-        char text[SERVER_TEXT];
+        char text[SERVER_TEXT_SIZE];
         size_t count = 0;
 
         for (size_t i = 0; weight && seed && i < s->count; i++) {
                 const struct real_server *r = &s->server[i];
                 weight[i] = strcmp(s->scheduler, "rr") == 0 ? r->weight != 0 : r->weight;
-                seed[i] = text_id(endpoint_format(&r->ip, port_of(s, r), text));
+                seed[i] = text_hash(lb_endpoint_format(&r->ip, effective_port(s, r), text));
         }
         if (weight && seed)
-                count = picks_by_hash(s) ? slots_by_hash(weight, seed, s->count, slot)
-                                         : slots_in_turn(weight, s->count, slot);
+                count = uses_hash_scheduler(s) ? nft_slots_fill_by_hash(weight, seed, s->count, slot)
+                                               : nft_slots_fill_round_robin(weight, s->count, slot);
         free(weight);
         free(seed);
         return count;
 }
 
 /* Writes the expression that yields a slot number: a hash of the client, or a round-robin counter. */
-static void put_order(const struct virtual_service *s, size_t count, FILE *to)
+static void emit_slot_expression(const struct virtual_service *s, size_t count, FILE *to)
 {
-        if (picks_by_hash(s))
-                fprintf(to, "jhash %s saddr%s mod %zu seed " HASH_SEED, ip_word(s->key.family),
-                        s->flags & SERVICE_FLAG_2 ? " . th sport" : "", count);
+        if (uses_hash_scheduler(s))
+                fprintf(to, "jhash %s saddr%s mod %zu seed " HASH_SEED, family_keyword(s->key.family),
+                        s->flags & SERVICE_SCHED_FLAG_2 ? " . th sport" : "", count);
         else
                 fprintf(to, "numgen inc mod %zu", count);
 }
@@ -213,18 +215,18 @@ static void put_order(const struct virtual_service *s, size_t count, FILE *to)
 /* Declares the map from slot numbers to servers. The map has the same name as the service's chain. An
  * anonymous map would be slow, because the kernel scans the whole transaction for each one. The keys are
  * single slot numbers: ranges would shorten the commands, but each range needs two map elements. */
-static void put_map(const struct nft_style *style, const struct virtual_service *s, FILE *to)
+static void emit_slot_map(const struct nft_ruleset_options *style, const struct virtual_service *s, FILE *to)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
 
         fprintf(to, "add map inet %s %s { typeof numgen inc mod 2 : verdict; }\n", style->table,
                 nft_service_name(&s->key, name));
 }
 
-static void put_slots(const struct nft_style *style, const struct virtual_service *s, const uint16_t *slot,
-                      size_t count, FILE *to)
+static void emit_slot_elements(const struct nft_ruleset_options *style, const struct virtual_service *s,
+                               const uint16_t *slot, size_t count, FILE *to)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
         size_t named = SIZE_MAX;
 
         fprintf(to, "add element inet %s %s { ", style->table, nft_service_name(&s->key, name));
@@ -239,26 +241,27 @@ static void put_slots(const struct nft_style *style, const struct virtual_servic
 
 /* Writes the rules that select a server. The servers' chains must already exist, because the rules refer to
  * them. */
-static void put_choice(const struct nft_style *style, const struct virtual_service *s, FILE *to)
+static void emit_selection_rules(const struct nft_ruleset_options *style, const struct virtual_service *s,
+                                 FILE *to)
 {
-        char name[NFT_NAME], server[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE], server[NFT_OBJECT_NAME_SIZE];
         uint16_t slot[SLOTS_MAX];
-        size_t count = slots_of(s, slot);
+        size_t count = assign_slots(s, slot);
 
         nft_service_name(&s->key, name);
         for (size_t i = 0; s->persistence_s && i < s->count; i++) {
                 if (s->server[i].weight == 0)
                         continue;
                 fprintf(to, "add rule inet %s %s ", style->table, name);
-                put_client(s, to);
+                emit_client_key(s, to);
                 server_name(s, &s->server[i], server);
                 fprintf(to, " @%s goto %s\n", server, server);
         }
         if (count == 0)
                 return; /* With no server available, the packet stays local and is rejected. */
-        put_slots(style, s, slot, count, to);
+        emit_slot_elements(style, s, slot, count, to);
         fprintf(to, "add rule inet %s %s ", style->table, name);
-        put_order(s, count, to);
+        emit_slot_expression(s, count, to);
         fprintf(to, " vmap @%s\n", name);
 }
 
@@ -266,15 +269,15 @@ static void put_choice(const struct nft_style *style, const struct virtual_servi
 
 /* A builder that combines many elements of one set into a single "add element" command. Separate commands
  * would be slow, because each command has to search all sets of the table to find its own. */
-struct elements {
+struct element_writer {
         FILE *to;
-        const struct nft_style *style;
+        const struct nft_ruleset_options *style;
         const char *set; /* set name without the IP version, such as "services" */
         char version;    /* '4' or '6' */
         bool any;
 };
 
-static FILE *elements_next(struct elements *e)
+static FILE *begin_element(struct element_writer *e)
 {
         if (e->any)
                 fputs(", ", e->to);
@@ -284,196 +287,201 @@ static FILE *elements_next(struct elements *e)
         return e->to;
 }
 
-static void elements_end(struct elements *e)
+static void finish_elements(struct element_writer *e)
 {
         if (e->any)
                 fputs(" }\n", e->to);
         e->any = false;
 }
 
-static void put_key(const struct virtual_service *s, FILE *to)
+static void emit_service_key(const struct virtual_service *s, FILE *to)
 {
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
-        fprintf(to, "%s . %s . %u", ip_format(&s->key.ip, ip), protocol_name(s->key.protocol), s->key.port);
+        fprintf(to, "%s . %s . %u", ip_format(&s->key.ip, ip), lb_protocol_name(s->key.protocol),
+                s->key.port);
 }
 
-static void put_entry(const struct virtual_service *s, struct elements *to)
+static void emit_dispatch_entry(const struct virtual_service *s, struct element_writer *to)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
 
-        put_key(s, elements_next(to));
+        emit_service_key(s, begin_element(to));
         fprintf(to->to, " : goto %s", nft_service_name(&s->key, name));
 }
 
 /* Adds the map elements that direct packets to the services' chains, with one command per address family. The
  * chains must already exist. */
-static void put_entries(const struct nft_style *style, const struct virtual_service *service, size_t count,
-                        FILE *to)
+static void emit_dispatch_entries(const struct nft_ruleset_options *style,
+                                  const struct virtual_service *service, size_t count, FILE *to)
 {
-        struct elements four = {to, style, "services", '4', false}, six = {to, style, "services", '6', false};
+        struct element_writer four = {to, style, "services", '4', false},
+                              six = {to, style, "services", '6', false};
 
         for (size_t i = 0; i < count; i++)
-                if (version_of(&service[i]) == '4')
-                        put_entry(&service[i], &four);
-        elements_end(&four);
+                if (ip_version_digit(&service[i]) == '4')
+                        emit_dispatch_entry(&service[i], &four);
+        finish_elements(&four);
         for (size_t i = 0; i < count; i++)
-                if (version_of(&service[i]) == '6')
-                        put_entry(&service[i], &six);
-        elements_end(&six);
+                if (ip_version_digit(&service[i]) == '6')
+                        emit_dispatch_entry(&service[i], &six);
+        finish_elements(&six);
 }
 
-static void put_service(const struct nft_style *style, const struct virtual_service *s, FILE *to)
+static void emit_add_service(const struct nft_ruleset_options *style, const struct virtual_service *s,
+                             FILE *to)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
 
         nft_service_name(&s->key, name);
         for (size_t i = 0; i < s->count; i++)
-                put_server(style, s, &s->server[i], to);
+                emit_add_server(style, s, &s->server[i], to);
         fprintf(to, "add chain inet %s %s\n", style->table, name);
-        put_map(style, s, to);
-        put_choice(style, s, to);
+        emit_slot_map(style, s, to);
+        emit_selection_rules(style, s, to);
 }
 
-static void put_service_gone(const struct nft_style *style, const struct virtual_service *s, FILE *to)
+static void emit_delete_service(const struct nft_ruleset_options *style, const struct virtual_service *s,
+                                FILE *to)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
 
         nft_service_name(&s->key, name);
-        fprintf(to, "delete element inet %s services%c { ", style->table, version_of(s));
-        put_key(s, to);
+        fprintf(to, "delete element inet %s services%c { ", style->table, ip_version_digit(s));
+        emit_service_key(s, to);
         fputs(" }\n", to);
         fprintf(to, "flush chain inet %s %s\n", style->table, name);
         fprintf(to, "delete map inet %s %s\n", style->table, name);
         for (size_t i = 0; i < s->count; i++)
-                put_server_gone(style, s, &s->server[i], to);
+                emit_delete_server(style, s, &s->server[i], to);
         fprintf(to, "delete chain inet %s %s\n", style->table, name);
 }
 
-static void put_service_change(const struct nft_style *style, const struct virtual_service *wanted,
-                               const struct virtual_service *actual, FILE *to)
+static void emit_update_service(const struct nft_ruleset_options *style, const struct virtual_service *wanted,
+                                const struct virtual_service *actual, FILE *to)
 {
-        char name[NFT_NAME];
+        char name[NFT_OBJECT_NAME_SIZE];
 
         nft_service_name(&wanted->key, name);
         fprintf(to, "flush chain inet %s %s\n", style->table, name);
         fprintf(to, "flush map inet %s %s\n", style->table, name);
         for (size_t i = 0; i < wanted->count; i++) {
                 const struct real_server *r = &wanted->server[i];
-                if (!service_server(actual, &r->ip, r->port))
-                        put_server(style, wanted, r, to);
+                if (!lb_service_find_server(actual, &r->ip, r->port))
+                        emit_add_server(style, wanted, r, to);
         }
-        put_choice(style, wanted, to);
+        emit_selection_rules(style, wanted, to);
         for (size_t i = 0; i < actual->count; i++) {
                 const struct real_server *r = &actual->server[i];
-                if (!service_server(wanted, &r->ip, r->port))
-                        put_server_gone(style, actual, r, to);
+                if (!lb_service_find_server(wanted, &r->ip, r->port))
+                        emit_delete_server(style, actual, r, to);
         }
 }
 
 /* --- the table --- */
 
-struct place {
+struct server_ref {
         const struct virtual_service *service;
         const struct real_server *server;
 };
 
-static int compare_places(const void *one, const void *two)
+static int compare_by_endpoint(const void *one, const void *two)
 {
-        const struct place *a = one, *b = two;
+        const struct server_ref *a = one, *b = two;
         int by = memcmp(a->server->ip.bytes, b->server->ip.bytes, ip_size(&a->server->ip));
 
         if (!by)
                 by = (int)a->service->key.protocol - (int)b->service->key.protocol;
-        return by ? by : (int)port_of(a->service, a->server) - (int)port_of(b->service, b->server);
+        return by ? by
+                  : (int)effective_port(a->service, a->server) - (int)effective_port(b->service, b->server);
 }
 
 /* Returns an allocated array of all pairs of service and server in one address family, sorted so that entries
  * for the same server are adjacent. Loopback servers are omitted. Returns NULL if out of memory. */
-static struct place *places_of(const struct table *t, char version, size_t *ret_count)
+static struct server_ref *list_sorted_servers(const struct lb_table *t, char version, size_t *ret_count)
 {
         size_t most = 0, n = 0;
 
         for (size_t i = 0; i < t->count; i++)
                 most += t->service[i].count;
-        struct place *all = calloc(most + 1, sizeof(*all));
+        struct server_ref *all = calloc(most + 1, sizeof(*all));
         for (size_t i = 0; all && i < t->count; i++) {
                 const struct virtual_service *s = &t->service[i];
-                for (size_t k = 0; version_of(s) == version && k < s->count; k++)
+                for (size_t k = 0; ip_version_digit(s) == version && k < s->count; k++)
                         if (!is_loopback(&s->server[k].ip))
-                                all[n++] = (struct place){s, &s->server[k]};
+                                all[n++] = (struct server_ref){s, &s->server[k]};
         }
         if (n)
-                qsort(all, n, sizeof(*all), compare_places);
+                qsort(all, n, sizeof(*all), compare_by_endpoint);
         *ret_count = n;
         return all;
 }
 
-static void put_endpoint(const struct place *p, FILE *to)
+static void emit_endpoint(const struct server_ref *p, FILE *to)
 {
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
-        fprintf(to, "%s . %s . %u", ip_format(&p->server->ip, ip), protocol_name(p->service->key.protocol),
-                port_of(p->service, p->server));
+        fprintf(to, "%s . %s . %u", ip_format(&p->server->ip, ip), lb_protocol_name(p->service->key.protocol),
+                effective_port(p->service, p->server));
 }
 
 /* Returns the number of consecutive entries for the same server, which is the number of services that use the
  * server. */
-static size_t count_same(const struct place *at, const struct place *end)
+static size_t count_refs_to_server(const struct server_ref *at, const struct server_ref *end)
 {
         size_t same = 1;
 
-        while (at + same < end && compare_places(at, at + same) == 0)
+        while (at + same < end && compare_by_endpoint(at, at + same) == 0)
                 same++;
         return same;
 }
 
-static void put_sorted_reals(const struct nft_style *style, char version, const struct place *all,
-                             size_t count, FILE *to)
+static void emit_server_set_elements(const struct nft_ruleset_options *style, char version,
+                                     const struct server_ref *all, size_t count, FILE *to)
 {
-        struct elements reals = {to, style, "reals", version, false},
-                        back = {to, style, "back", version, false},
-                        shared = {to, style, "shared", version, false};
-        const struct place *end = all + count;
-        char ip[IP_TEXT];
+        struct element_writer reals = {to, style, "reals", version, false},
+                              back = {to, style, "back", version, false},
+                              shared = {to, style, "shared", version, false};
+        const struct server_ref *end = all + count;
+        char ip[IP_TEXT_SIZE];
 
-        for (const struct place *p = all; p < end; p += count_same(p, end))
-                put_endpoint(p, elements_next(&reals));
-        elements_end(&reals);
-        for (const struct place *p = all; p < end; p += count_same(p, end))
-                if (count_same(p, end) == 1) {
-                        put_endpoint(p, elements_next(&back));
+        for (const struct server_ref *p = all; p < end; p += count_refs_to_server(p, end))
+                emit_endpoint(p, begin_element(&reals));
+        finish_elements(&reals);
+        for (const struct server_ref *p = all; p < end; p += count_refs_to_server(p, end))
+                if (count_refs_to_server(p, end) == 1) {
+                        emit_endpoint(p, begin_element(&back));
                         fprintf(to, " : %s . %u", ip_format(&p->service->key.ip, ip), p->service->key.port);
                 }
-        elements_end(&back);
-        for (const struct place *p = all; p < end; p += count_same(p, end))
-                if (count_same(p, end) > 1)
-                        put_endpoint(p, elements_next(&shared));
-        elements_end(&shared);
+        finish_elements(&back);
+        for (const struct server_ref *p = all; p < end; p += count_refs_to_server(p, end))
+                if (count_refs_to_server(p, end) > 1)
+                        emit_endpoint(p, begin_element(&shared));
+        finish_elements(&shared);
 }
 
 /* Refills the sets that classify packets from real servers. `reals` contains all servers. `back` maps a
  * server that belongs to only one service to that service. `shared` contains the servers that belong to
  * several services. */
-static void put_reals(const struct nft_style *style, const struct table *t, FILE *to)
+static void emit_real_server_sets(const struct nft_ruleset_options *style, const struct lb_table *t, FILE *to)
 {
         static const char versions[] = {'4', '6'};
         static const char *const sets[] = {"set", "reals", "map", "back", "set", "shared"};
 
-        for (size_t v = 0; v < COUNT(versions); v++) {
+        for (size_t v = 0; v < ARRAY_SIZE(versions); v++) {
                 const char version = versions[v];
                 size_t count = 0;
-                struct place *all = places_of(t, version, &count);
-                for (size_t i = 0; i < COUNT(sets); i += 2)
+                struct server_ref *all = list_sorted_servers(t, version, &count);
+                for (size_t i = 0; i < ARRAY_SIZE(sets); i += 2)
                         fprintf(to, "flush %s inet %s %s%c\n", sets[i], style->table, sets[i + 1], version);
-                put_sorted_reals(style, version, all, count, to);
+                emit_server_set_elements(style, version, all, count, to);
                 free(all);
         }
 }
 
-static void put_family(const struct nft_style *style, sa_family_t family, FILE *to)
+static void emit_address_family_rules(const struct nft_ruleset_options *style, sa_family_t family, FILE *to)
 {
-        const char *t = style->table, *ip = ip_word(family);
+        const char *t = style->table, *ip = family_keyword(family);
         int v = family == AF_INET6 ? 6 : 4;
 
         fprintf(to, "add map inet %s services%d { type ipv%d_addr . inet_proto . inet_service : verdict; }\n",
@@ -511,73 +519,76 @@ static void put_family(const struct nft_style *style, sa_family_t family, FILE *
                         t, ip, v);
 }
 
-void nft_put_nothing(const struct nft_style *style, FILE *to)
+void nft_emit_delete_table(const struct nft_ruleset_options *style, FILE *to)
 {
         /* Add the table first, so that deleting it cannot fail. */
         fprintf(to, "add table inet %s\ndelete table inet %s\n", style->table, style->table);
 }
 
-void nft_put_whole(const struct nft_style *style, const struct table *wanted, FILE *to)
+void nft_emit_replace_table(const struct nft_ruleset_options *style, const struct lb_table *wanted, FILE *to)
 {
         const char *t = style->table;
 
-        nft_put_nothing(style, to);
+        nft_emit_delete_table(style, to);
         fprintf(to, "add table inet %s\n", t);
         fprintf(to, "add chain inet %s prerouting { type nat hook prerouting priority dstnat; }\n", t);
         fprintf(to, "add chain inet %s output { type nat hook output priority -100; }\n", t);
         fprintf(to, "add chain inet %s forward { type filter hook forward priority filter; }\n", t);
         fprintf(to, "add chain inet %s postrouting { type nat hook postrouting priority srcnat; }\n", t);
-        put_family(style, AF_INET, to);
-        put_family(style, AF_INET6, to);
+        emit_address_family_rules(style, AF_INET, to);
+        emit_address_family_rules(style, AF_INET6, to);
         for (size_t i = 0; i < wanted->count; i++)
-                put_service(style, &wanted->service[i], to);
-        put_entries(style, wanted->service, wanted->count, to);
-        put_reals(style, wanted, to);
+                emit_add_service(style, &wanted->service[i], to);
+        emit_dispatch_entries(style, wanted->service, wanted->count, to);
+        emit_real_server_sets(style, wanted, to);
 }
 
-static bool same_servers(const struct virtual_service *a, const struct virtual_service *b, bool *ret_members)
+static bool has_same_servers(const struct virtual_service *a, const struct virtual_service *b,
+                             bool *ret_members)
 {
         bool same = a->count == b->count;
 
         *ret_members = same;
         for (size_t i = 0; i < a->count; i++) {
-                const struct real_server *other = service_server(b, &a->server[i].ip, a->server[i].port);
+                const struct real_server *other =
+                        lb_service_find_server(b, &a->server[i].ip, a->server[i].port);
                 *ret_members &= other != NULL;
-                same = same && other && server_same(&a->server[i], other);
+                same = same && other && lb_server_settings_equal(&a->server[i], other);
         }
         return same;
 }
 
-bool nft_put_changes(const struct nft_style *style, const struct table *wanted, const struct table *actual,
-                     FILE *to)
+bool nft_emit_changes(const struct nft_ruleset_options *style, const struct lb_table *wanted,
+                      const struct lb_table *actual, FILE *to)
 {
         bool any = false, moved = false, members;
 
         for (size_t i = 0; i < actual->count; i++) {
-                if (table_service(wanted, &actual->service[i].key))
+                if (lb_table_find_service(wanted, &actual->service[i].key))
                         continue;
-                put_service_gone(style, &actual->service[i], to);
+                emit_delete_service(style, &actual->service[i], to);
                 any = moved = true;
         }
         for (size_t i = 0; i < wanted->count; i++) {
-                const struct virtual_service *w = &wanted->service[i], *a = table_service(actual, &w->key);
-                if (a && service_same(w, a)) {
-                        bool same = same_servers(w, a, &members);
+                const struct virtual_service *w = &wanted->service[i],
+                                             *a = lb_table_find_service(actual, &w->key);
+                if (a && lb_service_settings_equal(w, a)) {
+                        bool same = has_same_servers(w, a, &members);
                         if (!same)
-                                put_service_change(style, w, a, to);
+                                emit_update_service(style, w, a, to);
                         any |= !same;
                         moved |= !members;
                         continue;
                 }
                 if (a)
-                        put_service_gone(style, a, to);
-                put_service(style, w, to);
-                put_entries(style, w, 1, to);
+                        emit_delete_service(style, a, to);
+                emit_add_service(style, w, to);
+                emit_dispatch_entries(style, w, 1, to);
                 any = moved = true;
         }
         if (moved)
-                put_reals(style, wanted, to);
+                emit_real_server_sets(style, wanted, to);
         for (size_t i = 0; moved && i < actual->count; i++)
-                put_forgotten(wanted, &actual->service[i], to);
+                emit_connection_flushes(wanted, &actual->service[i], to);
         return any;
 }

@@ -11,23 +11,23 @@
 
 #include <stdio.h>
 
-struct nft_style {
+struct nft_ruleset_options {
         const char *table; /* name of the nftables table */
         bool masquerade;   /* servers see the director as the client */
 };
 
-#define NFT_WHY 256
+#define NFT_ERROR_SIZE 256
 
 /* Returns whether the nftables backend supports the service. If not, `why` receives the reason. */
-bool nft_can(const struct virtual_service *s, char why[static NFT_WHY]);
+bool nft_supports_service(const struct virtual_service *s, char why[static NFT_ERROR_SIZE]);
 
 /* Writes a transaction that replaces the whole table. This takes 20 ms for a hundred services that select by
  * hash, so haven-core must not call the nft_put_ functions itself. */
-void nft_put_whole(const struct nft_style *style, const struct table *wanted, FILE *to);
+void nft_emit_replace_table(const struct nft_ruleset_options *style, const struct lb_table *wanted, FILE *to);
 /* Writes a transaction that deletes the table if it exists. */
-void nft_put_nothing(const struct nft_style *style, FILE *to);
+void nft_emit_delete_table(const struct nft_ruleset_options *style, FILE *to);
 /* Writes a transaction that turns `actual` into `wanted`; both must be sorted. Returns whether anything
  * differs. Lines of the form "forget NAME" are not nftables commands: they tell haven-nft to delete the
  * connections of that server (object_names.h). */
-bool nft_put_changes(const struct nft_style *style, const struct table *wanted, const struct table *actual,
-                     FILE *to);
+bool nft_emit_changes(const struct nft_ruleset_options *style, const struct lb_table *wanted,
+                      const struct lb_table *actual, FILE *to);

@@ -4,9 +4,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define NOBODY UINT16_MAX
+#define SLOT_UNASSIGNED UINT16_MAX
 
-static uint32_t divisor(uint32_t a, uint32_t b)
+static uint32_t greatest_common_divisor(uint32_t a, uint32_t b)
 {
         while (b) {
                 uint32_t rest = a % b;
@@ -18,14 +18,14 @@ static uint32_t divisor(uint32_t a, uint32_t b)
 
 /* Divides the weights by their greatest common divisor, and scales them down if their sum exceeds `most`.
  * Returns the new sum. */
-static uint32_t reduce(const uint32_t *weight, size_t count, uint32_t most, uint32_t *reduced)
+static uint32_t normalize_weights(const uint32_t *weight, size_t count, uint32_t most, uint32_t *reduced)
 {
         uint32_t common = 0;
         uint64_t sum = 0;
         uint32_t total = 0;
 
         for (size_t i = 0; i < count; i++)
-                common = divisor(weight[i], common);
+                common = greatest_common_divisor(weight[i], common);
         for (size_t i = 0; i < count; i++)
                 sum += common ? weight[i] / common : 0;
         for (size_t i = 0; i < count; i++) {
@@ -39,7 +39,7 @@ static uint32_t reduce(const uint32_t *weight, size_t count, uint32_t most, uint
         return total;
 }
 
-size_t slots_in_turn(const uint32_t *weight, size_t count, uint16_t slot[static SLOTS_MAX])
+size_t nft_slots_fill_round_robin(const uint32_t *weight, size_t count, uint16_t slot[static SLOTS_MAX])
 {
         uint32_t *w = calloc(count + 1, sizeof(*w));
         int64_t *credit = calloc(count + 1, sizeof(*credit));
@@ -47,7 +47,7 @@ size_t slots_in_turn(const uint32_t *weight, size_t count, uint16_t slot[static 
 
         assert(count < SLOTS_MAX);
         if (w && credit)
-                total = reduce(weight, count, SLOTS_MAX, w);
+                total = normalize_weights(weight, count, SLOTS_MAX, w);
         for (size_t s = 0; s < total; s++) {
                 size_t best = 0;
                 for (size_t i = 0; i < count; i++) {
@@ -63,7 +63,7 @@ size_t slots_in_turn(const uint32_t *weight, size_t count, uint16_t slot[static 
         return total;
 }
 
-static uint32_t mix(uint32_t x)
+static uint32_t mix_hash_bits(uint32_t x)
 {
         x ^= x >> 16;
         x *= 0x7feb352du;
@@ -72,32 +72,33 @@ static uint32_t mix(uint32_t x)
         return x ^ x >> 16;
 }
 
-size_t slots_by_hash(const uint32_t *weight, const uint32_t *seed, size_t count,
-                     uint16_t slot[static SLOTS_MAX])
+size_t nft_slots_fill_by_hash(const uint32_t *weight, const uint32_t *seed, size_t count,
+                              uint16_t slot[static SLOTS_MAX])
 {
         uint32_t *w = calloc(count + 1, sizeof(*w)), *next = calloc(count + 1, sizeof(*next));
-        size_t left = HASH_SLOTS;
+        size_t left = HASH_SLOT_COUNT;
         uint32_t total = 0;
 
-        assert(count < HASH_SLOTS);
+        assert(count < HASH_SLOT_COUNT);
         if (w && next)
-                total = reduce(weight, count, HASH_SLOTS, w);
-        for (size_t s = 0; s < HASH_SLOTS; s++)
-                slot[s] = NOBODY;
+                total = normalize_weights(weight, count, HASH_SLOT_COUNT, w);
+        for (size_t s = 0; s < HASH_SLOT_COUNT; s++)
+                slot[s] = SLOT_UNASSIGNED;
         for (size_t i = 0; total && i < count; i++)
-                next[i] = mix(seed[i]) % HASH_SLOTS;
+                next[i] = mix_hash_bits(seed[i]) % HASH_SLOT_COUNT;
         /* The servers take turns. In each round, a server claims as many free slots as its weight, following
          * its own permutation of the slots. */
         while (total && left)
                 for (size_t i = 0; i < count && left; i++)
                         for (uint32_t n = 0; n < w[i] && left; n++) {
-                                uint32_t step = 1 + mix(seed[i] ^ 0x9e3779b9u) % (HASH_SLOTS - 1);
-                                while (slot[next[i]] != NOBODY)
-                                        next[i] = (next[i] + step) % HASH_SLOTS;
+                                uint32_t step =
+                                        1 + mix_hash_bits(seed[i] ^ 0x9e3779b9u) % (HASH_SLOT_COUNT - 1);
+                                while (slot[next[i]] != SLOT_UNASSIGNED)
+                                        next[i] = (next[i] + step) % HASH_SLOT_COUNT;
                                 slot[next[i]] = (uint16_t)i;
                                 left--;
                         }
         free(w);
         free(next);
-        return total ? HASH_SLOTS : 0;
+        return total ? HASH_SLOT_COUNT : 0;
 }

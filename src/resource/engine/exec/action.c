@@ -2,10 +2,10 @@
  * haven-core's event loop. */
 #include "resource/engine/exec/action.h"
 
+#include "base/child/child.h"
 #include "base/handle.h"
 #include "base/redact.h"
 #include "base/text.h"
-#include "base/child/child.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -16,20 +16,20 @@
 #include <string.h>
 #include <unistd.h>
 
-#define OUTPUT_SIZE 8192
-#define OUTPUT_HEAD 4096 /* The start of the output is always kept, because status checks parse it. */
-#define SHOWN       1024 /* How many bytes from the end of the output appear in messages. */
+#define OUTPUT_SIZE      8192
+#define OUTPUT_HEAD_SIZE 4096 /* The start of the output is always kept, because status checks parse it. */
+#define OUTPUT_TAIL_SIZE 1024 /* How many bytes from the end of the output appear in messages. */
 
-enum ending { RUNNING, TERMINATED, KILLED };
+enum termination_stage { STAGE_RUNNING, STAGE_SIGTERM_SENT, STAGE_SIGKILL_SENT };
 
 struct action {
         struct child *child; /* NULL once the command has exited. */
         int pipe;
-        struct loop_watch *readable;
+        struct loop_watch *output_watch;
         struct loop_timer *timer;
-        enum ending ending;
+        enum termination_stage stage;
         bool timed_out;
-        bool cut_short;
+        bool aborted;
         action_done_fn *on_done;
         void *user;
         size_t used;
@@ -39,14 +39,14 @@ struct action {
 /* Reads the available output. Returns false at end of file or on an error. */
 static bool read_output(struct action *a)
 {
-        const size_t half = (OUTPUT_SIZE - OUTPUT_HEAD) / 2;
+        const size_t half = (OUTPUT_SIZE - OUTPUT_HEAD_SIZE) / 2;
 
         /* Limit the number of reads, so that a command that prints continuously cannot block the event
          * loop. */
         for (int i = 0; i < 16; i++) {
                 if (a->used == OUTPUT_SIZE) {
-                        memmove(a->output + OUTPUT_HEAD, a->output + OUTPUT_SIZE - half, half);
-                        a->used = OUTPUT_HEAD + half;
+                        memmove(a->output + OUTPUT_HEAD_SIZE, a->output + OUTPUT_SIZE - half, half);
+                        a->used = OUTPUT_HEAD_SIZE + half;
                 }
                 ssize_t n = read(a->pipe, a->output + a->used, OUTPUT_SIZE - a->used);
                 if (n == -1)
@@ -64,14 +64,14 @@ static void on_readable(void *user, int events)
 
         (void)events;
         if (!read_output(a)) {
-                loop_watch_free(a->readable);
-                a->readable = NULL;
+                loop_watch_free(a->output_watch);
+                a->output_watch = NULL;
         }
 }
 
-static void shown_output(const struct action *a, char text[static SHOWN + 1])
+static void format_output_tail(const struct action *a, char text[static OUTPUT_TAIL_SIZE + 1])
 {
-        const char *from = a->used > SHOWN ? a->output + a->used - SHOWN : a->output;
+        const char *from = a->used > OUTPUT_TAIL_SIZE ? a->output + a->used - OUTPUT_TAIL_SIZE : a->output;
         size_t n = 0;
 
         while (from != a->output && ((unsigned char)*from & 0xC0) == 0x80)
@@ -86,18 +86,18 @@ static void shown_output(const struct action *a, char text[static SHOWN + 1])
         while (n > 0 && text[n - 1] == ' ')
                 n--;
         text[n] = '\0';
-        redact(text_clean(text));
+        redact_secrets(text_sanitize(text));
 }
 
-static void finish(struct action *a, int status)
+static void finish_action(struct action *a, int status)
 {
-        char shown[SHOWN + 1], how[CHILD_STATUS_TEXT], text[ACTION_TEXT];
+        char shown[OUTPUT_TAIL_SIZE + 1], how[CHILD_STATUS_TEXT_SIZE], text[ACTION_TEXT_SIZE];
         struct action_result result = {
-                .status = status, .timed_out = a->timed_out, .cut_short = a->cut_short, .output = a->output};
+                .status = status, .timed_out = a->timed_out, .aborted = a->aborted, .output = a->output};
 
         read_output(a);
         a->output[a->used] = '\0';
-        shown_output(a, shown);
+        format_output_tail(a, shown);
         if (status == -1)
                 text_copy(how, sizeof(how), "did not exit even after SIGKILL");
         else if (a->timed_out)
@@ -110,49 +110,49 @@ static void finish(struct action *a, int status)
         action_free(a);
 }
 
-static void on_ended(void *user, int status)
+static void on_process_exit(void *user, int status)
 {
         struct action *a = user;
 
         a->child = NULL;
-        finish(a, status == CHILD_STATUS_UNKNOWN ? -1 : status);
+        finish_action(a, status == CHILD_STATUS_UNKNOWN ? -1 : status);
 }
 
 /* Signals the command's process group, to reach the children of a shell as well. */
-static void signal_all(const struct action *a, int signal_number)
+static void signal_process_group(const struct action *a, int signal_number)
 {
         if (a->child)
                 child_signal(a->child, signal_number);
 }
 
-static void go_on_ending(struct action *a)
+static void escalate_termination(struct action *a)
 {
-        switch (a->ending) {
-        case RUNNING:
-                a->ending = TERMINATED;
-                signal_all(a, SIGTERM);
+        switch (a->stage) {
+        case STAGE_RUNNING:
+                a->stage = STAGE_SIGTERM_SENT;
+                signal_process_group(a, SIGTERM);
                 break;
-        case TERMINATED:
-                a->ending = KILLED;
-                signal_all(a, SIGKILL);
+        case STAGE_SIGTERM_SENT:
+                a->stage = STAGE_SIGKILL_SENT;
+                signal_process_group(a, SIGKILL);
                 break;
-        case KILLED: /* The command has survived SIGKILL, so it is stuck in the kernel. Stop waiting for it. */
-                finish(a, -1);
+        case STAGE_SIGKILL_SENT: /* The command has survived SIGKILL, so it is stuck in the kernel. Stop waiting for it. */
+                finish_action(a, -1);
                 return;
         }
-        loop_timer_set(a->timer, ACTION_GRACE);
+        loop_timer_set(a->timer, ACTION_KILL_GRACE);
 }
 
-static void on_time(void *user)
+static void on_timeout(void *user)
 {
         struct action *a = user;
 
-        if (a->ending == RUNNING)
+        if (a->stage == STAGE_RUNNING)
                 a->timed_out = true;
-        go_on_ending(a);
+        escalate_termination(a);
 }
 
-static int start(struct action *a, uv_loop_t *loop, const struct action_want *want)
+static int spawn_command(struct action *a, uv_loop_t *loop, const struct action_request *want)
 {
         int pipes[2];
 
@@ -167,21 +167,21 @@ static int start(struct action *a, uv_loop_t *loop, const struct action_want *wa
                                           .output_fd = pipes[1],
                                           .extra_fd = -1,
                                           .containment = &(struct child_containment){.cgroup = want->cgroup},
-                                          .on_exit = on_ended,
+                                          .on_exit = on_process_exit,
                                           .user = a};
         int error = child_start(&setup, &a->child);
         close(pipes[1]);
         if (error)
                 return error;
-        a->timer = loop_timer_new(loop, on_time, a);
-        a->readable = loop_watch_new(loop, a->pipe, UV_READABLE, on_readable, a);
-        if (a->timer && a->readable)
+        a->timer = loop_timer_new(loop, on_timeout, a);
+        a->output_watch = loop_watch_new(loop, a->pipe, UV_READABLE, on_readable, a);
+        if (a->timer && a->output_watch)
                 return 0;
-        signal_all(a, SIGKILL);
+        signal_process_group(a, SIGKILL);
         return -ENOMEM;
 }
 
-int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *on_done, void *user,
+int action_run(uv_loop_t *loop, const struct action_request *want, action_done_fn *on_done, void *user,
                struct action **ret_action)
 {
         struct action *a = calloc(1, sizeof(*a));
@@ -192,7 +192,7 @@ int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *
         a->pipe = -1;
         a->on_done = on_done;
         a->user = user;
-        error = start(a, loop, want);
+        error = spawn_command(a, loop, want);
         if (error) {
                 action_free(a);
                 return error;
@@ -205,33 +205,33 @@ int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *
 
 bool action_succeeded(const struct action_result *result)
 {
-        return result->status == 0 && !result->timed_out && !result->cut_short;
+        return result->status == 0 && !result->timed_out && !result->aborted;
 }
 
-void action_end(struct action *a)
+void action_terminate(struct action *a)
 {
-        if (a->ending != RUNNING)
+        if (a->stage != STAGE_RUNNING)
                 return;
-        a->cut_short = true;
-        go_on_ending(a);
+        a->aborted = true;
+        escalate_termination(a);
 }
 
 void action_kill(struct action *a)
 {
-        action_end(a);
-        if (a->ending == TERMINATED)
-                go_on_ending(a);
+        action_terminate(a);
+        if (a->stage == STAGE_SIGTERM_SENT)
+                escalate_termination(a);
 }
 
 void action_free(struct action *a)
 {
         if (!a)
                 return;
-        loop_watch_free(a->readable);
+        loop_watch_free(a->output_watch);
         loop_timer_free(a->timer);
         if (a->pipe != -1)
                 close(a->pipe);
         if (a->child)
-                child_release(a->child);
+                child_detach(a->child);
         free(a);
 }

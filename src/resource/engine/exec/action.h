@@ -10,11 +10,11 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#define ACTION_TEXT 1280 /* Enough for the last 1 KiB of output and the exit status. */
+#define ACTION_TEXT_SIZE 1280 /* Enough for the last 1 KiB of output and the exit status. */
 
 struct action;
 
-struct action_want {
+struct action_request {
         char *const *argv; /* argv[0] is the path of the program. */
         char *const *env;
         const char *cgroup; /* The directory of the command's cgroup, or "" for none. */
@@ -24,7 +24,7 @@ struct action_want {
 struct action_result {
         int status;     /* The wait status, or -1 if the command did not exit even after SIGKILL. */
         bool timed_out; /* The command was terminated because its time limit expired. */
-        bool cut_short; /* The command was terminated by action_end() or action_kill(). */
+        bool aborted;   /* The command was terminated by action_terminate() or action_kill(). */
         /* Standard output and error: the first 4 KiB, and up to 4 KiB from the end. Valid only during the
          * callback. */
         const char *output;
@@ -38,14 +38,14 @@ typedef void action_done_fn(void *user, const struct action_result *result);
 
 /* Starts the command. `want` needs to be valid only during the call. Returns 0 or a negative errno. `on_done`
  * is never called before this function has returned. */
-int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *on_done, void *user,
+int action_run(uv_loop_t *loop, const struct action_request *want, action_done_fn *on_done, void *user,
                struct action **ret_action);
-/* Sends SIGTERM immediately and SIGKILL after ACTION_GRACE. `on_done` is called when the command has
+/* Sends SIGTERM immediately and SIGKILL after ACTION_KILL_GRACE. `on_done` is called when the command has
  * exited. */
-void action_end(struct action *a);
+void action_terminate(struct action *a);
 /* Sends SIGKILL immediately. `on_done` is called when the command has exited. */
 void action_kill(struct action *a);
 /* Frees the action, which may be NULL. The command keeps running, and `on_done` is not called. */
 void action_free(struct action *a);
 
-#define ACTION_GRACE span_s(2)
+#define ACTION_KILL_GRACE span_s(2)

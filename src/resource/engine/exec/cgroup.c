@@ -20,30 +20,30 @@
  * cgroup.kill. One round is not enough, because a process can fork in the meantime. */
 #define KILL_ROUNDS 10
 
-static void append_name(char *path, const char *name)
+static void append_path_component(char *path, const char *name)
 {
         size_t n = strlen(path);
 
-        snprintf(path + n, CGROUP_PATH - n, "/%s", name);
+        snprintf(path + n, CGROUP_PATH_SIZE - n, "/%s", name);
         for (char *c = path + n + 1; *c; c++)
                 if (*c == '/')
                         *c = '_';
 }
 
 void resource_cgroup_path(const char *root, const char *group, const char *resource,
-                          char path[static CGROUP_PATH])
+                          char path[static CGROUP_PATH_SIZE])
 {
         path[0] = '\0';
         if (!root[0])
                 return;
-        snprintf(path, CGROUP_PATH, "%s", root);
-        append_name(path, group);
-        append_name(path, resource);
+        snprintf(path, CGROUP_PATH_SIZE, "%s", root);
+        append_path_component(path, group);
+        append_path_component(path, resource);
 }
 
-int resource_cgroup_make(const char *path)
+int resource_cgroup_create(const char *path)
 {
-        char above[CGROUP_PATH];
+        char above[CGROUP_PATH_SIZE];
 
         snprintf(above, sizeof(above), "%s", path);
         *strrchr(above, '/') = '\0';
@@ -59,7 +59,7 @@ int resource_cgroup_make(const char *path)
 
 void resource_cgroup_remove(const char *path)
 {
-        char above[CGROUP_PATH];
+        char above[CGROUP_PATH_SIZE];
 
         if (!path[0] || rmdir(path) == -1)
                 return;
@@ -71,9 +71,9 @@ void resource_cgroup_remove(const char *path)
 }
 
 /* Calls `fn` for each process in the cgroup until `fn` returns true. Returns true in that case. */
-static bool each_process(const char *path, bool fn(pid_t pid, void *user), void *user)
+static bool for_each_process(const char *path, bool fn(pid_t pid, void *user), void *user)
 {
-        char file[CGROUP_PATH + 32];
+        char file[CGROUP_PATH_SIZE + 32];
         bool found = false;
         long pid;
 
@@ -87,14 +87,14 @@ static bool each_process(const char *path, bool fn(pid_t pid, void *user), void 
         return found;
 }
 
-static bool is_pid(pid_t pid, void *user)
+static bool matches_pid(pid_t pid, void *user)
 {
         return pid == *(pid_t *)user;
 }
 
 bool resource_cgroup_contains(const char *path, pid_t pid)
 {
-        return path[0] && each_process(path, is_pid, &pid);
+        return path[0] && for_each_process(path, matches_pid, &pid);
 }
 
 static bool kill_pid(pid_t pid, void *user)
@@ -107,7 +107,7 @@ static bool kill_pid(pid_t pid, void *user)
 
 int resource_cgroup_kill(const char *path)
 {
-        char file[CGROUP_PATH + 32];
+        char file[CGROUP_PATH_SIZE + 32];
         int error = 0;
 
         if (!path[0])
@@ -115,8 +115,8 @@ int resource_cgroup_kill(const char *path)
         snprintf(file, sizeof(file), "%s/cgroup.kill", path);
         int fd = open(file, O_WRONLY | O_CLOEXEC);
         if (fd == -1) {
-                for (int i = 0; i < KILL_ROUNDS && cgroup_populated(path); i++)
-                        each_process(path, kill_pid, NULL);
+                for (int i = 0; i < KILL_ROUNDS && liveness_cgroup_is_populated(path); i++)
+                        for_each_process(path, kill_pid, NULL);
                 return 0;
         }
         if (write(fd, "1", 1) == -1)
@@ -127,7 +127,7 @@ int resource_cgroup_kill(const char *path)
 
 int resource_cgroup_freeze(const char *path, bool frozen)
 {
-        char file[CGROUP_PATH + 32];
+        char file[CGROUP_PATH_SIZE + 32];
 
         if (!path[0])
                 return -ENOTSUP;
@@ -140,9 +140,9 @@ int resource_cgroup_freeze(const char *path, bool frozen)
         return error;
 }
 
-const char *resource_cgroup_freezer_obstacle(const char *root)
+const char *resource_cgroup_freeze_blocker(const char *root)
 {
-        char file[CGROUP_PATH + 32];
+        char file[CGROUP_PATH_SIZE + 32];
 
         if (!root[0])
                 return "cgroup version 2 is not mounted, or havend may not create cgroups there";
@@ -153,24 +153,24 @@ const char *resource_cgroup_freezer_obstacle(const char *root)
 }
 
 /* In the legacy and hybrid hierarchies, systemd confirms a request to freeze a unit but does nothing. */
-const char *resource_cgroup_unit_freezer_obstacle(const char *root)
+const char *resource_unit_freeze_blocker(const char *root)
 {
         struct statfs fs;
 
         if (statfs("/sys/fs/cgroup", &fs) == -1 || fs.f_type != CGROUP2_SUPER_MAGIC)
                 return "systemd freezes units only with cgroup version 2 (boot option systemd.unified_cgroup_hierarchy=1)";
-        return root[0] ? resource_cgroup_freezer_obstacle(root) : NULL;
+        return root[0] ? resource_cgroup_freeze_blocker(root) : NULL;
 }
 
-struct resource_cgroup_await {
+struct resource_cgroup_waiter {
         int fd;
         struct loop_watch *watch;
-        struct loop_timer *soon; /* Calls `on_empty` if the cgroup was empty from the start. */
+        struct loop_timer *already_empty_timer; /* Calls `on_empty` if the cgroup was empty from the start. */
         cgroup_empty_fn *on_empty;
         void *user;
 };
 
-static bool read_populated(int fd)
+static bool read_populated_flag(int fd)
 {
         char text[EVENTS_SIZE];
         ssize_t n = pread(fd, text, sizeof(text) - 1, 0);
@@ -182,54 +182,54 @@ static bool read_populated(int fd)
         return !strstr(text, "populated 0");
 }
 
-static void on_soon(void *user)
+static void on_already_empty(void *user)
 {
-        struct resource_cgroup_await *w = user;
+        struct resource_cgroup_waiter *w = user;
 
         w->on_empty(w->user);
 }
 
-static void on_events(void *user, int events)
+static void on_cgroup_events(void *user, int events)
 {
-        struct resource_cgroup_await *w = user;
+        struct resource_cgroup_waiter *w = user;
 
         (void)events;
-        if (!read_populated(w->fd))
+        if (!read_populated_flag(w->fd))
                 w->on_empty(w->user);
 }
 
-struct resource_cgroup_await *resource_cgroup_await_new(uv_loop_t *loop, const char *path,
-                                                        cgroup_empty_fn *on_empty, void *user)
+struct resource_cgroup_waiter *resource_cgroup_waiter_new(uv_loop_t *loop, const char *path,
+                                                          cgroup_empty_fn *on_empty, void *user)
 {
-        struct resource_cgroup_await *w = calloc(1, sizeof(*w));
-        char file[CGROUP_PATH + 32];
+        struct resource_cgroup_waiter *w = calloc(1, sizeof(*w));
+        char file[CGROUP_PATH_SIZE + 32];
 
         if (!w)
                 return NULL;
         w->on_empty = on_empty;
         w->user = user;
-        w->soon = loop_timer_new(loop, on_soon, w);
+        w->already_empty_timer = loop_timer_new(loop, on_already_empty, w);
         snprintf(file, sizeof(file), "%s/cgroup.events", path);
         w->fd = path[0] ? open(file, O_RDONLY | O_CLOEXEC) : -1;
         bool unreadable = path[0] && w->fd == -1 && errno != ENOENT && errno != ENODEV;
         /* Read the file first, so that the kernel reports every change after this read. */
-        bool populated = w->fd != -1 && read_populated(w->fd);
+        bool populated = w->fd != -1 && read_populated_flag(w->fd);
         if (populated)
-                w->watch = loop_watch_new(loop, w->fd, UV_PRIORITIZED, on_events, w);
-        else if (w->soon)
-                loop_timer_set(w->soon, SPAN_ZERO);
-        if (!w->soon || unreadable || (populated && !w->watch)) {
-                resource_cgroup_await_free(w);
+                w->watch = loop_watch_new(loop, w->fd, UV_PRIORITIZED, on_cgroup_events, w);
+        else if (w->already_empty_timer)
+                loop_timer_set(w->already_empty_timer, SPAN_ZERO);
+        if (!w->already_empty_timer || unreadable || (populated && !w->watch)) {
+                resource_cgroup_waiter_free(w);
                 return NULL;
         }
         return w;
 }
 
-void resource_cgroup_await_free(struct resource_cgroup_await *w)
+void resource_cgroup_waiter_free(struct resource_cgroup_waiter *w)
 {
         if (!w)
                 return;
-        loop_timer_free(w->soon);
+        loop_timer_free(w->already_empty_timer);
         loop_watch_free(w->watch);
         if (w->fd != -1)
                 close(w->fd);

@@ -13,15 +13,15 @@
 #include <sys/types.h>
 #include <uv.h>
 
-#define CGROUP_PATH 1024
+#define CGROUP_PATH_SIZE 1024
 
 /* Writes "ROOT/GROUP/RESOURCE" to `path`, replacing '/' in the two names with '_'. Writes "" if `root` is
  * "". */
 void resource_cgroup_path(const char *root, const char *group, const char *resource,
-                          char path[static CGROUP_PATH]);
+                          char path[static CGROUP_PATH_SIZE]);
 /* Creates the cgroup and its parent. An existing cgroup is recreated if it is empty. `path` must not be "".
  * Returns 0 or a negative errno. */
-int resource_cgroup_make(const char *path);
+int resource_cgroup_create(const char *path);
 /* Removes the cgroup if it is empty, and then its parent if that is empty too. */
 void resource_cgroup_remove(const char *path);
 /* Returns true if the process is a direct member of the cgroup. */
@@ -32,13 +32,13 @@ int resource_cgroup_kill(const char *path);
  * to user space. Returns 0, -ENOTSUP if cgroups are unavailable, or another negative errno. */
 int resource_cgroup_freeze(const char *path, bool frozen);
 /* Return why processes below haven's cgroup `root`, or systemd's units, cannot be frozen; or NULL. */
-const char *resource_cgroup_freezer_obstacle(const char *root);
-const char *resource_cgroup_unit_freezer_obstacle(const char *root);
+const char *resource_cgroup_freeze_blocker(const char *root);
+const char *resource_unit_freeze_blocker(const char *root);
 
-/* Waits asynchronously until a cgroup is empty. resource_cgroup_await_new() never calls `on_empty` before it
+/* Waits asynchronously until a cgroup is empty. resource_cgroup_waiter_new() never calls `on_empty` before it
  * returns, and returns NULL if the cgroup cannot be monitored. */
-struct resource_cgroup_await;
+struct resource_cgroup_waiter;
 typedef void cgroup_empty_fn(void *user);
-struct resource_cgroup_await *resource_cgroup_await_new(uv_loop_t *loop, const char *path,
-                                                        cgroup_empty_fn *on_empty, void *user);
-void resource_cgroup_await_free(struct resource_cgroup_await *w);
+struct resource_cgroup_waiter *resource_cgroup_waiter_new(uv_loop_t *loop, const char *path,
+                                                          cgroup_empty_fn *on_empty, void *user);
+void resource_cgroup_waiter_free(struct resource_cgroup_waiter *w);

@@ -9,63 +9,64 @@
 #include <string.h>
 #include <unistd.h>
 
-struct find {
-        struct beside *beside;
-        find_done_fn *on_done;
+struct executable_check {
+        struct worker_thread *worker;
+        executable_check_fn *on_done;
         void *user;
         char *path;
         int error;
 };
 
-static void look(void *user)
+static void check_execute_access(void *user)
 {
-        struct find *f = user;
+        struct executable_check *f = user;
 
         f->error = access(f->path, X_OK) == -1 ? -errno : 0;
 }
 
-static void release(void *user)
+static void free_check(void *user)
 {
-        struct find *f = user;
+        struct executable_check *f = user;
 
         free(f->path);
         free(f);
 }
 
-static void on_done(void *user)
+static void on_worker_done(void *user)
 {
-        const struct find f = *(struct find *)user;
+        const struct executable_check f = *(struct executable_check *)user;
 
-        find_free(user);
+        executable_check_cancel(user);
         f.on_done(f.user, f.error);
 }
 
-int find_program(uv_loop_t *loop, const char *path, find_done_fn *done, void *user, struct find **ret_find)
+int executable_check_start(uv_loop_t *loop, const char *path, executable_check_fn *done, void *user,
+                           struct executable_check **ret_find)
 {
-        struct find *f = calloc(1, sizeof(*f));
+        struct executable_check *f = calloc(1, sizeof(*f));
         int error = -ENOMEM;
 
         if (!f)
                 return error;
-        *f = (struct find){.on_done = done, .user = user, .path = strdup(path)};
+        *f = (struct executable_check){.on_done = done, .user = user, .path = strdup(path)};
         if (f->path)
-                error = beside_new(&(struct beside_setup){.loop = loop,
+                error = worker_new(&(struct worker_setup){.loop = loop,
                                                           .policy = SCHED_OTHER,
-                                                          .work = look,
-                                                          .on_done = on_done,
+                                                          .work = check_execute_access,
+                                                          .on_done = on_worker_done,
                                                           .user = f},
-                                   &f->beside);
+                                   &f->worker);
         if (error) {
-                release(f);
+                free_check(f);
                 return error;
         }
-        beside_ask(f->beside);
+        worker_request_run(f->worker);
         *ret_find = f;
         return 0;
 }
 
-void find_free(struct find *f)
+void executable_check_cancel(struct executable_check *f)
 {
         if (f)
-                beside_leave(f->beside, release);
+                worker_abandon(f->worker, free_check);
 }

@@ -1,83 +1,85 @@
 /* Starts, stops and adopts a group at the request of the cluster state machine. */
 #include "resource/engine/group/group_internal.h"
 
-void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe)
+void resource_group_start(struct resource_group *g, struct engine_epoch epoch, enum engine_start_scope part,
+                          bool probe)
 {
         g->epoch = epoch;
-        if (part == ENGINE_WARM && g->part == ENGINE_ALL && (group_is_rising(g) || g->state == GROUP_UP)) {
+        if (part == ENGINE_START_WARM && g->start_scope == ENGINE_START_ALL &&
+            (group_is_coming_up(g) || g->state == GROUP_UP)) {
                 if (g->state == GROUP_UP)
-                        group_report(g, ENGINE_WARMED, "the whole group is already running");
+                        group_send_report(g, ENGINE_WARM_STARTED, "the whole group is already running");
                 return; /* The whole group is already up or starting. */
         }
-        g->part = part;
-        g->probe = probe;
-        g->owed = part == ENGINE_ALL ? ENGINE_STARTED : ENGINE_WARMED;
-        if (part == ENGINE_ALL && group_migration_completes(g))
+        g->start_scope = part;
+        g->probe_addresses = probe;
+        g->pending_report = part == ENGINE_START_ALL ? ENGINE_STARTED : ENGINE_WARM_STARTED;
+        if (part == ENGINE_START_ALL && group_migration_complete(g))
                 return;
-        if (probe && part == ENGINE_ALL)
-                group_run_ask(g);
+        if (probe && part == ENGINE_START_ALL)
+                resource_group_prepare_start(g);
         switch (g->state) {
         case GROUP_IDLE:
-                if (!g->ended)
+                if (!g->lost_primary)
                         g->restart_count = 0;
-                g->ended = false;
+                g->lost_primary = false;
                 __attribute__((fallthrough));
         case GROUP_FREEZING:
         case GROUP_FROZEN:
         case GROUP_UP:
-                g->whole = false;
+                g->was_fully_started = false;
                 group_set_state(g, GROUP_STARTING);
                 break;
-        case GROUP_BROKEN: /* Try again, with the restart count reset. */
-                g->whole = false;
+        case GROUP_RECOVERY_FAILED: /* Try again, with the restart count reset. */
+                g->was_fully_started = false;
                 g->restart_count = 0;
-                g->mend_from = 0;
-                while (g->mend_from < g->count && g->resource[g->mend_from]->state == RESOURCE_STARTED)
-                        g->mend_from++;
-                group_set_state(g, GROUP_MENDING);
+                g->recover_from = 0;
+                while (g->recover_from < g->count && g->resource[g->recover_from]->state == RESOURCE_STARTED)
+                        g->recover_from++;
+                group_set_state(g, GROUP_RECOVERING);
                 break;
-        case GROUP_LOOKING:
+        case GROUP_ADOPTING:
         case GROUP_STARTING:
-        case GROUP_MENDING:
-        case GROUP_PAUSED: break; /* The start in progress continues with the new `part`. */
-        case GROUP_STOP_FAILED:   /* The failed stop must succeed before the group may start. */
+        case GROUP_RECOVERING:
+        case GROUP_RESTART_BACKOFF: break; /* The start in progress continues with the new `part`. */
+        case GROUP_STOP_FAILED:            /* The failed stop must succeed before the group may start. */
                 g->released = false;
                 group_set_state(g, GROUP_STOPPING);
-                g->again = true;
+                g->start_after_stop = true;
                 break;
         case GROUP_PROBING:
-        case GROUP_UNDOING:
-        case GROUP_STOPPING: g->again = true; break;
+        case GROUP_ROLLING_BACK:
+        case GROUP_STOPPING: g->start_after_stop = true; break;
         }
         group_step(g);
 }
 
-void group_run_stop(struct group_run *g)
+void resource_group_stop(struct resource_group *g)
 {
-        g->again = false;
+        g->start_after_stop = false;
         group_migration_cancel(g);
         if (g->state != GROUP_STOPPING) {
                 g->released = false;
-                g->whole = false;
-                g->restart_count = g->ended ? g->restart_count : 0;
-                g->mend_from = g->count;
+                g->was_fully_started = false;
+                g->restart_count = g->lost_primary ? g->restart_count : 0;
+                g->recover_from = g->count;
                 group_set_state(g, GROUP_STOPPING);
         }
         group_step(g);
 }
 
-void group_run_adopt(struct group_run *g, struct engine_epoch epoch)
+void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch)
 {
         g->epoch = epoch;
-        g->part = ENGINE_ALL;
-        g->probe = false;
-        g->owed = ENGINE_STARTED;
-        g->whole = true;
-        group_set_state(g, GROUP_LOOKING);
+        g->start_scope = ENGINE_START_ALL;
+        g->probe_addresses = false;
+        g->pending_report = ENGINE_STARTED;
+        g->was_fully_started = true;
+        group_set_state(g, GROUP_ADOPTING);
         g->stepping = true; /* Start all probes before acting on the first result. */
         for (size_t i = 0; i < g->count; i++) {
                 g->resource[i]->epoch = epoch;
-                resource_look(g->resource[i], false);
+                resource_probe(g->resource[i], false);
         }
         g->stepping = false;
         group_step(g);

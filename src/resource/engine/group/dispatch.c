@@ -1,133 +1,135 @@
 /* The group operations that are simply passed on to each resource, and queries about a group. */
 #include "resource/engine/group/group_internal.h"
 
-static void lease(struct resource *r)
+static void renew_resource_lease(struct resource *r)
 {
         /* An address is already on its interface while its start waits for a cloud provider. */
         bool holds = r->state == RESOURCE_STARTED ||
                      (r->state == RESOURCE_STARTING &&
-                      config_as_address(&r->config)->provider.kind != PROVIDER_NONE);
+                      config_as_address(&r->config)->provider.type != PROVIDER_NONE);
 
-        if (r->kind->lease && holds)
-                r->kind->lease(r);
+        if (r->ops->renew_lease && holds)
+                r->ops->renew_lease(r);
 }
 
-void group_run_lease(struct group_run *g)
+void resource_group_renew_lease(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                lease(g->resource[i]);
-        for (size_t i = 0; i < g->leaving_count; i++)
-                if (!g->leaving[i].kept)
-                        lease(g->leaving[i].resource);
+                renew_resource_lease(g->resource[i]);
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (!g->stop_queue[i].will_restart)
+                        renew_resource_lease(g->stop_queue[i].resource);
 }
 
-static void lapse(struct resource *r)
+static void notify_lease_expired(struct resource *r)
 {
-        if (r->kind->lapse)
-                r->kind->lapse(r);
+        if (r->ops->on_lease_expired)
+                r->ops->on_lease_expired(r);
 }
 
-void group_run_lapse(struct group_run *g)
-{
-        for (size_t i = 0; i < g->count; i++)
-                lapse(g->resource[i]);
-        for (size_t i = 0; i < g->leaving_count; i++)
-                if (!g->leaving[i].kept)
-                        lapse(g->leaving[i].resource);
-}
-
-void group_run_ask(struct group_run *g)
+void resource_group_on_lease_expired(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->prepare)
-                        g->resource[i]->kind->prepare(g->resource[i]);
+                notify_lease_expired(g->resource[i]);
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (!g->stop_queue[i].will_restart)
+                        notify_lease_expired(g->stop_queue[i].resource);
 }
 
-void group_run_ask_no_more(struct group_run *g)
+void resource_group_prepare_start(struct resource_group *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->ops->prepare)
+                        g->resource[i]->ops->prepare(g->resource[i]);
+}
+
+void resource_group_cancel_prepare(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++) {
-                struct address *a = resource_address(g->resource[i]);
+                struct address *a = resource_get_address(g->resource[i]);
                 if (a)
-                        address_ask_no_more(a);
+                        address_cancel_early_probe(a);
         }
 }
 
-void group_run_announce(struct group_run *g)
+void resource_group_announce_vips(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->announce && g->resource[i]->state == RESOURCE_STARTED)
-                        g->resource[i]->kind->announce(g->resource[i]);
+                if (g->resource[i]->ops->announce && g->resource[i]->state == RESOURCE_STARTED)
+                        g->resource[i]->ops->announce(g->resource[i]);
 }
 
 /* Calls the `ready` operation of each resource that has one. This function runs at every heartbeat, and a
- * group can have a thousand addresses. If no resource has the operation, `never_ready` records that fact so
+ * group can have a thousand addresses. If no resource has the operation, `has_no_ready_op` records that fact so
  * that later calls skip the loop. */
-void group_run_ready(struct group_run *g, bool ready, bool held)
+void resource_group_set_ready(struct resource_group *g, bool ready, bool held)
 {
-        if (g->never_ready)
+        if (g->has_no_ready_op)
                 return;
-        g->never_ready = true;
+        g->has_no_ready_op = true;
         for (size_t i = 0; i < g->count; i++) {
-                if (!g->resource[i]->kind->ready)
+                if (!g->resource[i]->ops->set_ready)
                         continue;
-                g->never_ready = false;
-                g->resource[i]->kind->ready(g->resource[i], ready, held);
+                g->has_no_ready_op = false;
+                g->resource[i]->ops->set_ready(g->resource[i], ready, held);
         }
 }
 
-void group_run_withdraw(struct group_run *g)
+void resource_group_teardown(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->withdraw)
-                        g->resource[i]->kind->withdraw(g->resource[i]);
+                if (g->resource[i]->ops->teardown)
+                        g->resource[i]->ops->teardown(g->resource[i]);
 }
 
-void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch, bool planned)
+void resource_group_set_owner(struct resource_group *g, int owner, struct engine_epoch epoch, bool planned)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->follow)
-                        g->resource[i]->kind->follow(g->resource[i], owner, epoch, planned);
+                if (g->resource[i]->ops->set_owner)
+                        g->resource[i]->ops->set_owner(g->resource[i], owner, epoch, planned);
 }
 
-bool group_catches_up(struct group_run *g)
+bool group_delays_switchover(struct resource_group *g)
 {
         bool any = false;
 
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->catches_up)
-                        any |= g->resource[i]->kind->catches_up(g->resource[i], g->epoch);
+                if (g->resource[i]->ops->delays_switchover)
+                        any |= g->resource[i]->ops->delays_switchover(g->resource[i], g->epoch);
         return any;
 }
 
 /* Returns true if a resource other than the replicated data, and thus a user of that data, is being
  * stopped. */
-static bool closes(const struct group_run *g)
+static bool are_data_users_stopping(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (!g->resource[i]->kind->copies && g->resource[i]->state == RESOURCE_STOPPING)
+                if (!g->resource[i]->ops->set_replication && g->resource[i]->state == RESOURCE_STOPPING)
                         return true;
         return false;
 }
 
-void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests)
+void resource_group_set_replication(struct resource_group *g, const struct replication_instructions *wish,
+                                    bool rests)
 {
         if (!wish && group_in_maintenance(g))
                 /* A reload has removed this node from the group. Its replica must not be shut down until
                  * maintenance has ended. */
                 return;
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->kind->copies)
-                        g->resource[i]->kind->copies(g->resource[i], wish, rests, closes(g));
+                if (g->resource[i]->ops->set_replication)
+                        g->resource[i]->ops->set_replication(g->resource[i], wish, rests,
+                                                             are_data_users_stopping(g));
 }
 
-bool group_run_is_stopping(const struct group_run *g)
+bool resource_group_is_stopping(const struct resource_group *g)
 {
         /* Do not count a stop that has already failed. It is retried indefinitely, and a shutdown that waited
          * for it would never end. */
         if (g->stop_has_failed)
                 return false;
-        for (size_t i = 0; i < g->leaving_count; i++)
-                if (g->leaving[i].resource->state == RESOURCE_STOPPING)
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (g->stop_queue[i].resource->state == RESOURCE_STOPPING)
                         return true;
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->state == RESOURCE_STOPPING)
@@ -135,32 +137,32 @@ bool group_run_is_stopping(const struct group_run *g)
         return group_migration_delays_shutdown(g);
 }
 
-const char *group_run_name(const struct group_run *g)
+const char *resource_group_name(const struct resource_group *g)
 {
         return g->name;
 }
 
-struct engine_epoch group_run_epoch(const struct group_run *g)
+struct engine_epoch resource_group_epoch(const struct resource_group *g)
 {
         return g->epoch;
 }
 
-bool group_run_is_outdated(const struct group_run *g)
+bool resource_group_has_queued_reload(const struct resource_group *g)
 {
-        return g->later;
+        return g->reload_queued;
 }
 
-size_t group_run_count(const struct group_run *g)
+size_t resource_group_size(const struct resource_group *g)
 {
         return g->count;
 }
 
-const struct resource *group_run_resource(const struct group_run *g, size_t i)
+const struct resource *resource_group_get_resource(const struct resource_group *g, size_t i)
 {
         return g->resource[i];
 }
 
-bool group_run_restarting(const struct group_run *g)
+bool resource_group_is_restarting(const struct resource_group *g)
 {
-        return g->whole && (g->recovering || g->reloading);
+        return g->was_fully_started && (g->recovering || g->reloading);
 }

@@ -1,46 +1,46 @@
-/* Freezes a running group (engine_freeze()). Addresses and load balancers are stopped, processes are frozen,
+/* Freezes a running group (engine_freeze_group()). Addresses and load balancers are stopped, processes are frozen,
  * and databases and mirrors keep running. An ordinary start resumes the group, and an ordinary stop ends it. */
 #include "resource/engine/group/group_internal.h"
 
 #include "base/text.h"
 #include "config/resource/freeze.h"
 
-void group_freeze_failed(struct group_run *g, const char *why)
+void group_report_freeze_failure(struct resource_group *g, const char *why)
 {
-        group_set_state(g, GROUP_BROKEN);
-        group_report(g, ENGINE_NOT_FROZEN, why);
+        group_set_state(g, GROUP_RECOVERY_FAILED);
+        group_send_report(g, ENGINE_FREEZE_FAILED, why);
 }
 
-void group_freeze_invalidate(struct group_run *g)
+void group_freeze_invalidate(struct resource_group *g)
 {
-        group_set_state(g, GROUP_BROKEN);
+        group_set_state(g, GROUP_RECOVERY_FAILED);
         g->freeze_invalid = true;
-        loop_timer_set_next(g->turn);
+        loop_timer_set_soon(g->step_timer);
 }
 
-void group_freeze_turn(struct group_run *g)
+void group_report_invalid_freeze(struct resource_group *g)
 {
-        bool due = g->freeze_invalid && g->state == GROUP_BROKEN;
+        bool due = g->freeze_invalid && g->state == GROUP_RECOVERY_FAILED;
 
         g->freeze_invalid = false;
         if (due)
-                group_freeze_failed(g, "a reload has changed the group's resources");
+                group_report_freeze_failure(g, "a reload has changed the group's resources");
 }
 
-static void thaw(struct resource *r)
+static void thaw_resource(struct resource *r)
 {
-        if (r->freezer == RESOURCE_THAWED)
+        if (r->freeze_state == RESOURCE_THAWED)
                 return;
-        r->freezer = RESOURCE_THAWED;
-        r->kind->thaw(r);
+        r->freeze_state = RESOURCE_THAWED;
+        r->ops->thaw(r);
 }
 
-void group_thaw(struct group_run *g)
+void group_thaw(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                thaw(g->resource[i]);
-        for (size_t i = 0; i < g->leaving_count; i++)
-                thaw(g->leaving[i].resource);
+                thaw_resource(g->resource[i]);
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                thaw_resource(g->stop_queue[i].resource);
 }
 
 static bool can_freeze(const struct resource *r)
@@ -51,70 +51,72 @@ static bool can_freeze(const struct resource *r)
         return method == FREEZE_BY_STOP || (method != FREEZE_IMPOSSIBLE && r->state == RESOURCE_STARTED);
 }
 
-void group_run_freeze(struct group_run *g)
+void resource_group_freeze(struct resource_group *g)
 {
-        bool possible = g->state == GROUP_UP && !g->later;
+        bool possible = g->state == GROUP_UP && !g->reload_queued;
 
         for (size_t i = 0; i < g->count; i++)
                 possible = possible && can_freeze(g->resource[i]);
         if (!possible) {
-                group_report(g, ENGINE_NOT_FROZEN, "some resources are not running");
+                group_send_report(g, ENGINE_FREEZE_FAILED, "some resources are not running");
                 return;
         }
         /* Block the addresses at once. Their stop then also leaves the clients' connections open. */
-        group_run_lapse(g);
+        resource_group_on_lease_expired(g);
         group_set_state(g, GROUP_FREEZING);
         group_step(g);
 }
 
-void group_run_release_early(struct group_run *g)
+void resource_group_release_early(struct resource_group *g)
 {
-        g->early = true;
+        g->release_early = true;
 }
 
-bool group_stops_after_release(const struct group_run *g, const struct resource *r)
+bool group_stops_after_release(const struct resource_group *g, const struct resource *r)
 {
-        return r->config.warm || (g->early && resource_type_of(&r->config)->freeze == FREEZE_BY_CGROUP);
+        return r->config.warm ||
+               (g->release_early && resource_type_of(&r->config)->freeze == FREEZE_BY_CGROUP);
 }
 
-void resource_freeze_ended(struct resource *r, const char *error)
+void resource_report_freeze_result(struct resource *r, const char *error)
 {
-        struct group_run *g = r->user;
+        struct resource_group *g = r->user;
 
-        if (r->freezer != RESOURCE_FREEZING || g->state != GROUP_FREEZING)
+        if (r->freeze_state != RESOURCE_FREEZING || g->state != GROUP_FREEZING)
                 return;
         if (error) {
-                text_format(g->why, sizeof(g->why), "%s %s: %s", r->kind->name, r->config.name, error);
-                group_freeze_failed(g, g->why);
+                text_format(g->reason, sizeof(g->reason), "%s %s: %s", r->ops->name, r->config.name, error);
+                group_report_freeze_failure(g, g->reason);
                 return;
         }
-        r->freezer = RESOURCE_FROZEN;
+        r->freeze_state = RESOURCE_FROZEN;
         group_step(g);
 }
 
-bool group_step_freezing(struct group_run *g)
+bool group_step_freezing(struct resource_group *g)
 {
         bool done = true;
 
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (!r->kind->freeze || r->freezer == RESOURCE_FROZEN)
+                if (!r->ops->freeze || r->freeze_state == RESOURCE_FROZEN)
                         continue;
                 done = false;
-                if (r->freezer == RESOURCE_FREEZING)
+                if (r->freeze_state == RESOURCE_FREEZING)
                         continue;
-                r->freezer = RESOURCE_FREEZING;
-                r->kind->freeze(r);
+                r->freeze_state = RESOURCE_FREEZING;
+                r->ops->freeze(r);
                 return true;
         }
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (resource_type_of(&r->config)->freeze == FREEZE_BY_STOP && group_must_stop(r, false))
-                        return group_stop_one(g, r);
+                if (resource_type_of(&r->config)->freeze == FREEZE_BY_STOP &&
+                    group_resource_needs_stop(r, false))
+                        return group_stop_resource(g, r);
         }
         if (done) {
                 group_set_state(g, GROUP_FROZEN);
-                group_report(g, ENGINE_FROZEN, "");
+                group_send_report(g, ENGINE_FROZEN, "");
         }
         return done;
 }

@@ -10,64 +10,66 @@
 
 #include "resource/engine/resource_ops.h"
 
-struct group_run;
+struct resource_group;
 
 /* Receives the group's reports. `resource` has the same meaning as in struct engine_report. */
-typedef void group_report_fn(void *user, struct group_run *g, enum engine_report_kind kind,
-                             enum resource_kind resource, const char *text);
+typedef void group_report_fn(void *user, struct resource_group *g, enum engine_report_type kind,
+                             enum resource_type_id resource, const char *text);
 
-int group_run_new(struct resource_world *world, const struct config_group *config, group_report_fn *on_report,
-                  void *user, struct group_run **ret_group);
+int resource_group_new(struct resource_context *world, const struct config_group *config,
+                       group_report_fn *on_report, void *user, struct resource_group **ret_group);
 /* Frees the group, and leaves its resources running. Must not be called from a report callback. */
-void group_run_free(struct group_run *g);
+void resource_group_free(struct resource_group *g);
 
-void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe);
-void group_run_stop(struct group_run *g);
-void group_run_freeze(struct group_run *g);
-void group_run_release_early(struct group_run *g);
-void group_run_adopt(struct group_run *g, struct engine_epoch epoch);
-bool group_run_restarting(const struct group_run *g);
-void group_run_check_failed(struct group_run *g, const char *text);
-void group_run_lease(struct group_run *g);
-void group_run_lapse(struct group_run *g);
+void resource_group_start(struct resource_group *g, struct engine_epoch epoch, enum engine_start_scope part,
+                          bool probe);
+void resource_group_stop(struct resource_group *g);
+void resource_group_freeze(struct resource_group *g);
+void resource_group_release_early(struct resource_group *g);
+void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
+bool resource_group_is_restarting(const struct resource_group *g);
+void resource_group_on_check_failed(struct resource_group *g, const char *text);
+void resource_group_renew_lease(struct resource_group *g);
+void resource_group_on_lease_expired(struct resource_group *g);
 /* Begins the work that can precede the start, such as duplicate address probes. */
-void group_run_ask(struct group_run *g);
-void group_run_ask_no_more(struct group_run *g);
+void resource_group_prepare_start(struct resource_group *g);
+void resource_group_cancel_prepare(struct resource_group *g);
 /* Applies the maintenance settings that are now in effect. Returns true if they have changed. */
-bool group_run_maintenance(struct group_run *g, struct engine_maintenance now);
-bool group_run_has_maintenance(const struct group_run *g);
+bool resource_group_set_maintenance(struct resource_group *g, struct engine_maintenance now);
+bool resource_group_has_maintenance(const struct resource_group *g);
 /* Marks the resources that are in maintenance. This must be repeated after a reload. */
-void group_run_mark_maintenance(struct group_run *g);
+void resource_group_mark_maintenance(struct resource_group *g);
 /* Returns true if a reload must not change the resources of the group because of maintenance. */
-bool group_run_maintenance_forbids_change(const struct group_run *g);
+bool group_maintenance_blocks_reload(const struct resource_group *g);
 /* Clears the flag `ran_here` of all resources. The flag lets a resource restart on this node without waiting
  * for other nodes to confirm that they do not run it. That is no longer safe once maintenance has begun,
  * because an operator can then start the resource elsewhere, or once the group has left this node. */
-void group_run_forget_probes(struct group_run *g);
+void resource_group_invalidate_probes(struct resource_group *g);
 /* Probes the resources at the end of maintenance, and recovers those that have failed. */
-void group_run_resume(struct group_run *g);
+void resource_group_end_maintenance(struct resource_group *g);
 /* Updates the replicated note that tells other nodes whether resources of the group might be running on this
  * node although it is not the owner (see stray_resources.c). Call this function periodically, and when
  * maintenance begins. */
-void group_run_refresh_note(struct group_run *g);
-void group_run_announce(struct group_run *g);
-void group_run_ready(struct group_run *g, bool ready, bool held);
-void group_run_withdraw(struct group_run *g);
-void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch, bool planned);
-void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests);
+void group_refresh_stray_note(struct resource_group *g);
+void resource_group_announce_vips(struct resource_group *g);
+void resource_group_set_ready(struct resource_group *g, bool ready, bool held);
+void resource_group_teardown(struct resource_group *g);
+void resource_group_set_owner(struct resource_group *g, int owner, struct engine_epoch epoch, bool planned);
+void resource_group_set_replication(struct resource_group *g, const struct replication_instructions *wish,
+                                    bool rests);
 /* Applies a reloaded configuration. Changed resources are replaced in place, and the resources after them are
  * restarted (reload.c). Returns 0, or a negative errno if nothing was changed because of an error. */
-int group_run_reload(struct group_run *g, const struct config_group *config);
+int resource_group_reload(struct resource_group *g, const struct config_group *config);
 
-/* See engine_migrate() and engine_forbid_start(). */
-void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engine_migration_step step,
-                       const char *peer);
-void group_run_forbid_start(struct group_run *g, bool forbidden);
+/* See engine_migrate_group() and engine_forbid_start(). */
+void resource_group_migrate(struct resource_group *g, struct engine_epoch epoch,
+                            enum engine_migration_step step, const char *peer);
+void resource_group_forbid_start(struct resource_group *g, bool forbidden);
 /* Returns the state that the status shows for a resource that is being migrated, or NULL. */
-const char *group_run_migration_state(const struct group_run *g);
+const char *resource_group_migration_state(const struct resource_group *g);
 
-/* See engine_restart(). */
-const char *group_run_restart(struct group_run *g, size_t index);
+/* See engine_restart_resource(). */
+const char *resource_group_restart_resource(struct resource_group *g, size_t index);
 
 /* Returns true if a reload from `a` to `b` would start or stop a resource. */
 bool group_resources_differ(const struct config_group *a, const struct config_group *b);
@@ -75,18 +77,18 @@ bool group_resources_differ(const struct config_group *a, const struct config_gr
  * the case if the group runs on this node, and another node reports a stray instance of one of its resources.
  * The reload would stop the changed resources, and the stray instance would then prevent them from starting
  * again. */
-bool group_run_refuses_change(const struct group_run *g, char *text, size_t size);
+bool resource_group_refuses_reload(const struct resource_group *g, char *text, size_t size);
 
-bool group_run_is_stopping(const struct group_run *g);
-const char *group_run_name(const struct group_run *g);
-struct engine_epoch group_run_epoch(const struct group_run *g);
+bool resource_group_is_stopping(const struct resource_group *g);
+const char *resource_group_name(const struct resource_group *g);
+struct engine_epoch resource_group_epoch(const struct resource_group *g);
 /* Returns true if a reload has not been applied yet, so that the resources are still those of an earlier
  * configuration. */
-bool group_run_is_outdated(const struct group_run *g);
+bool resource_group_has_queued_reload(const struct resource_group *g);
 /* Returns true if the resource is running, or might be running, although the group is not on this node. */
-bool group_run_is_stray(const struct group_run *g, const struct resource *r);
-size_t group_run_count(const struct group_run *g);
-const struct resource *group_run_resource(const struct group_run *g, size_t i);
+bool resource_group_is_stray_resource(const struct resource_group *g, const struct resource *r);
+size_t resource_group_size(const struct resource_group *g);
+const struct resource *resource_group_get_resource(const struct resource_group *g, size_t i);
 /* Returns true if no resource of the named group is running, starting or stopping on this node. */
-bool group_is_idle(const struct resource_world *world, const char *name);
-void group_run_problems(struct group_run *g, const struct problem_sink *to);
+bool resource_group_is_idle(const struct resource_context *world, const char *name);
+void resource_group_report_problems(struct resource_group *g, const struct problem_sink *to);

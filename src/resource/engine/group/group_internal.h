@@ -20,55 +20,55 @@ enum group_state {
         /* The group is not assigned to this node, which is looking for manually started resources and
          * stopping them. */
         GROUP_PROBING,
-        GROUP_LOOKING,     /* Probing which resources are running, to adopt them. */
-        GROUP_STARTING,    /* Starting the resources in order. */
-        GROUP_UP,          /* All resources of `part` are running. */
-        GROUP_MENDING,     /* Stopping the failed resource and those after it, to restart them. */
-        GROUP_PAUSED,      /* Waiting before the restart. */
-        GROUP_UNDOING,     /* Stopping all resources after a failed start. */
-        GROUP_STOPPING,    /* Stopping all resources on command. */
-        GROUP_BROKEN,      /* Recovery has failed; the other resources run until the group is stopped. */
-        GROUP_STOP_FAILED, /* A resource cannot be stopped. */
+        GROUP_ADOPTING,        /* Probing which resources are running, to adopt them. */
+        GROUP_STARTING,        /* Starting the resources in order. */
+        GROUP_UP,              /* All resources of `start_scope` are running. */
+        GROUP_RECOVERING,      /* Stopping the failed resource and those after it, to restart them. */
+        GROUP_RESTART_BACKOFF, /* Waiting before the restart. */
+        GROUP_ROLLING_BACK,    /* Stopping all resources after a failed start. */
+        GROUP_STOPPING,        /* Stopping all resources on command. */
+        GROUP_RECOVERY_FAILED, /* Recovery has failed; the other resources run until the group is stopped. */
+        GROUP_STOP_FAILED,     /* A resource cannot be stopped. */
         GROUP_FREEZING,
         GROUP_FROZEN, /* Waiting to be resumed or stopped. */
 };
 
 /* A resource that a reload stops. */
-struct group_leaver {
+struct queued_stop {
         struct resource *resource;
-        bool kept; /* The resource stays in the group and will be restarted; otherwise it is freed. */
+        bool will_restart; /* The resource stays in the group and will be restarted; otherwise it is freed. */
 };
 
-struct group_run {
-        struct group_run *next; /* The next group in world->groups. */
-        struct resource_world *world;
+struct resource_group {
+        struct resource_group *next; /* The next group in world->groups. */
+        struct resource_context *context;
         char name[NAME_SIZE];
         size_t count;
         struct resource *resource[RESOURCES_MAX];
-        bool never_ready; /* No resource has a `ready` operation, as of the last check. */
+        bool has_no_ready_op; /* No resource has a `ready` operation, as of the last check. */
         /* The resources that a reload must stop, in reverse order, before anything else is stopped or
          * started. */
-        size_t leaving_count;
-        struct group_leaver leaving[2 * RESOURCES_MAX];
-        bool later; /* Another reload is queued, and is carried out after the current one. */
+        size_t stop_queue_count;
+        struct queued_stop stop_queue[2 * RESOURCES_MAX];
+        bool reload_queued; /* Another reload is queued, and is carried out after the current one. */
         /* True while the group still runs as it did before a pending reload: the reload has not stopped or
          * started anything yet, and no resource has failed. */
         bool intact;
-        bool stuck;           /* A resource in `leaving` could not be stopped. */
-        bool stop_has_failed; /* A stop has failed since the group was last idle or starting. */
+        bool stop_queue_blocked; /* A resource in `stop_queue` could not be stopped. */
+        bool stop_has_failed;    /* A stop has failed since the group was last idle or starting. */
         /* The reload is on hold, because a dependent group (one that starts after this one) cannot be
          * stopped. The resources of the old configuration keep running. */
-        bool postponed;
+        bool reload_postponed;
         /* A reload is restarting resources, and the dependent groups on this node are kept stopped. */
         bool reloading;
-        bool requested; /* `reloading` was set for `haven restart`, not for a reload. */
+        bool manual_restart; /* `reloading` was set for `haven restart`, not for a reload. */
         /* The group must give up starting, because a reload cannot be completed. Either a group on which this
-         * one depends did not start again, or a dependent group cannot be stopped. `why` has the message. */
-        bool abandoned;
+         * one depends did not start again, or a dependent group cannot be stopped. `reason` has the message. */
+        bool start_abandoned;
         /* All resources were running when the current probe began. If the probe confirms this, no event is
          * reported. */
-        bool routine;
-        bool noted; /* Other nodes have been told that the group might be running here. */
+        bool routine_probe;
+        bool note_published; /* Other nodes have been told that the group might be running here. */
         bool wait_reported;
         /* For each node, the time at which its note (see stray_resources.c) was first seen to be outdated,
          * meaning that it was written before that node's haven-core restarted. Zero if the note is current or
@@ -79,24 +79,24 @@ struct group_run {
 
         enum group_state state;
         struct engine_epoch epoch;
-        enum engine_part part;
-        bool probe;
-        bool foreign; /* The start failed because another host has the address. */
+        enum engine_start_scope start_scope;
+        bool probe_addresses;
+        bool address_conflict; /* The start failed because another host has the address. */
         /* True if all resources have been running at some time since the last start command. A failure that
          * cannot be repaired is then reported as ENGINE_FAILED instead of ENGINE_START_FAILED. */
-        bool whole;
-        enum engine_report_kind owed; /* The report to send once the group is up. */
-        bool released;                /* The current stop has reported ENGINE_RELEASED. */
-        bool early;                   /* See engine_release_early(). */
-        bool again;                   /* Start the group again once it has stopped. */
-        bool ended; /* The last run ended with ENGINE_ENDED, so the next start keeps the restart count. */
-        bool data;  /* The group has `exclusive = data`: no resource may run on two nodes. */
-        /* How many times in a row a stray resource had to be stopped. `stray_at` is the time of the last
+        bool was_fully_started;
+        enum engine_report_type pending_report; /* The report to send once the group is up. */
+        bool released;                          /* The current stop has reported ENGINE_RELEASED. */
+        bool release_early;                     /* See engine_release_early(). */
+        bool start_after_stop;                  /* Start the group again once it has stopped. */
+        bool lost_primary; /* The last run ended with ENGINE_PRIMARY_LOST, so the next start keeps the restart count. */
+        bool exclusive_data; /* The group has `exclusive = data`: no resource may run on two nodes. */
+        /* How many times in a row a stray resource had to be stopped. `stray_stopped_at` is the time of the last
          * stop. */
-        unsigned strays;
-        instant stray_at;
-        size_t mend_from; /* A recovery stops the resource at this index and those after it. */
-        char why[RESOURCE_TEXT + 128];
+        unsigned stray_stop_count;
+        instant stray_stopped_at;
+        size_t recover_from; /* A recovery stops the resource at this index and those after it. */
+        char reason[RESOURCE_TEXT_SIZE + 128];
 
         /* The maintenance settings in effect. `maintenance.group` is also true while the whole cluster is in
          * maintenance. */
@@ -107,8 +107,8 @@ struct group_run {
         span restart_window;
         size_t restart_count;
         instant *restarts; /* The times of the last `restart_max` restarts, oldest first. */
-        struct loop_timer *pause;
-        struct loop_timer *turn; /* Continues the steps in a later iteration of the event loop. */
+        struct loop_timer *retry_timer;
+        struct loop_timer *step_timer; /* Continues the steps in a later iteration of the event loop. */
 
         /* Checks whether the group's notify program and health check commands can be run on this node. */
         struct prerequisites *prerequisites;
@@ -126,99 +126,99 @@ struct group_run {
 };
 
 /* Changes `state`. No other code may assign that field. */
-void group_set_state(struct group_run *g, enum group_state state);
+void group_set_state(struct resource_group *g, enum group_state state);
 /* Runs the state machine until it has to wait for an event. */
-void group_step(struct group_run *g);
+void group_step(struct resource_group *g);
 /* Returns true if stopping the group requires stopping `r`. With `unknown`, this includes a resource that has
  * not been probed yet. */
-bool group_must_stop(const struct resource *r, bool unknown);
+bool group_resource_needs_stop(const struct resource *r, bool unknown);
 /* Applies the restart limit and the settings `on-failure` and `exclusive` from `config`. Restarts that were
  * already used stay counted. Returns 0, or -ENOMEM without changing anything. */
-int group_take_budget(struct group_run *g, const struct config_group *config);
-void group_report(struct group_run *g, enum engine_report_kind kind, const char *text);
-void group_report_note(struct group_run *g, enum resource_kind resource, const char *text);
+int group_apply_restart_policy(struct resource_group *g, const struct config_group *config);
+void group_send_report(struct resource_group *g, enum engine_report_type kind, const char *text);
+void group_report_info(struct resource_group *g, enum resource_type_id resource, const char *text);
 /* Returns true if the group is being adopted, started or recovered. */
-bool group_is_rising(const struct group_run *g);
+bool group_is_coming_up(const struct resource_group *g);
 /* Stops the resource, unless it is already stopping or has to wait. Returns true if another step should
  * follow immediately. */
-bool group_stop_one(struct group_run *g, struct resource *r);
-void group_start_again(struct group_run *g);
+bool group_stop_resource(struct resource_group *g, struct resource *r);
+void group_start_again(struct resource_group *g);
 /* The callbacks of the timers `pause` and `turn`. */
-void group_on_pause(void *user);
-void group_on_turn(void *user);
+void group_on_retry_timer(void *user);
+void group_on_step_timer(void *user);
 /* Schedules another step after a short delay, to poll conditions of other groups and other nodes. */
-void group_poll(struct group_run *g);
+void group_schedule_poll(struct resource_group *g);
 
 /* Works on the resources that a reload must stop (`leaving`); defined in reload.c. Returns false if the
  * reload has nothing left to do, so that the caller can continue with its own step. Otherwise returns true,
  * and the caller must return `*ret_more`, which says whether another step should follow immediately. */
-bool group_leaving_step(struct group_run *g, bool *ret_more);
+bool group_step_stop_queue(struct resource_group *g, bool *ret_more);
 /* Returns true if a reload of this group has to wait until its dependent groups have stopped. If a dependent
- * group cannot be stopped, the function sets `postponed`. If this group is then no longer fully running
- * (`intact` is false), the function also sets `abandoned`. */
-bool group_waits_for_dependents(struct group_run *g);
+ * group cannot be stopped, the function sets `reload_postponed`. If this group is then no longer fully running
+ * (`intact` is false), the function also sets `start_abandoned`. */
+bool group_waits_for_dependents(struct resource_group *g);
 /* Returns true if a reload is restarting a group on which this one depends. */
-bool group_waits_for_prerequisite(const struct group_run *g);
+bool group_waits_for_prerequisite(const struct resource_group *g);
 /* Ends the reload, because the group is up again or will not come up. */
-void group_end_reloading(struct group_run *g);
+void group_end_reloading(struct resource_group *g);
 
 /* Prepares the stop of `r` if `r` runs inside another resource, its host (runs_in.c). Returns false if `r`
  * can be stopped now. Returns true if the host has to be probed or stopped first; `*ret_more` then says
  * whether another step should follow immediately. */
-bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more);
+bool group_prepare_hosted_stop(struct resource_group *g, struct resource *r, bool *ret_more);
 /* Returns true if the failed stop of `r` is not final, because its host has failed and is stopped next. */
-bool group_host_takes_over_stop(const struct group_run *g, const struct resource *r);
+bool group_has_host_failed(const struct resource_group *g, const struct resource *r);
 
 /* Defined in freeze.c. */
-bool group_step_freezing(struct group_run *g);
+bool group_step_freezing(struct resource_group *g);
 /* Returns true if a stop reports ENGINE_RELEASED without waiting for `r`. */
-bool group_stops_after_release(const struct group_run *g, const struct resource *r);
+bool group_stops_after_release(const struct resource_group *g, const struct resource *r);
 /* Reports that a group that is frozen or is being frozen must be stopped. */
-void group_freeze_failed(struct group_run *g, const char *why);
-/* Like group_freeze_failed(), for a reload. The report must wait until haven-core has finished the reload, so
- * group_freeze_turn() sends it in the next iteration of the event loop. */
-void group_freeze_invalidate(struct group_run *g);
-void group_freeze_turn(struct group_run *g);
+void group_report_freeze_failure(struct resource_group *g, const char *why);
+/* Like group_report_freeze_failure(), for a reload. The report must wait until haven-core has finished the reload, so
+ * group_report_invalid_freeze() sends it in the next iteration of the event loop. */
+void group_freeze_invalidate(struct resource_group *g);
+void group_report_invalid_freeze(struct resource_group *g);
 /* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to stop. */
-void group_thaw(struct group_run *g);
+void group_thaw(struct resource_group *g);
 
 /* Defined in maintenance.c. */
 /* Returns true if the whole group is in maintenance on this node. */
-bool group_in_maintenance(const struct group_run *g);
+bool group_in_maintenance(const struct resource_group *g);
 /* Returns true if the recovery of the resources from index `from` on must wait for the end of maintenance. */
-bool group_defers_recovery(const struct group_run *g, size_t from);
+bool group_defers_recovery(const struct resource_group *g, size_t from);
 
 /* Returns true if the group, or a running group that would restart with it, has a resource in maintenance
  * (reload.c). */
-bool group_restart_meets_maintenance(const struct group_run *g);
+bool group_maintenance_blocks_restart(const struct resource_group *g);
 
 /* Defined in live_migration.c. */
-int group_migration_new(struct group_run *g);
+int group_migration_new(struct resource_group *g);
 void group_migration_free(struct group_migration *m);
-bool group_is_migrating(const struct group_run *g);
+bool group_is_migrating(const struct resource_group *g);
 /* Completes a live migration on its target node. If the resource has arrived, it is adopted; otherwise it is
  * stopped and started afresh. Returns false if no migration is in progress. */
-bool group_migration_completes(struct group_run *g);
+bool group_migration_complete(struct resource_group *g);
 /* Cancels a migration, because the group is about to stop. */
-void group_migration_cancel(struct group_run *g);
-bool group_migration_delays_stop(const struct group_run *g);
+void group_migration_cancel(struct resource_group *g);
+bool group_migration_delays_stop(const struct resource_group *g);
 /* Returns true if a migration from or to this node is in progress and within its timeouts. */
-bool group_migration_delays_shutdown(const struct group_run *g);
+bool group_migration_delays_shutdown(const struct resource_group *g);
 
 /* Defined in stray_resources.c. */
-void group_probe(struct group_run *g);
-bool group_step_probing(struct group_run *g);
-void group_on_stray(struct group_run *g, struct resource *r);
+void group_probe_for_strays(struct resource_group *g);
+bool group_step_probing(struct resource_group *g);
+void group_on_stray_resource(struct resource_group *g, struct resource *r);
 /* Handles a stray resource that could not be stopped. */
-void group_on_stray_stuck(struct group_run *g);
-void group_publish_note(struct group_run *g);
+void group_on_stray_stop_failed(struct resource_group *g);
+void group_publish_stray_note(struct resource_group *g);
 /* Returns true if `r` must not start yet, because it might be running on another node. If `r` is NULL, the
  * question applies to any resource. */
-bool group_waits_for_other_node(struct group_run *g, struct resource *r);
+bool group_waits_for_other_node(struct resource_group *g, struct resource *r);
 
 /* Carries out a queued reload, once the current reload has no more resources to stop. */
-void group_reload_done(struct group_run *g);
+void group_apply_queued_reload(struct resource_group *g);
 /* The event callback for resource_new(). `user` is the group. */
-void group_on_resource(void *user, struct resource *r, enum resource_event event, const char *text);
+void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text);
 /* Returns true if a resource has to catch up before the old owner may stop. */
-bool group_catches_up(struct group_run *g);
+bool group_delays_switchover(struct resource_group *g);

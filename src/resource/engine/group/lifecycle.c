@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-int group_take_budget(struct group_run *g, const struct config_group *config)
+int group_apply_restart_policy(struct resource_group *g, const struct config_group *config)
 {
         int max =
                 config->restart_max < 0 || config->on_failure != ON_FAILURE_RESTART ? 0 : config->restart_max;
@@ -27,61 +27,61 @@ int group_take_budget(struct group_run *g, const struct config_group *config)
         g->restart_max = max;
         g->ignores_failures = config->on_failure == ON_FAILURE_IGNORE;
         g->restart_window = config->restart_window;
-        g->data = config->exclusive == EXCLUSIVE_DATA;
+        g->exclusive_data = config->exclusive == EXCLUSIVE_DATA;
         return 0;
 }
 
-int group_run_new(struct resource_world *world, const struct config_group *config, group_report_fn *on_report,
-                  void *user, struct group_run **ret_group)
+int resource_group_new(struct resource_context *world, const struct config_group *config,
+                       group_report_fn *on_report, void *user, struct resource_group **ret_group)
 {
-        struct group_run *g = calloc(1, sizeof(*g));
+        struct resource_group *g = calloc(1, sizeof(*g));
         int error;
 
         if (!g)
                 return -ENOMEM;
-        g->world = world;
+        g->context = world;
         g->next = world->groups;
         world->groups = g;
         g->on_report = on_report;
         g->user = user;
         text_copy(g->name, sizeof(g->name), config->name);
-        g->pause = loop_timer_new(world->setup.loop, group_on_pause, g);
-        g->turn = loop_timer_new(world->setup.loop, group_on_turn, g);
-        error = g->pause && g->turn ? group_take_budget(g, config) : -ENOMEM;
+        g->retry_timer = loop_timer_new(world->setup.loop, group_on_retry_timer, g);
+        g->step_timer = loop_timer_new(world->setup.loop, group_on_step_timer, g);
+        error = g->retry_timer && g->step_timer ? group_apply_restart_policy(g, config) : -ENOMEM;
         if (!error)
                 error = group_migration_new(g);
         for (size_t i = 0; i < config->resource_count && !error; i++) {
-                error = resource_new(world, g->name, &config->resource[i], group_on_resource, g,
+                error = resource_new(world, g->name, &config->resource[i], group_on_resource_event, g,
                                      &g->resource[i]);
                 if (!error)
                         g->count++;
         }
         if (error) {
-                group_run_free(g);
+                resource_group_free(g);
                 return error;
         }
-        g->mend_from = g->count;
+        g->recover_from = g->count;
         *ret_group = g;
         return 0;
 }
 
-void group_run_free(struct group_run *g)
+void resource_group_free(struct resource_group *g)
 {
         if (!g)
                 return;
         assert(!g->stepping);
         nonlocal_bind_update(g, true);
-        struct group_run **link = &g->world->groups;
+        struct resource_group **link = &g->context->groups;
         while (*link != g)
                 link = &(*link)->next;
         *link = g->next;
         for (size_t i = 0; i < g->count; i++)
                 resource_free(g->resource[i]);
-        for (size_t i = 0; i < g->leaving_count; i++)
-                if (!g->leaving[i].kept)
-                        resource_free(g->leaving[i].resource);
-        loop_timer_free(g->pause);
-        loop_timer_free(g->turn);
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (!g->stop_queue[i].will_restart)
+                        resource_free(g->stop_queue[i].resource);
+        loop_timer_free(g->retry_timer);
+        loop_timer_free(g->step_timer);
         prerequisites_free(g->prerequisites);
         group_migration_free(g->migration);
         free(g->restarts);

@@ -5,8 +5,8 @@
  * stopping the group does run its stop action. */
 #include "resource/engine/group/group_internal.h"
 
-#include "resource/agent/agent.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/engine/exec/program.h"
 #include "resource/types/ocf/crm_tools.h"
 
@@ -14,11 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define POLL        span_ms(20)
-#define KILL_WAIT   span_s(5)
-#define CGROUP_NAME "migrate_to"
+#define POLL_INTERVAL span_ms(20)
+#define KILL_TIMEOUT  span_s(5)
+#define CGROUP_NAME   "migrate_to"
 
-enum stage {
+enum migration_stage {
         STAGE_IDLE,
         STAGE_QUEUED,  /* The step waits for a health check to finish. */
         STAGE_RUNNING, /* The agent is running. */
@@ -27,9 +27,9 @@ enum stage {
 };
 
 struct group_migration {
-        struct group_run *group;
+        struct resource_group *group;
         enum engine_migration_step step;
-        enum stage stage;
+        enum migration_stage stage;
         bool active;  /* The resource is in transit. */
         bool arrived; /* migrate_from has succeeded. */
         bool aborted;
@@ -38,92 +38,96 @@ struct group_migration {
         instant kill_deadline;
         instant end_expected; /* By this time, the actions on both nodes have ended or timed out. */
         char peer[NAME_SIZE];
-        char failure[PROGRAM_TEXT + 128];
+        char failure[PROGRAM_TEXT_SIZE + 128];
 };
 
-static const char *const verbs[] = {[ENGINE_MIGRATE_PREPARE] = "validate-all",
-                                    [ENGINE_MIGRATE_TO] = "migrate_to",
-                                    [ENGINE_MIGRATE_FROM] = "migrate_from"};
+static const char *const step_action_names[] = {[ENGINE_MIGRATE_PREPARE] = "validate-all",
+                                                [ENGINE_MIGRATE_TO] = "migrate_to",
+                                                [ENGINE_MIGRATE_FROM] = "migrate_from"};
 
 /* Returns the group's only resource, or NULL if a reload has made the group unsuitable for migration. */
-static struct program *program_of(const struct group_run *g)
+static struct program_resource *get_migratable_resource(const struct resource_group *g)
 {
-        return g->count == 1 && g->resource[0]->kind == &kind_ocf ? (struct program *)g->resource[0] : NULL;
+        return g->count == 1 && g->resource[0]->ops == &resource_ops_ocf
+                       ? (struct program_resource *)g->resource[0]
+                       : NULL;
 }
 
 /* Returns the cgroup for migrate_to. It lies below the resource's cgroup, so that the action can be killed
  * separately, even by the next haven-core. */
-static const char *sender_cgroup(const struct program *p, char path[static CGROUP_PATH])
+static const char *migrate_to_cgroup_path(const struct program_resource *p,
+                                          char path[static CGROUP_PATH_SIZE])
 {
         path[0] = '\0';
         if (p->cgroup[0])
-                text_format(path, CGROUP_PATH, "%s/" CGROUP_NAME, p->cgroup);
+                text_format(path, CGROUP_PATH_SIZE, "%s/" CGROUP_NAME, p->cgroup);
         return path;
 }
 
-static bool is_source(const struct group_migration *m)
+static bool is_source_node(const struct group_migration *m)
 {
         return m->step == ENGINE_MIGRATE_TO || m->step == ENGINE_MIGRATE_ABORT;
 }
 
-static void finish(struct group_migration *m, enum engine_report_kind kind)
+static void finish_step(struct group_migration *m, enum engine_report_type kind)
 {
         m->stage = STAGE_IDLE;
-        if (is_source(m) && kind != ENGINE_MIGRATED)
+        if (is_source_node(m) && kind != ENGINE_MIGRATED)
                 m->active = false;
-        group_report(m->group, kind, m->failure);
+        group_send_report(m->group, kind, m->failure);
 }
 
-static void kill_sender(struct group_migration *m)
+static void kill_migrate_to_action(struct group_migration *m)
 {
-        char path[CGROUP_PATH];
+        char path[CGROUP_PATH_SIZE];
 
-        resource_cgroup_kill(sender_cgroup(program_of(m->group), path));
+        resource_cgroup_kill(migrate_to_cgroup_path(get_migratable_resource(m->group), path));
         m->stage = STAGE_KILLING;
-        m->kill_deadline = instant_add(instant_now(), KILL_WAIT);
-        loop_timer_set(m->timer, POLL);
+        m->kill_deadline = instant_add(instant_now(), KILL_TIMEOUT);
+        loop_timer_set(m->timer, POLL_INTERVAL);
 }
 
-static void fail(struct group_migration *m, const char *cause)
+static void fail_step(struct group_migration *m, const char *cause)
 {
-        text_format(m->failure, sizeof(m->failure), "action %s: %s", verbs[m->step], cause);
+        text_format(m->failure, sizeof(m->failure), "action %s: %s", step_action_names[m->step], cause);
         if (m->step == ENGINE_MIGRATE_TO)
-                kill_sender(m);
+                kill_migrate_to_action(m);
         else
-                finish(m, ENGINE_NOT_MIGRATED);
+                finish_step(m, ENGINE_MIGRATION_FAILED);
 }
 
-static void on_done(void *user, const struct action_result *result)
+static void on_action_done(void *user, const struct action_result *result)
 {
         struct group_migration *m = user;
-        struct program *p = program_of(m->group);
-        char text[PROGRAM_TEXT], path[CGROUP_PATH];
-        bool optional = m->step == ENGINE_MIGRATE_PREPARE && program_exit(result) == AGENT_NOT_IMPLEMENTED;
+        struct program_resource *p = get_migratable_resource(m->group);
+        char text[PROGRAM_TEXT_SIZE], path[CGROUP_PATH_SIZE];
+        bool optional =
+                m->step == ENGINE_MIGRATE_PREPARE && program_exit_code(result) == AGENT_NOT_IMPLEMENTED;
 
         m->action = NULL;
         if (p)
-                resource_cgroup_remove(sender_cgroup(p, path));
+                resource_cgroup_remove(migrate_to_cgroup_path(p, path));
         if (!m->active || !p) {
                 group_step(m->group); /* A stop might be waiting for this action. */
         } else if (action_succeeded(result) || optional) {
-                resource_set_seen(&p->r, true);
+                resource_set_seen_running(&p->r, true);
                 m->arrived = m->step == ENGINE_MIGRATE_FROM;
-                finish(m, ENGINE_MIGRATED);
+                finish_step(m, ENGINE_MIGRATED);
         } else if (m->aborted) {
-                fail(m, "canceled, because the target node can no longer accept the resource");
+                fail_step(m, "canceled, because the target node can no longer accept the resource");
         } else if (result->timed_out && m->step == ENGINE_MIGRATE_TO) {
-                fail(m, "timed out (setting 'migration-timeout')");
+                fail_step(m, "timed out (setting 'migration-timeout')");
         } else {
-                fail(m, p->how->explain(p, PROGRAM_START, result, text));
+                fail_step(m, p->ops->describe_result(p, PROGRAM_START, result, text));
         }
 }
 
-static int run_agent(struct group_migration *m, struct program *p)
+static int run_agent(struct group_migration *m, struct program_resource *p)
 {
-        const struct engine_setup *setup = &p->r.world->setup;
+        const struct engine_setup *setup = &p->r.context->setup;
         const char *self = setup->config->node[setup->self].name;
-        char agent[AGENT_PATH], cgroup[CGROUP_PATH], source[NAME_SIZE + 48], target[NAME_SIZE + 48];
-        bool sends = is_source(m);
+        char agent[AGENT_PATH_SIZE], cgroup[CGROUP_PATH_SIZE], source[NAME_SIZE + 48], target[NAME_SIZE + 48];
+        bool sends = is_source_node(m);
         struct config_resource config = p->r.config;
 
         /* At check level 10 (OCF_CHECK_LEVEL), the agent's validate-all action examines the node, and not
@@ -132,90 +136,92 @@ static int run_agent(struct group_migration *m, struct program *p)
         text_format(source, sizeof(source), "OCF_RESKEY_CRM_meta_migrate_source=%s", sends ? self : m->peer);
         text_format(target, sizeof(target), "OCF_RESKEY_CRM_meta_migrate_target=%s", sends ? m->peer : self);
         const struct agent_call call = {.resource = &config,
-                                        .action = verbs[m->step],
+                                        .action = step_action_names[m->step],
                                         .timeout = sends ? config.ocf.migration_timeout
-                                                         : p->how->limit(p, PROGRAM_START),
+                                                         : p->ops->timeout(p, PROGRAM_START),
                                         .node = self,
-                                        .tools = tools_for_agent(&p->r),
-                                        .more = (char *[]){source, target, NULL}};
-        struct action_want want = {.argv = (char *[]){agent, (char *)call.action, NULL},
-                                   .cgroup = sends ? sender_cgroup(p, cgroup) : p->cgroup,
-                                   .timeout = call.timeout};
+                                        .tools_dir = crm_tools_directory_for_agent(&p->r),
+                                        .extra_env = (char *[]){source, target, NULL}};
+        struct action_request want = {.argv = (char *[]){agent, (char *)call.action, NULL},
+                                      .cgroup = sends ? migrate_to_cgroup_path(p, cgroup) : p->cgroup,
+                                      .timeout = call.timeout};
 
         agent_path(config.ocf.agent, agent);
-        agent_make_notes();
+        agent_create_temp_directory();
         if (p->cgroup[0] &&
-            (resource_cgroup_make(p->cgroup) != 0 || resource_cgroup_make(want.cgroup) != 0)) {
+            (resource_cgroup_create(p->cgroup) != 0 || resource_cgroup_create(want.cgroup) != 0)) {
                 p->cgroup[0] = '\0';
                 want.cgroup = "";
         }
-        want.env = agent_environment(&call);
-        int error = want.env ? action_run(setup->loop, &want, on_done, m, &m->action) : -ENOMEM;
-        strings_free((char **)want.env);
+        want.env = agent_build_environment(&call);
+        int error = want.env ? action_run(setup->loop, &want, on_action_done, m, &m->action) : -ENOMEM;
+        resource_strv_free((char **)want.env);
         return error;
 }
 
-static void begin_step(struct group_migration *m, struct program *p)
+static void begin_step(struct group_migration *m, struct program_resource *p)
 {
-        if (is_source(m) && (m->group->state != GROUP_UP || p->r.state != RESOURCE_STARTED)) {
+        if (is_source_node(m) && (m->group->state != GROUP_UP || p->r.state != RESOURCE_STARTED)) {
                 text_copy(m->failure, sizeof(m->failure), "the resource has failed or is being restarted");
-                finish(m, ENGINE_MIGRATION_LOST);
+                finish_step(m, ENGINE_MIGRATION_LOST);
                 return;
         }
-        m->end_expected = instant_add(
-                instant_now(), span_add(p->r.config.ocf.migration_timeout, p->how->limit(p, PROGRAM_START)));
+        m->end_expected = instant_add(instant_now(), span_add(p->r.config.ocf.migration_timeout,
+                                                              p->ops->timeout(p, PROGRAM_START)));
         p->r.state = RESOURCE_UNKNOWN;
-        p->r.unclear = false;
-        text_format(p->r.text, sizeof(p->r.text), "live migration %s %s", is_source(m) ? "to" : "from",
+        p->r.probe_failed = false;
+        text_format(p->r.text, sizeof(p->r.text), "live migration %s %s", is_source_node(m) ? "to" : "from",
                     m->peer);
         if (m->step == ENGINE_MIGRATE_ABORT) {
                 text_copy(m->failure, sizeof(m->failure), "haven-core was restarted during the migration");
                 if (p->cgroup[0])
-                        kill_sender(m);
+                        kill_migrate_to_action(m);
                 /* Without a cgroup, the agent cannot be found, and might still complete the migration. */
                 else
-                        finish(m, ENGINE_MIGRATION_LOST);
+                        finish_step(m, ENGINE_MIGRATION_LOST);
                 return;
         }
         m->stage = STAGE_RUNNING;
         int error = m->aborted ? -ECANCELED : run_agent(m, p);
         if (error)
-                fail(m, strerror(-error));
+                fail_step(m, strerror(-error));
 }
 
 static void on_timer(void *user)
 {
         struct group_migration *m = user;
-        struct program *p = program_of(m->group);
-        char path[CGROUP_PATH];
+        struct program_resource *p = get_migratable_resource(m->group);
+        char path[CGROUP_PATH_SIZE];
 
         if (!p) {
                 text_copy(m->failure, sizeof(m->failure),
                           "live migration requires a group with exactly one ocf resource");
-                finish(m, is_source(m) ? ENGINE_MIGRATION_LOST : ENGINE_NOT_MIGRATED);
-        } else if (m->stage == STAGE_QUEUED && !p->action && p->r.state != RESOURCE_LOOKING) {
+                finish_step(m, is_source_node(m) ? ENGINE_MIGRATION_LOST : ENGINE_MIGRATION_FAILED);
+        } else if (m->stage == STAGE_QUEUED && !p->action && p->r.state != RESOURCE_PROBING) {
                 begin_step(m, p);
-        } else if (m->stage == STAGE_KILLING && !cgroup_populated(sender_cgroup(p, path))) {
+        } else if (m->stage == STAGE_KILLING &&
+                   !liveness_cgroup_is_populated(migrate_to_cgroup_path(p, path))) {
                 resource_cgroup_remove(path);
                 m->stage = STAGE_PROBING;
-                loop_timer_set(m->timer, POLL);
-                resource_look(&p->r, false);
+                loop_timer_set(m->timer, POLL_INTERVAL);
+                resource_probe(&p->r, false);
         } else if (m->stage == STAGE_KILLING && instant_reached(instant_now(), m->kill_deadline)) {
-                finish(m, ENGINE_MIGRATION_LOST);
-        } else if (m->stage == STAGE_PROBING && p->r.state != RESOURCE_LOOKING) {
-                finish(m, p->r.state == RESOURCE_STARTED ? ENGINE_NOT_MIGRATED : ENGINE_MIGRATION_LOST);
+                finish_step(m, ENGINE_MIGRATION_LOST);
+        } else if (m->stage == STAGE_PROBING && p->r.state != RESOURCE_PROBING) {
+                finish_step(m,
+                            p->r.state == RESOURCE_STARTED ? ENGINE_MIGRATION_FAILED : ENGINE_MIGRATION_LOST);
         } else {
-                loop_timer_set(m->timer, POLL);
+                loop_timer_set(m->timer, POLL_INTERVAL);
         }
 }
 
-int group_migration_new(struct group_run *g)
+int group_migration_new(struct resource_group *g)
 {
         g->migration = calloc(1, sizeof(*g->migration));
         if (!g->migration)
                 return -ENOMEM;
         g->migration->group = g;
-        g->migration->timer = loop_timer_new(g->world->setup.loop, on_timer, g->migration);
+        g->migration->timer = loop_timer_new(g->context->setup.loop, on_timer, g->migration);
         return g->migration->timer ? 0 : -ENOMEM;
 }
 
@@ -228,22 +234,22 @@ void group_migration_free(struct group_migration *m)
         free(m);
 }
 
-void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engine_migration_step step,
-                       const char *peer)
+void resource_group_migrate(struct resource_group *g, struct engine_epoch epoch,
+                            enum engine_migration_step step, const char *peer)
 {
         struct group_migration *m = g->migration;
 
         if (step == ENGINE_MIGRATE_ABORT && m->active) {
                 m->aborted = true;
                 if (m->action)
-                        action_end(m->action);
+                        action_terminate(m->action);
                 return;
         }
         g->epoch = epoch;
         /* Treat the group as up on the target node, because an idle group would regard the arriving resource
          * as started outside haven and stop it. */
         if (step == ENGINE_MIGRATE_PREPARE) {
-                g->part = ENGINE_WARM;
+                g->start_scope = ENGINE_START_WARM;
                 group_set_state(g, GROUP_UP);
         }
         m->step = step;
@@ -255,27 +261,27 @@ void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engi
         loop_timer_set(m->timer, SPAN_ZERO);
 }
 
-void group_run_forbid_start(struct group_run *g, bool forbidden)
+void resource_group_forbid_start(struct resource_group *g, bool forbidden)
 {
         g->start_forbidden = forbidden;
 }
 
-const char *group_run_migration_state(const struct group_run *g)
+const char *resource_group_migration_state(const struct resource_group *g)
 {
-        return !g->migration->active ? NULL : is_source(g->migration) ? "stopping" : "starting";
+        return !g->migration->active ? NULL : is_source_node(g->migration) ? "stopping" : "starting";
 }
 
-bool group_is_migrating(const struct group_run *g)
+bool group_is_migrating(const struct resource_group *g)
 {
         return g->migration->active;
 }
 
-bool group_migration_delays_shutdown(const struct group_run *g)
+bool group_migration_delays_shutdown(const struct resource_group *g)
 {
         return g->migration->active && instant_before(instant_now(), g->migration->end_expected);
 }
 
-bool group_migration_completes(struct group_run *g)
+bool group_migration_complete(struct resource_group *g)
 {
         struct group_migration *m = g->migration;
 
@@ -283,36 +289,36 @@ bool group_migration_completes(struct group_run *g)
                 return false;
         m->active = false;
         if (m->arrived) {
-                group_run_adopt(g, g->epoch);
+                resource_group_adopt(g, g->epoch);
                 return true;
         }
         /* Stop the resource before starting it, because an incomplete instance might answer the agent's probe
          * like a working one. */
         for (size_t i = 0; i < g->count; i++)
-                g->resource[i]->unclear = true;
-        g->whole = false;
-        g->restart_count = g->mend_from = 0;
-        group_set_state(g, GROUP_MENDING);
+                g->resource[i]->probe_failed = true;
+        g->was_fully_started = false;
+        g->restart_count = g->recover_from = 0;
+        group_set_state(g, GROUP_RECOVERING);
         group_step(g);
         return true;
 }
 
-void group_migration_cancel(struct group_run *g)
+void group_migration_cancel(struct resource_group *g)
 {
         struct group_migration *m = g->migration;
-        const struct program *p = program_of(g);
-        char path[CGROUP_PATH];
+        const struct program_resource *p = get_migratable_resource(g);
+        char path[CGROUP_PATH_SIZE];
 
         m->active = false;
         m->stage = STAGE_IDLE;
-        loop_timer_clear(m->timer);
+        loop_timer_cancel(m->timer);
         if (m->action)
                 action_kill(m->action);
-        if (p && cgroup_populated(sender_cgroup(p, path)))
+        if (p && liveness_cgroup_is_populated(migrate_to_cgroup_path(p, path)))
                 resource_cgroup_kill(path);
 }
 
-bool group_migration_delays_stop(const struct group_run *g)
+bool group_migration_delays_stop(const struct resource_group *g)
 {
         return g->migration->action != NULL;
 }

@@ -4,32 +4,32 @@
 
 #include "base/text.h"
 
-bool group_in_maintenance(const struct group_run *g)
+bool group_in_maintenance(const struct resource_group *g)
 {
         return g->maintenance.group || g->maintenance.node;
 }
 
-void group_run_mark_maintenance(struct group_run *g)
+void resource_group_mark_maintenance(struct resource_group *g)
 {
         uint32_t only = g->maintenance.resource;
 
         for (size_t i = 0; i < g->count; i++)
                 g->resource[i]->maintenance =
-                        group_in_maintenance(g) || (only && only == text_id(g->resource[i]->config.name));
+                        group_in_maintenance(g) || (only && only == text_hash(g->resource[i]->config.name));
 }
 
-bool group_run_maintenance(struct group_run *g, struct engine_maintenance now)
+bool resource_group_set_maintenance(struct resource_group *g, struct engine_maintenance now)
 {
         struct engine_maintenance was = g->maintenance;
 
         if (was.group == now.group && was.node == now.node && was.resource == now.resource)
                 return false;
         g->maintenance = now;
-        group_run_mark_maintenance(g);
+        resource_group_mark_maintenance(g);
         if (group_in_maintenance(g))
-                group_run_forget_probes(g);
+                resource_group_invalidate_probes(g);
         else if (was.group || was.node || was.resource)
-                group_run_resume(g);
+                resource_group_end_maintenance(g);
         return true;
 }
 
@@ -37,7 +37,7 @@ bool group_run_maintenance(struct group_run *g, struct engine_maintenance now)
  * First, the recovery restarts all resources from index `from` on, so it must wait if one of those is in
  * maintenance. Second, it must wait while an earlier resource is in maintenance and not running, because the
  * later resources cannot work without that one. */
-bool group_defers_recovery(const struct group_run *g, size_t from)
+bool group_defers_recovery(const struct resource_group *g, size_t from)
 {
         for (size_t i = 0; g->maintenance.resource && i < g->count; i++)
                 if (g->resource[i]->maintenance && (i >= from || g->resource[i]->state != RESOURCE_STARTED))
@@ -45,7 +45,7 @@ bool group_defers_recovery(const struct group_run *g, size_t from)
         return group_in_maintenance(g);
 }
 
-bool group_run_has_maintenance(const struct group_run *g)
+bool resource_group_has_maintenance(const struct resource_group *g)
 {
         return group_defers_recovery(g, 0);
 }
@@ -53,13 +53,14 @@ bool group_run_has_maintenance(const struct group_run *g)
 /* Maintenance forbids a change only if the group is active on this node, because otherwise the reload starts
  * and stops nothing here. A group also counts as active if it has a database, mirror or promotable agent,
  * because these keep a replica running on every node. */
-bool group_run_maintenance_forbids_change(const struct group_run *g)
+bool group_maintenance_blocks_reload(const struct resource_group *g)
 {
         bool active = g->state != GROUP_IDLE;
 
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
-                active |= r->kind->copies || r->kind->follow || config_as_ocf(&r->config)->promotable;
+                active |=
+                        r->ops->set_replication || r->ops->set_owner || config_as_ocf(&r->config)->promotable;
         }
-        return active && group_restart_meets_maintenance(g);
+        return active && group_maintenance_blocks_restart(g);
 }

@@ -11,12 +11,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct resource *take_equal(struct resource **old, size_t count, const struct config_resource *config)
+static struct resource *take_reusable_resource(struct resource **old, size_t count,
+                                               const struct config_resource *config)
 {
         for (size_t i = 0; i < count; i++) {
                 struct resource *r = old[i];
-                if (r &&
-                    (resource_is(r, config) || (r->kind->can_reload && r->kind->can_reload(r, config)))) {
+                if (r && (resource_matches_config(r, config) ||
+                          (r->ops->can_reload && r->ops->can_reload(r, config)))) {
                         old[i] = NULL;
                         return r;
                 }
@@ -24,7 +25,7 @@ static struct resource *take_equal(struct resource **old, size_t count, const st
         return NULL;
 }
 
-static void take_limits(struct resource *r, const struct config_resource *config)
+static void apply_timeouts(struct resource *r, const struct config_resource *config)
 {
         r->config.place = config->place;
         r->config.start_timeout = config->start_timeout;
@@ -33,16 +34,16 @@ static void take_limits(struct resource *r, const struct config_resource *config
         r->config.status_interval = config->status_interval;
         if (resource_type_of(config)->update)
                 resource_type_of(config)->update(&r->config, config);
-        if (r->kind->renew) {
-                int error = r->kind->renew(r, config);
+        if (r->ops->reconfigure) {
+                int error = r->ops->reconfigure(r, config);
                 if (error)
                         log_error(
                                 "%s %s: cannot apply the changed settings, so the previous settings stay in effect: %s",
-                                r->kind->name, r->config.name, strerror(-error));
+                                r->ops->name, r->config.name, strerror(-error));
         }
 }
 
-static void free_fresh(struct resource **list, const bool *fresh, size_t count)
+static void free_new_resources(struct resource **list, const bool *fresh, size_t count)
 {
         for (size_t i = 0; i < count; i++)
                 if (fresh[i])
@@ -51,18 +52,18 @@ static void free_fresh(struct resource **list, const bool *fresh, size_t count)
 
 /* Builds the new resource list in `ret_list`, reusing matching resources from `old` and creating the others.
  * `ret_fresh` marks the created ones. The group's own list is not changed. */
-static int plan(struct group_run *g, const struct config_group *config, struct resource **old,
-                struct resource **ret_list, bool *ret_fresh)
+static int build_resource_list(struct resource_group *g, const struct config_group *config,
+                               struct resource **old, struct resource **ret_list, bool *ret_fresh)
 {
         for (size_t i = 0; i < config->resource_count; i++) {
-                ret_list[i] = take_equal(old, g->count, &config->resource[i]);
+                ret_list[i] = take_reusable_resource(old, g->count, &config->resource[i]);
                 ret_fresh[i] = !ret_list[i];
                 int error = ret_list[i] ? 0
-                                        : resource_new(g->world, g->name, &config->resource[i],
-                                                       group_on_resource, g, &ret_list[i]);
+                                        : resource_new(g->context, g->name, &config->resource[i],
+                                                       group_on_resource_event, g, &ret_list[i]);
                 if (!error)
                         continue;
-                free_fresh(ret_list, ret_fresh, i);
+                free_new_resources(ret_list, ret_fresh, i);
                 return error;
         }
         return 0;
@@ -70,7 +71,7 @@ static int plan(struct group_run *g, const struct config_group *config, struct r
 
 /* ---- Order within the group ---- */
 
-static size_t position(struct resource *const *list, size_t count, const struct resource *r)
+static size_t find_resource_index(struct resource *const *list, size_t count, const struct resource *r)
 {
         size_t i = 0;
 
@@ -100,24 +101,25 @@ static bool depends_on(const struct resource *later, const struct resource *earl
  * resources before it. `list` is the new resource list. A restart is needed if a resource on which `list[i]`
  * depends has been inserted before it, has been removed from before it, or is itself restarted. `restarts`
  * must already hold the results for all indices below `i`. */
-static bool must_restart(const struct group_run *g, struct resource *const *list, size_t i,
+static bool must_restart(const struct resource_group *g, struct resource *const *list, size_t i,
                          const bool *restarts)
 {
-        size_t was = position(g->resource, g->count, list[i]);
+        size_t was = find_resource_index(g->resource, g->count, list[i]);
 
         for (size_t k = 0; k < i; k++)
                 if (depends_on(list[i], list[k]) &&
-                    (restarts[k] || position(g->resource, was, list[k]) == was))
+                    (restarts[k] || find_resource_index(g->resource, was, list[k]) == was))
                         return true;
         for (size_t k = 0; k < was; k++)
-                if (depends_on(list[i], g->resource[k]) && position(list, i, g->resource[k]) == i)
+                if (depends_on(list[i], g->resource[k]) && find_resource_index(list, i, g->resource[k]) == i)
                         return true;
         return false;
 }
 
 /* Replaces the group's list of resources, and queues the ones that have to stop, in their old order. Returns
  * true if any resource other than an address is affected. */
-static bool adopt_list(struct group_run *g, struct resource **list, const bool *fresh, size_t count)
+static bool replace_resource_list(struct resource_group *g, struct resource **list, const bool *fresh,
+                                  size_t count)
 {
         bool restarts[RESOURCES_MAX] = {0}, disruptive = false;
 
@@ -127,53 +129,53 @@ static bool adopt_list(struct group_run *g, struct resource **list, const bool *
         }
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
-                size_t at = position(list, count, r);
+                size_t at = find_resource_index(list, count, r);
                 bool kept = at < count;
                 if (kept && !restarts[at])
                         continue;
                 disruptive = disruptive || !is_address(r);
-                if (group_must_stop(r, false))
-                        g->leaving[g->leaving_count++] = (struct group_leaver){r, kept};
+                if (group_resource_needs_stop(r, false))
+                        g->stop_queue[g->stop_queue_count++] = (struct queued_stop){r, kept};
                 else if (!kept)
-                        resource_drop(r);
+                        resource_teardown_and_free(r);
         }
         for (size_t i = 0; i < count; i++)
                 g->resource[i] = list[i];
         g->count = count;
-        g->never_ready = false;
-        g->mend_from = 0;
-        while (g->mend_from < count && list[g->mend_from]->state == RESOURCE_STARTED)
-                g->mend_from++;
+        g->has_no_ready_op = false;
+        g->recover_from = 0;
+        while (g->recover_from < count && list[g->recover_from]->state == RESOURCE_STARTED)
+                g->recover_from++;
         return disruptive;
 }
 
-bool group_leaving_step(struct group_run *g, bool *ret_more)
+bool group_step_stop_queue(struct resource_group *g, bool *ret_more)
 {
         *ret_more = false;
-        if (g->leaving_count == 0)
-                return g->later;
-        struct group_leaver last = g->leaving[g->leaving_count - 1];
-        if (group_must_stop(last.resource, false)) {
-                *ret_more = group_stop_one(g, last.resource);
+        if (g->stop_queue_count == 0)
+                return g->reload_queued;
+        struct queued_stop last = g->stop_queue[g->stop_queue_count - 1];
+        if (group_resource_needs_stop(last.resource, false)) {
+                *ret_more = group_stop_resource(g, last.resource);
                 return true;
         }
-        g->leaving_count--;
-        g->stuck = false;
-        if (!last.kept)
-                resource_drop(last.resource);
+        g->stop_queue_count--;
+        g->stop_queue_blocked = false;
+        if (!last.will_restart)
+                resource_teardown_and_free(last.resource);
         /* If another reload is queued, run it from a timer instead of here. That reload can free a resource
          * whose event handler is among the callers of this function. */
-        if (g->later)
-                loop_timer_set_next(g->turn);
+        if (g->reload_queued)
+                loop_timer_set_soon(g->step_timer);
         *ret_more = true;
         return true;
 }
 
 /* ---- Order between the groups of this node ---- */
 
-static bool starts_after(const struct group_run *g, const struct group_run *first)
+static bool starts_after(const struct resource_group *g, const struct resource_group *first)
 {
-        const struct config *c = g->world->setup.config;
+        const struct config *c = g->context->setup.config;
         int i = config_find_group(c, g->name);
 
         for (char *const *name = i < 0 ? NULL : c->group[i].after; name && *name; name++)
@@ -182,21 +184,21 @@ static bool starts_after(const struct group_run *g, const struct group_run *firs
         return false;
 }
 
-bool group_restart_meets_maintenance(const struct group_run *g)
+bool group_maintenance_blocks_restart(const struct resource_group *g)
 {
         if (group_defers_recovery(g, 0))
                 return true;
-        for (const struct group_run *d = g->world->groups; d; d = d->next)
+        for (const struct resource_group *d = g->context->groups; d; d = d->next)
                 if (d->state != GROUP_IDLE && d->state != GROUP_PROBING && starts_after(d, g) &&
-                    group_restart_meets_maintenance(d))
+                    group_maintenance_blocks_restart(d))
                         return true;
         return false;
 }
 
-static bool is_leaving(const struct group_run *g, const struct resource *r)
+static bool is_queued_for_stop(const struct resource_group *g, const struct resource *r)
 {
-        for (size_t i = 0; i < g->leaving_count; i++)
-                if (g->leaving[i].resource == r)
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (g->stop_queue[i].resource == r)
                         return true;
         return false;
 }
@@ -204,18 +206,18 @@ static bool is_leaving(const struct group_run *g, const struct resource *r)
 /* Adds all running resources except addresses to `leaving`, so that they are stopped and started again. They
  * are inserted at the front of the queue. The queue is processed from its end, so the resources that were
  * already queued, which come later in the group, still stop first. */
-static void queue_for_restart(struct group_run *g)
+static void queue_for_restart(struct resource_group *g)
 {
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (is_address(r) || !group_must_stop(r, false) || is_leaving(g, r))
+                if (is_address(r) || !group_resource_needs_stop(r, false) || is_queued_for_stop(g, r))
                         continue;
-                memmove(g->leaving + 1, g->leaving, g->leaving_count++ * sizeof(g->leaving[0]));
-                g->leaving[0] = (struct group_leaver){r, true};
+                memmove(g->stop_queue + 1, g->stop_queue, g->stop_queue_count++ * sizeof(g->stop_queue[0]));
+                g->stop_queue[0] = (struct queued_stop){r, true};
         }
 }
 
-static void leave_up(struct group_run *g)
+static void reenter_starting_state(struct resource_group *g)
 {
         group_set_state(g, GROUP_STARTING);
         g->intact = true;
@@ -223,183 +225,184 @@ static void leave_up(struct group_run *g)
 
 /* Marks `g` as reloading, and queues its dependent groups on this node for a restart. Those groups might use
  * the file systems of `g`, so they must stop first. */
-static void begin_reloading(struct group_run *g)
+static void begin_reloading(struct resource_group *g)
 {
         g->reloading = true;
-        for (struct group_run *d = g->world->groups; d; d = d->next) {
+        for (struct resource_group *d = g->context->groups; d; d = d->next) {
                 if (d->state == GROUP_IDLE || d->state == GROUP_PROBING || !starts_after(d, g))
                         continue;
                 queue_for_restart(d);
-                if (d->state == GROUP_UP && d->leaving_count > 0)
-                        leave_up(d);
-                if (!group_is_rising(d))
+                if (d->state == GROUP_UP && d->stop_queue_count > 0)
+                        reenter_starting_state(d);
+                if (!group_is_coming_up(d))
                         continue;
-                text_format(d->why, sizeof(d->why), "%s group %s, which must start before this group",
-                            g->requested ? "an operator restarted a resource of" : "a reload changed",
+                text_format(d->reason, sizeof(d->reason), "%s group %s, which must start before this group",
+                            g->manual_restart ? "an operator restarted a resource of" : "a reload changed",
                             g->name);
-                d->requested = g->requested;
-                loop_timer_set_next(d->turn);
+                d->manual_restart = g->manual_restart;
+                loop_timer_set_soon(d->step_timer);
                 if (!d->reloading)
                         begin_reloading(d);
         }
 }
 
-void group_end_reloading(struct group_run *g)
+void group_end_reloading(struct resource_group *g)
 {
         bool failed = g->reloading && g->state != GROUP_UP;
-        const char *cause = g->requested ? "'haven restart'" : "a reload";
+        const char *cause = g->manual_restart ? "'haven restart'" : "a reload";
 
-        g->reloading = g->requested = false;
-        for (struct group_run *d = g->world->groups; failed && d; d = d->next) {
-                if (!group_is_rising(d) || !starts_after(d, g))
+        g->reloading = g->manual_restart = false;
+        for (struct resource_group *d = g->context->groups; failed && d; d = d->next) {
+                if (!group_is_coming_up(d) || !starts_after(d, g))
                         continue;
-                d->abandoned = true;
-                text_format(d->why, sizeof(d->why),
+                d->start_abandoned = true;
+                text_format(d->reason, sizeof(d->reason),
                             "group %s, which must start before this group, did not start again after %s",
                             g->name, cause);
         }
 }
 
-static void postpone(struct group_run *g, const struct group_run *stuck)
+static void postpone_reload(struct resource_group *g, const struct resource_group *stuck)
 {
-        char text[sizeof(g->why)];
+        char text[sizeof(g->reason)];
 
-        g->postponed = true;
+        g->reload_postponed = true;
         text_format(
                 text, sizeof(text),
                 "the %s is postponed until group %s, which starts after this group, has stopped; until then, the resources%s keep running",
-                g->requested ? "restart" : "reload", stuck->name,
-                g->requested ? "" : " of the previous configuration");
+                g->manual_restart ? "restart" : "reload", stuck->name,
+                g->manual_restart ? "" : " of the previous configuration");
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->state != RESOURCE_STARTED)
                         text_copy(g->resource[i]->text, sizeof(g->resource[i]->text), text);
         if (g->intact)
-                group_report(g, ENGINE_BROKEN, text);
+                group_send_report(g, ENGINE_RESOURCE_FAILED, text);
 }
 
-bool group_waits_for_dependents(struct group_run *g)
+bool group_waits_for_dependents(struct resource_group *g)
 {
-        const struct group_run *stuck = NULL;
+        const struct resource_group *stuck = NULL;
         bool waits = false;
 
-        for (const struct group_run *d = g->world->groups; g->reloading && d; d = d->next) {
-                if (d->leaving_count == 0 || !starts_after(d, g))
+        for (const struct resource_group *d = g->context->groups; g->reloading && d; d = d->next) {
+                if (d->stop_queue_count == 0 || !starts_after(d, g))
                         continue;
                 waits = true;
-                stuck = d->stuck || d->postponed ? d : stuck;
+                stuck = d->stop_queue_blocked || d->reload_postponed ? d : stuck;
         }
         /* The dependent group that was stuck has stopped, so the postponed reload can resume. The other
          * dependent groups were started again in the meantime, so they must be stopped once more. */
-        if (!waits && g->postponed) {
-                g->postponed = false;
+        if (!waits && g->reload_postponed) {
+                g->reload_postponed = false;
                 begin_reloading(g);
                 return true;
         }
-        if (stuck && !g->postponed)
-                postpone(g, stuck);
+        if (stuck && !g->reload_postponed)
+                postpone_reload(g, stuck);
         if (stuck && !g->intact) {
-                g->abandoned = true;
+                g->start_abandoned = true;
                 text_format(
-                        g->why, sizeof(g->why),
+                        g->reason, sizeof(g->reason),
                         "cannot restart the group, because group %s, which starts after it, cannot be stopped; see 'haven events' for the reason",
                         stuck->name);
         }
         return waits;
 }
 
-bool group_waits_for_prerequisite(const struct group_run *g)
+bool group_waits_for_prerequisite(const struct resource_group *g)
 {
-        for (const struct group_run *first = g->world->groups; first; first = first->next)
-                if (first->reloading && !first->postponed && starts_after(g, first))
+        for (const struct resource_group *first = g->context->groups; first; first = first->next)
+                if (first->reloading && !first->reload_postponed && starts_after(g, first))
                         return true;
         return false;
 }
 
 /* ---- `haven restart`, which uses the same order ---- */
 
-const char *group_run_restart(struct group_run *g, size_t index)
+const char *resource_group_restart_resource(struct resource_group *g, size_t index)
 {
-        if (g->state != GROUP_UP || !g->whole || g->later || g->start_forbidden)
+        if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->start_forbidden)
                 return "its group is starting, stopping or has failed; see 'haven status'";
-        if (group_restart_meets_maintenance(g))
+        if (group_maintenance_blocks_restart(g))
                 return "its group, or a group that starts after it, is in maintenance on this node; end the maintenance that 'haven status' shows, or restart the resource manually";
         const struct resource *first = g->resource[index];
         for (size_t i = index; i < g->count; i++)
-                if (depends_on(g->resource[i], first) && group_must_stop(g->resource[i], false))
-                        g->leaving[g->leaving_count++] = (struct group_leaver){g->resource[i], true};
-        text_format(g->why, sizeof(g->why), "an operator restarted %s %s", first->kind->name,
+                if (depends_on(g->resource[i], first) && group_resource_needs_stop(g->resource[i], false))
+                        g->stop_queue[g->stop_queue_count++] = (struct queued_stop){g->resource[i], true};
+        text_format(g->reason, sizeof(g->reason), "an operator restarted %s %s", first->ops->name,
                     first->config.name);
-        leave_up(g);
-        g->requested = true;
+        reenter_starting_state(g);
+        g->manual_restart = true;
         begin_reloading(g);
-        loop_timer_set_next(g->turn);
+        loop_timer_set_soon(g->step_timer);
         return NULL;
 }
 
 /* ---- Applying a reload ---- */
 
-static bool has_lesser(const struct group_run *g)
+static bool is_less_preferred(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->lesser)
+                if (g->resource[i]->less_preferred)
                         return true;
         return false;
 }
 
 /* Returns true if a resource of type `kind` makes this node ineligible. RESOURCE_NONE matches any type. */
-static bool has_unfit(const struct group_run *g, enum resource_kind kind)
+static bool has_ineligible_resource(const struct resource_group *g, enum resource_type_id kind)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->unfit && (kind == RESOURCE_NONE || g->resource[i]->config.kind == kind))
+                if (g->resource[i]->ineligible &&
+                    (kind == RESOURCE_NONE || g->resource[i]->config.kind == kind))
                         return true;
         return false;
 }
 
-int group_run_reload(struct group_run *g, const struct config_group *config)
+int resource_group_reload(struct resource_group *g, const struct config_group *config)
 {
         struct resource *old[RESOURCES_MAX], *list[RESOURCES_MAX] = {NULL};
         bool fresh[RESOURCES_MAX] = {false}, changed = false;
         size_t count = config->resource_count;
         int error;
 
-        g->later = g->leaving_count > 0;
-        if (g->later)
+        g->reload_queued = g->stop_queue_count > 0;
+        if (g->reload_queued)
                 return 0;
         memcpy(old, g->resource, sizeof(old));
-        error = plan(g, config, old, list, fresh);
+        error = build_resource_list(g, config, old, list, fresh);
         if (error)
                 return error;
-        error = group_take_budget(g, config);
+        error = group_apply_restart_policy(g, config);
         if (error) {
-                free_fresh(list, fresh, count);
+                free_new_resources(list, fresh, count);
                 return error;
         }
         for (size_t i = 0; i < count; i++) {
-                assert(list[i]); /* plan() has filled every entry. */
+                assert(list[i]); /* build_resource_list() has filled every entry. */
                 changed = changed || fresh[i];
-                take_limits(list[i], &config->resource[i]);
+                apply_timeouts(list[i], &config->resource[i]);
         }
-        bool was_unfit = has_unfit(g, RESOURCE_FILESYSTEM);
-        bool was_lesser = has_lesser(g);
-        bool disruptive = adopt_list(g, list, fresh, count);
-        group_run_mark_maintenance(g);
-        changed = changed || g->leaving_count > 0;
-        if (changed && (g->state == GROUP_UP || g->state == GROUP_LOOKING))
-                text_copy(g->why, sizeof(g->why), "changed by a reload");
+        bool was_unfit = has_ineligible_resource(g, RESOURCE_FILESYSTEM);
+        bool was_lesser = is_less_preferred(g);
+        bool disruptive = replace_resource_list(g, list, fresh, count);
+        resource_group_mark_maintenance(g);
+        changed = changed || g->stop_queue_count > 0;
+        if (changed && (g->state == GROUP_UP || g->state == GROUP_ADOPTING))
+                text_copy(g->reason, sizeof(g->reason), "changed by a reload");
         if (changed && g->state == GROUP_UP)
-                leave_up(g);
+                reenter_starting_state(g);
         if (changed && (g->state == GROUP_FREEZING || g->state == GROUP_FROZEN))
                 group_freeze_invalidate(g);
-        if (disruptive && group_is_rising(g))
+        if (disruptive && group_is_coming_up(g))
                 begin_reloading(g);
-        if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->leaving_count > 0))
-                group_probe(g);
-        if (was_unfit && !has_unfit(g, RESOURCE_NONE))
-                group_report(g, ENGINE_FIT,
-                             "a reload has replaced the file system that could not be mounted");
-        if (was_lesser && !has_lesser(g))
-                group_report(
-                        g, ENGINE_EQUAL,
+        if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->stop_queue_count > 0))
+                group_probe_for_strays(g);
+        if (was_unfit && !has_ineligible_resource(g, RESOURCE_NONE))
+                group_send_report(g, ENGINE_ELIGIBLE,
+                                  "a reload has replaced the file system that could not be mounted");
+        if (was_lesser && !is_less_preferred(g))
+                group_send_report(
+                        g, ENGINE_PREFERENCE_RESTORED,
                         "this node has its normal priority for the group again, because a reload has replaced the resource that had a problem");
         group_step(g);
         return 0;
@@ -407,7 +410,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
 
 /* Returns false if a database or DRBD resource has changed in a setting that requires restarting the server
  * or device. Returns true otherwise, and for all other resource types. */
-static bool is_same_copy(const struct config_resource *a, const struct config_resource *b)
+static bool has_same_database_settings(const struct config_resource *a, const struct config_resource *b)
 {
         return !resource_type_of(a)->same_server || resource_type_of(a)->same_server(a, b);
 }
@@ -417,19 +420,19 @@ bool group_resources_differ(const struct config_group *a, const struct config_gr
         if (a->resource_count != b->resource_count)
                 return true;
         for (size_t i = 0; i < a->resource_count; i++)
-                if (!resource_config_is(&a->resource[i], &b->resource[i]) ||
-                    !is_same_copy(&a->resource[i], &b->resource[i]))
+                if (!resource_configs_compatible(&a->resource[i], &b->resource[i]) ||
+                    !has_same_database_settings(&a->resource[i], &b->resource[i]))
                         return true;
         return false;
 }
 
-void group_reload_done(struct group_run *g)
+void group_apply_queued_reload(struct resource_group *g)
 {
-        const struct config *c = g->world->setup.config;
+        const struct config *c = g->context->setup.config;
 
-        if (!g->later || g->leaving_count > 0)
+        if (!g->reload_queued || g->stop_queue_count > 0)
                 return;
-        int error = group_run_reload(g, &c->group[config_find_group(c, g->name)]);
+        int error = resource_group_reload(g, &c->group[config_find_group(c, g->name)]);
         if (error) {
                 log_error(
                         "group %s: cannot apply the new configuration (%s); restarting the haven-core process to apply it",

@@ -9,44 +9,44 @@
 /* Returns the resource in which `r` runs (its host), or NULL if there is none. During a reload, the resources
  * that are being removed are searched first. If the reload replaces the host, `r` is running in the old host,
  * not in the new resource of the same name. */
-static struct resource *host_of(const struct group_run *g, const struct resource *r)
+static struct resource *find_host_resource(const struct resource_group *g, const struct resource *r)
 {
-        for (size_t i = 0; i < g->leaving_count; i++)
-                if (config_runs_in(&r->config, &g->leaving[i].resource->config))
-                        return g->leaving[i].resource;
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (config_resource_runs_in(&r->config, &g->stop_queue[i].resource->config))
+                        return g->stop_queue[i].resource;
         for (size_t i = 0; i < g->count && g->resource[i] != r; i++)
-                if (config_runs_in(&r->config, &g->resource[i]->config))
+                if (config_resource_runs_in(&r->config, &g->resource[i]->config))
                         return g->resource[i];
         return NULL;
 }
 
-bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more)
+bool group_prepare_hosted_stop(struct resource_group *g, struct resource *r, bool *ret_more)
 {
-        struct resource *host = host_of(g, r);
+        struct resource *host = find_host_resource(g, r);
 
         *ret_more = false;
         if (!host)
                 return false;
-        if (host->state == RESOURCE_LOOKING || host->state == RESOURCE_STOPPING)
+        if (host->state == RESOURCE_PROBING || host->state == RESOURCE_STOPPING)
                 return true;
-        if (host->state == RESOURCE_UNKNOWN && !host->unclear) {
-                resource_look(host, true);
+        if (host->state == RESOURCE_UNKNOWN && !host->probe_failed) {
+                resource_probe(host, true);
                 *ret_more = true;
                 return true;
         }
         /* If the host has failed but might still respond, the agent tries to stop the resource first. The
          * host is stopped only after that attempt has failed. */
         if (host->state == RESOURCE_FAILED && r->state == RESOURCE_STOP_FAILED) {
-                *ret_more = group_stop_one(g, host);
+                *ret_more = group_stop_resource(g, host);
                 return true;
         }
         r->host_is_stopped = host->state == RESOURCE_STOPPED && !host->stray;
         return false;
 }
 
-bool group_host_takes_over_stop(const struct group_run *g, const struct resource *r)
+bool group_has_host_failed(const struct resource_group *g, const struct resource *r)
 {
-        const struct resource *host = host_of(g, r);
+        const struct resource *host = find_host_resource(g, r);
 
         return host && host->state == RESOURCE_FAILED;
 }

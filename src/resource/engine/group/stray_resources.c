@@ -3,7 +3,7 @@
  *
  * When maintenance ends, every node probes the groups that it does not run, and stops the resources that it
  * finds. The owner of a group must not start a resource until the other nodes have done so. Each node
- * therefore publishes a note, a short string that is replicated to all nodes (struct engine_notes), for as
+ * therefore publishes a note, a short string that is replicated to all nodes (struct engine_note_store), for as
  * long as the group might be running on it:
  *
  *     maintenance       maintenance is on, so a probe is due when it ends
@@ -25,43 +25,43 @@
 
 /* After stopping a stray resource this many times in a row, haven assumes that some program keeps restarting
  * the resource, and leaves it running. */
-#define STRAYS_MAX 3
-/* The count of stops for STRAYS_MAX is reset if no stray resource had to be stopped for this long. */
-#define STRAYS_FAR  span_s(60)
-#define PROBE_AGAIN span_s(10) /* The delay before another probe after a failed stop. */
+#define STRAY_STOPS_MAX 3
+/* The count of stops for STRAY_STOPS_MAX is reset if no stray resource had to be stopped for this long. */
+#define STRAY_COUNT_RESET_TIME span_s(60)
+#define PROBE_RETRY_DELAY      span_s(10) /* The delay before another probe after a failed stop. */
 /* A wait for another node is reported only after this time, because shorter waits are normal. */
-#define REPORT_AFTER span_s(5)
+#define WAIT_REPORT_DELAY span_s(5)
 /* The time that a restarted haven-core needs at most to detect a manually mounted file system again. */
-#define REDISCOVER span_s(5)
+#define REDISCOVERY_TIME span_s(5)
 /* How long a note stays valid after the haven-core that wrote it has been replaced. This is longer than
- * REDISCOVER, so that the new haven-core has time to publish the note again. */
-#define NOTE_EXPIRY span_s(10)
-#define NOTE_NAME   (2 * NAME_SIZE + 16)
-#define NOTE_VALUE  160
+ * REDISCOVERY_TIME, so that the new haven-core has time to publish the note again. */
+#define NOTE_EXPIRY     span_s(10)
+#define NOTE_NAME_SIZE  (2 * NAME_SIZE + 16)
+#define NOTE_VALUE_SIZE 160
 
 /* ---- Probing ---- */
 
 /* Returns the group's configuration if the group runs on one node at a time and this node is in its list.
  * Otherwise returns NULL. */
-static const struct config_group *own_config(const struct group_run *g)
+static const struct config_group *find_failover_group_config(const struct resource_group *g)
 {
-        const struct config *c = g->world->setup.config;
+        const struct config *c = g->context->setup.config;
         int i = config_find_group(c, g->name);
 
         if (i < 0 || c->group[i].everywhere ||
-            !memchr(c->group[i].node, g->world->setup.self, c->group[i].node_count))
+            !memchr(c->group[i].node, g->context->setup.self, c->group[i].node_count))
                 return NULL;
         return &c->group[i];
 }
 
 /* Returns true if an active group has the same resource. For example, two groups can list the same script. */
-static bool belongs_to_running_group(const struct group_run *g, const struct resource *r)
+static bool belongs_to_running_group(const struct resource_group *g, const struct resource *r)
 {
-        for (const struct group_run *o = g->world->groups; o; o = o->next) {
+        for (const struct resource_group *o = g->context->groups; o; o = o->next) {
                 if (o->state == GROUP_IDLE || o->state == GROUP_PROBING)
                         continue;
                 for (size_t i = 0; i < o->count; i++)
-                        if (resource_is(r, &o->resource[i]->config))
+                        if (resource_matches_config(r, &o->resource[i]->config))
                                 return true;
         }
         return false;
@@ -71,18 +71,18 @@ static bool belongs_to_running_group(const struct group_run *g, const struct res
  * or a systemd unit is allowed to run on such a node, unless the group has `exclusive = data`. Some resource
  * types need no probe: either only haven can start them, or haven monitors them on every node all the time.
  */
-static bool is_probed(const struct group_run *g, const struct resource *r)
+static bool needs_standby_probe(const struct resource_group *g, const struct resource *r)
 {
-        enum resource_kind kind = r->config.kind;
+        enum resource_type_id kind = r->config.kind;
 
-        if (!g->data && (r->config.warm || kind == RESOURCE_SERVICE))
+        if (!g->exclusive_data && (r->config.warm || kind == RESOURCE_SERVICE))
                 return false;
         return resource_type_of(&r->config)->probed_on_standby;
 }
 
-void group_probe(struct group_run *g)
+void group_probe_for_strays(struct resource_group *g)
 {
-        bool was_stepping = g->stepping, listed = own_config(g);
+        bool was_stepping = g->stepping, listed = find_failover_group_config(g);
 
         if (group_in_maintenance(g) && g->state == GROUP_IDLE)
                 return;
@@ -90,47 +90,47 @@ void group_probe(struct group_run *g)
         g->stepping = true; /* Start all probes before acting on the first result. */
         for (size_t i = 0; i < g->count && g->state == GROUP_PROBING; i++) {
                 struct resource *r = g->resource[i];
-                bool busy = r->state == RESOURCE_LOOKING || r->state == RESOURCE_STARTED ||
+                bool busy = r->state == RESOURCE_PROBING || r->state == RESOURCE_STARTED ||
                             r->state == RESOURCE_STOPPING;
-                if (!busy && listed && is_probed(g, r) && !belongs_to_running_group(g, r))
-                        resource_look(r, true);
+                if (!busy && listed && needs_standby_probe(g, r) && !belongs_to_running_group(g, r))
+                        resource_probe(r, true);
         }
         g->stepping = was_stepping;
         group_step(g);
 }
 
-bool group_step_probing(struct group_run *g)
+bool group_step_probing(struct resource_group *g)
 {
         bool more;
 
-        if (group_leaving_step(g, &more))
+        if (group_step_stop_queue(g, &more))
                 return more;
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->state == RESOURCE_LOOKING)
+                if (g->resource[i]->state == RESOURCE_PROBING)
                         return false;
         for (size_t i = g->count; i-- > 0;)
-                if (group_must_stop(g->resource[i], false))
-                        return group_stop_one(g, g->resource[i]);
+                if (group_resource_needs_stop(g->resource[i], false))
+                        return group_stop_resource(g, g->resource[i]);
         group_set_state(g, GROUP_IDLE);
-        if (g->again)
+        if (g->start_after_stop)
                 group_start_again(g);
         return true;
 }
 
-void group_on_stray_stuck(struct group_run *g)
+void group_on_stray_stop_failed(struct resource_group *g)
 {
         group_set_state(g, GROUP_IDLE);
-        if (g->again)
+        if (g->start_after_stop)
                 group_start_again(g);
         else
-                loop_timer_set(g->pause, PROBE_AGAIN);
+                loop_timer_set(g->retry_timer, PROBE_RETRY_DELAY);
 }
 
 /* Reports a stray resource. If the group's data is exclusive, the resource must not run twice and is stopped.
  * Otherwise it might be running on purpose, and is left alone. */
-void group_on_stray(struct group_run *g, struct resource *r)
+void group_on_stray_resource(struct resource_group *g, struct resource *r)
 {
-        char text[sizeof(g->why) + 256];
+        char text[sizeof(g->reason) + 256];
         const char *action = "";
         instant now = instant_now();
 
@@ -139,101 +139,104 @@ void group_on_stray(struct group_run *g, struct resource *r)
                         text, sizeof(text),
                         "%s %s was found running on this node, although its group is not assigned to this "
                         "node; stopping it",
-                        r->kind->name, r->config.name);
-                group_report_note(g, r->config.kind, text);
+                        r->ops->name, r->config.name);
+                group_report_info(g, r->config.kind, text);
         }
         if (g->state != GROUP_IDLE)
                 return; /* The operation in progress deals with the resource. */
-        if (span_between(g->stray_at, now).us > STRAYS_FAR.us)
-                g->strays = 0;
+        if (span_between(g->stray_stopped_at, now).us > STRAY_COUNT_RESET_TIME.us)
+                g->stray_stop_count = 0;
         /* A stray file system is never unmounted automatically, because an operator might be inspecting or
          * repairing it. */
         bool mounted = r->config.kind == RESOURCE_FILESYSTEM;
-        bool stops = g->data && !group_in_maintenance(g) && g->strays < STRAYS_MAX && !mounted;
+        bool stops = g->exclusive_data && !group_in_maintenance(g) && g->stray_stop_count < STRAY_STOPS_MAX &&
+                     !mounted;
         if (mounted)
                 action = "; unmount it on this node, because writes from two nodes destroy the file system";
         else if (stops)
                 action =
                         "; stopping it, because the group has the setting exclusive = data and must run on one node only";
-        else if (g->data)
+        else if (g->exclusive_data)
                 action =
                         group_in_maintenance(g)
                                 ? "; not stopping it during maintenance"
                                 : "; not stopping it again, because something keeps restarting it; find and disable whatever starts it outside haven";
-        text_format(text, sizeof(text), "%s %s: %s, but the group does not run on this node%s", r->kind->name,
+        text_format(text, sizeof(text), "%s %s: %s, but the group does not run on this node%s", r->ops->name,
                     r->config.name, r->text, action);
-        group_report_note(g, r->config.kind, text);
+        group_report_info(g, r->config.kind, text);
         if (!stops || g->state != GROUP_IDLE)
                 return;
-        g->strays++;
-        g->stray_at = now;
+        g->stray_stop_count++;
+        g->stray_stopped_at = now;
         resource_stop(r);
 }
 
-bool group_run_is_stray(const struct group_run *g, const struct resource *r)
+bool resource_group_is_stray_resource(const struct resource_group *g, const struct resource *r)
 {
-        return r->stray ||
-               (g->state == GROUP_IDLE && r->state != RESOURCE_STOPPING && group_must_stop(r, false));
+        return r->stray || (g->state == GROUP_IDLE && r->state != RESOURCE_STOPPING &&
+                            group_resource_needs_stop(r, false));
 }
 
 /* Probes the resources on the node that runs the group. During maintenance, an operator might have stopped or
  * started any of them. */
-static void probe_own(struct group_run *g)
+static void probe_on_owner(struct resource_group *g)
 {
         bool was_stepping = g->stepping, routine = true;
 
         g->stepping = true; /* Start all probes before acting on the first result. */
-        for (size_t i = 0; i < g->count && (g->state == GROUP_UP || g->state == GROUP_LOOKING); i++) {
+        for (size_t i = 0; i < g->count && (g->state == GROUP_UP || g->state == GROUP_ADOPTING); i++) {
                 struct resource *r = g->resource[i];
                 bool started = r->state == RESOURCE_STARTED;
                 bool unchecked = r->config.kind == RESOURCE_SCRIPT && r->config.status_interval.us == 0;
-                if (g->part != ENGINE_ALL && !r->config.warm)
+                if (g->start_scope != ENGINE_START_ALL && !r->config.warm)
                         continue;
                 routine = routine && started;
                 /* A resource type without `check_now` is monitored continuously. If such a resource is in the
                  * started state, it is therefore known to be running here without a new check. */
-                r->ran_here = started && !r->kind->check_now;
+                r->ran_here = started && !r->ops->check_now;
                 if (!started || unchecked) {
-                        group_set_state(g, GROUP_LOOKING);
-                        resource_look(r, false);
-                } else if (r->kind->check_now) {
-                        r->kind->check_now(r);
+                        group_set_state(g, GROUP_ADOPTING);
+                        resource_probe(r, false);
+                } else if (r->ops->check_now) {
+                        r->ops->check_now(r);
                 }
         }
-        g->routine = routine && g->state == GROUP_LOOKING;
+        g->routine_probe = routine && g->state == GROUP_ADOPTING;
         g->stepping = was_stepping;
         group_step(g);
 }
 
-void group_run_forget_probes(struct group_run *g)
+void resource_group_invalidate_probes(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
                 g->resource[i]->ran_here = false;
 }
 
-void group_run_resume(struct group_run *g)
+void resource_group_end_maintenance(struct resource_group *g)
 {
         if (g->state == GROUP_UP && !group_is_migrating(g))
-                probe_own(g);
+                probe_on_owner(g);
         else if (g->state == GROUP_IDLE)
-                group_probe(g);
+                group_probe_for_strays(g);
 }
 
 /* ---- Notes for other nodes ---- */
 
-static const char *note_name(const struct group_run *g, int node, char name[static NOTE_NAME])
+static const char *format_note_name(const struct resource_group *g, int node,
+                                    char name[static NOTE_NAME_SIZE])
 {
-        text_format(name, NOTE_NAME, "running/%s/%s", g->name, g->world->setup.config->node[node].name);
+        text_format(name, NOTE_NAME_SIZE, "running/%s/%s", g->name,
+                    g->context->setup.config->node[node].name);
         return name;
 }
 
 /* Returns a node's note without the leading incarnation, or NULL. Sets `*ret_outdated` if an earlier
  * haven-core of that node wrote the note. */
-static const char *note_of(const struct group_run *g, int node, bool *ret_outdated)
+static const char *read_node_note(const struct resource_group *g, int node, bool *ret_outdated)
 {
-        const struct engine_setup *s = &g->world->setup;
-        char name[NOTE_NAME], *rest;
-        const char *note = s->notes ? s->notes->get(s->user, note_name(g, node, name)) : NULL;
+        const struct engine_setup *s = &g->context->setup;
+        char name[NOTE_NAME_SIZE], *rest;
+        const char *note = s->notes ? s->notes->get(s->user, format_note_name(g, node, name)) : NULL;
 
         *ret_outdated = false;
         if (!note)
@@ -244,94 +247,95 @@ static const char *note_of(const struct group_run *g, int node, bool *ret_outdat
 
 /* Returns the note that this node must publish for the group, or NULL if none is needed. If several resources
  * might be running here, the note names the first of them. */
-static const char *own_note(const struct group_run *g, char value[static NOTE_VALUE])
+static const char *format_local_note(const struct resource_group *g, char value[static NOTE_VALUE_SIZE])
 {
-        if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !own_config(g))
+        if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !find_failover_group_config(g))
                 return NULL;
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
-                bool found = group_must_stop(r, false);
-                if (r->state == RESOURCE_LOOKING)
+                bool found = group_resource_needs_stop(r, false);
+                if (r->state == RESOURCE_PROBING)
                         return "probe";
-                if (found || (r->stray && g->data && !r->stray_is_harmless)) {
-                        text_format(value, NOTE_VALUE, "%s %s %s", found ? "probe" : "stray", r->kind->name,
-                                    r->config.name);
+                if (found || (r->stray && g->exclusive_data && !r->stray_is_harmless)) {
+                        text_format(value, NOTE_VALUE_SIZE, "%s %s %s", found ? "probe" : "stray",
+                                    r->ops->name, r->config.name);
                         return value;
                 }
         }
         return g->state == GROUP_PROBING ? "probe" : g->maintenance.group ? "maintenance" : NULL;
 }
 
-void group_publish_note(struct group_run *g)
+void group_publish_stray_note(struct resource_group *g)
 {
-        const struct engine_setup *s = &g->world->setup;
-        char name[NOTE_NAME], value[NOTE_VALUE], text[NOTE_VALUE];
-        const char *note = s->notes ? own_note(g, value) : NULL;
+        const struct engine_setup *s = &g->context->setup;
+        char name[NOTE_NAME_SIZE], value[NOTE_VALUE_SIZE], text[NOTE_VALUE_SIZE];
+        const char *note = s->notes ? format_local_note(g, value) : NULL;
 
         if (note)
                 text_format(text, sizeof(text), "%" PRIu32 " %s", s->notes->incarnation(s->user, s->self),
                             note);
-        if (s->notes && (note || g->noted)) /* If this fails, group_run_refresh_note() tries again. */
-                (void)s->notes->put(s->user, note_name(g, s->self, name), note ? text : NULL);
-        g->noted = note != NULL;
+        if (s->notes &&
+            (note || g->note_published)) /* If this fails, group_refresh_stray_note() tries again. */
+                (void)s->notes->put(s->user, format_note_name(g, s->self, name), note ? text : NULL);
+        g->note_published = note != NULL;
 }
 
-static bool has_been_outdated(const struct group_run *g, int node, span time)
+static bool is_note_outdated_for(const struct resource_group *g, int node, span time)
 {
         instant since = g->outdated_since[node];
 
         return since.us != 0 && instant_reached(instant_now(), instant_add(since, time));
 }
 
-void group_run_refresh_note(struct group_run *g)
+void group_refresh_stray_note(struct resource_group *g)
 {
-        const struct engine_setup *s = &g->world->setup;
+        const struct engine_setup *s = &g->context->setup;
         bool outdated;
 
         for (int node = 0; node < (int)s->config->node_count; node++) {
-                if (!note_of(g, node, &outdated) || !outdated)
+                if (!read_node_note(g, node, &outdated) || !outdated)
                         g->outdated_since[node] = (instant){0};
                 else if (g->outdated_since[node].us == 0)
                         g->outdated_since[node] = instant_now();
         }
-        const char *note = note_of(g, s->self, &outdated);
+        const char *note = read_node_note(g, s->self, &outdated);
         bool mount = note && outdated && strncmp(note, "stray filesystem ", 17) == 0;
         /* If this node has a note that this haven-core did not write, the previous haven-core did not finish
          * its probe, so repeat the probe. */
-        bool probe = note && !g->noted && !mount;
+        bool probe = note && !g->note_published && !mount;
 
         /* A note about a manually mounted file system is treated differently, because a probe would unmount
          * the file system. Leave that note in place until resource/types/filesystem/mount_monitor.c has had time to detect the mount again.
-         * Setting `noted` makes group_publish_note() replace or delete the old note. */
-        if (note && (!mount || has_been_outdated(g, s->self, REDISCOVER)))
-                g->noted = true;
+         * Setting `note_published` makes group_publish_stray_note() replace or delete the old note. */
+        if (note && (!mount || is_note_outdated_for(g, s->self, REDISCOVERY_TIME)))
+                g->note_published = true;
         if (probe && g->state == GROUP_IDLE)
-                group_probe(g);
-        group_publish_note(g);
+                group_probe_for_strays(g);
+        group_publish_stray_note(g);
 }
 
 /* Returns the note of another node, or NULL if there is none, the node is offline or the note has expired. */
-static const char *valid_note(const struct group_run *g, int node)
+static const char *read_valid_peer_note(const struct resource_group *g, int node)
 {
-        const struct engine_setup *s = &g->world->setup;
+        const struct engine_setup *s = &g->context->setup;
         bool outdated = false;
         const char *note =
-                node != s->self && s->config->node[node].name[0] ? note_of(g, node, &outdated) : NULL;
+                node != s->self && s->config->node[node].name[0] ? read_node_note(g, node, &outdated) : NULL;
 
-        if (!note || s->is_silent(s->user, node) || (outdated && has_been_outdated(g, node, NOTE_EXPIRY)))
+        if (!note || s->is_offline(s->user, node) || (outdated && is_note_outdated_for(g, node, NOTE_EXPIRY)))
                 return NULL;
         return note;
 }
 
 /* Returns the index of the first resource that might be running on the node that wrote the note. Later
  * resources might be running there too. */
-static size_t first_affected(const struct group_run *g, const char *note)
+static size_t first_affected_resource(const struct resource_group *g, const char *note)
 {
         const char *named = strchr(note, ' ');
-        char own[NOTE_VALUE];
+        char own[NOTE_VALUE_SIZE];
 
         for (size_t i = 0; named && i < g->count; i++) {
-                text_format(own, sizeof(own), " %s %s", g->resource[i]->kind->name,
+                text_format(own, sizeof(own), " %s %s", g->resource[i]->ops->name,
                             g->resource[i]->config.name);
                 if (strcmp(named, own) == 0)
                         return i;
@@ -344,23 +348,25 @@ static size_t first_affected(const struct group_run *g, const char *note)
  * running on this node (`ran_here`) may start, because restarting it does not add a second instance. The note
  * "maintenance" does not block a start that is already under way during maintenance, so that a switchover
  * that began earlier can finish. */
-static struct resource *blocked_by(const struct group_run *g, const char *note, const struct resource *r)
+static struct resource *find_blocked_resource(const struct resource_group *g, const char *note,
+                                              const struct resource *r)
 {
-        if (g->maintenance.group && strcmp(note, "maintenance") == 0 && !g->whole &&
+        if (g->maintenance.group && strcmp(note, "maintenance") == 0 && !g->was_fully_started &&
             g->waiting_since.us == INSTANT_LONG_AGO.us)
                 return NULL;
-        for (size_t i = first_affected(g, note); i < g->count; i++)
+        for (size_t i = first_affected_resource(g, note); i < g->count; i++)
                 if ((!r || g->resource[i] == r) && !g->resource[i]->ran_here)
                         return g->resource[i];
         return NULL;
 }
 
-bool group_run_refuses_change(const struct group_run *g, char *text, size_t size)
+bool resource_group_refuses_reload(const struct resource_group *g, char *text, size_t size)
 {
-        const struct config *c = g->world->setup.config;
+        const struct config *c = g->context->setup.config;
 
-        for (int node = 0; g->state == GROUP_UP && own_config(g) && node < (int)c->node_count; node++) {
-                const char *note = valid_note(g, node), *named = note ? strchr(note, ' ') : NULL;
+        for (int node = 0; g->state == GROUP_UP && find_failover_group_config(g) && node < (int)c->node_count;
+             node++) {
+                const char *note = read_valid_peer_note(g, node), *named = note ? strchr(note, ' ') : NULL;
                 if (!named)
                         continue;
                 text_format(
@@ -372,10 +378,11 @@ bool group_run_refuses_change(const struct group_run *g, char *text, size_t size
         return false;
 }
 
-static void report_wait(struct group_run *g, struct resource *r, const char *note, const char *node)
+static void report_waiting_for_node(struct resource_group *g, struct resource *r, const char *note,
+                                    const char *node)
 {
         const char *named = strchr(note, ' ');
-        char text[sizeof(g->why)];
+        char text[sizeof(g->reason)];
         instant now = instant_now();
 
         if (named)
@@ -389,22 +396,22 @@ static void report_wait(struct group_run *g, struct resource *r, const char *not
                 g->waiting_since = now;
                 g->wait_reported = false;
         }
-        if (g->wait_reported || !instant_reached(now, instant_add(g->waiting_since, REPORT_AFTER)))
+        if (g->wait_reported || !instant_reached(now, instant_add(g->waiting_since, WAIT_REPORT_DELAY)))
                 return;
         g->wait_reported = true;
-        text_format(text, sizeof(text), "%s %s cannot start: %s", r->kind->name, r->config.name, r->text);
-        group_report(g, ENGINE_BROKEN, text);
+        text_format(text, sizeof(text), "%s %s cannot start: %s", r->ops->name, r->config.name, r->text);
+        group_send_report(g, ENGINE_RESOURCE_FAILED, text);
 }
 
-bool group_waits_for_other_node(struct group_run *g, struct resource *r)
+bool group_waits_for_other_node(struct resource_group *g, struct resource *r)
 {
-        const struct config *c = g->world->setup.config;
+        const struct config *c = g->context->setup.config;
 
-        for (int node = 0; own_config(g) && node < (int)c->node_count; node++) {
-                const char *note = valid_note(g, node);
-                struct resource *blocked = note ? blocked_by(g, note, r) : NULL;
+        for (int node = 0; find_failover_group_config(g) && node < (int)c->node_count; node++) {
+                const char *note = read_valid_peer_note(g, node);
+                struct resource *blocked = note ? find_blocked_resource(g, note, r) : NULL;
                 if (blocked) {
-                        report_wait(g, blocked, note, c->node[node].name);
+                        report_waiting_for_node(g, blocked, note, c->node[node].name);
                         return true;
                 }
         }

@@ -3,12 +3,12 @@
 #include "resource/mirror/apply/apply.h"
 
 #include "base/text.h"
-#include "resource/mirror/fs/attributes.h"
-#include "resource/mirror/backlog.h"
 #include "resource/mirror/apply/rename.h"
 #include "resource/mirror/apply/round.h"
-#include "resource/mirror/trash/deletions.h"
+#include "resource/mirror/backlog.h"
+#include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/scan/detect.h"
+#include "resource/mirror/trash/deletions.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -18,9 +18,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ROUND_BYTES (64U << 20) /* a round ends at this many bytes, or at COPY_ROUND files */
+#define ROUND_BYTES_MAX (64U << 20) /* a round ends at this many bytes, or at ROUND_FILES_MAX files */
 
-bool copy_stopped(const struct copy *c)
+bool apply_is_stopped(const struct applier *c)
 {
         return c->stop && atomic_load(c->stop);
 }
@@ -28,9 +28,10 @@ bool copy_stopped(const struct copy *c)
 /* --- Recovery and timeline changes --- */
 
 /* Calls `deal` for each file in one part of the work area. */
-static void each_file(struct copy *c, enum tree_part part, void (*deal)(struct copy *c, const char *name))
+static void for_each_work_file(struct applier *c, enum work_dir part,
+                               void (*deal)(struct applier *c, const char *name))
 {
-        int own = openat(c->tree->part[part], ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        int own = openat(c->tree->work_fd[part], ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         DIR *d = own == -1 ? NULL : fdopendir(own);
 
         for (struct dirent *e; d && (e = readdir(d));)
@@ -42,185 +43,191 @@ static void each_file(struct copy *c, enum tree_part part, void (*deal)(struct c
                 close(own);
 }
 
-static void drop_new(struct copy *c, const char *name)
+static void discard_staged_file(struct applier *c, const char *name)
 {
-        update_recover(c, name);
-        if (unlinkat(c->tree->part[TREE_NEW], name, 0) == -1)
-                unlinkat(c->tree->part[TREE_NEW], name, AT_REMOVEDIR);
+        in_place_recover_append(c, name);
+        if (unlinkat(c->tree->work_fd[WORK_DIR_STAGING], name, 0) == -1)
+                unlinkat(c->tree->work_fd[WORK_DIR_STAGING], name, AT_REMOVEDIR);
 }
 
-static void save_swapped(struct copy *c, const char *name)
+static void quarantine_swapped_file(struct applier *c, const char *name)
 {
-        copy_keep_aside(c, TREE_SWAP, name, name);
+        apply_quarantine_file(c, WORK_DIR_SWAP, name, name);
 }
 
 /* Quarantines a held-back file that the manifest does not list. */
-static void save_held(struct copy *c, const char *name)
+static void quarantine_held_file(struct applier *c, const char *name)
 {
-        copy_keep_aside(c, TREE_HELD, name, name);
+        apply_quarantine_file(c, WORK_DIR_HELD, name, name);
 }
 
-void copy_recover(struct copy *c)
+void apply_recover_work_area(struct applier *c)
 {
-        each_file(c, TREE_NEW, drop_new);
-        each_file(c, TREE_SWAP, save_swapped);
+        for_each_work_file(c, WORK_DIR_STAGING, discard_staged_file);
+        for_each_work_file(c, WORK_DIR_SWAP, quarantine_swapped_file);
 }
 
-void copy_hold_no_more(struct copy *c)
+void apply_quarantine_held_files(struct applier *c)
 {
-        char file[COPY_FILE];
-        struct held h;
+        char file[WORK_NAME_SIZE];
+        struct held_file h;
 
         manifest_begin(c->manifest);
-        move_settle(c, true);
-        while (manifest_held(c->manifest, INT64_MAX, &h)) {
-                copy_keep_aside(c, TREE_HELD, copy_file(h.number, file), h.path);
-                manifest_release(c->manifest, h.number);
+        rename_finish_pending(c, true);
+        while (manifest_find_releasable_file(c->manifest, INT64_MAX, &h)) {
+                apply_quarantine_file(c, WORK_DIR_HELD, apply_work_file_name(h.work_number, file), h.path);
+                manifest_remove_held_file(c->manifest, h.work_number);
         }
         (void)manifest_commit(c->manifest);
-        each_file(c, TREE_HELD, save_held);
+        for_each_work_file(c, WORK_DIR_HELD, quarantine_held_file);
 }
 
-void copy_follow(struct copy *c, bool again, bool on)
+void apply_switch_timeline(struct applier *c, bool again, bool on)
 {
-        struct lines theirs = c->past;
+        struct timelines theirs = c->primary_history;
 
         if (!again && !on)
-                copy_hold_no_more(c);
-        lines_set(&theirs, (struct stamp){.line = c->line, .version = INT64_MAX});
+                apply_quarantine_held_files(c);
+        timelines_set(&theirs, (struct version_stamp){.timeline = c->timeline, .version = INT64_MAX});
         manifest_begin(c->manifest);
         /* The same primary has only restarted, so the held-back files need not be quarantined. They are held
          * until the end of the new timeline's first scan, which has found any file that was being moved. */
         if (on) {
-                manifest_hold_until(c->manifest, c->floor);
-                manifest_leave_on(c->manifest, manifest_number(c->manifest, "seen"), c->line);
+                manifest_hold_all_until(c->manifest, c->base_version);
+                manifest_carry_over_skipped(c->manifest, manifest_get_number(c->manifest, "seen"),
+                                            c->timeline);
         }
-        lines_cut(&c->mine, &theirs);
-        c->owed = c->apart = (struct reach){0}; /* These positions belong to the previous timeline. */
-        c->sight = 0;
-        manifest_set_lines(c->manifest, "mine", &c->mine);
+        timelines_intersect(&c->local_history, &theirs);
+        c->unsynced_position = c->bg_sync_position =
+                (struct batch_position){0}; /* These positions belong to the previous timeline. */
+        c->resolved_version = 0;
+        manifest_set_timelines(c->manifest, "mine", &c->local_history);
         (void)manifest_commit(c->manifest);
 }
 
-void copy_sight(struct copy *c, uint64_t version)
+void apply_release_held_files(struct applier *c, uint64_t version)
 {
-        struct held h;
+        struct held_file h;
 
         manifest_begin(c->manifest);
-        while (manifest_held(c->manifest, version, &h)) {
-                deletions_release(c, &h);
-                manifest_release(c->manifest, h.number);
+        while (manifest_find_releasable_file(c->manifest, version, &h)) {
+                deletions_release_held_file(c, &h);
+                manifest_remove_held_file(c->manifest, h.work_number);
         }
         (void)manifest_commit(c->manifest);
 }
 
 /* --- Rounds: portions of the wanted entries that fit into memory --- */
 
-static bool collect(void *user, const struct wanted *w)
+static bool add_to_round(void *user, const struct queued_change *w)
 {
-        struct round *r = user;
-        struct piece *p = &r->piece[r->count];
+        struct apply_round *r = user;
+        struct round_entry *p = &r->entries[r->count];
 
-        if (item_copy(&w->is, &p->w.is) < 0) {
+        if (item_copy(&w->item, &p->change.item) < 0) {
                 r->error = -ENOMEM;
                 return false;
         }
-        struct item is = p->w.is;
-        p->w = *w;
-        p->w.is = is;
-        p->made = MADE_NOT;
+        struct item is = p->change.item;
+        p->change = *w;
+        p->change.item = is;
+        p->state = STAGE_NONE;
         r->count++;
-        r->bytes += w->is.size;
-        return r->count < COPY_ROUND && r->bytes < ROUND_BYTES;
+        r->bytes += w->item.size;
+        return r->count < ROUND_FILES_MAX && r->bytes < ROUND_BYTES_MAX;
 }
 
-static void empty(struct round *r)
+static void clear_round(struct apply_round *r)
 {
         for (size_t i = 0; i < r->count; i++)
-                item_done(&r->piece[i].w.is);
-        r->count = r->answered = r->open = r->open_bytes = 0;
+                item_destroy(&r->entries[i].change.item);
+        r->count = r->answered = r->outstanding = r->outstanding_bytes = 0;
         r->bytes = 0;
 }
 
-void round_collect(struct round *r, enum wanted_part part)
+void round_collect_entries(struct apply_round *r, enum batch_phase part)
 {
-        empty(r);
-        wanted_each(r->copy->manifest, part, WANTED_WAITS, collect, r);
+        clear_round(r);
+        change_queue_for_each(r->applier->manifest, part, CHANGE_WAITING, add_to_round, r);
 }
 
-/* Stores the error message in `c->why`. A long path is shortened to its end, so that the reason still
+/* Stores the error message in `c->error_text`. A long path is shortened to its end, so that the reason still
  * fits. */
-static void explain(struct copy *c, const struct wanted *w, int error)
+static void set_error_text(struct applier *c, const struct queued_change *w, int error)
 {
         static const size_t most = 300;
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
-        if (!item_path(w->dir, w->name, path))
+        if (!item_path_join(w->dir, w->name, path))
                 text_copy(path, sizeof(path), w->name);
         size_t n = strlen(path);
-        text_format(c->why, sizeof(c->why), "%s%s: %s", n > most ? "..." : "",
+        text_format(c->error_text, sizeof(c->error_text), "%s%s: %s", n > most ? "..." : "",
                     n > most ? path + n - most : path, strerror(-error));
 }
 
-void round_finish(struct copy *c, const struct wanted *w, int error)
+void round_finish_entry(struct applier *c, const struct queued_change *w, int error)
 {
         if (!error) {
-                wanted_drop(c->manifest, w->dir, w->name);
-                backlog_clear(BACKLOG_COPY, w->dir, w->name);
-                c->done++;
+                change_queue_remove(c->manifest, w->dir, w->name);
+                backlog_clear(BACKLOG_APPLY, w->dir, w->name);
+                c->applied++;
                 return;
         }
-        wanted_set(c->manifest, w->dir, w->name, WANTED_TRIED);
+        change_queue_set_state(c->manifest, w->dir, w->name, CHANGE_ATTEMPTED);
         c->unfinished++;
         if (error == -EPERM)
-                attributes_unlock(c->tree, w->dir, w->name);
-        c->full |= error == -ENOSPC || error == -EDQUOT;
+                attributes_clear_immutable(c->tree, w->dir, w->name);
+        c->disk_full |= error == -ENOSPC || error == -EDQUOT;
         if (error == -ESTALE || error == -ENOENT) {
                 backlog_set(
-                        BACKLOG_COPY, w->dir, w->name, BACKLOG_PENDING,
+                        BACKLOG_APPLY, w->dir, w->name, BACKLOG_PENDING,
                         "changed again on the primary before it was transferred; the new version will be transferred instead");
                 return;
         }
-        backlog_set(BACKLOG_COPY, w->dir, w->name, BACKLOG_FAILED,
+        backlog_set(BACKLOG_APPLY, w->dir, w->name, BACKLOG_FAILED,
                     "cannot be updated: %s; haven keeps trying", strerror(-error));
-        explain(c, w, error);
+        set_error_text(c, w, error);
 }
 
 /* Returns true if `dir` is within something local to this node that is not replicated, such as a mount or a
  * database directory. */
-static bool is_left_alone(struct copy *c, const char *dir)
+static bool is_in_skipped_directory(struct applier *c, const char *dir)
 {
-        char path[ITEM_PATH], above[ITEM_PATH];
+        char path[ITEM_PATH_SIZE], above[ITEM_PATH_SIZE];
 
-        if (strcmp(dir, c->last) == 0)
-                return c->last_is_left;
-        /* If the cached directory is replicated, it stays in `c->last`, so that the loop need not check its
+        if (strcmp(dir, c->cached_dir) == 0)
+                return c->cached_dir_skipped;
+        /* If the cached directory is replicated, it stays in `c->cached_dir`, so that the loop need not check its
          * ancestors again. */
-        if (c->last_is_left)
-                c->last[0] = '\0';
+        if (c->cached_dir_skipped)
+                c->cached_dir[0] = '\0';
         text_copy(path, sizeof(path), dir);
-        for (c->last_is_left = false; path[0] && !c->last_is_left && !item_is_within(c->last, path);
+        for (c->cached_dir_skipped = false;
+             path[0] && !c->cached_dir_skipped && !item_path_is_within(c->cached_dir, path);
              text_copy(path, sizeof(path), above)) {
-                struct row r;
-                const char *name = item_split(path, above);
+                struct manifest_row r;
+                const char *name = item_path_split(path, above);
                 if (!manifest_get(c->manifest, above, name, &r))
                         continue;
-                c->last_is_left = r.is.kind == ITEM_LEFT && r.stamp.line == 0;
-                row_done(&r);
+                c->cached_dir_skipped = r.item.type == ITEM_SKIPPED && r.stamp.timeline == 0;
+                manifest_row_destroy(&r);
         }
-        text_copy(c->last, sizeof(c->last), dir);
-        return c->last_is_left;
+        text_copy(c->cached_dir, sizeof(c->cached_dir), dir);
+        return c->cached_dir_skipped;
 }
 
 /* --- Directories --- */
 
-static int dress_directory(struct copy *c, const struct wanted *w)
+static int set_directory_attributes(struct applier *c, const struct queued_change *w)
 {
-        int above = tree_directory(c->tree, w->dir);
+        int above = tree_open_directory(c->tree, w->dir);
         int fd = above < 0 ? -1 : openat(above, w->name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        int error = above < 0 ? above : fd == -1 ? -errno : copy_dress(fd, &w->is);
-        struct row r = {
-                .name = (char *)w->name, .is = w->is, .stamp = w->stamp, .born = w->born, .first = w->first};
+        int error = above < 0 ? above : fd == -1 ? -errno : apply_file_attributes(fd, &w->item);
+        struct manifest_row r = {.name = (char *)w->name,
+                                 .item = w->item,
+                                 .stamp = w->stamp,
+                                 .content_version = w->content_version,
+                                 .name_version = w->name_version};
 
         if (!error)
                 manifest_put(c->manifest, w->dir, &r);
@@ -231,69 +238,73 @@ static int dress_directory(struct copy *c, const struct wanted *w)
         return error;
 }
 
-/* Handles a path that the primary does not replicate (ITEM_LEFT). The files at and below that path stay
+/* Handles a path that the primary does not replicate (ITEM_SKIPPED). The files at and below that path stay
  * unchanged on this node. */
-static int leave_alone(struct copy *c, const struct wanted *w)
+static int record_skipped_entry(struct applier *c, const struct queued_change *w)
 {
-        struct row r = {
-                .name = (char *)w->name, .is = w->is, .stamp = w->stamp, .born = w->born, .first = w->first};
-        struct rows rows;
-        char path[ITEM_PATH];
+        struct manifest_row r = {.name = (char *)w->name,
+                                 .item = w->item,
+                                 .stamp = w->stamp,
+                                 .content_version = w->content_version,
+                                 .name_version = w->name_version};
+        struct manifest_rows rows;
+        char path[ITEM_PATH_SIZE];
 
-        if (!item_path(w->dir, w->name, path) || copy_leave(c, w, path))
+        if (!item_path_join(w->dir, w->name, path) || apply_keep_skipped_file(c, w, path))
                 return 0;
-        if (w->is.size == ITEM_LEFT_FILE)
-                r.stamp = (struct stamp){.line = c->line, .version = STAMP_LEFT};
-        manifest_children(c->manifest, path, &rows);
+        if (w->item.size == ITEM_VM_IMAGE_MARKER)
+                r.stamp = (struct version_stamp){.timeline = c->timeline, .version = VERSION_SKIPPED};
+        manifest_get_children(c->manifest, path, &rows);
         for (size_t i = 0; i < rows.count; i++) {
-                struct wanted below = {.is.kind = ITEM_LEFT};
-                if (wanted_is_gone(c->manifest, path, rows.row[i].name))
+                struct queued_change below = {.item.type = ITEM_SKIPPED};
+                if (change_queue_has_tombstone(c->manifest, path, rows.row[i].name))
                         /* The primary deleted this entry before it stopped replicating the path. Keep the
                          * row, so that the deletion is still applied. */
                         continue;
                 text_copy(below.dir, sizeof(below.dir), path);
                 text_copy(below.name, sizeof(below.name), rows.row[i].name);
-                if (rows.row[i].is.kind == ITEM_DIRECTORY)
-                        leave_alone(c, &below);
-                manifest_forget(c->manifest, path, rows.row[i].name);
+                if (rows.row[i].item.type == ITEM_DIRECTORY)
+                        record_skipped_entry(c, &below);
+                manifest_delete(c->manifest, path, rows.row[i].name);
         }
-        rows_free(&rows);
+        manifest_rows_free(&rows);
         manifest_put(c->manifest, w->dir, &r);
         return 0;
 }
 
-static int do_directory(struct copy *c, const struct wanted *w, uint64_t told)
+static int apply_directory(struct applier *c, const struct queued_change *w, uint64_t told)
 {
-        c->unchanged += w->is.kind == ITEM_LEFT;
-        if (w->is.kind == ITEM_LEFT)
-                return leave_alone(c, w);
-        int error = dress_directory(c, w);
+        c->unchanged += w->item.type == ITEM_SKIPPED;
+        if (w->item.type == ITEM_SKIPPED)
+                return record_skipped_entry(c, w);
+        int error = set_directory_attributes(c, w);
         if (error != -ENOENT && error != -ENOTDIR && error != -ELOOP)
                 return error;
-        uint64_t number = c->number++;
-        error = copy_make(c, w, number);
-        struct placed placed;
-        error = error ? error : copy_place(c, w, number, -1, told, &placed);
+        uint64_t number = c->next_work_number++;
+        error = apply_stage_from_local(c, w, number);
+        struct installed_file placed;
+        error = error ? error : apply_install_entry(c, w, number, -1, told, &placed);
         if (!error)
-                copy_note(c, w, &placed);
+                apply_record_entry(c, w, &placed);
         return error;
 }
 
 /* Returns true if the entry at this name is local to this node and must not be replaced: a mount point, a
  * database directory or a special file. `r` is the name's manifest row. A replica's scans ignore a name that
  * the primary does not replicate, so for such a name the function examines the file system itself. */
-static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
+static bool is_local_only_entry(struct applier *c, const struct queued_change *w,
+                                const struct manifest_row *r)
 {
-        struct row own = {.name = (char *)w->name, .is.kind = ITEM_LEFT};
+        struct manifest_row own = {.name = (char *)w->name, .item.type = ITEM_SKIPPED};
         struct stat st;
 
-        if (r->is.kind != ITEM_LEFT || r->stamp.line == 0 || w->is.kind == ITEM_LEFT)
-                return r->is.kind == ITEM_LEFT && r->stamp.line == 0;
-        int fd = tree_directory(c->tree, w->dir);
+        if (r->item.type != ITEM_SKIPPED || r->stamp.timeline == 0 || w->item.type == ITEM_SKIPPED)
+                return r->item.type == ITEM_SKIPPED && r->stamp.timeline == 0;
+        int fd = tree_open_directory(c->tree, w->dir);
         bool is = fd >= 0 && fstatat(fd, w->name, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISREG(st.st_mode) &&
                   !S_ISLNK(st.st_mode) &&
                   (!S_ISDIR(st.st_mode) || tree_is_mount(c->tree, w->dir, w->name) ||
-                   foreign_is_database(fd, w->name));
+                   detect_database_directory(fd, w->name));
         if (fd >= 0)
                 close(fd);
         if (is)
@@ -304,164 +315,169 @@ static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
 /* Returns true if the entry needs no change to the tree. There are two such cases. The name or one of its
  * ancestors may be local to this node and not replicated. Or the replica may already have the entry as
  * published; the function then records the entry's new version in the manifest. */
-bool round_is_done(struct copy *c, const struct wanted *w)
+bool round_entry_is_applied(struct applier *c, const struct queued_change *w)
 {
-        char path[ITEM_PATH];
-        struct row r;
+        char path[ITEM_PATH_SIZE];
+        struct manifest_row r;
 
-        if (is_left_alone(c, w->dir)) {
+        if (is_in_skipped_directory(c, w->dir)) {
                 c->unchanged++;
                 return true;
         }
         if (!manifest_get(c->manifest, w->dir, w->name, &r))
                 return false;
-        bool own = is_own(c, w, &r), here = !own && item_equal(&r.is, &w->is);
-        if (here && (w->is.kind != ITEM_LEFT || r.stamp.version != STAMP_LEFT)) {
+        bool own = is_local_only_entry(c, w, &r), here = !own && item_equal(&r.item, &w->item);
+        if (here && (w->item.type != ITEM_SKIPPED || r.stamp.version != VERSION_SKIPPED)) {
                 r.stamp = w->stamp;
-                r.born = w->born;
-                r.first = w->first;
-                manifest_stamp(c->manifest, w->dir, &r);
+                r.content_version = w->content_version;
+                r.name_version = w->name_version;
+                manifest_update_stamp(c->manifest, w->dir, &r);
         }
         /* Adding or removing entries locally may have changed the directory's mtime, and scans do not notice
-         * that. Have restore_times() set it again. */
-        if (here && r.is.kind == ITEM_DIRECTORY && item_path(w->dir, w->name, path))
-                marks_add(&c->touched, path);
-        row_done(&r);
+         * that. Have restore_directory_mtimes() set it again. */
+        if (here && r.item.type == ITEM_DIRECTORY && item_path_join(w->dir, w->name, path))
+                path_set_add_dir(&c->modified_dirs, path);
+        manifest_row_destroy(&r);
         c->unchanged += own || here;
         return own || here;
 }
 
-static int do_directories(struct round *r, uint64_t told)
+static int apply_directories(struct apply_round *r, uint64_t told)
 {
-        struct copy *c = r->copy;
+        struct applier *c = r->applier;
 
-        for (round_collect(r, WANTED_DIRECTORIES); r->count > 0 && !r->error && !copy_stopped(c);
-             round_collect(r, WANTED_DIRECTORIES))
+        for (round_collect_entries(r, BATCH_DIRECTORIES); r->count > 0 && !r->error && !apply_is_stopped(c);
+             round_collect_entries(r, BATCH_DIRECTORIES))
                 for (size_t i = 0; i < r->count; i++) {
-                        const struct wanted *w = &r->piece[i].w;
-                        round_finish(c, w, round_is_done(c, w) ? 0 : do_directory(c, w, told));
+                        const struct queued_change *w = &r->entries[i].change;
+                        round_finish_entry(c, w,
+                                           round_entry_is_applied(c, w) ? 0 : apply_directory(c, w, told));
                 }
         return r->error;
 }
 
 /* Restores the mtimes of the directories in which the batch has added or removed entries. */
-static void restore_times(struct copy *c)
+static void restore_directory_mtimes(struct applier *c)
 {
-        char above[ITEM_PATH];
-        struct row r;
+        char above[ITEM_PATH_SIZE];
+        struct manifest_row r;
 
-        marks_sort(&c->touched);
-        for (size_t i = 0; i < c->touched.count; i++) {
-                const char *name = item_split(c->touched.dir[i], above);
+        path_set_sort(&c->modified_dirs);
+        for (size_t i = 0; i < c->modified_dirs.count; i++) {
+                const char *name = item_path_split(c->modified_dirs.dir[i], above);
                 if (!name[0] || !manifest_get(c->manifest, above, name, &r))
                         continue;
-                int fd = r.is.kind == ITEM_DIRECTORY ? tree_directory(c->tree, c->touched.dir[i]) : -1;
+                int fd = r.item.type == ITEM_DIRECTORY ? tree_open_directory(c->tree, c->modified_dirs.dir[i])
+                                                       : -1;
                 if (fd >= 0) {
-                        (void)copy_date(fd, r.is.mtime);
+                        (void)apply_file_mtime(fd, r.item.mtime);
                         close(fd);
                 }
-                row_done(&r);
+                manifest_row_destroy(&r);
         }
-        marks_clear(&c->touched);
+        path_set_clear(&c->modified_dirs);
 }
 
 /* --- Deletions --- */
 
-static int do_deletions(struct round *r, uint64_t told)
+static int apply_deletions(struct apply_round *r, uint64_t told)
 {
-        struct copy *c = r->copy;
+        struct applier *c = r->applier;
 
-        for (round_collect(r, WANTED_GONE); r->count > 0 && !r->error && !copy_stopped(c);
-             round_collect(r, WANTED_GONE))
+        for (round_collect_entries(r, BATCH_DELETIONS); r->count > 0 && !r->error && !apply_is_stopped(c);
+             round_collect_entries(r, BATCH_DELETIONS))
                 for (size_t i = 0; i < r->count; i++) {
-                        int error = copy_remove(c, &r->piece[i].w, told);
-                        round_finish(c, &r->piece[i].w, error == -EBUSY ? 0 : error);
+                        int error = apply_remove_entry(c, &r->entries[i].change, told);
+                        round_finish_entry(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
                 }
         return r->error;
 }
 
 /* --- Computing the position --- */
 
-struct reaching {
-        struct copy *copy;
-        struct reach reach;
+struct position_context {
+        struct applier *applier;
+        struct batch_position position;
 };
 
-static bool lower_by_wanted(void *user, const struct wanted *w)
+static bool limit_position_by_entry(void *user, const struct queued_change *w)
 {
-        struct reaching *r = user;
-        struct stamp held = {0};
-        struct row row;
+        struct position_context *r = user;
+        struct version_stamp held = {0};
+        struct manifest_row row;
 
-        if (manifest_get(r->copy->manifest, w->dir, w->name, &row)) {
-                held = row.stamp.version == STAMP_LEFT ? held : row.stamp;
-                row_done(&row);
+        if (manifest_get(r->applier->manifest, w->dir, w->name, &row)) {
+                held = row.stamp.version == VERSION_SKIPPED ? held : row.stamp;
+                manifest_row_destroy(&row);
         }
         /* If the entry comes from an earlier timeline, pass 0: without that file, the replica has not reached
          * any version of the current timeline. */
-        reach_unfinished(&r->reach, r->copy->line, held, w->stamp.line == r->copy->line ? w->first : 0);
+        apply_position_limit_unapplied(&r->position, r->applier->timeline, held,
+                                       w->stamp.timeline == r->applier->timeline ? w->name_version : 0);
         return true;
 }
 
-static bool lower_by_content(void *user, const struct content *k)
+static bool limit_position_by_content(void *user, const struct content_record *k)
 {
-        struct reaching *r = user;
+        struct position_context *r = user;
 
-        if (!update_has_extended(r->copy, k->hash) && !copy_has_content(r->copy, k->hash))
-                reach_out_of_sight(&r->reach, k->born);
+        if (!in_place_was_appended_to(r->applier, k->hash) && !apply_has_local_content(r->applier, k->hash))
+                apply_position_limit_vanished(&r->position, k->origin);
         return true;
 }
 
 /* Computes the position that the replica may report once the batch is on disk (M17). */
-static void weigh(struct copy *c, uint64_t told, uint64_t sight)
+static void compute_batch_position(struct applier *c, uint64_t told, uint64_t sight)
 {
-        struct reaching r = {.copy = c, .reach = reach_begin(told)};
+        struct position_context r = {.applier = c, .position = apply_position_init(told)};
 
-        r.reach.sight = c->unfinished == 0 ? sight : 0;
-        for (int part = 0; part <= WANTED_FILES; part++)
-                wanted_each(c->manifest, (enum wanted_part)part, WANTED_TRIED, lower_by_wanted, &r);
-        manifest_content(c->manifest, CONTENT_LEFT, lower_by_content, &r);
+        r.position.resolved_version = c->unfinished == 0 ? sight : 0;
+        for (int part = 0; part <= BATCH_FILES; part++)
+                change_queue_for_each(c->manifest, (enum batch_phase)part, CHANGE_ATTEMPTED,
+                                      limit_position_by_entry, &r);
+        manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_content, &r);
         /* The replica has every published content, so clear its list of contents that it had lost. */
-        if (r.reach.reach == told)
-                manifest_content_drop(c->manifest, CONTENT_LACKED, INT64_MAX);
-        copy_owe(c, &r.reach);
+        if (r.position.applied_version == told)
+                manifest_content_prune(c->manifest, CONTENT_MISSING, INT64_MAX);
+        apply_schedule_sync(c, &r.position);
 }
 
-int copy_batch(struct copy *c, uint64_t told, uint64_t sight)
+int apply_queued_changes(struct applier *c, uint64_t told, uint64_t sight)
 {
-        struct round r = {.copy = c,
-                          .piece = malloc(COPY_ROUND *
-                                          /* This is 4 MiB, so avoid calloc() clearing it for every batch. */
-                                          sizeof(*r.piece))};
-        int error = r.piece ? 0 : -ENOMEM;
+        struct apply_round r = {
+                .applier = c,
+                .entries = malloc(ROUND_FILES_MAX *
+                                  /* This is 4 MiB, so avoid calloc() clearing it for every batch. */
+                                  sizeof(*r.entries))};
+        int error = r.entries ? 0 : -ENOMEM;
 
-        c->done = c->unfinished = c->unchanged = 0;
-        c->full = false;
-        c->last[0] = '\0';
-        c->last_is_left = false;
-        c->why[0] = '\0';
+        c->applied = c->unfinished = c->unchanged = 0;
+        c->disk_full = false;
+        c->cached_dir[0] = '\0';
+        c->cached_dir_skipped = false;
+        c->error_text[0] = '\0';
         manifest_begin(c->manifest);
-        wanted_begin(c->manifest);
-        backlog_pass_begin(BACKLOG_COPY);
-        error = error ? error : do_directories(&r, told);
-        error = error ? error : round_files(&r, told);
-        error = error ? error : do_deletions(&r, told);
-        if (!error && !copy_stopped(c))
-                move_settle(c, false);
-        move_end(c);
-        restore_times(c);
-        if (!error && copy_stopped(c))
+        change_queue_begin_batch(c->manifest);
+        backlog_pass_begin(BACKLOG_APPLY);
+        error = error ? error : apply_directories(&r, told);
+        error = error ? error : round_apply_files(&r, told);
+        error = error ? error : apply_deletions(&r, told);
+        if (!error && !apply_is_stopped(c))
+                rename_finish_pending(c, false);
+        rename_end_batch(c);
+        restore_directory_mtimes(c);
+        if (!error && apply_is_stopped(c))
                 error = -ECANCELED;
         if (!error) {
-                backlog_pass_end(BACKLOG_COPY);
-                weigh(c, told, sight);
+                backlog_pass_end(BACKLOG_APPLY);
+                compute_batch_position(c, told, sight);
         }
         int failed = manifest_commit(c->manifest);
-        c->ahead |= failed != 0;
-        if (r.piece)
-                empty(&r);
-        free(r.piece);
-        if (c->done > COPY_ROUND)
-                manifest_relax(c->manifest);
+        c->needs_rescan |= failed != 0;
+        if (r.entries)
+                clear_round(&r);
+        free(r.entries);
+        if (c->applied > ROUND_FILES_MAX)
+                manifest_release_memory(c->manifest);
         return error ? error : failed;
 }

@@ -8,188 +8,196 @@
 #include <string.h>
 #include <unistd.h>
 
-#define WINDOW 128 /* maximum number of pipelined requests */
+#define PIPELINE_REQUESTS_MAX 128 /* maximum number of pipelined requests */
 /* maximum total bytes of those requests; the limit keeps the primary from waiting for the rest of them */
-#define WINDOW_BYTES 32768
+#define PIPELINE_BYTES_MAX 32768
 
-static bool find_alike(struct round *r, size_t i)
+static bool find_hard_link_source(struct apply_round *r, size_t i)
 {
-        struct piece *p = &r->piece[i];
+        struct round_entry *p = &r->entries[i];
 
-        for (size_t j = 0; p->w.is.shared && j < i; j++)
-                if (r->piece[j].made != MADE_NOT && r->piece[j].made != MADE_ALIKE &&
-                    item_equal(&r->piece[j].w.is, &p->w.is)) {
-                        p->made = MADE_ALIKE;
-                        p->alike = j;
+        for (size_t j = 0; p->change.item.hard_link_id && j < i; j++)
+                if (r->entries[j].state != STAGE_NONE && r->entries[j].state != STAGE_HARD_LINK &&
+                    item_equal(&r->entries[j].change.item, &p->change.item)) {
+                        p->state = STAGE_HARD_LINK;
+                        p->link_source = j;
                         return true;
                 }
         return false;
 }
 
-static void take_answer(struct round *r)
+static void receive_reply(struct apply_round *r)
 {
-        struct copy *c = r->copy;
+        struct applier *c = r->applier;
 
-        while (r->piece[r->answered].made != MADE_ASKED && r->piece[r->answered].made != MADE_TAIL)
+        while (r->entries[r->answered].state != STAGE_REQUESTED &&
+               r->entries[r->answered].state != STAGE_TAIL_REQUESTED)
                 r->answered++;
-        struct piece *p = &r->piece[r->answered++];
-        bool tail = p->made == MADE_TAIL;
-        int result =
-                tail ? update_receive(c, &p->w, p->number, &p->update) : copy_receive(c, &p->w, p->number);
-        p->made = result == 0 ? MADE_NEW : result == UPDATE_IN_PLACE ? MADE_UPDATE : MADE_NOT;
+        struct round_entry *p = &r->entries[r->answered++];
+        bool tail = p->state == STAGE_TAIL_REQUESTED;
+        int result = tail ? in_place_receive_tail(c, &p->change, p->work_number, &p->update)
+                          : apply_stage_from_reply(c, &p->change, p->work_number);
+        p->state = result == 0 ? STAGE_READY : result == UPDATE_IN_PLACE ? STAGE_UPDATE_IN_PLACE : STAGE_NONE;
         if (tail && result == -ENOENT)
-                p->made = MADE_CHANGED;
+                p->state = STAGE_APPEND_MISMATCH;
         else if (result == -ENOTCONN)
                 r->error = result;
         else if (result < 0)
-                round_finish(c, &p->w, result);
+                round_finish_entry(c, &p->change, result);
 }
 
-static void take_answers(struct round *r)
+static void receive_all_replies(struct apply_round *r)
 {
-        for (r->open_bytes = 0; r->open > 0 && !r->error; r->open--)
-                take_answer(r);
+        for (r->outstanding_bytes = 0; r->outstanding > 0 && !r->error; r->outstanding--)
+                receive_reply(r);
 }
 
-static void request(struct round *r, struct piece *p, enum made made)
+static void request_content(struct apply_round *r, struct round_entry *p, enum stage_state made)
 {
-        struct copy *c = r->copy;
+        struct applier *c = r->applier;
 
-        r->error = c->owner.ask(c->owner.user, &p->w, made == MADE_TAIL ? p->update.from : 0);
-        p->made = made;
-        r->open_bytes += strlen(p->w.dir) + strlen(p->w.name) + 32;
-        if (++r->open == WINDOW || r->open_bytes > WINDOW_BYTES)
-                take_answers(r);
+        r->error = c->source.request(c->source.user, &p->change,
+                                     made == STAGE_TAIL_REQUESTED ? p->update.old_size : 0);
+        p->state = made;
+        r->outstanding_bytes += strlen(p->change.dir) + strlen(p->change.name) + 32;
+        if (++r->outstanding == PIPELINE_REQUESTS_MAX || r->outstanding_bytes > PIPELINE_BYTES_MAX)
+                receive_all_replies(r);
 }
 
 /* Creates a new file from local data, by a delta transfer, or by requesting the whole file from the
  * primary. */
-static void make_new(struct round *r, struct piece *p)
+static void stage_new_file(struct apply_round *r, struct round_entry *p)
 {
-        struct copy *c = r->copy;
-        bool file = p->w.is.kind == ITEM_FILE;
-        int error = file ? copy_take(c, &p->w, p->number) : -ENOENT;
+        struct applier *c = r->applier;
+        bool file = p->change.item.type == ITEM_FILE;
+        int error = file ? apply_stage_from_inline(c, &p->change, p->work_number) : -ENOENT;
 
-        p->made = MADE_NOT;
+        p->state = STAGE_NONE;
         if (error == -ENOENT)
-                error = copy_make(c, &p->w, p->number);
-        if (error == -ENOENT && file && p->w.is.size >= COPY_LARGE) {
-                take_answers(r);
-                error = r->error ? r->error : copy_complete(c, &p->w, p->number);
+                error = apply_stage_from_local(c, &p->change, p->work_number);
+        if (error == -ENOENT && file && p->change.item.size >= APPLY_LARGE_FILE_BYTES) {
+                receive_all_replies(r);
+                error = r->error ? r->error : apply_stage_from_prefetch(c, &p->change, p->work_number);
                 if (error == -ENOENT)
-                        error = copy_change(c, &p->w, p->number);
+                        error = apply_stage_from_delta(c, &p->change, p->work_number);
                 if (error == -ENOTCONN)
                         r->error = error;
         }
         if (r->error)
                 return;
         if (error == -ENOENT && file)
-                request(r, p, MADE_ASKED);
+                request_content(r, p, STAGE_REQUESTED);
         else if (error)
-                round_finish(c, &p->w, error);
+                round_finish_entry(c, &p->change, error);
         else
-                p->made = MADE_NEW;
+                p->state = STAGE_READY;
 }
 
-static void make_piece(struct round *r, struct piece *p)
+static void stage_entry(struct apply_round *r, struct round_entry *p)
 {
-        struct copy *c = r->copy;
+        struct applier *c = r->applier;
 
-        p->small = small_find(&c->small, &p->w);
-        if (p->small) {
-                p->made = MADE_SMALL;
+        p->small_file = small_files_find(&c->small_files, &p->change);
+        if (p->small_file) {
+                p->state = STAGE_SMALL_FILE;
                 return;
         }
-        if (copy_link(c, &p->w, p->number) == 0) {
-                p->made = MADE_NEW;
+        if (apply_stage_hard_link(c, &p->change, p->work_number) == 0) {
+                p->state = STAGE_READY;
                 return;
         }
-        switch (p->w.is.kind == ITEM_FILE ? update_plan(c, &p->w, p->number, &p->update) : UPDATE_NONE) {
-        case UPDATE_NONE: make_new(r, p); break;
-        case UPDATE_MOVED: p->made = MADE_NEW; break;
-        case UPDATE_ATTRIBUTES: p->made = MADE_UPDATE; break;
-        case UPDATE_TAIL: request(r, p, MADE_TAIL); break;
+        switch (p->change.item.type == ITEM_FILE
+                        ? in_place_plan_update(c, &p->change, p->work_number, &p->update)
+                        : UPDATE_NONE) {
+        case UPDATE_NONE: stage_new_file(r, p); break;
+        case UPDATE_MOVED: p->state = STAGE_READY; break;
+        case UPDATE_ATTRIBUTES: p->state = STAGE_UPDATE_IN_PLACE; break;
+        case UPDATE_APPEND: request_content(r, p, STAGE_TAIL_REQUESTED); break;
         }
 }
 
-static void make_files(struct round *r)
+static void stage_files(struct apply_round *r)
 {
-        struct copy *c = r->copy;
+        struct applier *c = r->applier;
 
-        for (size_t i = 0; i < r->count && !r->error && !copy_stopped(c); i++) {
-                struct piece *p = &r->piece[i];
-                p->number = c->number++;
-                if (round_is_done(c, &p->w))
-                        round_finish(c, &p->w, 0);
-                else if (!find_alike(r, i))
-                        make_piece(r, p);
+        for (size_t i = 0; i < r->count && !r->error && !apply_is_stopped(c); i++) {
+                struct round_entry *p = &r->entries[i];
+                p->work_number = c->next_work_number++;
+                if (round_entry_is_applied(c, &p->change))
+                        round_finish_entry(c, &p->change, 0);
+                else if (!find_hard_link_source(r, i))
+                        stage_entry(r, p);
         }
-        take_answers(r);
+        receive_all_replies(r);
         r->answered = 0;
-        for (size_t i = 0; i < r->count && !r->error && !copy_stopped(c); i++)
-                if (r->piece[i].made == MADE_CHANGED)
-                        make_new(r, &r->piece[i]);
-        take_answers(r);
+        for (size_t i = 0; i < r->count && !r->error && !apply_is_stopped(c); i++)
+                if (r->entries[i].state == STAGE_APPEND_MISMATCH)
+                        stage_new_file(r, &r->entries[i]);
+        receive_all_replies(r);
         for (size_t i = 0; i < r->count; i++)
-                if (r->piece[i].made ==
+                if (r->entries[i].state ==
                     /* The request got no reply. Remove the work file, which may be a link to a file in the
                      * tree. */
-                    MADE_TAIL)
-                        copy_drop(c, r->piece[i].number);
+                    STAGE_TAIL_REQUESTED)
+                        apply_remove_staged_file(c, r->entries[i].work_number);
 }
 
 /* Creates the additional hard links to files that were created in this round. */
-static void make_alike(struct round *r)
+static void stage_hard_links(struct apply_round *r)
 {
-        int at = r->copy->tree->part[TREE_NEW];
-        char from[COPY_FILE], to[COPY_FILE];
+        int at = r->applier->tree->work_fd[WORK_DIR_STAGING];
+        char from[WORK_NAME_SIZE], to[WORK_NAME_SIZE];
 
         for (size_t i = 0; i < r->count; i++) {
-                struct piece *p = &r->piece[i];
-                if (p->made != MADE_ALIKE)
+                struct round_entry *p = &r->entries[i];
+                if (p->state != STAGE_HARD_LINK)
                         continue;
-                if (r->piece[p->alike].made == MADE_UPDATE) {
+                if (r->entries[p->link_source].state == STAGE_UPDATE_IN_PLACE) {
                         /* The other name is updated in place, so link to that file in the next round. */
-                        p->made = MADE_NOT;
+                        p->state = STAGE_NONE;
                         continue;
                 }
-                bool made = r->piece[p->alike].made == MADE_NEW &&
-                            linkat(at, copy_file(r->piece[p->alike].number, from), at,
-                                   copy_file(p->number, to), 0) == 0;
-                p->made = made ? MADE_NEW : MADE_NOT;
+                bool made = r->entries[p->link_source].state == STAGE_READY &&
+                            linkat(at, apply_work_file_name(r->entries[p->link_source].work_number, from), at,
+                                   apply_work_file_name(p->work_number, to), 0) == 0;
+                p->state = made ? STAGE_READY : STAGE_NONE;
                 if (!made)
-                        round_finish(r->copy, &p->w, -ESTALE);
+                        round_finish_entry(r->applier, &p->change, -ESTALE);
         }
 }
 
 /* Prepares the round's files for placement (M12). The files are flushed, so that a power failure cannot leave
  * them incomplete. The manifest must have free space, because a placed file without a row would be mistaken
  * for a local change. */
-static int prepare_made(struct round *r)
+static int prepare_for_install(struct apply_round *r)
 {
-        uint64_t number[COPY_ROUND];
+        uint64_t number[ROUND_FILES_MAX];
         size_t count = 0, small = 0;
 
         for (size_t i = 0; i < r->count; i++)
-                if (r->piece[i].made == MADE_NEW)
-                        number[count++] = r->piece[i].number;
+                if (r->entries[i].state == STAGE_READY)
+                        number[count++] = r->entries[i].work_number;
                 else
-                        small += r->piece[i].made == MADE_SMALL || r->piece[i].made == MADE_UPDATE;
-        if (count + small > 0 && !manifest_has_room(r->copy->manifest))
+                        small += r->entries[i].state == STAGE_SMALL_FILE ||
+                                 r->entries[i].state == STAGE_UPDATE_IN_PLACE;
+        if (count + small > 0 && !manifest_has_free_space(r->applier->manifest))
                 return -ENOSPC;
-        int error = move_sync(r->copy);
-        return error ? error : copy_sync_new(r->copy, number, count);
+        int error = rename_sync_journal(r->applier);
+        return error ? error : apply_sync_staged_files(r->applier, number, count);
 }
 
-static int place(struct round *r, struct piece *p, int not_ready, uint64_t told)
+static int install_entry(struct apply_round *r, struct round_entry *p, int not_ready, uint64_t told)
 {
-        int file = p->made == MADE_SMALL ? small_take(&r->copy->small, p->small) : -1;
+        int file =
+                p->state == STAGE_SMALL_FILE ? small_files_take(&r->applier->small_files, p->small_file) : -1;
 
-        if (p->made == MADE_SMALL && file < 0)
+        if (p->state == STAGE_SMALL_FILE && file < 0)
                 return file;
         if (not_ready && file == -1)
-                copy_drop(r->copy, p->number);
-        int error = not_ready ? not_ready : copy_place(r->copy, &p->w, p->number, file, told, &p->placed);
+                apply_remove_staged_file(r->applier, p->work_number);
+        int error = not_ready ? not_ready
+                              : apply_install_entry(r->applier, &p->change, p->work_number, file, told,
+                                                    &p->installed);
         if (file != -1)
                 close(file);
         return error;
@@ -198,42 +206,44 @@ static int place(struct round *r, struct piece *p, int not_ready, uint64_t told)
 /* Puts all files of the round into the tree, and only then records them in the manifest. In this order,
  * applications see the new files without waiting for manifest updates. Recording them earlier would gain
  * nothing, because the rows are committed only at the end of the round. */
-static void place_made(struct round *r, int not_ready, uint64_t told)
+static void install_staged_files(struct apply_round *r, int not_ready, uint64_t told)
 {
         for (size_t i = 0; i < r->count; i++) {
-                struct piece *p = &r->piece[i];
-                if (p->made == MADE_UPDATE)
-                        p->error =
-                                not_ready ? not_ready : update_apply(r->copy, &p->w, p->number, &p->update);
-                if (p->made != MADE_NEW && p->made != MADE_SMALL)
+                struct round_entry *p = &r->entries[i];
+                if (p->state == STAGE_UPDATE_IN_PLACE)
+                        p->error = not_ready ? not_ready
+                                             : in_place_apply_update(r->applier, &p->change, p->work_number,
+                                                                     &p->update);
+                if (p->state != STAGE_READY && p->state != STAGE_SMALL_FILE)
                         continue;
-                int error = place(r, p, not_ready, told);
-                p->made = error ? MADE_NOT : MADE_PLACED;
+                int error = install_entry(r, p, not_ready, told);
+                p->state = error ? STAGE_NONE : STAGE_INSTALLED;
                 if (error)
-                        round_finish(r->copy, &p->w, error);
+                        round_finish_entry(r->applier, &p->change, error);
         }
-        for (struct piece *p = r->piece; p < r->piece + r->count; p++)
-                if (p->made == MADE_PLACED) {
-                        copy_note(r->copy, &p->w, &p->placed);
-                        round_finish(r->copy, &p->w, 0);
-                } else if (p->made == MADE_UPDATE) {
-                        round_finish(r->copy, &p->w,
-                                     update_finish(r->copy, &p->w, p->number, &p->update, p->error));
+        for (struct round_entry *p = r->entries; p < r->entries + r->count; p++)
+                if (p->state == STAGE_INSTALLED) {
+                        apply_record_entry(r->applier, &p->change, &p->installed);
+                        round_finish_entry(r->applier, &p->change, 0);
+                } else if (p->state == STAGE_UPDATE_IN_PLACE) {
+                        round_finish_entry(r->applier, &p->change,
+                                           in_place_finish_update(r->applier, &p->change, p->work_number,
+                                                                  &p->update, p->error));
                 }
 }
 
-int round_files(struct round *r, uint64_t told)
+int round_apply_files(struct apply_round *r, uint64_t told)
 {
-        struct copy *c = r->copy;
+        struct applier *c = r->applier;
 
-        for (round_collect(r, WANTED_FILES); r->count > 0 && !r->error && !copy_stopped(c);
-             round_collect(r, WANTED_FILES)) {
-                make_files(r);
-                make_alike(r);
-                place_made(r, prepare_made(r), told);
+        for (round_collect_entries(r, BATCH_FILES); r->count > 0 && !r->error && !apply_is_stopped(c);
+             round_collect_entries(r, BATCH_FILES)) {
+                stage_files(r);
+                stage_hard_links(r);
+                install_staged_files(r, prepare_for_install(r), told);
                 int failed = manifest_commit(c->manifest);
                 manifest_begin(c->manifest);
-                c->ahead |= failed != 0;
+                c->needs_rescan |= failed != 0;
                 r->error = r->error ? r->error : failed;
         }
         return r->error;

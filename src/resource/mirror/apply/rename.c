@@ -17,14 +17,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#define JOURNAL  ".moves" /* copy_recover() skips names that begin with a dot */
-#define DELETED  'D'      /* the primary has deleted the old name */
-#define REPLACED 'R'      /* the old name has different content on the primary */
-#define HELD     'H'      /* the old name was already gone, and the file was held back */
+#define JOURNAL_NAME    ".moves" /* apply_recover_work_area() skips names that begin with a dot */
+#define RECORD_DELETED  'D'      /* the primary has deleted the old name */
+#define RECORD_REPLACED 'R'      /* the old name has different content on the primary */
+#define RECORD_HELD     'H'      /* the old name was already gone, and the file was held back */
 
-static FILE *open_journal(const struct copy *c, int flags, const char *mode)
+static FILE *open_journal(const struct applier *c, int flags, const char *mode)
 {
-        int fd = openat(c->tree->part[TREE_NEW], JOURNAL, flags | O_NOFOLLOW | O_CLOEXEC, 0600);
+        int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], JOURNAL_NAME, flags | O_NOFOLLOW | O_CLOEXEC,
+                        0600);
         FILE *f = fd == -1 ? NULL : fdopen(fd, mode);
 
         if (!f && fd != -1)
@@ -32,21 +33,22 @@ static FILE *open_journal(const struct copy *c, int flags, const char *mode)
         return f;
 }
 
-static bool record(struct copy *c, char type, const struct wanted *w, const char *old)
+static bool append_journal_record(struct applier *c, char type, const struct queued_change *w,
+                                  const char *old)
 {
-        struct moves *m = &c->moves;
-        char path[ITEM_PATH];
+        struct rename_state *m = &c->renames;
+        char path[ITEM_PATH_SIZE];
 
         if (!m->journal)
                 m->journal = open_journal(c, O_WRONLY | O_CREAT | O_APPEND, "a");
         m->unsynced = m->journal != NULL;
-        return m->journal && item_path(w->dir, w->name, path) &&
+        return m->journal && item_path_join(w->dir, w->name, path) &&
                fprintf(m->journal, "%c%s%c%s%c", type, path, '\0', old, '\0') > 0;
 }
 
-int move_sync(struct copy *c)
+int rename_sync_journal(struct applier *c)
 {
-        struct moves *m = &c->moves;
+        struct rename_state *m = &c->renames;
 
         if (!m->unsynced)
                 return 0;
@@ -54,219 +56,228 @@ int move_sync(struct copy *c)
         return fflush(m->journal) == EOF || fsync(fileno(m->journal)) == -1 ? -errno : 0;
 }
 
-void move_end(struct copy *c)
+void rename_end_batch(struct applier *c)
 {
-        struct moves *m = &c->moves;
+        struct rename_state *m = &c->renames;
 
         if (m->journal)
                 (void)fclose(m->journal);
         m->journal = NULL;
-        m->unsynced = m->listed = false;
+        m->unsynced = m->reusable_listed = false;
 }
 
 /* --- Reusing a file --- */
 
 /* Links the open file into the work area, and closes `fd`. A file can be reused only if it has no other name
  * and no writer. */
-static bool link_new(const struct copy *c, int fd, uint64_t size, uint64_t number)
+static bool link_into_work_area(const struct applier *c, int fd, uint64_t size, uint64_t number)
 {
-        char name[COPY_FILE];
+        char name[WORK_NAME_SIZE];
         struct stat st;
 
         if (fd < 0)
                 return false;
         bool linked = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1 &&
-                      (uint64_t)st.st_size == size && !content_is_written(fd) &&
-                      copy_name_file(fd, c->tree->part[TREE_NEW], copy_file(number, name)) == 0;
+                      (uint64_t)st.st_size == size && !content_has_writer(fd) &&
+                      apply_link_open_file(fd, c->tree->work_fd[WORK_DIR_STAGING],
+                                           apply_work_file_name(number, name)) == 0;
         close(fd);
         return linked;
 }
 
-static bool take_held(struct copy *c, const struct wanted *w, uint64_t number, uint64_t held, uint64_t size)
+static bool reuse_held_file(struct applier *c, const struct queued_change *w, uint64_t number, uint64_t held,
+                            uint64_t size)
 {
-        char name[COPY_FILE];
-        int fd = openat(c->tree->part[TREE_HELD], copy_file(held, name),
+        char name[WORK_NAME_SIZE];
+        int fd = openat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(held, name),
                         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
-        if (!link_new(c, fd, size, number))
+        if (!link_into_work_area(c, fd, size, number))
                 return false;
-        if (record(c, HELD, w, ""))
+        if (append_journal_record(c, RECORD_HELD, w, ""))
                 return true;
-        copy_drop(c, number);
+        apply_remove_staged_file(c, number);
         return false;
 }
 
 /* Links the new name to a file that keeps its old name as well, because the two are hard links on the
  * primary. The names need not be separated afterward. */
-static bool adopt(struct copy *c, const struct wanted *w, uint64_t number, const char *dir, struct row *r)
+static bool add_permanent_link(struct applier *c, const struct queued_change *w, uint64_t number,
+                               const char *dir, struct manifest_row *r)
 {
-        struct item is = r->is;
+        struct item is = r->item;
 
-        is.shared = w->is.shared;
-        if (!item_equal(&is, &w->is) || !link_new(c, copy_open_known(c, dir, r), r->is.size, number))
+        is.hard_link_id = w->item.hard_link_id;
+        if (!item_equal(&is, &w->item) ||
+            !link_into_work_area(c, apply_open_if_unchanged(c, dir, r), r->item.size, number))
                 return false;
-        r->is.shared = is.shared;
+        r->item.hard_link_id = is.hard_link_id;
         manifest_put(c->manifest, dir, r);
         return true;
 }
 
-static bool lend(struct copy *c, const struct wanted *w, uint64_t number, const struct reusable *k,
-                 const struct row *r)
+static bool add_temporary_link(struct applier *c, const struct queued_change *w, uint64_t number,
+                               const struct reusable_file *k, const struct manifest_row *r)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
         /* Do not reuse a file that must be quarantined when its old name goes away, because such a file must
          * stay unchanged (M13). */
-        if (!item_path(k->dir, k->name, path) || !copy_may_discard(c, path, r) ||
-            !link_new(c, copy_open_known(c, k->dir, r), r->is.size, number))
+        if (!item_path_join(k->dir, k->name, path) || !apply_can_discard(c, path, r) ||
+            !link_into_work_area(c, apply_open_if_unchanged(c, k->dir, r), r->item.size, number))
                 return false;
-        manifest_found(c->manifest, k->dir, k->name, r->inode, COPY_TOUCHED);
-        if (record(c, k->deleted ? DELETED : REPLACED, w, path))
+        manifest_update_inode(c->manifest, k->dir, k->name, r->inode, CTIME_LINKS_CHANGED);
+        if (append_journal_record(c, k->deleted ? RECORD_DELETED : RECORD_REPLACED, w, path))
                 return true;
-        copy_drop(c, number);
+        apply_remove_staged_file(c, number);
         return false;
 }
 
-static bool take_listed(struct copy *c, const struct wanted *w, uint64_t number, const struct reusable *k)
+static bool reuse_listed_file(struct applier *c, const struct queued_change *w, uint64_t number,
+                              const struct reusable_file *k)
 {
-        struct row r;
+        struct manifest_row r;
 
-        reusable_drop(c->manifest, k->dir, k->name);
+        manifest_remove_reusable(c->manifest, k->dir, k->name);
         if ((strcmp(k->dir, w->dir) == 0 && strcmp(k->name, w->name) == 0) ||
             !manifest_get(c->manifest, k->dir, k->name, &r))
                 return false;
-        bool taken = r.is.kind == ITEM_FILE && memcmp(r.is.hash, k->hash, MIRROR_HASH) == 0 &&
-                     (k->shared ? adopt(c, w, number, k->dir, &r) : lend(c, w, number, k, &r));
-        row_done(&r);
+        bool taken = r.item.type == ITEM_FILE && memcmp(r.item.hash, k->hash, MIRROR_HASH_SIZE) == 0 &&
+                     (k->hard_link_id ? add_permanent_link(c, w, number, k->dir, &r)
+                                      : add_temporary_link(c, w, number, k, &r));
+        manifest_row_destroy(&r);
         return taken;
 }
 
-static void list_reusable(struct copy *c)
+static void list_reusable(struct applier *c)
 {
-        if (!c->moves.listed)
-                reusable_list(c->manifest);
-        c->moves.listed = true;
+        if (!c->renames.reusable_listed)
+                manifest_build_reusable_list(c->manifest);
+        c->renames.reusable_listed = true;
 }
 
 /* Sets the wanted attributes on the linked file. If the old name still exists, it shows the new attributes
  * too. */
-static bool give_attributes(struct copy *c, const struct wanted *w, uint64_t number)
+static bool set_staged_attributes(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        char name[COPY_FILE];
+        char name[WORK_NAME_SIZE];
         struct stat st;
-        int fd = openat(c->tree->part[TREE_NEW], copy_file(number, name), O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-        bool given = fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && copy_dress(fd, &w->is) == 0;
+        int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, name),
+                        O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+        bool given =
+                fd != -1 && tree_stat(c->tree, fd, "", &st) == 0 && apply_file_attributes(fd, &w->item) == 0;
 
         if (fd != -1)
                 close(fd);
         if (given)
-                manifest_change_links(c->manifest, st.st_ino, &w->is, COPY_TOUCHED);
+                manifest_update_hard_links(c->manifest, st.st_ino, &w->item, CTIME_LINKS_CHANGED);
         else
-                copy_drop(c, number);
+                apply_remove_staged_file(c, number);
         return given;
 }
 
-bool move_take(struct copy *c, const struct wanted *w, uint64_t number)
+bool rename_reuse_file(struct applier *c, const struct queued_change *w, uint64_t number)
 {
-        struct reusable k;
-        struct held h;
+        struct reusable_file k;
+        struct held_file h;
         bool taken = false;
 
-        if (w->is.size == 0)
+        if (w->item.size == 0)
                 return false;
         list_reusable(c);
-        while (!taken && reusable_find(c->manifest, &w->is, &k))
-                taken = take_listed(c, w, number, &k);
-        if (!taken && manifest_held_hash(c->manifest, w->is.hash, &h))
-                taken = take_held(c, w, number, h.number, w->is.size);
-        return taken && give_attributes(c, w, number);
+        while (!taken && manifest_find_reusable(c->manifest, &w->item, &k))
+                taken = reuse_listed_file(c, w, number, &k);
+        if (!taken && manifest_find_held_by_hash(c->manifest, w->item.hash, &h))
+                taken = reuse_held_file(c, w, number, h.work_number, w->item.size);
+        return taken && set_staged_attributes(c, w, number);
 }
 
-void move_note_held(struct copy *c, uint64_t number, const struct item *is)
+void rename_record_held_file(struct applier *c, uint64_t number, const struct item *is)
 {
-        struct moves *m = &c->moves;
+        struct rename_state *m = &c->renames;
 
-        if (is->size < COPY_LARGE / 2)
+        if (is->size < APPLY_LARGE_FILE_BYTES / 2)
                 return;
-        struct moved_file *f = &m->held[m->held_count++ % COUNT(m->held)];
+        struct moved_file *f = &m->held[m->held_count++ % ARRAY_SIZE(m->held)];
         *f = (struct moved_file){.number = number, .size = is->size};
-        memcpy(f->hash, is->hash, MIRROR_HASH);
+        memcpy(f->hash, is->hash, MIRROR_HASH_SIZE);
 }
 
-bool move_take_shorter(struct copy *c, const struct wanted *w, uint64_t number, uint64_t least,
-                       struct reusable *ret_file)
+bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w, uint64_t number,
+                               uint64_t least, struct reusable_file *ret_file)
 {
         struct moved_file *best = NULL;
-        char name[COPY_FILE];
+        char name[WORK_NAME_SIZE];
 
         list_reusable(c);
-        bool listed = reusable_find_shorter(c->manifest, least, w->is.size, ret_file);
+        bool listed = manifest_find_shorter_reusable(c->manifest, least, w->item.size, ret_file);
         if (listed)
                 least = ret_file->size + 1;
-        for (struct moved_file *f = c->moves.held; f < c->moves.held + COUNT(c->moves.held); f++)
-                if (f->size >= least && f->size < w->is.size &&
-                    faccessat(c->tree->part[TREE_HELD], copy_file(f->number, name), F_OK,
+        for (struct moved_file *f = c->renames.held; f < c->renames.held + ARRAY_SIZE(c->renames.held); f++)
+                if (f->size >= least && f->size < w->item.size &&
+                    faccessat(c->tree->work_fd[WORK_DIR_HELD], apply_work_file_name(f->number, name), F_OK,
                               AT_SYMLINK_NOFOLLOW) == 0) {
                         best = f;
                         least = f->size + 1;
                 }
         if (!best)
-                return listed && take_listed(c, w, number, ret_file);
+                return listed && reuse_listed_file(c, w, number, ret_file);
         ret_file->size = best->size;
-        memcpy(ret_file->hash, best->hash, MIRROR_HASH);
+        memcpy(ret_file->hash, best->hash, MIRROR_HASH_SIZE);
         best->size = 0;
-        return take_held(c, w, number, best->number, ret_file->size);
+        return reuse_held_file(c, w, number, best->number, ret_file->size);
 }
 
-void move_keep(struct copy *c, const struct wanted *w)
+void rename_prevent_reuse(struct applier *c, const struct queued_change *w)
 {
         list_reusable(c);
-        reusable_drop(c->manifest, w->dir, w->name);
+        manifest_remove_reusable(c->manifest, w->dir, w->name);
 }
 
 /* --- Separating the old and new names --- */
 
-static int stat_path(const struct copy *c, const char *path, struct stat *ret_stat)
+static int stat_path(const struct applier *c, const char *path, struct stat *ret_stat)
 {
-        char dir[ITEM_PATH];
-        const char *name = item_split(path, dir);
-        int at = tree_directory(c->tree, dir), result = at < 0 ? -1 : tree_stat(c->tree, at, name, ret_stat);
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(path, dir);
+        int at = tree_open_directory(c->tree, dir),
+            result = at < 0 ? -1 : tree_stat(c->tree, at, name, ret_stat);
 
         if (at >= 0)
                 close(at);
         return result;
 }
 
-static bool take_unshared(void *user, const char *dir, const struct row *r)
+static bool get_single_link_path(void *user, const char *dir, const struct manifest_row *r)
 {
         char *path = user;
 
-        if (r->is.shared || !item_path(dir, r->name, path))
+        if (r->item.hard_link_id || !item_path_join(dir, r->name, path))
                 path[0] = '\0';
         return false;
 }
 
-static bool is_in_tree(struct copy *c, uint64_t inode)
+static bool is_in_tree(struct applier *c, uint64_t inode)
 {
-        char path[ITEM_PATH] = "";
+        char path[ITEM_PATH_SIZE] = "";
         struct stat st;
 
-        manifest_with_inode(c->manifest, inode, take_unshared, path);
+        manifest_find_by_inode(c->manifest, inode, get_single_link_path, path);
         return path[0] && stat_path(c, path, &st) == 0 && st.st_ino == inode;
 }
 
-/* Removes from TREE_HELD the held-back files that have been linked into the tree under a new name. These
+/* Removes from WORK_DIR_HELD the held-back files that have been linked into the tree under a new name. These
  * files were renamed, and need not be kept separately (M14). */
-static void release_moved(struct copy *c)
+static void release_renamed_files(struct applier *c)
 {
-        int at = c->tree->part[TREE_HELD], own = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        int at = c->tree->work_fd[WORK_DIR_HELD], own = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         DIR *d = own == -1 ? NULL : fdopendir(own);
         struct stat held;
 
         for (struct dirent *e; d && (e = readdir(d));)
                 if (tree_stat(c->tree, at, e->d_name, &held) == 0 && S_ISREG(held.st_mode) &&
                     held.st_nlink == 2 && is_in_tree(c, held.st_ino) && unlinkat(at, e->d_name, 0) == 0)
-                        manifest_release(c->manifest, strtoull(e->d_name, NULL, 10));
+                        manifest_remove_held_file(c->manifest, strtoull(e->d_name, NULL, 10));
         if (d)
                 closedir(d);
         else if (own != -1)
@@ -274,110 +285,115 @@ static void release_moved(struct copy *c)
 }
 
 /* Updates the ctime in the file's row, because adding and removing links has changed it. */
-static void refresh(struct copy *c, const char *path)
+static void refresh_row_ctime(struct applier *c, const char *path)
 {
-        char dir[ITEM_PATH];
-        const char *name = item_split(path, dir);
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(path, dir);
         struct stat st;
-        struct row r;
+        struct manifest_row r;
 
         if (stat_path(c, path, &st) == -1 || !manifest_get(c->manifest, dir, name, &r))
                 return;
         bool known = r.ctime != 0;
-        r.ctime = COPY_TOUCHED;
-        if (known && copy_is_known(&r, &st))
-                manifest_found(c->manifest, dir, name, r.inode, item_time(&st.st_ctim));
-        row_done(&r);
+        r.ctime = CTIME_LINKS_CHANGED;
+        if (known && apply_file_matches_row(&r, &st))
+                manifest_update_inode(c->manifest, dir, name, r.inode, item_timespec_ns(&st.st_ctim));
+        manifest_row_destroy(&r);
 }
 
 /* Replaces the file at `name` with a copy of itself, which breaks the hard link. */
-static int unshare_file(struct copy *c, int at, const char *name, const struct stat *st, uint64_t *ret_inode)
+static int break_hard_link(struct applier *c, int at, const char *name, const struct stat *st,
+                           uint64_t *ret_inode)
 {
         struct item is = {.mode = st->st_mode & 07777,
                           .uid = st->st_uid,
                           .gid = st->st_gid,
-                          .mtime = item_time(&st->st_mtim)};
-        uint64_t number = c->number++;
-        char file[COPY_FILE];
+                          .mtime = item_timespec_ns(&st->st_mtim)};
+        uint64_t number = c->next_work_number++;
+        char file[WORK_NAME_SIZE];
         struct stat made;
         int from = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
         if (from == -1)
                 return -errno;
-        int fd = copy_open_new(c, number), error = fd < 0 ? fd : tree_extra(from, &is.extra, &is.extra_size);
-        error = error ? error : copy_bytes(c, from, fd, (uint64_t)st->st_size);
-        error = error ? error : copy_dress(fd, &is);
+        int fd = apply_create_staged_file(c, number),
+            error = fd < 0 ? fd : tree_get_xattrs(from, &is.extra, &is.extra_size);
+        error = error ? error : apply_clone_or_copy(c, from, fd, (uint64_t)st->st_size);
+        error = error ? error : apply_file_attributes(fd, &is);
         if (!error && (fsync(fd) == -1 || tree_stat(c->tree, fd, "", &made) == -1 ||
-                       renameat(c->tree->part[TREE_NEW], copy_file(number, file), at, name) == -1))
+                       renameat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number, file), at,
+                                name) == -1))
                 error = -errno;
         else if (!error)
                 *ret_inode = made.st_ino;
         if (error)
-                copy_drop(c, number);
+                apply_remove_staged_file(c, number);
         if (fd >= 0)
                 close(fd);
         close(from);
-        item_done(&is);
+        item_destroy(&is);
         return error;
 }
 
 /* Removes the old name if `deleted` is set, and otherwise gives the old name its own copy of the file. */
-static int separate(struct copy *c, const char *old, const struct stat *st, bool abandoned, bool deleted)
+static int detach_old_name(struct applier *c, const char *old, const struct stat *st, bool abandoned,
+                           bool deleted)
 {
-        char dir[ITEM_PATH];
-        const char *name = item_split(old, dir);
-        int at = tree_directory(c->tree, dir);
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(old, dir);
+        int at = tree_open_directory(c->tree, dir);
         uint64_t inode = 0;
 
         if (at < 0)
                 return at;
-        int error = !deleted                      ? unshare_file(c, at, name, st, &inode)
+        int error = !deleted                      ? break_hard_link(c, at, name, st, &inode)
                     : unlinkat(at, name, 0) == -1 ? -errno
                                                   : 0;
         close(at);
         if (!abandoned)
-                marks_add(&c->touched, dir);
+                path_set_add_dir(&c->modified_dirs, dir);
         if (!error && deleted)
-                manifest_forget(c->manifest, dir, name);
+                manifest_delete(c->manifest, dir, name);
         else if (!error)
-                manifest_found(c->manifest, dir, name, inode, COPY_TOUCHED);
+                manifest_update_inode(c->manifest, dir, name, inode, CTIME_LINKS_CHANGED);
         return error;
 }
 
-static bool settle_pair(struct copy *c, const char *new, const char *old, bool abandoned, bool deleted)
+static bool finish_rename(struct applier *c, const char *new, const char *old, bool abandoned, bool deleted)
 {
         struct stat a, b;
         bool linked = old[0] && stat_path(c, old, &a) == 0 && stat_path(c, new, &b) == 0 &&
                       S_ISREG(a.st_mode) && a.st_ino == b.st_ino;
-        int error = linked ? separate(c, old, &a, abandoned, deleted) : 0;
+        int error = linked ? detach_old_name(c, old, &a, abandoned, deleted) : 0;
 
         if (error && error != -ECANCELED)
                 log_warning(
                         "%s: cannot finish renaming %s to %s: %s; the old name remains on this replica as a hard link to the same file",
                         c->tree->path, old, new, strerror(-error));
-        refresh(c, new);
+        refresh_row_ctime(c, new);
         return !error;
 }
 
-void move_settle(struct copy *c, bool abandoned)
+void rename_finish_pending(struct applier *c, bool abandoned)
 {
         char *new = NULL, *old = NULL;
         size_t new_size = 0, old_size = 0;
         bool settled = true;
 
-        move_end(c);
+        rename_end_batch(c);
         FILE *f = open_journal(c, O_RDONLY, "r");
         if (!f)
                 return;
-        release_moved(c);
+        release_renamed_files(c);
         for (ssize_t n, m;
              (n = getdelim(&new, &new_size, '\0', f)) > 2 && (m = getdelim(&old, &old_size, '\0', f)) > 0;)
-                if (n <= ITEM_PATH && m <= ITEM_PATH && old[m - 1] == '\0')
-                        settled &= settle_pair(c, new + 1, old, abandoned, abandoned && new[0] == DELETED);
+                if (n <= ITEM_PATH_SIZE && m <= ITEM_PATH_SIZE && old[m - 1] == '\0')
+                        settled &= finish_rename(c, new + 1, old, abandoned,
+                                                 abandoned && new[0] == RECORD_DELETED);
         free(new);
         free(old);
         (void)fclose(f);
         /* Remove the journal, so that a later batch does not act on a stale record and delete a name. */
         if (settled || abandoned)
-                unlinkat(c->tree->part[TREE_NEW], JOURNAL, 0);
+                unlinkat(c->tree->work_fd[WORK_DIR_STAGING], JOURNAL_NAME, 0);
 }

@@ -6,25 +6,25 @@
 
 #include "resource/mirror/apply/apply.h"
 
-/* Creates part[TREE_NEW]/`number` as a hard link to a local file with the wanted content. That file's old
+/* Creates part[WORK_DIR_STAGING]/`number` as a hard link to a local file with the wanted content. That file's old
  * name must be one that the primary has deleted, replaced or hard-linked. Returns false if there is no such
  * file. */
-bool move_take(struct copy *c, const struct wanted *w, uint64_t number);
-/* Works like move_take() for a file that may have been renamed and then appended to. Links the largest
+bool rename_reuse_file(struct applier *c, const struct queued_change *w, uint64_t number);
+/* Works like rename_reuse_file() for a file that may have been renamed and then appended to. Links the largest
  * reusable file that has at least `least` bytes and is shorter than the wanted file, and describes it in
  * `*ret_file`. The linked file is not modified. */
-bool move_take_shorter(struct copy *c, const struct wanted *w, uint64_t number, uint64_t least,
-                       struct reusable *ret_file);
+bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w, uint64_t number,
+                               uint64_t least, struct reusable_file *ret_file);
 /* Prevents the file at this name from being reused for another name, because it is updated in place. */
-void move_keep(struct copy *c, const struct wanted *w);
+void rename_prevent_reuse(struct applier *c, const struct queued_change *w);
 /* Remembers a held-back file (M14), whose new name may arrive in a later batch. */
-void move_note_held(struct copy *c, uint64_t number, const struct item *is);
+void rename_record_held_file(struct applier *c, uint64_t number, const struct item *is);
 /* Flushes the journal. Must be called before the linked files are put into the tree. Returns 0 or a negative
  * errno. */
-int move_sync(struct copy *c);
+int rename_sync_journal(struct applier *c);
 /* Finishes the renames in the journal. If the old name of a renamed file is still a hard link to the new
  * name, the old name is removed or gets its own copy of the file. `abandoned` means that the batch with these
  * renames will not be repeated. Must be called in a manifest transaction. */
-void move_settle(struct copy *c, bool abandoned);
+void rename_finish_pending(struct applier *c, bool abandoned);
 /* Ends a batch, whether or not it is complete. */
-void move_end(struct copy *c);
+void rename_end_batch(struct applier *c);

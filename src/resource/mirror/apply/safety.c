@@ -2,50 +2,52 @@
  * M17). */
 #include "resource/mirror/apply/safety.h"
 
-enum fate judge_replaced(const struct lines *past, uint64_t line, const struct replaced *r)
+enum disposal apply_choose_disposal(const struct timelines *past, uint64_t line,
+                                    const struct replaced_file *r)
 {
-        bool contained = (line != 0 && r->stamp.line == line) || lines_contain(past, r->stamp);
+        bool contained = (line != 0 && r->stamp.timeline == line) || timelines_contain(past, r->stamp);
 
-        if (r->known && r->same)
-                return FATE_DROP;
-        if (!r->known || !contained || (r->content && r->lacked))
-                return FATE_ASIDE;
-        return r->content ? FATE_HOLD : FATE_DROP;
+        if (r->matches_manifest && r->same_content)
+                return DISPOSAL_DISCARD;
+        if (!r->matches_manifest || !contained || (r->has_content && r->missing_on_primary))
+                return DISPOSAL_QUARANTINE;
+        return r->has_content ? DISPOSAL_HOLD : DISPOSAL_DISCARD;
 }
 
-struct reach reach_begin(uint64_t told)
+struct batch_position apply_position_init(uint64_t told)
 {
-        return (struct reach){.told = told, .reach = told};
+        return (struct batch_position){.received_version = told, .applied_version = told};
 }
 
-static void lower(struct reach *r, uint64_t to)
+static void limit_position(struct batch_position *r, uint64_t to)
 {
-        if (to < r->reach)
-                r->reach = to;
+        if (to < r->applied_version)
+                r->applied_version = to;
 }
 
-void reach_unfinished(struct reach *r, uint64_t line, struct stamp held, uint64_t first)
+void apply_position_limit_unapplied(struct batch_position *r, uint64_t line, struct version_stamp held,
+                                    uint64_t first)
 {
-        if (held.line == line)
-                lower(r, held.version);
+        if (held.timeline == line)
+                limit_position(r, held.version);
         else
-                lower(r, first > 0 ? first - 1 : 0);
+                limit_position(r, first > 0 ? first - 1 : 0);
 }
 
-void reach_out_of_sight(struct reach *r, uint64_t born)
+void apply_position_limit_vanished(struct batch_position *r, uint64_t born)
 {
-        lower(r, born > 0 ? born - 1 : 0);
+        limit_position(r, born > 0 ? born - 1 : 0);
 }
 
-bool reach_claim(const struct reach *r, const struct lines *past, uint64_t line, uint64_t floor,
-                 struct lines *mine)
+bool apply_position_commit(const struct batch_position *r, const struct timelines *past, uint64_t line,
+                           uint64_t floor, struct timelines *mine)
 {
-        struct stamp newest = lines_newest(mine);
+        struct version_stamp newest = timelines_newest(mine);
 
-        if (r->reach < floor || (newest.line == line && newest.version >= r->reach))
+        if (r->applied_version < floor || (newest.timeline == line && newest.version >= r->applied_version))
                 return false;
-        if (newest.line != line)
+        if (newest.timeline != line)
                 *mine = *past;
-        lines_set(mine, (struct stamp){.line = line, .version = r->reach});
+        timelines_set(mine, (struct version_stamp){.timeline = line, .version = r->applied_version});
         return true;
 }

@@ -13,20 +13,20 @@
 #include <string.h>
 #include <unistd.h>
 
-#define OPEN 128 /* maximum number of files that are created but not yet in the tree */
-#define MANY 8   /* number of files that justifies a helper thread */
+#define OPEN_FILES_MAX   128 /* maximum number of files that are created but not yet in the tree */
+#define HELPER_MIN_FILES 8   /* number of files that justifies a helper thread */
 
-static int make(const struct copy *c, const struct small_file *f)
+static int write_temporary_file(const struct applier *c, const struct small_file *f)
 {
-        int fd = openat(c->tree->part[TREE_NEW], ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+        int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
 
         if (fd == -1)
                 return -errno;
-        int error = io_pwrite_all(fd, f->bytes, f->is.size, 0);
+        int error = io_pwrite_all(fd, f->bytes, f->item.size, 0);
         if (!error)
                 (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
         if (!error)
-                error = copy_dress(fd, &f->is);
+                error = apply_file_attributes(fd, &f->item);
         if (!error)
                 return fd;
         close(fd);
@@ -34,73 +34,73 @@ static int make(const struct copy *c, const struct small_file *f)
 }
 
 /* Creates one file. The caller holds the lock, which is released during the I/O. */
-static void make_one(struct small_files *s, struct small_file *f)
+static void create_file(struct small_files *s, struct small_file *f)
 {
-        f->begun = true;
-        s->open++;
+        f->started = true;
+        s->open_count++;
         pthread_mutex_unlock(&s->lock);
-        int fd = make(s->copy, f);
+        int fd = write_temporary_file(s->applier, f);
         pthread_mutex_lock(&s->lock);
         f->fd = fd;
-        f->made = true;
-        if (s->waits)
-                pthread_cond_broadcast(&s->news);
+        f->created = true;
+        if (s->has_waiter)
+                pthread_cond_broadcast(&s->cond);
 }
 
 /* Creates the next file. The caller holds the lock. Returns false if no file can be started now. */
-static bool make_next(struct small_files *s)
+static bool create_next_file(struct small_files *s)
 {
-        while (s->next < s->count && s->file[s->next].begun)
+        while (s->next < s->count && s->file[s->next].started)
                 s->next++;
-        if (s->next == s->count || s->open >= OPEN || s->ends)
+        if (s->next == s->count || s->open_count >= OPEN_FILES_MAX || s->stopping)
                 return false;
-        make_one(s, &s->file[s->next]);
+        create_file(s, &s->file[s->next]);
         return true;
 }
 
-static void *help(void *user)
+static void *run_helper_thread(void *user)
 {
         struct small_files *s = user;
 
         pthread_mutex_lock(&s->lock);
-        while (!s->ends)
-                if (!make_next(s))
-                        pthread_cond_wait(&s->news, &s->lock);
+        while (!s->stopping)
+                if (!create_next_file(s))
+                        pthread_cond_wait(&s->cond, &s->lock);
         pthread_mutex_unlock(&s->lock);
         return NULL;
 }
 
-void small_begin(struct small_files *s, const struct copy *c)
+void small_files_begin(struct small_files *s, const struct applier *c)
 {
-        s->copy = c;
-        s->count = s->next = s->open = 0;
-        s->helped = s->waits = s->ends = false;
+        s->applier = c;
+        s->count = s->next = s->open_count = 0;
+        s->helper_running = s->has_waiter = s->stopping = false;
         pthread_mutex_init(&s->lock, NULL);
-        pthread_cond_init(&s->news, NULL);
+        pthread_cond_init(&s->cond, NULL);
 }
 
-void small_add(struct small_files *s, const struct wanted *w)
+void small_files_add(struct small_files *s, const struct queued_change *w)
 {
         struct small_file f = {.version = w->stamp.version};
 
         /* Skip hard-linked files, because their names must share one file. Also skip all files if the file
          * system does not order its writes (fs/write_order.h), because one sync for the whole batch is then cheaper
          * than one per file. */
-        if (s->copy->tree->ordered && w->is.kind == ITEM_FILE && !w->is.shared && s->count < SMALL_MOST &&
-            (s->count == 0 || s->file[s->count - 1].version < f.version))
-                f.bytes = copy_came(s->copy, w);
-        if (!f.bytes || item_copy(&w->is, &f.is) < 0)
+        if (s->applier->tree->has_ordered_writes && w->item.type == ITEM_FILE && !w->item.hard_link_id &&
+            s->count < SMALL_FILES_MAX && (s->count == 0 || s->file[s->count - 1].version < f.version))
+                f.bytes = apply_get_inline_content(s->applier, w);
+        if (!f.bytes || item_copy(&w->item, &f.item) < 0)
                 return;
         pthread_mutex_lock(&s->lock);
         s->file[s->count++] = f;
-        if (s->helped)
-                pthread_cond_signal(&s->news);
+        if (s->helper_running)
+                pthread_cond_signal(&s->cond);
         pthread_mutex_unlock(&s->lock);
-        if (s->count == MANY)
-                s->helped = pthread_create(&s->helper, NULL, help, s) == 0;
+        if (s->count == HELPER_MIN_FILES)
+                s->helper_running = pthread_create(&s->helper, NULL, run_helper_thread, s) == 0;
 }
 
-struct small_file *small_find(struct small_files *s, const struct wanted *w)
+struct small_file *small_files_find(struct small_files *s, const struct queued_change *w)
 {
         size_t from = 0, to = s->count;
 
@@ -112,47 +112,47 @@ struct small_file *small_find(struct small_files *s, const struct wanted *w)
                         to = at;
         }
         struct small_file *f = &s->file[from];
-        return from < s->count && f->version == w->stamp.version && item_equal(&f->is, &w->is) ? f : NULL;
+        return from < s->count && f->version == w->stamp.version && item_equal(&f->item, &w->item) ? f : NULL;
 }
 
-int small_take(struct small_files *s, struct small_file *f)
+int small_files_take(struct small_files *s, struct small_file *f)
 {
         pthread_mutex_lock(&s->lock);
-        if (!f->begun)
-                make_one(s, f);
-        while (!f->made) {
-                if (make_next(s))
+        if (!f->started)
+                create_file(s, f);
+        while (!f->created) {
+                if (create_next_file(s))
                         continue;
-                s->waits = true;
-                pthread_cond_wait(&s->news, &s->lock);
-                s->waits = false;
+                s->has_waiter = true;
+                pthread_cond_wait(&s->cond, &s->lock);
+                s->has_waiter = false;
         }
         int fd = f->fd;
         f->fd = -1;
-        s->open--;
-        if (s->helped)
-                pthread_cond_signal(&s->news);
+        s->open_count--;
+        if (s->helper_running)
+                pthread_cond_signal(&s->cond);
         pthread_mutex_unlock(&s->lock);
         /* The data must be on disk before the file is visible (M12). */
-        int error = fd < 0 ? fd : copy_wait_for(s->copy, fd);
+        int error = fd < 0 ? fd : apply_sync_file(s->applier, fd);
         if (error && fd >= 0)
                 close(fd);
         return error ? error : fd;
 }
 
-void small_end(struct small_files *s)
+void small_files_end(struct small_files *s)
 {
         pthread_mutex_lock(&s->lock);
-        s->ends = true;
-        pthread_cond_broadcast(&s->news);
+        s->stopping = true;
+        pthread_cond_broadcast(&s->cond);
         pthread_mutex_unlock(&s->lock);
-        if (s->helped)
+        if (s->helper_running)
                 pthread_join(s->helper, NULL);
         for (size_t i = 0; i < s->count; i++) {
-                if (s->file[i].made && s->file[i].fd >= 0)
+                if (s->file[i].created && s->file[i].fd >= 0)
                         close(s->file[i].fd);
-                item_done(&s->file[i].is);
+                item_destroy(&s->file[i].item);
         }
-        pthread_cond_destroy(&s->news);
+        pthread_cond_destroy(&s->cond);
         pthread_mutex_destroy(&s->lock);
 }

@@ -7,41 +7,42 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct target {
+struct symlink_target {
         char *path;
-        int64_t newest; /* the highest `order` of a wanted file at or below the path */
+        int64_t max_order; /* the highest `order` of a wanted file at or below the path */
 };
 
-struct link {
-        struct link *next;
-        const struct target *target;
+struct queued_symlink {
+        struct queued_symlink *next;
+        const struct symlink_target *target;
         char *dir, *name;
         int64_t order;
 };
 
-struct search {
+struct symlink_search {
         const char *root;
         void *targets;
-        struct link *links;
+        struct queued_symlink *links;
 };
 
-static int by_path(const void *a, const void *b)
+static int compare_by_path(const void *a, const void *b)
 {
-        return strcmp(((const struct target *)a)->path, ((const struct target *)b)->path);
+        return strcmp(((const struct symlink_target *)a)->path, ((const struct symlink_target *)b)->path);
 }
 
 /* Resolves the link's target without following other links. Returns false if the target is not below the root
  * of the tree. */
-static bool resolve(const char *root, const struct wanted *w, char path[static 2 * ITEM_PATH])
+static bool resolve_target(const char *root, const struct queued_change *w,
+                           char path[static 2 * ITEM_PATH_SIZE])
 {
-        char target[ITEM_PATH], *rest = target;
+        char target[ITEM_PATH_SIZE], *rest = target;
         size_t n = strlen(root);
 
-        text_format(target, sizeof(target), "%.*s", (int)w->is.extra_size, (const char *)w->is.extra);
+        text_format(target, sizeof(target), "%.*s", (int)w->item.extra_size, (const char *)w->item.extra);
         if (target[0] == '/' && (strncmp(target, root, n) != 0 || target[n] != '/'))
                 return false;
         rest += target[0] == '/' ? n : 0;
-        text_copy(path, ITEM_PATH, target[0] == '/' ? "" : w->dir);
+        text_copy(path, ITEM_PATH_SIZE, target[0] == '/' ? "" : w->dir);
         for (const char *name; (name = strsep(&rest, "/"));) {
                 n = strlen(path);
                 if (strcmp(name, "..") == 0) {
@@ -50,71 +51,72 @@ static bool resolve(const char *root, const struct wanted *w, char path[static 2
                                 return false;
                         *(slash ? slash : path) = '\0';
                 } else if (name[0] && strcmp(name, ".") != 0) {
-                        text_format(path + n, 2 * (size_t)ITEM_PATH - n, "%s%s", n ? "/" : "", name);
+                        text_format(path + n, 2 * (size_t)ITEM_PATH_SIZE - n, "%s%s", n ? "/" : "", name);
                 }
         }
         return path[0] != '\0';
 }
 
-static const struct target *add_target(struct search *s, const char *path)
+static const struct symlink_target *add_target(struct symlink_search *s, const char *path)
 {
         size_t size = strlen(path) + 1;
-        struct target *t = malloc(sizeof(*t) + size);
+        struct symlink_target *t = malloc(sizeof(*t) + size);
 
         if (!t)
                 return NULL;
-        *t = (struct target){.path = memcpy(t + 1, path, size)};
-        struct target **found = tsearch(t, &s->targets, by_path);
+        *t = (struct symlink_target){.path = memcpy(t + 1, path, size)};
+        struct symlink_target **found = tsearch(t, &s->targets, compare_by_path);
         if (!found || *found != t)
                 free(t);
         return found ? *found : NULL;
 }
 
-static bool collect_link(void *user, const struct wanted *w)
+static bool collect_link(void *user, const struct queued_change *w)
 {
-        struct search *s = user;
-        char path[2 * ITEM_PATH];
+        struct symlink_search *s = user;
+        char path[2 * ITEM_PATH_SIZE];
 
-        if (w->is.kind != ITEM_LINK || !resolve(s->root, w, path))
+        if (w->item.type != ITEM_SYMLINK || !resolve_target(s->root, w, path))
                 return true;
-        const struct target *target = add_target(s, path);
+        const struct symlink_target *target = add_target(s, path);
         size_t dir_size = strlen(w->dir) + 1, name_size = strlen(w->name) + 1;
-        struct link *l = target ? malloc(sizeof(*l) + dir_size + name_size) : NULL;
+        struct queued_symlink *l = target ? malloc(sizeof(*l) + dir_size + name_size) : NULL;
         if (!l)
                 return false;
-        *l = (struct link){.next = s->links, .target = target, .order = w->order};
+        *l = (struct queued_symlink){.next = s->links, .target = target, .order = w->sort_key};
         l->dir = memcpy(l + 1, w->dir, dir_size);
         l->name = memcpy(l->dir + dir_size, w->name, name_size);
         s->links = l;
         return true;
 }
 
-static bool note_file(void *user, const struct wanted *w)
+static bool update_target_order(void *user, const struct queued_change *w)
 {
-        const struct search *s = user;
-        char path[ITEM_PATH];
+        const struct symlink_search *s = user;
+        char path[ITEM_PATH_SIZE];
 
-        if (!item_path(w->dir, w->name, path))
+        if (!item_path_join(w->dir, w->name, path))
                 return true;
         for (char *end = path + strlen(path); end; end = strrchr(path, '/')) {
                 *end = '\0';
-                struct target **found = tfind(&(struct target){.path = path}, &s->targets, by_path);
-                if (found && (*found)->newest < w->order)
-                        (*found)->newest = w->order;
+                struct symlink_target **found =
+                        tfind(&(struct symlink_target){.path = path}, &s->targets, compare_by_path);
+                if (found && (*found)->max_order < w->sort_key)
+                        (*found)->max_order = w->sort_key;
         }
         return true;
 }
 
-void link_order(struct manifest *m, const char *root)
+void symlink_order_after_targets(struct manifest *m, const char *root)
 {
-        struct search s = {.root = root};
+        struct symlink_search s = {.root = root};
 
-        wanted_each(m, WANTED_FILES, WANTED_WAITS, collect_link, &s);
+        change_queue_for_each(m, BATCH_FILES, CHANGE_WAITING, collect_link, &s);
         if (s.links)
-                wanted_each(m, WANTED_FILES, WANTED_WAITS, note_file, &s);
-        for (struct link *l = s.links, *next; l; l = next) {
-                if (l->order <= l->target->newest && l->target->newest < INT64_MAX)
-                        wanted_reorder(m, l->dir, l->name, l->target->newest + 1);
+                change_queue_for_each(m, BATCH_FILES, CHANGE_WAITING, update_target_order, &s);
+        for (struct queued_symlink *l = s.links, *next; l; l = next) {
+                if (l->order <= l->target->max_order && l->target->max_order < INT64_MAX)
+                        change_queue_reorder(m, l->dir, l->name, l->target->max_order + 1);
                 next = l->next;
                 free(l);
         }

@@ -6,4 +6,4 @@
 
 /* Reorders each wanted link to come after the wanted files at or below its target. `root` is the path of the
  * tree. Must be called in a transaction. */
-void link_order(struct manifest *m, const char *root);
+void symlink_order_after_targets(struct manifest *m, const char *root);

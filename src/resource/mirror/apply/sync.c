@@ -7,7 +7,7 @@
  * advances the position.
  *
  * A separate sync advances the position when no more changes arrive, or when the position has waited for
- * OWES_MOST. That sync runs in a background thread, because it can take seconds on a busy file system and new
+ * SYNC_DELAY_MAX. That sync runs in a background thread, because it can take seconds on a busy file system and new
  * files must not wait for it. */
 #include "resource/mirror/apply/apply.h"
 
@@ -18,50 +18,51 @@
 
 /* the longest time that applied changes wait for a later batch to sync them, before a background sync
  * starts */
-#define OWES_MOST span_ms(500)
-#define SLOW      span_ms(60) /* a file system sync that takes longer indicates other heavy writers */
-#define SYNC_EACH span_ms(2)  /* estimated time to sync a single file */
+#define SYNC_DELAY_MAX span_ms(500)
+#define SLOW_SYNC_THRESHOLD                                                                                  \
+        span_ms(60)                   /* a file system sync that takes longer indicates other heavy writers */
+#define SYNC_TIME_PER_FILE span_ms(2) /* estimated time to sync a single file */
 
-static void claim(struct copy *c, const struct reach *r)
+static void commit_position(struct applier *c, const struct batch_position *r)
 {
-        if (reach_claim(r, &c->past, c->line, c->floor, &c->mine))
-                manifest_set_lines(c->manifest, "mine", &c->mine);
-        if (r->sight)
-                c->sight = r->sight;
+        if (apply_position_commit(r, &c->primary_history, c->timeline, c->base_version, &c->local_history))
+                manifest_set_timelines(c->manifest, "mine", &c->local_history);
+        if (r->resolved_version)
+                c->resolved_version = r->resolved_version;
 }
 
-static int sync_all(struct copy *c)
+static int sync_file_system(struct applier *c)
 {
         instant began = instant_now();
         int error = tree_sync(c->tree);
 
-        c->sync_took = span_between(began, instant_now());
-        if (!error && c->owes) {
-                claim(c, &c->owed);
-                c->owes = false;
+        c->sync_duration = span_between(began, instant_now());
+        if (!error && c->needs_sync) {
+                commit_position(c, &c->unsynced_position);
+                c->needs_sync = false;
         }
         return error;
 }
 
-int copy_wait_for(const struct copy *c, int fd)
+int apply_sync_file(const struct applier *c, int fd)
 {
         static const unsigned data =
                 SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
 
-        return (c->tree->ordered ? sync_file_range(fd, 0, 0, data) : fsync(fd)) == -1 ? -errno : 0;
+        return (c->tree->has_ordered_writes ? sync_file_range(fd, 0, 0, data) : fsync(fd)) == -1 ? -errno : 0;
 }
 
 /* Syncs the new files individually. Writeback starts for all files before the function waits for any of
  * them. */
-static int sync_each(const struct copy *c, const uint64_t *number, size_t count)
+static int sync_each_file(const struct applier *c, const uint64_t *number, size_t count)
 {
-        int fd[COPY_EACH], error = 0;
-        char name[COPY_FILE];
+        int fd[APPLY_SYNC_FILES_MAX], error = 0;
+        char name[WORK_NAME_SIZE];
         size_t n = 0;
 
-        assert(count <= COPY_EACH);
+        assert(count <= APPLY_SYNC_FILES_MAX);
         for (size_t i = 0; i < count && !error; i++) {
-                fd[n] = openat(c->tree->part[TREE_NEW], copy_file(number[i], name),
+                fd[n] = openat(c->tree->work_fd[WORK_DIR_STAGING], apply_work_file_name(number[i], name),
                                O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
                 if (fd[n] != -1)
                         (void)sync_file_range(fd[n++], 0, 0, SYNC_FILE_RANGE_WRITE);
@@ -69,96 +70,98 @@ static int sync_each(const struct copy *c, const uint64_t *number, size_t count)
                         error = -errno;
         }
         while (n > 0) {
-                int failed = copy_wait_for(c, fd[--n]);
+                int failed = apply_sync_file(c, fd[--n]);
                 error = error ? error : failed;
                 close(fd[n]);
         }
         return error;
 }
 
-int copy_sync_new(struct copy *c, const uint64_t *number, size_t count)
+int apply_sync_staged_files(struct applier *c, const uint64_t *number, size_t count)
 {
-        bool few = count <= COPY_EACH && c->sync_took.us > SLOW.us &&
-                   c->sync_took.us > span_times(SYNC_EACH, (int64_t)count).us;
+        bool few = count <= APPLY_SYNC_FILES_MAX && c->sync_duration.us > SLOW_SYNC_THRESHOLD.us &&
+                   c->sync_duration.us > span_multiply(SYNC_TIME_PER_FILE, (int64_t)count).us;
         int error = 0;
 
         if (count == 0)
                 return 0;
-        if (!c->tree->ordered && !few)
-                return sync_all(c);
-        for (size_t i = 0; i < count && !error; i += COPY_EACH)
-                error = sync_each(c, number + i, count - i < COPY_EACH ? count - i : COPY_EACH);
+        if (!c->tree->has_ordered_writes && !few)
+                return sync_file_system(c);
+        for (size_t i = 0; i < count && !error; i += APPLY_SYNC_FILES_MAX)
+                error = sync_each_file(c, number + i,
+                                       count - i < APPLY_SYNC_FILES_MAX ? count - i : APPLY_SYNC_FILES_MAX);
         return error;
 }
 
 /* --- Syncing to advance the position --- */
 
-static void *sync_apart(void *user)
+static void *run_background_sync(void *user)
 {
-        struct copy *c = user;
+        struct applier *c = user;
         instant began = instant_now();
 
-        c->apart_error = tree_sync(c->tree);
-        c->apart_took = span_between(began, instant_now());
-        atomic_store(&c->apart_done, true);
+        c->bg_sync_error = tree_sync(c->tree);
+        c->bg_sync_duration = span_between(began, instant_now());
+        atomic_store(&c->bg_sync_done, true);
         return NULL;
 }
 
-static void begin_apart(struct copy *c)
+static void start_background_sync(struct applier *c)
 {
-        atomic_store(&c->apart_done, false);
-        c->apart = c->owed;
-        c->syncs = pthread_create(&c->syncer, NULL, sync_apart, c) == 0;
-        if (c->syncs)
-                c->owes = false;
+        atomic_store(&c->bg_sync_done, false);
+        c->bg_sync_position = c->unsynced_position;
+        c->sync_running = pthread_create(&c->sync_thread, NULL, run_background_sync, c) == 0;
+        if (c->sync_running)
+                c->needs_sync = false;
         else
-                (void)sync_all(c);
+                (void)sync_file_system(c);
 }
 
-static void end_apart(struct copy *c)
+static void finish_background_sync(struct applier *c)
 {
-        pthread_join(c->syncer, NULL);
-        c->syncs = false;
-        c->sync_took = c->apart_took;
-        if (c->apart_error)
-                c->owes = true;
+        pthread_join(c->sync_thread, NULL);
+        c->sync_running = false;
+        c->sync_duration = c->bg_sync_duration;
+        if (c->bg_sync_error)
+                c->needs_sync = true;
         else
-                claim(c, &c->apart);
+                commit_position(c, &c->bg_sync_position);
 }
 
-void copy_owe(struct copy *c, const struct reach *r)
+void apply_schedule_sync(struct applier *c, const struct batch_position *r)
 {
         instant now = instant_now();
 
-        c->owed = *r;
-        if (c->syncs && atomic_load(&c->apart_done))
-                end_apart(c);
-        if (c->done > 0 && !c->owes) {
-                c->owes = true;
-                c->owed_since = now;
+        c->unsynced_position = *r;
+        if (c->sync_running && atomic_load(&c->bg_sync_done))
+                finish_background_sync(c);
+        if (c->applied > 0 && !c->needs_sync) {
+                c->needs_sync = true;
+                c->unsynced_since = now;
         }
-        if (!c->owes && !c->syncs)
-                claim(c, r);
-        if (c->owes && !c->syncs && (c->done == 0 || span_between(c->owed_since, now).us > OWES_MOST.us))
-                begin_apart(c);
+        if (!c->needs_sync && !c->sync_running)
+                commit_position(c, r);
+        if (c->needs_sync && !c->sync_running &&
+            (c->applied == 0 || span_between(c->unsynced_since, now).us > SYNC_DELAY_MAX.us))
+                start_background_sync(c);
 }
 
-bool copy_owes(const struct copy *c)
+bool apply_has_unsynced_changes(const struct applier *c)
 {
-        return c->owes || c->syncs;
+        return c->needs_sync || c->sync_running;
 }
 
-int copy_settle(struct copy *c)
+int apply_flush(struct applier *c)
 {
         int error = 0;
 
-        if (!copy_owes(c))
+        if (!apply_has_unsynced_changes(c))
                 return 0;
         manifest_begin(c->manifest);
-        if (c->syncs)
-                end_apart(c);
-        if (c->owes)
-                error = sync_all(c);
+        if (c->sync_running)
+                finish_background_sync(c);
+        if (c->needs_sync)
+                error = sync_file_system(c);
         int failed = manifest_commit(c->manifest);
         return error ? error : failed;
 }

@@ -16,7 +16,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define PROBLEM "mirror-attributes-not-replicated"
+#define PROBLEM_CODE "mirror-attributes-not-replicated"
 /* maximum number of files to list in the backlog; with SELinux, every file has a label */
 #define LISTED_MAX 1000
 
@@ -39,15 +39,15 @@ bool attributes_is_replicated(const char *name)
         return security_mode == MIRROR_SECURITY_REPLICATE && attributes_is_security(name);
 }
 
-int attributes_strip(const struct item *from, struct item *ret_item)
+int attributes_strip_security(const struct item *from, struct item *ret_item)
 {
-        struct tree_attribute a;
+        struct tree_xattr a;
         int error = item_copy(from, ret_item);
 
-        if (error || from->kind == ITEM_LINK)
+        if (error || from->type == ITEM_SYMLINK)
                 return error;
         ret_item->extra_size = 0;
-        for (size_t at = 0, start = 0; tree_next_extra(from->extra, from->extra_size, &at, &a); start = at)
+        for (size_t at = 0, start = 0; tree_next_xattr(from->extra, from->extra_size, &at, &a); start = at)
                 if (!attributes_is_security(a.name)) {
                         memcpy(ret_item->extra + ret_item->extra_size, from->extra + start, at - start);
                         ret_item->extra_size += at - start;
@@ -55,7 +55,7 @@ int attributes_strip(const struct item *from, struct item *ret_item)
         return 0;
 }
 
-static bool same_extra(const struct item *a, const struct item *b)
+static bool has_same_xattrs(const struct item *a, const struct item *b)
 {
         return a->extra_size == b->extra_size &&
                (a->extra_size == 0 || memcmp(a->extra, b->extra, a->extra_size) == 0);
@@ -65,21 +65,21 @@ void attributes_keep_published(const struct item *published, struct item *is)
 {
         struct item a = {0}, b = {0}, copy;
 
-        if (published->kind != is->kind || same_extra(published, is))
+        if (published->type != is->type || has_same_xattrs(published, is))
                 return;
-        if (attributes_strip(published, &a) == 0 && attributes_strip(is, &b) == 0 && same_extra(&a, &b) &&
-            item_copy(published, &copy) == 0) {
-                item_done(is);
+        if (attributes_strip_security(published, &a) == 0 && attributes_strip_security(is, &b) == 0 &&
+            has_same_xattrs(&a, &b) && item_copy(published, &copy) == 0) {
+                item_destroy(is);
                 is->extra = copy.extra;
                 is->extra_size = copy.extra_size;
         }
-        item_done(&a);
-        item_done(&b);
+        item_destroy(&a);
+        item_destroy(&b);
 }
 
 /* Returns true if the `n` bytes of attribute names from listxattr() include a security attribute, and updates
  * the file's backlog entry. */
-static bool inspect_names(const char *names, ssize_t n, const char *dir, const char *name)
+static bool check_xattr_names(const char *names, ssize_t n, const char *dir, const char *name)
 {
         const char *found = NULL;
 
@@ -95,35 +95,35 @@ static bool inspect_names(const char *names, ssize_t n, const char *dir, const c
         return found != NULL;
 }
 
-static bool inspect(int fd, const char *dir, const char *name)
+static bool check_security_xattrs(int fd, const char *dir, const char *name)
 {
-        char path[ITEM_NAME + 32], names[8192];
+        char path[ITEM_NAME_SIZE + 32], names[8192];
 
         text_format(path, sizeof(path), "/proc/self/fd/%d/%s", fd, name);
         ssize_t n = llistxattr(path, names, sizeof(names));
-        return inspect_names(names, n, dir, name);
+        return check_xattr_names(names, n, dir, name);
 }
 
-void attributes_report_open(int file, const char *dir, const char *name)
+void attributes_report_unreplicated_fd(int file, const char *dir, const char *name)
 {
         char names[8192];
 
         if (security_mode != MIRROR_SECURITY_REPORT)
                 return;
         ssize_t n = flistxattr(file, names, sizeof(names));
-        (void)inspect_names(names, n, dir, name);
+        (void)check_xattr_names(names, n, dir, name);
 }
 
-void attributes_report(int fd, const char *dir, const char *name)
+void attributes_report_unreplicated(int fd, const char *dir, const char *name)
 {
         if (security_mode == MIRROR_SECURITY_REPORT)
-                (void)inspect(fd, dir, name);
+                (void)check_security_xattrs(fd, dir, name);
 }
 
-bool attributes_review(int fd, const char *dir, const char *name, const struct item *known,
-                       struct item *ret_item)
+bool attributes_recheck(int fd, const char *dir, const char *name, const struct item *known,
+                        struct item *ret_item)
 {
-        bool replicates = inspect(fd, dir, name) && security_mode == MIRROR_SECURITY_REPLICATE;
+        bool replicates = check_security_xattrs(fd, dir, name) && security_mode == MIRROR_SECURITY_REPLICATE;
 
         if (!replicates && known->extra_size == 0)
                 return false;
@@ -131,30 +131,30 @@ bool attributes_review(int fd, const char *dir, const char *name, const struct i
         if (file == -1)
                 return false;
         *ret_item = *known;
-        bool differs = tree_extra(file, &ret_item->extra, &ret_item->extra_size) == 0 &&
-                       !same_extra(known, ret_item);
+        bool differs = tree_get_xattrs(file, &ret_item->extra, &ret_item->extra_size) == 0 &&
+                       !has_same_xattrs(known, ret_item);
         close(file);
         if (!differs)
-                item_done(ret_item);
+                item_destroy(ret_item);
         return differs;
 }
 
-bool attributes_any_reported(void)
+bool attributes_has_unreplicated(void)
 {
         return backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) > 0;
 }
 
 void attributes_update_problem(bool is_primary)
 {
-        if (is_primary && attributes_any_reported())
+        if (is_primary && attributes_has_unreplicated())
                 mirror_problem_set(
-                        PROBLEM,
+                        PROBLEM_CODE,
                         "files have security attributes, such as SELinux labels or Samba ACLs, that the replicas do not receive");
         else
-                mirror_problem_clear(PROBLEM);
+                mirror_problem_clear(PROBLEM_CODE);
 }
 
-static bool unlock(int fd)
+static bool clear_immutable_flags(int fd)
 {
         int flags = 0;
 
@@ -164,25 +164,25 @@ static bool unlock(int fd)
         return ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0;
 }
 
-void attributes_unlock(const struct tree *t, const char *dir, const char *name)
+void attributes_clear_immutable(const struct mirror_tree *t, const char *dir, const char *name)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
         struct stat st;
-        int at = tree_directory(t, dir);
+        int at = tree_open_directory(t, dir);
 
         if (at < 0)
                 return;
-        bool unlocked = unlock(at);
+        bool unlocked = clear_immutable_flags(at);
         bool has_flags = fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
                          (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode));
         int fd = has_flags ? openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
         if (fd != -1) {
-                unlocked |= unlock(fd);
+                unlocked |= clear_immutable_flags(fd);
                 close(fd);
         }
         close(at);
-        if (unlocked && item_path(dir, name, path))
+        if (unlocked && item_path_join(dir, name, path))
                 log_warning(
                         "%s: removed the immutable or append-only flag from %s or its directory, because the primary has changed the file; no action is needed",
-                        t->path, text_clean(path));
+                        t->path, text_sanitize(path));
 }

@@ -14,7 +14,7 @@ bool attributes_is_security(const char *name);
 bool attributes_is_replicated(const char *name);
 
 /* Copies the item without its security attributes. Returns 0 or -ENOMEM. */
-int attributes_strip(const struct item *from, struct item *ret_item);
+int attributes_strip_security(const struct item *from, struct item *ret_item);
 /* Copies the extended attributes of the item `published` to the locally read item `is`, if the two differ
  * only in security attributes. A replica's kernel may label files by itself, and such a label must not look
  * like a local change. */
@@ -22,19 +22,19 @@ void attributes_keep_published(const struct item *published, struct item *is);
 
 /* Lists the entry `name` of the open directory `fd` in `haven mirror list` (backlog.h) if it has a security
  * attribute that is not replicated. Called on the primary. */
-void attributes_report(int fd, const char *dir, const char *name);
-/* Works like attributes_report() for an entry that is open as `file`. This avoids a path lookup in /proc. */
-void attributes_report_open(int file, const char *dir, const char *name);
+void attributes_report_unreplicated(int fd, const char *dir, const char *name);
+/* Works like attributes_report_unreplicated() for an entry that is open as `file`. This avoids a path lookup in /proc. */
+void attributes_report_unreplicated_fd(int file, const char *dir, const char *name);
 /* Rereads the extended attributes of a file that has not changed since it was published as `known`. The
  * setting security-attributes may have changed since then, and with it the set of attributes to replicate.
  * Returns true if that set differs from the one in `known`. `*ret_item` is then the updated item, which the
  * caller must release. */
-bool attributes_review(int fd, const char *dir, const char *name, const struct item *known,
-                       struct item *ret_item);
+bool attributes_recheck(int fd, const char *dir, const char *name, const struct item *known,
+                        struct item *ret_item);
 /* Returns true if the backlog lists any entry with an attribute that is not replicated. */
-bool attributes_any_reported(void);
+bool attributes_has_unreplicated(void);
 /* Raises or clears the problem mirror-attributes-not-replicated. */
 void attributes_update_problem(bool is_primary);
 
 /* Removes the immutable and append-only flags from an entry and from its directory, so that a replica can change them. */
-void attributes_unlock(const struct tree *t, const char *dir, const char *name);
+void attributes_clear_immutable(const struct mirror_tree *t, const char *dir, const char *name);

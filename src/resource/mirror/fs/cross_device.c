@@ -2,10 +2,10 @@
 #include "resource/mirror/fs/cross_device.h"
 
 #include "base/text.h"
-#include "resource/mirror/scan/content.h"
 #include "resource/mirror/apply/apply.h"
-#include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/fs/dir_listing.h"
+#include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,20 +13,20 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-static int transfer(int from_dir, const char *from, int to_dir, const char *to, bool move);
+static int transfer_entry(int from_dir, const char *from, int to_dir, const char *to, bool move);
 
 static int copy_attributes(int from, const struct stat *st, int to)
 {
-        struct item is = {.kind = S_ISDIR(st->st_mode) ? ITEM_DIRECTORY : ITEM_FILE,
+        struct item is = {.type = S_ISDIR(st->st_mode) ? ITEM_DIRECTORY : ITEM_FILE,
                           .mode = st->st_mode & 07777,
                           .uid = st->st_uid,
                           .gid = st->st_gid,
-                          .mtime = item_time(&st->st_mtim)};
-        int error = tree_extra(from, &is.extra, &is.extra_size);
+                          .mtime = item_timespec_ns(&st->st_mtim)};
+        int error = tree_get_xattrs(from, &is.extra, &is.extra_size);
 
         if (!error)
-                error = copy_dress(to, &is);
-        item_done(&is);
+                error = apply_file_attributes(to, &is);
+        item_destroy(&is);
         return error;
 }
 
@@ -36,10 +36,12 @@ static int copy_content(int from, int to, uint64_t size)
                 return 0;
         if (ftruncate(to, (off_t)size) == -1)
                 return -errno;
-        for (uint64_t done = hole_end(from, 0, size); done < size; done = hole_end(from, done, size)) {
+        for (uint64_t done = sparse_hole_end(from, 0, size); done < size;
+             done = sparse_hole_end(from, done, size)) {
                 off64_t in = (off64_t)done, out = in;
-                uint64_t left = data_end(from, done, size) - done;
-                ssize_t n = copy_file_range(from, &in, to, &out, left < COPY_PIECE ? left : COPY_PIECE, 0);
+                uint64_t left = sparse_data_end(from, done, size) - done;
+                ssize_t n = copy_file_range(from, &in, to, &out,
+                                            left < APPLY_WRITEBACK_BYTES ? left : APPLY_WRITEBACK_BYTES, 0);
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
                 done += (uint64_t)n;
@@ -47,7 +49,7 @@ static int copy_content(int from, int to, uint64_t size)
         return 0;
 }
 
-int crossing_copy_file(int from, int to_dir, const char *to)
+int cross_device_copy_file(int from, int to_dir, const char *to)
 {
         char link[32];
         struct stat st;
@@ -71,13 +73,13 @@ static int transfer_file(int from, const struct stat *st, int to_dir, const char
 {
         struct stat after;
 
-        if (move && content_is_written(from))
+        if (move && content_has_writer(from))
                 return -ETXTBSY;
-        int error = crossing_copy_file(from, to_dir, to);
+        int error = cross_device_copy_file(from, to_dir, to);
         if (error || !move)
                 return error;
-        if (!content_is_written(from) && fstat(from, &after) == 0 &&
-            item_time(&after.st_ctim) == item_time(&st->st_ctim))
+        if (!content_has_writer(from) && fstat(from, &after) == 0 &&
+            item_timespec_ns(&after.st_ctim) == item_timespec_ns(&st->st_ctim))
                 return 0;
         (void)unlinkat(to_dir, to, 0);
         return -ETXTBSY;
@@ -86,7 +88,7 @@ static int transfer_file(int from, const struct stat *st, int to_dir, const char
 static int transfer_link(int from_dir, const char *from, const struct stat *st, int to_dir, const char *to)
 {
         struct timespec times[2] = {st->st_atim, st->st_mtim};
-        char target[ITEM_PATH];
+        char target[ITEM_PATH_SIZE];
         ssize_t n = readlinkat(from_dir, from, target, sizeof(target) - 1);
 
         if (n == -1)
@@ -101,24 +103,24 @@ static int transfer_link(int from_dir, const char *from, const struct stat *st, 
 
 static int transfer_directory(int from, const struct stat *st, int to_dir, const char *to, bool move)
 {
-        struct listing names = {0};
+        struct dir_listing names = {0};
 
         if (mkdirat(to_dir, to, 0700) == -1)
                 return -errno;
         int fd = openat(to_dir, to, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         if (fd == -1)
                 return -errno;
-        int error = listing_read(from, "below", &names);
+        int error = dir_listing_read(from, "below", &names);
         for (size_t i = 0; i < names.count && !error; i++)
-                error = transfer(from, names.name[i], fd, names.name[i], move);
+                error = transfer_entry(from, names.name[i], fd, names.name[i], move);
         if (!error)
                 error = copy_attributes(from, st, fd);
-        listing_free(&names);
+        dir_listing_free(&names);
         close(fd);
         return error;
 }
 
-static int transfer(int from_dir, const char *from, int to_dir, const char *to, bool move)
+static int transfer_entry(int from_dir, const char *from, int to_dir, const char *to, bool move)
 {
         struct stat st;
         int error;
@@ -145,17 +147,17 @@ static int transfer(int from_dir, const char *from, int to_dir, const char *to, 
         return 0;
 }
 
-int crossing_copy(int from_dir, const char *from, int to_dir, const char *to)
+int cross_device_copy(int from_dir, const char *from, int to_dir, const char *to)
 {
-        return transfer(from_dir, from, to_dir, to, false);
+        return transfer_entry(from_dir, from, to_dir, to, false);
 }
 
-int crossing_move(int from_dir, const char *from, int to_dir, const char *to)
+int cross_device_move(int from_dir, const char *from, int to_dir, const char *to)
 {
-        return transfer(from_dir, from, to_dir, to, true);
+        return transfer_entry(from_dir, from, to_dir, to, true);
 }
 
-void crossing_share_project(int like, int dir)
+void cross_device_copy_project_id(int like, int dir)
 {
         struct fsxattr wanted, own;
 

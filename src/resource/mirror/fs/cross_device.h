@@ -5,11 +5,11 @@
 
 /* Copies a file, a symbolic link or a directory tree with its attributes. `to` must not exist. Each file is
  * on disk before it gets its name. Returns 0 or a negative errno. */
-int crossing_copy(int from_dir, const char *from, int to_dir, const char *to);
-/* Works like crossing_copy() for an open regular file. */
-int crossing_copy_file(int from, int to_dir, const char *to);
-/* Works like crossing_copy(), and then removes the original. Returns -ETXTBSY if a file is open for writing
+int cross_device_copy(int from_dir, const char *from, int to_dir, const char *to);
+/* Works like cross_device_copy() for an open regular file. */
+int cross_device_copy_file(int from, int to_dir, const char *to);
+/* Works like cross_device_copy(), and then removes the original. Returns -ETXTBSY if a file is open for writing
  * or changed during the copy; that file stays in place. */
-int crossing_move(int from_dir, const char *from, int to_dir, const char *to);
+int cross_device_move(int from_dir, const char *from, int to_dir, const char *to);
 /* Gives files that are created in `dir` the project ID that they would get in `like`. */
-void crossing_share_project(int like, int dir);
+void cross_device_copy_project_id(int like, int dir);

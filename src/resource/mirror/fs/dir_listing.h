@@ -3,12 +3,12 @@
 
 #include <stddef.h>
 
-struct listing {
-        size_t count, room;
+struct dir_listing {
+        size_t count, capacity;
         char **name;
 };
 
 /* Lists the directory `dir`, which is open as `fd`. Returns 0 or a negative errno. After an error, the caller
  * must not treat the directory as empty (M2). */
-int listing_read(int fd, const char *dir, struct listing *ret_listing);
-void listing_free(struct listing *n);
+int dir_listing_read(int fd, const char *dir, struct dir_listing *ret_listing);
+void dir_listing_free(struct dir_listing *n);

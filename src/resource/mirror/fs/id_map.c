@@ -2,9 +2,9 @@
 #include "resource/mirror/fs/id_map.h"
 
 #include "base/text.h"
-#include "resource/mirror/problems.h"
-#include "resource/mirror/net/protocol.h"
 #include "resource/mirror/fs/tree.h"
+#include "resource/mirror/net/protocol.h"
+#include "resource/mirror/problems.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -14,45 +14,45 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PROBLEM "mirror-owners-differ"
-#define MAPPING "owners"
+#define PROBLEM_CODE         "mirror-owners-differ"
+#define KEY_MAPPING_CHECKSUM "owners"
 
-struct owner {
-        struct owner *next;
+struct id_mapping {
+        struct id_mapping *next;
         struct identity primary;     /* the name is "" if the ID has none */
         enum identity_result result; /* on a replica: the result of looking up that name */
-        uint32_t local;
+        uint32_t local_id;
         uint32_t number; /* position in the order of addition, starting at 1 */
 };
 
-static int by_id(const void *x, const void *y)
+static int compare_by_id(const void *x, const void *y)
 {
-        const struct identity *a = &((const struct owner *)x)->primary,
-                              *b = &((const struct owner *)y)->primary;
+        const struct identity *a = &((const struct id_mapping *)x)->primary,
+                              *b = &((const struct id_mapping *)y)->primary;
 
         return a->is_group != b->is_group ? a->is_group - b->is_group : (a->id > b->id) - (a->id < b->id);
 }
 
-static struct owner *find(const struct owners *o, bool is_group, uint32_t id)
+static struct id_mapping *find_mapping(const struct id_map *o, bool is_group, uint32_t id)
 {
-        struct owner key;
+        struct id_mapping key;
 
         key.primary.is_group = is_group;
         key.primary.id = id;
-        struct owner **found = tfind(&key, &o->index, by_id);
+        struct id_mapping **found = tfind(&key, &o->index, compare_by_id);
         return found ? *found : NULL;
 }
 
-static struct owner *add(struct owners *o, bool is_group, uint32_t id)
+static struct id_mapping *add_mapping(struct id_map *o, bool is_group, uint32_t id)
 {
-        struct owner *owner = malloc(sizeof(*owner));
+        struct id_mapping *owner = malloc(sizeof(*owner));
 
         if (owner)
-                *owner = (struct owner){.next = o->first,
-                                        .primary = {.is_group = is_group, .id = id},
-                                        .local = id,
-                                        .number = o->first ? o->first->number + 1 : 1};
-        if (!owner || !tsearch(owner, &o->index, by_id)) {
+                *owner = (struct id_mapping){.next = o->first,
+                                             .primary = {.is_group = is_group, .id = id},
+                                             .local_id = id,
+                                             .number = o->first ? o->first->number + 1 : 1};
+        if (!owner || !tsearch(owner, &o->index, compare_by_id)) {
                 free(owner);
                 o->unresolved = true;
                 return NULL;
@@ -61,13 +61,13 @@ static struct owner *add(struct owners *o, bool is_group, uint32_t id)
         return owner;
 }
 
-void owners_clear(struct owners *o)
+void id_map_clear(struct id_map *o)
 {
         tdestroy(o->index, free);
-        *o = (struct owners){0};
+        *o = (struct id_map){0};
 }
 
-static void map_acl(uint8_t *acl, size_t size, owners_id_fn *fn, void *user)
+static void map_acl(uint8_t *acl, size_t size, id_map_fn *fn, void *user)
 {
         struct posix_acl_xattr_entry e;
 
@@ -81,18 +81,18 @@ static void map_acl(uint8_t *acl, size_t size, owners_id_fn *fn, void *user)
 }
 
 /* Replaces each ID of the item, including those in its ACLs, by the result of `fn`. */
-static void map_ids(struct item *is, owners_id_fn *fn, void *user)
+static void map_ids(struct item *is, id_map_fn *fn, void *user)
 {
-        struct tree_attribute a;
+        struct tree_xattr a;
 
         is->uid = fn(user, false, is->uid);
         is->gid = fn(user, true, is->gid);
-        for (size_t at = 0; is->kind != ITEM_LINK && tree_next_extra(is->extra, is->extra_size, &at, &a);)
+        for (size_t at = 0; is->type != ITEM_SYMLINK && tree_next_xattr(is->extra, is->extra_size, &at, &a);)
                 if (strncmp(a.name, "system.posix_acl_", 17) == 0)
                         map_acl(is->extra + at - a.size, a.size, fn, user);
 }
 
-void owners_visit_ids(const struct item *is, owners_id_fn *fn, void *user)
+void id_map_visit_item_ids(const struct item *is, id_map_fn *fn, void *user)
 {
         struct item same = *is;
 
@@ -102,14 +102,14 @@ void owners_visit_ids(const struct item *is, owners_id_fn *fn, void *user)
 /* --- On the primary --- */
 
 struct sender {
-        struct owners *owners;
-        struct wire *wire;
+        struct id_map *id_map;
+        struct channel *channel;
 };
 
 /* Sends the name of an ID if it differs from the name last sent. If the replica translates IDs, a new ID is
  * sent even if it has no name. The replica can then tell that ID from a local ID that results from a
  * translation. */
-static void send_name(struct owners *o, struct wire *w, struct owner *owner, bool is_new)
+static void send_name(struct id_map *o, struct channel *w, struct id_mapping *owner, bool is_new)
 {
         struct identity now = {.is_group = owner->primary.is_group, .id = owner->primary.id};
 
@@ -120,14 +120,14 @@ static void send_name(struct owners *o, struct wire *w, struct owner *owner, boo
         if (strcmp(now.name, owner->primary.name) == 0 && !(is_new && o->by_name))
                 return;
         owner->primary = now;
-        say_owner(w, &now);
+        proto_send_owner_name(w, &now);
 }
 
-/* Returns true if the ID should be added to the table. Once the table has IDENTITY_MAX IDs, an ID is added
+/* Returns true if the ID should be added to the table. Once the table has IDENTITY_CACHE_MAX IDs, an ID is added
  * only if it has a name and the replica translates IDs. */
-static bool is_worth_adding(struct owners *o, struct identity *i)
+static bool should_add_id(struct id_map *o, struct identity *i)
 {
-        if (!o->first || o->first->number < IDENTITY_MAX)
+        if (!o->first || o->first->number < IDENTITY_CACHE_MAX)
                 return true;
         if (!o->by_name)
                 return false;
@@ -140,128 +140,130 @@ static uint32_t send_id(void *user, bool is_group, uint32_t id)
 {
         const struct sender *s = user;
 
-        if (id == 0 || find(s->owners, is_group, id) ||
-            !is_worth_adding(s->owners, &(struct identity){.is_group = is_group, .id = id}))
+        if (id == 0 || find_mapping(s->id_map, is_group, id) ||
+            !should_add_id(s->id_map, &(struct identity){.is_group = is_group, .id = id}))
                 return id;
-        struct owner *owner = add(s->owners, is_group, id);
+        struct id_mapping *owner = add_mapping(s->id_map, is_group, id);
         if (owner)
-                send_name(s->owners, s->wire, owner, true);
+                send_name(s->id_map, s->channel, owner, true);
         return id;
 }
 
-void owners_send(struct owners *o, struct wire *w, const struct item *is)
+void id_map_send_item_names(struct id_map *o, struct channel *w, const struct item *is)
 {
-        owners_visit_ids(is, send_id, &(struct sender){o, w});
+        id_map_visit_item_ids(is, send_id, &(struct sender){o, w});
 }
 
-static bool send_item(void *user, const struct item *is)
+static bool send_item_names(void *user, const struct item *is)
 {
         const struct sender *s = user;
 
-        owners_send(s->owners, s->wire, is);
+        id_map_send_item_names(s->id_map, s->channel, is);
         return true;
 }
 
-void owners_send_changes(struct owners *o, struct wire *w, struct manifest *m)
+void id_map_send_changes(struct id_map *o, struct channel *w, struct manifest *m)
 {
         uint64_t generation = identity_generation();
 
-        for (struct owner *owner = o->first; owner && generation != o->generation; owner = owner->next)
+        for (struct id_mapping *owner = o->first; owner && generation != o->generation; owner = owner->next)
                 send_name(o, w, owner, false);
         o->generation = generation;
         if (!o->loaded)
-                manifest_owners(m, send_item, &(struct sender){o, w});
+                manifest_for_each_owner(m, send_item_names, &(struct sender){o, w});
         o->loaded = true;
 }
 
 /* --- On a replica --- */
 
-static uint64_t checksum(const struct owners *o, const struct owner *owner)
+static uint64_t mapping_checksum(const struct id_map *o, const struct id_mapping *owner)
 {
-        uint64_t x = ((uint64_t)owner->primary.id << 32 | owner->local) * 0x9E3779B97F4A7C15ULL;
+        uint64_t x = ((uint64_t)owner->primary.id << 32 | owner->local_id) * 0x9E3779B97F4A7C15ULL;
 
-        if (!o->by_name || owner->local == owner->primary.id)
+        if (!o->by_name || owner->local_id == owner->primary.id)
                 return 0;
         return ((x ^ x >> 29) + owner->primary.is_group) * 0xBF58476D1CE4E5B9ULL >> 1;
 }
 
-static void resolve(struct owners *o, struct owner *owner)
+static void resolve_local_id(struct id_map *o, struct id_mapping *owner)
 {
         struct identity here = owner->primary;
 
-        o->mapping ^= checksum(o, owner);
+        o->current_checksum ^= mapping_checksum(o, owner);
         owner->result = here.name[0] ? identity_find_id(&here, o->by_name && !o->unresolved) : IDENTITY_FOUND;
-        owner->local = here.id;
-        o->mapping ^= checksum(o, owner);
+        owner->local_id = here.id;
+        o->current_checksum ^= mapping_checksum(o, owner);
         o->unresolved |= o->by_name && owner->result == IDENTITY_PENDING;
         o->changed = true;
 }
 
-void owners_begin(struct owners *o, struct manifest *m, bool by_name)
+void id_map_begin(struct id_map *o, struct manifest *m, bool by_name)
 {
-        owners_clear(o);
+        id_map_clear(o);
         o->by_name = by_name;
         o->changed = true;
-        o->requested = o->applied = manifest_number(m, MAPPING);
+        o->requested_checksum = o->applied_checksum = manifest_get_number(m, KEY_MAPPING_CHECKSUM);
 }
 
-void owners_hear(struct owners *o, struct reader *r)
+void id_map_receive_name(struct id_map *o, struct reader *r)
 {
         struct identity heard;
 
-        hear_owner(r, &heard);
+        proto_decode_owner_name(r, &heard);
         if (r->failed || heard.id == 0)
                 return;
-        struct owner *known = find(o, heard.is_group, heard.id),
-                     *owner = known ? known : add(o, heard.is_group, heard.id);
+        struct id_mapping *known = find_mapping(o, heard.is_group, heard.id),
+                          *owner = known ? known : add_mapping(o, heard.is_group, heard.id);
         if (!owner)
                 return;
         owner->primary = heard;
-        resolve(o, owner);
+        resolve_local_id(o, owner);
         if (known || !o->loaded)
                 return;
         /* A new ID arrives before the first file that uses it, so no existing file needs translating. */
-        o->requested ^= checksum(o, owner);
-        o->applied ^= checksum(o, owner);
+        o->requested_checksum ^= mapping_checksum(o, owner);
+        o->applied_checksum ^= mapping_checksum(o, owner);
 }
 
-static uint32_t translate(void *user, bool is_group, uint32_t id)
+static uint32_t translate_id(void *user, bool is_group, uint32_t id)
 {
-        const struct owner *owner = find(user, is_group, id);
+        const struct id_mapping *owner = find_mapping(user, is_group, id);
 
-        return owner ? owner->local : id;
+        return owner ? owner->local_id : id;
 }
 
-void owners_translate(const struct owners *o, struct item *is)
+void id_map_translate(const struct id_map *o, struct item *is)
 {
         if (o->by_name)
-                map_ids(is, translate, (void *)o);
+                map_ids(is, translate_id, (void *)o);
 }
 
-int owners_find_origin(struct owners *o, struct identity *i)
+int id_map_reverse_lookup(struct id_map *o, struct identity *i)
 {
-        const struct owner *origin = NULL;
+        const struct id_mapping *origin = NULL;
 
-        for (const struct owner *w = o->first; w; w = w->next) {
-                if (w->primary.is_group != i->is_group || w->local != i->id)
+        for (const struct id_mapping *w = o->first; w; w = w->next) {
+                if (w->primary.is_group != i->is_group || w->local_id != i->id)
                         continue;
                 if (origin && strcmp(origin->primary.name, w->primary.name) != 0)
                         return -ENOTUNIQ;
                 origin = w;
         }
-        if (origin && o->applied == o->mapping) {
+        if (origin && o->applied_checksum == o->current_checksum) {
                 text_copy(i->name, sizeof(i->name), origin->primary.name);
                 return 0;
         }
         /* Fall back to the local name of the ID. Either the primary has sent no name for it, or the local
          * files may still have the IDs of an earlier translation. */
-        o->slow = identity_find_name(i, !o->slow) == IDENTITY_PENDING;
-        return o->slow ? -EAGAIN : origin && strcmp(origin->primary.name, i->name) != 0 ? -ENOTUNIQ : 0;
+        o->lookup_timed_out = identity_find_name(i, !o->lookup_timed_out) == IDENTITY_PENDING;
+        return o->lookup_timed_out                                    ? -EAGAIN
+               : origin && strcmp(origin->primary.name, i->name) != 0 ? -ENOTUNIQ
+                                                                      : 0;
 }
 
 struct restore_check {
-        const struct owners *owners;
-        char *why;
+        const struct id_map *id_map;
+        char *error_text;
         size_t size;
         int error;
 };
@@ -269,7 +271,7 @@ struct restore_check {
 static uint32_t check_id(void *user, bool is_group, uint32_t id)
 {
         struct restore_check *c = user;
-        const struct owner *owner = find(c->owners, is_group, id);
+        const struct id_mapping *owner = find_mapping(c->id_map, is_group, id);
         const char *kind = is_group ? "group" : "user";
         struct identity here = {.is_group = is_group, .id = id};
         bool named = owner && owner->primary.name[0];
@@ -277,41 +279,41 @@ static uint32_t check_id(void *user, bool is_group, uint32_t id)
         if (id == 0 || c->error)
                 return id;
         enum identity_result result = named ? owner->result : identity_find_name(&here, true);
-        if (result == (named ? IDENTITY_FOUND : IDENTITY_NONE))
+        if (result == (named ? IDENTITY_FOUND : IDENTITY_NOT_FOUND))
                 return id;
         c->error = result == IDENTITY_PENDING ? -EAGAIN : -ESRCH;
-        if (result == IDENTITY_NONE)
+        if (result == IDENTITY_NOT_FOUND)
                 text_format(
-                        c->why, c->size,
+                        c->error_text, c->size,
                         "its %s %s does not exist on the primary; create that %s and run the command again",
                         kind, owner->primary.name, kind);
         else if (result == IDENTITY_FOUND)
                 text_format(
-                        c->why, c->size,
+                        c->error_text, c->size,
                         "its %s ID %u had no name when the file was deleted, but now belongs to %s on the primary; copy the file manually (see haven-mirror(5), COMMANDS)",
                         kind, id, here.name);
         return id;
 }
 
-int owners_check_restore(const struct owners *o, const struct item *is, char *why, size_t size)
+int id_map_check_restore(const struct id_map *o, const struct item *is, char *why, size_t size)
 {
         struct restore_check c = {
-                .owners = o, .why = why, .size = size, .error = o->unresolved ? -EAGAIN : 0};
+                .id_map = o, .error_text = why, .size = size, .error = o->unresolved ? -EAGAIN : 0};
 
         if (o->by_name)
-                owners_visit_ids(is, check_id, &c);
+                id_map_visit_item_ids(is, check_id, &c);
         return c.error;
 }
 
-static void report(const struct owners *o)
+static void report_id_mismatches(const struct id_map *o)
 {
-        char text[2 * IDENTITY_NAME] = "", more[64] = "";
+        char text[2 * IDENTITY_NAME_SIZE] = "", more[64] = "";
         size_t count = 0;
 
-        for (const struct owner *w = o->first; w; w = w->next) {
+        for (const struct id_mapping *w = o->first; w; w = w->next) {
                 const char *kind = w->primary.is_group ? "group" : "user";
-                bool missing = w->result == IDENTITY_NONE;
-                if (!missing && (o->by_name || w->local == w->primary.id))
+                bool missing = w->result == IDENTITY_NOT_FOUND;
+                if (!missing && (o->by_name || w->local_id == w->primary.id))
                         continue;
                 count++;
                 if (missing)
@@ -321,42 +323,42 @@ static void report(const struct owners *o)
                 else
                         text_format(text, sizeof(text),
                                     "%s %s has ID %u on the primary, but ID %u on this node", kind,
-                                    w->primary.name, w->primary.id, w->local);
+                                    w->primary.name, w->primary.id, w->local_id);
         }
         if (count > 1)
                 text_format(more, sizeof(more), "; %zu users and groups differ in all", count);
         if (count > 0)
-                mirror_problem_set(PROBLEM, "%s%s", text, more);
+                mirror_problem_set(PROBLEM_CODE, "%s%s", text, more);
         else
-                mirror_problem_clear(PROBLEM);
+                mirror_problem_clear(PROBLEM_CODE);
 }
 
-bool owners_review(struct owners *o, struct manifest *m, bool all, bool compared)
+bool id_map_refresh(struct id_map *o, struct manifest *m, bool all, bool compared)
 {
         uint64_t generation = identity_generation();
 
         if (all)
-                o->requested = o->mapping;
+                o->requested_checksum = o->current_checksum;
         if (compared)
-                o->applied = o->requested;
-        for (struct owner *owner = o->first; owner && generation != o->generation; owner = owner->next)
-                resolve(o, owner);
+                o->applied_checksum = o->requested_checksum;
+        for (struct id_mapping *owner = o->first; owner && generation != o->generation; owner = owner->next)
+                resolve_local_id(o, owner);
         o->generation = generation;
         o->loaded = true;
         if (o->changed)
-                report(o);
+                report_id_mismatches(o);
         if (o->changed || compared) {
                 manifest_begin(m);
-                if (manifest_number(m, MAPPING) != o->applied)
-                        manifest_set_number(m, MAPPING, o->applied);
+                if (manifest_get_number(m, KEY_MAPPING_CHECKSUM) != o->applied_checksum)
+                        manifest_set_number(m, KEY_MAPPING_CHECKSUM, o->applied_checksum);
                 (void)manifest_commit(m);
         }
         o->changed = false;
-        return o->requested != o->mapping;
+        return o->requested_checksum != o->current_checksum;
 }
 
-void owners_end(struct owners *o)
+void id_map_end(struct id_map *o)
 {
-        owners_clear(o);
-        mirror_problem_clear(PROBLEM);
+        id_map_clear(o);
+        mirror_problem_clear(PROBLEM_CODE);
 }

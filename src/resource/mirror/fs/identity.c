@@ -13,14 +13,14 @@
 #include <string.h>
 #include <time.h>
 
-#define WAIT_S     2
-#define REFRESH_S  10  /* minimum interval between two refreshes of the cache */
-#define SHARE      100 /* additional interval, as a multiple of the time that a refresh took */
-#define BUFFER_MAX (16 << 20)
+#define LOOKUP_TIMEOUT_S     2
+#define REFRESH_INTERVAL_S   10  /* minimum interval between two refreshes of the cache */
+#define REFRESH_PAUSE_FACTOR 100 /* additional interval, as a multiple of the time that a refresh took */
+#define BUFFER_MAX           (16 << 20)
 
 /* A cached lookup. Entries are never removed, and their key (`by_name` and the name or ID) never changes. */
-struct question {
-        struct question *next;
+struct lookup {
+        struct lookup *next;
         bool by_name;
         struct identity identity;
         enum identity_result result;
@@ -28,19 +28,19 @@ struct question {
 
 static struct {
         pthread_mutex_t lock;
-        pthread_cond_t news;
+        pthread_cond_t cond;
         bool started;
         void *index;
-        struct question *first, *last, *unasked;
+        struct lookup *first, *last, *unresolved;
         size_t count;
-        struct question spare; /* looks up one ID at a time when the cache is full */
-        bool spare_asked;
+        struct lookup overflow; /* looks up one ID at a time when the cache is full */
+        bool overflow_requested;
         uint64_t generation;
-} cache = {.lock = PTHREAD_MUTEX_INITIALIZER, .news = PTHREAD_COND_INITIALIZER};
+} cache = {.lock = PTHREAD_MUTEX_INITIALIZER, .cond = PTHREAD_COND_INITIALIZER};
 
-static int compare(const void *x, const void *y)
+static int compare_lookups(const void *x, const void *y)
 {
-        const struct question *a = x, *b = y;
+        const struct lookup *a = x, *b = y;
         int order = 2 * (a->by_name - b->by_name) + (a->identity.is_group - b->identity.is_group) * 4;
 
         if (order != 0)
@@ -50,7 +50,7 @@ static int compare(const void *x, const void *y)
 }
 
 /* Queries the name service. Returns 0, ENOENT, or another errno. */
-static int ask_system(bool by_name, struct identity *i, char *buffer, size_t size)
+static int query_name_service(bool by_name, struct identity *i, char *buffer, size_t size)
 {
         struct passwd user, *u = NULL;
         struct group group, *g = NULL;
@@ -71,7 +71,7 @@ static int ask_system(bool by_name, struct identity *i, char *buffer, size_t siz
 
 /* Performs one lookup. The caller holds the lock, which is released during the query. A failed lookup leaves
  * the previous result in place. */
-static void resolve(struct question *q)
+static void resolve_lookup(struct lookup *q)
 {
         struct identity i = q->identity;
         int error = ERANGE;
@@ -79,21 +79,21 @@ static void resolve(struct question *q)
         pthread_mutex_unlock(&cache.lock);
         for (size_t size = 16384; error == ERANGE && size <= BUFFER_MAX; size *= 4) {
                 char *buffer = malloc(size);
-                error = buffer ? ask_system(q->by_name, &i, buffer, size) : ENOMEM;
+                error = buffer ? query_name_service(q->by_name, &i, buffer, size) : ENOMEM;
                 free(buffer);
         }
         pthread_mutex_lock(&cache.lock);
         if (error && error != ENOENT)
                 return;
-        enum identity_result result = error ? IDENTITY_NONE : IDENTITY_FOUND;
+        enum identity_result result = error ? IDENTITY_NOT_FOUND : IDENTITY_FOUND;
         cache.generation +=
                 result != q->result || i.id != q->identity.id || strcmp(i.name, q->identity.name) != 0;
         q->result = result;
         q->identity = i;
-        pthread_cond_broadcast(&cache.news);
+        pthread_cond_broadcast(&cache.cond);
 }
 
-static struct timespec after(int64_t seconds)
+static struct timespec deadline_after(int64_t seconds)
 {
         struct timespec t;
 
@@ -102,57 +102,59 @@ static struct timespec after(int64_t seconds)
         return t;
 }
 
-static struct question *add(const struct question *key)
+static struct lookup *add_lookup(const struct lookup *key)
 {
-        struct question *q = malloc(sizeof(*q));
+        struct lookup *q = malloc(sizeof(*q));
 
         if (!q)
                 return NULL;
         *q = *key;
-        if (!tsearch(q, &cache.index, compare)) {
+        if (!tsearch(q, &cache.index, compare_lookups)) {
                 free(q);
                 return NULL;
         }
         *(cache.last ? &cache.last->next : &cache.first) = q;
         cache.last = q;
         cache.count++;
-        cache.unasked = cache.unasked ? cache.unasked : q;
-        pthread_cond_broadcast(&cache.news);
+        cache.unresolved = cache.unresolved ? cache.unresolved : q;
+        pthread_cond_broadcast(&cache.cond);
         return q;
 }
 
-static void resolve_spare(void)
+static void resolve_overflow_lookup(void)
 {
-        resolve(&cache.spare);
-        if (cache.spare.result == IDENTITY_FOUND && !add(&cache.spare))
-                cache.spare.result = IDENTITY_PENDING;
-        cache.spare_asked = false;
-        pthread_cond_broadcast(&cache.news);
+        resolve_lookup(&cache.overflow);
+        if (cache.overflow.result == IDENTITY_FOUND && !add_lookup(&cache.overflow))
+                cache.overflow.result = IDENTITY_PENDING;
+        cache.overflow_requested = false;
+        pthread_cond_broadcast(&cache.cond);
 }
 
-static void *run(void *user)
+static void *run_lookup_thread(void *user)
 {
-        struct timespec due = after(REFRESH_S);
-        struct question *again = NULL;
+        struct timespec due = deadline_after(REFRESH_INTERVAL_S);
+        struct lookup *again = NULL;
         instant began = instant_now();
 
         pthread_mutex_lock(&cache.lock);
         for (;;) {
-                struct question *q = cache.unasked;
-                if (cache.spare_asked) {
-                        resolve_spare();
+                struct lookup *q = cache.unresolved;
+                if (cache.overflow_requested) {
+                        resolve_overflow_lookup();
                 } else if (q) {
-                        cache.unasked = q->next;
-                        resolve(q);
+                        cache.unresolved = q->next;
+                        resolve_lookup(q);
                 } else if (again) {
-                        resolve(again);
+                        resolve_lookup(again);
                         again = again->next;
-                        due = after(REFRESH_S + SHARE * span_between(began, instant_now()).us / 1000000);
-                } else if (pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &due) ==
+                        due = deadline_after(REFRESH_INTERVAL_S +
+                                             REFRESH_PAUSE_FACTOR * span_between(began, instant_now()).us /
+                                                     1000000);
+                } else if (pthread_cond_clockwait(&cache.cond, &cache.lock, CLOCK_MONOTONIC, &due) ==
                            ETIMEDOUT) {
                         again = cache.first;
                         began = instant_now();
-                        due = after(REFRESH_S);
+                        due = deadline_after(REFRESH_INTERVAL_S);
                 }
         }
         return NULL;
@@ -160,43 +162,43 @@ static void *run(void *user)
 
 /* Looks up an ID through the spare entry. The caller holds the lock, and the result is valid until the lock
  * is released. Returns NULL if there is no result yet. */
-static const struct question *ask_spare(const struct question *key, const struct timespec *until)
+static const struct lookup *request_overflow_lookup(const struct lookup *key, const struct timespec *until)
 {
         bool asked = false;
 
         do {
-                struct question **known = tfind(key, &cache.index, compare);
+                struct lookup **known = tfind(key, &cache.index, compare_lookups);
                 if (known)
                         return *known;
-                if (cache.spare_asked)
+                if (cache.overflow_requested)
                         continue;
-                if (asked && compare(&cache.spare, key) == 0)
-                        return cache.spare.result == IDENTITY_NONE ? &cache.spare : NULL;
-                cache.spare = *key;
-                cache.spare_asked = asked = true;
-                pthread_cond_broadcast(&cache.news);
-        } while (pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, until) == 0);
+                if (asked && compare_lookups(&cache.overflow, key) == 0)
+                        return cache.overflow.result == IDENTITY_NOT_FOUND ? &cache.overflow : NULL;
+                cache.overflow = *key;
+                cache.overflow_requested = asked = true;
+                pthread_cond_broadcast(&cache.cond);
+        } while (pthread_cond_clockwait(&cache.cond, &cache.lock, CLOCK_MONOTONIC, until) == 0);
         return NULL;
 }
 
-static enum identity_result find(bool by_name, struct identity *i, bool wait)
+static enum identity_result find_identity(bool by_name, struct identity *i, bool wait)
 {
-        struct question key = {.by_name = by_name, .identity = *i};
-        struct timespec until = after(WAIT_S);
+        struct lookup key = {.by_name = by_name, .identity = *i};
+        struct timespec until = deadline_after(LOOKUP_TIMEOUT_S);
         pthread_t thread;
 
         pthread_mutex_lock(&cache.lock);
-        if (!cache.started && pthread_create(&thread, NULL, run, NULL) == 0) {
+        if (!cache.started && pthread_create(&thread, NULL, run_lookup_thread, NULL) == 0) {
                 pthread_detach(thread);
                 cache.started = true;
         }
-        struct question **known = tfind(&key, &cache.index, compare);
-        const struct question *q = known                                   ? *known
-                                   : by_name || cache.count < IDENTITY_MAX ? add(&key)
-                                   : wait                                  ? ask_spare(&key, &until)
-                                                                           : NULL;
+        struct lookup **known = tfind(&key, &cache.index, compare_lookups);
+        const struct lookup *q = known                                         ? *known
+                                 : by_name || cache.count < IDENTITY_CACHE_MAX ? add_lookup(&key)
+                                 : wait ? request_overflow_lookup(&key, &until)
+                                        : NULL;
         while (q && wait && q->result == IDENTITY_PENDING)
-                wait = pthread_cond_clockwait(&cache.news, &cache.lock, CLOCK_MONOTONIC, &until) == 0;
+                wait = pthread_cond_clockwait(&cache.cond, &cache.lock, CLOCK_MONOTONIC, &until) == 0;
         enum identity_result result = q ? q->result : IDENTITY_PENDING;
         if (result == IDENTITY_FOUND)
                 *i = q->identity;
@@ -206,12 +208,12 @@ static enum identity_result find(bool by_name, struct identity *i, bool wait)
 
 enum identity_result identity_find_name(struct identity *i, bool wait)
 {
-        return find(false, i, wait);
+        return find_identity(false, i, wait);
 }
 
 enum identity_result identity_find_id(struct identity *i, bool wait)
 {
-        return find(true, i, wait);
+        return find_identity(true, i, wait);
 }
 
 uint64_t identity_generation(void)

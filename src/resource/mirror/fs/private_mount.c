@@ -9,7 +9,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-int apart_open(const char *path)
+int private_mount_open(const char *path)
 {
         struct mount_attr writable = {.attr_clr = MOUNT_ATTR_RDONLY};
         int fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
@@ -26,10 +26,10 @@ int apart_open(const char *path)
         return real;
 }
 
-int apart_order(const char *path, const char *word)
+int mirror_set_command_xattr(const char *path, const char *word)
 {
-        int fd = apart_open(path); /* On a replica, the path itself is read-only. */
-        int error = fd == -1 || fsetxattr(fd, APART_ORDER, word, strlen(word), 0) == -1 ? -errno : 0;
+        int fd = private_mount_open(path); /* On a replica, the path itself is read-only. */
+        int error = fd == -1 || fsetxattr(fd, MIRROR_COMMAND_XATTR, word, strlen(word), 0) == -1 ? -errno : 0;
 
         if (fd != -1)
                 close(fd);

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static uint64_t seek(int fd, uint64_t at, uint64_t end, int whence, uint64_t unknown)
+static uint64_t seek_clamped(int fd, uint64_t at, uint64_t end, int whence, uint64_t unknown)
 {
         off_t to = lseek(fd, (off_t)at, whence);
 
@@ -16,17 +16,17 @@ static uint64_t seek(int fd, uint64_t at, uint64_t end, int whence, uint64_t unk
         return (uint64_t)to < at ? at : (uint64_t)to < end ? (uint64_t)to : end;
 }
 
-uint64_t hole_end(int fd, uint64_t at, uint64_t end)
+uint64_t sparse_hole_end(int fd, uint64_t at, uint64_t end)
 {
-        return seek(fd, at, end, SEEK_DATA, at);
+        return seek_clamped(fd, at, end, SEEK_DATA, at);
 }
 
-uint64_t data_end(int fd, uint64_t at, uint64_t end)
+uint64_t sparse_data_end(int fd, uint64_t at, uint64_t end)
 {
-        return seek(fd, at, end, SEEK_HOLE, end);
+        return seek_clamped(fd, at, end, SEEK_HOLE, end);
 }
 
-bool is_zero(const uint8_t *bytes, size_t n)
+bool sparse_is_all_zero(const uint8_t *bytes, size_t n)
 {
         return bytes[0] == 0 && memcmp(bytes, bytes + 1, n - 1) == 0;
 }

@@ -8,9 +8,9 @@
 
 /* Returns the end of the hole at offset `at`, but at most `end`. Returns `at` if there is data at that
  * offset, or if holes cannot be detected. */
-uint64_t hole_end(int fd, uint64_t at, uint64_t end);
+uint64_t sparse_hole_end(int fd, uint64_t at, uint64_t end);
 /* Returns the end of the data at offset `at`, but at most `end`. */
-uint64_t data_end(int fd, uint64_t at, uint64_t end);
+uint64_t sparse_data_end(int fd, uint64_t at, uint64_t end);
 /* Returns true if all `n` bytes are zero; `n` must not be 0. Callers look for a hole only after reading such
  * bytes. */
-bool is_zero(const uint8_t *bytes, size_t n);
+bool sparse_is_all_zero(const uint8_t *bytes, size_t n);

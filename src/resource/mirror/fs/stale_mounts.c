@@ -5,9 +5,9 @@
 #include "base/file.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
+#include "resource/mirror/fs/unit_paths.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
-#include "resource/mirror/fs/unit_paths.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -18,13 +18,13 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define CODE       "mirror-program-read-only"
-#define AGAIN_MS   5000
-#define FIRST_MS   200  /* delay after the promotion, which the search must not slow down */
-#define NAMESPACES 1024 /* maximum number of mount namespaces remembered as examined */
-#define DEPTH      256
+#define PROBLEM_CODE        "mirror-program-read-only"
+#define SEARCH_INTERVAL_MS  5000
+#define INITIAL_DELAY_MS    200  /* delay after the promotion, which the search must not slow down */
+#define NAMESPACES_MAX      1024 /* maximum number of mount namespaces remembered as examined */
+#define DIRECTORY_DEPTH_MAX 256
 
-struct search {
+struct process_search {
         char path[PATH_MAX];
         int root;
         struct stat root_stat;
@@ -33,7 +33,7 @@ struct search {
          * mount */
         bool nodiratime;
         size_t count;
-        ino_t examined[NAMESPACES];
+        ino_t examined[NAMESPACES_MAX];
         char cause[PATH_MAX];
 };
 
@@ -45,10 +45,10 @@ static struct {
         int64_t next_ms;
         bool complete; /* the search has finished; this field and `cause` are the thread's result */
         char cause[PATH_MAX];
-} self;
+} search_state;
 
 /* Returns true if the path `point`, as the process `pid` sees it, leads into the mirrored directory. */
-static bool is_in_tree(const struct search *s, int pid, const char *point)
+static bool is_in_tree(const struct process_search *s, int pid, const char *point)
 {
         _Alignas(struct file_handle) char buffer[sizeof(struct file_handle) + MAX_HANDLE_SZ];
         struct file_handle *handle = (struct file_handle *)buffer;
@@ -66,12 +66,12 @@ static bool is_in_tree(const struct search *s, int pid, const char *point)
         ssize_t n = readlink(link, path, sizeof(path) - 1);
         close(fd);
         path[n > 0 ? n : 0] = '\0';
-        return mount_path_is_in(path, s->path);
+        return mount_path_is_within(path, s->path);
 }
 
 /* Returns true if the process has a copy of the read-only mount. With `elsewhere`, a mount at the mirrored
  * directory itself is ignored. */
-static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
+static bool has_copied_mount(struct process_search *s, int pid, bool elsewhere)
 {
         struct mount_table t;
         char path[64];
@@ -81,10 +81,10 @@ static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
                 return false;
         for (size_t i = 0; i < t.count && !s->cause[0]; i++) {
                 const struct mount_entry *e = &t.entry[i];
-                if (e->device == s->device && text_has_word(e->options, "ro") &&
-                    text_has_word(e->options, "nodiratime") != s->nodiratime &&
-                    !(elsewhere && strcmp(e->point, s->path) == 0) && unit_sees_read_only(pid, e->point) &&
-                    is_in_tree(s, pid, e->point))
+                if (e->device == s->device && text_list_contains(e->options, "ro") &&
+                    text_list_contains(e->options, "nodiratime") != s->nodiratime &&
+                    !(elsewhere && strcmp(e->point, s->path) == 0) &&
+                    unit_paths_is_read_only(pid, e->point) && is_in_tree(s, pid, e->point))
                         text_format(s->cause, sizeof(s->cause),
                                     "still has a read-only mount of the directory at %s", e->point);
         }
@@ -96,14 +96,14 @@ static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
  * process can be affected without having a copy of the read-only mount. For ReadWritePaths=, systemd creates
  * no mount where one exists already. When haven later removes its own mount there, ProtectSystem= makes the
  * path read-only. */
-static bool stays_read_only(struct search *s, int pid)
+static bool stays_read_only(struct process_search *s, int pid)
 {
         struct unit_paths paths;
 
-        if (!has_copied_mount(s, pid, false) && !unit_sees_read_only(pid, s->path))
+        if (!has_copied_mount(s, pid, false) && !unit_paths_is_read_only(pid, s->path))
                 return false;
         s->cause[0] = '\0';
-        unit_paths_restore(pid, s->path, &paths);
+        unit_paths_restore_writable(pid, s->path, &paths);
         if (paths.read_only[0])
                 text_format(
                         s->cause, sizeof(s->cause),
@@ -112,16 +112,16 @@ static bool stays_read_only(struct search *s, int pid)
         return s->cause[0] || has_copied_mount(s, pid, paths.declared);
 }
 
-static bool is_same(const struct stat *a, const struct stat *b)
+static bool is_same_file(const struct stat *a, const struct stat *b)
 {
         return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
 /* Returns true if the process's working directory is in a detached mount of the tree. Such a mount has no
  * parent directory, so walking up ends at the mirrored directory. */
-static bool has_detached_directory(struct search *s, int pid)
+static bool has_detached_cwd(struct process_search *s, int pid)
 {
-        char path[64 + 3 * DEPTH];
+        char path[64 + 3 * DIRECTORY_DEPTH_MAX];
         struct stat here, above;
         struct statx cached;
         size_t n = text_format(path, sizeof(path), "/proc/%d/cwd/.", pid);
@@ -131,21 +131,21 @@ static bool has_detached_directory(struct search *s, int pid)
             makedev(cached.stx_dev_major, cached.stx_dev_minor) != s->root_stat.st_dev ||
             stat(path, &here) == -1)
                 return false;
-        for (int i = 0; i < DEPTH; i++, here = above) {
+        for (int i = 0; i < DIRECTORY_DEPTH_MAX; i++, here = above) {
                 n += text_format(path + n, sizeof(path) - n, "/..");
                 if (stat(path, &above) == -1)
                         return false;
-                if (is_same(&here, &above))
+                if (is_same_file(&here, &above))
                         break;
         }
-        if (is_same(&here, &s->root_stat))
+        if (is_same_file(&here, &s->root_stat))
                 text_copy(
                         s->cause, sizeof(s->cause),
                         "has its working directory in a mount that was removed, so it cannot determine its current directory (getcwd fails)");
         return s->cause[0];
 }
 
-static bool is_new_namespace(struct search *s, int pid)
+static bool is_new_namespace(struct process_search *s, int pid)
 {
         char path[64];
         struct stat st;
@@ -156,28 +156,27 @@ static bool is_new_namespace(struct search *s, int pid)
         for (size_t i = 0; i < s->count; i++)
                 if (s->examined[i] == st.st_ino)
                         return false;
-        if (s->count < NAMESPACES)
+        if (s->count < NAMESPACES_MAX)
                 s->examined[s->count++] = st.st_ino;
         return true;
 }
 
-static void examine(struct search *s, int pid)
+static void check_process(struct process_search *s, int pid)
 {
         char path[64], name[32];
 
         s->cause[0] = '\0';
-        bool stranded =
-                (is_new_namespace(s, pid) && stays_read_only(s, pid)) || has_detached_directory(s, pid);
-        if (!stranded || self.cause[0])
+        bool stranded = (is_new_namespace(s, pid) && stays_read_only(s, pid)) || has_detached_cwd(s, pid);
+        if (!stranded || search_state.cause[0])
                 return;
         text_format(path, sizeof(path), "/proc/%d/comm", pid);
         ssize_t n = file_read(path, name, sizeof(name) - 1);
         name[n > 0 ? n - 1 : 0] = '\0';
-        text_format(self.cause, sizeof(self.cause),
+        text_format(search_state.cause, sizeof(search_state.cause),
                     "%s (PID %d), which started while this node was a replica, %s", name, pid, s->cause);
 }
 
-static bool find_own_mount(struct search *s)
+static bool find_own_mount(struct process_search *s)
 {
         struct mount_table t;
         struct statx st;
@@ -189,7 +188,7 @@ static bool find_own_mount(struct search *s)
         for (size_t i = 0; i < t.count && !found; i++) {
                 found = (uint64_t)t.entry[i].id == st.stx_mnt_id;
                 s->device = t.entry[i].device;
-                s->nodiratime = text_has_word(t.entry[i].options, "nodiratime");
+                s->nodiratime = text_list_contains(t.entry[i].options, "nodiratime");
         }
         mount_table_free(&t);
         return found;
@@ -197,42 +196,42 @@ static bool find_own_mount(struct search *s)
 
 static void *search_processes(void *user)
 {
-        struct search s = {.root = open(self.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-        bool ready = s.root != -1 && realpath(self.path, s.path) && fstat(s.root, &s.root_stat) == 0 &&
-                     find_own_mount(&s);
+        struct process_search s = {.root = open(search_state.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+        bool ready = s.root != -1 && realpath(search_state.path, s.path) &&
+                     fstat(s.root, &s.root_stat) == 0 && find_own_mount(&s);
         DIR *d = ready ? opendir("/proc") : NULL;
 
-        self.cause[0] = '\0';
-        self.complete = d != NULL;
+        search_state.cause[0] = '\0';
+        search_state.complete = d != NULL;
         for (const struct dirent *e; d && (e = readdir(d));)
                 if (isdigit((unsigned char)e->d_name[0]))
-                        examine(&s, atoi(e->d_name));
+                        check_process(&s, atoi(e->d_name));
         if (d)
                 closedir(d);
         if (s.root != -1)
                 close(s.root);
-        atomic_store(&self.done, true);
+        atomic_store(&search_state.done, true);
         return NULL;
 }
 
-void stranded_watch(const char *path, bool is_primary)
+void stale_mounts_check(const char *path, bool is_primary)
 {
-        if (self.running && atomic_load(&self.done)) {
-                pthread_join(self.thread, NULL);
-                self.running = false;
-                self.clean = self.complete && !self.cause[0];
-                self.next_ms = mirror_now_ms() + AGAIN_MS;
-                if (self.cause[0])
-                        mirror_problem_set(CODE, "%s", self.cause);
+        if (search_state.running && atomic_load(&search_state.done)) {
+                pthread_join(search_state.thread, NULL);
+                search_state.running = false;
+                search_state.clean = search_state.complete && !search_state.cause[0];
+                search_state.next_ms = mirror_now_ms() + SEARCH_INTERVAL_MS;
+                if (search_state.cause[0])
+                        mirror_problem_set(PROBLEM_CODE, "%s", search_state.cause);
         }
-        if (!is_primary || self.clean)
-                mirror_problem_clear(CODE);
-        self.clean &= is_primary;
+        if (!is_primary || search_state.clean)
+                mirror_problem_clear(PROBLEM_CODE);
+        search_state.clean &= is_primary;
         if (!is_primary)
-                self.next_ms = mirror_now_ms() + FIRST_MS;
-        if (self.running || self.clean || mirror_now_ms() < self.next_ms)
+                search_state.next_ms = mirror_now_ms() + INITIAL_DELAY_MS;
+        if (search_state.running || search_state.clean || mirror_now_ms() < search_state.next_ms)
                 return;
-        self.path = path;
-        atomic_store(&self.done, false);
-        self.running = pthread_create(&self.thread, NULL, search_processes, NULL) == 0;
+        search_state.path = path;
+        atomic_store(&search_state.done, false);
+        search_state.running = pthread_create(&search_state.thread, NULL, search_processes, NULL) == 0;
 }

@@ -11,4 +11,4 @@
 
 /* Starts the search when it is due, and reports its result. To be called regularly by one thread. The search
  * runs in another thread, and is repeated only while it finds something. */
-void stranded_watch(const char *path, bool is_primary);
+void stale_mounts_check(const char *path, bool is_primary);

@@ -3,9 +3,9 @@
 #include "resource/mirror/fs/tree.h"
 
 #include "base/text.h"
-#include "resource/mirror/fs/private_mount.h"
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/fs/cross_device.h"
+#include "resource/mirror/fs/private_mount.h"
 #include "resource/mirror/fs/write_order.h"
 
 #include <dirent.h>
@@ -22,13 +22,13 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define MARK "trusted.haven.mirror"
+#define MARKER_XATTR "trusted.haven.mirror"
 
-const char *const tree_part_names[TREE_PARTS] = {"new", "swap", "held", "aside"};
+const char *const tree_work_dir_names[WORK_DIR_COUNT] = {"new", "swap", "held", "aside"};
 
 /* --- Opening --- */
 
-static bool is_same(int a, int b)
+static bool is_same_file(int a, int b)
 {
         struct stat x, y;
 
@@ -37,14 +37,14 @@ static bool is_same(int a, int b)
 
 /* Opens the root through a private mount of its parent, and returns the parent's descriptor. Returns -1 if
  * that does not lead to the directory `seen`, for example because the root is a mount point. */
-static int open_beside(const char *path, const char *name, int seen, int *ret_root)
+static int open_root_via_parent(const char *path, const char *name, int seen, int *ret_root)
 {
-        char above[ITEM_PATH];
+        char above[ITEM_PATH_SIZE];
 
         text_format(above, sizeof(above), "%.*s", (int)(name - path), path);
-        int parent = apart_open(above);
+        int parent = private_mount_open(above);
         int root = parent == -1 ? -1 : openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        if (root != -1 && is_same(root, seen)) {
+        if (root != -1 && is_same_file(root, seen)) {
                 *ret_root = root;
                 return parent;
         }
@@ -64,23 +64,23 @@ static int make_directory(int at, const char *name)
 }
 
 /* Creates and opens the work area in `at`, which is not closed. */
-static int make_parts(struct tree *t, int at, const char *name)
+static int create_work_dirs(struct mirror_tree *t, int at, const char *name)
 {
-        int work = make_directory(at, TREE_WORK), own = -1, error = 0;
+        int work = make_directory(at, TREE_WORK_AREA_NAME), own = -1, error = 0;
 
         if (work < 0)
                 return work;
         own = name ? make_directory(work, name) : dup(work);
-        for (int i = 0; i < TREE_PARTS && own >= 0 && !error; i++) {
-                t->part[i] = make_directory(own, tree_part_names[i]);
-                error = t->part[i] < 0 ? t->part[i] : 0;
+        for (int i = 0; i < WORK_DIR_COUNT && own >= 0 && !error; i++) {
+                t->work_fd[i] = make_directory(own, tree_work_dir_names[i]);
+                error = t->work_fd[i] < 0 ? t->work_fd[i] : 0;
         }
         close(work);
         if (own < 0)
                 return own;
         close(own);
         if (!error)
-                crossing_share_project(t->root, t->part[TREE_NEW]);
+                cross_device_copy_project_id(t->root, t->work_fd[WORK_DIR_STAGING]);
         return error;
 }
 
@@ -93,46 +93,47 @@ static bool is_same_device(int a, int b)
         return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev;
 }
 
-int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY])
+int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TREE_ERROR_SIZE])
 {
-        struct tree t = TREE_NONE;
+        struct mirror_tree t = TREE_CLOSED;
         const char *name = strrchr(path, '/') + 1;
         int seen = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), parent = -1, error;
 
         if (seen == -1) {
                 error = -errno;
-                text_format(why, TREE_WHY,
+                text_format(why, TREE_ERROR_SIZE,
                             "cannot open %s: %s; the mirrored directory must exist on this server", path,
                             strerror(-error));
                 return error;
         }
         text_copy(t.path, sizeof(t.path), path);
-        parent = open_beside(path, name, seen, &t.root);
+        parent = open_root_via_parent(path, name, seen, &t.root);
         t.is_mount = parent == -1;
-        t.inside = t.is_mount || !is_same_device(parent, t.root);
+        t.work_area_inside = t.is_mount || !is_same_device(parent, t.root);
         if (t.is_mount)
-                t.root = apart_open(path);
-        error = t.root == -1             ? -errno
-                : !is_same(t.root, seen) ? -ESTALE
-                : t.inside               ? make_parts(&t, t.root, NULL)
-                                         : make_parts(&t, parent, name);
+                t.root = private_mount_open(path);
+        error = t.root == -1                  ? -errno
+                : !is_same_file(t.root, seen) ? -ESTALE
+                : t.work_area_inside          ? create_work_dirs(&t, t.root, NULL)
+                                              : create_work_dirs(&t, parent, name);
         struct stat st = {0};
         if (!error && fstat(t.root, &st) == -1)
                 error = -errno;
         t.device = st.st_dev;
-        t.ordered = !error && order_is_kept(t.root);
-        if (t.inside)
-                text_format(t.work, sizeof(t.work), "%s/%s", path, TREE_WORK);
+        t.has_ordered_writes = !error && write_order_is_preserved(t.root);
+        if (t.work_area_inside)
+                text_format(t.work_path, sizeof(t.work_path), "%s/%s", path, TREE_WORK_AREA_NAME);
         else
-                text_format(t.work, sizeof(t.work), "%.*s%s/%s", (int)(name - path), path, TREE_WORK, name);
+                text_format(t.work_path, sizeof(t.work_path), "%.*s%s/%s", (int)(name - path), path,
+                            TREE_WORK_AREA_NAME, name);
         close(seen);
         if (parent != -1)
                 close(parent);
         if (error) {
                 text_format(
-                        why, TREE_WHY,
+                        why, TREE_ERROR_SIZE,
                         "cannot create the work directory %s: %s; make sure that the file system is writable and has free space",
-                        t.work, strerror(-error));
+                        t.work_path, strerror(-error));
                 tree_close(&t);
                 return error;
         }
@@ -140,44 +141,44 @@ int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]
         return 0;
 }
 
-void tree_close(struct tree *t)
+void tree_close(struct mirror_tree *t)
 {
-        for (int i = 0; i < TREE_PARTS; i++)
-                if (t->part[i] >= 0)
-                        close(t->part[i]);
+        for (int i = 0; i < WORK_DIR_COUNT; i++)
+                if (t->work_fd[i] >= 0)
+                        close(t->work_fd[i]);
         if (t->root >= 0)
                 close(t->root);
-        *t = TREE_NONE;
+        *t = TREE_CLOSED;
 }
 
-bool tree_has_work(const struct tree *t)
+bool tree_has_work_area(const struct mirror_tree *t)
 {
         struct stat part;
 
-        for (int i = 0; i < TREE_PARTS; i++)
-                if (fstat(t->part[i], &part) == 0 && part.st_nlink == 0)
+        for (int i = 0; i < WORK_DIR_COUNT; i++)
+                if (fstat(t->work_fd[i], &part) == 0 && part.st_nlink == 0)
                         return false;
         return true;
 }
 
-int tree_restore_work(const struct tree *t)
+int tree_restore_work_area(const struct mirror_tree *t)
 {
-        struct tree fresh = TREE_NONE;
-        int at = openat(t->root, t->inside ? "." : "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        struct mirror_tree fresh = TREE_CLOSED;
+        int at = openat(t->root, t->work_area_inside ? "." : "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
         if (at == -1)
                 return -errno;
         fresh.root = t->root;
-        int error = make_parts(&fresh, at, t->inside ? NULL : strrchr(t->path, '/') + 1);
-        for (int i = 0; i < TREE_PARTS && !error; i++)
-                error = dup3(fresh.part[i], t->part[i], O_CLOEXEC) == -1 ? -errno : 0;
+        int error = create_work_dirs(&fresh, at, t->work_area_inside ? NULL : strrchr(t->path, '/') + 1);
+        for (int i = 0; i < WORK_DIR_COUNT && !error; i++)
+                error = dup3(fresh.work_fd[i], t->work_fd[i], O_CLOEXEC) == -1 ? -errno : 0;
         fresh.root = -1;
         tree_close(&fresh);
         close(at);
         return error;
 }
 
-bool tree_is_there(const struct tree *t)
+bool tree_is_available(const struct mirror_tree *t)
 {
         struct stat here, root;
 
@@ -185,7 +186,7 @@ bool tree_is_there(const struct tree *t)
                here.st_ino == root.st_ino;
 }
 
-bool tree_is_replaced(const struct tree *t)
+bool tree_is_replaced(const struct mirror_tree *t)
 {
         struct stat here, root;
 
@@ -195,7 +196,7 @@ bool tree_is_replaced(const struct tree *t)
 
 /* --- Access to the tree --- */
 
-int tree_open_path(const struct tree *t, const char *path, int flags)
+int tree_open_path(const struct mirror_tree *t, const char *path, int flags)
 {
         struct open_how how = {.flags = (unsigned)flags | O_CLOEXEC,
                                .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
@@ -204,14 +205,14 @@ int tree_open_path(const struct tree *t, const char *path, int flags)
         return fd == -1 ? -errno : (int)fd;
 }
 
-int tree_directory(const struct tree *t, const char *dir)
+int tree_open_directory(const struct mirror_tree *t, const char *dir)
 {
         return tree_open_path(t, dir[0] ? dir : ".", O_RDONLY | O_DIRECTORY);
 }
 
 /* Calls fstat() and makes `st_ino` unique within the tree. A btrfs subvolume is identified by its file system
  * ID, because its device number changes from one mount to the next. */
-static int identify(const struct tree *t, int fd, struct stat *ret_stat)
+static int fstat_unique_inode(const struct mirror_tree *t, int fd, struct stat *ret_stat)
 {
         struct statfs fs;
         uint64_t volume;
@@ -231,10 +232,10 @@ static int identify(const struct tree *t, int fd, struct stat *ret_stat)
         return 0;
 }
 
-int tree_stat(const struct tree *t, int fd, const char *name, struct stat *ret_stat)
+int tree_stat(const struct mirror_tree *t, int fd, const char *name, struct stat *ret_stat)
 {
         if (!name[0])
-                return identify(t, fd, ret_stat);
+                return fstat_unique_inode(t, fd, ret_stat);
         if (fstatat(fd, name, ret_stat, AT_SYMLINK_NOFOLLOW) == -1)
                 return -1;
         if (ret_stat->st_dev == t->device)
@@ -242,25 +243,25 @@ int tree_stat(const struct tree *t, int fd, const char *name, struct stat *ret_s
         int own = openat(fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         if (own == -1)
                 return -1;
-        int result = identify(t, own, ret_stat), error = errno;
+        int result = fstat_unique_inode(t, own, ret_stat), error = errno;
         close(own);
         errno = error;
         return result;
 }
 
-bool tree_passes_over(const char *dir, const char *name)
+bool tree_is_reserved_path(const char *dir, const char *name)
 {
-        static const char *const own[] = {TREE_WORK, "lost+found"};
+        static const char *const own[] = {TREE_WORK_AREA_NAME, "lost+found"};
         const char *top = dir[0] ? dir : name;
         size_t n = strcspn(top, "/");
 
-        for (size_t i = 0; i < COUNT(own); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(own); i++)
                 if (strlen(own[i]) == n && memcmp(top, own[i], n) == 0)
                         return true;
         return false;
 }
 
-bool tree_is_empty(const struct tree *t)
+bool tree_is_empty(const struct mirror_tree *t)
 {
         int own = openat(t->root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         DIR *d = own == -1 ? NULL : fdopendir(own);
@@ -268,7 +269,7 @@ bool tree_is_empty(const struct tree *t)
 
         for (struct dirent *e; errno = 0, empty && (e = readdir(d));)
                 empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
-                        tree_passes_over("", e->d_name);
+                        tree_is_reserved_path("", e->d_name);
         empty = empty && errno == 0;
         if (d)
                 closedir(d);
@@ -277,9 +278,9 @@ bool tree_is_empty(const struct tree *t)
         return empty;
 }
 
-bool tree_is_mount(const struct tree *t, const char *dir, const char *name)
+bool tree_is_mount(const struct mirror_tree *t, const char *dir, const char *name)
 {
-        char path[2 * ITEM_PATH + ITEM_NAME];
+        char path[2 * ITEM_PATH_SIZE + ITEM_NAME_SIZE];
         struct statx st;
 
         text_format(path, sizeof(path), "%s/%s%s%s", t->path, dir, dir[0] ? "/" : "", name);
@@ -288,53 +289,54 @@ bool tree_is_mount(const struct tree *t, const char *dir, const char *name)
                st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
 }
 
-int tree_mark(const struct tree *t, char mark[static TREE_MARK])
+int tree_get_marker(const struct mirror_tree *t, char mark[static TREE_MARKER_SIZE])
 {
-        ssize_t n = fgetxattr(t->root, MARK, mark, TREE_MARK - 1);
+        ssize_t n = fgetxattr(t->root, MARKER_XATTR, mark, TREE_MARKER_SIZE - 1);
 
         mark[n > 0 ? n : 0] = '\0';
         return n == -1 && errno != ENODATA ? -errno : 0;
 }
 
-int tree_set_mark(const struct tree *t, const char *mark)
+int tree_set_marker(const struct mirror_tree *t, const char *mark)
 {
-        return fsetxattr(t->root, MARK, mark, strlen(mark), 0) == -1 || fsync(t->root) == -1 ? -errno : 0;
+        return fsetxattr(t->root, MARKER_XATTR, mark, strlen(mark), 0) == -1 || fsync(t->root) == -1 ? -errno
+                                                                                                     : 0;
 }
 
-enum tree_order tree_take_order(const char *path)
+enum tree_command tree_consume_command(const char *path)
 {
         char word[16];
-        ssize_t n = getxattr(path, APART_ORDER, word, sizeof(word) - 1);
+        ssize_t n = getxattr(path, MIRROR_COMMAND_XATTR, word, sizeof(word) - 1);
 
         if (n <= 0)
-                return TREE_ORDER_NONE;
-        int fd = apart_open(path); /* The path itself may be read-only. */
-        bool taken = fd != -1 && fremovexattr(fd, APART_ORDER) == 0;
+                return TREE_COMMAND_NONE;
+        int fd = private_mount_open(path); /* The path itself may be read-only. */
+        bool taken = fd != -1 && fremovexattr(fd, MIRROR_COMMAND_XATTR) == 0;
         if (fd != -1)
                 close(fd);
         if (!taken)
-                return TREE_ORDER_NONE;
+                return TREE_COMMAND_NONE;
         word[n] = '\0';
-        return strcmp(word, "new") == 0    ? TREE_ORDER_NEW
-               : strcmp(word, "take") == 0 ? TREE_ORDER_TAKE
-                                           : TREE_ORDER_NONE;
+        return strcmp(word, "new") == 0    ? TREE_COMMAND_NEW_DISK
+               : strcmp(word, "take") == 0 ? TREE_COMMAND_AUTHORITATIVE
+                                           : TREE_COMMAND_NONE;
 }
 
-int tree_sync(const struct tree *t)
+int tree_sync(const struct mirror_tree *t)
 {
         return syncfs(t->root) == -1 ? -errno : 0;
 }
 
 /* --- Extended attributes --- */
 
-static bool is_mirrored(const char *name)
+static bool is_replicated_xattr(const char *name)
 {
         return strncmp(name, "user.", 5) == 0 || attributes_is_replicated(name) ||
                strcmp(name, "security.capability") == 0 || strcmp(name, "system.posix_acl_access") == 0 ||
                strcmp(name, "system.posix_acl_default") == 0;
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_by_name(const void *a, const void *b)
 {
         return strcmp(*(char *const *)a, *(char *const *)b);
 }
@@ -342,9 +344,9 @@ static int by_name(const void *a, const void *b)
 #define ATTRIBUTES_MAX 64
 
 /* Encodes each attribute as its null-terminated name, a 16-bit big-endian length and the value. */
-static size_t write_extra(int fd, char *const *name, size_t count, uint8_t *to)
+static size_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *to)
 {
-        static const size_t most = ITEM_EXTRA;
+        static const size_t most = ITEM_EXTRA_MAX;
         size_t used = 0;
 
         for (size_t i = 0; i < count; i++) {
@@ -363,7 +365,7 @@ static size_t write_extra(int fd, char *const *name, size_t count, uint8_t *to)
         return used;
 }
 
-int tree_extra(int fd, uint8_t **ret_extra, size_t *ret_size)
+int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
 {
         char names[8192], *name[ATTRIBUTES_MAX];
         ssize_t n = flistxattr(fd, names, sizeof(names));
@@ -374,21 +376,21 @@ int tree_extra(int fd, uint8_t **ret_extra, size_t *ret_size)
         if (n <= 0)
                 return n == -1 && errno != ENOTSUP && errno != ERANGE ? -errno : 0;
         for (char *at = names; at < names + n && count < ATTRIBUTES_MAX; at += strlen(at) + 1)
-                if (is_mirrored(at))
+                if (is_replicated_xattr(at))
                         name[count++] = at;
         if (count == 0)
                 return 0;
-        qsort(name, count, sizeof(*name), by_name);
-        uint8_t *extra = malloc(ITEM_EXTRA);
+        qsort(name, count, sizeof(*name), compare_by_name);
+        uint8_t *extra = malloc(ITEM_EXTRA_MAX);
         if (!extra)
                 return -ENOMEM;
-        *ret_size = write_extra(fd, name, count, extra);
+        *ret_size = encode_xattrs(fd, name, count, extra);
         uint8_t *less = *ret_size > 0 ? realloc(extra, *ret_size) : NULL;
         *ret_extra = less ? less : extra;
         return 0;
 }
 
-bool tree_next_extra(const uint8_t *extra, size_t size, size_t *offset, struct tree_attribute *ret)
+bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct tree_xattr *ret)
 {
         if (*offset >= size)
                 return false;
@@ -403,38 +405,39 @@ bool tree_next_extra(const uint8_t *extra, size_t size, size_t *offset, struct t
         return true;
 }
 
-static bool has(const uint8_t *extra, size_t size, const char *name)
+static bool has_xattr(const uint8_t *extra, size_t size, const char *name)
 {
-        struct tree_attribute a;
+        struct tree_xattr a;
 
-        for (size_t at = 0; tree_next_extra(extra, size, &at, &a);)
+        for (size_t at = 0; tree_next_xattr(extra, size, &at, &a);)
                 if (strcmp(a.name, name) == 0)
                         return true;
         return false;
 }
 
-static void remove_others(int fd, const uint8_t *extra, size_t size)
+static void remove_unlisted_xattrs(int fd, const uint8_t *extra, size_t size)
 {
         char names[8192];
         ssize_t n = flistxattr(fd, names, sizeof(names));
 
         for (char *at = names; n > 0 && at < names + n; at += strlen(at) + 1)
-                if (is_mirrored(at) && !has(extra, size, at))
+                if (is_replicated_xattr(at) && !has_xattr(extra, size, at))
                         (void)fremovexattr(fd, at);
 }
 
-int tree_set_extra(int fd, const uint8_t *extra, size_t size)
+int tree_set_xattrs(int fd, const uint8_t *extra, size_t size)
 {
         int error = 0;
 
-        remove_others(fd, extra, size);
+        remove_unlisted_xattrs(fd, extra, size);
         for (size_t at = 0; at < size;) {
                 const char *name = (const char *)extra + at;
                 size_t n = strnlen(name, size - at) + 1;
                 if (at + n + 2 > size)
                         return -EBADMSG;
                 size_t length = (size_t)extra[at + n] << 8 | extra[at + n + 1];
-                if (at + n + 2 + length > size || (!is_mirrored(name) && !attributes_is_security(name)))
+                if (at + n + 2 + length > size ||
+                    (!is_replicated_xattr(name) && !attributes_is_security(name)))
                         return -EBADMSG;
                 if (fsetxattr(fd, name, extra + at + n + 2, length, 0) == -1 && errno != EOPNOTSUPP)
                         error = -errno;

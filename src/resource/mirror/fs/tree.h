@@ -8,91 +8,91 @@
 
 #include "resource/mirror/manifest/item.h"
 
-#define TREE_WORK ".haven"
-#define TREE_WHY  512
+#define TREE_WORK_AREA_NAME ".haven"
+#define TREE_ERROR_SIZE     512
 
 /* The subdirectories of the work area. */
-enum tree_part {
-        TREE_NEW,   /* files being received; discarded after a crash */
-        TREE_SWAP,  /* files being exchanged; after a crash, each may be the old or the new one */
-        TREE_HELD,  /* files that are held back (M14) */
-        TREE_ASIDE, /* quarantined files (M13) */
-        TREE_PARTS
+enum work_dir {
+        WORK_DIR_STAGING,    /* files being received; discarded after a crash */
+        WORK_DIR_SWAP,       /* files being exchanged; after a crash, each may be the old or the new one */
+        WORK_DIR_HELD,       /* files that are held back (M14) */
+        WORK_DIR_QUARANTINE, /* quarantined files (M13) */
+        WORK_DIR_COUNT
 };
-extern const char *const tree_part_names[TREE_PARTS];
+extern const char *const tree_work_dir_names[WORK_DIR_COUNT];
 
-struct tree {
-        char path[ITEM_PATH];
+struct mirror_tree {
+        char path[ITEM_PATH_SIZE];
         int root;
         dev_t device; /* the root's device number */
-        int part[TREE_PARTS];
-        bool is_mount;        /* the root is a mount point, or its path is a symbolic link */
-        bool inside;          /* the work area is inside the root */
-        bool ordered;         /* the file system orders data writes before renames (write_order.h) */
-        char work[ITEM_PATH]; /* the work area's path, for messages */
+        int work_fd[WORK_DIR_COUNT];
+        bool is_mount;           /* the root is a mount point, or its path is a symbolic link */
+        bool work_area_inside;   /* the work area is inside the root */
+        bool has_ordered_writes; /* the file system orders data writes before renames (write_order.h) */
+        char work_path[ITEM_PATH_SIZE]; /* the work area's path, for messages */
 };
 
-#define TREE_NONE ((struct tree){.root = -1, .part = {-1, -1, -1, -1}})
+#define TREE_CLOSED ((struct mirror_tree){.root = -1, .work_fd = {-1, -1, -1, -1}})
 
 /* Opens the tree and creates its work area. Returns 0, or a negative errno with a message in `why`. */
-int tree_open(const char *path, struct tree *ret_tree, char why[static TREE_WHY]);
-void tree_close(struct tree *t);
+int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TREE_ERROR_SIZE]);
+void tree_close(struct mirror_tree *t);
 /* Returns true if the tree's path still leads to the open root. That changes if the disk is unmounted, or
  * another disk is mounted over it. */
-bool tree_is_there(const struct tree *t);
+bool tree_is_available(const struct mirror_tree *t);
 /* Returns true if the work area still exists. Operators sometimes remove it together with the quarantined
  * files. */
-bool tree_has_work(const struct tree *t);
+bool tree_has_work_area(const struct mirror_tree *t);
 /* Recreates the work area under the same descriptors, which other threads may be using. Returns 0 or a
  * negative errno. */
-int tree_restore_work(const struct tree *t);
+int tree_restore_work_area(const struct mirror_tree *t);
 /* Returns true if another directory of the same file system has been renamed to the tree's path. In that case
  * no disk is missing. */
-bool tree_is_replaced(const struct tree *t);
+bool tree_is_replaced(const struct mirror_tree *t);
 
 /* Opens a path below the root without following symbolic links or crossing mounts. Returns a descriptor or a negative errno. */
-int tree_open_path(const struct tree *t, const char *path, int flags);
+int tree_open_path(const struct mirror_tree *t, const char *path, int flags);
 /* Opens the directory `dir` ("a/b", or "" for the root). Returns a descriptor that the caller must close, or
  * a negative errno. */
-int tree_directory(const struct tree *t, const char *dir);
+int tree_open_directory(const struct mirror_tree *t, const char *dir);
 /* Works like fstatat() without following links, or like fstat() if `name` is "". Inode numbers repeat in each
  * btrfs subvolume, so `st_ino` is replaced by a number that identifies the file in the whole tree (M5). */
-int tree_stat(const struct tree *t, int fd, const char *name, struct stat *ret_stat);
+int tree_stat(const struct mirror_tree *t, int fd, const char *name, struct stat *ret_stat);
 /* Returns true if the path is at or below `.haven` or `lost+found` in the root. Such paths are neither
  * published nor accepted, even if this node's work area is outside the root. */
-bool tree_passes_over(const char *dir, const char *name);
+bool tree_is_reserved_path(const char *dir, const char *name);
 
 /* Returns true if the tree is empty. Returns false if it cannot be read. */
-bool tree_is_empty(const struct tree *t);
+bool tree_is_empty(const struct mirror_tree *t);
 /* Returns true if the entry is a mount point. */
-bool tree_is_mount(const struct tree *t, const char *dir, const char *name);
+bool tree_is_mount(const struct mirror_tree *t, const char *dir, const char *name);
 
 /* The mark is an extended attribute of the root that identifies this node's copy of the mirror (M1).
- * tree_mark() yields "" if there is none. Both functions return 0 or a negative errno. */
-#define TREE_MARK 256
-int tree_mark(const struct tree *t, char mark[static TREE_MARK]);
-int tree_set_mark(const struct tree *t, const char *mark);
+ * tree_get_marker() yields "" if there is none. Both functions return 0 or a negative errno. */
+#define TREE_MARKER_SIZE 256
+int tree_get_marker(const struct mirror_tree *t, char mark[static TREE_MARKER_SIZE]);
+int tree_set_marker(const struct mirror_tree *t, const char *mark);
 
-/* An operator's command from `haven files`. TREE_ORDER_NEW declares that the directory is on a new disk, and
- * TREE_ORDER_TAKE that its files are authoritative. */
-enum tree_order { TREE_ORDER_NONE, TREE_ORDER_NEW, TREE_ORDER_TAKE };
+/* An operator's command from `haven files`. TREE_COMMAND_NEW_DISK declares that the directory is on a new disk, and
+ * TREE_COMMAND_AUTHORITATIVE that its files are authoritative. */
+enum tree_command { TREE_COMMAND_NONE, TREE_COMMAND_NEW_DISK, TREE_COMMAND_AUTHORITATIVE };
 /* Reads and removes the pending command. The argument is a path, because the tree may not be open. */
-enum tree_order tree_take_order(const char *path);
+enum tree_command tree_consume_command(const char *path);
 
-/* Reads the replicated extended attributes into one buffer, for comparison and for tree_set_extra().
+/* Reads the replicated extended attributes into one buffer, for comparison and for tree_set_xattrs().
  * Attributes that do not fit are omitted. Returns 0 or a negative errno; the caller frees `*ret_extra`. */
-int tree_extra(int fd, uint8_t **ret_extra, size_t *ret_size);
+int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size);
 /* Replaces the replicated extended attributes of the file. Returns 0 or the last error. Attributes that the
  * file system does not support (-EOPNOTSUPP) cause no error. */
-int tree_set_extra(int fd, const uint8_t *extra, size_t size);
+int tree_set_xattrs(int fd, const uint8_t *extra, size_t size);
 
-struct tree_attribute {
+struct tree_xattr {
         const char *name;
         size_t size; /* size of the value, which ends at the new offset */
 };
-/* Reads the attribute at `*offset` of a buffer from tree_extra(), and advances the offset. Returns false if
+/* Reads the attribute at `*offset` of a buffer from tree_get_xattrs(), and advances the offset. Returns false if
  * no complete attribute is left. */
-bool tree_next_extra(const uint8_t *extra, size_t size, size_t *offset, struct tree_attribute *ret);
+bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct tree_xattr *ret);
 
 /* Syncs the tree's whole file system. Returns 0 or a negative errno. */
-int tree_sync(const struct tree *t);
+int tree_sync(const struct mirror_tree *t);

@@ -2,11 +2,11 @@
  * restriction that its unit declares. */
 #include "resource/mirror/fs/unit_paths.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
-#include "base/child/run.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define PROPERTY 8192
+#define PROPERTY_SIZE 8192
 
 struct service {
         int pid;
@@ -23,21 +23,21 @@ struct service {
         struct unit_paths *result;
 };
 
-static const char *as_seen(int pid, const char *path, char ret_path[static PATH_MAX])
+static const char *path_in_process_root(int pid, const char *path, char ret_path[static PATH_MAX])
 {
         text_format(ret_path, PATH_MAX, "/proc/%d/root%s", pid, path);
         return ret_path;
 }
 
-bool unit_sees_read_only(int pid, const char *path)
+bool unit_paths_is_read_only(int pid, const char *path)
 {
         char seen[PATH_MAX];
         struct statvfs fs;
 
-        return statvfs(as_seen(pid, path, seen), &fs) == 0 && fs.f_flag & ST_RDONLY;
+        return statvfs(path_in_process_root(pid, path, seen), &fs) == 0 && fs.f_flag & ST_RDONLY;
 }
 
-static bool find_unit(int pid, char unit[static UNIT_NAME])
+static bool find_unit(int pid, char unit[static UNIT_NAME_SIZE])
 {
         static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.@-\\";
         char path[64], text[4096];
@@ -49,12 +49,12 @@ static bool find_unit(int pid, char unit[static UNIT_NAME])
         while (start && start > text && strchr(allowed, start[-1]))
                 start--;
         if (start != end)
-                text_format(unit, UNIT_NAME, "%.*s.service", (int)(end - start), start);
+                text_format(unit, UNIT_NAME_SIZE, "%.*s.service", (int)(end - start), start);
         return start != end;
 }
 
 /* Runs a systemctl command. Returns false if the command fails or its output is too long. */
-static bool systemctl(char *const *argv, char ret_output[static PROPERTY])
+static bool run_systemctl(char *const *argv, char ret_output[static PROPERTY_SIZE])
 {
         struct child_run run = {.argv = argv,
                                 .search_path = true,
@@ -63,21 +63,21 @@ static bool systemctl(char *const *argv, char ret_output[static PROPERTY])
                                 .foreground = true,
                                 .errors = true,
                                 .output = ret_output,
-                                .size = PROPERTY};
+                                .size = PROPERTY_SIZE};
         int error = child_run(&run);
 
         if (run.used > 0 && ret_output[run.used - 1] == '\n')
                 ret_output[run.used - 1] = '\0';
-        return !error && run.status == 0 && run.used < PROPERTY - 1;
+        return !error && run.status == 0 && run.used < PROPERTY_SIZE - 1;
 }
 
 /* Reads a property of the unit. Returns false on failure, or if the value contains quoting and so cannot be
  * split at spaces. */
-static bool read_property(const struct service *s, const char *name, char ret_value[static PROPERTY])
+static bool read_property(const struct service *s, const char *name, char ret_value[static PROPERTY_SIZE])
 {
         char *argv[] = {"systemctl", "show", "--value", "-p", (char *)name, "--", s->result->unit, NULL};
 
-        return systemctl(argv, ret_value) && !strpbrk(ret_value, "\"\\");
+        return run_systemctl(argv, ret_value) && !strpbrk(ret_value, "\"\\");
 }
 
 static bool is_same_file(const char *a, const char *b)
@@ -91,7 +91,7 @@ static bool is_same_file(const char *a, const char *b)
  * that systemd changes. */
 static bool is_in_main_namespace(const struct service *s)
 {
-        char pid[PROPERTY], own[64], of_main[64];
+        char pid[PROPERTY_SIZE], own[64], of_main[64];
 
         if (!read_property(s, "MainPID", pid))
                 return false;
@@ -102,13 +102,13 @@ static bool is_in_main_namespace(const struct service *s)
 
 static bool is_declared_read_only(const struct service *s, const char *target)
 {
-        char paths[PROPERTY], seen[PATH_MAX], other[PATH_MAX], *rest;
+        char paths[PROPERTY_SIZE], seen[PATH_MAX], other[PATH_MAX], *rest;
 
         if (!read_property(s, "ReadOnlyPaths", paths))
                 return true;
         for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
-                if (is_same_file(as_seen(s->pid, target, seen),
-                                 as_seen(s->pid, path + strspn(path, "-+"), other)))
+                if (is_same_file(path_in_process_root(s->pid, target, seen),
+                                 path_in_process_root(s->pid, path + strspn(path, "-+"), other)))
                         return true;
         return false;
 }
@@ -123,27 +123,28 @@ static bool would_lift_restriction(const struct service *s, const char *source, 
         char path[PATH_MAX];
         bool below = false;
 
-        if (statvfs(source, &own) == -1 || statvfs(as_seen(s->pid, target, path), &seen) == -1 ||
+        if (statvfs(source, &own) == -1 || statvfs(path_in_process_root(s->pid, target, path), &seen) == -1 ||
             seen.f_flag & ~own.f_flag & ST_NOEXEC)
                 return true;
         text_format(path, sizeof(path), "/proc/%d/mountinfo", s->pid);
         if (mount_table_read(path, &t) < 0)
                 return true;
         for (size_t i = 0; i < t.count; i++)
-                below |= mount_path_is_in(t.entry[i].point, target) && strcmp(t.entry[i].point, target) != 0;
+                below |= mount_path_is_within(t.entry[i].point, target) &&
+                         strcmp(t.entry[i].point, target) != 0;
         mount_table_free(&t);
         return below;
 }
 
-static void mount_again(const struct service *s, const char *source, const char *target)
+static void rebind_path(const struct service *s, const char *source, const char *target)
 {
         char *argv[] = {"systemctl", "bind", "--", s->result->unit, (char *)source, (char *)target, NULL};
-        char output[PROPERTY];
+        char output[PROPERTY_SIZE];
 
-        if (unit_sees_read_only(getpid(), source) || would_lift_restriction(s, source, target) ||
+        if (unit_paths_is_read_only(getpid(), source) || would_lift_restriction(s, source, target) ||
             !is_in_main_namespace(s))
                 return;
-        if (systemctl(argv, output) && !unit_sees_read_only(s->pid, target))
+        if (run_systemctl(argv, output) && !unit_paths_is_read_only(s->pid, target))
                 log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
 }
 
@@ -153,23 +154,23 @@ static void restore_path(const struct service *s, const char *path, const char *
 {
         char source[PATH_MAX], seen[PATH_MAX];
 
-        if (!realpath(path + strspn(path, "-+"), source) || !mount_path_is_in(source, s->tree))
+        if (!realpath(path + strspn(path, "-+"), source) || !mount_path_is_within(source, s->tree))
                 return;
         target = target ? target : source;
-        if (!is_same_file(source, as_seen(s->pid, target, seen)))
+        if (!is_same_file(source, path_in_process_root(s->pid, target, seen)))
                 return;
         s->result->declared = true;
-        if (!unit_sees_read_only(s->pid, target) || is_declared_read_only(s, target))
+        if (!unit_paths_is_read_only(s->pid, target) || is_declared_read_only(s, target))
                 return;
-        mount_again(s, source, target);
-        if (unit_sees_read_only(s->pid, target))
+        rebind_path(s, source, target);
+        if (unit_paths_is_read_only(s->pid, target))
                 text_copy(s->result->read_only, sizeof(s->result->read_only), target);
 }
 
-void unit_paths_restore(int pid, const char *tree, struct unit_paths *ret)
+void unit_paths_restore_writable(int pid, const char *tree, struct unit_paths *ret)
 {
         const struct service s = {.pid = pid, .tree = tree, .result = ret};
-        char paths[PROPERTY], *rest;
+        char paths[PROPERTY_SIZE], *rest;
 
         *ret = (struct unit_paths){0};
         if (!find_unit(pid, ret->unit) || !read_property(&s, "ReadWritePaths", paths))

@@ -5,17 +5,17 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#define UNIT_NAME 256
+#define UNIT_NAME_SIZE 256
 
 struct unit_paths {
-        char unit[UNIT_NAME];
+        char unit[UNIT_NAME_SIZE];
         bool declared; /* ReadWritePaths= or BindPaths= names something in the mirrored directory */
         char read_only[PATH_MAX]; /* one such path that the process still cannot write to, or "" */
 };
 
 /* Returns true if `path` is on a read-only mount for this process. */
-bool unit_sees_read_only(int pid, const char *path);
+bool unit_paths_is_read_only(int pid, const char *path);
 /* Finds the paths in the mirrored directory that the unit of process `pid` declares as writable, and asks
  * systemd to mount those again that are read-only for the process. `tree` is the real path of the mirrored
  * directory. */
-void unit_paths_restore(int pid, const char *tree, struct unit_paths *ret);
+void unit_paths_restore_writable(int pid, const char *tree, struct unit_paths *ret);

@@ -33,7 +33,7 @@ static bool has_journal(int fd)
         return access(path, F_OK) == 0;
 }
 
-bool order_is_kept(int fd)
+bool write_order_is_preserved(int fd)
 {
         struct statfs fs;
 

@@ -17,18 +17,18 @@
 #include <unistd.h>
 
 /* The number of mounts stacked on a directory, and whether there are mounts below it. */
-struct mounts {
+struct mount_stack {
         size_t count;
-        bool below;
+        bool has_submounts;
 };
 
 /* Inspects the mounts at and below the tree. Returns 0 or a negative errno. */
-static int find_mounts(const char *tree, struct mounts *ret_mounts)
+static int find_mounts(const char *tree, struct mount_stack *ret_mounts)
 {
         struct mount_table t;
         char real[PATH_MAX];
 
-        *ret_mounts = (struct mounts){0};
+        *ret_mounts = (struct mount_stack){0};
         if (!realpath(tree, real))
                 return -errno;
         int error = mount_table_read("/proc/self/mountinfo", &t);
@@ -38,14 +38,14 @@ static int find_mounts(const char *tree, struct mounts *ret_mounts)
                 if (strcmp(t.entry[i].point, real) == 0)
                         ret_mounts->count++;
                 else
-                        ret_mounts->below |= mount_path_is_in(t.entry[i].point, real);
+                        ret_mounts->has_submounts |= mount_path_is_within(t.entry[i].point, real);
         mount_table_free(&t);
         return 0;
 }
 
 /* Labels the mount by inverting its nodiratime flag, which has no effect on a read-only mount. Copies of the
  * mount inherit the flag, which identifies them (stale_mounts.h). */
-static void label(int mount)
+static void label_mount(int mount)
 {
         struct mount_attr change = {0};
         struct statvfs fs;
@@ -56,14 +56,14 @@ static void label(int mount)
         (void)mount_setattr(mount, "", AT_EMPTY_PATH, &change, sizeof(change));
 }
 
-static int cover(const char *path)
+static int bind_mount_read_only(const char *path)
 {
         struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
         int fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
 
         if (fd == -1)
                 return -errno;
-        label(fd);
+        label_mount(fd);
         int error = mount_setattr(fd, "", AT_EMPTY_PATH, &read_only, sizeof(read_only)) == -1 ||
                                     move_mount(fd, "", AT_FDCWD, path, MOVE_MOUNT_F_EMPTY_PATH) == -1
                             ? -errno
@@ -72,15 +72,15 @@ static int cover(const char *path)
         return error;
 }
 
-int shield_set(const struct tree *t, bool on)
+int write_protect_set(const struct mirror_tree *t, bool on)
 {
         struct mount_attr change = {.attr_set = on ? MOUNT_ATTR_RDONLY : 0,
                                     .attr_clr = on ? 0 : MOUNT_ATTR_RDONLY};
         size_t own = t->is_mount ? 1 : 0; /* The tree may be a mount point itself. */
-        struct mounts is;
+        struct mount_stack is;
 
         /* The path leads elsewhere now, for example to another disk that an operator has mounted. */
-        if (!tree_is_there(t))
+        if (!tree_is_available(t))
                 return -ESTALE;
         int error = find_mounts(t->path, &is);
         if (error)
@@ -88,20 +88,20 @@ int shield_set(const struct tree *t, bool on)
         /* The read-only mount does not exist yet. It is not created if it would hide other mounts inside the
          * tree. */
         if (is.count <= own)
-                return !on ? 0 : is.below ? -EBUSY : cover(t->path);
+                return !on ? 0 : is.has_submounts ? -EBUSY : bind_mount_read_only(t->path);
         if (mount_setattr(AT_FDCWD, t->path, 0, &change, sizeof(change)) == -1)
                 return -errno;
         /* Detach the mount. It was made writable above, so processes that still use it can write. If
          * something was mounted inside it, the mount stays, because detaching would remove that inner mount
          * too. */
-        if (!on && !is.below && umount2(t->path, MNT_DETACH | UMOUNT_NOFOLLOW) == -1)
+        if (!on && !is.has_submounts && umount2(t->path, MNT_DETACH | UMOUNT_NOFOLLOW) == -1)
                 return -errno;
         return 0;
 }
 
 /* --- Finding processes that still write --- */
 
-static bool is_for_writing(const char *process, const char *fd)
+static bool is_open_for_writing(const char *process, const char *fd)
 {
         char path[64], text[512];
 
@@ -115,7 +115,8 @@ static bool is_for_writing(const char *process, const char *fd)
 }
 
 /* Finds a file in the tree that the process has open for writing. */
-static bool find_file(const char *tree, const char *process, char file[static ITEM_PATH])
+static bool find_file_open_for_writing(const char *tree, const char *process,
+                                       char file[static ITEM_PATH_SIZE])
 {
         char path[64];
         size_t size = strlen(tree);
@@ -124,37 +125,37 @@ static bool find_file(const char *tree, const char *process, char file[static IT
         text_format(path, sizeof(path), "/proc/%s/fd", process);
         DIR *d = opendir(path);
         for (struct dirent *e; d && !found && (e = readdir(d));) {
-                ssize_t n = readlinkat(dirfd(d), e->d_name, file, ITEM_PATH - 1);
+                ssize_t n = readlinkat(dirfd(d), e->d_name, file, ITEM_PATH_SIZE - 1);
                 if (n <= 0)
                         continue;
                 file[n] = '\0';
                 found = strncmp(file, tree, size) == 0 && file[size] == '/' &&
-                        is_for_writing(process, e->d_name);
+                        is_open_for_writing(process, e->d_name);
         }
         if (d)
                 closedir(d);
         return found;
 }
 
-bool shield_find_writer(const struct tree *t, char text[static SHIELD_TEXT])
+bool write_protect_find_writer(const struct mirror_tree *t, char text[static WRITER_TEXT_SIZE])
 {
-        char file[ITEM_PATH], path[64], name[32], tree[PATH_MAX];
+        char file[ITEM_PATH_SIZE], path[64], name[32], tree[PATH_MAX];
         DIR *d = realpath(t->path, tree) ? opendir("/proc") : NULL;
         bool found = false;
 
         for (struct dirent *e; d && !found && (e = readdir(d));) {
                 if (!isdigit((unsigned char)e->d_name[0]) || atoi(e->d_name) == getpid() ||
-                    !find_file(tree, e->d_name, file))
+                    !find_file_open_for_writing(tree, e->d_name, file))
                         continue;
                 found = true;
                 text_format(path, sizeof(path), "/proc/%.16s/comm", e->d_name);
                 ssize_t n = file_read(path, name, sizeof(name) - 1);
                 name[n > 0 ? n - 1 : 0] = '\0'; /* Remove the newline. */
                 text_format(
-                        text, SHIELD_TEXT,
+                        text, WRITER_TEXT_SIZE,
                         "%s (PID %s) has %s open for writing on this replica; stop that program, because its changes are quarantined and not replicated",
                         name, e->d_name, file + strlen(tree) + 1);
-                text_clean(text);
+                text_sanitize(text);
         }
         if (d)
                 closedir(d);

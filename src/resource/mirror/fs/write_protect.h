@@ -11,11 +11,11 @@
 
 #include "resource/mirror/fs/tree.h"
 
-#define SHIELD_TEXT 256
+#define WRITER_TEXT_SIZE 256
 
 /* Turns the protection on or off. The call is idempotent. Returns 0, or a negative errno if the state could
  * not be changed. */
-int shield_set(const struct tree *t, bool on);
+int write_protect_set(const struct mirror_tree *t, bool on);
 /* Finds a process that has a file in the tree open for writing, which a read-only mount does not prevent.
  * Returns true with a message in `text`, or false if there is no such process. */
-bool shield_find_writer(const struct tree *t, char text[static SHIELD_TEXT]);
+bool write_protect_find_writer(const struct mirror_tree *t, char text[static WRITER_TEXT_SIZE]);

@@ -14,25 +14,25 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#define ALIGNMENT 4096
-#define BUFFER    (256 << 10)
-#define HOLE_STEP (256 << 20) /* maximum bytes of a hole to hash between two progress reports */
-#define FILE_COST 16384       /* cost of opening a file, expressed in bytes read */
-#define LINKS     1024
+#define DIRECT_IO_ALIGNMENT 4096
+#define BUFFER_SIZE         (256 << 10)
+#define HOLE_STEP_BYTES     (256 << 20) /* maximum bytes of a hole to hash between two progress reports */
+#define OPEN_COST_BYTES     16384       /* cost of opening a file, expressed in bytes read */
+#define LINK_CACHE_SIZE     1024
 
 struct checker_link {
         uint64_t inode;
         int64_t ctime;
-        uint8_t hash[MIRROR_HASH];
+        uint8_t hash[MIRROR_HASH_SIZE];
 };
 
 /* Recreates the hash state if the manifest's seed has changed. This happens when a replica adopts a different
  * seed from its primary. */
-static void renew_hash(struct checker *c)
+static void reload_hash_seed(struct checker *c)
 {
-        uint8_t seed[HASH_SEED];
+        uint8_t seed[HASH_SEED_SIZE];
 
-        if (manifest_bytes(c->manifest, "seed", seed, sizeof(seed)) != sizeof(seed) ||
+        if (manifest_get_bytes(c->manifest, "seed", seed, sizeof(seed)) != sizeof(seed) ||
             (c->hash && memcmp(seed, c->seed, sizeof(seed)) == 0))
                 return;
         hash_free(c->hash);
@@ -40,29 +40,30 @@ static void renew_hash(struct checker *c)
         memcpy(c->seed, seed, sizeof(seed));
 }
 
-bool checker_open(struct checker *c, const char *directory, char why[static TREE_WHY])
+bool checker_open(struct checker *c, const char *directory, char why[static TREE_ERROR_SIZE])
 {
         c->manifest = NULL;
         c->hash = NULL;
         c->stopped = false;
         if (tree_open(directory, &c->tree, why) < 0)
                 return false;
-        c->buffer = aligned_alloc(ALIGNMENT, BUFFER);
-        c->links = calloc(LINKS, sizeof(*c->links));
-        int error = c->buffer && c->links ? manifest_open(c->m->manifest_path, false, &c->manifest) : -ENOMEM;
+        c->buffer = aligned_alloc(DIRECT_IO_ALIGNMENT, BUFFER_SIZE);
+        c->links = calloc(LINK_CACHE_SIZE, sizeof(*c->links));
+        int error = c->buffer && c->links ? manifest_open(c->mirror->manifest_path, false, &c->manifest)
+                                          : -ENOMEM;
         if (!error) {
                 manifest_begin(c->manifest);
-                renew_hash(c);
+                reload_hash_seed(c);
                 error = manifest_commit(c->manifest);
         }
         if (!error && c->hash)
                 return true;
         if (error)
-                text_format(why, TREE_WHY, "cannot read the manifest (file index) %s: %s",
-                            c->m->manifest_path, strerror(-error));
+                text_format(why, TREE_ERROR_SIZE, "cannot read the manifest (file index) %s: %s",
+                            c->mirror->manifest_path, strerror(-error));
         else
                 text_copy(
-                        why, TREE_WHY,
+                        why, TREE_ERROR_SIZE,
                         "the initial synchronization has not begun, so there are no checksums to compare yet; see 'haven status'");
         checker_close(c);
         return false;
@@ -77,7 +78,7 @@ void checker_close(struct checker *c)
         free(c->links);
 }
 
-bool checker_continues(struct checker *c, uint64_t bytes)
+bool checker_report_progress(struct checker *c, uint64_t bytes)
 {
         c->stopped = c->stopped || !c->progress(c->user, bytes);
         return !c->stopped;
@@ -85,21 +86,21 @@ bool checker_continues(struct checker *c, uint64_t bytes)
 
 /* --- Looking up rows --- */
 
-static int end_query(struct checker *c, bool found, struct row *r)
+static int end_query(struct checker *c, bool found, struct manifest_row *r)
 {
-        renew_hash(c);
+        reload_hash_seed(c);
         int error = manifest_commit(c->manifest);
 
         if (!error && !c->hash)
                 error = -ENOMEM;
-        if (found && (error || r->is.kind != ITEM_FILE)) {
-                row_done(r);
+        if (found && (error || r->item.type != ITEM_FILE)) {
+                manifest_row_destroy(r);
                 found = false;
         }
         return error ? error : found;
 }
 
-int checker_next(struct checker *c, struct checker_cursor *cursor, struct row *ret_row)
+int checker_next_file(struct checker *c, struct checker_cursor *cursor, struct manifest_row *ret_row)
 {
         manifest_begin(c->manifest);
         int result =
@@ -110,9 +111,10 @@ int checker_next(struct checker *c, struct checker_cursor *cursor, struct row *r
         return result;
 }
 
-int checker_find(struct checker *c, const char *path, struct checker_cursor *ret_cursor, struct row *ret_row)
+int checker_find_file(struct checker *c, const char *path, struct checker_cursor *ret_cursor,
+                      struct manifest_row *ret_row)
 {
-        const char *name = item_split(path, ret_cursor->dir);
+        const char *name = item_path_split(path, ret_cursor->dir);
 
         manifest_begin(c->manifest);
         return end_query(c, manifest_get(c->manifest, ret_cursor->dir, name, ret_row), ret_row);
@@ -120,19 +122,19 @@ int checker_find(struct checker *c, const char *path, struct checker_cursor *ret
 
 /* --- Reading contents --- */
 
-static bool is_as_recorded(const struct tree *t, int fd, const struct row *r)
+static bool matches_manifest_row(const struct mirror_tree *t, int fd, const struct manifest_row *r)
 {
         struct stat st;
 
         return r->ctime != 0 && tree_stat(t, fd, "", &st) == 0 && S_ISREG(st.st_mode) &&
-               st.st_ino == r->inode && item_time(&st.st_ctim) == r->ctime &&
-               (uint64_t)st.st_size == r->is.size;
+               st.st_ino == r->inode && item_timespec_ns(&st.st_ctim) == r->ctime &&
+               (uint64_t)st.st_size == r->item.size;
 }
 
-int checker_open_file(const struct tree *t, const char *dir, const struct row *r)
+int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r)
 {
         static const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-        int at = r->ctime != 0 ? tree_directory(t, dir) : -1;
+        int at = r->ctime != 0 ? tree_open_directory(t, dir) : -1;
 
         if (at < 0)
                 return -1;
@@ -140,7 +142,7 @@ int checker_open_file(const struct tree *t, const char *dir, const struct row *r
         if (fd == -1 && errno == EPERM)
                 fd = openat(at, r->name, flags);
         close(at);
-        if (fd == -1 || is_as_recorded(t, fd, r))
+        if (fd == -1 || matches_manifest_row(t, fd, r))
                 return fd;
         close(fd);
         return -1;
@@ -148,11 +150,11 @@ int checker_open_file(const struct tree *t, const char *dir, const struct row *r
 
 static ssize_t read_block(struct checker *c, int fd, uint64_t offset)
 {
-        ssize_t n = pread(fd, c->buffer, BUFFER, (off_t)offset);
+        ssize_t n = pread(fd, c->buffer, BUFFER_SIZE, (off_t)offset);
 
         /* Fall back to buffered I/O if direct I/O requires a different alignment. */
         if (n == -1 && errno == EINVAL && fcntl(fd, F_SETFL, 0) == 0)
-                n = pread(fd, c->buffer, BUFFER, (off_t)offset);
+                n = pread(fd, c->buffer, BUFFER_SIZE, (off_t)offset);
         return n;
 }
 
@@ -167,7 +169,7 @@ static void bypass_cache(int fd)
         (void)fcntl(fd, F_SETFL, O_DIRECT);
 }
 
-int checker_hash(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH])
+int checker_hash_file(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
         bypass_cache(fd);
         hash_begin(c->hash);
@@ -178,13 +180,14 @@ int checker_hash(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[stat
                 size_t used = (uint64_t)n < size - at ? (size_t)n : (size_t)(size - at);
                 hash_add(c->hash, c->buffer, used);
                 at += used;
-                if (at < size && is_zero(c->buffer, used)) {
-                        uint64_t hole = (hole_end(fd, at, size) - at) / ALIGNMENT * ALIGNMENT;
-                        hole = hole < HOLE_STEP ? hole : HOLE_STEP;
+                if (at < size && sparse_is_all_zero(c->buffer, used)) {
+                        uint64_t hole = (sparse_hole_end(fd, at, size) - at) / DIRECT_IO_ALIGNMENT *
+                                        DIRECT_IO_ALIGNMENT;
+                        hole = hole < HOLE_STEP_BYTES ? hole : HOLE_STEP_BYTES;
                         hash_add_zeros(c->hash, hole);
                         at += hole;
                 }
-                if (!checker_continues(c, used))
+                if (!checker_report_progress(c, used))
                         return -ECANCELED;
         }
         hash_end(c->hash, ret_hash);
@@ -200,33 +203,34 @@ static bool is_media_error(int error)
 
 /* Compares the file with its recorded hash. A mismatch counts only if a second read gives the same result and
  * the file has not changed in the meantime. */
-static enum checker_result compare(struct checker *c, int fd, const struct row *r, struct damage *d)
+static enum checker_result verify_hash(struct checker *c, int fd, const struct manifest_row *r,
+                                       struct damaged_file *d)
 {
-        uint8_t again[MIRROR_HASH] = {0};
-        int error = checker_hash(c, fd, r->is.size, d->found);
+        uint8_t again[MIRROR_HASH_SIZE] = {0};
+        int error = checker_hash_file(c, fd, r->item.size, d->found);
         struct stat st;
 
-        if (!error && memcmp(d->found, r->is.hash, MIRROR_HASH) == 0)
+        if (!error && memcmp(d->found, r->item.hash, MIRROR_HASH_SIZE) == 0)
                 return CHECKER_INTACT;
-        if ((error && !is_media_error(error)) || checker_hash(c, fd, r->is.size, again) != error ||
-            memcmp(again, d->found, MIRROR_HASH) != 0 || fstat(fd, &st) == -1 ||
-            !is_as_recorded(&c->tree, fd, r))
+        if ((error && !is_media_error(error)) || checker_hash_file(c, fd, r->item.size, again) != error ||
+            memcmp(again, d->found, MIRROR_HASH_SIZE) != 0 || fstat(fd, &st) == -1 ||
+            !matches_manifest_row(&c->tree, fd, r))
                 return CHECKER_SKIPPED;
-        d->mtime = item_time(&st.st_mtim);
+        d->mtime = item_timespec_ns(&st.st_mtim);
         d->kind = error ? DAMAGE_UNREADABLE : damage_classify(fd);
         /* Damage does not change the mtime, so the manifest row may describe a different file. */
-        if (d->kind == DAMAGE_CORRUPT && d->mtime != r->is.mtime)
+        if (d->kind == DAMAGE_CORRUPT && d->mtime != r->item.mtime)
                 d->kind = DAMAGE_AMBIGUOUS;
         return CHECKER_MISMATCH;
 }
 
-static void record(const struct checker *c, struct damage *d)
+static void record_damage(const struct checker *c, struct damaged_file *d)
 {
-        char reason[2 * DAMAGE_REASON], path[ITEM_PATH];
-        struct damage known;
+        char reason[2 * DAMAGE_REASON_SIZE], path[ITEM_PATH_SIZE];
+        struct damaged_file known;
 
-        if (damage_get(d->inode, &known) && memcmp(known.found, d->found, MIRROR_HASH) == 0 &&
-            memcmp(known.recorded, d->recorded, MIRROR_HASH) == 0) {
+        if (damage_get(d->inode, &known) && memcmp(known.found, d->found, MIRROR_HASH_SIZE) == 0 &&
+            memcmp(known.recorded, d->recorded, MIRROR_HASH_SIZE) == 0) {
                 /* This mismatch is already listed, so keep its classification. Otherwise a change by a writer
                  * would be reclassified as damage once the writer has closed the file. */
                 d->kind = known.kind;
@@ -235,37 +239,37 @@ static void record(const struct checker *c, struct damage *d)
         } else {
                 damage_describe(d, reason, sizeof(reason));
                 text_copy(path, sizeof(path), d->path);
-                log_warning("%s/%s %s", c->tree.path, text_clean(path), reason);
+                log_warning("%s/%s %s", c->tree.path, text_sanitize(path), reason);
         }
         (void)damage_put(d);
 }
 
-enum checker_result checker_check(struct checker *c, const char *dir, const struct row *r,
-                                  struct damage *ret_damage)
+enum checker_result checker_verify_file(struct checker *c, const char *dir, const struct manifest_row *r,
+                                        struct damaged_file *ret_damage)
 {
-        struct checker_link *link = &c->links[r->inode % LINKS];
-        struct damage *d = ret_damage;
+        struct checker_link *link = &c->links[r->inode % LINK_CACHE_SIZE];
+        struct damaged_file *d = ret_damage;
 
-        if (r->is.shared && link->inode == r->inode && link->ctime == r->ctime &&
-            memcmp(link->hash, r->is.hash, MIRROR_HASH) == 0)
+        if (r->item.hard_link_id && link->inode == r->inode && link->ctime == r->ctime &&
+            memcmp(link->hash, r->item.hash, MIRROR_HASH_SIZE) == 0)
                 return CHECKER_INTACT;
-        *d = (struct damage){
-                .inode = r->inode, .ctime = r->ctime, .size = r->is.size, .automatic = c->automatic};
-        memcpy(d->recorded, r->is.hash, MIRROR_HASH);
-        int fd = checker_continues(c, FILE_COST) && item_path(dir, r->name, d->path)
+        *d = (struct damaged_file){
+                .inode = r->inode, .ctime = r->ctime, .size = r->item.size, .automatic = c->auto_repair};
+        memcpy(d->recorded, r->item.hash, MIRROR_HASH_SIZE);
+        int fd = checker_report_progress(c, OPEN_COST_BYTES) && item_path_join(dir, r->name, d->path)
                          ? checker_open_file(&c->tree, dir, r)
                          : -1;
         if (fd == -1)
                 return CHECKER_SKIPPED;
-        enum checker_result result = compare(c, fd, r, d);
+        enum checker_result result = verify_hash(c, fd, r, d);
         close(fd);
         if (result == CHECKER_MISMATCH)
-                record(c, d);
+                record_damage(c, d);
         if (result == CHECKER_INTACT)
                 damage_remove(r->inode);
-        if (result == CHECKER_INTACT && r->is.shared) {
+        if (result == CHECKER_INTACT && r->item.hard_link_id) {
                 *link = (struct checker_link){.inode = r->inode, .ctime = r->ctime};
-                memcpy(link->hash, r->is.hash, MIRROR_HASH);
+                memcpy(link->hash, r->item.hash, MIRROR_HASH_SIZE);
         }
         return result;
 }

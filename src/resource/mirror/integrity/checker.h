@@ -12,16 +12,16 @@
 typedef bool checker_progress_fn(void *user, uint64_t bytes);
 
 struct checker {
-        const struct mirror *m;
+        const struct mirror *mirror;
         checker_progress_fn *progress;
         void *user;
-        bool automatic; /* damage is repaired without an operator's request */
+        bool auto_repair; /* damage is repaired without an operator's request */
         bool stopped;
 
-        struct tree tree;
+        struct mirror_tree tree;
         struct manifest *manifest;
-        struct hash *hash;
-        uint8_t seed[HASH_SEED];
+        struct hasher *hash;
+        uint8_t seed[HASH_SEED_SIZE];
         uint8_t *buffer;
         struct checker_link *links; /* hard-linked files that were found intact */
 };
@@ -34,26 +34,27 @@ enum checker_result {
 
 /* Opens a checker. The caller must have set `m`, `progress`, `user` and `automatic`. On failure, returns
  * false with the reason in `why`, and checker_close() is not needed. */
-bool checker_open(struct checker *c, const char *directory, char why[static TREE_WHY]);
+bool checker_open(struct checker *c, const char *directory, char why[static TREE_ERROR_SIZE]);
 void checker_close(struct checker *c);
 /* Reports progress to the callback. Returns false if the work has been stopped. */
-bool checker_continues(struct checker *c, uint64_t bytes);
+bool checker_report_progress(struct checker *c, uint64_t bytes);
 
 /* A position in the manifest's sort order. */
 struct checker_cursor {
-        char dir[ITEM_PATH], name[ITEM_NAME];
+        char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
 };
 /* Advances the cursor to the next regular file. Returns 1 with a row that the caller must release, 0 at the
  * end, or a negative errno. */
-int checker_next(struct checker *c, struct checker_cursor *cursor, struct row *ret_row);
-/* Looks up the regular file at `path`. The return value is as for checker_next(). */
-int checker_find(struct checker *c, const char *path, struct checker_cursor *ret_cursor, struct row *ret_row);
+int checker_next_file(struct checker *c, struct checker_cursor *cursor, struct manifest_row *ret_row);
+/* Looks up the regular file at `path`. The return value is as for checker_next_file(). */
+int checker_find_file(struct checker *c, const char *path, struct checker_cursor *ret_cursor,
+                      struct manifest_row *ret_row);
 /* Verifies one file and updates the list of damaged files (damage.h). `ret_damage` is valid if the result is
  * CHECKER_MISMATCH. */
-enum checker_result checker_check(struct checker *c, const char *dir, const struct row *r,
-                                  struct damage *ret_damage);
+enum checker_result checker_verify_file(struct checker *c, const char *dir, const struct manifest_row *r,
+                                        struct damaged_file *ret_damage);
 /* Opens the file for reading. Returns -1 if that fails or the file's inode, ctime or size differs from the
  * row. */
-int checker_open_file(const struct tree *t, const char *dir, const struct row *r);
+int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r);
 /* Hashes the first `size` bytes of the file, bypassing the page cache. Returns 0 or a negative errno. */
-int checker_hash(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH]);
+int checker_hash_file(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE]);

@@ -5,9 +5,9 @@
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
-#include "resource/mirror/scan/content.h"
 #include "resource/mirror/problems.h"
 #include "resource/mirror/request/format.h"
+#include "resource/mirror/scan/content.h"
 
 #include <linux/fs.h>
 #include <linux/magic.h>
@@ -19,12 +19,13 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#define PATH_SHOWN 80 /* trailing bytes of a path that fit into a problem's message */
-#define FIXED      offsetof(struct damage, path)
+#define PATH_DISPLAY_MAX 80 /* trailing bytes of a path that fit into a problem's message */
+#define FIXED_PART_SIZE  offsetof(struct damaged_file, path)
 
-static const char *const kind_names[DAMAGE_KINDS] = {"damaged", "unreadable", "unrecorded", "ambiguous"};
+static const char *const damage_type_names[DAMAGE_TYPE_COUNT] = {"damaged", "unreadable", "unrecorded",
+                                                                 "ambiguous"};
 
-/* The list, sorted by inode. Each entry is a `struct damage` that is truncated after the null byte of its
+/* The list, sorted by inode. Each entry is a `struct damaged_file` that is truncated after the null byte of its
  * path. */
 static struct {
         pthread_mutex_t lock;
@@ -33,18 +34,18 @@ static struct {
         struct entry {
                 uint64_t inode;
                 char *bytes;
-        } entry[DAMAGE_MAX];
-} list = {.lock = PTHREAD_MUTEX_INITIALIZER};
+        } entry[DAMAGE_ENTRIES_MAX];
+} damage_list = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* --- The list --- */
 
 static size_t lower_bound(uint64_t inode)
 {
-        size_t from = 0, to = list.count;
+        size_t from = 0, to = damage_list.count;
 
         while (from < to) {
                 size_t middle = from + (to - from) / 2;
-                if (list.entry[middle].inode < inode)
+                if (damage_list.entry[middle].inode < inode)
                         from = middle + 1;
                 else
                         to = middle;
@@ -52,117 +53,122 @@ static size_t lower_bound(uint64_t inode)
         return from;
 }
 
-static bool is_at(size_t i, uint64_t inode)
+static bool has_inode_at(size_t i, uint64_t inode)
 {
-        return i < list.count && list.entry[i].inode == inode;
+        return i < damage_list.count && damage_list.entry[i].inode == inode;
 }
 
-static void unpack(size_t i, struct damage *ret)
+static void unpack_entry(size_t i, struct damaged_file *ret)
 {
-        memcpy(ret, list.entry[i].bytes, FIXED + strlen(list.entry[i].bytes + FIXED) + 1);
+        memcpy(ret, damage_list.entry[i].bytes,
+               FIXED_PART_SIZE + strlen(damage_list.entry[i].bytes + FIXED_PART_SIZE) + 1);
 }
 
-bool damage_put(const struct damage *d)
+bool damage_put(const struct damaged_file *d)
 {
-        size_t size = FIXED + strlen(d->path) + 1;
+        size_t size = FIXED_PART_SIZE + strlen(d->path) + 1;
         char *bytes = malloc(size);
 
         if (!bytes)
                 return false;
         memcpy(bytes, d, size);
-        pthread_mutex_lock(&list.lock);
+        pthread_mutex_lock(&damage_list.lock);
         size_t i = lower_bound(d->inode);
-        bool known = is_at(i, d->inode), fits = known || list.count < DAMAGE_MAX;
+        bool known = has_inode_at(i, d->inode), fits = known || damage_list.count < DAMAGE_ENTRIES_MAX;
         if (known) {
-                free(list.entry[i].bytes);
+                free(damage_list.entry[i].bytes);
         } else if (fits) {
-                memmove(&list.entry[i + 1], &list.entry[i], (list.count - i) * sizeof(list.entry[0]));
-                list.count++;
+                memmove(&damage_list.entry[i + 1], &damage_list.entry[i],
+                        (damage_list.count - i) * sizeof(damage_list.entry[0]));
+                damage_list.count++;
         }
         if (fits)
-                list.entry[i] = (struct entry){.inode = d->inode, .bytes = bytes};
+                damage_list.entry[i] = (struct entry){.inode = d->inode, .bytes = bytes};
         else
                 free(bytes);
-        list.generation++;
-        pthread_mutex_unlock(&list.lock);
+        damage_list.generation++;
+        pthread_mutex_unlock(&damage_list.lock);
         return fits;
 }
 
-bool damage_get(uint64_t inode, struct damage *ret)
+bool damage_get(uint64_t inode, struct damaged_file *ret)
 {
-        if (list.count == 0)
+        if (damage_list.count == 0)
                 return false;
-        pthread_mutex_lock(&list.lock);
+        pthread_mutex_lock(&damage_list.lock);
         size_t i = lower_bound(inode);
-        bool found = is_at(i, inode);
+        bool found = has_inode_at(i, inode);
         if (found)
-                unpack(i, ret);
-        pthread_mutex_unlock(&list.lock);
+                unpack_entry(i, ret);
+        pthread_mutex_unlock(&damage_list.lock);
         return found;
 }
 
-bool damage_next(uint64_t after, struct damage *ret)
+bool damage_next(uint64_t after, struct damaged_file *ret)
 {
-        pthread_mutex_lock(&list.lock);
+        pthread_mutex_lock(&damage_list.lock);
         size_t i = lower_bound(after);
-        i += is_at(i, after);
-        bool found = i < list.count;
+        i += has_inode_at(i, after);
+        bool found = i < damage_list.count;
         if (found)
-                unpack(i, ret);
-        pthread_mutex_unlock(&list.lock);
+                unpack_entry(i, ret);
+        pthread_mutex_unlock(&damage_list.lock);
         return found;
 }
 
 void damage_remove(uint64_t inode)
 {
-        if (list.count == 0)
+        if (damage_list.count == 0)
                 return;
-        pthread_mutex_lock(&list.lock);
+        pthread_mutex_lock(&damage_list.lock);
         size_t i = lower_bound(inode);
-        if (is_at(i, inode)) {
-                free(list.entry[i].bytes);
-                list.count--;
-                memmove(&list.entry[i], &list.entry[i + 1], (list.count - i) * sizeof(list.entry[0]));
-                list.generation++;
+        if (has_inode_at(i, inode)) {
+                free(damage_list.entry[i].bytes);
+                damage_list.count--;
+                memmove(&damage_list.entry[i], &damage_list.entry[i + 1],
+                        (damage_list.count - i) * sizeof(damage_list.entry[0]));
+                damage_list.generation++;
         }
-        pthread_mutex_unlock(&list.lock);
+        pthread_mutex_unlock(&damage_list.lock);
 }
 
-void damage_abandon(const char *tree)
+void damage_discard_all(const char *tree)
 {
-        struct damage d = {0};
+        struct damaged_file d = {0};
 
         while (damage_next(d.inode, &d)) {
                 log_warning(
                         "%s/%s did not match its checksum and might be damaged. haven now replicates the file without repairing it, because the manifest (file index) with the checksums was lost. Compare the file with a backup or with the quarantined versions on the replicas ('haven files')",
-                        tree, text_clean(d.path));
+                        tree, text_sanitize(d.path));
                 damage_remove(d.inode);
         }
 }
 
-void damage_set_failure(uint64_t inode, const char *why)
+void damage_set_repair_error(uint64_t inode, const char *why)
 {
-        char text[DAMAGE_REASON];
+        char text[DAMAGE_REASON_SIZE];
 
         text_copy(text, sizeof(text), why);
-        pthread_mutex_lock(&list.lock);
+        pthread_mutex_lock(&damage_list.lock);
         size_t i = lower_bound(inode);
-        char *failure = is_at(i, inode) ? list.entry[i].bytes + offsetof(struct damage, failure) : NULL;
-        if (failure && strcmp(failure, text_clean(text)) != 0) {
-                text_copy(failure, DAMAGE_REASON, text);
-                list.generation++;
+        char *failure = has_inode_at(i, inode)
+                                ? damage_list.entry[i].bytes + offsetof(struct damaged_file, failure)
+                                : NULL;
+        if (failure && strcmp(failure, text_sanitize(text)) != 0) {
+                text_copy(failure, DAMAGE_REASON_SIZE, text);
+                damage_list.generation++;
         }
-        pthread_mutex_unlock(&list.lock);
+        pthread_mutex_unlock(&damage_list.lock);
 }
 
 size_t damage_count(void)
 {
-        return list.count;
+        return damage_list.count;
 }
 
 uint64_t damage_generation(void)
 {
-        return list.generation;
+        return damage_list.generation;
 }
 
 /* --- Causes of a mismatch --- */
@@ -177,8 +183,8 @@ static bool any_btrfs_lacks_checksums(void)
         if (mount_table_read("/proc/self/mountinfo", &t) < 0)
                 return true;
         for (size_t i = 0; i < t.count; i++)
-                lacks |=
-                        strcmp(t.entry[i].type, "btrfs") == 0 && text_has_word(t.entry[i].super, "nodatasum");
+                lacks |= strcmp(t.entry[i].type, "btrfs") == 0 &&
+                         text_list_contains(t.entry[i].super_options, "nodatasum");
         mount_table_free(&t);
         return lacks;
 }
@@ -189,13 +195,13 @@ static bool any_btrfs_lacks_checksums(void)
  * - ext4 and XFS update the timestamps for every write, so different content is damage. The exception is ext4
  *   with 128-byte inodes, which stores whole seconds and misses a second write within one second.
  * - Other file systems, such as tmpfs, may miss a write through a memory mapping, so the cause is unknown. */
-enum damage_kind damage_classify(int fd)
+enum damage_type damage_classify(int fd)
 {
         struct statfs fs;
         struct stat st;
         int flags = 0;
 
-        if (fstatfs(fd, &fs) == -1 || content_is_written(fd))
+        if (fstatfs(fd, &fs) == -1 || content_has_writer(fd))
                 return DAMAGE_AMBIGUOUS;
         if (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC)
                 return fstat(fd, &st) == 0 && st.st_ctim.tv_nsec != 0 ? DAMAGE_CORRUPT : DAMAGE_AMBIGUOUS;
@@ -205,14 +211,14 @@ enum damage_kind damage_classify(int fd)
         return checksummed ? DAMAGE_UNRECORDED : DAMAGE_AMBIGUOUS;
 }
 
-const char *damage_kind_name(enum damage_kind kind)
+const char *damage_type_name(enum damage_type kind)
 {
-        return kind_names[kind];
+        return damage_type_names[kind];
 }
 
-void damage_describe(const struct damage *d, char *text, size_t size)
+void damage_describe(const struct damaged_file *d, char *text, size_t size)
 {
-        static const char *const phrases[DAMAGE_KINDS] = {
+        static const char *const phrases[DAMAGE_TYPE_COUNT] = {
                 [DAMAGE_CORRUPT] = "is damaged (checksum mismatch)",
                 [DAMAGE_UNREADABLE] = "is damaged (read error)",
                 [DAMAGE_UNRECORDED] = "is intact, but the other nodes have a different version",
@@ -225,22 +231,22 @@ void damage_describe(const struct damage *d, char *text, size_t size)
 
 /* --- Reports --- */
 
-struct summary {
+struct damage_summary {
         const char *code;
         size_t count;
-        char first[2 * DAMAGE_REASON];
+        char first[2 * DAMAGE_REASON_SIZE];
 };
 
-static void summarize(struct summary *s, const char *path, const char *reason)
+static void add_to_summary(struct damage_summary *s, const char *path, const char *reason)
 {
         size_t n = strlen(path);
 
         if (s->count++ == 0)
-                text_format(s->first, sizeof(s->first), "%s%s %s", n > PATH_SHOWN ? "..." : "",
-                            n > PATH_SHOWN ? path + n - PATH_SHOWN : path, reason);
+                text_format(s->first, sizeof(s->first), "%s%s %s", n > PATH_DISPLAY_MAX ? "..." : "",
+                            n > PATH_DISPLAY_MAX ? path + n - PATH_DISPLAY_MAX : path, reason);
 }
 
-static void raise_problem(const struct summary *s)
+static void raise_problem(const struct damage_summary *s)
 {
         if (s->count == 0)
                 mirror_problem_clear(s->code);
@@ -252,17 +258,18 @@ static void raise_problem(const struct summary *s)
 
 void damage_report(void)
 {
-        struct summary damaged = {.code = "mirror-files-damaged"},
-                       different = {.code = "mirror-files-differ"};
-        char reason[2 * DAMAGE_REASON];
-        struct damage d = {0};
+        struct damage_summary damaged = {.code = "mirror-files-damaged"},
+                              different = {.code = "mirror-files-differ"};
+        char reason[2 * DAMAGE_REASON_SIZE];
+        struct damaged_file d = {0};
 
         backlog_pass_begin(BACKLOG_VERIFY);
         while (damage_next(d.inode, &d)) {
                 damage_describe(&d, reason, sizeof(reason));
                 backlog_set(BACKLOG_VERIFY, "", d.path, BACKLOG_FAILED, "%s", reason);
-                summarize(d.kind == DAMAGE_CORRUPT || d.kind == DAMAGE_UNREADABLE ? &damaged : &different,
-                          d.path, reason);
+                add_to_summary(d.kind == DAMAGE_CORRUPT || d.kind == DAMAGE_UNREADABLE ? &damaged
+                                                                                       : &different,
+                               d.path, reason);
         }
         backlog_pass_end(BACKLOG_VERIFY);
         raise_problem(&damaged);
@@ -273,28 +280,29 @@ void damage_report(void)
 
 json_t *damage_to_json(void)
 {
-        char recorded[2 * MIRROR_HASH + 1], found[2 * MIRROR_HASH + 1];
+        char recorded[2 * MIRROR_HASH_SIZE + 1], found[2 * MIRROR_HASH_SIZE + 1];
         json_t *files = json_array();
-        struct damage d = {0};
+        struct damaged_file d = {0};
 
         while (damage_next(d.inode, &d)) {
-                sodium_bin2hex(recorded, sizeof(recorded), d.recorded, MIRROR_HASH);
-                sodium_bin2hex(found, sizeof(found), d.found, MIRROR_HASH);
+                sodium_bin2hex(recorded, sizeof(recorded), d.recorded, MIRROR_HASH_SIZE);
+                sodium_bin2hex(found, sizeof(found), d.found, MIRROR_HASH_SIZE);
                 json_t *file =
                         json_pack("{s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:b}", "inode", (json_int_t)d.inode,
                                   "ctime", (json_int_t)d.ctime, "mtime", (json_int_t)d.mtime, "size",
                                   (json_int_t)d.size, "recorded", recorded, "found", found, "kind",
-                                  kind_names[d.kind], "automatic", (int)d.automatic);
-                json_array_append_new(files, request_set_name(file, "path", d.path));
+                                  damage_type_names[d.kind], "automatic", (int)d.automatic);
+                json_array_append_new(files, request_set_file_name(file, "path", d.path));
         }
         return json_pack("{s:o}", "files", files);
 }
 
-static bool read_hash(const char *hex, uint8_t hash[static MIRROR_HASH])
+static bool read_hash(const char *hex, uint8_t hash[static MIRROR_HASH_SIZE])
 {
         size_t n = 0;
 
-        return sodium_hex2bin(hash, MIRROR_HASH, hex, strlen(hex), NULL, &n, NULL) == 0 && n == MIRROR_HASH;
+        return sodium_hex2bin(hash, MIRROR_HASH_SIZE, hex, strlen(hex), NULL, &n, NULL) == 0 &&
+               n == MIRROR_HASH_SIZE;
 }
 
 static void read_entry(json_t *file)
@@ -307,15 +315,15 @@ static void read_entry(json_t *file)
                         "mtime", &mtime, "size", &size, "recorded", &recorded, "found", &found, "kind", &kind,
                         "automatic", &automatic) < 0)
                 return;
-        struct damage d = {.inode = (uint64_t)inode,
-                           .ctime = ctime,
-                           .mtime = mtime,
-                           .size = (uint64_t)size,
-                           .automatic = automatic};
-        while (d.kind < DAMAGE_KINDS && strcmp(kind_names[d.kind], kind) != 0)
+        struct damaged_file d = {.inode = (uint64_t)inode,
+                                 .ctime = ctime,
+                                 .mtime = mtime,
+                                 .size = (uint64_t)size,
+                                 .automatic = automatic};
+        while (d.kind < DAMAGE_TYPE_COUNT && strcmp(damage_type_names[d.kind], kind) != 0)
                 d.kind++;
-        if (d.kind < DAMAGE_KINDS && read_hash(recorded, d.recorded) && read_hash(found, d.found) &&
-            request_get_name(file, "path", d.path, sizeof(d.path)))
+        if (d.kind < DAMAGE_TYPE_COUNT && read_hash(recorded, d.recorded) && read_hash(found, d.found) &&
+            request_get_file_name(file, "path", d.path, sizeof(d.path)))
                 (void)damage_put(&d);
 }
 

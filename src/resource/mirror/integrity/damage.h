@@ -9,48 +9,48 @@
 
 #include <jansson.h>
 
-#define DAMAGE_MAX    20000 /* maximum number of entries */
-#define DAMAGE_REASON 200
+#define DAMAGE_ENTRIES_MAX 20000 /* maximum number of entries */
+#define DAMAGE_REASON_SIZE 200
 
-enum damage_kind {
+enum damage_type {
         DAMAGE_CORRUPT,    /* the content has changed although nothing has written to the file */
         DAMAGE_UNREADABLE, /* the disk reports an error */
         DAMAGE_UNRECORDED, /* the content is as it was written, and the manifest is wrong */
         DAMAGE_AMBIGUOUS,  /* either the content or the manifest is wrong */
-        DAMAGE_KINDS
+        DAMAGE_TYPE_COUNT
 };
 
-struct damage {
+struct damaged_file {
         uint64_t inode;
         int64_t ctime, mtime; /* the file's timestamps when it was read */
         uint64_t size;
-        uint8_t recorded[MIRROR_HASH], found[MIRROR_HASH];
-        enum damage_kind kind;
-        bool automatic;              /* repair without waiting for 'haven mirror verify --repair' */
-        char failure[DAMAGE_REASON]; /* why the last repair failed; may be "" */
-        char path[ITEM_PATH];        /* one of the file's names; must be the last member */
+        uint8_t recorded[MIRROR_HASH_SIZE], found[MIRROR_HASH_SIZE];
+        enum damage_type kind;
+        bool automatic;                   /* repair without waiting for 'haven mirror verify --repair' */
+        char failure[DAMAGE_REASON_SIZE]; /* why the last repair failed; may be "" */
+        char path[ITEM_PATH_SIZE];        /* one of the file's names; must be the last member */
 };
 
 /* Adds or replaces the entry for the inode. Returns false if the list is full or memory is exhausted. */
-bool damage_put(const struct damage *d);
-bool damage_get(uint64_t inode, struct damage *ret);
+bool damage_put(const struct damaged_file *d);
+bool damage_get(uint64_t inode, struct damaged_file *ret);
 /* Gets the entry with the lowest inode number above `after`. Returns false if there is none. */
-bool damage_next(uint64_t after, struct damage *ret);
+bool damage_next(uint64_t after, struct damaged_file *ret);
 void damage_remove(uint64_t inode);
 /* Logs and removes all entries. Called when the manifest has lost the hash seed, without which the recorded
  * checksums are useless. `tree` is the path of the mirrored directory, for the log message. */
-void damage_abandon(const char *tree);
-void damage_set_failure(uint64_t inode, const char *why);
+void damage_discard_all(const char *tree);
+void damage_set_repair_error(uint64_t inode, const char *why);
 size_t damage_count(void);
 /* Returns a counter that changes whenever the list changes. */
 uint64_t damage_generation(void);
 
 /* Determines the kind of damage for an open file whose content differs from the recorded one although its
  * timestamps match. */
-enum damage_kind damage_classify(int fd);
-const char *damage_kind_name(enum damage_kind kind);
+enum damage_type damage_classify(int fd);
+const char *damage_type_name(enum damage_type kind);
 /* Formats a description that is meant to follow the file's name in a message. */
-void damage_describe(const struct damage *d, char *text, size_t size);
+void damage_describe(const struct damaged_file *d, char *text, size_t size);
 /* Updates the problems in `haven health` and the entries in `haven mirror list`. */
 void damage_report(void);
 

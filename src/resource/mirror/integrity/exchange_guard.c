@@ -9,7 +9,7 @@
 
 /* Compares the file with `c->expected`, except for the ctime, which the exchange has changed. The check for
  * writers comes first, so that a writer that finishes in between shows in the mtime. */
-static bool is_as_expected(const struct copy *c, int at, const char *name)
+static bool is_file_unchanged(const struct applier *c, int at, const char *name)
 {
         const struct stat *expected = c->expected;
         struct stat st;
@@ -19,18 +19,18 @@ static bool is_as_expected(const struct copy *c, int at, const char *name)
         int fd = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         if (fd == -1)
                 return false;
-        bool same = !content_is_written(fd) && tree_stat(c->tree, fd, "", &st) == 0 &&
+        bool same = !content_has_writer(fd) && tree_stat(c->tree, fd, "", &st) == 0 &&
                     st.st_ino == expected->st_ino && st.st_size == expected->st_size &&
-                    item_time(&st.st_mtim) == item_time(&expected->st_mtim) &&
+                    item_timespec_ns(&st.st_mtim) == item_timespec_ns(&expected->st_mtim) &&
                     st.st_mode == expected->st_mode && st.st_uid == expected->st_uid &&
                     st.st_gid == expected->st_gid;
         close(fd);
         return same;
 }
 
-int exchange_confirm(const struct copy *c, int at, const char *old, int dir, const char *name)
+int exchange_guard_verify(const struct applier *c, int at, const char *old, int dir, const char *name)
 {
-        if (!c->expected || is_as_expected(c, at, old))
+        if (!c->expected || is_file_unchanged(c, at, old))
                 return 0;
         return renameat2(at, old, dir, name, RENAME_EXCHANGE) == -1 ? -errno : -ESTALE;
 }

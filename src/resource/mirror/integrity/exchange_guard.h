@@ -11,4 +11,4 @@
  * matches `c->expected`, or if that is NULL. Otherwise exchanges the two files back and returns -ESTALE, or
  * another negative errno if that fails. During a repair, the caller quarantines the file that is then named
  * `old`, whatever the result. */
-int exchange_confirm(const struct copy *c, int at, const char *old, int dir, const char *name);
+int exchange_guard_verify(const struct applier *c, int at, const char *old, int dir, const char *name);

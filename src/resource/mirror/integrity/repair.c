@@ -10,18 +10,18 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BATCH         64
-#define BATCH_BYTES   (64 << 20)
-#define POLL_US       20000
-#define TAKEN_WITHIN  30000  /* ms that a batch waits for the role's thread */
-#define PUBLISH_EVERY 300000 /* minimum ms between two automatic repairs that need a new timeline */
-#define IN_FLIGHT     5000   /* ms that a comparison waits for files that are being transferred */
+#define BATCH_FILES_MAX       64
+#define BATCH_BYTES_MAX       (64 << 20)
+#define POLL_US               20000
+#define SUBMIT_TIMEOUT_MS     30000  /* ms that a batch waits for the role's thread */
+#define REPUBLISH_INTERVAL_MS 300000 /* minimum ms between two automatic repairs that need a new timeline */
+#define IN_FLIGHT_WAIT_MS     5000   /* ms that a comparison waits for files that are being transferred */
 
-enum action { ACTION_NONE, ACTION_RESTORE, ACTION_PUBLISH };
+enum repair_action { ACTION_NONE, ACTION_RESTORE, ACTION_PUBLISH };
 
-struct batch {
+struct repair_batch {
         enum mirror_goal role;
-        enum action action;
+        enum repair_action action;
         size_t count;
         uint64_t bytes;
         uint64_t *inode;
@@ -30,51 +30,51 @@ struct batch {
 static struct {
         pthread_mutex_t submitter; /* ensures that only one thread repairs at a time */
         _Atomic int64_t publish_at;
-        _Atomic(struct batch *) batch; /* the submitted batch, until the role's thread takes it */
+        _Atomic(struct repair_batch *) batch; /* the submitted batch, until the role's thread takes it */
         atomic_bool done;
         /* the ticket of the last requested and of the last completed comparison, and the number of entries
          * that the latter could not bring up to date */
         _Atomic uint64_t requested, compared, missing;
-} shared = {.submitter = PTHREAD_MUTEX_INITIALIZER};
+} repair_state = {.submitter = PTHREAD_MUTEX_INITIALIZER};
 
 /* --- Submitting repairs --- */
 
-static enum action choose_action(const struct damage *d, enum mirror_goal role, bool requested,
-                                 const char **ret_why)
+static enum repair_action choose_action(const struct damaged_file *d, enum mirror_goal role, bool requested,
+                                        const char **ret_why)
 {
         *ret_why = NULL;
-        if (role == MIRROR_LEAD && d->kind == DAMAGE_AMBIGUOUS)
+        if (role == MIRROR_GOAL_PRIMARY && d->kind == DAMAGE_AMBIGUOUS)
                 *ret_why = "haven cannot tell which version is right";
-        else if (role == MIRROR_FOLLOW && d->kind == DAMAGE_UNRECORDED && !requested)
+        else if (role == MIRROR_GOAL_REPLICA && d->kind == DAMAGE_UNRECORDED && !requested)
                 *ret_why = "this replica might have the right version";
         if (*ret_why || (!requested && !d->automatic))
                 return ACTION_NONE;
-        return role == MIRROR_LEAD && d->kind == DAMAGE_UNRECORDED ? ACTION_PUBLISH : ACTION_RESTORE;
+        return role == MIRROR_GOAL_PRIMARY && d->kind == DAMAGE_UNRECORDED ? ACTION_PUBLISH : ACTION_RESTORE;
 }
 
-static bool withdraw(struct batch *b)
+static bool withdraw_batch(struct repair_batch *b)
 {
-        return atomic_compare_exchange_strong(&shared.batch, &b, NULL);
+        return atomic_compare_exchange_strong(&repair_state.batch, &b, NULL);
 }
 
 /* Submits the batch and waits until it is done. Returns false if the role's thread did not take it. */
-static bool submit(struct checker *c, struct batch *b)
+static bool submit_batch(struct checker *c, struct repair_batch *b)
 {
-        int64_t deadline = mirror_now_ms() + TAKEN_WITHIN;
+        int64_t deadline = mirror_now_ms() + SUBMIT_TIMEOUT_MS;
         bool taken = true;
 
-        shared.done = b->count == 0;
+        repair_state.done = b->count == 0;
         if (b->count > 0)
-                shared.batch = b;
-        while (taken && !shared.done) {
-                if ((!checker_continues(c, 0) || mirror_now_ms() > deadline) && withdraw(b))
+                repair_state.batch = b;
+        while (taken && !repair_state.done) {
+                if ((!checker_report_progress(c, 0) || mirror_now_ms() > deadline) && withdraw_batch(b))
                         taken = false;
                 usleep(POLL_US);
         }
         for (size_t i = 0; i < b->count; i++) {
                 if (!taken && !c->stopped)
-                        damage_set_failure(b->inode[i],
-                                           "replication is interrupted or busy; repeat the repair later");
+                        damage_set_repair_error(
+                                b->inode[i], "replication is interrupted or busy; repeat the repair later");
                 repair_drop_replacement(&c->tree, b->inode[i]);
         }
         b->count = b->bytes = 0;
@@ -84,68 +84,69 @@ static bool submit(struct checker *c, struct batch *b)
 /* Submits the damaged files below `path` that need the action `b->action`. Files to be restored are submitted
  * in several batches. Files to be republished form a single batch, because each such batch begins a new
  * timeline, which is expensive. */
-static void run_action(struct checker *c, struct batch *b, const struct request_node *node, const char *path,
-                       bool requested)
+static void submit_repairs(struct checker *c, struct repair_batch *b, const struct request_node_state *node,
+                           const char *path, bool requested)
 {
-        char why[DAMAGE_REASON];
-        struct damage d = {0};
+        char why[DAMAGE_REASON_SIZE];
+        struct damaged_file d = {0};
 
-        while (b->count < DAMAGE_MAX && checker_continues(c, 0) && damage_next(d.inode, &d)) {
+        while (b->count < DAMAGE_ENTRIES_MAX && checker_report_progress(c, 0) && damage_next(d.inode, &d)) {
                 const char *obstacle;
-                enum action action = choose_action(&d, b->role, requested, &obstacle);
+                enum repair_action action = choose_action(&d, b->role, requested, &obstacle);
 
                 if (!request_path_is_below(d.path, path))
                         continue;
                 if (obstacle)
-                        damage_set_failure(d.inode, obstacle);
+                        damage_set_repair_error(d.inode, obstacle);
                 if (action != b->action)
                         continue;
-                if (b->role == MIRROR_LEAD && action == ACTION_RESTORE &&
-                    !repair_fetch(c, node->want.peers, &d, why)) {
-                        damage_set_failure(d.inode, why);
+                if (b->role == MIRROR_GOAL_PRIMARY && action == ACTION_RESTORE &&
+                    !repair_fetch_replacement(c, node->desired.peers, &d, why)) {
+                        damage_set_repair_error(d.inode, why);
                         continue;
                 }
                 b->inode[b->count++] = d.inode;
                 b->bytes += d.size;
-                if (action == ACTION_RESTORE && (b->count == BATCH || b->bytes > BATCH_BYTES) &&
-                    !submit(c, b))
+                if (action == ACTION_RESTORE && (b->count == BATCH_FILES_MAX || b->bytes > BATCH_BYTES_MAX) &&
+                    !submit_batch(c, b))
                         return;
         }
-        (void)submit(c, b);
+        (void)submit_batch(c, b);
 }
 
 void repair_files(struct checker *c, const char *path, bool requested)
 {
-        struct request_node node;
+        struct request_node_state node;
 
-        while (pthread_mutex_trylock(&shared.submitter) != 0) {
-                if (!checker_continues(c, 0))
+        while (pthread_mutex_trylock(&repair_state.submitter) != 0) {
+                if (!checker_report_progress(c, 0))
                         return;
                 usleep(POLL_US);
         }
-        request_get_node(&node);
-        struct batch b = {
-                .role = node.role, .action = ACTION_RESTORE, .inode = calloc(DAMAGE_MAX, sizeof(*b.inode))};
-        if (b.inode && b.role != MIRROR_REST) {
-                run_action(c, &b, &node, path, requested);
+        request_get_node_state(&node);
+        struct repair_batch b = {.role = node.role,
+                                 .action = ACTION_RESTORE,
+                                 .inode = calloc(DAMAGE_ENTRIES_MAX, sizeof(*b.inode))};
+        if (b.inode && b.role != MIRROR_GOAL_IDLE) {
+                submit_repairs(c, &b, &node, path, requested);
                 b.action = ACTION_PUBLISH;
-                if (requested || mirror_now_ms() >= shared.publish_at)
-                        run_action(c, &b, &node, path, requested);
+                if (requested || mirror_now_ms() >= repair_state.publish_at)
+                        submit_repairs(c, &b, &node, path, requested);
         }
         free(b.inode);
-        pthread_mutex_unlock(&shared.submitter);
+        pthread_mutex_unlock(&repair_state.submitter);
 }
 
 uint64_t repair_request_comparison(void)
 {
-        return ++shared.requested;
+        return ++repair_state.requested;
 }
 
-bool repair_has_compared(uint64_t ticket, uint64_t *ret_missing)
+bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing)
 {
-        bool compared = shared.compared >= ticket;
+        bool compared = repair_state.compared >= ticket;
 
-        *ret_missing = shared.missing;
+        *ret_missing = repair_state.missing;
         return compared;
 }
 
@@ -153,150 +154,156 @@ bool repair_has_compared(uint64_t ticket, uint64_t *ret_missing)
 
 /* Takes the submitted batch, if any. A batch that was prepared for another role is marked as done without any
  * work. */
-static const struct batch *take_batch(enum mirror_goal role)
+static const struct repair_batch *take_batch(enum mirror_goal role)
 {
-        const struct batch *b = atomic_exchange(&shared.batch, NULL);
+        const struct repair_batch *b = atomic_exchange(&repair_state.batch, NULL);
 
         if (!b || b->role == role)
                 return b;
-        shared.done = true;
+        repair_state.done = true;
         return NULL;
 }
 
-static void conclude(const struct tree *t, struct damage *d, const char *failure, const char *success)
+static void record_repair_result(const struct mirror_tree *t, struct damaged_file *d, const char *failure,
+                                 const char *success)
 {
         if (failure) {
-                damage_set_failure(d->inode, failure);
+                damage_set_repair_error(d->inode, failure);
                 return;
         }
         damage_remove(d->inode);
-        log_warning("%s/%s %s", t->path, text_clean(d->path), success);
+        log_warning("%s/%s %s", t->path, text_sanitize(d->path), success);
 }
 
-static void restore_on_primary(struct lead *l, const struct batch *b)
+static void restore_on_primary(struct mirror_primary *l, const struct repair_batch *b)
 {
-        struct mirror *m = l->m;
-        struct copy c = {.tree = &m->tree,
-                         .manifest = m->manifest,
-                         .hash = m->hash,
-                         .number = (uint64_t)mirror_now_ms() << 20};
-        struct damage d;
+        struct mirror *m = l->mirror;
+        struct applier c = {.tree = &m->tree,
+                            .manifest = m->manifest,
+                            .hash = m->hash,
+                            .next_work_number = (uint64_t)mirror_now_ms() << 20};
+        struct damaged_file d;
 
         for (size_t i = 0; i < b->count; i++) {
                 if (!damage_get(b->inode[i], &d))
                         continue;
                 int fd = repair_open_replacement(&m->tree, &d);
-                conclude(&m->tree, &d, fd < 0 ? strerror(-fd) : repair_place(&c, &d, fd, &l->look.again),
-                         "was restored from a replica; the damaged version is quarantined on this node");
+                record_repair_result(
+                        &m->tree, &d,
+                        fd < 0 ? strerror(-fd)
+                               : repair_install_replacement(&c, &d, fd, &l->scan.rescan_paths),
+                        "was restored from a replica; the damaged version is quarantined on this node");
                 if (fd >= 0)
                         close(fd);
         }
-        marks_clear(&c.touched);
-        l->kept_aside += c.kept_aside;
+        path_set_clear(&c.modified_dirs);
+        l->quarantined_count += c.quarantined_count;
 }
 
 /* Republishes the batch's files in a new timeline, because replicas learn which versions to keep only when a
  * timeline begins (M9). */
-static void publish(struct lead *l, const struct batch *b)
+static void republish_batch(struct mirror_primary *l, const struct repair_batch *b)
 {
-        struct mirror *m = l->m;
-        struct damage d;
+        struct mirror *m = l->mirror;
+        struct damaged_file d;
 
-        serve_end(
-                m->serve,
+        mirror_server_stop(
+                m->server,
                 "is restarting replication to correct its manifest (file index); this replica reconnects automatically");
-        l->begun = false;
-        shared.publish_at = mirror_now_ms() + PUBLISH_EVERY;
+        l->serving = false;
+        repair_state.publish_at = mirror_now_ms() + REPUBLISH_INTERVAL_MS;
         manifest_begin(m->manifest);
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))
-                        repair_republish(&l->look, &d);
+                        repair_republish(&l->scan, &d);
         int error = manifest_commit(m->manifest);
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))
-                        conclude(
+                        record_repair_result(
                                 &m->tree, &d, error ? strerror(-error) : NULL,
                                 "differs between the nodes and is being sent to the replicas again; each replica keeps its old version in quarantine, which 'haven files' lists");
 }
 
-void repair_on_primary(struct lead *l)
+void repair_on_primary(struct mirror_primary *l)
 {
-        uint64_t ticket = shared.requested;
+        uint64_t ticket = repair_state.requested;
 
-        if (ticket != shared.compared && tree_is_there(&l->m->tree)) {
-                (void)lead_look_whole(l);
-                shared.missing = 0;
-                shared.compared = ticket;
+        if (ticket != repair_state.compared && tree_is_available(&l->mirror->tree)) {
+                (void)primary_scan_full(l);
+                repair_state.missing = 0;
+                repair_state.compared = ticket;
         }
-        const struct batch *b = take_batch(MIRROR_LEAD);
+        const struct repair_batch *b = take_batch(MIRROR_GOAL_PRIMARY);
         if (!b)
                 return;
         if (b->action == ACTION_PUBLISH)
-                publish(l, b);
+                republish_batch(l, b);
         else
                 restore_on_primary(l, b);
-        shared.done = true;
+        repair_state.done = true;
 }
 
 /* Fetches the recorded content from the primary. This uses the replication connection, because receivers and
  * primaries of earlier releases support no requests (request/request.h). */
-static int receive_content(struct follow *f, const struct damage *d, int fd)
+static int receive_content(struct mirror_replica *f, const struct damaged_file *d, int fd)
 {
-        struct wanted w = {.is = {.kind = ITEM_FILE, .size = d->size}};
-        const char *name = item_split(d->path, w.dir);
-        const struct copy_owner *primary = &f->copy.owner;
-        uint8_t hash[MIRROR_HASH];
+        struct queued_change w = {.item = {.type = ITEM_FILE, .size = d->size}};
+        const char *name = item_path_split(d->path, w.dir);
+        const struct content_source *primary = &f->applier.source;
+        uint8_t hash[MIRROR_HASH_SIZE];
 
         text_copy(w.name, sizeof(w.name), name);
-        memcpy(w.is.hash, d->recorded, MIRROR_HASH);
-        int error = primary->ask(primary->user, &w, 0);
+        memcpy(w.item.hash, d->recorded, MIRROR_HASH_SIZE);
+        int error = primary->request(primary->user, &w, 0);
         if (!error)
                 error = primary->receive(primary->user, &w, fd);
         if (!error)
-                error = content_hash(&f->look, fd, d->size, hash);
-        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH) == 0 ? 0 : -ESTALE;
+                error = content_hash(&f->scan, fd, d->size, hash);
+        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH_SIZE) == 0 ? 0 : -ESTALE;
 }
 
-static int restore_on_replica(struct follow *f, struct damage *d)
+static int restore_on_replica(struct mirror_replica *f, struct damaged_file *d)
 {
-        int fd = repair_create_replacement(&f->m->tree, d), error = fd < 0 ? fd : receive_content(f, d, fd);
+        int fd = repair_create_replacement(&f->mirror->tree, d),
+            error = fd < 0 ? fd : receive_content(f, d, fd);
         const char *failure = error == -ESTALE ? "the primary does not have an intact copy"
                               : error          ? strerror(-error)
-                                               : repair_place(&f->copy, d, fd, NULL);
+                                               : repair_install_replacement(&f->applier, d, fd, NULL);
 
-        conclude(&f->m->tree, d, failure,
-                 "was restored from the primary; the replaced version is quarantined on this node");
+        record_repair_result(
+                &f->mirror->tree, d, failure,
+                "was restored from the primary; the replaced version is quarantined on this node");
         if (fd >= 0)
                 close(fd);
         return error == -ENOTCONN ? error : 0;
 }
 
-static void compare_with_primary(struct follow *f)
+static void compare_with_primary(struct mirror_replica *f)
 {
-        uint64_t ticket = shared.requested;
+        uint64_t ticket = repair_state.requested;
 
-        if (ticket == shared.compared)
+        if (ticket == repair_state.compared)
                 return;
-        if (f->comparison != ticket) {
-                f->comparison = ticket;
+        if (f->comparison_ticket != ticket) {
+                f->comparison_ticket = ticket;
                 f->comparison_ms = 0;
-                f->all = true;
-                f->look_at = 0;
+                f->needs_full_listing = true;
+                f->next_full_scan_ms = 0;
         }
-        if (f->all)
+        if (f->needs_full_listing)
                 return;
         f->comparison_ms = f->comparison_ms ? f->comparison_ms : mirror_now_ms();
-        if (f->copy.unfinished == 0 || mirror_now_ms() > f->comparison_ms + IN_FLIGHT) {
-                shared.missing = f->copy.unfinished;
-                shared.compared = ticket;
+        if (f->applier.unfinished == 0 || mirror_now_ms() > f->comparison_ms + IN_FLIGHT_WAIT_MS) {
+                repair_state.missing = f->applier.unfinished;
+                repair_state.compared = ticket;
         }
 }
 
-int repair_on_replica(struct follow *f)
+int repair_on_replica(struct mirror_replica *f)
 {
         compare_with_primary(f);
-        const struct batch *b = take_batch(MIRROR_FOLLOW);
-        struct damage d;
+        const struct repair_batch *b = take_batch(MIRROR_GOAL_REPLICA);
+        struct damaged_file d;
         int error = 0;
 
         if (!b)
@@ -304,6 +311,6 @@ int repair_on_replica(struct follow *f)
         for (size_t i = 0; i < b->count && !error; i++)
                 if (damage_get(b->inode[i], &d))
                         error = restore_on_replica(f, &d);
-        shared.done = true;
+        repair_state.done = true;
         return error;
 }

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "resource/mirror/integrity/checker.h"
-#include "resource/mirror/replica/replica.h"
 #include "resource/mirror/primary/primary.h"
+#include "resource/mirror/replica/replica.h"
 #include "resource/mirror/request/request.h"
 
 /* --- repair.c: for any thread except the role's thread --- */
@@ -16,42 +16,43 @@
  * the list. Unless `requested` is set, only the entries marked as automatic are tried. */
 void repair_files(struct checker *c, const char *path, bool requested);
 /* Requests a full scan of the tree and, on a replica, a comparison of all entries with the primary's. Returns
- * a ticket number for repair_has_compared(). */
+ * a ticket number for repair_is_comparison_done(). */
 uint64_t repair_request_comparison(void);
 /* Returns true if the comparison with this ticket has ended. `*ret_missing` is the number of entries that the
  * replica could not bring up to date. */
-bool repair_has_compared(uint64_t ticket, uint64_t *ret_missing);
+bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing);
 
 /* --- repair.c: for the role's thread --- */
 
 /* Carries out the submitted work on the primary. This may end the timeline, in which case `l->begun` becomes
  * false. */
-void repair_on_primary(struct lead *l);
+void repair_on_primary(struct mirror_primary *l);
 /* Carries out the submitted work on a replica. No reply from the primary may be outstanding. Returns 0 or
  * -ENOTCONN. */
-int repair_on_replica(struct follow *f);
+int repair_on_replica(struct mirror_replica *f);
 
 /* --- repair_install.c --- */
 
 /* Create or open the replacement for a damaged file in the work area. The replacement needs a name, because a
  * descriptor from a checker's mount cannot be linked into the mount of the role's thread. Both functions
  * return a descriptor or a negative errno. */
-int repair_create_replacement(const struct tree *t, const struct damage *d);
-int repair_open_replacement(const struct tree *t, const struct damage *d);
-void repair_drop_replacement(const struct tree *t, uint64_t inode);
+int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d);
+int repair_open_replacement(const struct mirror_tree *t, const struct damaged_file *d);
+void repair_drop_replacement(const struct mirror_tree *t, uint64_t inode);
 /* Puts the replacement, which is open as `fd`, in place of the damaged file under each of that file's names.
  * On the primary, the names are added to `rescan` for the next scan; a replica passes NULL. Returns NULL on
  * success, or the reason for the failure. */
-const char *repair_place(struct copy *c, const struct damage *d, int fd, struct marks *rescan);
+const char *repair_install_replacement(struct applier *c, const struct damaged_file *d, int fd,
+                                       struct path_set *rescan);
 /* Makes the next timeline publish the file's current content, and the replicas quarantine their versions.
  * Must be called in a transaction. */
-void repair_republish(struct look *l, const struct damage *d);
+void repair_republish(struct scan *l, const struct damaged_file *d);
 
 /* --- repair_fetch.c --- */
 
 /* Fetches the replacement from a node at one of the space-separated addresses. On failure, returns false with
  * the reason in `why`. */
-bool repair_fetch(struct checker *c, const char *addresses, const struct damage *d,
-                  char why[static DAMAGE_REASON]);
-/* Handles the request `content`, which repair_fetch() sends. */
-void repair_serve_content(struct mirror_request *r);
+bool repair_fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
+                              char why[static DAMAGE_REASON_SIZE]);
+/* Handles the request `content`, which repair_fetch_replacement() sends. */
+void repair_handle_content_request(struct mirror_request *r);

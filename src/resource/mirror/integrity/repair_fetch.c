@@ -13,12 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BLOCK      32768
-#define BASE64     sodium_base64_VARIANT_ORIGINAL
-#define CANDIDATES 8
-#define KEEPALIVE  2000  /* ms between keepalive rows */
-#define SILENCE    30000 /* timeout for the next row, in ms */
-#define POLL_MS    200
+#define SEND_BLOCK_SIZE       32768
+#define BASE64_VARIANT        sodium_base64_VARIANT_ORIGINAL
+#define CANDIDATES_MAX        8
+#define KEEPALIVE_INTERVAL_MS 2000  /* ms between keepalive rows */
+#define RECEIVE_TIMEOUT_MS    30000 /* timeout for the next row, in ms */
+#define POLL_MS               200
 
 /* --- On the replica --- */
 
@@ -27,84 +27,85 @@ struct sender {
         int64_t sent_ms;
 };
 
-static bool keep_alive(void *user, uint64_t bytes)
+static bool send_keepalive(void *user, uint64_t bytes)
 {
         struct sender *s = user;
 
-        if (mirror_now_ms() < s->sent_ms + KEEPALIVE)
+        if (mirror_now_ms() < s->sent_ms + KEEPALIVE_INTERVAL_MS)
                 return true;
         s->sent_ms = mirror_now_ms();
         return request_reply(s->request, json_object());
 }
 
-static bool collect_candidate(void *user, const char *dir, const struct row *r)
+static bool collect_candidate(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct marks *candidates = user;
+        struct path_set *candidates = user;
 
-        marks_add_name(candidates, dir, r->name);
-        return candidates->count < CANDIDATES;
+        path_set_add_name(candidates, dir, r->name);
+        return candidates->count < CANDIDATES_MAX;
 }
 
-static int open_intact(struct checker *c, const char *mark, const uint8_t hash[static MIRROR_HASH])
+static int open_if_intact(struct checker *c, const char *mark, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
         struct checker_cursor at;
-        char path[ITEM_PATH];
-        struct damage d;
-        struct row r;
+        char path[ITEM_PATH_SIZE];
+        struct damaged_file d;
+        struct manifest_row r;
 
-        if (!item_path(mark, marks_name(mark), path) || checker_find(c, path, &at, &r) <= 0)
+        if (!item_path_join(mark, path_set_entry_name(mark), path) ||
+            checker_find_file(c, path, &at, &r) <= 0)
                 return -1;
-        bool intact = memcmp(r.is.hash, hash, MIRROR_HASH) == 0 &&
-                      checker_check(c, at.dir, &r, &d) == CHECKER_INTACT;
+        bool intact = memcmp(r.item.hash, hash, MIRROR_HASH_SIZE) == 0 &&
+                      checker_verify_file(c, at.dir, &r, &d) == CHECKER_INTACT;
         int fd = intact ? checker_open_file(&c->tree, at.dir, &r) : -1;
-        row_done(&r);
+        manifest_row_destroy(&r);
         return fd;
 }
 
-static int find_intact(struct checker *c, const uint8_t hash[static MIRROR_HASH])
+static int find_intact_file(struct checker *c, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        struct marks candidates = {0};
+        struct path_set candidates = {0};
         int fd = -1;
 
         manifest_begin(c->manifest);
-        manifest_with_hash(c->manifest, hash, collect_candidate, &candidates);
+        manifest_find_by_hash(c->manifest, hash, collect_candidate, &candidates);
         (void)manifest_commit(c->manifest);
         for (size_t i = 0; i < candidates.count && fd == -1; i++)
-                fd = open_intact(c, candidates.dir[i], hash);
-        marks_clear(&candidates);
+                fd = open_if_intact(c, candidates.dir[i], hash);
+        path_set_clear(&candidates);
         return fd;
 }
 
 static void send_content(struct checker *c, struct mirror_request *r, int fd, uint64_t size)
 {
         static _Atomic uint64_t rate;
-        char text[sodium_base64_ENCODED_LEN(BLOCK, BASE64)];
+        char text[sodium_base64_ENCODED_LEN(SEND_BLOCK_SIZE, BASE64_VARIANT)];
 
-        rate = r->node.want.rate;
-        if (r->wire)
-                wire_pace(r->wire, &rate);
+        rate = r->node.desired.rate;
+        if (r->channel)
+                channel_set_rate_limit(r->channel, &rate);
         for (uint64_t at = 0;
-             (at = hole_end(fd, at, size)) < size && !r->closed && checker_continues(c, 0);) {
-                ssize_t n = pread(fd, c->buffer, BLOCK, (off_t)at);
+             (at = sparse_hole_end(fd, at, size)) < size && !r->closed && checker_report_progress(c, 0);) {
+                ssize_t n = pread(fd, c->buffer, SEND_BLOCK_SIZE, (off_t)at);
                 if (n <= 0) {
                         request_fail(r, "cannot read the intact copy of the file");
                         return;
                 }
-                if (!is_zero(c->buffer, (size_t)n))
+                if (!sparse_is_all_zero(c->buffer, (size_t)n))
                         request_reply(r, json_pack("{s:I, s:s}", "offset", (json_int_t)at, "data",
                                                    sodium_bin2base64(text, sizeof(text), c->buffer, (size_t)n,
-                                                                     BASE64)));
+                                                                     BASE64_VARIANT)));
                 at += (uint64_t)n;
         }
 }
 
-void repair_serve_content(struct mirror_request *r)
+void repair_handle_content_request(struct mirror_request *r)
 {
         const char *hex = json_string_value(json_object_get(r->arguments, "checksum"));
         struct sender s = {.request = r, .sent_ms = mirror_now_ms()};
-        struct checker c = {.m = r->m, .progress = keep_alive, .user = &s};
-        uint8_t hash[MIRROR_HASH] = {0};
-        char why[TREE_WHY] = "the mirrored directory is not available";
+        struct checker c = {.mirror = r->mirror, .progress = send_keepalive, .user = &s};
+        uint8_t hash[MIRROR_HASH_SIZE] = {0};
+        char why[TREE_ERROR_SIZE] = "the mirrored directory is not available";
 
         if (!hex || sodium_hex2bin(hash, sizeof(hash), hex, strlen(hex), NULL, NULL, NULL) != 0) {
                 request_fail(r, "the repair request contains an invalid checksum");
@@ -114,7 +115,7 @@ void repair_serve_content(struct mirror_request *r)
                 request_fail(r, "%s", why);
                 return;
         }
-        int fd = find_intact(&c, hash);
+        int fd = find_intact_file(&c, hash);
         if (fd == -1) {
                 request_fail(r, "there is no intact copy");
         } else {
@@ -126,10 +127,10 @@ void repair_serve_content(struct mirror_request *r)
 
 /* --- On the primary --- */
 
-static bool wait_for_row(struct checker *c, struct wire *call)
+static bool wait_for_row(struct checker *c, struct channel *call)
 {
-        for (int waited = 0; waited < SILENCE && checker_continues(c, 0); waited += POLL_MS)
-                if (wire_wait(call, POLL_MS))
+        for (int waited = 0; waited < RECEIVE_TIMEOUT_MS && checker_report_progress(c, 0); waited += POLL_MS)
+                if (channel_wait_readable(call, POLL_MS))
                         return true;
         return false;
 }
@@ -142,7 +143,8 @@ static int write_row(struct checker *c, const json_t *row, int fd, uint64_t size
 
         if (!data)
                 return 0;
-        if (sodium_base642bin(c->buffer, BLOCK, data, strlen(data), NULL, &n, NULL, BASE64) != 0 ||
+        if (sodium_base642bin(c->buffer, SEND_BLOCK_SIZE, data, strlen(data), NULL, &n, NULL,
+                              BASE64_VARIANT) != 0 ||
             offset > size || n > size - offset)
                 return -EBADMSG;
         return io_pwrite_all(fd, c->buffer, n, offset);
@@ -150,50 +152,50 @@ static int write_row(struct checker *c, const json_t *row, int fd, uint64_t size
 
 /* Receives the content into `fd` and verifies it. Returns 0, -ESTALE if the node has not sent the right
  * content, or another negative errno. */
-static int receive_content(struct checker *c, struct wire *call, const struct damage *d, int fd)
+static int receive_content(struct checker *c, struct channel *call, const struct damaged_file *d, int fd)
 {
         int error = ftruncate(fd, 0) == -1 || ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
-        char why[REQUEST_ERROR] = "";
-        uint8_t hash[MIRROR_HASH];
+        char why[MIRROR_REQUEST_ERROR_SIZE] = "";
+        uint8_t hash[MIRROR_HASH_SIZE];
 
         for (bool more = true; more && !error;) {
                 if (!wait_for_row(c, call))
                         return -ESTALE;
-                json_t *row = request_call_next(call, NULL, why);
+                json_t *row = request_next_remote_row(call, NULL, why);
                 more = row != NULL;
                 error = write_row(c, row, fd, d->size);
                 json_decref(row);
         }
         if (error || why[0])
                 return error ? error : -ESTALE;
-        error = checker_hash(c, fd, d->size, hash);
-        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH) == 0 ? 0 : -ESTALE;
+        error = checker_hash_file(c, fd, d->size, hash);
+        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH_SIZE) == 0 ? 0 : -ESTALE;
 }
 
 /* Requests the content from one node. Returns -EHOSTUNREACH if the node has not accepted the request. */
-static int fetch_from(struct checker *c, const char *address, const struct damage *d, int fd)
+static int fetch_from_node(struct checker *c, const char *address, const struct damaged_file *d, int fd)
 {
-        char hex[2 * MIRROR_HASH + 1], why[REQUEST_ERROR];
+        char hex[2 * MIRROR_HASH_SIZE + 1], why[MIRROR_REQUEST_ERROR_SIZE];
         json_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
-                                    sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH), "size",
+                                    sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH_SIZE), "size",
                                     (json_int_t)d->size);
-        struct wire *call = request_call_open(c->m, address, request, why);
+        struct channel *call = request_open_remote(c->mirror, address, request, why);
         int error = call ? receive_content(c, call, d, fd) : -EHOSTUNREACH;
 
-        wire_close(call);
+        channel_close(call);
         json_decref(request);
         return error;
 }
 
-bool repair_fetch(struct checker *c, const char *addresses, const struct damage *d,
-                  char why[static DAMAGE_REASON])
+bool repair_fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
+                              char why[static DAMAGE_REASON_SIZE])
 {
         int fd = repair_create_replacement(&c->tree, d), error = fd < 0 ? fd : -ESTALE;
-        char address[IP_TEXT], unreachable[IP_TEXT] = "";
+        char address[IP_TEXT_SIZE], unreachable[IP_TEXT_SIZE] = "";
 
         for (const char *at = addresses; *at && error == -ESTALE; at += strcspn(at, " "), at += *at == ' ') {
                 text_format(address, sizeof(address), "%.*s", (int)strcspn(at, " "), at);
-                error = fetch_from(c, address, d, fd);
+                error = fetch_from_node(c, address, d, fd);
                 if (error == -EHOSTUNREACH) {
                         text_copy(unreachable, sizeof(unreachable), address);
                         error = -ESTALE;
@@ -206,12 +208,12 @@ bool repair_fetch(struct checker *c, const char *addresses, const struct damage 
         if (!error)
                 return true;
         if (error != -ESTALE)
-                text_copy(why, DAMAGE_REASON, strerror(-error));
+                text_copy(why, DAMAGE_REASON_SIZE, strerror(-error));
         else if (unreachable[0])
-                text_format(why, DAMAGE_REASON,
+                text_format(why, DAMAGE_REASON_SIZE,
                             "the replica at %s is offline or runs an earlier release of haven", unreachable);
         else
-                text_copy(why, DAMAGE_REASON, "no replica has an intact copy");
+                text_copy(why, DAMAGE_REASON_SIZE, "no replica has an intact copy");
         repair_drop_replacement(&c->tree, d->inode);
         return false;
 }

@@ -10,28 +10,28 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NAME_SIZE 32
-#define CHANGED   "the file has changed since it was verified"
+#define NAME_SIZE            32
+#define FILE_CHANGED_MESSAGE "the file has changed since it was verified"
 
-struct names {
-        const struct damage *damage;
-        struct marks found;
+struct name_search {
+        const struct damaged_file *damage;
+        struct path_set found;
 };
 
-static bool collect_name(void *user, const char *dir, const struct row *r)
+static bool collect_name(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct names *n = user;
+        struct name_search *n = user;
 
-        if (!r->missing && memcmp(r->is.hash, n->damage->recorded, MIRROR_HASH) == 0)
-                marks_add_name(&n->found, dir, r->name);
+        if (!r->missing && memcmp(r->item.hash, n->damage->recorded, MIRROR_HASH_SIZE) == 0)
+                path_set_add_name(&n->found, dir, r->name);
         return true;
 }
 
-static struct marks find_names(struct manifest *m, const struct damage *d)
+static struct path_set find_names(struct manifest *m, const struct damaged_file *d)
 {
-        struct names n = {.damage = d};
+        struct name_search n = {.damage = d};
 
-        manifest_with_inode(m, d->inode, collect_name, &n);
+        manifest_find_by_inode(m, d->inode, collect_name, &n);
         return n.found;
 }
 
@@ -41,68 +41,74 @@ static const char *replacement_name(uint64_t inode, char name[static NAME_SIZE])
         return name;
 }
 
-static int open_replacement(const struct tree *t, uint64_t inode, int flags)
+static int open_replacement(const struct mirror_tree *t, uint64_t inode, int flags)
 {
         char name[NAME_SIZE];
-        int fd = openat(t->part[TREE_NEW], replacement_name(inode, name), flags | O_NOFOLLOW | O_CLOEXEC,
-                        0600);
+        int fd = openat(t->work_fd[WORK_DIR_STAGING], replacement_name(inode, name),
+                        flags | O_NOFOLLOW | O_CLOEXEC, 0600);
 
         return fd == -1 ? -errno : fd;
 }
 
-void repair_drop_replacement(const struct tree *t, uint64_t inode)
+void repair_drop_replacement(const struct mirror_tree *t, uint64_t inode)
 {
         char name[NAME_SIZE];
 
-        (void)unlinkat(t->part[TREE_NEW], replacement_name(inode, name), 0);
+        (void)unlinkat(t->work_fd[WORK_DIR_STAGING], replacement_name(inode, name), 0);
 }
 
-int repair_create_replacement(const struct tree *t, const struct damage *d)
+int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d)
 {
         repair_drop_replacement(t, d->inode);
         return open_replacement(t, d->inode, O_RDWR | O_CREAT | O_EXCL);
 }
 
-int repair_open_replacement(const struct tree *t, const struct damage *d)
+int repair_open_replacement(const struct mirror_tree *t, const struct damaged_file *d)
 {
         return open_replacement(t, d->inode, O_RDONLY);
 }
 
 /* Returns the reason why the damaged file cannot be replaced now, or NULL. A hard link that is not replaced,
  * or a process that is writing, would continue to use the damaged file. */
-static const char *check_old(const struct copy *c, const char *dir, const struct row *r, size_t names,
-                             bool primary, struct stat *ret_stat)
+static const char *check_replaceable(const struct applier *c, const char *dir, const struct manifest_row *r,
+                                     size_t names, bool primary, struct stat *ret_stat)
 {
         int fd = checker_open_file(c->tree, dir, r);
         const char *obstacle = NULL;
 
         if (fd == -1)
-                return CHANGED;
-        if (content_is_written(fd))
+                return FILE_CHANGED_MESSAGE;
+        if (content_has_writer(fd))
                 obstacle = "a process has the file open for writing";
-        else if (tree_stat(c->tree, fd, "", ret_stat) == -1 || item_time(&ret_stat->st_ctim) != r->ctime)
-                obstacle = CHANGED;
+        else if (tree_stat(c->tree, fd, "", ret_stat) == -1 ||
+                 item_timespec_ns(&ret_stat->st_ctim) != r->ctime)
+                obstacle = FILE_CHANGED_MESSAGE;
         else if (primary && ret_stat->st_nlink != names)
                 obstacle = "the file has hard links that are not replicated";
         close(fd);
         return obstacle;
 }
 
-static int replace_name(struct copy *c, const char *dir, const struct row *r, int fd)
+static int replace_name(struct applier *c, const char *dir, const struct manifest_row *r, int fd)
 {
-        struct wanted w = {.is = r->is, .stamp = r->stamp, .born = r->born, .first = r->first};
-        int parent = tree_directory(c->tree, dir);
-        struct placed placed;
+        struct queued_change w = {.item = r->item,
+                                  .stamp = r->stamp,
+                                  .content_version = r->content_version,
+                                  .name_version = r->name_version};
+        int parent = tree_open_directory(c->tree, dir);
+        struct installed_file placed;
         struct stat st;
 
         if (parent < 0)
                 return parent;
         text_copy(w.dir, sizeof(w.dir), dir);
         text_copy(w.name, sizeof(w.name), r->name);
-        int error = fstat(parent, &st) == -1 ? -errno : copy_place(c, &w, c->number++, fd, 0, &placed);
+        int error = fstat(parent, &st) == -1
+                            ? -errno
+                            : apply_install_entry(c, &w, c->next_work_number++, fd, 0, &placed);
         if (!error) {
-                copy_note(c, &w, &placed);
-                (void)copy_date(parent, item_time(&st.st_mtim));
+                apply_record_entry(c, &w, &placed);
+                (void)apply_file_mtime(parent, item_timespec_ns(&st.st_mtim));
         }
         close(parent);
         return error;
@@ -110,25 +116,26 @@ static int replace_name(struct copy *c, const char *dir, const struct row *r, in
 
 /* Sets the replacement's attributes, syncs it, and then checks the old file. The check comes last, so that an
  * exchange rarely has to be undone. */
-static const char *prepare(const struct copy *c, const char *dir, const struct row *r, int fd, size_t names,
-                           bool primary, struct stat *ret_old)
+static const char *prepare_replacement(const struct applier *c, const char *dir, const struct manifest_row *r,
+                                       int fd, size_t names, bool primary, struct stat *ret_old)
 {
-        int error = copy_dress(fd, &r->is);
+        int error = apply_file_attributes(fd, &r->item);
 
         if (!error && fsync(fd) == -1)
                 error = -errno;
-        return error ? strerror(-error) : check_old(c, dir, r, names, primary, ret_old);
+        return error ? strerror(-error) : check_replaceable(c, dir, r, names, primary, ret_old);
 }
 
 /* Records the replacement's inode and ctime, which every link and unlink has changed. On the primary, an
  * application may already have written to the file, so the ctime is cleared and the next scan reads it. */
-static void note_new_file(struct copy *c, const char *dir, const char *name, bool primary)
+static void record_replacement(struct applier *c, const char *dir, const char *name, bool primary)
 {
-        int parent = tree_directory(c->tree, dir);
+        int parent = tree_open_directory(c->tree, dir);
         struct stat st;
 
         if (parent >= 0 && tree_stat(c->tree, parent, name, &st) == 0)
-                manifest_found(c->manifest, dir, name, st.st_ino, primary ? 0 : item_time(&st.st_ctim));
+                manifest_update_inode(c->manifest, dir, name, st.st_ino,
+                                      primary ? 0 : item_timespec_ns(&st.st_ctim));
         if (parent >= 0)
                 close(parent);
 }
@@ -136,35 +143,37 @@ static void note_new_file(struct copy *c, const char *dir, const char *name, boo
 /* Replaces each name of the damaged file. The ctime in its rows is cleared first, which makes the old file
  * unknown to the manifest. The old file is therefore quarantined (M13), and is not mistaken for a hard link
  * to the new one. */
-static int replace_names(struct copy *c, const struct damage *d, const struct marks *names, int fd,
-                         struct marks *rescan)
+static int replace_names(struct applier *c, const struct damaged_file *d, const struct path_set *names,
+                         int fd, struct path_set *rescan)
 {
         size_t placed = 0;
         int error = 0;
-        struct row r;
+        struct manifest_row r;
 
         for (size_t i = 0; i < names->count; i++)
-                manifest_found(c->manifest, names->dir[i], marks_name(names->dir[i]), d->inode, 0);
+                manifest_update_inode(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]),
+                                      d->inode, 0);
         while (placed < names->count && !error) {
                 const char *dir = names->dir[placed];
 
-                if (!manifest_get(c->manifest, dir, marks_name(dir), &r)) {
+                if (!manifest_get(c->manifest, dir, path_set_entry_name(dir), &r)) {
                         error = -EIO;
                         break;
                 }
                 error = replace_name(c, dir, &r, fd);
                 placed += !error;
-                row_done(&r);
+                manifest_row_destroy(&r);
         }
         repair_drop_replacement(c->tree, d->inode);
         for (size_t i = 0; i < names->count; i++) {
                 if (rescan)
-                        marks_add_name(rescan, names->dir[i], marks_name(names->dir[i]));
+                        path_set_add_name(rescan, names->dir[i], path_set_entry_name(names->dir[i]));
                 if (i < placed)
-                        note_new_file(c, names->dir[i], marks_name(names->dir[i]), rescan != NULL);
+                        record_replacement(c, names->dir[i], path_set_entry_name(names->dir[i]),
+                                           rescan != NULL);
                 else
-                        manifest_found(c->manifest, names->dir[i], marks_name(names->dir[i]), d->inode,
-                                       d->ctime);
+                        manifest_update_inode(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]),
+                                              d->inode, d->ctime);
         }
         return error;
 }
@@ -172,62 +181,66 @@ static int replace_names(struct copy *c, const struct damage *d, const struct ma
 /* Returns true if all names still refer to the recorded inode. Checking the file's ctime is not enough: a
  * directory above one of the names may have been replaced since the last scan, which does not change the
  * file. */
-static bool has_all_names(const struct copy *c, const struct marks *names)
+static bool has_all_names(const struct applier *c, const struct path_set *names)
 {
         bool has = true;
-        struct row r;
+        struct manifest_row r;
 
         for (size_t i = 0; has && i < names->count; i++) {
-                if (!manifest_get(c->manifest, names->dir[i], marks_name(names->dir[i]), &r))
+                if (!manifest_get(c->manifest, names->dir[i], path_set_entry_name(names->dir[i]), &r))
                         return false;
-                int parent = tree_directory(c->tree, names->dir[i]);
+                int parent = tree_open_directory(c->tree, names->dir[i]);
                 struct stat st;
                 has = parent >= 0 && tree_stat(c->tree, parent, r.name, &st) == 0 && st.st_ino == r.inode;
                 if (parent >= 0)
                         close(parent);
-                row_done(&r);
+                manifest_row_destroy(&r);
         }
         return has;
 }
 
-const char *repair_place(struct copy *c, const struct damage *d, int fd, struct marks *rescan)
+const char *repair_install_replacement(struct applier *c, const struct damaged_file *d, int fd,
+                                       struct path_set *rescan)
 {
         manifest_begin(c->manifest);
-        struct marks names = find_names(c->manifest, d);
-        const char *failure = CHANGED;
+        struct path_set names = find_names(c->manifest, d);
+        const char *failure = FILE_CHANGED_MESSAGE;
         struct stat old = {0};
-        struct row r;
+        struct manifest_row r;
 
-        if (names.count > 0 && !names.whole &&
-            manifest_get(c->manifest, names.dir[0], marks_name(names.dir[0]), &r)) {
+        if (names.count > 0 && !names.needs_full_scan &&
+            manifest_get(c->manifest, names.dir[0], path_set_entry_name(names.dir[0]), &r)) {
                 if (r.ctime == d->ctime)
-                        failure = prepare(c, names.dir[0], &r, fd, names.count, rescan != NULL, &old);
-                row_done(&r);
+                        failure = prepare_replacement(c, names.dir[0], &r, fd, names.count, rescan != NULL,
+                                                      &old);
+                manifest_row_destroy(&r);
         }
         if (!failure && !has_all_names(c, &names))
-                failure = CHANGED;
+                failure = FILE_CHANGED_MESSAGE;
         c->expected = rescan ? &old : NULL;
         int error = failure ? 0 : replace_names(c, d, &names, fd, rescan);
         c->expected = NULL;
-        marks_clear(&names);
-        c->ahead |= manifest_commit(c->manifest) < 0;
-        return error == -ESTALE || error == -ENOENT ? CHANGED : error ? strerror(-error) : failure;
+        path_set_clear(&names);
+        c->needs_rescan |= manifest_commit(c->manifest) < 0;
+        return error == -ESTALE || error == -ENOENT ? FILE_CHANGED_MESSAGE
+               : error                              ? strerror(-error)
+                                                    : failure;
 }
 
-void repair_republish(struct look *l, const struct damage *d)
+void repair_republish(struct scan *l, const struct damaged_file *d)
 {
-        struct marks names = find_names(l->manifest, d);
-        struct row r;
+        struct path_set names = find_names(l->manifest, d);
+        struct manifest_row r;
 
         for (size_t i = 0; i < names.count; i++) {
-                if (!manifest_get(l->manifest, names.dir[i], marks_name(names.dir[i]), &r))
+                if (!manifest_get(l->manifest, names.dir[i], path_set_entry_name(names.dir[i]), &r))
                         continue;
-                manifest_found(l->manifest, names.dir[i], r.name, r.inode, 0);
+                manifest_update_inode(l->manifest, names.dir[i], r.name, r.inode, 0);
                 /* Replicas keep versions that are older than this stamp, so add 1 to include the published
                  * version. */
                 r.stamp.version++;
-                names_lack(l, names.dir[i], &r);
-                row_done(&r);
+                name_history_mark_missing(l, names.dir[i], &r);
+                manifest_row_destroy(&r);
         }
-        marks_clear(&names);
+        path_set_clear(&names);
 }

@@ -12,39 +12,39 @@
 #include <time.h>
 #include <unistd.h>
 
-#define FIRST_PASS_S  600  /* maximum delay of the first pass after the first start */
-#define SAVE_EVERY    5000 /* this and the following four intervals are in ms */
-#define PROBE_EVERY   500
-#define REVIEW_EVERY  5000
-#define RETRY_FIRST   5000
-#define RETRY_LONGEST 600000
+#define FIRST_PASS_DELAY_S  600  /* maximum delay of the first pass after the first start */
+#define SAVE_INTERVAL_MS    5000 /* this and the following four intervals are in ms */
+#define PROBE_INTERVAL_MS   500
+#define RECHECK_INTERVAL_MS 5000
+#define RETRY_MIN_MS        5000
+#define RETRY_MAX_MS        600000
 /* after an idle period, a worker may run ahead of the rate limit by at most this many microseconds */
-#define BURST_US 100000
-#define SUSPECTS 16
-#define FETCHES  256
+#define BURST_US            100000
+#define SUSPECTS_MAX        16
+#define FETCH_COUNTER_SLOTS 256
 
 static struct {
         const struct mirror *m;
         const char *directory;
         _Atomic int64_t ended;
         pthread_mutex_t lock; /* protects `suspects` */
-        struct marks suspects;
+        struct path_set suspects;
 } scrub = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* --- State files --- */
 
-static json_t *load(const char *suffix)
+static json_t *load_state_file(const char *suffix)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
         text_format(path, sizeof(path), "%s-%s", scrub.m->manifest_path, suffix);
         return json_load_file(path, 0, NULL);
 }
 
 /* Writes a state file atomically, and steals the reference to `json`. */
-static bool save(const char *suffix, json_t *json)
+static bool save_state_file(const char *suffix, json_t *json)
 {
-        char path[ITEM_PATH], *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+        char path[ITEM_PATH_SIZE], *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
 
         text_format(path, sizeof(path), "%s-%s", scrub.m->manifest_path, suffix);
         bool saved = text && file_replace(path, text, strlen(text), 0600) == 0;
@@ -59,7 +59,8 @@ json_t *scrub_progress_to_json(const struct scrub_progress *p)
                 json_pack("{s:I, s:I, s:I, s:b}", "created", (json_int_t)p->created, "began",
                           (json_int_t)p->began, "ended", (json_int_t)p->ended, "running", (int)p->running);
 
-        return request_set_name(request_set_name(json, "directory", p->cursor.dir), "name", p->cursor.name);
+        return request_set_file_name(request_set_file_name(json, "directory", p->cursor.dir), "name",
+                                     p->cursor.name);
 }
 
 void scrub_progress_from_json(const json_t *json, struct scrub_progress *ret)
@@ -68,8 +69,8 @@ void scrub_progress_from_json(const json_t *json, struct scrub_progress *ret)
                                        .began = json_integer_value(json_object_get(json, "began")),
                                        .ended = json_integer_value(json_object_get(json, "ended")),
                                        .running = json_is_true(json_object_get(json, "running"))};
-        if (!request_get_name(json, "directory", ret->cursor.dir, sizeof(ret->cursor.dir)) ||
-            !request_get_name(json, "name", ret->cursor.name, sizeof(ret->cursor.name)))
+        if (!request_get_file_name(json, "directory", ret->cursor.dir, sizeof(ret->cursor.dir)) ||
+            !request_get_file_name(json, "name", ret->cursor.name, sizeof(ret->cursor.name)))
                 ret->cursor.dir[0] = ret->cursor.name[0] = '\0';
 }
 
@@ -77,48 +78,51 @@ void scrub_progress_from_json(const json_t *json, struct scrub_progress *ret)
 
 static bool is_mirroring(void)
 {
-        struct request_node node;
+        struct request_node_state node;
 
-        request_get_node(&node);
-        return node.tree_is_open && node.role != MIRROR_REST;
+        request_get_node_state(&node);
+        return node.tree_is_open && node.role != MIRROR_GOAL_IDLE;
 }
 
-struct worker {
+struct scrub_worker {
         struct checker checker;
         uint64_t rate;
-        int64_t free_us, probed_ms;
+        int64_t throttled_until_us, probed_ms;
 };
 
-static bool may_continue(struct worker *w)
+static bool may_continue(struct scrub_worker *w)
 {
-        if (mirror_now_ms() < w->probed_ms + PROBE_EVERY)
+        if (mirror_now_ms() < w->probed_ms + PROBE_INTERVAL_MS)
                 return true;
         w->probed_ms = mirror_now_ms();
-        return is_mirroring() && tree_is_there(&w->checker.tree);
+        return is_mirroring() && tree_is_available(&w->checker.tree);
 }
 
-static bool throttle(void *user, uint64_t bytes)
+static bool throttle_reads(void *user, uint64_t bytes)
 {
-        struct worker *w = user;
+        struct scrub_worker *w = user;
         int64_t now = mirror_now_ms() * 1000;
 
-        if (w->free_us < now - BURST_US)
-                w->free_us = now - BURST_US;
+        if (w->throttled_until_us < now - BURST_US)
+                w->throttled_until_us = now - BURST_US;
         if (w->rate > 0)
-                w->free_us += (int64_t)(bytes * 1000000 / w->rate);
+                w->throttled_until_us += (int64_t)(bytes * 1000000 / w->rate);
         for (; may_continue(w); now = mirror_now_ms() * 1000) {
-                if (w->free_us <= now)
+                if (w->throttled_until_us <= now)
                         return true;
-                usleep((useconds_t)(w->free_us - now < BURST_US ? w->free_us - now + 1000 : BURST_US));
+                usleep((useconds_t)(w->throttled_until_us - now < BURST_US
+                                            ? w->throttled_until_us - now + 1000
+                                            : BURST_US));
         }
         return false;
 }
 
-static bool open_worker(struct worker *w, uint64_t rate)
+static bool open_worker(struct scrub_worker *w, uint64_t rate)
 {
-        char why[TREE_WHY];
+        char why[TREE_ERROR_SIZE];
 
-        *w = (struct worker){.checker = {.m = scrub.m, .progress = throttle, .user = w}, .rate = rate};
+        *w = (struct scrub_worker){.checker = {.mirror = scrub.m, .progress = throttle_reads, .user = w},
+                                   .rate = rate};
         return is_mirroring() && checker_open(&w->checker, scrub.directory, why);
 }
 
@@ -127,7 +131,7 @@ static bool open_worker(struct worker *w, uint64_t rate)
 bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t now)
 {
         int64_t since = p->began ? p->began : p->created;
-        int64_t wait = p->began || interval_s < FIRST_PASS_S ? interval_s : FIRST_PASS_S;
+        int64_t wait = p->began || interval_s < FIRST_PASS_DELAY_S ? interval_s : FIRST_PASS_DELAY_S;
 
         /* The last condition starts a pass if the clock has been set far back. */
         return p->running || now >= since + wait || now < since - wait;
@@ -138,18 +142,18 @@ static void run_pass(struct checker *c, struct scrub_progress *p)
 {
         int64_t saved_ms = mirror_now_ms();
         struct checker_cursor next = p->cursor;
-        struct damage d;
-        struct row r;
+        struct damaged_file d;
+        struct manifest_row r;
         int found;
 
-        while ((found = checker_next(c, &next, &r)) > 0) {
-                (void)checker_check(c, next.dir, &r, &d);
-                row_done(&r);
+        while ((found = checker_next_file(c, &next, &r)) > 0) {
+                (void)checker_verify_file(c, next.dir, &r, &d);
+                manifest_row_destroy(&r);
                 if (c->stopped)
                         return;
                 p->cursor = next;
-                if (mirror_now_ms() >= saved_ms + SAVE_EVERY) {
-                        (void)save("scrub", scrub_progress_to_json(p));
+                if (mirror_now_ms() >= saved_ms + SAVE_INTERVAL_MS) {
+                        (void)save_state_file("scrub", scrub_progress_to_json(p));
                         saved_ms = mirror_now_ms();
                 }
         }
@@ -160,19 +164,19 @@ static void run_pass(struct checker *c, struct scrub_progress *p)
         scrub.ended = p->ended = time(NULL);
 }
 
-static void *run_scrub(void *user)
+static void *run_scrub_thread(void *user)
 {
         const struct mirror_options *options = &scrub.m->options;
         static struct scrub_progress p;
-        json_t *stored = load("scrub");
-        struct worker w;
+        json_t *stored = load_state_file("scrub");
+        struct scrub_worker w;
 
         scrub_progress_from_json(stored, &p);
         json_decref(stored);
         scrub.ended = p.ended;
         if (!p.created) {
                 p.created = time(NULL);
-                (void)save("scrub", scrub_progress_to_json(&p));
+                (void)save_state_file("scrub", scrub_progress_to_json(&p));
         }
         for (;; sleep(1)) {
                 if (!scrub_is_due(&p, options->scrub_ms / 1000, time(NULL)) ||
@@ -181,91 +185,91 @@ static void *run_scrub(void *user)
                 if (!p.running) {
                         p.running = true;
                         p.began = time(NULL);
-                        manifest_check(w.checker.manifest);
+                        manifest_check_integrity(w.checker.manifest);
                         (void)repair_request_comparison();
                 }
-                w.checker.automatic = true;
+                w.checker.auto_repair = true;
                 run_pass(&w.checker, &p);
                 checker_close(&w.checker);
-                (void)save("scrub", scrub_progress_to_json(&p));
+                (void)save_state_file("scrub", scrub_progress_to_json(&p));
         }
         return NULL;
 }
 
-int64_t scrub_last_ended(void)
+int64_t scrub_last_completion_time(void)
 {
         return scrub.ended;
 }
 
 /* --- Known and suspected damage --- */
 
-void scrub_note_fetch(const char *dir, const char *name, uint64_t size)
+void scrub_record_fetch(const char *dir, const char *name, uint64_t size)
 {
         static _Thread_local struct {
                 uint32_t id, count;
-        } fetches[FETCHES]; /* per replica, because each is served by its own thread */
-        uint32_t id = text_id(dir) * 31 + text_id(name) + (uint32_t)size;
-        size_t i = id % FETCHES;
+        } fetches[FETCH_COUNTER_SLOTS]; /* per replica, because each is served by its own thread */
+        uint32_t id = text_hash(dir) * 31 + text_hash(name) + (uint32_t)size;
+        size_t i = id % FETCH_COUNTER_SLOTS;
 
         fetches[i].count = fetches[i].id == id ? fetches[i].count + 1 : 1;
         fetches[i].id = id;
         if (!scrub.m || fetches[i].count < 4 || (fetches[i].count & (fetches[i].count - 1)) != 0)
                 return;
         pthread_mutex_lock(&scrub.lock);
-        if (scrub.suspects.count < SUSPECTS)
-                marks_add_name(&scrub.suspects, dir, name);
+        if (scrub.suspects.count < SUSPECTS_MAX)
+                path_set_add_name(&scrub.suspects, dir, name);
         pthread_mutex_unlock(&scrub.lock);
 }
 
 static void check_path(struct checker *c, const char *path, bool automatic)
 {
         struct checker_cursor at;
-        struct damage d;
-        struct row r;
+        struct damaged_file d;
+        struct manifest_row r;
 
-        if (checker_find(c, path, &at, &r) <= 0)
+        if (checker_find_file(c, path, &at, &r) <= 0)
                 return;
-        c->automatic = automatic;
+        c->auto_repair = automatic;
         /* The damage is already due for repair, so reading the file again would add nothing. */
         if (automatic && damage_get(r.inode, &d) && d.automatic) {
-                row_done(&r);
+                manifest_row_destroy(&r);
                 return;
         }
-        (void)checker_check(c, at.dir, &r, &d);
-        row_done(&r);
+        (void)checker_verify_file(c, at.dir, &r, &d);
+        manifest_row_destroy(&r);
 }
 
 static void check_suspects(void)
 {
-        struct marks suspects = {0};
-        char path[ITEM_PATH];
-        struct worker w;
+        struct path_set suspects = {0};
+        char path[ITEM_PATH_SIZE];
+        struct scrub_worker w;
 
         pthread_mutex_lock(&scrub.lock);
-        marks_move(&scrub.suspects, &suspects);
+        path_set_move(&scrub.suspects, &suspects);
         pthread_mutex_unlock(&scrub.lock);
         if (suspects.count > 0 && open_worker(&w, 0)) {
                 for (size_t i = 0; i < suspects.count; i++)
-                        if (item_path(suspects.dir[i], marks_name(suspects.dir[i]), path))
+                        if (item_path_join(suspects.dir[i], path_set_entry_name(suspects.dir[i]), path))
                                 check_path(&w.checker, path, true);
                 checker_close(&w.checker);
         }
-        marks_clear(&suspects);
+        path_set_clear(&suspects);
 }
 
-struct sighting {
-        const struct damage *damage;
+struct damaged_row_search {
+        const struct damaged_file *damage;
         bool found, same_checksum, unchanged;
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 };
 
-static bool sight(void *user, const char *dir, const struct row *r)
+static bool match_damaged_row(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct sighting *s = user;
-        bool same_checksum = memcmp(r->is.hash, s->damage->recorded, MIRROR_HASH) == 0;
+        struct damaged_row_search *s = user;
+        bool same_checksum = memcmp(r->item.hash, s->damage->recorded, MIRROR_HASH_SIZE) == 0;
 
         if ((s->found && r->missing) || (s->same_checksum && !same_checksum) ||
-            !item_path(dir, r->name, s->path))
+            !item_path_join(dir, r->name, s->path))
                 return true;
         s->found = true;
         s->same_checksum = same_checksum;
@@ -276,24 +280,24 @@ static bool sight(void *user, const char *dir, const struct row *r)
 /* Returns true while the manifest may lack entries because of a rebuild. A rebuild first erases everything,
  * including the hash seed, and then restores the seed together with the "rebuilt" flag. The two tests
  * therefore cover both phases. */
-static bool is_incomplete(struct manifest *m)
+static bool is_manifest_incomplete(struct manifest *m)
 {
-        uint8_t seed[HASH_SEED];
+        uint8_t seed[HASH_SEED_SIZE];
 
-        return manifest_is_damaged() || manifest_bytes(m, "seed", seed, sizeof(seed)) != sizeof(seed) ||
-               manifest_number(m, "rebuilt") != 0;
+        return manifest_is_damaged() || manifest_get_bytes(m, "seed", seed, sizeof(seed)) != sizeof(seed) ||
+               manifest_get_number(m, "rebuilt") != 0;
 }
 
-void scrub_review(struct checker *c)
+void scrub_recheck_damaged_files(struct checker *c)
 {
-        struct damage d = {0};
+        struct damaged_file d = {0};
 
-        while (checker_continues(c, 0) && damage_next(d.inode, &d)) {
-                struct sighting s = {.damage = &d};
+        while (checker_report_progress(c, 0) && damage_next(d.inode, &d)) {
+                struct damaged_row_search s = {.damage = &d};
 
                 manifest_begin(c->manifest);
-                manifest_with_inode(c->manifest, d.inode, sight, &s);
-                bool incomplete = is_incomplete(c->manifest);
+                manifest_find_by_inode(c->manifest, d.inode, match_damaged_row, &s);
+                bool incomplete = is_manifest_incomplete(c->manifest);
                 if (manifest_commit(c->manifest) < 0 || s.unchanged)
                         continue;
                 if (!s.same_checksum && !incomplete)
@@ -305,54 +309,54 @@ void scrub_review(struct checker *c)
         }
 }
 
-struct attendant {
+struct auto_repair_state {
         uint64_t reported, saved, attempted; /* values of damage_generation() */
         int64_t review_at, repair_at, retry_ms;
 };
 
-static void report(struct attendant *a, bool always)
+static void report_and_save_damage(struct auto_repair_state *a, bool always)
 {
         uint64_t generation = damage_generation();
 
         if (always || generation != a->reported)
                 damage_report();
         a->reported = generation;
-        if (generation != a->saved && save("damage", damage_to_json()))
+        if (generation != a->saved && save_state_file("damage", damage_to_json()))
                 a->saved = generation;
 }
 
 /* Reviews the damaged files and tries to repair them. A repair that keeps failing is retried with exponential
  * backoff, because each attempt may transfer the file. */
-static void attend(struct attendant *a)
+static void recheck_and_repair(struct auto_repair_state *a)
 {
-        struct worker w;
+        struct scrub_worker w;
 
         if (damage_count() == 0 || mirror_now_ms() < a->review_at || !open_worker(&w, 0))
                 return;
-        scrub_review(&w.checker);
+        scrub_recheck_damaged_files(&w.checker);
         if (damage_generation() != a->attempted) {
-                a->retry_ms = RETRY_FIRST;
+                a->retry_ms = RETRY_MIN_MS;
                 a->repair_at = 0;
         }
-        report(a, true);
+        report_and_save_damage(a, true);
         if (mirror_now_ms() >= a->repair_at) {
                 repair_files(&w.checker, "", false);
                 a->attempted = damage_generation();
                 a->repair_at = mirror_now_ms() + a->retry_ms;
-                a->retry_ms = 2 * a->retry_ms < RETRY_LONGEST ? 2 * a->retry_ms : RETRY_LONGEST;
+                a->retry_ms = 2 * a->retry_ms < RETRY_MAX_MS ? 2 * a->retry_ms : RETRY_MAX_MS;
         }
         checker_close(&w.checker);
-        a->review_at = mirror_now_ms() + REVIEW_EVERY;
+        a->review_at = mirror_now_ms() + RECHECK_INTERVAL_MS;
 }
 
-static void *run_attendant(void *user)
+static void *run_repair_thread(void *user)
 {
-        struct attendant a = {.saved = damage_generation()};
+        struct auto_repair_state a = {.saved = damage_generation()};
 
         for (;; sleep(1)) {
                 check_suspects();
-                attend(&a);
-                report(&a, false);
+                recheck_and_repair(&a);
+                report_and_save_damage(&a, false);
         }
         return NULL;
 }
@@ -374,10 +378,10 @@ void scrub_start(const struct mirror *m, const char *directory)
 {
         scrub.m = m;
         scrub.directory = directory;
-        json_t *stored = load("damage");
+        json_t *stored = load_state_file("damage");
         damage_from_json(stored);
         json_decref(stored);
-        start_thread(run_attendant);
+        start_thread(run_repair_thread);
         if (m->options.scrub_ms > 0)
-                start_thread(run_scrub);
+                start_thread(run_scrub_thread);
 }

@@ -25,9 +25,9 @@ bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t no
 void scrub_start(const struct mirror *m, const char *directory);
 /* Removes replaced and deleted files from the list of damaged files, and rechecks those that have been
  * renamed or rewritten. */
-void scrub_review(struct checker *c);
+void scrub_recheck_damaged_files(struct checker *c);
 /* Returns the time at which the latest complete pass ended. */
-int64_t scrub_last_ended(void);
+int64_t scrub_last_completion_time(void);
 /* Records that a replica has fetched a file from the primary. Repeated fetches suggest that the content is
  * damaged, so the file is then verified. */
-void scrub_note_fetch(const char *dir, const char *name, uint64_t size);
+void scrub_record_fetch(const char *dir, const char *name, uint64_t size);

@@ -2,54 +2,58 @@
  * applied. */
 #include "resource/mirror/manifest/manifest_internal.h"
 
-#define OWN (2 + ITEM_COLUMNS_COUNT)
+#define COLUMN_AFTER_ITEM (2 + ITEM_COLUMNS_COUNT)
 
-void wanted_clear(struct manifest *m)
+void change_queue_clear(struct manifest *m)
 {
-        run(m, ask(m, WANTED_CLEAR, ""));
+        manifest_exec(m, manifest_prepare(m, SQL_QUEUE_CLEAR, ""));
 }
 
-static enum wanted_part part_of(enum item_kind kind)
+static enum batch_phase phase_for_type(enum item_type kind)
 {
         switch (kind) {
         case ITEM_FILE:
-        case ITEM_LINK: return WANTED_FILES;
-        case ITEM_GONE: return WANTED_GONE;
+        case ITEM_SYMLINK: return BATCH_FILES;
+        case ITEM_DELETED: return BATCH_DELETIONS;
         case ITEM_DIRECTORY:
-        case ITEM_LEFT:
-        case ITEM_KINDS: break;
+        case ITEM_SKIPPED:
+        case ITEM_TYPE_COUNT: break;
         }
-        return WANTED_DIRECTORIES;
+        return BATCH_DIRECTORIES;
 }
 
-void wanted_put(struct manifest *m, const struct wanted *w)
+void change_queue_put(struct manifest *m, const struct queued_change *w)
 {
-        enum wanted_part part = part_of(w->is.kind);
+        enum batch_phase part = phase_for_type(w->item.type);
 
-        run(m, ask(m, WANTED_PUT, "tt" ITEM_TYPES "iiiiiii", w->dir, w->name, ITEM_VALUES(&w->is),
-                   (int64_t)w->stamp.line, (int64_t)w->stamp.version, (int64_t)w->born, (int64_t)w->first,
-                   (int64_t)part, part == WANTED_FILES ? w->order : (int64_t)0, (int64_t)w->replaced));
+        manifest_exec(m,
+                      manifest_prepare(m, SQL_QUEUE_PUT, "tt" ITEM_BIND_TYPES "iiiiiii", w->dir, w->name,
+                                       ITEM_BIND_VALUES(&w->item), (int64_t)w->stamp.timeline,
+                                       (int64_t)w->stamp.version, (int64_t)w->content_version,
+                                       (int64_t)w->name_version, (int64_t)part,
+                                       part == BATCH_FILES ? w->sort_key : (int64_t)0, (int64_t)w->replaced));
 }
 
-void wanted_reorder(struct manifest *m, const char *dir, const char *name, int64_t order)
+void change_queue_reorder(struct manifest *m, const char *dir, const char *name, int64_t order)
 {
-        run(m, ask(m, WANTED_REORDER, "itt", order, dir, name));
+        manifest_exec(m, manifest_prepare(m, SQL_QUEUE_REORDER, "itt", order, dir, name));
 }
 
-void wanted_drop(struct manifest *m, const char *dir, const char *name)
+void change_queue_remove(struct manifest *m, const char *dir, const char *name)
 {
-        run(m, ask(m, WANTED_DROP, "tt", dir, name));
+        manifest_exec(m, manifest_prepare(m, SQL_QUEUE_REMOVE, "tt", dir, name));
 }
 
-void wanted_complete(struct manifest *m, struct stamp s)
+void change_queue_delete_unlisted(struct manifest *m, struct version_stamp s)
 {
-        run(m, ask(m, WANTED_COMPLETE, "ii", (int64_t)s.line, (int64_t)s.version));
+        manifest_exec(m, manifest_prepare(m, SQL_QUEUE_DELETE_UNLISTED, "ii", (int64_t)s.timeline,
+                                          (int64_t)s.version));
 }
 
-uint64_t wanted_count(struct manifest *m)
+uint64_t change_queue_count(struct manifest *m)
 {
-        sqlite3_stmt *s = ask(m, WANTED_COUNT, "");
-        uint64_t n = next(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
+        sqlite3_stmt *s = manifest_prepare(m, SQL_QUEUE_COUNT, "");
+        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
 
         if (s)
                 sqlite3_reset(s);
@@ -58,52 +62,55 @@ uint64_t wanted_count(struct manifest *m)
 
 static bool has_row(struct manifest *m, sqlite3_stmt *s)
 {
-        bool has = next(m, s);
+        bool has = manifest_step(m, s);
 
         if (s)
                 sqlite3_reset(s);
         return has;
 }
 
-bool wanted_is_gone(struct manifest *m, const char *dir, const char *name)
+bool change_queue_has_tombstone(struct manifest *m, const char *dir, const char *name)
 {
-        return has_row(m, ask(m, WANTED_IS_GONE, "tt", dir, name));
+        return has_row(m, manifest_prepare(m, SQL_QUEUE_HAS_TOMBSTONE, "tt", dir, name));
 }
 
-bool wanted_is_removed(struct manifest *m, const char *dir, const char *name)
+bool change_queue_has_deletion(struct manifest *m, const char *dir, const char *name)
 {
-        return has_row(m, ask(m, WANTED_IS_REMOVED, "tt", dir, name));
+        return has_row(m, manifest_prepare(m, SQL_QUEUE_HAS_DELETION, "tt", dir, name));
 }
 
-void wanted_begin(struct manifest *m)
+void change_queue_begin_batch(struct manifest *m)
 {
-        run(m, ask(m, WANTED_BEGIN, ""));
+        manifest_exec(m, manifest_prepare(m, SQL_QUEUE_RESET_STATES, ""));
 }
 
-void wanted_set(struct manifest *m, const char *dir, const char *name, enum wanted_state state)
+void change_queue_set_state(struct manifest *m, const char *dir, const char *name,
+                            enum queued_change_state state)
 {
-        run(m, ask(m, WANTED_SET, "itt", (int64_t)state, dir, name));
+        manifest_exec(m, manifest_prepare(m, SQL_QUEUE_SET_STATE, "itt", (int64_t)state, dir, name));
 }
 
 /* Deletions are returned in reverse order, so that a directory's contents precede the directory. */
-void wanted_each(struct manifest *m, enum wanted_part part, enum wanted_state state, wanted_fn *on_wanted,
-                 void *user)
+void change_queue_for_each(struct manifest *m, enum batch_phase part, enum queued_change_state state,
+                           queued_change_fn *on_wanted, void *user)
 {
-        sqlite3_stmt *s = ask(m, part == WANTED_GONE ? WANTED_EACH_BACK : WANTED_EACH, "ii", (int64_t)part,
-                              (int64_t)state);
+        sqlite3_stmt *s =
+                manifest_prepare(m, part == BATCH_DELETIONS ? SQL_QUEUE_LIST_REVERSE : SQL_QUEUE_LIST, "ii",
+                                 (int64_t)part, (int64_t)state);
         bool more = true;
-        struct wanted w;
+        struct queued_change w;
 
-        while (more && next(m, s) && column_text(s, 0, w.dir, sizeof(w.dir)) &&
-               column_text(s, 1, w.name, sizeof(w.name)) && column_item(m, s, 2, &w.is)) {
-                w.stamp = (struct stamp){.line = (uint64_t)sqlite3_column_int64(s, OWN),
-                                         .version = (uint64_t)sqlite3_column_int64(s, OWN + 1)};
-                w.born = (uint64_t)sqlite3_column_int64(s, OWN + 2);
-                w.first = (uint64_t)sqlite3_column_int64(s, OWN + 3);
-                w.order = sqlite3_column_int64(s, OWN + 6);
-                w.replaced = sqlite3_column_int(s, OWN + 7) != 0;
+        while (more && manifest_step(m, s) && manifest_column_text(s, 0, w.dir, sizeof(w.dir)) &&
+               manifest_column_text(s, 1, w.name, sizeof(w.name)) && manifest_column_item(m, s, 2, &w.item)) {
+                w.stamp = (struct version_stamp){
+                        .timeline = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM),
+                        .version = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 1)};
+                w.content_version = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 2);
+                w.name_version = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 3);
+                w.sort_key = sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 6);
+                w.replaced = sqlite3_column_int(s, COLUMN_AFTER_ITEM + 7) != 0;
                 more = on_wanted(user, &w);
-                item_done(&w.is);
+                item_destroy(&w.item);
         }
         if (s)
                 sqlite3_reset(s);

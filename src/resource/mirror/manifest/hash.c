@@ -6,32 +6,32 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define KEPT 2048 /* number of cached states, of 576 bytes each */
+#define SAVED_STATES_MAX 2048 /* number of cached states, of 576 bytes each */
 
 /* On x86, the library may have this variant, which uses the widest vector instructions of the processor. */
 extern XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const void *bytes, size_t n)
         __attribute__((weak));
 
-struct kept_state {
-        uint8_t hash[MIRROR_HASH];
-        uint64_t used; /* value of `clock` when the state was stored */
+struct saved_state {
+        uint8_t hash[MIRROR_HASH_SIZE];
+        uint64_t last_used; /* value of `clock` when the state was stored */
         XXH3_state_t *state;
 };
 
-struct hash {
+struct hasher {
         XXH3_state_t *state;
-        struct kept_state *kept; /* array of KEPT states, or NULL */
-        size_t kept_count;
+        struct saved_state *saved; /* array of SAVED_STATES_MAX states, or NULL */
+        size_t saved_count;
         uint64_t clock;
         uint8_t secret[192]; /* `state` points to this secret */
 };
 
-_Static_assert(sizeof(XXH128_canonical_t) == MIRROR_HASH, "128 bits");
-_Static_assert(HASH_SEED == randombytes_SEEDBYTES, "libsodium stretches it");
+_Static_assert(sizeof(XXH128_canonical_t) == MIRROR_HASH_SIZE, "128 bits");
+_Static_assert(HASH_SEED_SIZE == randombytes_SEEDBYTES, "libsodium stretches it");
 
-struct hash *hash_new(const uint8_t seed[static HASH_SEED])
+struct hasher *hash_new(const uint8_t seed[static HASH_SEED_SIZE])
 {
-        struct hash *h = calloc(1, sizeof(*h));
+        struct hasher *h = calloc(1, sizeof(*h));
 
         if (!h)
                 return NULL;
@@ -44,24 +44,24 @@ struct hash *hash_new(const uint8_t seed[static HASH_SEED])
         return h;
 }
 
-void hash_free(struct hash *h)
+void hash_free(struct hasher *h)
 {
         if (!h)
                 return;
         XXH3_freeState(h->state);
-        for (size_t i = 0; i < h->kept_count; i++)
-                XXH3_freeState(h->kept[i].state);
-        free(h->kept);
+        for (size_t i = 0; i < h->saved_count; i++)
+                XXH3_freeState(h->saved[i].state);
+        free(h->saved);
         sodium_memzero(h->secret, sizeof(h->secret));
         free(h);
 }
 
-void hash_begin(struct hash *h)
+void hash_begin(struct hasher *h)
 {
         XXH3_128bits_reset_withSecret(h->state, h->secret, sizeof(h->secret));
 }
 
-void hash_add(struct hash *h, const void *bytes, size_t n)
+void hash_add(struct hasher *h, const void *bytes, size_t n)
 {
         if (XXH3_128bits_update_dispatch)
                 XXH3_128bits_update_dispatch(h->state, bytes, n);
@@ -69,7 +69,7 @@ void hash_add(struct hash *h, const void *bytes, size_t n)
                 XXH3_128bits_update(h->state, bytes, n);
 }
 
-void hash_add_zeros(struct hash *h, uint64_t n)
+void hash_add_zeros(struct hasher *h, uint64_t n)
 {
         static const uint8_t zeros[1 << 16];
 
@@ -79,55 +79,55 @@ void hash_add_zeros(struct hash *h, uint64_t n)
         }
 }
 
-void hash_end(struct hash *h, uint8_t ret_hash[static MIRROR_HASH])
+void hash_end(struct hasher *h, uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
         XXH128_canonicalFromHash((XXH128_canonical_t *)ret_hash, XXH3_128bits_digest(h->state));
 }
 
-static struct kept_state *find_kept(const struct hash *h, const uint8_t *hash)
+static struct saved_state *find_saved_state(const struct hasher *h, const uint8_t *hash)
 {
-        for (size_t i = 0; hash && i < h->kept_count; i++)
-                if (memcmp(h->kept[i].hash, hash, MIRROR_HASH) == 0)
-                        return &h->kept[i];
+        for (size_t i = 0; hash && i < h->saved_count; i++)
+                if (memcmp(h->saved[i].hash, hash, MIRROR_HASH_SIZE) == 0)
+                        return &h->saved[i];
         return NULL;
 }
 
 /* Returns an unused cache slot, or else the oldest one. Returns NULL if out of memory. */
-static struct kept_state *free_slot(struct hash *h)
+static struct saved_state *acquire_slot(struct hasher *h)
 {
-        if (!h->kept)
-                h->kept = calloc(KEPT, sizeof(*h->kept));
-        if (!h->kept)
+        if (!h->saved)
+                h->saved = calloc(SAVED_STATES_MAX, sizeof(*h->saved));
+        if (!h->saved)
                 return NULL;
-        if (h->kept_count < KEPT) {
-                h->kept[h->kept_count].state = XXH3_createState();
-                return h->kept[h->kept_count].state ? &h->kept[h->kept_count++] : NULL;
+        if (h->saved_count < SAVED_STATES_MAX) {
+                h->saved[h->saved_count].state = XXH3_createState();
+                return h->saved[h->saved_count].state ? &h->saved[h->saved_count++] : NULL;
         }
-        struct kept_state *oldest = h->kept;
-        for (size_t i = 1; i < KEPT; i++)
-                if (h->kept[i].used < oldest->used)
-                        oldest = &h->kept[i];
+        struct saved_state *oldest = h->saved;
+        for (size_t i = 1; i < SAVED_STATES_MAX; i++)
+                if (h->saved[i].last_used < oldest->last_used)
+                        oldest = &h->saved[i];
         return oldest;
 }
 
-void hash_keep(struct hash *h, const uint8_t *former)
+void hash_save_state(struct hasher *h, const uint8_t *former)
 {
-        uint8_t hash[MIRROR_HASH];
+        uint8_t hash[MIRROR_HASH_SIZE];
 
         hash_end(h, hash);
-        struct kept_state *k = find_kept(h, hash);
-        k = k ? k : find_kept(h, former);
-        k = k ? k : free_slot(h);
+        struct saved_state *k = find_saved_state(h, hash);
+        k = k ? k : find_saved_state(h, former);
+        k = k ? k : acquire_slot(h);
         if (!k)
                 return;
-        memcpy(k->hash, hash, MIRROR_HASH);
-        k->used = ++h->clock;
+        memcpy(k->hash, hash, MIRROR_HASH_SIZE);
+        k->last_used = ++h->clock;
         XXH3_copyState(k->state, h->state);
 }
 
-bool hash_resume(struct hash *h, const uint8_t hash[static MIRROR_HASH])
+bool hash_restore_state(struct hasher *h, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        const struct kept_state *k = find_kept(h, hash);
+        const struct saved_state *k = find_saved_state(h, hash);
 
         if (k)
                 XXH3_copyState(h->state, k->state);
@@ -135,7 +135,7 @@ bool hash_resume(struct hash *h, const uint8_t hash[static MIRROR_HASH])
 }
 
 /* The null byte is included, so that a path's hash is unlikely to equal that of a file's content. */
-void hash_path(struct hash *h, const char *path, uint8_t ret_hash[static MIRROR_HASH])
+void hash_path(struct hasher *h, const char *path, uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
         hash_begin(h);
         hash_add(h, path, strlen(path) + 1);

@@ -4,23 +4,23 @@
 
 #include "resource/mirror/manifest/item.h"
 
-#define HASH_SEED 32
+#define HASH_SEED_SIZE 32
 
-struct hash;
+struct hasher;
 
 /* Creates a hash state, or returns NULL if out of memory. sodium_init() must have been called. */
-struct hash *hash_new(const uint8_t seed[static HASH_SEED]);
-void hash_free(struct hash *h);
-void hash_begin(struct hash *h);
-void hash_add(struct hash *h, const void *bytes, size_t n);
-void hash_add_zeros(struct hash *h, uint64_t n);
-void hash_end(struct hash *h, uint8_t ret_hash[static MIRROR_HASH]);
+struct hasher *hash_new(const uint8_t seed[static HASH_SEED_SIZE]);
+void hash_free(struct hasher *h);
+void hash_begin(struct hasher *h);
+void hash_add(struct hasher *h, const void *bytes, size_t n);
+void hash_add_zeros(struct hasher *h, uint64_t n);
+void hash_end(struct hasher *h, uint8_t ret_hash[static MIRROR_HASH_SIZE]);
 /* Caches the current state, so that a longer content that begins with this one can be hashed without
  * rereading the beginning. `former` is the hash of a content whose cached state is no longer needed, or
  * NULL. */
-void hash_keep(struct hash *h, const uint8_t *former);
+void hash_save_state(struct hasher *h, const uint8_t *former);
 /* Restores the cached state of the content with this hash, as an alternative to hash_begin(). Returns false
  * if that state is not cached. */
-bool hash_resume(struct hash *h, const uint8_t hash[static MIRROR_HASH]);
+bool hash_restore_state(struct hasher *h, const uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Hashes a path in the tree, for use in the manifest's content lists (manifest.h). */
-void hash_path(struct hash *h, const char *path, uint8_t ret_hash[static MIRROR_HASH]);
+void hash_path(struct hasher *h, const char *path, uint8_t ret_hash[static MIRROR_HASH_SIZE]);

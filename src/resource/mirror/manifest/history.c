@@ -7,8 +7,8 @@
 #include "base/boot_id.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "resource/mirror/scan/content.h"
 #include "resource/mirror/integrity/damage.h"
+#include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/name_history.h"
 #include "resource/mirror/snapshot/scan.h"
 
@@ -29,26 +29,26 @@
  *   unpublished  1 while changes have been unpublished for several seconds.
  *   boot, epoch  The machine's boot ID and the group's epoch when the timeline began.
  *   opened       The newest timeline that this node began; 0 once it has replicated another.
- *   rebuilt      1 while account_is_rebuilt() is true.
+ *   rebuilt      1 while history_is_rebuilt() is true.
  *   seen         The newest timeline that this node has begun or replicated (M10). */
 
-bool account_seed(struct mirror *m, const uint8_t *seed)
+bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed)
 {
-        uint8_t own[HASH_SEED];
+        uint8_t own[HASH_SEED_SIZE];
 
         manifest_begin(m->manifest);
-        bool known = manifest_bytes(m->manifest, "seed", own, sizeof(own)) == sizeof(own);
+        bool known = manifest_get_bytes(m->manifest, "seed", own, sizeof(own)) == sizeof(own);
         if (seed && (!known || memcmp(own, seed, sizeof(own)) != 0)) {
                 /* Hashes that were computed with another seed are useless, so the next scan starts from an
                  * empty manifest. */
                 manifest_reset(m->manifest);
-                manifest_set_bytes(m->manifest, "seed", seed, HASH_SEED);
+                manifest_set_bytes(m->manifest, "seed", seed, HASH_SEED_SIZE);
                 /* Treat this as a rebuild of the manifest, so that the list of damaged files is kept while
                  * the scan recreates the entries. */
                 if (damage_count() > 0)
                         manifest_set_number(m->manifest, "rebuilt", 1);
                 memcpy(own, seed, sizeof(own));
-                m->looked = false;
+                m->fully_scanned = false;
                 hash_free(m->hash);
                 m->hash = NULL;
                 known = true;
@@ -61,51 +61,52 @@ bool account_seed(struct mirror *m, const uint8_t *seed)
         return m->hash != NULL;
 }
 
-static bool lack(void *user, const struct content *c)
+static bool mark_content_missing(void *user, const struct content_record *c)
 {
-        manifest_content_add(user, CONTENT_LACKED, c);
+        manifest_content_add(user, CONTENT_MISSING, c);
         return true;
 }
 
-/* Moves the contents of two lists to the list of contents that this node is missing (M9). CONTENT_LEFT has
+/* Moves the contents of two lists to the list of contents that this node is missing (M9). CONTENT_VANISHED has
  * files that had vanished from their names, and had not been found again when the previous primary stopped;
- * they may exist nowhere. CONTENT_WANTING has what the previous primary was itself missing. Both lists are
+ * they may exist nowhere. CONTENT_MISSING_ON_PRIMARY has what the previous primary was itself missing. Both lists are
  * emptied, because their version numbers refer to the previous primary's timeline. */
-static void lack_more(struct manifest *m)
+static void inherit_missing_contents(struct manifest *m)
 {
-        manifest_content(m, CONTENT_LEFT, lack, m);
-        manifest_content_drop(m, CONTENT_LEFT, INT64_MAX);
-        manifest_content(m, CONTENT_WANTING, lack, m);
-        manifest_content_drop(m, CONTENT_WANTING, INT64_MAX);
+        manifest_content_for_each(m, CONTENT_VANISHED, mark_content_missing, m);
+        manifest_content_prune(m, CONTENT_VANISHED, INT64_MAX);
+        manifest_content_for_each(m, CONTENT_MISSING_ON_PRIMARY, mark_content_missing, m);
+        manifest_content_prune(m, CONTENT_MISSING_ON_PRIMARY, INT64_MAX);
 }
 
-static bool lack_name(void *user, const char *dir, const struct row *r)
+static bool mark_name_missing(void *user, const char *dir, const struct manifest_row *r)
 {
-        names_lack(user, dir, r);
+        name_history_mark_missing(user, dir, r);
         return true;
 }
 
 /* Records the disk images of running virtual machines as missing (M9). This node does not have their
  * published content, because the virtual machine has written to them since, and a power failure may have lost
- * those writes. Does the same for every file that a former primary stopped replicating (STAMP_LEFT), because
+ * those writes. Does the same for every file that a former primary stopped replicating (VERSION_SKIPPED), because
  * another node may have a newer state of that file. */
-static void lack_left(struct mirror *m, const struct lines *mine)
+static void mark_skipped_files_missing(struct mirror *m, const struct timelines *mine)
 {
-        struct look l = {.hash = m->hash, .manifest = m->manifest};
+        struct scan l = {.hash = m->hash, .manifest = m->manifest};
 
-        manifest_run(m->manifest, lack_name, &l);
+        manifest_for_each_vm_image(m->manifest, mark_name_missing, &l);
         for (size_t i = 0; i < mine->count; i++)
-                manifest_changes(m->manifest,
-                                 (struct stamp){.line = mine->at[i].line, .version = STAMP_LEFT - 1},
-                                 lack_name, &l);
+                manifest_for_each_change(m->manifest,
+                                         (struct version_stamp){.timeline = mine->entries[i].timeline,
+                                                                .version = VERSION_SKIPPED - 1},
+                                         mark_name_missing, &l);
 }
 
-static bool has_booted_since(struct manifest *m)
+static bool has_rebooted(struct manifest *m)
 {
         char boot[BOOT_ID_SIZE], then[BOOT_ID_SIZE] = "";
 
         boot_id_read(boot);
-        manifest_bytes(m, "boot", then, sizeof(then) - 1);
+        manifest_get_bytes(m, "boot", then, sizeof(then) - 1);
         return !boot[0] || strcmp(boot, then) != 0;
 }
 
@@ -113,93 +114,98 @@ static bool has_booted_since(struct manifest *m)
  * last version if `whole` is set, and otherwise at the last version that was synced to disk. Returns that end
  * position. `mine` stays unchanged if the timeline's first full scan had not finished by that position
  * (M8). */
-static struct stamp count_run(struct manifest *m, uint64_t line, bool whole, struct lines *mine)
+static struct version_stamp add_timeline_to_history(struct manifest *m, uint64_t line, bool whole,
+                                                    struct timelines *mine)
 {
-        struct stamp end = {.line = line, .version = manifest_number(m, whole ? "version" : "synced")};
-        uint64_t floor = manifest_number(m, "floor");
+        struct version_stamp end = {.timeline = line,
+                                    .version = manifest_get_number(m, whole ? "version" : "synced")};
+        uint64_t floor = manifest_get_number(m, "floor");
 
         if (floor > 0 && end.version >= floor)
-                lines_set(mine, end);
+                timelines_set(mine, end);
         return end;
 }
 
 struct verification {
-        struct look look;
+        struct scan scan;
         uint64_t lost;
-        char first[ITEM_PATH];
+        char first_lost_path[ITEM_PATH_SIZE];
 };
 
 /* Returns true if the file has the published content, or has been modified since and is at least as large. */
-static bool is_intact(struct look *l, int fd, const struct row *r)
+static bool is_intact(struct scan *l, int fd, const struct manifest_row *r)
 {
         struct stat st;
 
         if (fd < 0 || tree_stat(l->tree, fd, r->name, &st) == -1)
                 return false;
-        if (r->is.kind != ITEM_FILE)
-                return r->is.kind == ITEM_LINK ? S_ISLNK(st.st_mode) && item_time(&st.st_mtim) >= r->is.mtime
-                                               : S_ISDIR(st.st_mode);
-        if (!S_ISREG(st.st_mode) || (uint64_t)st.st_size < r->is.size || item_time(&st.st_ctim) < r->ctime)
+        if (r->item.type != ITEM_FILE)
+                return r->item.type == ITEM_SYMLINK
+                               ? S_ISLNK(st.st_mode) && item_timespec_ns(&st.st_mtim) >= r->item.mtime
+                               : S_ISDIR(st.st_mode);
+        if (!S_ISREG(st.st_mode) || (uint64_t)st.st_size < r->item.size ||
+            item_timespec_ns(&st.st_ctim) < r->ctime)
                 return false;
-        return item_time(&st.st_mtim) > r->is.mtime || content_begins(l, fd, r->name, &r->is);
+        return item_timespec_ns(&st.st_mtim) > r->item.mtime || content_starts_with(l, fd, r->name, &r->item);
 }
 
-static bool verify_row(void *user, const char *dir, const struct row *r)
+static bool verify_row(void *user, const char *dir, const struct manifest_row *r)
 {
         struct verification *v = user;
 
-        if (r->is.kind == ITEM_GONE || r->is.kind == ITEM_LEFT || r->missing)
+        if (r->item.type == ITEM_DELETED || r->item.type == ITEM_SKIPPED || r->missing)
                 return true;
-        int fd = tree_directory(v->look.tree, dir);
-        if (!is_intact(&v->look, fd, r) && !snapshot_is_intact(&v->look, fd, r) && v->lost++ == 0)
-                (void)item_path(dir, r->name, v->first);
+        int fd = tree_open_directory(v->scan.tree, dir);
+        if (!is_intact(&v->scan, fd, r) && !snapshot_is_database_intact(&v->scan, fd, r) && v->lost++ == 0)
+                (void)item_path_join(dir, r->name, v->first_lost_path);
         if (fd >= 0)
                 close(fd);
         return true;
 }
 
-static void verify_run(struct mirror *m, uint64_t line)
+static void verify_unsynced_files(struct mirror *m, uint64_t line)
 {
-        struct verification v = {.look = {.tree = &m->tree, .hash = m->hash}};
-        uint64_t synced = manifest_number(m->manifest, "synced");
+        struct verification v = {.scan = {.tree = &m->tree, .hash = m->hash}};
+        uint64_t synced = manifest_get_number(m->manifest, "synced");
 
-        manifest_changes(m->manifest, (struct stamp){.line = line, .version = synced}, verify_row, &v);
+        manifest_for_each_change(m->manifest, (struct version_stamp){.timeline = line, .version = synced},
+                                 verify_row, &v);
         if (v.lost == 0) {
-                manifest_set_number(m->manifest, "synced", manifest_number(m->manifest, "version"));
+                manifest_set_number(m->manifest, "synced", manifest_get_number(m->manifest, "version"));
                 return;
         }
         log_warning(
                 "%s: %llu files are missing or incomplete (for example, %s), because they were not flushed to disk before this machine rebooted. As the next primary, haven prefers a node that still has these files",
-                m->tree.path, (unsigned long long)v.lost, text_clean(v.first));
-        if (manifest_number(m->manifest, "shared") > synced)
+                m->tree.path, (unsigned long long)v.lost, text_sanitize(v.first_lost_path));
+        if (manifest_get_number(m->manifest, "shared") > synced)
                 manifest_set_number(m->manifest, "damaged", line);
 }
 
-struct mirror_reboot account_verify(struct mirror *m)
+struct mirror_reboot_check history_verify_after_reboot(struct mirror *m)
 {
         struct manifest *k = m->manifest;
 
         manifest_begin(k);
-        uint64_t line = manifest_number(k, "line"), opened = manifest_number(k, "opened");
-        if (line && m->hash && manifest_number(k, "floor") > 0 && has_booted_since(k))
-                verify_run(m, line);
-        struct mirror_reboot r = {.damaged = opened && manifest_number(k, "damaged") == opened,
-                                  .unpublished = opened && manifest_number(k, "unpublished")};
+        uint64_t line = manifest_get_number(k, "line"), opened = manifest_get_number(k, "opened");
+        if (line && m->hash && manifest_get_number(k, "floor") > 0 && has_rebooted(k))
+                verify_unsynced_files(m, line);
+        struct mirror_reboot_check r = {.damaged = opened && manifest_get_number(k, "damaged") == opened,
+                                        .unpublished = opened && manifest_get_number(k, "unpublished")};
         r.damaged |= manifest_commit(k) < 0;
         return r;
 }
 
-struct stamp account_reach(struct mirror *m)
+struct version_stamp history_get_position(struct mirror *m)
 {
-        struct lines mine;
+        struct timelines mine;
 
         manifest_begin(m->manifest);
-        manifest_lines(m->manifest, "mine", &mine);
-        uint64_t line = manifest_number(m->manifest, "line");
+        manifest_get_timelines(m->manifest, "mine", &mine);
+        uint64_t line = manifest_get_number(m->manifest, "line");
         if (line)
-                (void)count_run(m->manifest, line, !has_booted_since(m->manifest), &mine);
+                (void)add_timeline_to_history(m->manifest, line, !has_rebooted(m->manifest), &mine);
         (void)manifest_commit(m->manifest);
-        return lines_newest(&mine);
+        return timelines_newest(&mine);
 }
 
 /* Returns the timeline that this node last ran as primary if only haven-mirror has restarted since, and
@@ -207,70 +213,70 @@ struct stamp account_reach(struct mirror *m)
  * between the tree and the manifest are this node's own changes. The result is also 0 if the first scan of
  * that timeline did not complete, because some differences may then come from other nodes. `heard` is the
  * newest timeline that another node has reported. */
-static uint64_t goes_on(struct mirror *m, uint64_t heard)
+static uint64_t find_continued_timeline(struct mirror *m, uint64_t heard)
 {
         char epoch[sizeof(m->epoch)] = "";
 
         manifest_begin(m->manifest);
-        uint64_t line = manifest_number(m->manifest, "line");
-        manifest_bytes(m->manifest, "epoch", epoch, sizeof(epoch) - 1);
-        bool same = line > 0 && line == manifest_number(m->manifest, "seen") && heard <= line &&
-                    manifest_number(m->manifest, "floor") > 0 && epoch[0] && strcmp(epoch, m->epoch) == 0 &&
-                    !has_booted_since(m->manifest);
+        uint64_t line = manifest_get_number(m->manifest, "line");
+        manifest_get_bytes(m->manifest, "epoch", epoch, sizeof(epoch) - 1);
+        bool same = line > 0 && line == manifest_get_number(m->manifest, "seen") && heard <= line &&
+                    manifest_get_number(m->manifest, "floor") > 0 && epoch[0] &&
+                    strcmp(epoch, m->epoch) == 0 && !has_rebooted(m->manifest);
         return manifest_commit(m->manifest) == 0 && same ? line : 0;
 }
 
-void account_away(struct mirror *m)
+void history_mark_tree_unavailable(struct mirror *m)
 {
         char epoch[sizeof(m->epoch)];
 
         manifest_begin(m->manifest);
-        if (manifest_bytes(m->manifest, "epoch", epoch, sizeof(epoch)) > 0)
+        if (manifest_get_bytes(m->manifest, "epoch", epoch, sizeof(epoch)) > 0)
                 manifest_set_bytes(m->manifest, "epoch", "", 0);
         (void)manifest_commit(m->manifest);
 }
 
-int account_rebuild(struct mirror *m)
+int history_rebuild_manifest(struct mirror *m)
 {
         struct manifest *k = m->manifest;
         int error = manifest_begin_rebuild(k);
 
         if (error)
                 return error;
-        uint64_t line = manifest_number(k, "line"), synced = manifest_number(k, "synced");
+        uint64_t line = manifest_get_number(k, "line"), synced = manifest_get_number(k, "synced");
         /* After a reboot, the changes since the last sync may be lost. The manifest rows that could verify
          * them are gone, so the timeline counts only up to that sync (M22). */
-        if (line && has_booted_since(k)) {
-                if (manifest_number(k, "shared") > synced)
+        if (line && has_rebooted(k)) {
+                if (manifest_get_number(k, "shared") > synced)
                         manifest_set_number(k, "damaged", line);
                 manifest_set_number(k, "version", synced);
         }
         if (m->hash)
-                manifest_set_bytes(k, "seed", m->seed, HASH_SEED);
+                manifest_set_bytes(k, "seed", m->seed, HASH_SEED_SIZE);
         manifest_set_bytes(k, "epoch", "", 0);
         manifest_set_number(k, "rebuilt", 1);
         error = manifest_commit(k);
         return error ? error : manifest_sync(k);
 }
 
-bool account_is_rebuilt(struct mirror *m)
+bool history_is_rebuilt(struct mirror *m)
 {
-        return manifest_number(m->manifest, "rebuilt") != 0;
+        return manifest_get_number(m->manifest, "rebuilt") != 0;
 }
 
-void account_publish_rebuilt(struct mirror *m, struct lines *past)
+void history_reset_if_rebuilt(struct mirror *m, struct timelines *past)
 {
-        if (!account_is_rebuilt(m))
+        if (!history_is_rebuilt(m))
                 return;
-        *past = (struct lines){0};
-        manifest_set_lines(m->manifest, "mine", past);
+        *past = (struct timelines){0};
+        manifest_set_timelines(m->manifest, "mine", past);
         manifest_set_number(m->manifest, "rebuilt", 0);
 }
 
-void account_compared(struct mirror *m)
+void history_clear_rebuilt_flag(struct mirror *m)
 {
         manifest_begin(m->manifest);
-        if (account_is_rebuilt(m))
+        if (history_is_rebuilt(m))
                 manifest_set_number(m->manifest, "rebuilt", 0);
         (void)manifest_commit(m->manifest);
 }
@@ -279,51 +285,51 @@ void account_compared(struct mirror *m)
  * synced first; otherwise a later power failure could undo changes to files that no scan rereads. If the
  * machine has rebooted or the sync fails, the timeline counts only up to its last successful sync, and all
  * newer entries are marked to be read again. */
-static void settle_run(struct mirror *m, uint64_t line, struct lines *mine)
+static void sync_and_close_timeline(struct mirror *m, uint64_t line, struct timelines *mine)
 {
-        bool whole = !has_booted_since(m->manifest) && tree_sync(&m->tree) == 0;
-        struct stamp end = count_run(m->manifest, line, whole, mine);
+        bool whole = !has_rebooted(m->manifest) && tree_sync(&m->tree) == 0;
+        struct version_stamp end = add_timeline_to_history(m->manifest, line, whole, mine);
 
         if (!whole)
-                manifest_doubt(m->manifest, end);
-        manifest_set_lines(m->manifest, "mine", mine);
+                manifest_invalidate_after(m->manifest, end);
+        manifest_set_timelines(m->manifest, "mine", mine);
         manifest_set_number(m->manifest, "line", 0);
 }
 
-static void settle(struct mirror *m, bool same, struct lines *ret_mine)
+static void close_previous_timeline(struct mirror *m, bool same, struct timelines *ret_mine)
 {
         manifest_begin(m->manifest);
-        manifest_lines(m->manifest, "mine", ret_mine);
-        uint64_t line = manifest_number(m->manifest, "line");
+        manifest_get_timelines(m->manifest, "mine", ret_mine);
+        uint64_t line = manifest_get_number(m->manifest, "line");
         if (line)
-                settle_run(m, line, ret_mine);
+                sync_and_close_timeline(m, line, ret_mine);
         if (line && !same)
-                lack_more(m->manifest);
+                inherit_missing_contents(m->manifest);
         (void)manifest_commit(m->manifest);
 }
 
-void account_settle(struct mirror *m, struct lines *ret_mine)
+void history_close_timeline(struct mirror *m, struct timelines *ret_mine)
 {
-        settle(m, false, ret_mine);
+        close_previous_timeline(m, false, ret_mine);
 }
 
-int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,
-                 uint64_t *ret_before)
+int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct timelines *ret_past,
+                           uint64_t *ret_before)
 {
         char boot[BOOT_ID_SIZE];
-        struct lines mine;
+        struct timelines mine;
 
-        *ret_before = goes_on(m, heard);
-        settle(m, *ret_before != 0, &mine);
+        *ret_before = find_continued_timeline(m, heard);
+        close_previous_timeline(m, *ret_before != 0, &mine);
         manifest_begin(m->manifest);
         if (!*ret_before) {
                 /* Also move the lists that this node received as a replica of the previous primary. */
-                lack_more(m->manifest);
-                lack_left(m, &mine);
+                inherit_missing_contents(m->manifest);
+                mark_skipped_files_missing(m, &mine);
         }
-        uint64_t seen = manifest_number(m->manifest, "seen");
-        uint64_t line = lines_begin(&mine, seen > heard ? seen : heard, (uint16_t)randombytes_random());
-        manifest_restamp(m->manifest, &mine, (struct stamp){.line = line, .version = 1});
+        uint64_t seen = manifest_get_number(m->manifest, "seen");
+        uint64_t line = timelines_next_id(&mine, seen > heard ? seen : heard, (uint16_t)randombytes_random());
+        manifest_restamp(m->manifest, &mine, (struct version_stamp){.timeline = line, .version = 1});
         boot_id_read(boot);
         manifest_set_bytes(m->manifest, "boot", boot, strlen(boot));
         manifest_set_bytes(m->manifest, "epoch", m->epoch, strlen(m->epoch));
@@ -336,7 +342,7 @@ int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct li
         manifest_set_number(m->manifest, "unpublished", 0);
         manifest_set_number(m->manifest, "pruned", 0);
         manifest_set_number(m->manifest, "opened", line);
-        atomic_store(&m->opened, line);
+        atomic_store(&m->last_primary_timeline, line);
         *ret_line = line;
         *ret_past = mine;
         int error = manifest_commit(m->manifest);

@@ -3,40 +3,42 @@
 
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared)
 {
-        sqlite3_stmt *s = ask(m, LINKS_COUNT, "ii", (int64_t)inode, (int64_t)shared);
-        uint64_t n = next(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
+        sqlite3_stmt *s = manifest_prepare(m, SQL_LINKS_COUNT, "ii", (int64_t)inode, (int64_t)shared);
+        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
 
         if (s)
                 sqlite3_reset(s);
         return n;
 }
 
-void manifest_change_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime)
+void manifest_update_hard_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime)
 {
-        run(m, ask(m, LINKS_CHANGE, ITEM_TYPES "ii", ITEM_VALUES(is), ctime, (int64_t)inode));
+        manifest_exec(m, manifest_prepare(m, SQL_LINKS_UPDATE, ITEM_BIND_TYPES "ii", ITEM_BIND_VALUES(is),
+                                          ctime, (int64_t)inode));
 }
 
 void manifest_content_remove(struct manifest *m, enum content_list list,
-                             const uint8_t hash[static MIRROR_HASH])
+                             const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        run(m, ask(m, CONTENT_REMOVE, "ih", (int64_t)list, hash));
+        manifest_exec(m, manifest_prepare(m, SQL_CONTENT_REMOVE, "ih", (int64_t)list, hash));
 }
 
-void reusable_list(struct manifest *m)
+void manifest_build_reusable_list(struct manifest *m)
 {
-        run(m, ask(m, REUSABLE_CLEAR, ""));
-        run(m, ask(m, REUSABLE_LIST, ""));
+        manifest_exec(m, manifest_prepare(m, SQL_REUSABLE_CLEAR, ""));
+        manifest_exec(m, manifest_prepare(m, SQL_REUSABLE_BUILD, ""));
 }
 
-static bool read_reusable(struct manifest *m, sqlite3_stmt *s, struct reusable *ret_file)
+static bool read_reusable(struct manifest *m, sqlite3_stmt *s, struct reusable_file *ret_file)
 {
-        bool found = next(m, s) && column_text(s, 0, ret_file->dir, sizeof(ret_file->dir)) &&
-                     column_text(s, 1, ret_file->name, sizeof(ret_file->name));
+        bool found = manifest_step(m, s) &&
+                     manifest_column_text(s, 0, ret_file->dir, sizeof(ret_file->dir)) &&
+                     manifest_column_text(s, 1, ret_file->name, sizeof(ret_file->name));
 
         if (found) {
-                column_hash(s, 2, ret_file->hash);
+                manifest_column_hash(s, 2, ret_file->hash);
                 ret_file->size = (uint64_t)sqlite3_column_int64(s, 3);
-                ret_file->shared = (uint64_t)sqlite3_column_int64(s, 4);
+                ret_file->hard_link_id = (uint64_t)sqlite3_column_int64(s, 4);
                 ret_file->deleted = sqlite3_column_int(s, 5) != 0;
         }
         if (s)
@@ -44,25 +46,31 @@ static bool read_reusable(struct manifest *m, sqlite3_stmt *s, struct reusable *
         return found;
 }
 
-static bool find(struct manifest *m, const struct item *is, uint64_t shared, int64_t from, int64_t to,
-                 struct reusable *ret_file)
+static bool find_reusable_by_mtime(struct manifest *m, const struct item *is, uint64_t shared, int64_t from,
+                                   int64_t to, struct reusable_file *ret_file)
 {
-        return read_reusable(m, ask(m, REUSABLE_FIND, "hiii", is->hash, (int64_t)shared, from, to), ret_file);
+        return read_reusable(
+                m, manifest_prepare(m, SQL_REUSABLE_FIND, "hiii", is->hash, (int64_t)shared, from, to),
+                ret_file);
 }
 
-bool reusable_find(struct manifest *m, const struct item *is, struct reusable *ret_file)
+bool manifest_find_reusable(struct manifest *m, const struct item *is, struct reusable_file *ret_file)
 {
-        return (is->shared && find(m, is, is->shared, is->mtime, is->mtime, ret_file)) ||
-               find(m, is, 0, is->mtime, is->mtime, ret_file) ||
-               find(m, is, 0, INT64_MIN, INT64_MAX, ret_file);
+        return (is->hard_link_id &&
+                find_reusable_by_mtime(m, is, is->hard_link_id, is->mtime, is->mtime, ret_file)) ||
+               find_reusable_by_mtime(m, is, 0, is->mtime, is->mtime, ret_file) ||
+               find_reusable_by_mtime(m, is, 0, INT64_MIN, INT64_MAX, ret_file);
 }
 
-bool reusable_find_shorter(struct manifest *m, uint64_t least, uint64_t than, struct reusable *ret_file)
+bool manifest_find_shorter_reusable(struct manifest *m, uint64_t least, uint64_t than,
+                                    struct reusable_file *ret_file)
 {
-        return read_reusable(m, ask(m, REUSABLE_SHORTER, "ii", (int64_t)least, (int64_t)than), ret_file);
+        return read_reusable(
+                m, manifest_prepare(m, SQL_REUSABLE_FIND_SHORTER, "ii", (int64_t)least, (int64_t)than),
+                ret_file);
 }
 
-void reusable_drop(struct manifest *m, const char *dir, const char *name)
+void manifest_remove_reusable(struct manifest *m, const char *dir, const char *name)
 {
-        run(m, ask(m, REUSABLE_DROP, "tt", dir, name));
+        manifest_exec(m, manifest_prepare(m, SQL_REUSABLE_REMOVE, "tt", dir, name));
 }

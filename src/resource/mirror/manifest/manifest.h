@@ -13,30 +13,30 @@
 
 struct manifest;
 
-/* The record of one entry. Release a returned row with row_done(). */
-struct row {
+/* The record of one entry. Release a returned row with manifest_row_destroy(). */
+struct manifest_row {
         char *name;
-        struct item is;
+        struct item item;
         uint64_t inode; /* the local inode number */
-        int64_t ctime;  /* the ctime for which `is` is valid; 0 if the next scan must read the entry */
-        struct stamp stamp;
-        /* `born` is the version in which this content appeared, and `first` the one in which this name
+        int64_t ctime;  /* the ctime for which `item` is valid; 0 if the next scan must read the entry */
+        struct version_stamp stamp;
+        /* `content_version` is the version in which this content appeared, and `name_version` the one in which this name
          * appeared. Both refer to the timeline in `stamp`, and are 0 if that was before the timeline
          * began. */
-        uint64_t born, first;
+        uint64_t content_version, name_version;
         bool missing; /* the last scan did not find the entry (M6) */
 };
 
-struct rows {
+struct manifest_rows {
         size_t count;
-        struct row *row;
+        struct manifest_row *row;
 };
 
 /* Optional: tunes SQLite for the whole process. Call it before the first manifest_open() and before any thread starts. */
-void manifest_configure(void);
+void manifest_configure_sqlite(void);
 
-void row_done(struct row *r);
-void rows_free(struct rows *r);
+void manifest_row_destroy(struct manifest_row *r);
+void manifest_rows_free(struct manifest_rows *r);
 
 /* Opens a connection. With `write`, a damaged manifest is deleted and created again. Returns 0 or a negative
  * errno. */
@@ -44,9 +44,9 @@ int manifest_open(const char *path, bool write, struct manifest **ret_manifest);
 void manifest_close(struct manifest *m);
 /* Reserves disk space next to the manifest if `keep` is set, and otherwise releases it. The reserve is needed
  * on a full disk, because the deletions that free space must be recorded too. */
-void manifest_spare(const char *path, bool keep);
+void manifest_set_space_reserve(const char *path, bool keep);
 /* Returns true if the manifest's file system has at least as much free space as that reserve. */
-bool manifest_has_room(struct manifest *m);
+bool manifest_has_free_space(struct manifest *m);
 /* Begins a transaction. After a crash, either all or none of its changes are present. */
 void manifest_begin(struct manifest *m);
 /* Commits the transaction. Returns 0, or a negative errno after rolling back; the next transaction may still
@@ -59,13 +59,13 @@ int manifest_sync(struct manifest *m);
 /* Returns true if any connection of this process has found the manifest damaged. */
 bool manifest_is_damaged(void);
 /* Checks the whole manifest for damage. Must be called outside of a transaction. */
-void manifest_check(struct manifest *m);
-/* Erases everything except the named values (manifest_bytes()), which are kept if all of them are readable.
+void manifest_check_integrity(struct manifest *m);
+/* Erases everything except the named values (manifest_get_bytes()), which are kept if all of them are readable.
  * Returns 0 with an open transaction that the caller must commit, or a negative errno. */
 int manifest_begin_rebuild(struct manifest *m);
 
 /* Releases the memory that a large operation has used. Must be called outside of a transaction. */
-void manifest_relax(struct manifest *m);
+void manifest_release_memory(struct manifest *m);
 
 /* Deletes all entries and the tree's timeline history. */
 void manifest_reset(struct manifest *m);
@@ -73,207 +73,223 @@ void manifest_reset(struct manifest *m);
 bool manifest_is_empty(struct manifest *m);
 /* Begins or ends the bulk load by the first scan. The index by content hash is dropped at the beginning and
  * rebuilt at the end. Must be called outside of a transaction. */
-void manifest_fill(struct manifest *m, bool begins);
-/* Gets the existing entries of a directory, sorted by name. Free them with rows_free(). */
-void manifest_children(struct manifest *m, const char *dir, struct rows *ret_rows);
-/* Gets the row for a name, which may be that of a deleted entry (ITEM_GONE). Returns false if there is no
+void manifest_set_bulk_load(struct manifest *m, bool begins);
+/* Gets the existing entries of a directory, sorted by name. Free them with manifest_rows_free(). */
+void manifest_get_children(struct manifest *m, const char *dir, struct manifest_rows *ret_rows);
+/* Gets the row for a name, which may be that of a deleted entry (ITEM_DELETED). Returns false if there is no
  * row. */
-bool manifest_get(struct manifest *m, const char *dir, const char *name, struct row *ret_row);
+bool manifest_get(struct manifest *m, const char *dir, const char *name, struct manifest_row *ret_row);
 /* Gets the first regular file after `dir` and `name`, and sets `dir` to that file's directory. Returns false
  * if there is none. */
-bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH], const char *name,
-                        struct row *ret_row);
-void manifest_put(struct manifest *m, const char *dir, const struct row *r);
-void manifest_forget(struct manifest *m, const char *dir, const char *name);
+bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH_SIZE], const char *name,
+                        struct manifest_row *ret_row);
+void manifest_put(struct manifest *m, const char *dir, const struct manifest_row *r);
+void manifest_delete(struct manifest *m, const char *dir, const char *name);
 /* Updates only the stamp, `born` and `first` of a row. */
-void manifest_stamp(struct manifest *m, const char *dir, const struct row *r);
+void manifest_update_stamp(struct manifest *m, const char *dir, const struct manifest_row *r);
 /* Updates only the inode and ctime of a row, and clears `missing`. */
-void manifest_found(struct manifest *m, const char *dir, const char *name, uint64_t inode, int64_t ctime);
+void manifest_update_inode(struct manifest *m, const char *dir, const char *name, uint64_t inode,
+                           int64_t ctime);
 
-typedef bool row_fn(void *user, const char *dir, const struct row *r); /* returns false to stop */
+typedef bool manifest_row_fn(void *user, const char *dir,
+                             const struct manifest_row *r); /* returns false to stop */
 /* Calls `on_row` for each existing regular file with this content. */
-void manifest_with_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], row_fn *on_row,
-                        void *user);
-void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, void *user);
+void manifest_find_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
+                           manifest_row_fn *on_row, void *user);
+void manifest_find_by_inode(struct manifest *m, uint64_t inode, manifest_row_fn *on_row, void *user);
 /* Calls `on_row` at most once, for a regular file that was recorded with this inode and ctime. */
-void manifest_with_state(struct manifest *m, uint64_t inode, int64_t ctime, row_fn *on_row, void *user);
+void manifest_find_by_inode_ctime(struct manifest *m, uint64_t inode, int64_t ctime, manifest_row_fn *on_row,
+                                  void *user);
 /* Calls `on_row` for each name of the hard-linked file `is` that has the same content, owner, mode, mtime and
  * extended attributes. */
-void manifest_with_links(struct manifest *m, const struct item *is, row_fn *on_row, void *user);
+void manifest_find_hard_links(struct manifest *m, const struct item *is, manifest_row_fn *on_row, void *user);
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared);
 /* Records a change of the file under all of its names. Their stamps and `shared` values stay unchanged. */
-void manifest_change_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime);
+void manifest_update_hard_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime);
 /* Gets the path of another name of the file. Returns false if the manifest has none. */
-bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
-                         char path[static ITEM_PATH]);
+bool manifest_find_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
+                              char path[static ITEM_PATH_SIZE]);
 /* Returns true if the manifest lists this inode, under a name other than `dir`/`name`, as the disk image of a
  * running virtual machine. */
-bool manifest_is_run(struct manifest *m, uint64_t inode, const char *dir, const char *name);
+bool manifest_is_active_vm_image(struct manifest *m, uint64_t inode, const char *dir, const char *name);
 /* Calls `on_row` for each disk image of a virtual machine that runs on this node or on the primary
- * (ITEM_LEFT_FILE). */
-void manifest_run(struct manifest *m, row_fn *on_row, void *user);
-/* Calls `on_row` for each entry of the timeline `after.line` whose version is higher than `after.version`,
+ * (ITEM_VM_IMAGE_MARKER). */
+void manifest_for_each_vm_image(struct manifest *m, manifest_row_fn *on_row, void *user);
+/* Calls `on_row` for each entry of the timeline `after.timeline` whose version is higher than `after.version`,
  * including deleted entries. */
-void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, void *user);
-void manifest_all(struct manifest *m, row_fn *on_row, void *user);
+void manifest_for_each_change(struct manifest *m, struct version_stamp after, manifest_row_fn *on_row,
+                              void *user);
+void manifest_for_each_row(struct manifest *m, manifest_row_fn *on_row, void *user);
 /* Calls `on_item` once for each combination of user, group and ACLs. The other members of the item are
  * meaningless. */
-void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struct item *is), void *user);
+void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, const struct item *is),
+                             void *user);
 /* Returns the number of regular files, in time proportional to that number. */
 uint64_t manifest_count_files(struct manifest *m);
 
 /* Gives the stamp `s` to every entry whose stamp the history `l` does not contain. */
-void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s);
-/* Moves the entries with the version STAMP_LEFT from the timeline `from` to the timeline `to`. Used when the
+void manifest_restamp(struct manifest *m, const struct timelines *l, struct version_stamp s);
+/* Moves the entries with the version VERSION_SKIPPED from the timeline `from` to the timeline `to`. Used when the
  * same primary has begun a new timeline after a restart. */
-void manifest_leave_on(struct manifest *m, uint64_t from, uint64_t to);
-/* Makes the next scan reread the entries of the timeline `after.line` whose version is higher than
+void manifest_carry_over_skipped(struct manifest *m, uint64_t from, uint64_t to);
+/* Makes the next scan reread the entries of the timeline `after.timeline` whose version is higher than
  * `after.version`. */
-void manifest_doubt(struct manifest *m, struct stamp after);
+void manifest_invalidate_after(struct manifest *m, struct version_stamp after);
 /* Removes the rows of deleted entries, except those of the timeline `line`. */
-void manifest_forget_gone(struct manifest *m, uint64_t line);
+void manifest_delete_old_tombstones(struct manifest *m, uint64_t line);
 /* Removes the oldest rows of deleted entries in the timeline, keeping `keep` of them. Returns the newest
  * version that was removed, or 0. */
-uint64_t manifest_prune(struct manifest *m, uint64_t line, unsigned keep);
+uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned keep);
 
-/* The manifest keeps these lists of hashes, whose entries are struct content:
+/* The manifest keeps these lists of hashes, whose entries are struct content_record:
  *
- * CONTENT_LEFT has the contents that are "out of sight": they have vanished from their names, and the primary
+ * CONTENT_VANISHED has the contents that are "out of sight": they have vanished from their names, and the primary
  * does not know yet whether they were moved or deleted (M6). `version` says when the content vanished, and
- * `born` is as in struct row.
+ * `born` is as in struct manifest_row.
  *
- * CONTENT_LACKED has the contents that this node should have but has lost, for example in a power failure
- * (M9). On a replica, CONTENT_WANTING is a copy of the primary's CONTENT_LACKED. Both lists also hold the
+ * CONTENT_MISSING has the contents that this node should have but has lost, for example in a power failure
+ * (M9). On a replica, CONTENT_MISSING_ON_PRIMARY is a copy of the primary's CONTENT_MISSING. Both lists also hold the
  * hashes of the affected paths (hash_path()). For a path, `born` and `version` are the timeline and version
  * of the newest lost content. A node that has an older version of that path must keep it.
  *
- * CONTENT_NAMES has the path hashes of files that have lost their name and have not been found under another
+ * CONTENT_UNLINKED_NAMES has the path hashes of files that have lost their name and have not been found under another
  * one yet. It covers this node's current and previous run as primary. `born` is the inode. `version` says
  * when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
  * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (M25). */
-enum content_list { CONTENT_LEFT, CONTENT_LACKED, CONTENT_WANTING, CONTENT_NAMES, CONTENT_REPLACING };
-struct content {
-        uint8_t hash[MIRROR_HASH];
-        uint64_t version, born;
+enum content_list {
+        CONTENT_VANISHED,
+        CONTENT_MISSING,
+        CONTENT_MISSING_ON_PRIMARY,
+        CONTENT_UNLINKED_NAMES,
+        CONTENT_REPLACING
 };
-typedef bool content_fn(void *user, const struct content *c);
-void manifest_content_add(struct manifest *m, enum content_list list, const struct content *c);
+struct content_record {
+        uint8_t hash[MIRROR_HASH_SIZE];
+        uint64_t version, origin;
+};
+typedef bool content_record_fn(void *user, const struct content_record *c);
+void manifest_content_add(struct manifest *m, enum content_list list, const struct content_record *c);
 void manifest_content_remove(struct manifest *m, enum content_list list,
-                             const uint8_t hash[static MIRROR_HASH]);
+                             const uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Removes the list's entries up to `version`. */
-void manifest_content_drop(struct manifest *m, enum content_list list, uint64_t version);
-void manifest_content(struct manifest *m, enum content_list list, content_fn *on_content, void *user);
+void manifest_content_prune(struct manifest *m, enum content_list list, uint64_t version);
+void manifest_content_for_each(struct manifest *m, enum content_list list, content_record_fn *on_content,
+                               void *user);
 /* Looks up a hash in a list. Returns false if it is not there. */
-bool manifest_content_get(struct manifest *m, enum content_list list, const uint8_t hash[static MIRROR_HASH],
-                          struct content *ret_content);
-/* Ages CONTENT_NAMES when a new run as primary begins. The names from the previous run stay for one more run,
+bool manifest_content_get(struct manifest *m, enum content_list list,
+                          const uint8_t hash[static MIRROR_HASH_SIZE], struct content_record *ret_content);
+/* Ages CONTENT_UNLINKED_NAMES when a new run as primary begins. The names from the previous run stay for one more run,
  * and older names are removed. */
-void manifest_names_age(struct manifest *m);
-/* Adds the hashes of all former paths of a lost file to CONTENT_LACKED, with the stamp `s`. `name` is the
- * hash of the file's current path. The former paths come from CONTENT_NAMES and from the recorded renames,
+void manifest_expire_unlinked_names(struct manifest *m);
+/* Adds the hashes of all former paths of a lost file to CONTENT_MISSING, with the stamp `s`. `name` is the
+ * hash of the file's current path. The former paths come from CONTENT_UNLINKED_NAMES and from the recorded renames,
  * including those of former primaries. */
-void manifest_lack_names(struct manifest *m, const uint8_t name[static MIRROR_HASH], uint64_t inode,
-                         struct stamp s);
-/* Removes the contents that exist in the tree from CONTENT_LACKED. */
-void manifest_content_found(struct manifest *m);
+void manifest_mark_old_names_missing(struct manifest *m, const uint8_t name[static MIRROR_HASH_SIZE],
+                                     uint64_t inode, struct version_stamp s);
+/* Removes the contents that exist in the tree from CONTENT_MISSING. */
+void manifest_clear_recovered_content(struct manifest *m);
 
-/* A rename: the file at `name` was previously at `before` (both from hash_path()), and `stamp` says when it
+/* A rename: the file at `new_path_hash` was previously at `old_path_hash` (both from hash_path()), and `stamp` says when it
  * moved. Every replica receives these records, because it may become the next primary (M9). */
-struct former {
-        uint8_t name[MIRROR_HASH], before[MIRROR_HASH];
-        struct stamp stamp;
+struct rename_record {
+        uint8_t new_path_hash[MIRROR_HASH_SIZE], old_path_hash[MIRROR_HASH_SIZE];
+        struct version_stamp stamp;
 };
-void manifest_former_put(struct manifest *m, const struct former *f);
-/* Records that the file `inode` has reappeared at `f->name`. Each name that CONTENT_NAMES lists for this
+void manifest_add_rename(struct manifest *m, const struct rename_record *f);
+/* Records that the file `inode` has reappeared at `f->name`. Each name that CONTENT_UNLINKED_NAMES lists for this
  * inode becomes a rename to `f->name`, and is removed from that list. */
-void manifest_former_follow(struct manifest *m, const struct former *f, uint64_t inode);
-typedef bool former_fn(void *user, const struct former *f);
-/* Calls `on_former` for each rename in the timeline `after.line` whose version is higher than
+void manifest_resolve_renames(struct manifest *m, const struct rename_record *f, uint64_t inode);
+typedef bool rename_record_fn(void *user, const struct rename_record *f);
+/* Calls `on_former` for each rename in the timeline `after.timeline` whose version is higher than
  * `after.version`. If `after` is {0}, reports the newest renames of all timelines. */
-void manifest_former(struct manifest *m, struct stamp after, former_fn *on_former, void *user);
+void manifest_for_each_rename(struct manifest *m, struct version_stamp after, rename_record_fn *on_former,
+                              void *user);
 /* Removes the oldest renames if there are too many. */
-void manifest_former_prune(struct manifest *m);
+void manifest_prune_renames(struct manifest *m);
 
 /* A held-back file: a file that a replica has replaced or removed but keeps for now, because the primary may
  * only have moved it (M14). The file is released once the primary has accounted for all files that vanished
- * up to the version `until`. `number` is the file's name in the work area. */
-struct held {
-        uint64_t number, until;
-        char path[ITEM_PATH];
-        uint8_t hash[MIRROR_HASH];
+ * up to the version `release_version`. `work_number` is the file's name in the work area. */
+struct held_file {
+        uint64_t work_number, release_version;
+        char path[ITEM_PATH_SIZE];
+        uint8_t hash[MIRROR_HASH_SIZE];
 };
-void manifest_hold(struct manifest *m, const struct held *h);
-void manifest_release(struct manifest *m, uint64_t number);
+void manifest_add_held_file(struct manifest *m, const struct held_file *h);
+void manifest_remove_held_file(struct manifest *m, uint64_t number);
 /* Sets `until` for all held-back files. */
-void manifest_hold_until(struct manifest *m, uint64_t version);
+void manifest_hold_all_until(struct manifest *m, uint64_t version);
 /* Gets one held-back file that may be released at the version `until`. Returns false if there is none. */
-bool manifest_held(struct manifest *m, uint64_t until, struct held *ret_held);
-bool manifest_held_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], struct held *ret_held);
+bool manifest_find_releasable_file(struct manifest *m, uint64_t until, struct held_file *ret_held);
+bool manifest_find_held_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
+                                struct held_file *ret_held);
 
-/* Small named values. manifest_number() returns 0 for a value that does not exist. */
-uint64_t manifest_number(struct manifest *m, const char *name);
+/* Small named values. manifest_get_number() returns 0 for a value that does not exist. */
+uint64_t manifest_get_number(struct manifest *m, const char *name);
 void manifest_set_number(struct manifest *m, const char *name, uint64_t value);
 /* Reads a value and returns its size. Returns 0 if the value does not exist or is larger than `size`. */
-size_t manifest_bytes(struct manifest *m, const char *name, void *bytes, size_t size);
+size_t manifest_get_bytes(struct manifest *m, const char *name, void *bytes, size_t size);
 void manifest_set_bytes(struct manifest *m, const char *name, const void *bytes, size_t n);
-void manifest_lines(struct manifest *m, const char *name, struct lines *ret_lines);
-void manifest_set_lines(struct manifest *m, const char *name, const struct lines *l);
+void manifest_get_timelines(struct manifest *m, const char *name, struct timelines *ret_lines);
+void manifest_set_timelines(struct manifest *m, const char *name, const struct timelines *l);
 
 /* An entry that the primary has published and the replica has not applied yet. The list of wanted entries is
  * temporary, and is cleared for each connection. */
-struct wanted {
-        char dir[ITEM_PATH], name[ITEM_NAME];
-        struct item is;
-        struct stamp stamp;
-        uint64_t born, first;
-        int64_t order; /* sort key among the files: the time of the change, in ns */
-        bool replaced; /* another file replaced the old one, so a replica must not append to it (M25) */
+struct queued_change {
+        char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
+        struct item item;
+        struct version_stamp stamp;
+        uint64_t content_version, name_version;
+        int64_t sort_key; /* sort key among the files: the time of the change, in ns */
+        bool replaced;    /* another file replaced the old one, so a replica must not append to it (M25) */
 };
 /* The parts of a batch, in the order in which they are applied (M15). */
-enum wanted_part { WANTED_DIRECTORIES, WANTED_FILES, WANTED_GONE };
-void wanted_clear(struct manifest *m);
+enum batch_phase { BATCH_DIRECTORIES, BATCH_FILES, BATCH_DELETIONS };
+void change_queue_clear(struct manifest *m);
 /* Adds an entry, replacing any earlier entry for the same name. */
-void wanted_put(struct manifest *m, const struct wanted *w);
-void wanted_reorder(struct manifest *m, const char *dir, const char *name, int64_t order);
-void wanted_drop(struct manifest *m, const char *dir, const char *name);
+void change_queue_put(struct manifest *m, const struct queued_change *w);
+void change_queue_reorder(struct manifest *m, const char *dir, const char *name, int64_t order);
+void change_queue_remove(struct manifest *m, const char *dir, const char *name);
 /* Adds a deletion for each local entry that is not in the list of wanted entries. To be called after the
  * primary has sent its full listing, which then has every entry that should exist. */
-void wanted_complete(struct manifest *m, struct stamp s);
-uint64_t wanted_count(struct manifest *m);
-/* Returns true if the primary has published the deletion of this name. Deletions that wanted_complete() has
+void change_queue_delete_unlisted(struct manifest *m, struct version_stamp s);
+uint64_t change_queue_count(struct manifest *m);
+/* Returns true if the primary has published the deletion of this name. Deletions that change_queue_delete_unlisted() has
  * added do not count. */
-bool wanted_is_gone(struct manifest *m, const char *dir, const char *name);
-/* Returns true if the name is to be removed, including by wanted_complete(). */
-bool wanted_is_removed(struct manifest *m, const char *dir, const char *name);
-/* A batch makes only one attempt to apply each entry (M16). wanted_begin() resets all entries to
- * WANTED_WAITS. */
-enum wanted_state { WANTED_WAITS, WANTED_TRIED };
-void wanted_begin(struct manifest *m);
-void wanted_set(struct manifest *m, const char *dir, const char *name, enum wanted_state state);
-typedef bool wanted_fn(void *user, const struct wanted *w); /* returns false to stop */
+bool change_queue_has_tombstone(struct manifest *m, const char *dir, const char *name);
+/* Returns true if the name is to be removed, including by change_queue_delete_unlisted(). */
+bool change_queue_has_deletion(struct manifest *m, const char *dir, const char *name);
+/* A batch makes only one attempt to apply each entry (M16). change_queue_begin_batch() resets all entries to
+ * CHANGE_WAITING. */
+enum queued_change_state { CHANGE_WAITING, CHANGE_ATTEMPTED };
+void change_queue_begin_batch(struct manifest *m);
+void change_queue_set_state(struct manifest *m, const char *dir, const char *name,
+                            enum queued_change_state state);
+typedef bool queued_change_fn(void *user, const struct queued_change *w); /* returns false to stop */
 /* Calls `on_wanted` for the entries of `part` in this state, in the order in which to apply them. The
  * callback must not change the list. */
-void wanted_each(struct manifest *m, enum wanted_part part, enum wanted_state state, wanted_fn *on_wanted,
-                 void *user);
+void change_queue_for_each(struct manifest *m, enum batch_phase part, enum queued_change_state state,
+                           queued_change_fn *on_wanted, void *user);
 
 /* A file in the tree that a replica can hard-link to a new name instead of copying it (M26). Either the batch
  * deletes or replaces the file's current name, or the file has gained hard links on the primary. */
-struct reusable {
-        char dir[ITEM_PATH], name[ITEM_NAME];
-        uint8_t hash[MIRROR_HASH];
+struct reusable_file {
+        char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
+        uint8_t hash[MIRROR_HASH_SIZE];
         uint64_t size;
-        /* the new value of the item's `shared` if the file gains hard links; 0 if its name is deleted or
+        /* the new value of the item's `hard_link_id` if the file gains hard links; 0 if its name is deleted or
          * replaced */
-        uint64_t shared;
+        uint64_t hard_link_id;
         bool deleted;
 };
 /* Builds the list of reusable files from the current wanted entries. The following functions search that
  * list. */
-void reusable_list(struct manifest *m);
+void manifest_build_reusable_list(struct manifest *m);
 /* Finds a file with the content of `is`, preferably with the same mtime. */
-bool reusable_find(struct manifest *m, const struct item *is, struct reusable *ret_file);
+bool manifest_find_reusable(struct manifest *m, const struct item *is, struct reusable_file *ret_file);
 /* Finds the largest reusable file that has at least `least` and fewer than `than` bytes. Only files whose
  * name is deleted or is replaced by a smaller file are considered, as when a log is rotated. */
-bool reusable_find_shorter(struct manifest *m, uint64_t least, uint64_t than, struct reusable *ret_file);
-void reusable_drop(struct manifest *m, const char *dir, const char *name);
+bool manifest_find_shorter_reusable(struct manifest *m, uint64_t least, uint64_t than,
+                                    struct reusable_file *ret_file);
+void manifest_remove_reusable(struct manifest *m, const char *dir, const char *name);

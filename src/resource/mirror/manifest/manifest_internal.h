@@ -13,105 +13,105 @@
 #include <sqlite3.h>
 
 /* The prepared statements. Their SQL text is in manifest.c. */
-enum question {
-        ROW_CHILDREN,
-        ROW_GET,
-        ROW_PUT,
-        ROW_FORGET,
-        ROW_STAMP,
-        ROW_ANY,
-        ROW_COUNT,
-        ROW_FOUND,
-        ROW_HASH,
-        ROW_INODE,
-        ROW_STATE,
-        LINKS_EACH,
-        LINKS_COUNT,
-        LINKS_CHANGE,
-        ROW_OTHER_NAME,
-        ROW_IS_RUN,
-        ROW_RUN,
-        ROW_CHANGES,
-        ROW_ALL,
-        ROW_NEXT_FILE,
-        ROW_OWNERS,
-        ROW_LEAVE_ON,
-        ROW_DOUBT,
-        ROW_PRUNE_TO,
-        ROW_PRUNE,
-        ROW_FORGET_GONE,
-        CONTENT_ADD,
-        CONTENT_DROP,
-        CONTENT_REMOVE,
-        CONTENT_EACH,
-        CONTENT_GET,
-        CONTENT_LACK_NAMES,
-        CONTENT_FOUND,
-        CONTENT_AGE,
-        FORMER_PUT,
-        FORMER_ANY,
-        FORMER_FOLLOW,
-        FORMER_FOLLOWED,
-        FORMER_CHANGES,
-        FORMER_NEWEST,
-        FORMER_PRUNE,
-        HELD_PUT,
-        HELD_DROP,
-        HELD_MOVE,
-        HELD_UNTIL,
-        HELD_HASH,
-        THING_GET,
-        THING_PUT,
-        REUSABLE_CLEAR,
-        REUSABLE_LIST,
-        REUSABLE_FIND,
-        REUSABLE_SHORTER,
-        REUSABLE_DROP,
-        WANTED_CLEAR,
-        WANTED_PUT,
-        WANTED_DROP,
-        WANTED_COMPLETE,
-        WANTED_COUNT,
-        WANTED_IS_GONE,
-        WANTED_IS_REMOVED,
-        WANTED_BEGIN,
-        WANTED_SET,
-        WANTED_REORDER,
-        WANTED_EACH,
-        WANTED_EACH_BACK,
-        QUESTIONS
+enum manifest_statement {
+        SQL_ROW_CHILDREN,
+        SQL_ROW_GET,
+        SQL_ROW_PUT,
+        SQL_ROW_DELETE,
+        SQL_ROW_UPDATE_STAMP,
+        SQL_ROW_EXISTS,
+        SQL_FILE_COUNT,
+        SQL_ROW_UPDATE_INODE,
+        SQL_ROW_BY_HASH,
+        SQL_ROW_BY_INODE,
+        SQL_ROW_BY_INODE_CTIME,
+        SQL_LINKS_LIST,
+        SQL_LINKS_COUNT,
+        SQL_LINKS_UPDATE,
+        SQL_ROW_OTHER_NAME,
+        SQL_ROW_IS_VM_IMAGE,
+        SQL_ROW_VM_IMAGES,
+        SQL_ROW_CHANGES,
+        SQL_ROW_ALL,
+        SQL_ROW_NEXT_FILE,
+        SQL_ROW_OWNERS,
+        SQL_ROW_CARRY_OVER_SKIPPED,
+        SQL_ROW_INVALIDATE,
+        SQL_TOMBSTONE_CUTOFF,
+        SQL_TOMBSTONE_PRUNE,
+        SQL_TOMBSTONE_DELETE_OLD,
+        SQL_CONTENT_ADD,
+        SQL_CONTENT_PRUNE,
+        SQL_CONTENT_REMOVE,
+        SQL_CONTENT_LIST,
+        SQL_CONTENT_GET,
+        SQL_CONTENT_ADD_OLD_NAMES,
+        SQL_CONTENT_CLEAR_RECOVERED,
+        SQL_CONTENT_MARK_OLD,
+        SQL_RENAME_ADD,
+        SQL_UNLINKED_NAME_EXISTS,
+        SQL_RENAME_RESOLVE,
+        SQL_UNLINKED_NAME_DELETE,
+        SQL_RENAME_SINCE,
+        SQL_RENAME_NEWEST,
+        SQL_RENAME_PRUNE,
+        SQL_HELD_ADD,
+        SQL_HELD_REMOVE,
+        SQL_HELD_SET_RELEASE_VERSION,
+        SQL_HELD_FIND_RELEASABLE,
+        SQL_HELD_BY_HASH,
+        SQL_VALUE_GET,
+        SQL_VALUE_PUT,
+        SQL_REUSABLE_CLEAR,
+        SQL_REUSABLE_BUILD,
+        SQL_REUSABLE_FIND,
+        SQL_REUSABLE_FIND_SHORTER,
+        SQL_REUSABLE_REMOVE,
+        SQL_QUEUE_CLEAR,
+        SQL_QUEUE_PUT,
+        SQL_QUEUE_REMOVE,
+        SQL_QUEUE_DELETE_UNLISTED,
+        SQL_QUEUE_COUNT,
+        SQL_QUEUE_HAS_TOMBSTONE,
+        SQL_QUEUE_HAS_DELETION,
+        SQL_QUEUE_RESET_STATES,
+        SQL_QUEUE_SET_STATE,
+        SQL_QUEUE_REORDER,
+        SQL_QUEUE_LIST,
+        SQL_QUEUE_LIST_REVERSE,
+        SQL_STATEMENT_COUNT
 };
 
 struct manifest {
         sqlite3 *db;
-        sqlite3_stmt *statement[QUESTIONS];
-        int error; /* the first error, as a negative errno */
-        int said;  /* the error that was logged last; reset by a successful commit */
-        bool begun;
+        sqlite3_stmt *statement[SQL_STATEMENT_COUNT];
+        int error;        /* the first error, as a negative errno */
+        int logged_error; /* the error that was logged last; reset by a successful commit */
+        bool in_transaction;
 };
 
 /* Returns the prepared statement with its parameters bound, or NULL after an error. Each letter of `types`
  * describes one argument: i (int64_t), t (a string, stored as a blob), h (a hash), or b (a pointer and a
  * size_t). */
-sqlite3_stmt *ask(struct manifest *m, enum question q, const char *types, ...);
+sqlite3_stmt *manifest_prepare(struct manifest *m, enum manifest_statement q, const char *types, ...);
 /* Steps the statement. Returns true if there is a row. */
-bool next(struct manifest *m, sqlite3_stmt *s);
+bool manifest_step(struct manifest *m, sqlite3_stmt *s);
 /* Executes a statement that returns no rows. */
-void run(struct manifest *m, sqlite3_stmt *s);
+void manifest_exec(struct manifest *m, sqlite3_stmt *s);
 
 /* Creates the tables that do not exist. Returns 0 or a negative errno. */
-int manifest_create(struct manifest *m);
-void manifest_note_damage(bool is_damaged);
+int manifest_create_schema(struct manifest *m);
+void manifest_set_damaged(bool is_damaged);
 
 /* Copies a column into a null-terminated string. Returns false if it does not fit into `size` bytes. */
-bool column_text(sqlite3_stmt *s, int column, char *text, size_t size);
-void column_hash(sqlite3_stmt *s, int column, uint8_t hash[static MIRROR_HASH]);
+bool manifest_column_text(sqlite3_stmt *s, int column, char *text, size_t size);
+void manifest_column_hash(sqlite3_stmt *s, int column, uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Reads the ITEM_COLUMNS that start at the column `first`. Returns false if out of memory. */
-bool column_item(struct manifest *m, sqlite3_stmt *s, int first, struct item *ret_item);
+bool manifest_column_item(struct manifest *m, sqlite3_stmt *s, int first, struct item *ret_item);
 
 #define ITEM_COLUMNS       "kind, mode, uid, gid, size, mtime, shared, hash, extra"
 #define ITEM_COLUMNS_COUNT 9
-#define ITEM_TYPES         "iiiiiiihb"
-#define ITEM_VALUES(i)                                                                                       \
-        (int64_t)(i)->kind, (int64_t)(i)->mode, (int64_t)(i)->uid, (int64_t)(i)->gid, (int64_t)(i)->size,    \
-                (i)->mtime, (int64_t)(i)->shared, (i)->hash, (i)->extra, (i)->extra_size
+#define ITEM_BIND_TYPES    "iiiiiiihb"
+#define ITEM_BIND_VALUES(i)                                                                                  \
+        (int64_t)(i)->type, (int64_t)(i)->mode, (int64_t)(i)->uid, (int64_t)(i)->gid, (int64_t)(i)->size,    \
+                (i)->mtime, (int64_t)(i)->hard_link_id, (i)->hash, (i)->extra, (i)->extra_size

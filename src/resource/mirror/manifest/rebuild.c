@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define THINGS_MAX 256
+#define NAMED_VALUES_MAX 256
 
 /* The flag is global, because a process has one manifest, and any of its connections may encounter the
  * damage. */
 static atomic_bool damaged;
 
-void manifest_note_damage(bool is_damaged)
+void manifest_set_damaged(bool is_damaged)
 {
         atomic_store(&damaged, is_damaged);
 }
@@ -22,7 +22,7 @@ bool manifest_is_damaged(void)
         return atomic_load(&damaged);
 }
 
-void manifest_check(struct manifest *m)
+void manifest_check_integrity(struct manifest *m)
 {
         sqlite3_stmt *s = NULL;
         int code = sqlite3_prepare_v2(m->db, "PRAGMA main.quick_check(1)", -1, &s, NULL);
@@ -32,16 +32,16 @@ void manifest_check(struct manifest *m)
         const unsigned char *result = code == SQLITE_ROW ? sqlite3_column_text(s, 0) : NULL;
         if (code == SQLITE_CORRUPT || code == SQLITE_NOTADB ||
             (result && strcmp((const char *)result, "ok") != 0))
-                manifest_note_damage(true);
+                manifest_set_damaged(true);
         sqlite3_finalize(s);
 }
 
-struct things {
+struct named_values {
         size_t count;
-        sqlite3_value *name[THINGS_MAX], *value[THINGS_MAX];
+        sqlite3_value *name[NAMED_VALUES_MAX], *value[NAMED_VALUES_MAX];
 };
 
-static void free_things(struct things *t)
+static void free_named_values(struct named_values *t)
 {
         for (size_t i = 0; i < t->count; i++) {
                 sqlite3_value_free(t->name[i]);
@@ -51,7 +51,7 @@ static void free_things(struct things *t)
 }
 
 /* Reads all named values or none, because the values of a position are meaningful only together. */
-static void read_things(struct manifest *m, struct things *t)
+static void read_named_values(struct manifest *m, struct named_values *t)
 {
         sqlite3_stmt *s = NULL;
         int code = SQLITE_OK;
@@ -59,7 +59,7 @@ static void read_things(struct manifest *m, struct things *t)
 
         if (sqlite3_prepare_v2(m->db, "SELECT name, value FROM thing", -1, &s, NULL) != SQLITE_OK)
                 return;
-        while (t->count < THINGS_MAX && (code = sqlite3_step(s)) == SQLITE_ROW) {
+        while (t->count < NAMED_VALUES_MAX && (code = sqlite3_step(s)) == SQLITE_ROW) {
                 t->name[t->count] = sqlite3_value_dup(sqlite3_column_value(s, 0));
                 t->value[t->count] = sqlite3_value_dup(sqlite3_column_value(s, 1));
                 copied &= t->name[t->count] && t->value[t->count];
@@ -67,25 +67,25 @@ static void read_things(struct manifest *m, struct things *t)
         }
         sqlite3_finalize(s);
         if (code != SQLITE_DONE || !copied)
-                free_things(t);
+                free_named_values(t);
 }
 
-static void write_things(struct manifest *m, const struct things *t)
+static void write_named_values(struct manifest *m, const struct named_values *t)
 {
         for (size_t i = 0; i < t->count; i++) {
-                sqlite3_stmt *s = ask(m, THING_PUT, "");
+                sqlite3_stmt *s = manifest_prepare(m, SQL_VALUE_PUT, "");
                 if (!s)
                         return;
                 sqlite3_bind_value(s, 1, t->name[i]);
                 sqlite3_bind_value(s, 2, t->value[i]);
-                run(m, s);
+                manifest_exec(m, s);
         }
 }
 
 /* Empties the database in place, so that the connections of other threads remain valid. */
-static int erase(struct manifest *m)
+static int erase_database(struct manifest *m)
 {
-        for (int i = 0; i < QUESTIONS; i++) {
+        for (int i = 0; i < SQL_STATEMENT_COUNT; i++) {
                 sqlite3_finalize(m->statement[i]);
                 m->statement[i] = NULL;
         }
@@ -97,18 +97,18 @@ static int erase(struct manifest *m)
 
 int manifest_begin_rebuild(struct manifest *m)
 {
-        struct things things = {0};
+        struct named_values things = {0};
 
-        read_things(m, &things);
+        read_named_values(m, &things);
         m->error = 0;
-        int error = erase(m);
+        int error = erase_database(m);
         if (!error)
-                error = manifest_create(m);
+                error = manifest_create_schema(m);
         if (!error) {
-                manifest_note_damage(false);
+                manifest_set_damaged(false);
                 manifest_begin(m);
-                write_things(m, &things);
+                write_named_values(m, &things);
         }
-        free_things(&things);
+        free_named_values(&things);
         return error;
 }

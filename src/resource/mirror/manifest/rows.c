@@ -5,39 +5,40 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OWN (2 + ITEM_COLUMNS_COUNT) /* index of the first column after the item's columns */
+#define COLUMN_AFTER_ITEM (2 + ITEM_COLUMNS_COUNT) /* index of the first column after the item's columns */
 
-void row_done(struct row *r)
+void manifest_row_destroy(struct manifest_row *r)
 {
         free(r->name);
         r->name = NULL;
-        item_done(&r->is);
+        item_destroy(&r->item);
 }
 
-void rows_free(struct rows *r)
+void manifest_rows_free(struct manifest_rows *r)
 {
         for (size_t i = 0; i < r->count; i++)
-                row_done(&r->row[i]);
+                manifest_row_destroy(&r->row[i]);
         free(r->row);
-        *r = (struct rows){0};
+        *r = (struct manifest_rows){0};
 }
 
-static bool read_row(struct manifest *m, sqlite3_stmt *s, struct row *ret_row)
+static bool read_row(struct manifest *m, sqlite3_stmt *s, struct manifest_row *ret_row)
 {
-        char name[ITEM_NAME];
-        struct row r = {.inode = (uint64_t)sqlite3_column_int64(s, OWN),
-                        .ctime = sqlite3_column_int64(s, OWN + 1),
-                        .stamp = {.line = (uint64_t)sqlite3_column_int64(s, OWN + 2),
-                                  .version = (uint64_t)sqlite3_column_int64(s, OWN + 3)},
-                        .born = (uint64_t)sqlite3_column_int64(s, OWN + 4),
-                        .first = (uint64_t)sqlite3_column_int64(s, OWN + 5),
-                        .missing = sqlite3_column_int(s, OWN + 6) != 0};
+        char name[ITEM_NAME_SIZE];
+        struct manifest_row r = {
+                .inode = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM),
+                .ctime = sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 1),
+                .stamp = {.timeline = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 2),
+                          .version = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 3)},
+                .content_version = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 4),
+                .name_version = (uint64_t)sqlite3_column_int64(s, COLUMN_AFTER_ITEM + 5),
+                .missing = sqlite3_column_int(s, COLUMN_AFTER_ITEM + 6) != 0};
 
-        if (!column_text(s, 1, name, sizeof(name)) || !column_item(m, s, 2, &r.is))
+        if (!manifest_column_text(s, 1, name, sizeof(name)) || !manifest_column_item(m, s, 2, &r.item))
                 return false;
         r.name = strdup(name);
         if (!r.name) {
-                item_done(&r.is);
+                item_destroy(&r.item);
                 m->error = -ENOMEM;
                 return false;
         }
@@ -45,18 +46,19 @@ static bool read_row(struct manifest *m, sqlite3_stmt *s, struct row *ret_row)
         return true;
 }
 
-void manifest_children(struct manifest *m, const char *dir, struct rows *ret_rows)
+void manifest_get_children(struct manifest *m, const char *dir, struct manifest_rows *ret_rows)
 {
-        struct rows all = {0};
+        struct manifest_rows all = {0};
         size_t room = 0;
-        struct row r;
+        struct manifest_row r;
 
-        for (sqlite3_stmt *s = ask(m, ROW_CHILDREN, "t", dir); next(m, s) && read_row(m, s, &r);) {
+        for (sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_CHILDREN, "t", dir);
+             manifest_step(m, s) && read_row(m, s, &r);) {
                 if (all.count == room) {
                         room = room ? 2 * room : 16;
-                        struct row *more = realloc(all.row, room * sizeof(*more));
+                        struct manifest_row *more = realloc(all.row, room * sizeof(*more));
                         if (!more) {
-                                row_done(&r);
+                                manifest_row_destroy(&r);
                                 m->error = -ENOMEM;
                                 break;
                         }
@@ -67,138 +69,155 @@ void manifest_children(struct manifest *m, const char *dir, struct rows *ret_row
         *ret_rows = all;
 }
 
-bool manifest_get(struct manifest *m, const char *dir, const char *name, struct row *ret_row)
+bool manifest_get(struct manifest *m, const char *dir, const char *name, struct manifest_row *ret_row)
 {
-        sqlite3_stmt *s = ask(m, ROW_GET, "tt", dir, name);
-        bool there = next(m, s) && read_row(m, s, ret_row);
+        sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_GET, "tt", dir, name);
+        bool there = manifest_step(m, s) && read_row(m, s, ret_row);
 
         if (s)
                 sqlite3_reset(s);
         return there;
 }
 
-bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH], const char *name, struct row *ret_row)
+bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH_SIZE], const char *name,
+                        struct manifest_row *ret_row)
 {
-        sqlite3_stmt *s = ask(m, ROW_NEXT_FILE, "tt", dir, name);
-        bool there = next(m, s) && column_text(s, 0, dir, ITEM_PATH) && read_row(m, s, ret_row);
+        sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_NEXT_FILE, "tt", dir, name);
+        bool there = manifest_step(m, s) && manifest_column_text(s, 0, dir, ITEM_PATH_SIZE) &&
+                     read_row(m, s, ret_row);
 
         if (s)
                 sqlite3_reset(s);
         return there;
 }
 
-void manifest_put(struct manifest *m, const char *dir, const struct row *r)
+void manifest_put(struct manifest *m, const char *dir, const struct manifest_row *r)
 {
-        run(m, ask(m, ROW_PUT, "tt" ITEM_TYPES "iiiiiii", dir, r->name, ITEM_VALUES(&r->is),
-                   (int64_t)r->inode, r->ctime, (int64_t)r->stamp.line, (int64_t)r->stamp.version,
-                   (int64_t)r->born, (int64_t)r->first, (int64_t)r->missing));
+        manifest_exec(m, manifest_prepare(m, SQL_ROW_PUT, "tt" ITEM_BIND_TYPES "iiiiiii", dir, r->name,
+                                          ITEM_BIND_VALUES(&r->item), (int64_t)r->inode, r->ctime,
+                                          (int64_t)r->stamp.timeline, (int64_t)r->stamp.version,
+                                          (int64_t)r->content_version, (int64_t)r->name_version,
+                                          (int64_t)r->missing));
 }
 
-void manifest_forget(struct manifest *m, const char *dir, const char *name)
+void manifest_delete(struct manifest *m, const char *dir, const char *name)
 {
-        run(m, ask(m, ROW_FORGET, "tt", dir, name));
+        manifest_exec(m, manifest_prepare(m, SQL_ROW_DELETE, "tt", dir, name));
 }
 
-void manifest_stamp(struct manifest *m, const char *dir, const struct row *r)
+void manifest_update_stamp(struct manifest *m, const char *dir, const struct manifest_row *r)
 {
-        run(m, ask(m, ROW_STAMP, "iiiitt", (int64_t)r->stamp.line, (int64_t)r->stamp.version,
-                   (int64_t)r->born, (int64_t)r->first, dir, r->name));
+        manifest_exec(m, manifest_prepare(m, SQL_ROW_UPDATE_STAMP, "iiiitt", (int64_t)r->stamp.timeline,
+                                          (int64_t)r->stamp.version, (int64_t)r->content_version,
+                                          (int64_t)r->name_version, dir, r->name));
 }
 
-void manifest_found(struct manifest *m, const char *dir, const char *name, uint64_t inode, int64_t ctime)
+void manifest_update_inode(struct manifest *m, const char *dir, const char *name, uint64_t inode,
+                           int64_t ctime)
 {
-        run(m, ask(m, ROW_FOUND, "iitt", (int64_t)inode, ctime, dir, name));
+        manifest_exec(m, manifest_prepare(m, SQL_ROW_UPDATE_INODE, "iitt", (int64_t)inode, ctime, dir, name));
 }
 
-static void each(struct manifest *m, sqlite3_stmt *s, row_fn *on_row, void *user)
+static void for_each_row(struct manifest *m, sqlite3_stmt *s, manifest_row_fn *on_row, void *user)
 {
-        char dir[ITEM_PATH];
+        char dir[ITEM_PATH_SIZE];
         bool more = true;
-        struct row r;
+        struct manifest_row r;
 
-        while (more && next(m, s) && column_text(s, 0, dir, sizeof(dir)) && read_row(m, s, &r)) {
+        while (more && manifest_step(m, s) && manifest_column_text(s, 0, dir, sizeof(dir)) &&
+               read_row(m, s, &r)) {
                 more = on_row(user, dir, &r);
-                row_done(&r);
+                manifest_row_destroy(&r);
         }
         if (s)
                 sqlite3_reset(s);
 }
 
-void manifest_with_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], row_fn *on_row,
-                        void *user)
+void manifest_find_by_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH_SIZE],
+                           manifest_row_fn *on_row, void *user)
 {
-        each(m, ask(m, ROW_HASH, "h", hash), on_row, user);
+        for_each_row(m, manifest_prepare(m, SQL_ROW_BY_HASH, "h", hash), on_row, user);
 }
 
-void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, void *user)
+void manifest_find_by_inode(struct manifest *m, uint64_t inode, manifest_row_fn *on_row, void *user)
 {
-        each(m, ask(m, ROW_INODE, "i", (int64_t)inode), on_row, user);
+        for_each_row(m, manifest_prepare(m, SQL_ROW_BY_INODE, "i", (int64_t)inode), on_row, user);
 }
 
-void manifest_with_state(struct manifest *m, uint64_t inode, int64_t ctime, row_fn *on_row, void *user)
+void manifest_find_by_inode_ctime(struct manifest *m, uint64_t inode, int64_t ctime, manifest_row_fn *on_row,
+                                  void *user)
 {
-        each(m, ask(m, ROW_STATE, "ii", (int64_t)inode, ctime), on_row, user);
+        for_each_row(m, manifest_prepare(m, SQL_ROW_BY_INODE_CTIME, "ii", (int64_t)inode, ctime), on_row,
+                     user);
 }
 
-void manifest_with_links(struct manifest *m, const struct item *is, row_fn *on_row, void *user)
+void manifest_find_hard_links(struct manifest *m, const struct item *is, manifest_row_fn *on_row, void *user)
 {
-        each(m, ask(m, LINKS_EACH, ITEM_TYPES, ITEM_VALUES(is)), on_row, user);
+        for_each_row(m, manifest_prepare(m, SQL_LINKS_LIST, ITEM_BIND_TYPES, ITEM_BIND_VALUES(is)), on_row,
+                     user);
 }
 
-bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
-                         char path[static ITEM_PATH])
+bool manifest_find_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
+                              char path[static ITEM_PATH_SIZE])
 {
-        sqlite3_stmt *s = ask(m, ROW_OTHER_NAME, "itt", (int64_t)inode, dir, name);
-        char other_dir[ITEM_PATH], other[ITEM_NAME];
-        bool there = next(m, s) && column_text(s, 0, other_dir, sizeof(other_dir)) &&
-                     column_text(s, 1, other, sizeof(other)) && item_path(other_dir, other, path);
+        sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_OTHER_NAME, "itt", (int64_t)inode, dir, name);
+        char other_dir[ITEM_PATH_SIZE], other[ITEM_NAME_SIZE];
+        bool there = manifest_step(m, s) && manifest_column_text(s, 0, other_dir, sizeof(other_dir)) &&
+                     manifest_column_text(s, 1, other, sizeof(other)) &&
+                     item_path_join(other_dir, other, path);
 
         if (s)
                 sqlite3_reset(s);
         return there;
 }
 
-bool manifest_is_run(struct manifest *m, uint64_t inode, const char *dir, const char *name)
+bool manifest_is_active_vm_image(struct manifest *m, uint64_t inode, const char *dir, const char *name)
 {
-        sqlite3_stmt *s = ask(m, ROW_IS_RUN, "itt", (int64_t)inode, dir, name);
-        bool is = next(m, s);
+        sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_IS_VM_IMAGE, "itt", (int64_t)inode, dir, name);
+        bool is = manifest_step(m, s);
 
         if (s)
                 sqlite3_reset(s);
         return is;
 }
 
-void manifest_run(struct manifest *m, row_fn *on_row, void *user)
+void manifest_for_each_vm_image(struct manifest *m, manifest_row_fn *on_row, void *user)
 {
-        each(m, ask(m, ROW_RUN, ""), on_row, user);
+        for_each_row(m, manifest_prepare(m, SQL_ROW_VM_IMAGES, ""), on_row, user);
 }
 
-void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, void *user)
+void manifest_for_each_change(struct manifest *m, struct version_stamp after, manifest_row_fn *on_row,
+                              void *user)
 {
-        each(m, ask(m, ROW_CHANGES, "ii", (int64_t)after.line, (int64_t)after.version), on_row, user);
+        for_each_row(
+                m,
+                manifest_prepare(m, SQL_ROW_CHANGES, "ii", (int64_t)after.timeline, (int64_t)after.version),
+                on_row, user);
 }
 
 uint64_t manifest_count_files(struct manifest *m)
 {
-        sqlite3_stmt *s = ask(m, ROW_COUNT, "");
-        uint64_t n = next(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
+        sqlite3_stmt *s = manifest_prepare(m, SQL_FILE_COUNT, "");
+        uint64_t n = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
 
         if (s)
                 sqlite3_reset(s);
         return n;
 }
 
-void manifest_all(struct manifest *m, row_fn *on_row, void *user)
+void manifest_for_each_row(struct manifest *m, manifest_row_fn *on_row, void *user)
 {
-        each(m, ask(m, ROW_ALL, ""), on_row, user);
+        for_each_row(m, manifest_prepare(m, SQL_ROW_ALL, ""), on_row, user);
 }
 
-void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struct item *is), void *user)
+void manifest_for_each_owner(struct manifest *m, bool (*on_item)(void *user, const struct item *is),
+                             void *user)
 {
-        sqlite3_stmt *s = ask(m, ROW_OWNERS, "");
+        sqlite3_stmt *s = manifest_prepare(m, SQL_ROW_OWNERS, "");
         struct item is;
 
-        for (bool more = true; more && next(m, s) && column_item(m, s, 0, &is); item_done(&is))
+        for (bool more = true; more && manifest_step(m, s) && manifest_column_item(m, s, 0, &is);
+             item_destroy(&is))
                 more = on_item(user, &is);
         if (s)
                 sqlite3_reset(s);
@@ -206,81 +225,84 @@ void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struc
 
 /* A row to be restamped. The rows are collected first and changed afterward, because the table must not be
  * modified during a query. */
-struct place {
-        struct place *next;
+struct restamp_entry {
+        struct restamp_entry *next;
         char *dir;
-        struct row row;
+        struct manifest_row row;
 };
 
-struct found {
-        const struct lines *l;
-        struct place *first;
+struct restamp_list {
+        const struct timelines *history;
+        struct restamp_entry *first;
         bool failed;
 };
 
-static bool find_uncontained(void *user, const char *dir, const struct row *r)
+static bool collect_if_not_in_history(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct found *f = user;
+        struct restamp_list *f = user;
 
-        if (lines_contain(f->l, r->stamp))
+        if (timelines_contain(f->history, r->stamp))
                 return true;
-        struct place *p = calloc(1, sizeof(*p));
+        struct restamp_entry *p = calloc(1, sizeof(*p));
         if (p) {
                 p->next = f->first;
                 f->first = p;
                 p->dir = strdup(dir);
                 p->row = *r;
                 p->row.name = strdup(r->name);
-                p->row.is.extra = NULL;
-                p->row.is.extra_size = 0;
+                p->row.item.extra = NULL;
+                p->row.item.extra_size = 0;
         }
-        f->failed = !p || !p->dir || !p->row.name || item_copy(&r->is, &p->row.is) != 0;
+        f->failed = !p || !p->dir || !p->row.name || item_copy(&r->item, &p->row.item) != 0;
         return !f->failed;
 }
 
-void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s)
+void manifest_restamp(struct manifest *m, const struct timelines *l, struct version_stamp s)
 {
-        struct found f = {.l = l};
+        struct restamp_list f = {.history = l};
 
-        manifest_all(m, find_uncontained, &f);
+        manifest_for_each_row(m, collect_if_not_in_history, &f);
         if (f.failed)
                 m->error = m->error ? m->error : -ENOMEM;
         while (f.first) {
-                struct place *p = f.first;
+                struct restamp_entry *p = f.first;
                 f.first = p->next;
                 p->row.stamp = s;
-                p->row.born = p->row.first = s.version;
+                p->row.content_version = p->row.name_version = s.version;
                 if (!f.failed)
                         manifest_put(m, p->dir, &p->row);
-                row_done(&p->row);
+                manifest_row_destroy(&p->row);
                 free(p->dir);
                 free(p);
         }
 }
 
-void manifest_leave_on(struct manifest *m, uint64_t from, uint64_t to)
+void manifest_carry_over_skipped(struct manifest *m, uint64_t from, uint64_t to)
 {
-        run(m, ask(m, ROW_LEAVE_ON, "iii", (int64_t)to, (int64_t)from, (int64_t)STAMP_LEFT));
+        manifest_exec(m, manifest_prepare(m, SQL_ROW_CARRY_OVER_SKIPPED, "iii", (int64_t)to, (int64_t)from,
+                                          (int64_t)VERSION_SKIPPED));
 }
 
-void manifest_doubt(struct manifest *m, struct stamp after)
+void manifest_invalidate_after(struct manifest *m, struct version_stamp after)
 {
-        run(m, ask(m, ROW_DOUBT, "ii", (int64_t)after.line, (int64_t)after.version));
+        manifest_exec(m, manifest_prepare(m, SQL_ROW_INVALIDATE, "ii", (int64_t)after.timeline,
+                                          (int64_t)after.version));
 }
 
-void manifest_forget_gone(struct manifest *m, uint64_t line)
+void manifest_delete_old_tombstones(struct manifest *m, uint64_t line)
 {
-        run(m, ask(m, ROW_FORGET_GONE, "i", (int64_t)line));
+        manifest_exec(m, manifest_prepare(m, SQL_TOMBSTONE_DELETE_OLD, "i", (int64_t)line));
 }
 
-uint64_t manifest_prune(struct manifest *m, uint64_t line, unsigned keep)
+uint64_t manifest_prune_tombstones(struct manifest *m, uint64_t line, unsigned keep)
 {
-        sqlite3_stmt *s = ask(m, ROW_PRUNE_TO, "ii", (int64_t)line, (int64_t)keep);
-        uint64_t version = next(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
+        sqlite3_stmt *s = manifest_prepare(m, SQL_TOMBSTONE_CUTOFF, "ii", (int64_t)line, (int64_t)keep);
+        uint64_t version = manifest_step(m, s) ? (uint64_t)sqlite3_column_int64(s, 0) : 0;
 
         if (s)
                 sqlite3_reset(s);
         if (version > 0)
-                run(m, ask(m, ROW_PRUNE, "ii", (int64_t)line, (int64_t)version));
+                manifest_exec(
+                        m, manifest_prepare(m, SQL_TOMBSTONE_PRUNE, "ii", (int64_t)line, (int64_t)version));
         return version;
 }

@@ -6,101 +6,102 @@
 
 #define RANDOM_BITS 16
 
-static size_t place(const struct lines *l, uint64_t line)
+static size_t lower_bound(const struct timelines *l, uint64_t line)
 {
         size_t i = 0;
 
-        while (i < l->count && l->at[i].line < line)
+        while (i < l->count && l->entries[i].timeline < line)
                 i++;
         return i;
 }
 
-bool lines_contain(const struct lines *l, struct stamp s)
+bool timelines_contain(const struct timelines *l, struct version_stamp s)
 {
-        size_t i = place(l, s.line);
+        size_t i = lower_bound(l, s.timeline);
 
-        return s.line != 0 && i < l->count && l->at[i].line == s.line && s.version <= l->at[i].version;
+        return s.timeline != 0 && i < l->count && l->entries[i].timeline == s.timeline &&
+               s.version <= l->entries[i].version;
 }
 
-struct stamp lines_newest(const struct lines *l)
+struct version_stamp timelines_newest(const struct timelines *l)
 {
-        return l->count > 0 ? l->at[l->count - 1] : (struct stamp){0};
+        return l->count > 0 ? l->entries[l->count - 1] : (struct version_stamp){0};
 }
 
-int stamp_compare(struct stamp a, struct stamp b)
+int timelines_compare_stamps(struct version_stamp a, struct version_stamp b)
 {
-        if (a.line != b.line)
-                return a.line < b.line ? -1 : 1;
+        if (a.timeline != b.timeline)
+                return a.timeline < b.timeline ? -1 : 1;
         return (a.version > b.version) - (a.version < b.version);
 }
 
-void lines_set(struct lines *l, struct stamp s)
+void timelines_set(struct timelines *l, struct version_stamp s)
 {
-        size_t i = place(l, s.line);
+        size_t i = lower_bound(l, s.timeline);
 
-        assert(s.line != 0);
-        if (i < l->count && l->at[i].line == s.line) {
-                l->at[i].version = s.version;
+        assert(s.timeline != 0);
+        if (i < l->count && l->entries[i].timeline == s.timeline) {
+                l->entries[i].version = s.version;
                 return;
         }
-        if (l->count == LINES_MAX) {
+        if (l->count == TIMELINES_MAX) {
                 if (i == 0)
                         return;
-                memmove(l->at, l->at + 1, (LINES_MAX - 1) * sizeof(*l->at));
+                memmove(l->entries, l->entries + 1, (TIMELINES_MAX - 1) * sizeof(*l->entries));
                 l->count--;
                 i--;
         }
-        memmove(l->at + i + 1, l->at + i, (l->count - i) * sizeof(*l->at));
-        l->at[i] = s;
+        memmove(l->entries + i + 1, l->entries + i, (l->count - i) * sizeof(*l->entries));
+        l->entries[i] = s;
         l->count++;
 }
 
-void lines_cut(struct lines *l, const struct lines *other)
+void timelines_intersect(struct timelines *l, const struct timelines *other)
 {
         size_t kept = 0;
 
         for (size_t i = 0; i < l->count; i++) {
-                size_t j = place(other, l->at[i].line);
-                if (j == other->count || other->at[j].line != l->at[i].line)
+                size_t j = lower_bound(other, l->entries[i].timeline);
+                if (j == other->count || other->entries[j].timeline != l->entries[i].timeline)
                         continue;
-                l->at[kept] = l->at[i];
-                if (other->at[j].version < l->at[kept].version)
-                        l->at[kept].version = other->at[j].version;
+                l->entries[kept] = l->entries[i];
+                if (other->entries[j].version < l->entries[kept].version)
+                        l->entries[kept].version = other->entries[j].version;
                 kept++;
         }
         l->count = kept;
 }
 
-uint64_t lines_begin(const struct lines *l, uint64_t heard, uint16_t random)
+uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t random)
 {
-        uint64_t newest = lines_newest(l).line;
+        uint64_t newest = timelines_newest(l).timeline;
 
         newest = newest > heard ? newest : heard;
         return ((newest >> RANDOM_BITS) + 1) << RANDOM_BITS | random;
 }
 
-void lines_put(struct writer *w, const struct lines *l)
+void timelines_encode(struct state_writer *w, const struct timelines *l)
 {
-        put_u16(w, (uint16_t)l->count);
+        writer_put_u16(w, (uint16_t)l->count);
         for (size_t i = 0; i < l->count; i++) {
-                put_u64(w, l->at[i].line);
-                put_u64(w, l->at[i].version);
+                writer_put_u64(w, l->entries[i].timeline);
+                writer_put_u64(w, l->entries[i].version);
         }
 }
 
-void lines_get(struct reader *r, struct lines *ret_lines)
+void timelines_decode(struct reader *r, struct timelines *ret_lines)
 {
-        struct lines *l = ret_lines;
+        struct timelines *l = ret_lines;
         uint64_t before = 0;
 
-        l->count = get_u16(r);
-        if (l->count > LINES_MAX)
+        l->count = reader_get_u16(r);
+        if (l->count > TIMELINES_MAX)
                 r->failed = true;
         for (size_t i = 0; i < l->count && !r->failed; i++) {
-                l->at[i].line = get_u64(r);
-                l->at[i].version = get_u64(r);
-                r->failed |= l->at[i].line <= before;
-                before = l->at[i].line;
+                l->entries[i].timeline = reader_get_u64(r);
+                l->entries[i].version = reader_get_u64(r);
+                r->failed |= l->entries[i].timeline <= before;
+                before = l->entries[i].timeline;
         }
         if (r->failed)
                 l->count = 0;

@@ -13,42 +13,42 @@
 #include <stdint.h>
 
 /* A version within a timeline. */
-struct stamp {
-        uint64_t line; /* 0 for a local change, which no history contains */
+struct version_stamp {
+        uint64_t timeline; /* 0 for a local change, which no history contains */
         uint64_t version;
 };
 
 /* A special version for a replica's copy of a file that the primary published and then stopped replicating
- * (ITEM_LEFT), such as the disk image of a virtual machine that was started. The same primary may replace
+ * (ITEM_SKIPPED), such as the disk image of a virtual machine that was started. The same primary may replace
  * that copy like any older version. No other timeline's history includes this version, because only that
  * primary has the file's later state. */
-#define STAMP_LEFT INT64_MAX
+#define VERSION_SKIPPED INT64_MAX
 
-#define LINES_MAX 64
+#define TIMELINES_MAX 64
 
-/* A history, sorted by timeline number. Beyond LINES_MAX, the oldest timeline is dropped, and its files then
+/* A history, sorted by timeline number. Beyond TIMELINES_MAX, the oldest timeline is dropped, and its files then
  * count as changes that the primary does not know. */
-struct lines {
+struct timelines {
         size_t count;
-        struct stamp at[LINES_MAX];
+        struct version_stamp entries[TIMELINES_MAX];
 };
 
-bool lines_contain(const struct lines *l, struct stamp s);
+bool timelines_contain(const struct timelines *l, struct version_stamp s);
 /* Returns the newest timeline with its version, or {0}. This is the position by which replicas are compared
  * (M19). */
-struct stamp lines_newest(const struct lines *l);
+struct version_stamp timelines_newest(const struct timelines *l);
 /* Returns a negative value, 0 or a positive value if `a` is older than, equal to or newer than `b`. */
-int stamp_compare(struct stamp a, struct stamp b);
+int timelines_compare_stamps(struct version_stamp a, struct version_stamp b);
 /* Makes `l` contain the timeline of `s` up to exactly the version of `s`. */
-void lines_set(struct lines *l, struct stamp s);
+void timelines_set(struct timelines *l, struct version_stamp s);
 /* Reduces `l` to its intersection with `other`. Used when a replica switches to a timeline whose history is
  * `other` (M18). */
-void lines_cut(struct lines *l, const struct lines *other);
+void timelines_intersect(struct timelines *l, const struct timelines *other);
 /* Returns the number for a new timeline, which is higher than all timelines in `l` and than `heard`. `random`
  * distinguishes two timelines that begin simultaneously during a split brain. */
-uint64_t lines_begin(const struct lines *l, uint64_t heard, uint16_t random);
+uint64_t timelines_next_id(const struct timelines *l, uint64_t heard, uint16_t random);
 
-#define LINES_BYTES (2 + LINES_MAX * 16)
-void lines_put(struct writer *w, const struct lines *l);
+#define TIMELINES_ENCODED_MAX (2 + TIMELINES_MAX * 16)
+void timelines_encode(struct state_writer *w, const struct timelines *l);
 /* Decodes a history. The reader fails if there are too many timelines or they are out of order. */
-void lines_get(struct reader *r, struct lines *ret_lines);
+void timelines_decode(struct reader *r, struct timelines *ret_lines);

@@ -11,7 +11,7 @@
  * their order from being changed, each frame authenticates the number of preceding frames of the other
  * type.
  *
- * A side that has sent a request must keep reading. If it accepts no data for WIRE_PATIENCE, the sender's
+ * A side that has sent a request must keep reading. If it accepts no data for CHANNEL_TIMEOUT_S, the sender's
  * kernel drops the connection (TCP_USER_TIMEOUT in tcp(7)). */
 #pragma once
 
@@ -20,53 +20,55 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define WIRE_SECRET   32
-#define WIRE_PATIENCE 10    /* timeout in seconds for the handshake, and for an unresponsive peer */
-#define WIRE_CONTENT  49152 /* maximum size of a message in bytes */
-#define WIRE_LARGE    ((256 << 10) + 8) /* maximum size of a large message */
+#define CHANNEL_SECRET_SIZE       32
+#define CHANNEL_TIMEOUT_S         10 /* timeout in seconds for the handshake, and for an unresponsive peer */
+#define CHANNEL_MESSAGE_MAX       49152             /* maximum size of a message in bytes */
+#define CHANNEL_LARGE_MESSAGE_MAX ((256 << 10) + 8) /* maximum size of a large message */
 
-struct wire;
-struct wire_secret {
-        uint8_t bytes[WIRE_SECRET];
+struct channel;
+struct channel_secret {
+        uint8_t bytes[CHANNEL_SECRET_SIZE];
 };
 
 /* Size of the client's first message, which is authenticated but not encrypted. It contains the mirror ID, so
  * that a connection can be passed to the right process before the handshake. */
-#define WIRE_HELLO 100
+#define CHANNEL_HELLO_SIZE 100
 /* Returns the mirror ID in a client's first message. */
-uint32_t wire_meant(const uint8_t hello[static WIRE_HELLO]);
+uint32_t channel_hello_mirror_id(const uint8_t hello[static CHANNEL_HELLO_SIZE]);
 
 /* Performs the client's handshake for the mirror ID `to`. Takes ownership of `fd`, even on failure. Returns
  * NULL with `errno` set on failure; EACCES means that the peer has failed to prove that it has the key. A
  * server that does not know the client's key closes the connection without an answer, so the client gets
  * ECONNRESET. */
-struct wire *wire_call(int fd, const uint8_t secret[static WIRE_SECRET], uint32_t to);
+struct channel *channel_client_handshake(int fd, const uint8_t secret[static CHANNEL_SECRET_SIZE],
+                                         uint32_t to);
 /* Performs the server's handshake with a client that has one of the `known` keys, whose index is stored in
- * `*ret_which`. Ownership and errors are as for wire_call(). */
-struct wire *wire_answer(int fd, const struct wire_secret *known, size_t count, size_t *ret_which);
-void wire_close(struct wire *w);
+ * `*ret_which`. Ownership and errors are as for channel_client_handshake(). */
+struct channel *channel_server_handshake(int fd, const struct channel_secret *known, size_t count,
+                                         size_t *ret_which);
+void channel_close(struct channel *w);
 /* Makes any call that is blocked on the connection fail at once. To be called from another thread. */
-void wire_interrupt(struct wire *w);
+void channel_interrupt(struct channel *w);
 
 /* Limits sending to the current value of `*rate` in bytes per second; 0 means no limit. `*rate` must outlive
  * the connection. */
-void wire_pace(struct wire *w, const _Atomic uint64_t *rate);
+void channel_set_rate_limit(struct channel *w, const _Atomic uint64_t *rate);
 
-/* Begins a message of at most `size` bytes, and returns the writer for its content. After wire_end(), the
- * message is buffered until wire_flush() or until the frame is full. */
-struct writer *wire_begin(struct wire *w, uint8_t tag, size_t size);
-void wire_end(struct wire *w);
-/* Returns the buffer of WIRE_LARGE bytes for the content of a large message, or NULL if out of memory. */
-uint8_t *wire_large_buffer(struct wire *w);
+/* Begins a message of at most `size` bytes, and returns the writer for its content. After channel_end_message(), the
+ * message is buffered until channel_flush() or until the frame is full. */
+struct state_writer *channel_begin_message(struct channel *w, uint8_t tag, size_t size);
+void channel_end_message(struct channel *w);
+/* Returns the buffer of CHANNEL_LARGE_MESSAGE_MAX bytes for the content of a large message, or NULL if out of memory. */
+uint8_t *channel_large_buffer(struct channel *w);
 /* Sends the buffered messages, and then the first `n` bytes of that buffer, which is overwritten. The peer
- * must have announced that it accepts large messages. The return value is as for wire_flush(). */
-int wire_send_large(struct wire *w, uint8_t tag, size_t n);
+ * must have announced that it accepts large messages. The return value is as for channel_flush(). */
+int channel_send_large(struct channel *w, uint8_t tag, size_t n);
 /* Returns true if the last megabyte was sent quickly. Large messages should be used only then: on a slow
  * connection, one takes so long to arrive that this node would appear unresponsive. */
-bool wire_is_fast(const struct wire *w);
+bool channel_is_fast(const struct channel *w);
 /* Sends the buffered messages. Returns 0, or the negative errno of the connection's first failure. */
-int wire_flush(struct wire *w);
+int channel_flush(struct channel *w);
 /* Receives the next message. `*ret_message` is valid until the next call. Returns 0 or a negative errno. */
-int wire_next(struct wire *w, uint8_t *ret_tag, struct reader *ret_message);
+int channel_next_message(struct channel *w, uint8_t *ret_tag, struct reader *ret_message);
 /* Returns true if there is something to read within `ms`, or if the connection has failed. */
-bool wire_wait(struct wire *w, int ms);
+bool channel_wait_readable(struct channel *w, int ms);

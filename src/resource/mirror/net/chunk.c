@@ -8,22 +8,22 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LEAST  (16U << 10)
-#define NORMAL (64U << 10)
-#define BUFFER (4 * CHUNK_MOST)
-/* A boundary is where these bits of the fingerprint are zero. The stricter mask applies before the NORMAL
+#define CHUNK_SIZE_MIN     (16U << 10)
+#define CHUNK_SIZE_AVERAGE (64U << 10)
+#define BUFFER_SIZE        (4 * CHUNK_SIZE_MAX)
+/* A boundary is where these bits of the fingerprint are zero. The stricter mask applies before the CHUNK_SIZE_AVERAGE
  * size, and the looser mask after it. The masks use the upper bits, because those depend on the most input
  * bytes. */
-#define HARD (((1ULL << 18) - 1) << 46)
-#define EASY (((1ULL << 14) - 1) << 50)
+#define MASK_STRICT (((1ULL << 18) - 1) << 46)
+#define MASK_LOOSE  (((1ULL << 14) - 1) << 50)
 
-struct cutter {
+struct chunker {
         uint64_t gear[256];
-        uint8_t bytes[BUFFER];
+        uint8_t bytes[BUFFER_SIZE];
 };
 
 /* Fills the gear table with pseudorandom numbers that are identical on every machine (splitmix64). */
-static void fill(uint64_t gear[static 256])
+static void init_gear_table(uint64_t gear[static 256])
 {
         uint64_t state = 0x68617665;
 
@@ -36,44 +36,46 @@ static void fill(uint64_t gear[static 256])
 }
 
 /* Returns the size of the chunk that begins at `bytes`. */
-static size_t cut(const uint64_t gear[static 256], const uint8_t *bytes, size_t n)
+static size_t find_chunk_boundary(const uint64_t gear[static 256], const uint8_t *bytes, size_t n)
 {
-        size_t most = n < CHUNK_MOST ? n : CHUNK_MOST, normal = most < NORMAL ? most : NORMAL, i = LEAST;
+        size_t most = n < CHUNK_SIZE_MAX ? n : CHUNK_SIZE_MAX,
+               normal = most < CHUNK_SIZE_AVERAGE ? most : CHUNK_SIZE_AVERAGE, i = CHUNK_SIZE_MIN;
         uint64_t print = 0;
 
-        if (n <= LEAST)
+        if (n <= CHUNK_SIZE_MIN)
                 return n;
         for (; i < normal; i++) {
                 print = (print << 1) + gear[bytes[i]];
-                if (!(print & HARD))
+                if (!(print & MASK_STRICT))
                         return i + 1;
         }
         for (; i < most; i++) {
                 print = (print << 1) + gear[bytes[i]];
-                if (!(print & EASY))
+                if (!(print & MASK_LOOSE))
                         return i + 1;
         }
         return most;
 }
 
-static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, const atomic_bool *stop,
-                    chunk_fn *on_chunk, void *user)
+static bool split_into_chunks(struct chunker *k, int fd, uint64_t size, struct hasher *hash,
+                              const atomic_bool *stop, chunk_fn *on_chunk, void *user)
 {
         size_t have = 0, at = 0; /* fill level and read position of `k->bytes` */
 
         for (uint64_t offset = 0; offset < size;) {
-                if (have - at < CHUNK_MOST && offset + (have - at) < size) {
+                if (have - at < CHUNK_SIZE_MAX && offset + (have - at) < size) {
                         memmove(k->bytes, k->bytes + at, have - at);
                         have -= at;
                         at = 0;
                         uint64_t left = size - offset - have;
-                        size_t more = left < BUFFER - have ? (size_t)left : BUFFER - have;
+                        size_t more = left < BUFFER_SIZE - have ? (size_t)left : BUFFER_SIZE - have;
                         if (io_pread_all(fd, k->bytes + have, more, offset + have) < 0)
                                 return false;
                         have += more;
                 }
-                struct chunk c = {.offset = offset, .size = (uint32_t)cut(k->gear, k->bytes + at, have - at)};
-                c.zero = is_zero(k->bytes + at, c.size);
+                struct chunk c = {.offset = offset,
+                                  .size = (uint32_t)find_chunk_boundary(k->gear, k->bytes + at, have - at)};
+                c.zero = sparse_is_all_zero(k->bytes + at, c.size);
                 hash_begin(hash);
                 hash_add(hash, k->bytes + at, c.size);
                 hash_end(hash, c.hash);
@@ -83,9 +85,10 @@ static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, 
                         return false;
                 /* A run of zeros contains no boundary, so the rest of a hole yields chunks identical to this
                  * one and need not be read. */
-                uint64_t before = offset,
-                         hole = c.zero && c.size == CHUNK_MOST ? hole_end(fd, offset, size) : offset;
-                for (; hole - offset >= CHUNK_MOST; offset += c.size) {
+                uint64_t before = offset, hole = c.zero && c.size == CHUNK_SIZE_MAX
+                                                         ? sparse_hole_end(fd, offset, size)
+                                                         : offset;
+                for (; hole - offset >= CHUNK_SIZE_MAX; offset += c.size) {
                         c.offset = offset;
                         if (!on_chunk(user, &c) || (stop && atomic_load(stop)))
                                 return false;
@@ -95,15 +98,15 @@ static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, 
         return true;
 }
 
-bool chunk_file(int fd, uint64_t size, struct hash *hash, const atomic_bool *stop, chunk_fn *on_chunk,
-                void *user)
+bool chunk_split_file(int fd, uint64_t size, struct hasher *hash, const atomic_bool *stop, chunk_fn *on_chunk,
+                      void *user)
 {
-        struct cutter *k = malloc(sizeof(*k));
+        struct chunker *k = malloc(sizeof(*k));
 
         if (!k)
                 return false;
-        fill(k->gear);
-        bool whole = cut_all(k, fd, size, hash, stop, on_chunk, user);
+        init_gear_table(k->gear);
+        bool whole = split_into_chunks(k, fd, size, hash, stop, on_chunk, user);
         free(k);
         return whole;
 }

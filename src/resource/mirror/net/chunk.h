@@ -9,10 +9,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define CHUNK_MOST (256U << 10) /* maximum chunk size in bytes; the average is 64 KiB */
+#define CHUNK_SIZE_MAX (256U << 10) /* maximum chunk size in bytes; the average is 64 KiB */
 
 struct chunk {
-        uint8_t hash[MIRROR_HASH];
+        uint8_t hash[MIRROR_HASH_SIZE];
         uint64_t offset;
         uint32_t size;
         bool zero; /* contains only zeros, for example in a hole */
@@ -21,5 +21,5 @@ struct chunk {
 typedef bool chunk_fn(void *user, const struct chunk *c); /* returns false to stop */
 /* Calls `on_chunk` for each chunk of the first `size` bytes, in order. Returns false if those bytes cannot be
  * read, or if the callback or `stop` ended the work. `stop` may be NULL. */
-bool chunk_file(int fd, uint64_t size, struct hash *hash, const atomic_bool *stop, chunk_fn *on_chunk,
-                void *user);
+bool chunk_split_file(int fd, uint64_t size, struct hasher *hash, const atomic_bool *stop, chunk_fn *on_chunk,
+                      void *user);

@@ -10,31 +10,32 @@
 #include <sodium.h>
 #include <string.h>
 
-#define NONCE 12
+#define NONCE_SIZE 12
 
-bool gcm_is_fast(void)
+bool gcm_is_accelerated(void)
 {
         return crypto_aead_aes256gcm_is_available();
 }
 
-static void next_key(struct gcm *g)
+static void rotate_key(struct gcm *g)
 {
         static const char purpose[] = "haven mirror aes-256-gcm";
-        uint8_t key[GCM_KEY];
+        uint8_t key[GCM_KEY_SIZE];
 
-        crypto_generichash(key, GCM_KEY, (const uint8_t *)purpose, sizeof(purpose) - 1, g->key, GCM_KEY);
-        memcpy(g->key, key, GCM_KEY);
-        sodium_memzero(key, GCM_KEY);
+        crypto_generichash(key, GCM_KEY_SIZE, (const uint8_t *)purpose, sizeof(purpose) - 1, g->key,
+                           GCM_KEY_SIZE);
+        memcpy(g->key, key, GCM_KEY_SIZE);
+        sodium_memzero(key, GCM_KEY_SIZE);
 }
 
-void gcm_init(struct gcm *g, const uint8_t session_key[static GCM_KEY])
+void gcm_init(struct gcm *g, const uint8_t session_key[static GCM_KEY_SIZE])
 {
         *g = (struct gcm){0};
-        memcpy(g->key, session_key, GCM_KEY);
-        next_key(g);
+        memcpy(g->key, session_key, GCM_KEY_SIZE);
+        rotate_key(g);
 }
 
-void gcm_done(struct gcm *g)
+void gcm_destroy(struct gcm *g)
 {
         EVP_CIPHER_CTX_free(g->context);
         sodium_memzero(g, sizeof(*g));
@@ -53,21 +54,21 @@ static bool create_context(struct gcm *g, bool encrypts)
 }
 
 /* Encrypts or decrypts one frame. The caller handles the tag. */
-static bool transform(struct gcm *g, bool encrypts, uint8_t *bytes, size_t n, uint64_t position)
+static bool crypt_frame(struct gcm *g, bool encrypts, uint8_t *bytes, size_t n, uint64_t position)
 {
-        uint8_t nonce[NONCE], associated[sizeof(position)];
-        struct writer to;
+        uint8_t nonce[NONCE_SIZE], associated[sizeof(position)];
+        struct state_writer to;
         int length;
 
         if (n > INT_MAX || (!g->context && !create_context(g, encrypts)))
                 return false;
         if (g->frames > 0 && g->frames % GCM_FRAMES_PER_KEY == 0)
-                next_key(g);
+                rotate_key(g);
         writer_init(&to, nonce, sizeof(nonce));
-        put_u32(&to, 0);
-        put_u64(&to, g->frames++);
+        writer_put_u32(&to, 0);
+        writer_put_u64(&to, g->frames++);
         writer_init(&to, associated, sizeof(associated));
-        put_u64(&to, position);
+        writer_put_u64(&to, position);
         return EVP_CipherInit_ex(g->context, NULL, NULL, g->key, nonce, encrypts) == 1 &&
                EVP_CipherUpdate(g->context, NULL, &length, associated, sizeof(associated)) == 1 &&
                EVP_CipherUpdate(g->context, bytes, &length, bytes, (int)n) == 1;
@@ -76,9 +77,9 @@ static bool transform(struct gcm *g, bool encrypts, uint8_t *bytes, size_t n, ui
 int gcm_encrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position)
 {
         int length;
-        bool done = transform(g, true, bytes, n, position) &&
+        bool done = crypt_frame(g, true, bytes, n, position) &&
                     EVP_CipherFinal_ex(g->context, bytes + n, &length) == 1 &&
-                    EVP_CIPHER_CTX_ctrl(g->context, EVP_CTRL_AEAD_GET_TAG, GCM_TAG, bytes + n) == 1;
+                    EVP_CIPHER_CTX_ctrl(g->context, EVP_CTRL_AEAD_GET_TAG, GCM_TAG_SIZE, bytes + n) == 1;
 
         return done ? 0 : -ENOMEM;
 }
@@ -87,8 +88,8 @@ int gcm_decrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position)
 {
         int length;
 
-        if (!transform(g, false, bytes, n, position) ||
-            EVP_CIPHER_CTX_ctrl(g->context, EVP_CTRL_AEAD_SET_TAG, GCM_TAG, bytes + n) != 1)
+        if (!crypt_frame(g, false, bytes, n, position) ||
+            EVP_CIPHER_CTX_ctrl(g->context, EVP_CTRL_AEAD_SET_TAG, GCM_TAG_SIZE, bytes + n) != 1)
                 return -ENOMEM;
         return EVP_CipherFinal_ex(g->context, bytes + n, &length) == 1 ? 0 : -EBADMSG;
 }

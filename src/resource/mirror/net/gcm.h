@@ -10,21 +10,21 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define GCM_KEY            32
-#define GCM_TAG            16
+#define GCM_KEY_SIZE       32
+#define GCM_TAG_SIZE       16
 #define GCM_FRAMES_PER_KEY 16384
 
 struct gcm {
-        uint8_t key[GCM_KEY];
+        uint8_t key[GCM_KEY_SIZE];
         uint64_t frames;                   /* number of frames processed */
         struct evp_cipher_ctx_st *context; /* NULL until the first frame */
 };
 
 /* Returns true if this processor has AES instructions. */
-bool gcm_is_fast(void);
+bool gcm_is_accelerated(void);
 /* Derives the key from `session_key`, which must be new for each connection and direction. */
-void gcm_init(struct gcm *g, const uint8_t session_key[static GCM_KEY]);
-void gcm_done(struct gcm *g);
+void gcm_init(struct gcm *g, const uint8_t session_key[static GCM_KEY_SIZE]);
+void gcm_destroy(struct gcm *g);
 /* Encrypt or decrypt `n` bytes in place; the tag follows those bytes. `position` is authenticated, and must
  * be the same on both sides. Both functions return 0 or a negative errno, which is -EBADMSG if the frame is
  * not authentic. After an error, `g` must not be used again. */

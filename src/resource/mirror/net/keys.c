@@ -4,25 +4,25 @@
 #include <sodium.h>
 #include <string.h>
 
-void secret_of_mirrors(const char *data, uint8_t ret_secret[static SECRET_BYTES])
+void mirror_derive_node_key(const char *data, uint8_t ret_secret[static MIRROR_KEY_SIZE])
 {
         static const char about[] = "haven: mirrors among each other";
 
-        crypto_generichash(ret_secret, SECRET_BYTES, (const uint8_t *)about, sizeof(about),
+        crypto_generichash(ret_secret, MIRROR_KEY_SIZE, (const uint8_t *)about, sizeof(about),
                            (const uint8_t *)data, strlen(data));
 }
 
-void secret_of_receiver(const uint8_t of[static SECRET_BYTES], const char *mirror, const char *receiver,
-                        uint8_t ret_secret[static SECRET_BYTES])
+void mirror_derive_receiver_key(const uint8_t of[static MIRROR_KEY_SIZE], const char *mirror,
+                                const char *receiver, uint8_t ret_secret[static MIRROR_KEY_SIZE])
 {
         static const char about[] = "haven: a receiver that is no node";
         const char *const parts[] = {about, mirror, receiver};
         crypto_generichash_state state;
 
-        crypto_generichash_init(&state, of, SECRET_BYTES, SECRET_BYTES);
+        crypto_generichash_init(&state, of, MIRROR_KEY_SIZE, MIRROR_KEY_SIZE);
         /* Include each null byte, so that different lists cannot hash the same input. */
         for (int i = 0; i < 3; i++)
                 crypto_generichash_update(&state, (const uint8_t *)parts[i], strlen(parts[i]) + 1);
-        crypto_generichash_final(&state, ret_secret, SECRET_BYTES);
+        crypto_generichash_final(&state, ret_secret, MIRROR_KEY_SIZE);
         sodium_memzero(&state, sizeof(state));
 }

@@ -6,11 +6,11 @@
 
 #include <stdint.h>
 
-#define SECRET_BYTES 32
+#define MIRROR_KEY_SIZE 32
 
-/* Derives the nodes' key. `data` is the result of key_for_data() (net/heartbeat/key.h). */
-void secret_of_mirrors(const char *data, uint8_t ret_secret[static SECRET_BYTES]);
-/* Derives a receiver's key. `of` is the result of secret_of_mirrors(), and `mirror` is the name in struct
+/* Derives the nodes' key. `data` is the result of key_derive_replication_password() (net/heartbeat/key.h). */
+void mirror_derive_node_key(const char *data, uint8_t ret_secret[static MIRROR_KEY_SIZE]);
+/* Derives a receiver's key. `of` is the result of mirror_derive_node_key(), and `mirror` is the name in struct
  * mirror_settings (ipc.h). */
-void secret_of_receiver(const uint8_t of[static SECRET_BYTES], const char *mirror, const char *receiver,
-                        uint8_t ret_secret[static SECRET_BYTES]);
+void mirror_derive_receiver_key(const uint8_t of[static MIRROR_KEY_SIZE], const char *mirror,
+                                const char *receiver, uint8_t ret_secret[static MIRROR_KEY_SIZE]);

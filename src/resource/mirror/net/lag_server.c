@@ -1,67 +1,69 @@
 /* Stores the latest replication lag, and answers the queries of `check mirror` health checks. */
 #include "resource/mirror/net/lag_server.h"
 
+#include "monitor/check/types/mirror_lag.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/net/channel.h"
-#include "monitor/check/types/mirror_lag.h"
 
 #include <sys/socket.h>
 #include <unistd.h>
 
-_Static_assert(LAG_QUESTION == WIRE_HELLO, "the door reads as many bytes of either");
+_Static_assert(LAG_REQUEST_SIZE == CHANNEL_HELLO_SIZE, "the door reads as many bytes of either");
 
 static struct {
         pthread_mutex_t lock;
-        struct lag lag;
-        int64_t at_ms, began_ms; /* times of the latest and the first call of tell(); 0 before the first */
+        struct lag_response lag;
+        int64_t at_ms,
+                began_ms; /* times of the latest and the first call of lag_server_update(); 0 before the first */
         bool owned;
-} told = {.lock = PTHREAD_MUTEX_INITIALIZER, .lag = {.copy = LAG_NONE}};
+} lag_state = {.lock = PTHREAD_MUTEX_INITIALIZER, .lag = {.role = LAG_NO_REPLICA}};
 
-static enum lag_copy copy_of(const struct mirror_said *s)
+static enum lag_role replica_state_from_status(const struct mirror_status *s)
 {
-        if (s->role == MIRROR_LEADS)
-                return LAG_OWNER;
-        if (s->mark != MIRROR_COPY || s->role == MIRROR_FAILED)
-                return LAG_NONE;
-        return s->behind_ms < 0 ? LAG_NEW : LAG_COPY;
+        if (s->role == MIRROR_ROLE_PRIMARY)
+                return LAG_PRIMARY;
+        if (s->mark != MIRROR_TREE_REPLICATED || s->role == MIRROR_ROLE_FAILED)
+                return LAG_NO_REPLICA;
+        return s->behind_ms < 0 ? LAG_NEW_REPLICA : LAG_REPLICA;
 }
 
-void tell(const struct mirror_said *s, int64_t heard_ms, bool owned)
+void lag_server_update(const struct mirror_status *s, int64_t heard_ms, bool owned)
 {
         int64_t now = mirror_now_ms();
 
-        pthread_mutex_lock(&told.lock);
-        if (!told.began_ms)
-                told.began_ms = now;
-        told.at_ms = now;
-        told.owned = owned;
-        told.lag = (struct lag){.copy = copy_of(s),
-                                .missing = s->unfinished,
-                                .behind_ms = s->behind_ms < 0 ? now - told.began_ms : s->behind_ms,
-                                .silent_ms = now - (heard_ms ? heard_ms : told.began_ms)};
-        pthread_mutex_unlock(&told.lock);
+        pthread_mutex_lock(&lag_state.lock);
+        if (!lag_state.began_ms)
+                lag_state.began_ms = now;
+        lag_state.at_ms = now;
+        lag_state.owned = owned;
+        lag_state.lag =
+                (struct lag_response){.role = replica_state_from_status(s),
+                                      .missing_files = s->unfinished,
+                                      .behind_ms = s->behind_ms < 0 ? now - lag_state.began_ms : s->behind_ms,
+                                      .since_contact_ms = now - (heard_ms ? heard_ms : lag_state.began_ms)};
+        pthread_mutex_unlock(&lag_state.lock);
 }
 
-static struct lag how_it_is(void)
+static struct lag_response get_current_lag(void)
 {
-        pthread_mutex_lock(&told.lock);
-        struct lag l = told.lag;
-        int64_t since = mirror_now_ms() - told.at_ms;
+        pthread_mutex_lock(&lag_state.lock);
+        struct lag_response l = lag_state.lag;
+        int64_t since = mirror_now_ms() - lag_state.at_ms;
         l.behind_ms += since;
-        l.silent_ms = told.owned ? l.silent_ms + since : 0;
-        pthread_mutex_unlock(&told.lock);
+        l.since_contact_ms = lag_state.owned ? l.since_contact_ms + since : 0;
+        pthread_mutex_unlock(&lag_state.lock);
         return l;
 }
 
-void tell_connection(void *user, int fd)
+void lag_server_handle_connection(void *user, int fd)
 {
-        uint8_t question[LAG_QUESTION];
-        char line[LAG_LINE];
+        uint8_t question[LAG_REQUEST_SIZE];
+        char line[LAG_RESPONSE_SIZE];
 
         if (recv(fd, question, sizeof(question), MSG_WAITALL) == sizeof(question) &&
-            lag_is_question(question)) {
-                struct lag l = how_it_is();
-                (void)send(fd, line, lag_write(&l, line), MSG_NOSIGNAL);
+            lag_is_request(question)) {
+                struct lag_response l = get_current_lag();
+                (void)send(fd, line, lag_format_response(&l, line), MSG_NOSIGNAL);
         }
         close(fd);
 }

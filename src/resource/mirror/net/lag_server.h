@@ -7,6 +7,6 @@
 /* Updates the reported state. The main loop calls this at least once a second. `heard_ms` is when the last
  * message from the primary arrived (CLOCK_BOOTTIME), or 0. `owned` says whether there is a primary. The
  * reported lag keeps growing between calls, so a replica whose disk hangs appears to fall behind. */
-void tell(const struct mirror_said *s, int64_t heard_ms, bool owned);
-/* Answers one query and closes the connection. This is a door_fn. */
-void tell_connection(void *user, int fd);
+void lag_server_update(const struct mirror_status *s, int64_t heard_ms, bool owned);
+/* Answers one query and closes the connection. This is a mirror_connection_fn. */
+void lag_server_handle_connection(void *user, int fd);

@@ -17,31 +17,31 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define SOCKET_NAME "haven-mirror/%u/%08x"
-#define TRY_AGAIN   500000 /* retry interval in microseconds */
-#define AT_ONCE     128    /* maximum number of connections, including those that have sent nothing yet */
+#define SOCKET_NAME       "haven-mirror/%u/%08x"
+#define RETRY_INTERVAL_US 500000 /* retry interval in microseconds */
+#define CONNECTIONS_MAX   128 /* maximum number of connections, including those that have sent nothing yet */
 
-struct door {
+struct listener {
         struct ip ip;
         uint16_t port;
         uint32_t id;
-        int inside;   /* Unix socket on which other processes pass connections to this one */
-        bool listens; /* `inside` is bound and listening */
-        door_fn *on_connection;
+        int handoff_fd;         /* Unix socket on which other processes pass connections to this one */
+        bool handoff_listening; /* `handoff_fd` is bound and listening */
+        mirror_connection_fn *on_connection;
         void *user;
-        _Atomic int open;
+        _Atomic int connection_count;
 };
 
 /* An accepted connection. */
-struct guest {
-        struct door *door;
+struct accepted_connection {
+        struct listener *listener;
         int fd;
-        bool handed; /* passed on by another process, so known to be for this mirror */
+        bool handed_off; /* passed on by another process, so known to be for this mirror */
 };
 
 /* --- Passing connections between processes --- */
 
-static socklen_t name_of(const struct door *d, uint32_t id, struct sockaddr_un *ret_name)
+static socklen_t make_handoff_address(const struct listener *d, uint32_t id, struct sockaddr_un *ret_name)
 {
         struct sockaddr_un a = {.sun_family = AF_UNIX};
         int n = snprintf(a.sun_path + 1, sizeof(a.sun_path) - 1, SOCKET_NAME, d->port, id);
@@ -50,7 +50,7 @@ static socklen_t name_of(const struct door *d, uint32_t id, struct sockaddr_un *
         return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n);
 }
 
-static bool is_ours(int fd)
+static bool is_same_user_peer(int fd)
 {
         struct ucred who;
         socklen_t size = sizeof(who);
@@ -58,17 +58,17 @@ static bool is_ours(int fd)
         return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 && who.uid == geteuid();
 }
 
-static void hand_over(const struct door *d, uint32_t id, int fd)
+static void send_connection_fd(const struct listener *d, uint32_t id, int fd)
 {
         _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))] = {0};
-        uint8_t byte = 0, hello[WIRE_HELLO];
+        uint8_t byte = 0, hello[CHANNEL_HELLO_SIZE];
         struct iovec io = {.iov_base = &byte, .iov_len = 1};
         struct msghdr m = {
                 .msg_iov = &io, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof(space)};
         struct cmsghdr *c = CMSG_FIRSTHDR(&m);
         struct sockaddr_un name;
-        struct timeval limit = {.tv_sec = WIRE_PATIENCE};
-        socklen_t size = name_of(d, id, &name);
+        struct timeval limit = {.tv_sec = CHANNEL_TIMEOUT_S};
+        socklen_t size = make_handoff_address(d, id, &name);
         int to = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
         c->cmsg_level = SOL_SOCKET;
@@ -79,7 +79,7 @@ static void hand_over(const struct door *d, uint32_t id, int fd)
          * connection would end differently than after a greeting with a wrong key, which would reveal to the
          * peer whether the mirror exists. */
         if (to == -1 || setsockopt(to, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == -1 ||
-            connect(to, (struct sockaddr *)&name, size) == -1 || !is_ours(to) ||
+            connect(to, (struct sockaddr *)&name, size) == -1 || !is_same_user_peer(to) ||
             sendmsg(to, &m, MSG_NOSIGNAL) == -1)
                 (void)recv(fd, hello, sizeof(hello), MSG_DONTWAIT);
         if (to != -1)
@@ -87,7 +87,7 @@ static void hand_over(const struct door *d, uint32_t id, int fd)
         close(fd);
 }
 
-static int take_over(int from)
+static int receive_connection_fd(int from)
 {
         _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))] = {0};
         char byte;
@@ -96,7 +96,7 @@ static int take_over(int from)
                 .msg_iov = &io, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof(space)};
         int fd = -1;
 
-        if (is_ours(from) && recvmsg(from, &m, MSG_CMSG_CLOEXEC) == 1) {
+        if (is_same_user_peer(from) && recvmsg(from, &m, MSG_CMSG_CLOEXEC) == 1) {
                 struct cmsghdr *c = CMSG_FIRSTHDR(&m);
                 if (c && c->cmsg_type == SCM_RIGHTS && c->cmsg_len == CMSG_LEN(sizeof(int)))
                         memcpy(&fd, CMSG_DATA(c), sizeof(int));
@@ -107,25 +107,25 @@ static int take_over(int from)
 
 /* --- Accepting connections --- */
 
-static void *attend(void *user)
+static void *run_connection_thread(void *user)
 {
-        struct guest g = *(struct guest *)user;
-        struct timeval patience = {.tv_sec = WIRE_PATIENCE};
-        uint8_t hello[WIRE_HELLO];
+        struct accepted_connection g = *(struct accepted_connection *)user;
+        struct timeval patience = {.tv_sec = CHANNEL_TIMEOUT_S};
+        uint8_t hello[CHANNEL_HELLO_SIZE];
 
         free(user);
         setsockopt(g.fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-        if (!g.handed && recv(g.fd, hello, sizeof(hello), MSG_PEEK | MSG_WAITALL) != sizeof(hello))
+        if (!g.handed_off && recv(g.fd, hello, sizeof(hello), MSG_PEEK | MSG_WAITALL) != sizeof(hello))
                 close(g.fd);
-        else if (!g.handed && wire_meant(hello) != g.door->id)
-                hand_over(g.door, wire_meant(hello), g.fd);
+        else if (!g.handed_off && channel_hello_mirror_id(hello) != g.listener->id)
+                send_connection_fd(g.listener, channel_hello_mirror_id(hello), g.fd);
         else
-                g.door->on_connection(g.door->user, g.fd);
-        g.door->open--;
+                g.listener->on_connection(g.listener->user, g.fd);
+        g.listener->connection_count--;
         return NULL;
 }
 
-static int begin_thread(void *(*run)(void *), void *user)
+static int start_detached_thread(void *(*run)(void *), void *user)
 {
         pthread_attr_t detached;
         pthread_t thread;
@@ -137,16 +137,17 @@ static int begin_thread(void *(*run)(void *), void *user)
         return -error;
 }
 
-static void admit(struct door *d, int fd, bool handed)
+static void start_connection_thread(struct listener *d, int fd, bool handed)
 {
-        struct guest *g = fd == -1 || d->open >= AT_ONCE ? NULL : malloc(sizeof(*g));
+        struct accepted_connection *g =
+                fd == -1 || d->connection_count >= CONNECTIONS_MAX ? NULL : malloc(sizeof(*g));
 
         if (g) {
-                *g = (struct guest){.door = d, .fd = fd, .handed = handed};
-                d->open++;
-                if (begin_thread(attend, g) == 0)
+                *g = (struct accepted_connection){.listener = d, .fd = fd, .handed_off = handed};
+                d->connection_count++;
+                if (start_detached_thread(run_connection_thread, g) == 0)
                         return;
-                d->open--;
+                d->connection_count--;
                 free(g);
         }
         if (fd != -1)
@@ -154,57 +155,59 @@ static void admit(struct door *d, int fd, bool handed)
 }
 
 /* Binds the Unix socket and listens on it. Returns 0 or a negative errno. */
-static int listen_inside(struct door *d)
+static int listen_for_handoffs(struct listener *d)
 {
         struct sockaddr_un name;
-        socklen_t size = name_of(d, d->id, &name);
+        socklen_t size = make_handoff_address(d, d->id, &name);
 
-        d->listens = bind(d->inside, (struct sockaddr *)&name, size) == 0 && listen(d->inside, 64) == 0;
-        return d->listens ? 0 : -errno;
+        d->handoff_listening =
+                bind(d->handoff_fd, (struct sockaddr *)&name, size) == 0 && listen(d->handoff_fd, 64) == 0;
+        return d->handoff_listening ? 0 : -errno;
 }
 
 /* Returns true if the Unix socket's name may be held by another haven-mirror for the same mirror. Any user
  * can bind an abstract socket, so the function connects and checks the peer's user ID. */
-static bool has_twin(const struct door *d)
+static bool is_other_instance_running(const struct listener *d)
 {
         struct sockaddr_un name;
-        socklen_t size = name_of(d, d->id, &name);
+        socklen_t size = make_handoff_address(d, d->id, &name);
         int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
         if (fd == -1)
                 return true;
         /* If the listen backlog is full, the user ID cannot be checked. The listener may then be a hung
          * haven-mirror, so return true. */
-        bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 ? is_ours(fd) : errno != ECONNREFUSED;
+        bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 ? is_same_user_peer(fd)
+                                                                     : errno != ECONNREFUSED;
         close(fd);
         return twin;
 }
 
-static void *attend_inside(void *user)
+static void *run_handoff_listener(void *user)
 {
-        struct door *d = user;
+        struct listener *d = user;
 
-        for (bool warned = false; !d->listens && listen_inside(d) < 0; warned = true) {
+        for (bool warned = false; !d->handoff_listening && listen_for_handoffs(d) < 0; warned = true) {
                 if (!warned)
                         log_warning(
                                 "another program uses the Unix socket @" SOCKET_NAME
                                 ", so some mirror connections to TCP port %u will fail; find that program with 'ss -xap' and stop it",
                                 d->port, d->id, d->port);
-                usleep(TRY_AGAIN);
+                usleep(RETRY_INTERVAL_US);
         }
         for (;;) {
-                int from = accept4(d->inside, NULL, NULL, SOCK_CLOEXEC);
+                int from = accept4(d->handoff_fd, NULL, NULL, SOCK_CLOEXEC);
                 if (from == -1)
-                        usleep(TRY_AGAIN);
+                        usleep(RETRY_INTERVAL_US);
                 else
-                        admit(d, take_over(from), true);
+                        start_connection_thread(d, receive_connection_fd(from), true);
         }
         return NULL;
 }
 
 /* Returns a listening TCP socket, or -1. Failure is normal if another mirror of this node has the port, or
  * the address is not configured yet. */
-static int listen_outside(const struct door *d, unsigned vrf)
+static int listen_tcp(const struct listener *d, unsigned vrf)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(&d->ip, d->port, &address);
@@ -224,56 +227,57 @@ static int listen_outside(const struct door *d, unsigned vrf)
 }
 
 /* Accepts connections until the address moves to another VRF. */
-static void accept_outside(struct door *d, int fd, int watch, unsigned vrf)
+static void accept_tcp_connections(struct listener *d, int fd, int watch, unsigned vrf)
 {
         while (vrf_wait_readable(fd, watch, &d->ip, vrf)) {
                 int guest = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
                 if (guest == -1)
-                        usleep(TRY_AGAIN / 10);
+                        usleep(RETRY_INTERVAL_US / 10);
                 else
-                        admit(d, guest, false);
+                        start_connection_thread(d, guest, false);
         }
 }
 
-static void *attend_outside(void *user)
+static void *run_tcp_listener(void *user)
 {
-        struct door *d = user;
-        int watch = vrf_watch();
+        struct listener *d = user;
+        int watch = vrf_open_link_monitor();
 
         for (;;) {
-                unsigned vrf = vrf_of(&d->ip);
-                int fd = listen_outside(d, vrf);
+                unsigned vrf = vrf_for_local_address(&d->ip);
+                int fd = listen_tcp(d, vrf);
                 if (fd != -1) {
-                        accept_outside(d, fd, watch, vrf);
+                        accept_tcp_connections(d, fd, watch, vrf);
                         close(fd);
                 }
-                /* The pause outlasts the cache of vrf_of() after a change of the VRF. */
-                usleep(fd == -1 ? TRY_AGAIN : 2 * TRY_AGAIN);
+                /* The pause outlasts the cache of vrf_for_local_address() after a change of the VRF. */
+                usleep(fd == -1 ? RETRY_INTERVAL_US : 2 * RETRY_INTERVAL_US);
         }
         return NULL;
 }
 
-int door_open(const struct ip *ip, uint16_t port, uint32_t id, door_fn *on_connection, void *user)
+int mirror_listener_open(const struct ip *ip, uint16_t port, uint32_t id, mirror_connection_fn *on_connection,
+                         void *user)
 {
-        struct door *d = calloc(1, sizeof(*d));
+        struct listener *d = calloc(1, sizeof(*d));
 
         if (!d)
                 return -ENOMEM;
-        *d = (struct door){.ip = ip ? *ip : (struct ip){0},
-                           .port = port,
-                           .id = id,
-                           .inside = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0),
-                           .on_connection = on_connection,
-                           .user = user};
-        int error = d->inside == -1 ? -errno : listen_inside(d);
-        if (error == -EADDRINUSE && !has_twin(d))
+        *d = (struct listener){.ip = ip ? *ip : (struct ip){0},
+                               .port = port,
+                               .id = id,
+                               .handoff_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0),
+                               .on_connection = on_connection,
+                               .user = user};
+        int error = d->handoff_fd == -1 ? -errno : listen_for_handoffs(d);
+        if (error == -EADDRINUSE && !is_other_instance_running(d))
                 error = 0;
-        error = error ? error : begin_thread(attend_inside, d);
+        error = error ? error : start_detached_thread(run_handoff_listener, d);
         if (error) {
-                if (d->inside != -1)
-                        close(d->inside);
+                if (d->handoff_fd != -1)
+                        close(d->handoff_fd);
                 free(d);
                 return error;
         }
-        return ip ? begin_thread(attend_outside, d) : 0;
+        return ip ? start_detached_thread(run_tcp_listener, d) : 0;
 }

@@ -7,18 +7,18 @@
 #include <string.h>
 
 /* Writes a file name as raw bytes, because it need not be valid text. */
-static void put_name(struct writer *w, const char *name)
+static void put_name(struct state_writer *w, const char *name)
 {
         size_t n = strlen(name);
 
-        put_u16(w, (uint16_t)n);
-        put_bytes(w, name, n);
+        writer_put_u16(w, (uint16_t)n);
+        writer_put_bytes(w, name, n);
 }
 
 static void get_name(struct reader *r, char *name, size_t size)
 {
-        size_t n = get_u16(r);
-        const uint8_t *bytes = get_bytes(r, n);
+        size_t n = reader_get_u16(r);
+        const uint8_t *bytes = reader_get_bytes(r, n);
 
         r->failed |= n >= size || (bytes && memchr(bytes, '\0', n));
         if (r->failed)
@@ -28,312 +28,319 @@ static void get_name(struct reader *r, char *name, size_t size)
         name[n] = '\0';
 }
 
-static bool is_place(const char *dir, const char *name)
+static bool is_valid_path(const char *dir, const char *name)
 {
-        return item_place_is_good(dir, name) && !tree_passes_over(dir, name);
+        return item_path_is_valid(dir, name) && !tree_is_reserved_path(dir, name);
 }
 
-void say_hello(struct wire *w, const struct say_hello *h)
+void proto_send_hello(struct channel *w, const struct proto_hello *h)
 {
-        struct writer *to = wire_begin(w, SAY_HELLO, 256);
+        struct state_writer *to = channel_begin_message(w, PROTO_HELLO, 256);
 
-        put_text(to, h->node);
-        put_text(to, h->epoch);
-        put_u64(to, h->newest);
-        put_u32(to, h->features);
-        wire_end(w);
+        writer_put_text(to, h->node);
+        writer_put_text(to, h->epoch);
+        writer_put_u64(to, h->newest_timeline);
+        writer_put_u32(to, h->features);
+        channel_end_message(w);
 }
 
-void hear_hello(struct reader *r, struct say_hello *ret)
+void proto_decode_hello(struct reader *r, struct proto_hello *ret)
 {
-        get_text(r, ret->node, sizeof(ret->node));
-        get_text(r, ret->epoch, sizeof(ret->epoch));
-        ret->newest = get_u64(r);
-        ret->features = reader_left(r) ? get_u32(r) : 0;
+        reader_get_text(r, ret->node, sizeof(ret->node));
+        reader_get_text(r, ret->epoch, sizeof(ret->epoch));
+        ret->newest_timeline = reader_get_u64(r);
+        ret->features = reader_remaining(r) ? reader_get_u32(r) : 0;
 }
 
-void say_refused(struct wire *w, const char *why, const uint8_t *seed)
+void proto_send_refused(struct channel *w, const char *why, const uint8_t *seed)
 {
-        struct writer *to = wire_begin(w, SAY_REFUSED, 256 + HASH_SEED);
+        struct state_writer *to = channel_begin_message(w, PROTO_REFUSED, 256 + HASH_SEED_SIZE);
         char text[256];
 
         text_copy(text, sizeof(text), why);
-        put_text(to, text);
+        writer_put_text(to, text);
         if (seed)
-                put_bytes(to, seed, HASH_SEED);
-        wire_end(w);
+                writer_put_bytes(to, seed, HASH_SEED_SIZE);
+        channel_end_message(w);
 }
 
-void hear_text(struct reader *r, char *text, size_t size)
+void proto_decode_text(struct reader *r, char *text, size_t size)
 {
-        get_text(r, text, size);
+        reader_get_text(r, text, size);
 }
 
-void say_welcome(struct wire *w, const struct say_welcome *s)
+void proto_send_welcome(struct channel *w, const struct proto_welcome *s)
 {
-        struct writer *to = wire_begin(w, SAY_WELCOME, 64 + LINES_BYTES + MIRROR_EXCLUDE_BYTES);
+        struct state_writer *to =
+                channel_begin_message(w, PROTO_WELCOME, 64 + TIMELINES_ENCODED_MAX + MIRROR_EXCLUDE_BYTES);
 
-        put_u64(to, s->line);
-        put_u64(to, s->floor);
-        put_bytes(to, s->seed, HASH_SEED);
-        lines_put(to, &s->past);
-        put_u8(to, s->cuts);
-        put_u64(to, s->before);
+        writer_put_u64(to, s->timeline);
+        writer_put_u64(to, s->base_version);
+        writer_put_bytes(to, s->seed, HASH_SEED_SIZE);
+        timelines_encode(to, &s->history);
+        writer_put_u8(to, s->supports_chunks);
+        writer_put_u64(to, s->continued_timeline);
         put_name(to, s->exclude);
-        wire_end(w);
+        channel_end_message(w);
 }
 
-void hear_welcome(struct reader *r, struct say_welcome *ret)
+void proto_decode_welcome(struct reader *r, struct proto_welcome *ret)
 {
-        ret->line = get_u64(r);
-        ret->floor = get_u64(r);
-        const uint8_t *seed = get_bytes(r, HASH_SEED);
-        lines_get(r, &ret->past);
-        ret->cuts = reader_left(r) && get_u8(r) != 0;
-        ret->before = reader_left(r) ? get_u64(r) : 0;
+        ret->timeline = reader_get_u64(r);
+        ret->base_version = reader_get_u64(r);
+        const uint8_t *seed = reader_get_bytes(r, HASH_SEED_SIZE);
+        timelines_decode(r, &ret->history);
+        ret->supports_chunks = reader_remaining(r) && reader_get_u8(r) != 0;
+        ret->continued_timeline = reader_remaining(r) ? reader_get_u64(r) : 0;
         ret->exclude[0] = '\0';
-        if (reader_left(r))
+        if (reader_remaining(r))
                 get_name(r, ret->exclude, sizeof(ret->exclude));
-        r->failed |= ret->line == 0 || ret->line > INT64_MAX;
+        r->failed |= ret->timeline == 0 || ret->timeline > INT64_MAX;
         if (!r->failed)
-                memcpy(ret->seed, seed, HASH_SEED);
+                memcpy(ret->seed, seed, HASH_SEED_SIZE);
 }
 
-void say_hash(struct wire *w, enum say tag, const struct content *c)
+void proto_send_content_record(struct channel *w, enum proto_tag tag, const struct content_record *c)
 {
-        struct writer *to = wire_begin(w, (uint8_t)tag, 64);
+        struct state_writer *to = channel_begin_message(w, (uint8_t)tag, 64);
 
-        put_bytes(to, c->hash, MIRROR_HASH);
-        put_u64(to, c->version);
-        put_u64(to, c->born);
-        wire_end(w);
+        writer_put_bytes(to, c->hash, MIRROR_HASH_SIZE);
+        writer_put_u64(to, c->version);
+        writer_put_u64(to, c->origin);
+        channel_end_message(w);
 }
 
-void hear_hash(struct reader *r, struct content *ret)
+void proto_decode_content_record(struct reader *r, struct content_record *ret)
 {
-        const uint8_t *hash = get_bytes(r, MIRROR_HASH);
+        const uint8_t *hash = reader_get_bytes(r, MIRROR_HASH_SIZE);
 
-        ret->version = get_u64(r);
-        ret->born = get_u64(r);
+        ret->version = reader_get_u64(r);
+        ret->origin = reader_get_u64(r);
         if (!r->failed)
-                memcpy(ret->hash, hash, MIRROR_HASH);
+                memcpy(ret->hash, hash, MIRROR_HASH_SIZE);
 }
 
-void say_former(struct wire *w, const struct former *f)
+void proto_send_rename(struct channel *w, const struct rename_record *f)
 {
-        struct writer *to = wire_begin(w, SAY_FORMER, 64);
+        struct state_writer *to = channel_begin_message(w, PROTO_RENAME, 64);
 
-        put_bytes(to, f->name, MIRROR_HASH);
-        put_bytes(to, f->before, MIRROR_HASH);
-        put_u64(to, f->stamp.line);
-        put_u64(to, f->stamp.version);
-        wire_end(w);
+        writer_put_bytes(to, f->new_path_hash, MIRROR_HASH_SIZE);
+        writer_put_bytes(to, f->old_path_hash, MIRROR_HASH_SIZE);
+        writer_put_u64(to, f->stamp.timeline);
+        writer_put_u64(to, f->stamp.version);
+        channel_end_message(w);
 }
 
-void hear_former(struct reader *r, struct former *ret)
+void proto_decode_rename(struct reader *r, struct rename_record *ret)
 {
-        const uint8_t *name = get_bytes(r, MIRROR_HASH), *before = get_bytes(r, MIRROR_HASH);
+        const uint8_t *name = reader_get_bytes(r, MIRROR_HASH_SIZE),
+                      *before = reader_get_bytes(r, MIRROR_HASH_SIZE);
 
-        ret->stamp.line = get_u64(r);
-        ret->stamp.version = get_u64(r);
-        r->failed |= ret->stamp.line > INT64_MAX || ret->stamp.version > INT64_MAX;
+        ret->stamp.timeline = reader_get_u64(r);
+        ret->stamp.version = reader_get_u64(r);
+        r->failed |= ret->stamp.timeline > INT64_MAX || ret->stamp.version > INT64_MAX;
         if (r->failed)
                 return;
-        memcpy(ret->name, name, MIRROR_HASH);
-        memcpy(ret->before, before, MIRROR_HASH);
+        memcpy(ret->new_path_hash, name, MIRROR_HASH_SIZE);
+        memcpy(ret->old_path_hash, before, MIRROR_HASH_SIZE);
 }
 
-void say_owner(struct wire *w, const struct identity *i)
+void proto_send_owner_name(struct channel *w, const struct identity *i)
 {
-        struct writer *to = wire_begin(w, SAY_OWNER, 16 + IDENTITY_NAME);
+        struct state_writer *to = channel_begin_message(w, PROTO_OWNER_NAME, 16 + IDENTITY_NAME_SIZE);
 
-        put_u8(to, i->is_group);
-        put_u32(to, i->id);
+        writer_put_u8(to, i->is_group);
+        writer_put_u32(to, i->id);
         put_name(to, i->name);
-        wire_end(w);
+        channel_end_message(w);
 }
 
-void hear_owner(struct reader *r, struct identity *ret)
+void proto_decode_owner_name(struct reader *r, struct identity *ret)
 {
-        ret->is_group = get_u8(r) != 0;
-        ret->id = get_u32(r);
+        ret->is_group = reader_get_u8(r) != 0;
+        ret->id = reader_get_u32(r);
         get_name(r, ret->name, sizeof(ret->name));
 }
 
-void say_ready(struct wire *w)
+void proto_send_ready(struct channel *w)
 {
-        wire_begin(w, SAY_READY, 8);
-        wire_end(w);
+        channel_begin_message(w, PROTO_READY, 8);
+        channel_end_message(w);
 }
 
-void say_ask(struct wire *w, const struct say_ask *a)
+void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a)
 {
-        struct writer *to = wire_begin(w, SAY_ASK, 64);
+        struct state_writer *to = channel_begin_message(w, PROTO_GET_CHANGES, 64);
 
-        put_u64(to, a->after);
-        put_u8(to, a->all);
-        put_u32(to, a->patience);
-        put_u64(to, a->unfinished);
-        put_u64(to, a->reach);
-        put_u32(to, a->along);
-        wire_end(w);
+        writer_put_u64(to, a->after_version);
+        writer_put_u8(to, a->full_listing);
+        writer_put_u32(to, a->long_poll_ms);
+        writer_put_u64(to, a->unfinished);
+        writer_put_u64(to, a->position);
+        writer_put_u32(to, a->inline_budget);
+        channel_end_message(w);
 }
 
-void hear_ask(struct reader *r, struct say_ask *ret)
+void proto_decode_changes_request(struct reader *r, struct proto_changes_request *ret)
 {
-        ret->after = get_u64(r);
-        ret->all = get_u8(r) != 0;
-        ret->patience = get_u32(r);
-        ret->unfinished = get_u64(r);
-        ret->reach = get_u64(r);
-        ret->along = reader_left(r) ? get_u32(r) : 0; /* Release 0.1.0 does not send this field. */
-        r->failed |= ret->after > INT64_MAX;
+        ret->after_version = reader_get_u64(r);
+        ret->full_listing = reader_get_u8(r) != 0;
+        ret->long_poll_ms = reader_get_u32(r);
+        ret->unfinished = reader_get_u64(r);
+        ret->position = reader_get_u64(r);
+        ret->inline_budget =
+                reader_remaining(r) ? reader_get_u32(r) : 0; /* Release 0.1.0 does not send this field. */
+        r->failed |= ret->after_version > INT64_MAX;
 }
 
-void say_entry(struct wire *w, const char *dir, const struct row *r, bool replaced)
+void proto_send_entry(struct channel *w, const char *dir, const struct manifest_row *r, bool replaced)
 {
-        struct writer *to = wire_begin(w, SAY_ENTRY, ITEM_ENCODED);
+        struct state_writer *to = channel_begin_message(w, PROTO_ENTRY, ITEM_ENCODED_MAX);
 
         put_name(to, dir);
         put_name(to, r->name);
-        item_put(to, &r->is);
-        put_u64(to, r->stamp.line);
-        put_u64(to, r->stamp.version);
-        put_u64(to, r->born);
-        put_u64(to, r->first);
-        put_u64(to, (uint64_t)r->ctime);
-        put_u8(to, replaced);
-        wire_end(w);
+        item_encode(to, &r->item);
+        writer_put_u64(to, r->stamp.timeline);
+        writer_put_u64(to, r->stamp.version);
+        writer_put_u64(to, r->content_version);
+        writer_put_u64(to, r->name_version);
+        writer_put_u64(to, (uint64_t)r->ctime);
+        writer_put_u8(to, replaced);
+        channel_end_message(w);
 }
 
-void hear_entry(struct reader *r, struct wanted *ret)
+void proto_decode_entry(struct reader *r, struct queued_change *ret)
 {
         get_name(r, ret->dir, sizeof(ret->dir));
         get_name(r, ret->name, sizeof(ret->name));
-        r->failed |= !is_place(ret->dir, ret->name);
+        r->failed |= !is_valid_path(ret->dir, ret->name);
         if (r->failed)
                 ret->name[0] = '\0';
-        item_get(r, &ret->is);
-        ret->stamp.line = get_u64(r);
-        ret->stamp.version = get_u64(r);
-        ret->born = get_u64(r);
-        ret->first = get_u64(r);
-        ret->order = (int64_t)get_u64(r);
-        ret->replaced = reader_left(r) && get_u8(r) != 0;
-        r->failed |= ret->stamp.line > INT64_MAX || ret->stamp.version > INT64_MAX || ret->born > INT64_MAX ||
-                     ret->first > INT64_MAX;
+        item_decode(r, &ret->item);
+        ret->stamp.timeline = reader_get_u64(r);
+        ret->stamp.version = reader_get_u64(r);
+        ret->content_version = reader_get_u64(r);
+        ret->name_version = reader_get_u64(r);
+        ret->sort_key = (int64_t)reader_get_u64(r);
+        ret->replaced = reader_remaining(r) && reader_get_u8(r) != 0;
+        r->failed |= ret->stamp.timeline > INT64_MAX || ret->stamp.version > INT64_MAX ||
+                     ret->content_version > INT64_MAX || ret->name_version > INT64_MAX;
         if (r->failed)
-                item_done(&ret->is);
+                item_destroy(&ret->item);
 }
 
-void say_told(struct wire *w, const struct say_told *t)
+void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t)
 {
-        struct writer *to = wire_begin(w, SAY_TOLD, 64 + SAY_WHY);
+        struct state_writer *to = channel_begin_message(w, PROTO_CHANGES_END, 64 + PROTO_REASON_SIZE);
 
-        put_u64(to, t->version);
-        put_u64(to, t->sight);
-        put_u8(to, t->all);
-        put_u32(to, t->unpublished_ms);
-        put_name(to, t->why);
-        wire_end(w);
+        writer_put_u64(to, t->version);
+        writer_put_u64(to, t->resolved_version);
+        writer_put_u8(to, t->full_listing);
+        writer_put_u32(to, t->unpublished_ms);
+        put_name(to, t->unpublished_reason);
+        channel_end_message(w);
 }
 
-void hear_told(struct reader *r, struct say_told *ret)
+void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret)
 {
-        ret->version = get_u64(r);
-        ret->sight = get_u64(r);
-        ret->all = get_u8(r) != 0;
+        ret->version = reader_get_u64(r);
+        ret->resolved_version = reader_get_u64(r);
+        ret->full_listing = reader_get_u8(r) != 0;
         ret->unpublished_ms = 0;
-        ret->why[0] = '\0';
-        if (reader_left(r)) {
-                ret->unpublished_ms = get_u32(r);
-                get_name(r, ret->why, sizeof(ret->why));
+        ret->unpublished_reason[0] = '\0';
+        if (reader_remaining(r)) {
+                ret->unpublished_ms = reader_get_u32(r);
+                get_name(r, ret->unpublished_reason, sizeof(ret->unpublished_reason));
         }
-        r->failed |= ret->version > INT64_MAX || ret->sight > INT64_MAX;
+        r->failed |= ret->version > INT64_MAX || ret->resolved_version > INT64_MAX;
 }
 
-static struct writer *begin_get(struct wire *w, enum say tag, const struct say_get *g)
+static struct state_writer *begin_file_request(struct channel *w, enum proto_tag tag,
+                                               const struct proto_file_request *g)
 {
-        struct writer *to = wire_begin(w, (uint8_t)tag, ITEM_PATH + ITEM_NAME + 64);
+        struct state_writer *to =
+                channel_begin_message(w, (uint8_t)tag, ITEM_PATH_SIZE + ITEM_NAME_SIZE + 64);
 
         put_name(to, g->dir);
         put_name(to, g->name);
-        put_u64(to, g->size);
-        put_u64(to, g->offset);
+        writer_put_u64(to, g->size);
+        writer_put_u64(to, g->offset);
         return to;
 }
 
-void say_get(struct wire *w, enum say tag, const struct say_get *g)
+void proto_send_file_request(struct channel *w, enum proto_tag tag, const struct proto_file_request *g)
 {
-        (void)begin_get(w, tag, g);
-        wire_end(w);
+        (void)begin_file_request(w, tag, g);
+        channel_end_message(w);
 }
 
-void say_upload(struct wire *w, const struct say_upload *u)
+void proto_send_upload(struct channel *w, const struct proto_upload *u)
 {
-        put_u64(begin_get(w, SAY_UPLOAD, &u->file), u->inode);
-        wire_end(w);
+        writer_put_u64(begin_file_request(w, PROTO_UPLOAD, &u->file), u->inode);
+        channel_end_message(w);
 }
 
-void say_sum(struct wire *w, const uint8_t *hashes, size_t count)
+void proto_send_block_hashes(struct channel *w, const uint8_t *hashes, size_t count)
 {
-        put_bytes(wire_begin(w, SAY_SUM, count * MIRROR_HASH), hashes, count * MIRROR_HASH);
-        wire_end(w);
+        writer_put_bytes(channel_begin_message(w, PROTO_BLOCK_HASHES, count * MIRROR_HASH_SIZE), hashes,
+                         count * MIRROR_HASH_SIZE);
+        channel_end_message(w);
 }
 
-void say_chunk(struct wire *w, const uint8_t *chunks, size_t count)
+void proto_send_chunk_list(struct channel *w, const uint8_t *chunks, size_t count)
 {
-        put_bytes(wire_begin(w, SAY_CHUNK, count * SAY_CHUNK_SIZE), chunks, count * SAY_CHUNK_SIZE);
-        wire_end(w);
+        writer_put_bytes(channel_begin_message(w, PROTO_CHUNK_LIST, count * PROTO_CHUNK_RECORD_SIZE), chunks,
+                         count * PROTO_CHUNK_RECORD_SIZE);
+        channel_end_message(w);
 }
 
-void hear_get(struct reader *r, struct say_get *ret)
+void proto_decode_file_request(struct reader *r, struct proto_file_request *ret)
 {
         get_name(r, ret->dir, sizeof(ret->dir));
         get_name(r, ret->name, sizeof(ret->name));
-        ret->size = get_u64(r);
-        ret->offset = get_u64(r);
-        r->failed |= !is_place(ret->dir, ret->name) || ret->size > INT64_MAX || ret->offset > ret->size;
+        ret->size = reader_get_u64(r);
+        ret->offset = reader_get_u64(r);
+        r->failed |= !is_valid_path(ret->dir, ret->name) || ret->size > INT64_MAX || ret->offset > ret->size;
 }
 
-void hear_upload(struct reader *r, struct say_upload *ret)
+void proto_decode_upload(struct reader *r, struct proto_upload *ret)
 {
-        hear_get(r, &ret->file);
-        ret->inode = get_u64(r);
+        proto_decode_file_request(r, &ret->file);
+        ret->inode = reader_get_u64(r);
 }
 
-void say_bytes(struct wire *w, uint64_t offset, const void *bytes, size_t n)
+void proto_send_file_data(struct channel *w, uint64_t offset, const void *bytes, size_t n)
 {
-        struct writer *to = wire_begin(w, SAY_BYTES, n + 8);
+        struct state_writer *to = channel_begin_message(w, PROTO_FILE_DATA, n + 8);
 
-        put_u64(to, offset);
-        put_bytes(to, bytes, n);
-        wire_end(w);
+        writer_put_u64(to, offset);
+        writer_put_bytes(to, bytes, n);
+        channel_end_message(w);
 }
 
-void say_along(struct wire *w, const void *bytes, size_t n)
+void proto_send_inline_content(struct channel *w, const void *bytes, size_t n)
 {
-        put_bytes(wire_begin(w, SAY_ALONG, n), bytes, n);
-        wire_end(w);
+        writer_put_bytes(channel_begin_message(w, PROTO_INLINE_CONTENT, n), bytes, n);
+        channel_end_message(w);
 }
 
-void say_root(struct wire *w, const struct item *is)
+void proto_send_root_attributes(struct channel *w, const struct item *is)
 {
-        item_put(wire_begin(w, SAY_ROOT, ITEM_EXTRA + 128), is);
-        wire_end(w);
+        item_encode(channel_begin_message(w, PROTO_ROOT_ATTRIBUTES, ITEM_EXTRA_MAX + 128), is);
+        channel_end_message(w);
 }
 
-void hear_root(struct reader *r, struct item *ret)
+void proto_decode_root_attributes(struct reader *r, struct item *ret)
 {
-        item_get(r, ret);
-        if (r->failed || ret->kind == ITEM_DIRECTORY)
+        item_decode(r, ret);
+        if (r->failed || ret->type == ITEM_DIRECTORY)
                 return;
-        item_done(ret);
+        item_destroy(ret);
         r->failed = true;
 }
 
-void say_got(struct wire *w, bool whole)
+void proto_send_file_end(struct channel *w, bool whole)
 {
-        put_u8(wire_begin(w, SAY_GOT, 8), !whole);
-        wire_end(w);
+        writer_put_u8(channel_begin_message(w, PROTO_FILE_END, 8), !whole);
+        channel_end_message(w);
 }

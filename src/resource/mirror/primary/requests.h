@@ -6,21 +6,23 @@
 
 /* Asks the primary to scan a name. This is needed because changes that haven-mirror makes itself produce no
  * file events. */
-void lead_request_scan(struct mirror *m, const char *dir, const char *name);
+void primary_request_scan(struct mirror *m, const char *dir, const char *name);
 
 /* A request to publish every change that was made before the request. */
-struct lead_request {
-        struct lead_request *next;
-        int64_t asked_ms;
-        bool scanned;        /* a complete scan has begun after `asked_ms` */
-        struct stamp result; /* the position that contains those changes; `line` is 0 until it is known */
-        char why[TREE_WHY];  /* the reason why there is no result yet */
+struct publish_request {
+        struct publish_request *next;
+        int64_t requested_ms;
+        bool scanned; /* a complete scan has begun after `requested_ms` */
+        struct version_stamp
+                result; /* the position that contains those changes; `line` is 0 until it is known */
+        char pending_reason[TREE_ERROR_SIZE]; /* the reason why there is no result yet */
 };
-/* Queues the request. `r` must remain valid until lead_request_end(), which must follow each call. */
-void lead_request_publish(struct mirror *m, struct lead_request *r);
+/* Queues the request. `r` must remain valid until primary_request_end(), which must follow each call. */
+void primary_request_publish(struct mirror *m, struct publish_request *r);
 /* Returns `result` and copies `why`. */
-struct stamp lead_request_result(const struct lead_request *r, char why[static TREE_WHY]);
-void lead_request_end(struct lead_request *r);
+struct version_stamp primary_request_result(const struct publish_request *r,
+                                            char why[static TREE_ERROR_SIZE]);
+void primary_request_end(struct publish_request *r);
 
 /* Processes the queue. The primary's thread calls this in each iteration of its loop. */
-void lead_serve_requests(struct lead *l);
+void primary_process_requests(struct mirror_primary *l);

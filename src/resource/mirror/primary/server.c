@@ -4,14 +4,14 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/fs/attributes.h"
-#include "resource/mirror/scan/exclude.h"
-#include "resource/mirror/net/gcm.h"
 #include "resource/mirror/fs/id_map.h"
+#include "resource/mirror/ipc.h"
+#include "resource/mirror/net/gcm.h"
+#include "resource/mirror/primary/file_sender.h"
+#include "resource/mirror/primary/upload.h"
+#include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/scan/pattern.h"
 #include "resource/mirror/scan/renames.h"
-#include "resource/mirror/primary/file_sender.h"
-#include "resource/mirror/ipc.h"
-#include "resource/mirror/primary/upload.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -20,49 +20,51 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PATIENCE 2000 /* maximum ms for which a request waits for changes */
-#define HURRY    5    /* replaces PATIENCE while a stopping primary waits for the replicas to catch up */
+#define LONG_POLL_MAX_MS 2000 /* maximum ms for which a request waits for changes */
+#define SHUTDOWN_POLL_MS                                                                                     \
+        5 /* replaces LONG_POLL_MAX_MS while a stopping primary waits for the replicas to catch up */
 
-#define WORTH_A_REASON 1000 /* replicas are told why a change is unpublished once it is this many ms old */
+#define REPORT_REASON_AFTER_MS                                                                               \
+        1000 /* replicas are told why a change is unpublished once it is this many ms old */
 
-#define MOMENTS 64
-#define MOMENT  100 /* minimum ms between two entries of `moment` */
+#define VERSION_SAMPLES_MAX 64
+#define SAMPLE_INTERVAL_MS  100 /* minimum ms between two entries of `moment` */
 
-struct serve {
-        struct serve_setup setup;
-        char manifest[ITEM_PATH];
+struct mirror_server {
+        struct mirror_server_config config;
+        char manifest_path[ITEM_PATH_SIZE];
         pthread_mutex_t lock;
-        pthread_cond_t news;
-        bool open;
-        bool prepared;      /* `seed` is valid although `open` is false */
-        bool settles;       /* serve_settle() has been called */
-        char why[TREE_WHY]; /* the reason for refusing replicas while `open` is false */
-        const struct tree *tree;
+        pthread_cond_t cond;
+        bool serving;
+        bool has_seed;                        /* `seed` is valid although `serving` is false */
+        bool draining;                        /* mirror_server_wait_for_replicas() has been called */
+        char refusal_reason[TREE_ERROR_SIZE]; /* the reason for refusing replicas while `serving` is false */
+        const struct mirror_tree *tree;
         char epoch[24];
-        uint8_t seed[HASH_SEED];
-        uint64_t line, floor, version, sight, heard, before;
-        struct lines past;
-        struct moment { /* ring of recent versions with their times, for computing a replica's lag */
+        uint8_t seed[HASH_SEED_SIZE];
+        uint64_t timeline, base_version, version, resolved_version, newest_peer_timeline, continued_timeline;
+        struct timelines history;
+        struct version_sample { /* ring of recent versions with their times, for computing a replica's lag */
                 uint64_t version;
                 /* when the version was recorded, and the time up to which it includes all changes */
-                int64_t at_ms, level_ms;
-        } moment[MOMENTS];
-        size_t moments;         /* number of entries ever added to `moment` */
-        int64_t unpublished_ms; /* set by serve_unpublished() */
-        char unpublished[SAY_WHY];
-        struct serve_best best;
-        char nodes[MIRROR_COPIES], heir[64];
-        size_t whole_count; /* number of replicas that have been up to date in this timeline */
-        char whole[RECEIVERS_MAX][64];
-        struct receiver receiver[RECEIVERS_MAX];
-        struct wire *wire[RECEIVERS_MAX];
+                int64_t at_ms, covers_until_ms;
+        } samples[VERSION_SAMPLES_MAX];
+        size_t sample_count;    /* number of entries ever added to `samples` */
+        int64_t unpublished_ms; /* set by mirror_server_set_unpublished() */
+        char unpublished_reason[PROTO_REASON_SIZE];
+        struct best_replica_progress best;
+        char nodes[MIRROR_NODE_LIST_SIZE], successor[64];
+        size_t caught_up_count; /* number of replicas that have been up to date in this timeline */
+        char caught_up_names[SERVER_REPLICAS_MAX][64];
+        struct connected_replica replicas[SERVER_REPLICAS_MAX];
+        struct channel *channels[SERVER_REPLICAS_MAX];
         _Atomic uint64_t rate;
-        struct snapshots *snapshots;
+        struct snapshot_table *snapshots;
 };
 
-struct serve *serve_new(const struct serve_setup *setup)
+struct mirror_server *mirror_server_new(const struct mirror_server_config *setup)
 {
-        struct serve *s = calloc(1, sizeof(*s));
+        struct mirror_server *s = calloc(1, sizeof(*s));
         pthread_condattr_t clock;
 
         if (!s)
@@ -72,144 +74,145 @@ struct serve *serve_new(const struct serve_setup *setup)
                 free(s);
                 return NULL;
         }
-        s->setup = *setup;
-        text_copy(s->manifest, sizeof(s->manifest), setup->manifest);
-        text_copy(s->why, sizeof(s->why), "is not ready to send files yet");
+        s->config = *setup;
+        text_copy(s->manifest_path, sizeof(s->manifest_path), setup->manifest_path);
+        text_copy(s->refusal_reason, sizeof(s->refusal_reason), "is not ready to send files yet");
         pthread_mutex_init(&s->lock, NULL);
         pthread_condattr_init(&clock);
         pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-        pthread_cond_init(&s->news, &clock);
+        pthread_cond_init(&s->cond, &clock);
         pthread_condattr_destroy(&clock);
         return s;
 }
 
-void serve_free(struct serve *s)
+void mirror_server_free(struct mirror_server *s)
 {
         if (!s)
                 return;
-        serve_end(s, "ends");
+        mirror_server_stop(s, "ends");
         snapshots_free(s->snapshots);
-        pthread_cond_destroy(&s->news);
+        pthread_cond_destroy(&s->cond);
         pthread_mutex_destroy(&s->lock);
         explicit_bzero(s, sizeof(*s));
         free(s);
 }
 
-struct snapshots *serve_snapshots(struct serve *s)
+struct snapshot_table *mirror_server_snapshots(struct mirror_server *s)
 {
         return s->snapshots;
 }
 
-void serve_pace(struct serve *s, uint64_t rate)
+void mirror_server_set_rate_limit(struct mirror_server *s, uint64_t rate)
 {
         s->rate = rate;
 }
 
 /* --- Updates from the primary's thread --- */
 
-void serve_prepare(struct serve *s, const uint8_t seed[static HASH_SEED])
+void mirror_server_announce_seed(struct mirror_server *s, const uint8_t seed[static HASH_SEED_SIZE])
 {
         pthread_mutex_lock(&s->lock);
-        memcpy(s->seed, seed, HASH_SEED);
-        s->prepared = true;
+        memcpy(s->seed, seed, HASH_SEED_SIZE);
+        s->has_seed = true;
         pthread_mutex_unlock(&s->lock);
 }
 
-void serve_begin(struct serve *s, const struct tree *t, const char *epoch,
-                 const uint8_t seed[static HASH_SEED], uint64_t line, uint64_t floor,
-                 const struct lines *past, uint64_t before)
+void mirror_server_start(struct mirror_server *s, const struct mirror_tree *t, const char *epoch,
+                         const uint8_t seed[static HASH_SEED_SIZE], uint64_t line, uint64_t floor,
+                         const struct timelines *past, uint64_t before)
 {
         pthread_mutex_lock(&s->lock);
         s->tree = t;
         text_copy(s->epoch, sizeof(s->epoch), epoch);
-        memcpy(s->seed, seed, HASH_SEED);
-        s->line = line;
-        s->floor = s->version = floor;
-        s->sight = 0;
-        memset(s->moment, 0, sizeof(s->moment));
-        s->past = *past;
-        s->before = before;
-        s->whole_count = 0;
-        s->best = (struct serve_best){0};
-        s->open = true;
+        memcpy(s->seed, seed, HASH_SEED_SIZE);
+        s->timeline = line;
+        s->base_version = s->version = floor;
+        s->resolved_version = 0;
+        memset(s->samples, 0, sizeof(s->samples));
+        s->history = *past;
+        s->continued_timeline = before;
+        s->caught_up_count = 0;
+        s->best = (struct best_replica_progress){0};
+        s->serving = true;
         pthread_mutex_unlock(&s->lock);
 }
 
 /* Returns the time up to which the published version covers all changes. */
-static int64_t published_until(const struct serve *s, int64_t now)
+static int64_t published_until(const struct mirror_server *s, int64_t now)
 {
         return s->unpublished_ms < now ? s->unpublished_ms : now;
 }
 
-void serve_news(struct serve *s, uint64_t version, uint64_t sight)
+void mirror_server_publish(struct mirror_server *s, uint64_t version, uint64_t sight)
 {
         pthread_mutex_lock(&s->lock);
-        const struct moment *last = &s->moment[(s->moments + MOMENTS - 1) % MOMENTS];
+        const struct version_sample *last =
+                &s->samples[(s->sample_count + VERSION_SAMPLES_MAX - 1) % VERSION_SAMPLES_MAX];
         int64_t now = clock_now_ms(CLOCK_BOOTTIME);
-        if (s->version > last->version && now - last->at_ms >= MOMENT)
-                s->moment[s->moments++ % MOMENTS] = (struct moment){
-                        .version = s->version, .at_ms = now, .level_ms = published_until(s, now)};
+        if (s->version > last->version && now - last->at_ms >= SAMPLE_INTERVAL_MS)
+                s->samples[s->sample_count++ % VERSION_SAMPLES_MAX] = (struct version_sample){
+                        .version = s->version, .at_ms = now, .covers_until_ms = published_until(s, now)};
         s->version = version;
-        s->sight = sight;
-        pthread_cond_broadcast(&s->news);
+        s->resolved_version = sight;
+        pthread_cond_broadcast(&s->cond);
         pthread_mutex_unlock(&s->lock);
 }
 
-void serve_unpublished(struct serve *s, int64_t since_ms, const char *why)
+void mirror_server_set_unpublished(struct mirror_server *s, int64_t since_ms, const char *why)
 {
         pthread_mutex_lock(&s->lock);
         s->unpublished_ms = since_ms;
-        text_copy(s->unpublished, sizeof(s->unpublished), why);
+        text_copy(s->unpublished_reason, sizeof(s->unpublished_reason), why);
         pthread_mutex_unlock(&s->lock);
 }
 
 /* --- Progress of the replicas --- */
 
-struct serve_best serve_best(struct serve *s)
+struct best_replica_progress mirror_server_best_progress(struct mirror_server *s)
 {
         pthread_mutex_lock(&s->lock);
-        struct serve_best best = s->best;
+        struct best_replica_progress best = s->best;
         pthread_mutex_unlock(&s->lock);
         return best;
 }
 
-void serve_name_heir(struct serve *s, const char *node)
+void mirror_server_set_successor(struct mirror_server *s, const char *node)
 {
         pthread_mutex_lock(&s->lock);
-        text_copy(s->heir, sizeof(s->heir), node);
+        text_copy(s->successor, sizeof(s->successor), node);
         pthread_mutex_unlock(&s->lock);
 }
 
-bool serve_has_heir(struct serve *s)
+bool mirror_server_has_successor(struct mirror_server *s)
 {
         pthread_mutex_lock(&s->lock);
-        bool has = s->heir[0] != '\0';
+        bool has = s->successor[0] != '\0';
         pthread_mutex_unlock(&s->lock);
         return has;
 }
 
-static bool was_whole(const struct serve *s, const char *name)
+static bool has_caught_up_once(const struct mirror_server *s, const char *name)
 {
-        for (size_t i = 0; i < s->whole_count; i++)
-                if (strcmp(s->whole[i], name) == 0)
+        for (size_t i = 0; i < s->caught_up_count; i++)
+                if (strcmp(s->caught_up_names[i], name) == 0)
                         return true;
         return false;
 }
 
-static void note_whole(struct serve *s, const char *name)
+static void record_caught_up(struct mirror_server *s, const char *name)
 {
-        if (s->whole_count < RECEIVERS_MAX && !was_whole(s, name))
-                text_copy(s->whole[s->whole_count++], sizeof(s->whole[0]), name);
+        if (s->caught_up_count < SERVER_REPLICAS_MAX && !has_caught_up_once(s, name))
+                text_copy(s->caught_up_names[s->caught_up_count++], sizeof(s->caught_up_names[0]), name);
 }
 
-void serve_name_nodes(struct serve *s, const char *nodes)
+void mirror_server_set_nodes(struct mirror_server *s, const char *nodes)
 {
         pthread_mutex_lock(&s->lock);
         text_copy(s->nodes, sizeof(s->nodes), nodes);
         pthread_mutex_unlock(&s->lock);
 }
 
-bool serve_had_all(struct serve *s)
+bool mirror_server_all_caught_up_once(struct mirror_server *s)
 {
         char name[64];
 
@@ -217,38 +220,38 @@ bool serve_had_all(struct serve *s)
         bool all = s->nodes[0] != '\0';
         for (const char *at = s->nodes; *at && all; at += strcspn(at, " "), at += *at == ' ') {
                 text_format(name, sizeof(name), "%.*s", (int)strcspn(at, " "), at);
-                all = was_whole(s, name);
+                all = has_caught_up_once(s, name);
         }
-        for (size_t i = 0; i < s->setup.guest_count && all; i++)
-                all = was_whole(s, s->setup.guest[i].name);
+        for (size_t i = 0; i < s->config.receiver_count && all; i++)
+                all = has_caught_up_once(s, s->config.receivers[i].name);
         pthread_mutex_unlock(&s->lock);
         return all;
 }
 
-static bool is_empty(const struct serve *s)
+static bool has_no_connections(const struct mirror_server *s)
 {
-        for (size_t i = 0; i < RECEIVERS_MAX; i++)
-                if (s->wire[i])
+        for (size_t i = 0; i < SERVER_REPLICAS_MAX; i++)
+                if (s->channels[i])
                         return false;
         return true;
 }
 
-void serve_end(struct serve *s, const char *why)
+void mirror_server_stop(struct mirror_server *s, const char *why)
 {
         pthread_mutex_lock(&s->lock);
-        s->open = s->prepared = s->settles = false;
-        text_copy(s->why, sizeof(s->why), why);
-        for (size_t i = 0; i < RECEIVERS_MAX; i++)
-                if (s->wire[i])
-                        wire_interrupt(s->wire[i]);
-        pthread_cond_broadcast(&s->news);
-        while (!is_empty(s))
-                pthread_cond_wait(&s->news, &s->lock);
+        s->serving = s->has_seed = s->draining = false;
+        text_copy(s->refusal_reason, sizeof(s->refusal_reason), why);
+        for (size_t i = 0; i < SERVER_REPLICAS_MAX; i++)
+                if (s->channels[i])
+                        channel_interrupt(s->channels[i]);
+        pthread_cond_broadcast(&s->cond);
+        while (!has_no_connections(s))
+                pthread_cond_wait(&s->cond, &s->lock);
         s->tree = NULL;
         pthread_mutex_unlock(&s->lock);
 }
 
-static void wait_ms(struct serve *s, int64_t ms)
+static void wait_ms(struct mirror_server *s, int64_t ms)
 {
         struct timespec until;
 
@@ -259,71 +262,75 @@ static void wait_ms(struct serve *s, int64_t ms)
                 until.tv_nsec -= 1000000000;
                 until.tv_sec++;
         }
-        pthread_cond_timedwait(&s->news, &s->lock, &until);
+        pthread_cond_timedwait(&s->cond, &s->lock, &until);
 }
 
-static struct serve_settled settled(const struct serve *s, uint64_t version, uint64_t sight)
+static struct catch_up_status get_catch_up_status(const struct mirror_server *s, uint64_t version,
+                                                  uint64_t sight)
 {
-        struct serve_settled is = {.connected = true,
-                                   .heir_named = s->heir[0] != '\0',
-                                   .heir_any = strcmp(s->heir, MIRROR_ANY_HEIR) == 0};
-        bool any = !is.heir_named || is.heir_any;
-        char have[RECEIVERS_MAX * 64] = "", name[64];
+        struct catch_up_status is = {.connected_caught_up = true,
+                                     .has_successor = s->successor[0] != '\0',
+                                     .any_successor = strcmp(s->successor, MIRROR_ANY_SUCCESSOR) == 0};
+        bool any = !is.has_successor || is.any_successor;
+        char have[SERVER_REPLICAS_MAX * 64] = "", name[64];
         size_t used = 0;
 
-        for (size_t i = 0; i < RECEIVERS_MAX; i++) {
-                const struct receiver *r = &s->receiver[i];
-                if (!s->wire[i] || r->guest)
+        for (size_t i = 0; i < SERVER_REPLICAS_MAX; i++) {
+                const struct connected_replica *r = &s->replicas[i];
+                if (!s->channels[i] || r->is_external)
                         continue;
-                bool heir = any || strcmp(r->node, s->heir) == 0;
-                is.connected &= r->reach >= version && r->sight >= sight && r->informed;
-                is.heir |= heir && r->reach >= version;
-                if (r->reach >= version)
+                bool heir = any || strcmp(r->node, s->successor) == 0;
+                is.connected_caught_up &=
+                        r->position >= version && r->resolved_version >= sight && r->has_final_reply;
+                is.successor_caught_up |= heir && r->position >= version;
+                if (r->position >= version)
                         used += text_format(have + used, sizeof(have) - used, "%s,", r->node);
                 /* Retries of a file that never arrives do not count as progress. */
-                if (heir && r->tried < version && r->active_ms > is.heir_active_ms)
-                        is.heir_active_ms = r->active_ms;
+                if (heir && r->attempted_version < version && r->active_ms > is.successor_active_ms)
+                        is.successor_active_ms = r->active_ms;
         }
-        is.all = s->nodes[0] != '\0';
-        for (const char *at = s->nodes; *at && is.all; at += strcspn(at, " "), at += *at == ' ') {
+        is.all_caught_up = s->nodes[0] != '\0';
+        for (const char *at = s->nodes; *at && is.all_caught_up; at += strcspn(at, " "), at += *at == ' ') {
                 text_format(name, sizeof(name), "%.*s", (int)strcspn(at, " "), at);
-                is.all = text_has_word(have, name);
+                is.all_caught_up = text_list_contains(have, name);
         }
         return is;
 }
 
-struct serve_settled serve_settle(struct serve *s, uint64_t version, uint64_t sight, int ms)
+struct catch_up_status mirror_server_wait_for_replicas(struct mirror_server *s, uint64_t version,
+                                                       uint64_t sight, int ms)
 {
         int64_t until = clock_now_ms(CLOCK_BOOTTIME) + ms;
 
         pthread_mutex_lock(&s->lock);
-        s->settles = true;
-        pthread_cond_broadcast(&s->news);
-        struct serve_settled is = settled(s, version, sight);
-        while (!(is.connected && is.heir) && clock_now_ms(CLOCK_BOOTTIME) < until) {
+        s->draining = true;
+        pthread_cond_broadcast(&s->cond);
+        struct catch_up_status is = get_catch_up_status(s, version, sight);
+        while (!(is.connected_caught_up && is.successor_caught_up) && clock_now_ms(CLOCK_BOOTTIME) < until) {
                 wait_ms(s, until - clock_now_ms(CLOCK_BOOTTIME) + 1);
-                is = settled(s, version, sight);
+                is = get_catch_up_status(s, version, sight);
         }
         pthread_mutex_unlock(&s->lock);
         return is;
 }
 
-uint64_t serve_heard(struct serve *s)
+uint64_t mirror_server_newest_timeline(struct mirror_server *s)
 {
         pthread_mutex_lock(&s->lock);
-        uint64_t heard = s->heard;
+        uint64_t heard = s->newest_peer_timeline;
         pthread_mutex_unlock(&s->lock);
         return heard;
 }
 
-size_t serve_receivers(struct serve *s, struct receiver to[static RECEIVERS_MAX])
+size_t mirror_server_get_replicas(struct mirror_server *s,
+                                  struct connected_replica to[static SERVER_REPLICAS_MAX])
 {
         size_t n = 0;
 
         pthread_mutex_lock(&s->lock);
-        for (size_t i = 0; i < RECEIVERS_MAX; i++)
-                if (s->wire[i] && s->receiver[i].node[0])
-                        to[n++] = s->receiver[i];
+        for (size_t i = 0; i < SERVER_REPLICAS_MAX; i++)
+                if (s->channels[i] && s->replicas[i].node[0])
+                        to[n++] = s->replicas[i];
         pthread_mutex_unlock(&s->lock);
         return n;
 }
@@ -331,178 +338,180 @@ size_t serve_receivers(struct serve *s, struct receiver to[static RECEIVERS_MAX]
 /* --- One connection --- */
 
 struct connection {
-        struct serve *serve;
-        struct wire *wire;
-        const struct serve_guest *guest; /* NULL if the peer is a node */
-        struct receiver *receiver;
-        const struct tree *tree;
+        struct mirror_server *server;
+        struct channel *channel;
+        const struct external_receiver *external; /* NULL if the peer is a node */
+        struct connected_replica *replica;
+        const struct mirror_tree *tree;
         struct manifest *manifest;
-        uint64_t line;
-        uint8_t seed[HASH_SEED];
-        uint64_t sight;   /* the value of `sight` in the last reply */
-        bool informed;    /* the last reply was sent after the stopping primary's final scan */
-        uint32_t along;   /* bytes of inline content that the current reply may still carry */
-        struct item root; /* the root's attributes as last sent; ITEM_GONE until then */
+        uint64_t timeline;
+        uint8_t seed[HASH_SEED_SIZE];
+        uint64_t resolved_version; /* the value of `resolved_version` in the last reply */
+        bool sent_final_reply;     /* the last reply was sent after the stopping primary's final scan */
+        uint32_t inline_budget;    /* bytes of inline content that the current reply may still carry */
+        struct item root;          /* the root's attributes as last sent; ITEM_DELETED until then */
         struct snapshot_reader snapshots;
         uint32_t features; /* the replica's feature bits */
-        struct owners owners;
+        struct id_map id_map;
         char exclude[MIRROR_EXCLUDE_BYTES]; /* the primary's exclude patterns */
 };
 
-static int place_for(struct serve *s, struct wire *w)
+static int acquire_slot(struct mirror_server *s, struct channel *w)
 {
         int found = -1;
 
         pthread_mutex_lock(&s->lock);
-        for (int i = 0; i < RECEIVERS_MAX && found == -1; i++)
-                if (!s->wire[i])
+        for (int i = 0; i < SERVER_REPLICAS_MAX && found == -1; i++)
+                if (!s->channels[i])
                         found = i;
         if (found != -1) {
-                s->wire[found] = w;
-                s->receiver[found] = (struct receiver){0};
+                s->channels[found] = w;
+                s->replicas[found] = (struct connected_replica){0};
         }
         pthread_mutex_unlock(&s->lock);
         return found;
 }
 
-static void give_back(struct serve *s, int place)
+static void release_slot(struct mirror_server *s, int place)
 {
         pthread_mutex_lock(&s->lock);
-        s->wire[place] = NULL;
-        pthread_cond_broadcast(&s->news);
+        s->channels[place] = NULL;
+        pthread_cond_broadcast(&s->cond);
         pthread_mutex_unlock(&s->lock);
 }
 
-static bool say_wanting(void *user, const struct content *k)
+static bool send_missing_content(void *user, const struct content_record *k)
 {
-        say_hash(user, SAY_WANTING, k);
+        proto_send_content_record(user, PROTO_MISSING_CONTENT, k);
         return true;
 }
 
 /* Performs the handshake. Refuses a node that expects another epoch or knows a newer timeline. */
-static int welcome(struct connection *c)
+static int perform_handshake(struct connection *c)
 {
-        struct serve *s = c->serve;
-        struct say_hello hello;
-        struct say_welcome w = {.cuts = true};
-        char why[TREE_WHY] = "";
+        struct mirror_server *s = c->server;
+        struct proto_hello hello;
+        struct proto_welcome w = {.supports_chunks = true};
+        char why[TREE_ERROR_SIZE] = "";
         struct reader r;
         uint8_t tag;
-        int error = wire_next(c->wire, &tag, &r);
+        int error = channel_next_message(c->channel, &tag, &r);
 
-        if (error || tag != SAY_HELLO)
+        if (error || tag != PROTO_HELLO)
                 return error ? error : -EBADMSG;
-        hear_hello(&r, &hello);
+        proto_decode_hello(&r, &hello);
         if (r.failed)
                 return -EBADMSG;
         pthread_mutex_lock(&s->lock);
-        if (!s->open)
-                text_copy(why, sizeof(why), s->why);
-        else if (!c->guest && strcmp(s->epoch, hello.epoch) != 0)
+        if (!s->serving)
+                text_copy(why, sizeof(why), s->refusal_reason);
+        else if (!c->external && strcmp(s->epoch, hello.epoch) != 0)
                 text_copy(
                         why, sizeof(why),
                         "and this node have different versions of the cluster state; replication resumes automatically when both have the latest version");
-        else if (!c->guest && hello.newest > s->line)
+        else if (!c->external && hello.newest_timeline > s->timeline)
                 text_copy(
                         why, sizeof(why),
                         "is restarting replication, because this replica has files from another node that became the primary more recently");
-        if (!c->guest && hello.newest > s->heard)
-                s->heard = hello.newest;
-        text_copy(c->receiver->node, sizeof(c->receiver->node), c->guest ? c->guest->name : hello.node);
-        c->receiver->guest = c->guest != NULL;
+        if (!c->external && hello.newest_timeline > s->newest_peer_timeline)
+                s->newest_peer_timeline = hello.newest_timeline;
+        text_copy(c->replica->node, sizeof(c->replica->node), c->external ? c->external->name : hello.node);
+        c->replica->is_external = c->external != NULL;
         c->tree = s->tree;
-        c->line = w.line = s->line;
-        w.floor = s->floor;
-        w.past = s->past;
-        w.before = s->before;
+        c->timeline = w.timeline = s->timeline;
+        w.base_version = s->base_version;
+        w.history = s->history;
+        w.continued_timeline = s->continued_timeline;
         memcpy(w.seed, s->seed, sizeof(w.seed));
         memcpy(c->seed, s->seed, sizeof(c->seed));
-        bool prepared = !s->open && s->prepared;
+        bool prepared = !s->serving && s->has_seed;
         pthread_mutex_unlock(&s->lock);
         if (why[0]) {
-                say_refused(c->wire, why, prepared ? c->seed : NULL);
-                error = wire_flush(c->wire);
+                proto_send_refused(c->channel, why, prepared ? c->seed : NULL);
+                error = channel_flush(c->channel);
                 return error ? error : -EAGAIN;
         }
-        error = manifest_open(s->manifest, false, &c->manifest);
+        error = manifest_open(s->manifest_path, false, &c->manifest);
         if (error)
                 return error;
         c->features = hello.features;
-        c->owners.by_name = hello.features & SAY_MAPS_OWNERS;
+        c->id_map.by_name = hello.features & PROTO_FEATURE_ID_MAPPING;
         manifest_begin(c->manifest);
-        exclude_read_primary(c->manifest, w.exclude);
+        exclude_read_primary_patterns(c->manifest, w.exclude);
         error = manifest_commit(c->manifest);
         if (error)
                 return error;
         text_copy(c->exclude, sizeof(c->exclude), w.exclude);
-        say_welcome(c->wire, &w);
+        proto_send_welcome(c->channel, &w);
         manifest_begin(c->manifest);
-        manifest_content(c->manifest, CONTENT_LACKED, say_wanting, c->wire);
+        manifest_content_for_each(c->manifest, CONTENT_MISSING, send_missing_content, c->channel);
         (void)manifest_commit(c->manifest);
-        say_ready(c->wire);
-        return wire_flush(c->wire);
+        proto_send_ready(c->channel);
+        return channel_flush(c->channel);
 }
 
-static bool say_left(void *user, const struct content *k)
+static bool send_vanished_content(void *user, const struct content_record *k)
 {
-        say_hash(user, SAY_LEFT, k);
+        proto_send_content_record(user, PROTO_VANISHED_CONTENT, k);
         return true;
 }
 
-static bool say_moved(void *user, const struct former *f)
+static bool send_rename(void *user, const struct rename_record *f)
 {
-        say_former(user, f);
+        proto_send_rename(user, f);
         return true;
 }
 
-static void note(struct connection *c, const struct say_ask *a)
+static void record_replica_progress(struct connection *c, const struct proto_changes_request *a)
 {
-        struct receiver *r = c->receiver;
-        struct serve_best *best = &c->serve->best;
+        struct connected_replica *r = c->replica;
+        struct best_replica_progress *best = &c->server->best;
 
-        if (a->after != r->tried)
+        if (a->after_version != r->attempted_version)
                 r->active_ms = clock_now_ms(CLOCK_BOOTTIME);
-        r->tried = a->after;
-        r->reach = a->reach;
-        r->sight = c->sight; /* A new request shows that the replica has processed the last reply. */
-        r->informed = c->informed;
+        r->attempted_version = a->after_version;
+        r->position = a->position;
+        r->resolved_version =
+                c->resolved_version; /* A new request shows that the replica has processed the last reply. */
+        r->has_final_reply = c->sent_final_reply;
         r->unfinished = a->unfinished;
-        r->heard_ms = clock_now_ms(CLOCK_BOOTTIME);
-        for (int i = 0; i < MOMENTS; i++) {
-                const struct moment *then = &c->serve->moment[i];
-                if (then->version && then->version <= a->reach && then->level_ms > r->level_ms)
-                        r->level_ms = then->level_ms;
+        r->last_request_ms = clock_now_ms(CLOCK_BOOTTIME);
+        for (int i = 0; i < VERSION_SAMPLES_MAX; i++) {
+                const struct version_sample *then = &c->server->samples[i];
+                if (then->version && then->version <= a->position && then->covers_until_ms > r->caught_up_ms)
+                        r->caught_up_ms = then->covers_until_ms;
         }
-        if (a->reach >= c->serve->version && published_until(c->serve, r->heard_ms) > r->level_ms)
-                r->level_ms = published_until(c->serve, r->heard_ms);
-        if (!r->guest && r->reach > best->reach)
-                best->reach = r->reach;
-        if (!r->guest && r->level_ms > best->level_ms)
-                best->level_ms = r->level_ms;
-        if (a->reach >= c->serve->floor && a->unfinished == 0)
-                note_whole(c->serve, r->node);
-        pthread_cond_broadcast(&c->serve->news);
+        if (a->position >= c->server->version &&
+            published_until(c->server, r->last_request_ms) > r->caught_up_ms)
+                r->caught_up_ms = published_until(c->server, r->last_request_ms);
+        if (!r->is_external && r->position > best->position)
+                best->position = r->position;
+        if (!r->is_external && r->caught_up_ms > best->caught_up_ms)
+                best->caught_up_ms = r->caught_up_ms;
+        if (a->position >= c->server->base_version && a->unfinished == 0)
+                record_caught_up(c->server, r->node);
+        pthread_cond_broadcast(&c->server->cond);
 }
 
 /* Sends a small file's content inline with its entry, if this version introduced the content. A replica
  * already has content from earlier versions. If the file has changed meanwhile, the replica detects that by
  * the hash. */
-static void send_along(struct connection *c, const char *dir, const struct row *r)
+static void send_inline_content(struct connection *c, const char *dir, const struct manifest_row *r)
 {
-        static _Thread_local uint8_t bytes[SAY_SMALL];
-        struct say_get g = {.size = r->is.size};
+        static _Thread_local uint8_t bytes[PROTO_INLINE_FILE_MAX];
+        struct proto_file_request g = {.size = r->item.size};
 
-        if (r->is.kind != ITEM_FILE || r->born != r->stamp.version || r->is.size == 0 ||
-            r->is.size > sizeof(bytes) || r->is.size > c->along)
+        if (r->item.type != ITEM_FILE || r->content_version != r->stamp.version || r->item.size == 0 ||
+            r->item.size > sizeof(bytes) || r->item.size > c->inline_budget)
                 return;
         text_copy(g.dir, sizeof(g.dir), dir);
         text_copy(g.name, sizeof(g.name), r->name);
-        int fd = serve_open_file(c->tree, &c->snapshots, &g);
+        int fd = file_sender_open_file(c->tree, &c->snapshots, &g);
         if (fd == -1)
                 return;
         if (pread(fd, bytes, g.size, 0) == (ssize_t)g.size) {
-                say_along(c->wire, bytes, g.size);
-                c->along -= (uint32_t)g.size;
+                proto_send_inline_content(c->channel, bytes, g.size);
+                c->inline_budget -= (uint32_t)g.size;
         }
         close(fd);
 }
@@ -512,166 +521,178 @@ static void send_along(struct connection *c, const char *dir, const struct row *
 static struct item prepare_item(struct connection *c, const struct item *is, struct item *ret_copy)
 {
         *ret_copy = (struct item){0};
-        if (c->features & SAY_KNOWS_OWNERS)
-                owners_send(&c->owners, c->wire, is);
-        return !(c->features & SAY_TAKES_SECURITY) && attributes_strip(is, ret_copy) == 0 ? *ret_copy : *is;
+        if (c->features & PROTO_FEATURE_OWNER_NAMES)
+                id_map_send_item_names(&c->id_map, c->channel, is);
+        return !(c->features & PROTO_FEATURE_SECURITY_XATTRS) && attributes_strip_security(is, ret_copy) == 0
+                       ? *ret_copy
+                       : *is;
 }
 
-static bool say_row(void *user, const char *dir, const struct row *r)
+static bool send_row(void *user, const char *dir, const struct manifest_row *r)
 {
         struct connection *c = user;
-        struct row sent = *r;
+        struct manifest_row sent = *r;
         struct item copy;
 
-        snapshot_reader_announce(&c->snapshots, dir, r->name, r->is.hash);
-        sent.is = prepare_item(c, &r->is, &copy);
-        say_entry(c->wire, dir, &sent, renames_has_replaced(c->manifest, r));
-        item_done(&copy);
-        c->receiver->active_ms = clock_now_ms(CLOCK_BOOTTIME);
-        send_along(c, dir, r);
+        snapshot_reader_announce(&c->snapshots, dir, r->name, r->item.hash);
+        sent.item = prepare_item(c, &r->item, &copy);
+        proto_send_entry(c->channel, dir, &sent, scan_is_replacement(c->manifest, r));
+        item_destroy(&copy);
+        c->replica->active_ms = clock_now_ms(CLOCK_BOOTTIME);
+        send_inline_content(c, dir, r);
         return true;
 }
 
 /* Sends the root directory's attributes if they have changed. The root has no name, and therefore no manifest
  * entry. */
-static void tell_root(struct connection *c, bool all)
+static void send_root_attributes(struct connection *c, bool all)
 {
-        struct item is = {.kind = ITEM_DIRECTORY};
+        struct item is = {.type = ITEM_DIRECTORY};
         struct stat st;
 
-        if (fstat(c->tree->root, &st) == -1 || tree_extra(c->tree->root, &is.extra, &is.extra_size) < 0)
+        if (fstat(c->tree->root, &st) == -1 || tree_get_xattrs(c->tree->root, &is.extra, &is.extra_size) < 0)
                 return;
         is.mode = st.st_mode & 07777;
         is.uid = st.st_uid;
         is.gid = st.st_gid;
         if (!all && item_equal(&is, &c->root)) {
-                item_done(&is);
+                item_destroy(&is);
                 return;
         }
-        item_done(&c->root);
+        item_destroy(&c->root);
         c->root = is;
         struct item copy, sent = prepare_item(c, &is, &copy);
-        say_root(c->wire, &sent);
-        item_done(&copy);
+        proto_send_root_attributes(c->channel, &sent);
+        item_destroy(&copy);
 }
 
-static int answer(struct connection *c, const struct say_ask *a)
+static int send_changes(struct connection *c, const struct proto_changes_request *a)
 {
-        struct serve *s = c->serve;
-        struct say_told told = {.all = a->all};
+        struct mirror_server *s = c->server;
+        struct proto_changes_end told = {.full_listing = a->full_listing};
 
-        snapshot_reader_turn(&c->snapshots, a->unfinished == 0);
+        snapshot_reader_end_batch(&c->snapshots, a->unfinished == 0);
         pthread_mutex_lock(&s->lock);
-        note(c, a);
-        uint32_t most = s->settles ? HURRY : PATIENCE;
-        if (!a->all && s->open && s->version <= a->after && s->sight == c->sight && a->patience > 0)
-                wait_ms(s, a->patience < most ? a->patience : most);
+        record_replica_progress(c, a);
+        uint32_t most = s->draining ? SHUTDOWN_POLL_MS : LONG_POLL_MAX_MS;
+        if (!a->full_listing && s->serving && s->version <= a->after_version &&
+            s->resolved_version == c->resolved_version && a->long_poll_ms > 0)
+                wait_ms(s, a->long_poll_ms < most ? a->long_poll_ms : most);
         /* Read `sight` before the manifest. The value is still true then, because content that goes out of
          * sight in between belongs to a later version. */
-        told.sight = c->sight = s->sight;
+        told.resolved_version = c->resolved_version = s->resolved_version;
         int64_t now = clock_now_ms(CLOCK_BOOTTIME), age = now - published_until(s, now);
         told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
-        text_copy(told.why, sizeof(told.why), age >= WORTH_A_REASON ? s->unpublished : "");
-        c->informed = s->settles;
-        bool open = s->open;
+        text_copy(told.unpublished_reason, sizeof(told.unpublished_reason),
+                  age >= REPORT_REASON_AFTER_MS ? s->unpublished_reason : "");
+        c->sent_final_reply = s->draining;
+        bool open = s->serving;
         pthread_mutex_unlock(&s->lock);
         if (!open)
                 return -ESHUTDOWN;
         manifest_begin(c->manifest);
-        told.version = manifest_number(c->manifest, "version");
+        told.version = manifest_get_number(c->manifest, "version");
         /* Send the full listing if deletions were pruned, or if the replica is ahead because this machine was
          * reverted to a snapshot. */
-        told.all |= a->after < manifest_number(c->manifest, "pruned") || a->after > told.version;
+        told.full_listing |= a->after_version < manifest_get_number(c->manifest, "pruned") ||
+                             a->after_version > told.version;
         /* A replica that gets the full listing probably has most contents already. */
-        c->along = told.all ? 0 : a->along;
-        if (c->features & SAY_KNOWS_OWNERS)
-                owners_send_changes(&c->owners, c->wire, c->manifest);
-        if (told.all)
-                manifest_all(c->manifest, say_row, c);
+        c->inline_budget = told.full_listing ? 0 : a->inline_budget;
+        if (c->features & PROTO_FEATURE_OWNER_NAMES)
+                id_map_send_changes(&c->id_map, c->channel, c->manifest);
+        if (told.full_listing)
+                manifest_for_each_row(c->manifest, send_row, c);
         else
-                manifest_changes(c->manifest, (struct stamp){.line = c->line, .version = a->after}, say_row,
-                                 c);
-        manifest_content(c->manifest, CONTENT_LEFT, say_left, c->wire);
-        if (!c->guest) {
-                struct stamp after = {.line = told.all ? 0 : c->line, .version = told.all ? 0 : a->after};
-                manifest_former(c->manifest, after, say_moved, c->wire);
+                manifest_for_each_change(
+                        c->manifest,
+                        (struct version_stamp){.timeline = c->timeline, .version = a->after_version},
+                        send_row, c);
+        manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_content, c->channel);
+        if (!c->external) {
+                struct version_stamp after = {.timeline = told.full_listing ? 0 : c->timeline,
+                                              .version = told.full_listing ? 0 : a->after_version};
+                manifest_for_each_rename(c->manifest, after, send_rename, c->channel);
         }
-        if (c->features & SAY_PREFETCHES && s->rate == 0 && !c->informed)
-                upload_announce(c->wire, c->tree, c->manifest);
+        if (c->features & PROTO_FEATURE_PREFETCH && s->rate == 0 && !c->sent_final_reply)
+                upload_announce(c->channel, c->tree, c->manifest);
         int error = manifest_commit(c->manifest);
-        if (told.all)
-                manifest_relax(c->manifest);
+        if (told.full_listing)
+                manifest_release_memory(c->manifest);
         if (error)
                 return error;
-        tell_root(c, told.all);
-        if (c->owners.unresolved)
+        send_root_attributes(c, told.full_listing);
+        if (c->id_map.unresolved)
                 return -EAGAIN;
-        say_told(c->wire, &told);
-        return wire_flush(c->wire);
+        proto_send_changes_end(c->channel, &told);
+        return channel_flush(c->channel);
 }
 
 /* Returns true if the file is excluded. Excluded files are never announced, but a replica could guess their
  * names. */
-static bool is_excluded(const struct connection *c, const struct say_get *g)
+static bool is_excluded(const struct connection *c, const struct proto_file_request *g)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
         return c->exclude[0] &&
-               (!item_path(g->dir, g->name, path) || pattern_excludes(c->exclude, path, false));
+               (!item_path_join(g->dir, g->name, path) || pattern_excludes(c->exclude, path, false));
 }
 
-static int talk(struct connection *c)
+static int serve_requests(struct connection *c)
 {
-        int error = welcome(c);
-        struct serve_sender sender = {.wire = c->wire,
-                                      .tree = c->tree,
-                                      .snapshots = &c->snapshots,
-                                      .seed = c->seed,
-                                      .large = c->features & SAY_TAKES_LARGE && gcm_is_fast(),
-                                      .active_ms = &c->receiver->active_ms};
+        int error = perform_handshake(c);
+        struct file_sender sender = {.channel = c->channel,
+                                     .tree = c->tree,
+                                     .snapshots = &c->snapshots,
+                                     .seed = c->seed,
+                                     .allow_large_messages = c->features & PROTO_FEATURE_LARGE_MESSAGES &&
+                                                             gcm_is_accelerated(),
+                                     .active_ms = &c->replica->active_ms};
 
         while (!error) {
-                struct say_ask a;
-                struct say_get g;
+                struct proto_changes_request a;
+                struct proto_file_request g;
                 struct reader r;
                 uint8_t tag;
-                error = wire_next(c->wire, &tag, &r);
+                error = channel_next_message(c->channel, &tag, &r);
                 if (error)
                         break;
-                if (tag == SAY_ASK) {
-                        hear_ask(&r, &a);
-                        error = r.failed ? -EBADMSG : answer(c, &a);
-                } else if (tag == SAY_GET || tag == SAY_SUMS || tag == SAY_CHUNKS || tag == SAY_PART) {
-                        hear_get(&r, &g);
+                if (tag == PROTO_GET_CHANGES) {
+                        proto_decode_changes_request(&r, &a);
+                        error = r.failed ? -EBADMSG : send_changes(c, &a);
+                } else if (tag == PROTO_GET_FILE || tag == PROTO_GET_BLOCK_HASHES ||
+                           tag == PROTO_GET_CHUNK_LIST || tag == PROTO_GET_RANGE) {
+                        proto_decode_file_request(&r, &g);
                         if (!r.failed && is_excluded(c, &g))
-                                say_got(c->wire, false);
+                                proto_send_file_end(c->channel, false);
                         else if (!r.failed)
-                                serve_file(&sender, tag, &g);
+                                file_sender_handle_request(&sender, tag, &g);
                         /* Flush only when no further request is waiting, so that the replies go out
                          * together. */
-                        error = r.failed ? -EBADMSG : wire_wait(c->wire, 0) ? 0 : wire_flush(c->wire);
+                        error = r.failed                               ? -EBADMSG
+                                : channel_wait_readable(c->channel, 0) ? 0
+                                                                       : channel_flush(c->channel);
                 }
         }
         return error;
 }
 
-void serve_connection(struct serve *s, int fd)
+void mirror_server_handle_connection(struct mirror_server *s, int fd)
 {
-        struct connection c = {.serve = s, .snapshots.snapshots = s->snapshots};
+        struct connection c = {.server = s, .snapshots.snapshots = s->snapshots};
         size_t who = 0;
 
-        c.wire = wire_answer(fd, s->setup.secret, 1 + s->setup.guest_count, &who);
-        c.guest = who > 0 ? &s->setup.guest[who - 1] : NULL;
-        int place = c.wire ? place_for(s, c.wire) : -1;
+        c.channel = channel_server_handshake(fd, s->config.secret, 1 + s->config.receiver_count, &who);
+        c.external = who > 0 ? &s->config.receivers[who - 1] : NULL;
+        int place = c.channel ? acquire_slot(s, c.channel) : -1;
         if (place != -1) {
-                c.receiver = &s->receiver[place];
-                wire_pace(c.wire, &s->rate);
-                (void)talk(&c);
-                snapshot_reader_turn(&c.snapshots, false);
+                c.replica = &s->replicas[place];
+                channel_set_rate_limit(c.channel, &s->rate);
+                (void)serve_requests(&c);
+                snapshot_reader_end_batch(&c.snapshots, false);
                 manifest_close(c.manifest);
-                owners_clear(&c.owners);
-                item_done(&c.root);
-                give_back(s, place);
+                id_map_clear(&c.id_map);
+                item_destroy(&c.root);
+                release_slot(s, place);
         }
-        wire_close(c.wire);
+        channel_close(c.channel);
 }

@@ -2,76 +2,80 @@
  * (M21). */
 #include "resource/mirror/primary/primary.h"
 
-#define PASSES    200  /* maximum number of scans, because programs outside the group may keep writing */
-#define PAUSE     8    /* ms between two of these scans */
-#define SLICE     50   /* ms between two scans while the replicas catch up */
-#define RECONNECT 2000 /* ms that a replica may need to connect to a new timeline */
+#define FINAL_SCANS_MAX     200 /* maximum number of scans, because programs outside the group may keep writing */
+#define FINAL_SCAN_PAUSE_MS 8    /* ms between two of these scans */
+#define CATCH_UP_POLL_MS    50   /* ms between two scans while the replicas catch up */
+#define RECONNECT_GRACE_MS  2000 /* ms that a replica may need to connect to a new timeline */
 
 /* Scans until all changes that were made before the call are published, or until a limit is reached. Returns
  * true if they are all published. File events do not report all changes, so a switchover begins with a scan
  * of the whole tree. A restart or a failover does not wait for that scan. */
-static bool publish_all(struct lead *l)
+static bool publish_final_changes(struct mirror_primary *l)
 {
-        struct mirror *m = l->m;
+        struct mirror *m = l->mirror;
         int64_t began = mirror_now_ms();
-        bool switchover = serve_has_heir(m->serve);
+        bool switchover = mirror_server_has_successor(m->server);
 
-        l->look.awaited = true;
-        for (int i = 0; i < PASSES && !atomic_load(&m->stop); i++) {
-                if (i == 0 || lead_unpublished(l) < began) {
-                        busy_wake(m->busy);
-                        l->rest_at = 0;
+        l->scan.has_waiters = true;
+        for (int i = 0; i < FINAL_SCANS_MAX && !atomic_load(&m->stop); i++) {
+                if (i == 0 || primary_unpublished_since(l) < began) {
+                        busy_files_end_cooldowns(m->busy_files);
+                        l->next_busy_scan_ms = 0;
                 }
-                if ((i == 0 && switchover) || !m->watch || l->whole_at == 0)
-                        lead_look_whole(l);
-                bool any = lead_look(l);
-                if (lead_end_timeline_if_needed(l) && lead_open(l) != 0)
+                if ((i == 0 && switchover) || !m->file_events || l->next_full_scan_ms == 0)
+                        primary_scan_full(l);
+                bool any = primary_scan_and_publish(l);
+                if (primary_end_timeline_if_needed(l) && primary_begin_timeline(l) != 0)
                         return false;
-                l->look.awaited = true;
-                bool calm = !any && !marks_any(&l->look.again) && l->sight == l->look.version;
-                if (calm || l->unread[0] ||
-                    mirror_now_ms() - began > l->took + atomic_load(&m->settle_ms) + RECONNECT)
+                l->scan.has_waiters = true;
+                bool calm = !any && !path_set_has_entries(&l->scan.rescan_paths) &&
+                            l->resolved_version == l->scan.version;
+                if (calm || l->read_error[0] ||
+                    mirror_now_ms() - began >
+                            l->full_scan_duration_ms + atomic_load(&m->settle_ms) + RECONNECT_GRACE_MS)
                         break;
-                mirror_wait(m, PAUSE);
+                mirror_wait_for_event(m, FINAL_SCAN_PAUSE_MS);
         }
-        l->look.awaited = false;
-        return lead_unpublished(l) >= began;
+        l->scan.has_waiters = false;
+        return primary_unpublished_since(l) >= began;
 }
 
 /* Returns true while the primary should keep waiting for the replicas. It waits up to `settle_ms` for the
  * connected replicas to catch up. For the node that is named as the next primary, it waits as long as that
  * node's transfer makes progress. */
-static bool keeps_waiting(const struct lead *l, const struct serve_settled *s, int64_t began)
+static bool should_keep_waiting(const struct mirror_primary *l, const struct catch_up_status *s,
+                                int64_t began)
 {
-        int64_t now = mirror_now_ms(), timeout = atomic_load(&l->m->settle_ms);
+        int64_t now = mirror_now_ms(), timeout = atomic_load(&l->mirror->settle_ms);
 
-        if (!s->connected && now < began + timeout)
+        if (!s->connected_caught_up && now < began + timeout)
                 return true;
-        return s->heir_named && !s->heir &&
-               ((!s->heir_any && now < s->heir_active_ms + timeout) || now < l->begun_ms + RECONNECT);
+        return s->has_successor && !s->successor_caught_up &&
+               ((!s->any_successor && now < s->successor_active_ms + timeout) ||
+                now < l->serving_since_ms + RECONNECT_GRACE_MS);
 }
 
-void lead_finish(struct lead *l)
+void primary_shut_down(struct mirror_primary *l)
 {
-        struct mirror *m = l->m;
-        bool complete = publish_all(l);
-        uint64_t version = l->look.version, sight = l->sight;
+        struct mirror *m = l->mirror;
+        bool complete = publish_final_changes(l);
+        uint64_t version = l->scan.version, sight = l->resolved_version;
         int64_t began = mirror_now_ms();
-        struct serve_settled s = serve_settle(m->serve, version, sight, 0);
+        struct catch_up_status s = mirror_server_wait_for_replicas(m->server, version, sight, 0);
 
-        while (keeps_waiting(l, &s, began) && !atomic_load(&m->stop) && tree_is_there(&m->tree)) {
+        while (should_keep_waiting(l, &s, began) && !atomic_load(&m->stop) && tree_is_available(&m->tree)) {
                 /* Keep scanning, because a file that has changed again can be fetched only in its new
                  * version. */
-                lead_look(l);
-                int64_t active_ms = s.heir_active_ms;
-                s = serve_settle(m->serve, version, sight, SLICE);
-                if (s.heir_active_ms < active_ms)
-                        s.heir_active_ms = active_ms;
+                primary_scan_and_publish(l);
+                int64_t active_ms = s.successor_active_ms;
+                s = mirror_server_wait_for_replicas(m->server, version, sight, CATCH_UP_POLL_MS);
+                if (s.successor_active_ms < active_ms)
+                        s.successor_active_ms = active_ms;
         }
-        m->handover = (struct mirror_handover){.line = l->look.line,
-                                               .version = complete ? version : MIRROR_UNPUBLISHED,
-                                               .heir = complete && s.heir,
-                                               .all = complete && s.all};
+        m->handover = (struct mirror_handover){.line = l->scan.timeline,
+                                               .version = complete ? version : MIRROR_VERSION_UNPUBLISHED,
+                                               .heir = complete && s.successor_caught_up,
+                                               .all = complete && s.all_caught_up};
         if (!m->handover.heir)
-                lead_sync(l); /* This node may have the only copy of the last changes. */
+                primary_sync_tree(l); /* This node may have the only copy of the last changes. */
 }

@@ -2,13 +2,14 @@
  * after a power failure (M7, M22). */
 #include "resource/mirror/primary/primary.h"
 
-#define SYNC       30000 /* ms between two syncs of the file system */
-#define LAGGING    3000  /* replaces SYNC while every replica lags by more than this many ms */
-#define CHECKPOINT 1000  /* ms between two syncs of the manifest */
+#define SYNC_INTERVAL_MS 30000 /* ms between two syncs of the file system */
+#define LAGGING_SYNC_INTERVAL_MS                                                                             \
+        3000 /* replaces SYNC_INTERVAL_MS while every replica lags by more than this many ms */
+#define CHECKPOINT_INTERVAL_MS 1000 /* ms between two syncs of the manifest */
 
-static int record(struct lead *l, const char *name, uint64_t value)
+static int persist_number(struct mirror_primary *l, const char *name, uint64_t value)
 {
-        struct manifest *m = l->m->manifest;
+        struct manifest *m = l->mirror->manifest;
 
         manifest_begin(m);
         manifest_set_number(m, name, value);
@@ -16,32 +17,35 @@ static int record(struct lead *l, const char *name, uint64_t value)
         return error ? error : manifest_sync(m);
 }
 
-void lead_sync(struct lead *l)
+void primary_sync_tree(struct mirror_primary *l)
 {
-        uint64_t version = l->look.version;
+        uint64_t version = l->scan.version;
 
         l->synced_ms = mirror_now_ms();
-        l->sync_at = l->synced_ms + SYNC;
-        if (version != l->synced && tree_sync(&l->m->tree) == 0 && record(l, "synced", version) == 0)
-                l->synced = version;
+        l->next_sync_ms = l->synced_ms + SYNC_INTERVAL_MS;
+        if (version != l->synced_version && tree_sync(&l->mirror->tree) == 0 &&
+            persist_number(l, "synced", version) == 0)
+                l->synced_version = version;
 }
 
-void lead_sync_when_due(struct lead *l)
+void primary_sync_when_due(struct mirror_primary *l)
 {
-        struct serve_best best = serve_best(l->m->serve);
+        struct best_replica_progress best = mirror_server_best_progress(l->mirror->server);
         int64_t now = mirror_now_ms();
-        bool shared = best.reach > l->synced, unpublished = lead_unpublished(l) < now - LAGGING;
+        bool shared = best.position > l->synced_version,
+             unpublished = primary_unpublished_since(l) < now - LAGGING_SYNC_INTERVAL_MS;
 
-        if (unpublished != l->unpublished && record(l, "unpublished", unpublished) == 0)
+        if (unpublished != l->unpublished && persist_number(l, "unpublished", unpublished) == 0)
                 l->unpublished = unpublished;
         /* Sync more often while the replicas lag. After a power failure, this node may be able to claim only
          * the version of its last sync, and a lagging replica must not then appear to be ahead (M22). */
-        bool lagging = unpublished || (shared && best.level_ms < now - LAGGING);
-        if (now >= l->sync_at || (lagging && now >= l->synced_ms + LAGGING)) {
-                lead_sync(l);
-        } else if (shared && l->checkpoint != l->look.version && now >= l->checkpoint_ms + CHECKPOINT) {
+        bool lagging = unpublished || (shared && best.caught_up_ms < now - LAGGING_SYNC_INTERVAL_MS);
+        if (now >= l->next_sync_ms || (lagging && now >= l->synced_ms + LAGGING_SYNC_INTERVAL_MS)) {
+                primary_sync_tree(l);
+        } else if (shared && l->checkpoint_version != l->scan.version &&
+                   now >= l->checkpoint_ms + CHECKPOINT_INTERVAL_MS) {
                 l->checkpoint_ms = now;
-                if (record(l, "shared", l->look.version) == 0)
-                        l->checkpoint = l->look.version;
+                if (persist_number(l, "shared", l->scan.version) == 0)
+                        l->checkpoint_version = l->scan.version;
         }
 }

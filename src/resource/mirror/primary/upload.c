@@ -7,24 +7,25 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REPLACEABLE_MS 100 /* time without upload_note() after which another file may be tracked instead */
-#define EXPIRED_MS                                                                                           \
-        60000 /* Time without upload_note() after which the file stops being announced. This is long, because the scan that hashes the finished file does not call upload_note(). */
+#define REPLACE_AFTER_MS                                                                                     \
+        100 /* time without upload_track_file() after which another file may be tracked instead */
+#define EXPIRE_AFTER_MS                                                                                      \
+        60000 /* Time without upload_track_file() after which the file stops being announced. This is long, because the scan that hashes the finished file does not call upload_track_file(). */
 
 static struct {
         pthread_mutex_t lock;
-        char dir[ITEM_PATH], name[ITEM_NAME]; /* `name` is "" if no file is tracked */
+        char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE]; /* `name` is "" if no file is tracked */
         int64_t noted_ms;
 } upload = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-void upload_note(const char *dir, const char *name, uint64_t size)
+void upload_track_file(const char *dir, const char *name, uint64_t size)
 {
         int64_t now = mirror_now_ms();
 
-        if (size < UPLOAD_LEAST)
+        if (size < UPLOAD_SIZE_MIN)
                 return;
         pthread_mutex_lock(&upload.lock);
-        if (!upload.name[0] || now - upload.noted_ms > REPLACEABLE_MS ||
+        if (!upload.name[0] || now - upload.noted_ms > REPLACE_AFTER_MS ||
             (strcmp(upload.name, name) == 0 && strcmp(upload.dir, dir) == 0)) {
                 text_copy(upload.dir, sizeof(upload.dir), dir);
                 text_copy(upload.name, sizeof(upload.name), name);
@@ -35,35 +36,36 @@ void upload_note(const char *dir, const char *name, uint64_t size)
 
 /* Returns true if an older version of the file is published. A delta transfer then probably costs less than
  * prefetching the whole file. */
-static bool is_published(struct manifest *m, const struct say_upload *u)
+static bool is_published(struct manifest *m, const struct proto_upload *u)
 {
-        struct row r;
+        struct manifest_row r;
 
         if (!manifest_get(m, u->file.dir, u->file.name, &r))
                 return false;
-        bool published = r.is.kind != ITEM_GONE;
-        row_done(&r);
+        bool published = r.item.type != ITEM_DELETED;
+        manifest_row_destroy(&r);
         return published;
 }
 
-void upload_announce(struct wire *w, const struct tree *t, struct manifest *m)
+void upload_announce(struct channel *w, const struct mirror_tree *t, struct manifest *m)
 {
-        struct say_upload u = {0};
+        struct proto_upload u = {0};
         struct stat st;
 
         pthread_mutex_lock(&upload.lock);
-        if (mirror_now_ms() - upload.noted_ms > EXPIRED_MS)
+        if (mirror_now_ms() - upload.noted_ms > EXPIRE_AFTER_MS)
                 upload.name[0] = '\0';
         text_copy(u.file.dir, sizeof(u.file.dir), upload.dir);
         text_copy(u.file.name, sizeof(u.file.name), upload.name);
         pthread_mutex_unlock(&upload.lock);
-        int dir = !u.file.name[0] || is_published(m, &u) ? -1 : tree_directory(t, u.file.dir);
+        int dir = !u.file.name[0] || is_published(m, &u) ? -1 : tree_open_directory(t, u.file.dir);
         if (dir < 0)
                 return;
-        if (tree_stat(t, dir, u.file.name, &st) == 0 && S_ISREG(st.st_mode) && st.st_size >= UPLOAD_LEAST) {
+        if (tree_stat(t, dir, u.file.name, &st) == 0 && S_ISREG(st.st_mode) &&
+            st.st_size >= UPLOAD_SIZE_MIN) {
                 u.file.size = (uint64_t)st.st_size;
                 u.inode = st.st_ino;
-                say_upload(w, &u);
+                proto_send_upload(w, &u);
         }
         close(dir);
 }

@@ -19,189 +19,194 @@
 #include <string.h>
 #include <sys/stat.h>
 
-static const char *only_value(struct tree *t, const struct entry *e)
+static const char *get_single_value(struct config_tree *t, const struct config_entry *e)
 {
-        if (!e->section && e->value_count == 1)
+        if (!e->is_section && e->value_count == 1)
                 return e->value[0].text;
-        tree_mistake(t, e->place, "%s requires exactly one value", e->word);
+        config_error(t, e->place, "%s requires exactly one value", e->keyword);
         return "";
 }
 
-static void take_owners(struct tree *t, const struct entry *e, struct receive_tree *to)
+static void parse_node_addresses(struct config_tree *t, const struct config_entry *e,
+                                 struct receiver_mirror *to)
 {
         size_t n = 0;
         struct ip ip;
 
-        for (size_t i = 0; i < e->value_count && i < MIRROR_NODES; i++) {
+        for (size_t i = 0; i < e->value_count && i < MIRROR_NODES_MAX; i++) {
                 if (ip_parse(e->value[i].text, &ip) < 0) {
-                        tree_mistake(
+                        config_error(
                                 t, e->place,
                                 "owners: '%s' is not an IP address; use a numeric address such as 10.0.0.1",
                                 e->value[i].text);
                         return;
                 }
-                char text[IP_TEXT];
+                char text[IP_TEXT_SIZE];
                 ip_format(&ip, text);
                 if (i == 0)
-                        text_copy(to->owner, sizeof(to->owner), text);
+                        text_copy(to->first_node_address, sizeof(to->first_node_address), text);
                 n += text_format(to->owners + n, sizeof(to->owners) - n, "%s ", text);
         }
 }
 
 /* Returns the definition of the cluster's `mirror` setting that is called `name` in a receiver's file.
  * Returns NULL if there is none. */
-static const struct word *find_option(const char *name)
+static const struct config_setting *find_option(const char *name)
 {
-        const struct word *w;
+        const struct config_setting *w;
 
-        for (size_t i = 0; (w = word_next("mirror", NULL, &i));)
-                if (config_mirror_receiver_name(w) && strcmp(config_mirror_receiver_name(w), name) == 0)
+        for (size_t i = 0; (w = schema_next_setting("mirror", NULL, &i));)
+                if (config_receiver_setting_name(w) && strcmp(config_receiver_setting_name(w), name) == 0)
                         return w;
         return NULL;
 }
 
-static void set_option(struct tree *t, const struct entry *e, const struct word *w, const struct target *to)
+static void set_option(struct config_tree *t, const struct config_entry *e, const struct config_setting *w,
+                       const struct setting_target *to)
 {
         char why[256];
 
-        if (e->section || (!w->list && e->value_count != 1)) {
-                (void)only_value(t, e);
+        if (e->is_section || (!w->is_list && e->value_count != 1)) {
+                (void)get_single_value(t, e);
                 return;
         }
-        if (!w->list && w->type->drop)
-                w->type->drop(w, to);
+        if (!w->is_list && w->type->destroy)
+                w->type->destroy(w, to);
         for (size_t i = 0; i < e->value_count; i++)
-                if (w->type->set(w, to, e->value[i].text, why, sizeof(why)) < 0)
-                        tree_mistake(t, e->place, "%s: '%.200s' %s", e->word, e->value[i].text, why);
+                if (w->type->parse(w, to, e->value[i].text, why, sizeof(why)) < 0)
+                        config_error(t, e->place, "%s: '%.200s' %s", e->keyword, e->value[i].text, why);
 }
 
-static void take_options(struct tree *t, const struct entry *section, struct mirror_options *ret)
+static void parse_options(struct config_tree *t, const struct config_entry *section,
+                          struct mirror_options *ret)
 {
         struct config_resource r = {.kind = RESOURCE_MIRROR, .mirror = {.receivers = NULL}};
-        struct target to = {.object = &r};
-        const struct word *w;
+        struct setting_target to = {.object = &r};
+        const struct config_setting *w;
         char why[256];
 
-        for (size_t i = 0; (w = word_next("mirror", NULL, &i));)
-                if (config_mirror_receiver_name(w) && w->fallback[0])
-                        (void)w->type->set(w, &to, w->fallback, why, sizeof(why));
+        for (size_t i = 0; (w = schema_next_setting("mirror", NULL, &i));)
+                if (config_receiver_setting_name(w) && w->default_value[0])
+                        (void)w->type->parse(w, &to, w->default_value, why, sizeof(why));
         for (size_t i = 0; i < section->child_count; i++)
-                if ((w = find_option(section->child[i]->word)))
+                if ((w = find_option(section->child[i]->keyword)))
                         set_option(t, section->child[i], w, &to);
         mirror_options_from_config(&r.mirror.options, ret);
-        command_free(r.mirror.options.exclude);
-        command_free(r.mirror.options.on_change);
+        argv_free(r.mirror.options.exclude);
+        argv_free(r.mirror.options.on_change);
 }
 
-static void take_setting(struct tree *t, const struct entry *e, struct receive_tree *to)
+static void parse_setting(struct config_tree *t, const struct config_entry *e, struct receiver_mirror *to)
 {
-        if (strcmp(e->word, "owners") == 0) {
-                take_owners(t, e, to);
+        if (strcmp(e->keyword, "owners") == 0) {
+                parse_node_addresses(t, e, to);
                 return;
         }
-        const char *text = only_value(t, e);
-        if (strcmp(e->word, "name") == 0) {
+        const char *text = get_single_value(t, e);
+        if (strcmp(e->keyword, "name") == 0) {
                 text_copy(to->name, sizeof(to->name), text);
-        } else if (strcmp(e->word, "key") == 0) {
+        } else if (strcmp(e->keyword, "key") == 0) {
                 if (strlen(text) != 64 || text[strspn(text, "0123456789abcdef")])
-                        tree_mistake(
+                        config_error(
                                 t, e->place,
                                 /* The message must not quote the secret key. */
                                 "key: expected 64 hexadecimal digits; copy the key from the output of 'haven files --receiver NAME'");
                 else
                         text_copy(to->secret, sizeof(to->secret), text);
-        } else if (strcmp(e->word, "port") == 0) {
+        } else if (strcmp(e->keyword, "port") == 0) {
                 char *end;
                 long port = strtol(text, &end, 10);
                 if (*end || port < 1 || port > 65535)
-                        tree_mistake(t, e->place, "port: '%s' is not a valid port; use 1 to 65535", text);
+                        config_error(t, e->place, "port: '%s' is not a valid port; use 1 to 65535", text);
                 to->port = (uint16_t)port;
         } else {
-                tree_mistake(t, e->place,
+                config_error(t, e->place,
                              "unknown setting '%s' in a mirror; see haven-mirror(8) for the valid settings",
-                             e->word);
+                             e->keyword);
         }
 }
 
-static void take_tree(struct tree *t, const struct entry *e, struct receive_file *f)
+static void parse_mirror_section(struct config_tree *t, const struct config_entry *e,
+                                 struct receiver_config *f)
 {
-        struct receive_tree *to = &f->tree[f->count];
+        struct receiver_mirror *to = &f->mirrors[f->count];
         const char *path = e->title ? e->title : "";
 
-        if (f->count == RECEIVE_TREES) {
-                tree_mistake(t, e->place, "too many mirrors; the maximum is %d", RECEIVE_TREES);
+        if (f->count == RECEIVER_MIRRORS_MAX) {
+                config_error(t, e->place, "too many mirrors; the maximum is %d", RECEIVER_MIRRORS_MAX);
                 return;
         }
-        *to = (struct receive_tree){.port = 6694};
+        *to = (struct receiver_mirror){.port = 6694};
         if (path[0] != '/' || path[1] == '\0' || !text_copy(to->path, sizeof(to->path), path) ||
             path[strlen(path) - 1] == '/')
-                tree_mistake(
+                config_error(
                         t, e->place,
                         "'%s' is not a valid directory; use an absolute path without a trailing slash, as in: mirror /srv/www { ... }",
                         path);
         for (size_t i = 0; i < f->count; i++)
-                if (strcmp(f->tree[i].path, to->path) == 0)
-                        tree_mistake(t, e->place,
+                if (strcmp(f->mirrors[i].path, to->path) == 0)
+                        config_error(t, e->place,
                                      "mirror %s is defined twice; remove one of the two sections", path);
         for (size_t i = 0; i < e->child_count; i++)
-                if (!find_option(e->child[i]->word))
-                        take_setting(t, e->child[i], to);
-        take_options(t, e, &to->options);
+                if (!find_option(e->child[i]->keyword))
+                        parse_setting(t, e->child[i], to);
+        parse_options(t, e, &to->options);
         if (!to->name[0] || !to->owners[0] || !to->secret[0])
-                tree_mistake(
+                config_error(
                         t, e->place,
                         "mirror %s requires the settings 'name', 'owners' and 'key'; generate them with 'haven files --receiver NAME' on a node",
                         path);
         f->count++;
 }
 
-static void take(struct tree *t, struct receive_file *f)
+static void parse_receiver_config(struct config_tree *t, struct receiver_config *f)
 {
         struct ip ip;
 
-        for (size_t i = 0; i < t->root->child_count && !tree_is_full(t); i++) {
-                const struct entry *e = t->root->child[i];
-                if (e->section && strcmp(e->word, "mirror") == 0) {
-                        take_tree(t, e, f);
-                } else if (strcmp(e->word, "receiver") == 0) {
-                        if (!text_copy(f->receiver, sizeof(f->receiver), only_value(t, e)))
-                                tree_mistake(
+        for (size_t i = 0; i < t->root->child_count && !config_error_limit_reached(t); i++) {
+                const struct config_entry *e = t->root->child[i];
+                if (e->is_section && strcmp(e->keyword, "mirror") == 0) {
+                        parse_mirror_section(t, e, f);
+                } else if (strcmp(e->keyword, "receiver") == 0) {
+                        if (!text_copy(f->receiver, sizeof(f->receiver), get_single_value(t, e)))
+                                config_error(
                                         t, e->place,
                                         "receiver: the name of this server is too long; use at most 63 characters");
-                } else if (strcmp(e->word, "address") == 0) {
-                        if (ip_parse(only_value(t, e), &ip) < 0)
-                                tree_mistake(t, e->place,
+                } else if (strcmp(e->keyword, "address") == 0) {
+                        if (ip_parse(get_single_value(t, e), &ip) < 0)
+                                config_error(t, e->place,
                                              "address: expected a numeric IP address, such as 10.0.0.3");
                         else
                                 ip_format(&ip, f->address);
                 } else {
-                        tree_mistake(t, e->place,
-                                     "unknown keyword '%s'; expected receiver, address or mirror", e->word);
+                        config_error(t, e->place,
+                                     "unknown keyword '%s'; expected receiver, address or mirror",
+                                     e->keyword);
                 }
         }
-        if (t->mistake_count == 0 && (f->count == 0 || !f->receiver[0]))
-                tree_mistake(
-                        t, (struct config_place){0},
+        if (t->error_count == 0 && (f->count == 0 || !f->receiver[0]))
+                config_error(
+                        t, (struct config_location){0},
                         "the file must contain a 'receiver' setting (the name of this server) and at least one 'mirror' section; generate it with 'haven files --receiver NAME' on a node");
 }
 
-int receive_file_read(const char *path, struct receive_file *ret_file, config_mistake_fn *on_mistake,
-                      void *user)
+int receiver_config_read(const char *path, struct receiver_config *ret_file, config_error_fn *on_mistake,
+                         void *user)
 {
         struct stat st;
-        struct tree t;
+        struct config_tree t;
 
-        *ret_file = (struct receive_file){.address = "0.0.0.0"};
-        tree_init(&t, NULL);
-        read_path(&t, path);
+        *ret_file = (struct receiver_config){.address = "0.0.0.0"};
+        config_tree_init(&t, NULL);
+        config_tree_parse_file(&t, path);
         if (stat(path, &st) == 0 && st.st_mode & 077)
-                tree_mistake(&t, (struct config_place){0},
+                config_error(&t, (struct config_location){0},
                              "the file contains keys but is accessible to other users; run 'chmod 600 %s'",
                              path);
-        if (!t.cut_short)
-                take(&t, ret_file);
-        tree_report(&t, on_mistake, user);
-        int error = t.mistake_count ? -EINVAL : 0;
-        tree_done(&t);
+        if (!t.incomplete)
+                parse_receiver_config(&t, ret_file);
+        config_report_errors(&t, on_mistake, user);
+        int error = t.error_count ? -EINVAL : 0;
+        config_tree_destroy(&t);
         return error;
 }

@@ -23,10 +23,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define FILE_DEFAULT  "/etc/haven/mirror.conf"
-#define STATE_DEFAULT "/var/lib/haven-mirror"
-#define AGAIN         1000 /* minimum ms between two starts of a child */
-#define ENDS_WITHIN   100  /* time to wait for a child to exit, in tenths of a second */
+#define DEFAULT_CONFIG_PATH "/etc/haven/mirror.conf"
+#define DEFAULT_STATE_DIR   "/var/lib/haven-mirror"
+#define RESTART_DELAY_MS    1000 /* minimum ms between two starts of a child */
+#define EXIT_POLLS_MAX      100  /* time to wait for a child to exit, in tenths of a second */
 
 static const char usage[] =
         "Usage: haven-mirror [-c FILE] [--state-dir DIR]\n"
@@ -34,28 +34,29 @@ static const char usage[] =
         "\n"
         "Replicates a cluster's mirrored directories to a server that is not a cluster node.\n"
         "\n"
-        "  -c, --config FILE      configuration from 'haven files --receiver' (default: " FILE_DEFAULT ")\n"
-        "      --state-dir DIR    directory for the replication state (default: " STATE_DEFAULT
+        "  -c, --config FILE      configuration from 'haven files --receiver' (default: " DEFAULT_CONFIG_PATH
+        ")\n"
+        "      --state-dir DIR    directory for the replication state (default: " DEFAULT_STATE_DIR
         ")\n      --force DIRECTORY  declare that DIRECTORY is on a new disk and must be copied again from the primary\n  -h, --help             print this help and exit\n\nSee haven-mirror(8).\n";
 
 /* One child process. */
-struct keeper {
-        const struct receive_tree *tree;
+struct mirror_child {
+        const struct receiver_mirror *config;
         int socket; /* -1 if the child is not running */
         pid_t pid;
         int64_t start_at; /* earliest time of the next start, in ms */
-        char text[MIRROR_TALK_MAX / 64];
+        char status_text[MIRROR_IPC_MESSAGE_MAX / 64];
 };
 
 static struct {
-        struct receive_file file;
+        struct receiver_config file;
         const char *config, *state_dir;
-        struct keeper keeper[RECEIVE_TREES];
-        volatile sig_atomic_t ends;
+        struct mirror_child children[RECEIVER_MIRRORS_MAX];
+        volatile sig_atomic_t stopping;
 } self;
 
 /* Works like sd_notify(3), but avoids loading libsystemd into every haven-mirror process. */
-static void tell_systemd(const char *text)
+static void notify_systemd(const char *text)
 {
         struct sockaddr_un to = {.sun_family = AF_UNIX};
         const char *path = getenv("NOTIFY_SOCKET");
@@ -76,12 +77,12 @@ static void tell_systemd(const char *text)
 
 /* --- One child process --- */
 
-static void give_orders(struct keeper *k)
+static void send_initial_commands(struct mirror_child *k)
 {
-        static char text[MIRROR_TALK_MAX];
-        const struct receive_tree *t = k->tree;
+        static char text[MIRROR_IPC_MESSAGE_MAX];
+        const struct receiver_mirror *t = k->config;
         struct mirror_settings s = {.port = t->port, .options = t->options};
-        struct mirror_want w = {.goal = MIRROR_FOLLOW, .order = 1};
+        struct mirror_desired_state w = {.goal = MIRROR_GOAL_REPLICA, .order = 1};
 
         /* The cluster name is used only in the tree's identifying mark (M1), so a placeholder suffices. The
          * real cluster name is part of the mirror's name. */
@@ -89,20 +90,20 @@ static void give_orders(struct keeper *k)
         text_copy(s.node, sizeof(s.node), self.file.receiver);
         text_copy(s.path, sizeof(s.path), t->path);
         text_copy(s.name, sizeof(s.name), t->name);
-        text_format(s.manifest, sizeof(s.manifest), "%s/%08x", self.state_dir, text_id(t->path));
+        text_format(s.manifest, sizeof(s.manifest), "%s/%08x", self.state_dir, text_hash(t->path));
         text_copy(s.address, sizeof(s.address), self.file.address);
         text_copy(s.secret, sizeof(s.secret), t->secret);
         text_copy(s.owners, sizeof(s.owners), t->owners);
-        text_copy(w.owner, sizeof(w.owner), t->owner);
-        size_t n = mirror_settings_write(&s, text, sizeof(text));
+        text_copy(w.owner, sizeof(w.owner), t->first_node_address);
+        size_t n = mirror_settings_encode(&s, text, sizeof(text));
         (void)send(k->socket, text, n, MSG_NOSIGNAL);
-        n = mirror_want_write(&w, text, sizeof(text));
+        n = mirror_desired_state_encode(&w, text, sizeof(text));
         (void)send(k->socket, text, n, MSG_NOSIGNAL);
         explicit_bzero(text, sizeof(text));
         explicit_bzero(&s, sizeof(s));
 }
 
-static _Noreturn void become_one(int socket)
+static _Noreturn void exec_mirror_child(int socket)
 {
         sigset_t none;
 
@@ -112,44 +113,44 @@ static _Noreturn void become_one(int socket)
         /* A signal from the terminal should reach only the parent. The child cleans up when its socket is
          * closed. */
         setpgid(0, 0);
-        if (socket == MIRROR_FD)
+        if (socket == MIRROR_IPC_FD)
                 fcntl(socket, F_SETFD, 0);
         else
-                dup2(socket, MIRROR_FD);
+                dup2(socket, MIRROR_IPC_FD);
         execl("/proc/self/exe", "haven-mirror", (char *)NULL);
         _exit(EXIT_FAILURE);
 }
 
-static void start(struct keeper *k)
+static void start_child(struct mirror_child *k)
 {
         int ends[2];
 
-        k->start_at = clock_now_ms(CLOCK_BOOTTIME) + AGAIN;
+        k->start_at = clock_now_ms(CLOCK_BOOTTIME) + RESTART_DELAY_MS;
         if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == -1)
                 return;
         k->pid = fork();
         if (k->pid == 0)
-                become_one(ends[1]);
+                exec_mirror_child(ends[1]);
         close(ends[1]);
         if (k->pid == -1) {
                 close(ends[0]);
                 return;
         }
         k->socket = ends[0];
-        give_orders(k);
+        send_initial_commands(k);
 }
 
-static void stop(struct keeper *k)
+static void stop_child(struct mirror_child *k)
 {
         if (k->socket != -1)
                 close(k->socket);
         k->socket = -1;
-        for (int i = 0; k->pid > 0 && i < ENDS_WITHIN && waitpid(k->pid, NULL, WNOHANG) == 0; i++)
+        for (int i = 0; k->pid > 0 && i < EXIT_POLLS_MAX && waitpid(k->pid, NULL, WNOHANG) == 0; i++)
                 usleep(100000);
         k->pid = 0;
 }
 
-static void describe(const struct mirror_said *s, char *text, size_t size)
+static void format_status(const struct mirror_status *s, char *text, size_t size)
 {
         if (s->text[0])
                 text_copy(text, size, s->text);
@@ -162,34 +163,34 @@ static void describe(const struct mirror_said *s, char *text, size_t size)
                 text_copy(text, size, s->behind_ms < 0 ? "synchronizing" : "up to date");
 }
 
-static void tell_all(void)
+static void send_systemd_status(void)
 {
         char text[4096];
         size_t n = text_format(text, sizeof(text), "STATUS=");
 
         for (size_t i = 0; i < self.file.count; i++)
                 n += text_format(text + n, sizeof(text) - n, "%s%s: %s", i ? "; " : "",
-                                 self.keeper[i].tree->path, self.keeper[i].text);
-        tell_systemd(text);
+                                 self.children[i].config->path, self.children[i].status_text);
+        notify_systemd(text);
 }
 
 /* Processes one status message from the child. Returns false if the child has exited. */
-static bool hear(struct keeper *k)
+static bool receive_child_status(struct mirror_child *k)
 {
-        static char text[MIRROR_TALK_MAX];
-        static struct mirror_said said;
+        static char text[MIRROR_IPC_MESSAGE_MAX];
+        static struct mirror_status said;
         ssize_t n = recv(k->socket, text, sizeof(text), MSG_DONTWAIT);
-        char is[sizeof(k->text)];
+        char is[sizeof(k->status_text)];
 
         if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR))
                 return false;
-        if (n < 0 || !mirror_said_read(text, (size_t)n, &said))
+        if (n < 0 || !mirror_status_decode(text, (size_t)n, &said))
                 return true;
-        describe(&said, is, sizeof(is));
-        if (strcmp(is, k->text) != 0) {
-                text_copy(k->text, sizeof(k->text), is);
-                log_info("%s: %s", k->tree->path, is);
-                tell_all();
+        format_status(&said, is, sizeof(is));
+        if (strcmp(is, k->status_text) != 0) {
+                text_copy(k->status_text, sizeof(k->status_text), is);
+                log_info("%s: %s", k->config->path, is);
+                send_systemd_status();
         }
         return true;
 }
@@ -199,43 +200,43 @@ static bool hear(struct keeper *k)
 static void on_signal(int number)
 {
         (void)number;
-        self.ends = 1;
+        self.stopping = 1;
 }
 
-static void serve(const sigset_t *waiting)
+static void supervise_children(const sigset_t *waiting)
 {
-        struct pollfd p[RECEIVE_TREES];
+        struct pollfd p[RECEIVER_MIRRORS_MAX];
         struct timespec each = {.tv_nsec = 200000000};
 
-        while (!self.ends) {
+        while (!self.stopping) {
                 for (size_t i = 0; i < self.file.count; i++) {
-                        struct keeper *k = &self.keeper[i];
+                        struct mirror_child *k = &self.children[i];
                         if (k->socket == -1 && clock_now_ms(CLOCK_BOOTTIME) >= k->start_at)
-                                start(k);
+                                start_child(k);
                         p[i] = (struct pollfd){.fd = k->socket, .events = POLLIN};
                 }
                 if (ppoll(p, self.file.count, &each, waiting) <= 0)
                         continue;
                 for (size_t i = 0; i < self.file.count; i++)
-                        if (p[i].revents && !hear(&self.keeper[i])) {
+                        if (p[i].revents && !receive_child_status(&self.children[i])) {
                                 log_warning("%s: the replication process has exited; restarting it",
-                                            self.keeper[i].tree->path);
-                                stop(&self.keeper[i]);
+                                            self.children[i].config->path);
+                                stop_child(&self.children[i]);
                         }
         }
         for (size_t i = 0; i < self.file.count; i++)
-                stop(&self.keeper[i]);
+                stop_child(&self.children[i]);
 }
 
-static void on_mistake(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
         (void)user;
-        config_print_mistake(stderr, file, line, text);
+        config_print_error(stderr, file, line, text);
 }
 
-static int force(const char *path)
+static int mark_as_new_disk(const char *path)
 {
-        int error = apart_order(path, "new");
+        int error = mirror_set_command_xattr(path, "new");
 
         if (error)
                 fprintf(stderr,
@@ -244,7 +245,7 @@ static int force(const char *path)
         return error ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
-int receive_main(int argc, char **argv)
+int receiver_main(int argc, char **argv)
 {
         enum { OPTION_FORCE = 256, OPTION_STATE_DIR };
         static const struct option longs[] = {{"config", required_argument, NULL, 'c'},
@@ -255,13 +256,13 @@ int receive_main(int argc, char **argv)
         struct sigaction action = {.sa_handler = on_signal};
         sigset_t ending, before;
 
-        self.config = FILE_DEFAULT;
-        self.state_dir = STATE_DEFAULT;
+        self.config = DEFAULT_CONFIG_PATH;
+        self.state_dir = DEFAULT_STATE_DIR;
         for (int option; (option = getopt_long(argc, argv, "c:h", longs, NULL)) != -1;)
                 switch (option) {
                 case 'c': self.config = optarg; break;
                 case OPTION_STATE_DIR: self.state_dir = optarg; break;
-                case OPTION_FORCE: return force(optarg);
+                case OPTION_FORCE: return mark_as_new_disk(optarg);
                 case 'h': fputs(usage, stdout); return EXIT_SUCCESS;
                 default: return 2;
                 }
@@ -270,7 +271,7 @@ int receive_main(int argc, char **argv)
                         argv[optind]);
                 return 2;
         }
-        if (receive_file_read(self.config, &self.file, on_mistake, NULL) < 0)
+        if (receiver_config_read(self.config, &self.file, on_config_error, NULL) < 0)
                 return 2;
         if (mkdir(self.state_dir, 0700) == -1 && errno != EEXIST) {
                 log_error(
@@ -279,14 +280,14 @@ int receive_main(int argc, char **argv)
                 return EXIT_FAILURE;
         }
         for (size_t i = 0; i < self.file.count; i++)
-                self.keeper[i] = (struct keeper){.tree = &self.file.tree[i], .socket = -1};
+                self.children[i] = (struct mirror_child){.config = &self.file.mirrors[i], .socket = -1};
         sigemptyset(&ending);
         sigaddset(&ending, SIGTERM);
         sigaddset(&ending, SIGINT);
         sigprocmask(SIG_BLOCK, &ending, &before);
         sigaction(SIGTERM, &action, NULL);
         sigaction(SIGINT, &action, NULL);
-        tell_systemd("READY=1");
-        serve(&before);
+        notify_systemd("READY=1");
+        supervise_children(&before);
         return EXIT_SUCCESS;
 }

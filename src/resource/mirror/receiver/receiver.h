@@ -6,30 +6,30 @@
 #include "config/config.h"
 #include "resource/mirror/ipc.h"
 
-#define RECEIVE_TREES 16
+#define RECEIVER_MIRRORS_MAX 16
 
-struct receive_tree {
+struct receiver_mirror {
         char path[256];  /* the local directory */
         char name[256];  /* the mirror's name in the cluster */
         char secret[65]; /* this receiver's key for the mirror, in hexadecimal */
         /* the addresses of the nodes, each followed by a space */
-        char owners[MIRROR_NODES * IP_TEXT];
-        char owner[IP_TEXT]; /* the first of these addresses */
+        char owners[MIRROR_NODES_MAX * IP_TEXT_SIZE];
+        char first_node_address[IP_TEXT_SIZE]; /* the first of these addresses */
         uint16_t port;
         struct mirror_options options;
 };
 
-struct receive_file {
+struct receiver_config {
         char receiver[64];
-        char address[IP_TEXT]; /* the address on which health checks can query the lag */
+        char address[IP_TEXT_SIZE]; /* the address on which health checks can query the lag */
         size_t count;
-        struct receive_tree tree[RECEIVE_TREES];
+        struct receiver_mirror mirrors[RECEIVER_MIRRORS_MAX];
 };
 
 /* Reads the configuration file, and reports each error to `on_mistake`. Returns 0, or -EINVAL if there was
  * any error. */
-int receive_file_read(const char *path, struct receive_file *ret_file, config_mistake_fn *on_mistake,
-                      void *user);
+int receiver_config_read(const char *path, struct receiver_config *ret_file, config_error_fn *on_mistake,
+                         void *user);
 
 /* The main function on a receiver. Returns the exit status. */
-int receive_main(int argc, char **argv);
+int receiver_main(int argc, char **argv);

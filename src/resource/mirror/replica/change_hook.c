@@ -2,10 +2,10 @@
  * the manifest exists while a run is due, so that a restart of haven-mirror does not lose the run. */
 #include "resource/mirror/replica/change_hook.h"
 
-#include "base/log.h"
-#include "base/text.h"
 #include "base/child/environment.h"
 #include "base/child/run.h"
+#include "base/log.h"
+#include "base/text.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
 
@@ -18,31 +18,31 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROBLEM        "mirror-on-change-failed"
-#define POLL_MS        50
-#define TIMEOUT_MS     300000
-#define LONGEST_DELAYS 15 /* if changes never pause, the command runs after this multiple of the delay */
-#define RETRY_FIRST_MS 10000
-#define RETRY_LAST_MS  600000
-#define OUTPUT_SIZE    160
+#define PROBLEM_CODE     "mirror-on-change-failed"
+#define POLL_MS          50
+#define TIMEOUT_MS       300000
+#define MAX_DELAY_FACTOR 15 /* if changes never pause, the command runs after this multiple of the delay */
+#define RETRY_MIN_MS     10000
+#define RETRY_MAX_MS     600000
+#define OUTPUT_SIZE      160
 
-struct on_change {
+struct change_hook {
         const struct mirror_settings *settings;
-        char marker[sizeof(((struct mirror_settings *)0)->manifest) + 16];
+        char marker_path[sizeof(((struct mirror_settings *)0)->manifest) + 16];
         char command[MIRROR_COMMAND_BYTES], *argv[MIRROR_COMMAND_BYTES + 1];
 
         pthread_mutex_t lock; /* protects the following fields */
-        pthread_cond_t news;
+        pthread_cond_t cond;
         bool in_batch, overdue;
         /* times of the first and last change since the last run began; 0 if none */
-        int64_t first_ms, last_ms;
+        int64_t first_change_ms, last_change_ms;
         int64_t retry_ms; /* when to repeat a failed run; 0 if the last run succeeded */
 };
 
 /* --- Running the command --- */
 
 /* The last line that the command has printed. */
-struct output {
+struct last_output_line {
         char line[OUTPUT_SIZE];
         size_t used;
         bool ended;
@@ -50,7 +50,7 @@ struct output {
 
 static bool add_output(void *user, const char *bytes, size_t n)
 {
-        struct output *o = user;
+        struct last_output_line *o = user;
 
         for (size_t i = 0; i < n; i++) {
                 bool separator = bytes[i] == '\n' || bytes[i] == '\r' || bytes[i] == '\0';
@@ -75,9 +75,9 @@ static void prepare_command(void)
         umask(022);
 }
 
-static bool run_command(const struct on_change *o, char *why, size_t size)
+static bool run_command(const struct change_hook *o, char *why, size_t size)
 {
-        struct output output = {0};
+        struct last_output_line output = {0};
         char mirror[sizeof(o->settings->path) + 16], node[sizeof(o->settings->node) + 16];
         struct child_run run = {.argv = o->argv,
                                 .env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", mirror, node, NULL},
@@ -101,62 +101,61 @@ static bool run_command(const struct on_change *o, char *why, size_t size)
         else if (run.status != 0)
                 n = text_format(why, size, "failed with exit status %d", WEXITSTATUS(run.status));
         if (n > 0 && output.used > 0)
-                text_format(why + n, size - n, ": %s", text_clean(output.line));
+                text_format(why + n, size - n, ": %s", text_sanitize(output.line));
         return n == 0;
 }
 
 /* --- Scheduling --- */
 
-static bool is_due(const struct on_change *o, int64_t now)
+static bool is_due(const struct change_hook *o, int64_t now)
 {
         if (o->overdue || o->in_batch)
                 return o->overdue;
-        return o->first_ms ? now - o->last_ms >= o->settings->options.on_change_delay_ms : now >= o->retry_ms;
+        return o->first_change_ms ? now - o->last_change_ms >= o->settings->options.on_change_delay_ms
+                                  : now >= o->retry_ms;
 }
 
-static void await_run(struct on_change *o)
+static void wait_until_due(struct change_hook *o)
 {
         pthread_mutex_lock(&o->lock);
-        while (!o->first_ms && !o->retry_ms)
-                pthread_cond_wait(&o->news, &o->lock);
+        while (!o->first_change_ms && !o->retry_ms)
+                pthread_cond_wait(&o->cond, &o->lock);
         while (!is_due(o, mirror_now_ms())) {
                 pthread_mutex_unlock(&o->lock);
                 usleep(POLL_MS * 1000);
                 pthread_mutex_lock(&o->lock);
         }
-        o->first_ms = o->retry_ms = 0;
+        o->first_change_ms = o->retry_ms = 0;
         o->overdue = false;
         pthread_mutex_unlock(&o->lock);
 }
 
-static void *run_when_due(void *user)
+static void *run_hook_thread(void *user)
 {
-        struct on_change *o = user;
+        struct change_hook *o = user;
         char why[OUTPUT_SIZE + 64];
 
         for (int64_t pause = 0;;) {
-                await_run(o);
+                wait_until_due(o);
                 bool succeeded = run_command(o, why, sizeof(why));
                 if (succeeded) {
                         pause = 0;
-                        mirror_problem_clear(PROBLEM);
+                        mirror_problem_clear(PROBLEM_CODE);
                 } else {
-                        pause = !pause                      ? RETRY_FIRST_MS
-                                : 2 * pause < RETRY_LAST_MS ? 2 * pause
-                                                            : RETRY_LAST_MS;
+                        pause = !pause ? RETRY_MIN_MS : 2 * pause < RETRY_MAX_MS ? 2 * pause : RETRY_MAX_MS;
                         log_warning("%s: the on-change command %s %s", o->settings->path, o->argv[0], why);
-                        mirror_problem_set(PROBLEM, "the on-change command %s", why);
+                        mirror_problem_set(PROBLEM_CODE, "the on-change command %s", why);
                 }
                 pthread_mutex_lock(&o->lock);
                 o->retry_ms = succeeded ? 0 : mirror_now_ms() + pause;
-                if (succeeded && !o->first_ms)
-                        unlink(o->marker);
+                if (succeeded && !o->first_change_ms)
+                        unlink(o->marker_path);
                 pthread_mutex_unlock(&o->lock);
         }
         return NULL;
 }
 
-void on_change_begin_batch(struct on_change *o)
+void change_hook_begin_batch(struct change_hook *o)
 {
         if (!o)
                 return;
@@ -165,7 +164,7 @@ void on_change_begin_batch(struct on_change *o)
         pthread_mutex_unlock(&o->lock);
 }
 
-void on_change_end_batch(struct on_change *o, bool changed)
+void change_hook_end_batch(struct change_hook *o, bool changed)
 {
         int64_t now = mirror_now_ms();
 
@@ -173,36 +172,36 @@ void on_change_end_batch(struct on_change *o, bool changed)
                 return;
         pthread_mutex_lock(&o->lock);
         o->in_batch = false;
-        if (changed && !o->first_ms) {
-                (void)mknod(o->marker, S_IFREG | 0600, 0);
-                o->first_ms = now;
-                pthread_cond_signal(&o->news);
+        if (changed && !o->first_change_ms) {
+                (void)mknod(o->marker_path, S_IFREG | 0600, 0);
+                o->first_change_ms = now;
+                pthread_cond_signal(&o->cond);
         }
         if (changed)
-                o->last_ms = now;
-        o->overdue |=
-                o->first_ms && now - o->first_ms >= LONGEST_DELAYS * o->settings->options.on_change_delay_ms;
+                o->last_change_ms = now;
+        o->overdue |= o->first_change_ms &&
+                      now - o->first_change_ms >= MAX_DELAY_FACTOR * o->settings->options.on_change_delay_ms;
         pthread_mutex_unlock(&o->lock);
 }
 
-struct on_change *on_change_new(const struct mirror_settings *settings)
+struct change_hook *change_hook_new(const struct mirror_settings *settings)
 {
-        struct on_change *o = settings->options.on_change[0] ? calloc(1, sizeof(*o)) : NULL;
+        struct change_hook *o = settings->options.on_change[0] ? calloc(1, sizeof(*o)) : NULL;
         pthread_t thread;
         size_t count = 0;
 
         if (!o)
                 return NULL;
         o->settings = settings;
-        text_format(o->marker, sizeof(o->marker), "%s-changed", settings->manifest);
+        text_format(o->marker_path, sizeof(o->marker_path), "%s-changed", settings->manifest);
         text_copy(o->command, sizeof(o->command), settings->options.on_change);
         for (char *rest = o->command; rest && *rest;)
                 o->argv[count++] = strsep(&rest, "\n");
-        if (access(o->marker, F_OK) == 0)
-                o->first_ms = o->last_ms = mirror_now_ms();
+        if (access(o->marker_path, F_OK) == 0)
+                o->first_change_ms = o->last_change_ms = mirror_now_ms();
         pthread_mutex_init(&o->lock, NULL);
-        pthread_cond_init(&o->news, NULL);
-        if (pthread_create(&thread, NULL, run_when_due, o) == 0 && pthread_detach(thread) == 0)
+        pthread_cond_init(&o->cond, NULL);
+        if (pthread_create(&thread, NULL, run_hook_thread, o) == 0 && pthread_detach(thread) == 0)
                 return o;
         free(o);
         return NULL;

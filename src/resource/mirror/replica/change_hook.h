@@ -3,12 +3,12 @@
 
 #include "resource/mirror/ipc.h"
 
-struct on_change;
+struct change_hook;
 
 /* Starts the thread that runs the command. `settings` must remain valid. Returns NULL if no command is
  * configured, or if memory or threads are exhausted. */
-struct on_change *on_change_new(const struct mirror_settings *settings);
+struct change_hook *change_hook_new(const struct mirror_settings *settings);
 /* These two functions enclose a batch of changes. The command does not start during a batch, unless it is
  * overdue. `o` may be NULL. */
-void on_change_begin_batch(struct on_change *o);
-void on_change_end_batch(struct on_change *o, bool changed);
+void change_hook_begin_batch(struct change_hook *o);
+void change_hook_end_batch(struct change_hook *o, bool changed);

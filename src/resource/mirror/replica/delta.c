@@ -3,8 +3,8 @@
 #include "resource/mirror/replica/replica.h"
 
 #include "base/io.h"
-#include "resource/mirror/net/chunk.h"
 #include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/net/chunk.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,48 +12,50 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ASKED   16        /* maximum number of outstanding requests for parts */
-#define SHIFTED 8         /* if more than 1/SHIFTED of the blocks differ, the content may have been shifted */
-#define LARGEST (4 << 20) /* maximum size of a requested part, in bytes */
+#define PIPELINE_REQUESTS_MAX 16 /* maximum number of outstanding requests for parts */
+#define SHIFT_THRESHOLD_DIVISOR                                                                              \
+        8 /* if more than 1/SHIFTED of the blocks differ, the content may have been shifted */
+#define REQUEST_BYTES_MAX (4 << 20) /* maximum size of a requested part, in bytes */
 
 /* The chunks of the older file, in an open-addressing hash table that is at most half full. */
-struct pieces {
-        size_t count, room;  /* `room`, the capacity, is a power of two */
-        struct chunk *chunk; /* a slot with size 0 is free */
+struct chunk_table {
+        size_t count, capacity; /* `capacity`, the capacity, is a power of two */
+        struct chunk *chunk;    /* a slot with size 0 is free */
 };
 
-static struct chunk *find(const struct pieces *p, const uint8_t hash[static MIRROR_HASH])
+static struct chunk *find_chunk_slot(const struct chunk_table *p, const uint8_t hash[static MIRROR_HASH_SIZE])
 {
         uint64_t at;
 
         memcpy(&at, hash, sizeof(at));
-        for (at &= p->room - 1; p->chunk[at].size && memcmp(p->chunk[at].hash, hash, MIRROR_HASH) != 0;)
-                at = (at + 1) & (p->room - 1);
+        for (at &= p->capacity - 1;
+             p->chunk[at].size && memcmp(p->chunk[at].hash, hash, MIRROR_HASH_SIZE) != 0;)
+                at = (at + 1) & (p->capacity - 1);
         return &p->chunk[at];
 }
 
-static bool grow(struct pieces *p)
+static bool grow_chunk_table(struct chunk_table *p)
 {
-        struct pieces more = {.count = p->count, .room = p->room ? 2 * p->room : 1024};
+        struct chunk_table more = {.count = p->count, .capacity = p->capacity ? 2 * p->capacity : 1024};
 
-        more.chunk = calloc(more.room, sizeof(*more.chunk));
+        more.chunk = calloc(more.capacity, sizeof(*more.chunk));
         if (!more.chunk)
                 return false;
-        for (size_t i = 0; i < p->room; i++)
+        for (size_t i = 0; i < p->capacity; i++)
                 if (p->chunk[i].size)
-                        *find(&more, p->chunk[i].hash) = p->chunk[i];
+                        *find_chunk_slot(&more, p->chunk[i].hash) = p->chunk[i];
         free(p->chunk);
         *p = more;
         return true;
 }
 
-static bool note(void *user, const struct chunk *c)
+static bool add_old_chunk(void *user, const struct chunk *c)
 {
-        struct pieces *p = user;
+        struct chunk_table *p = user;
 
-        if (2 * p->count >= p->room && !grow(p))
+        if (2 * p->count >= p->capacity && !grow_chunk_table(p))
                 return false;
-        struct chunk *to = find(p, c->hash);
+        struct chunk *to = find_chunk_slot(p, c->hash);
         if (to->size)
                 return true;
         *to = *c;
@@ -62,101 +64,105 @@ static bool note(void *user, const struct chunk *c)
 }
 
 /* The ranges to write to the new file, in ascending order. */
-struct parts {
-        size_t count, room;
-        struct part {
+struct range_list {
+        size_t count, capacity;
+        struct delta_range {
                 uint64_t offset, end;
-                uint64_t from; /* offset in the older file, or ASK to fetch the range, or ZERO for zeros */
-        } * part;
+                uint64_t
+                        source; /* offset in the older file, or ASK to fetch the range, or SOURCE_ZEROS for zeros */
+        } * ranges;
 };
-#define ASK  UINT64_MAX
-#define ZERO (UINT64_MAX - 1)
+#define SOURCE_FETCH UINT64_MAX
+#define SOURCE_ZEROS (UINT64_MAX - 1)
 
-static bool continues(const struct part *last, uint64_t offset, uint64_t end, uint64_t from)
+static bool can_extend_range(const struct delta_range *last, uint64_t offset, uint64_t end, uint64_t from)
 {
-        if (last->end != offset || (from == ASK && end - last->offset > LARGEST))
+        if (last->end != offset || (from == SOURCE_FETCH && end - last->offset > REQUEST_BYTES_MAX))
                 return false;
-        return from >= ZERO ? last->from == from
-                            : last->from < ZERO && last->from + (offset - last->offset) == from;
+        return from >= SOURCE_ZEROS
+                       ? last->source == from
+                       : last->source < SOURCE_ZEROS && last->source + (offset - last->offset) == from;
 }
 
-static int add(struct parts *p, uint64_t offset, uint64_t end, uint64_t from)
+static int add_range(struct range_list *p, uint64_t offset, uint64_t end, uint64_t from)
 {
-        struct part *last = p->count ? &p->part[p->count - 1] : NULL;
+        struct delta_range *last = p->count ? &p->ranges[p->count - 1] : NULL;
 
-        if (last && continues(last, offset, end, from)) {
+        if (last && can_extend_range(last, offset, end, from)) {
                 last->end = end;
                 return 0;
         }
-        if (p->count == p->room) {
-                size_t room = p->room ? 2 * p->room : 64;
-                struct part *more = realloc(p->part, room * sizeof(*more));
+        if (p->count == p->capacity) {
+                size_t room = p->capacity ? 2 * p->capacity : 64;
+                struct delta_range *more = realloc(p->ranges, room * sizeof(*more));
                 if (!more)
                         return -ENOMEM;
-                p->part = more;
-                p->room = room;
+                p->ranges = more;
+                p->capacity = room;
         }
-        p->part[p->count++] = (struct part){.offset = offset, .end = end, .from = from};
+        p->ranges[p->count++] = (struct delta_range){.offset = offset, .end = end, .source = from};
         return 0;
 }
 
 /* The state of a comparison. The replica chunks the older file while the primary chunks the new one. */
-struct cutting {
-        struct follow *f;
-        const struct wanted *w;
-        struct pieces old;
-        /* for each block of SAY_PIECE bytes, whether the new file already has it; may be NULL */
+struct chunk_comparison {
+        struct mirror_replica *replica;
+        const struct queued_change *change;
+        struct chunk_table old_chunks;
+        /* for each block of PROTO_BLOCK_SIZE bytes, whether the new file already has it; may be NULL */
         bool *in_place;
-        size_t count, room; /* count and capacity of `chunk`, the new file's chunks in order */
-        struct chunk *chunk;
-        uint64_t size; /* total size of these chunks */
-        bool heard;    /* the primary's list has ended */
+        size_t count, capacity; /* count and capacity of `new_chunks`, the new file's chunks in order */
+        struct chunk *new_chunks;
+        uint64_t size;   /* total size of these chunks */
+        bool list_ended; /* the primary's list has ended */
         int error;
 };
 
-static int keep(struct cutting *k, const uint8_t hash[static MIRROR_HASH], uint32_t size)
+static int add_new_chunk(struct chunk_comparison *k, const uint8_t hash[static MIRROR_HASH_SIZE],
+                         uint32_t size)
 {
-        if (k->count == k->room) {
-                size_t room = k->room ? 2 * k->room : 1024;
-                struct chunk *more = realloc(k->chunk, room * sizeof(*more));
+        if (k->count == k->capacity) {
+                size_t room = k->capacity ? 2 * k->capacity : 1024;
+                struct chunk *more = realloc(k->new_chunks, room * sizeof(*more));
                 if (!more)
                         return -ENOMEM;
-                k->chunk = more;
-                k->room = room;
+                k->new_chunks = more;
+                k->capacity = room;
         }
-        struct chunk *c = &k->chunk[k->count++];
+        struct chunk *c = &k->new_chunks[k->count++];
         *c = (struct chunk){.offset = k->size, .size = size};
-        memcpy(c->hash, hash, MIRROR_HASH);
+        memcpy(c->hash, hash, MIRROR_HASH_SIZE);
         return 0;
 }
 
-static void end(struct cutting *k, int error)
+static void end_chunk_list(struct chunk_comparison *k, int error)
 {
-        k->heard = true;
+        k->list_ended = true;
         k->error = k->error && error != -ENOTCONN ? k->error : error;
 }
 
 /* Reads one message of the primary's chunk list. */
-static void hear(struct cutting *k)
+static void receive_chunk_hashes(struct chunk_comparison *k)
 {
         struct reader r;
         uint8_t tag = 0;
 
-        if (follow_next(k->f, &tag, &r))
-                end(k, -ENOTCONN);
-        else if (tag == SAY_GOT)
-                end(k, get_u8(&r) != 0 || k->size != k->w->is.size ? -ESTALE : 0);
-        while (!k->heard && (tag == SAY_CHUNK || tag == SAY_SUM) &&
-               reader_left(&r) >= (tag == SAY_SUM ? MIRROR_HASH : SAY_CHUNK_SIZE)) {
-                const uint8_t *hash = get_bytes(&r, MIRROR_HASH);
-                uint64_t left = k->w->is.size - k->size;
-                uint32_t size = tag == SAY_CHUNK   ? get_u32(&r)
-                                : left < SAY_PIECE ? (uint32_t)left
-                                                   : SAY_PIECE;
+        if (replica_receive_message(k->replica, &tag, &r))
+                end_chunk_list(k, -ENOTCONN);
+        else if (tag == PROTO_FILE_END)
+                end_chunk_list(k, reader_get_u8(&r) != 0 || k->size != k->change->item.size ? -ESTALE : 0);
+        while (!k->list_ended && (tag == PROTO_CHUNK_LIST || tag == PROTO_BLOCK_HASHES) &&
+               reader_remaining(&r) >=
+                       (tag == PROTO_BLOCK_HASHES ? MIRROR_HASH_SIZE : PROTO_CHUNK_RECORD_SIZE)) {
+                const uint8_t *hash = reader_get_bytes(&r, MIRROR_HASH_SIZE);
+                uint64_t left = k->change->item.size - k->size;
+                uint32_t size = tag == PROTO_CHUNK_LIST   ? reader_get_u32(&r)
+                                : left < PROTO_BLOCK_SIZE ? (uint32_t)left
+                                                          : PROTO_BLOCK_SIZE;
                 if (size == 0 || size > left)
-                        end(k, -ENOTCONN);
+                        end_chunk_list(k, -ENOTCONN);
                 else if (!k->error)
-                        k->error = keep(k, hash, size);
+                        k->error = add_new_chunk(k, hash, size);
                 k->size += size;
         }
 }
@@ -164,96 +170,104 @@ static void hear(struct cutting *k)
 /* Records a chunk of the older file, and reads the part of the primary's chunk list that has arrived. The
  * list of a large file exceeds the socket buffer, and the connection is dropped if the replica stops reading
  * (net/channel.h). */
-static bool on_older(void *user, const struct chunk *c)
+static bool on_old_chunk(void *user, const struct chunk *c)
 {
-        struct cutting *k = user;
+        struct chunk_comparison *k = user;
 
-        while (!k->heard && wire_wait(k->f->wire, 0))
-                hear(k);
-        return k->error != -ENOTCONN && note(&k->old, c);
+        while (!k->list_ended && channel_wait_readable(k->replica->channel, 0))
+                receive_chunk_hashes(k);
+        return k->error != -ENOTCONN && add_old_chunk(&k->old_chunks, c);
 }
 
 /* Returns true if the primary has the same block at this offset. Waits for the primary's hash of the
  * block. */
-static bool is_unchanged(struct cutting *k, struct hash *hash, const uint8_t *bytes, struct chunk *block)
+static bool is_unchanged(struct chunk_comparison *k, struct hasher *hash, const uint8_t *bytes,
+                         struct chunk *block)
 {
-        size_t i = (size_t)(block->offset / SAY_PIECE);
+        size_t i = (size_t)(block->offset / PROTO_BLOCK_SIZE);
 
-        block->zero = is_zero(bytes, block->size);
+        block->zero = sparse_is_all_zero(bytes, block->size);
         hash_begin(hash);
         hash_add(hash, bytes, block->size);
         hash_end(hash, block->hash);
-        while (!k->heard && k->count <= i)
-                hear(k);
-        return i < k->count && memcmp(k->chunk[i].hash, block->hash, MIRROR_HASH) == 0;
+        while (!k->list_ended && k->count <= i)
+                receive_chunk_hashes(k);
+        return i < k->count && memcmp(k->new_chunks[i].hash, block->hash, MIRROR_HASH_SIZE) == 0;
 }
 
 /* Writes the block to `fd` if it is unchanged, unless `fd` is -1. Zeros stay holes. */
-static int take_block(struct cutting *k, struct hash *hash, const uint8_t *bytes, struct chunk *block, int fd)
+static int copy_block_if_unchanged(struct chunk_comparison *k, struct hasher *hash, const uint8_t *bytes,
+                                   struct chunk *block, int fd)
 {
         bool unchanged = is_unchanged(k, hash, bytes, block);
 
-        if (!on_older(k, block))
+        if (!on_old_chunk(k, block))
                 return -ENOENT;
-        k->in_place[block->offset / SAY_PIECE] = unchanged;
+        k->in_place[block->offset / PROTO_BLOCK_SIZE] = unchanged;
         if (!unchanged || fd == -1)
                 return 0;
-        copy_stream(&k->f->copy, bytes, block->size, block->offset);
+        apply_hash_received_data(&k->replica->applier, bytes, block->size, block->offset);
         return block->zero ? 0 : io_pwrite_all(fd, bytes, block->size, block->offset);
 }
 
 /* Compares the older file block by block, and copies the unchanged blocks in the same pass. Returns -ENOENT
  * if the older file cannot be read. */
-static int take_unchanged(struct cutting *k, int from, int fd)
+static int copy_unchanged_blocks(struct chunk_comparison *k, int from, int fd)
 {
-        static _Thread_local uint8_t bytes[SAY_PIECE];
-        struct hash *hash = hash_new(k->f->m->seed);
-        uint64_t size = k->w->is.size, out = 0;
+        static _Thread_local uint8_t bytes[PROTO_BLOCK_SIZE];
+        struct hasher *hash = hash_new(k->replica->mirror->seed);
+        uint64_t size = k->change->item.size, out = 0;
         int error = hash ? 0 : -ENOMEM;
 
-        for (uint64_t at = 0; at < size && !error && !k->error; at += SAY_PIECE) {
+        for (uint64_t at = 0; at < size && !error && !k->error; at += PROTO_BLOCK_SIZE) {
                 struct chunk block = {.offset = at,
-                                      .size = size - at < SAY_PIECE ? (uint32_t)(size - at) : SAY_PIECE};
+                                      .size = size - at < PROTO_BLOCK_SIZE ? (uint32_t)(size - at)
+                                                                           : PROTO_BLOCK_SIZE};
 
-                if (copy_stopped(&k->f->copy) ||
+                if (apply_is_stopped(&k->replica->applier) ||
                     pread(from, bytes, block.size, (off_t)at) != (ssize_t)block.size)
                         error = -ENOENT;
                 else
-                        error = take_block(k, hash, bytes, &block, fd);
+                        error = copy_block_if_unchanged(k, hash, bytes, &block, fd);
                 if (fd != -1)
-                        copy_write_out(fd, at + block.size, &out);
+                        apply_start_writeback(fd, at + block.size, &out);
         }
         hash_free(hash);
         return error;
 }
 
-static bool is_in_place(const struct cutting *k, const struct chunk *c)
+static bool is_in_place(const struct chunk_comparison *k, const struct chunk *c)
 {
         bool all = k->in_place != NULL;
 
-        for (uint64_t i = c->offset / SAY_PIECE; all && i * SAY_PIECE < c->offset + c->size; i++)
+        for (uint64_t i = c->offset / PROTO_BLOCK_SIZE; all && i * PROTO_BLOCK_SIZE < c->offset + c->size;
+             i++)
                 all = k->in_place[i];
         return all;
 }
 
 /* Lists the ranges that must be written to the new file. `cloned` means that the new file starts as a reflink
  * of the older one. */
-static int compare(const struct cutting *k, bool cloned, struct parts *ret_parts)
+static int plan_ranges(const struct chunk_comparison *k, bool cloned, struct range_list *ret_parts)
 {
         int error = 0;
 
         for (size_t i = 0; i < k->count && !error; i++) {
-                const struct chunk *new = &k->chunk[i], *old = k->old.room ? find(&k->old, new->hash) : NULL;
-                uint64_t from = !old || old->size != new->size ? ASK : old->zero ? ZERO : old->offset;
-                bool there = from == ZERO ? !cloned : cloned && from == new->offset;
+                const struct chunk *new = &k->new_chunks[i],
+                                   *old = k->old_chunks.capacity ? find_chunk_slot(&k->old_chunks, new->hash)
+                                                                 : NULL;
+                uint64_t from = !old || old->size != new->size ? SOURCE_FETCH
+                                : old->zero                    ? SOURCE_ZEROS
+                                                               : old->offset;
+                bool there = from == SOURCE_ZEROS ? !cloned : cloned && from == new->offset;
                 if (!there && !is_in_place(k, new))
-                        error = add(ret_parts, new->offset, new->offset + new->size, from);
+                        error = add_range(ret_parts, new->offset, new->offset + new->size, from);
         }
         return error;
 }
 
 /* Zeroes a range. The primary does not send its holes, so the older content must not remain there. */
-static int clear(int fd, const struct part *p)
+static int zero_range(int fd, const struct delta_range *p)
 {
         static const uint8_t zeros[1 << 16];
 
@@ -268,123 +282,133 @@ static int clear(int fd, const struct part *p)
         return 0;
 }
 
-static int copy_part(int from, int fd, const struct part *p, uint64_t *out)
+static int copy_range(int from, int fd, const struct delta_range *p, uint64_t *out)
 {
-        loff_t in = (loff_t)p->from, at = (loff_t)p->offset;
+        loff_t in = (loff_t)p->source, at = (loff_t)p->offset;
 
         while ((uint64_t)at < p->end) {
                 uint64_t left = p->end - (uint64_t)at;
-                ssize_t n = copy_file_range(from, &in, fd, &at, left < COPY_PIECE ? left : COPY_PIECE, 0);
+                ssize_t n = copy_file_range(from, &in, fd, &at,
+                                            left < APPLY_WRITEBACK_BYTES ? left : APPLY_WRITEBACK_BYTES, 0);
                 if (n <= 0)
                         return n == 0 ? -ESTALE : -errno;
-                copy_write_out(fd, (uint64_t)at, out);
+                apply_start_writeback(fd, (uint64_t)at, out);
         }
         return 0;
 }
 
 /* Writes the parts that come from the older file, and then fetches the others with pipelined requests. */
-static int carry_out(struct follow *f, const struct wanted *w, int from, int fd, bool cloned,
-                     const struct parts *p)
+static int write_ranges(struct mirror_replica *f, const struct queued_change *w, int from, int fd,
+                        bool cloned, const struct range_list *p)
 {
         size_t asked = 0, open = 0;
         uint64_t out = 0;
         int error = 0;
 
         for (size_t i = 0; i < p->count && !error; i++)
-                if (p->part[i].from != ASK)
-                        error = p->part[i].from == ZERO ? clear(fd, &p->part[i])
-                                                        : copy_part(from, fd, &p->part[i], &out);
+                if (p->ranges[i].source != SOURCE_FETCH)
+                        error = p->ranges[i].source == SOURCE_ZEROS
+                                        ? zero_range(fd, &p->ranges[i])
+                                        : copy_range(from, fd, &p->ranges[i], &out);
         for (size_t i = 0; i < p->count && error != -ENOTCONN; i++) {
-                const struct part *part = &p->part[i];
-                if (part->from != ASK)
+                const struct delta_range *part = &p->ranges[i];
+                if (part->source != SOURCE_FETCH)
                         continue;
-                for (; !error && asked < p->count && open < ASKED; asked++)
-                        if (p->part[asked].from == ASK) {
-                                error = follow_ask(f, SAY_PART, w, p->part[asked].offset, p->part[asked].end);
+                for (; !error && asked < p->count && open < PIPELINE_REQUESTS_MAX; asked++)
+                        if (p->ranges[asked].source == SOURCE_FETCH) {
+                                error = replica_request_file(f, PROTO_GET_RANGE, w, p->ranges[asked].offset,
+                                                             p->ranges[asked].end);
                                 open++;
                         }
                 if (open == 0)
                         break;
-                int result = follow_receive(f, w, fd, error ? error : cloned ? clear(fd, part) : 0);
+                int result = replica_receive_file(f, w, fd,
+                                                  error    ? error
+                                                  : cloned ? zero_range(fd, part)
+                                                           : 0);
                 error = result == -ENOTCONN || !error ? result : error;
                 open--; /* The remaining replies must be read even after an error. */
         }
         return error;
 }
 
-struct change {
-        struct follow *f;
-        const struct wanted *w;
-        int from, fd;
-        uint64_t size; /* size of `from` */
+struct delta_transfer {
+        struct mirror_replica *replica;
+        const struct queued_change *change;
+        int base_fd, fd;
+        uint64_t base_size; /* size of `base_fd` */
         bool cloned;
-        bool *in_place; /* as in struct cutting */
+        bool *in_place; /* as in struct chunk_comparison */
 };
 
-static int cut_older(struct cutting *k, int from, uint64_t size)
+static int chunk_old_file(struct chunk_comparison *k, int from, uint64_t size)
 {
-        struct hash *hash = hash_new(k->f->m->seed);
-        bool known = hash && chunk_file(from, size, hash, &k->f->m->stop, on_older, k);
+        struct hasher *hash = hash_new(k->replica->mirror->seed);
+        bool known = hash && chunk_split_file(from, size, hash, &k->replica->mirror->stop, on_old_chunk, k);
 
         hash_free(hash);
         return known ? 0 : -ENOENT; /* If the older file cannot be read, the whole file is transferred. */
 }
 
-/* Finds the differing ranges by comparing fixed blocks (SAY_SUMS) or content-defined chunks (SAY_CHUNKS). */
-static int find_parts(const struct change *c, enum say request, struct parts *ret_parts)
+/* Finds the differing ranges by comparing fixed blocks (PROTO_GET_BLOCK_HASHES) or content-defined chunks (PROTO_GET_CHUNK_LIST). */
+static int find_changed_ranges(const struct delta_transfer *c, enum proto_tag request,
+                               struct range_list *ret_parts)
 {
-        struct cutting k = {.f = c->f, .w = c->w, .in_place = c->in_place};
+        struct chunk_comparison k = {.replica = c->replica, .change = c->change, .in_place = c->in_place};
 
-        (void)follow_ask(c->f, request, c->w, 0, c->w->is.size);
-        (void)wire_flush(c->f->wire);
-        int error = request == SAY_SUMS ? take_unchanged(&k, c->from, c->cloned ? -1 : c->fd)
-                                        : cut_older(&k, c->from, c->size);
-        while (!k.heard)
-                hear(&k);
+        (void)replica_request_file(c->replica, request, c->change, 0, c->change->item.size);
+        (void)channel_flush(c->replica->channel);
+        int error = request == PROTO_GET_BLOCK_HASHES
+                            ? copy_unchanged_blocks(&k, c->base_fd, c->cloned ? -1 : c->fd)
+                            : chunk_old_file(&k, c->base_fd, c->base_size);
+        while (!k.list_ended)
+                receive_chunk_hashes(&k);
         error = k.error ? k.error : error;
         ret_parts->count = 0;
         if (!error)
-                error = compare(&k, c->cloned, ret_parts);
-        free(k.old.chunk);
-        free(k.chunk);
+                error = plan_ranges(&k, c->cloned, ret_parts);
+        free(k.old_chunks.chunk);
+        free(k.new_chunks);
         return error;
 }
 
-static uint64_t missing_bytes(const struct parts *p)
+static uint64_t missing_bytes(const struct range_list *p)
 {
         uint64_t bytes = 0;
 
         for (size_t i = 0; i < p->count; i++)
-                bytes += p->part[i].from == ASK ? p->part[i].end - p->part[i].offset : 0;
+                bytes += p->ranges[i].source == SOURCE_FETCH ? p->ranges[i].end - p->ranges[i].offset : 0;
         return bytes;
 }
 
-int follow_change(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned)
+int replica_fetch_delta(void *user, const struct queued_change *w, int from, uint64_t size, int fd,
+                        bool cloned)
 {
-        struct change c = {.f = user, .w = w, .from = from, .fd = fd, .size = size, .cloned = cloned};
-        struct copy *copy = &c.f->copy;
-        struct parts parts = {0};
+        struct delta_transfer c = {
+                .replica = user, .change = w, .base_fd = from, .fd = fd, .base_size = size, .cloned = cloned};
+        struct applier *copy = &c.replica->applier;
+        struct range_list parts = {0};
         struct stat st;
 
-        if (!c.f->cuts)
+        if (!c.replica->supports_chunks)
                 return -ENOENT;
         /* A file with an unchanged size was probably overwritten in place, so try fixed blocks first. Skip
          * that for a sparse file, because it would read all holes. */
-        if (size == w->is.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2)
-                c.in_place = calloc((size_t)(size / SAY_PIECE) + 1, sizeof(*c.in_place));
-        int error = c.in_place ? find_parts(&c, SAY_SUMS, &parts) : 0;
-        if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFTED))
-                error = find_parts(&c, SAY_CHUNKS, &parts);
-        /* `copy->hash` covers the first `streamed` bytes of the new file. If some of those bytes are about to
+        if (size == w->item.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2)
+                c.in_place = calloc((size_t)(size / PROTO_BLOCK_SIZE) + 1, sizeof(*c.in_place));
+        int error = c.in_place ? find_changed_ranges(&c, PROTO_GET_BLOCK_HASHES, &parts) : 0;
+        if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFT_THRESHOLD_DIVISOR))
+                error = find_changed_ranges(&c, PROTO_GET_CHUNK_LIST, &parts);
+        /* `copy->hash` covers the first `hashed_bytes` bytes of the new file. If some of those bytes are about to
          * be rewritten, start the hash over (M12). */
-        if (parts.count > 0 && parts.part[0].offset < copy->streamed) {
+        if (parts.count > 0 && parts.ranges[0].offset < copy->hashed_bytes) {
                 hash_begin(copy->hash);
-                copy->streamed = 0;
+                copy->hashed_bytes = 0;
         }
-        copy->streams = false;
+        copy->hash_on_receive = false;
         if (!error)
-                error = carry_out(c.f, w, from, fd, cloned, &parts);
+                error = write_ranges(c.replica, w, from, fd, cloned, &parts);
         free(c.in_place);
-        free(parts.part);
+        free(parts.ranges);
         return error;
 }

@@ -3,135 +3,139 @@
 
 #include "base/text.h"
 
-#define REST       1000    /* ms between scans of the busy files */
-#define TURN_EVERY 200     /* ms between requests to the primary during a periodic scan */
-#define SHARE      10      /* pause after a full scan, as a multiple of the scan's duration */
-#define SHARE_TOLD 500     /* replaces SHARE if file events are available */
-#define LONGEST    1800000 /* upper limit of the pause that SHARE_TOLD gives, in ms */
+#define BUSY_SCAN_INTERVAL_MS    1000 /* ms between scans of the busy files */
+#define PULL_INTERVAL_MS         200  /* ms between requests to the primary during a periodic scan */
+#define SCAN_PAUSE_FACTOR        10   /* pause after a full scan, as a multiple of the scan's duration */
+#define SCAN_PAUSE_FACTOR_EVENTS 500  /* replaces SCAN_PAUSE_FACTOR if file events are available */
+#define SCAN_PAUSE_MAX_MS        1800000 /* upper limit of the pause that SCAN_PAUSE_FACTOR_EVENTS gives, in ms */
 
-static void schedule_scan(struct follow *f, int64_t took)
+static void schedule_scan(struct mirror_replica *f, int64_t took)
 {
-        int64_t pause = SHARE * took, told = SHARE_TOLD * took;
+        int64_t pause = SCAN_PAUSE_FACTOR * took, told = SCAN_PAUSE_FACTOR_EVENTS * took;
 
-        if (f->m->watch && pause < LONGEST)
-                pause = told < LONGEST ? told : LONGEST;
-        f->look_at = mirror_now_ms() + (pause > FOLLOW_SCAN_EVERY ? pause : FOLLOW_SCAN_EVERY);
+        if (f->mirror->file_events && pause < SCAN_PAUSE_MAX_MS)
+                pause = told < SCAN_PAUSE_MAX_MS ? told : SCAN_PAUSE_MAX_MS;
+        f->next_full_scan_ms =
+                mirror_now_ms() + (pause > REPLICA_SCAN_INTERVAL_MS ? pause : REPLICA_SCAN_INTERVAL_MS);
 }
 
-static bool look_at_all(struct follow *f)
+static bool run_full_scan(struct mirror_replica *f)
 {
         int64_t began = mirror_now_ms();
-        bool whole = look_whole(&f->look, NULL, NULL) && f->look.errors == 0;
+        bool whole = scan_full_tree(&f->scan, NULL, NULL) && f->scan.errors == 0;
 
         schedule_scan(f, mirror_now_ms() - began);
-        f->unread[0] = '\0';
+        f->read_error[0] = '\0';
         return whole;
 }
 
-static void read_events(struct follow *f)
+static void read_events(struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
+        struct mirror *m = f->mirror;
 
-        if (m->watch)
-                watch_read(m->watch, &m->marks);
-        if (m->marks.whole || f->look.again.whole)
-                m->looked = false;
+        if (m->file_events)
+                file_events_read(m->file_events, &m->dirty_paths);
+        if (m->dirty_paths.needs_full_scan || f->scan.rescan_paths.needs_full_scan)
+                m->fully_scanned = false;
 }
 
-static void look_at_events(struct follow *f)
+static void scan_changed_paths(struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
-        struct look *k = &f->look;
-        struct marks marks = {0};
+        struct mirror *m = f->mirror;
+        struct scan *k = &f->scan;
+        struct path_set marks = {0};
 
-        marks_move(&m->marks, &marks);
-        marks_move(&k->again, &marks);
-        if (mirror_now_ms() >= f->rest_at) {
-                marks_move(&k->resting, &marks);
-                f->rest_at = mirror_now_ms() + REST;
+        path_set_move(&m->dirty_paths, &marks);
+        path_set_move(&k->rescan_paths, &marks);
+        if (mirror_now_ms() >= f->next_busy_scan_ms) {
+                path_set_move(&k->busy_paths, &marks);
+                f->next_busy_scan_ms = mirror_now_ms() + BUSY_SCAN_INTERVAL_MS;
         }
         if (marks.count > 0) {
                 manifest_begin(m->manifest);
-                look_at_marked(k, &marks);
+                scan_dirty_paths(k, &marks);
                 if (manifest_commit(m->manifest) < 0)
-                        m->looked = false;
+                        m->fully_scanned = false;
         }
-        f->all |= k->changes > 0;
+        f->needs_full_listing |= k->changes > 0;
         k->changes = 0;
 }
 
-struct rescan {
-        struct follow *f;
-        int64_t turn_at, turns_took; /* time of the next request, and total time spent replicating, in ms */
+struct periodic_scan {
+        struct mirror_replica *replica;
+        int64_t next_pull_ms,
+                pull_time_ms; /* time of the next request, and total time spent replicating, in ms */
         bool disconnected;
 };
 
 /* Continues replication during a periodic scan. Otherwise the scan of a large tree would make the lag exceed
  * `loss`. */
-static bool replicate_meanwhile(void *user)
+static bool replicate_during_scan(void *user)
 {
-        struct rescan *s = user;
-        struct follow *f = s->f;
-        uint32_t patience = f->patience;
+        struct periodic_scan *s = user;
+        struct mirror_replica *f = s->replica;
+        uint32_t patience = f->long_poll_ms;
         int64_t began = mirror_now_ms();
 
-        if (began < s->turn_at)
+        if (began < s->next_pull_ms)
                 return true;
         read_events(f);
-        if (!f->m->looked)
+        if (!f->mirror->fully_scanned)
                 return false;
-        look_at_events(f);
-        f->patience = 0;
-        s->disconnected = follow_turn(f) != 0;
-        f->patience = patience;
-        s->turns_took += mirror_now_ms() - began;
-        s->turn_at = mirror_now_ms() + TURN_EVERY;
-        return !s->disconnected && f->m->looked;
+        scan_changed_paths(f);
+        f->long_poll_ms = 0;
+        s->disconnected = replica_pull_changes(f) != 0;
+        f->long_poll_ms = patience;
+        s->pull_time_ms += mirror_now_ms() - began;
+        s->next_pull_ms = mirror_now_ms() + PULL_INTERVAL_MS;
+        return !s->disconnected && f->mirror->fully_scanned;
 }
 
 /* Runs the periodic full scan. A read error is reported, but does not stop replication. Returns false if the
  * connection has ended. */
-static bool rescan(struct follow *f)
+static bool run_periodic_scan(struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
-        struct rescan s = {.f = f};
+        struct mirror *m = f->mirror;
+        struct periodic_scan s = {.replica = f};
         int64_t began = mirror_now_ms();
-        /* Do not replicate while the manifest is empty: look_whole() then fills it in a mode that allows no
+        /* Do not replicate while the manifest is empty: scan_full_tree() then fills it in a mode that allows no
          * other writer. */
-        bool whole = look_whole(&f->look, manifest_is_empty(m->manifest) ? NULL : replicate_meanwhile, &s);
+        bool whole =
+                scan_full_tree(&f->scan, manifest_is_empty(m->manifest) ? NULL : replicate_during_scan, &s);
 
-        f->all |= f->look.changes > 0;
-        text_copy(f->unread, sizeof(f->unread), f->look.errors > 0 ? f->look.why : "");
-        schedule_scan(f, whole ? mirror_now_ms() - began - s.turns_took : 0);
+        f->needs_full_listing |= f->scan.changes > 0;
+        text_copy(f->read_error, sizeof(f->read_error), f->scan.errors > 0 ? f->scan.error_text : "");
+        schedule_scan(f, whole ? mirror_now_ms() - began - s.pull_time_ms : 0);
         if (!whole && !s.disconnected && !atomic_load(&m->stop))
-                m->looked = false;
+                m->fully_scanned = false;
         return !s.disconnected;
 }
 
 /* No other process should write to a replica's tree. If one has done so anyway, the replica requests the full
  * listing, which corrects the differences (M11). */
-bool follow_look(struct follow *f)
+bool replica_scan_tree(struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
-        struct look *k = &f->look;
+        struct mirror *m = f->mirror;
+        struct scan *k = &f->scan;
 
         read_events(f);
-        k->hash = f->copy.hash = m->hash;
-        k->changes = k->put_off = k->errors = 0;
-        if (m->looked && f->wire && mirror_now_ms() >= f->look_at && !rescan(f))
+        k->hash = f->applier.hash = m->hash;
+        k->changes = k->deferred = k->errors = 0;
+        if (m->fully_scanned && f->channel && mirror_now_ms() >= f->next_full_scan_ms &&
+            !run_periodic_scan(f))
                 return false;
-        if (!m->looked) {
-                marks_clear(&m->marks);
-                marks_clear(&k->again);
+        if (!m->fully_scanned) {
+                path_set_clear(&m->dirty_paths);
+                path_set_clear(&k->rescan_paths);
                 k->errors = 0;
-                if (!f->wire)
-                        mirror_say(m, "scanning the local files before replication starts");
-                m->looked = look_at_all(f);
-                if (!m->looked) {
-                        mirror_say(m, "%s", k->why);
+                if (!f->channel)
+                        mirror_set_status_text(m, "scanning the local files before replication starts");
+                m->fully_scanned = run_full_scan(f);
+                if (!m->fully_scanned) {
+                        mirror_set_status_text(m, "%s", k->error_text);
                         return false;
                 }
         }
-        look_at_events(f);
+        scan_changed_paths(f);
         return true;
 }

@@ -10,12 +10,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SLICE_LEAST (64U << 10) /* minimum slice size in bytes */
-#define SLICE_MOST  (16U << 20)
-#define SLICE_MS    100 /* maximum time that a slice should take */
+#define SLICE_BYTES_MIN (64U << 10) /* minimum slice size in bytes */
+#define SLICE_BYTES_MAX (16U << 20)
+#define SLICE_MS        100 /* maximum time that a slice should take */
 /* time without an announcement after which another file may be prefetched instead */
-#define REPLACEABLE_MS 1000
-#define EXPIRED_MS                                                                                           \
+#define REPLACE_AFTER_MS 1000
+#define EXPIRE_AFTER_MS                                                                                      \
         30000 /* Time without an announcement after which the data is dropped. This is long, because the primary must hash the finished file before it publishes it, perhaps under a new name. */
 
 static void drop_data(struct prefetch *p)
@@ -25,13 +25,13 @@ static void drop_data(struct prefetch *p)
         p->size = 0;
 }
 
-void prefetch_drop(struct prefetch *p)
+void prefetch_discard(struct prefetch *p)
 {
         drop_data(p);
         *p = (struct prefetch){0};
 }
 
-static void abandon(struct prefetch *p)
+static void abandon_prefetch(struct prefetch *p)
 {
         drop_data(p);
         p->abandoned = true;
@@ -42,23 +42,23 @@ static bool has_name(const struct prefetch *p, const char *dir, const char *name
         return strcmp(p->upload.file.name, name) == 0 && strcmp(p->upload.file.dir, dir) == 0;
 }
 
-void prefetch_hear(struct follow *f, struct reader *r)
+void prefetch_handle_announcement(struct mirror_replica *f, struct reader *r)
 {
         struct prefetch *p = &f->prefetch;
         int64_t now = mirror_now_ms();
-        struct say_upload u;
+        struct proto_upload u;
 
-        hear_upload(r, &u);
-        if (r->failed || exclude_has(&f->m->exclude, u.file.dir, u.file.name, false))
+        proto_decode_upload(r, &u);
+        if (r->failed || exclude_matches(&f->mirror->exclude, u.file.dir, u.file.name, false))
                 return;
         if (!has_name(p, u.file.dir, u.file.name) || p->upload.inode != u.inode) {
-                if (p->size > 0 && now - p->announced_ms < REPLACEABLE_MS)
+                if (p->size > 0 && now - p->announced_ms < REPLACE_AFTER_MS)
                         return;
-                prefetch_drop(p);
-                p->slice = SLICE_LEAST;
+                prefetch_discard(p);
+                p->slice_size = SLICE_BYTES_MIN;
         }
         if (u.file.size < p->size) /* The file was truncated. */
-                abandon(p);
+                abandon_prefetch(p);
         p->upload = u;
         p->announced = true;
         p->announced_ms = now;
@@ -66,57 +66,58 @@ void prefetch_hear(struct follow *f, struct reader *r)
 
 bool prefetch_is_due(const struct prefetch *p)
 {
-        return p->announced && !p->abandoned && p->upload.file.size >= p->size + SLICE_LEAST;
+        return p->announced && !p->abandoned && p->upload.file.size >= p->size + SLICE_BYTES_MIN;
 }
 
 /* Returns true if the disk has room for twice the file. Prefetching must not take the space that published
  * files need. */
-static bool has_room(const struct follow *f)
+static bool has_free_space(const struct mirror_replica *f)
 {
         struct statvfs fs;
 
-        return fstatvfs(f->m->tree.root, &fs) == 0 &&
+        return fstatvfs(f->mirror->tree.root, &fs) == 0 &&
                (uint64_t)fs.f_bavail * fs.f_frsize / 2 >= f->prefetch.upload.file.size;
 }
 
 /* Fetches the bytes up to `end`, and appends them to `fd`. Returns -ESTALE if the primary skips some of them.
  * The file then has a hole, which its writer is likely to fill later, so the data would be useless. */
-static int fetch(struct follow *f, int fd, uint64_t end)
+static int fetch_range(struct mirror_replica *f, int fd, uint64_t end)
 {
         struct prefetch *p = &f->prefetch;
-        struct copy *c = &f->copy;
-        struct wanted w = {.is.size = end};
+        struct applier *c = &f->applier;
+        struct queued_change w = {.item.size = end};
 
         if (p->size == 0)
                 hash_begin(c->hash);
-        else if (!hash_resume(c->hash, p->hash))
+        else if (!hash_restore_state(c->hash, p->hash))
                 return -ESTALE;
         text_copy(w.dir, sizeof(w.dir), p->upload.file.dir);
         text_copy(w.name, sizeof(w.name), p->upload.file.name);
-        c->streams = true;
-        c->streamed = p->size;
-        (void)follow_ask(f, SAY_PART, &w, p->size, end);
-        int error = follow_receive(f, &w, fd, 0);
-        c->streams = false;
-        if (error || c->streamed != end)
+        c->hash_on_receive = true;
+        c->hashed_bytes = p->size;
+        (void)replica_request_file(f, PROTO_GET_RANGE, &w, p->size, end);
+        int error = replica_receive_file(f, &w, fd, 0);
+        c->hash_on_receive = false;
+        if (error || c->hashed_bytes != end)
                 return error ? error : -ESTALE;
-        hash_keep(c->hash, p->size > 0 ? p->hash : NULL);
+        hash_save_state(c->hash, p->size > 0 ? p->hash : NULL);
         hash_end(c->hash, p->hash);
         return 0;
 }
 
-static int fetch_slice(struct follow *f)
+static int fetch_slice(struct mirror_replica *f)
 {
         struct prefetch *p = &f->prefetch;
-        uint64_t left = (p->upload.file.size - p->size) / SLICE_LEAST * SLICE_LEAST;
-        uint64_t n = left < p->slice ? left : p->slice;
+        uint64_t left = (p->upload.file.size - p->size) / SLICE_BYTES_MIN * SLICE_BYTES_MIN;
+        uint64_t n = left < p->slice_size ? left : p->slice_size;
         int64_t began = mirror_now_ms();
         int fd = p->size > 0 ? p->fd
-                             : openat(f->m->tree.part[TREE_NEW], ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+                             : openat(f->mirror->tree.work_fd[WORK_DIR_STAGING], ".",
+                                      O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
 
         if (fd == -1)
                 return -errno;
-        int error = fetch(f, fd, p->size + n);
+        int error = fetch_range(f, fd, p->size + n);
         if (error && p->size == 0)
                 close(fd);
         if (error)
@@ -124,22 +125,22 @@ static int fetch_slice(struct follow *f)
         p->fd = fd;
         p->size += n;
         int64_t took = mirror_now_ms() - began;
-        if (took > SLICE_MS && p->slice > SLICE_LEAST)
-                p->slice /= 2;
-        else if (took < SLICE_MS / 2 && n == p->slice && p->slice < SLICE_MOST)
-                p->slice *= 2;
+        if (took > SLICE_MS && p->slice_size > SLICE_BYTES_MIN)
+                p->slice_size /= 2;
+        else if (took < SLICE_MS / 2 && n == p->slice_size && p->slice_size < SLICE_BYTES_MAX)
+                p->slice_size *= 2;
         return 0;
 }
 
-int prefetch_continue(struct follow *f)
+int prefetch_continue(struct mirror_replica *f)
 {
         struct prefetch *p = &f->prefetch;
 
-        if (p->upload.file.name[0] && mirror_now_ms() - p->announced_ms > EXPIRED_MS)
-                prefetch_drop(p);
-        if (f->copy.full || (prefetch_is_due(p) && !has_room(f)))
-                abandon(p);
-        if (f->copy.unfinished > 0) /* Published files take priority. */
+        if (p->upload.file.name[0] && mirror_now_ms() - p->announced_ms > EXPIRE_AFTER_MS)
+                prefetch_discard(p);
+        if (f->applier.disk_full || (prefetch_is_due(p) && !has_free_space(f)))
+                abandon_prefetch(p);
+        if (f->applier.unfinished > 0) /* Published files take priority. */
                 p->announced = false;
         if (!prefetch_is_due(p))
                 return 0;
@@ -153,21 +154,21 @@ int prefetch_continue(struct follow *f)
         return error == -ENOTCONN ? error : 0;
 }
 
-int prefetch_take(void *user, const struct wanted *w, uint64_t *ret_size)
+int prefetch_take(void *user, const struct queued_change *w, uint64_t *ret_size)
 {
-        struct follow *f = user;
+        struct mirror_replica *f = user;
         struct prefetch *p = &f->prefetch;
         /* Many programs write a file under a temporary name and then rename it. Try the data for a different
          * name too, if the primary has stopped announcing the prefetched file and the sizes are similar. */
-        bool renamed = !p->announced && p->size >= w->is.size / 2;
+        bool renamed = !p->announced && p->size >= w->item.size / 2;
 
-        if (p->size == 0 || p->size > w->is.size || !(renamed || has_name(p, w->dir, w->name)))
+        if (p->size == 0 || p->size > w->item.size || !(renamed || has_name(p, w->dir, w->name)))
                 return -ENOENT;
         int fd = p->fd;
-        bool usable = hash_resume(f->copy.hash, p->hash) && ftruncate(fd, (off_t)p->size) == 0;
+        bool usable = hash_restore_state(f->applier.hash, p->hash) && ftruncate(fd, (off_t)p->size) == 0;
         *ret_size = p->size;
         if (usable)
                 p->size = 0; /* The caller now owns the descriptor. */
-        prefetch_drop(p);
+        prefetch_discard(p);
         return usable ? fd : -ENOENT;
 }

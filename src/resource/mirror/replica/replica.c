@@ -2,12 +2,12 @@
  * local tree. */
 #include "resource/mirror/replica/replica.h"
 
-#include "base/text.h"
 #include "base/net/vrf.h"
-#include "resource/mirror/trash/deletions.h"
+#include "base/text.h"
 #include "resource/mirror/apply/symlink_order.h"
-#include "resource/mirror/replica/change_hook.h"
 #include "resource/mirror/integrity/repair.h"
+#include "resource/mirror/replica/change_hook.h"
+#include "resource/mirror/trash/deletions.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,52 +16,53 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CALL_PATIENCE 2000 /* connect timeout, in ms */
-#define PATIENCE      500  /* ms for which the primary may delay its reply to wait for changes */
-/* replaces PATIENCE while applied changes await a sync, which a batch that follows soon can share */
-#define LINGER 50
-#define ALONG  (4 << 20) /* maximum bytes of inline file content in one reply */
-#define AGAIN  300       /* ms between connection attempts */
-#define FULL   3000      /* ms before a retry when the disk is full */
-#define WORD   1000      /* ms to wait for haven-core to name a primary */
+#define CONNECT_TIMEOUT_MS 2000 /* connect timeout, in ms */
+#define LONG_POLL_MS       500  /* ms for which the primary may delay its reply to wait for changes */
+/* replaces LONG_POLL_MS while applied changes await a sync, which a batch that follows soon can share */
+#define UNSYNCED_POLL_MS     50
+#define INLINE_BYTES_MAX     (4 << 20) /* maximum bytes of inline file content in one reply */
+#define RECONNECT_DELAY_MS   300       /* ms between connection attempts */
+#define DISK_FULL_RETRY_MS   3000      /* ms before a retry when the disk is full */
+#define ROLE_COMMAND_WAIT_MS 1000      /* ms to wait for haven-core to name a primary */
 /* ms after which a receiver accepts a primary with older files than its own (M10) */
-#define OLDER 60000
+#define STALE_PRIMARY_WAIT_MS 60000
 /* Replaced files stay held back while any entry is unapplied, but at most for this many ms, because some
  * entries can never be applied. */
-#define HOLD  60000
-#define NAMES 10000 /* the former names are pruned each time this many have arrived */
-#define JUMP  2000  /* if the lag drops by more ms than this, haven-core is notified at once */
+#define HOLD_FILES_MAX_MS  60000
+#define RENAMES_PER_PRUNE  10000 /* the former names are pruned each time this many have arrived */
+#define LAG_DROP_NOTIFY_MS 2000  /* if the lag drops by more ms than this, haven-core is notified at once */
 
-/* --- Callbacks for struct copy_owner --- */
+/* --- Callbacks for struct content_source --- */
 
-static int ask_for(void *user, const struct wanted *w, uint64_t offset)
+static int request_content(void *user, const struct queued_change *w, uint64_t offset)
 {
-        struct follow *f = user;
+        struct mirror_replica *f = user;
 
-        return follow_ask(f, offset > 0 ? SAY_PART : SAY_GET, w, offset, w->is.size);
+        return replica_request_file(f, offset > 0 ? PROTO_GET_RANGE : PROTO_GET_FILE, w, offset,
+                                    w->item.size);
 }
 
-static const void *along(void *user, const struct wanted *w)
+static const void *get_inline_content(void *user, const struct queued_change *w)
 {
-        struct follow *f = user;
+        struct mirror_replica *f = user;
 
-        return f->along ? along_get(f->along, w->is.hash, w->is.size) : NULL;
+        return f->inline_cache ? inline_cache_get(f->inline_cache, w->item.hash, w->item.size) : NULL;
 }
 
-static int receive(void *user, const struct wanted *w, int fd)
+static int receive_content(void *user, const struct queued_change *w, int fd)
 {
-        const struct follow *f = user;
+        const struct mirror_replica *f = user;
 
-        if (w->is.size >= COPY_LARGE)
-                trash_make_room(f->m->trash, w->is.size);
-        int error = fd < 0 ? -EIO : ftruncate(fd, (off_t)w->is.size) == -1 ? -errno : 0;
+        if (w->item.size >= APPLY_LARGE_FILE_BYTES)
+                trash_reclaim_space(f->mirror->trash, w->item.size);
+        int error = fd < 0 ? -EIO : ftruncate(fd, (off_t)w->item.size) == -1 ? -errno : 0;
 
-        return follow_receive(user, w, fd, error);
+        return replica_receive_file(user, w, fd, error);
 }
 
 /* --- One connection to the primary --- */
 
-static int call(const struct mirror *m, const struct ip *owner)
+static int connect_to_primary(const struct mirror *m, const struct ip *owner)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(owner, m->port, &address);
@@ -70,12 +71,12 @@ static int call(const struct mirror *m, const struct ip *owner)
 
         if (fd == -1)
                 return -errno;
-        if (vrf_bind(fd, vrf_toward(owner, &m->own)) == -1 ||
+        if (vrf_bind(fd, vrf_for_destination(owner, &m->local_ip)) == -1 ||
             (connect(fd, (struct sockaddr *)&address, size) == -1 && errno != EINPROGRESS))
                 error = errno;
         struct pollfd p = {.fd = fd, .events = POLLOUT};
         for (int waited = 0; !error && poll(&p, 1, 50) != 1; waited += 50)
-                if (waited >= CALL_PATIENCE || atomic_load(&m->stop))
+                if (waited >= CONNECT_TIMEOUT_MS || atomic_load(&m->stop))
                         error = ETIMEDOUT;
         if (!error)
                 getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n);
@@ -87,22 +88,22 @@ static int call(const struct mirror *m, const struct ip *owner)
         return fd;
 }
 
-static int hear_wanting(struct follow *f)
+static int receive_missing_list(struct mirror_replica *f)
 {
-        struct manifest *m = f->m->manifest;
-        struct content c;
+        struct manifest *m = f->mirror->manifest;
+        struct content_record c;
         struct reader r;
         uint8_t tag;
         int error;
 
         manifest_begin(m);
-        manifest_content_drop(m, CONTENT_WANTING, INT64_MAX);
-        while ((error = wire_next(f->wire, &tag, &r)) == 0 && tag != SAY_READY) {
-                if (tag != SAY_WANTING)
+        manifest_content_prune(m, CONTENT_MISSING_ON_PRIMARY, INT64_MAX);
+        while ((error = channel_next_message(f->channel, &tag, &r)) == 0 && tag != PROTO_READY) {
+                if (tag != PROTO_MISSING_CONTENT)
                         continue;
-                hear_hash(&r, &c);
+                proto_decode_content_record(&r, &c);
                 if (!r.failed)
-                        manifest_content_add(m, CONTENT_WANTING, &c);
+                        manifest_content_add(m, CONTENT_MISSING_ON_PRIMARY, &c);
         }
         int failed = manifest_commit(m);
         return error ? error : failed;
@@ -110,525 +111,533 @@ static int hear_wanting(struct follow *f)
 
 /* Switches to the primary's timeline if it has changed. Local files are then evaluated against the history of
  * that timeline (M10, M18). */
-static int follow_line(struct follow *f, const struct say_welcome *w)
+static int switch_timeline(struct mirror_replica *f, const struct proto_welcome *w)
 {
-        struct copy *c = &f->copy;
+        struct applier *c = &f->applier;
 
-        if (w->line == c->line)
+        if (w->timeline == c->timeline)
                 return 0;
-        uint64_t seen = manifest_number(f->m->manifest, "seen");
-        bool again = w->line == seen;
-        c->line = w->line;
-        c->floor = w->floor;
-        c->past = w->past;
-        f->oldest = f->newest = (struct due){0};
-        f->done_ms = mirror_now_ms(); /* Restart the HOLD timer for the new timeline. */
-        copy_follow(c, again, w->before && w->before == seen);
-        manifest_begin(f->m->manifest);
-        manifest_set_number(f->m->manifest, "seen", w->line);
+        uint64_t seen = manifest_get_number(f->mirror->manifest, "seen");
+        bool again = w->timeline == seen;
+        c->timeline = w->timeline;
+        c->base_version = w->base_version;
+        c->primary_history = w->history;
+        f->oldest_target = f->newest_target = (struct lag_target){0};
+        f->all_applied_ms = mirror_now_ms(); /* Restart the HOLD_FILES_MAX_MS timer for the new timeline. */
+        apply_switch_timeline(c, again, w->continued_timeline && w->continued_timeline == seen);
+        manifest_begin(f->mirror->manifest);
+        manifest_set_number(f->mirror->manifest, "seen", w->timeline);
         /* Another node has been the primary since this one. */
-        manifest_set_number(f->m->manifest, "opened", 0);
-        atomic_store(&f->m->opened, 0);
-        int error = manifest_commit(f->m->manifest);
-        return error ? error : manifest_sync(f->m->manifest);
+        manifest_set_number(f->mirror->manifest, "opened", 0);
+        atomic_store(&f->mirror->last_primary_timeline, 0);
+        int error = manifest_commit(f->mirror->manifest);
+        return error ? error : manifest_sync(f->mirror->manifest);
 }
 
 /* Refuses a primary whose timeline is older than this replica's (M10). A receiver, which is not a cluster
  * node, makes an exception: its previous primary may never return, and no node begins a new timeline for a
- * receiver's sake. After OLDER ms, the receiver therefore starts over and treats all its files as local
+ * receiver's sake. After STALE_PRIMARY_WAIT_MS ms, the receiver therefore starts over and treats all its files as local
  * changes. */
-static int hear_older(struct follow *f, bool older)
+static int check_stale_primary(struct mirror_replica *f, bool older)
 {
-        struct mirror *m = f->m;
+        struct mirror *m = f->mirror;
         int64_t now = mirror_now_ms();
 
         if (!older || m->node_count == 0) {
-                f->older_ms = 0;
+                f->stale_primary_since_ms = 0;
                 return older ? -EBADMSG : 0;
         }
-        f->older_ms = f->older_ms ? f->older_ms : now;
-        mirror_say(
+        f->stale_primary_since_ms = f->stale_primary_since_ms ? f->stale_primary_since_ms : now;
+        mirror_set_status_text(
                 m,
                 "replication is paused, because the primary has older files than this replica. After one minute, this replica will copy the primary's files and move its own newer files to quarantine (see 'haven files')");
-        if (now - f->older_ms < OLDER)
+        if (now - f->stale_primary_since_ms < STALE_PRIMARY_WAIT_MS)
                 return -EHOSTDOWN;
-        f->copy.mine = (struct lines){0};
-        f->copy.line = 0;
+        f->applier.local_history = (struct timelines){0};
+        f->applier.timeline = 0;
         manifest_begin(m->manifest);
-        manifest_set_lines(m->manifest, "mine", &f->copy.mine);
+        manifest_set_timelines(m->manifest, "mine", &f->applier.local_history);
         manifest_set_number(m->manifest, "seen", 0);
         return manifest_commit(m->manifest);
 }
 
 /* Reads the hash seed from the refusal of a primary that is still scanning, so that this replica can scan its
  * own tree meanwhile. A new seed resets the manifest, so only a replica without a position adopts it. */
-static void prepare(struct follow *f, struct reader *r)
+static void adopt_seed_from_refusal(struct mirror_replica *f, struct reader *r)
 {
-        const uint8_t *seed = reader_left(r) >= HASH_SEED ? get_bytes(r, HASH_SEED) : NULL;
+        const uint8_t *seed =
+                reader_remaining(r) >= HASH_SEED_SIZE ? reader_get_bytes(r, HASH_SEED_SIZE) : NULL;
 
-        if (seed && !r->failed && !lines_newest(&f->copy.mine).line)
-                (void)account_seed(f->m, seed);
+        if (seed && !r->failed && !timelines_newest(&f->applier.local_history).timeline)
+                (void)mirror_init_hash_seed(f->mirror, seed);
 }
 
 /* Performs the handshake. Returns 0 or a negative errno: -EAGAIN if the primary is not ready or the replica
  * must scan first, and -EHOSTDOWN if a receiver should try another node. */
-static int greet(struct follow *f)
+static int perform_handshake(struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
-        struct say_hello hello;
-        struct say_welcome w;
+        struct mirror *m = f->mirror;
+        struct proto_hello hello;
+        struct proto_welcome w;
         char why[256];
         struct reader r;
         uint8_t tag;
 
         text_copy(hello.node, sizeof(hello.node), m->node);
         text_copy(hello.epoch, sizeof(hello.epoch), m->epoch);
-        hello.newest = manifest_number(m->manifest, "seen");
-        hello.features = follow_features(m);
-        say_hello(f->wire, &hello);
-        int error = wire_flush(f->wire);
-        error = error ? error : wire_next(f->wire, &tag, &r);
+        hello.newest_timeline = manifest_get_number(m->manifest, "seen");
+        hello.features = replica_feature_flags(m);
+        proto_send_hello(f->channel, &hello);
+        int error = channel_flush(f->channel);
+        error = error ? error : channel_next_message(f->channel, &tag, &r);
         if (error)
                 return error;
-        if (tag == SAY_REFUSED) {
-                hear_text(&r, why, sizeof(why));
-                prepare(f, &r);
+        if (tag == PROTO_REFUSED) {
+                proto_decode_text(&r, why, sizeof(why));
+                adopt_seed_from_refusal(f, &r);
                 if (m->node_count == 0) {
-                        mirror_say(m, "the primary %s", why);
+                        mirror_set_status_text(m, "the primary %s", why);
                         return -EAGAIN;
                 }
-                if (f->node + 1 == m->node_count)
-                        mirror_say(m, "waiting for a node to become the primary");
+                if (f->node_index + 1 == m->node_count)
+                        mirror_set_status_text(m, "waiting for a node to become the primary");
                 return -EHOSTDOWN;
         }
-        if (tag != SAY_WELCOME)
+        if (tag != PROTO_WELCOME)
                 return -EBADMSG;
-        hear_welcome(&r, &w);
+        proto_decode_welcome(&r, &w);
         if (r.failed)
                 return -EBADMSG;
-        error = hear_older(f, w.line < hello.newest);
+        error = check_stale_primary(f, w.timeline < hello.newest_timeline);
         if (error)
                 return error;
-        bool looked = m->looked;
-        if (!account_seed(m, w.seed))
+        bool looked = m->fully_scanned;
+        if (!mirror_init_hash_seed(m, w.seed))
                 return -ENOMEM;
-        if (looked && !m->looked) { /* The hash seed has changed, so the whole tree must be scanned again. */
-                f->copy.mine = (struct lines){0};
-                f->copy.line = 0;
+        if (looked &&
+            !m->fully_scanned) { /* The hash seed has changed, so the whole tree must be scanned again. */
+                f->applier.local_history = (struct timelines){0};
+                f->applier.timeline = 0;
         }
-        error = hear_wanting(f);
-        error = error ? error : follow_exclude(f, w.exclude);
-        if (error || !m->looked)
+        error = receive_missing_list(f);
+        error = error ? error : replica_apply_excludes(f, w.exclude);
+        if (error || !m->fully_scanned)
                 return error ? error : -EAGAIN;
-        f->cuts = w.cuts;
-        error = follow_line(f, &w);
+        f->supports_chunks = w.supports_chunks;
+        error = switch_timeline(f, &w);
         /* Discard the unapplied entries of the previous connection. The primary sends them again, starting
          * from this replica's position. */
-        struct stamp newest = lines_newest(&f->copy.mine);
-        f->told = newest.line == w.line ? newest.version : 0;
-        f->all |= f->told == 0 || account_is_rebuilt(m);
+        struct version_stamp newest = timelines_newest(&f->applier.local_history);
+        f->received_version = newest.timeline == w.timeline ? newest.version : 0;
+        f->needs_full_listing |= f->received_version == 0 || history_is_rebuilt(m);
         manifest_begin(m->manifest);
-        wanted_clear(m->manifest);
-        owners_begin(&f->owners, m->manifest, m->options.owners == MIRROR_OWNERS_NAME);
+        change_queue_clear(m->manifest);
+        id_map_begin(&f->id_map, m->manifest, m->options.owners == MIRROR_OWNERS_NAME);
         int failed = manifest_commit(m->manifest);
         return error ? error : failed;
 }
 
 /* Updates the replica's status for haven-core. */
-static void show(struct follow *f)
+static void update_status(struct mirror_replica *f)
 {
-        struct copy *c = &f->copy;
-        struct mirror_is is = {.reach = lines_newest(&c->mine),
-                               .unfinished = wanted_count(f->m->manifest),
-                               .level_ms = f->level_ms,
-                               .received_ms = f->received_ms,
-                               .files = f->look.files,
-                               .kept_aside = c->kept_aside};
-        bool jumped = is.level_ms - f->m->is.level_ms > JUMP;
+        struct applier *c = &f->applier;
+        struct mirror_role_status is = {.position = timelines_newest(&c->local_history),
+                                        .unfinished = change_queue_count(f->mirror->manifest),
+                                        .caught_up_ms = f->caught_up_ms,
+                                        .received_ms = f->received_ms,
+                                        .files = f->scan.files,
+                                        .quarantined_count = c->quarantined_count};
+        bool jumped = is.caught_up_ms - f->mirror->status.caught_up_ms > LAG_DROP_NOTIFY_MS;
 
-        text_copy(is.text, sizeof(is.text), c->why[0] ? c->why : f->unread);
-        text_copy(is.lacks, sizeof(is.lacks), c->unfinished > 0 && c->why[0] ? c->why : f->unpublished);
-        text_copy(is.left, sizeof(is.left), f->look.left);
-        mirror_set(f->m, &is);
+        text_copy(is.error_text, sizeof(is.error_text), c->error_text[0] ? c->error_text : f->read_error);
+        text_copy(is.missing_text, sizeof(is.missing_text),
+                  c->unfinished > 0 && c->error_text[0] ? c->error_text : f->unpublished_reason);
+        text_copy(is.skipped_text, sizeof(is.skipped_text), f->scan.skipped_text);
+        mirror_set_role_status(f->mirror, &is);
         if (jumped)
-                mirror_ring(f->m);
+                mirror_wake_main_thread(f->mirror);
 }
 
-static void leave_alone(const struct follow *f, struct wanted *w)
+static void mark_entry_skipped(const struct mirror_replica *f, struct queued_change *w)
 {
-        w->is = (struct item){.kind = ITEM_LEFT};
-        w->stamp = (struct stamp){.line = f->copy.line, .version = 1};
-        w->born = w->first = 0;
-        w->order = 0;
+        w->item = (struct item){.type = ITEM_SKIPPED};
+        w->stamp = (struct version_stamp){.timeline = f->applier.timeline, .version = 1};
+        w->content_version = w->name_version = 0;
+        w->sort_key = 0;
 }
 
 /* Stores a file's former name, which this replica needs if it becomes the next primary (M9). */
-static void hear_name(struct follow *f, struct reader *r)
+static void receive_rename(struct mirror_replica *f, struct reader *r)
 {
-        struct former name;
+        struct rename_record name;
 
-        hear_former(r, &name);
+        proto_decode_rename(r, &name);
         if (r->failed)
                 return;
-        manifest_former_put(f->m->manifest, &name);
-        if (++f->names % NAMES == 0)
-                manifest_former_prune(f->m->manifest);
+        manifest_add_rename(f->mirror->manifest, &name);
+        if (++f->rename_count % RENAMES_PER_PRUNE == 0)
+                manifest_prune_renames(f->mirror->manifest);
 }
 
-/* Receives the primary's reply to SAY_ASK, and stores its entries as wanted. */
-static int hear_news(struct follow *f, struct say_told *ret_told)
+/* Receives the primary's reply to PROTO_GET_CHANGES, and stores its entries as wanted. */
+static int receive_changes(struct mirror_replica *f, struct proto_changes_end *ret_told)
 {
-        struct manifest *m = f->m->manifest;
-        struct wanted w, last = {0};
+        struct manifest *m = f->mirror->manifest;
+        struct queued_change w, last = {0};
         bool links = false;
-        struct content k;
+        struct content_record k;
         struct reader r;
         uint8_t tag;
         int error;
 
         manifest_begin(m);
-        manifest_content_drop(m, CONTENT_LEFT, INT64_MAX);
-        while ((error = wire_next(f->wire, &tag, &r)) == 0 && tag != SAY_TOLD) {
-                if (tag == SAY_ENTRY) {
-                        hear_entry(&r, &w);
+        manifest_content_prune(m, CONTENT_VANISHED, INT64_MAX);
+        while ((error = channel_next_message(f->channel, &tag, &r)) == 0 && tag != PROTO_CHANGES_END) {
+                if (tag == PROTO_ENTRY) {
+                        proto_decode_entry(&r, &w);
                         if (r.failed && !w.name[0])
                                 continue; /* The name is not valid, so no such entry can exist here. */
                         /* If the item cannot be decoded, keep the local entry as it is; omitting it could
                          * cause its deletion. */
                         if (r.failed)
-                                leave_alone(f, &w);
-                        follow_adapt(f, &w);
-                        links |= w.is.kind == ITEM_LINK;
-                        wanted_put(m, &w);
-                        item_done(&last.is);
+                                mark_entry_skipped(f, &w);
+                        replica_translate_entry(f, &w);
+                        links |= w.item.type == ITEM_SYMLINK;
+                        change_queue_put(m, &w);
+                        item_destroy(&last.item);
                         last = w;
-                } else if (tag == SAY_ROOT) {
+                } else if (tag == PROTO_ROOT_ATTRIBUTES) {
                         struct item root;
-                        hear_root(&r, &root);
+                        proto_decode_root_attributes(&r, &root);
                         if (r.failed)
                                 continue;
-                        item_done(&f->root);
-                        owners_translate(&f->owners, &root);
+                        item_destroy(&f->root);
+                        id_map_translate(&f->id_map, &root);
                         f->root = root;
                         f->root_is_new = true;
-                } else if (tag == SAY_ALONG && f->along) {
-                        size_t n = reader_left(&r);
-                        along_put(f->along, last.is.hash, get_bytes(&r, n), n);
-                        small_add(&f->copy.small, &last);
-                } else if (tag == SAY_OWNER) {
-                        owners_hear(&f->owners, &r);
-                } else if (tag == SAY_UPLOAD) {
-                        prefetch_hear(f, &r);
-                } else if (tag == SAY_FORMER) {
-                        hear_name(f, &r);
-                } else if (tag == SAY_LEFT) {
-                        hear_hash(&r, &k);
+                } else if (tag == PROTO_INLINE_CONTENT && f->inline_cache) {
+                        size_t n = reader_remaining(&r);
+                        inline_cache_put(f->inline_cache, last.item.hash, reader_get_bytes(&r, n), n);
+                        small_files_add(&f->applier.small_files, &last);
+                } else if (tag == PROTO_OWNER_NAME) {
+                        id_map_receive_name(&f->id_map, &r);
+                } else if (tag == PROTO_UPLOAD) {
+                        prefetch_handle_announcement(f, &r);
+                } else if (tag == PROTO_RENAME) {
+                        receive_rename(f, &r);
+                } else if (tag == PROTO_VANISHED_CONTENT) {
+                        proto_decode_content_record(&r, &k);
                         if (!r.failed)
-                                manifest_content_add(m, CONTENT_LEFT, &k);
+                                manifest_content_add(m, CONTENT_VANISHED, &k);
                 }
         }
-        item_done(&last.is);
+        item_destroy(&last.item);
         if (!error)
-                hear_told(&r, ret_told);
+                proto_decode_changes_end(&r, ret_told);
         if (!error && r.failed)
                 error = -EBADMSG;
-        error = error ? error : follow_check_owners(f);
+        error = error ? error : replica_check_id_map(f);
         if (!error && links)
-                link_order(m, f->m->tree.path);
-        if (!error && ret_told->all)
-                wanted_complete(m, (struct stamp){.line = f->copy.line, .version = ret_told->version});
+                symlink_order_after_targets(m, f->mirror->tree.path);
+        if (!error && ret_told->full_listing)
+                change_queue_delete_unlisted(m, (struct version_stamp){.timeline = f->applier.timeline,
+                                                                       .version = ret_told->version});
         int failed = manifest_commit(m);
         return error ? error : failed;
 }
 
 /* Applies the primary's mode, owner and attributes to the root directory. */
-static void dress_root(struct follow *f)
+static void set_root_attributes(struct mirror_replica *f)
 {
         struct item *is = &f->root;
-        int root = f->m->tree.root;
+        int root = f->mirror->tree.root;
         struct stat st;
 
-        if (is->kind != ITEM_DIRECTORY || fstat(root, &st) == -1 ||
+        if (is->type != ITEM_DIRECTORY || fstat(root, &st) == -1 ||
             (!f->root_is_new && is->mode == (st.st_mode & 07777) && is->uid == st.st_uid &&
              is->gid == st.st_gid))
                 return;
-        is->mtime = item_time(&st.st_mtim);
-        int error = copy_dress(root, is);
+        is->mtime = item_timespec_ns(&st.st_mtim);
+        int error = apply_file_attributes(root, is);
         if (error)
-                text_format(f->copy.why, sizeof(f->copy.why),
-                            "cannot set the permissions and owner of %s: %s", f->m->tree.path,
+                text_format(f->applier.error_text, sizeof(f->applier.error_text),
+                            "cannot set the permissions and owner of %s: %s", f->mirror->tree.path,
                             strerror(-error));
         f->root_is_new = error != 0;
 }
 
-static bool has(const struct follow *f, const struct due *d)
+static bool has_reached_target(const struct mirror_replica *f, const struct lag_target *d)
 {
-        struct stamp newest = lines_newest(&f->copy.mine);
+        struct version_stamp newest = timelines_newest(&f->applier.local_history);
 
-        return d->asked_ms > 0 && newest.line == f->copy.line && newest.version >= d->version;
+        return d->requested_ms > 0 && newest.timeline == f->applier.timeline && newest.version >= d->version;
 }
 
 /* Updates the lag without comparing the clocks of two machines. A replica that has reached the version in a
  * reply has everything that was published when it sent the request. Several replies may arrive during one
  * sync, so the oldest target is checked if the newest has not been reached. */
-static void note_level(struct follow *f)
+static void update_lag(struct mirror_replica *f)
 {
-        struct due reached = {0};
+        struct lag_target reached = {0};
 
-        if (has(f, &f->newest)) {
-                reached = f->newest;
-                f->oldest = f->newest = (struct due){0};
-        } else if (has(f, &f->oldest)) {
-                reached = f->oldest;
-                f->oldest = f->newest;
+        if (has_reached_target(f, &f->newest_target)) {
+                reached = f->newest_target;
+                f->oldest_target = f->newest_target = (struct lag_target){0};
+        } else if (has_reached_target(f, &f->oldest_target)) {
+                reached = f->oldest_target;
+                f->oldest_target = f->newest_target;
         }
-        if (reached.ms > f->level_ms)
-                f->level_ms = reached.ms;
-        if (reached.asked_ms > f->received_ms)
-                f->received_ms = reached.asked_ms;
+        if (reached.covers_until_ms > f->caught_up_ms)
+                f->caught_up_ms = reached.covers_until_ms;
+        if (reached.requested_ms > f->received_ms)
+                f->received_ms = reached.requested_ms;
 }
 
 /* Makes the position durable and then reports it. A position is reported only when it would survive a power
  * failure (M17). */
-static int save_position(struct follow *f)
+static int save_position(struct mirror_replica *f)
 {
-        struct stamp newest = lines_newest(&f->copy.mine);
-        struct mirror *m = f->m;
+        struct version_stamp newest = timelines_newest(&f->applier.local_history);
+        struct mirror *m = f->mirror;
 
-        if (stamp_compare(newest, f->durable) == 0)
+        if (timelines_compare_stamps(newest, f->durable_position) == 0)
                 return 0;
         int error = manifest_sync(m->manifest);
         if (error)
                 return error;
-        f->durable = newest;
+        f->durable_position = newest;
         pthread_mutex_lock(&m->lock);
-        m->is.reach = newest;
+        m->status.position = newest;
         pthread_mutex_unlock(&m->lock);
-        mirror_ring(m);
+        mirror_wake_main_thread(m);
         return 0;
 }
 
 /* Syncs outstanding changes and reports the resulting position, by which the cluster compares the replicas if
  * the primary has failed. */
-static int settle(struct follow *f)
+static int sync_and_report_position(struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
+        struct mirror *m = f->mirror;
 
-        if (!copy_owes(&f->copy))
+        if (!apply_has_unsynced_changes(&f->applier))
                 return 0;
-        int error = copy_settle(&f->copy);
+        int error = apply_flush(&f->applier);
         error = error ? error : save_position(f);
         if (error)
                 return error;
-        note_level(f);
+        update_lag(f);
         pthread_mutex_lock(&m->lock);
-        m->is.level_ms = f->level_ms;
-        m->is.received_ms = f->received_ms;
+        m->status.caught_up_ms = f->caught_up_ms;
+        m->status.received_ms = f->received_ms;
         pthread_mutex_unlock(&m->lock);
-        mirror_ring(m);
+        mirror_wake_main_thread(m);
         return 0;
 }
 
 /* Reports the number of wanted entries before they are applied, because the transfer may take a long time. */
-static void show_wanted(const struct follow *f)
+static void report_queue_length(const struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
-        uint64_t wanted = wanted_count(m->manifest);
+        struct mirror *m = f->mirror;
+        uint64_t wanted = change_queue_count(m->manifest);
 
         pthread_mutex_lock(&m->lock);
-        m->is.unfinished = wanted;
-        m->is.heard_ms = mirror_now_ms();
+        m->status.unfinished = wanted;
+        m->status.last_message_ms = mirror_now_ms();
         pthread_mutex_unlock(&m->lock);
 }
 
-static int apply_batch(struct follow *f, const struct say_told *told)
+static int apply_received_changes(struct mirror_replica *f, const struct proto_changes_end *told)
 {
-        on_change_begin_batch(f->m->on_change);
-        int error = copy_batch(&f->copy, told->version, told->sight);
-        on_change_end_batch(f->m->on_change, f->copy.done > f->copy.unchanged);
+        change_hook_begin_batch(f->mirror->on_change);
+        int error = apply_queued_changes(&f->applier, told->version, told->resolved_version);
+        change_hook_end_batch(f->mirror->on_change, f->applier.applied > f->applier.unchanged);
         return error;
 }
 
-int follow_turn(struct follow *f)
+int replica_pull_changes(struct mirror_replica *f)
 {
-        struct stamp newest = lines_newest(&f->copy.mine);
-        bool owes = copy_owes(&f->copy);
-        struct say_ask ask = {.after = f->told,
-                              .all = f->all,
-                              .patience = owes && f->patience > LINGER ? LINGER : f->patience,
-                              .along = f->along ? ALONG : 0,
-                              .unfinished = wanted_count(f->m->manifest),
-                              .reach = newest.line == f->copy.line ? newest.version : 0};
-        struct say_told told = {0};
+        struct version_stamp newest = timelines_newest(&f->applier.local_history);
+        bool owes = apply_has_unsynced_changes(&f->applier);
+        struct proto_changes_request ask = {
+                .after_version = f->received_version,
+                .full_listing = f->needs_full_listing,
+                .long_poll_ms =
+                        owes && f->long_poll_ms > UNSYNCED_POLL_MS ? UNSYNCED_POLL_MS : f->long_poll_ms,
+                .inline_budget = f->inline_cache ? INLINE_BYTES_MAX : 0,
+                .unfinished = change_queue_count(f->mirror->manifest),
+                .position = newest.timeline == f->applier.timeline ? newest.version : 0};
+        struct proto_changes_end told = {0};
         int64_t now = mirror_now_ms();
 
-        if (ask.all) {
-                manifest_begin(f->m->manifest);
-                wanted_clear(f->m->manifest);
-                (void)manifest_commit(f->m->manifest);
+        if (ask.full_listing) {
+                manifest_begin(f->mirror->manifest);
+                change_queue_clear(f->mirror->manifest);
+                (void)manifest_commit(f->mirror->manifest);
         }
         if (prefetch_is_due(&f->prefetch))
-                ask.patience = 0;
+                ask.long_poll_ms = 0;
         f->prefetch.announced = false;
-        say_ask(f->wire, &ask);
-        int error = wire_flush(f->wire);
+        proto_send_changes_request(f->channel, &ask);
+        int error = channel_flush(f->channel);
         /* A failed primary never replies. If the reply is late, sync the applied changes now, so that the
          * position is up to date for a failover. */
-        if (!error && owes && !wire_wait(f->wire, 2 * LINGER))
-                error = settle(f);
-        small_begin(&f->copy.small, &f->copy);
-        error = error ? error : hear_news(f, &told);
+        if (!error && owes && !channel_wait_readable(f->channel, 2 * UNSYNCED_POLL_MS))
+                error = sync_and_report_position(f);
+        small_files_begin(&f->applier.small_files, &f->applier);
+        error = error ? error : receive_changes(f, &told);
         if (!error)
-                show_wanted(f);
-        error = error ? error : apply_batch(f, &told);
-        small_end(&f->copy.small);
-        if (f->along)
-                along_clear(f->along);
+                report_queue_length(f);
+        error = error ? error : apply_received_changes(f, &told);
+        small_files_end(&f->applier.small_files);
+        if (f->inline_cache)
+                inline_cache_clear(f->inline_cache);
         error = error ? error : save_position(f);
         if (error)
                 return error;
-        if (f->copy.unfinished == 0)
-                f->done_ms = now;
-        /* Keep the held-back files while entries are unfinished, unless the disk is full or HOLD has elapsed.
+        if (f->applier.unfinished == 0)
+                f->all_applied_ms = now;
+        /* Keep the held-back files while entries are unfinished, unless the disk is full or HOLD_FILES_MAX_MS has elapsed.
          * A file that was moved and changed may be gone from its old name but incomplete under its new
          * name. */
-        if (f->copy.unfinished == 0)
-                copy_sight(&f->copy, f->copy.sight);
-        else if (f->copy.full || now - f->done_ms > HOLD)
-                copy_sight(&f->copy, told.sight);
+        if (f->applier.unfinished == 0)
+                apply_release_held_files(&f->applier, f->applier.resolved_version);
+        else if (f->applier.disk_full || now - f->all_applied_ms > HOLD_FILES_MAX_MS)
+                apply_release_held_files(&f->applier, told.resolved_version);
         /* If the manifest's disk is the full one, name the manifest in the error; the tree's disk may have
          * space. */
-        if (f->copy.full && !manifest_has_room(f->m->manifest))
-                text_format(f->copy.why, sizeof(f->copy.why), "%s: %s", f->m->manifest_path,
-                            strerror(ENOSPC));
-        deletions_review(&f->copy);
-        f->told = told.version;
-        f->compares |= told.all;
-        f->all = owners_review(&f->owners, f->m->manifest, told.all, f->compares && f->copy.unfinished == 0);
-        if (f->compares && f->copy.unfinished == 0) {
-                f->compares = false;
-                account_compared(f->m);
+        if (f->applier.disk_full && !manifest_has_free_space(f->mirror->manifest))
+                text_format(f->applier.error_text, sizeof(f->applier.error_text), "%s: %s",
+                            f->mirror->manifest_path, strerror(ENOSPC));
+        deletions_housekeeping(&f->applier);
+        f->received_version = told.version;
+        f->applying_full_listing |= told.full_listing;
+        f->needs_full_listing = id_map_refresh(&f->id_map, f->mirror->manifest, told.full_listing,
+                                               f->applying_full_listing && f->applier.unfinished == 0);
+        if (f->applying_full_listing && f->applier.unfinished == 0) {
+                f->applying_full_listing = false;
+                history_clear_rebuilt_flag(f->mirror);
         }
-        dress_root(f);
-        note_level(f); /* This batch's sync may have reached an earlier target. */
+        set_root_attributes(f);
+        update_lag(f); /* This batch's sync may have reached an earlier target. */
                        /* Unpublished changes count as lag (M20). */
-        f->newest = (struct due){.version = told.version, .ms = now - told.unpublished_ms, .asked_ms = now};
-        text_copy(f->unpublished, sizeof(f->unpublished), told.why);
-        if (f->oldest.asked_ms == 0)
-                f->oldest = f->newest;
-        note_level(f);
-        show(f);
+        f->newest_target = (struct lag_target){
+                .version = told.version, .covers_until_ms = now - told.unpublished_ms, .requested_ms = now};
+        text_copy(f->unpublished_reason, sizeof(f->unpublished_reason), told.unpublished_reason);
+        if (f->oldest_target.requested_ms == 0)
+                f->oldest_target = f->newest_target;
+        update_lag(f);
+        update_status(f);
         error = prefetch_continue(f);
         /* The disk is full. Shrink the trash, or else pause, so that the same files are not transferred again
          * and again in vain. The connection stays open, because deletions may free space. */
-        if (f->copy.full) {
-                if (!manifest_has_room(f->m->manifest) || !trash_shrink(f->m->trash))
-                        mirror_wait(f->m, FULL);
+        if (f->applier.disk_full) {
+                if (!manifest_has_free_space(f->mirror->manifest) || !trash_shrink(f->mirror->trash))
+                        mirror_wait_for_event(f->mirror, DISK_FULL_RETRY_MS);
                 return 0;
         }
-        manifest_spare(f->m->manifest_path, true);
-        f->m->looked &= !f->copy.ahead;
-        f->copy.ahead = false;
+        manifest_set_space_reserve(f->mirror->manifest_path, true);
+        f->mirror->fully_scanned &= !f->applier.needs_rescan;
+        f->applier.needs_rescan = false;
         return error;
 }
 
-int follow_connect(struct follow *f, int fd)
+int replica_connect_primary(struct mirror_replica *f, int fd)
 {
-        mirror_hang_on(f->m, fd);
-        f->wire = wire_call(fd, f->m->secret, f->m->id);
-        if (!f->wire) {
+        mirror_register_socket(f->mirror, fd);
+        f->channel = channel_client_handshake(fd, f->mirror->secret, f->mirror->id);
+        if (!f->channel) {
                 int error = -errno;
-                mirror_hang_on(f->m, -1);
+                mirror_register_socket(f->mirror, -1);
                 return error;
         }
-        int error = greet(f);
+        int error = perform_handshake(f);
         if (error)
-                follow_disconnect(f);
+                replica_disconnect_primary(f);
         else
-                atomic_store(&f->m->connected, true);
+                atomic_store(&f->mirror->connected, true);
         return error;
 }
 
-void follow_disconnect(struct follow *f)
+void replica_disconnect_primary(struct mirror_replica *f)
 {
-        if (atomic_exchange(&f->m->connected, false))
-                mirror_ring(f->m);
-        mirror_hang_on(f->m, -1);
-        prefetch_drop(&f->prefetch);
-        wire_close(f->wire);
-        f->wire = NULL;
+        if (atomic_exchange(&f->mirror->connected, false))
+                mirror_wake_main_thread(f->mirror);
+        mirror_register_socket(f->mirror, -1);
+        prefetch_discard(&f->prefetch);
+        channel_close(f->channel);
+        f->channel = NULL;
 }
 
-void follow_prepare(struct follow *f, struct mirror *m)
+void replica_role_init(struct mirror_replica *f, struct mirror *m)
 {
-        *f = (struct follow){.m = m,
-                             .patience = PATIENCE,
-                             .done_ms = mirror_now_ms(),
-                             .look_at = mirror_now_ms() + FOLLOW_SCAN_EVERY,
-                             .copy = {.tree = &m->tree,
-                                      .manifest = m->manifest,
-                                      .hash = m->hash,
-                                      .exclude = &m->exclude,
-                                      .stop = &m->stop,
-                                      .deletions = m->deletions,
-                                      .owners = &f->owners,
-                                      .number = (uint64_t)mirror_now_ms() << 20,
-                                      .kept_aside = m->is.kept_aside,
-                                      .owner = {.ask = ask_for,
-                                                .receive = receive,
-                                                .change = follow_change,
-                                                .along = along,
-                                                .prefetched = prefetch_take,
-                                                .user = f}},
-                             .look = {.tree = &m->tree,
-                                      .manifest = m->manifest,
-                                      .exclude = &m->exclude,
-                                      .stop = &m->stop,
-                                      .busy = m->busy}};
-        f->along = along_new();
+        *f = (struct mirror_replica){.mirror = m,
+                                     .long_poll_ms = LONG_POLL_MS,
+                                     .all_applied_ms = mirror_now_ms(),
+                                     .next_full_scan_ms = mirror_now_ms() + REPLICA_SCAN_INTERVAL_MS,
+                                     .applier = {.tree = &m->tree,
+                                                 .manifest = m->manifest,
+                                                 .hash = m->hash,
+                                                 .exclude = &m->exclude,
+                                                 .stop = &m->stop,
+                                                 .deletions = m->deletions,
+                                                 .id_map = &f->id_map,
+                                                 .next_work_number = (uint64_t)mirror_now_ms() << 20,
+                                                 .quarantined_count = m->status.quarantined_count,
+                                                 .source = {.request = request_content,
+                                                            .receive = receive_content,
+                                                            .fetch_delta = replica_fetch_delta,
+                                                            .get_inline = get_inline_content,
+                                                            .take_prefetched = prefetch_take,
+                                                            .user = f}},
+                                     .scan = {.tree = &m->tree,
+                                              .manifest = m->manifest,
+                                              .exclude = &m->exclude,
+                                              .stop = &m->stop,
+                                              .busy_files = m->busy_files}};
+        f->inline_cache = inline_cache_new();
         /* An error can be ignored, because each handshake repeats this call. */
-        (void)follow_exclude(f, NULL);
-        account_settle(m, &f->copy.mine);
+        (void)replica_apply_excludes(f, NULL);
+        history_close_timeline(m, &f->applier.local_history);
         (void)save_position(f);
-        copy_recover(&f->copy);
+        apply_recover_work_area(&f->applier);
 }
 
-void follow_end(struct follow *f)
+void replica_role_end(struct mirror_replica *f)
 {
-        follow_disconnect(f);
-        (void)settle(f);
-        owners_end(&f->owners);
-        along_free(f->along);
-        f->along = NULL;
-        item_done(&f->root);
+        replica_disconnect_primary(f);
+        (void)sync_and_report_position(f);
+        id_map_end(&f->id_map);
+        inline_cache_free(f->inline_cache);
+        f->inline_cache = NULL;
+        item_destroy(&f->root);
         f->root = (struct item){0};
-        marks_move(&f->look.again, &f->m->marks);
-        marks_move(&f->look.resting, &f->m->marks);
+        path_set_move(&f->scan.rescan_paths, &f->mirror->dirty_paths);
+        path_set_move(&f->scan.busy_paths, &f->mirror->dirty_paths);
 }
 
 /* Connects to the primary, and replicates until the connection ends. */
-static int follow_once(struct follow *f)
+static int connect_and_replicate(struct mirror_replica *f)
 {
-        struct mirror *m = f->m;
+        struct mirror *m = f->mirror;
 
-        if (m->hash && !follow_look(f))
+        if (m->hash && !replica_scan_tree(f))
                 return -EAGAIN;
-        const struct ip *owner = m->node_count > 0 ? &m->nodes[f->node] : &m->owner;
-        int fd = owner->family ? call(m, owner) : -EAGAIN;
-        int error = fd < 0 ? fd : follow_connect(f, fd);
+        const struct ip *owner = m->node_count > 0 ? &m->nodes[f->node_index] : &m->primary_ip;
+        int fd = owner->family ? connect_to_primary(m, owner) : -EAGAIN;
+        int error = fd < 0 ? fd : replica_connect_primary(f, fd);
         /* A receiver tries the next node, which may be the primary. */
         if (error && error != -EAGAIN && m->node_count > 0)
-                f->node = (f->node + 1) % m->node_count;
+                f->node_index = (f->node_index + 1) % m->node_count;
         while (!error && !atomic_load(&m->stop))
-                error = repair_on_replica(f) == 0 && follow_look(f) ? follow_turn(f) : -EAGAIN;
-        follow_disconnect(f);
-        (void)settle(f);
+                error = repair_on_replica(f) == 0 && replica_scan_tree(f) ? replica_pull_changes(f) : -EAGAIN;
+        replica_disconnect_primary(f);
+        (void)sync_and_report_position(f);
         return error;
 }
 
-static void tell_error(const struct follow *f, int error)
+static void report_error(const struct mirror_replica *f, int error)
 {
-        struct mirror *m = f->m;
+        struct mirror *m = f->mirror;
 
         switch (error) {
         case 0:
@@ -637,16 +646,16 @@ static void tell_error(const struct follow *f, int error)
         case -EUCLEAN: /* main.c rebuilds the manifest. */
         case -ECANCELED: return;
         case -EACCES:
-                mirror_say(
+                mirror_set_status_text(
                         m,
                         "authentication with the primary failed: this replica and the primary have different keys; install the same key on both servers");
                 return;
-        case -ENOSPC: manifest_spare(m->manifest_path, false); __attribute__((fallthrough));
+        case -ENOSPC: manifest_set_space_reserve(m->manifest_path, false); __attribute__((fallthrough));
         case -EDQUOT:
         case -EIO:
         case -ENOMEM:
         case -EROFS:
-                mirror_say(
+                mirror_set_status_text(
                         m,
                         "this replica cannot write the mirrored files or the manifest (file index) %s: %s; check the free space and the state of this server's disks",
                         m->manifest_path, strerror(-error));
@@ -654,8 +663,8 @@ static void tell_error(const struct follow *f, int error)
         default:
                 /* A receiver tries all nodes in turn. Report the error once per cycle, so that the log does
                  * not repeat every node's error forever. */
-                if (f->node == 0)
-                        mirror_say(
+                if (f->node_index == 0)
+                        mirror_set_status_text(
                                 m,
                                 "the primary does not answer on TCP port %u: %s; check that havend is running there and that no firewall blocks the port",
                                 m->port, strerror(-error));
@@ -665,24 +674,24 @@ static void tell_error(const struct follow *f, int error)
 /* Waits briefly before the replica role starts without a known primary. A restarted haven-core may be about
  * to say that this node is still the primary, and starting as a replica would prevent it from continuing its
  * timeline (M9). */
-static void wait_for_word(const struct mirror *m)
+static void wait_for_role_command(const struct mirror *m)
 {
-        for (int waited = 0; waited < WORD && !atomic_load(&m->stop); waited += 50)
+        for (int waited = 0; waited < ROLE_COMMAND_WAIT_MS && !atomic_load(&m->stop); waited += 50)
                 usleep(50000);
 }
 
-void follow_run(struct mirror *m)
+void replica_role_run(struct mirror *m)
 {
-        struct follow f;
+        struct mirror_replica f;
 
-        if (!m->owner.family && m->node_count == 0)
-                wait_for_word(m);
+        if (!m->primary_ip.family && m->node_count == 0)
+                wait_for_role_command(m);
         if (atomic_load(&m->stop))
                 return;
-        follow_prepare(&f, m);
+        replica_role_init(&f, m);
         while (!atomic_load(&m->stop)) {
-                tell_error(&f, follow_once(&f));
-                mirror_wait(m, AGAIN);
+                report_error(&f, connect_and_replicate(&f));
+                mirror_wait_for_event(m, RECONNECT_DELAY_MS);
         }
-        follow_end(&f);
+        replica_role_end(&f);
 }

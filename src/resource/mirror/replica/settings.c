@@ -5,48 +5,50 @@
 
 #include <errno.h>
 
-uint32_t follow_features(const struct mirror *m)
+uint32_t replica_feature_flags(const struct mirror *m)
 {
         /* A cluster node always accepts security attributes, because it would publish them as the next
          * primary. */
         bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
 
-        return SAY_KNOWS_OWNERS | SAY_PREFETCHES |
-               (m->options.owners == MIRROR_OWNERS_NAME ? SAY_MAPS_OWNERS : 0) |
-               (security ? SAY_TAKES_SECURITY : 0) | (gcm_is_fast() ? SAY_TAKES_LARGE : 0);
+        return PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_PREFETCH |
+               (m->options.owners == MIRROR_OWNERS_NAME ? PROTO_FEATURE_ID_MAPPING : 0) |
+               (security ? PROTO_FEATURE_SECURITY_XATTRS : 0) |
+               (gcm_is_accelerated() ? PROTO_FEATURE_LARGE_MESSAGES : 0);
 }
 
-int follow_exclude(struct follow *f, const char *primary)
+int replica_apply_excludes(struct mirror_replica *f, const char *primary)
 {
-        struct mirror *m = f->m;
-        int result = exclude_apply(&m->exclude, m->manifest, m->options.exclude, primary);
+        struct mirror *m = f->mirror;
+        int result = exclude_apply_patterns(&m->exclude, m->manifest, m->options.exclude, primary);
 
-        m->looked &= result == 0;
+        m->fully_scanned &= result == 0;
         return result < 0 ? result : 0;
 }
 
-void follow_adapt(const struct follow *f, struct wanted *w)
+void replica_translate_entry(const struct mirror_replica *f, struct queued_change *w)
 {
         bool is_directory =
-                w->is.kind == ITEM_DIRECTORY || (w->is.kind == ITEM_LEFT && !item_is_file(&w->is));
+                w->item.type == ITEM_DIRECTORY || (w->item.type == ITEM_SKIPPED && !item_is_file(&w->item));
 
-        if (w->is.kind == ITEM_GONE || !exclude_has(&f->m->exclude, w->dir, w->name, is_directory)) {
-                owners_translate(&f->owners, &w->is);
+        if (w->item.type == ITEM_DELETED ||
+            !exclude_matches(&f->mirror->exclude, w->dir, w->name, is_directory)) {
+                id_map_translate(&f->id_map, &w->item);
                 return;
         }
         /* The entry is excluded on this replica, so turn it into a deletion. Excluded files have no manifest
          * row, and a deletion leaves them alone. If the name does have a row, the local entry has another
          * type that no pattern matches, and is outdated. */
-        item_done(&w->is);
-        w->is = (struct item){.kind = ITEM_GONE};
+        item_destroy(&w->item);
+        w->item = (struct item){.type = ITEM_DELETED};
 }
 
-int follow_check_owners(const struct follow *f)
+int replica_check_id_map(const struct mirror_replica *f)
 {
-        if (!f->owners.unresolved)
+        if (!f->id_map.unresolved)
                 return 0;
-        mirror_say(
-                f->m,
+        mirror_set_status_text(
+                f->mirror,
                 "cannot look up a user or group on this node (setting owners = name); check the name service");
         return -EAGAIN;
 }

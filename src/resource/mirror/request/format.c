@@ -12,19 +12,20 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define KEY_SIZE    64
-#define SOCKET_NAME "mirror.%08x.sock"
-#define BACKLOG     64
+#define KEY_SIZE       64
+#define SOCKET_NAME    "mirror.%08x.sock"
+#define LISTEN_BACKLOG 64
 
 void request_socket_path(const char *run_dir, const char *directory, char path[static PATH_MAX])
 {
-        text_format(path, PATH_MAX, "%s/" SOCKET_NAME, run_dir, text_id(directory));
+        text_format(path, PATH_MAX, "%s/" SOCKET_NAME, run_dir, text_hash(directory));
 }
 
 static bool listen_at(int fd, const struct sockaddr_un *address)
 {
         (void)unlink(address->sun_path);
-        return bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 && listen(fd, BACKLOG) == 0;
+        return bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 &&
+               listen(fd, LISTEN_BACKLOG) == 0;
 }
 
 static bool connect_to(int fd, const struct sockaddr_un *address)
@@ -43,7 +44,7 @@ static int open_socket(const char *run_dir, const char *directory,
         if (dir == -1)
                 return -errno;
         text_format(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" SOCKET_NAME, dir,
-                    text_id(directory));
+                    text_hash(directory));
         int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
         int error = fd != -1 && attach(fd, &address) ? 0 : -errno;
         close(dir);
@@ -71,9 +72,9 @@ bool request_peer_is_trusted(int fd)
                (peer.uid == 0 || peer.uid == geteuid());
 }
 
-json_t *request_set_name(json_t *object, const char *key, const char *value)
+json_t *request_set_file_name(json_t *object, const char *key, const char *value)
 {
-        if (text_is_clean(value)) {
+        if (text_is_sanitized(value)) {
                 json_object_set_new(object, key, json_string(value));
                 return object;
         }
@@ -83,7 +84,7 @@ json_t *request_set_name(json_t *object, const char *key, const char *value)
         if (!text)
                 return object;
         memcpy(text, value, n + 1);
-        json_object_set_new(object, key, json_string(text_clean(text)));
+        json_object_set_new(object, key, json_string(text_sanitize(text)));
         text_format(hex_key, sizeof(hex_key), "%s_hex", key);
         json_object_set_new(object, hex_key,
                             json_string(sodium_bin2hex(text, 2 * n + 1, (const uint8_t *)value, n)));
@@ -91,7 +92,7 @@ json_t *request_set_name(json_t *object, const char *key, const char *value)
         return object;
 }
 
-bool request_get_name(const json_t *object, const char *key, char *ret_value, size_t size)
+bool request_get_file_name(const json_t *object, const char *key, char *ret_value, size_t size)
 {
         char hex_key[KEY_SIZE];
         size_t n = 0;

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define REQUEST_MESSAGE 49000 /* maximum message size in bytes */
-#define REQUEST_ERROR   512
+#define REQUEST_MESSAGE_MAX       49000 /* maximum message size in bytes */
+#define MIRROR_REQUEST_ERROR_SIZE 512
 
 /* Formats the socket path of the haven-mirror that replicates `directory`. The socket is in havend's run
  * directory, where no other user can create one. */
@@ -25,10 +25,10 @@ bool request_peer_is_trusted(int fd);
 
 /* Stores a file name, which need not be valid text. Sets `key` to a printable form of `value`. If that form
  * differs from `value`, also sets KEY_hex to the exact bytes. Returns `object`. */
-json_t *request_set_name(json_t *object, const char *key, const char *value);
-/* Reads the exact bytes of a name that request_set_name() has stored. Returns false if the member is missing,
+json_t *request_set_file_name(json_t *object, const char *key, const char *value);
+/* Reads the exact bytes of a name that request_set_file_name() has stored. Returns false if the member is missing,
  * invalid or too long. */
-bool request_get_name(const json_t *object, const char *key, char *ret_value, size_t size);
+bool request_get_file_name(const json_t *object, const char *key, char *ret_value, size_t size);
 /* Returns true if `path` equals `top` or is below it. Both are relative to the mirrored directory, which is
  * "". */
 bool request_path_is_below(const char *path, const char *top);

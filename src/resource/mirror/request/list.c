@@ -12,16 +12,16 @@
 
 #define UNCONFIRMED_MAX 10000 /* maximum number of changes listed for one replica */
 
-struct listing {
+struct list_context {
         struct mirror_request *request;
-        struct tree tree;
+        struct mirror_tree tree;
         const char *replica; /* the replica whose unconfirmed changes are being listed */
         size_t count;        /* number of changes listed for that replica */
 };
 
 /* Returns true if the path no longer exists. A scan does not visit the entries below a directory that was
  * moved away, so their backlog entries can be stale. */
-static bool has_disappeared(const struct tree *t, const char *path)
+static bool has_disappeared(const struct mirror_tree *t, const char *path)
 {
         struct stat st;
 
@@ -31,7 +31,7 @@ static bool has_disappeared(const struct tree *t, const char *path)
 
 static bool send_entry(void *user, const struct backlog_entry *e)
 {
-        const struct listing *l = user;
+        const struct list_context *l = user;
 
         if (!request_path_is_below(e->path, l->request->path) ||
             ((e->source == BACKLOG_SCAN || e->source == BACKLOG_SIDECARS) &&
@@ -39,28 +39,28 @@ static bool send_entry(void *user, const struct backlog_entry *e)
                 return true;
         json_t *row = json_pack("{s:s, s:s, s:I}", "state", backlog_state_name(e->state), "reason", e->reason,
                                 "since", (json_int_t)e->since);
-        return request_reply(l->request, request_set_name(row, "path", e->path));
+        return request_reply(l->request, request_set_file_name(row, "path", e->path));
 }
 
-static bool send_pending(const struct listing *l, const char *path, const char *reason)
+static bool send_pending(const struct list_context *l, const char *path, const char *reason)
 {
         json_t *row = json_pack("{s:s, s:s, s:s, s:n}", "state", backlog_state_name(BACKLOG_PENDING), "node",
                                 l->replica, "reason", reason, "since");
 
-        return request_reply(l->request, request_set_name(row, "path", path));
+        return request_reply(l->request, request_set_file_name(row, "path", path));
 }
 
-static bool send_change(void *user, const char *dir, const struct row *r)
+static bool send_change(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct listing *l = user;
-        char path[ITEM_PATH];
+        struct list_context *l = user;
+        char path[ITEM_PATH_SIZE];
 
-        if (r->is.kind == ITEM_LEFT || !item_path(dir, r->name, path) ||
+        if (r->item.type == ITEM_SKIPPED || !item_path_join(dir, r->name, path) ||
             !request_path_is_below(path, l->request->path))
                 return true;
         if (++l->count <= UNCONFIRMED_MAX)
                 return send_pending(l, path,
-                                    r->is.kind == ITEM_GONE
+                                    r->item.type == ITEM_DELETED
                                             ? "the replica has not confirmed the deletion yet"
                                             : "the replica has not confirmed the latest change yet");
         send_pending(l, l->request->path,
@@ -68,17 +68,20 @@ static bool send_change(void *user, const char *dir, const struct row *r)
         return false;
 }
 
-static void send_changes(struct listing *l, uint64_t after)
+static void send_changes(struct list_context *l, uint64_t after)
 {
-        struct mirror *m = l->request->m;
+        struct mirror *m = l->request->mirror;
         struct manifest *manifest;
         int error = manifest_open(m->manifest_path, false, &manifest);
 
         if (!error) {
                 l->count = 0;
                 manifest_begin(manifest);
-                manifest_changes(manifest, (struct stamp){.line = atomic_load(&m->opened), .version = after},
-                                 send_change, l);
+                manifest_for_each_change(
+                        manifest,
+                        (struct version_stamp){.timeline = atomic_load(&m->last_primary_timeline),
+                                               .version = after},
+                        send_change, l);
                 error = manifest_commit(manifest);
                 manifest_close(manifest);
         }
@@ -89,22 +92,22 @@ static void send_changes(struct listing *l, uint64_t after)
 
 /* Lists the changes that each replica has not confirmed. A replica can list only the changes that it has
  * tried to apply; only the primary knows the others. */
-static void send_unconfirmed(struct listing *l)
+static void send_unconfirmed(struct list_context *l)
 {
-        struct replica replica[REPLICAS_MAX];
-        size_t count = replicas_of(l->request, replica);
+        struct configured_replica replica[MIRROR_REPLICAS_MAX];
+        size_t count = request_list_replicas(l->request, replica);
         char reason[128];
 
-        for (const struct replica *r = replica; r < replica + count; r++) {
+        for (const struct configured_replica *r = replica; r < replica + count; r++) {
                 l->replica = r->name;
                 if (!r->connected)
                         send_pending(l, l->request->path, "the replica is not connected to the primary");
-                else if (r->state.tried == 0)
+                else if (r->state.attempted_version == 0)
                         send_pending(l, l->request->path,
                                      "the replica is comparing all its files with the primary's");
                 else
-                        send_changes(l, r->state.tried);
-                if (!r->state.guest || r->state.unfinished == 0)
+                        send_changes(l, r->state.attempted_version);
+                if (!r->state.is_external || r->state.unfinished == 0)
                         continue;
                 text_format(reason, sizeof(reason), "the receiver is missing %llu file%s; see its log",
                             (unsigned long long)r->state.unfinished, r->state.unfinished > 1 ? "s" : "");
@@ -113,18 +116,18 @@ static void send_unconfirmed(struct listing *l)
         l->replica = NULL;
 }
 
-void list_serve(struct mirror_request *r)
+void request_handle_list(struct mirror_request *r)
 {
-        struct listing l = {.request = r};
+        struct list_context l = {.request = r};
 
         if (!request_open_tree(r, &l.tree))
                 return;
-        if (!backlog_each(send_entry, &l))
+        if (!backlog_for_each(send_entry, &l))
                 request_fail(
                         r,
                         "the list is incomplete, because it has more than %d entries; run the command again when the listed files are resolved",
                         BACKLOG_MAX);
-        if (r->node.role == MIRROR_LEAD)
+        if (r->node.role == MIRROR_GOAL_PRIMARY)
                 send_unconfirmed(&l);
         tree_close(&l.tree);
 }

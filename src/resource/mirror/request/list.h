@@ -4,4 +4,4 @@
 
 #include "resource/mirror/request/request.h"
 
-void list_serve(struct mirror_request *r);
+void request_handle_list(struct mirror_request *r);

@@ -4,13 +4,14 @@
 
 #include "resource/mirror/request/request.h"
 
-#define REPLICAS_MAX (MIRROR_NODES + MIRROR_OTHERS)
+#define MIRROR_REPLICAS_MAX (MIRROR_NODES_MAX + MIRROR_RECEIVERS_MAX)
 
-struct replica {
+struct configured_replica {
         char name[64];
         bool connected;
-        struct receiver state; /* valid if `connected` is set */
+        struct connected_replica state; /* valid if `connected` is set */
 };
 
 /* Fills `ret` and returns the number of replicas. Their order is the same in every call for one request. */
-size_t replicas_of(const struct mirror_request *r, struct replica ret[static REPLICAS_MAX]);
+size_t request_list_replicas(const struct mirror_request *r,
+                             struct configured_replica ret[static MIRROR_REPLICAS_MAX]);

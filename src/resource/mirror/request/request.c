@@ -2,8 +2,8 @@
 #include "resource/mirror/request/request.h"
 
 #include "base/log.h"
-#include "base/text.h"
 #include "base/net/vrf.h"
+#include "base/text.h"
 #include "resource/mirror/net/listener.h"
 
 #include <errno.h>
@@ -15,32 +15,32 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define TAG_JSON        1
-#define ID_MASK         0x52455155U /* distinguishes the ID for requests from the ID for replication */
-#define CLIENTS_MAX     64
-#define CONNECT_MS      3000
-#define POLL_MS         200
-#define SOCKET_CHECK_MS 2000
-#define RETRY_US        200000
+#define TAG_JSON           1
+#define REQUEST_ID_MASK    0x52455155U /* distinguishes the ID for requests from the ID for replication */
+#define CLIENTS_MAX        64
+#define CONNECT_TIMEOUT_MS 3000
+#define POLL_MS            200
+#define SOCKET_CHECK_MS    2000
+#define RETRY_US           200000
 
-_Static_assert(REQUEST_MESSAGE <= WIRE_CONTENT, "a message must fit the connection between nodes");
+_Static_assert(REQUEST_MESSAGE_MAX <= CHANNEL_MESSAGE_MAX, "a message must fit the connection between nodes");
 
 static struct {
         struct mirror *m;
         const struct mirror_settings *settings;
         pthread_mutex_t lock; /* protects `node` */
-        struct request_node node;
+        struct request_node_state node;
         atomic_int clients;
 } server = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-void request_set_node(const struct request_node *node)
+void request_set_node_state(const struct request_node_state *node)
 {
         pthread_mutex_lock(&server.lock);
         server.node = *node;
         pthread_mutex_unlock(&server.lock);
 }
 
-void request_get_node(struct request_node *ret_node)
+void request_get_node_state(struct request_node_state *ret_node)
 {
         pthread_mutex_lock(&server.lock);
         *ret_node = server.node;
@@ -50,30 +50,30 @@ void request_get_node(struct request_node *ret_node)
 /* --- Messages --- */
 
 /* Sends the message to `wire`, or to `fd` if `wire` is NULL. */
-static int send_json(struct wire *wire, int fd, const json_t *message)
+static int send_json(struct channel *wire, int fd, const json_t *message)
 {
-        char text[REQUEST_MESSAGE];
+        char text[REQUEST_MESSAGE_MAX];
         size_t n = message ? json_dumpb(message, text, sizeof(text), JSON_COMPACT) : 0;
 
         if (n == 0 || n > sizeof(text))
                 return -EMSGSIZE;
         if (!wire)
                 return send(fd, text, n, MSG_NOSIGNAL) == -1 ? -errno : 0;
-        put_bytes(wire_begin(wire, TAG_JSON, n), text, n);
-        wire_end(wire);
-        return wire_flush(wire);
+        writer_put_bytes(channel_begin_message(wire, TAG_JSON, n), text, n);
+        channel_end_message(wire);
+        return channel_flush(wire);
 }
 
-static json_t *receive_json(struct wire *wire)
+static json_t *receive_json(struct channel *wire)
 {
         struct reader message;
         uint8_t tag = 0;
 
         while (tag != TAG_JSON)
-                if (wire_next(wire, &tag, &message) < 0)
+                if (channel_next_message(wire, &tag, &message) < 0)
                         return NULL;
-        size_t n = reader_left(&message);
-        return json_loadb((const char *)get_bytes(&message, n), n, 0, NULL);
+        size_t n = reader_remaining(&message);
+        return json_loadb((const char *)reader_get_bytes(&message, n), n, 0, NULL);
 }
 
 bool request_fail(struct mirror_request *r, const char *format, ...)
@@ -83,14 +83,14 @@ bool request_fail(struct mirror_request *r, const char *format, ...)
         va_start(args, format);
         vsnprintf(r->error, sizeof(r->error), format, args);
         va_end(args);
-        text_clean(r->error);
+        text_sanitize(r->error);
         return false;
 }
 
 bool request_reply(struct mirror_request *r, json_t *row)
 {
         json_t *message = json_pack("{s:o}", "row", row);
-        int error = r->closed ? -EPIPE : send_json(r->wire, r->fd, message);
+        int error = r->closed ? -EPIPE : send_json(r->channel, r->fd, message);
 
         json_decref(message);
         if (error == -EMSGSIZE)
@@ -107,13 +107,13 @@ bool request_is_cancelled(struct mirror_request *r)
 {
         struct pollfd p = {.fd = r->fd, .events = POLLIN};
 
-        r->closed |= r->wire ? wire_wait(r->wire, 0) : poll(&p, 1, 0) > 0;
+        r->closed |= r->channel ? channel_wait_readable(r->channel, 0) : poll(&p, 1, 0) > 0;
         return r->closed;
 }
 
-bool request_open_tree(struct mirror_request *r, struct tree *ret_tree)
+bool request_open_tree(struct mirror_request *r, struct mirror_tree *ret_tree)
 {
-        char why[TREE_WHY];
+        char why[TREE_ERROR_SIZE];
 
         if (!r->node.tree_is_open)
                 return request_fail(r, "%s is not available on this node; see 'haven status'",
@@ -123,9 +123,9 @@ bool request_open_tree(struct mirror_request *r, struct tree *ret_tree)
 
 /* --- Calling another node --- */
 
-static int connect_to(const struct mirror *m, const char *address)
+static int connect_to_node(const struct mirror *m, const char *address)
 {
-        struct timeval limit = {.tv_sec = CONNECT_MS / 1000};
+        struct timeval limit = {.tv_sec = CONNECT_TIMEOUT_MS / 1000};
         struct sockaddr_storage to;
         struct ip ip;
 
@@ -136,41 +136,43 @@ static int connect_to(const struct mirror *m, const char *address)
         if (fd == -1)
                 return -errno;
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-        if (vrf_bind(fd, vrf_toward(&ip, &m->own)) == 0 && connect(fd, (struct sockaddr *)&to, size) == 0)
+        if (vrf_bind(fd, vrf_for_destination(&ip, &m->local_ip)) == 0 &&
+            connect(fd, (struct sockaddr *)&to, size) == 0)
                 return fd;
         int error = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
         close(fd);
         return error;
 }
 
-struct wire *request_call_open(const struct mirror *m, const char *address, const json_t *arguments,
-                               char why[static REQUEST_ERROR])
+struct channel *request_open_remote(const struct mirror *m, const char *address, const json_t *arguments,
+                                    char why[static MIRROR_REQUEST_ERROR_SIZE])
 {
-        int fd = connect_to(m, address);
+        int fd = connect_to_node(m, address);
 
         if (fd < 0) {
                 text_format(
-                        why, REQUEST_ERROR,
+                        why, MIRROR_REQUEST_ERROR_SIZE,
                         "cannot connect to haven-mirror at %s, TCP port %u: %s; check that havend is running on that node",
                         address, m->port, strerror(-fd));
                 return NULL;
         }
-        struct wire *call = wire_call(fd, m->secret, m->id ^ ID_MASK);
+        struct channel *call = channel_client_handshake(fd, m->secret, m->id ^ REQUEST_ID_MASK);
         if (call && send_json(call, -1, arguments) == 0)
                 return call;
-        wire_close(call);
+        channel_close(call);
         text_format(
-                why, REQUEST_ERROR,
+                why, MIRROR_REQUEST_ERROR_SIZE,
                 "haven-mirror at %s does not accept the request; check that it is not hung, and that both nodes have the same cluster key and the same release of haven",
                 address);
         return NULL;
 }
 
-json_t *request_call_next(struct wire *call, struct mirror_request *origin, char why[static REQUEST_ERROR])
+json_t *request_next_remote_row(struct channel *call, struct mirror_request *origin,
+                                char why[static MIRROR_REQUEST_ERROR_SIZE])
 {
         bool cancelled = false;
 
-        while (!cancelled && !wire_wait(call, POLL_MS))
+        while (!cancelled && !channel_wait_readable(call, POLL_MS))
                 cancelled = origin && request_is_cancelled(origin);
         json_t *message = cancelled ? NULL : receive_json(call),
                *row = json_incref(json_object_get(message, "row"));
@@ -178,70 +180,71 @@ json_t *request_call_next(struct wire *call, struct mirror_request *origin, char
 
         if (!row && !json_is_true(json_object_get(message, "end")))
                 error = "the connection to the other node was lost; run the command again";
-        text_copy(why, REQUEST_ERROR, error ? error : "");
+        text_copy(why, MIRROR_REQUEST_ERROR_SIZE, error ? error : "");
         json_decref(message);
         return row;
 }
 
 /* --- Serving requests --- */
 
-static void forward(struct mirror_request *r, const char *address, json_t *arguments)
+static void forward_request(struct mirror_request *r, const char *address, json_t *arguments)
 {
         json_object_del(arguments, "address");
         json_object_del(arguments, "primary");
-        struct wire *call = request_call_open(r->m, address, arguments, r->error);
+        struct channel *call = request_open_remote(r->mirror, address, arguments, r->error);
 
-        for (json_t *row; call && (row = request_call_next(call, r, r->error)) && request_reply(r, row);)
+        for (json_t *row;
+             call && (row = request_next_remote_row(call, r, r->error)) && request_reply(r, row);)
                 ;
-        wire_close(call);
+        channel_close(call);
 }
 
 /* Sets `address` to that of the node that must run the request, or to "" for this node. Returns false if the
  * request has failed. */
-static bool find_target(struct mirror_request *r, char address[static IP_TEXT])
+static bool find_target_node(struct mirror_request *r, char address[static IP_TEXT_SIZE])
 {
         const char *named = json_string_value(json_object_get(r->arguments, "address"));
         bool primary = json_is_true(json_object_get(r->arguments, "primary"));
 
         address[0] = '\0';
-        if (r->wire || (primary && r->node.role == MIRROR_LEAD))
+        if (r->channel || (primary && r->node.role == MIRROR_GOAL_PRIMARY))
                 return true;
-        if (primary && !r->node.want.owner[0])
+        if (primary && !r->node.desired.owner[0])
                 return request_fail(r, "no node is the primary; see 'haven status'");
         if (primary || (named && strcmp(named, r->settings->address) != 0))
-                text_copy(address, IP_TEXT, primary ? r->node.want.owner : named);
+                text_copy(address, IP_TEXT_SIZE, primary ? r->node.desired.owner : named);
         return true;
 }
 
-static bool read_path(struct mirror_request *r)
+static bool parse_path_argument(struct mirror_request *r)
 {
-        char dir[ITEM_PATH];
+        char dir[ITEM_PATH_SIZE];
 
         if (!json_object_get(r->arguments, "path"))
                 return true;
-        if (!request_get_name(r->arguments, "path", r->path, sizeof(r->path)))
+        if (!request_get_file_name(r->arguments, "path", r->path, sizeof(r->path)))
                 return request_fail(
                         r, "the path is not valid: it is too long, or is not inside the mirrored directory");
-        const char *name = item_split(r->path, dir);
-        return !r->path[0] || item_place_is_good(dir, name) ||
+        const char *name = item_path_split(r->path, dir);
+        return !r->path[0] || item_path_is_valid(dir, name) ||
                request_fail(r,
                             "the path is not valid: it is too long, or is not inside the mirrored directory");
 }
 
-static void run(struct mirror_request *r, json_t *arguments)
+static void dispatch_request(struct mirror_request *r, json_t *arguments)
 {
         const char *name = json_string_value(json_object_get(arguments, "operation"));
         request_operation_fn *operation = name ? request_find_operation(name) : NULL;
-        char address[IP_TEXT];
+        char address[IP_TEXT_SIZE];
 
-        r->m = server.m;
+        r->mirror = server.m;
         r->settings = server.settings;
         r->arguments = arguments;
-        request_get_node(&r->node);
-        if (!read_path(r) || !find_target(r, address))
+        request_get_node_state(&r->node);
+        if (!parse_path_argument(r) || !find_target_node(r, address))
                 return;
         if (address[0])
-                forward(r, address, arguments);
+                forward_request(r, address, arguments);
         else if (operation)
                 operation(r);
         else
@@ -250,43 +253,43 @@ static void run(struct mirror_request *r, json_t *arguments)
                         "the release of haven on that node does not support this operation; upgrade that node");
 }
 
-static void finish(const struct mirror_request *r)
+static void send_end_of_reply(const struct mirror_request *r)
 {
         json_t *end = json_pack("{s:b, s:s*}", "end", true, "error", r->error[0] ? r->error : NULL);
 
-        (void)send_json(r->wire, r->fd, end);
+        (void)send_json(r->channel, r->fd, end);
         json_decref(end);
 }
 
-static void serve_node(void *user, int fd)
+static void serve_remote_node(void *user, int fd)
 {
-        struct wire_secret secret;
+        struct channel_secret secret;
         size_t which;
 
         memcpy(secret.bytes, server.m->secret, sizeof(secret.bytes));
-        struct mirror_request r = {.fd = -1, .wire = wire_answer(fd, &secret, 1, &which)};
+        struct mirror_request r = {.fd = -1, .channel = channel_server_handshake(fd, &secret, 1, &which)};
         explicit_bzero(&secret, sizeof(secret));
-        json_t *arguments = r.wire ? receive_json(r.wire) : NULL;
+        json_t *arguments = r.channel ? receive_json(r.channel) : NULL;
         if (arguments) {
-                run(&r, arguments);
-                finish(&r);
+                dispatch_request(&r, arguments);
+                send_end_of_reply(&r);
         }
         json_decref(arguments);
-        wire_close(r.wire);
+        channel_close(r.channel);
 }
 
 static void *serve_client(void *user)
 {
         struct mirror_request *r = user;
-        struct timeval limit = {.tv_sec = WIRE_PATIENCE};
-        char text[REQUEST_MESSAGE];
+        struct timeval limit = {.tv_sec = CHANNEL_TIMEOUT_S};
+        char text[REQUEST_MESSAGE_MAX];
 
         setsockopt(r->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
         ssize_t n = recv(r->fd, text, sizeof(text), 0);
         json_t *arguments = n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL;
         if (arguments) {
-                run(r, arguments);
-                finish(r);
+                dispatch_request(r, arguments);
+                send_end_of_reply(r);
         }
         json_decref(arguments);
         close(r->fd);
@@ -302,7 +305,7 @@ static bool start_thread(void *(*function)(void *), void *user)
         return pthread_create(&thread, NULL, function, user) == 0 && pthread_detach(thread) == 0;
 }
 
-static void admit(int fd)
+static void start_client_thread(int fd)
 {
         bool allowed = request_peer_is_trusted(fd) && server.clients < CLIENTS_MAX;
         struct mirror_request *r = allowed ? calloc(1, sizeof(*r)) : NULL;
@@ -344,7 +347,7 @@ static void *accept_clients(void *user)
                 if (client == -1)
                         usleep(RETRY_US);
                 else
-                        admit(client);
+                        start_client_thread(client);
         }
         return NULL;
 }
@@ -362,8 +365,8 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
                         settings->path);
         if (!is_node || !settings->address[0])
                 return;
-        for (int i = 0;
-             i < 10 && (error = door_open(NULL, m->port, m->id ^ ID_MASK, serve_node, NULL)) == -EADDRINUSE;
+        for (int i = 0; i < 10 && (error = mirror_listener_open(NULL, m->port, m->id ^ REQUEST_ID_MASK,
+                                                                serve_remote_node, NULL)) == -EADDRINUSE;
              i++)
                 usleep(RETRY_US);
         if (error)

@@ -10,23 +10,23 @@
 #include "resource/mirror/request/format.h"
 
 /* The state of this node when the request arrived. */
-struct request_node {
+struct request_node_state {
         enum mirror_goal role;
         bool tree_is_open; /* the directory is the one that was mirrored (M1) */
-        struct mirror_want want;
+        struct mirror_desired_state desired;
 };
 
 struct mirror_request {
-        struct mirror *m;
+        struct mirror *mirror;
         const struct mirror_settings *settings;
-        struct request_node node;
+        struct request_node_state node;
         const json_t *arguments;
         /* the argument "path", relative to the mirrored directory; "" for the whole tree */
-        char path[ITEM_PATH];
-        char error[REQUEST_ERROR];
+        char path[ITEM_PATH_SIZE];
+        char error[MIRROR_REQUEST_ERROR_SIZE];
 
-        int fd;            /* socket of a local client, or -1 */
-        struct wire *wire; /* connection from another node, or NULL */
+        int fd;                  /* socket of a local client, or -1 */
+        struct channel *channel; /* connection from another node, or NULL */
         bool closed;
 };
 
@@ -36,8 +36,8 @@ request_operation_fn *request_find_operation(const char *name);
 
 /* Starts the threads that accept requests until the process exits. Both arguments must remain valid. */
 void request_listen(struct mirror *m, const struct mirror_settings *settings);
-void request_set_node(const struct request_node *node);
-void request_get_node(struct request_node *ret_node);
+void request_set_node_state(const struct request_node_state *node);
+void request_get_node_state(struct request_node_state *ret_node);
 
 /* Sends one row of the reply, and steals the reference to `row`. Returns false if the client has
  * disconnected. */
@@ -48,12 +48,13 @@ bool request_fail(struct mirror_request *r, const char *format, ...) __attribute
 bool request_is_cancelled(struct mirror_request *r);
 /* Opens the mirrored directory for this request; the caller must close it. Returns false after calling
  * request_fail(). */
-bool request_open_tree(struct mirror_request *r, struct tree *ret_tree);
+bool request_open_tree(struct mirror_request *r, struct mirror_tree *ret_tree);
 
-/* Sends `arguments` to the haven-mirror at `address`. The caller ends the call with wire_close(). On failure,
+/* Sends `arguments` to the haven-mirror at `address`. The caller ends the call with channel_close(). On failure,
  * returns NULL with the reason in `why`. */
-struct wire *request_call_open(const struct mirror *m, const char *address, const json_t *arguments,
-                               char why[static REQUEST_ERROR]);
+struct channel *request_open_remote(const struct mirror *m, const char *address, const json_t *arguments,
+                                    char why[static MIRROR_REQUEST_ERROR_SIZE]);
 /* Returns the next row, which the caller must release. Returns NULL at the end of the reply; `why` is then ""
  * if the operation has succeeded. The wait ends early if `origin`, which may be NULL, is cancelled. */
-json_t *request_call_next(struct wire *call, struct mirror_request *origin, char why[static REQUEST_ERROR]);
+json_t *request_next_remote_row(struct channel *call, struct mirror_request *origin,
+                                char why[static MIRROR_REQUEST_ERROR_SIZE]);

@@ -9,21 +9,21 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRESS_EVERY 1000 /* ms between progress rows */
+#define PROGRESS_INTERVAL_MS 1000 /* ms between progress rows */
 /* ms without a connection after which a replica is verified without a comparison */
-#define DISCONNECTED 10000
-#define POLL_US      50000
+#define DISCONNECT_TIMEOUT_MS 10000
+#define POLL_US               50000
 
 struct verification {
         struct mirror_request *request;
         struct checker checker;
         int64_t reported_ms;
         uint64_t files, bytes, skipped;
-        uint64_t unlisted; /* mismatches that did not fit into the list of damaged files */
-        json_t *found;     /* a row for each mismatch, with the member "inode" */
+        uint64_t unlisted;  /* mismatches that did not fit into the list of damaged files */
+        json_t *mismatches; /* a row for each mismatch, with the member "inode" */
 };
 
-static bool reply(const struct verification *v, const char *type, json_t *row)
+static bool send_row(const struct verification *v, const char *type, json_t *row)
 {
         json_object_set_new(row, "type", json_string(type));
         json_object_set_new(row, "node", json_string(v->request->settings->node));
@@ -33,17 +33,17 @@ static bool reply(const struct verification *v, const char *type, json_t *row)
 static bool report_progress(void *user, uint64_t bytes)
 {
         struct verification *v = user;
-        struct request_node node;
+        struct request_node_state node;
 
-        if (mirror_now_ms() < v->reported_ms + PROGRESS_EVERY)
+        if (mirror_now_ms() < v->reported_ms + PROGRESS_INTERVAL_MS)
                 return true;
         v->reported_ms = mirror_now_ms();
-        request_get_node(&node);
-        if (node.role != v->request->node.role || !tree_is_there(&v->checker.tree))
+        request_get_node_state(&node);
+        if (node.role != v->request->node.role || !tree_is_available(&v->checker.tree))
                 return request_fail(
                         v->request,
                         "the verification was interrupted, because the node's role (primary or replica) changed or the mirrored directory became unavailable; run the command again");
-        return reply(v, "progress", json_pack("{s:I}", "files", (json_int_t)v->files));
+        return send_row(v, "progress", json_pack("{s:I}", "files", (json_int_t)v->files));
 }
 
 /* Waits for a full scan and comparison. Returns false if this replica's entries could not be compared with
@@ -51,12 +51,13 @@ static bool report_progress(void *user, uint64_t bytes)
 static bool compare_entries(struct verification *v, uint64_t *ret_missing)
 {
         uint64_t ticket = repair_request_comparison();
-        int64_t deadline = mirror_now_ms() + DISCONNECTED;
+        int64_t deadline = mirror_now_ms() + DISCONNECT_TIMEOUT_MS;
 
-        while (!repair_has_compared(ticket, ret_missing)) {
-                if (atomic_load(&v->request->m->connected) || v->request->node.role == MIRROR_LEAD)
-                        deadline = mirror_now_ms() + DISCONNECTED;
-                if (mirror_now_ms() > deadline || !checker_continues(&v->checker, 0))
+        while (!repair_is_comparison_done(ticket, ret_missing)) {
+                if (atomic_load(&v->request->mirror->connected) ||
+                    v->request->node.role == MIRROR_GOAL_PRIMARY)
+                        deadline = mirror_now_ms() + DISCONNECT_TIMEOUT_MS;
+                if (mirror_now_ms() > deadline || !checker_report_progress(&v->checker, 0))
                         return false;
                 usleep(POLL_US);
         }
@@ -64,27 +65,27 @@ static bool compare_entries(struct verification *v, uint64_t *ret_missing)
 }
 
 /* Verifies one file, and releases the row. */
-static void check_row(struct verification *v, const char *dir, struct row *r)
+static void check_row(struct verification *v, const char *dir, struct manifest_row *r)
 {
-        struct damage d, listed;
-        enum checker_result result = checker_check(&v->checker, dir, r, &d);
+        struct damaged_file d, listed;
+        enum checker_result result = checker_verify_file(&v->checker, dir, r, &d);
 
         v->skipped += result == CHECKER_SKIPPED;
         v->files += result != CHECKER_SKIPPED;
-        v->bytes += result != CHECKER_SKIPPED ? r->is.size : 0;
-        row_done(r);
+        v->bytes += result != CHECKER_SKIPPED ? r->item.size : 0;
+        manifest_row_destroy(r);
         if (result != CHECKER_MISMATCH)
                 return;
         if (!damage_get(d.inode, &listed)) {
                 v->unlisted++;
                 return;
         }
-        char reason[2 * DAMAGE_REASON];
+        char reason[2 * DAMAGE_REASON_SIZE];
         d.failure[0] = '\0';
         damage_describe(&d, reason, sizeof(reason));
         json_t *row = json_pack("{s:I, s:s, s:s}", "inode", (json_int_t)d.inode, "state",
-                                damage_kind_name(d.kind), "reason", reason);
-        json_array_append_new(v->found, request_set_name(row, "path", d.path));
+                                damage_type_name(d.kind), "reason", reason);
+        json_array_append_new(v->mismatches, request_set_file_name(row, "path", d.path));
 }
 
 /* Verifies the file `path` or all files below it. The directories below a path share it as a prefix, and are
@@ -92,8 +93,8 @@ static void check_row(struct verification *v, const char *dir, struct row *r)
 static int check_files(struct verification *v, const char *path)
 {
         struct checker_cursor at;
-        struct row r;
-        int found = checker_find(&v->checker, path, &at, &r);
+        struct manifest_row r;
+        int found = checker_find_file(&v->checker, path, &at, &r);
 
         if (found > 0)
                 check_row(v, at.dir, &r);
@@ -101,11 +102,11 @@ static int check_files(struct verification *v, const char *path)
                 return found < 0 ? found : 0;
         memcpy(at.dir, path, strlen(path) + 1);
         at.name[0] = '\0';
-        while (!v->checker.stopped && (found = checker_next(&v->checker, &at, &r)) > 0) {
+        while (!v->checker.stopped && (found = checker_next_file(&v->checker, &at, &r)) > 0) {
                 if (request_path_is_below(at.dir, path))
                         check_row(v, at.dir, &r);
                 else
-                        row_done(&r);
+                        manifest_row_destroy(&r);
                 if (strncmp(at.dir, path, strlen(path)) != 0)
                         break;
         }
@@ -114,12 +115,12 @@ static int check_files(struct verification *v, const char *path)
 
 static void report_files(struct verification *v, json_t *summary)
 {
-        char reason[2 * DAMAGE_REASON];
+        char reason[2 * DAMAGE_REASON_SIZE];
         json_int_t repaired = 0;
-        struct damage d;
+        struct damaged_file d;
 
-        for (size_t i = 0; i < json_array_size(v->found); i++) {
-                json_t *row = json_incref(json_array_get(v->found, i));
+        for (size_t i = 0; i < json_array_size(v->mismatches); i++) {
+                json_t *row = json_incref(json_array_get(v->mismatches, i));
                 bool remains = damage_get((uint64_t)json_integer_value(json_object_get(row, "inode")), &d);
 
                 if (remains) {
@@ -129,32 +130,33 @@ static void report_files(struct verification *v, json_t *summary)
                 repaired += !remains;
                 json_object_del(row, "inode");
                 json_object_set_new(row, "repaired", json_boolean(!remains));
-                (void)reply(v, "file", row);
+                (void)send_row(v, "file", row);
         }
-        json_object_set_new(summary, "mismatches",
-                            json_integer((json_int_t)json_array_size(v->found) + (json_int_t)v->unlisted));
+        json_object_set_new(
+                summary, "mismatches",
+                json_integer((json_int_t)json_array_size(v->mismatches) + (json_int_t)v->unlisted));
         json_object_set_new(summary, "repaired", json_integer(repaired));
 }
 
 static bool is_known_path(struct checker *c, const char *path)
 {
-        char dir[ITEM_PATH];
-        struct row r;
+        char dir[ITEM_PATH_SIZE];
+        struct manifest_row r;
 
         manifest_begin(c->manifest);
-        bool listed = manifest_get(c->manifest, dir, item_split(path, dir), &r);
-        bool known = listed && r.is.kind != ITEM_GONE && r.is.kind != ITEM_LEFT;
+        bool listed = manifest_get(c->manifest, dir, item_path_split(path, dir), &r);
+        bool known = listed && r.item.type != ITEM_DELETED && r.item.type != ITEM_SKIPPED;
         if (listed)
-                row_done(&r);
+                manifest_row_destroy(&r);
         return manifest_commit(c->manifest) < 0 || known || !path[0];
 }
 
-static void verify(struct verification *v)
+static void run_verification(struct verification *v)
 {
         struct mirror_request *r = v->request;
         uint64_t missing = 0;
 
-        manifest_check(v->checker.manifest);
+        manifest_check_integrity(v->checker.manifest);
         if (manifest_is_damaged()) {
                 request_fail(
                         r,
@@ -177,29 +179,30 @@ static void verify(struct verification *v)
                 repair_files(&v->checker, r->path, true);
         if (v->checker.stopped)
                 return;
-        json_t *summary =
-                json_pack("{s:b, s:I, s:I, s:I, s:b, s:I, s:I}", "primary", r->node.role == MIRROR_LEAD,
-                          "files", (json_int_t)v->files, "bytes", (json_int_t)v->bytes, "skipped",
-                          (json_int_t)v->skipped, "compared", compared, "missing",
-                          (json_int_t)(compared ? missing : 0), "last_scrub", (json_int_t)scrub_last_ended());
+        json_t *summary = json_pack("{s:b, s:I, s:I, s:I, s:b, s:I, s:I}", "primary",
+                                    r->node.role == MIRROR_GOAL_PRIMARY, "files", (json_int_t)v->files,
+                                    "bytes", (json_int_t)v->bytes, "skipped", (json_int_t)v->skipped,
+                                    "compared", compared, "missing", (json_int_t)(compared ? missing : 0),
+                                    "last_scrub", (json_int_t)scrub_last_completion_time());
         report_files(v, summary);
         damage_report();
-        (void)reply(v, "summary", summary);
+        (void)send_row(v, "summary", summary);
 }
 
-void verify_serve(struct mirror_request *r)
+void request_handle_verify(struct mirror_request *r)
 {
         struct verification v = {.request = r,
-                                 .checker = {.m = r->m, .progress = report_progress, .user = &v}};
-        char why[TREE_WHY] = "the mirrored directory is not available on this node; see 'haven status'";
+                                 .checker = {.mirror = r->mirror, .progress = report_progress, .user = &v}};
+        char why[TREE_ERROR_SIZE] =
+                "the mirrored directory is not available on this node; see 'haven status'";
 
         if (!r->node.tree_is_open || !checker_open(&v.checker, r->settings->path, why)) {
                 request_fail(r, "%s", why);
                 return;
         }
-        v.found = json_array();
-        if (checker_continues(&v.checker, 0))
-                verify(&v);
-        json_decref(v.found);
+        v.mismatches = json_array();
+        if (checker_report_progress(&v.checker, 0))
+                run_verification(&v);
+        json_decref(v.mismatches);
         checker_close(&v.checker);
 }

@@ -7,4 +7,4 @@
 
 #include "resource/mirror/request/request.h"
 
-void verify_serve(struct mirror_request *r);
+void request_handle_verify(struct mirror_request *r);

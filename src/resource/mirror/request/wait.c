@@ -9,93 +9,96 @@
 
 #include <unistd.h>
 
-#define POLL_US    10000
-#define OFFLINE_MS 10000 /* how long to wait for a replica that is disconnected */
+#define POLL_US            10000
+#define OFFLINE_TIMEOUT_MS 10000 /* how long to wait for a replica that is disconnected */
 
-struct progress {
-        int64_t connected_ms; /* when the replica was last seen connected */
-        int64_t asked_ms;     /* time of its first request for changes after the publication; 0 if none yet */
-        bool applied;         /* the replica had no unfinished entry after it was sent the target version */
+struct wait_progress {
+        int64_t connected_ms;     /* when the replica was last seen connected */
+        int64_t first_request_ms; /* time of its first request for changes after the publication; 0 if none yet */
+        bool applied; /* the replica had no unfinished entry after it was sent the target version */
         bool current;
 };
 
-struct wait {
+struct wait_context {
         struct mirror_request *request;
-        struct stamp target; /* `line` is 0 until the changes have been published */
+        struct version_stamp target; /* `line` is 0 until the changes have been published */
         int64_t published_ms;
-        char unpublished[TREE_WHY];
+        char unpublished_reason[TREE_ERROR_SIZE];
         size_t count;
-        struct replica replica[REPLICAS_MAX];
-        struct progress progress[REPLICAS_MAX];
+        struct configured_replica replica[MIRROR_REPLICAS_MAX];
+        struct wait_progress progress[MIRROR_REPLICAS_MAX];
 };
 
 /* Checks whether a replica is up to date. A position covers neither failed deletions nor the attributes of
  * the root directory. The replica must therefore also have processed a reply that was sent after the
  * publication, with no entry left unfinished. */
-static void update_progress(const struct wait *w, const struct receiver *is, struct progress *p)
+static void update_progress(const struct wait_context *w, const struct connected_replica *is,
+                            struct wait_progress *p)
 {
-        if (!w->target.line || is->heard_ms <= w->published_ms)
+        if (!w->target.timeline || is->last_request_ms <= w->published_ms)
                 return;
-        if (!p->asked_ms)
-                p->asked_ms = is->heard_ms;
-        p->applied |= is->heard_ms > p->asked_ms && is->tried >= w->target.version && is->unfinished == 0;
-        p->current |= p->applied && is->reach >= w->target.version;
+        if (!p->first_request_ms)
+                p->first_request_ms = is->last_request_ms;
+        p->applied |= is->last_request_ms > p->first_request_ms &&
+                      is->attempted_version >= w->target.version && is->unfinished == 0;
+        p->current |= p->applied && is->position >= w->target.version;
 }
 
 /* Updates the progress of each replica. Returns the number of replicas that are not up to date and are still
  * worth waiting for. */
-static size_t update(struct wait *w, int64_t now)
+static size_t poll_replicas(struct wait_context *w, int64_t now)
 {
         size_t awaited = 0;
 
-        w->count = replicas_of(w->request, w->replica);
+        w->count = request_list_replicas(w->request, w->replica);
         for (size_t i = 0; i < w->count; i++) {
-                struct progress *p = &w->progress[i];
+                struct wait_progress *p = &w->progress[i];
 
                 if (w->replica[i].connected) {
                         p->connected_ms = now;
                         update_progress(w, &w->replica[i].state, p);
                 }
-                /* Give up on a disconnected replica after OFFLINE_MS. That time must also have passed since
+                /* Give up on a disconnected replica after OFFLINE_TIMEOUT_MS. That time must also have passed since
                  * the changes were published, because a replica cannot connect before the primary's first
                  * scan has ended. */
-                awaited += !p->current &&
-                           (now - p->connected_ms < OFFLINE_MS || now - w->published_ms < OFFLINE_MS);
+                awaited += !p->current && (now - p->connected_ms < OFFLINE_TIMEOUT_MS ||
+                                           now - w->published_ms < OFFLINE_TIMEOUT_MS);
         }
         return awaited;
 }
 
-static bool is_still_primary(const struct wait *w)
+static bool is_still_primary(const struct wait_context *w)
 {
-        struct mirror *m = w->request->m;
-        struct request_node node;
+        struct mirror *m = w->request->mirror;
+        struct request_node_state node;
 
-        request_get_node(&node);
-        return node.role == MIRROR_LEAD && (!w->target.line || atomic_load(&m->opened) == w->target.line);
+        request_get_node_state(&node);
+        return node.role == MIRROR_GOAL_PRIMARY &&
+               (!w->target.timeline || atomic_load(&m->last_primary_timeline) == w->target.timeline);
 }
 
-static void describe(const struct wait *w, size_t i, char *text, size_t size)
+static void describe_replica(const struct wait_context *w, size_t i, char *text, size_t size)
 {
-        const struct replica *r = &w->replica[i];
+        const struct configured_replica *r = &w->replica[i];
 
         if (w->progress[i].current)
                 text_copy(text, size, "is up to date");
         else if (!r->connected)
                 text_copy(text, size, "is not connected to the primary");
-        else if (w->target.line && r->state.unfinished > 0)
+        else if (w->target.timeline && r->state.unfinished > 0)
                 text_format(text, size, "is missing %llu file%s; see 'haven mirror list'",
                             (unsigned long long)r->state.unfinished, r->state.unfinished > 1 ? "s" : "");
         else
                 text_copy(text, size, "has not confirmed all changes yet");
 }
 
-static void reply(const struct wait *w, bool timed_out, int64_t timeout_ms)
+static void send_results(const struct wait_context *w, bool timed_out, int64_t timeout_ms)
 {
-        char text[128], lagging[REQUEST_ERROR] = "", timeout[DURATION_TEXT];
+        char text[128], lagging[MIRROR_REQUEST_ERROR_SIZE] = "", timeout[DURATION_TEXT_SIZE];
         size_t n = 0;
 
         for (size_t i = 0; i < w->count; i++) {
-                describe(w, i, text, sizeof(text));
+                describe_replica(w, i, text, sizeof(text));
                 request_reply(w->request, json_pack("{s:s, s:b, s:s}", "node", w->replica[i].name, "current",
                                                     w->progress[i].current, "text", text));
                 if (!w->progress[i].current)
@@ -104,45 +107,46 @@ static void reply(const struct wait *w, bool timed_out, int64_t timeout_ms)
         }
         if (timed_out)
                 request_fail(w->request, "timed out after %s: %s",
-                             duration_exact(span_ms(timeout_ms), timeout),
-                             w->target.line ? lagging : w->unpublished);
+                             duration_format_exact(span_ms(timeout_ms), timeout),
+                             w->target.timeline ? lagging : w->unpublished_reason);
         else if (n > 0)
                 request_fail(w->request, "%s", lagging);
 }
 
-static void await_replicas(struct wait *w, const struct lead_request *publication, int64_t timeout_ms)
+static void await_replicas(struct wait_context *w, const struct publish_request *publication,
+                           int64_t timeout_ms)
 {
         int64_t began = mirror_now_ms();
 
         for (;; usleep(POLL_US)) {
-                if (!w->target.line) {
-                        w->target = lead_request_result(publication, w->unpublished);
+                if (!w->target.timeline) {
+                        w->target = primary_request_result(publication, w->unpublished_reason);
                         w->published_ms = mirror_now_ms();
                 }
                 int64_t now = mirror_now_ms();
-                bool ended = update(w, now) == 0 && w->target.line;
+                bool ended = poll_replicas(w, now) == 0 && w->target.timeline;
                 if (!is_still_primary(w)) {
                         request_fail(w->request,
                                      "the primary has stopped or restarted; run the command again");
                         return;
                 }
                 if (ended || now - began >= timeout_ms || request_is_cancelled(w->request)) {
-                        reply(w, !ended, timeout_ms);
+                        send_results(w, !ended, timeout_ms);
                         return;
                 }
         }
 }
 
-void wait_serve(struct mirror_request *r)
+void request_handle_wait(struct mirror_request *r)
 {
-        struct wait w = {.request = r};
-        struct lead_request publication;
+        struct wait_context w = {.request = r};
+        struct publish_request publication;
 
-        if (r->node.role != MIRROR_LEAD) {
+        if (r->node.role != MIRROR_GOAL_PRIMARY) {
                 request_fail(r, "no node is the primary; see 'haven status'");
                 return;
         }
-        lead_request_publish(r->m, &publication);
+        primary_request_publish(r->mirror, &publication);
         await_replicas(&w, &publication, json_integer_value(json_object_get(r->arguments, "timeout_ms")));
-        lead_request_end(&publication);
+        primary_request_end(&publication);
 }

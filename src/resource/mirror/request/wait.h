@@ -7,4 +7,4 @@
 
 #include "resource/mirror/request/request.h"
 
-void wait_serve(struct mirror_request *r);
+void request_handle_wait(struct mirror_request *r);

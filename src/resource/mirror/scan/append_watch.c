@@ -12,16 +12,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WRITERS 256 /* maximum number of processes to examine */
-#define READS   64  /* maximum number of read() calls; a busy file never runs out of events */
+#define WRITERS_MAX     256 /* maximum number of processes to examine */
+#define EVENT_READS_MAX 64  /* maximum number of read() calls; a busy file never runs out of events */
 
 struct writers {
-        pid_t pid[WRITERS];
+        pid_t pid[WRITERS_MAX];
         size_t count;
         bool unknown;
 };
 
-int appenders_watch(int file)
+int append_watch_start(int file)
 {
         int fd = fanotify_init(FAN_CLASS_NOTIF | FAN_REPORT_FID | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
 
@@ -33,7 +33,7 @@ int appenders_watch(int file)
 
 static void add_writer(struct writers *w, const struct fanotify_event_metadata *e)
 {
-        w->unknown |= e->mask != FAN_MODIFY || e->pid <= 0 || w->count == WRITERS;
+        w->unknown |= e->mask != FAN_MODIFY || e->pid <= 0 || w->count == WRITERS_MAX;
         for (size_t i = 0; i < w->count; i++)
                 if (w->pid[i] == e->pid)
                         return;
@@ -46,7 +46,7 @@ static void read_writers(int watch, struct writers *w)
         struct fanotify_event_metadata e;
         char buffer[16384];
 
-        for (int i = 0; i < READS; i++) {
+        for (int i = 0; i < EVENT_READS_MAX; i++) {
                 ssize_t n = read(watch, buffer, sizeof(buffer));
                 if (n <= 0) {
                         w->unknown |= n == 0 || errno != EAGAIN;
@@ -64,7 +64,7 @@ static void read_writers(int watch, struct writers *w)
 
 /* Returns the open flags from the fdinfo file `name`, or -1 if the descriptor refers to another inode or has
  * been closed. */
-static long flags_of(const char *directory, const char *name, uint64_t inode)
+static long read_open_flags(const char *directory, const char *name, uint64_t inode)
 {
         char path[320], text[256];
 
@@ -82,7 +82,7 @@ static long flags_of(const char *directory, const char *name, uint64_t inode)
 /* Returns true if the process has the inode open for writing, and only for appending. The function reads
  * /proc/PID/fdinfo, because a stat() of the process's other descriptors could hang on a network file
  * system. */
-static bool only_appends(pid_t pid, uint64_t inode)
+static bool is_append_only_writer(pid_t pid, uint64_t inode)
 {
         char directory[48];
         bool appends = false, overwrites = false;
@@ -92,7 +92,7 @@ static bool only_appends(pid_t pid, uint64_t inode)
         if (!d)
                 return false;
         for (struct dirent *e; !overwrites && (e = readdir(d));) {
-                long flags = e->d_name[0] == '.' ? -1 : flags_of(directory, e->d_name, inode);
+                long flags = e->d_name[0] == '.' ? -1 : read_open_flags(directory, e->d_name, inode);
                 if (flags == -1 || (flags & O_ACCMODE) == O_RDONLY)
                         continue;
                 appends = true;
@@ -102,7 +102,7 @@ static bool only_appends(pid_t pid, uint64_t inode)
         return appends && !overwrites;
 }
 
-bool appenders_only(int watch, int file)
+bool append_watch_is_append_only(int watch, int file)
 {
         struct writers w = {0};
         struct stat st;
@@ -110,11 +110,11 @@ bool appenders_only(int watch, int file)
 
         w.unknown = fstat(file, &st) == -1;
         read_writers(watch, &w);
-        /* only_appends() cannot see a descriptor that a process closes in the meantime. Closing it causes an
+        /* is_append_only_writer() cannot see a descriptor that a process closes in the meantime. Closing it causes an
          * event, so read the events again after each round of checks. */
         while (!w.unknown && examined < w.count) {
                 for (; !w.unknown && examined < w.count; examined++)
-                        w.unknown = !only_appends(w.pid[examined], st.st_ino);
+                        w.unknown = !is_append_only_writer(w.pid[examined], st.st_ino);
                 read_writers(watch, &w);
         }
         return !w.unknown && w.count > 0;

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 /* Starts watching the open file. Returns a descriptor that the caller must close, or -1. */
-int appenders_watch(int file);
-/* Returns true if all writes since the previous call, or since appenders_watch(), were appends. Returns false
+int append_watch_start(int file);
+/* Returns true if all writes since the previous call, or since append_watch_start(), were appends. Returns false
  * if that is unknown. */
-bool appenders_only(int watch, int file);
+bool append_watch_is_append_only(int watch, int file);

@@ -5,106 +5,111 @@
 
 #include <stdlib.h>
 
-#define SLOTS    4096
-#define NEAR     8            /* number of consecutive slots in which a file may be stored */
-#define PATIENCE 300000000LL  /* ns for which reading a file may be postponed */
-#define NEW_BYTE 100          /* additional postponement for a new file, in ns per byte of its size */
-#define NEW_MOST 10000000000U /* upper limit of that additional time, in ns */
-#define REST     1000000000LL /* minimum rest period, in ns */
-#define SHARE    10           /* rest period as a multiple of the time that the read took */
+#define SLOT_COUNT            4096
+#define PROBE_LENGTH          8           /* number of consecutive slots in which a file may be stored */
+#define DEFER_MAX_NS          300000000LL /* ns for which reading a file may be postponed */
+#define NEW_FILE_NS_PER_BYTE  100 /* additional postponement for a new file, in ns per byte of its size */
+#define NEW_FILE_DEFER_MAX_NS 10000000000U /* upper limit of that additional time, in ns */
+#define COOLDOWN_MIN_NS       1000000000LL /* minimum rest period, in ns */
+#define COOLDOWN_FACTOR       10           /* rest period as a multiple of the time that the read took */
 
-struct busy {
+struct busy_files {
         struct slot {
                 /* Hash of the path, or 0 if the slot is free. A collision only makes two files rest
                  * together. */
                 uint32_t id;
-                int64_t since, rests_until, used;
-        } slot[SLOTS];
+                int64_t since, cooldown_until, last_used;
+        } slot[SLOT_COUNT];
 };
 
-struct busy *busy_new(void)
+struct busy_files *busy_files_new(void)
 {
-        return calloc(1, sizeof(struct busy));
+        return calloc(1, sizeof(struct busy_files));
 }
 
-void busy_free(struct busy *b)
+void busy_files_free(struct busy_files *b)
 {
         free(b);
 }
 
-static uint32_t id_of(const char *dir, const char *name)
+static uint32_t path_id(const char *dir, const char *name)
 {
-        uint32_t id = text_id(dir) * 31 + text_id(name);
+        uint32_t id = text_hash(dir) * 31 + text_hash(name);
 
         return id ? id : 1;
 }
 
 /* Returns the index of the slot that holds `id`. If there is none, returns the least recently used of the
- * NEAR slots in which `id` may be stored. */
-static size_t place(const struct busy *b, uint32_t id)
+ * PROBE_LENGTH slots in which `id` may be stored. */
+static size_t find_slot_index(const struct busy_files *b, uint32_t id)
 {
-        size_t oldest = id % SLOTS;
+        size_t oldest = id % SLOT_COUNT;
 
-        for (size_t i = 0; i < NEAR; i++) {
-                size_t at = (id + i) % SLOTS;
+        for (size_t i = 0; i < PROBE_LENGTH; i++) {
+                size_t at = (id + i) % SLOT_COUNT;
                 if (b->slot[at].id == id)
                         return at;
-                if (b->slot[at].used < b->slot[oldest].used)
+                if (b->slot[at].last_used < b->slot[oldest].last_used)
                         oldest = at;
         }
         return oldest;
 }
 
-static const struct slot *find(const struct busy *b, uint32_t id)
+static const struct slot *find_slot(const struct busy_files *b, uint32_t id)
 {
-        const struct slot *s = &b->slot[place(b, id)];
+        const struct slot *s = &b->slot[find_slot_index(b, id)];
 
         return s->id == id ? s : NULL;
 }
 
 /* Returns the slot for `id`, evicting another file if necessary. The evicted file's waiting time restarts,
  * which only delays its publication a little. */
-static struct slot *take(struct busy *b, uint32_t id, int64_t now)
+static struct slot *acquire_slot(struct busy_files *b, uint32_t id, int64_t now)
 {
-        struct slot *s = &b->slot[place(b, id)];
+        struct slot *s = &b->slot[find_slot_index(b, id)];
 
         if (s->id != id)
                 *s = (struct slot){.id = id, .since = now};
-        s->used = now;
+        s->last_used = now;
         return s;
 }
 
-bool busy_note(struct busy *b, const char *dir, const char *name, int64_t now_ns, uint64_t size)
+bool busy_files_record_deferral(struct busy_files *b, const char *dir, const char *name, int64_t now_ns,
+                                uint64_t size)
 {
-        int64_t more = (int64_t)(size < NEW_MOST / NEW_BYTE ? size * NEW_BYTE : NEW_MOST);
+        int64_t more =
+                (int64_t)(size < NEW_FILE_DEFER_MAX_NS / NEW_FILE_NS_PER_BYTE ? size * NEW_FILE_NS_PER_BYTE
+                                                                              : NEW_FILE_DEFER_MAX_NS);
 
-        return now_ns - take(b, id_of(dir, name), now_ns)->since > PATIENCE + more;
+        return now_ns - acquire_slot(b, path_id(dir, name), now_ns)->since > DEFER_MAX_NS + more;
 }
 
-void busy_took(struct busy *b, const char *dir, const char *name, int64_t now_ns, int64_t took_ns)
+void busy_files_start_cooldown(struct busy_files *b, const char *dir, const char *name, int64_t now_ns,
+                               int64_t took_ns)
 {
-        int64_t rest = SHARE * took_ns;
+        int64_t rest = COOLDOWN_FACTOR * took_ns;
 
-        take(b, id_of(dir, name), now_ns)->rests_until = now_ns + (rest > REST ? rest : REST);
+        acquire_slot(b, path_id(dir, name), now_ns)->cooldown_until =
+                now_ns + (rest > COOLDOWN_MIN_NS ? rest : COOLDOWN_MIN_NS);
 }
 
-bool busy_rests(const struct busy *b, const char *dir, const char *name, int64_t now_ns)
+bool busy_files_in_cooldown(const struct busy_files *b, const char *dir, const char *name, int64_t now_ns)
 {
-        const struct slot *s = find(b, id_of(dir, name));
+        const struct slot *s = find_slot(b, path_id(dir, name));
 
-        return s && now_ns < s->rests_until;
+        return s && now_ns < s->cooldown_until;
 }
 
-void busy_wake(struct busy *b)
+void busy_files_end_cooldowns(struct busy_files *b)
 {
-        for (size_t i = 0; i < SLOTS; i++)
-                b->slot[i].rests_until = 0;
+        for (size_t i = 0; i < SLOT_COUNT; i++)
+                b->slot[i].cooldown_until = 0;
 }
 
-void busy_calm(struct busy *b, const char *dir, const char *name)
+void busy_files_remove(struct busy_files *b, const char *dir, const char *name)
 {
-        uint32_t id = id_of(dir, name);
+        uint32_t id = path_id(dir, name);
 
-        if (find(b, id))
-                b->slot[place(b, id)] = (struct slot){0};
+        if (find_slot(b, id))
+                b->slot[find_slot_index(b, id)] = (struct slot){0};
 }

@@ -7,21 +7,23 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct busy;
+struct busy_files;
 
 /* Returns an empty table, or NULL if out of memory. */
-struct busy *busy_new(void);
-void busy_free(struct busy *b);
+struct busy_files *busy_files_new(void);
+void busy_files_free(struct busy_files *b);
 /* Records that reading the file was postponed again. Returns true if the file has waited so long that it must
  * be read as it is. `size` is the size of a new file, or 0; a larger new file is given more time to be
  * completed. */
-bool busy_note(struct busy *b, const char *dir, const char *name, int64_t now_ns, uint64_t size);
+bool busy_files_record_deferral(struct busy_files *b, const char *dir, const char *name, int64_t now_ns,
+                                uint64_t size);
 /* Records that the file was read while busy, which took `took_ns`, and starts its rest period. */
-void busy_took(struct busy *b, const char *dir, const char *name, int64_t now_ns, int64_t took_ns);
+void busy_files_start_cooldown(struct busy_files *b, const char *dir, const char *name, int64_t now_ns,
+                               int64_t took_ns);
 /* Returns true if the file's rest period has not ended yet. */
-bool busy_rests(const struct busy *b, const char *dir, const char *name, int64_t now_ns);
+bool busy_files_in_cooldown(const struct busy_files *b, const char *dir, const char *name, int64_t now_ns);
 /* Ends all rest periods, for example because the writers may have stopped. */
-void busy_wake(struct busy *b);
+void busy_files_end_cooldowns(struct busy_files *b);
 /* Removes a file from the table. Called when the file did not change while it was read, and so is not
  * busy. */
-void busy_calm(struct busy *b, const char *dir, const char *name);
+void busy_files_remove(struct busy_files *b, const char *dir, const char *name);

@@ -4,47 +4,48 @@
 
 #include "resource/mirror/scan/scan.h"
 
-enum content_read {
-        CONTENT_READ,
-        CONTENT_LATER,   /* the file changed a moment ago or during the read */
-        CONTENT_PARTIAL, /* a large new file that is still being written; it does not count as lag yet */
+enum content_result {
+        CONTENT_OK,
+        CONTENT_DEFERRED, /* the file changed a moment ago or during the read */
+        CONTENT_PARTIAL,  /* a large new file that is still being written; it does not count as lag yet */
         CONTENT_GONE,
-        CONTENT_FOREIGN, /* the disk image of a running virtual machine */
-        CONTENT_ERROR    /* the error message is in look->why */
+        CONTENT_ACTIVE_VM_IMAGE, /* the disk image of a running virtual machine */
+        CONTENT_ERROR            /* the error message is in look->why */
 };
 
 /* Tests whether the file system of the directory `dir` gives every change a distinct timestamp, and remembers
  * and returns the result. Until this call, coarse timestamps are assumed. */
-bool content_learn(int dir);
+bool content_detect_fine_timestamps(int dir);
 /* Returns the time in ns that must pass after a change before the file can be read (M4). This is two ticks of
  * the timestamp clock, or 0 with fine-grained timestamps. A file that is open for writing always needs two
  * ticks. */
-int64_t content_rest(void);
+int64_t content_settle_time_ns(void);
 
 /* Returns true if a process has the file open or mapped for writing. Returns false if that cannot be
  * determined. */
-bool content_is_written(int fd);
+bool content_has_writer(int fd);
 
 /* Adds the bytes from `from` to `to` of the file to `l->hash`. Returns 0 or a negative errno. */
-int content_hash_more(struct look *l, int fd, uint64_t from, uint64_t to);
+int content_hash_range(struct scan *l, int fd, uint64_t from, uint64_t to);
 
 /* Starts readahead of the beginning of a file that will be read soon. */
-void content_fetch(int fd, const char *name);
+void content_readahead(int fd, const char *name);
 
 /* Returns true if the file `name` in the directory `fd` begins with the complete content of `with`. */
-bool content_begins(struct look *l, int fd, const char *name, const struct item *with);
+bool content_starts_with(struct scan *l, int fd, const char *name, const struct item *with);
 
 /* Hashes the first `size` bytes of an open file. Returns 0 or a negative errno. */
-int content_hash(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH]);
-/* Works like content_of() for a file that is already open as `file`. Unlike content_of(), it never reads a
+int content_hash(struct scan *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH_SIZE]);
+/* Works like content_read_file() for a file that is already open as `file`. Unlike content_read_file(), it never reads a
  * snapshot, and does not read the extended attributes. `size` is the file's recent size, or -1 if unknown.
  * For a small size, the function skips the checks for a growing or partly written file. */
-enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,
-                                   int64_t size, struct item *ret_item, int64_t *ret_ctime);
+enum content_result content_read_direct(struct scan *l, int file, const char *dir, const char *name,
+                                        uint64_t seen, int64_t size, struct item *ret_item,
+                                        int64_t *ret_ctime);
 
 /* Reads the hash and metadata of the file `name` into `*ret_item`. The file is in the directory `dir`, which
- * is open as `fd`. `seen` is the expected inode; the result is CONTENT_LATER if another file has taken the
+ * is open as `fd`. `seen` is the expected inode; the result is CONTENT_DEFERRED if another file has taken the
  * name. `*ret_ctime` is the ctime for which the item is valid, or 0 if the file may still be changing. The
  * caller must free the item's `extra`. */
-enum content_read content_of(struct look *l, int fd, const char *dir, const char *name, uint64_t seen,
-                             struct item *ret_item, int64_t *ret_ctime);
+enum content_result content_read_file(struct scan *l, int fd, const char *dir, const char *name,
+                                      uint64_t seen, struct item *ret_item, int64_t *ret_ctime);

@@ -6,22 +6,24 @@
 #pragma once
 
 #include "config/resource/mirror.h"
-#include "resource/mirror/manifest/manifest.h"
 #include "resource/mirror/fs/tree.h"
+#include "resource/mirror/manifest/manifest.h"
 
-struct exclude {
-        char own[MIRROR_EXCLUDE_BYTES];
+struct exclude_patterns {
+        char local[MIRROR_EXCLUDE_BYTES];
         char primary[MIRROR_EXCLUDE_BYTES];
 };
 
 /* Returns true if the path or one of its ancestors is excluded. `e` may be NULL. */
-bool exclude_has(const struct exclude *e, const char *dir, const char *name, bool is_directory);
+bool exclude_matches(const struct exclude_patterns *e, const char *dir, const char *name, bool is_directory);
 /* Returns true if the directory contains an excluded path at any depth, or cannot be read. */
-bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char *dir);
+bool exclude_matches_descendant(const struct exclude_patterns *e, const struct mirror_tree *t,
+                                const char *dir);
 
 /* Puts the patterns into effect and removes the excluded paths from the manifest. If `primary` is NULL, the
  * primary's last known patterns are used. Must be called outside of a transaction. Returns 1 if the patterns
  * have changed and the tree must be scanned, 0 if not, or a negative errno. */
-int exclude_apply(struct exclude *e, struct manifest *m, const char *own, const char *primary);
+int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const char *own,
+                           const char *primary);
 /* Reads the primary's patterns as they were last applied. */
-void exclude_read_primary(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES]);
+void exclude_read_primary_patterns(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES]);

@@ -15,75 +15,75 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define EVENTS                                                                                               \
+#define EVENT_MASK                                                                                           \
         (FAN_CREATE | FAN_DELETE | FAN_MOVED_FROM | FAN_MOVED_TO | FAN_CLOSE_WRITE | FAN_MODIFY |            \
          FAN_ATTRIB | FAN_ONDIR)
 
 /* Since Linux 5.17, the event for a removed name also identifies the file, which may have other names. */
 #ifdef FAN_REPORT_DFID_NAME_TARGET
-#define TOLD FAN_REPORT_DFID_NAME_TARGET
+#define REPORT_FLAGS FAN_REPORT_DFID_NAME_TARGET
 #else
-#define TOLD FAN_REPORT_DFID_NAME
+#define REPORT_FLAGS FAN_REPORT_DFID_NAME
 #endif
 
-struct watch {
+struct file_events {
         int fd, root;
-        const struct tree *tree;
-        pid_t self;
-        struct writes writes;
-        char prefix[LONG_PATH]; /* the root's path according to the kernel */
+        const struct mirror_tree *tree;
+        pid_t ignored_pid;
+        struct write_tracker write_tracker;
+        char prefix[LONG_PATH_SIZE]; /* the root's path according to the kernel */
         size_t prefix_size;
-        size_t last_size; /* size of `last`; 0 if no handle is cached */
+        size_t last_handle_size; /* size of `last_handle`; 0 if no handle is cached */
         /* file handle of the directory in the previous event */
-        uint8_t last[sizeof(struct file_handle) + MAX_HANDLE_SZ];
-        char dir[ITEM_PATH]; /* that directory's path in the tree */
-        bool inside;         /* that directory is in the tree */
+        uint8_t last_handle[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+        char dir[ITEM_PATH_SIZE]; /* that directory's path in the tree */
+        bool dir_in_tree;         /* that directory is in the tree */
 };
 
 /* Makes the kernel suppress events from the work area, where a replica causes about a dozen for each file.
  * Kernels before 6.0 cannot do that, so there the events are read and discarded. */
-static void ignore_work_area(const struct watch *w, const struct tree *t)
+static void ignore_work_area(const struct file_events *w, const struct mirror_tree *t)
 {
 #ifdef FAN_MARK_IGNORE_SURV
-        for (int i = 0; i < TREE_PARTS; i++)
-                (void)fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_IGNORE_SURV, EVENTS | FAN_EVENT_ON_CHILD,
-                                    t->part[i], NULL);
+        for (int i = 0; i < WORK_DIR_COUNT; i++)
+                (void)fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_IGNORE_SURV,
+                                    EVENT_MASK | FAN_EVENT_ON_CHILD, t->work_fd[i], NULL);
 #endif
 }
 
-struct watch *watch_new(const struct tree *t)
+struct file_events *file_events_new(const struct mirror_tree *t)
 {
         /* Events carry file handles. Without the capability to open them, every event would be dropped. */
-        if (!privilege_has(CAP_DAC_READ_SEARCH)) {
+        if (!privilege_has_capability(CAP_DAC_READ_SEARCH)) {
                 errno = EPERM;
                 return NULL;
         }
-        struct watch *w = calloc(1, sizeof(*w));
+        struct file_events *w = calloc(1, sizeof(*w));
         if (!w)
                 return NULL;
         w->root = t->root;
         w->tree = t;
-        w->self = getpid();
-        w->prefix_size = long_path_of(t->root, 0, w->prefix);
+        w->ignored_pid = getpid();
+        w->prefix_size = long_path_from_fd(t->root, 0, w->prefix);
         if (w->prefix_size == 1) /* The root is "/". */
                 w->prefix_size = 0;
-        w->fd = fanotify_init(FAN_CLASS_NOTIF | TOLD | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+        w->fd = fanotify_init(FAN_CLASS_NOTIF | REPORT_FLAGS | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
         if (w->fd == -1 && errno == EINVAL)
                 w->fd = fanotify_init(FAN_CLASS_NOTIF | FAN_REPORT_DFID_NAME | FAN_CLOEXEC | FAN_NONBLOCK,
                                       O_RDONLY);
         if (w->fd == -1 ||
-            fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENTS, t->root, NULL) == -1) {
+            fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENT_MASK, t->root, NULL) == -1) {
                 int error = errno;
-                watch_free(w);
+                file_events_free(w);
                 errno = error;
                 return NULL;
         }
         ignore_work_area(w, t);
-        writes_lose(&w->writes);
+        write_tracker_invalidate(&w->write_tracker);
         return w;
 }
 
-void watch_free(struct watch *w)
+void file_events_free(struct file_events *w)
 {
         if (!w)
                 return;
@@ -92,29 +92,29 @@ void watch_free(struct watch *w)
         free(w);
 }
 
-void watch_own(struct watch *w)
+void file_events_include_self(struct file_events *w)
 {
-        w->self = 0;
+        w->ignored_pid = 0;
 }
 
-const struct writes *watch_writes(const struct watch *w)
+const struct write_tracker *file_events_write_tracker(const struct file_events *w)
 {
-        return &w->writes;
+        return &w->write_tracker;
 }
 
-int watch_fd(const struct watch *w)
+int file_events_fd(const struct file_events *w)
 {
         return w->fd;
 }
 
-int watch_pending(const struct watch *w)
+int file_events_pending(const struct file_events *w)
 {
         int n = 0;
 
         return ioctl(w->fd, FIONREAD, &n) == -1 ? 0 : n;
 }
 
-bool watch_wait(const struct watch *w, span most)
+bool file_events_wait(const struct file_events *w, span most)
 {
         struct pollfd p = {.fd = w->fd, .events = POLLIN};
         /* The timeout is less than a second. */
@@ -125,57 +125,58 @@ bool watch_wait(const struct watch *w, span most)
 
 /* Caches the directory at the absolute `path` if it is in the tree. Also marks the directory's own entry,
  * because changes in a directory alter its timestamps. */
-static void enter(struct watch *w, const char *path, struct marks *marks)
+static void cache_directory(struct file_events *w, const char *path, struct path_set *marks)
 {
-        char above[ITEM_PATH];
+        char above[ITEM_PATH_SIZE];
 
         if (strncmp(path, w->prefix, w->prefix_size) != 0 ||
             (path[w->prefix_size] != '/' && path[w->prefix_size] != '\0'))
                 return; /* The directory is elsewhere on the file system. */
         path += w->prefix_size;
         path += *path == '/';
-        if (strncmp(path, TREE_WORK "/", sizeof(TREE_WORK)) == 0 || strlen(path) >= ITEM_PATH)
+        if (strncmp(path, TREE_WORK_AREA_NAME "/", sizeof(TREE_WORK_AREA_NAME)) == 0 ||
+            strlen(path) >= ITEM_PATH_SIZE)
                 return;
         text_copy(w->dir, sizeof(w->dir), path);
-        w->inside = true;
-        const char *name = item_split(path, above);
+        w->dir_in_tree = true;
+        const char *name = item_path_split(path, above);
         if (*name)
-                marks_add_name(marks, above, name);
+                path_set_add_name(marks, above, name);
 }
 
 /* Returns true if the handle is that of the previous event's directory, and otherwise remembers it. Writing
  * many files into one directory causes hundreds of events, and its path needs resolving only once. */
-static bool is_last(struct watch *w, const struct file_handle *h)
+static bool is_cached_handle(struct file_events *w, const struct file_handle *h)
 {
         size_t n = sizeof(*h) + h->handle_bytes;
 
-        if (n == w->last_size && memcmp(w->last, h, n) == 0)
+        if (n == w->last_handle_size && memcmp(w->last_handle, h, n) == 0)
                 return true;
-        w->last_size = n <= sizeof(w->last) ? n : 0;
-        memcpy(w->last, h, w->last_size);
+        w->last_handle_size = n <= sizeof(w->last_handle) ? n : 0;
+        memcpy(w->last_handle, h, w->last_handle_size);
         return false;
 }
 
-static void find(struct watch *w, struct file_handle *h, struct marks *marks)
+static void resolve_directory_handle(struct file_events *w, struct file_handle *h, struct path_set *marks)
 {
-        char path[LONG_PATH];
+        char path[LONG_PATH_SIZE];
 
-        w->inside = false;
+        w->dir_in_tree = false;
         int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1) {
                 /* If resources ran out, the event cannot be resolved and is lost, so request a full scan. */
-                marks->whole |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
+                marks->needs_full_scan |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
                 /* Any other error means that the directory is gone, for which its parent gets an event. */
                 return;
         }
-        if (long_path_of(fd, w->prefix_size / 2 + 1, path) > 0)
-                enter(w, path, marks);
+        if (long_path_from_fd(fd, w->prefix_size / 2 + 1, path) > 0)
+                cache_directory(w, path, marks);
         close(fd);
 }
 
 /* Marks all remaining names of the file that `info` identifies, if it has at least `least` links. */
-static void find_names(const struct watch *w, struct fanotify_event_info_fid *info, nlink_t least,
-                       struct marks *marks)
+static void mark_inode_dirty(const struct file_events *w, struct fanotify_event_info_fid *info, nlink_t least,
+                             struct path_set *marks)
 {
         struct stat st;
         int fd = open_by_handle_at(w->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
@@ -183,15 +184,15 @@ static void find_names(const struct watch *w, struct fanotify_event_info_fid *in
         if (fd == -1)
                 return; /* The file had no other name. */
         if (tree_stat(w->tree, fd, "", &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= least)
-                marks_add_inode(marks, st.st_ino);
+                path_set_add_inode(marks, st.st_ino);
         close(fd);
 }
 
 /* Marks the other hard links of a file whose name was removed. A program may create a link, write through it
  * and remove it again between two scans. That name never gets into the manifest, so only the inode leads to
  * the other names. `info` is the event's record for the directory; the record for the file follows it. */
-static void find_others(const struct watch *w, const struct fanotify_event_metadata *e,
-                        struct fanotify_event_info_fid *info, struct marks *marks)
+static void mark_other_hard_links(const struct file_events *w, const struct fanotify_event_metadata *e,
+                                  struct fanotify_event_info_fid *info, struct path_set *marks)
 {
         size_t left = e->event_len - sizeof(*e), n = info->hdr.len;
 
@@ -199,39 +200,39 @@ static void find_others(const struct watch *w, const struct fanotify_event_metad
                 return;
         info = (struct fanotify_event_info_fid *)((char *)info + n);
         if (info->hdr.info_type == FAN_EVENT_INFO_TYPE_FID)
-                find_names(w, info, e->mask & FAN_DELETE ? 1 : 2, marks);
+                mark_inode_dirty(w, info, e->mask & FAN_DELETE ? 1 : 2, marks);
 }
 
 /* Processes one event. `info` is the first record after the event's header. */
-static void take(struct watch *w, const struct fanotify_event_metadata *e,
-                 struct fanotify_event_info_fid *info, struct marks *marks)
+static void handle_event(struct file_events *w, const struct fanotify_event_metadata *e,
+                         struct fanotify_event_info_fid *info, struct path_set *marks)
 {
         if (e->mask & FAN_Q_OVERFLOW)
-                marks->whole = true;
-        if (e->pid == w->self || e->event_len < sizeof(*e) + sizeof(*info))
+                marks->needs_full_scan = true;
+        if (e->pid == w->ignored_pid || e->event_len < sizeof(*e) + sizeof(*info))
                 return;
         /* FAN_ATTRIB may mean that the file's link count has changed, so mark its remaining names. This is
          * the only event that identifies a file after another file was renamed over one of its names. */
         if (info->hdr.info_type == FAN_EVENT_INFO_TYPE_FID && e->mask & FAN_ATTRIB)
-                find_names(w, info, 1, marks);
+                mark_inode_dirty(w, info, 1, marks);
         if (info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID &&
             info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID_NAME)
                 return;
         struct file_handle *h = (struct file_handle *)info->handle;
-        if (!is_last(w, h))
-                find(w, h, marks);
-        if (!w->inside)
+        if (!is_cached_handle(w, h))
+                resolve_directory_handle(w, h, marks);
+        if (!w->dir_in_tree)
                 return;
         const char *name = info->hdr.info_type == FAN_EVENT_INFO_TYPE_DFID_NAME
                                    ? (const char *)h->f_handle + h->handle_bytes
                                    : ".";
         /* "." stands for the directory itself. */
-        marks_add_name(marks, w->dir, strcmp(name, ".") == 0 ? "" : name);
+        path_set_add_name(marks, w->dir, strcmp(name, ".") == 0 ? "" : name);
         if (e->mask & (FAN_DELETE | FAN_MOVED_FROM) && !(e->mask & FAN_ONDIR))
-                find_others(w, e, info, marks);
+                mark_other_hard_links(w, e, info, marks);
 }
 
-void watch_read(struct watch *w, struct marks *marks)
+void file_events_read(struct file_events *w, struct path_set *marks)
 {
         _Alignas(struct fanotify_event_metadata) char buffer[65536];
         ssize_t n;
@@ -241,13 +242,14 @@ void watch_read(struct watch *w, struct marks *marks)
                  * for 64-bit reads. */
                 struct fanotify_event_metadata e;
 
-                w->last_size = 0; /* The cached directory may have been moved since the last read. */
+                w->last_handle_size = 0; /* The cached directory may have been moved since the last read. */
                 for (char *at = buffer; n >= (ssize_t)sizeof(e); at += e.event_len, n -= e.event_len) {
                         memcpy(&e, at, sizeof(e));
                         if (e.event_len < sizeof(e) || e.event_len > (size_t)n)
                                 break;
-                        writes_note(&w->writes, e.mask, at + sizeof(e), e.event_len - sizeof(e));
-                        take(w, &e, (struct fanotify_event_info_fid *)(at + sizeof(e)), marks);
+                        write_tracker_record_event(&w->write_tracker, e.mask, at + sizeof(e),
+                                                   e.event_len - sizeof(e));
+                        handle_event(w, &e, (struct fanotify_event_info_fid *)(at + sizeof(e)), marks);
                 }
         }
 }

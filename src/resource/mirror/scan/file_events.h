@@ -4,24 +4,24 @@
 #pragma once
 
 #include "base/instant.h"
-#include "resource/mirror/scan/path_set.h"
 #include "resource/mirror/fs/tree.h"
 #include "resource/mirror/integrity/write_tracker.h"
+#include "resource/mirror/scan/path_set.h"
 
-struct watch;
+struct file_events;
 
 /* Starts watching. Returns NULL with `errno` set if file events are unavailable. */
-struct watch *watch_new(const struct tree *t);
-void watch_free(struct watch *w);
+struct file_events *file_events_new(const struct mirror_tree *t);
+void file_events_free(struct file_events *w);
 /* Reports this process's own changes as well. For tests that change the tree themselves. */
-void watch_own(struct watch *w);
+void file_events_include_self(struct file_events *w);
 /* Returns a descriptor that becomes readable when events are queued. */
-int watch_fd(const struct watch *w);
+int file_events_fd(const struct file_events *w);
 /* Returns a number that grows with the amount of queued events. */
-int watch_pending(const struct watch *w);
+int file_events_pending(const struct file_events *w);
 /* Waits at most `most`, which must be less than a second. Returns true if events are queued. */
-bool watch_wait(const struct watch *w, span most);
+bool file_events_wait(const struct file_events *w, span most);
 /* Returns the record of writes in the whole file system, as far as their events have been read. */
-const struct writes *watch_writes(const struct watch *w);
+const struct write_tracker *file_events_write_tracker(const struct file_events *w);
 /* Reads all queued events, and adds the affected paths to `marks`. */
-void watch_read(struct watch *w, struct marks *marks);
+void file_events_read(struct file_events *w, struct path_set *marks);

@@ -2,71 +2,72 @@
  * (M25). */
 #include "resource/mirror/scan/growing_files.h"
 
-#include "resource/mirror/scan/append_watch.h"
-#include "resource/mirror/scan/content.h"
 #include "resource/mirror/integrity/damage.h"
 #include "resource/mirror/mirror.h"
+#include "resource/mirror/scan/append_watch.h"
+#include "resource/mirror/scan/content.h"
 
 #include <string.h>
 #include <unistd.h>
 
-#define LEAST      (1 << 20) /* minimum file size in bytes */
-#define LOGS       32        /* maximum number of watched files; each needs its own fanotify group */
-#define TRUSTED_MS 300000    /* interval after which a log is read completely again */
-#define ENDING     256       /* number of trailing bytes that are remembered */
+#define FILE_SIZE_MIN         (1 << 20) /* minimum file size in bytes */
+#define WATCHED_FILES_MAX     32     /* maximum number of watched files; each needs its own fanotify group */
+#define FULL_READ_INTERVAL_MS 300000 /* interval after which a log is read completely again */
+#define TAIL_SIZE             256    /* number of trailing bytes that are remembered */
 
-static struct log {
-        int watch;
+static struct watched_file {
+        int watch_fd;
         dev_t device;
         uint64_t inode;
-        uint8_t hash[MIRROR_HASH]; /* hash of the content that was read last */
+        uint8_t hash[MIRROR_HASH_SIZE]; /* hash of the content that was read last */
         /* the last bytes of that content; if they change, the file was truncated and rewritten */
-        uint8_t ending[ENDING];
-        int64_t read_ms; /* when the file was last read completely */
-} logs[LOGS];
-static size_t log_count;
+        uint8_t tail[TAIL_SIZE];
+        int64_t full_read_ms; /* when the file was last read completely */
+} watched_files[WATCHED_FILES_MAX];
+static size_t watched_count;
 
-static void forget(struct log *g)
+static void unwatch_file(struct watched_file *g)
 {
-        close(g->watch);
-        *g = logs[--log_count];
+        close(g->watch_fd);
+        *g = watched_files[--watched_count];
 }
 
-void growth_forget(void)
+void growing_files_unwatch_all(void)
 {
-        while (log_count > 0)
-                forget(logs);
+        while (watched_count > 0)
+                unwatch_file(watched_files);
 }
 
 /* Returns the record for the file, and starts watching the file if necessary. Returns NULL if it cannot be
  * watched. */
-static struct log *observe(int file, const struct stat *st)
+static struct watched_file *find_or_watch_file(int file, const struct stat *st)
 {
         int64_t now = mirror_now_ms();
 
-        for (size_t i = log_count; i-- > 0;)
-                if (now - logs[i].read_ms > 2 * (int64_t)TRUSTED_MS)
-                        forget(&logs[i]);
-        for (size_t i = 0; i < log_count; i++)
-                if (logs[i].device == st->st_dev && logs[i].inode == st->st_ino)
-                        return &logs[i];
-        int watch = log_count < LOGS && content_is_written(file) ? appenders_watch(file) : -1;
+        for (size_t i = watched_count; i-- > 0;)
+                if (now - watched_files[i].full_read_ms > 2 * (int64_t)FULL_READ_INTERVAL_MS)
+                        unwatch_file(&watched_files[i]);
+        for (size_t i = 0; i < watched_count; i++)
+                if (watched_files[i].device == st->st_dev && watched_files[i].inode == st->st_ino)
+                        return &watched_files[i];
+        int watch =
+                watched_count < WATCHED_FILES_MAX && content_has_writer(file) ? append_watch_start(file) : -1;
         if (watch == -1)
                 return NULL;
-        logs[log_count] =
-                (struct log){.watch = watch, .device = st->st_dev, .inode = st->st_ino, .read_ms = now};
-        return &logs[log_count++];
+        watched_files[watched_count] = (struct watched_file){
+                .watch_fd = watch, .device = st->st_dev, .inode = st->st_ino, .full_read_ms = now};
+        return &watched_files[watched_count++];
 }
 
-static bool read_ending(int file, uint64_t size, uint8_t ret_bytes[static ENDING])
+static bool read_tail(int file, uint64_t size, uint8_t ret_bytes[static TAIL_SIZE])
 {
-        return pread(file, ret_bytes, ENDING, (off_t)(size - ENDING)) == ENDING;
+        return pread(file, ret_bytes, TAIL_SIZE, (off_t)(size - TAIL_SIZE)) == TAIL_SIZE;
 }
 
-static bool hash_range(struct look *l, int file, uint64_t from, uint64_t to,
-                       uint8_t ret_hash[static MIRROR_HASH])
+static bool hash_range(struct scan *l, int file, uint64_t from, uint64_t to,
+                       uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
-        bool whole = content_hash_more(l, file, from, to) == 0;
+        bool whole = content_hash_range(l, file, from, to) == 0;
 
         hash_end(l->hash, ret_hash);
         return whole;
@@ -74,90 +75,95 @@ static bool hash_range(struct look *l, int file, uint64_t from, uint64_t to,
 
 /* Hashes only the appended part, continuing from the cached hash state. Sets `*ret_untouched` if no program
  * has written to the old part. Returns false if the whole file must be read. */
-static bool read_new_part(struct look *l, int file, const struct log *g, const struct item *old,
-                          uint64_t size, uint8_t ret_hash[static MIRROR_HASH], bool *ret_untouched)
+static bool hash_appended_part(struct scan *l, int file, const struct watched_file *g, const struct item *old,
+                               uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE], bool *ret_untouched)
 {
-        uint8_t ending[ENDING];
-        bool hashed = !l->awaited && mirror_now_ms() - g->read_ms <= TRUSTED_MS &&
-                      hash_resume(l->hash, old->hash) && hash_range(l, file, old->size, size, ret_hash);
-        bool continues = memcmp(g->hash, old->hash, MIRROR_HASH) == 0 &&
-                         read_ending(file, old->size, ending) && memcmp(ending, g->ending, ENDING) == 0;
+        uint8_t ending[TAIL_SIZE];
+        bool hashed = !l->has_waiters && mirror_now_ms() - g->full_read_ms <= FULL_READ_INTERVAL_MS &&
+                      hash_restore_state(l->hash, old->hash) &&
+                      hash_range(l, file, old->size, size, ret_hash);
+        bool continues = memcmp(g->hash, old->hash, MIRROR_HASH_SIZE) == 0 &&
+                         read_tail(file, old->size, ending) && memcmp(ending, g->tail, TAIL_SIZE) == 0;
 
-        /* Call appenders_only() after reading, so that its answer covers the data just read. Call it even if
+        /* Call append_watch_is_append_only() after reading, so that its answer covers the data just read. Call it even if
          * the whole file must be read anyway, because that consumes the events from before the complete
          * read. */
-        *ret_untouched = appenders_only(g->watch, file) && continues;
+        *ret_untouched = append_watch_is_append_only(g->watch_fd, file) && continues;
         return *ret_untouched && hashed;
 }
 
 /* Records possible damage if the old part of a log has changed although the log was only appended to (M27). A
  * write through a memory mapping could also explain the change. */
-static void suspect_damage(struct look *l, int file, const char *dir, const struct row *old)
+static void record_suspected_damage(struct scan *l, int file, const char *dir, const struct manifest_row *old)
 {
-        struct damage d = {
-                .inode = old->inode, .mtime = old->is.mtime, .size = old->is.size, .kind = DAMAGE_AMBIGUOUS};
+        struct damaged_file d = {.inode = old->inode,
+                                 .mtime = old->item.mtime,
+                                 .size = old->item.size,
+                                 .kind = DAMAGE_AMBIGUOUS};
 
-        memcpy(d.recorded, old->is.hash, MIRROR_HASH);
-        if (item_path(dir, old->name, d.path) && content_hash(l, file, d.size, d.found) == 0 &&
-            memcmp(d.found, d.recorded, MIRROR_HASH) != 0)
+        memcpy(d.recorded, old->item.hash, MIRROR_HASH_SIZE);
+        if (item_path_join(dir, old->name, d.path) && content_hash(l, file, d.size, d.found) == 0 &&
+            memcmp(d.found, d.recorded, MIRROR_HASH_SIZE) != 0)
                 (void)damage_put(&d);
 }
 
 /* Hashes the whole file, and verifies that it has only grown. The old part must still have its recorded hash.
  * The new part must hash identically before and after the full read. */
-static bool read_all(struct look *l, int file, const struct item *old, uint64_t size,
-                     uint8_t ret_hash[static MIRROR_HASH])
+static bool hash_whole_file(struct scan *l, int file, const struct item *old, uint64_t size,
+                            uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
-        uint8_t before[MIRROR_HASH], after[MIRROR_HASH], beginning[MIRROR_HASH];
+        uint8_t before[MIRROR_HASH_SIZE], after[MIRROR_HASH_SIZE], beginning[MIRROR_HASH_SIZE];
 
         hash_begin(l->hash);
         if (!hash_range(l, file, old->size, size, before))
                 return false;
         hash_begin(l->hash);
-        if (!hash_range(l, file, 0, old->size, beginning) || memcmp(beginning, old->hash, MIRROR_HASH) != 0 ||
+        if (!hash_range(l, file, 0, old->size, beginning) ||
+            memcmp(beginning, old->hash, MIRROR_HASH_SIZE) != 0 ||
             !hash_range(l, file, old->size, size, ret_hash))
                 return false;
-        hash_keep(l->hash, old->hash);
+        hash_save_state(l->hash, old->hash);
         hash_begin(l->hash);
-        return hash_range(l, file, old->size, size, after) && memcmp(before, after, MIRROR_HASH) == 0;
+        return hash_range(l, file, old->size, size, after) && memcmp(before, after, MIRROR_HASH_SIZE) == 0;
 }
 
-static bool read_grown(struct look *l, int file, const struct stat *st, const char *dir,
-                       const struct row *row, uint8_t ret_hash[static MIRROR_HASH])
+static bool hash_grown_file(struct scan *l, int file, const struct stat *st, const char *dir,
+                            const struct manifest_row *row, uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
-        const struct item *old = &row->is;
+        const struct item *old = &row->item;
         uint64_t size = (uint64_t)st->st_size;
-        struct log *g = observe(file, st);
-        uint8_t ending[ENDING];
-        bool known = read_ending(file, size, ending), untouched = false;
-        bool appended = known && g && read_new_part(l, file, g, old, size, ret_hash, &untouched);
+        struct watched_file *g = find_or_watch_file(file, st);
+        uint8_t ending[TAIL_SIZE];
+        bool known = read_tail(file, size, ending), untouched = false;
+        bool appended = known && g && hash_appended_part(l, file, g, old, size, ret_hash, &untouched);
 
         if (appended)
-                hash_keep(l->hash, old->hash);
-        known = appended || (known && read_all(l, file, old, size, ret_hash));
+                hash_save_state(l->hash, old->hash);
+        known = appended || (known && hash_whole_file(l, file, old, size, ret_hash));
         if (!known && untouched)
-                suspect_damage(l, file, dir, row);
+                record_suspected_damage(l, file, dir, row);
         if (g && !known)
-                forget(g);
+                unwatch_file(g);
         if (!g || !known)
                 return known;
-        memcpy(g->hash, ret_hash, MIRROR_HASH);
-        memcpy(g->ending, ending, ENDING);
+        memcpy(g->hash, ret_hash, MIRROR_HASH_SIZE);
+        memcpy(g->tail, ending, TAIL_SIZE);
         if (!appended)
-                g->read_ms = mirror_now_ms();
+                g->full_read_ms = mirror_now_ms();
         return true;
 }
 
-bool growth_read(struct look *l, int file, const char *dir, const char *name, const struct stat *st,
-                 uint8_t ret_hash[static MIRROR_HASH])
+bool growing_files_hash(struct scan *l, int file, const char *dir, const char *name, const struct stat *st,
+                        uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
         uint64_t size = (uint64_t)st->st_size;
-        struct row old;
+        struct manifest_row old;
 
-        if (!l->line || size < LEAST || st->st_nlink != 1 || !manifest_get(l->manifest, dir, name, &old))
+        if (!l->timeline || size < FILE_SIZE_MIN || st->st_nlink != 1 ||
+            !manifest_get(l->manifest, dir, name, &old))
                 return false;
-        bool read = old.is.kind == ITEM_FILE && old.inode == st->st_ino && old.is.size < size &&
-                    old.is.size >= size / 2 && read_grown(l, file, st, dir, &old, ret_hash);
-        row_done(&old);
+        bool read = old.item.type == ITEM_FILE && old.inode == st->st_ino && old.item.size < size &&
+                    old.item.size >= size / 2 && hash_grown_file(l, file, st, dir, &old, ret_hash);
+        manifest_row_destroy(&old);
         return read;
 }

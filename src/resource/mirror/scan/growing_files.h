@@ -6,7 +6,7 @@
 
 /* Computes the hash of the first `st->st_size` bytes. Returns false if the file is small, has changed in
  * other ways than by appending, or cannot be read. */
-bool growth_read(struct look *l, int file, const char *dir, const char *name, const struct stat *st,
-                 uint8_t ret_hash[static MIRROR_HASH]);
+bool growing_files_hash(struct scan *l, int file, const char *dir, const char *name, const struct stat *st,
+                        uint8_t ret_hash[static MIRROR_HASH_SIZE]);
 /* Stops watching all files. */
-void growth_forget(void);
+void growing_files_unwatch_all(void);

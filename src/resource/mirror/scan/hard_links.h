@@ -3,7 +3,7 @@
 
 #include "resource/mirror/scan/content.h"
 
-/* Works like content_of(), but takes the content hash from another name of the file if possible, and sets
+/* Works like content_read_file(), but takes the content hash from another name of the file if possible, and sets
  * `i->shared`. */
-enum content_read links_read_file(struct look *l, int fd, const char *dir, const char *name,
-                                  const struct stat *st, struct item *i, int64_t *ret_ctime);
+enum content_result hard_links_read_file(struct scan *l, int fd, const char *dir, const char *name,
+                                         const struct stat *st, struct item *i, int64_t *ret_ctime);

@@ -4,50 +4,51 @@
 
 #include <string.h>
 
-static bool hash_name(struct look *l, const char *dir, const char *name, uint8_t ret_hash[static MIRROR_HASH])
+static bool hash_name(struct scan *l, const char *dir, const char *name,
+                      uint8_t ret_hash[static MIRROR_HASH_SIZE])
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
-        if (!item_path(dir, name, path))
+        if (!item_path_join(dir, name, path))
                 return false;
         hash_path(l->hash, path, ret_hash);
         return true;
 }
 
-void names_lack(struct look *l, const char *dir, const struct row *r)
+void name_history_mark_missing(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        struct content c = {.version = r->stamp.version, .born = r->stamp.line};
+        struct content_record c = {.version = r->stamp.version, .origin = r->stamp.timeline};
 
         if (!hash_name(l, dir, r->name, c.hash))
                 return;
-        manifest_content_add(l->manifest, CONTENT_LACKED, &c);
-        manifest_lack_names(l->manifest, c.hash, r->inode, r->stamp);
+        manifest_content_add(l->manifest, CONTENT_MISSING, &c);
+        manifest_mark_old_names_missing(l->manifest, c.hash, r->inode, r->stamp);
 }
 
-void names_arrive(struct look *l, const char *dir, const struct row *r)
+void name_history_record_new_name(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        struct former f = {.stamp = r->stamp};
+        struct rename_record f = {.stamp = r->stamp};
 
-        if (l->line && item_is_file(&r->is) && hash_name(l, dir, r->name, f.name))
-                manifest_former_follow(l->manifest, &f, r->inode);
+        if (l->timeline && item_is_file(&r->item) && hash_name(l, dir, r->name, f.new_path_hash))
+                manifest_resolve_renames(l->manifest, &f, r->inode);
 }
 
 /* If the manifest already has the file under another name, this records a rename to that name. One other name
  * suffices, because a content is lost under all of its names at once. Otherwise the old name is remembered
- * until names_arrive() finds the file. */
-void names_part(struct look *l, const char *dir, const struct row *r)
+ * until name_history_record_new_name() finds the file. */
+void name_history_record_unlink(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        struct content c = {.version = l->version, .born = r->inode};
-        struct former f = {.stamp = {.line = l->line, .version = l->version}};
-        char path[ITEM_PATH];
+        struct content_record c = {.version = l->version, .origin = r->inode};
+        struct rename_record f = {.stamp = {.timeline = l->timeline, .version = l->version}};
+        char path[ITEM_PATH_SIZE];
 
         if (!hash_name(l, dir, r->name, c.hash))
                 return;
-        if (!manifest_other_name(l->manifest, r->inode, dir, r->name, path)) {
-                manifest_content_add(l->manifest, CONTENT_NAMES, &c);
+        if (!manifest_find_other_name(l->manifest, r->inode, dir, r->name, path)) {
+                manifest_content_add(l->manifest, CONTENT_UNLINKED_NAMES, &c);
                 return;
         }
-        hash_path(l->hash, path, f.name);
-        memcpy(f.before, c.hash, MIRROR_HASH);
-        manifest_former_put(l->manifest, &f);
+        hash_path(l->hash, path, f.new_path_hash);
+        memcpy(f.old_path_hash, c.hash, MIRROR_HASH_SIZE);
+        manifest_add_rename(l->manifest, &f);
 }

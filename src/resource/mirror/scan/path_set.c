@@ -6,68 +6,69 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MOST (1 << 20)
+#define PATHS_MAX (1 << 20)
 
-const char *marks_name(const char *dir)
+const char *path_set_entry_name(const char *dir)
 {
         return dir + strlen(dir) + 1;
 }
 
-static int by_text(const void *a, const void *b)
+static int compare_by_path(const void *a, const void *b)
 {
         const char *x = *(char *const *)a, *y = *(char *const *)b;
         int order = strcmp(x, y);
 
-        return order ? order : strcmp(marks_name(x), marks_name(y));
+        return order ? order : strcmp(path_set_entry_name(x), path_set_entry_name(y));
 }
 
 /* Returns true if the last mark already covers this directory and name. */
-static bool is_covered(const struct marks *m, const char *dir, const char *name)
+static bool is_covered(const struct path_set *m, const char *dir, const char *name)
 {
         const char *last = m->count > 0 ? m->dir[m->count - 1] : NULL;
 
-        return last && strcmp(last, dir) == 0 && (!*marks_name(last) || strcmp(marks_name(last), name) == 0);
+        return last && strcmp(last, dir) == 0 &&
+               (!*path_set_entry_name(last) || strcmp(path_set_entry_name(last), name) == 0);
 }
 
-void marks_sort(struct marks *m)
+void path_set_sort(struct path_set *m)
 {
         size_t count = m->count;
 
         if (count > 1)
-                qsort(m->dir, count, sizeof(*m->dir), by_text);
+                qsort(m->dir, count, sizeof(*m->dir), compare_by_path);
         m->count = 0;
         for (size_t i = 0; i < count; i++)
-                if (is_covered(m, m->dir[i], marks_name(m->dir[i])))
+                if (is_covered(m, m->dir[i], path_set_entry_name(m->dir[i])))
                         free(m->dir[i]);
                 else
                         m->dir[m->count++] = m->dir[i];
 }
 
-static bool make_room(struct marks *m)
+static bool ensure_capacity(struct path_set *m)
 {
-        if (m->count < m->room)
+        if (m->count < m->capacity)
                 return true;
-        marks_sort(m);
-        if (m->count < m->room / 2)
+        path_set_sort(m);
+        if (m->count < m->capacity / 2)
                 return true;
-        size_t room = m->room ? 2 * m->room : 64;
-        char **more = room <= MOST ? realloc(m->dir, room * sizeof(*more)) : NULL;
+        size_t room = m->capacity ? 2 * m->capacity : 64;
+        char **more = room <= PATHS_MAX ? realloc(m->dir, room * sizeof(*more)) : NULL;
         if (!more)
-                return m->count < m->room;
+                return m->count < m->capacity;
         m->dir = more;
-        m->room = room;
+        m->capacity = room;
         return true;
 }
 
-void marks_add_name(struct marks *m, const char *dir, const char *name)
+void path_set_add_name(struct path_set *m, const char *dir, const char *name)
 {
         size_t n = strlen(dir) + 1, more = strlen(name) + 1;
 
         if (is_covered(m, dir, name))
                 return;
-        char *own = make_room(m) ? malloc(n + more) : NULL;
+        char *own = ensure_capacity(m) ? malloc(n + more) : NULL;
         if (!own) {
-                m->whole = true;
+                m->needs_full_scan = true;
                 return;
         }
         memcpy(own, dir, n);
@@ -75,36 +76,36 @@ void marks_add_name(struct marks *m, const char *dir, const char *name)
         m->dir[m->count++] = own;
 }
 
-void marks_add(struct marks *m, const char *dir)
+void path_set_add_dir(struct path_set *m, const char *dir)
 {
-        marks_add_name(m, dir, "");
+        path_set_add_name(m, dir, "");
 }
 
-void marks_add_inode(struct marks *m, uint64_t inode)
+void path_set_add_inode(struct path_set *m, uint64_t inode)
 {
         char name[24];
 
         text_format(name, sizeof(name), "%llu", (unsigned long long)inode);
-        marks_add_name(m, MARKS_INODES, name);
+        path_set_add_name(m, PATH_SET_INODE_DIR, name);
 }
 
-void marks_move(struct marks *from, struct marks *to)
+void path_set_move(struct path_set *from, struct path_set *to)
 {
         for (size_t i = 0; i < from->count; i++)
-                marks_add_name(to, from->dir[i], marks_name(from->dir[i]));
-        to->whole |= from->whole;
-        marks_clear(from);
+                path_set_add_name(to, from->dir[i], path_set_entry_name(from->dir[i]));
+        to->needs_full_scan |= from->needs_full_scan;
+        path_set_clear(from);
 }
 
-void marks_clear(struct marks *m)
+void path_set_clear(struct path_set *m)
 {
         for (size_t i = 0; i < m->count; i++)
                 free(m->dir[i]);
         free(m->dir);
-        *m = (struct marks){0};
+        *m = (struct path_set){0};
 }
 
-bool marks_any(const struct marks *m)
+bool path_set_has_entries(const struct path_set *m)
 {
-        return m->count > 0 || m->whole;
+        return m->count > 0 || m->needs_full_scan;
 }

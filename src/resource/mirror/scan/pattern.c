@@ -7,11 +7,11 @@
 #include <string.h>
 
 /* A substring of a pattern or of a path; `end` is exclusive. */
-struct range {
+struct substring {
         const char *at, *end;
 };
 
-static bool class_has(const char *name, size_t n, unsigned char c)
+static bool is_in_char_class(const char *name, size_t n, unsigned char c)
 {
         static const struct {
                 const char *name;
@@ -20,13 +20,13 @@ static bool class_has(const char *name, size_t n, unsigned char c)
                        {"digit", isdigit}, {"graph", isgraph}, {"lower", islower}, {"print", isprint},
                        {"punct", ispunct}, {"space", isspace}, {"upper", isupper}, {"xdigit", isxdigit}};
 
-        for (size_t i = 0; i < COUNT(classes); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(classes); i++)
                 if (strlen(classes[i].name) == n && memcmp(classes[i].name, name, n) == 0)
                         return c < 128 && classes[i].has(c);
         return false;
 }
 
-static unsigned char take_literal(struct range *p)
+static unsigned char consume_literal(struct substring *p)
 {
         if (*p->at == '\\' && p->at + 1 < p->end)
                 p->at++;
@@ -35,7 +35,7 @@ static unsigned char take_literal(struct range *p)
 
 /* Matches `c` against a bracket expression. `p` begins after the opening bracket, and is advanced past the
  * closing one. An unclosed expression matches nothing. */
-static bool match_set(struct range *p, unsigned char c)
+static bool match_bracket_expression(struct substring *p, unsigned char c)
 {
         bool negated = p->at < p->end && (*p->at == '!' || *p->at == '^'), found = false;
 
@@ -45,15 +45,15 @@ static bool match_set(struct range *p, unsigned char c)
                                             ? memchr(p->at + 2, ']', (size_t)(p->end - p->at - 2))
                                             : NULL;
                 if (close && close > p->at + 2 && close[-1] == ':') {
-                        found |= class_has(p->at + 2, (size_t)(close - p->at - 3), c);
+                        found |= is_in_char_class(p->at + 2, (size_t)(close - p->at - 3), c);
                         p->at = close + 1;
                         continue;
                 }
-                unsigned char low = take_literal(p);
+                unsigned char low = consume_literal(p);
                 found |= c == low;
                 if (p->end - p->at > 1 && p->at[0] == '-' && p->at[1] != ']') {
                         p->at++;
-                        unsigned char high = take_literal(p);
+                        unsigned char high = consume_literal(p);
                         found |= c >= low && c <= high;
                 }
         }
@@ -63,18 +63,18 @@ static bool match_set(struct range *p, unsigned char c)
         return found != negated;
 }
 
-static bool match_byte(struct range *p, unsigned char c)
+static bool match_byte(struct substring *p, unsigned char c)
 {
         if (*p->at == '\\' && p->at + 1 == p->end)
                 return false;
         if (*p->at != '?' && *p->at != '[')
-                return take_literal(p) == c;
-        return *p->at++ == '?' || match_set(p, c);
+                return consume_literal(p) == c;
+        return *p->at++ == '?' || match_bracket_expression(p, c);
 }
 
 /* Matches one path component. Only the last asterisk is ever retried, so no name can make the time grow
  * exponentially. */
-static bool match_name(struct range p, struct range name)
+static bool match_name(struct substring p, struct substring name)
 {
         const char *star = NULL, *retry = NULL;
 
@@ -97,38 +97,38 @@ static bool match_name(struct range p, struct range name)
 }
 
 /* Removes the first component and its slash from `r`, and returns the component. */
-static struct range take_component(struct range *r)
+static struct substring consume_component(struct substring *r)
 {
         const char *slash = memchr(r->at, '/', (size_t)(r->end - r->at));
-        struct range first = {r->at, slash ? slash : r->end};
+        struct substring first = {r->at, slash ? slash : r->end};
 
         r->at = slash ? slash + 1 : r->end;
         return first;
 }
 
-static bool is_any_depth(struct range component)
+static bool is_double_star(struct substring component)
 {
         return component.end - component.at >= 2 && component.at + strspn(component.at, "*") >= component.end;
 }
 
 /* Matches a whole path in the same way as match_name(), with components in place of bytes. */
-static bool match_path(struct range p, struct range path)
+static bool match_path(struct substring p, struct substring path)
 {
         const char *star = NULL;
-        struct range retry = path;
+        struct substring retry = path;
 
         while (path.at < path.end) {
-                struct range component = take_component(&p);
-                if (is_any_depth(component)) {
+                struct substring component = consume_component(&p);
+                if (is_double_star(component)) {
                         if (p.at == p.end)
                                 return true;
                         star = p.at;
                         retry = path;
-                } else if (!match_name(component, take_component(&path))) {
+                } else if (!match_name(component, consume_component(&path))) {
                         if (!star)
                                 return false;
                         p.at = star;
-                        (void)take_component(&retry);
+                        (void)consume_component(&retry);
                         path = retry;
                 }
         }
@@ -136,21 +136,21 @@ static bool match_path(struct range p, struct range path)
 }
 
 /* Removes trailing spaces, unless they are escaped with a backslash. */
-static struct range trim(struct range p)
+static struct substring trim_trailing_spaces(struct substring p)
 {
-        struct range kept = {p.at, p.at};
+        struct substring kept = {p.at, p.at};
 
         while (p.at < p.end) {
                 bool space = *p.at == ' ';
-                (void)take_literal(&p);
+                (void)consume_literal(&p);
                 kept.end = space ? kept.end : p.at;
         }
         return kept;
 }
 
-static bool match(struct range p, struct range path, bool is_directory)
+static bool match_pattern(struct substring p, struct substring path, bool is_directory)
 {
-        p = trim(p);
+        p = trim_trailing_spaces(p);
         if (p.at < p.end && p.end[-1] == '/') {
                 if (!is_directory)
                         return false;
@@ -161,28 +161,28 @@ static bool match(struct range p, struct range path, bool is_directory)
                 return match_path(p, path);
         }
         const char *slash = memrchr(path.at, '/', (size_t)(path.end - path.at));
-        return match_name(p, (struct range){slash ? slash + 1 : path.at, path.end});
+        return match_name(p, (struct substring){slash ? slash + 1 : path.at, path.end});
 }
 
-static struct range take_line(const char **list)
+static struct substring consume_line(const char **list)
 {
-        struct range line = {*list, strchrnul(*list, '\n')};
+        struct substring line = {*list, strchrnul(*list, '\n')};
 
         *list = line.end + (*line.end != '\0');
         return line;
 }
 
-static bool decide(const char *list, struct range path, bool is_directory)
+static bool evaluate_patterns(const char *list, struct substring path, bool is_directory)
 {
         bool excluded = false;
 
         while (*list) {
-                struct range p = take_line(&list);
+                struct substring p = consume_line(&list);
                 bool negated = *p.at == '!';
                 if (*p.at == '#' || negated != excluded)
                         continue;
                 p.at += negated;
-                if (match(p, path, is_directory))
+                if (match_pattern(p, path, is_directory))
                         excluded = !negated;
         }
         return excluded;
@@ -190,13 +190,13 @@ static bool decide(const char *list, struct range path, bool is_directory)
 
 bool pattern_excludes_entry(const char *list, const char *path, bool is_directory)
 {
-        return decide(list, (struct range){path, path + strlen(path)}, is_directory);
+        return evaluate_patterns(list, (struct substring){path, path + strlen(path)}, is_directory);
 }
 
 bool pattern_excludes(const char *list, const char *path, bool is_directory)
 {
         for (const char *slash = path; *list && (slash = strchr(slash, '/')); slash++)
-                if (decide(list, (struct range){path, slash}, true))
+                if (evaluate_patterns(list, (struct substring){path, slash}, true))
                         return true;
         return pattern_excludes_entry(list, path, is_directory);
 }
@@ -205,7 +205,7 @@ bool pattern_covers(const char *after, const char *before)
 {
         while (*after && *before) {
                 const char *rest = before;
-                struct range new = take_line(&after), old = take_line(&rest);
+                struct substring new = consume_line(&after), old = consume_line(&rest);
                 if (new.end - new.at == old.end - old.at &&
                     memcmp(new.at, old.at, (size_t)(new.end - new.at)) == 0)
                         before = rest;

@@ -8,16 +8,16 @@
 #include <string.h>
 
 /* Returns the link that points to the file's entry, or the NULL link at the end of its bucket. */
-static struct pending_file **find(struct pending *p, const char *path)
+static struct pending_file **find_entry(struct pending_files *p, const char *path)
 {
-        struct pending_file **at = &p->bucket[text_id(path) % PENDING_BUCKETS];
+        struct pending_file **at = &p->bucket[text_hash(path) % PENDING_BUCKETS];
 
         while (*at && strcmp((*at)->path, path) != 0)
                 at = &(*at)->next;
         return at;
 }
 
-static void unlink_file(struct pending *p, struct pending_file **at)
+static void remove_entry(struct pending_files *p, struct pending_file **at)
 {
         struct pending_file *f = *at;
 
@@ -26,14 +26,14 @@ static void unlink_file(struct pending *p, struct pending_file **at)
         p->count--;
 }
 
-bool pending_add(struct pending *p, const char *dir, const char *name, enum pending_kind kind,
+bool pending_add(struct pending_files *p, const char *dir, const char *name, enum pending_type kind,
                  int64_t since_ms)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
-        if (!item_path(dir, name, path))
+        if (!item_path_join(dir, name, path))
                 return true; /* The path is too long to be replicated. */
-        struct pending_file **at = find(p, path);
+        struct pending_file **at = find_entry(p, path);
         if (!*at) {
                 size_t size = strlen(path) + 1;
                 *at = calloc(1, sizeof(**at) + size);
@@ -43,47 +43,47 @@ bool pending_add(struct pending *p, const char *dir, const char *name, enum pend
                 (*at)->since_ms = since_ms;
                 p->count++;
         }
-        (*at)->kind = kind;
+        (*at)->type = kind;
         (*at)->stale = false;
         return true;
 }
 
-void pending_remove(struct pending *p, const char *dir, const char *name)
+void pending_remove(struct pending_files *p, const char *dir, const char *name)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
-        if (p->count == 0 || !item_path(dir, name, path))
+        if (p->count == 0 || !item_path_join(dir, name, path))
                 return;
-        struct pending_file **at = find(p, path);
+        struct pending_file **at = find_entry(p, path);
         if (*at)
-                unlink_file(p, at);
+                remove_entry(p, at);
 }
 
-int64_t pending_since(struct pending *p, const char *path, int64_t otherwise)
+int64_t pending_since(struct pending_files *p, const char *path, int64_t otherwise)
 {
-        const struct pending_file *f = *find(p, path);
+        const struct pending_file *f = *find_entry(p, path);
 
         return f ? f->since_ms : otherwise;
 }
 
-void pending_scan_begin(struct pending *p, unsigned kinds)
+void pending_scan_begin(struct pending_files *p, unsigned kinds)
 {
         for (size_t i = 0; p->count > 0 && i < PENDING_BUCKETS; i++)
                 for (struct pending_file *f = p->bucket[i]; f; f = f->next)
-                        f->stale = f->kind & kinds;
+                        f->stale = f->type & kinds;
 }
 
-void pending_scan_end(struct pending *p)
+void pending_scan_end(struct pending_files *p)
 {
         for (size_t i = 0; p->count > 0 && i < PENDING_BUCKETS; i++)
                 for (struct pending_file **at = &p->bucket[i]; *at;)
                         if ((*at)->stale)
-                                unlink_file(p, at);
+                                remove_entry(p, at);
                         else
                                 at = &(*at)->next;
 }
 
-const struct pending_file *pending_oldest(const struct pending *p)
+const struct pending_file *pending_oldest(const struct pending_files *p)
 {
         const struct pending_file *oldest = NULL;
 
@@ -94,8 +94,8 @@ const struct pending_file *pending_oldest(const struct pending *p)
         return oldest;
 }
 
-void pending_clear(struct pending *p)
+void pending_clear(struct pending_files *p)
 {
-        pending_scan_begin(p, PENDING_AGAIN | PENDING_RESTING);
+        pending_scan_begin(p, PENDING_RESCAN | PENDING_BUSY);
         pending_scan_end(p);
 }

@@ -6,15 +6,15 @@
 #include <string.h>
 
 /* A search for the name under which the manifest knows an inode. */
-struct former_row {
+struct old_name_search {
         const char *dir, *name; /* a name that does not count as a match */
         bool found;
-        struct row row; /* a shallow copy; its name and extended attributes are not valid */
+        struct manifest_row row; /* a shallow copy; its name and extended attributes are not valid */
 };
 
-static bool take_first(void *user, const char *dir, const struct row *r)
+static bool store_first_row(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct former_row *f = user;
+        struct old_name_search *f = user;
 
         f->found = !f->name || strcmp(dir, f->dir) != 0 || strcmp(r->name, f->name) != 0;
         f->row = *r;
@@ -23,52 +23,56 @@ static bool take_first(void *user, const char *dir, const struct row *r)
 
 /* Finds the row of a renamed file. Files with several hard links are ignored, because a replica links to
  * those anyway. */
-static bool find_former(struct look *l, uint64_t inode, uint64_t size, struct former_row *f)
+static bool find_old_name(struct scan *l, uint64_t inode, uint64_t size, struct old_name_search *f)
 {
-        if (l->line && !l->inherits)
-                manifest_with_inode(l->manifest, inode, take_first, f);
-        return f->found && !f->row.is.shared && f->row.is.size > 0 && f->row.is.size <= size;
+        if (l->timeline && !l->after_promotion)
+                manifest_find_by_inode(l->manifest, inode, store_first_row, f);
+        return f->found && !f->row.item.hard_link_id && f->row.item.size > 0 && f->row.item.size <= size;
 }
 
-bool renames_postpone(struct look *l, const char *dir, const char *name, const struct stat *st)
+bool scan_should_defer_rename(struct scan *l, const char *dir, const char *name, const struct stat *st)
 {
-        struct former_row f = {.dir = dir, .name = name};
+        struct old_name_search f = {.dir = dir, .name = name};
 
-        return l->postpones && st->st_size >= COPY_LARGE &&
-               find_former(l, st->st_ino, (uint64_t)st->st_size, &f);
+        return l->defer_renames && st->st_size >= APPLY_LARGE_FILE_BYTES &&
+               find_old_name(l, st->st_ino, (uint64_t)st->st_size, &f);
 }
 
-void renames_arrive(struct look *l, struct row *r)
+void scan_detect_rename(struct scan *l, struct manifest_row *r)
 {
-        struct former_row f = {0};
+        struct old_name_search f = {0};
 
-        if (r->is.kind != ITEM_FILE || !find_former(l, r->inode, r->is.size, &f))
+        if (r->item.type != ITEM_FILE || !find_old_name(l, r->inode, r->item.size, &f))
                 return;
-        bool same = item_same_content(&f.row.is, &r->is);
-        l->renamed |= same || f.row.is.size >= COPY_LARGE / 2;
-        /* Keep the content's earlier `born`, so that it does not count as new and is not sent inline
+        bool same = item_same_content(&f.row.item, &r->item);
+        l->found_rename |= same || f.row.item.size >= APPLY_LARGE_FILE_BYTES / 2;
+        /* Keep the content's earlier `content_version`, so that it does not count as new and is not sent inline
          * again. */
         if (same)
-                r->born = f.row.stamp.line == l->line && f.row.born < r->born ? f.row.born : 0;
+                r->content_version =
+                        f.row.stamp.timeline == l->timeline && f.row.content_version < r->content_version
+                                ? f.row.content_version
+                                : 0;
 }
 
-void renames_replace(struct look *l, const struct row *old, const struct row *new)
+void scan_record_replacement(struct scan *l, const struct manifest_row *old, const struct manifest_row *new)
 {
-        struct content c = {.version = l->version};
+        struct content_record c = {.version = l->version};
 
-        if (!l->line || old->is.kind != ITEM_FILE || old->is.size < UPDATE_LEAST)
+        if (!l->timeline || old->item.type != ITEM_FILE || old->item.size < APPEND_FILE_SIZE_MIN)
                 return;
-        manifest_content_remove(l->manifest, CONTENT_REPLACING, old->is.hash);
-        if (!new || new->is.kind != ITEM_FILE || new->inode == old->inode || new->is.size <= old->is.size)
+        manifest_content_remove(l->manifest, CONTENT_REPLACING, old->item.hash);
+        if (!new || new->item.type != ITEM_FILE || new->inode == old->inode ||
+            new->item.size <= old->item.size)
                 return;
-        memcpy(c.hash, new->is.hash, MIRROR_HASH);
+        memcpy(c.hash, new->item.hash, MIRROR_HASH_SIZE);
         manifest_content_add(l->manifest, CONTENT_REPLACING, &c);
 }
 
-bool renames_has_replaced(struct manifest *m, const struct row *r)
+bool scan_is_replacement(struct manifest *m, const struct manifest_row *r)
 {
-        struct content c;
+        struct content_record c;
 
-        return r->is.kind == ITEM_FILE && r->is.size > UPDATE_LEAST &&
-               manifest_content_get(m, CONTENT_REPLACING, r->is.hash, &c);
+        return r->item.type == ITEM_FILE && r->item.size > APPEND_FILE_SIZE_MIN &&
+               manifest_content_get(m, CONTENT_REPLACING, r->item.hash, &c);
 }

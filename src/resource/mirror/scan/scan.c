@@ -3,18 +3,18 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/backlog.h"
+#include "resource/mirror/fs/attributes.h"
+#include "resource/mirror/fs/dir_listing.h"
+#include "resource/mirror/integrity/damage_filter.h"
 #include "resource/mirror/scan/content.h"
 #include "resource/mirror/scan/detect.h"
 #include "resource/mirror/scan/hard_links.h"
-#include "resource/mirror/fs/dir_listing.h"
-#include "resource/mirror/scan/skip.h"
 #include "resource/mirror/scan/name_history.h"
-#include "resource/mirror/scan/renames.h"
-#include "resource/mirror/integrity/damage_filter.h"
-#include "resource/mirror/snapshot/scan.h"
 #include "resource/mirror/scan/new_database.h"
+#include "resource/mirror/scan/renames.h"
+#include "resource/mirror/scan/skip.h"
+#include "resource/mirror/snapshot/scan.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,34 +23,34 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PORTION 50000000LL /* ns for which a full scan runs before it lets other work proceed */
-#define AHEAD   64         /* number of new files to read ahead; the disk fetches many about as fast as one */
+#define TIME_SLICE_NS   50000000LL /* ns for which a full scan runs before it lets other work proceed */
+#define READAHEAD_FILES 64 /* number of new files to read ahead; the disk fetches many about as fast as one */
 
-static bool is_stopped(const struct look *l)
+static bool is_stopped(const struct scan *l)
 {
         return l->stop && atomic_load(l->stop);
 }
 
 /* --- Recording changes --- */
 
-static bool is_old(const struct look *l, const struct row *r)
+static bool is_from_other_timeline(const struct scan *l, const struct manifest_row *r)
 {
-        return r->stamp.line != l->line;
+        return r->stamp.timeline != l->timeline;
 }
 
 /* Returns true if the row dates from before the current timeline. Rows that were in the manifest when the
  * timeline began have an earlier timeline's stamp, or version 1. */
-static bool is_inherited(const struct look *l, const struct row *r)
+static bool is_inherited(const struct scan *l, const struct manifest_row *r)
 {
-        return is_old(l, r) || r->stamp.version == 1;
+        return is_from_other_timeline(l, r) || r->stamp.version == 1;
 }
 
 /* Returns true if the file still begins with its recorded content, which is then not lost. For example, a log
  * may have grown while no primary was scanning it. */
-static bool has_grown(struct look *l, const char *dir, const struct row *r)
+static bool has_grown(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        int fd = tree_directory(l->tree, dir);
-        bool grown = fd >= 0 && content_begins(l, fd, r->name, &r->is);
+        int fd = tree_open_directory(l->tree, dir);
+        bool grown = fd >= 0 && content_starts_with(l, fd, r->name, &r->item);
 
         if (fd >= 0)
                 close(fd);
@@ -60,99 +60,101 @@ static bool has_grown(struct look *l, const char *dir, const struct row *r)
 /* Records that the content of `r` is gone from its name. The primary lists the content as "out of sight",
  * because it may have moved to a name that this scan has not seen yet (M6). The content counts as lost (M9)
  * if this node is a replica, or a new primary whose first scan does not find an inherited content. */
-static void leave(struct look *l, const char *dir, const struct row *r)
+static void record_vanished_content(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        struct content c = {.version = l->version, .born = is_old(l, r) ? 0 : r->born};
+        struct content_record c = {.version = l->version,
+                                   .origin = is_from_other_timeline(l, r) ? 0 : r->content_version};
 
-        if (r->is.kind != ITEM_FILE)
+        if (r->item.type != ITEM_FILE)
                 return;
-        memcpy(c.hash, r->is.hash, MIRROR_HASH);
-        if (l->line)
-                manifest_content_add(l->manifest, CONTENT_LEFT, &c);
-        if (!l->line || (l->inherits && is_inherited(l, r) && !has_grown(l, dir, r))) {
-                manifest_content_add(l->manifest, CONTENT_LACKED, &c);
-                names_lack(l, dir, r);
+        memcpy(c.hash, r->item.hash, MIRROR_HASH_SIZE);
+        if (l->timeline)
+                manifest_content_add(l->manifest, CONTENT_VANISHED, &c);
+        if (!l->timeline || (l->after_promotion && is_inherited(l, r) && !has_grown(l, dir, r))) {
+                manifest_content_add(l->manifest, CONTENT_MISSING, &c);
+                name_history_mark_missing(l, dir, r);
         }
 }
 
-static bool mark_again(void *user, const char *dir, const struct row *r)
+static bool mark_for_rescan(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct look *l = user;
+        struct scan *l = user;
 
-        marks_add_name(&l->again, dir, r->name);
+        path_set_add_name(&l->rescan_paths, dir, r->name);
         return true;
 }
 
 /* Records that the file (inode) no longer has this name. */
-static void part(struct look *l, const char *dir, const struct row *r)
+static void record_unlink(struct scan *l, const char *dir, const struct manifest_row *r)
 {
-        if (!item_is_file(&r->is))
+        if (!item_is_file(&r->item))
                 return;
-        if (l->line)
-                names_part(l, dir, r);
+        if (l->timeline)
+                name_history_record_unlink(l, dir, r);
         /* The file may have been written through this name before the name was removed. Its other hard links
          * get no file event for that, so they must be scanned. */
-        if (r->is.shared)
-                marks_add_inode(&l->parted, r->inode);
+        if (r->item.hard_link_id)
+                path_set_add_inode(&l->unlinked_inodes, r->inode);
 }
 
-static void drop(struct look *l, const char *dir, struct row *r);
+static void record_deletion(struct scan *l, const char *dir, struct manifest_row *r);
 
 /* Removes the rows below a directory. If `told` is false, no deletions are published, so the replicas keep
  * their files. */
-static void drop_below(struct look *l, const char *dir, const char *name, bool told)
+static void delete_rows_below(struct scan *l, const char *dir, const char *name, bool told)
 {
-        char path[ITEM_PATH];
-        struct rows rows;
+        char path[ITEM_PATH_SIZE];
+        struct manifest_rows rows;
 
-        if (!item_path(dir, name, path))
+        if (!item_path_join(dir, name, path))
                 return;
-        manifest_children(l->manifest, path, &rows);
+        manifest_get_children(l->manifest, path, &rows);
         for (size_t i = 0; i < rows.count; i++) {
                 if (told) {
-                        drop(l, path, &rows.row[i]);
+                        record_deletion(l, path, &rows.row[i]);
                         continue;
                 }
-                if (rows.row[i].is.kind == ITEM_DIRECTORY)
-                        drop_below(l, path, rows.row[i].name, false);
-                manifest_forget(l->manifest, path, rows.row[i].name);
+                if (rows.row[i].item.type == ITEM_DIRECTORY)
+                        delete_rows_below(l, path, rows.row[i].name, false);
+                manifest_delete(l->manifest, path, rows.row[i].name);
         }
-        rows_free(&rows);
+        manifest_rows_free(&rows);
 }
 
 /* Clears the reports that the path is not replicated, because the path has changed. */
-static void forget_left(struct look *l, const char *dir, const char *name)
+static void clear_skipped_report(struct scan *l, const char *dir, const char *name)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
         backlog_clear(BACKLOG_SCAN, dir, name);
-        if (!l->left[0] || !item_path(dir, name, path))
+        if (!l->skipped_text[0] || !item_path_join(dir, name, path))
                 return;
         size_t n = strlen(path);
-        if (strncmp(l->left, path, n) == 0 && l->left[n] == ' ')
-                l->left[0] = '\0';
+        if (strncmp(l->skipped_text, path, n) == 0 && l->skipped_text[n] == ' ')
+                l->skipped_text[0] = '\0';
 }
 
-static void drop(struct look *l, const char *dir, struct row *r)
+static void record_deletion(struct scan *l, const char *dir, struct manifest_row *r)
 {
-        forget_left(l, dir, r->name);
+        clear_skipped_report(l, dir, r->name);
         backlog_clear(BACKLOG_ATTRIBUTES, dir, r->name);
-        if (r->is.kind == ITEM_DIRECTORY)
-                drop_below(l, dir, r->name, true);
+        if (r->item.type == ITEM_DIRECTORY)
+                delete_rows_below(l, dir, r->name, true);
         l->changes++;
-        l->version += l->line != 0;
-        part(l, dir, r);
-        leave(l, dir, r);
-        renames_replace(l, r, NULL);
-        if (!l->line) {
-                manifest_forget(l->manifest, dir, r->name);
+        l->version += l->timeline != 0;
+        record_unlink(l, dir, r);
+        record_vanished_content(l, dir, r);
+        scan_record_replacement(l, r, NULL);
+        if (!l->timeline) {
+                manifest_delete(l->manifest, dir, r->name);
                 return;
         }
-        bool runs = item_is_file(&r->is) && manifest_is_run(l->manifest, r->inode, dir, r->name);
-        item_done(&r->is);
-        r->is = (struct item){.kind = ITEM_GONE, .size = runs ? ITEM_LEFT_FILE : 0};
-        r->stamp = (struct stamp){.line = l->line, .version = l->version};
-        r->born = l->version;
+        bool runs =
+                item_is_file(&r->item) && manifest_is_active_vm_image(l->manifest, r->inode, dir, r->name);
+        item_destroy(&r->item);
+        r->item = (struct item){.type = ITEM_DELETED, .size = runs ? ITEM_VM_IMAGE_MARKER : 0};
+        r->stamp = (struct version_stamp){.timeline = l->timeline, .version = l->version};
+        r->content_version = l->version;
         r->missing = false;
         manifest_put(l->manifest, dir, r);
 }
@@ -160,52 +162,56 @@ static void drop(struct look *l, const char *dir, struct row *r)
 /* Handles a name that has disappeared. Only the next scan publishes the deletion, because the file may have
  * been moved (M6). If the file was moved and its change is withheld (integrity/damage_filter.h), the deletion also waits for
  * the next timeline. */
-static void vanish(struct look *l, const char *dir, struct row *r)
+static void handle_vanished_name(struct scan *l, const char *dir, struct manifest_row *r)
 {
         if (r->missing)
-                screen_deletion(l, dir, r);
-        if ((r->missing && !l->needs_timeline) || !l->line) {
-                drop(l, dir, r);
+                damage_filter_check_deletion(l, dir, r);
+        if ((r->missing && !l->needs_timeline) || !l->timeline) {
+                record_deletion(l, dir, r);
                 return;
         }
         r->missing = true;
         manifest_put(l->manifest, dir, r);
-        marks_add_name(&l->again, dir, r->name);
+        path_set_add_name(&l->rescan_paths, dir, r->name);
 }
 
 /* Records a new or changed entry in the manifest, and releases `is`. */
-static void change(struct look *l, const char *dir, const char *name, const struct row *old, struct item *is,
-                   const struct stat *st, int64_t ctime)
+static void record_change(struct scan *l, const char *dir, const char *name, const struct manifest_row *old,
+                          struct item *is, const struct stat *st, int64_t ctime)
 {
-        struct row r = {.name = (char *)name, .is = *is, .inode = st->st_ino, .ctime = ctime};
+        struct manifest_row r = {.name = (char *)name, .item = *is, .inode = st->st_ino, .ctime = ctime};
 
         l->changes++;
-        if (l->line) {
-                bool same = old && item_same_content(&old->is, is);
+        if (l->timeline) {
+                bool same = old && item_same_content(&old->item, is);
                 l->version++;
-                r.stamp = (struct stamp){.line = l->line, .version = l->version};
-                r.born = !same ? l->version : is_old(l, old) ? 0 : old->born;
-                r.first = old && !is_old(l, old) ? old->first : old ? 0 : l->version;
+                r.stamp = (struct version_stamp){.timeline = l->timeline, .version = l->version};
+                r.content_version = !same                            ? l->version
+                                    : is_from_other_timeline(l, old) ? 0
+                                                                     : old->content_version;
+                r.name_version = old && !is_from_other_timeline(l, old) ? old->name_version
+                                 : old                                  ? 0
+                                                                        : l->version;
         }
         if (old && old->inode != st->st_ino)
-                part(l, dir, old);
+                record_unlink(l, dir, old);
         if (!old || old->inode != st->st_ino) {
-                names_arrive(l, dir, &r);
-                renames_arrive(l, &r);
+                name_history_record_new_name(l, dir, &r);
+                scan_detect_rename(l, &r);
         }
-        if (old && !item_same_content(&old->is, is)) {
-                leave(l, dir, old);
-                renames_replace(l, old, &r);
-                if (old->is.kind == ITEM_DIRECTORY)
-                        drop_below(l, dir, name, is->kind != ITEM_LEFT);
+        if (old && !item_same_content(&old->item, is)) {
+                record_vanished_content(l, dir, old);
+                scan_record_replacement(l, old, &r);
+                if (old->item.type == ITEM_DIRECTORY)
+                        delete_rows_below(l, dir, name, is->type != ITEM_SKIPPED);
         }
         manifest_put(l->manifest, dir, &r);
-        item_done(is);
+        item_destroy(is);
 }
 
 /* --- Scanning one name --- */
 
-static enum content_read see_link_target(int fd, const char *name, struct item *i)
+static enum content_result read_symlink_target(int fd, const char *name, struct item *i)
 {
         uint8_t to[PATH_MAX];
         ssize_t n = readlinkat(fd, name, (char *)to, sizeof(to));
@@ -219,445 +225,452 @@ static enum content_read see_link_target(int fd, const char *name, struct item *
                 return CONTENT_ERROR;
         memcpy(i->extra, to, (size_t)n);
         i->extra_size = (size_t)n;
-        return CONTENT_READ;
+        return CONTENT_OK;
 }
 
-static enum content_read see_directory(int fd, const char *name, struct item *i)
+static enum content_result read_directory_xattrs(int fd, const char *name, struct item *i)
 {
         int own = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
         if (own == -1)
                 return errno == ENOENT || errno == ENOTDIR || errno == ELOOP ? CONTENT_GONE : CONTENT_ERROR;
-        int error = tree_extra(own, &i->extra, &i->extra_size);
+        int error = tree_get_xattrs(own, &i->extra, &i->extra_size);
         close(own);
-        return error ? CONTENT_ERROR : CONTENT_READ;
+        return error ? CONTENT_ERROR : CONTENT_OK;
 }
 
-static void say_unreadable(struct look *l, const char *dir, const char *name)
+static void report_unreadable(struct scan *l, const char *dir, const char *name)
 {
         const char *why = strerror(errno);
 
-        text_format(l->why, sizeof(l->why), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "", name, why);
+        text_format(l->error_text, sizeof(l->error_text), "%s%s%s cannot be read: %s", dir, dir[0] ? "/" : "",
+                    name, why);
         backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_FAILED, "cannot be read: %s", why);
 }
 
 /* Reads the current state of an entry. `*ret_ctime` is the ctime for which the item is valid, or 0 if the
  * entry may still change without a new ctime. A symbolic link also gets its ctime, which determines the order
  * in which replicas apply it (M15). */
-static enum content_read see(struct look *l, int fd, const char *dir, const char *name, const struct stat *st,
-                             struct item *ret_item, int64_t *ret_ctime)
+static enum content_result read_entry(struct scan *l, int fd, const char *dir, const char *name,
+                                      const struct stat *st, struct item *ret_item, int64_t *ret_ctime)
 {
         struct item i = {.mode = st->st_mode & 07777,
                          .uid = st->st_uid,
                          .gid = st->st_gid,
-                         .mtime = item_time(&st->st_mtim)};
-        const char *why = look_skip_reason(l, fd, dir, name, st);
-        enum content_read r = CONTENT_READ;
+                         .mtime = item_timespec_ns(&st->st_mtim)};
+        const char *why = scan_skip_reason(l, fd, dir, name, st);
+        enum content_result r = CONTENT_OK;
 
         *ret_ctime = 0;
         if (why) {
-                i = (struct item){.kind = ITEM_LEFT};
-                look_report_skipped(l, dir, name, why);
+                i = (struct item){.type = ITEM_SKIPPED};
+                scan_report_skipped(l, dir, name, why);
         } else if (S_ISREG(st->st_mode)) {
-                r = links_read_file(l, fd, dir, name, st, &i, ret_ctime);
-                if (r == CONTENT_FOREIGN) {
-                        i = (struct item){.kind = ITEM_LEFT, .size = ITEM_LEFT_FILE};
-                        look_report_skipped(l, dir, name, FOREIGN_RUN);
+                r = hard_links_read_file(l, fd, dir, name, st, &i, ret_ctime);
+                if (r == CONTENT_ACTIVE_VM_IMAGE) {
+                        i = (struct item){.type = ITEM_SKIPPED, .size = ITEM_VM_IMAGE_MARKER};
+                        scan_report_skipped(l, dir, name, ACTIVE_VM_IMAGE_MESSAGE);
                 }
         } else if (S_ISDIR(st->st_mode)) {
-                i.kind = ITEM_DIRECTORY;
-                r = see_directory(fd, name, &i);
+                i.type = ITEM_DIRECTORY;
+                r = read_directory_xattrs(fd, name, &i);
         } else {
-                i.kind = ITEM_LINK;
+                i.type = ITEM_SYMLINK;
                 i.mode = 0777;
-                r = see_link_target(fd, name, &i);
-                *ret_ctime = item_time(&st->st_ctim); /* M15 */
+                r = read_symlink_target(fd, name, &i);
+                *ret_ctime = item_timespec_ns(&st->st_ctim); /* M15 */
         }
-        if (r == CONTENT_ERROR && screen_unreadable(fd, dir, name, st, &i)) {
-                r = CONTENT_READ;
-                *ret_ctime = item_time(&st->st_ctim);
-                if (l->line && i.kind == ITEM_FILE)
-                        attributes_report(fd, dir, name);
+        if (r == CONTENT_ERROR && damage_filter_check_unreadable(fd, dir, name, st, &i)) {
+                r = CONTENT_OK;
+                *ret_ctime = item_timespec_ns(&st->st_ctim);
+                if (l->timeline && i.type == ITEM_FILE)
+                        attributes_report_unreplicated(fd, dir, name);
         }
         if (r == CONTENT_ERROR && !S_ISREG(st->st_mode))
-                say_unreadable(l, dir, name);
-        if (r == CONTENT_READ && l->line && i.kind == ITEM_DIRECTORY)
-                attributes_report(fd, dir, name);
+                report_unreadable(l, dir, name);
+        if (r == CONTENT_OK && l->timeline && i.type == ITEM_DIRECTORY)
+                attributes_report_unreplicated(fd, dir, name);
         *ret_item = i;
         return r;
 }
 
-/* Works like see(), but prevents damaged content from being published (M27). */
-static enum content_read see_screened(struct look *l, int fd, const char *dir, const char *name,
-                                      const struct row *old, const struct stat *st, struct item *ret_item,
-                                      int64_t *ret_ctime)
+/* Works like read_entry(), but prevents damaged content from being published (M27). */
+static enum content_result read_entry_checked(struct scan *l, int fd, const char *dir, const char *name,
+                                              const struct manifest_row *old, const struct stat *st,
+                                              struct item *ret_item, int64_t *ret_ctime)
 {
-        enum content_read r = see(l, fd, dir, name, st, ret_item, ret_ctime);
+        enum content_result r = read_entry(l, fd, dir, name, st, ret_item, ret_ctime);
 
-        if (r != CONTENT_READ || ret_item->kind != ITEM_FILE)
+        if (r != CONTENT_OK || ret_item->type != ITEM_FILE)
                 return r;
-        screen_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
-        if (!screen_withholds(l, old, st, ret_item))
+        damage_filter_check_content(l, fd, dir, name, st, *ret_ctime != 0, ret_item);
+        if (!damage_filter_must_withhold(l, old, st, ret_item))
                 return r;
-        item_done(ret_item);
-        return CONTENT_LATER;
+        item_destroy(ret_item);
+        return CONTENT_DEFERRED;
 }
 
-static bool is_unchanged(const struct row *r, const struct stat *st)
+static bool is_unchanged(const struct manifest_row *r, const struct stat *st)
 {
-        return r->ctime != 0 && r->ctime == item_time(&st->st_ctim) && r->inode == st->st_ino &&
-               S_ISREG(st->st_mode) && r->is.kind == ITEM_FILE && r->is.size == (uint64_t)st->st_size;
+        return r->ctime != 0 && r->ctime == item_timespec_ns(&st->st_ctim) && r->inode == st->st_ino &&
+               S_ISREG(st->st_mode) && r->item.type == ITEM_FILE && r->item.size == (uint64_t)st->st_size;
 }
 
 /* Returns true if the directory is new at this name. A directory that has replaced another one contains
  * different files, for which there are no file events. */
-static bool is_new_here(const struct row *old, const struct stat *st)
+static bool is_new_directory(const struct manifest_row *old, const struct stat *st)
 {
         return S_ISDIR(st->st_mode) &&
-               (!old || old->is.kind != ITEM_DIRECTORY || old->missing || old->inode != st->st_ino);
+               (!old || old->item.type != ITEM_DIRECTORY || old->missing || old->inode != st->st_ino);
 }
 
 /* If a database directory has just been created, publishes the files in it as deleted and returns true.
  * Otherwise the replicas would keep the files that were published before the directory was recognized as a
  * database. */
-static bool take_back(struct look *l, const char *dir, const char *name, const struct row *old)
+static bool unpublish_new_database(struct scan *l, const char *dir, const char *name,
+                                   const struct manifest_row *old)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
-        if (!l->line || !old || old->is.kind != ITEM_DIRECTORY || !item_path(dir, name, path) ||
-            !young_is(l, path))
+        if (!l->timeline || !old || old->item.type != ITEM_DIRECTORY || !item_path_join(dir, name, path) ||
+            !scan_has_only_new_files(l, path))
                 return false;
-        drop_below(l, dir, name, true);
-        marks_add_name(&l->again, dir, name);
+        delete_rows_below(l, dir, name, true);
+        path_set_add_name(&l->rescan_paths, dir, name);
         return true;
 }
 
-static void cannot_stat(struct look *l, const char *dir, const char *name)
+static void report_stat_error(struct scan *l, const char *dir, const char *name)
 {
-        say_unreadable(l, dir, name);
+        report_unreadable(l, dir, name);
         l->errors++;
 }
 
 /* Records that the file has a change that this scan does not publish (M20). */
-static void defer(struct look *l, const char *dir, const char *name, enum pending_kind kind)
+static void defer_change(struct scan *l, const char *dir, const char *name, enum pending_type kind)
 {
-        if (l->line && !pending_add(&l->pending, dir, name, kind, l->after_ms))
-                l->again.whole = true;
-        if (l->line)
+        if (l->timeline && !pending_add(&l->pending, dir, name, kind, l->changes_since_ms))
+                l->rescan_paths.needs_full_scan = true;
+        if (l->timeline)
                 backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_PENDING,
                             "is being written, and the primary has not read its latest changes yet");
 }
 
 /* Returns true if the file may differ from its row. A file that is open for writing has no recorded ctime,
  * but may still have its published content. */
-static bool has_changed(const struct row *r, const struct stat *st)
+static bool has_changed(const struct manifest_row *r, const struct stat *st)
 {
-        return r->ctime != 0 || r->is.size != (uint64_t)st->st_size || r->is.mtime != item_time(&st->st_mtim);
+        return r->ctime != 0 || r->item.size != (uint64_t)st->st_size ||
+               r->item.mtime != item_timespec_ns(&st->st_mtim);
 }
 
-static void review_attributes(struct look *l, int fd, const char *dir, const char *name,
-                              const struct row *old, const struct stat *st)
+static void recheck_attributes(struct scan *l, int fd, const char *dir, const char *name,
+                               const struct manifest_row *old, const struct stat *st)
 {
         struct item is;
 
-        if (l->line && !l->attributes_reviewed && attributes_review(fd, dir, name, &old->is, &is))
-                change(l, dir, name, old, &is, st, old->ctime);
+        if (l->timeline && !l->attributes_reviewed && attributes_recheck(fd, dir, name, &old->item, &is))
+                record_change(l, dir, name, old, &is, st, old->ctime);
 }
 
 /* Copies into a replica's scanned item `is` the published values of those properties that may differ locally
  * without being a change. For example, adding an entry changes a directory's mtime. */
-static void keep_published(const struct item *published, struct item *is)
+static void keep_published_attributes(const struct item *published, struct item *is)
 {
-        is->shared = published->shared;
-        is->mtime = is->kind == ITEM_DIRECTORY ? published->mtime : is->mtime;
+        is->hard_link_id = published->hard_link_id;
+        is->mtime = is->type == ITEM_DIRECTORY ? published->mtime : is->mtime;
         attributes_keep_published(published, is);
 }
 
-static bool compare_name(struct look *l, int fd, const char *dir, const char *name);
+static bool scan_name(struct scan *l, int fd, const char *dir, const char *name);
 
 /* Compares one entry with its row `old`, which is NULL if there is none. Returns true for a new directory,
  * whose contents must be scanned. */
-static bool compare(struct look *l, int fd, const char *dir, const char *name, struct row *old)
+static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name, struct manifest_row *old)
 {
-        char database[ITEM_NAME];
+        char database[ITEM_NAME_SIZE];
         struct stat st;
         struct item is;
         int64_t ctime;
 
-        if (snapshot_absorbs(l, fd, dir, name, database)) {
+        if (snapshot_handle_sqlite_sidecar(l, fd, dir, name, database)) {
                 if (old)
-                        vanish(l, dir, old);
-                (void)compare_name(l, fd, dir, database);
+                        handle_vanished_name(l, dir, old);
+                (void)scan_name(l, fd, dir, database);
                 return false;
         }
         l->files++;
         if (tree_stat(l->tree, fd, name, &st) == -1) {
                 if (errno != ENOENT)
-                        cannot_stat(l, dir, name);
+                        report_stat_error(l, dir, name);
                 else if (old)
-                        vanish(l, dir, old);
+                        handle_vanished_name(l, dir, old);
                 else
                         backlog_clear(BACKLOG_SCAN, dir, name);
                 return false;
         }
-        if (exclude_has(l->exclude, dir, name, S_ISDIR(st.st_mode))) {
+        if (exclude_matches(l->exclude, dir, name, S_ISDIR(st.st_mode))) {
                 if (old) /* The row is for an entry of another type, which was not excluded and is gone. */
-                        vanish(l, dir, old);
+                        handle_vanished_name(l, dir, old);
                 return false;
         }
-        if (old && old->is.kind == ITEM_LEFT && !l->line && old->stamp.line)
+        if (old && old->item.type == ITEM_SKIPPED && !l->timeline && old->stamp.timeline)
                 return false; /* The primary does not replicate this path. */
         if (old && (is_unchanged(old, &st) || old->missing)) {
                 if (old->missing)
-                        manifest_found(l->manifest, dir, name, old->inode, old->ctime);
+                        manifest_update_inode(l->manifest, dir, name, old->inode, old->ctime);
                 if (is_unchanged(old, &st)) {
-                        review_attributes(l, fd, dir, name, old, &st);
+                        recheck_attributes(l, fd, dir, name, old, &st);
                         return false;
                 }
         }
         /* Skip a busy file during its rest period (busy_files.h), but only if it has the same inode. Another file
          * that was moved here must be read, because its content may exist nowhere else (M6). */
-        bool runs = old && old->is.kind == ITEM_LEFT && old->is.size == ITEM_LEFT_FILE;
-        if (old && (old->is.kind == ITEM_FILE || runs) && old->inode == st.st_ino &&
-            busy_rests(l->busy, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
+        bool runs = old && old->item.type == ITEM_SKIPPED && old->item.size == ITEM_VM_IMAGE_MARKER;
+        if (old && (old->item.type == ITEM_FILE || runs) && old->inode == st.st_ino &&
+            busy_files_in_cooldown(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
                 if (runs)
-                        look_report_skipped(l, dir, name, FOREIGN_RUN);
+                        scan_report_skipped(l, dir, name, ACTIVE_VM_IMAGE_MESSAGE);
                 else if (snapshot_has_changed(l, fd, dir, name, has_changed(old, &st)))
-                        defer(l, dir, name, PENDING_RESTING);
-                marks_add_name(&l->resting, dir, name);
+                        defer_change(l, dir, name, PENDING_BUSY);
+                path_set_add_name(&l->busy_paths, dir, name);
                 return false;
         }
-        switch (see_screened(l, fd, dir, name, old, &st, &is, &ctime)) {
-        case CONTENT_FOREIGN:
-                marks_add_name(&l->resting, dir, name);
+        switch (read_entry_checked(l, fd, dir, name, old, &st, &is, &ctime)) {
+        case CONTENT_ACTIVE_VM_IMAGE:
+                path_set_add_name(&l->busy_paths, dir, name);
                 /* Scan the disk image periodically, because the event for its closing may name another hard
                  * link. */
                 break;
-        case CONTENT_READ: break;
+        case CONTENT_OK: break;
         case CONTENT_ERROR: l->errors++; return false;
-        case CONTENT_LATER: defer(l, dir, name, PENDING_AGAIN); __attribute__((fallthrough));
+        case CONTENT_DEFERRED: defer_change(l, dir, name, PENDING_RESCAN); __attribute__((fallthrough));
         case CONTENT_PARTIAL:
-                l->put_off++;
-                marks_add_name(&l->again, dir, name);
+                l->deferred++;
+                path_set_add_name(&l->rescan_paths, dir, name);
                 return false;
-        case CONTENT_GONE: marks_add_name(&l->again, dir, name); return false;
+        case CONTENT_GONE: path_set_add_name(&l->rescan_paths, dir, name); return false;
         }
         pending_remove(&l->pending, dir, name);
-        snapshot_confirm(l, dir, name, &is);
-        if (is.kind != ITEM_LEFT)
-                forget_left(l, dir, name);
-        if (is.kind == ITEM_FILE && ctime == 0 && foreign_is_image(fd, name))
-                look_report_skipped(l, dir, name, FOREIGN_WRITTEN);
-        if (old && !l->line)
-                keep_published(&old->is, &is);
-        if (is.kind == ITEM_LEFT && take_back(l, dir, name, old))
+        snapshot_drop_if_stale(l, dir, name, &is);
+        if (is.type != ITEM_SKIPPED)
+                clear_skipped_report(l, dir, name);
+        if (is.type == ITEM_FILE && ctime == 0 && detect_disk_image(fd, name))
+                scan_report_skipped(l, dir, name, IMAGE_IN_USE_MESSAGE);
+        if (old && !l->timeline)
+                keep_published_attributes(&old->item, &is);
+        if (is.type == ITEM_SKIPPED && unpublish_new_database(l, dir, name, old))
                 return false;
-        bool goes_on = is.kind == ITEM_DIRECTORY && is_new_here(old, &st);
-        if (old && item_equal(&old->is, &is)) {
+        bool goes_on = is.type == ITEM_DIRECTORY && is_new_directory(old, &st);
+        if (old && item_equal(&old->item, &is)) {
                 if (ctime != old->ctime || st.st_ino != old->inode)
-                        manifest_found(l->manifest, dir, name, st.st_ino, ctime);
-                item_done(&is);
+                        manifest_update_inode(l->manifest, dir, name, st.st_ino, ctime);
+                item_destroy(&is);
                 return goes_on;
         }
-        change(l, dir, name, old, &is, &st, ctime);
+        record_change(l, dir, name, old, &is, &st, ctime);
         return goes_on;
 }
 
-static bool compare_name(struct look *l, int fd, const char *dir, const char *name)
+static bool scan_name(struct scan *l, int fd, const char *dir, const char *name)
 {
-        struct row old;
+        struct manifest_row old;
         bool known = manifest_get(l->manifest, dir, name, &old);
-        bool is_new = compare(l, fd, dir, name, known && old.is.kind != ITEM_GONE ? &old : NULL);
+        bool is_new = scan_entry(l, fd, dir, name, known && old.item.type != ITEM_DELETED ? &old : NULL);
 
         if (known)
-                row_done(&old);
+                manifest_row_destroy(&old);
         return is_new;
 }
 
 /* --- Scanning one directory --- */
 
-static void cannot_visit(struct look *l, const char *dir, int error)
+static void handle_directory_error(struct scan *l, const char *dir, int error)
 {
         if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) {
-                look_mark_directory(l, dir); /* The directory is gone; the scan of its parent records that. */
+                scan_mark_directory_dirty(
+                        l, dir); /* The directory is gone; the scan of its parent records that. */
                 return;
         }
-        text_format(l->why, sizeof(l->why), "%s cannot be read: %s", dir[0] ? dir : l->tree->path,
-                    strerror(-error));
+        text_format(l->error_text, sizeof(l->error_text), "%s cannot be read: %s",
+                    dir[0] ? dir : l->tree->path, strerror(-error));
         backlog_set(BACKLOG_SCAN, dir, "", BACKLOG_FAILED, "cannot be read: %s", strerror(-error));
         l->errors++;
 }
 
-/* Starts readahead for the AHEAD files that follow file `i`. Used in a directory whose files are all new. */
-static void fetch(int fd, const struct listing *n, size_t i)
+/* Starts readahead for the READAHEAD_FILES files that follow file `i`. Used in a directory whose files are all new. */
+static void start_readahead(int fd, const struct dir_listing *n, size_t i)
 {
         if (i == 0)
-                for (size_t k = 0; k < AHEAD && k < n->count; k++)
-                        content_fetch(fd, n->name[k]);
-        if (i + AHEAD < n->count)
-                content_fetch(fd, n->name[i + AHEAD]);
+                for (size_t k = 0; k < READAHEAD_FILES && k < n->count; k++)
+                        content_readahead(fd, n->name[k]);
+        if (i + READAHEAD_FILES < n->count)
+                content_readahead(fd, n->name[i + READAHEAD_FILES]);
 }
 
 /* Scans a directory. Adds its new subdirectories to `below`, or all of them if `all` is set. */
-static void visit(struct look *l, const char *dir, bool all, struct marks *below)
+static void scan_directory(struct scan *l, const char *dir, bool all, struct path_set *below)
 {
-        char path[ITEM_PATH];
-        int fd = tree_directory(l->tree, dir);
-        struct listing names = {0};
-        struct rows rows;
-        int error = fd < 0 ? fd : listing_read(fd, dir, &names);
+        char path[ITEM_PATH_SIZE];
+        int fd = tree_open_directory(l->tree, dir);
+        struct dir_listing names = {0};
+        struct manifest_rows rows;
+        int error = fd < 0 ? fd : dir_listing_read(fd, dir, &names);
 
         if (error) {
                 if (fd >= 0)
                         close(fd);
-                cannot_visit(l, dir, error);
+                handle_directory_error(l, dir, error);
                 return;
         }
         /* If the directory has become a database since this scan began, skip it and rescan its own entry. */
-        if (dir[0] && foreign_is_database(fd, ".")) {
-                look_mark_directory(l, dir);
-                listing_free(&names);
+        if (dir[0] && detect_database_directory(fd, ".")) {
+                scan_mark_directory_dirty(l, dir);
+                dir_listing_free(&names);
                 close(fd);
                 return;
         }
-        manifest_children(l->manifest, dir, &rows);
+        manifest_get_children(l->manifest, dir, &rows);
         for (size_t i = 0, j = 0; i < names.count || j < rows.count;) {
                 int order = i == names.count  ? 1
                             : j == rows.count ? -1
                                               : strcmp(names.name[i], rows.row[j].name);
                 if (order > 0) {
-                        vanish(l, dir, &rows.row[j++]);
+                        handle_vanished_name(l, dir, &rows.row[j++]);
                         continue;
                 }
-                struct row *old = order == 0 ? &rows.row[j++] : NULL;
+                struct manifest_row *old = order == 0 ? &rows.row[j++] : NULL;
                 if (all && rows.count == 0)
-                        fetch(fd, &names, i);
-                bool is_known = old && old->is.kind == ITEM_DIRECTORY;
-                if ((compare(l, fd, dir, names.name[i], old) || (all && is_known)) &&
-                    item_path(dir, names.name[i], path))
-                        marks_add(below, path);
+                        start_readahead(fd, &names, i);
+                bool is_known = old && old->item.type == ITEM_DIRECTORY;
+                if ((scan_entry(l, fd, dir, names.name[i], old) || (all && is_known)) &&
+                    item_path_join(dir, names.name[i], path))
+                        path_set_add_dir(below, path);
                 i++;
         }
-        rows_free(&rows);
-        listing_free(&names);
+        manifest_rows_free(&rows);
+        dir_listing_free(&names);
         close(fd);
 }
 
 /* Scans only the names in the first `count` marks, which all belong to one directory. */
-static void visit_names(struct look *l, char *const *mark, size_t count, struct marks *below)
+static void scan_names(struct scan *l, char *const *mark, size_t count, struct path_set *below)
 {
         const char *dir = mark[0];
-        int fd = tree_directory(l->tree, dir);
-        char path[ITEM_PATH];
+        int fd = tree_open_directory(l->tree, dir);
+        char path[ITEM_PATH_SIZE];
 
         if (fd < 0) {
-                cannot_visit(l, dir, fd);
+                handle_directory_error(l, dir, fd);
                 return;
         }
         for (size_t i = 0; i < count; i++) {
-                const char *name = marks_name(mark[i]);
-                if (!tree_passes_over(dir, name) && compare_name(l, fd, dir, name) &&
-                    item_path(dir, name, path))
-                        marks_add(below, path);
+                const char *name = path_set_entry_name(mark[i]);
+                if (!tree_is_reserved_path(dir, name) && scan_name(l, fd, dir, name) &&
+                    item_path_join(dir, name, path))
+                        path_set_add_dir(below, path);
         }
         close(fd);
 }
 
 /* Removes and returns the last mark, which the caller must free. */
-static char *pop(struct marks *m)
+static char *pop_path(struct path_set *m)
 {
         return m->count > 0 ? m->dir[--m->count] : NULL;
 }
 
 /* Scans the first `count` marks, which all belong to one directory. */
-static void look_at(struct look *l, char *const *mark, size_t count, char verified[static ITEM_PATH])
+static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t count,
+                                    char verified[static ITEM_PATH_SIZE])
 {
-        struct marks below = {0};
+        struct path_set below = {0};
 
-        if (strcmp(mark[0], MARKS_INODES) == 0) {
+        if (strcmp(mark[0], PATH_SET_INODE_DIR) == 0) {
                 for (size_t i = 0; i < count; i++)
-                        manifest_with_inode(l->manifest, strtoull(marks_name(mark[i]), NULL, 10), mark_again,
-                                            l);
+                        manifest_find_by_inode(l->manifest, strtoull(path_set_entry_name(mark[i]), NULL, 10),
+                                               mark_for_rescan, l);
                 return;
         }
-        if (look_is_in_skipped(l, mark[0], verified))
+        if (scan_is_in_skipped_dir(l, mark[0], verified))
                 return;
-        if (*marks_name(mark[0]))
-                visit_names(l, mark, count, &below);
+        if (*path_set_entry_name(mark[0]))
+                scan_names(l, mark, count, &below);
         else
-                visit(l, mark[0], false, &below);
-        for (char *next; (next = pop(&below)) != NULL; free(next))
+                scan_directory(l, mark[0], false, &below);
+        for (char *next; (next = pop_path(&below)) != NULL; free(next))
                 if (!is_stopped(l))
-                        visit(l, next, false, &below);
-        l->again.whole |= below.whole || is_stopped(l);
-        marks_clear(&below);
+                        scan_directory(l, next, false, &below);
+        l->rescan_paths.needs_full_scan |= below.needs_full_scan || is_stopped(l);
+        path_set_clear(&below);
 }
 
 /* Marks the remaining names of the files that have lost a hard link. This is done once per file, however many
  * of its names are gone. */
-static void mark_remaining_names(struct look *l)
+static void mark_remaining_names(struct scan *l)
 {
-        marks_sort(&l->parted);
-        if (l->parted.count > 0)
-                look_at(l, l->parted.dir, l->parted.count, (char[ITEM_PATH]){""});
-        l->again.whole |= l->parted.whole;
-        marks_clear(&l->parted);
+        path_set_sort(&l->unlinked_inodes);
+        if (l->unlinked_inodes.count > 0)
+                scan_paths_in_directory(l, l->unlinked_inodes.dir, l->unlinked_inodes.count,
+                                        (char[ITEM_PATH_SIZE]){""});
+        l->rescan_paths.needs_full_scan |= l->unlinked_inodes.needs_full_scan;
+        path_set_clear(&l->unlinked_inodes);
 }
 
-void look_at_marked(struct look *l, struct marks *marks)
+void scan_dirty_paths(struct scan *l, struct path_set *marks)
 {
-        char verified[ITEM_PATH] = "";
+        char verified[ITEM_PATH_SIZE] = "";
 
-        marks_sort(marks);
+        path_set_sort(marks);
         for (size_t i = 0, n; i < marks->count; i += n) {
                 for (n = 1; i + n < marks->count && strcmp(marks->dir[i + n], marks->dir[i]) == 0;)
                         n++;
-                look_at(l, marks->dir + i, n, verified);
+                scan_paths_in_directory(l, marks->dir + i, n, verified);
         }
         mark_remaining_names(l);
-        l->again.whole |= marks->whole;
-        marks_clear(marks);
+        l->rescan_paths.needs_full_scan |= marks->needs_full_scan;
+        path_set_clear(marks);
 }
 
-bool look_whole(struct look *l, bool (*between)(void *user), void *user)
+bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
 {
-        struct marks left = {0};
+        struct path_set left = {0};
         bool whole = true;
 
-        if (foreign_is_database(l->tree->root, ".")) {
-                text_format(l->why, sizeof(l->why), "%s " FOREIGN_DATABASE, l->tree->path);
+        if (detect_database_directory(l->tree->root, ".")) {
+                text_format(l->error_text, sizeof(l->error_text), "%s " DATABASE_DIRECTORY_MESSAGE,
+                            l->tree->path);
                 l->errors++;
                 return false;
         }
-        l->left[0] = '\0';
+        l->skipped_text[0] = '\0';
         backlog_pass_begin(BACKLOG_SCAN);
         backlog_pass_begin(BACKLOG_SIDECARS);
-        l->attributes_reviewed &= !attributes_any_reported();
+        l->attributes_reviewed &= !attributes_has_unreplicated();
         bool first = manifest_is_empty(l->manifest);
         if (first)
-                manifest_fill(l->manifest, true);
-        marks_add(&left, "");
+                manifest_set_bulk_load(l->manifest, true);
+        path_set_add_dir(&left, "");
         while (left.count > 0 && whole) {
-                int64_t until = clock_now_ns(CLOCK_MONOTONIC) + PORTION;
+                int64_t until = clock_now_ns(CLOCK_MONOTONIC) + TIME_SLICE_NS;
                 manifest_begin(l->manifest);
                 do {
-                        char *dir = pop(&left);
+                        char *dir = pop_path(&left);
                         /* The directory may have become a database since this scan began. */
-                        if (!look_is_skipped(l, dir))
-                                visit(l, dir, true, &left);
+                        if (!scan_is_skipped(l, dir))
+                                scan_directory(l, dir, true, &left);
                         free(dir);
                 } while (left.count > 0 && clock_now_ns(CLOCK_MONOTONIC) < until);
                 mark_remaining_names(l);
-                whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.whole &&
+                whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.needs_full_scan &&
                         (!between || between(user));
         }
-        marks_clear(&left);
+        path_set_clear(&left);
         if (whole) {
                 backlog_pass_end(BACKLOG_SCAN);
                 backlog_pass_end(BACKLOG_SIDECARS);
         }
         l->attributes_reviewed |= whole;
         if (first)
-                manifest_fill(l->manifest, false);
+                manifest_set_bulk_load(l->manifest, false);
         return whole;
 }

@@ -9,90 +9,91 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SHOWN 200 /* maximum bytes of a path in the status */
+#define PATH_DISPLAY_MAX 200 /* maximum bytes of a path in the status */
 
-static const char special[] = "is a socket, FIFO or device and is not replicated";
+static const char special_file_reason[] = "is a socket, FIFO or device and is not replicated";
 
-const char *look_skip_reason(const struct look *l, int fd, const char *dir, const char *name,
+const char *scan_skip_reason(const struct scan *l, int fd, const char *dir, const char *name,
                              const struct stat *st)
 {
-        if (strlen(dir) + strlen(name) + 2 > ITEM_PATH)
+        if (strlen(dir) + strlen(name) + 2 > ITEM_PATH_SIZE)
                 return "has a path of more than 4095 bytes and is not replicated";
         if (S_ISREG(st->st_mode) || S_ISLNK(st->st_mode))
                 return NULL;
         if (!S_ISDIR(st->st_mode))
-                return special;
+                return special_file_reason;
         if (tree_is_mount(l->tree, dir, name))
                 return "is a mount point and is not replicated";
-        return foreign_is_database(fd, name) ? FOREIGN_DATABASE : NULL;
+        return detect_database_directory(fd, name) ? DATABASE_DIRECTORY_MESSAGE : NULL;
 }
 
-void look_report_skipped(struct look *l, const char *dir, const char *name, const char *why)
+void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why)
 {
         /* The status has room for one notice. A special file holds no data, so it does not displace another
          * notice. */
-        if (why != special || !l->left[0])
-                text_format(l->left, sizeof(l->left), "%.*s%s%s%s %s", SHOWN, dir,
-                            strlen(dir) > SHOWN ? "..." : "", dir[0] ? "/" : "", name, why);
+        if (why != special_file_reason || !l->skipped_text[0])
+                text_format(l->skipped_text, sizeof(l->skipped_text), "%.*s%s%s%s %s", PATH_DISPLAY_MAX, dir,
+                            strlen(dir) > PATH_DISPLAY_MAX ? "..." : "", dir[0] ? "/" : "", name, why);
         backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_SKIPPED, "%s", why);
 }
 
-void look_mark_directory(struct look *l, const char *dir)
+void scan_mark_directory_dirty(struct scan *l, const char *dir)
 {
-        char above[ITEM_PATH];
-        const char *name = item_split(dir, above);
+        char above[ITEM_PATH_SIZE];
+        const char *name = item_path_split(dir, above);
 
         if (dir[0])
-                marks_add_name(&l->again, above, name);
+                path_set_add_name(&l->rescan_paths, above, name);
 }
 
-bool look_is_skipped(const struct look *l, const char *dir)
+bool scan_is_skipped(const struct scan *l, const char *dir)
 {
-        char above[ITEM_PATH];
-        const char *name = item_split(dir, above);
-        struct row r;
+        char above[ITEM_PATH_SIZE];
+        const char *name = item_path_split(dir, above);
+        struct manifest_row r;
 
         if (!dir[0] || !manifest_get(l->manifest, above, name, &r))
                 return false;
-        bool left = r.is.kind == ITEM_LEFT;
-        row_done(&r);
+        bool left = r.item.type == ITEM_SKIPPED;
+        manifest_row_destroy(&r);
         return left;
 }
 
 /* Opens `dir`, and closes `fd`, which is a subdirectory of `dir` or negative. Going through ".." avoids
  * resolving the whole path at each level. */
-static int open_above(const struct look *l, int fd, const char *dir)
+static int open_parent(const struct scan *l, int fd, const char *dir)
 {
         if (fd < 0)
-                return tree_directory(l->tree, dir);
+                return tree_open_directory(l->tree, dir);
         int above = openat(fd, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
         close(fd);
         return above;
 }
 
-bool look_is_in_skipped(struct look *l, const char *dir, char verified[static ITEM_PATH])
+bool scan_is_in_skipped_dir(struct scan *l, const char *dir, char verified[static ITEM_PATH_SIZE])
 {
-        char path[ITEM_PATH], above[ITEM_PATH];
-        bool skipped = exclude_has(l->exclude, dir, "", true);
+        char path[ITEM_PATH_SIZE], above[ITEM_PATH_SIZE];
+        bool skipped = exclude_matches(l->exclude, dir, "", true);
         int fd = -1;
 
-        for (text_copy(path, sizeof(path), dir); path[0] && !skipped && !item_is_within(verified, path);
+        for (text_copy(path, sizeof(path), dir); path[0] && !skipped && !item_path_is_within(verified, path);
              text_copy(path, sizeof(path), above)) {
-                skipped = look_is_skipped(l, path);
+                skipped = scan_is_skipped(l, path);
                 if (!skipped)
-                        fd = open_above(l, fd, path);
-                if (!skipped && fd >= 0 && foreign_is_database(fd, ".")) {
-                        look_mark_directory(l,
-                                            /* The directory must be published as a database before any of its
+                        fd = open_parent(l, fd, path);
+                if (!skipped && fd >= 0 && detect_database_directory(fd, ".")) {
+                        scan_mark_directory_dirty(
+                                l,
+                                /* The directory must be published as a database before any of its
                                              * files are published. */
-                                            path);
+                                path);
                         skipped = true;
                 }
-                item_split(path, above);
+                item_path_split(path, above);
         }
         if (fd >= 0)
                 close(fd);
         if (!skipped)
-                text_copy(verified, ITEM_PATH, dir);
+                text_copy(verified, ITEM_PATH_SIZE, dir);
         return skipped;
 }

@@ -5,10 +5,10 @@
 #include "base/clock.h"
 #include "base/io.h"
 #include "base/text.h"
-#include "resource/mirror/scan/content.h"
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/fs/sparse.h"
 #include "resource/mirror/mirror.h"
+#include "resource/mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,18 +18,18 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define BLOCK  65536
-#define PASSES 3   /* minimum number of passes over the file */
-#define TRY_MS 150 /* further passes are made until this time has elapsed */
+#define COPY_BLOCK_SIZE 65536
+#define PASSES_MIN      3   /* minimum number of passes over the file */
+#define RETRY_WINDOW_MS 150 /* further passes are made until this time has elapsed */
 /* time to wait for an SQLite commit to finish, before the copy is rolled back with the journal instead */
-#define COMMIT_MS    40
-#define NAP_US       1000
-#define RESERVE_PART 20           /* a copy leaves 1/RESERVE_PART of the disk to the applications */
-#define RESERVE_MAX  (1ULL << 30) /* upper limit of that reserve, in bytes */
+#define COMMIT_WAIT_MS  40
+#define RETRY_SLEEP_US  1000
+#define RESERVE_DIVISOR 20           /* a copy leaves 1/RESERVE_PART of the disk to the applications */
+#define RESERVE_MAX     (1ULL << 30) /* upper limit of that reserve, in bytes */
 
-struct attempt {
+struct copy_attempt {
         const struct snapshot_job *job;
-        int copy;
+        int copy_fd;
         bool cloned; /* the last pass made a reflink, which is atomic */
         /* the copy already holds a complete earlier state, so a pass may be aborted as soon as it cannot
          * succeed */
@@ -42,10 +42,10 @@ static bool is_stopped(const struct snapshot_job *job)
         return job->stop && atomic_load(job->stop);
 }
 
-static int open_copy(const struct tree *t)
+static int create_snapshot_file(const struct mirror_tree *t)
 {
         static const char name[] = "snapshot";
-        int at = t->part[TREE_NEW], fd = openat(at, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+        int at = t->work_fd[WORK_DIR_STAGING], fd = openat(at, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
 
         if (fd != -1 || errno != EOPNOTSUPP)
                 return fd;
@@ -55,7 +55,7 @@ static int open_copy(const struct tree *t)
         return fd;
 }
 
-static bool has_room(int copy, const struct stat *file)
+static bool has_free_space(int copy, const struct stat *file)
 {
         struct statvfs disk;
         struct stat own;
@@ -64,7 +64,7 @@ static bool has_room(int copy, const struct stat *file)
                 return false;
         if (own.st_blocks >= file->st_blocks || disk.f_blocks == 0)
                 return true;
-        uint64_t reserve = (uint64_t)disk.f_blocks * disk.f_frsize / RESERVE_PART;
+        uint64_t reserve = (uint64_t)disk.f_blocks * disk.f_frsize / RESERVE_DIVISOR;
         return (uint64_t)disk.f_bavail * disk.f_frsize >=
                (uint64_t)(file->st_blocks - own.st_blocks) * 512 +
                        (reserve < RESERVE_MAX ? reserve : RESERVE_MAX);
@@ -74,53 +74,55 @@ static bool is_unchanged(int fd, const struct stat *before)
 {
         struct stat now;
 
-        return fstat(fd, &now) == 0 && item_time(&now.st_ctim) == item_time(&before->st_ctim) &&
+        return fstat(fd, &now) == 0 && item_timespec_ns(&now.st_ctim) == item_timespec_ns(&before->st_ctim) &&
                now.st_size == before->st_size;
 }
 
 /* Writes the blocks that differ to the copy. If `unchanged` is not NULL, the pass ends with -EAGAIN as soon
  * as the file no longer matches it. */
-static int update_blocks(struct attempt *a, uint64_t size, const struct stat *unchanged)
+static int update_blocks(struct copy_attempt *a, uint64_t size, const struct stat *unchanged)
 {
-        static _Thread_local uint8_t live[BLOCK], own[BLOCK];
+        static _Thread_local uint8_t live[COPY_BLOCK_SIZE], own[COPY_BLOCK_SIZE];
         int fd = a->job->fd;
 
         for (uint64_t at = 0; at < size;) {
-                ssize_t n = pread(fd, live, size - at < BLOCK ? (size_t)(size - at) : BLOCK, (off_t)at);
+                ssize_t n =
+                        pread(fd, live, size - at < COPY_BLOCK_SIZE ? (size_t)(size - at) : COPY_BLOCK_SIZE,
+                              (off_t)at);
                 if (n <= 0) {
                         a->differed = true; /* The file has shrunk. */
                         return n == 0 ? 0 : -errno;
                 }
-                if (pread(a->copy, own, (size_t)n, (off_t)at) != n || memcmp(live, own, (size_t)n) != 0) {
-                        int error = io_pwrite_all(a->copy, live, (size_t)n, at);
+                if (pread(a->copy_fd, own, (size_t)n, (off_t)at) != n || memcmp(live, own, (size_t)n) != 0) {
+                        int error = io_pwrite_all(a->copy_fd, live, (size_t)n, at);
                         if (error)
                                 return error;
                         a->differed = true;
                 }
                 at += (uint64_t)n;
-                if (at < size && is_zero(live, (size_t)n))
-                        at = hole_end(a->copy, at, hole_end(fd, at, size));
+                if (at < size && sparse_is_all_zero(live, (size_t)n))
+                        at = sparse_hole_end(a->copy_fd, at, sparse_hole_end(fd, at, size));
                 if (is_stopped(a->job) || (unchanged && !is_unchanged(fd, unchanged)))
                         return -EAGAIN;
         }
         return 0;
 }
 
-static int copy_once(struct attempt *a, const struct stat *file, bool must_rest)
+static int copy_once(struct copy_attempt *a, const struct stat *file, bool must_rest)
 {
         struct stat own;
 
-        if (a->cloned && ftruncate(a->copy, 0) == -1)
+        if (a->cloned && ftruncate(a->copy_fd, 0) == -1)
                 return -errno;
-        a->cloned = !a->filled && ioctl(a->copy, FICLONE, a->job->fd) == 0;
+        a->cloned = !a->filled && ioctl(a->copy_fd, FICLONE, a->job->fd) == 0;
         if (a->cloned)
                 return 0;
-        if (fstat(a->copy, &own) == -1)
+        if (fstat(a->copy_fd, &own) == -1)
                 return -errno;
-        if (!has_room(a->copy, file))
+        if (!has_free_space(a->copy_fd, file))
                 return -ENOSPC;
         a->differed = own.st_size != file->st_size;
-        if (a->differed && ftruncate(a->copy, file->st_size) == -1)
+        if (a->differed && ftruncate(a->copy_fd, file->st_size) == -1)
                 return -errno;
         int error = update_blocks(a, (uint64_t)file->st_size, must_rest && a->filled ? file : NULL);
         a->filled |= !error;
@@ -129,11 +131,11 @@ static int copy_once(struct attempt *a, const struct stat *file, bool must_rest)
 
 /* Makes one pass over an ordinary file. A reflink is atomic. Otherwise the copy is consistent if a whole pass
  * finds no difference, because the file then had this content when the pass began. */
-static int try_file(struct attempt *a, struct sqlitedb *ret_state)
+static int try_copy_file(struct copy_attempt *a, struct sqlitedb *ret_state)
 {
         struct stat after;
 
-        *ret_state = (struct sqlitedb){.log = -1};
+        *ret_state = (struct sqlitedb){.log_fd = -1};
         if (fstat(a->job->fd, &ret_state->file) == -1)
                 return -errno;
         int error = copy_once(a, &ret_state->file, false);
@@ -146,42 +148,42 @@ static int try_file(struct attempt *a, struct sqlitedb *ret_state)
 
 /* Returns true if the file changed so recently that, with coarse timestamps, its next change may leave no
  * trace (M4). */
-static bool is_too_fresh(const struct stat *st)
+static bool is_recently_changed(const struct stat *st)
 {
-        int64_t age = clock_now_ns(CLOCK_REALTIME_COARSE) - item_time(&st->st_ctim);
-        return age < content_rest() && age > -content_rest();
+        int64_t age = clock_now_ns(CLOCK_REALTIME_COARSE) - item_timespec_ns(&st->st_ctim);
+        return age < content_settle_time_ns() && age > -content_settle_time_ns();
 }
 
 /* Makes one attempt to copy an SQLite database in a committed state. An attempt is most likely to succeed
  * directly after a commit, so the function returns -EBUSY without copying while a commit is in progress.
  * Returns -EAGAIN if the database changed too much during the copy. */
-static int try_database(struct attempt *a, int64_t waited_ms, struct sqlitedb *ret_state)
+static int try_copy_database(struct copy_attempt *a, int64_t waited_ms, struct sqlitedb *ret_state)
 {
         const struct snapshot_job *job = a->job;
         const struct sqlitedb *db = ret_state;
-        int error = sqlitedb_examine(job->dir, job->name, job->fd, ret_state);
-        bool logged = db->kind != SQLITEDB_NO_LOG;
+        int error = sqlitedb_read_state(job->dir, job->name, job->fd, ret_state);
+        bool logged = db->log_type != SQLITEDB_NO_LOG;
 
-        if (!error && (db->committing || (db->kind == SQLITEDB_JOURNAL && waited_ms < COMMIT_MS) ||
-                       (!logged && is_too_fresh(&db->file))))
+        if (!error && (db->committing || (db->log_type == SQLITEDB_JOURNAL && waited_ms < COMMIT_WAIT_MS) ||
+                       (!logged && is_recently_changed(&db->file))))
                 error = -EBUSY;
         if (!error)
                 error = copy_once(a, &db->file, !logged);
         if (!error && logged)
-                error = sqlitedb_apply_log(db, a->copy);
+                error = sqlitedb_apply_log(db, a->copy_fd);
         else if (!error && !is_unchanged(job->fd, &db->file))
                 error = -EAGAIN;
-        sqlitedb_done(ret_state);
+        sqlitedb_close(ret_state);
         return error;
 }
 
-static int try_repeatedly(struct attempt *a, struct sqlitedb *ret_state)
+static int copy_with_retries(struct copy_attempt *a, struct sqlitedb *ret_state)
 {
         int64_t began = mirror_now_ms(), passed = began;
 
         for (int passes = 0;;) {
-                int error = a->job->is_sqlite ? try_database(a, mirror_now_ms() - passed, ret_state)
-                                              : try_file(a, ret_state);
+                int error = a->job->is_sqlite ? try_copy_database(a, mirror_now_ms() - passed, ret_state)
+                                              : try_copy_file(a, ret_state);
                 if (error != -EAGAIN && error != -EBUSY)
                         return error;
                 int64_t now = mirror_now_ms();
@@ -189,27 +191,28 @@ static int try_repeatedly(struct attempt *a, struct sqlitedb *ret_state)
                         passes++;
                         passed = now;
                 }
-                if (is_stopped(a->job) || now - passed > TRY_MS || (passes >= PASSES && now - began > TRY_MS))
+                if (is_stopped(a->job) || now - passed > RETRY_WINDOW_MS ||
+                    (passes >= PASSES_MIN && now - began > RETRY_WINDOW_MS))
                         return -EAGAIN;
-                usleep(NAP_US);
+                usleep(RETRY_SLEEP_US);
         }
 }
 
 int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state)
 {
-        struct attempt a = {.job = job, .filled = *copy != NULL};
+        struct copy_attempt a = {.job = job, .filled = *copy != NULL};
         struct stat st;
 
-        a.copy = *copy ? (*copy)->fd : open_copy(job->tree);
-        if (a.copy == -1)
+        a.copy_fd = *copy ? (*copy)->fd : create_snapshot_file(job->tree);
+        if (a.copy_fd == -1)
                 return -errno;
         if (!*copy)
-                *copy = snapshot_new(a.copy);
+                *copy = snapshot_new(a.copy_fd);
         if (!*copy)
                 return -ENOMEM;
-        int error = try_repeatedly(&a, ret_state);
+        int error = copy_with_retries(&a, ret_state);
         (*copy)->updatable = a.filled;
-        if (error || fstat(a.copy, &st) == -1)
+        if (error || fstat(a.copy_fd, &st) == -1)
                 return error ? error : -errno;
         (*copy)->size = (uint64_t)st.st_size;
         return 0;

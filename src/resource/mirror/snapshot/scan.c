@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
-#include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/mirror.h"
+#include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/snapshot/snapshot.h"
 
 #include <errno.h>
@@ -14,15 +14,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#define QUIET_MS   10000 /* time without a change after which a file is sent directly again */
-#define SETTLED_MS 2000  /* time after which a write is assumed to have ended */
+#define QUIET_MS        10000 /* time without a change after which a file is sent directly again */
+#define WRITE_SETTLE_MS 2000  /* time after which a write is assumed to have ended */
 /* after a replica has failed to fetch a file, the file is sent through snapshots for this long */
-#define MISSED_MS 600000
+#define FETCH_FAILURE_EXPIRY_MS 600000
 
-struct reading {
-        struct look *look;
+struct read_context {
+        struct scan *scan;
         const struct snapshot_target *target;
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
         bool is_sqlite;
         struct sqlitedb state; /* the file's state when the read began; holds no open descriptor */
         int error;             /* error from the attempt to take a snapshot, or 0 */
@@ -30,39 +30,39 @@ struct reading {
         int64_t *ctime;
 };
 
-static struct snapshot_source source_of(const struct sqlitedb *state)
+static struct snapshot_source source_from_state(const struct sqlitedb *state)
 {
         return (struct snapshot_source){.inode = state->file.st_ino,
                                         .size = (uint64_t)state->file.st_size,
-                                        .ctime = item_time(&state->file.st_ctim),
+                                        .ctime = item_timespec_ns(&state->file.st_ctim),
                                         .log_inode = state->log_file.st_ino,
                                         .log_size = (uint64_t)state->log_file.st_size,
-                                        .log_ctime = item_time(&state->log_file.st_ctim)};
+                                        .log_ctime = item_timespec_ns(&state->log_file.st_ctim)};
 }
 
-static bool is_source(const struct snapshot_file *f, const struct sqlitedb *state)
+static bool is_source_unchanged(const struct snapshot_file *f, const struct sqlitedb *state)
 {
-        struct snapshot_source now = source_of(state);
+        struct snapshot_source now = source_from_state(state);
 
         return memcmp(&now, &f->source, sizeof(now)) == 0;
 }
 
 static int64_t unchanged_ms(const struct sqlitedb *state)
 {
-        struct snapshot_source s = source_of(state);
+        struct snapshot_source s = source_from_state(state);
 
         return (clock_now_ns(CLOCK_REALTIME) - (s.ctime > s.log_ctime ? s.ctime : s.log_ctime)) / 1000000;
 }
 
 /* Gets the state of any file, including the log if the file is a database. The state holds no open
  * descriptor. Returns 0 or a negative errno. */
-static int examine(int dir_fd, const char *name, int fd, bool is_sqlite, struct sqlitedb *ret_state)
+static int read_file_state(int dir_fd, const char *name, int fd, bool is_sqlite, struct sqlitedb *ret_state)
 {
-        *ret_state = (struct sqlitedb){.log = -1};
+        *ret_state = (struct sqlitedb){.log_fd = -1};
         if (!is_sqlite)
                 return fstat(fd, &ret_state->file) == -1 ? -errno : 0;
-        int error = sqlitedb_examine(dir_fd, name, fd, ret_state);
-        sqlitedb_done(ret_state);
+        int error = sqlitedb_read_state(dir_fd, name, fd, ret_state);
+        sqlitedb_close(ret_state);
         return error;
 }
 
@@ -71,38 +71,39 @@ static int open_file(int dir_fd, const char *name)
         return openat(dir_fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 }
 
-static int examine_name(int dir_fd, const char *name, struct sqlitedb *ret_state)
+static int read_file_state_by_name(int dir_fd, const char *name, struct sqlitedb *ret_state)
 {
         int fd = open_file(dir_fd, name);
 
-        *ret_state = (struct sqlitedb){.log = -1};
+        *ret_state = (struct sqlitedb){.log_fd = -1};
         if (fd == -1)
                 return -errno;
-        int error = examine(dir_fd, name, fd, sqlitedb_is_database(dir_fd, name, fd), ret_state);
+        int error = read_file_state(dir_fd, name, fd, sqlitedb_is_database(dir_fd, name, fd), ret_state);
         close(fd);
         return error;
 }
 
 /* --- Taking a snapshot --- */
 
-static enum content_read describe(struct reading *r, const struct snapshot *s, const struct sqlitedb *state)
+static enum content_result fill_item_from_snapshot(struct read_context *r, const struct snapshot *s,
+                                                   const struct sqlitedb *state)
 {
         struct item *i = r->item;
 
-        i->kind = ITEM_FILE;
+        i->type = ITEM_FILE;
         i->mode = state->file.st_mode & 07777;
         i->uid = state->file.st_uid;
         i->gid = state->file.st_gid;
         i->mtime = sqlitedb_mtime(state);
         i->size = s->size;
-        memcpy(i->hash, s->hash, MIRROR_HASH);
+        memcpy(i->hash, s->hash, MIRROR_HASH_SIZE);
         *r->ctime = 0;
-        return CONTENT_READ;
+        return CONTENT_OK;
 }
 
-static struct snapshot_file *add_entry(struct reading *r)
+static struct snapshot_file *add_entry(struct read_context *r)
 {
-        struct snapshots *all = r->look->snapshots;
+        struct snapshot_table *all = r->scan->snapshots;
         struct snapshot_file *f = snapshots_find(all, r->path);
 
         if (!f && !snapshots_are_full(all))
@@ -115,18 +116,19 @@ static struct snapshot_file *add_entry(struct reading *r)
         return f;
 }
 
-static void publish(struct reading *r, struct snapshot_file *f, struct snapshot *s,
-                    const struct sqlitedb *state)
+static void publish_snapshot(struct read_context *r, struct snapshot_file *f, struct snapshot *s,
+                             const struct sqlitedb *state)
 {
-        struct look *l = r->look;
+        struct scan *l = r->scan;
 
-        s->since_ms = l->awaited ? mirror_now_ms() : pending_since(&l->pending, r->path, l->after_ms);
-        f->source = source_of(state);
-        f->settled = unchanged_ms(state) > SETTLED_MS;
-        snapshots_set(l->snapshots, f, s);
+        s->since_ms =
+                l->has_waiters ? mirror_now_ms() : pending_since(&l->pending, r->path, l->changes_since_ms);
+        f->source = source_from_state(state);
+        f->stable = unchanged_ms(state) > WRITE_SETTLE_MS;
+        snapshots_set_current(l->snapshots, f, s);
 }
 
-static int copy_and_hash(struct look *l, const struct snapshot_job *job, struct snapshot **copy,
+static int copy_and_hash(struct scan *l, const struct snapshot_job *job, struct snapshot **copy,
                          struct sqlitedb *ret_state)
 {
         int error = snapshot_copy(job, copy, ret_state);
@@ -136,9 +138,9 @@ static int copy_and_hash(struct look *l, const struct snapshot_job *job, struct 
 
 /* Takes a snapshot and describes it in `r->item`. Scans then skip the file for a multiple of the time that
  * this took. */
-static bool take_snapshot(struct reading *r)
+static bool take_snapshot(struct read_context *r)
 {
-        struct look *l = r->look;
+        struct scan *l = r->scan;
         const struct snapshot_target *t = r->target;
         struct snapshot_job job = {.tree = l->tree,
                                    .dir = t->dir_fd,
@@ -157,38 +159,38 @@ static bool take_snapshot(struct reading *r)
         struct snapshot *s = snapshots_take_spare(f);
         f->error = r->error = copy_and_hash(l, &job, &s, &state);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
-        busy_took(l->busy, t->dir, t->name, now, (now - began) / 2);
+        busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, (now - began) / 2);
         if (r->error == -EAGAIN) {
                 f->spare = s;
         } else if (r->error) {
                 snapshot_release(s);
         } else {
-                publish(r, f, s, &state);
-                describe(r, s, &state);
+                publish_snapshot(r, f, s, &state);
+                fill_item_from_snapshot(r, s, &state);
         }
         return r->error == 0;
 }
 
-static enum content_read give_up(struct reading *r)
+static enum content_result handle_snapshot_failure(struct read_context *r)
 {
-        struct look *l = r->look;
+        struct scan *l = r->scan;
         const struct snapshot_target *t = r->target;
         struct snapshot_file *f = add_entry(r);
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         if (f)
-                snapshots_set(l->snapshots, f, NULL);
-        if (!busy_rests(l->busy, t->dir, t->name, now))
-                busy_took(l->busy, t->dir, t->name, now, 0);
-        return CONTENT_LATER;
+                snapshots_set_current(l->snapshots, f, NULL);
+        if (!busy_files_in_cooldown(l->busy_files, t->dir, t->name, now))
+                busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, 0);
+        return CONTENT_DEFERRED;
 }
 
 /* Updates the snapshot table after the file was read directly, without a copy. With `borrow`, the open file
  * itself is registered as the snapshot. This suits a file that is updated by renaming new files over it: the
  * open inode keeps its content, so no copy is needed. */
-static void note_direct(struct reading *r, bool borrow)
+static void record_direct_read(struct read_context *r, bool borrow)
 {
-        struct snapshots *all = r->look->snapshots;
+        struct snapshot_table *all = r->scan->snapshots;
         struct snapshot_file *f = snapshots_find(all, r->path);
 
         if (!borrow) {
@@ -207,223 +209,231 @@ static void note_direct(struct reading *r, bool borrow)
                 return;
         }
         s->size = r->item->size;
-        memcpy(s->hash, r->item->hash, MIRROR_HASH);
-        publish(r, f, s, &r->state);
+        memcpy(s->hash, r->item->hash, MIRROR_HASH_SIZE);
+        publish_snapshot(r, f, s, &r->state);
 }
 
 /* --- Deciding which files need a snapshot --- */
 
-enum change { CHANGE_SLOW, CHANGE_IN_PLACE, CHANGE_REPLACED };
+enum change_pattern { CHANGE_SLOW, CHANGE_IN_PLACE, CHANGE_REPLACED };
 
 /* Determines whether a file changes too often for a direct transfer and, if so, whether it is overwritten in
  * place or replaced. Returns CHANGE_SLOW if the file can be sent directly. That includes a file that only
  * grows, because it can always be sent up to its published size. */
-static enum change classify(struct reading *r)
+static enum change_pattern classify_change_pattern(struct read_context *r)
 {
-        struct look *l = r->look;
+        struct scan *l = r->scan;
         const struct snapshot_target *t = r->target;
-        enum change change = CHANGE_IN_PLACE;
-        struct row old;
+        enum change_pattern change = CHANGE_IN_PLACE;
+        struct manifest_row old;
 
         if ((!snapshots_find(l->snapshots, r->path) &&
-             snapshots_missed_ago(l->snapshots, r->path) > MISSED_MS) ||
+             snapshots_fetch_failure_age(l->snapshots, r->path) > FETCH_FAILURE_EXPIRY_MS) ||
             unchanged_ms(&r->state) > QUIET_MS)
                 return CHANGE_SLOW;
         if (!manifest_get(l->manifest, t->dir, t->name, &old))
                 return change;
-        if (old.is.kind != ITEM_FILE || old.inode != t->seen) {
+        if (old.item.type != ITEM_FILE || old.inode != t->expected_inode) {
                 change = CHANGE_REPLACED;
-        } else if (!r->is_sqlite && old.is.size > 0 && old.is.size < (uint64_t)r->state.file.st_size &&
-                   content_begins(l, t->dir_fd, t->name, &old.is)) {
-                snapshots_forget_miss(l->snapshots, r->path);
+        } else if (!r->is_sqlite && old.item.size > 0 && old.item.size < (uint64_t)r->state.file.st_size &&
+                   content_starts_with(l, t->dir_fd, t->name, &old.item)) {
+                snapshots_clear_fetch_failure(l->snapshots, r->path);
                 change = CHANGE_SLOW;
         }
-        row_done(&old);
+        manifest_row_destroy(&old);
         return change;
 }
 
-static bool is_unchanged(const struct reading *r)
+static bool is_unchanged(const struct read_context *r)
 {
         struct stat now;
 
         return fstat(r->target->fd, &now) == 0 &&
-               item_time(&now.st_ctim) == item_time(&r->state.file.st_ctim);
+               item_timespec_ns(&now.st_ctim) == item_timespec_ns(&r->state.file.st_ctim);
 }
 
 /* Reads an ordinary file, or a database that was consistent without a log when the read began. */
-static enum content_read read_file(struct reading *r)
+static enum content_result read_file(struct read_context *r)
 {
         const struct snapshot_target *t = r->target;
-        enum change change = classify(r);
+        enum change_pattern change = classify_change_pattern(r);
 
         if (change == CHANGE_IN_PLACE && take_snapshot(r))
-                return CONTENT_READ;
-        enum content_read result = content_in_place(r->look, t->fd, t->dir, t->name, t->seen,
-                                                    r->state.file.st_size, r->item, r->ctime);
-        bool torn = result == CONTENT_READ && r->is_sqlite && !is_unchanged(r);
-        if (result == CONTENT_READ && !torn) {
-                note_direct(r, change == CHANGE_REPLACED);
+                return CONTENT_OK;
+        enum content_result result = content_read_direct(r->scan, t->fd, t->dir, t->name, t->expected_inode,
+                                                         r->state.file.st_size, r->item, r->ctime);
+        bool torn = result == CONTENT_OK && r->is_sqlite && !is_unchanged(r);
+        if (result == CONTENT_OK && !torn) {
+                record_direct_read(r, change == CHANGE_REPLACED);
                 return result;
         }
-        if (!torn && (result != CONTENT_LATER ||
-                      !busy_rests(r->look->busy, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC))))
+        if (!torn &&
+            (result != CONTENT_DEFERRED ||
+             !busy_files_in_cooldown(r->scan->busy_files, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC))))
                 return result;
-        return !r->error && take_snapshot(r) ? CONTENT_READ : give_up(r);
+        return !r->error && take_snapshot(r) ? CONTENT_OK : handle_snapshot_failure(r);
 }
 
-static enum content_read read_database(struct reading *r, const struct snapshot_file *f)
+static enum content_result read_database(struct read_context *r, const struct snapshot_file *f)
 {
         const struct snapshot_target *t = r->target;
         const struct sqlitedb *db = &r->state;
-        struct busy *busy = r->look->busy;
+        struct busy_files *busy = r->scan->busy_files;
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
-        if (db->kind == SQLITEDB_NO_LOG && !db->committing) {
-                if (!sqlitedb_is_truncated(t->fd) || !content_is_written(t->fd))
+        if (db->log_type == SQLITEDB_NO_LOG && !db->committing) {
+                if (!sqlitedb_is_truncated(t->fd) || !content_has_writer(t->fd))
                         return read_file(r);
                 if (!is_unchanged(r))
-                        return CONTENT_LATER; /* A commit has begun in the meantime. */
+                        return CONTENT_DEFERRED; /* A commit has begun in the meantime. */
                 r->error = -ENODATA;
-                return busy_note(busy, t->dir, t->name, now, (uint64_t)db->file.st_size) ? give_up(r)
-                                                                                         : CONTENT_PARTIAL;
+                return busy_files_record_deferral(busy, t->dir, t->name, now, (uint64_t)db->file.st_size)
+                               ? handle_snapshot_failure(r)
+                               : CONTENT_PARTIAL;
         }
-        if (f && f->current && f->settled && !f->stuck && is_source(f, db))
-                return describe(r, f->current, db);
-        if (!f && db->kind != SQLITEDB_WAL && !busy_note(busy, t->dir, t->name, now, 0))
-                return CONTENT_LATER; /* Most commits end soon, and the file can then be sent directly. */
-        return take_snapshot(r) ? CONTENT_READ : give_up(r);
+        if (f && f->current && f->stable && !f->read_failed && is_source_unchanged(f, db))
+                return fill_item_from_snapshot(r, f->current, db);
+        if (!f && db->log_type != SQLITEDB_WAL && !busy_files_record_deferral(busy, t->dir, t->name, now, 0))
+                return CONTENT_DEFERRED; /* Most commits end soon, and the file can then be sent directly. */
+        return take_snapshot(r) ? CONTENT_OK : handle_snapshot_failure(r);
 }
 
 /* --- Sidecar files --- */
 
 /* Returns true if the file came from a primary. Sidecar files that a primary of an earlier release has sent
  * are treated as ordinary files. */
-static bool is_received(struct look *l, const char *dir, const char *name)
+static bool is_from_primary(struct scan *l, const char *dir, const char *name)
 {
-        struct row r;
+        struct manifest_row r;
 
         if (!manifest_get(l->manifest, dir, name, &r))
                 return false;
-        bool received = r.is.kind != ITEM_GONE && r.stamp.line != 0;
-        row_done(&r);
+        bool received = r.item.type != ITEM_DELETED && r.stamp.timeline != 0;
+        manifest_row_destroy(&r);
         return received;
 }
 
 /* Merges the log into a database on a former primary. The result is one file, which either equals the
  * published one or is quarantined. */
-static bool recover(struct look *l, int dir_fd, const char *dir, const char *database)
+static bool recover_database(struct scan *l, int dir_fd, const char *dir, const char *database)
 {
-        char name[ITEM_NAME], same[ITEM_NAME];
+        char name[ITEM_NAME_SIZE], same[ITEM_NAME_SIZE];
         bool found = false;
 
-        for (size_t i = 0; i < SQLITEDB_SIDECARS && sqlitedb_sidecar_name(database, i, name); i++) {
-                enum sqlitedb_sidecar type = sqlitedb_classify(dir_fd, name, same);
-                if (type != SQLITEDB_UNRELATED && is_received(l, dir, name))
+        for (size_t i = 0; i < SQLITEDB_SIDECAR_COUNT && sqlitedb_sidecar_name(database, i, name); i++) {
+                enum sqlitedb_sidecar_type type = sqlitedb_classify_sidecar(dir_fd, name, same);
+                if (type != SQLITEDB_UNRELATED && is_from_primary(l, dir, name))
                         return false;
                 found |= type == SQLITEDB_SIDECAR;
         }
         return found && sqlitedb_recover(dir_fd, database);
 }
 
-static void list_sidecar(const char *dir, const char *name, enum sqlitedb_sidecar type, const char *database)
+static void update_sidecar_backlog(const char *dir, const char *name, enum sqlitedb_sidecar_type type,
+                                   const char *database)
 {
-        if (type == SQLITEDB_SIDECAR || type == SQLITEDB_CLEARED)
+        if (type == SQLITEDB_SIDECAR || type == SQLITEDB_CLEARED_JOURNAL)
                 backlog_set(BACKLOG_SIDECARS, dir, name, BACKLOG_SKIPPED,
                             "belongs to the SQLite database %s, which is replicated as one file", database);
         else
                 backlog_clear(BACKLOG_SIDECARS, dir, name);
 }
 
-bool snapshot_absorbs(struct look *l, int dir_fd, const char *dir, const char *name,
-                      char ret_database[static ITEM_NAME])
+bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir, const char *name,
+                                    char ret_database[static ITEM_NAME_SIZE])
 {
-        enum sqlitedb_sidecar type = sqlitedb_classify(dir_fd, name, ret_database);
+        enum sqlitedb_sidecar_type type = sqlitedb_classify_sidecar(dir_fd, name, ret_database);
         struct sqlitedb state;
-        struct row r;
+        struct manifest_row r;
 
-        if (type != SQLITEDB_UNRELATED && exclude_has(l->exclude, dir, ret_database, false))
+        if (type != SQLITEDB_UNRELATED && exclude_matches(l->exclude, dir, ret_database, false))
                 return true; /* Sidecar files are excluded together with their database. */
-        if (l->line)
-                list_sidecar(dir, name, type, ret_database);
+        if (l->timeline)
+                update_sidecar_backlog(dir, name, type, ret_database);
         if (type == SQLITEDB_UNRELATED)
                 return false;
-        if (!l->line) /* A cleared journal cannot be identified with certainty, so it stays in place. */
-                return type == SQLITEDB_CLEARED ? !is_received(l, dir, name)
-                                                : recover(l, dir_fd, dir, ret_database);
+        if (!l->timeline) /* A cleared journal cannot be identified with certainty, so it stays in place. */
+                return type == SQLITEDB_CLEARED_JOURNAL ? !is_from_primary(l, dir, name)
+                                                        : recover_database(l, dir_fd, dir, ret_database);
         if (!manifest_get(l->manifest, dir, ret_database, &r))
                 return true;
         /* A commit to the WAL does not change the database file, so force the scan to read it. */
-        if (r.is.kind == ITEM_FILE && r.ctime != 0 &&
-            (examine_name(dir_fd, ret_database, &state) < 0 || state.kind == SQLITEDB_WAL))
-                manifest_found(l->manifest, dir, ret_database, r.inode, 0);
-        row_done(&r);
+        if (r.item.type == ITEM_FILE && r.ctime != 0 &&
+            (read_file_state_by_name(dir_fd, ret_database, &state) < 0 || state.log_type == SQLITEDB_WAL))
+                manifest_update_inode(l->manifest, dir, ret_database, r.inode, 0);
+        manifest_row_destroy(&r);
         return true;
 }
 
 /* --- Functions for the scan --- */
 
-enum content_read snapshot_read(struct look *l, const struct snapshot_target *t, struct item *ret_item,
-                                int64_t *ret_ctime)
+enum content_result snapshot_read(struct scan *l, const struct snapshot_target *t, struct item *ret_item,
+                                  int64_t *ret_ctime)
 {
-        struct reading r = {.look = l,
-                            .target = t,
-                            .is_sqlite = sqlitedb_is_database(t->dir_fd, t->name, t->fd),
-                            .item = ret_item,
-                            .ctime = ret_ctime};
-        char database[ITEM_NAME];
+        struct read_context r = {.scan = l,
+                                 .target = t,
+                                 .is_sqlite = sqlitedb_is_database(t->dir_fd, t->name, t->fd),
+                                 .item = ret_item,
+                                 .ctime = ret_ctime};
+        char database[ITEM_NAME_SIZE];
         struct stat st;
 
-        if (!l->line && r.is_sqlite)
-                (void)recover(l, t->dir_fd, t->dir, t->name);
-        if (!l->snapshots || !item_path(t->dir, t->name, r.path))
-                return content_in_place(l, t->fd, t->dir, t->name, t->seen, -1, ret_item, ret_ctime);
+        if (!l->timeline && r.is_sqlite)
+                (void)recover_database(l, t->dir_fd, t->dir, t->name);
+        if (!l->snapshots || !item_path_join(t->dir, t->name, r.path))
+                return content_read_direct(l, t->fd, t->dir, t->name, t->expected_inode, -1, ret_item,
+                                           ret_ctime);
         const struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
-        if (f && f->stuck && busy_rests(l->busy, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC)))
-                return CONTENT_LATER;
+        if (f && f->read_failed &&
+            busy_files_in_cooldown(l->busy_files, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC)))
+                return CONTENT_DEFERRED;
         if (tree_stat(l->tree, t->fd, "", &st) == -1)
                 return CONTENT_ERROR;
-        if (st.st_ino != t->seen)
-                return CONTENT_LATER; /* Another file has taken the name (M5). */
-        int error = examine(t->dir_fd, t->name, t->fd, r.is_sqlite, &r.state);
+        if (st.st_ino != t->expected_inode)
+                return CONTENT_DEFERRED; /* Another file has taken the name (M5). */
+        int error = read_file_state(t->dir_fd, t->name, t->fd, r.is_sqlite, &r.state);
         if (error) {
                 errno = -error;
                 return CONTENT_ERROR;
         }
-        enum content_read result = r.is_sqlite ? read_database(&r, f) : read_file(&r);
+        enum content_result result = r.is_sqlite ? read_database(&r, f) : read_file(&r);
         /* If the file has become an SQLite journal or WAL during the read, treat it as gone. Published as an
          * ordinary file, it would corrupt the database on a replica. */
-        return result == CONTENT_READ && sqlitedb_classify(t->dir_fd, t->name, database) != SQLITEDB_UNRELATED
+        return result == CONTENT_OK &&
+                               sqlitedb_classify_sidecar(t->dir_fd, t->name, database) != SQLITEDB_UNRELATED
                        ? CONTENT_GONE
                        : result;
 }
 
-void snapshot_confirm(struct look *l, const char *dir, const char *name, const struct item *is)
+void snapshot_drop_if_stale(struct scan *l, const char *dir, const char *name, const struct item *is)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
         struct snapshot_file *f =
-                l->snapshots && item_path(dir, name, path) ? snapshots_find(l->snapshots, path) : NULL;
+                l->snapshots && item_path_join(dir, name, path) ? snapshots_find(l->snapshots, path) : NULL;
 
-        if (f && (f->stuck || (f->current && memcmp(f->current->hash, is->hash, MIRROR_HASH) != 0)))
+        if (f &&
+            (f->read_failed || (f->current && memcmp(f->current->hash, is->hash, MIRROR_HASH_SIZE) != 0)))
                 snapshots_remove(l->snapshots, f);
 }
 
-bool snapshot_has_changed(struct look *l, int dir_fd, const char *dir, const char *name, bool by_stat)
+bool snapshot_has_changed(struct scan *l, int dir_fd, const char *dir, const char *name, bool by_stat)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
         struct sqlitedb state;
 
-        if (!l->snapshots || !item_path(dir, name, path))
+        if (!l->snapshots || !item_path_join(dir, name, path))
                 return by_stat;
         const struct snapshot_file *f = snapshots_find(l->snapshots, path);
         bool has_snapshot = f && f->current;
-        if ((f && f->stuck) || (!has_snapshot && by_stat) || examine_name(dir_fd, name, &state) < 0)
+        if ((f && f->read_failed) || (!has_snapshot && by_stat) ||
+            read_file_state_by_name(dir_fd, name, &state) < 0)
                 return true;
-        return has_snapshot ? !is_source(f, &state) : state.kind == SQLITEDB_WAL;
+        return has_snapshot ? !is_source_unchanged(f, &state) : state.log_type == SQLITEDB_WAL;
 }
 
-bool snapshot_is_intact(struct look *l, int dir_fd, const struct row *r)
+bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manifest_row *r)
 {
-        int fd = dir_fd >= 0 && r->is.kind == ITEM_FILE ? open_file(dir_fd, r->name) : -1;
+        int fd = dir_fd >= 0 && r->item.type == ITEM_FILE ? open_file(dir_fd, r->name) : -1;
         struct snapshot_job job = {
                 .tree = l->tree, .dir = dir_fd, .fd = fd, .name = r->name, .is_sqlite = true};
         struct snapshot *s = NULL;
@@ -431,11 +441,12 @@ bool snapshot_is_intact(struct look *l, int dir_fd, const struct row *r)
 
         if (fd == -1)
                 return false;
-        bool intact =
-                sqlitedb_is_database(dir_fd, r->name, fd) &&
-                examine(dir_fd, r->name, fd, true, &state) == 0 && state.kind != SQLITEDB_NO_LOG &&
-                (sqlitedb_mtime(&state) > r->is.mtime ||
-                 (copy_and_hash(l, &job, &s, &state) == 0 && memcmp(s->hash, r->is.hash, MIRROR_HASH) == 0));
+        bool intact = sqlitedb_is_database(dir_fd, r->name, fd) &&
+                      read_file_state(dir_fd, r->name, fd, true, &state) == 0 &&
+                      state.log_type != SQLITEDB_NO_LOG &&
+                      (sqlitedb_mtime(&state) > r->item.mtime ||
+                       (copy_and_hash(l, &job, &s, &state) == 0 &&
+                        memcmp(s->hash, r->item.hash, MIRROR_HASH_SIZE) == 0));
         snapshot_release(s);
         close(fd);
         return intact;
@@ -443,49 +454,49 @@ bool snapshot_is_intact(struct look *l, int dir_fd, const struct row *r)
 
 static void sweep_file(void *user, struct snapshot_file *f)
 {
-        struct look *l = user;
-        char dir[ITEM_PATH];
+        struct scan *l = user;
+        char dir[ITEM_PATH_SIZE];
         struct sqlitedb state = {0};
 
         if (mirror_now_ms() - f->used_ms < QUIET_MS)
                 return;
         f->used_ms = mirror_now_ms();
-        const char *name = item_split(f->path, dir);
-        int dir_fd = tree_directory(l->tree, dir);
-        int error = dir_fd < 0 ? dir_fd : examine_name(dir_fd, name, &state);
+        const char *name = item_path_split(f->path, dir);
+        int dir_fd = tree_open_directory(l->tree, dir);
+        int error = dir_fd < 0 ? dir_fd : read_file_state_by_name(dir_fd, name, &state);
         if (dir_fd >= 0)
                 close(dir_fd);
         bool gone = error == -ENOENT || error == -ENOTDIR || error == -ELOOP ||
                     (!error && !S_ISREG(state.file.st_mode));
-        bool same = !error && f->current && !f->stuck && is_source(f, &state);
+        bool same = !error && f->current && !f->read_failed && is_source_unchanged(f, &state);
         if (same)
                 snapshot_release(snapshots_take_spare(f));
-        if (same && state.kind != SQLITEDB_NO_LOG)
+        if (same && state.log_type != SQLITEDB_NO_LOG)
                 /* Keep the snapshot: the database has a log, so only the snapshot has the published
                  * content. */
                 return;
-        marks_add_name(&l->again, dir, name);
-        if (gone || same || (!f->current && !f->stuck))
+        path_set_add_name(&l->rescan_paths, dir, name);
+        if (gone || same || (!f->current && !f->read_failed))
                 snapshots_remove(l->snapshots, f);
 }
 
-void snapshot_sweep(struct look *l)
+void snapshot_sweep(struct scan *l)
 {
-        snapshots_each(l->snapshots, sweep_file, l);
+        snapshots_for_each(l->snapshots, sweep_file, l);
 }
 
-static void mark_file(void *user, struct snapshot_file *f)
+static void mark_for_rescan(void *user, struct snapshot_file *f)
 {
-        struct look *l = user;
-        char dir[ITEM_PATH];
-        const char *name = item_split(f->path, dir);
+        struct scan *l = user;
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(f->path, dir);
 
-        marks_add_name(&l->again, dir, name);
+        path_set_add_name(&l->rescan_paths, dir, name);
 }
 
-void snapshot_forget_all(struct look *l)
+void snapshot_discard_all(struct scan *l)
 {
-        snapshots_each(l->snapshots, mark_file, l);
+        snapshots_for_each(l->snapshots, mark_for_rescan, l);
         snapshots_clear(l->snapshots);
-        busy_wake(l->busy);
+        busy_files_end_cooldowns(l->busy_files);
 }

@@ -12,19 +12,19 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define MISSED_SLOTS 8192
-#define DESCRIPTORS  65536
+#define FETCH_FAILURE_SLOTS 8192
+#define DESIRED_FD_LIMIT    65536
 
-struct snapshots {
+struct snapshot_table {
         pthread_mutex_t lock; /* protects everything that the connection threads read or write */
         size_t count;
         struct snapshot_file *bucket[SNAPSHOT_BUCKETS];
-        struct missed {
+        struct fetch_failure {
                 uint32_t id;
                 int64_t at_ms;
-        } missed[MISSED_SLOTS];
+        } fetch_failures[FETCH_FAILURE_SLOTS];
         int64_t slowest_ms;
-        char slowest[ITEM_PATH];
+        char slowest_path[ITEM_PATH_SIZE];
 };
 
 struct snapshot_pin {
@@ -34,9 +34,9 @@ struct snapshot_pin {
         char path[];
 };
 
-static uint32_t id_of(const char *path)
+static uint32_t path_id(const char *path)
 {
-        uint32_t id = text_id(path);
+        uint32_t id = text_hash(path);
 
         return id ? id : 1;
 }
@@ -64,23 +64,23 @@ void snapshot_release(struct snapshot *snapshot)
 
 /* --- The table --- */
 
-struct snapshots *snapshots_new(void)
+struct snapshot_table *snapshots_new(void)
 {
-        struct snapshots *s = calloc(1, sizeof(*s));
+        struct snapshot_table *s = calloc(1, sizeof(*s));
 
         if (s)
                 pthread_mutex_init(&s->lock, NULL);
         return s;
 }
 
-void snapshots_clear(struct snapshots *s)
+void snapshots_clear(struct snapshot_table *s)
 {
         for (size_t i = 0; i < SNAPSHOT_BUCKETS; i++)
                 while (s->bucket[i])
                         snapshots_remove(s, s->bucket[i]);
 }
 
-void snapshots_free(struct snapshots *s)
+void snapshots_free(struct snapshot_table *s)
 {
         if (!s)
                 return;
@@ -90,23 +90,23 @@ void snapshots_free(struct snapshots *s)
 }
 
 /* Returns the link that points to the entry, or the NULL link at the end of its bucket. */
-static struct snapshot_file **find_link(struct snapshots *s, const char *path)
+static struct snapshot_file **find_entry(struct snapshot_table *s, const char *path)
 {
-        struct snapshot_file **at = &s->bucket[id_of(path) % SNAPSHOT_BUCKETS];
+        struct snapshot_file **at = &s->bucket[path_id(path) % SNAPSHOT_BUCKETS];
 
         while (*at && strcmp((*at)->path, path) != 0)
                 at = &(*at)->next;
         return at;
 }
 
-struct snapshot_file *snapshots_find(struct snapshots *s, const char *path)
+struct snapshot_file *snapshots_find(struct snapshot_table *s, const char *path)
 {
-        return s->count > 0 ? *find_link(s, path) : NULL;
+        return s->count > 0 ? *find_entry(s, path) : NULL;
 }
 
-struct snapshot_file *snapshots_add(struct snapshots *s, const char *path)
+struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path)
 {
-        struct snapshot_file **at = find_link(s, path);
+        struct snapshot_file **at = find_entry(s, path);
         size_t size = strlen(path) + 1;
         struct snapshot_file *f = *at;
 
@@ -123,10 +123,10 @@ struct snapshot_file *snapshots_add(struct snapshots *s, const char *path)
         return f;
 }
 
-void snapshots_remove(struct snapshots *s, struct snapshot_file *f)
+void snapshots_remove(struct snapshot_table *s, struct snapshot_file *f)
 {
         pthread_mutex_lock(&s->lock);
-        *find_link(s, f->path) = f->next;
+        *find_entry(s, f->path) = f->next;
         s->count--;
         pthread_mutex_unlock(&s->lock);
         snapshot_release(f->current);
@@ -134,12 +134,12 @@ void snapshots_remove(struct snapshots *s, struct snapshot_file *f)
         free(f);
 }
 
-void snapshots_set(struct snapshots *s, struct snapshot_file *f, struct snapshot *snapshot)
+void snapshots_set_current(struct snapshot_table *s, struct snapshot_file *f, struct snapshot *snapshot)
 {
         struct snapshot *previous = f->current;
 
         pthread_mutex_lock(&s->lock);
-        f->stuck = !snapshot;
+        f->read_failed = !snapshot;
         f->current = snapshot ? snapshot : previous;
         pthread_mutex_unlock(&s->lock);
         if (!snapshot)
@@ -161,7 +161,8 @@ struct snapshot *snapshots_take_spare(struct snapshot_file *f)
         return NULL;
 }
 
-void snapshots_each(struct snapshots *s, void (*visit)(void *user, struct snapshot_file *f), void *user)
+void snapshots_for_each(struct snapshot_table *s, void (*visit)(void *user, struct snapshot_file *f),
+                        void *user)
 {
         for (size_t i = 0; s->count > 0 && i < SNAPSHOT_BUCKETS; i++)
                 for (struct snapshot_file *f = s->bucket[i], *next; f; f = next) {
@@ -170,50 +171,50 @@ void snapshots_each(struct snapshots *s, void (*visit)(void *user, struct snapsh
                 }
 }
 
-void snapshots_raise_limit(void)
+void snapshots_raise_fd_limit(void)
 {
         struct rlimit files;
 
-        if (getrlimit(RLIMIT_NOFILE, &files) == -1 || files.rlim_cur >= DESCRIPTORS)
+        if (getrlimit(RLIMIT_NOFILE, &files) == -1 || files.rlim_cur >= DESIRED_FD_LIMIT)
                 return;
-        files.rlim_cur = files.rlim_max < DESCRIPTORS ? files.rlim_max : DESCRIPTORS;
+        files.rlim_cur = files.rlim_max < DESIRED_FD_LIMIT ? files.rlim_max : DESIRED_FD_LIMIT;
         (void)setrlimit(RLIMIT_NOFILE, &files);
 }
 
 /* An entry has at most two descriptors, and snapshots may use half of the process's limit. The table is
  * therefore full at a quarter of the limit. */
-bool snapshots_are_full(const struct snapshots *s)
+bool snapshots_are_full(const struct snapshot_table *s)
 {
         struct rlimit files;
 
         return getrlimit(RLIMIT_NOFILE, &files) == 0 && s->count > files.rlim_cur / 4;
 }
 
-int64_t snapshots_missed_ago(struct snapshots *s, const char *path)
+int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path)
 {
-        uint32_t id = id_of(path);
+        uint32_t id = path_id(path);
 
         pthread_mutex_lock(&s->lock);
-        struct missed missed = s->missed[id % MISSED_SLOTS];
+        struct fetch_failure missed = s->fetch_failures[id % FETCH_FAILURE_SLOTS];
         pthread_mutex_unlock(&s->lock);
         return missed.id == id ? mirror_now_ms() - missed.at_ms : INT64_MAX;
 }
 
-void snapshots_forget_miss(struct snapshots *s, const char *path)
+void snapshots_clear_fetch_failure(struct snapshot_table *s, const char *path)
 {
-        uint32_t id = id_of(path);
+        uint32_t id = path_id(path);
 
         pthread_mutex_lock(&s->lock);
-        if (s->missed[id % MISSED_SLOTS].id == id)
-                s->missed[id % MISSED_SLOTS].id = 0;
+        if (s->fetch_failures[id % FETCH_FAILURE_SLOTS].id == id)
+                s->fetch_failures[id % FETCH_FAILURE_SLOTS].id = 0;
         pthread_mutex_unlock(&s->lock);
 }
 
-int64_t snapshots_slowest(struct snapshots *s, char ret_path[static ITEM_PATH])
+int64_t snapshots_take_max_latency(struct snapshot_table *s, char ret_path[static ITEM_PATH_SIZE])
 {
         pthread_mutex_lock(&s->lock);
         int64_t ms = s->slowest_ms;
-        text_copy(ret_path, ITEM_PATH, s->slowest);
+        text_copy(ret_path, ITEM_PATH_SIZE, s->slowest_path);
         s->slowest_ms = 0;
         pthread_mutex_unlock(&s->lock);
         return ms;
@@ -221,7 +222,7 @@ int64_t snapshots_slowest(struct snapshots *s, char ret_path[static ITEM_PATH])
 
 /* --- One connection --- */
 
-static void note_sent(struct snapshots *s, const struct snapshot_pin *pin)
+static void record_latency(struct snapshot_table *s, const struct snapshot_pin *pin)
 {
         int64_t took = mirror_now_ms() - pin->snapshot->since_ms;
 
@@ -230,23 +231,23 @@ static void note_sent(struct snapshots *s, const struct snapshot_pin *pin)
         const struct snapshot_file *f = snapshots_find(s, pin->path);
         if (f && f->current != pin->snapshot && took > s->slowest_ms) {
                 s->slowest_ms = took;
-                text_copy(s->slowest, sizeof(s->slowest), pin->path);
+                text_copy(s->slowest_path, sizeof(s->slowest_path), pin->path);
         }
         pthread_mutex_unlock(&s->lock);
 }
 
-void snapshot_reader_turn(struct snapshot_reader *r, bool complete)
+void snapshot_reader_end_batch(struct snapshot_reader *r, bool complete)
 {
         for (size_t i = 0; i < SNAPSHOT_BUCKETS; i++)
                 while (r->pin[i]) {
                         struct snapshot_pin *pin = r->pin[i];
                         r->pin[i] = pin->next;
                         if (pin->sent && complete)
-                                note_sent(r->snapshots, pin);
+                                record_latency(r->snapshots, pin);
                         snapshot_release(pin->snapshot);
                         free(pin);
                 }
-        for (size_t i = 0; i < SNAPSHOT_REQUESTS; i++) {
+        for (size_t i = 0; i < SNAPSHOT_REQUEST_SLOTS; i++) {
                 r->failed[i] = complete ? 0 : r->requested[i] ? r->requested[i] : r->failed[i];
                 r->requested[i] = 0;
         }
@@ -257,14 +258,14 @@ void snapshot_reader_turn(struct snapshot_reader *r, bool complete)
 static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path, const uint8_t *hash,
                                     bool *ret_stuck)
 {
-        struct snapshots *s = r->snapshots;
-        struct snapshot_pin *pin = NULL, **bucket = &r->pin[id_of(path) % SNAPSHOT_BUCKETS];
+        struct snapshot_table *s = r->snapshots;
+        struct snapshot_pin *pin = NULL, **bucket = &r->pin[path_id(path) % SNAPSHOT_BUCKETS];
         size_t size = strlen(path) + 1;
 
         pthread_mutex_lock(&s->lock);
         const struct snapshot_file *f = snapshots_find(s, path);
-        *ret_stuck = f && f->stuck;
-        if (f && f->current && (!hash || memcmp(hash, f->current->hash, MIRROR_HASH) == 0))
+        *ret_stuck = f && f->read_failed;
+        if (f && f->current && (!hash || memcmp(hash, f->current->hash, MIRROR_HASH_SIZE) == 0))
                 pin = calloc(1, sizeof(*pin) + size);
         if (pin) {
                 pin->snapshot = f->current;
@@ -281,19 +282,20 @@ static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path,
  * failed if the replica requested the file in a batch that it could not complete, and the file is now
  * announced again. */
 void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
-                              const uint8_t hash[static MIRROR_HASH])
+                              const uint8_t hash[static MIRROR_HASH_SIZE])
 {
-        struct snapshots *s = r->snapshots;
-        char path[ITEM_PATH];
+        struct snapshot_table *s = r->snapshots;
+        char path[ITEM_PATH_SIZE];
         bool stuck;
 
-        if (!item_path(dir, name, path))
+        if (!item_path_join(dir, name, path))
                 return;
-        uint32_t id = id_of(path);
-        if (r->failed[id % SNAPSHOT_REQUESTS] == id) {
-                r->failed[id % SNAPSHOT_REQUESTS] = 0;
+        uint32_t id = path_id(path);
+        if (r->failed[id % SNAPSHOT_REQUEST_SLOTS] == id) {
+                r->failed[id % SNAPSHOT_REQUEST_SLOTS] = 0;
                 pthread_mutex_lock(&s->lock);
-                s->missed[id % MISSED_SLOTS] = (struct missed){.id = id, .at_ms = mirror_now_ms()};
+                s->fetch_failures[id % FETCH_FAILURE_SLOTS] =
+                        (struct fetch_failure){.id = id, .at_ms = mirror_now_ms()};
                 pthread_mutex_unlock(&s->lock);
         }
         (void)add_pin(r, path, hash, &stuck);
@@ -301,14 +303,14 @@ void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const 
 
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
         bool stuck = false;
 
-        if (!item_path(dir, name, path))
+        if (!item_path_join(dir, name, path))
                 return -ENOENT;
-        uint32_t id = id_of(path);
+        uint32_t id = path_id(path);
         struct snapshot_pin *pin = r->pin[id % SNAPSHOT_BUCKETS];
-        r->requested[id % SNAPSHOT_REQUESTS] = id;
+        r->requested[id % SNAPSHOT_REQUEST_SLOTS] = id;
         while (pin && strcmp(pin->path, path) != 0)
                 pin = pin->next;
         if (!pin)

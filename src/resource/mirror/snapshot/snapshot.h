@@ -8,22 +8,22 @@
  * consistent copy, and scan.c decides which files need one. */
 #pragma once
 
-#include "resource/mirror/snapshot/sqlitedb.h"
 #include "resource/mirror/fs/tree.h"
+#include "resource/mirror/snapshot/sqlitedb.h"
 
 #include <stdatomic.h>
 
-#define SNAPSHOT_BUCKETS  256
-#define SNAPSHOT_REQUESTS 1024
+#define SNAPSHOT_BUCKETS       256
+#define SNAPSHOT_REQUEST_SLOTS 1024
 
-struct snapshots;
+struct snapshot_table;
 
 struct snapshot {
         int fd;
         /* true for an ordinary copy, which can be updated for the next snapshot; false for a reflink or the
          * mirrored file itself */
         bool updatable;
-        uint8_t hash[MIRROR_HASH];
+        uint8_t hash[MIRROR_HASH_SIZE];
         uint64_t size;
         /* the oldest change that is new in this snapshot was made after this time (mirror_now_ms()) */
         int64_t since_ms;
@@ -37,7 +37,7 @@ struct snapshot_source {
 };
 
 /* The table's entry for one file. Only the scanning thread modifies entries, and it changes `current` and
- * `stuck` only through snapshots_set(). */
+ * `read_failed` only through snapshots_set_current(). */
 struct snapshot_file {
         struct snapshot_file *next;
         struct snapshot *current; /* the published snapshot; may be NULL */
@@ -45,8 +45,8 @@ struct snapshot_file {
         struct snapshot_source source;
         /* no write was in progress during the copy, so the snapshot is current as long as `source` is
          * unchanged */
-        bool settled;
-        bool stuck; /* the last attempt to read the file has failed */
+        bool stable;
+        bool read_failed; /* the last attempt to read the file has failed */
         bool is_sqlite;
         /* result of the last copy attempt; -EAGAIN if the file changed too often, -ENODATA if it is
          * truncated */
@@ -56,56 +56,58 @@ struct snapshot_file {
 };
 
 /* Returns an empty table, or NULL if out of memory. */
-struct snapshots *snapshots_new(void);
-void snapshots_free(struct snapshots *s);
-void snapshots_clear(struct snapshots *s);
+struct snapshot_table *snapshots_new(void);
+void snapshots_free(struct snapshot_table *s);
+void snapshots_clear(struct snapshot_table *s);
 
 /* Creates a snapshot with one reference. Takes ownership of `fd`, even when it returns NULL for lack of
  * memory. */
 struct snapshot *snapshot_new(int fd);
 void snapshot_release(struct snapshot *snapshot);
 
-struct snapshot_file *snapshots_find(struct snapshots *s, const char *path);
+struct snapshot_file *snapshots_find(struct snapshot_table *s, const char *path);
 /* Finds or adds the entry. Returns NULL if out of memory. */
-struct snapshot_file *snapshots_add(struct snapshots *s, const char *path);
-void snapshots_remove(struct snapshots *s, struct snapshot_file *f);
+struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path);
+void snapshots_remove(struct snapshot_table *s, struct snapshot_file *f);
 /* Makes `snapshot` current, and takes over the caller's reference. NULL keeps the current snapshot and marks
  * the file as stuck. */
-void snapshots_set(struct snapshots *s, struct snapshot_file *f, struct snapshot *snapshot);
+void snapshots_set_current(struct snapshot_table *s, struct snapshot_file *f, struct snapshot *snapshot);
 /* Removes the spare snapshot from the entry. Returns the snapshot if it may be updated, and otherwise
  * NULL. */
 struct snapshot *snapshots_take_spare(struct snapshot_file *f);
 /* Calls `visit` for each entry. `visit` may remove the entry that it is given. */
-void snapshots_each(struct snapshots *s, void (*visit)(void *user, struct snapshot_file *f), void *user);
+void snapshots_for_each(struct snapshot_table *s, void (*visit)(void *user, struct snapshot_file *f),
+                        void *user);
 /* Raises the process's limit of open files, because each snapshot needs a descriptor. */
-void snapshots_raise_limit(void);
+void snapshots_raise_fd_limit(void);
 /* Returns true if the table has used up its share of descriptors. */
-bool snapshots_are_full(const struct snapshots *s);
+bool snapshots_are_full(const struct snapshot_table *s);
 /* Returns the ms since a replica last failed to fetch the file because it had changed again, or INT64_MAX if
  * that never happened. */
-int64_t snapshots_missed_ago(struct snapshots *s, const char *path);
-void snapshots_forget_miss(struct snapshots *s, const char *path);
+int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path);
+void snapshots_clear_fetch_failure(struct snapshot_table *s, const char *path);
 /* Returns the longest time in ms that a change took to reach a replica through a snapshot since the last
  * call, or 0. `ret_path` receives that file's path. */
-int64_t snapshots_slowest(struct snapshots *s, char ret_path[static ITEM_PATH]);
+int64_t snapshots_take_max_latency(struct snapshot_table *s, char ret_path[static ITEM_PATH_SIZE]);
 
 /* The snapshots that one connection has pinned. A replica fetches a file in several requests, which must all
  * be answered from the same snapshot. */
 struct snapshot_reader {
-        struct snapshots *snapshots;
+        struct snapshot_table *snapshots;
         struct snapshot_pin *pin[SNAPSHOT_BUCKETS];
         /* IDs of the paths that the replica has requested in this batch */
-        uint32_t requested[SNAPSHOT_REQUESTS];
-        uint32_t failed[SNAPSHOT_REQUESTS]; /* IDs of the paths requested in earlier, incomplete batches */
+        uint32_t requested[SNAPSHOT_REQUEST_SLOTS];
+        uint32_t failed
+                [SNAPSHOT_REQUEST_SLOTS]; /* IDs of the paths requested in earlier, incomplete batches */
 };
 
 /* Releases the pinned snapshots after the replica has ended a batch. `complete` means that it has received
  * every file. Must also be called when the connection ends. */
-void snapshot_reader_turn(struct snapshot_reader *r, bool complete);
+void snapshot_reader_end_batch(struct snapshot_reader *r, bool complete);
 /* Called when the file is announced to the replica with this hash. If the current snapshot has that hash, it
  * is pinned, so that the replica can fetch it until its batch ends. */
 void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
-                              const uint8_t hash[static MIRROR_HASH]);
+                              const uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Returns a new descriptor of the file's snapshot. Returns -ENOENT if the file has no snapshot and is to be
  * sent directly. Returns -ESTALE if nothing should be sent, normally because the file changes too fast and no
  * snapshot could be made. */
@@ -114,7 +116,7 @@ int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char 
 /* --- copy.c --- */
 
 struct snapshot_job {
-        const struct tree *tree;
+        const struct mirror_tree *tree;
         int dir, fd; /* the file is `name` in `dir`, and open as `fd` */
         const char *name;
         bool is_sqlite;

@@ -4,9 +4,9 @@
 
 #include "base/io.h"
 #include "base/text.h"
-#include "resource/mirror/scan/content.h"
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,43 +14,43 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PAGE_MIN       512
-#define PAGE_MAX       65536
-#define FILE_HEADER    100
-#define JOURNAL_HEADER 28
-#define WAL_HEADER     32
-#define FRAME_HEADER   24
-#define WAL_MAGIC      0x377f0682 /* the lowest bit is set if checksums are big-endian */
-#define LOCK_FIRST     0x40000000 /* start of the byte range that SQLite locks */
-#define LOCK_COUNT     512
-#define LOCK_SHARED_AT (LOCK_FIRST + 2)
+#define PAGE_SIZE_MIN       512
+#define PAGE_SIZE_MAX       65536
+#define FILE_HEADER_SIZE    100
+#define JOURNAL_HEADER_SIZE 28
+#define WAL_HEADER_SIZE     32
+#define FRAME_HEADER_SIZE   24
+#define WAL_MAGIC           0x377f0682 /* the lowest bit is set if checksums are big-endian */
+#define LOCK_RANGE_START    0x40000000 /* start of the byte range that SQLite locks */
+#define LOCK_RANGE_SIZE     512
+#define SHARED_LOCK_OFFSET  (LOCK_RANGE_START + 2)
 
-#define SECTOR_MAX      4096       /* largest sector size that SQLite uses on Linux */
+#define SECTOR_SIZE_MAX 4096       /* largest sector size that SQLite uses on Linux */
 #define PAGE_NUMBER_MAX (1U << 24) /* limit for a plausible page number in a journal's first record */
 #define SHM_VERSION     3007000
-#define SHM_REGION      32768
-#define SHM_LOCK_AT     128 /* the byte that every connection locks */
+#define SHM_REGION_SIZE 32768
+#define SHM_LOCK_OFFSET 128 /* the byte that every connection locks */
 #define SHM_ZEROS_MAX   (16 << 20)
 
 enum { SIDECAR_JOURNAL, SIDECAR_WAL };
-const char *const sqlitedb_suffixes[SQLITEDB_SIDECARS] = {"-journal", "-wal", "-shm"};
+const char *const sqlitedb_suffixes[SQLITEDB_SIDECAR_COUNT] = {"-journal", "-wal", "-shm"};
 
 static const char file_magic[] = "SQLite format 3";
 static const uint8_t journal_magic[] = {0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7};
 
-static uint32_t big_endian(const uint8_t *b)
+static uint32_t load_be32(const uint8_t *b)
 {
         return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 | b[3];
 }
 
-static uint32_t little_endian(const uint8_t *b)
+static uint32_t load_le32(const uint8_t *b)
 {
         return (uint32_t)b[3] << 24 | (uint32_t)b[2] << 16 | (uint32_t)b[1] << 8 | b[0];
 }
 
-static bool is_block_size(uint32_t size, uint32_t least)
+static bool is_valid_block_size(uint32_t size, uint32_t least)
 {
-        return size >= least && size <= PAGE_MAX && (size & (size - 1)) == 0;
+        return size >= least && size <= PAGE_SIZE_MAX && (size & (size - 1)) == 0;
 }
 
 /* Returns 1 if all bytes were read, 0 if the file ends earlier, or a negative errno. */
@@ -77,10 +77,10 @@ static int open_regular(int dir, const char *name, int mode, struct stat *ret_st
         return -ENOENT;
 }
 
-bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME])
+bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME_SIZE])
 {
-        text_format(ret_name, ITEM_NAME, "%s%s", database, sqlitedb_suffixes[suffix]);
-        return strlen(database) + strlen(sqlitedb_suffixes[suffix]) < ITEM_NAME;
+        text_format(ret_name, ITEM_NAME_SIZE, "%s%s", database, sqlitedb_suffixes[suffix]);
+        return strlen(database) + strlen(sqlitedb_suffixes[suffix]) < ITEM_NAME_SIZE;
 }
 
 /* --- The write-ahead log --- */
@@ -88,8 +88,8 @@ bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[st
 static void add_checksum(bool big, const uint8_t *bytes, size_t n, uint32_t sum[static 2])
 {
         for (size_t i = 0; i < n; i += 8) {
-                sum[0] += (big ? big_endian(bytes + i) : little_endian(bytes + i)) + sum[1];
-                sum[1] += (big ? big_endian(bytes + i + 4) : little_endian(bytes + i + 4)) + sum[0];
+                sum[0] += (big ? load_be32(bytes + i) : load_le32(bytes + i)) + sum[1];
+                sum[1] += (big ? load_be32(bytes + i + 4) : load_le32(bytes + i + 4)) + sum[0];
         }
 }
 
@@ -98,39 +98,40 @@ static bool is_wal_header(const uint8_t *header)
         uint32_t sum[2] = {0};
 
         add_checksum(header[3] & 1, header, 24, sum);
-        return (big_endian(header) & ~1U) == WAL_MAGIC && is_block_size(big_endian(header + 8), PAGE_MIN) &&
-               sum[0] == big_endian(header + 24) && sum[1] == big_endian(header + 28);
+        return (load_be32(header) & ~1U) == WAL_MAGIC &&
+               is_valid_block_size(load_be32(header + 8), PAGE_SIZE_MIN) &&
+               sum[0] == load_be32(header + 24) && sum[1] == load_be32(header + 28);
 }
 
-struct commit {
+struct wal_commit {
         uint64_t frames; /* number of frames up to and including the commit; 0 if the WAL has no commit */
         uint32_t pages;  /* the size of the database after the commit */
 };
 
 /* Reads the WAL's valid frames, and stores the last commit in `*ret_last`. If `up_to` is not NULL, stops at
  * that commit and also writes the pages to `copy`. Returns 0 or a negative errno. */
-static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct commit *up_to, int copy,
-                       struct commit *ret_last)
+static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct wal_commit *up_to, int copy,
+                       struct wal_commit *ret_last)
 {
-        uint32_t size = big_endian(db->header + 8);
-        uint32_t sum[2] = {big_endian(db->header + 24), big_endian(db->header + 28)};
+        uint32_t size = load_be32(db->header + 8);
+        uint32_t sum[2] = {load_be32(db->header + 24), load_be32(db->header + 28)};
 
-        *ret_last = (struct commit){0};
+        *ret_last = (struct wal_commit){0};
         for (uint64_t i = 0; !up_to || i < up_to->frames; i++) {
-                int got =
-                        read_at(db->log, frame, FRAME_HEADER + size, WAL_HEADER + i * (FRAME_HEADER + size));
+                int got = read_at(db->log_fd, frame, FRAME_HEADER_SIZE + size,
+                                  WAL_HEADER_SIZE + i * (FRAME_HEADER_SIZE + size));
                 if (got <= 0)
                         return got;
-                uint32_t page = big_endian(frame), pages = big_endian(frame + 4);
+                uint32_t page = load_be32(frame), pages = load_be32(frame + 4);
                 add_checksum(db->header[3] & 1, frame, 8, sum);
-                add_checksum(db->header[3] & 1, frame + FRAME_HEADER, size, sum);
+                add_checksum(db->header[3] & 1, frame + FRAME_HEADER_SIZE, size, sum);
                 if (page == 0 || memcmp(frame + 8, db->header + 16, 8) != 0 ||
-                    sum[0] != big_endian(frame + 16) || sum[1] != big_endian(frame + 20))
+                    sum[0] != load_be32(frame + 16) || sum[1] != load_be32(frame + 20))
                         break;
                 if (pages > 0)
-                        *ret_last = (struct commit){.frames = i + 1, .pages = pages};
-                int error = up_to && page <= up_to->pages ? io_pwrite_all(copy, frame + FRAME_HEADER, size,
-                                                                          (uint64_t)(page - 1) * size)
+                        *ret_last = (struct wal_commit){.frames = i + 1, .pages = pages};
+                int error = up_to && page <= up_to->pages ? io_pwrite_all(copy, frame + FRAME_HEADER_SIZE,
+                                                                          size, (uint64_t)(page - 1) * size)
                                                           : 0;
                 if (error)
                         return error;
@@ -143,7 +144,7 @@ static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct c
  * here. */
 static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 {
-        struct commit last, written;
+        struct wal_commit last, written;
         int error = read_frames(db, buffer, NULL, -1, &last);
 
         if (error || last.frames == 0)
@@ -151,36 +152,37 @@ static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
         error = read_frames(db, buffer, &last, copy, &written);
         if (error || written.frames != last.frames)
                 return error ? error : -EAGAIN;
-        return ftruncate(copy, (off_t)last.pages * big_endian(db->header + 8)) == -1 ? -errno : 0;
+        return ftruncate(copy, (off_t)last.pages * load_be32(db->header + 8)) == -1 ? -errno : 0;
 }
 
 /* --- The rollback journal --- */
 
-static bool has_journal_sizes(const uint8_t *header)
+static bool has_valid_journal_sizes(const uint8_t *header)
 {
-        return is_block_size(big_endian(header + 20), 32) && is_block_size(big_endian(header + 24), PAGE_MIN);
+        return is_valid_block_size(load_be32(header + 20), 32) &&
+               is_valid_block_size(load_be32(header + 24), PAGE_SIZE_MIN);
 }
 
 static bool is_journal_header(const uint8_t *header)
 {
-        return memcmp(header, journal_magic, sizeof(journal_magic)) == 0 && has_journal_sizes(header);
+        return memcmp(header, journal_magic, sizeof(journal_magic)) == 0 && has_valid_journal_sizes(header);
 }
 
 /* Restores the page in one journal record. Returns 1 on success, 0 at the end of the journal, or a negative
  * errno. */
 static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t offset, uint32_t nonce, int copy)
 {
-        uint32_t size = big_endian(db->header + 24), sum = nonce;
-        int got = read_at(db->log, record, size + 8, offset);
+        uint32_t size = load_be32(db->header + 24), sum = nonce;
+        int got = read_at(db->log_fd, record, size + 8, offset);
 
         if (got <= 0)
                 return got;
-        uint32_t page = big_endian(record);
+        uint32_t page = load_be32(record);
         for (int at = (int)size - 200; at > 0; at -= 200)
                 sum += record[4 + at];
-        if (page == 0 || sum != big_endian(record + 4 + size))
+        if (page == 0 || sum != load_be32(record + 4 + size))
                 return 0;
-        int error = page <= big_endian(db->header + 16)
+        int error = page <= load_be32(db->header + 16)
                             ? io_pwrite_all(copy, record + 4, size, (uint64_t)(page - 1) * size)
                             : 0;
         return error ? error : 1;
@@ -189,21 +191,21 @@ static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t off
 /* Rolls back the copy. The journal consists of segments, each of which has a header in its own sector. */
 static int apply_journal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 {
-        uint32_t sector = big_endian(db->header + 20), size = big_endian(db->header + 24);
-        uint8_t header[JOURNAL_HEADER];
+        uint32_t sector = load_be32(db->header + 20), size = load_be32(db->header + 24);
+        uint8_t header[JOURNAL_HEADER_SIZE];
         int more = 1;
 
         for (uint64_t at = 0; more > 0; at = (at + sector - 1) / sector * sector) {
-                more = read_at(db->log, header, sizeof(header), at);
+                more = read_at(db->log_fd, header, sizeof(header), at);
                 if (more <= 0 || memcmp(header, journal_magic, sizeof(journal_magic)) != 0)
                         break;
                 at += sector;
-                for (uint32_t left = big_endian(header + 8); left > 0 && more > 0; left--, at += size + 8)
-                        more = restore_page(db, buffer, at, big_endian(header + 12), copy);
+                for (uint32_t left = load_be32(header + 8); left > 0 && more > 0; left--, at += size + 8)
+                        more = restore_page(db, buffer, at, load_be32(header + 12), copy);
         }
         if (more < 0)
                 return more;
-        return ftruncate(copy, (off_t)big_endian(db->header + 16) * size) == -1 ? -errno : 0;
+        return ftruncate(copy, (off_t)load_be32(db->header + 16) * size) == -1 ? -errno : 0;
 }
 
 /* Returns true if the journal belongs to a transaction over several databases, in which case it ends with the
@@ -212,7 +214,7 @@ static bool has_super_journal(const struct sqlitedb *db)
 {
         uint8_t end[sizeof(journal_magic)];
 
-        return read_at(db->log, end, sizeof(end), (uint64_t)db->log_file.st_size - sizeof(end)) == 1 &&
+        return read_at(db->log_fd, end, sizeof(end), (uint64_t)db->log_file.st_size - sizeof(end)) == 1 &&
                memcmp(end, journal_magic, sizeof(end)) == 0;
 }
 
@@ -221,9 +223,9 @@ static bool has_super_journal(const struct sqlitedb *db)
 /* Opens the sidecar file if it has a valid header. Returns a descriptor or a negative errno. `ret_stat` is
  * zeroed if the file is missing. */
 static int open_log(int dir, const char *database, size_t sidecar, struct stat *ret_stat,
-                    uint8_t ret_header[static WAL_HEADER])
+                    uint8_t ret_header[static WAL_HEADER_SIZE])
 {
-        char name[ITEM_NAME];
+        char name[ITEM_NAME_SIZE];
         int fd = sqlitedb_sidecar_name(database, sidecar, name) ? open_regular(dir, name, O_RDONLY, ret_stat)
                                                                 : -ENOENT;
 
@@ -231,7 +233,7 @@ static int open_log(int dir, const char *database, size_t sidecar, struct stat *
                 *ret_stat = (struct stat){0};
                 return fd;
         }
-        int got = read_at(fd, ret_header, WAL_HEADER, 0);
+        int got = read_at(fd, ret_header, WAL_HEADER_SIZE, 0);
         if (got == 1 && (sidecar == SIDECAR_WAL ? is_wal_header(ret_header) : is_journal_header(ret_header)))
                 return fd;
         close(fd);
@@ -240,7 +242,7 @@ static int open_log(int dir, const char *database, size_t sidecar, struct stat *
 
 bool sqlitedb_has_log(int dir, const char *database, size_t suffix)
 {
-        uint8_t header[WAL_HEADER];
+        uint8_t header[WAL_HEADER_SIZE];
         struct stat st;
         int fd = suffix <= SIDECAR_WAL ? open_log(dir, database, suffix, &st, header) : -ENOENT;
 
@@ -251,7 +253,7 @@ bool sqlitedb_has_log(int dir, const char *database, size_t suffix)
 
 bool sqlitedb_is_database(int dir, const char *name, int fd)
 {
-        uint8_t header[WAL_HEADER];
+        uint8_t header[WAL_HEADER_SIZE];
         struct stat st, log;
 
         if (read_at(fd, header, sizeof(file_magic), 0) != 1)
@@ -261,7 +263,7 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
         /* An encrypted database, or one in its first transaction, has no header, so recognize it by its
          * journal or WAL. The log must have the same owner as the file; otherwise a user could change another
          * user's file by placing a log next to it. */
-        if (fstat(fd, &st) == -1 || st.st_size % PAGE_MIN != 0)
+        if (fstat(fd, &st) == -1 || st.st_size % PAGE_SIZE_MIN != 0)
                 return false;
         for (size_t sidecar = SIDECAR_JOURNAL; sidecar <= SIDECAR_WAL; sidecar++) {
                 int own = open_log(dir, name, sidecar, &log, header);
@@ -275,7 +277,7 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
 
 bool sqlitedb_is_truncated(int fd)
 {
-        uint8_t header[FILE_HEADER];
+        uint8_t header[FILE_HEADER_SIZE];
         struct stat st;
 
         if (read_at(fd, header, sizeof(header), 0) != 1 || fstat(fd, &st) == -1 ||
@@ -283,7 +285,7 @@ bool sqlitedb_is_truncated(int fd)
                 return false;
         uint32_t size = (uint32_t)header[16] << 8 | (uint32_t)header[17] << 16; /* 1 stands for 65536 */
         bool count_is_valid = memcmp(header + 24, header + 92, 4) == 0;
-        return count_is_valid && (uint64_t)st.st_size < (uint64_t)big_endian(header + 28) * size;
+        return count_is_valid && (uint64_t)st.st_size < (uint64_t)load_be32(header + 28) * size;
 }
 
 /* Returns true if a commit is in progress in a database that has no valid journal (as with journal_mode
@@ -292,36 +294,38 @@ bool sqlitedb_is_truncated(int fd)
  * older than the database means that the commit has ended. */
 static bool is_committing(int fd, const struct stat *file, const struct stat *journal)
 {
-        struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = LOCK_SHARED_AT, .l_len = 1};
-        uint8_t header[FILE_HEADER];
+        struct flock lock = {
+                .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = SHARED_LOCK_OFFSET, .l_len = 1};
+        uint8_t header[FILE_HEADER_SIZE];
 
         if (fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type == F_UNLCK)
                 return false;
         bool uses_wal = read_at(fd, header, sizeof(header), 0) == 1 &&
                         memcmp(header, file_magic, sizeof(file_magic)) == 0 && header[18] == 2;
-        return !uses_wal && (!journal->st_ino || item_time(&journal->st_mtim) < item_time(&file->st_mtim));
+        return !uses_wal &&
+               (!journal->st_ino || item_timespec_ns(&journal->st_mtim) < item_timespec_ns(&file->st_mtim));
 }
 
-int sqlitedb_examine(int dir, const char *name, int fd, struct sqlitedb *ret_db)
+int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_db)
 {
         struct sqlitedb *db = ret_db;
 
-        *db = (struct sqlitedb){.log = -1};
+        *db = (struct sqlitedb){.log_fd = -1};
         if (fstat(fd, &db->file) == -1)
                 return -errno;
         int log = open_log(dir, name, SIDECAR_JOURNAL, &db->log_file, db->header);
         struct stat journal = db->log_file;
         if (log >= 0) {
-                db->log = log;
-                db->kind = SQLITEDB_JOURNAL;
+                db->log_fd = log;
+                db->log_type = SQLITEDB_JOURNAL;
                 db->committing = has_super_journal(db);
                 return 0;
         }
         if (log == -ENOENT)
                 log = open_log(dir, name, SIDECAR_WAL, &db->log_file, db->header);
         if (log >= 0) {
-                db->log = log;
-                db->kind = SQLITEDB_WAL;
+                db->log_fd = log;
+                db->log_type = SQLITEDB_WAL;
                 return 0;
         }
         db->log_file = (struct stat){0};
@@ -329,53 +333,54 @@ int sqlitedb_examine(int dir, const char *name, int fd, struct sqlitedb *ret_db)
         return log == -ENOENT ? 0 : log;
 }
 
-void sqlitedb_done(struct sqlitedb *db)
+void sqlitedb_close(struct sqlitedb *db)
 {
-        if (db->log != -1)
-                close(db->log);
-        db->log = -1;
+        if (db->log_fd != -1)
+                close(db->log_fd);
+        db->log_fd = -1;
 }
 
 int sqlitedb_apply_log(const struct sqlitedb *db, int copy)
 {
-        uint8_t *buffer = malloc(FRAME_HEADER + PAGE_MAX), header[WAL_HEADER];
+        uint8_t *buffer = malloc(FRAME_HEADER_SIZE + PAGE_SIZE_MAX), header[WAL_HEADER_SIZE];
         struct stat st;
 
         if (!buffer)
                 return -ENOMEM;
-        int error = db->kind == SQLITEDB_WAL ? apply_wal(db, buffer, copy) : apply_journal(db, buffer, copy);
+        int error =
+                db->log_type == SQLITEDB_WAL ? apply_wal(db, buffer, copy) : apply_journal(db, buffer, copy);
         free(buffer);
         if (error)
                 return error;
         /* The copy is valid only if the log is still the same one. SQLite replaces the log's header, or
          * removes the log, before it writes anything that this log does not cover. */
-        bool same = read_at(db->log, header, sizeof(header), 0) == 1 &&
-                    memcmp(header, db->header, sizeof(header)) == 0 && fstat(db->log, &st) == 0 &&
+        bool same = read_at(db->log_fd, header, sizeof(header), 0) == 1 &&
+                    memcmp(header, db->header, sizeof(header)) == 0 && fstat(db->log_fd, &st) == 0 &&
                     st.st_nlink > 0;
         return same ? 0 : -EAGAIN;
 }
 
 int64_t sqlitedb_mtime(const struct sqlitedb *db)
 {
-        int64_t file = item_time(&db->file.st_mtim), log = item_time(&db->log_file.st_mtim);
+        int64_t file = item_timespec_ns(&db->file.st_mtim), log = item_timespec_ns(&db->log_file.st_mtim);
 
-        return db->kind == SQLITEDB_WAL && log > file ? log : file;
+        return db->log_type == SQLITEDB_WAL && log > file ? log : file;
 }
 
 /* --- Sidecar files --- */
 
 /* Classifies a -journal file. Until a journal is synced, its magic number and record count are zero. */
-static enum sqlitedb_sidecar classify_journal(const uint8_t *start, size_t n)
+static enum sqlitedb_sidecar_type classify_journal(const uint8_t *start, size_t n)
 {
-        if (n < JOURNAL_HEADER)
+        if (n < JOURNAL_HEADER_SIZE)
                 return SQLITEDB_UNRELATED;
-        if (is_journal_header(start) || (is_zero(start, 12) && has_journal_sizes(start)))
+        if (is_journal_header(start) || (sparse_is_all_zero(start, 12) && has_valid_journal_sizes(start)))
                 return SQLITEDB_SIDECAR;
-        for (size_t sector = PAGE_MIN; sector <= SECTOR_MAX && sector <= n && is_zero(start, sector);
-             sector *= 2) {
-                uint32_t page = sector + 4 <= n ? big_endian(start + sector) : 0;
+        for (size_t sector = PAGE_SIZE_MIN;
+             sector <= SECTOR_SIZE_MAX && sector <= n && sparse_is_all_zero(start, sector); sector *= 2) {
+                uint32_t page = sector + 4 <= n ? load_be32(start + sector) : 0;
                 if (sector == n || (page > 0 && page < PAGE_NUMBER_MAX))
-                        return SQLITEDB_CLEARED;
+                        return SQLITEDB_CLEARED_JOURNAL;
         }
         return SQLITEDB_UNRELATED;
 }
@@ -384,37 +389,37 @@ static enum sqlitedb_sidecar classify_journal(const uint8_t *start, size_t n)
  * header. The file is never synced, so a power failure can leave only zeros. */
 static bool is_shared_memory(int fd, off_t size)
 {
-        struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = SHM_LOCK_AT, .l_len = 1};
+        struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = SHM_LOCK_OFFSET, .l_len = 1};
         uint32_t block[1024];
 
         if (fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK && lock.l_len == 1)
                 return true;
-        if (size % SHM_REGION != 0 || read_at(fd, block, sizeof(block), 0) != 1)
+        if (size % SHM_REGION_SIZE != 0 || read_at(fd, block, sizeof(block), 0) != 1)
                 return false;
         if (block[0] == SHM_VERSION)
                 return true;
         for (off_t at = 0; at < size; at += (off_t)sizeof(block))
                 if (at >= SHM_ZEROS_MAX || read_at(fd, block, sizeof(block), (uint64_t)at) != 1 ||
-                    !is_zero((const uint8_t *)block, sizeof(block)))
+                    !sparse_is_all_zero((const uint8_t *)block, sizeof(block)))
                         return false;
         return true;
 }
 
-static enum sqlitedb_sidecar classify_content(int fd, size_t sidecar, off_t size)
+static enum sqlitedb_sidecar_type classify_content(int fd, size_t sidecar, off_t size)
 {
-        uint8_t start[SECTOR_MAX + 4];
+        uint8_t start[SECTOR_SIZE_MAX + 4];
         ssize_t n = pread(fd, start, sizeof(start), 0);
 
         if (n <= 0)
                 return n == 0 ? SQLITEDB_SIDECAR : SQLITEDB_UNRELATED;
         if (sidecar == SIDECAR_JOURNAL)
                 return classify_journal(start, (size_t)n);
-        bool is =
-                sidecar == SIDECAR_WAL ? n >= WAL_HEADER && is_wal_header(start) : is_shared_memory(fd, size);
+        bool is = sidecar == SIDECAR_WAL ? n >= WAL_HEADER_SIZE && is_wal_header(start)
+                                         : is_shared_memory(fd, size);
         return is ? SQLITEDB_SIDECAR : SQLITEDB_UNRELATED;
 }
 
-static enum sqlitedb_sidecar classify_file(int dir, const char *name, size_t sidecar)
+static enum sqlitedb_sidecar_type classify_file(int dir, const char *name, size_t sidecar)
 {
         struct stat st = {0};
         int fd = open_regular(dir, name, O_RDONLY, &st);
@@ -422,12 +427,13 @@ static enum sqlitedb_sidecar classify_file(int dir, const char *name, size_t sid
         if (fd < 0)
                 return fd == -ENOENT && (!st.st_mode || S_ISREG(st.st_mode)) ? SQLITEDB_ABSENT
                                                                              : SQLITEDB_UNRELATED;
-        enum sqlitedb_sidecar type = classify_content(fd, sidecar, st.st_size);
+        enum sqlitedb_sidecar_type type = classify_content(fd, sidecar, st.st_size);
         close(fd);
         return type;
 }
 
-enum sqlitedb_sidecar sqlitedb_classify(int dir, const char *name, char ret_database[static ITEM_NAME])
+enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
+                                                     char ret_database[static ITEM_NAME_SIZE])
 {
         const char *suffix = strrchr(name, '-');
         size_t sidecar = 0;
@@ -435,11 +441,11 @@ enum sqlitedb_sidecar sqlitedb_classify(int dir, const char *name, char ret_data
 
         if (!suffix || suffix == name)
                 return SQLITEDB_UNRELATED;
-        while (sidecar < SQLITEDB_SIDECARS && strcmp(suffix, sqlitedb_suffixes[sidecar]) != 0)
+        while (sidecar < SQLITEDB_SIDECAR_COUNT && strcmp(suffix, sqlitedb_suffixes[sidecar]) != 0)
                 sidecar++;
-        if (sidecar == SQLITEDB_SIDECARS)
+        if (sidecar == SQLITEDB_SIDECAR_COUNT)
                 return SQLITEDB_UNRELATED;
-        text_format(ret_database, ITEM_NAME, "%.*s", (int)(suffix - name), name);
+        text_format(ret_database, ITEM_NAME_SIZE, "%.*s", (int)(suffix - name), name);
         int fd = open_regular(dir, ret_database, O_RDONLY, &st);
         if (fd < 0)
                 return SQLITEDB_UNRELATED;
@@ -452,7 +458,7 @@ enum sqlitedb_sidecar sqlitedb_classify(int dir, const char *name, char ret_data
 
 static bool remove_sidecar(int dir, const char *database, size_t sidecar)
 {
-        char name[ITEM_NAME];
+        char name[ITEM_NAME_SIZE];
 
         return !sqlitedb_sidecar_name(database, sidecar, name) ||
                classify_file(dir, name, sidecar) != SQLITEDB_SIDECAR || unlinkat(dir, name, 0) == 0 ||
@@ -464,14 +470,14 @@ static bool remove_sidecar(int dir, const char *database, size_t sidecar)
 static bool merge_log(int dir, const char *name, int fd)
 {
         struct sqlitedb db;
-        bool done = sqlitedb_examine(dir, name, fd, &db) == 0 && !db.committing;
+        bool done = sqlitedb_read_state(dir, name, fd, &db) == 0 && !db.committing;
 
-        if (done && db.log != -1)
+        if (done && db.log_fd != -1)
                 done = db.log_file.st_uid == db.file.st_uid && db.file.st_nlink == 1 &&
-                       sqlitedb_apply_log(&db, fd) == 0 && copy_date(fd, sqlitedb_mtime(&db)) == 0 &&
+                       sqlitedb_apply_log(&db, fd) == 0 && apply_file_mtime(fd, sqlitedb_mtime(&db)) == 0 &&
                        fsync(fd) == 0 &&
-                       remove_sidecar(dir, name, db.kind == SQLITEDB_WAL ? SIDECAR_WAL : SIDECAR_JOURNAL);
-        sqlitedb_done(&db);
+                       remove_sidecar(dir, name, db.log_type == SQLITEDB_WAL ? SIDECAR_WAL : SIDECAR_JOURNAL);
+        sqlitedb_close(&db);
         return done;
 }
 
@@ -482,21 +488,23 @@ static bool recover_locked(int dir, const char *name, int fd)
         /* A database can have both a journal and a WAL. */
         for (size_t log = SIDECAR_JOURNAL; done && log <= SIDECAR_WAL; log++)
                 done = merge_log(dir, name, fd);
-        for (size_t i = 0; done && i < SQLITEDB_SIDECARS; i++)
+        for (size_t i = 0; done && i < SQLITEDB_SIDECAR_COUNT; i++)
                 done = remove_sidecar(dir, name, i);
         return done && fsync(dir) == 0;
 }
 
 bool sqlitedb_recover(int dir, const char *name)
 {
-        struct flock lock = {
-                .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = LOCK_FIRST, .l_len = LOCK_COUNT};
+        struct flock lock = {.l_type = F_WRLCK,
+                             .l_whence = SEEK_SET,
+                             .l_start = LOCK_RANGE_START,
+                             .l_len = LOCK_RANGE_SIZE};
         struct stat st;
         int fd = open_regular(dir, name, O_RDONLY, &st);
 
         if (fd < 0)
                 return false;
-        bool unused = !content_is_written(fd);
+        bool unused = !content_has_writer(fd);
         close(fd);
         fd = unused ? open_regular(dir, name, O_RDWR, &st) : -1;
         if (fd < 0)

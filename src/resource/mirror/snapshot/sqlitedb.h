@@ -12,25 +12,25 @@
 
 #include "resource/mirror/manifest/item.h"
 
-#define SQLITEDB_SIDECARS 3
-extern const char *const sqlitedb_suffixes[SQLITEDB_SIDECARS];
+#define SQLITEDB_SIDECAR_COUNT 3
+extern const char *const sqlitedb_suffixes[SQLITEDB_SIDECAR_COUNT];
 
-enum sqlitedb_log { SQLITEDB_NO_LOG, SQLITEDB_JOURNAL, SQLITEDB_WAL };
+enum sqlitedb_log_type { SQLITEDB_NO_LOG, SQLITEDB_JOURNAL, SQLITEDB_WAL };
 
 /* The relation of a file to the database next to it. The content decides, because any file can have a
  * sidecar's name. */
-enum sqlitedb_sidecar {
+enum sqlitedb_sidecar_type {
         SQLITEDB_UNRELATED, /* there is no such database, or SQLite has not written this file */
         SQLITEDB_ABSENT,
         SQLITEDB_SIDECAR,
         /* apparently a journal whose header SQLite has cleared (journal_mode PERSIST); SQLite ignores it */
-        SQLITEDB_CLEARED
+        SQLITEDB_CLEARED_JOURNAL
 };
 
 struct sqlitedb {
         struct stat file, log_file; /* `log_file` is zero without a log */
-        enum sqlitedb_log kind;
-        int log;            /* descriptor of the log, or -1 */
+        enum sqlitedb_log_type log_type;
+        int log_fd;         /* descriptor of the log, or -1 */
         uint8_t header[32]; /* the log's header */
         bool committing;    /* the file may be partly written, and no log can repair it */
 };
@@ -41,19 +41,20 @@ bool sqlitedb_is_database(int dir, const char *name, int fd);
 bool sqlitedb_is_truncated(int fd);
 /* Determines whether `name` is a database's journal, WAL or shared memory file. `ret_database` is valid
  * unless the result is SQLITEDB_UNRELATED. */
-enum sqlitedb_sidecar sqlitedb_classify(int dir, const char *name, char ret_database[static ITEM_NAME]);
+enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
+                                                     char ret_database[static ITEM_NAME_SIZE]);
 /* Builds the name of a sidecar file. Returns false if the name would be too long. */
-bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME]);
+bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME_SIZE]);
 
 /* Returns true if this sidecar file is a journal or WAL that SQLite would apply to the database, or if it
  * cannot be read. */
 bool sqlitedb_has_log(int dir, const char *database, size_t suffix);
 
-/* Examines the database without locking it. Returns 0 or a negative errno; sqlitedb_done() is needed in both
+/* Examines the database without locking it. Returns 0 or a negative errno; sqlitedb_close() is needed in both
  * cases. */
-int sqlitedb_examine(int dir, const char *name, int fd, struct sqlitedb *ret_db);
-void sqlitedb_done(struct sqlitedb *db);
-/* Applies the log to `copy`, which was copied from the database after sqlitedb_examine(). The database may
+int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_db);
+void sqlitedb_close(struct sqlitedb *db);
+/* Applies the log to `copy`, which was copied from the database after sqlitedb_read_state(). The database may
  * have changed during the copy. Returns 0 if the copy is now a committed state, -EAGAIN if the log was
  * restarted or removed, or another negative errno. */
 int sqlitedb_apply_log(const struct sqlitedb *db, int copy);

@@ -8,7 +8,7 @@
 #define SLOTS_MAX (1U << 22)
 #define USED_BIT  (1ULL << 63)
 
-static struct arrival *find(const struct arrival_set *s, uint64_t key)
+static struct arrival *find_slot(const struct arrival_set *s, uint64_t key)
 {
         size_t i = (size_t)key & (s->size - 1);
 
@@ -17,7 +17,7 @@ static struct arrival *find(const struct arrival_set *s, uint64_t key)
         return &s->slot[i];
 }
 
-static bool grow(struct arrival_set *s)
+static bool grow_table(struct arrival_set *s)
 {
         struct arrival_set larger = {.used = s->used, .size = s->size ? 2 * s->size : 256};
 
@@ -26,7 +26,7 @@ static bool grow(struct arrival_set *s)
                 return false;
         for (size_t i = 0; i < s->size; i++)
                 if (s->slot[i].key)
-                        *find(&larger, s->slot[i].key) = s->slot[i];
+                        *find_slot(&larger, s->slot[i].key) = s->slot[i];
         free(s->slot);
         *s = larger;
         return true;
@@ -36,9 +36,9 @@ void arrivals_add(struct arrivals *a, uint64_t key, const char *path)
 {
         struct arrival_set *s = &a->set[0];
 
-        if (4 * s->used >= 3 * s->size && !grow(s))
+        if (4 * s->used >= 3 * s->size && !grow_table(s))
                 return;
-        struct arrival *slot = find(s, key);
+        struct arrival *slot = find_slot(s, key);
         s->used += slot->key == 0;
         free(slot->path);
         *slot = (struct arrival){
@@ -48,7 +48,7 @@ void arrivals_add(struct arrivals *a, uint64_t key, const char *path)
 struct arrival *arrivals_find(struct arrivals *a, uint64_t key)
 {
         for (int i = 0; i < 2; i++) {
-                struct arrival *slot = a->set[i].size ? find(&a->set[i], key) : NULL;
+                struct arrival *slot = a->set[i].size ? find_slot(&a->set[i], key) : NULL;
 
                 if (slot && slot->count > 0)
                         return slot;
@@ -56,7 +56,7 @@ struct arrival *arrivals_find(struct arrivals *a, uint64_t key)
         return NULL;
 }
 
-void arrivals_age(struct arrivals *a)
+void arrivals_expire(struct arrivals *a)
 {
         for (size_t i = 0; i < a->set[1].size; i++)
                 free(a->set[1].slot[i].path);

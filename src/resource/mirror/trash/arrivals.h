@@ -28,4 +28,4 @@ void arrivals_add(struct arrivals *a, uint64_t key, const char *path);
 struct arrival *arrivals_find(struct arrivals *a, uint64_t key);
 /* Forgets the keys that were added before the previous call of this function. A key thus survives exactly one
  * call. */
-void arrivals_age(struct arrivals *a);
+void arrivals_expire(struct arrivals *a);

@@ -4,10 +4,10 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "resource/mirror/trash/arrivals.h"
-#include "resource/mirror/trash/mass_deletion.h"
 #include "resource/mirror/mirror.h"
 #include "resource/mirror/problems.h"
+#include "resource/mirror/trash/arrivals.h"
+#include "resource/mirror/trash/mass_deletion.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -15,32 +15,32 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define PROBLEM    "mirror-mass-deletion"
-#define PROBLEM_MS 3600000
+#define PROBLEM_CODE        "mirror-mass-deletion"
+#define PROBLEM_LIFETIME_MS 3600000
 /* minimum time for which a received entry is remembered as the possible new name of a renamed file */
-#define RENAME_MS      2000
-#define RENAME_HELD_MS 60000 /* replaces RENAME_MS while replaced files are held back (M14) */
-#define COUNT_EVERY_MS 1000  /* minimum interval between counts of the tree's files */
-#define COUNT_SHARE    100   /* counting may use at most 1/100 of the time */
+#define RENAME_WINDOW_MS      2000
+#define RENAME_WINDOW_HELD_MS 60000 /* replaces RENAME_WINDOW_MS while replaced files are held back (M14) */
+#define COUNT_INTERVAL_MS     1000  /* minimum interval between counts of the tree's files */
+#define COUNT_PAUSE_FACTOR    100   /* counting may use at most 1/100 of the time */
 /* Maximum number of files with the same content to examine in search of a deleted file's new name. If there
  * are more, the file is assumed to have been renamed. */
-#define TWINS_MAX 100
-#define LARGE     (COPY_LARGE / 2)
+#define RENAME_CANDIDATES_MAX 100
+#define LARGE_FILE_BYTES      (APPLY_LARGE_FILE_BYTES / 2)
 
-struct deletions {
+struct deletion_tracker {
         struct trash *trash;
         int64_t keep_ms;
         struct arrivals arrivals;
-        int64_t aged_ms, count_ms, warn_ms;
+        int64_t arrivals_expired_ms, next_count_ms, warn_ms;
         uint64_t deleted, arrived; /* files deleted and received since the last count_files() */
         uint64_t dropped;          /* deleted files that could not be kept, since the last warning */
-        pthread_mutex_t lock;      /* protects `mass` */
-        struct mass_deletion mass;
+        pthread_mutex_t lock;      /* protects `mass_deletion` */
+        struct mass_deletion mass_deletion;
 };
 
-struct deletions *deletions_new(struct trash *trash, int64_t keep_ms)
+struct deletion_tracker *deletions_new(struct trash *trash, int64_t keep_ms)
 {
-        struct deletions *d = calloc(1, sizeof(*d));
+        struct deletion_tracker *d = calloc(1, sizeof(*d));
 
         if (d) {
                 d->trash = trash;
@@ -51,204 +51,208 @@ struct deletions *deletions_new(struct trash *trash, int64_t keep_ms)
 }
 
 /* Returns a key for the content and the mtime, both of which a rename preserves. */
-static uint64_t key_of(const struct item *is)
+static uint64_t content_key(const struct item *is)
 {
-        uint64_t seed = (uint64_t)is->mtime * ITEM_KINDS + is->kind;
+        uint64_t seed = (uint64_t)is->mtime * ITEM_TYPE_COUNT + is->type;
 
-        if (is->kind == ITEM_LINK)
+        if (is->type == ITEM_SYMLINK)
                 return XXH3_64bits_withSeed(is->extra, is->extra_size, seed);
-        return XXH3_64bits_withSeed(is->hash, is->kind == ITEM_FILE ? MIRROR_HASH : 0, seed);
+        return XXH3_64bits_withSeed(is->hash, is->type == ITEM_FILE ? MIRROR_HASH_SIZE : 0, seed);
 }
 
 /* Returns a key for the inode. A large file that was renamed and then extended keeps its inode on the
  * replica. */
-static uint64_t key_of_inode(uint64_t inode)
+static uint64_t inode_key(uint64_t inode)
 {
         return XXH3_64bits(&inode, sizeof(inode));
 }
 
-void deletions_note_arrival(struct copy *c, const struct wanted *w, uint64_t inode)
+void deletions_record_arrival(struct applier *c, const struct queued_change *w, uint64_t inode)
 {
-        struct deletions *d = c->deletions;
-        char path[ITEM_PATH];
+        struct deletion_tracker *d = c->deletions;
+        char path[ITEM_PATH_SIZE];
 
-        if (!d || c->mine.count == 0) /* The initial synchronization contains no renames. */
+        if (!d || c->local_history.count == 0) /* The initial synchronization contains no renames. */
                 return;
         d->arrived++;
         /* was_renamed() must find the entry again. It can look up a regular file by its hash, so only
          * directories and symbolic links need their path stored. */
-        arrivals_add(&d->arrivals, key_of(&w->is),
-                     w->is.kind != ITEM_FILE && item_path(w->dir, w->name, path) ? path : NULL);
-        if (w->is.size >= LARGE)
-                arrivals_add(&d->arrivals, key_of_inode(inode), NULL);
+        arrivals_add(&d->arrivals, content_key(&w->item),
+                     w->item.type != ITEM_FILE && item_path_join(w->dir, w->name, path) ? path : NULL);
+        if (w->item.size >= LARGE_FILE_BYTES)
+                arrivals_add(&d->arrivals, inode_key(inode), NULL);
 }
 
-struct twin_search {
-        struct copy *copy;
+struct rename_search {
+        struct applier *applier;
         const char *path;
         uint64_t key;
         unsigned rows;
         bool found;
 };
 
-static bool check_twin(void *user, const char *dir, const struct row *r)
+static bool check_rename_candidate(void *user, const char *dir, const struct manifest_row *r)
 {
-        struct twin_search *s = user;
-        char path[ITEM_PATH];
+        struct rename_search *s = user;
+        char path[ITEM_PATH_SIZE];
 
-        s->found = ++s->rows > TWINS_MAX ||
-                   (key_of(&r->is) == s->key && item_path(dir, r->name, path) && strcmp(path, s->path) != 0 &&
-                    !wanted_is_gone(s->copy->manifest, dir, r->name));
+        s->found = ++s->rows > RENAME_CANDIDATES_MAX ||
+                   (content_key(&r->item) == s->key && item_path_join(dir, r->name, path) &&
+                    strcmp(path, s->path) != 0 &&
+                    !change_queue_has_tombstone(s->applier->manifest, dir, r->name));
         return !s->found;
 }
 
 /* Returns true if the same entry has recently arrived under another name and still exists there. */
-static bool was_renamed(struct copy *c, const char *path, const struct item *is)
+static bool was_renamed(struct applier *c, const char *path, const struct item *is)
 {
-        struct twin_search s = {.copy = c, .path = path, .key = key_of(is)};
+        struct rename_search s = {.applier = c, .path = path, .key = content_key(is)};
         struct arrival *arrival = arrivals_find(&c->deletions->arrivals, s.key);
-        char dir[ITEM_PATH];
-        struct row r;
+        char dir[ITEM_PATH_SIZE];
+        struct manifest_row r;
 
         if (!arrival)
                 return false;
-        const char *name = arrival->path ? item_split(arrival->path, dir) : NULL;
-        if (is->kind == ITEM_FILE) {
-                manifest_with_hash(c->manifest, is->hash, check_twin, &s);
+        const char *name = arrival->path ? item_path_split(arrival->path, dir) : NULL;
+        if (is->type == ITEM_FILE) {
+                manifest_find_by_hash(c->manifest, is->hash, check_rename_candidate, &s);
         } else if (name && manifest_get(c->manifest, dir, name, &r)) {
-                (void)check_twin(&s, dir, &r);
-                row_done(&r);
+                (void)check_rename_candidate(&s, dir, &r);
+                manifest_row_destroy(&r);
         }
         arrival->count -= s.found;
         return s.found;
 }
 
-static bool note_row(void *user, const char *dir, const struct row *r)
+static bool set_found_flag(void *user, const char *dir, const struct manifest_row *r)
 {
         *(bool *)user = true;
         return false;
 }
 
-static void keep(struct copy *c, int at, const char *file, const char *path, const struct item *is,
-                 const struct stat *st)
+static void trash_unless_renamed(struct applier *c, int at, const char *file, const char *path,
+                                 const struct item *is, const struct stat *st)
 {
-        struct deletions *d = c->deletions;
+        struct deletion_tracker *d = c->deletions;
         bool in_use = false;
 
         if (st->st_nlink > 1)
-                manifest_with_inode(c->manifest, st->st_ino, note_row, &in_use);
-        if (was_renamed(c, path, is) || (in_use && arrivals_find(&d->arrivals, key_of_inode(st->st_ino))))
+                manifest_find_by_inode(c->manifest, st->st_ino, set_found_flag, &in_use);
+        if (was_renamed(c, path, is) || (in_use && arrivals_find(&d->arrivals, inode_key(st->st_ino))))
                 return;
-        d->deleted += is->kind == ITEM_FILE;
-        if (d->keep_ms && !trash_keep(d->trash, c->tree, c->owners, at, file, path, in_use) && !in_use)
+        d->deleted += is->type == ITEM_FILE;
+        if (d->keep_ms && !trash_add_file(d->trash, c->tree, c->id_map, at, file, path, in_use) && !in_use)
                 d->dropped++;
 }
 
-void deletions_dispose(struct copy *c, int at, const char *file, const char *path, const struct item *is)
+void deletions_remove_file(struct applier *c, int at, const char *file, const char *path,
+                           const struct item *is)
 {
         struct stat st;
 
         if (c->deletions && tree_stat(c->tree, at, file, &st) == 0)
-                keep(c, at, file, path, is, &st);
+                trash_unless_renamed(c, at, file, path, is, &st);
         unlinkat(at, file, 0);
 }
 
-static bool was_replaced(struct copy *c, const char *path)
+static bool was_replaced(struct applier *c, const char *path)
 {
-        char dir[ITEM_PATH];
-        const char *name = item_split(path, dir);
-        struct row r;
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(path, dir);
+        struct manifest_row r;
 
         if (!manifest_get(c->manifest, dir, name, &r))
                 return false;
-        bool replaced = item_is_file(&r.is);
-        row_done(&r);
+        bool replaced = item_is_file(&r.item);
+        manifest_row_destroy(&r);
         return replaced;
 }
 
-void deletions_release(struct copy *c, const struct held *h)
+void deletions_release_held_file(struct applier *c, const struct held_file *h)
 {
-        int at = c->tree->part[TREE_HELD];
-        char file[COPY_FILE];
+        int at = c->tree->work_fd[WORK_DIR_HELD];
+        char file[WORK_NAME_SIZE];
         struct stat st;
 
-        copy_file(h->number, file);
+        apply_work_file_name(h->work_number, file);
         if (c->deletions && !was_replaced(c, h->path) && tree_stat(c->tree, at, file, &st) == 0) {
-                struct item is = {.kind = ITEM_FILE, .mtime = item_time(&st.st_mtim)};
+                struct item is = {.type = ITEM_FILE, .mtime = item_timespec_ns(&st.st_mtim)};
 
-                memcpy(is.hash, h->hash, MIRROR_HASH);
-                keep(c, at, file, h->path, &is, &st);
+                memcpy(is.hash, h->hash, MIRROR_HASH_SIZE);
+                trash_unless_renamed(c, at, file, h->path, &is, &st);
         }
         unlinkat(at, file, 0);
 }
 
-void deletions_note_directory(struct copy *c, const char *path, const struct item *is)
+void deletions_record_directory(struct applier *c, const char *path, const struct item *is)
 {
-        struct deletions *d = c->deletions;
+        struct deletion_tracker *d = c->deletions;
 
         if (d && d->keep_ms && !was_renamed(c, path, is))
-                trash_keep_directory(d->trash, c->tree, c->owners, path, is);
+                trash_add_directory(d->trash, c->tree, c->id_map, path, is);
 }
 
-static void forget_old_arrivals(struct copy *c, int64_t now)
+static void forget_old_arrivals(struct applier *c, int64_t now)
 {
-        struct deletions *d = c->deletions;
-        struct held h;
+        struct deletion_tracker *d = c->deletions;
+        struct held_file h;
 
-        if (now - d->aged_ms < RENAME_MS ||
-            (now - d->aged_ms < RENAME_HELD_MS && manifest_held(c->manifest, INT64_MAX, &h)))
+        if (now - d->arrivals_expired_ms < RENAME_WINDOW_MS ||
+            (now - d->arrivals_expired_ms < RENAME_WINDOW_HELD_MS &&
+             manifest_find_releasable_file(c->manifest, INT64_MAX, &h)))
                 return;
-        arrivals_age(&d->arrivals);
-        d->aged_ms = now;
+        arrivals_expire(&d->arrivals);
+        d->arrivals_expired_ms = now;
 }
 
-static void report(const struct copy *c, bool was_raised)
+static void report_mass_deletion(const struct applier *c, bool was_raised)
 {
-        const struct deletions *d = c->deletions;
+        const struct deletion_tracker *d = c->deletions;
         char cause[256];
 
-        if (!d->mass.raised_ms) {
-                mirror_problem_clear(PROBLEM);
+        if (!d->mass_deletion.raised_ms) {
+                mirror_problem_clear(PROBLEM_CODE);
                 return;
         }
         text_format(cause, sizeof(cause), "%llu of %llu files were deleted; %s",
-                    (unsigned long long)d->mass.lost, (unsigned long long)d->mass.peak,
+                    (unsigned long long)d->mass_deletion.lost, (unsigned long long)d->mass_deletion.peak,
                     d->keep_ms ? "'haven mirror deleted' lists those that the replicas still keep"
                                : "the replicas do not keep deleted files (setting keep-deleted = off)");
-        mirror_problem_set(PROBLEM, "%s", cause);
+        mirror_problem_set(PROBLEM_CODE, "%s", cause);
         if (!was_raised)
                 log_warning("%s: %s", c->tree->path, cause);
 }
 
-static void count_files(struct copy *c, int64_t now)
+static void count_files(struct applier *c, int64_t now)
 {
-        struct deletions *d = c->deletions;
+        struct deletion_tracker *d = c->deletions;
 
         manifest_begin(c->manifest);
         uint64_t files = manifest_count_files(c->manifest);
         int error = manifest_commit(c->manifest);
-        int64_t pause = COUNT_SHARE * (mirror_now_ms() - now);
-        d->count_ms = now + (pause > COUNT_EVERY_MS ? pause : COUNT_EVERY_MS);
+        int64_t pause = COUNT_PAUSE_FACTOR * (mirror_now_ms() - now);
+        d->next_count_ms = now + (pause > COUNT_INTERVAL_MS ? pause : COUNT_INTERVAL_MS);
         if (error)
                 return;
         pthread_mutex_lock(&d->lock);
-        bool was_raised = d->mass.raised_ms != 0;
-        mass_deletion_count(&d->mass, now, d->deleted, files);
-        report(c, was_raised);
+        bool was_raised = d->mass_deletion.raised_ms != 0;
+        mass_deletion_update(&d->mass_deletion, now, d->deleted, files);
+        report_mass_deletion(c, was_raised);
         pthread_mutex_unlock(&d->lock);
         d->deleted = d->arrived = 0;
 }
 
-void deletions_review(struct copy *c)
+void deletions_housekeeping(struct applier *c)
 {
-        struct deletions *d = c->deletions;
+        struct deletion_tracker *d = c->deletions;
         int64_t now = mirror_now_ms();
 
         if (!d)
                 return;
         forget_old_arrivals(c, now);
         pthread_mutex_lock(&d->lock);
-        bool due = now >= d->count_ms && (d->deleted > 0 || (d->mass.raised_ms && d->arrived > 0));
+        bool due =
+                now >= d->next_count_ms && (d->deleted > 0 || (d->mass_deletion.raised_ms && d->arrived > 0));
         pthread_mutex_unlock(&d->lock);
         if (due)
                 count_files(c, now);
@@ -257,18 +261,18 @@ void deletions_review(struct copy *c)
                         "%s: %llu deleted files were not kept, because they exceed the setting keep-deleted-size or the disk is almost full; 'haven mirror restore' cannot restore them from this node",
                         c->tree->path, (unsigned long long)d->dropped);
                 d->dropped = 0;
-                d->warn_ms = now + PROBLEM_MS;
+                d->warn_ms = now + PROBLEM_LIFETIME_MS;
         }
 }
 
-void deletions_expire(struct deletions *d)
+void deletions_expire_problem(struct deletion_tracker *d)
 {
-        int64_t lasts = d->keep_ms && d->keep_ms < PROBLEM_MS ? d->keep_ms : PROBLEM_MS;
+        int64_t lasts = d->keep_ms && d->keep_ms < PROBLEM_LIFETIME_MS ? d->keep_ms : PROBLEM_LIFETIME_MS;
 
         pthread_mutex_lock(&d->lock);
-        if (d->mass.raised_ms && mirror_now_ms() - d->mass.raised_ms > lasts) {
-                d->mass = (struct mass_deletion){0};
-                mirror_problem_clear(PROBLEM);
+        if (d->mass_deletion.raised_ms && mirror_now_ms() - d->mass_deletion.raised_ms > lasts) {
+                d->mass_deletion = (struct mass_deletion){0};
+                mirror_problem_clear(PROBLEM_CODE);
         }
         pthread_mutex_unlock(&d->lock);
 }

@@ -2,30 +2,31 @@
  *
  * A name that disappears is a deletion unless the same file has just arrived under another name. Deleted
  * files go to the trash, and a mass deletion is reported as a problem. Only the replica's thread may call
- * these functions, except for deletions_expire(). If `c->deletions` is NULL, the functions just remove the
+ * these functions, except for deletions_expire_problem(). If `c->deletions` is NULL, the functions just remove the
  * file. */
 #pragma once
 
 #include "resource/mirror/apply/apply.h"
 #include "resource/mirror/trash/trash.h"
 
-struct deletions;
+struct deletion_tracker;
 
 /* Creates the state. `keep_ms` is the setting keep-deleted. Returns NULL if out of memory. */
-struct deletions *deletions_new(struct trash *trash, int64_t keep_ms);
+struct deletion_tracker *deletions_new(struct trash *trash, int64_t keep_ms);
 /* Clears the problem mirror-mass-deletion when it has expired. */
-void deletions_expire(struct deletions *d);
+void deletions_expire_problem(struct deletion_tracker *d);
 
 /* Records that the entry has been put into the tree as `inode`. */
-void deletions_note_arrival(struct copy *c, const struct wanted *w, uint64_t inode);
+void deletions_record_arrival(struct applier *c, const struct queued_change *w, uint64_t inode);
 /* Removes `file` in the directory `at`, and keeps it in the trash unless it was renamed. The file is an empty
  * file or a symbolic link, and its path in the tree was `path`. */
-void deletions_dispose(struct copy *c, int at, const char *file, const char *path, const struct item *is);
+void deletions_remove_file(struct applier *c, int at, const char *file, const char *path,
+                           const struct item *is);
 /* Removes a held-back file (M14), and keeps it in the trash if it was deleted rather than replaced or
  * renamed. */
-void deletions_release(struct copy *c, const struct held *h);
+void deletions_release_held_file(struct applier *c, const struct held_file *h);
 /* Records the attributes of a removed directory in the trash, unless the directory was renamed. */
-void deletions_note_directory(struct copy *c, const char *path, const struct item *is);
+void deletions_record_directory(struct applier *c, const char *path, const struct item *is);
 /* Forgets entries that arrived too long ago to be part of a rename, and checks for a mass deletion. To be
  * called after each reply from the primary, outside of a transaction. */
-void deletions_review(struct copy *c);
+void deletions_housekeeping(struct applier *c);

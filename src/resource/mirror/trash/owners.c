@@ -8,22 +8,22 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#define RECORD_SIZE 2048 /* maximum size of the record; the last IDs of a very long ACL are omitted */
-#define KEY_SIZE    16
-#define FD_PATH     32
-#define AMBIGUOUS   ":" /* cannot be a valid name */
+#define RECORD_SIZE    2048 /* maximum size of the record; the last IDs of a very long ACL are omitted */
+#define KEY_SIZE       16
+#define FD_PATH_SIZE   32
+#define AMBIGUOUS_NAME ":" /* cannot be a valid name */
 
-struct record {
+struct owner_record {
         char text[RECORD_SIZE];
-        struct owners *replica;
-        struct wire *wire;
+        struct id_map *id_map;
+        struct channel *channel;
         int error;
 };
 
 /* Returns the /proc path of `fd`. A symbolic link is open with O_PATH, which fsetxattr() does not accept. */
-static const char *path_of(int fd, char path[static FD_PATH])
+static const char *proc_fd_path(int fd, char path[static FD_PATH_SIZE])
 {
-        text_format(path, FD_PATH, "/proc/self/fd/%d", fd);
+        text_format(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
         return path;
 }
 
@@ -33,7 +33,7 @@ static size_t format_key(const struct identity *i, char key[static KEY_SIZE])
 }
 
 /* Sets the name of `i` from the record. Returns false if the record has no line for that ID. */
-static bool find_line(const char *text, struct identity *i)
+static bool find_recorded_name(const char *text, struct identity *i)
 {
         char key[KEY_SIZE];
         size_t n = format_key(i, key);
@@ -49,54 +49,54 @@ static bool find_line(const char *text, struct identity *i)
 
 static uint32_t record_id(void *user, bool is_group, uint32_t id)
 {
-        struct record *r = user;
+        struct owner_record *r = user;
         struct identity i = {.is_group = is_group, .id = id};
         size_t used = strlen(r->text);
         char key[KEY_SIZE];
 
-        if (id == 0 || find_line(r->text, &i))
+        if (id == 0 || find_recorded_name(r->text, &i))
                 return id;
-        int error = owners_find_origin(r->replica, &i);
-        const char *name = error == -ENOTUNIQ ? AMBIGUOUS : i.name;
+        int error = id_map_reverse_lookup(r->id_map, &i);
+        const char *name = error == -ENOTUNIQ ? AMBIGUOUS_NAME : i.name;
         if (error != -EAGAIN && used + format_key(&i, key) + strlen(name) + 1 < sizeof(r->text))
                 text_format(r->text + used, sizeof(r->text) - used, "%s%s\n", key, name);
         return id;
 }
 
-void kept_owners_record(struct owners *replica, int fd, const struct item *is)
+void trash_record_owners(struct id_map *replica, int fd, const struct item *is)
 {
-        struct record r = {.replica = replica};
-        char path[FD_PATH];
+        struct owner_record r = {.id_map = replica};
+        char path[FD_PATH_SIZE];
 
-        owners_visit_ids(is, record_id, &r);
+        id_map_visit_item_ids(is, record_id, &r);
         if (r.text[0])
-                (void)setxattr(path_of(fd, path), KEPT_OWNERS_RECORD, r.text, strlen(r.text), 0);
+                (void)setxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, strlen(r.text), 0);
         else
-                (void)removexattr(path_of(fd, path), KEPT_OWNERS_RECORD);
+                (void)removexattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR);
 }
 
 static uint32_t send_id(void *user, bool is_group, uint32_t id)
 {
-        struct record *r = user;
+        struct owner_record *r = user;
         struct identity i = {.is_group = is_group, .id = id};
 
         if (id == 0 || r->error)
                 return id;
-        if (!find_line(r->text, &i) && identity_find_name(&i, true) == IDENTITY_PENDING)
+        if (!find_recorded_name(r->text, &i) && identity_find_name(&i, true) == IDENTITY_PENDING)
                 r->error = -EAGAIN;
-        else if (strcmp(i.name, AMBIGUOUS) == 0)
+        else if (strcmp(i.name, AMBIGUOUS_NAME) == 0)
                 r->error = -ENOTUNIQ;
         else
-                say_owner(r->wire, &i);
+                proto_send_owner_name(r->channel, &i);
         return id;
 }
 
-int kept_owners_send(struct wire *w, int fd, const struct item *is)
+int trash_send_owners(struct channel *w, int fd, const struct item *is)
 {
-        struct record r = {.wire = w};
-        char path[FD_PATH];
+        struct owner_record r = {.channel = w};
+        char path[FD_PATH_SIZE];
 
-        (void)getxattr(path_of(fd, path), KEPT_OWNERS_RECORD, r.text, sizeof(r.text) - 1);
-        owners_visit_ids(is, send_id, &r);
+        (void)getxattr(proc_fd_path(fd, path), TRASH_OWNERS_XATTR, r.text, sizeof(r.text) - 1);
+        id_map_visit_item_ids(is, send_id, &r);
         return r.error;
 }

@@ -17,13 +17,13 @@
 #include <unistd.h>
 
 #define MINUTE_FORMAT "%Y-%m-%d_%H.%M."
-#define NS            1000000000LL
+#define NS_PER_SECOND 1000000000LL
 
-static int open_directory(const struct tree *tree, bool create)
+static int open_directory(const struct mirror_tree *tree, bool create)
 {
         if (create)
-                (void)mkdirat(tree->part[TREE_ASIDE], "../" TRASH_DIRECTORY, 0700);
-        int fd = openat(tree->part[TREE_ASIDE], "../" TRASH_DIRECTORY,
+                (void)mkdirat(tree->work_fd[WORK_DIR_QUARANTINE], "../" TRASH_DIRECTORY, 0700);
+        int fd = openat(tree->work_fd[WORK_DIR_QUARANTINE], "../" TRASH_DIRECTORY,
                         O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
         return fd == -1 ? -errno : fd;
@@ -38,9 +38,9 @@ static bool is_trusted(int fd)
         return fstat(fd, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & (S_IWGRP | S_IWOTH));
 }
 
-static bool quarantine(const struct tree *tree)
+static bool quarantine_trash(const struct mirror_tree *tree)
 {
-        int aside = tree->part[TREE_ASIDE];
+        int aside = tree->work_fd[WORK_DIR_QUARANTINE];
         time_t now = time(NULL);
         char name[64];
         struct tm tm;
@@ -50,11 +50,11 @@ static bool quarantine(const struct tree *tree)
                 return false;
         log_warning(
                 "%s: moved the saved copies of deleted files to %s/aside/%s, because another user could have changed them. 'haven mirror restore' cannot restore these files; check and copy them manually if you need them",
-                tree->path, tree->work, name);
+                tree->path, tree->work_path, name);
         return true;
 }
 
-int trash_open(const struct tree *tree, bool create)
+int trash_open(const struct mirror_tree *tree, bool create)
 {
         for (int attempt = 0;; attempt++) {
                 int fd = open_directory(tree, create);
@@ -62,24 +62,24 @@ int trash_open(const struct tree *tree, bool create)
                 if (fd < 0 || is_trusted(fd))
                         return fd;
                 close(fd);
-                if (attempt > 0 || !quarantine(tree))
+                if (attempt > 0 || !quarantine_trash(tree))
                         return -EPERM;
         }
 }
 
-int trash_directory(int trash, const char *id)
+int trash_open_directory(int trash, const char *id)
 {
-        return tree_directory(&(struct tree){.root = trash}, id);
+        return tree_open_directory(&(struct mirror_tree){.root = trash}, id);
 }
 
-void trash_name_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION])
+void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION_SIZE])
 {
         time_t when = (time_t)seconds;
         struct tm tm;
 
         gmtime_r(&when, &tm);
-        size_t n = strftime(name, TRASH_GENERATION - 1, MINUTE_FORMAT, &tm);
-        text_format(name + n, TRASH_GENERATION - n, "%d", digit);
+        size_t n = strftime(name, TRASH_GENERATION_SIZE - 1, MINUTE_FORMAT, &tm);
+        text_format(name + n, TRASH_GENERATION_SIZE - n, "%d", digit);
 }
 
 int64_t trash_generation_start(const char *name)
@@ -87,8 +87,9 @@ int64_t trash_generation_start(const char *name)
         struct tm tm = {0};
         const char *end = strptime(name, MINUTE_FORMAT, &tm);
 
-        return end == name + TRASH_GENERATION - 2 && *end && (end[1] == '\0' || end[1] == '/') ? timegm(&tm)
-                                                                                               : -1;
+        return end == name + TRASH_GENERATION_SIZE - 2 && *end && (end[1] == '\0' || end[1] == '/')
+                       ? timegm(&tm)
+                       : -1;
 }
 
 static int is_generation(const struct dirent *e)
@@ -96,7 +97,7 @@ static int is_generation(const struct dirent *e)
         return trash_generation_start(e->d_name) >= 0;
 }
 
-static int by_name(const struct dirent **a, const struct dirent **b)
+static int compare_by_name(const struct dirent **a, const struct dirent **b)
 {
         return strcmp((*a)->d_name, (*b)->d_name);
 }
@@ -108,22 +109,22 @@ static void free_names(struct dirent **names, int count)
         free(names);
 }
 
-bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION])
+bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE])
 {
         struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_generation, by_name), i = 0;
+        int count = scandirat(trash, ".", &names, is_generation, compare_by_name), i = 0;
 
         while (i < count && strcmp(names[i]->d_name, after) <= 0)
                 i++;
         if (i < count)
-                text_copy(name, TRASH_GENERATION, names[i]->d_name);
+                text_copy(name, TRASH_GENERATION_SIZE, names[i]->d_name);
         free_names(names, count);
         return i < count;
 }
 
 /* Reads the deletion time and mtime from a directory's attribute. The directory's own timestamps are useless,
  * because adding entries changes them. */
-static bool read_record(int fd, const char *attribute, int64_t *ret_deleted_ns, int64_t *ret_mtime)
+static bool read_times_xattr(int fd, const char *attribute, int64_t *ret_deleted_ns, int64_t *ret_mtime)
 {
         char text[64], *end;
         ssize_t n = fgetxattr(fd, attribute, text, sizeof(text) - 1);
@@ -136,7 +137,7 @@ static bool read_record(int fd, const char *attribute, int64_t *ret_deleted_ns, 
         return true;
 }
 
-struct walk {
+struct walk_state {
         int trash;
         const char *top;
         trash_entry_fn *on_entry;
@@ -148,7 +149,7 @@ struct walk {
         int error;
 };
 
-static void push(struct walk *w, const char *id)
+static void push_directory(struct walk_state *w, const char *id)
 {
         if (w->count == w->capacity) {
                 char **larger = reallocarray(w->stack, 2 * w->capacity + 16, sizeof(char *));
@@ -164,48 +165,50 @@ static void push(struct walk *w, const char *id)
                 w->error = -ENOMEM;
 }
 
-static struct trash_entry entry_of(const char *id)
+static struct trash_entry entry_from_id(const char *id)
 {
-        return (struct trash_entry){.id = id, .path = id + TRASH_GENERATION - !id[TRASH_GENERATION - 1]};
+        return (struct trash_entry){.id = id,
+                                    .path = id + TRASH_GENERATION_SIZE - !id[TRASH_GENERATION_SIZE - 1]};
 }
 
-static void visit_name(struct walk *w, int fd, const char *dir, const char *name)
+static void visit_name(struct walk_state *w, int fd, const char *dir, const char *name)
 {
-        char id[ITEM_PATH];
+        char id[ITEM_PATH_SIZE];
 
-        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || !item_path(dir, name, id))
+        if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || !item_path_join(dir, name, id))
                 return;
-        struct trash_entry e = entry_of(id);
+        struct trash_entry e = entry_from_id(id);
         bool below = request_path_is_below(e.path, w->top);
         if (!below && !request_path_is_below(w->top, e.path))
                 return;
         if (fstatat(fd, name, &e.st, AT_SYMLINK_NOFOLLOW) == -1) {
                 w->error = errno == ENOENT ? w->error : -errno;
         } else if (S_ISDIR(e.st.st_mode)) {
-                push(w, id);
+                push_directory(w, id);
         } else if (below) {
                 /* The ctime is the time of the deletion, but removing another hard link later changes it too.
                  * Limit it to the end of the generation's minute. */
-                int64_t ctime = item_time(&e.st.st_ctim);
+                int64_t ctime = item_timespec_ns(&e.st.st_ctim);
 
                 e.deleted = true;
                 e.deleted_ns = ctime < w->latest_ns ? ctime : w->latest_ns;
-                e.mtime = item_time(&e.st.st_mtim);
+                e.mtime = item_timespec_ns(&e.st.st_mtim);
                 w->stopped = !w->on_entry(w->user, &e);
         }
 }
 
-static void visit_directory(struct walk *w, const char *id)
+static void visit_directory(struct walk_state *w, const char *id)
 {
-        struct trash_entry e = entry_of(id);
-        int fd = trash_directory(w->trash, id);
+        struct trash_entry e = entry_from_id(id);
+        int fd = trash_open_directory(w->trash, id);
         DIR *d = fd < 0 ? NULL : fdopendir(fd);
 
         if (!d || fstat(fd, &e.st) == -1) {
                 w->error = fd == -ENOENT ? w->error : fd < 0 ? fd : -errno;
         } else {
-                e.deleted = read_record(fd, TRASH_RECORD, &e.deleted_ns, &e.mtime);
-                e.described = e.deleted || read_record(fd, TRASH_PARENT, &e.deleted_ns, &e.mtime);
+                e.deleted = read_times_xattr(fd, TRASH_DELETED_XATTR, &e.deleted_ns, &e.mtime);
+                e.has_attributes =
+                        e.deleted || read_times_xattr(fd, TRASH_PARENT_XATTR, &e.deleted_ns, &e.mtime);
                 w->stopped = !w->on_entry(w->user, &e);
                 for (const struct dirent *child; !w->stopped && (child = readdir(d));)
                         visit_name(w, fd, id, child->d_name);
@@ -218,17 +221,17 @@ static void visit_directory(struct walk *w, const char *id)
 
 int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user)
 {
-        struct walk w = {.trash = trash, .top = top, .on_entry = on_entry, .user = user};
+        struct walk_state w = {.trash = trash, .top = top, .on_entry = on_entry, .user = user};
         struct dirent **names = NULL;
-        int count = scandirat(trash, ".", &names, is_generation, by_name);
+        int count = scandirat(trash, ".", &names, is_generation, compare_by_name);
 
         if (count == -1)
                 return -errno;
         for (int i = 0; i < count && !w.stopped; i++) {
                 if (strncmp(names[i]->d_name, prefix, strlen(prefix)) != 0)
                         continue;
-                w.latest_ns = (trash_generation_start(names[i]->d_name) + 60) * NS;
-                push(&w, names[i]->d_name);
+                w.latest_ns = (trash_generation_start(names[i]->d_name) + 60) * NS_PER_SECOND;
+                push_directory(&w, names[i]->d_name);
                 while (w.count > 0) {
                         char *id = w.stack[--w.count];
 
@@ -244,8 +247,8 @@ int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *o
 
 static int read_link(int fd, struct item *is)
 {
-        is->extra = malloc(ITEM_PATH);
-        ssize_t n = is->extra ? readlinkat(fd, "", (char *)is->extra, ITEM_PATH - 1) : -1;
+        is->extra = malloc(ITEM_PATH_SIZE);
+        ssize_t n = is->extra ? readlinkat(fd, "", (char *)is->extra, ITEM_PATH_SIZE - 1) : -1;
 
         is->extra_size = n > 0 ? (size_t)n : 0;
         return n == -1 ? -errno : 0;
@@ -258,26 +261,27 @@ static int read_item(int fd, struct item *ret_item)
 
         if (fstat(fd, &st) == -1)
                 return -errno;
-        *ret_item = (struct item){.kind = S_ISREG(st.st_mode)   ? ITEM_FILE
+        *ret_item = (struct item){.type = S_ISREG(st.st_mode)   ? ITEM_FILE
                                           : S_ISDIR(st.st_mode) ? ITEM_DIRECTORY
-                                                                : ITEM_LINK,
+                                                                : ITEM_SYMLINK,
                                   .mode = st.st_mode & 07777,
                                   .uid = st.st_uid,
                                   .gid = st.st_gid,
                                   .size = S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0,
-                                  .mtime = item_time(&st.st_mtim)};
-        if (ret_item->kind == ITEM_LINK)
+                                  .mtime = item_timespec_ns(&st.st_mtim)};
+        if (ret_item->type == ITEM_SYMLINK)
                 return read_link(fd, ret_item);
-        if (ret_item->kind == ITEM_DIRECTORY && !read_record(fd, TRASH_RECORD, &deleted_ns, &ret_item->mtime))
-                (void)read_record(fd, TRASH_PARENT, &deleted_ns, &ret_item->mtime);
-        return tree_extra(fd, &ret_item->extra, &ret_item->extra_size);
+        if (ret_item->type == ITEM_DIRECTORY &&
+            !read_times_xattr(fd, TRASH_DELETED_XATTR, &deleted_ns, &ret_item->mtime))
+                (void)read_times_xattr(fd, TRASH_PARENT_XATTR, &deleted_ns, &ret_item->mtime);
+        return tree_get_xattrs(fd, &ret_item->extra, &ret_item->extra_size);
 }
 
 int trash_open_entry(int trash, const char *id, struct item *ret_item)
 {
-        char dir[ITEM_PATH];
-        const char *name = item_split(id, dir);
-        int at = item_place_is_good(dir, name) ? trash_directory(trash, dir) : -EINVAL;
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(id, dir);
+        int at = item_path_is_valid(dir, name) ? trash_open_directory(trash, dir) : -EINVAL;
 
         *ret_item = (struct item){0};
         if (at < 0)
@@ -288,7 +292,7 @@ int trash_open_entry(int trash, const char *id, struct item *ret_item)
         int error = fd == -1 ? -errno : read_item(fd, ret_item);
         close(at);
         if (error && fd != -1) {
-                item_done(ret_item);
+                item_destroy(ret_item);
                 close(fd);
         }
         return error ? error : fd;

@@ -5,12 +5,12 @@
 #include "resource/mirror/request/request.h"
 
 /* The message types in the reply to `fetch-deleted`. Each entry is sent as one ITEM, any number of BYTES and
- * one DONE, or as only a DONE if it cannot be opened. With the setting owners = name, SAY_OWNER messages for
+ * one DONE, or as only a DONE if it cannot be opened. With the setting owners = name, PROTO_OWNER_NAME messages for
  * the entry's IDs precede each ITEM (owners.h). */
-enum deleted_tag {
-        DELETED_ITEM = 2, /* an item as encoded by item_put() */
-        DELETED_BYTES,    /* the offset as u64, then the content */
-        DELETED_DONE      /* 0 or an errno, as u32 */
+enum trash_message_tag {
+        TRASH_MSG_ITEM = 2, /* an item as encoded by item_encode() */
+        TRASH_MSG_DATA,     /* the offset as u64, then the content */
+        TRASH_MSG_DONE      /* 0 or an errno, as u32 */
 };
 
 /* Handles the request `deleted`. The reply has one row for each deleted entry that this node keeps below the
@@ -20,11 +20,11 @@ enum deleted_tag {
  *   "inode".
  * - "parents" adds the directories that were not deleted themselves but held deleted entries. Their rows have
  *   the member "parent". */
-void deleted_serve_list(struct mirror_request *r);
+void trash_handle_list_request(struct mirror_request *r);
 /* Handles `fetch-deleted`: sends kept entries to another node. Each object in the array "entries" selects one
  * entry by its "id". */
-void deleted_serve_fetch(struct mirror_request *r);
+void trash_handle_fetch_request(struct mirror_request *r);
 /* Handles the request `restore` on the primary (restore.c), which restores the deleted entries below the
  * path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name" and
  * "address". */
-void deleted_serve_restore(struct mirror_request *r);
+void trash_handle_restore_request(struct mirror_request *r);

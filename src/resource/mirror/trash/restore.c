@@ -18,44 +18,46 @@
 #define ID_OVERHEAD 8
 
 /* A deleted entry that one node keeps and that might be restored. */
-struct candidate {
+struct restore_candidate {
         char *id;
         const char *path; /* points into `id` */
         size_t node;      /* index into the argument "nodes" */
         bool directory;
         bool optional; /* a directory that was not deleted; it is needed only for entries below it */
         int64_t deleted_ns, mtime, inode;
-        const struct candidate *link; /* an earlier candidate that is a hard link to the same file, or NULL */
+        const struct restore_candidate
+                *link; /* an earlier candidate that is a hard link to the same file, or NULL */
         bool restored, failed;
         struct restored_file file;
 };
 
-struct restore {
+struct restore_job {
         struct mirror_request *request;
         const json_t *nodes;
-        struct tree tree;
-        struct candidate *candidate;
+        struct mirror_tree tree;
+        struct restore_candidate *candidate;
         size_t count, capacity, restored;
 };
 
-static const char *node_member(const struct restore *s, size_t node, const char *key)
+static const char *get_node_field(const struct restore_job *s, size_t node, const char *key)
 {
         return json_get_string(json_array_get(s->nodes, node), key);
 }
 
-static bool add_candidate(struct restore *s, size_t node, const json_t *row)
+static bool add_candidate(struct restore_job *s, size_t node, const json_t *row)
 {
         const char *type = json_string_value(json_object_get(row, "type"));
-        char id[ITEM_PATH], dir[ITEM_PATH];
+        char id[ITEM_PATH_SIZE], dir[ITEM_PATH_SIZE];
 
-        if (!request_get_name(row, "id", id, sizeof(id)) || !type || !strchr(id, '/'))
+        if (!request_get_file_name(row, "id", id, sizeof(id)) || !type || !strchr(id, '/'))
                 return false;
         size_t offset = strcspn(id, "/") + 1;
-        const char *name = item_split(id + offset, dir);
-        if (!item_place_is_good(dir, name) || tree_passes_over(dir, name))
+        const char *name = item_path_split(id + offset, dir);
+        if (!item_path_is_valid(dir, name) || tree_is_reserved_path(dir, name))
                 return false;
         if (s->count == s->capacity) {
-                struct candidate *larger = reallocarray(s->candidate, 2 * s->capacity + 64, sizeof(*larger));
+                struct restore_candidate *larger =
+                        reallocarray(s->candidate, 2 * s->capacity + 64, sizeof(*larger));
 
                 if (!larger)
                         return false;
@@ -64,7 +66,7 @@ static bool add_candidate(struct restore *s, size_t node, const json_t *row)
         }
         char *copy = strdup(id);
         if (copy)
-                s->candidate[s->count++] = (struct candidate){
+                s->candidate[s->count++] = (struct restore_candidate){
                         .id = copy,
                         .path = copy + offset,
                         .node = node,
@@ -78,25 +80,25 @@ static bool add_candidate(struct restore *s, size_t node, const json_t *row)
 
 /* Asks one node for the deleted entries that it keeps, and adds them to `s->candidate`. If the node does not
  * answer, the other nodes' files are still restored, but the operation reports a failure. */
-static void ask_node(struct restore *s, size_t node)
+static void fetch_node_candidates(struct restore_job *s, size_t node)
 {
         struct mirror_request *r = s->request;
         json_t *arguments = json_pack("{s:s, s:b, s:b, s:O*}", "operation", "deleted", "restore", true,
                                       "parents", true, "since_ms", json_object_get(r->arguments, "since_ms"));
-        char why[REQUEST_ERROR];
-        struct wire *call = request_call_open(r->m, node_member(s, node, "address"),
-                                              request_set_name(arguments, "path", r->path), why);
+        char why[MIRROR_REQUEST_ERROR_SIZE];
+        struct channel *call = request_open_remote(r->mirror, get_node_field(s, node, "address"),
+                                                   request_set_file_name(arguments, "path", r->path), why);
         bool complete = true;
 
-        for (json_t *row; call && (row = request_call_next(call, r, why)); json_decref(row))
+        for (json_t *row; call && (row = request_next_remote_row(call, r, why)); json_decref(row))
                 complete &= add_candidate(s, node, row);
         if (why[0] || !complete)
                 request_fail(
                         r, "deleted files that are kept only on node %s were not restored: %s",
-                        node_member(s, node, "name"),
+                        get_node_field(s, node, "name"),
                         why[0] ? why
                                : "that node's list of deleted files is invalid, or too large for the available memory");
-        wire_close(call);
+        channel_close(call);
         json_decref(arguments);
 }
 
@@ -104,7 +106,7 @@ static void ask_node(struct restore *s, size_t node)
  * entries. */
 static int compare_candidates(const void *a, const void *b)
 {
-        const struct candidate *x = a, *y = b;
+        const struct restore_candidate *x = a, *y = b;
         int order = strcmp(x->path, y->path);
 
         if (order || x->node != y->node)
@@ -116,14 +118,14 @@ static int compare_candidates(const void *a, const void *b)
 /* Chooses which version of each path to restore. Of one node's versions, the one that was deleted last wins.
  * Between nodes, the newest mtime wins. The deletion time would mislead there, because a node that was
  * offline deletes its outdated version later than the others. */
-static void choose(struct restore *s)
+static void choose_versions(struct restore_job *s)
 {
         size_t kept = 0, node = 0;
 
         if (s->count > 0)
                 qsort(s->candidate, s->count, sizeof(*s->candidate), compare_candidates);
         for (size_t i = 0; i < s->count; i++) {
-                struct candidate c = s->candidate[i], *best = kept ? &s->candidate[kept - 1] : NULL;
+                struct restore_candidate c = s->candidate[i], *best = kept ? &s->candidate[kept - 1] : NULL;
                 bool is_first = !best || strcmp(best->path, c.path) != 0;
 
                 if (!is_first)
@@ -143,23 +145,23 @@ static void choose(struct restore *s)
 
 static int compare_path(const void *path, const void *candidate)
 {
-        return strcmp(path, ((const struct candidate *)candidate)->path);
+        return strcmp(path, ((const struct restore_candidate *)candidate)->path);
 }
 
-static struct candidate *find_candidate(const struct restore *s, const char *path)
+static struct restore_candidate *find_candidate(const struct restore_job *s, const char *path)
 {
         return bsearch(path, s->candidate, s->count, sizeof(*s->candidate), compare_path);
 }
 
 /* Drops the optional directories that have nothing to restore below them. Iterating backward visits a
  * directory's entries before the directory. */
-static void drop_unneeded_parents(struct restore *s)
+static void drop_unneeded_parents(struct restore_job *s)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
         size_t kept = 0;
 
         for (size_t i = s->count; i-- > 0;) {
-                struct candidate *above = NULL;
+                struct restore_candidate *above = NULL;
 
                 if (s->candidate[i].optional)
                         continue;
@@ -179,13 +181,13 @@ static void drop_unneeded_parents(struct restore *s)
         s->count = kept;
 }
 
-static void find_links(struct restore *s)
+static void find_hard_links(struct restore_job *s)
 {
         json_t *first = json_object();
         char key[48];
 
         for (size_t i = 0; i < s->count; i++) {
-                struct candidate *c = &s->candidate[i];
+                struct restore_candidate *c = &s->candidate[i];
 
                 if (!c->inode)
                         continue;
@@ -200,16 +202,17 @@ static void find_links(struct restore *s)
         json_decref(first);
 }
 
-static void reply(struct restore *s, size_t node, const char *path, const char *state, const char *reason)
+static void send_result_row(struct restore_job *s, size_t node, const char *path, const char *state,
+                            const char *reason)
 {
-        json_t *row = json_pack("{s:s, s:s}", "node", node_member(s, node, "name"), "state", state);
+        json_t *row = json_pack("{s:s, s:s}", "node", get_node_field(s, node, "name"), "state", state);
 
         if (reason)
-                request_set_name(row, "reason", reason);
-        request_reply(s->request, request_set_name(row, "path", path));
+                request_set_file_name(row, "reason", reason);
+        request_reply(s->request, request_set_file_name(row, "path", path));
 }
 
-static const char *explain(int error)
+static const char *describe_error(int error)
 {
         switch (error) {
         case -ENOTUNIQ:
@@ -224,122 +227,124 @@ static const char *explain(int error)
         }
 }
 
-static void report(struct restore *s, struct candidate *c, int error, const char *why)
+static void report_result(struct restore_job *s, struct restore_candidate *c, int error, const char *why)
 {
         if (error == -EEXIST && c->directory)
                 return;
         c->restored = !error;
         c->failed = error && error != -EEXIST;
         s->restored += !error;
-        reply(s, c->node, c->path,
-              c->restored ? "restored"
-              : c->failed ? "failed"
-                          : "exists",
-              !c->failed ? NULL
-              : why[0]   ? why
-                         : explain(error));
+        send_result_row(s, c->node, c->path,
+                        c->restored ? "restored"
+                        : c->failed ? "failed"
+                                    : "exists",
+                        !c->failed ? NULL
+                        : why[0]   ? why
+                                   : describe_error(error));
 }
 
 /* Creates the missing parent directories whose attributes are unknown. A directory whose restore has failed
  * is not created, so that a later restore can still create it with its own attributes. */
-static void make_unknown_parents(struct restore *s, const struct candidate *c)
+static void make_unknown_parents(struct restore_job *s, const struct restore_candidate *c)
 {
-        char path[ITEM_PATH];
+        char path[ITEM_PATH_SIZE];
 
-        (void)item_split(c->path, path);
-        if (!path[0] || restore_exists(&s->tree, path))
+        (void)item_path_split(c->path, path);
+        if (!path[0] || restore_path_exists(&s->tree, path))
                 return;
         for (const char *slash = c->path; (slash = strchr(slash + 1, '/'));) {
                 text_format(path, sizeof(path), "%.*s", (int)(slash - c->path), c->path);
-                const struct candidate *known = find_candidate(s, path);
+                const struct restore_candidate *known = find_candidate(s, path);
                 if (known && known->failed)
                         return;
-                if (restore_private_directory(s->request->m, &s->tree, path) == 0)
-                        reply(s, c->node, path, "restored",
-                              "only root can enter this directory, because its owner and mode are unknown; set them with chown and chmod");
+                if (restore_private_directory(s->request->mirror, &s->tree, path) == 0)
+                        send_result_row(
+                                s, c->node, path, "restored",
+                                "only root can enter this directory, because its owner and mode are unknown; set them with chown and chmod");
         }
 }
 
-static bool may_continue(struct restore *s)
+static bool may_continue(struct restore_job *s)
 {
-        struct request_node now;
+        struct request_node_state now;
 
-        request_get_node(&now);
-        if (now.role != MIRROR_LEAD || now.want.goal != MIRROR_LEAD || !tree_is_there(&s->tree))
+        request_get_node_state(&now);
+        if (now.role != MIRROR_GOAL_PRIMARY || now.desired.goal != MIRROR_GOAL_PRIMARY ||
+            !tree_is_available(&s->tree))
                 return request_fail(s->request, "the primary has stopped; run the command again");
         return !request_is_cancelled(s->request);
 }
 
 /* Restores `s->candidate[first]` and some of the following entries of the same node with one request. Returns
  * the index after the last entry that was requested. */
-static size_t fetch_batch(struct restore *s, size_t first)
+static size_t fetch_batch(struct restore_job *s, size_t first)
 {
-        struct candidate *c = s->candidate;
-        struct owners owners = {.by_name = s->request->settings->options.owners == MIRROR_OWNERS_NAME};
+        struct restore_candidate *c = s->candidate;
+        struct id_map owners = {.by_name = s->request->settings->options.owners == MIRROR_OWNERS_NAME};
         json_t *entries = json_array();
         size_t end = first, bytes = 0;
-        char why[REQUEST_ERROR];
+        char why[MIRROR_REQUEST_ERROR_SIZE];
 
         do {
-                json_array_append_new(entries, request_set_name(json_object(), "id", c[end].id));
+                json_array_append_new(entries, request_set_file_name(json_object(), "id", c[end].id));
                 bytes += strlen(c[end++].id) + ID_OVERHEAD;
         } while (end < s->count && bytes + strlen(c[end].id) < BATCH_BYTES && c[end].node == c[first].node &&
-                 !c[end].link && !restore_exists(&s->tree, c[end].path));
+                 !c[end].link && !restore_path_exists(&s->tree, c[end].path));
         json_t *arguments = json_pack("{s:s, s:o}", "operation", "fetch-deleted", "entries", entries);
-        struct wire *call =
-                request_call_open(s->request->m, node_member(s, c[first].node, "address"), arguments, why);
+        struct channel *call = request_open_remote(
+                s->request->mirror, get_node_field(s, c[first].node, "address"), arguments, why);
         int error = call ? 0 : -ENOTCONN;
         for (size_t i = first; i < end && may_continue(s); i++) {
-                char reason[RESTORE_WHY] = "";
+                char reason[RESTORE_ERROR_SIZE] = "";
 
                 if (error != -ENOTCONN) {
                         make_unknown_parents(s, &c[i]);
-                        error = restore_receive(s->request->m, &s->tree, call, &owners, c[i].path, &c[i].file,
-                                                reason);
+                        error = restore_receive_entry(s->request->mirror, &s->tree, call, &owners, c[i].path,
+                                                      &c[i].file, reason);
                 }
-                report(s, &c[i], error, reason);
+                report_result(s, &c[i], error, reason);
         }
-        wire_close(call);
-        owners_clear(&owners);
+        channel_close(call);
+        id_map_clear(&owners);
         json_decref(arguments);
         return end;
 }
 
-static void restore_all(struct restore *s)
+static void restore_all(struct restore_job *s)
 {
         for (size_t i = 0; i < s->count && may_continue(s);) {
-                struct candidate *c = &s->candidate[i];
+                struct restore_candidate *c = &s->candidate[i];
                 bool linked = c->link && c->link->restored;
 
                 if (linked)
                         make_unknown_parents(s, c);
-                if (restore_exists(&s->tree, c->path))
-                        report(s, c, -EEXIST, "");
-                else if (linked &&
-                         restore_link(s->request->m, &s->tree, c->link->path, &c->link->file, c->path) == 0)
-                        report(s, c, 0, "");
+                if (restore_path_exists(&s->tree, c->path))
+                        report_result(s, c, -EEXIST, "");
+                else if (linked && restore_hard_link(s->request->mirror, &s->tree, c->link->path,
+                                                     &c->link->file, c->path) == 0)
+                        report_result(s, c, 0, "");
                 else
                         i = fetch_batch(s, i) - 1;
                 i++;
         }
 }
 
-void deleted_serve_restore(struct mirror_request *r)
+void trash_handle_restore_request(struct mirror_request *r)
 {
-        struct restore s = {.request = r, .nodes = json_object_get(r->arguments, "nodes")};
+        struct restore_job s = {.request = r, .nodes = json_object_get(r->arguments, "nodes")};
         bool any = false;
 
-        if (r->node.role != MIRROR_LEAD) {
+        if (r->node.role != MIRROR_GOAL_PRIMARY) {
                 request_fail(r, "no node is the primary; see 'haven status'");
                 return;
         }
         if (!request_open_tree(r, &s.tree))
                 return;
         for (size_t node = 0; node < json_array_size(s.nodes); node++)
-                ask_node(&s, node);
-        choose(&s);
+                fetch_node_candidates(&s, node);
+        choose_versions(&s);
         drop_unneeded_parents(&s);
-        find_links(&s);
+        find_hard_links(&s);
         for (size_t i = 0; i < s.count; i++)
                 any |= request_path_is_below(s.candidate[i].path, r->path);
         if (any)

@@ -3,10 +3,10 @@
  * The functions return 0 or a negative errno; -EEXIST means that the name is in use. */
 #pragma once
 
-#include "resource/mirror/mirror.h"
 #include "resource/mirror/fs/id_map.h"
+#include "resource/mirror/mirror.h"
 
-#define RESTORE_WHY 512
+#define RESTORE_ERROR_SIZE 512
 
 /* Identifies a regular file that was restored. The owner is included because inode numbers are reused. */
 struct restored_file {
@@ -18,13 +18,14 @@ struct restored_file {
 /* Reads one entry of a `fetch-deleted` reply (requests.h), and creates it as `path`. Returns -ENOTCONN if the
  * connection is lost. Returns -ESRCH, with the reason in `why`, if the file's owner is uncertain. `ret_file`
  * is set only for a regular file. */
-int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call, struct owners *owners,
-                    const char *path, struct restored_file *ret_file, char why[static RESTORE_WHY]);
+int restore_receive_entry(struct mirror *m, const struct mirror_tree *tree, struct channel *call,
+                          struct id_map *owners, const char *path, struct restored_file *ret_file,
+                          char why[static RESTORE_ERROR_SIZE]);
 /* Creates `path` as a hard link to the file `existing`. Returns -ESTALE if that name no longer refers to
  * `file`. */
-int restore_link(struct mirror *m, const struct tree *tree, const char *existing,
-                 const struct restored_file *file, const char *path);
+int restore_hard_link(struct mirror *m, const struct mirror_tree *tree, const char *existing,
+                      const struct restored_file *file, const char *path);
 /* Creates a directory whose owner and mode are unknown. Only root can enter it. */
-int restore_private_directory(struct mirror *m, const struct tree *tree, const char *path);
+int restore_private_directory(struct mirror *m, const struct mirror_tree *tree, const char *path);
 /* Returns true if the name is in use. */
-bool restore_exists(const struct tree *tree, const char *path);
+bool restore_path_exists(const struct mirror_tree *tree, const char *path);

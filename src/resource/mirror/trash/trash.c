@@ -19,16 +19,16 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define NS             1000000000LL
-#define CHECK_EVERY_US 500000
+#define NS_PER_SECOND     1000000000LL
+#define CHECK_INTERVAL_US 500000
 /* interval at which the used space is counted again, because an administrator may remove kept files */
-#define RECOUNT_NS (3600 * NS)
-#define DIGITS     10 /* maximum number of deletions of one path that are kept per minute */
+#define RECOUNT_INTERVAL_NS    (3600 * NS_PER_SECOND)
+#define GENERATIONS_PER_MINUTE 10 /* maximum number of deletions of one path that are kept per minute */
 /* maximum size of a file that is copied if it can be neither moved nor reflinked */
-#define COPY_MAX       (4 << 20)
-#define RESERVE_SHARE  20           /* 1/20 of the file system stays free */
-#define RESERVE_MAX    (8ULL << 30) /* upper limit of that reserve in bytes */
-#define RESERVE_INODES 200000       /* upper limit of that reserve in inodes */
+#define COPY_BYTES_MAX  (4 << 20)
+#define RESERVE_DIVISOR 20           /* 1/20 of the file system stays free */
+#define RESERVE_MAX     (8ULL << 30) /* upper limit of that reserve in bytes */
+#define RESERVE_INODES  200000       /* upper limit of that reserve in inodes */
 
 struct trash {
         int64_t keep_ns, limit;
@@ -40,25 +40,25 @@ struct trash {
         int64_t oldest_ns; /* nothing was deleted before this time; INT64_MAX if the trash is empty */
 
         struct trash_queue queue; /* the next entries to expire, all from the oldest minute */
-        char minute[TRASH_GENERATION];
-        bool progress; /* one of the queued entries could be removed */
+        char minute[TRASH_GENERATION_SIZE];
+        bool made_progress; /* one of the queued entries could be removed */
         /* expiry skips the generations up to this one, because their entries could not be removed */
-        char skip[TRASH_GENERATION];
+        char skip_through[TRASH_GENERATION_SIZE];
 };
 
 /* The tree and the ID mapping that a deleted entry comes from. */
-struct origin {
-        const struct tree *tree;
-        struct owners *owners;
+struct entry_origin {
+        const struct mirror_tree *tree;
+        struct id_map *id_map;
 };
 
-static void charge(struct trash *t, const char *id, const struct stat *st)
+static void add_usage(struct trash *t, const char *id, const struct stat *st)
 {
         trash_usage_add(&t->used, id, st);
         trash_usage_add(&t->added, id, st);
 }
 
-static void refund(struct trash *t, const char *id, const struct stat *st)
+static void subtract_usage(struct trash *t, const char *id, const struct stat *st)
 {
         trash_usage_subtract(&t->used, id, st);
         trash_usage_subtract(&t->added, id, st);
@@ -66,14 +66,14 @@ static void refund(struct trash *t, const char *id, const struct stat *st)
 
 /* Returns true if `bytes` more fit without touching the reserve. A file system that reports no size or no
  * number of inodes has no such limit. */
-static bool has_room(const struct trash *t, uint64_t bytes)
+static bool has_free_space(const struct trash *t, uint64_t bytes)
 {
         struct statvfs fs;
 
         if (fstatvfs(t->dir, &fs) == -1)
                 return true;
-        uint64_t reserve = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE,
-                 inodes = fs.f_files / RESERVE_SHARE;
+        uint64_t reserve = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_DIVISOR,
+                 inodes = fs.f_files / RESERVE_DIVISOR;
         uint64_t available = (uint64_t)fs.f_bavail * fs.f_frsize;
         return (fs.f_blocks == 0 || available >= bytes + (reserve < RESERVE_MAX ? reserve : RESERVE_MAX)) &&
                fs.f_favail >= (inodes < RESERVE_INODES ? inodes : RESERVE_INODES);
@@ -85,19 +85,19 @@ static void fill_queue(struct trash *t)
 {
         struct trash_queue *q = &t->queue;
 
-        if (t->minute[0] && !t->progress)
-                text_format(t->skip, sizeof(t->skip), "%s~", t->minute);
+        if (t->minute[0] && !t->made_progress)
+                text_format(t->skip_through, sizeof(t->skip_through), "%s~", t->minute);
         trash_queue_clear(&t->queue);
-        t->progress = false;
-        if (!trash_first_generation(t->dir, t->skip, t->minute)) {
+        t->made_progress = false;
+        if (!trash_first_generation(t->dir, t->skip_through, t->minute)) {
                 t->minute[0] = '\0';
                 t->oldest_ns = INT64_MAX;
-                if (!t->skip[0])
+                if (!t->skip_through[0])
                         trash_usage_clear(&t->used);
                 return;
         }
-        t->oldest_ns = trash_generation_start(t->minute) * NS;
-        t->minute[TRASH_GENERATION - 2] = '\0';
+        t->oldest_ns = trash_generation_start(t->minute) * NS_PER_SECOND;
+        t->minute[TRASH_GENERATION_SIZE - 2] = '\0';
         (void)trash_walk(t->dir, t->minute, "", trash_queue_add, q);
         trash_queue_sort(q);
 }
@@ -114,7 +114,7 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
                 const struct trash_victim *v = &t->queue.victim[t->queue.next];
                 if (v->deleted_ns > until_ns)
                         return false;
-                t->progress |= trash_usage_remove(&t->used, t->dir, v->id);
+                t->made_progress |= trash_usage_remove(&t->used, t->dir, v->id);
                 t->queue.next++;
                 return true;
         }
@@ -123,7 +123,7 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
 
 /* Removes one entry before it expires, to make room for a new entry of `cost` bytes in the given share
  * (usage.h). Returns false if there is none to remove. */
-static bool evict(struct trash *t, size_t share, int64_t cost)
+static bool evict_entry(struct trash *t, size_t share, int64_t cost)
 {
         return (t->dir != -1 && trash_usage_evict(&t->used, t->dir, share, cost)) ||
                remove_oldest(t, INT64_MAX);
@@ -132,17 +132,17 @@ static bool evict(struct trash *t, size_t share, int64_t cost)
 /* Removes one entry if it was deleted by `until_ns`, if the trash exceeds `limit`, or if the disk has no room
  * for `bytes` more. Returns false if there was nothing to remove. The lock is released after each entry, so
  * that other threads can work between the calls. */
-static bool remove_one(struct trash *t, int64_t until_ns, int64_t limit, uint64_t bytes)
+static bool remove_one_if_needed(struct trash *t, int64_t until_ns, int64_t limit, uint64_t bytes)
 {
         pthread_mutex_lock(&t->lock);
-        bool urgent =
-                t->dir != -1 && t->oldest_ns != INT64_MAX && (t->used.bytes > limit || !has_room(t, bytes));
-        bool removed = urgent ? evict(t, 0, 0) : remove_oldest(t, until_ns);
+        bool urgent = t->dir != -1 && t->oldest_ns != INT64_MAX &&
+                      (t->used.bytes > limit || !has_free_space(t, bytes));
+        bool removed = urgent ? evict_entry(t, 0, 0) : remove_oldest(t, until_ns);
         pthread_mutex_unlock(&t->lock);
         return removed;
 }
 
-void trash_make_room(struct trash *t, uint64_t bytes)
+void trash_reclaim_space(struct trash *t, uint64_t bytes)
 {
         struct statvfs fs;
 
@@ -152,7 +152,7 @@ void trash_make_room(struct trash *t, uint64_t bytes)
         bool can_fit = t->dir != -1 && fstatvfs(t->dir, &fs) == 0 &&
                        (uint64_t)fs.f_bfree * fs.f_frsize + (uint64_t)t->used.bytes >= bytes;
         pthread_mutex_unlock(&t->lock);
-        while (can_fit && remove_one(t, -1, INT64_MAX, bytes))
+        while (can_fit && remove_one_if_needed(t, -1, INT64_MAX, bytes))
                 ;
 }
 
@@ -162,14 +162,14 @@ bool trash_shrink(struct trash *t)
                 return false;
         pthread_mutex_lock(&t->lock);
         int64_t half = t->used.bytes / 2;
-        bool removed = evict(t, 0, 0);
+        bool removed = evict_entry(t, 0, 0);
         pthread_mutex_unlock(&t->lock);
-        while (remove_one(t, -1, half, 0))
+        while (remove_one_if_needed(t, -1, half, 0))
                 ;
         return removed;
 }
 
-static bool add_cost(void *user, const struct trash_entry *e)
+static bool count_entry_usage(void *user, const struct trash_entry *e)
 {
         trash_usage_add(user, e->id, &e->st);
         return true;
@@ -184,32 +184,32 @@ static void recount_when_due(struct trash *t)
                           ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0)
                           : -1;
         if (dir != -1) {
-                t->recount_ns = clock_now_ns(CLOCK_REALTIME) + RECOUNT_NS;
+                t->recount_ns = clock_now_ns(CLOCK_REALTIME) + RECOUNT_INTERVAL_NS;
                 trash_usage_clear(&t->added);
         }
         pthread_mutex_unlock(&t->lock);
         if (dir == -1)
                 return;
         struct trash_usage total = {0};
-        (void)trash_walk(dir, "", "", add_cost, &total);
+        (void)trash_walk(dir, "", "", count_entry_usage, &total);
         close(dir);
         pthread_mutex_lock(&t->lock);
         trash_usage_clear(&t->used);
         trash_usage_merge(&t->used, &total);
         trash_usage_merge(&t->used, &t->added);
-        t->skip[0] = t->minute[0] = '\0';
+        t->skip_through[0] = t->minute[0] = '\0';
         t->oldest_ns = 0;
         trash_queue_clear(&t->queue);
         pthread_mutex_unlock(&t->lock);
 }
 
-static void *maintain(void *user)
+static void *run_cleanup_thread(void *user)
 {
         struct trash *t = user;
 
-        for (;; usleep(CHECK_EVERY_US)) {
+        for (;; usleep(CHECK_INTERVAL_US)) {
                 recount_when_due(t);
-                while (remove_one(t, clock_now_ns(CLOCK_REALTIME) - t->keep_ns, t->limit, 0))
+                while (remove_one_if_needed(t, clock_now_ns(CLOCK_REALTIME) - t->keep_ns, t->limit, 0))
                         ;
         }
         return NULL;
@@ -228,13 +228,13 @@ struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
         t->limit = keep_ms ? size_limit : 0;
         t->dir = -1;
         pthread_mutex_init(&t->lock, NULL);
-        if (pthread_create(&thread, NULL, maintain, t) == 0 && pthread_detach(thread) == 0)
+        if (pthread_create(&thread, NULL, run_cleanup_thread, t) == 0 && pthread_detach(thread) == 0)
                 return t;
         free(t);
         return NULL;
 }
 
-static void attach(struct trash *t, const struct tree *tree, bool create)
+static void attach_to_tree(struct trash *t, const struct mirror_tree *tree, bool create)
 {
         int dir = tree->root == -1 ? -1 : trash_open(tree, create);
         struct stat old, new;
@@ -251,35 +251,35 @@ static void attach(struct trash *t, const struct tree *tree, bool create)
         t->dir = dir < 0 ? -1 : dir;
         trash_usage_clear(&t->used);
         t->recount_ns = t->oldest_ns = 0;
-        t->skip[0] = t->minute[0] = '\0';
+        t->skip_through[0] = t->minute[0] = '\0';
         trash_queue_clear(&t->queue);
 }
 
-void trash_attach(struct trash *t, const struct tree *tree)
+void trash_attach(struct trash *t, const struct mirror_tree *tree)
 {
         if (pthread_mutex_trylock(&t->lock) != 0)
                 return;
-        attach(t, tree, false);
+        attach_to_tree(t, tree, false);
         pthread_mutex_unlock(&t->lock);
 }
 
 /* --- Keeping deleted entries --- */
 
-static void record_owners(const struct trash *t, const struct origin *o, const char *id)
+static void record_owners(const struct trash *t, const struct entry_origin *o, const char *id)
 {
         struct item is;
-        int fd = o->owners && o->owners->by_name ? trash_open_entry(t->dir, id, &is) : -1;
+        int fd = o->id_map && o->id_map->by_name ? trash_open_entry(t->dir, id, &is) : -1;
 
         if (fd < 0)
                 return;
-        kept_owners_record(o->owners, fd, &is);
-        item_done(&is);
+        trash_record_owners(o->id_map, fd, &is);
+        item_destroy(&is);
         close(fd);
 }
 
-/* Gives the kept directory `id` the attributes `is`, and marks it with TRASH_RECORD or TRASH_PARENT. */
-static void describe(struct trash *t, const struct origin *o, int fd, const char *id, const struct item *is,
-                     const char *attribute)
+/* Gives the kept directory `id` the attributes `is`, and marks it with TRASH_DELETED_XATTR or TRASH_PARENT_XATTR. */
+static void store_directory_attributes(struct trash *t, const struct entry_origin *o, int fd, const char *id,
+                                       const struct item *is, const char *attribute)
 {
         char record[64];
         size_t n = text_format(record, sizeof(record), "%lld %lld", (long long)clock_now_ns(CLOCK_REALTIME),
@@ -288,75 +288,75 @@ static void describe(struct trash *t, const struct origin *o, int fd, const char
 
         if (fstat(fd, &before) == -1)
                 return;
-        if (copy_dress(fd, is) == 0) {
+        if (apply_file_attributes(fd, is) == 0) {
                 record_owners(t, o, id);
                 (void)fsetxattr(fd, attribute, record, n, 0);
         }
         if (fstat(fd, &after) == -1)
                 return;
-        refund(t, id, &before);
-        charge(t, id, &after);
+        subtract_usage(t, id, &before);
+        add_usage(t, id, &after);
 }
 
 /* Counts the space of a directory that was just created in the trash to hold deleted entries, and copies the
  * attributes of the corresponding directory in the tree. If that directory is renamed later, a restore needs
  * these attributes to create it again. */
-static void note_new_directory(struct trash *t, const struct origin *o, int fd, const char *id)
+static void init_parent_directory(struct trash *t, const struct entry_origin *o, int fd, const char *id)
 {
         const char *slash = strchr(id, '/');
         struct stat st;
         struct item is;
 
         if (fstat(fd, &st) == 0)
-                charge(t, id, &st);
+                add_usage(t, id, &st);
         int original = slash ? trash_open_entry(o->tree->root, slash + 1, &is) : -1;
         if (original < 0)
                 return;
-        if (is.kind == ITEM_DIRECTORY)
-                describe(t, o, fd, id, &is, TRASH_PARENT);
-        item_done(&is);
+        if (is.type == ITEM_DIRECTORY)
+                store_directory_attributes(t, o, fd, id, &is, TRASH_PARENT_XATTR);
+        item_destroy(&is);
         close(original);
 }
 
 /* Returns a descriptor of the directory `id`, which is created with its parents if necessary, or a negative errno. */
-static int make_directories(struct trash *t, const struct origin *o, const char *id)
+static int make_directories(struct trash *t, const struct entry_origin *o, const char *id)
 {
-        int fd = trash_directory(t->dir, id);
-        char part[ITEM_PATH];
+        int fd = trash_open_directory(t->dir, id);
+        char part[ITEM_PATH_SIZE];
 
         if (fd != -ENOENT)
                 return fd;
-        fd = trash_directory(t->dir, "");
+        fd = trash_open_directory(t->dir, "");
         for (size_t used = 0, n; id[used] && fd >= 0; used += n + (id[used + n] == '/')) {
                 n = strcspn(id + used, "/");
                 text_format(part, sizeof(part), "%.*s", (int)(used + n), id);
                 bool is_new = mkdirat(fd, part + used, 0700) == 0;
-                int below = trash_directory(fd, part + used);
+                int below = trash_open_directory(fd, part + used);
                 close(fd);
                 fd = below;
                 if (is_new && fd >= 0)
-                        note_new_directory(t, o, fd, part);
+                        init_parent_directory(t, o, fd, part);
         }
         return fd;
 }
 
 /* Opens the directory `dir` in one generation of the current minute, and sets `id` to its path in the
  * trash. */
-static int open_generation(struct trash *t, const struct origin *o, int digit, const char *dir,
-                           char id[static ITEM_PATH])
+static int open_generation(struct trash *t, const struct entry_origin *o, int digit, const char *dir,
+                           char id[static ITEM_PATH_SIZE])
 {
-        char generation[TRASH_GENERATION];
-        int64_t now = clock_now_ns(CLOCK_REALTIME) / NS;
+        char generation[TRASH_GENERATION_SIZE];
+        int64_t now = clock_now_ns(CLOCK_REALTIME) / NS_PER_SECOND;
 
-        trash_name_generation(now, digit, generation);
-        text_format(id, ITEM_PATH, "%s%s%s", generation, dir[0] ? "/" : "", dir);
-        if (t->oldest_ns > now / 60 * 60 * NS)
-                t->oldest_ns = now / 60 * 60 * NS;
-        if (strcmp(generation, t->skip) <= 0)
-                t->skip[0] = '\0';
+        trash_format_generation(now, digit, generation);
+        text_format(id, ITEM_PATH_SIZE, "%s%s%s", generation, dir[0] ? "/" : "", dir);
+        if (t->oldest_ns > now / 60 * 60 * NS_PER_SECOND)
+                t->oldest_ns = now / 60 * 60 * NS_PER_SECOND;
+        if (strcmp(generation, t->skip_through) <= 0)
+                t->skip_through[0] = '\0';
         /* A directory that is queued for removal may gain entries here, so that its removal fails. That must
          * not make fill_queue() skip the generation. */
-        t->progress = true;
+        t->made_progress = true;
         return make_directories(t, o, id);
 }
 
@@ -364,7 +364,7 @@ static int copy_content(int from, int to, off_t size)
 {
         if (ioctl(to, FICLONE, from) == 0)
                 return 0;
-        if (size > COPY_MAX)
+        if (size > COPY_BYTES_MAX)
                 return -EFBIG;
         for (ssize_t n; size > 0; size -= n)
                 if ((n = copy_file_range(from, NULL, to, NULL, (size_t)size, 0)) <= 0)
@@ -379,34 +379,34 @@ static int copy_file_to(int at, const char *file, int dir, const char *name)
 
         if (from < 0)
                 return from;
-        int to = is.kind == ITEM_FILE ? openat(dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600) : -1;
+        int to = is.type == ITEM_FILE ? openat(dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600) : -1;
         int error = to == -1 ? -EOPNOTSUPP : copy_content(from, to, (off_t)is.size);
-        error = error ? error : copy_dress(to, &is);
+        error = error ? error : apply_file_attributes(to, &is);
         if (!error)
-                error = fsync(to) == -1 ? -errno : copy_name_file(to, dir, name);
+                error = fsync(to) == -1 ? -errno : apply_link_open_file(to, dir, name);
         if (to != -1)
                 close(to);
         close(from);
-        item_done(&is);
+        item_destroy(&is);
         return error;
 }
 
 /* Stores the file in the generation with this digit. In the last generation of a minute, it replaces an
  * earlier deletion of the same path. */
-static int store(struct trash *t, const struct origin *o, int digit, int at, const char *file,
-                 const char *path, bool copy)
+static int store_file(struct trash *t, const struct entry_origin *o, int digit, int at, const char *file,
+                      const char *path, bool copy)
 {
-        char dir[ITEM_PATH], parent[ITEM_PATH], id[ITEM_PATH];
-        const char *name = item_split(path, dir);
+        char dir[ITEM_PATH_SIZE], parent[ITEM_PATH_SIZE], id[ITEM_PATH_SIZE];
+        const char *name = item_path_split(path, dir);
         int fd = open_generation(t, o, digit, dir, parent), error = -EXDEV;
         struct stat st;
 
         if (fd < 0)
                 return fd;
-        (void)item_path(parent, name, id); /* admit() has checked the length. */
-        if (digit == DIGITS - 1 && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+        (void)item_path_join(parent, name, id); /* make_space_for_entry() has checked the length. */
+        if (digit == GENERATIONS_PER_MINUTE - 1 && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
             unlinkat(fd, name, 0) == 0)
-                refund(t, id, &st);
+                subtract_usage(t, id, &st);
         if (!copy)
                 error = renameat2(at, file, fd, name, RENAME_NOREPLACE) == -1 ? -errno : 0;
         if (error == -EXDEV)
@@ -414,63 +414,64 @@ static int store(struct trash *t, const struct origin *o, int digit, int at, con
         if (!error)
                 record_owners(t, o, id);
         if (!error && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
-                charge(t, id, &st);
+                add_usage(t, id, &st);
         close(fd);
         return error;
 }
 
-static bool is_taken(int error)
+static bool is_name_conflict(int error)
 {
         return error == -EEXIST || error == -ENOTDIR || error == -ELOOP;
 }
 
 /* Makes room for an entry, and returns false if it cannot be kept. The caller holds the lock. */
-static bool admit(struct trash *t, const struct tree *tree, const char *path, const struct stat *st)
+static bool make_space_for_entry(struct trash *t, const struct mirror_tree *tree, const char *path,
+                                 const struct stat *st)
 {
-        size_t share = trash_share_of(path, st);
-        int64_t cost = trash_cost(st);
+        size_t share = trash_share_index(path, st);
+        int64_t cost = trash_entry_cost(st);
 
-        if (!trash_usage_admits(&t->used, share, cost, t->limit) ||
-            strlen(path) + TRASH_GENERATION + 2 > ITEM_PATH)
+        if (!trash_usage_can_fit(&t->used, share, cost, t->limit) ||
+            strlen(path) + TRASH_GENERATION_SIZE + 2 > ITEM_PATH_SIZE)
                 return false;
         if (t->dir == -1)
-                attach(t, tree, true);
-        while (t->dir != -1 && (t->used.bytes + cost > t->limit || !has_room(t, 0)))
-                if (!evict(t, share, cost))
+                attach_to_tree(t, tree, true);
+        while (t->dir != -1 && (t->used.bytes + cost > t->limit || !has_free_space(t, 0)))
+                if (!evict_entry(t, share, cost))
                         return false;
         return t->dir != -1;
 }
 
-bool trash_keep(struct trash *t, const struct tree *tree, struct owners *owners, int at, const char *file,
-                const char *path, bool copy)
+bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_map *owners, int at,
+                    const char *file, const char *path, bool copy)
 {
-        const struct origin o = {.tree = tree, .owners = owners};
+        const struct entry_origin o = {.tree = tree, .id_map = owners};
         int error = -EEXIST;
         struct stat st;
 
         if (fstatat(at, file, &st, AT_SYMLINK_NOFOLLOW) == -1)
                 return false;
         pthread_mutex_lock(&t->lock);
-        if (admit(t, tree, path, &st))
-                for (int digit = 0; digit < DIGITS && is_taken(error); digit++)
-                        error = store(t, &o, digit, at, file, path, copy);
+        if (make_space_for_entry(t, tree, path, &st))
+                for (int digit = 0; digit < GENERATIONS_PER_MINUTE && is_name_conflict(error); digit++)
+                        error = store_file(t, &o, digit, at, file, path, copy);
         pthread_mutex_unlock(&t->lock);
         return !error;
 }
 
-void trash_keep_directory(struct trash *t, const struct tree *tree, struct owners *owners, const char *path,
-                          const struct item *is)
+void trash_add_directory(struct trash *t, const struct mirror_tree *tree, struct id_map *owners,
+                         const char *path, const struct item *is)
 {
-        const struct origin o = {.tree = tree, .owners = owners};
-        char id[ITEM_PATH];
+        const struct entry_origin o = {.tree = tree, .id_map = owners};
+        char id[ITEM_PATH_SIZE];
         int fd = -EEXIST;
 
         pthread_mutex_lock(&t->lock);
-        if (admit(t, tree, path, &(struct stat){.st_mode = S_IFDIR, .st_uid = is->uid}))
-                for (int digit = 0; digit < DIGITS && is_taken(fd); digit++)
+        if (make_space_for_entry(t, tree, path, &(struct stat){.st_mode = S_IFDIR, .st_uid = is->uid}))
+                for (int digit = 0; digit < GENERATIONS_PER_MINUTE && is_name_conflict(fd); digit++)
                         fd = open_generation(t, &o, digit, path, id);
         if (fd >= 0) {
-                describe(t, &o, fd, id, is, TRASH_RECORD);
+                store_directory_attributes(t, &o, fd, id, is, TRASH_DELETED_XATTR);
                 close(fd);
         }
         pthread_mutex_unlock(&t->lock);

@@ -5,8 +5,8 @@
  * and attributes. There is no index. A generation is a directory that is named after the minute of the
  * deletion in UTC, followed by a digit that distinguishes repeated deletions of one path. A file's ctime is
  * the time of its deletion. A directory that was itself deleted has that time in the extended attribute
- * TRASH_RECORD. A directory that only holds deleted entries has the attributes that it had in the tree, and
- * is marked with TRASH_PARENT.
+ * TRASH_DELETED_XATTR. A directory that only holds deleted entries has the attributes that it had in the tree, and
+ * is marked with TRASH_PARENT_XATTR.
  *
  * A background thread removes files when they expire, exceed the size limit, or occupy space that the file
  * system needs (usage.h). Any thread may call these functions. */
@@ -14,9 +14,9 @@
 
 #include "resource/mirror/fs/tree.h"
 
-#define TRASH_GENERATION 19 /* size of "2026-12-27_07.48.0" with its null byte */
+#define TRASH_GENERATION_SIZE 19 /* size of "2026-12-27_07.48.0" with its null byte */
 
-struct owners;
+struct id_map;
 struct trash;
 
 /* Creates the trash and starts its thread. If `keep_ms` is 0, nothing is kept, and files that were kept
@@ -24,20 +24,20 @@ struct trash;
 struct trash *trash_new(int64_t keep_ms, int64_t size_limit);
 /* Attaches the trash to the tree's current work area, or detaches it if the tree is closed. The call does
  * nothing if another thread holds the trash's lock, so it must be repeated regularly. */
-void trash_attach(struct trash *t, const struct tree *tree);
+void trash_attach(struct trash *t, const struct mirror_tree *tree);
 
 /* Keeps `file` in the directory `at` as the deleted `path`. With `copy`, the file has other names that are in
  * use, so it is copied instead of moved. `owners` is the ID mapping of the connection to the primary, and may
  * be NULL. Returns false if the file is not kept. In either case, the caller removes `file` if it still
  * exists. */
-bool trash_keep(struct trash *t, const struct tree *tree, struct owners *owners, int at, const char *file,
-                const char *path, bool copy);
-void trash_keep_directory(struct trash *t, const struct tree *tree, struct owners *owners, const char *path,
-                          const struct item *is);
+bool trash_add_file(struct trash *t, const struct mirror_tree *tree, struct id_map *owners, int at,
+                    const char *file, const char *path, bool copy);
+void trash_add_directory(struct trash *t, const struct mirror_tree *tree, struct id_map *owners,
+                         const char *path, const struct item *is);
 
 /* Removes kept files until the file system has room for `bytes` more. Removes nothing if even an empty trash
  * would not give enough room, as can happen for the nominal size of a large sparse file. `t` may be NULL. */
-void trash_make_room(struct trash *t, uint64_t bytes);
+void trash_reclaim_space(struct trash *t, uint64_t bytes);
 /* Removes at least half of the kept data after a write has failed for lack of space. Returns false if the
  * trash was empty. `t` may be NULL. */
 bool trash_shrink(struct trash *t);
@@ -49,23 +49,23 @@ struct trash_entry {
         const char *path; /* the PATH part of `id`; "" for the generation itself */
         struct stat st;
         bool deleted;              /* false for a directory that only holds deleted entries */
-        bool described;            /* a directory whose owner and mode are known */
+        bool has_attributes;       /* a directory whose owner and mode are known */
         int64_t deleted_ns, mtime; /* in ns since 1970 */
 };
 typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* returns false to stop */
 
-#define TRASH_DIRECTORY "deleted"
-#define TRASH_RECORD    "trusted.haven.deleted"
-#define TRASH_PARENT    "trusted.haven.parent"
+#define TRASH_DIRECTORY     "deleted"
+#define TRASH_DELETED_XATTR "trusted.haven.deleted"
+#define TRASH_PARENT_XATTR  "trusted.haven.parent"
 
 /* Opens the trash directory. Returns a descriptor or a negative errno. If another user can write to the
  * directory, it is quarantined first. */
-int trash_open(const struct tree *tree, bool create);
+int trash_open(const struct mirror_tree *tree, bool create);
 /* Opens the directory `id` below `trash` without following symbolic links. Returns a descriptor or a negative
  * errno. */
-int trash_directory(int trash, const char *id);
+int trash_open_directory(int trash, const char *id);
 /* Formats the name of the generation for this time and digit. */
-void trash_name_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION]);
+void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION_SIZE]);
 /* Returns the start of a generation in seconds since 1970, or -1 if `name` is not a generation. */
 int64_t trash_generation_start(const char *name);
 /* Visits the generations whose names begin with `prefix`, oldest first. In each, visits the directories above
@@ -73,7 +73,7 @@ int64_t trash_generation_start(const char *name);
  * errno if something could not be read. */
 int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
 /* Finds the first generation that sorts after `after`. Returns false if there is none. */
-bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION]);
+bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION_SIZE]);
 /* Opens an entry and reads its attributes. Returns a descriptor, which is readable if the entry is a file, or
  * a negative errno. */
 int trash_open_entry(int trash, const char *id, struct item *ret_item);

@@ -8,7 +8,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define LEAST_COST 1024
+#define ENTRY_COST_MIN 1024
 
 /* --- Queues --- */
 
@@ -57,46 +57,47 @@ void trash_queue_clear(struct trash_queue *q)
 
 /* --- Accounting --- */
 
-int64_t trash_cost(const struct stat *st)
+int64_t trash_entry_cost(const struct stat *st)
 {
         int64_t bytes = st->st_blocks * 512;
 
-        return S_ISDIR(st->st_mode) ? TRASH_DIRECTORY_COST : bytes > LEAST_COST ? bytes : LEAST_COST;
+        return S_ISDIR(st->st_mode) ? TRASH_DIRECTORY_COST : bytes > ENTRY_COST_MIN ? bytes : ENTRY_COST_MIN;
 }
 
-size_t trash_share_of(const char *path, const struct stat *st)
+size_t trash_share_index(const char *path, const struct stat *st)
 {
         size_t n = strcspn(path, "/");
 
-        return XXH3_64bits_withSeed(path, path[n] || S_ISDIR(st->st_mode) ? n : 0, st->st_uid) % TRASH_SHARES;
+        return XXH3_64bits_withSeed(path, path[n] || S_ISDIR(st->st_mode) ? n : 0, st->st_uid) %
+               TRASH_SHARE_COUNT;
 }
 
 static struct trash_share *find_share(struct trash_usage *u, const char *id, const struct stat *st)
 {
         const char *slash = strchr(id, '/');
 
-        return &u->share[trash_share_of(slash ? slash + 1 : "", st)];
+        return &u->share[trash_share_index(slash ? slash + 1 : "", st)];
 }
 
 static void add_to_share(struct trash_share *s, int64_t bytes, int64_t minute)
 {
         s->bytes += bytes;
-        if (minute <= 0 || (s->minute && s->minute < minute))
+        if (minute <= 0 || (s->oldest_minute && s->oldest_minute < minute))
                 return;
-        s->minute = minute;
-        s->listed = false;
+        s->oldest_minute = minute;
+        s->queue_valid = false;
 }
 
 void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st)
 {
-        u->bytes += trash_cost(st);
-        add_to_share(find_share(u, id, st), trash_cost(st), trash_generation_start(id));
+        u->bytes += trash_entry_cost(st);
+        add_to_share(find_share(u, id, st), trash_entry_cost(st), trash_generation_start(id));
 }
 
 void trash_usage_subtract(struct trash_usage *u, const char *id, const struct stat *st)
 {
         struct trash_share *s = find_share(u, id, st);
-        int64_t cost = trash_cost(st);
+        int64_t cost = trash_entry_cost(st);
 
         u->bytes = u->bytes > cost ? u->bytes - cost : 0;
         s->bytes = s->bytes > cost ? s->bytes - cost : 0;
@@ -105,13 +106,13 @@ void trash_usage_subtract(struct trash_usage *u, const char *id, const struct st
 void trash_usage_merge(struct trash_usage *to, const struct trash_usage *from)
 {
         to->bytes += from->bytes;
-        for (size_t i = 0; i < TRASH_SHARES; i++)
-                add_to_share(&to->share[i], from->share[i].bytes, from->share[i].minute);
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
+                add_to_share(&to->share[i], from->share[i].bytes, from->share[i].oldest_minute);
 }
 
 void trash_usage_clear(struct trash_usage *u)
 {
-        for (size_t i = 0; i < TRASH_SHARES; i++)
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
                 trash_queue_clear(&u->share[i].queue);
         memset(u, 0, sizeof(*u));
 }
@@ -121,9 +122,9 @@ void trash_usage_clear(struct trash_usage *u)
 /* No symbolic link is followed, because the kept directories belong to their users. */
 bool trash_usage_remove(struct trash_usage *u, int trash, const char *id)
 {
-        char dir[ITEM_PATH];
-        const char *name = item_split(id, dir);
-        int at = trash_directory(trash, dir);
+        char dir[ITEM_PATH_SIZE];
+        const char *name = item_path_split(id, dir);
+        int at = trash_open_directory(trash, dir);
         struct stat st;
 
         if (at < 0)
@@ -137,75 +138,76 @@ bool trash_usage_remove(struct trash_usage *u, int trash, const char *id)
         return gone;
 }
 
-bool trash_usage_admits(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit)
+bool trash_usage_can_fit(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit)
 {
         int64_t needed = cost;
 
         if (u->bytes + cost <= limit)
                 return true;
-        for (size_t i = 0; i < TRASH_SHARES; i++)
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
                 if (i != share)
                         needed += u->share[i].bytes < cost ? u->share[i].bytes : cost;
         return needed <= limit;
 }
 
-struct listing_of_shares {
+struct share_selection {
         struct trash_usage *usage;
-        bool selected[TRASH_SHARES];
+        bool selected[TRASH_SHARE_COUNT];
 };
 
-static bool list_entry(void *user, const struct trash_entry *e)
+static bool enqueue_if_selected(void *user, const struct trash_entry *e)
 {
-        const struct listing_of_shares *l = user;
-        size_t share = trash_share_of(e->path, &e->st);
+        const struct share_selection *l = user;
+        size_t share = trash_share_index(e->path, &e->st);
 
         return !l->selected[share] || trash_queue_add(&l->usage->share[share].queue, e);
 }
 
 /* Fills the queue of the largest share from its oldest minute. Shares of a similar size are likely to be
  * next, so the same walk fills their queues too. */
-static void list_minute(struct trash_usage *u, int trash, const struct trash_share *largest)
+static void fill_eviction_queues(struct trash_usage *u, int trash, const struct trash_share *largest)
 {
-        struct listing_of_shares l = {.usage = u};
-        char prefix[TRASH_GENERATION];
+        struct share_selection l = {.usage = u};
+        char prefix[TRASH_GENERATION_SIZE];
 
-        for (size_t i = 0; i < TRASH_SHARES; i++) {
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++) {
                 struct trash_share *s = &u->share[i];
 
-                l.selected[i] = !s->listed && s->minute == largest->minute && s->bytes >= largest->bytes / 2;
+                l.selected[i] = !s->queue_valid && s->oldest_minute == largest->oldest_minute &&
+                                s->bytes >= largest->bytes / 2;
                 if (l.selected[i])
                         trash_queue_clear(&s->queue);
         }
-        trash_name_generation(largest->minute, 0, prefix);
-        prefix[TRASH_GENERATION - 2] = '\0';
-        (void)trash_walk(trash, prefix, "", list_entry, &l);
-        for (size_t i = 0; i < TRASH_SHARES; i++)
+        trash_format_generation(largest->oldest_minute, 0, prefix);
+        prefix[TRASH_GENERATION_SIZE - 2] = '\0';
+        (void)trash_walk(trash, prefix, "", enqueue_if_selected, &l);
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
                 if (l.selected[i]) {
                         trash_queue_sort(&u->share[i].queue);
-                        u->share[i].listed = true;
+                        u->share[i].queue_valid = true;
                 }
 }
 
 static void advance_minute(struct trash_share *s, int trash)
 {
-        char last[TRASH_GENERATION], next[TRASH_GENERATION];
+        char last[TRASH_GENERATION_SIZE], next[TRASH_GENERATION_SIZE];
 
-        trash_name_generation(s->minute, 0, last);
-        last[TRASH_GENERATION - 2] = '~';
-        s->minute = trash_first_generation(trash, last, next) ? trash_generation_start(next) : 0;
-        s->listed = false;
+        trash_format_generation(s->oldest_minute, 0, last);
+        last[TRASH_GENERATION_SIZE - 2] = '~';
+        s->oldest_minute = trash_first_generation(trash, last, next) ? trash_generation_start(next) : 0;
+        s->queue_valid = false;
         trash_queue_clear(&s->queue);
 }
 
-static struct trash_share *find_largest(struct trash_usage *u, size_t share, int64_t cost)
+static struct trash_share *find_largest_share(struct trash_usage *u, size_t share, int64_t cost)
 {
         struct trash_share *largest = NULL;
         int64_t most = 0;
 
-        for (size_t i = 0; i < TRASH_SHARES; i++) {
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++) {
                 int64_t bytes = u->share[i].bytes + (i == share ? cost : 0);
 
-                if (u->share[i].minute && u->share[i].bytes > 0 && bytes > most) {
+                if (u->share[i].oldest_minute && u->share[i].bytes > 0 && bytes > most) {
                         largest = &u->share[i];
                         most = bytes;
                 }
@@ -215,16 +217,16 @@ static struct trash_share *find_largest(struct trash_usage *u, size_t share, int
 
 bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost)
 {
-        for (struct trash_share *s; (s = find_largest(u, share, cost));) {
+        for (struct trash_share *s; (s = find_largest_share(u, share, cost));) {
                 if (s->queue.next < s->queue.count) {
                         if (trash_usage_remove(u, trash, s->queue.victim[s->queue.next++].id))
-                                s->listed = false;
+                                s->queue_valid = false;
                         return true;
                 }
-                if (s->listed)
+                if (s->queue_valid)
                         advance_minute(s, trash);
                 else
-                        list_minute(u, trash, s);
+                        fill_eviction_queues(u, trash, s);
         }
         return false;
 }

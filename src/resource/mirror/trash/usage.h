@@ -7,7 +7,7 @@
 
 #include "resource/mirror/trash/trash.h"
 
-#define TRASH_SHARES         1024
+#define TRASH_SHARE_COUNT    1024
 #define TRASH_DIRECTORY_COST 4096
 
 struct trash_victim {
@@ -34,21 +34,21 @@ struct trash_share {
         int64_t bytes;
         /* the oldest minute (in seconds since 1970) that may have removable entries of this share; 0 if there
          * is none */
-        int64_t minute;
-        bool listed; /* the entries of that minute have not changed since `queue` was filled */
+        int64_t oldest_minute;
+        bool queue_valid; /* the entries of that minute have not changed since `queue` was filled */
         struct trash_queue queue;
 };
 
 /* A zeroed struct is empty. */
 struct trash_usage {
         int64_t bytes;
-        struct trash_share share[TRASH_SHARES];
+        struct trash_share share[TRASH_SHARE_COUNT];
 };
 
 /* Returns the number of bytes that an entry counts as. */
-int64_t trash_cost(const struct stat *st);
+int64_t trash_entry_cost(const struct stat *st);
 /* Returns the index of the share for the entry that was `path` in the mirrored directory. */
-size_t trash_share_of(const char *path, const struct stat *st);
+size_t trash_share_index(const char *path, const struct stat *st);
 
 /* Counts an entry. `id` is as in struct trash_entry. */
 void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st);
@@ -62,7 +62,7 @@ bool trash_usage_remove(struct trash_usage *u, int trash, const char *id);
 /* Returns true if a new entry of `cost` bytes may be kept in `share`. The entry must fit within `limit`, if
  * necessary after evicting other entries. For this purpose, no other share may be reduced to less than `cost`
  * bytes. */
-bool trash_usage_admits(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit);
+bool trash_usage_can_fit(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit);
 /* Tries to remove the oldest entry of the largest share. When the shares are compared, the `cost` of the
  * entry that is about to be added is counted toward `share`. Returns false if there is nothing left to
  * try. */

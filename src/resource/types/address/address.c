@@ -2,12 +2,12 @@
  * src/net/address, which does the actual work in haven-core. */
 #include "resource/engine/resource_ops.h"
 
+#include "base/problem/problem.h"
 #include "base/text.h"
 #include "config/resource/mac.h"
-#include "base/problem/problem.h"
+#include "net/address/reachability.h"
 #include "resource/types/address/address_provider.h"
 #include "resource/types/address/bgp_announcement.h"
-#include "net/address/reachability.h"
 
 #include <errno.h>
 #include <string.h>
@@ -49,29 +49,30 @@ static const struct problem_type address_unannounced = {
                 "replace the address with the OCF agent heartbeat:IPaddr2, which announces addresses on InfiniBand",
 };
 
-static struct address_resource *of(struct resource *r)
+static struct address_resource *as_address_resource(struct resource *r)
 {
         return (struct address_resource *)r;
 }
 
 /* Passes the state of the address on to its BGP announcement. */
-static void follow_with_bgp(struct resource *r, enum address_event event)
+static void update_bgp_announcement(struct resource *r, enum address_event event)
 {
-        if (event == ADDRESS_EV_TAKEN)
-                bgp_announcement_expect(of(r)->bgp, bgp_med(r->config.address.bgp.daemon, r->epoch));
+        if (event == ADDRESS_EV_ACQUIRED)
+                bgp_announcement_expect_med(as_address_resource(r)->bgp,
+                                            bgp_med_for_epoch(r->config.address.bgp.daemon, r->epoch));
         if (event == ADDRESS_EV_RELEASED || event == ADDRESS_EV_REFUSED || event == ADDRESS_EV_LOST) {
-                bgp_announcement_expect(of(r)->bgp, 0);
+                bgp_announcement_expect_med(as_address_resource(r)->bgp, 0);
                 bgp_remove_routes(r);
         }
 }
 
 /* Handles the events that concern a start with a provider. Returns false for all others. */
-static bool on_provider_start(struct resource *r, enum address_event event, const char *text)
+static bool handle_provider_start_event(struct resource *r, enum address_event event, const char *text)
 {
-        struct address_provider *p = of(r)->provider;
+        struct address_provider *p = as_address_resource(r)->provider;
         bool removed = event == ADDRESS_EV_RELEASED || event == ADDRESS_EV_LOST;
 
-        if (p && event == ADDRESS_EV_TAKEN && r->state == RESOURCE_STARTING) {
+        if (p && event == ADDRESS_EV_ACQUIRED && r->state == RESOURCE_STARTING) {
                 address_provider_start(p);
                 return true;
         }
@@ -80,11 +81,11 @@ static bool on_provider_start(struct resource *r, enum address_event event, cons
         bool starting = address_provider_is_starting(p);
         address_provider_stop(p);
         if (starting)
-                resource_say(r, RESOURCE_EV_START_FAILED, "%s", text);
+                resource_report(r, RESOURCE_EV_START_FAILED, "%s", text);
         return starting;
 }
 
-static void on_address(void *user, struct address *a, enum address_event event, const char *text)
+static void on_address_event(void *user, struct address *a, enum address_event event, const char *text)
 {
         struct resource *r = user;
 
@@ -92,50 +93,51 @@ static void on_address(void *user, struct address *a, enum address_event event, 
                 text = "";
         if (r->config.address.bgp.daemon) {
                 /* Eligibility depends on the BGP sessions, not on the carrier of lo. */
-                if (event == ADDRESS_EV_CARRIER_LOST || event == ADDRESS_EV_CARRIER_BACK)
+                if (event == ADDRESS_EV_CARRIER_LOST || event == ADDRESS_EV_CARRIER_RESTORED)
                         return;
-                follow_with_bgp(r, event);
+                update_bgp_announcement(r, event);
         }
-        if (on_provider_start(r, event, text))
+        if (handle_provider_start_event(r, event, text))
                 return;
         switch (event) {
-        case ADDRESS_EV_TAKEN:
+        case ADDRESS_EV_ACQUIRED:
                 /* This event normally completes a start. It also occurs for a resource that is already
                  * started, when the address was added again after its interface had disappeared and come
                  * back. That case is only logged. */
-                resource_say(r, r->state == RESOURCE_STARTED ? RESOURCE_EV_NOTE : RESOURCE_EV_STARTED, "%s",
-                             text);
+                resource_report(r, r->state == RESOURCE_STARTED ? RESOURCE_EV_INFO : RESOURCE_EV_STARTED,
+                                "%s", text);
                 break;
         case ADDRESS_EV_REFUSED:
-                resource_say(r,
-                             address_state(a) == ADDRESS_FOREIGN ? RESOURCE_EV_START_FOREIGN
-                                                                 : RESOURCE_EV_START_FAILED,
-                             "%s", text);
+                resource_report(r,
+                                address_state(a) == ADDRESS_DUPLICATE ? RESOURCE_EV_ADDRESS_CONFLICT
+                                                                      : RESOURCE_EV_START_FAILED,
+                                "%s", text);
                 break;
         case ADDRESS_EV_RELEASED:
                 /* If the resource is still in the started state, the address was removed because the node's
                  * lease expired, so report that it is gone. During a regular stop there is nothing to report
-                 * here, because stop() reports the result itself. */
+                 * here, because vip_resource_stop() reports the result itself. */
                 if (r->state == RESOURCE_STARTED)
-                        resource_say(r, RESOURCE_EV_GONE, "%s", text);
+                        resource_report(r, RESOURCE_EV_REMOVED, "%s", text);
                 break;
-        case ADDRESS_EV_LOST: resource_say(r, RESOURCE_EV_FAILED, "%s", text); break;
-        case ADDRESS_EV_CARRIER_LOST: resource_say(r, RESOURCE_EV_UNFIT, "%s", text); break;
-        case ADDRESS_EV_CARRIER_BACK: resource_say(r, RESOURCE_EV_FIT, "%s", text); break;
+        case ADDRESS_EV_LOST: resource_report(r, RESOURCE_EV_FAILED, "%s", text); break;
+        case ADDRESS_EV_CARRIER_LOST: resource_report(r, RESOURCE_EV_INELIGIBLE, "%s", text); break;
+        case ADDRESS_EV_CARRIER_RESTORED: resource_report(r, RESOURCE_EV_ELIGIBLE, "%s", text); break;
         case ADDRESS_EV_VERIFIED:
         case ADDRESS_EV_UNVERIFIED:
         case ADDRESS_EV_REMOVED:
         case ADDRESS_EV_ROUTES:
-        case ADDRESS_EV_CONFLICT: resource_say(r, RESOURCE_EV_NOTE, "%s", text); break;
+        case ADDRESS_EV_CONFLICT: resource_report(r, RESOURCE_EV_INFO, "%s", text); break;
         }
 }
 
-static void on_cut_off(void *user, bool cut_off, const char *text)
+static void on_reachability_changed(void *user, bool cut_off, const char *text)
 {
-        resource_say(user, cut_off ? RESOURCE_EV_LESSER : RESOURCE_EV_EQUAL, "%s", text);
+        resource_report(user, cut_off ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED,
+                        "%s", text);
 }
 
-static struct address_routes routes_of(const struct config_resource *c)
+static struct address_routes routes_from_config(const struct config_resource *c)
 {
         _Static_assert(ROUTES_MAX <= ADDRESS_ROUTES_MAX, "all have room there");
         return (struct address_routes){.route = c->address.route,
@@ -147,7 +149,7 @@ static struct address_routes routes_of(const struct config_resource *c)
  * neighbor discovery. They typically forget it after five minutes. */
 #define MAC_ANNOUNCE_INTERVAL span_s(30)
 
-static struct address_options options_of(const struct config_resource *c)
+static struct address_options options_from_config(const struct config_resource *c)
 {
         bool refresh_mac = config_has_mac(c) && c->address.announce_interval.us == 0;
 
@@ -161,186 +163,194 @@ static struct address_options options_of(const struct config_resource *c)
 /* Sets the mark from which the routing daemon announces the address in the current epoch (resource/types/address/bgp_announcement.h). */
 static void mark_for_bgp(struct resource *r)
 {
-        uint32_t med = bgp_med(r->config.address.bgp.daemon, r->epoch);
-        const struct route route = {
-                .to = r->config.address.ip, .bits = r->config.address.prefix, .metric = med};
-        struct address_options options = options_of(&r->config);
+        uint32_t med = bgp_med_for_epoch(r->config.address.bgp.daemon, r->epoch);
+        const struct route route = {.destination = r->config.address.ip,
+                                    .prefix_length = r->config.address.prefix,
+                                    .metric = med};
+        struct address_options options = options_from_config(&r->config);
 
         options.metric = r->config.address.bgp.daemon == BGP_FRR ? med : 0;
-        address_set_options(of(r)->address, &options);
+        address_set_options(as_address_resource(r)->address, &options);
         if (r->config.address.bgp.daemon == BGP_BIRD)
-                address_set_routes(of(r)->address, &(struct address_routes){.route = &route, .count = 1});
+                address_set_routes(as_address_resource(r)->address,
+                                   &(struct address_routes){.route = &route, .count = 1});
 }
 
 static int init_bgp(struct resource *r)
 {
         /* At startup, the node is ineligible until the routing daemon has been queried. A node that has the
          * address already must not lose it for that reason. */
-        r->unfit = !r->world->begun && !address_in_kernel(of(r)->address);
-        return bgp_announcement_new(r, &of(r)->bgp);
+        r->ineligible = !r->context->loop_running && !address_is_in_kernel(as_address_resource(r)->address);
+        return bgp_announcement_new(r, &as_address_resource(r)->bgp);
 }
 
-static int init(struct resource *r)
+static int vip_resource_init(struct resource *r)
 {
-        struct address_want want = {.ip = r->config.address.ip,
+        struct address_spec want = {.ip = r->config.address.ip,
                                     .prefix = r->config.address.prefix,
                                     .device = r->config.address.device,
                                     .verify = r->config.address.verify,
                                     .verify_count = r->config.address.verify_count,
-                                    .without_arp = r->config.address.provider.kind != PROVIDER_NONE,
-                                    .options = options_of(&r->config),
-                                    .routes = routes_of(&r->config)};
+                                    .without_arp = r->config.address.provider.type != PROVIDER_NONE,
+                                    .options = options_from_config(&r->config),
+                                    .routes = routes_from_config(&r->config)};
 
         memcpy(want.mac.bytes, r->config.address.mac, sizeof(want.mac.bytes));
-        int error = address_new(r->world->setup.takeover, &want, on_address, r, &of(r)->address);
+        int error = address_new(r->context->setup.vip_manager, &want, on_address_event, r,
+                                &as_address_resource(r)->address);
 
         if (error)
                 return error;
-        address_on_cut_off(of(r)->address, on_cut_off);
-        address_skip_probe(of(r)->address, r->config.address.skip_probe);
-        if (r->config.address.provider.kind != PROVIDER_NONE)
-                return address_provider_new(r, &of(r)->provider);
+        address_set_isolation_callback(as_address_resource(r)->address, on_reachability_changed);
+        address_set_skip_probe(as_address_resource(r)->address, r->config.address.skip_probe);
+        if (r->config.address.provider.type != PROVIDER_NONE)
+                return address_provider_new(r, &as_address_resource(r)->provider);
         return r->config.address.bgp.daemon ? init_bgp(r) : 0;
 }
 
-static void done(struct resource *r)
+static void vip_resource_destroy(struct resource *r)
 {
-        bgp_announcement_free(of(r)->bgp);
-        if (of(r)->provider)
-                address_provider_free(of(r)->provider);
-        if (of(r)->address)
-                address_free(of(r)->address);
+        bgp_announcement_free(as_address_resource(r)->bgp);
+        if (as_address_resource(r)->provider)
+                address_provider_free(as_address_resource(r)->provider);
+        if (as_address_resource(r)->address)
+                address_free(as_address_resource(r)->address);
 }
 
-static void start(struct resource *r)
+static void vip_resource_start(struct resource *r)
 {
-        if (of(r)->bgp)
+        if (as_address_resource(r)->bgp)
                 mark_for_bgp(r);
-        address_take(of(r)->address, r->probe, r->world->lease_end);
+        address_acquire(as_address_resource(r)->address, r->probe, r->context->lease_end);
 }
 
-static void prepare(struct resource *r)
+static void vip_resource_prepare(struct resource *r)
 {
-        address_ask(of(r)->address);
+        address_start_early_probe(as_address_resource(r)->address);
 }
 
-static void stop(struct resource *r)
+static void vip_resource_stop(struct resource *r)
 {
-        if (of(r)->provider)
-                address_provider_stop(of(r)->provider);
-        int error = address_release(of(r)->address);
+        if (as_address_resource(r)->provider)
+                address_provider_stop(as_address_resource(r)->provider);
+        int error = address_release(as_address_resource(r)->address);
         if (error)
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot remove the address from its interface: %s",
-                             strerror(-error));
+                resource_report(r, RESOURCE_EV_STOP_FAILED,
+                                "cannot remove the address from its interface: %s", strerror(-error));
         else
-                resource_say(r, RESOURCE_EV_STOPPED, "%s", "");
+                resource_report(r, RESOURCE_EV_STOPPED, "%s", "");
 }
 
-static void look(struct resource *r)
+static void vip_resource_probe(struct resource *r)
 {
-        if (!address_in_kernel(of(r)->address)) {
-                address_clear_routes(of(r)->address);
-                if (of(r)->bgp)
-                        follow_with_bgp(r, ADDRESS_EV_RELEASED);
-                resource_say(r, RESOURCE_EV_ABSENT, "is not assigned to any interface");
+        if (!address_is_in_kernel(as_address_resource(r)->address)) {
+                address_clear_routes(as_address_resource(r)->address);
+                if (as_address_resource(r)->bgp)
+                        update_bgp_announcement(r, ADDRESS_EV_RELEASED);
+                resource_report(r, RESOURCE_EV_ABSENT, "is not assigned to any interface");
                 return;
         }
         /* The group does not run on this node, so the address must be removed instead of being adopted as a
          * running resource. */
         if (r->on_standby) {
-                resource_say(
-                        r, RESOURCE_EV_NOTE,
+                resource_report(
+                        r, RESOURCE_EV_INFO,
                         "was found on an interface of this node, although its group is not running here; "
                         "removing it from the interface");
-                resource_say(r, RESOURCE_EV_UNCLEAR, "%s", "");
+                resource_report(r, RESOURCE_EV_PROBE_FAILED, "%s", "");
                 return;
         }
-        if (of(r)->bgp)
+        if (as_address_resource(r)->bgp)
                 mark_for_bgp(r);
-        if (of(r)->provider && !address_provider_adopt(of(r)->provider)) {
-                resource_say(r, RESOURCE_EV_UNCLEAR, "has not been confirmed by the provider yet");
+        if (as_address_resource(r)->provider && !address_provider_adopt(as_address_resource(r)->provider)) {
+                resource_report(r, RESOURCE_EV_PROBE_FAILED, "has not been confirmed by the provider yet");
                 return;
         }
-        address_adopt(of(r)->address, r->world->lease_end);
-        resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
+        address_adopt(as_address_resource(r)->address, r->context->lease_end);
+        resource_report(r, RESOURCE_EV_PRESENT, "%s", "");
 }
 
 /* Returns true if the expiry of the start timeout must be ignored, which is the case while the address waits
  * for its network interface to appear. An interface can take minutes to appear, and that is not a failure.
  * A start that waits for a provider has its own time limit. */
-static bool expired(struct resource *r)
+static bool vip_resource_on_timeout(struct resource *r)
 {
-        if (of(r)->provider && address_provider_is_starting(of(r)->provider))
+        if (as_address_resource(r)->provider &&
+            address_provider_is_starting(as_address_resource(r)->provider))
                 return true;
-        return r->state == RESOURCE_STARTING && address_state(of(r)->address) == ADDRESS_WAITING;
+        return r->state == RESOURCE_STARTING &&
+               address_state(as_address_resource(r)->address) == ADDRESS_WAITING;
 }
 
-static int renew(struct resource *r, const struct config_resource *config)
+static int vip_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
-        const struct address_routes routes = routes_of(config);
-        const struct address_options options = options_of(config);
+        const struct address_routes routes = routes_from_config(config);
+        const struct address_options options = options_from_config(config);
 
-        if (of(r)->bgp) {
+        if (as_address_resource(r)->bgp) {
                 text_copy(r->config.address.label, sizeof(r->config.address.label), config->address.label);
-                return bgp_announcement_renew(of(r)->bgp, &config->address.bgp);
+                return bgp_announcement_reconfigure(as_address_resource(r)->bgp, &config->address.bgp);
         }
         memcpy(r->config.address.route, config->address.route, sizeof(r->config.address.route));
         r->config.address.route_count = config->address.route_count;
         r->config.address.table = config->address.table;
         r->config.address.skip_probe = config->address.skip_probe;
-        address_skip_probe(of(r)->address, config->address.skip_probe);
-        address_set_options(of(r)->address, &options);
-        address_set_routes(of(r)->address, &routes);
-        return of(r)->provider ? address_provider_renew(of(r)->provider, config) : 0;
+        address_set_skip_probe(as_address_resource(r)->address, config->address.skip_probe);
+        address_set_options(as_address_resource(r)->address, &options);
+        address_set_routes(as_address_resource(r)->address, &routes);
+        return as_address_resource(r)->provider
+                       ? address_provider_reconfigure(as_address_resource(r)->provider, config)
+                       : 0;
 }
 
-static void lease(struct resource *r)
+static void vip_resource_renew_lease(struct resource *r)
 {
-        address_renew(of(r)->address, r->world->lease_end);
+        address_renew_lease(as_address_resource(r)->address, r->context->lease_end);
 }
 
-static void lapse(struct resource *r)
+static void vip_resource_on_lease_expired(struct resource *r)
 {
-        if (of(r)->provider)
-                address_provider_stop(of(r)->provider);
-        address_lapse(of(r)->address);
+        if (as_address_resource(r)->provider)
+                address_provider_stop(as_address_resource(r)->provider);
+        address_expire_lease(as_address_resource(r)->address);
 }
 
-static void announce(struct resource *r)
+static void vip_resource_announce(struct resource *r)
 {
-        if (of(r)->provider)
-                address_provider_verify(of(r)->provider);
-        address_announce(of(r)->address);
+        if (as_address_resource(r)->provider)
+                address_provider_verify(as_address_resource(r)->provider);
+        address_announce(as_address_resource(r)->address);
 }
 
-static bool catches_up(struct resource *r, struct engine_epoch epoch)
+static bool vip_resource_delays_switchover(struct resource *r, struct engine_epoch epoch)
 {
-        return of(r)->provider && address_provider_delays_switchover(of(r)->provider, epoch);
+        return as_address_resource(r)->provider &&
+               address_provider_delays_switchover(as_address_resource(r)->provider, epoch);
 }
 
-static const char *shown(const struct resource *r)
+static const char *vip_resource_status_name(const struct resource *r)
 {
-        bool waits = address_state(of((struct resource *)r)->address) == ADDRESS_WAITING;
+        bool waits = address_state(as_address_resource((struct resource *)r)->address) == ADDRESS_WAITING;
 
         return waits && r->state != RESOURCE_STOPPED ? "waiting" : NULL;
 }
 
-static const char *detail(const struct resource *r)
+static const char *vip_resource_status_detail(const struct resource *r)
 {
-        struct bgp_announcement *bgp = of((struct resource *)r)->bgp;
-        struct address_provider *provider = of((struct resource *)r)->provider;
+        struct bgp_announcement *bgp = as_address_resource((struct resource *)r)->bgp;
+        struct address_provider *provider = as_address_resource((struct resource *)r)->provider;
 
         if (provider)
-                return address_provider_text(provider);
-        return bgp && r->state != RESOURCE_FAILED ? bgp_announcement_text(bgp) : NULL;
+                return address_provider_status_text(provider);
+        return bgp && r->state != RESOURCE_FAILED ? bgp_announcement_status_text(bgp) : NULL;
 }
 
 /* Reports a problem under the name of the address's network instead of the address itself. All addresses of
  * that network, in all groups, then share one entry in the list of problems. */
-static void raise_for_network(const struct resource *r, const struct problem_sink *to,
-                              const struct problem_type *type, const char *cause)
+static void raise_network_problem(const struct resource *r, const struct problem_sink *to,
+                                  const struct problem_type *type, const char *cause)
 {
-        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
+        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT_SIZE];
         struct ip network = ip_network(&r->config.address.ip, r->config.address.prefix);
         struct problem_sink about = *to;
 
@@ -353,56 +363,56 @@ static void raise_for_network(const struct resource *r, const struct problem_sin
 
 /* Raises the problems of this address. Problems of interfaces and gateways affect many addresses, so
  * daemon/core/problems/addresses.c reports those. */
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void vip_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
         struct problem_sink cluster = *to;
         struct address_findings found;
 
-        if (of(r)->bgp)
-                bgp_announcement_readiness(of(r)->bgp, to);
-        if (of(r)->provider)
-                address_provider_readiness(of(r)->provider, to);
-        address_findings(of(r)->address, &found);
+        if (as_address_resource(r)->bgp)
+                bgp_announcement_report_problems(as_address_resource(r)->bgp, to);
+        if (as_address_resource(r)->provider)
+                address_provider_report_problems(as_address_resource(r)->provider, to);
+        address_get_findings(as_address_resource(r)->address, &found);
         /* All nodes see the same conflict, so report it for the whole cluster instead of for this node. */
         cluster.node = "";
         if (found.conflict[0])
                 problem_raise(&cluster, &address_conflict, "%s", found.conflict);
         if (found.unverified[0])
-                raise_for_network(r, to, &address_unverified, found.unverified);
+                raise_network_problem(r, to, &address_unverified, found.unverified);
         if (found.unannounced[0])
-                raise_for_network(r, to, &address_unannounced, found.unannounced);
+                raise_network_problem(r, to, &address_unannounced, found.unannounced);
         if (found.off_subnet[0])
-                raise_for_network(r, to, &address_off_subnet, found.off_subnet);
+                raise_network_problem(r, to, &address_off_subnet, found.off_subnet);
 }
 
-struct address *resource_address(const struct resource *r)
+struct address *resource_get_address(const struct resource *r)
 {
-        return r->kind == &kind_address ? ((const struct address_resource *)r)->address : NULL;
+        return r->ops == &resource_ops_address ? ((const struct address_resource *)r)->address : NULL;
 }
 
-bool resource_address_declines(const struct resource *r)
+bool resource_vip_declines_switchover(const struct resource *r)
 {
         const struct address_resource *a = (const struct address_resource *)r;
 
-        return r->kind == &kind_address && a->provider && address_provider_declines(a->provider);
+        return r->ops == &resource_ops_address && a->provider && address_provider_is_declining(a->provider);
 }
 
-const struct kind kind_address = {
+const struct resource_ops resource_ops_address = {
         .name = "address",
         .size = sizeof(struct address_resource),
-        .init = init,
-        .done = done,
-        .start = start,
-        .prepare = prepare,
-        .stop = stop,
-        .look = look,
-        .expired = expired,
-        .renew = renew,
-        .lease = lease,
-        .lapse = lapse,
-        .announce = announce,
-        .catches_up = catches_up,
-        .shown = shown,
-        .detail = detail,
-        .readiness = readiness,
+        .init = vip_resource_init,
+        .destroy = vip_resource_destroy,
+        .start = vip_resource_start,
+        .prepare = vip_resource_prepare,
+        .stop = vip_resource_stop,
+        .probe = vip_resource_probe,
+        .on_timeout = vip_resource_on_timeout,
+        .reconfigure = vip_resource_reconfigure,
+        .renew_lease = vip_resource_renew_lease,
+        .on_lease_expired = vip_resource_on_lease_expired,
+        .announce = vip_resource_announce,
+        .delays_switchover = vip_resource_delays_switchover,
+        .status_name = vip_resource_status_name,
+        .status_detail = vip_resource_status_detail,
+        .report_problems = vip_resource_report_problems,
 };

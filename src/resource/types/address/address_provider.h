@@ -10,7 +10,7 @@ struct address_provider;
 int address_provider_new(struct resource *r, struct address_provider **ret_provider);
 void address_provider_free(struct address_provider *p);
 /* Applies the settings of a reloaded configuration. Returns 0 or a negative errno. */
-int address_provider_renew(struct address_provider *p, const struct config_resource *config);
+int address_provider_reconfigure(struct address_provider *p, const struct config_resource *config);
 
 /* Has the provider assign the address, which is now on its interface, and reports the result of the start. */
 void address_provider_start(struct address_provider *p);
@@ -26,8 +26,8 @@ void address_provider_verify(struct address_provider *p);
 /* Returns true while the switchover to this node must wait for a check of the provider's API. */
 bool address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch);
 /* Returns true while this node declines a switchover, because that check has failed. */
-bool address_provider_declines(const struct address_provider *p);
+bool address_provider_is_declining(const struct address_provider *p);
 
-void address_provider_readiness(struct address_provider *p, const struct problem_sink *to);
+void address_provider_report_problems(struct address_provider *p, const struct problem_sink *to);
 /* Returns the status text, with the provider's view and its age. The string is valid until the next call. */
-const char *address_provider_text(struct address_provider *p);
+const char *address_provider_status_text(struct address_provider *p);

@@ -6,16 +6,16 @@
  * because a node that does not announce the address simply gets no traffic. */
 #include "resource/types/address/bgp_announcement.h"
 
-#include "base/text.h"
 #include "base/problem/problem.h"
-#include "resource/types/address/bgp_daemon.h"
+#include "base/text.h"
 #include "net/address/netlink/netlink.h"
+#include "resource/types/address/bgp_daemon.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 /* How long the daemon may take to export a route to an established session. */
-#define EXPORT_TIME span_s(5)
+#define EXPORT_TIMEOUT span_s(5)
 
 /* Above these bits, an epoch's `n` counts the versions of the replicated state within its term. */
 #define EPOCH_AUTHOR_BITS 6
@@ -26,7 +26,7 @@ struct bgp_announcement {
         instant missing_since; /* Since when an established session has lacked the route, or INSTANT_NEVER. */
         /* The daemon has failed to export the route. A standby cannot test that again, so the flag stays set
          * until the route is exported or the readiness checks are repeated on request. */
-        bool unexported;
+        bool export_failed;
         bool withheld; /* The route is queried only to confirm that it is not announced. */
         bool logged;   /* The current announcement has been logged. */
         uint32_t recheck;
@@ -81,7 +81,7 @@ static const struct problem_type med_missing = {
                 "make the routing daemon export the route's metric as its MED (see 'bgp' in haven.conf(5)); otherwise the route of a failed node can outrank the route of the active node",
 };
 
-uint32_t bgp_med(enum bgp_daemon_kind daemon, struct engine_epoch epoch)
+uint32_t bgp_med_for_epoch(enum bgp_daemon_type daemon, struct engine_epoch epoch)
 {
         /* The result fits in 31 bits. FRR ignores the metric of an address if it needs more than 20 bits. */
         uint32_t terms = daemon == BGP_BIRD ? 20000 : 1000, versions = daemon == BGP_BIRD ? 100000 : 1000;
@@ -111,17 +111,18 @@ static const char *family_name(const struct bgp_announcement *b)
 }
 
 /* Returns the sessions for the address's family, or NULL if their state is unknown. */
-static const struct bgp_sessions *sessions_of(const struct bgp_announcement *b)
+static const struct bgp_session_names *get_sessions(const struct bgp_announcement *b)
 {
-        const struct bgp_report *report = bgp_daemon_report(&b->client);
+        const struct bgp_report *report = bgp_daemon_get_report(&b->client);
 
-        return report && report->contact != BGP_CONTACT_ERROR ? &report->sessions[bgp_family(&b->client.ip)]
-                                                              : NULL;
+        return report && report->status != BGP_STATUS_ERROR
+                       ? &report->sessions[bgp_family_index(&b->client.ip)]
+                       : NULL;
 }
 
 static bool has_session(const struct bgp_announcement *b)
 {
-        return sessions_of(b) && sessions_of(b)->up[0];
+        return get_sessions(b) && get_sessions(b)->up[0];
 }
 
 static bool is_exported(const struct bgp_announcement *b)
@@ -131,12 +132,12 @@ static bool is_exported(const struct bgp_announcement *b)
 
 static void describe_sessions(const struct bgp_announcement *b, char *text, size_t size)
 {
-        const struct bgp_report *report = bgp_daemon_report(&b->client);
-        const struct bgp_sessions *s = sessions_of(b);
+        const struct bgp_report *report = bgp_daemon_get_report(&b->client);
+        const struct bgp_session_names *s = get_sessions(b);
 
         if (!report)
                 text_format(text, size, "%s has not been queried yet", daemon_name(b));
-        else if (report->contact != BGP_CONTACT_OK)
+        else if (report->status != BGP_STATUS_OK)
                 text_copy(text, size, report->cause);
         else if (s->up[0])
                 text_format(text, size, "established BGP sessions: %s", s->up);
@@ -150,7 +151,7 @@ static void describe_sessions(const struct bgp_announcement *b, char *text, size
                                     : "");
 }
 
-const char *bgp_announcement_text(struct bgp_announcement *b)
+const char *bgp_announcement_status_text(struct bgp_announcement *b)
 {
         const struct bgp_client *c = &b->client;
         char sessions[PROBLEM_TEXT_SIZE], state[96];
@@ -165,8 +166,8 @@ const char *bgp_announcement_text(struct bgp_announcement *b)
                             c->med);
         else if (is_exported(b))
                 text_format(state, sizeof(state), "announced by %s with MED %u%s", daemon_name(b), c->med,
-                            c->route == BGP_ROUTE_PARTLY ? ", but not in all sessions" : "");
-        else if (c->med && (!sessions_of(b) || (has_session(b) && c->route == BGP_ROUTE_UNKNOWN)))
+                            c->route == BGP_ROUTE_PARTLY_EXPORTED ? ", but not in all sessions" : "");
+        else if (c->med && (!get_sessions(b) || (has_session(b) && c->route == BGP_ROUTE_UNKNOWN)))
                 text_copy(state, sizeof(state), "announcement not confirmed");
         else if (c->med && has_session(b))
                 text_format(state, sizeof(state), "not announced: %s does not export the route",
@@ -177,65 +178,65 @@ const char *bgp_announcement_text(struct bgp_announcement *b)
         return b->text;
 }
 
-static void track_export(struct bgp_announcement *b, instant now)
+static void track_route_export(struct bgp_announcement *b, instant now)
 {
         bool missing = b->client.route == BGP_ROUTE_MISSING && has_session(b) && !b->withheld;
 
         b->missing_since = missing ? instant_min(b->missing_since, now) : INSTANT_NEVER;
         if (is_exported(b))
-                b->unexported = false;
+                b->export_failed = false;
         else
                 b->logged = false;
         if (!missing)
                 return;
-        instant due = instant_add(b->missing_since, EXPORT_TIME);
+        instant due = instant_add(b->missing_since, EXPORT_TIMEOUT);
         if (instant_reached(now, due))
-                b->unexported = true;
+                b->export_failed = true;
         else
-                loop_timer_set(b->client.changed, span_between(now, due));
+                loop_timer_set(b->client.change_timer, span_between(now, due));
 }
 
 /* Finds the next event to report to the group. Returns false if there is none. */
-static bool next_event(struct bgp_announcement *b, enum resource_event *ret_event)
+static bool find_pending_event(struct bgp_announcement *b, enum resource_event *ret_event)
 {
         const struct resource *r = b->r;
         bool counts = r->config.kind == RESOURCE_ADDRESS;
-        bool lesser = counts && (!sessions_of(b) || b->unexported);
-        bool unfit = counts && sessions_of(b) && !has_session(b);
+        bool lesser = counts && (!get_sessions(b) || b->export_failed);
+        bool unfit = counts && get_sessions(b) && !has_session(b);
 
         /* A change for the worse comes first, so that the node never looks better than it is. */
-        if (unfit && !r->unfit)
-                *ret_event = RESOURCE_EV_UNFIT;
-        else if (lesser != r->lesser)
-                *ret_event = lesser ? RESOURCE_EV_LESSER : RESOURCE_EV_EQUAL;
-        else if (unfit != r->unfit)
-                *ret_event = RESOURCE_EV_FIT;
+        if (unfit && !r->ineligible)
+                *ret_event = RESOURCE_EV_INELIGIBLE;
+        else if (lesser != r->less_preferred)
+                *ret_event = lesser ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED;
+        else if (unfit != r->ineligible)
+                *ret_event = RESOURCE_EV_ELIGIBLE;
         else if (is_exported(b) && !b->withheld && !b->logged)
-                *ret_event = RESOURCE_EV_NOTE;
+                *ret_event = RESOURCE_EV_INFO;
         else
                 return false;
         return true;
 }
 
 /* Reports at most one event, because the group's reaction can free the resource. */
-static void on_changed(void *user)
+static void on_daemon_report(void *user)
 {
         struct bgp_announcement *b = user;
         enum resource_event event;
         char text[PROBLEM_TEXT_SIZE];
 
-        track_export(b, instant_now());
-        if (!bgp_daemon_report(&b->client) || !next_event(b, &event))
+        track_route_export(b, instant_now());
+        if (!bgp_daemon_get_report(&b->client) || !find_pending_event(b, &event))
                 return;
-        b->logged |= event == RESOURCE_EV_NOTE;
-        if (event == RESOURCE_EV_NOTE)
-                text_format(text, sizeof(text), "is %s", bgp_announcement_text(b));
-        else if (event == RESOURCE_EV_LESSER && sessions_of(b))
+        b->logged |= event == RESOURCE_EV_INFO;
+        if (event == RESOURCE_EV_INFO)
+                text_format(text, sizeof(text), "is %s", bgp_announcement_status_text(b));
+        else if (event == RESOURCE_EV_PREFERENCE_LOWERED && get_sessions(b))
                 text_format(text, sizeof(text), "%s does not export the route", daemon_name(b));
         else
                 describe_sessions(b, text, sizeof(text));
-        loop_timer_set_next(b->client.changed);
-        resource_say(b->r, event, "%s", text);
+        loop_timer_set_soon(b->client.change_timer);
+        resource_report(b->r, event, "%s", text);
 }
 
 int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_announcement)
@@ -246,9 +247,9 @@ int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_annou
                 return -ENOMEM;
         *b = (struct bgp_announcement){
                 .r = r, .client.ip = *config_resource_ip(&r->config), .missing_since = INSTANT_NEVER};
-        b->client.changed = loop_timer_new(r->world->setup.loop, on_changed, b);
-        int error = b->client.changed
-                            ? bgp_daemon_attach(r->world, config_resource_bgp(&r->config), &b->client)
+        b->client.change_timer = loop_timer_new(r->context->setup.loop, on_daemon_report, b);
+        int error = b->client.change_timer
+                            ? bgp_daemon_attach(r->context, config_resource_bgp(&r->config), &b->client)
                             : -ENOMEM;
         if (error) {
                 bgp_announcement_free(b);
@@ -263,36 +264,36 @@ void bgp_announcement_free(struct bgp_announcement *b)
         if (!b)
                 return;
         bgp_daemon_detach(&b->client);
-        loop_timer_free(b->client.changed);
+        loop_timer_free(b->client.change_timer);
         free(b);
 }
 
-int bgp_announcement_renew(struct bgp_announcement *b, const struct config_bgp *config)
+int bgp_announcement_reconfigure(struct bgp_announcement *b, const struct config_bgp *config)
 {
         struct config_resource *own = &b->r->config;
-        int error = bgp_daemon_attach(b->r->world, config, &b->client);
+        int error = bgp_daemon_attach(b->r->context, config, &b->client);
 
         if (!error)
                 *(own->kind == RESOURCE_ANYCAST ? &own->anycast.bgp : &own->address.bgp) = *config;
         return error;
 }
 
-void bgp_announcement_expect(struct bgp_announcement *b, uint32_t med)
+void bgp_announcement_expect_med(struct bgp_announcement *b, uint32_t med)
 {
         b->withheld = false;
-        bgp_daemon_expect(&b->client, med);
+        bgp_daemon_expect_med(&b->client, med);
 }
 
 void bgp_announcement_withhold(struct bgp_announcement *b)
 {
         b->withheld = true;
-        bgp_daemon_expect(&b->client, BGP_METRIC_WITHHELD);
+        bgp_daemon_expect_med(&b->client, BGP_METRIC_WITHHELD);
 }
 
 /* Raises the problems of the daemon and its sessions, which all addresses of one family share. */
-static void raise_sessions(const struct bgp_announcement *b, const struct problem_sink *to)
+static void raise_session_problems(const struct bgp_announcement *b, const struct problem_sink *to)
 {
-        const struct bgp_sessions *s = sessions_of(b);
+        const struct bgp_session_names *s = get_sessions(b);
         char object[PROBLEM_OBJECT_SIZE], cause[PROBLEM_TEXT_SIZE];
         struct problem_sink about = *to;
 
@@ -312,17 +313,17 @@ static void raise_sessions(const struct bgp_announcement *b, const struct proble
         }
 }
 
-void bgp_announcement_readiness(struct bgp_announcement *b, const struct problem_sink *to)
+void bgp_announcement_report_problems(struct bgp_announcement *b, const struct problem_sink *to)
 {
         bool missing = b->client.route == BGP_ROUTE_MISSING && !b->withheld;
 
-        if (b->recheck != to->recheck && b->unexported && !missing) {
-                b->unexported = false;
-                loop_timer_set_next(b->client.changed);
+        if (b->recheck != to->recheck_generation && b->export_failed && !missing) {
+                b->export_failed = false;
+                loop_timer_set_soon(b->client.change_timer);
         }
-        b->recheck = to->recheck;
-        raise_sessions(b, to);
-        if (b->unexported) {
+        b->recheck = to->recheck_generation;
+        raise_session_problems(b, to);
+        if (b->export_failed) {
                 struct problem *p =
                         problem_raise(to, &not_exported, "%s %s the route to any established BGP session%s",
                                       daemon_name(b), missing ? "does not export" : "did not export",

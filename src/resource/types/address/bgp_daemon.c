@@ -13,13 +13,13 @@
 #include <string.h>
 
 /* The delay before the next run. It lets all addresses of a group start before the daemon is queried. */
-#define DELAY       span_ms(10)
-#define DELAY_ERROR span_s(1)
-#define FIXED_ARGS  5
-#define ARG_SIZE    (IP_TEXT + 12)
+#define QUERY_DELAY       span_ms(10)
+#define ERROR_RETRY_DELAY span_s(1)
+#define FIXED_ARGS        5
+#define ARG_SIZE          (IP_TEXT_SIZE + 12)
 
 struct bgp_daemon {
-        struct resource_world *world;
+        struct resource_context *context;
         struct bgp_daemon *next;
         struct config_bgp config;
         struct bgp_client *clients;
@@ -33,7 +33,7 @@ struct bgp_daemon {
 
 static void daemon_free(struct bgp_daemon *d)
 {
-        struct bgp_daemon **link = &d->world->bgp_daemons;
+        struct bgp_daemon **link = &d->context->bgp_daemons;
 
         assert(!d->clients);
         while (*link != d)
@@ -46,7 +46,7 @@ static void daemon_free(struct bgp_daemon *d)
         free(d);
 }
 
-static size_t count_expected(const struct bgp_daemon *d)
+static size_t count_expected_routes(const struct bgp_daemon *d)
 {
         size_t count = 0;
 
@@ -55,7 +55,7 @@ static size_t count_expected(const struct bgp_daemon *d)
         return count;
 }
 
-static void publish(struct bgp_daemon *d, const struct bgp_report *report)
+static void publish_report(struct bgp_daemon *d, const struct bgp_report *report)
 {
         bool changed = !d->has_report || bgp_report_hash(report) != bgp_report_hash(&d->report);
         const char *next = report->routes;
@@ -63,51 +63,53 @@ static void publish(struct bgp_daemon *d, const struct bgp_report *report)
         d->report = *report;
         d->has_report = true;
         for (struct bgp_client *c = d->clients; c; c = c->next) {
-                enum bgp_route route = c->med && *next ? (enum bgp_route) * next++ : BGP_ROUTE_UNKNOWN;
+                enum bgp_route_status route =
+                        c->med && *next ? (enum bgp_route_status) * next++ : BGP_ROUTE_UNKNOWN;
                 if (changed || route != c->route)
-                        loop_timer_set_next(c->changed);
+                        loop_timer_set_soon(c->change_timer);
                 c->route = route;
         }
-        loop_timer_set(d->timer, report->contact == BGP_CONTACT_ERROR ? DELAY_ERROR : DELAY);
+        loop_timer_set(d->timer, report->status == BGP_STATUS_ERROR ? ERROR_RETRY_DELAY : QUERY_DELAY);
 }
 
 /* Repeats a failed run once before reporting it, because an unknown state can make the group move. */
-static void fail(struct bgp_daemon *d, const char *what, const char *why)
+static void handle_helper_failure(struct bgp_daemon *d, const char *what, const char *why)
 {
         struct bgp_report report;
 
         if (!d->helper_failed) {
                 d->helper_failed = true;
-                loop_timer_set(d->timer, DELAY_ERROR);
+                loop_timer_set(d->timer, ERROR_RETRY_DELAY);
                 return;
         }
-        bgp_report_fail(&report, BGP_CONTACT_ERROR, "haven-bgp %s: %s", what, why);
-        publish(d, &report);
+        bgp_report_fail(&report, BGP_STATUS_ERROR, "haven-bgp %s: %s", what, why);
+        publish_report(d, &report);
 }
 
-static void on_done(void *user, const struct action_result *result)
+static void on_helper_done(void *user, const struct action_result *result)
 {
         struct bgp_daemon *d = user;
         struct bgp_report report;
 
         d->action = NULL;
         if (d->outdated) {
-                loop_timer_set(d->timer, DELAY);
+                loop_timer_set(d->timer, QUERY_DELAY);
         } else if (!action_succeeded(result)) {
-                fail(d, "failed", result->text);
+                handle_helper_failure(d, "failed", result->text);
         } else if (!bgp_report_parse(result->output, &report) ||
-                   (report.contact == BGP_CONTACT_OK && strlen(report.routes) != count_expected(d))) {
-                fail(d, "printed an invalid report", "if haven was upgraded, run 'haven restart'");
+                   (report.status == BGP_STATUS_OK && strlen(report.routes) != count_expected_routes(d))) {
+                handle_helper_failure(d, "printed an invalid report",
+                                      "if haven was upgraded, run 'haven restart'");
         } else {
                 d->helper_failed = false;
-                publish(d, &report);
+                publish_report(d, &report);
         }
 }
 
 /* Returns true if an address has no result yet, so that haven-bgp must report even an unchanged state. */
 static bool needs_report(const struct bgp_daemon *d)
 {
-        for (const struct bgp_client *c = d->clients; d->report.contact == BGP_CONTACT_OK && c; c = c->next)
+        for (const struct bgp_client *c = d->clients; d->report.status == BGP_STATUS_OK && c; c = c->next)
                 if (c->med && c->route == BGP_ROUTE_UNKNOWN)
                         return true;
         return !d->has_report;
@@ -116,15 +118,16 @@ static bool needs_report(const struct bgp_daemon *d)
 /* Starts haven-bgp. `argv` and `routes` have space for all expected announcements. */
 static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ARG_SIZE])
 {
-        char path[PROGRAM_PATH], hash[12], ip[IP_TEXT];
+        char path[PROGRAM_PATH_SIZE], hash[12], ip[IP_TEXT_SIZE];
         /* The last query can begin after one full pause, and can then wait for a reply. */
-        const struct action_want want = {.argv = argv,
-                                         .env = (char *[]){"LC_ALL=C", NULL},
-                                         .cgroup = "",
-                                         .timeout = span_add(span_times(BGP_WATCH, 3), BGP_REPLY)};
+        const struct action_request want = {
+                .argv = argv,
+                .env = (char *[]){"LC_ALL=C", NULL},
+                .cgroup = "",
+                .timeout = span_add(span_multiply(BGP_REPORT_INTERVAL, 3), BGP_REPLY_TIMEOUT)};
         size_t n = 0;
 
-        if (!program_find_helper(&d->world->setup, "haven-bgp", path))
+        if (!program_find_helper(&d->context->setup, "haven-bgp", path))
                 return -ENOENT;
         text_format(hash, sizeof(hash), "%u", needs_report(d) ? 0 : bgp_report_hash(&d->report));
         argv[n++] = path;
@@ -137,10 +140,10 @@ static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ARG_SI
                         text_format(*routes, ARG_SIZE, "%s=%u", ip_format(&c->ip, ip), c->med);
                         argv[n++] = *routes++;
                 }
-        return action_run(d->world->setup.loop, &want, on_done, d, &d->action);
+        return action_run(d->context->setup.loop, &want, on_helper_done, d, &d->action);
 }
 
-static void on_time(void *user)
+static void on_query_timer(void *user)
 {
         struct bgp_daemon *d = user;
 
@@ -149,7 +152,7 @@ static void on_time(void *user)
                 daemon_free(d);
                 return;
         }
-        size_t count = count_expected(d);
+        size_t count = count_expected_routes(d);
         char **argv = calloc(FIXED_ARGS + count + 1, sizeof(*argv));
         char(*routes)[ARG_SIZE] = calloc(count + 1, ARG_SIZE);
         int error = argv && routes ? start_helper(d, argv, routes) : -ENOMEM;
@@ -158,18 +161,18 @@ static void on_time(void *user)
         free(routes);
         d->outdated = false;
         if (error)
-                fail(d, "cannot be started", strerror(-error));
+                handle_helper_failure(d, "cannot be started", strerror(-error));
 }
 
 /* Replaces a running haven-bgp, because its arguments are outdated. Without one, the timer is already set. */
-static void restart(struct bgp_daemon *d)
+static void restart_helper(struct bgp_daemon *d)
 {
         if (d->action && !d->outdated)
                 action_kill(d->action);
         d->outdated = true;
 }
 
-static struct bgp_daemon *find_or_add(struct resource_world *world, const struct config_bgp *config)
+static struct bgp_daemon *find_or_add_daemon(struct resource_context *world, const struct config_bgp *config)
 {
         struct bgp_daemon *d;
 
@@ -179,22 +182,22 @@ static struct bgp_daemon *find_or_add(struct resource_world *world, const struct
                         return d;
         d = calloc(1, sizeof(*d));
         if (d)
-                d->timer = loop_timer_new(world->setup.loop, on_time, d);
+                d->timer = loop_timer_new(world->setup.loop, on_query_timer, d);
         if (!d || !d->timer) {
                 free(d);
                 return NULL;
         }
-        d->world = world;
+        d->context = world;
         d->config = *config;
         d->next = world->bgp_daemons;
         world->bgp_daemons = d;
-        loop_timer_set_next(d->timer);
+        loop_timer_set_soon(d->timer);
         return d;
 }
 
-int bgp_daemon_attach(struct resource_world *world, const struct config_bgp *config, struct bgp_client *c)
+int bgp_daemon_attach(struct resource_context *world, const struct config_bgp *config, struct bgp_client *c)
 {
-        struct bgp_daemon *d = find_or_add(world, config);
+        struct bgp_daemon *d = find_or_add_daemon(world, config);
 
         if (!d)
                 return -ENOMEM;
@@ -206,8 +209,8 @@ int bgp_daemon_attach(struct resource_world *world, const struct config_bgp *con
         c->route = BGP_ROUTE_UNKNOWN;
         d->clients = c;
         if (c->med)
-                restart(d);
-        loop_timer_set_next(c->changed);
+                restart_helper(d);
+        loop_timer_set_soon(c->change_timer);
         return 0;
 }
 
@@ -223,25 +226,25 @@ void bgp_daemon_detach(struct bgp_client *c)
         *link = c->next;
         c->daemon = NULL;
         if (c->med || !d->clients)
-                restart(d);
+                restart_helper(d);
 }
 
-void bgp_daemon_expect(struct bgp_client *c, uint32_t med)
+void bgp_daemon_expect_med(struct bgp_client *c, uint32_t med)
 {
         if (c->med == med)
                 return;
         c->med = med;
         c->route = BGP_ROUTE_UNKNOWN;
-        restart(c->daemon);
-        loop_timer_set_next(c->changed);
+        restart_helper(c->daemon);
+        loop_timer_set_soon(c->change_timer);
 }
 
-const struct bgp_report *bgp_daemon_report(const struct bgp_client *c)
+const struct bgp_report *bgp_daemon_get_report(const struct bgp_client *c)
 {
         return c->daemon->has_report ? &c->daemon->report : NULL;
 }
 
-void bgp_daemons_free(struct resource_world *world)
+void bgp_daemons_free(struct resource_context *world)
 {
         for (struct bgp_daemon *d = world->bgp_daemons, *next; d; d = next) {
                 next = d->next;

@@ -1,93 +1,102 @@
 /* The settings and the descriptor of the resource type `address`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/validate/validate.h"
 #include "config/resource/mac.h"
 #include "config/resource_section.h"
 #include "config/schema/bgp.h"
+#include "config/validate/validate.h"
 
 #include <limits.h>
 #include <string.h>
 
-static const struct word words[] = {
-        {"address", "device", &type_device, .offset = RESOURCE_FIELD(address.device), .most = 16,
-         .fallback = "", .help = "network interface; default: the one in the same subnet"},
-        {"address", "mac", &type_mac, .offset = RESOURCE_FIELD(address.mac), .fallback = "", .at_first = "",
+static const struct config_setting settings_table[] = {
+        {"address", "device", &value_type_device, .offset = RESOURCE_FIELD(address.device), .max = 16,
+         .default_value = "", .help = "network interface; default: the one in the same subnet"},
+        {"address", "mac", &value_type_mac, .offset = RESOURCE_FIELD(address.mac), .default_value = "",
+         .original_default = "",
          .help = "virtual MAC address that moves with the virtual IP; default: the node's own"},
-        {"address", "verify", &type_ips, .list = true, .offset = RESOURCE_FIELD(address.verify),
-         .count_offset = RESOURCE_FIELD(address.verify_count), .most = TARGETS_MAX,
+        {"address", "verify", &value_type_ips, .is_list = true, .offset = RESOURCE_FIELD(address.verify),
+         .count_offset = RESOURCE_FIELD(address.verify_count), .max = TARGETS_MAX,
          .help = "hosts used to verify that the address is reachable after it moves"},
-        {"address", "probe", &type_probe, .offset = RESOURCE_FIELD(address.skip_probe), .fallback = "",
-         .at_first = "", .help = "whether to check that no other host uses the address before a failover"},
-        {"address", "label", &type_label, .offset = RESOURCE_FIELD(address.label), .most = 16, .fallback = "",
-         .at_first = "", .help = "IPv4 address label, appended to the interface name"},
-        {"address", "broadcast", &type_ip, .offset = RESOURCE_FIELD(address.broadcast), .fallback = "",
-         .at_first = "", .help = "IPv4 broadcast address; default: the last address of the subnet"},
-        {"address", "announce-interval", &type_later_span,
-         .offset = RESOURCE_FIELD(address.announce_interval), .most = 31 * DAY, .fallback = "0s",
-         .at_first = "", .help = "interval between periodic gratuitous ARP packets; 0s disables them"},
-        {"address", "announce-repeat", &type_repeat, .offset = RESOURCE_FIELD(address.announce_repeat),
-         .least = 1, .most = 20, .fallback = "1", .at_first = "",
-         .help = "number of copies of each periodic announcement"},
-        {"address", "route", &type_routes, .list = true, .offset = RESOURCE_FIELD(address.route),
-         .count_offset = RESOURCE_FIELD(address.route_count), .most = ROUTES_MAX, .fallback = "",
-         .at_first = "", .help = "\"NETWORK via GATEWAY\" routes that move with the address"},
-        {"address", "table", &type_table, .offset = RESOURCE_FIELD(address.table), .least = 1,
-         .most = INT_MAX, .fallback = "", .at_first = "",
+        {"address", "probe", &value_type_inverted_bool, .offset = RESOURCE_FIELD(address.skip_probe),
+         .default_value = "", .original_default = "",
+         .help = "whether to check that no other host uses the address before a failover"},
+        {"address", "label", &value_type_label, .offset = RESOURCE_FIELD(address.label), .max = 16,
+         .default_value = "", .original_default = "",
+         .help = "IPv4 address label, appended to the interface name"},
+        {"address", "broadcast", &value_type_ip, .offset = RESOURCE_FIELD(address.broadcast),
+         .default_value = "", .original_default = "",
+         .help = "IPv4 broadcast address; default: the last address of the subnet"},
+        {"address", "announce-interval", &value_type_optional_span,
+         .offset = RESOURCE_FIELD(address.announce_interval), .max = 31 * DAY, .default_value = "0s",
+         .original_default = "",
+         .help = "interval between periodic gratuitous ARP packets; 0s disables them"},
+        {"address", "announce-repeat", &value_type_repeat_count,
+         .offset = RESOURCE_FIELD(address.announce_repeat), .min = 1, .max = 20, .default_value = "1",
+         .original_default = "", .help = "number of copies of each periodic announcement"},
+        {"address", "route", &value_type_routes, .is_list = true, .offset = RESOURCE_FIELD(address.route),
+         .count_offset = RESOURCE_FIELD(address.route_count), .max = ROUTES_MAX, .default_value = "",
+         .original_default = "", .help = "\"NETWORK via GATEWAY\" routes that move with the address"},
+        {"address", "table", &value_type_routing_table, .offset = RESOURCE_FIELD(address.table), .min = 1,
+         .max = INT_MAX, .default_value = "", .original_default = "",
          .help = "routing table for these routes and for traffic from the address; default: main"},
 
-        {"address", "provider", &type_later_choice, .choices = provider_kind_names,
-         .offset = RESOURCE_FIELD(address.provider.kind), .fallback = "", .at_first = "",
+        {"address", "provider", &value_type_optional_choice, .choices = provider_kind_names,
+         .offset = RESOURCE_FIELD(address.provider.type), .default_value = "", .original_default = "",
          .help = "cloud API that moves the address; default: none"},
-        {"address", "provider-credentials", &type_provider_file,
-         .offset = RESOURCE_FIELD(address.provider.credentials), .most = PROVIDER_TEXT_SIZE, .fallback = "",
-         .at_first = "", .help = "file with the credentials for the provider's API"},
-        {"address", "provider-url", &type_own_url, .offset = RESOURCE_FIELD(address.provider.url),
-         .most = PROVIDER_TEXT_SIZE, .fallback = "", .at_first = "", .help = "URL of the provider's API"},
-        {"address", "provider-metadata-url", &type_own_url,
-         .offset = RESOURCE_FIELD(address.provider.metadata_url), .most = PROVIDER_TEXT_SIZE, .fallback = "",
-         .at_first = "", .help = "URL of the provider's metadata service"},
+        {"address", "provider-credentials", &value_type_provider_file,
+         .offset = RESOURCE_FIELD(address.provider.credentials), .max = PROVIDER_TEXT_SIZE,
+         .default_value = "", .original_default = "",
+         .help = "file with the credentials for the provider's API"},
+        {"address", "provider-url", &value_type_allocated_url, .offset = RESOURCE_FIELD(address.provider.url),
+         .max = PROVIDER_TEXT_SIZE, .default_value = "", .original_default = "",
+         .help = "URL of the provider's API"},
+        {"address", "provider-metadata-url", &value_type_allocated_url,
+         .offset = RESOURCE_FIELD(address.provider.metadata_url), .max = PROVIDER_TEXT_SIZE,
+         .default_value = "", .original_default = "", .help = "URL of the provider's metadata service"},
         {"address", "provider-region", &type_provider_region,
-         .offset = RESOURCE_FIELD(address.provider.region), .most = PROVIDER_ID_SIZE, .fallback = "",
-         .at_first = "", .help = "region of the nodes"},
-        {"address", "provider-ca", &type_provider_file, .offset = RESOURCE_FIELD(address.provider.ca),
-         .most = PROVIDER_TEXT_SIZE, .fallback = "", .at_first = "",
+         .offset = RESOURCE_FIELD(address.provider.region), .max = PROVIDER_ID_SIZE, .default_value = "",
+         .original_default = "", .help = "region of the nodes"},
+        {"address", "provider-ca", &value_type_provider_file, .offset = RESOURCE_FIELD(address.provider.ca),
+         .max = PROVIDER_TEXT_SIZE, .default_value = "", .original_default = "",
          .help = "CA file for verifying the provider's API"},
-        {"address", "provider-route-tables", &type_provider_tables, .list = true,
-         .offset = RESOURCE_FIELD(address.provider.route_tables), .fallback = "", .at_first = "",
+        {"address", "provider-route-tables", &type_provider_tables, .is_list = true,
+         .offset = RESOURCE_FIELD(address.provider.route_tables), .default_value = "", .original_default = "",
          .help = "AWS route tables that have a route for the address"},
-        {"address", "provider-command", &type_command, .offset = RESOURCE_FIELD(address.provider.command),
-         .fallback = "", .at_first = "", .help = "program that moves the address if provider = script"},
-        {"address", "provider-interval", &type_later_span,
-         .offset = RESOURCE_FIELD(address.provider.interval), .least = SECOND, .most = HOUR,
-         .fallback = "15s", .at_first = "",
+        {"address", "provider-command", &value_type_command,
+         .offset = RESOURCE_FIELD(address.provider.command), .default_value = "", .original_default = "",
+         .help = "program that moves the address if provider = script"},
+        {"address", "provider-interval", &value_type_optional_span,
+         .offset = RESOURCE_FIELD(address.provider.interval), .min = SECOND, .max = HOUR,
+         .default_value = "15s", .original_default = "",
          .help = "interval at which the active node verifies the assignment"},
-        {"address", "provider-timeout", &type_later_span, .offset = RESOURCE_FIELD(address.provider.timeout),
-         .least = 5 * SECOND, .most = HOUR, .fallback = "2m", .at_first = "",
+        {"address", "provider-timeout", &value_type_optional_span,
+         .offset = RESOURCE_FIELD(address.provider.timeout), .min = 5 * SECOND, .max = HOUR,
+         .default_value = "2m", .original_default = "",
          .help = "time that an assignment may take before other nodes are preferred"},
-        {"address", "bgp", &type_later_choice, .choices = config_bgp_daemons,
-         .offset = RESOURCE_FIELD(address.bgp.daemon), .fallback = "no", .at_first = "",
+        {"address", "bgp", &value_type_optional_choice, .choices = config_bgp_daemons,
+         .offset = RESOURCE_FIELD(address.bgp.daemon), .default_value = "no", .original_default = "",
          .help = "routing daemon that announces the address by BGP"},
         BGP_DAEMON_WORDS("address", RESOURCE_FIELD(address.bgp)),
 };
 
 /* Parses the title of an `address` resource. The resource is named after the canonical form of the address
  * (RFC 5952). */
-static void parse_title(struct tree *t, const struct entry *e, struct config_resource *r)
+static void parse_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         if (e->title && strchr(e->title, '/') &&
             ip_parse_prefix(e->title, &r->address.ip, &r->address.prefix) == 0)
                 snprintf(r->name, sizeof(r->name), "%s/%u", ip_format(&r->address.ip, text),
                          r->address.prefix);
         else
-                tree_mistake(t, e->place,
+                config_error(t, e->place,
                              "'%s' is not an IP address with a prefix length; write, for example, address "
                              "10.0.0.111/24 or 2001:db8::111/64",
                              e->title ? e->title : "");
 }
 
-static bool all_host_bits(const struct config_resource *r, uint8_t value)
+static bool are_all_host_bits_equal(const struct config_resource *r, uint8_t value)
 {
         for (unsigned bit = r->address.prefix; bit < 32; bit++)
                 if (((r->address.ip.bytes[bit / 8] >> (7 - bit % 8)) & 1) != value)
@@ -96,82 +105,84 @@ static bool all_host_bits(const struct config_resource *r, uint8_t value)
 }
 
 /* Validates the label and the routes of a virtual IP. */
-static void judge_belongings(struct tree *t, const struct config_resource *r)
+static void validate_label_and_routes(struct config_tree *t, const struct config_resource *r)
 {
-        char text[IP_TEXT], route[ROUTE_TEXT];
+        char text[IP_TEXT_SIZE], route[ROUTE_TEXT_SIZE];
 
         ip_format(&r->address.ip, text);
         if (r->address.label[0] && r->address.ip.family == AF_INET6)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: Linux does not support labels on IPv6 addresses; remove the "
                              "'label' setting",
                              text);
         else if (r->address.label[0] &&
                  strlen(r->address.device) + 1 + strlen(r->address.label) >= sizeof(r->address.label))
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s: the label %s:%s exceeds the Linux limit of 15 characters; use a "
                              "shorter label",
                              text, r->address.device, r->address.label);
         for (size_t i = 0; i < r->address.route_count; i++) {
                 const struct route *to = &r->address.route[i];
                 route_format(to, route);
-                if (to->to.family != r->address.ip.family)
-                        tree_mistake(
+                if (to->destination.family != r->address.ip.family)
+                        config_error(
                                 t, r->place,
                                 "address %s: route \"%s\" is %s, but the virtual IP is not; use the same IP "
                                 "version for the route and the address",
-                                text, route, to->to.family == AF_INET ? "IPv4" : "IPv6");
+                                text, route, to->destination.family == AF_INET ? "IPv4" : "IPv6");
                 else if (ip_equal(&to->via, &r->address.ip))
-                        tree_mistake(t, r->place,
+                        config_error(t, r->place,
                                      "address %s: route \"%s\" uses the virtual IP itself as its gateway; "
                                      "specify the address of the router",
                                      text, route);
                 else if (to->via.family && !ip_is_link_local(&to->via) &&
                          r->address.prefix < 8 * ip_size(&r->address.ip) &&
                          !ip_same_network(&to->via, &r->address.ip, r->address.prefix))
-                        tree_note(t, r->place,
-                                  "address %s: the gateway of route \"%s\" is outside the subnet of the "
-                                  "virtual IP; the route works only if the interface has another address in "
-                                  "the gateway's subnet",
-                                  text, route);
+                        config_warning(
+                                t, r->place,
+                                "address %s: the gateway of route \"%s\" is outside the subnet of the "
+                                "virtual IP; the route works only if the interface has another address in "
+                                "the gateway's subnet",
+                                text, route);
         }
 }
 
-static void judge_floating(struct tree *t, const struct config *c, const struct config_resource *r)
+static void validate_virtual_ip(struct config_tree *t, const struct config *c,
+                                const struct config_resource *r)
 {
-        const char *why = address_unusable(&r->address.ip);
-        char text[IP_TEXT], target[IP_TEXT];
+        const char *why = config_host_address_error(&r->address.ip);
+        char text[IP_TEXT_SIZE], target[IP_TEXT_SIZE];
 
         ip_format(&r->address.ip, text);
         if (r->address.ip.family == AF_INET6 && ip_is_link_local(&r->address.ip))
                 why = r->address.device[0]
                               ? NULL
                               : "is link-local and therefore requires an interface; add device = INTERFACE";
-        judge_belongings(t, r);
+        validate_label_and_routes(t, r);
         if (why)
-                tree_mistake(t, r->place, "address %s %s", text, why);
+                config_error(t, r->place, "address %s %s", text, why);
         else if (r->address.prefix == 0)
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "address %s/0: a prefix length of 0 covers all addresses; use the prefix length "
                              "of the subnet, such as /%d",
                              text, r->address.ip.family == AF_INET ? 24 : 64);
-        else if (r->address.ip.family == AF_INET && r->address.prefix < 31 && all_host_bits(r, 0))
-                tree_mistake(t, r->place,
+        else if (r->address.ip.family == AF_INET && r->address.prefix < 31 && are_all_host_bits_equal(r, 0))
+                config_error(t, r->place,
                              "address %s/%u is the network address of its subnet; use a host address", text,
                              r->address.prefix);
-        else if (r->address.ip.family == AF_INET && r->address.prefix < 31 && all_host_bits(r, 1))
-                tree_mistake(t, r->place,
+        else if (r->address.ip.family == AF_INET && r->address.prefix < 31 && are_all_host_bits_equal(r, 1))
+                config_error(t, r->place,
                              "address %s/%u is the broadcast address of its subnet; use a host address", text,
                              r->address.prefix);
         for (size_t i = 0; i < r->address.verify_count; i++)
                 if (r->address.verify[i].family != r->address.ip.family)
-                        tree_mistake(
+                        config_error(
                                 t, r->place,
                                 "address %s: verify target %s is not %s; use a host with the same IP version on the same subnet",
                                 text, ip_format(&r->address.verify[i], target),
                                 r->address.ip.family == AF_INET ? "IPv4" : "IPv6");
                 else if (ip_equal(&r->address.verify[i], &r->address.ip))
-                        tree_mistake(
+                        config_error(
                                 t, r->place,
                                 "address %s: the 'verify' setting lists the virtual IP itself; use another host "
                                 "on the subnet, such as the router",
@@ -179,7 +190,7 @@ static void judge_floating(struct tree *t, const struct config *c, const struct 
         for (size_t n = 0; n < c->node_count; n++)
                 for (size_t l = 0; l < c->node[n].address_count; l++)
                         if (ip_equal(&c->node[n].address[l], &r->address.ip))
-                                tree_mistake(t, r->place,
+                                config_error(t, r->place,
                                              "address %s is the fixed address of node %s; a virtual IP must "
                                              "be a separate, unused address",
                                              text, c->node[n].name);
@@ -190,19 +201,19 @@ static void finish(struct config_resource *r)
         r->start_timeout = r->stop_timeout = RESOURCE_KERNEL_TIMEOUT;
         if (r->address.bgp.daemon && !r->address.device[0])
                 text_copy(r->address.device, sizeof(r->address.device), "lo");
-        if (r->address.provider.kind != PROVIDER_NONE)
+        if (r->address.provider.type != PROVIDER_NONE)
                 r->start_timeout = r->address.provider.timeout;
 }
 
 static void free_settings(struct config_resource *r)
 {
-        provider_free(&r->address.provider);
+        config_provider_free(&r->address.provider);
 }
 
-static void validate(struct tree *t, const struct config *c, const struct config_resource *r)
+static void validate(struct config_tree *t, const struct config *c, const struct config_resource *r)
 {
         if (r->address.ip.family)
-                judge_floating(t, c, r);
+                validate_virtual_ip(t, c, r);
 }
 
 static const char *conflict(const struct config_resource *a, const struct config_resource *b, bool share_node)
@@ -223,14 +234,14 @@ static bool same_instance(const struct config_resource *a, const struct config_r
                 if (!ip_equal(&x->verify[i], &y->verify[i]))
                         return false;
         return ip_equal(&x->ip, &y->ip) && x->prefix == y->prefix && strcmp(x->device, y->device) == 0 &&
-               memcmp(x->mac, y->mac, sizeof(x->mac)) == 0 && x->provider.kind == y->provider.kind &&
+               memcmp(x->mac, y->mac, sizeof(x->mac)) == 0 && x->provider.type == y->provider.type &&
                x->bgp.daemon == y->bgp.daemon;
 }
 
 const struct resource_type resource_type_address = {
         .name = "address",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .ip_offset = RESOURCE_FIELD(address.ip),
         .interface_offset = RESOURCE_FIELD(address.device),
         .parse_title = parse_title,

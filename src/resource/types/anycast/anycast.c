@@ -5,48 +5,48 @@
  * checks the service stops attracting traffic. */
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "resource/types/address/bgp_announcement.h"
 #include "net/address/netlink/interfaces.h"
 #include "net/address/netlink/netlink.h"
+#include "resource/types/address/bgp_announcement.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 
-#define LIFETIME_S 10
-#define REFRESH    span_s(1)
-#define MED        100 /* The same on all nodes, so that a router can spread the traffic over them. */
+#define ADDRESS_LIFETIME_S 10
+#define REFRESH_INTERVAL   span_s(1)
+#define ANYCAST_BGP_MED    100 /* The same on all nodes, so that a router can spread the traffic over them. */
 
-struct anycast {
+struct anycast_resource {
         struct resource r;
         struct bgp_announcement *bgp;
-        bool marked; /* The routing daemon is to announce the address. */
+        bool advertised; /* The routing daemon is to announce the address. */
 };
 
-static struct anycast *of(const struct resource *r)
+static struct anycast_resource *as_anycast_resource(const struct resource *r)
 {
-        return (struct anycast *)r;
+        return (struct anycast_resource *)r;
 }
 
-static int init(struct resource *r)
+static int anycast_init(struct resource *r)
 {
-        return bgp_announcement_new(r, &of(r)->bgp);
+        return bgp_announcement_new(r, &as_anycast_resource(r)->bgp);
 }
 
-static void done(struct resource *r)
+static void anycast_destroy(struct resource *r)
 {
-        bgp_announcement_free(of(r)->bgp);
+        bgp_announcement_free(as_anycast_resource(r)->bgp);
 }
 
-static void set_marked(struct resource *r, bool marked)
+static void set_advertised(struct resource *r, bool marked)
 {
-        if (marked != of(r)->marked)
-                resource_set_seen(r, marked); /* A restarted haven-core continues from this state. */
-        of(r)->marked = marked;
+        if (marked != as_anycast_resource(r)->advertised)
+                resource_set_seen_running(r, marked); /* A restarted haven-core continues from this state. */
+        as_anycast_resource(r)->advertised = marked;
         if (marked)
-                bgp_announcement_expect(of(r)->bgp, MED);
+                bgp_announcement_expect_med(as_anycast_resource(r)->bgp, ANYCAST_BGP_MED);
         else
-                bgp_announcement_withhold(of(r)->bgp);
+                bgp_announcement_withhold(as_anycast_resource(r)->bgp);
 }
 
 static int remove_address(const struct resource *r, struct netlink *n)
@@ -58,24 +58,26 @@ static int remove_address(const struct resource *r, struct netlink *n)
 }
 
 /* Adds the address and its mark, or renews their lifetime. */
-static int write_address(const struct resource *r, struct netlink *n, bool marked)
+static int add_or_renew_address(const struct resource *r, struct netlink *n, bool marked)
 {
         bool bird = r->config.anycast.bgp.daemon == BGP_BIRD;
         const struct netlink_address address = {.ip = r->config.anycast.ip,
                                                 .prefix = r->config.anycast.prefix,
                                                 .ifindex = if_nametoindex("lo"),
-                                                .valid_s = LIFETIME_S,
+                                                .valid_s = ADDRESS_LIFETIME_S,
                                                 .metric = bird     ? 0
-                                                          : marked ? MED
+                                                          : marked ? ANYCAST_BGP_MED
                                                                    : BGP_METRIC_WITHHELD};
-        const struct netlink_route route = {.way = {.to = address.ip, .bits = address.prefix, .metric = MED},
+        const struct netlink_route route = {.route = {.destination = address.ip,
+                                                      .prefix_length = address.prefix,
+                                                      .metric = ANYCAST_BGP_MED},
                                             .source = address.ip,
                                             .ifindex = address.ifindex,
-                                            .valid_s = NETLINK_FOREVER};
+                                            .valid_s = NETLINK_INFINITE_LIFETIME};
         int error = 0;
 
         /* FRR does not notice a new metric of an existing address. Sockets survive the brief removal. */
-        if (marked != of(r)->marked)
+        if (marked != as_anycast_resource(r)->advertised)
                 error = bird ? netlink_route_flush(n, &address.ip) : remove_address(r, n);
         if (!error)
                 error = netlink_address_set(n, &address);
@@ -86,23 +88,25 @@ static int write_address(const struct resource *r, struct netlink *n, bool marke
 
 /* Brings the kernel up to date with the health checks. The mark stays as it is while they have no result.
  * Returns 0 or a negative errno. */
-static int refresh(struct resource *r)
+static int sync_kernel_state(struct resource *r)
 {
-        const struct engine_setup *setup = &r->world->setup;
-        enum engine_checks checks = setup->checks ? setup->checks(setup->user, r->group) : ENGINE_CHECKS_PASS;
-        bool marked = checks == ENGINE_CHECKS_UNKNOWN ? of(r)->marked : checks == ENGINE_CHECKS_PASS;
+        const struct engine_setup *setup = &r->context->setup;
+        enum engine_check_result checks =
+                setup->get_check_result ? setup->get_check_result(setup->user, r->group) : ENGINE_CHECKS_PASS;
+        bool marked = checks == ENGINE_CHECKS_UNKNOWN ? as_anycast_resource(r)->advertised
+                                                      : checks == ENGINE_CHECKS_PASS;
         struct netlink n = {0};
         int error = netlink_open(&n);
 
         if (!error)
-                error = write_address(r, &n, marked);
+                error = add_or_renew_address(r, &n, marked);
         netlink_close(&n);
         if (!error)
-                set_marked(r, marked);
+                set_advertised(r, marked);
         return error;
 }
 
-static int clear(struct resource *r)
+static int remove_address_and_routes(struct resource *r)
 {
         struct netlink n = {0};
         int error = netlink_open(&n);
@@ -114,126 +118,127 @@ static int clear(struct resource *r)
         netlink_close(&n);
         if (error)
                 return error;
-        of(r)->marked = false;
-        resource_set_seen(r, false);
-        bgp_announcement_expect(of(r)->bgp, 0);
+        as_anycast_resource(r)->advertised = false;
+        resource_set_seen_running(r, false);
+        bgp_announcement_expect_med(as_anycast_resource(r)->bgp, 0);
         return 0;
 }
 
-static void say_error(struct resource *r, enum resource_event event, const char *what, int error)
+static void report_error(struct resource *r, enum resource_event event, const char *what, int error)
 {
-        char cause[PRIVILEGE_TEXT];
+        char cause[PRIVILEGE_TEXT_SIZE];
 
-        resource_say(r, event, "cannot be %s the loopback interface: %s", what,
-                     privilege_explain(CAP_NET_ADMIN, error, cause));
+        resource_report(r, event, "cannot be %s the loopback interface: %s", what,
+                        privilege_explain_error(CAP_NET_ADMIN, error, cause));
 }
 
 /* Reports that the resource is running. The timer is set last, because every change of state cancels it. */
-static void say_running(struct resource *r, enum resource_event event)
+static void report_running(struct resource *r, enum resource_event event)
 {
-        resource_say(r, event, "%s", "");
+        resource_report(r, event, "%s", "");
         if (r->state == RESOURCE_STARTED)
-                resource_timer(r, REFRESH);
+                resource_set_timeout(r, REFRESH_INTERVAL);
 }
 
-static void start(struct resource *r)
+static void anycast_start(struct resource *r)
 {
         /* After a crash, the kernel can still have the mark of an earlier run. */
-        int error = clear(r);
+        int error = remove_address_and_routes(r);
 
         if (!error)
-                error = refresh(r);
+                error = sync_kernel_state(r);
         if (error)
-                say_error(r, RESOURCE_EV_START_FAILED, "added to", error);
+                report_error(r, RESOURCE_EV_START_FAILED, "added to", error);
         else
-                say_running(r, RESOURCE_EV_STARTED);
+                report_running(r, RESOURCE_EV_STARTED);
 }
 
-static void stop(struct resource *r)
+static void anycast_stop(struct resource *r)
 {
-        int error = clear(r);
+        int error = remove_address_and_routes(r);
 
         if (error)
-                say_error(r, RESOURCE_EV_STOP_FAILED, "removed from", error);
+                report_error(r, RESOURCE_EV_STOP_FAILED, "removed from", error);
         else
-                resource_say(r, RESOURCE_EV_STOPPED, "%s", "");
+                resource_report(r, RESOURCE_EV_STOPPED, "%s", "");
 }
 
 /* Returns 1 if the address is on lo, 0 if it is not, or a negative errno. */
-static int is_present(const struct resource *r)
+static int is_on_loopback(const struct resource *r)
 {
         struct interfaces all = {0};
         struct netlink n = {0};
         int result = netlink_open(&n);
 
         if (!result)
-                result = netlink_dump(&n, RTM_GETADDR, interfaces_collect, &all);
+                result = netlink_dump(&n, RTM_GETADDR, interfaces_on_message, &all);
         if (!result)
-                result = interfaces_has(&all, if_nametoindex("lo"), &r->config.anycast.ip);
+                result = interfaces_has_address(&all, if_nametoindex("lo"), &r->config.anycast.ip);
         interfaces_free(&all);
         netlink_close(&n);
         return result;
 }
 
-static void look(struct resource *r)
+static void anycast_probe(struct resource *r)
 {
-        int present = is_present(r);
+        int present = is_on_loopback(r);
 
         if (present == 0) {
                 bgp_remove_routes(r); /* An IPv6 route can outlive the address. */
-                resource_say(r, RESOURCE_EV_ABSENT, "is not assigned to the loopback interface");
+                resource_report(r, RESOURCE_EV_ABSENT, "is not assigned to the loopback interface");
         } else if (present < 0 || r->on_standby) {
-                resource_say(r, RESOURCE_EV_UNCLEAR, "%s", "");
+                resource_report(r, RESOURCE_EV_PROBE_FAILED, "%s", "");
         } else {
-                set_marked(r, resource_was_seen(r));
-                say_running(r, RESOURCE_EV_PRESENT);
+                set_advertised(r, resource_was_seen_running(r));
+                report_running(r, RESOURCE_EV_PRESENT);
         }
 }
 
-static void keep(struct resource *r)
+static void refresh_and_reschedule(struct resource *r)
 {
-        int error = refresh(r);
+        int error = sync_kernel_state(r);
 
         if (error)
-                say_error(r, RESOURCE_EV_FAILED, "kept on", error);
+                report_error(r, RESOURCE_EV_FAILED, "kept on", error);
         else
-                resource_timer(r, REFRESH);
+                resource_set_timeout(r, REFRESH_INTERVAL);
 }
 
-static bool expired(struct resource *r)
+static bool anycast_on_timeout(struct resource *r)
 {
         if (r->state != RESOURCE_STARTED)
                 return false;
-        keep(r);
+        refresh_and_reschedule(r);
         return true;
 }
 
-static int renew(struct resource *r, const struct config_resource *config)
+static int anycast_reconfigure(struct resource *r, const struct config_resource *config)
 {
-        return bgp_announcement_renew(of(r)->bgp, &config->anycast.bgp);
+        return bgp_announcement_reconfigure(as_anycast_resource(r)->bgp, &config->anycast.bgp);
 }
 
-static const char *detail(const struct resource *r)
+static const char *anycast_status_detail(const struct resource *r)
 {
-        return r->state == RESOURCE_STARTED ? bgp_announcement_text(of(r)->bgp) : NULL;
+        return r->state == RESOURCE_STARTED ? bgp_announcement_status_text(as_anycast_resource(r)->bgp)
+                                            : NULL;
 }
 
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void anycast_report_problems(struct resource *r, const struct problem_sink *to)
 {
-        bgp_announcement_readiness(of(r)->bgp, to);
+        bgp_announcement_report_problems(as_anycast_resource(r)->bgp, to);
 }
 
-const struct kind kind_anycast = {
+const struct resource_ops resource_ops_anycast = {
         .name = "anycast",
-        .size = sizeof(struct anycast),
-        .init = init,
-        .done = done,
-        .start = start,
-        .stop = stop,
-        .look = look,
-        .expired = expired,
-        .renew = renew,
-        .announce = keep,
-        .detail = detail,
-        .readiness = readiness,
+        .size = sizeof(struct anycast_resource),
+        .init = anycast_init,
+        .destroy = anycast_destroy,
+        .start = anycast_start,
+        .stop = anycast_stop,
+        .probe = anycast_probe,
+        .on_timeout = anycast_on_timeout,
+        .reconfigure = anycast_reconfigure,
+        .announce = refresh_and_reschedule,
+        .status_detail = anycast_status_detail,
+        .report_problems = anycast_report_problems,
 };

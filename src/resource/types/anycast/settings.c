@@ -3,14 +3,14 @@
 #include "config/resource_section.h"
 #include "config/schema/bgp.h"
 
-static const struct word words[] = {
+static const struct config_setting settings_table[] = {
         {"anycast", "bgp", &type_bgp_daemon, .choices = config_bgp_daemons + BGP_BIRD, .required = true,
          .offset = RESOURCE_FIELD(anycast.bgp.daemon),
          .help = "routing daemon that announces the address by BGP"},
         BGP_DAEMON_WORDS("anycast", RESOURCE_FIELD(anycast.bgp)),
 };
 
-static void parse_title(struct tree *t, const struct entry *e, struct config_resource *r)
+static void parse_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
 {
         if (resource_parse_host_title(t, e, r, &r->anycast.ip))
                 r->anycast.prefix = (uint8_t)(8 * ip_size(&r->anycast.ip));
@@ -25,8 +25,8 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 
 const struct resource_type resource_type_anycast = {
         .name = "anycast",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .ip_offset = RESOURCE_FIELD(anycast.ip),
         .parse_title = parse_title,
         .same_instance = same_instance,

@@ -1,10 +1,10 @@
 /* Starts and restarts haven-data, and exchanges JSON messages with it over a socket pair. */
 #include "resource/types/database/data_helper.h"
 
-#include "base/log.h"
-#include "base/text.h"
 #include "base/child/environment.h"
 #include "base/child/supervised.h"
+#include "base/log.h"
+#include "base/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,176 +15,179 @@
         ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(30)})
 /* How long haven-data may take to exit after its socket has been closed, before it is killed. haven-data
  * might be waiting for a disk. */
-#define EXIT_PATIENCE span_s(5)
-#define AT_ONCE       16 /* The maximum number of messages read in one loop iteration. */
+#define EXIT_TIMEOUT           span_s(5)
+#define MESSAGES_PER_ITERATION 16 /* The maximum number of messages read in one loop iteration. */
 
-struct copy_process {
-        struct resource_world *world;
+struct data_helper {
+        struct resource_context *context;
         const char *engine;
-        char cgroup[CGROUP_PATH];
-        struct data_settings settings, next; /* The settings in effect, and those for the next haven-data. */
-        struct data_report report;
-        struct data_want want;
-        /* `wanted` is true once `want` has been set. `unsent` is true if the last message to haven-data could
+        char cgroup[CGROUP_PATH_SIZE];
+        struct data_settings settings,
+                pending_settings; /* The settings in effect, and those for the next haven-data. */
+        struct data_operation_report report;
+        struct data_desired_state desired;
+        /* `has_desired` is true once `desired` has been set. `unsent` is true if the last message to haven-data could
          * not be sent yet. */
-        bool wanted, unsent;
-        const struct copy_process_events *events;
+        bool has_desired, unsent;
+        const struct data_helper_callbacks *events;
         void *user;
 
         struct supervised helper; /* haven-data. */
         struct loop_timer *timer; /* The first start, or the timeout of an exit or server shutdown. */
 
-        bool leaves; /* The socket is closed; a new haven-data starts once the old one has exited. */
-        /* The server is being shut down, because its data directory changes or because copy_process_end() was
+        bool exiting; /* The socket is closed; a new haven-data starts once the old one has exited. */
+        /* The server is being shut down, because its data directory changes or because data_helper_shut_down() was
          * called. */
-        bool stops;
-        /* Set by copy_process_end(): haven-data is not restarted, and this struct is freed when haven-data
+        bool stopping_server;
+        /* Set by data_helper_shut_down(): haven-data is not restarted, and this struct is freed when haven-data
          * has exited. */
-        bool for_good;
-        struct copy_process *other; /* The next entry in world->ending. */
+        bool final_shutdown;
+        struct data_helper *next_stopping; /* The next entry in world->ending. */
 };
 
-static void launch(void *user);
+static void start_helper(void *user);
 
 /* Asks haven-data to exit by closing its socket. */
-static void let_go(struct copy_process *p)
+static void request_helper_exit(struct data_helper *p)
 {
         supervised_disconnect(&p->helper);
-        p->report = (struct data_report){0};
-        p->leaves = true;
-        loop_timer_set(p->timer, EXIT_PATIENCE);
+        p->report = (struct data_operation_report){0};
+        p->exiting = true;
+        loop_timer_set(p->timer, EXIT_TIMEOUT);
 }
 
-static void unlist(struct copy_process *p)
+static void remove_from_stopping_list(struct data_helper *p)
 {
-        struct copy_process **at = &p->world->ending;
+        struct data_helper **at = &p->context->stopping_databases;
 
         while (*at && *at != p)
-                at = &(*at)->other;
+                at = &(*at)->next_stopping;
         if (*at)
-                *at = p->other;
+                *at = p->next_stopping;
 }
 
-static void finish(struct copy_process *p)
+static void finish_shutdown(struct data_helper *p)
 {
-        struct resource_world *world = p->world;
+        struct resource_context *world = p->context;
 
-        unlist(p);
+        remove_from_stopping_list(p);
         resource_cgroup_remove(p->cgroup);
-        copy_process_free(p);
-        if (!world->ending && !world->stopping && world->on_ended)
-                world->on_ended(world->ended_user);
+        data_helper_free(p);
+        if (!world->stopping_databases && !world->final_stops && world->on_shutdown_done)
+                world->on_shutdown_done(world->shutdown_user);
 }
 
 /* --- Messages --- */
 
-static void send_text(struct copy_process *p, const char *text, size_t n)
+static void send_text(struct data_helper *p, const char *text, size_t n)
 {
         p->unsent = n == 0 || supervised_send(&p->helper, text, n) != 0;
         supervised_poll_writable(&p->helper, p->unsent && n > 0);
 }
 
-static struct data_want stopping(const struct copy_process *p)
+static struct data_desired_state build_shutdown_command(const struct data_helper *p)
 {
-        struct data_want want = p->want;
+        struct data_desired_state want = p->desired;
 
-        want.goal = DATA_DOWN;
+        want.goal = DATA_GOAL_DOWN;
         want.order++;
         return want;
 }
 
-static void send_want(struct copy_process *p)
+static void send_desired_state(struct data_helper *p)
 {
-        static char text[DATA_TALK_MAX];
-        struct data_want want = p->stops ? stopping(p) : p->want;
+        static char text[DATA_MESSAGE_SIZE_MAX];
+        struct data_desired_state want = p->stopping_server ? build_shutdown_command(p) : p->desired;
 
-        if (p->helper.socket != -1 && (p->wanted || p->stops))
-                send_text(p, text, data_want_write(&p->settings, &want, text, sizeof(text)));
+        if (p->helper.socket != -1 && (p->has_desired || p->stopping_server))
+                send_text(p, text, data_desired_state_encode(&p->settings, &want, text, sizeof(text)));
 }
 
-static void take(struct copy_process *p, const char *text, size_t n)
+static void handle_message(struct data_helper *p, const char *text, size_t n)
 {
-        static struct data_read read;
+        static struct data_decoded_message read;
 
-        if (data_report_read(text, n, &p->report))
+        if (data_report_decode(text, n, &p->report))
                 return;
-        enum data_message message = data_read(&p->settings, text, n, &read);
-        if (message == DATA_MESSAGE_BAD)
+        enum data_message_type message = data_message_decode(&p->settings, text, n, &read);
+        if (message == DATA_MESSAGE_INVALID)
                 log_warning(
                         "%s %s: ignoring an invalid internal message from the helper process haven-data: %s",
-                        p->engine, p->settings.resource, read.why);
-        if (p->stops) {
-                if (message == DATA_MESSAGE_IS && read.is.role == DATA_ROLE_DOWN &&
-                    read.is.order == stopping(p).order)
-                        let_go(p);
+                        p->engine, p->settings.resource, read.error);
+        if (p->stopping_server) {
+                if (message == DATA_MESSAGE_OBSERVED_STATE && read.observed.role == DATA_ROLE_DOWN &&
+                    read.observed.order == build_shutdown_command(p).order)
+                        request_helper_exit(p);
                 return;
         }
-        if (message == DATA_MESSAGE_IS)
-                p->events->on_is(p->user, &read.is);
+        if (message == DATA_MESSAGE_OBSERVED_STATE)
+                p->events->on_status(p->user, &read.observed);
         if (message == DATA_MESSAGE_EVENT)
                 p->events->on_event(p->user, read.event);
 }
 
 static void read_messages(void *user)
 {
-        static char text[DATA_TALK_MAX];
-        struct copy_process *p = user;
+        static char text[DATA_MESSAGE_SIZE_MAX];
+        struct data_helper *p = user;
         size_t n;
 
-        for (int i = 0; i < AT_ONCE && (n = supervised_receive(&p->helper, text, sizeof(text), 0)) > 0; i++)
-                take(p, text, n);
+        for (int i = 0;
+             i < MESSAGES_PER_ITERATION && (n = supervised_receive(&p->helper, text, sizeof(text), 0)) > 0;
+             i++)
+                handle_message(p, text, n);
 }
 
-static void on_socket(void *user, int events)
+static void on_socket_event(void *user, int events)
 {
-        struct copy_process *p = user;
+        struct data_helper *p = user;
 
         if (events & UV_WRITABLE && p->unsent)
-                send_want(p);
+                send_desired_state(p);
         read_messages(p);
         if (p->helper.socket == -1) /* haven-data is about to exit. */
-                p->report = (struct data_report){0};
+                p->report = (struct data_operation_report){0};
 }
 
 /* --- Starting and restarting --- */
 
-static void kill_all(struct copy_process *p)
+static void kill_server_and_helper(struct data_helper *p)
 {
         resource_cgroup_kill(p->cgroup);
-        copy_process_kill(p);
+        data_helper_kill(p);
 }
 
-static void on_ended(void *user, int status)
+static void on_helper_exit(void *user, int status)
 {
-        struct copy_process *p = user;
-        char how[CHILD_STATUS_TEXT], text[CHILD_STATUS_TEXT + 32];
+        struct data_helper *p = user;
+        char how[CHILD_STATUS_TEXT_SIZE], text[CHILD_STATUS_TEXT_SIZE + 32];
 
-        p->report = (struct data_report){0};
-        loop_timer_clear(p->timer);
-        if (p->for_good) {
-                if (!p->leaves)
-                        kill_all(p);
-                finish(p);
+        p->report = (struct data_operation_report){0};
+        loop_timer_cancel(p->timer);
+        if (p->final_shutdown) {
+                if (!p->exiting)
+                        kill_server_and_helper(p);
+                finish_shutdown(p);
                 return;
         }
-        if (p->leaves) {
-                p->leaves = p->stops = false;
-                p->settings = p->next;
-                launch(p);
+        if (p->exiting) {
+                p->exiting = p->stopping_server = false;
+                p->settings = p->pending_settings;
+                start_helper(p);
                 return;
         }
         supervised_restart_later(&p->helper);
         text_format(text, sizeof(text), "haven-data %s",
                     status == CHILD_STATUS_UNKNOWN ? "ended" : child_status_phrase(status, how));
-        if (!p->stops)
-                p->events->on_trouble(p->user, text);
+        if (!p->stopping_server)
+                p->events->on_failure(p->user, text);
 }
 
 /* Creates the server's cgroup. It lies outside the supervisor's cgroup tree, whose processes are killed when
  * the lease expires, so that the server keeps running. */
-static void make_cgroup(struct copy_process *p)
+static void make_cgroup(struct data_helper *p)
 {
-        char root[CGROUP_PATH];
+        char root[CGROUP_PATH_SIZE];
 
         if (!p->cgroup[0])
                 return;
@@ -192,7 +195,7 @@ static void make_cgroup(struct copy_process *p)
         for (int i = 0; i < 2; i++)
                 *strrchr(root, '/') = '\0';
         mkdir(root, 0755);
-        int error = resource_cgroup_make(p->cgroup);
+        int error = resource_cgroup_create(p->cgroup);
         if (error) {
                 log_warning("%s %s: cannot create cgroup %s: %s; haven starts the server without a cgroup",
                             p->engine, p->settings.resource, p->cgroup, strerror(-error));
@@ -200,10 +203,10 @@ static void make_cgroup(struct copy_process *p)
         }
 }
 
-static int begin(struct copy_process *p)
+static int spawn_and_connect_helper(struct data_helper *p)
 {
         static char release[] = "HAVEN_RELEASE=" HAVEN_VERSION;
-        char *argv[] = {(char *)p->world->setup.data, (char *)p->engine, NULL};
+        char *argv[] = {(char *)p->context->setup.data_helper_path, (char *)p->engine, NULL};
         char *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", release, NULL};
         const struct child_setup program = {.argv = argv,
                                             .environment = env,
@@ -214,11 +217,11 @@ static int begin(struct copy_process *p)
         return supervised_start(&p->helper, &program);
 }
 
-static void launch(void *user)
+static void start_helper(void *user)
 {
-        static char text[DATA_TALK_MAX];
-        struct copy_process *p = user;
-        int error = begin(p);
+        static char text[DATA_MESSAGE_SIZE_MAX];
+        struct data_helper *p = user;
+        int error = spawn_and_connect_helper(p);
 
         if (error) {
                 log_error("%s %s: cannot start the helper process that manages it (haven-data): %s",
@@ -226,58 +229,58 @@ static void launch(void *user)
                 supervised_restart_later(&p->helper);
                 return;
         }
-        send_text(p, text, data_settings_write(&p->settings, text, sizeof(text)));
+        send_text(p, text, data_settings_encode(&p->settings, text, sizeof(text)));
         explicit_bzero(text, sizeof(text)); /* The settings contain the replication secret. */
-        send_want(p);
+        send_desired_state(p);
 }
 
-static void on_time(void *user)
+static void on_timer(void *user)
 {
-        struct copy_process *p = user;
+        struct data_helper *p = user;
 
-        if (!p->helper.running && !p->for_good) {
-                launch(p);
+        if (!p->helper.running && !p->final_shutdown) {
+                start_helper(p);
                 return;
         }
-        if (p->leaves && p->helper.running) { /* haven-data hangs; kill it, but leave the server running. */
-                copy_process_kill(p);
+        if (p->exiting && p->helper.running) { /* haven-data hangs; kill it, but leave the server running. */
+                data_helper_kill(p);
                 return;
         }
         if (p->helper.running)
                 log_warning(
                         "%s %s: the server did not stop within the time set by 'stop-timeout'; killing the server",
                         p->engine, p->settings.resource);
-        kill_all(p);
-        p->leaves = true;
+        kill_server_and_helper(p);
+        p->exiting = true;
         if (!p->helper.running)
-                finish(p);
+                finish_shutdown(p);
 }
 
-struct copy_process *copy_process_new(struct resource_world *world, const char *engine, const char *cgroup,
-                                      const struct data_settings *settings,
-                                      const struct copy_process_events *events, void *user)
+struct data_helper *data_helper_new(struct resource_context *world, const char *engine, const char *cgroup,
+                                    const struct data_settings *settings,
+                                    const struct data_helper_callbacks *events, void *user)
 {
-        struct copy_process *p = calloc(1, sizeof(*p));
+        struct data_helper *p = calloc(1, sizeof(*p));
 
         if (!p)
                 return NULL;
-        *p = (struct copy_process){.world = world,
-                                   .engine = engine,
-                                   .settings = *settings,
-                                   .next = *settings,
-                                   .events = events,
-                                   .user = user};
+        *p = (struct data_helper){.context = world,
+                                  .engine = engine,
+                                  .settings = *settings,
+                                  .pending_settings = *settings,
+                                  .events = events,
+                                  .user = user};
         const struct supervised_setup helper = {.loop = world->setup.loop,
                                                 .backoff = BACKOFF,
-                                                .on_socket = on_socket,
+                                                .on_socket = on_socket_event,
                                                 .on_drain = read_messages,
-                                                .on_exit = on_ended,
-                                                .on_restart = launch,
+                                                .on_exit = on_helper_exit,
+                                                .on_restart = start_helper,
                                                 .user = p};
         text_copy(p->cgroup, sizeof(p->cgroup), cgroup);
-        p->timer = loop_timer_new(world->setup.loop, on_time, p);
+        p->timer = loop_timer_new(world->setup.loop, on_timer, p);
         if (supervised_init(&p->helper, &helper) != 0 || !p->timer) {
-                copy_process_free(p);
+                data_helper_free(p);
                 return NULL;
         }
         loop_timer_set(p->timer, SPAN_ZERO);
@@ -285,10 +288,10 @@ struct copy_process *copy_process_new(struct resource_world *world, const char *
 }
 
 /* Compares two sets of settings in their serialized form. */
-static bool is_same(const struct data_settings *a, const struct data_settings *b)
+static bool is_same_settings(const struct data_settings *a, const struct data_settings *b)
 {
-        static char x[DATA_TALK_MAX], y[DATA_TALK_MAX];
-        size_t n = data_settings_write(a, x, sizeof(x)), m = data_settings_write(b, y, sizeof(y));
+        static char x[DATA_MESSAGE_SIZE_MAX], y[DATA_MESSAGE_SIZE_MAX];
+        size_t n = data_settings_encode(a, x, sizeof(x)), m = data_settings_encode(b, y, sizeof(y));
         bool same = n == m && memcmp(x, y, n) == 0;
 
         explicit_bzero(x, n); /* The settings contain the replication secret. */
@@ -296,63 +299,63 @@ static bool is_same(const struct data_settings *a, const struct data_settings *b
         return same;
 }
 
-void copy_process_renew(struct copy_process *p, const struct data_settings *settings)
+void data_helper_reconfigure(struct data_helper *p, const struct data_settings *settings)
 {
         /* If the data directory of a database changes, the server must be stopped first. DRBD (which has a
          * `disk`) is excluded, because other resources might be using the device. The new haven-data applies
          * such a change to DRBD itself. */
         bool moved = settings->disk[0] == '\0' && strcmp(p->settings.data, settings->data) != 0;
 
-        if (is_same(&p->next, settings))
+        if (is_same_settings(&p->pending_settings, settings))
                 return;
-        p->next = *settings;
+        p->pending_settings = *settings;
         if (!p->helper.running) {
                 p->settings = *settings;
-        } else if (!p->leaves && moved) {
-                p->stops = true;
+        } else if (!p->exiting && moved) {
+                p->stopping_server = true;
                 loop_timer_set(p->timer, span_s(settings->stop_timeout));
-                send_want(p);
-        } else if (!p->leaves) {
-                let_go(p);
+                send_desired_state(p);
+        } else if (!p->exiting) {
+                request_helper_exit(p);
         }
 }
 
-void copy_process_want(struct copy_process *p, const struct data_want *want)
+void data_helper_set_desired_state(struct data_helper *p, const struct data_desired_state *want)
 {
-        p->want = *want;
-        p->wanted = true;
-        send_want(p);
+        p->desired = *want;
+        p->has_desired = true;
+        send_desired_state(p);
 }
 
-bool copy_process_runs(const struct copy_process *p)
+bool data_helper_is_running(const struct data_helper *p)
 {
         return p->helper.running;
 }
 
-void copy_process_kill(struct copy_process *p)
+void data_helper_kill(struct data_helper *p)
 {
         supervised_kill(&p->helper);
 }
 
-bool copy_process_call(struct copy_process *p, const struct data_call *call)
+bool data_helper_send_request(struct data_helper *p, const struct data_operation_request *call)
 {
         char text[256];
-        size_t n = data_call_write(call, text, sizeof(text));
+        size_t n = data_request_encode(call, text, sizeof(text));
 
-        return n > 0 && !p->stops && supervised_send(&p->helper, text, n) == 0;
+        return n > 0 && !p->stopping_server && supervised_send(&p->helper, text, n) == 0;
 }
 
-const struct data_report *copy_process_report(const struct copy_process *p)
+const struct data_operation_report *data_helper_last_report(const struct data_helper *p)
 {
         return &p->report;
 }
 
-struct copy_process *copy_process_next(const struct copy_process *p)
+struct data_helper *data_helper_next_stopping(const struct data_helper *p)
 {
-        return p->other;
+        return p->next_stopping;
 }
 
-void copy_process_free(struct copy_process *p)
+void data_helper_free(struct data_helper *p)
 {
         if (!p)
                 return;
@@ -362,12 +365,12 @@ void copy_process_free(struct copy_process *p)
         free(p);
 }
 
-void copy_process_end(struct copy_process *p, span limit)
+void data_helper_shut_down(struct data_helper *p, span limit)
 {
-        p->other = p->world->ending;
-        p->world->ending = p;
-        p->for_good = p->stops = true;
+        p->next_stopping = p->context->stopping_databases;
+        p->context->stopping_databases = p;
+        p->final_shutdown = p->stopping_server = true;
         supervised_cancel_restart(&p->helper);
         loop_timer_set(p->timer, p->helper.running ? limit : SPAN_ZERO);
-        send_want(p);
+        send_desired_state(p);
 }

@@ -16,11 +16,11 @@
 #include "config/node_overrides.h"
 #include "config/resource/replicas.h"
 #include "resource/database/settings.h"
+#include "resource/engine/resource_ops.h"
+#include "resource/types/database/data_helper.h"
 #include "resource/types/database/hang_detector.h"
 #include "resource/types/database/replica_health.h"
-#include "resource/types/database/data_helper.h"
 #include "resource/types/database/replica_switchover.h"
-#include "resource/engine/resource_ops.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -28,45 +28,45 @@
 #include <string.h>
 
 /* If a resource that uses the data has not stopped after this time, haven assumes that the resource is
- * blocked in a write that no replica will confirm. See is_lost(). */
-#define GIVES_UP span_s(10)
-#define TICK     span_ms(500)
-#define KILLS_IN span_s(3) /* The time for haven-data to kill a hung primary. */
+ * blocked in a write that no replica will confirm. See may_abort_pending_writes(). */
+#define BLOCKED_WRITE_TIMEOUT span_s(10)
+#define TICK_INTERVAL         span_ms(500)
+#define HUNG_KILL_TIMEOUT     span_s(3) /* The time for haven-data to kill a hung primary. */
 
-struct database {
+struct database_resource {
         struct resource r;
         /* The supervisor of haven-data. NULL if this node has no copy, or before the first call of
-         * copies(). */
-        struct copy_process *process;
-        const struct config *of; /* The configuration from which the settings were built. */
-        uint64_t named;          /* A bit mask of the nodes whose names are in haven-data's settings. */
+         * database_resource_set_replication(). */
+        struct data_helper *helper;
+        const struct config *settings_source; /* The configuration from which the settings were built. */
+        uint64_t named_nodes; /* A bit mask of the nodes whose names are in haven-data's settings. */
         struct data_node node[NODES_MAX];
-        struct cluster_copies copies; /* The desired state according to the cluster. */
-        bool rests;            /* The server is to be shut down, because no clients are to be served. */
-        bool closes;           /* The resources that use the data are being stopped. */
-        instant closing;       /* When `closes` became true. */
-        struct data_want want; /* The last desired state that was sent to haven-data. */
-        uint32_t orders;
+        struct replication_instructions instructions; /* The desired state according to the cluster. */
+        bool shut_down;      /* The server is to be shut down, because no clients are to be served. */
+        bool users_stopping; /* The resources that use the data are being stopped. */
+        instant users_stopping_since;      /* When `users_stopping` became true. */
+        struct data_desired_state desired; /* The last desired state that was sent to haven-data. */
+        uint32_t command_count;
         /* The command number (`order`) of the first command that asked haven-data for the current goal. A
          * report with a lower number predates that goal. */
-        uint64_t since;
-        struct copy_view view;
-        struct copy_health health;
-        struct copy_placement placement;
-        struct copy_switchover switchover;
-        struct copy_hang hang;
-        struct epoch hung; /* The last epoch whose primary was declared hung. */
+        uint64_t goal_command_id;
+        struct replica_view view;
+        struct replica_health health;
+        struct replica_placement placement;
+        struct replica_switchover switchover;
+        struct hang_detector hang;
+        struct epoch hung_epoch; /* The last epoch whose primary was declared hung. */
         struct loop_timer *tick;
-        struct resource_cgroup_await *emptied;
-        char cgroup[CGROUP_PATH];
+        struct resource_cgroup_waiter *cgroup_waiter;
+        char cgroup[CGROUP_PATH_SIZE];
 };
 
-static struct database *of(struct resource *r)
+static struct database_resource *as_database_resource(struct resource *r)
 {
-        return (struct database *)r;
+        return (struct database_resource *)r;
 }
 
-static struct epoch epoch_of(const struct resource *r)
+static struct epoch resource_epoch(const struct resource *r)
 {
         return (struct epoch){.term = r->epoch.term, .n = r->epoch.n};
 }
@@ -75,7 +75,7 @@ static struct epoch epoch_of(const struct resource *r)
 
 static const struct config_group *find_group(const struct resource *r)
 {
-        const struct config *c = r->world->setup.config;
+        const struct config *c = r->context->setup.config;
         int g = config_find_group(c, r->group);
 
         return g < 0 ? NULL : &c->group[g];
@@ -85,9 +85,9 @@ static const struct config_group *find_group(const struct resource *r)
  * that has been removed from the group but is still recorded as a synchronous replica, or whose confirmation
  * of writes the primary still waits for (K2). haven-data needs the name of such a node to remove it from the
  * database's list of synchronous replicas. */
-static uint64_t nodes_of(const struct database *c, const struct config_group *g)
+static uint64_t relevant_node_mask(const struct database_resource *c, const struct config_group *g)
 {
-        uint64_t nodes = c->copies.current | c->copies.wait | c->view.is.waits;
+        uint64_t nodes = c->instructions.sync_set | c->instructions.wait | c->view.status.waits;
 
         for (size_t i = 0; i < g->node_count; i++)
                 nodes |= 1ULL << g->node[i];
@@ -96,32 +96,32 @@ static uint64_t nodes_of(const struct database *c, const struct config_group *g)
 
 /* Updates the names and addresses of the nodes. A node that is no longer in the configuration keeps its
  * previous name. */
-static void name_nodes(struct database *c, const struct config_group *g)
+static void update_node_names(struct database_resource *c, const struct config_group *g)
 {
-        const struct config *config = c->r.world->setup.config;
+        const struct config *config = c->r.context->setup.config;
 
-        c->named = nodes_of(c, g);
+        c->named_nodes = relevant_node_mask(c, g);
         for (size_t i = 0; i < config->node_count; i++) {
                 const struct config_node *n = &config->node[i];
                 int link = config_as_drbd(&c->r.config)->link;
                 const struct ip *ip = link > 1 && (size_t)link <= n->address_count ? &n->address[link - 1]
                                                                                    : config_node_ip(n);
-                if (!(c->named >> i & 1))
+                if (!(c->named_nodes >> i & 1))
                         memset(&c->node[i], 0, sizeof(c->node[i]));
-                if (!(c->named >> i & 1) || !n->name[0])
+                if (!(c->named_nodes >> i & 1) || !n->name[0])
                         continue;
-                text_copy(c->node[i].name, DATA_NAME, n->name);
+                text_copy(c->node[i].name, DATA_NAME_SIZE, n->name);
                 if (ip)
                         ip_format(ip, c->node[i].address);
                 c->node[i].local[0] = '\0';
-                if (ip && (int)i == c->r.world->setup.self && !ip_equal(config_local_ip(n, ip), ip))
+                if (ip && (int)i == c->r.context->setup.self && !ip_equal(config_local_ip(n, ip), ip))
                         ip_format(config_local_ip(n, ip), c->node[i].local);
         }
 }
 
 /* Adds the settings for DRBD. Managing the kernel device requires root, and haven-data must know which file
  * system the group mounts on the device. */
-static void set_disk(const struct database *c, struct data_settings *s)
+static void add_drbd_settings(const struct database_resource *c, struct data_settings *s)
 {
         const struct config_group *g = find_group(&c->r);
 
@@ -130,34 +130,34 @@ static void set_disk(const struct database *c, struct data_settings *s)
         text_copy(s->user, sizeof(s->user), "root");
         text_copy(s->disk, sizeof(s->disk), c->r.config.drbd.disk);
         s->keep = c->r.config.drbd.keep;
-        const struct config_resource *mounted = g ? config_filesystem(g) : NULL;
+        const struct config_resource *mounted = g ? config_first_filesystem(g) : NULL;
         if (mounted)
                 text_copy(s->filesystem, sizeof(s->filesystem),
                           mounted->filesystem.fstype[0] ? mounted->filesystem.fstype : "ext4");
 }
 
-static void make_settings(const struct database *c, struct data_settings *s)
+static void build_helper_settings(const struct database_resource *c, struct data_settings *s)
 {
         const struct resource *r = &c->r;
-        const struct engine_setup *setup = &r->world->setup;
+        const struct engine_setup *setup = &r->context->setup;
 
         memset(s, 0, sizeof(*s)); /* The settings are compared byte by byte. */
-        data_settings_configure(s, setup->config, find_group(r), &r->config);
+        data_settings_from_config(s, setup->config, find_group(r), &r->config);
         text_copy(s->group, sizeof(s->group), r->group);
         text_copy(s->secret, sizeof(s->secret), setup->data_secret);
         text_format(s->memory, sizeof(s->memory), "%s/%s.%s/memory", setup->data_dir, r->group,
                     r->config.name);
         s->self = (uint8_t)setup->self;
         memcpy(s->node, c->node, sizeof(c->node));
-        set_disk(c, s);
+        add_drbd_settings(c, s);
 }
 
-static enum data_begin begin_with(enum copies_begin begin)
+static enum data_start_mode convert_bootstrap_mode(enum initial_data begin)
 {
         switch (begin) {
-        case COPIES_EMPTY: return DATA_EMPTY;
-        case COPIES_CHOSEN: return DATA_CHOSEN;
-        default: return DATA_KEPT;
+        case INITIAL_DATA_EMPTY: return DATA_START_EMPTY;
+        case INITIAL_DATA_CHOSEN: return DATA_START_FORCED;
+        default: return DATA_START_VERIFIED;
         }
 }
 
@@ -167,61 +167,61 @@ static enum data_begin begin_with(enum copies_begin begin)
  * This is necessary while the resources that use the data are being stopped. At that stage, this node may no
  * longer ask the leader to remove a failed replica from the synchronous set (rule 12). A process whose write
  * waits for that replica would therefore block forever and could not be stopped. The writes are given up once
- * the lease has expired, the cluster has issued a newer epoch, or the stop has lasted for GIVES_UP. Aborting
+ * the lease has expired, the cluster has issued a newer epoch, or the stop has lasted for BLOCKED_WRITE_TIMEOUT. Aborting
  * them is safe, because they have not been acknowledged. */
-static bool is_lost(const struct database *c)
+static bool may_abort_pending_writes(const struct database_resource *c)
 {
         instant now = instant_now();
 
-        return c->closes && resource_is_to_lead(&c->r) &&
-               (instant_reached(now, c->r.world->lease_end) ||
-                epoch_compare(c->copies.epoch, epoch_of(&c->r)) > 0 ||
-                instant_reached(now, instant_add(c->closing, GIVES_UP)));
+        return c->users_stopping && resource_should_be_primary(&c->r) &&
+               (instant_reached(now, c->r.context->lease_end) ||
+                epoch_compare(c->instructions.epoch, resource_epoch(&c->r)) > 0 ||
+                instant_reached(now, instant_add(c->users_stopping_since, BLOCKED_WRITE_TIMEOUT)));
 }
 
 /* Returns the number of seconds by which this node's replica must delay applying changes, as configured for a
  * delayed replica. Returns 0 while the replica is still recorded as synchronous (K9). */
-static uint32_t delay_of(const struct database *c)
+static uint32_t replica_delay_seconds(const struct database_resource *c)
 {
-        int self = c->r.world->setup.self;
+        int self = c->r.context->setup.self;
 
-        if (!(c->copies.asynchronous >> self & 1))
+        if (!(c->instructions.asynchronous >> self & 1))
                 return 0;
-        return (uint32_t)(config_replica_on(&c->r.config, c->node[self].name).delay.us / span_s(1).us);
+        return (uint32_t)(config_replica_for_node(&c->r.config, c->node[self].name).delay.us / span_s(1).us);
 }
 
-static struct data_want wanted(const struct database *c)
+static struct data_desired_state build_desired_state(const struct database_resource *c)
 {
-        const struct cluster_copies *k = &c->copies;
-        struct data_want w = {.goal = c->rests ? DATA_DOWN : DATA_FOLLOW,
-                              .epoch = k->epoch,
-                              .owner = k->follow == NODE_NONE ? DATA_NOBODY : k->follow,
-                              .set = k->current,
-                              .serial = k->serial,
-                              .committed = k->current != 0,
-                              .mark = k->mark,
-                              .strict = k->strict,
-                              .asynchronous = k->asynchronous,
-                              .delay = delay_of(c),
-                              .alone = c->r.maintenance,
-                              .lost = is_lost(c),
-                              .switchover = c->switchover.epoch,
-                              .hung = c->hung,
-                              .begin = begin_with(k->begin)};
+        const struct replication_instructions *k = &c->instructions;
+        struct data_desired_state w = {.goal = c->shut_down ? DATA_GOAL_DOWN : DATA_GOAL_REPLICA,
+                                       .epoch = k->epoch,
+                                       .owner = k->upstream == NODE_NONE ? DATA_NO_NODE : k->upstream,
+                                       .set = k->sync_set,
+                                       .serial = k->serial,
+                                       .committed = k->sync_set != 0,
+                                       .mark = k->may_mark,
+                                       .strict = k->strict,
+                                       .asynchronous = k->asynchronous,
+                                       .delay = replica_delay_seconds(c),
+                                       .alone = c->r.maintenance,
+                                       .lost = may_abort_pending_writes(c),
+                                       .switchover = c->switchover.epoch,
+                                       .hung = c->hung_epoch,
+                                       .begin = convert_bootstrap_mode(k->initial_data)};
 
         snprintf(w.document, sizeof(w.document), "%08x%02x%08x", k->version.term, k->version.author,
                  k->version.n);
-        if (!resource_is_to_lead(&c->r))
+        if (!resource_should_be_primary(&c->r))
                 return w;
-        w.goal = DATA_LEAD;
-        w.epoch = epoch_of(&c->r);
-        w.owner = (uint8_t)c->r.world->setup.self;
+        w.goal = DATA_GOAL_PRIMARY;
+        w.epoch = resource_epoch(&c->r);
+        w.owner = (uint8_t)c->r.context->setup.self;
         w.wait = k->wait;
         w.may_join = k->may_join;
         return w;
 }
 
-static bool is_same(const struct data_want *a, const struct data_want *b)
+static bool is_same_desired_state(const struct data_desired_state *a, const struct data_desired_state *b)
 {
         return a->goal == b->goal && epoch_equal(a->epoch, b->epoch) && a->owner == b->owner &&
                a->wait == b->wait && a->may_join == b->may_join && a->set == b->set &&
@@ -232,9 +232,9 @@ static bool is_same(const struct data_want *a, const struct data_want *b)
                strcmp(a->document, b->document) == 0;
 }
 
-static bool is_same_goal(const struct data_want *a, const struct data_want *b)
+static bool is_same_goal(const struct data_desired_state *a, const struct data_desired_state *b)
 {
-        return a->goal == b->goal && (a->goal != DATA_LEAD || epoch_equal(a->epoch, b->epoch));
+        return a->goal == b->goal && (a->goal != DATA_GOAL_PRIMARY || epoch_equal(a->epoch, b->epoch));
 }
 
 /* Each command to haven-data has a number (`order`), which haven-data repeats in its reports. The low 32 bits
@@ -244,43 +244,43 @@ static bool is_same_goal(const struct data_want *a, const struct data_want *b)
 #define REVISION_BITS 20
 #define REVISION_MASK ((1U << REVISION_BITS) - 1)
 
-static uint64_t next_order(struct database *c)
+static uint64_t next_command_id(struct database_resource *c)
 {
-        return (uint64_t)(c->copies.revision & REVISION_MASK) << 32 | ++c->orders;
+        return (uint64_t)(c->instructions.revision & REVISION_MASK) << 32 | ++c->command_count;
 }
 
-static uint32_t number_of(uint64_t order)
+static uint32_t command_sequence(uint64_t order)
 {
         return (uint32_t)order;
 }
 
-static uint32_t revision_of(const struct database *c, uint64_t order)
+static uint32_t command_revision(const struct database_resource *c, uint64_t order)
 {
-        uint32_t now = c->copies.revision;
+        uint32_t now = c->instructions.revision;
 
         return now - ((now - (uint32_t)(order >> 32)) & REVISION_MASK);
 }
 
-static void pass_on(struct database *c)
+static void send_desired_state(struct database_resource *c)
 {
-        struct data_want want = wanted(c);
+        struct data_desired_state want = build_desired_state(c);
 
-        if (!c->process || (c->orders && is_same(&want, &c->want)))
+        if (!c->helper || (c->command_count && is_same_desired_state(&want, &c->desired)))
                 return;
-        want.order = next_order(c);
-        if (!c->orders || !is_same_goal(&want, &c->want))
-                c->since = want.order;
-        c->want = want;
-        copy_process_want(c->process, &want);
+        want.order = next_command_id(c);
+        if (!c->command_count || !is_same_goal(&want, &c->desired))
+                c->goal_command_id = want.order;
+        c->desired = want;
+        data_helper_set_desired_state(c->helper, &want);
 }
 
 /* --- Reports from haven-data --- */
 
-static bool has_left(const struct database *c)
+static bool has_stepped_down(const struct database_resource *c)
 {
-        const struct epoch left = c->view.is.left;
+        const struct epoch left = c->view.status.left;
 
-        return c->view.heard && !epoch_none(left) && epoch_compare(left, epoch_of(&c->r)) >= 0;
+        return c->view.has_report && !epoch_is_none(left) && epoch_compare(left, resource_epoch(&c->r)) >= 0;
 }
 
 /* Returns true if the server may keep accepting writes although haven has not made it the primary. This
@@ -288,348 +288,361 @@ static bool has_left(const struct database *c)
  * until the cluster assigns the group to a node, but does not count as the primary of any epoch (see
  * take_step() in src/resource/database/iteration.c). The exception does not apply to a server that has ever been the cluster's
  * primary, or that must replicate from another node. */
-static bool serves_on(const struct database *c)
+static bool may_serve_unmanaged(const struct database_resource *c)
 {
-        const struct data_is *is = &c->view.is;
+        const struct data_observed_state *is = &c->view.status;
 
-        return c->want.goal == DATA_FOLLOW && c->want.owner == DATA_NOBODY && epoch_none(is->left) &&
-               (is->data == DATA_COPY_FOUND || is->data == DATA_COPY_NONE);
+        return c->desired.goal == DATA_GOAL_REPLICA && c->desired.owner == DATA_NO_NODE &&
+               epoch_is_none(is->left) &&
+               (is->data == DATA_REPLICA_UNVERIFIED || is->data == DATA_REPLICA_EMPTY);
 }
 
 /* Returns true if the resource counts as stopped. That is the case when haven-data has received the current
  * goal, and reports that the server is not the primary of any epoch. The server itself can still be running,
  * for example as a replica. */
-static bool has_stopped(const struct database *c)
+static bool has_stopped(const struct database_resource *c)
 {
-        const struct data_is *is = &c->view.is;
+        const struct data_observed_state *is = &c->view.status;
 
-        return c->view.heard && number_of(is->order) >= number_of(c->since) && epoch_none(is->epoch) &&
-               (is->role != DATA_ROLE_LEADER || serves_on(c));
+        return c->view.has_report && command_sequence(is->order) >= command_sequence(c->goal_command_id) &&
+               epoch_is_none(is->epoch) && (is->role != DATA_ROLE_PRIMARY || may_serve_unmanaged(c));
 }
 
-static void judge(struct database *c)
+static void evaluate_status(struct database_resource *c)
 {
         struct resource *r = &c->r;
-        const struct data_is *is = &c->view.is;
-        bool leads = is->role == DATA_ROLE_LEADER && epoch_equal(is->epoch, epoch_of(r));
+        const struct data_observed_state *is = &c->view.status;
+        bool leads = is->role == DATA_ROLE_PRIMARY && epoch_equal(is->epoch, resource_epoch(r));
 
         if (r->state == RESOURCE_STOPPING && has_stopped(c))
-                resource_say(r, RESOURCE_EV_STOPPED, "%s", is->text);
-        else if (resource_is_to_lead(r) && has_left(c))
-                resource_say(r, RESOURCE_EV_ENDED, "%s", is->text[0] ? is->text : "the server has stopped");
+                resource_report(r, RESOURCE_EV_STOPPED, "%s", is->text);
+        else if (resource_should_be_primary(r) && has_stepped_down(c))
+                resource_report(r, RESOURCE_EV_PRIMARY_LOST, "%s",
+                                is->text[0] ? is->text : "the server has stopped");
         else if (r->state == RESOURCE_STARTING && leads)
-                resource_say(r, RESOURCE_EV_STARTED, "%s", is->text);
-        else if (r->state == RESOURCE_LOOKING && leads)
-                resource_say(r, RESOURCE_EV_PRESENT, "%s", is->text);
+                resource_report(r, RESOURCE_EV_STARTED, "%s", is->text);
+        else if (r->state == RESOURCE_PROBING && leads)
+                resource_report(r, RESOURCE_EV_PRESENT, "%s", is->text);
 }
 
-static void on_is(void *user, const struct data_is *is)
+static void on_helper_status(void *user, const struct data_observed_state *is)
 {
-        struct database *c = user;
+        struct database_resource *c = user;
 
-        c->view.heard = true;
-        c->view.heard_at = instant_now();
-        c->view.revision = revision_of(c, is->order);
-        c->view.is = *is;
-        copy_health_update(&c->health, &c->want, is);
-        copy_hang_report(&c->hang, is);
-        copy_switchover_step(&c->switchover, &c->r, &c->placement);
-        judge(c);
-        resource_say(&c->r, RESOURCE_EV_COPY, "%s", "");
+        c->view.has_report = true;
+        c->view.reported_at = instant_now();
+        c->view.revision = command_revision(c, is->order);
+        c->view.status = *is;
+        replica_health_update(&c->health, &c->desired, is);
+        hang_detector_on_status(&c->hang, is);
+        replica_switchover_step(&c->switchover, &c->r, &c->placement);
+        evaluate_status(c);
+        resource_report(&c->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");
 }
 
-static void on_event(void *user, const char *text)
+static void on_helper_event(void *user, const char *text)
 {
-        struct database *c = user;
+        struct database_resource *c = user;
 
-        resource_say(&c->r, RESOURCE_EV_NOTE, "%s", text);
+        resource_report(&c->r, RESOURCE_EV_INFO, "%s", text);
 }
 
-static void on_trouble(void *user, const char *text)
+static void on_helper_failure(void *user, const char *text)
 {
-        struct database *c = user;
+        struct database_resource *c = user;
 
         /* `stalled` means that haven-data's probe of the server is waiting for a reply. That probe ended when
          * haven-data exited. */
-        c->view.is.stalled = false;
-        c->hang.silent = SPAN_ZERO;
+        c->view.status.stalled = false;
+        c->hang.report_age = SPAN_ZERO;
         /* If haven-data has exited without ever reporting, it could not start, and has already logged the
          * reason itself. */
-        if (!c->view.heard)
+        if (!c->view.has_report)
                 return;
-        log_warning("%s %s: %s; starting it again", c->r.kind->name, c->r.config.name, text);
+        log_warning("%s %s: %s; starting it again", c->r.ops->name, c->r.config.name, text);
 }
 
-static const struct copy_process_events events = {
-        .on_is = on_is, .on_event = on_event, .on_trouble = on_trouble};
+static const struct data_helper_callbacks helper_callbacks = {
+        .on_status = on_helper_status, .on_event = on_helper_event, .on_failure = on_helper_failure};
 
 /* --- Hung primaries --- */
 
-static bool is_given_up(const struct database *c)
+static bool is_declared_hung(const struct database_resource *c)
 {
-        return !epoch_none(c->hung) && epoch_equal(c->hung, epoch_of(&c->r));
+        return !epoch_is_none(c->hung_epoch) && epoch_equal(c->hung_epoch, resource_epoch(&c->r));
 }
 
 /* Kills a hung primary, but only if a replica can take over. Otherwise the kill would only add crash recovery
  * to the outage. */
-static void check_for_hang(struct database *c)
+static void check_for_hang(struct database_resource *c)
 {
         struct resource *r = &c->r;
 
-        copy_hang_count(&c->hang, r, c->process);
-        c->view.unresponsive = copy_hang_is_suspected(&c->hang, r);
-        if (!c->view.unresponsive || !c->placement.alternative || r->maintenance || is_given_up(c))
+        hang_detector_tick(&c->hang, r, c->helper);
+        c->view.unresponsive = hang_detector_suspects_hang(&c->hang, r);
+        if (!c->view.unresponsive || !c->placement.has_alternative || r->maintenance || is_declared_hung(c))
                 return;
-        if (r->state == RESOURCE_STARTED && copy_hang_has_expired(&c->hang, r)) {
-                c->hung = epoch_of(r);
-                resource_say(r, RESOURCE_EV_ENDED,
-                             "did not respond within the time set by 'hang-timeout', so haven kills it");
+        if (r->state == RESOURCE_STARTED && hang_detector_has_timed_out(&c->hang, r)) {
+                c->hung_epoch = resource_epoch(r);
+                resource_report(r, RESOURCE_EV_PRIMARY_LOST,
+                                "did not respond within the time set by 'hang-timeout', so haven kills it");
         } else if (r->state == RESOURCE_STOPPING && r->config.status_timeout.us > 0 &&
-                   !epoch_none(c->view.is.epoch) && epoch_equal(c->view.is.epoch, epoch_of(r))) {
-                c->hung = epoch_of(r);
-                resource_timer(r, KILLS_IN);
-                resource_say(
-                        r, RESOURCE_EV_NOTE,
+                   !epoch_is_none(c->view.status.epoch) &&
+                   epoch_equal(c->view.status.epoch, resource_epoch(r))) {
+                c->hung_epoch = resource_epoch(r);
+                resource_set_timeout(r, HUNG_KILL_TIMEOUT);
+                resource_report(
+                        r, RESOURCE_EV_INFO,
                         "killing the server, because it does not respond and a replica is waiting to take over");
         }
-        pass_on(c);
+        send_desired_state(c);
 }
 
 /* Reports a hung primary as stopped without waiting for its processes, which can survive SIGKILL while they
  * wait for a disk. The failover is safe anyway: the former primary cannot acknowledge a write without the
  * replica that takes over (K2). */
-static void abandon(struct database *c)
+static void abandon_hung_primary(struct database_resource *c)
 {
         resource_cgroup_kill(c->cgroup);
-        c->view.is.role = DATA_ROLE_FAILED;
-        c->view.is.epoch = (struct epoch){0};
-        text_copy(c->view.is.text, sizeof(c->view.is.text), "the server or its disk does not respond");
-        resource_say(&c->r, RESOURCE_EV_STOPPED, "had to be killed, because it did not stop normally");
+        c->view.status.role = DATA_ROLE_FAILED;
+        c->view.status.epoch = (struct epoch){0};
+        text_copy(c->view.status.text, sizeof(c->view.status.text),
+                  "the server or its disk does not respond");
+        resource_report(&c->r, RESOURCE_EV_STOPPED, "had to be killed, because it did not stop normally");
 }
 
 static void on_tick(void *user)
 {
-        struct database *c = user;
+        struct database_resource *c = user;
 
-        loop_timer_set(c->tick, TICK);
-        copy_switchover_step(&c->switchover, &c->r, &c->placement);
-        if (c->process)
+        loop_timer_set(c->tick, TICK_INTERVAL);
+        replica_switchover_step(&c->switchover, &c->r, &c->placement);
+        if (c->helper)
                 check_for_hang(c);
         /* The group is waiting for this replica to catch up. Send an event so that the group calls
-         * catches_up() again, which sets `delays` again if the wait continues. */
-        if (c->switchover.delays) {
-                c->switchover.delays = false;
-                resource_say(&c->r, RESOURCE_EV_COPY, "%s", "");
+         * database_is_catching_up() again, which sets `delays` again if the wait continues. */
+        if (c->switchover.primary_is_waiting) {
+                c->switchover.primary_is_waiting = false;
+                resource_report(&c->r, RESOURCE_EV_REPLICA_STATUS, "%s", "");
         }
 }
 
 /* --- Resource operations --- */
 
-static int init(struct resource *r)
+static int database_resource_init(struct resource *r)
 {
-        char root[CGROUP_PATH] = "";
+        char root[CGROUP_PATH_SIZE] = "";
 
-        if (r->world->setup.cgroup_root[0])
-                text_format(root, sizeof(root), "%s.data", r->world->setup.cgroup_root);
-        resource_cgroup_path(root, r->group, r->config.name, of(r)->cgroup);
+        if (r->context->setup.cgroup_root[0])
+                text_format(root, sizeof(root), "%s.data", r->context->setup.cgroup_root);
+        resource_cgroup_path(root, r->group, r->config.name, as_database_resource(r)->cgroup);
         /* DRBD needs no periodic timer. It has no server process that could hang, and its replica never has
          * to catch up before a switchover, because each write is applied before it is confirmed. */
         if (r->config.kind == RESOURCE_DRBD)
                 return 0;
-        of(r)->tick = loop_timer_new(r->world->setup.loop, on_tick, r);
-        if (!of(r)->tick)
+        as_database_resource(r)->tick = loop_timer_new(r->context->setup.loop, on_tick, r);
+        if (!as_database_resource(r)->tick)
                 return -ENOMEM;
-        loop_timer_set(of(r)->tick, TICK);
+        loop_timer_set(as_database_resource(r)->tick, TICK_INTERVAL);
         return 0;
 }
 
-static void done(struct resource *r)
+static void database_resource_destroy(struct resource *r)
 {
-        resource_cgroup_await_free(of(r)->emptied);
-        copy_process_free(of(r)->process);
-        loop_timer_free(of(r)->tick);
+        resource_cgroup_waiter_free(as_database_resource(r)->cgroup_waiter);
+        data_helper_free(as_database_resource(r)->helper);
+        loop_timer_free(as_database_resource(r)->tick);
 }
 
-static void forget_kill(struct database *c)
+static void cancel_kill_wait(struct database_resource *c)
 {
-        resource_cgroup_await_free(c->emptied);
-        c->emptied = NULL;
+        resource_cgroup_waiter_free(c->cgroup_waiter);
+        c->cgroup_waiter = NULL;
 }
 
 /* Asks haven-data to make the server the primary. If a reload has just added the resource, haven-data is not
- * running yet, and the request is sent by the next call of copies(). */
-static void start(struct resource *r)
+ * running yet, and the request is sent by the next call of database_resource_set_replication(). */
+static void database_resource_start(struct resource *r)
 {
-        forget_kill(of(r));
-        pass_on(of(r));
-        judge(of(r));
+        cancel_kill_wait(as_database_resource(r));
+        send_desired_state(as_database_resource(r));
+        evaluate_status(as_database_resource(r));
 }
 
-static void stop(struct resource *r)
+static void database_resource_stop(struct resource *r)
 {
-        forget_kill(of(r));
-        pass_on(of(r));
-        if (is_given_up(of(r)))
-                resource_timer(r, KILLS_IN);
-        if (!of(r)->process)
-                resource_say(r, RESOURCE_EV_STOPPED, "%s", "");
+        cancel_kill_wait(as_database_resource(r));
+        send_desired_state(as_database_resource(r));
+        if (is_declared_hung(as_database_resource(r)))
+                resource_set_timeout(r, HUNG_KILL_TIMEOUT);
+        if (!as_database_resource(r)->helper)
+                resource_report(r, RESOURCE_EV_STOPPED, "%s", "");
         else
-                judge(of(r));
+                evaluate_status(as_database_resource(r));
 }
 
 /* Probes whether the server that an earlier haven-core has left running is still the primary. The answer
  * arrives in a report from the new haven-data, which takes over that server. The probe may take up to the
  * start timeout, because the new haven-data might first have to wait for the previous one to exit. */
-static void look(struct resource *r)
+static void database_resource_probe(struct resource *r)
 {
-        pass_on(of(r));
-        resource_timer(r, r->config.start_timeout);
-        if (!of(r)->process)
-                resource_say(r, RESOURCE_EV_ABSENT, "%s", "");
+        send_desired_state(as_database_resource(r));
+        resource_set_timeout(r, r->config.start_timeout);
+        if (!as_database_resource(r)->helper)
+                resource_report(r, RESOURCE_EV_ABSENT, "%s", "");
 }
 
 static void on_killed(void *user)
 {
-        struct database *c = user;
+        struct database_resource *c = user;
 
-        forget_kill(c);
+        cancel_kill_wait(c);
         if (c->r.state == RESOURCE_STOPPING)
-                resource_say(&c->r, RESOURCE_EV_STOPPED,
-                             "had to be killed, because it did not stop normally");
+                resource_report(&c->r, RESOURCE_EV_STOPPED,
+                                "had to be killed, because it did not stop normally");
 }
 
-static bool expired(struct resource *r)
+static bool database_resource_on_timeout(struct resource *r)
 {
-        struct database *c = of(r);
+        struct database_resource *c = as_database_resource(r);
 
-        if (resource_is_to_lead(r)) {
-                resource_say(r, RESOURCE_EV_ENDED, "did not become the primary within start-timeout%s%s",
-                             c->view.is.text[0] ? "; last status: " : "", c->view.is.text);
+        if (resource_should_be_primary(r)) {
+                resource_report(r, RESOURCE_EV_PRIMARY_LOST,
+                                "did not become the primary within start-timeout%s%s",
+                                c->view.status.text[0] ? "; last status: " : "", c->view.status.text);
                 return true;
         }
-        if (r->state == RESOURCE_STOPPING && is_given_up(c)) {
-                abandon(c);
+        if (r->state == RESOURCE_STOPPING && is_declared_hung(c)) {
+                abandon_hung_primary(c);
                 return true;
         }
-        if (r->state != RESOURCE_STOPPING || !c->cgroup[0] || c->emptied)
+        if (r->state != RESOURCE_STOPPING || !c->cgroup[0] || c->cgroup_waiter)
                 return false;
         resource_cgroup_kill(c->cgroup);
-        c->emptied = resource_cgroup_await_new(r->world->setup.loop, c->cgroup, on_killed, c);
-        resource_timer(r, span_s(5));
-        return c->emptied != NULL;
+        c->cgroup_waiter = resource_cgroup_waiter_new(r->context->setup.loop, c->cgroup, on_killed, c);
+        resource_set_timeout(r, span_s(5));
+        return c->cgroup_waiter != NULL;
 }
 
 /* Shuts down the server and haven-data. The shutdown can continue after the resource has been freed. */
-static void withdraw(struct resource *r)
+static void database_resource_teardown(struct resource *r)
 {
-        struct database *c = of(r);
+        struct database_resource *c = as_database_resource(r);
 
-        if (c->process)
-                copy_process_end(c->process, r->config.stop_timeout);
-        c->process = NULL;
-        c->orders = 0;
-        c->view = (struct copy_view){0};
-        c->health = (struct copy_health){0};
-        c->hang = (struct copy_hang){0};
+        if (c->helper)
+                data_helper_shut_down(c->helper, r->config.stop_timeout);
+        c->helper = NULL;
+        c->command_count = 0;
+        c->view = (struct replica_view){0};
+        c->health = (struct replica_health){0};
+        c->hang = (struct hang_detector){0};
 }
 
-static void renew_settings(struct database *c, const struct config_group *g)
+static void update_helper_settings(struct database_resource *c, const struct config_group *g)
 {
         struct resource *r = &c->r;
         struct data_settings *s = malloc(sizeof(*s));
 
         if (!s)
-                return; /* The next call of copies() tries again. */
-        name_nodes(c, g);
-        make_settings(c, s);
-        if (c->process)
-                copy_process_renew(c->process, s);
+                return; /* The next call of database_resource_set_replication() tries again. */
+        update_node_names(c, g);
+        build_helper_settings(c, s);
+        if (c->helper)
+                data_helper_reconfigure(c->helper, s);
         else
-                c->process = copy_process_new(r->world, r->kind->name, c->cgroup, s, &events, c);
-        c->view.process = c->process;
-        c->of = r->world->setup.config;
+                c->helper = data_helper_new(r->context, r->ops->name, c->cgroup, s, &helper_callbacks, c);
+        c->view.helper = c->helper;
+        c->settings_source = r->context->setup.config;
         explicit_bzero(s, sizeof(*s));
         free(s);
 }
 
-static void copies(struct resource *r, const struct cluster_copies *wish, bool rests, bool closes)
+static void database_resource_set_replication(struct resource *r, const struct replication_instructions *wish,
+                                              bool rests, bool closes)
 {
-        struct database *c = of(r);
+        struct database_resource *c = as_database_resource(r);
         const struct config_group *g = find_group(r);
 
         if (!wish || !g) {
-                withdraw(r);
+                database_resource_teardown(r);
                 if (r->state == RESOURCE_STARTING)
-                        resource_say(
+                        resource_report(
                                 r, RESOURCE_EV_START_REFUSED,
                                 "this node has no copy of the data, because it is not among the group's configured nodes");
                 return;
         }
-        c->copies = *wish;
-        c->rests = rests;
-        c->closing = closes && !c->closes ? instant_now() : c->closing;
-        c->closes = closes;
-        if (!c->process || c->of != r->world->setup.config || c->named != nodes_of(c, g))
-                renew_settings(c, g);
-        pass_on(c);
+        c->instructions = *wish;
+        c->shut_down = rests;
+        c->users_stopping_since = closes && !c->users_stopping ? instant_now() : c->users_stopping_since;
+        c->users_stopping = closes;
+        if (!c->helper || c->settings_source != r->context->setup.config ||
+            c->named_nodes != relevant_node_mask(c, g))
+                update_helper_settings(c, g);
+        send_desired_state(c);
 }
 
-static int renew(struct resource *r, const struct config_resource *config)
+static int database_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
         if (config->kind == RESOURCE_DRBD)
                 r->config.drbd = config->drbd;
         else
                 r->config.database = config->database;
-        of(r)->of = NULL;
+        as_database_resource(r)->settings_source = NULL;
         return 0;
 }
 
-static const char *shown(const struct resource *r)
+static const char *database_resource_status_name(const struct resource *r)
 {
-        const struct database *c = (const struct database *)r;
+        const struct database_resource *c = (const struct database_resource *)r;
 
-        return r->state == RESOURCE_STOPPED && c->view.heard && c->view.is.role == DATA_ROLE_FOLLOWER
+        return r->state == RESOURCE_STOPPED && c->view.has_report && c->view.status.role == DATA_ROLE_REPLICA
                        ? "follows"
                        : NULL;
 }
 
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void database_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
-        if (!of(r)->process)
+        if (!as_database_resource(r)->helper)
                 return;
-        copy_problems(&of(r)->health, r, &of(r)->want, to);
-        copy_hang_problems(&of(r)->hang, r, to);
-        copy_switchover_problems(r, to);
+        replica_health_report_problems(&as_database_resource(r)->health, r, &as_database_resource(r)->desired,
+                                       to);
+        hang_detector_report_problems(&as_database_resource(r)->hang, r, to);
+        replica_switchover_report_lag(r, to);
 }
 
-static bool catches_up(struct resource *r, struct engine_epoch epoch)
+static bool database_is_catching_up(struct resource *r, struct engine_epoch epoch)
 {
-        return copy_switchover_delays(&of(r)->switchover);
+        return replica_switchover_must_wait(&as_database_resource(r)->switchover);
 }
 
-void resource_copy_place(struct resource *r, const struct copy_placement *placement)
+void resource_set_replica_placement(struct resource *r, const struct replica_placement *placement)
 {
-        if (!resource_kind_is_copy(r->config.kind) || !of(r)->tick)
+        if (!config_type_is_replicated(r->config.kind) || !as_database_resource(r)->tick)
                 return;
-        if (!epoch_equal(placement->switchover, of(r)->placement.switchover))
-                loop_timer_set_next(of(r)->tick);
-        of(r)->placement = *placement;
-        copy_switchover_place(&of(r)->switchover, placement);
+        if (!epoch_equal(placement->switchover, as_database_resource(r)->placement.switchover))
+                loop_timer_set_soon(as_database_resource(r)->tick);
+        as_database_resource(r)->placement = *placement;
+        replica_switchover_set_placement(&as_database_resource(r)->switchover, placement);
 }
 
-const struct copy_view *resource_copy(const struct resource *r)
+const struct replica_view *resource_get_replica_view(const struct resource *r)
 {
-        return resource_kind_is_copy(r->config.kind) ? &((const struct database *)r)->view : NULL;
+        return config_type_is_replicated(r->config.kind) ? &((const struct database_resource *)r)->view
+                                                         : NULL;
 }
 
-#define KIND(called)                                                                                         \
+#define DATABASE_RESOURCE_OPS(called)                                                                        \
         {                                                                                                    \
-                .name = (called), .size = sizeof(struct database), .init = init, .done = done,               \
-                .start = start, .stop = stop, .look = look, .expired = expired, .renew = renew,              \
-                .withdraw = withdraw, .shown = shown, .copies = copies, .readiness = readiness,              \
-                .catches_up = catches_up,                                                                    \
+                .name = (called), .size = sizeof(struct database_resource), .init = database_resource_init,  \
+                .destroy = database_resource_destroy, .start = database_resource_start,                      \
+                .stop = database_resource_stop, .probe = database_resource_probe,                            \
+                .on_timeout = database_resource_on_timeout, .reconfigure = database_resource_reconfigure,    \
+                .teardown = database_resource_teardown, .status_name = database_resource_status_name,        \
+                .set_replication = database_resource_set_replication,                                        \
+                .report_problems = database_resource_report_problems,                                        \
+                .delays_switchover = database_is_catching_up,                                                \
         }
 
-const struct kind kind_postgresql = KIND("postgresql");
-const struct kind kind_mariadb = KIND("mariadb");
-const struct kind kind_drbd = KIND("drbd");
+const struct resource_ops resource_ops_postgresql = DATABASE_RESOURCE_OPS("postgresql");
+const struct resource_ops resource_ops_mariadb = DATABASE_RESOURCE_OPS("mariadb");
+const struct resource_ops resource_ops_drbd = DATABASE_RESOURCE_OPS("drbd");

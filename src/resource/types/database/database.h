@@ -8,37 +8,37 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct copy_view {
-        /* True once haven-data has sent a report to this haven-core process. Until then, `is` holds no valid
+struct replica_view {
+        /* True once haven-data has sent a report to this haven-core process. Until then, `status` holds no valid
          * report. */
-        bool heard;
-        instant heard_at; /* When the latest report arrived. */
-        /* The revision of the cluster's instructions (struct cluster_copies) that haven-data had received
-         * when it sent the report `is`. */
+        bool has_report;
+        instant reported_at; /* When the latest report arrived. */
+        /* The revision of the cluster's instructions (struct replication_instructions) that haven-data had received
+         * when it sent the report `status`. */
         uint32_t revision;
         bool unresponsive; /* The server is suspected of hanging. */
         /* The supervisor of haven-data, or NULL if this node has no copy of the data. */
-        struct copy_process *process;
+        struct data_helper *helper;
         /* The latest report from haven-data. Its node numbers, and the bits of its node masks, are indices
          * into config.node. */
-        struct data_is is;
+        struct data_observed_state status;
 };
 
 /* What the database resource on this node needs to know about the cluster's plans for placing its group. */
-struct copy_placement {
+struct replica_placement {
         struct epoch
                 /* If a switchover to this node is in progress and the old primary is still serving, the epoch
                  * in which this node will take over. Otherwise zero. */
                 switchover;
         /* True if the group could run on another node without any restriction. This is computed only during a
          * switchover to this node or while the local server is unresponsive, and is false at other times. */
-        bool alternative;
+        bool has_alternative;
 };
 
 struct engine;
 struct resource;
 
-/* Passes the placement to the group's replicated resource. Call it before each engine_copies(). */
-void engine_copy_place(struct engine *e, int group, const struct copy_placement *placement);
+/* Passes the placement to the group's replicated resource. Call it before each engine_set_replication(). */
+void engine_set_replica_placement(struct engine *e, int group, const struct replica_placement *placement);
 /* Passes the placement to one resource. Does nothing if the resource is not a database. */
-void resource_copy_place(struct resource *r, const struct copy_placement *placement);
+void resource_set_replica_placement(struct resource *r, const struct replica_placement *placement);

@@ -2,8 +2,8 @@
  * haven-data. */
 #include "resource/types/database/replica_health.h"
 
-#include "base/text.h"
 #include "base/problem/problem.h"
+#include "base/text.h"
 
 /* A report counts as outdated after this time. haven-data normally reports every second, and every 10 s while
  * the server keeps failing. */
@@ -139,85 +139,93 @@ static const struct problem_type connection_refused = {
                 "fix the error that is shown as the cause (the kernel log has DRBD's own message); haven then reconnects automatically",
 };
 
-static const struct problem_type *const warning_types[DATA_WARNINGS] = {
-        [DATA_WARN_COMMITS] = &unsafe_commits,     [DATA_WARN_ARCHIVE] = &archive_failing,
-        [DATA_WARN_TABLES] = &tables_unprotected,  [DATA_WARN_FILTER] = &changes_filtered,
-        [DATA_WARN_INDEXES] = &indexes_invalid,    [DATA_WARN_EXTERNAL] = &external_replica,
-        [DATA_WARN_CONFIG] = &config_invalid,      [DATA_WARN_PROMOTION] = &promotion_blocked,
-        [DATA_WARN_DIFFERENT] = &settings_differ,  [DATA_WARN_RESTART] = &restart_pending,
-        [DATA_WARN_PAUSED] = &replay_paused,       [DATA_WARN_SLOTS_STALE] = &slot_stale,
-        [DATA_WARN_SLOTS_MISSING] = &slot_missing, [DATA_WARN_REFUSED] = &connection_refused,
+static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
+        [DATA_WARN_UNSAFE_COMMITS] = &unsafe_commits,
+        [DATA_WARN_ARCHIVE] = &archive_failing,
+        [DATA_WARN_UNSAFE_TABLES] = &tables_unprotected,
+        [DATA_WARN_FILTER] = &changes_filtered,
+        [DATA_WARN_INDEXES] = &indexes_invalid,
+        [DATA_WARN_EXTERNAL_REPLICA] = &external_replica,
+        [DATA_WARN_CONFIG] = &config_invalid,
+        [DATA_WARN_PROMOTION] = &promotion_blocked,
+        [DATA_WARN_CONFIG_MISMATCH] = &settings_differ,
+        [DATA_WARN_RESTART] = &restart_pending,
+        [DATA_WARN_PAUSED] = &replay_paused,
+        [DATA_WARN_SLOTS_STALE] = &slot_stale,
+        [DATA_WARN_SLOTS_MISSING] = &slot_missing,
+        [DATA_WARN_REFUSED] = &connection_refused,
 };
 
-static bool is_serving(const struct data_is *is)
+static bool is_serving(const struct data_observed_state *is)
 {
-        return is->role == DATA_ROLE_LEADER || is->role == DATA_ROLE_FOLLOWER;
+        return is->role == DATA_ROLE_PRIMARY || is->role == DATA_ROLE_REPLICA;
 }
 
 /* Records the time of the report, and tracks whether the server keeps failing. A server that cannot start
  * alternates between "starting" and "failed", so a report of "starting" does not end a series of failures.
  * The series ends when the server works or is meant to be down, or when no failure has been reported for
  * STALE_AFTER. */
-void copy_health_update(struct copy_health *h, const struct data_want *want, const struct data_is *is)
+void replica_health_update(struct replica_health *h, const struct data_desired_state *want,
+                           const struct data_observed_state *is)
 {
         bool stays_down = is->role == DATA_ROLE_DOWN && want->alone;
 
-        h->reported = instant_now();
+        h->reported_at = instant_now();
         if (!is->answers_unknown || !is_serving(is))
-                h->unasked = (instant){0};
-        else if (h->unasked.us == 0)
-                h->unasked = h->reported;
-        if (want->goal != DATA_DOWN && (is->role == DATA_ROLE_FAILED || stays_down)) {
+                h->unresponsive_since = (instant){0};
+        else if (h->unresponsive_since.us == 0)
+                h->unresponsive_since = h->reported_at;
+        if (want->goal != DATA_GOAL_DOWN && (is->role == DATA_ROLE_FAILED || stays_down)) {
                 if (h->first_failed.us == 0)
-                        h->first_failed = h->reported;
-                h->last_failed = h->reported;
+                        h->first_failed = h->reported_at;
+                h->last_failed = h->reported_at;
                 text_copy(h->failure, sizeof(h->failure), is->text);
-        } else if (want->goal == DATA_DOWN || is_serving(is) ||
-                   instant_reached(h->reported, instant_add(h->last_failed, STALE_AFTER))) {
+        } else if (want->goal == DATA_GOAL_DOWN || is_serving(is) ||
+                   instant_reached(h->reported_at, instant_add(h->last_failed, STALE_AFTER))) {
                 h->first_failed = h->last_failed = (instant){0};
         }
 }
 
-static bool primary_is_offline(const struct resource *r, const struct data_want *want)
+static bool primary_is_offline(const struct resource *r, const struct data_desired_state *want)
 {
-        const struct engine_setup *setup = &r->world->setup;
+        const struct engine_setup *setup = &r->context->setup;
 
-        return want->owner != DATA_NOBODY && want->owner != setup->self && setup->is_silent &&
-               setup->is_silent(setup->user, want->owner);
+        return want->owner != DATA_NO_NODE && want->owner != setup->self && setup->is_offline &&
+               setup->is_offline(setup->user, want->owner);
 }
 
-void copy_problems(struct copy_health *h, const struct resource *r, const struct data_want *want,
-                   const struct problem_sink *to)
+void replica_health_report_problems(struct replica_health *h, const struct resource *r,
+                                    const struct data_desired_state *want, const struct problem_sink *to)
 {
-        const struct copy_view *view = resource_copy(r);
-        bool is_replica = want->goal != DATA_LEAD;
+        const struct replica_view *view = resource_get_replica_view(r);
+        bool is_replica = want->goal != DATA_GOAL_PRIMARY;
 
-        if (h->reported.us == 0)
-                h->reported = to->now;
-        if (!view->heard || instant_reached(to->now, instant_add(h->reported, STALE_AFTER))) {
+        if (h->reported_at.us == 0)
+                h->reported_at = to->now;
+        if (!view->has_report || instant_reached(to->now, instant_add(h->reported_at, STALE_AFTER))) {
                 problem_raise(to, &state_unknown,
                               "the haven-data process, which manages the replicated data on this node, %s",
-                              view->heard ? "has stopped reporting" : "has not reported yet")
+                              view->has_report ? "has stopped reporting" : "has not reported yet")
                         ->disqualifies = is_replica;
                 return;
         }
-        if (h->unasked.us != 0 && !view->unresponsive &&
-            instant_reached(to->now, instant_add(h->unasked, STALE_AFTER)))
+        if (h->unresponsive_since.us != 0 && !view->unresponsive &&
+            instant_reached(to->now, instant_add(h->unresponsive_since, STALE_AFTER)))
                 problem_set_remedy(
                         problem_raise(
                                 to, &state_unknown,
                                 "haven cannot query the running database server, and so cannot manage its replication"),
                         "check the server's load, its free connection slots and its Unix socket");
-        if (view->is.full) {
+        if (view->status.full) {
                 problem_raise(to, &disk_full, "the disk that holds %s or its log is almost full",
-                              config_copy_path(&r->config));
+                              config_replicated_path(&r->config));
         } else if (h->first_failed.us != 0 && !primary_is_offline(r, want)) {
                 struct problem *p = problem_raise(to, &server_failing, "%s",
                                                   h->failure[0] ? h->failure : "the server has failed");
                 p->confirmed = instant_reached(h->last_failed, instant_add(h->first_failed, FAILING_AFTER));
                 p->disqualifies = is_replica;
         }
-        for (int i = 0; i < DATA_WARNINGS && is_serving(&view->is); i++)
-                if (view->is.warning[i][0])
-                        problem_raise(to, warning_types[i], "%s", view->is.warning[i]);
+        for (int i = 0; i < DATA_WARNING_COUNT && is_serving(&view->status); i++)
+                if (view->status.warning[i][0])
+                        problem_raise(to, warning_types[i], "%s", view->status.warning[i]);
 }

@@ -6,7 +6,7 @@
 
 /* The longest time that a switchover waits for the replica to catch up. It must be less than the 90 s for
  * which a havend that is shutting down waits for its groups to begin stopping. */
-#define LONGEST_WAIT span_s(60)
+#define CATCH_UP_TIMEOUT span_s(60)
 
 static const struct problem_type replica_lagging = {
         .code = "data-replica-lagging",
@@ -15,58 +15,61 @@ static const struct problem_type replica_lagging = {
                 "let the replica catch up by resuming its replay, if paused, or by reducing the write load on the primary; then repeat 'haven move'",
 };
 
-void copy_switchover_place(struct copy_switchover *s, const struct copy_placement *placement)
+void replica_switchover_set_placement(struct replica_switchover *s, const struct replica_placement *placement)
 {
         if (!epoch_equal(s->epoch, placement->switchover))
-                *s = (struct copy_switchover){
-                        .epoch = placement->switchover, .since = instant_now(), .delays = s->delays};
+                *s = (struct replica_switchover){.epoch = placement->switchover,
+                                                 .since = instant_now(),
+                                                 .primary_is_waiting = s->primary_is_waiting};
 }
 
-bool copy_switchover_delays(struct copy_switchover *s)
+bool replica_switchover_must_wait(struct replica_switchover *s)
 {
-        s->delays = !epoch_none(s->epoch) && !s->caught_up;
-        return s->delays;
+        s->primary_is_waiting = !epoch_is_none(s->epoch) && !s->caught_up;
+        return s->primary_is_waiting;
 }
 
-static void give_up(struct copy_switchover *s, struct resource *r, bool alternative)
+static void handle_catch_up_timeout(struct replica_switchover *s, struct resource *r, bool alternative)
 {
         static const char declined[] =
                 "did not catch up with the primary in time, so the switchover is canceled";
 
         if (!alternative) {
                 s->caught_up = true;
-                resource_say(
-                        r, RESOURCE_EV_NOTE, "%s",
+                resource_report(
+                        r, RESOURCE_EV_INFO, "%s",
                         "the switchover continues although the replica has not caught up, because no other node can run the group");
                 return;
         }
-        resource_say(r, RESOURCE_EV_UNFIT, "%s", declined);
-        resource_say(r, RESOURCE_EV_LESSER, "%s", declined);
+        resource_report(r, RESOURCE_EV_INELIGIBLE, "%s", declined);
+        resource_report(r, RESOURCE_EV_PREFERENCE_LOWERED, "%s", declined);
 }
 
-void copy_switchover_step(struct copy_switchover *s, struct resource *r,
-                          const struct copy_placement *placement)
+void replica_switchover_step(struct replica_switchover *s, struct resource *r,
+                             const struct replica_placement *placement)
 {
-        const struct data_is *is = &resource_copy(r)->is;
-        bool lags = is->behind && !resource_is_to_lead(r);
+        const struct data_observed_state *is = &resource_get_replica_view(r)->status;
+        bool lags = is->behind && !resource_should_be_primary(r);
 
-        if (epoch_none(s->epoch)) {
+        if (epoch_is_none(s->epoch)) {
                 if (!lags)
-                        resource_say(r, RESOURCE_EV_EQUAL, "%s", "is no longer a lagging replica");
-                resource_say(r, RESOURCE_EV_FIT, "%s", lags ? "is a lagging replica" : "is a replica");
+                        resource_report(r, RESOURCE_EV_PREFERENCE_RESTORED, "%s",
+                                        "is no longer a lagging replica");
+                resource_report(r, RESOURCE_EV_ELIGIBLE, "%s",
+                                lags ? "is a lagging replica" : "is a replica");
                 return;
         }
-        if (r->unfit || s->caught_up)
+        if (r->ineligible || s->caught_up)
                 return;
         s->caught_up = epoch_equal(is->caught_up, s->epoch);
-        if (!s->caught_up && s->delays &&
-            span_between(s->since, instant_now()).us > span_min(r->config.start_timeout, LONGEST_WAIT).us)
-                give_up(s, r, placement->alternative);
+        if (!s->caught_up && s->primary_is_waiting &&
+            span_between(s->since, instant_now()).us > span_min(r->config.start_timeout, CATCH_UP_TIMEOUT).us)
+                handle_catch_up_timeout(s, r, placement->has_alternative);
 }
 
-void copy_switchover_problems(const struct resource *r, const struct problem_sink *to)
+void replica_switchover_report_lag(const struct resource *r, const struct problem_sink *to)
 {
-        if (r->lesser)
+        if (r->less_preferred)
                 problem_raise(
                         to, &replica_lagging,
                         "the replica is still behind in applying the changes that it has received; this lag caused an earlier switchover to be canceled");

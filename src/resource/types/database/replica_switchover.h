@@ -7,25 +7,26 @@
  * continues although the replica is lagging. */
 #pragma once
 
-#include "resource/types/database/database.h"
 #include "resource/engine/resource_ops.h"
+#include "resource/types/database/database.h"
 
 /* Initialize this struct with zeros. */
-struct copy_switchover {
+struct replica_switchover {
         struct epoch epoch; /* The epoch of the switchover to this node, if there is one. */
         instant since;
-        bool caught_up; /* The replica has caught up, or the switchover proceeds regardless. */
-        bool delays;    /* The primary is waiting for this node. */
+        bool caught_up;          /* The replica has caught up, or the switchover proceeds regardless. */
+        bool primary_is_waiting; /* The primary is waiting for this node. */
 };
 
-void copy_switchover_place(struct copy_switchover *s, const struct copy_placement *placement);
+void replica_switchover_set_placement(struct replica_switchover *s,
+                                      const struct replica_placement *placement);
 /* Returns true if a switchover to this node is waiting for the replica to catch up, so that the old primary
- * must keep serving. See `catches_up` in struct kind. */
-bool copy_switchover_delays(struct copy_switchover *s);
+ * must keep serving. See `delays_switchover` in struct resource_ops. */
+bool replica_switchover_must_wait(struct replica_switchover *s);
 /* Checks whether the replica has caught up or has run out of time. Call this function after each report from
- * haven-data, and twice a second. Afterward, the caller must send RESOURCE_EV_COPY, so that a group that is
+ * haven-data, and twice a second. Afterward, the caller must send RESOURCE_EV_REPLICA_STATUS, so that a group that is
  * waiting for the replica checks again. */
-void copy_switchover_step(struct copy_switchover *s, struct resource *r,
-                          const struct copy_placement *placement);
-/* Raises the problem of a lagging replica. See `readiness` in struct kind. */
-void copy_switchover_problems(const struct resource *r, const struct problem_sink *to);
+void replica_switchover_step(struct replica_switchover *s, struct resource *r,
+                             const struct replica_placement *placement);
+/* Raises the problem of a lagging replica. See `report_problems` in struct resource_ops. */
+void replica_switchover_report_lag(const struct resource *r, const struct problem_sink *to);

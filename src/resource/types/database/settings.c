@@ -6,56 +6,58 @@
 
 #include <string.h>
 
-static const char *const replication_tls[] = {"prefer", "require", "verify", NULL};
+static const char *const replication_tls_modes[] = {"prefer", "require", "verify", NULL};
 
-#define DATABASE_WORDS(section, owner)                                                                          \
+#define DATABASE_SETTINGS(section, owner)                                                                       \
         {section,                                                                                               \
          "data",                                                                                                \
-         &type_path,                                                                                            \
+         &value_type_path,                                                                                      \
          .required = true,                                                                                      \
          .offset = RESOURCE_FIELD(database.data),                                                               \
-         .most = 256,                                                                                           \
+         .max = 256,                                                                                            \
          .help = "the data directory, which is the same on every node"},                                        \
-                OPTIONAL_WORD(section, "port", type_int, database.port, "0", .least = 0, .most = 65535,         \
-                              .help = "TCP port; 0 uses the server's own configuration"),                       \
-                OPTIONAL_WORD(                                                                                  \
-                        section, "config", type_path, database.config_file, "", .most = 256,                    \
+                OPTIONAL_SETTING(section, "port", value_type_int, database.port, "0", .min = 0,                 \
+                                 .max = 65535, .help = "TCP port; 0 uses the server's own configuration"),      \
+                OPTIONAL_SETTING(                                                                               \
+                        section, "config", value_type_path, database.config_file, "", .max = 256,               \
                         .help = "server configuration file; default: derived from the data directory"),         \
-                OPTIONAL_WORD(                                                                                  \
-                        section, "programs", type_path, database.programs, "", .most = 256,                     \
+                OPTIONAL_SETTING(                                                                               \
+                        section, "programs", value_type_path, database.programs, "", .max = 256,                \
                         .help = "directory of the server programs; default: chosen by data directory version"), \
-                OPTIONAL_WORD(section, "user", type_user, database.user, owner, .most = 32,                     \
-                              .help = "user that runs the server"),                                             \
-                OPTIONAL_WORD(section, "replication-tls", type_later_choice, database.replication_tls, "",      \
-                              .choices = replication_tls,                                                       \
-                              .help = "encryption of replication connections; default: prefer"),                \
-                OPTIONAL_WORD(section, "replication-ca", type_path, database.replication_ca, "",                \
-                              .most = 256, .help = "trusted certificates for replication-tls = verify"),        \
-                OPTIONAL_WORD(                                                                                  \
-                        section, "hang-timeout", type_span, status_timeout, "20s", .least = 0, .most = HOUR,    \
+                OPTIONAL_SETTING(section, "user", value_type_user, database.user, owner, .max = 32,             \
+                                 .help = "user that runs the server"),                                          \
+                OPTIONAL_SETTING(section, "replication-tls", value_type_optional_choice,                        \
+                                 database.replication_tls, "", .choices = replication_tls_modes,                \
+                                 .help = "encryption of replication connections; default: prefer"),             \
+                OPTIONAL_SETTING(section, "replication-ca", value_type_path, database.replication_ca, "",       \
+                                 .max = 256, .help = "trusted certificates for replication-tls = verify"),      \
+                OPTIONAL_SETTING(                                                                               \
+                        section, "hang-timeout", value_type_span, status_timeout, "20s", .min = 0,              \
+                        .max = HOUR,                                                                            \
                         .help = "time without a response from the primary before a failover; 0s: never"),       \
-                DURATION_WORD(section, "start-timeout", start_timeout, HOUR, "1m",                              \
-                              "timeout for becoming writable"),                                                 \
-                DURATION_WORD(section, "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping")
+                DURATION_SETTING(section, "start-timeout", start_timeout, HOUR, "1m",                           \
+                                 "timeout for becoming writable"),                                              \
+                DURATION_SETTING(section, "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping")
 
-#define REPLICA_WORDS(section)                                                                               \
-        OPTIONAL_WORD(section, "asynchronous", type_asynchronous, database.replica, "", .list = true,        \
-                      .help = "nodes whose replicas are always asynchronous"),                               \
-                OPTIONAL_WORD(section, "delay", type_delays, database.replica, "", .list = true,             \
-                              .help = "NODE=DURATION pairs: replicas that apply changes later"),             \
-                OPTIONAL_WORD(section, "never-promote", type_never_promote, database.replica, "",            \
-                              .list = true, .help = "nodes that are never promoted automatically"),          \
-                OPTIONAL_WORD(section, "synchronous-strict", type_later_bool, database.synchronous_strict,   \
-                              "no", .help = "whether commits wait while there is no synchronous replica")
+#define REPLICA_SETTINGS(section)                                                                            \
+        OPTIONAL_SETTING(section, "asynchronous", value_type_asynchronous, database.replica, "",             \
+                         .is_list = true, .help = "nodes whose replicas are always asynchronous"),           \
+                OPTIONAL_SETTING(section, "delay", value_type_delays, database.replica, "", .is_list = true, \
+                                 .help = "NODE=DURATION pairs: replicas that apply changes later"),          \
+                OPTIONAL_SETTING(section, "never-promote", value_type_never_promote, database.replica, "",   \
+                                 .is_list = true, .help = "nodes that are never promoted automatically"),    \
+                OPTIONAL_SETTING(section, "synchronous-strict", value_type_optional_bool,                    \
+                                 database.synchronous_strict, "no",                                          \
+                                 .help = "whether commits wait while there is no synchronous replica")
 
-static const struct word postgresql_words[] = {
-        DATABASE_WORDS("postgresql", "postgres"),
-        REPLICA_WORDS("postgresql"),
+static const struct config_setting postgresql_settings[] = {
+        DATABASE_SETTINGS("postgresql", "postgres"),
+        REPLICA_SETTINGS("postgresql"),
 };
 
-static const struct word mariadb_words[] = {
-        DATABASE_WORDS("mariadb", "mysql"),
-        REPLICA_WORDS("mariadb"),
+static const struct config_setting mariadb_settings[] = {
+        DATABASE_SETTINGS("mariadb", "mysql"),
+        REPLICA_SETTINGS("mariadb"),
 };
 
 static void data_directory(const struct config_resource *r, char path[static RESOURCE_PATH_SIZE])
@@ -78,8 +80,8 @@ static bool same_server(const struct config_resource *a, const struct config_res
 
 const struct resource_type resource_type_postgresql = {
         .name = "postgresql",
-        .words = postgresql_words,
-        .word_count = COUNT(postgresql_words),
+        .settings = postgresql_settings,
+        .setting_count = ARRAY_SIZE(postgresql_settings),
         .data_directory = data_directory,
         .same_instance = same_instance,
         .same_server = same_server,
@@ -90,8 +92,8 @@ const struct resource_type resource_type_postgresql = {
 
 const struct resource_type resource_type_mariadb = {
         .name = "mariadb",
-        .words = mariadb_words,
-        .word_count = COUNT(mariadb_words),
+        .settings = mariadb_settings,
+        .setting_count = ARRAY_SIZE(mariadb_settings),
         .data_directory = data_directory,
         .same_instance = same_instance,
         .same_server = same_server,

@@ -4,15 +4,15 @@
  * Each file is monitored separately. An invalid file does not stop a running director: the last valid
  * configuration stays in effect, even after a restart of haven-core. A director that has never had a valid
  * configuration does not start, and reports why. Once the event loop runs, the files are read only in worker
- * threads (resource/types/director/file_poller.h and struct plan_made). */
+ * threads (resource/types/director/file_poller.h and struct prebuilt_plan). */
 #include "resource/director/director.h"
 
 #include "base/log.h"
-#include "base/text.h"
 #include "base/problem/problem.h"
+#include "base/text.h"
+#include "resource/engine/resource_ops.h"
 #include "resource/types/director/file_cache.h"
 #include "resource/types/director/file_poller.h"
-#include "resource/engine/resource_ops.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -20,24 +20,24 @@
 #include <string.h>
 
 /* The interval at which the files are checked for changes. */
-#define WATCH_EVERY span_s(2)
+#define FILE_POLL_INTERVAL span_s(2)
 
 struct director_resource {
         struct resource r;
         struct director *director;
         /* The reason why the director has no valid plan (the description of its services and real servers).
          * This is "" once the director has had a valid plan. */
-        char why[PLAN_WHY];
+        char plan_error[PLAN_ERROR_SIZE];
         char file_error[PROBLEM_TEXT_SIZE]; /* The error found when the files were last read. */
         /* The ldirectord files as they were last read, whether valid or not. Only the file list of this plan
          * is used. */
-        struct plan files;
+        struct director_plan files;
         /* True if the configuration has been applied, but its ldirectord files have not been read yet. */
-        bool unread;
+        bool files_unread;
         /* The worker thread that checks the files for changes. NULL if the director has never had any
          * files. */
-        struct director_look *look;
-        struct loop_timer *watch;
+        struct director_file_poller *poller;
+        struct loop_timer *poll_timer;
 };
 
 static const struct problem_type ldirectord_file_invalid = {
@@ -48,30 +48,30 @@ static const struct problem_type ldirectord_file_invalid = {
         .remedy = "restore or correct the file on that node; 'haven check' lists all of its errors",
 };
 
-static struct director_resource *of(struct resource *r)
+static struct director_resource *as_director_resource(struct resource *r)
 {
         return (struct director_resource *)r;
 }
 
-static void on_event(void *user, enum director_event event, const char *text)
+static void on_director_event(void *user, enum director_event event, const char *text)
 {
         struct resource *r = user;
 
         switch (event) {
-        case DIRECTOR_EV_STARTED: resource_say(r, RESOURCE_EV_STARTED, "%s", text); break;
-        case DIRECTOR_EV_START_FAILED: resource_say(r, RESOURCE_EV_START_FAILED, "%s", text); break;
-        case DIRECTOR_EV_STOPPED: resource_say(r, RESOURCE_EV_STOPPED, "%s", text); break;
-        case DIRECTOR_EV_STOP_FAILED: resource_say(r, RESOURCE_EV_STOP_FAILED, "%s", text); break;
-        case DIRECTOR_EV_PRESENT: resource_say(r, RESOURCE_EV_PRESENT, "%s", text); break;
-        case DIRECTOR_EV_ABSENT: resource_say(r, RESOURCE_EV_ABSENT, "%s", text); break;
-        case DIRECTOR_EV_NOTE: resource_say(r, RESOURCE_EV_NOTE, "%s", text); break;
+        case DIRECTOR_EV_STARTED: resource_report(r, RESOURCE_EV_STARTED, "%s", text); break;
+        case DIRECTOR_EV_START_FAILED: resource_report(r, RESOURCE_EV_START_FAILED, "%s", text); break;
+        case DIRECTOR_EV_STOPPED: resource_report(r, RESOURCE_EV_STOPPED, "%s", text); break;
+        case DIRECTOR_EV_STOP_FAILED: resource_report(r, RESOURCE_EV_STOP_FAILED, "%s", text); break;
+        case DIRECTOR_EV_PRESENT: resource_report(r, RESOURCE_EV_PRESENT, "%s", text); break;
+        case DIRECTOR_EV_ABSENT: resource_report(r, RESOURCE_EV_ABSENT, "%s", text); break;
+        case DIRECTOR_EV_MESSAGE: resource_report(r, RESOURCE_EV_INFO, "%s", text); break;
         }
 }
 
 /* Replaces `r->config.director` with a private copy, which stays valid across reloads. The copy holds only
  * the settings that cannot change while the director exists. The pools, services and ldirectord files are
  * left out, because they are part of the plan. Returns 0 or -ENOMEM. */
-static int keep_settings(struct resource *r)
+static int copy_fixed_settings(struct resource *r)
 {
         struct config_director *own = malloc(sizeof(*own));
 
@@ -90,21 +90,21 @@ static int keep_settings(struct resource *r)
 
 /* Returns the `autoreload` setting of a file. A file that has become invalid keeps the setting of its last
  * valid version. */
-static bool was_reread(const struct director_resource *d, const struct plan_file *now)
+static bool is_autoreload_enabled(const struct director_resource *d, const struct plan_file *now)
 {
-        for (size_t i = 0; i < d->files.file_count && !now->read; i++)
+        for (size_t i = 0; i < d->files.file_count && !now->parsed; i++)
                 if (strcmp(d->files.file[i].path, now->path) == 0)
                         return d->files.file[i].autoreload;
         return now->autoreload;
 }
 
-static int remember_files(struct director_resource *d, const struct plan *p)
+static int store_file_list(struct director_resource *d, const struct director_plan *p)
 {
-        struct plan files;
+        struct director_plan files;
         int error = plan_copy_files(&files, p->file, p->file_count);
 
         for (size_t i = 0; i < files.file_count && !error; i++)
-                files.file[i].autoreload = was_reread(d, &files.file[i]);
+                files.file[i].autoreload = is_autoreload_enabled(d, &files.file[i]);
         plan_free(&d->files);
         d->files = files;
         return error;
@@ -112,35 +112,36 @@ static int remember_files(struct director_resource *d, const struct plan *p)
 
 /* Applies a new plan, and takes ownership of it. `error` and `why` are the result of building the plan. If
  * the plan is invalid, the error is reported and the previous plan stays in effect. */
-static int take_plan(struct resource *r, struct plan *plan, int error, const char *why)
+static int apply_plan(struct resource *r, struct director_plan *plan, int error, const char *why)
 {
-        struct director_resource *d = of(r);
+        struct director_resource *d = as_director_resource(r);
 
-        if (remember_files(d, plan) < 0)
+        if (store_file_list(d, plan) < 0)
                 error = error ? error : -ENOMEM;
-        d->unread = error == PLAN_UNREAD;
-        if (!d->unread)
+        d->files_unread = error == PLAN_ERROR_FILES_PENDING;
+        if (!d->files_unread)
                 text_copy(d->file_error, sizeof(d->file_error), error && d->files.file_count ? why : "");
         if (!error) {
-                d->why[0] = '\0';
-                director_keep(r, plan);
+                d->plan_error[0] = '\0';
+                director_file_cache_save(r, plan);
                 return director_set_plan(d->director, plan);
         }
         plan_free(plan);
-        if (d->unread)
+        if (d->files_unread)
                 return 0;
         log_error("director %s: %s", r->config.name, why);
-        if (d->why[0])
-                text_copy(d->why, sizeof(d->why), why);
-        resource_say(r, RESOURCE_EV_NOTE, "%s; %s", why,
-                     d->why[0] ? "the director cannot start" : "the previous configuration stays in effect");
+        if (d->plan_error[0])
+                text_copy(d->plan_error, sizeof(d->plan_error), why);
+        resource_report(r, RESOURCE_EV_INFO, "%s; %s", why,
+                        d->plan_error[0] ? "the director cannot start"
+                                         : "the previous configuration stays in effect");
         return error;
 }
 
 /* Returns this director's section in the current configuration, or NULL. */
 static const struct config_director *find_config(const struct resource *r)
 {
-        const struct config *c = r->world->setup.config;
+        const struct config *c = r->context->setup.config;
 
         for (size_t i = 0; i < c->group_count; i++)
                 for (size_t k = 0; k < c->group[i].resource_count; k++) {
@@ -152,7 +153,7 @@ static const struct config_director *find_config(const struct resource *r)
         return NULL;
 }
 
-static bool is_of(const struct config_group *g, int node)
+static bool group_has_node(const struct config_group *g, int node)
 {
         for (size_t i = 0; i < g->node_count; i++)
                 if (g->node[i] == node)
@@ -162,34 +163,35 @@ static bool is_of(const struct config_group *g, int node)
 
 /* Marks this node as ineligible for the group if the director cannot start here, so that the cluster knows
  * this before a failover. */
-static void judge(struct resource *r)
+static void update_eligibility(struct resource *r)
 {
-        const struct config *c = r->world->setup.config;
+        const struct config *c = r->context->setup.config;
         int g = config_find_group(c, r->group);
 
-        if (g < 0 || !is_of(&c->group[g], r->world->setup.self))
+        if (g < 0 || !group_has_node(&c->group[g], r->context->setup.self))
                 return;
-        if (of(r)->why[0] && of(r)->unread)
+        if (as_director_resource(r)->plan_error[0] && as_director_resource(r)->files_unread)
                 return;
-        if (of(r)->why[0])
-                resource_say(r, RESOURCE_EV_UNFIT, "cannot start on this node: %s", of(r)->why);
+        if (as_director_resource(r)->plan_error[0])
+                resource_report(r, RESOURCE_EV_INELIGIBLE, "cannot start on this node: %s",
+                                as_director_resource(r)->plan_error);
         else
-                resource_say(r, RESOURCE_EV_FIT, "can start on this node");
+                resource_report(r, RESOURCE_EV_ELIGIBLE, "can start on this node");
 }
 
-static void on_watch(void *user)
+static void on_poll_timer(void *user)
 {
         struct resource *r = user;
-        struct director_resource *d = of(r);
+        struct director_resource *d = as_director_resource(r);
 
-        judge(r);
-        director_look_at(d->look, d->files.file, d->files.file_count, d->unread);
-        loop_timer_set(d->watch, WATCH_EVERY);
+        update_eligibility(r);
+        director_file_poller_start(d->poller, d->files.file, d->files.file_count, d->files_unread);
+        loop_timer_set(d->poll_timer, FILE_POLL_INTERVAL);
 }
 
 /* Returns true if `files` matches the current list of files. It does not if a reload has changed the list
  * while the worker thread was busy. */
-static bool are_ours(const struct director_resource *d, const struct plan *files)
+static bool is_current_file_list(const struct director_resource *d, const struct director_plan *files)
 {
         bool same = files->file_count == d->files.file_count;
 
@@ -199,77 +201,78 @@ static bool are_ours(const struct director_resource *d, const struct plan *files
         return same;
 }
 
-static void on_looked(void *user, struct looked *l)
+static void on_files_polled(void *user, struct file_poll_result *l)
 {
         struct resource *r = user;
-        struct director_resource *d = of(r);
+        struct director_resource *d = as_director_resource(r);
         const struct config_director *config = find_config(r);
-        bool counts = d->unread, changed = false;
+        bool counts = d->files_unread, changed = false;
 
-        if (!config || !are_ours(d, &l->files))
+        if (!config || !is_current_file_list(d, &l->files))
                 return;
-        struct plan before = d->files;
+        struct director_plan before = d->files;
         d->files = l->files;
         l->files = before;
         for (size_t i = 0; i < d->files.file_count; i++) {
                 struct plan_file *file = &d->files.file[i];
                 if (!file->changed)
                         continue;
-                file->digest = file->seen;
+                file->digest = file->last_seen_digest;
                 changed = true;
-                counts |= d->why[0] || file->autoreload;
-                if (!d->why[0] && !file->autoreload)
-                        resource_say(
-                                r, RESOURCE_EV_NOTE,
+                counts |= d->plan_error[0] || file->autoreload;
+                if (!d->plan_error[0] && !file->autoreload)
+                        resource_report(
+                                r, RESOURCE_EV_INFO,
                                 "%s has changed; the change takes effect at the next reload ('haven reload')",
                                 file->path);
         }
-        if (changed && l->read)
-                text_copy(d->file_error, sizeof(d->file_error), l->error ? l->why : "");
-        if (!counts || !l->read)
+        if (changed && l->was_read)
+                text_copy(d->file_error, sizeof(d->file_error), l->error ? l->error_text : "");
+        if (!counts || !l->was_read)
                 return;
-        int error = plan_join(config, &l->plan, l->error, l->why);
-        if (take_plan(r, &l->plan, error, l->why) == 0 && changed)
-                resource_say(r, RESOURCE_EV_NOTE,
-                             "applied the changes in the ldirectord configuration files");
-        judge(r);
+        int error = plan_merge_config(config, &l->plan, l->error, l->error_text);
+        if (apply_plan(r, &l->plan, error, l->error_text) == 0 && changed)
+                resource_report(r, RESOURCE_EV_INFO,
+                                "applied the changes in the ldirectord configuration files");
+        update_eligibility(r);
 }
 
 /* Starts to monitor the ldirectord files for changes. The first check is deferred to the next loop iteration,
  * because it can report events, and the group that receives them might still be under construction. */
 static int watch_files(struct resource *r)
 {
-        struct director_resource *d = of(r);
+        struct director_resource *d = as_director_resource(r);
 
         if (d->files.file_count == 0)
                 return 0;
-        if (!d->watch)
-                d->watch = loop_timer_new(r->world->setup.loop, on_watch, r);
-        int error = d->watch ? 0 : -ENOMEM;
-        if (!error && !d->look)
-                error = director_look_new(r->world->setup.loop, on_looked, r, &d->look);
+        if (!d->poll_timer)
+                d->poll_timer = loop_timer_new(r->context->setup.loop, on_poll_timer, r);
+        int error = d->poll_timer ? 0 : -ENOMEM;
+        if (!error && !d->poller)
+                error = director_file_poller_new(r->context->setup.loop, on_files_polled, r, &d->poller);
         if (!error)
-                loop_timer_set(d->watch, SPAN_ZERO);
+                loop_timer_set(d->poll_timer, SPAN_ZERO);
         return error;
 }
 
 /* Returns true if a group of this node has a `realserver` resource with this address. */
-static bool serves(void *user, const struct ip *ip)
+static bool is_local_real_server(void *user, const struct ip *ip)
 {
         const struct resource *r = user;
-        const struct config *c = r->world->setup.config;
+        const struct config *c = r->context->setup.config;
 
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
                 for (size_t k = 0; k < g->resource_count; k++)
                         if (g->resource[k].kind == RESOURCE_REALSERVER &&
-                            ip_equal(&g->resource[k].realserver.ip, ip) && is_of(g, r->world->setup.self))
+                            ip_equal(&g->resource[k].realserver.ip, ip) &&
+                            group_has_node(g, r->context->setup.self))
                                 return true;
         }
         return false;
 }
 
-static bool is_director(const struct resource_world *world, const struct config_director *config)
+static bool is_director_node(const struct resource_context *world, const struct config_director *config)
 {
         for (size_t i = 0; i < config->node_count; i++)
                 if (config->node_id[i] == world->setup.config->node[world->setup.self].id)
@@ -283,137 +286,142 @@ static bool is_director(const struct resource_world *world, const struct config_
  * 1. There are no ldirectord files, or a worker thread has already built the plan (the normal case). That
  *    plan is returned.
  * 2. The run directory holds a last valid version of the files. The plan is built from that version. The
- *    result is PLAN_UNREAD, so that the actual files are read afterward.
+ *    result is PLAN_ERROR_FILES_PENDING, so that the actual files are read afterward.
  * 3. haven-core is still starting up, so blocking does no harm. The files are read immediately.
- * 4. Otherwise, for example when a reload brings a director back, the result is PLAN_UNREAD. The director can
+ * 4. Otherwise, for example when a reload brings a director back, the result is PLAN_ERROR_FILES_PENDING. The director can
  *    start once the worker thread has read the files. */
-static int make_plan(const struct resource *r, const struct config_director *config, struct plan *ret_plan,
-                     char why[static PLAN_WHY])
+static int make_plan(const struct resource *r, const struct config_director *config,
+                     struct director_plan *ret_plan, char why[static PLAN_ERROR_SIZE])
 {
-        if (!config->ldirectord || (config->made && !config->made->taken))
-                return plan_take(config, ret_plan, why);
-        int error = plan_unread(config, ret_plan, why);
-        if (error == PLAN_UNREAD && director_take_kept(r, config, ret_plan))
+        if (!config->ldirectord || (config->prepared_plan && !config->prepared_plan->taken))
+                return plan_take_or_build(config, ret_plan, why);
+        int error = plan_init_with_pending_files(config, ret_plan, why);
+        if (error == PLAN_ERROR_FILES_PENDING && director_file_cache_load(r, config, ret_plan))
                 why[0] = '\0';
-        else if (error == PLAN_UNREAD && !r->world->begun) {
+        else if (error == PLAN_ERROR_FILES_PENDING && !r->context->loop_running) {
                 plan_free(ret_plan);
-                error = plan_take(config, ret_plan, why);
+                error = plan_take_or_build(config, ret_plan, why);
         }
         return error;
 }
 
 /* Builds the initial plan. An invalid file is not an error here, because an operator has to correct the file
  * and the rest of the group need not wait for that. */
-static int take_first_plan(struct resource *r, const struct config_director *config, struct plan *ret_plan)
+static int build_initial_plan(struct resource *r, const struct config_director *config,
+                              struct director_plan *ret_plan)
 {
-        struct director_resource *d = of(r);
-        int error = make_plan(r, config, ret_plan, d->why);
+        struct director_resource *d = as_director_resource(r);
+        int error = make_plan(r, config, ret_plan, d->plan_error);
 
-        d->unread = error == PLAN_UNREAD;
+        d->files_unread = error == PLAN_ERROR_FILES_PENDING;
         if (!error) {
-                d->why[0] = '\0';
-                director_keep(r, ret_plan);
-        } else if (!d->unread) {
-                log_error("director %s: %s", r->config.name, d->why);
+                d->plan_error[0] = '\0';
+                director_file_cache_save(r, ret_plan);
+        } else if (!d->files_unread) {
+                log_error("director %s: %s", r->config.name, d->plan_error);
         }
         return error == -ENOMEM ? error : 0;
 }
 
-static int init(struct resource *r)
+static int director_resource_init(struct resource *r)
 {
         struct config_director *config = r->config.director;
-        struct director_setup setup = {.loop = r->world->setup.loop,
+        struct director_setup setup = {.loop = r->context->setup.loop,
                                        .name = r->config.name,
-                                       .checker = r->world->setup.checker,
-                                       .idle = !is_director(r->world, config),
-                                       .backend = config->backend == BACKEND_NFT    ? DIRECTOR_NFT
-                                                  : config->backend == BACKEND_AUTO ? DIRECTOR_AUTO
-                                                                                    : DIRECTOR_IPVS,
+                                       .checker_path = r->context->setup.checker_path,
+                                       .never_active = !is_director_node(r->context, config),
+                                       .backend = config->backend == BACKEND_NFT    ? DIRECTOR_BACKEND_NFT
+                                                  : config->backend == BACKEND_AUTO ? DIRECTOR_BACKEND_AUTO
+                                                                                    : DIRECTOR_BACKEND_IPVS,
                                        .masquerade = config->masquerade,
                                        .sweep = config->sweep,
                                        .sync = {.id = (uint8_t)config->sync_id},
-                                       .on_event = on_event,
-                                       .serves = serves,
+                                       .on_event = on_director_event,
+                                       .is_local_server = is_local_real_server,
                                        .user = r};
-        struct director_resource *d = of(r);
+        struct director_resource *d = as_director_resource(r);
         char keep[256];
-        struct plan plan;
-        int error = take_first_plan(r, config, &plan);
+        struct director_plan plan;
+        int error = build_initial_plan(r, config, &plan);
 
         if (!error)
-                error = remember_files(d, &plan);
+                error = store_file_list(d, &plan);
         if (!error)
                 error = watch_files(r);
-        if (!error && keep_settings(r) < 0)
+        if (!error && copy_fixed_settings(r) < 0)
                 error = -ENOMEM;
         if (error) {
                 plan_free(&plan);
                 r->config.director = NULL;
                 return error;
         }
-        snprintf(keep, sizeof(keep), "%s/director.%s.%s", r->world->setup.run_dir, r->group, r->config.name);
-        setup.keep = keep;
+        snprintf(keep, sizeof(keep), "%s/director.%s.%s", r->context->setup.run_dir, r->group,
+                 r->config.name);
+        setup.state_prefix = keep;
         text_copy(setup.sync.interface, sizeof(setup.sync.interface), config->sync_interface);
         return director_new(&setup, &plan, &d->director);
 }
 
-static void done(struct resource *r)
+static void director_resource_destroy(struct resource *r)
 {
-        director_free(of(r)->director);
-        loop_timer_free(of(r)->watch);
-        director_look_free(of(r)->look);
-        plan_free(&of(r)->files);
+        director_free(as_director_resource(r)->director);
+        loop_timer_free(as_director_resource(r)->poll_timer);
+        director_file_poller_free(as_director_resource(r)->poller);
+        plan_free(&as_director_resource(r)->files);
         free(r->config.director);
 }
 
-static void start(struct resource *r)
+static void director_resource_start(struct resource *r)
 {
-        if (of(r)->why[0])
-                resource_say(r, of(r)->unread ? RESOURCE_EV_START_FAILED : RESOURCE_EV_START_REFUSED, "%s",
-                             of(r)->why);
+        if (as_director_resource(r)->plan_error[0])
+                resource_report(r,
+                                as_director_resource(r)->files_unread ? RESOURCE_EV_START_FAILED
+                                                                      : RESOURCE_EV_START_REFUSED,
+                                "%s", as_director_resource(r)->plan_error);
         else
-                director_start(of(r)->director);
+                director_start(as_director_resource(r)->director);
 }
 
-static void stop(struct resource *r)
+static void director_resource_stop(struct resource *r)
 {
-        director_stop(of(r)->director);
+        director_stop(as_director_resource(r)->director);
 }
 
-static void look(struct resource *r)
+static void director_resource_probe(struct resource *r)
 {
-        director_look(of(r)->director);
+        director_probe(as_director_resource(r)->director);
 }
 
-static void ready(struct resource *r, bool is_ready, bool held)
+static void director_resource_set_ready(struct resource *r, bool is_ready, bool held)
 {
-        director_ready(of(r)->director, is_ready && !of(r)->why[0], held);
+        director_set_eligible(as_director_resource(r)->director,
+                              is_ready && !as_director_resource(r)->plan_error[0], held);
 }
 
-static void withdraw(struct resource *r)
+static void director_resource_teardown(struct resource *r)
 {
-        director_withdraw(of(r)->director);
+        director_remove_standby_table(as_director_resource(r)->director);
 }
 
-static int renew(struct resource *r, const struct config_resource *config)
+static int director_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
-        char why[PLAN_WHY];
-        struct plan plan;
+        char why[PLAN_ERROR_SIZE];
+        struct director_plan plan;
         int error = make_plan(r, config->director, &plan, why);
 
-        error = take_plan(r, &plan, error, why);
+        error = apply_plan(r, &plan, error, why);
         if (watch_files(r) < 0)
                 error = -ENOMEM;
-        judge(r);
+        update_eligibility(r);
         return error;
 }
 
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void director_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
-        struct director_resource *d = of(r);
+        struct director_resource *d = as_director_resource(r);
 
-        if (d->why[0]) {
-                problem_raise(to, &ldirectord_file_invalid, "the director cannot start: %s", d->why);
+        if (d->plan_error[0]) {
+                problem_raise(to, &ldirectord_file_invalid, "the director cannot start: %s", d->plan_error);
                 return;
         }
         if (d->file_error[0]) {
@@ -424,24 +432,24 @@ static void readiness(struct resource *r, const struct problem_sink *to)
                 p->severity = SEVERITY_WARNING;
                 p->disqualifies = false;
         }
-        director_problems(d->director, to);
+        director_report_problems(d->director, to);
 }
 
-struct director *resource_director(const struct resource *r)
+struct director *resource_get_director(const struct resource *r)
 {
-        return r->kind == &kind_director ? ((const struct director_resource *)r)->director : NULL;
+        return r->ops == &resource_ops_director ? ((const struct director_resource *)r)->director : NULL;
 }
 
-const struct kind kind_director = {
+const struct resource_ops resource_ops_director = {
         .name = "director",
         .size = sizeof(struct director_resource),
-        .init = init,
-        .done = done,
-        .start = start,
-        .stop = stop,
-        .look = look,
-        .renew = renew,
-        .ready = ready,
-        .withdraw = withdraw,
-        .readiness = readiness,
+        .init = director_resource_init,
+        .destroy = director_resource_destroy,
+        .start = director_resource_start,
+        .stop = director_resource_stop,
+        .probe = director_resource_probe,
+        .reconfigure = director_resource_reconfigure,
+        .set_ready = director_resource_set_ready,
+        .teardown = director_resource_teardown,
+        .report_problems = director_resource_report_problems,
 };

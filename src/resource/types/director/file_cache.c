@@ -13,15 +13,15 @@
 
 /* Returns the path of a saved file, or NULL if the path is too long. The first line of a saved file is a
  * comment with the path of the original. */
-static const char *kept_path(const struct resource *r, size_t number, char path[static PATH_SIZE])
+static const char *cached_file_path(const struct resource *r, size_t number, char path[static PATH_SIZE])
 {
-        int n = snprintf(path, PATH_SIZE, "%s/director.%s.%s.file%zu", r->world->setup.run_dir, r->group,
+        int n = snprintf(path, PATH_SIZE, "%s/director.%s.%s.file%zu", r->context->setup.run_dir, r->group,
                          r->config.name, number);
 
         return n < PATH_SIZE ? path : NULL;
 }
 
-static int keep_text(const struct plan_file *f, const char *to)
+static int write_cached_file(const struct plan_file *f, const char *to)
 {
         char *whole;
         int n = asprintf(&whole, "# %s\n%s", f->path, f->text);
@@ -33,7 +33,7 @@ static int keep_text(const struct plan_file *f, const char *to)
         return error;
 }
 
-void director_keep(const struct resource *r, struct plan *p)
+void director_file_cache_save(const struct resource *r, struct director_plan *p)
 {
         size_t left = PLAN_TEXT_MAX;
         char path[PATH_SIZE];
@@ -41,7 +41,7 @@ void director_keep(const struct resource *r, struct plan *p)
         for (size_t i = 0; i < p->file_count; i++) {
                 struct plan_file *f = &p->file[i];
                 size_t size = f->text ? strlen(f->text) : SIZE_MAX;
-                if (kept_path(r, i, path) && (size > left || keep_text(f, path) < 0))
+                if (cached_file_path(r, i, path) && (size > left || write_cached_file(f, path) < 0))
                         unlink(path);
                 left -= size > left ? 0 : size;
                 free(f->text);
@@ -49,7 +49,7 @@ void director_keep(const struct resource *r, struct plan *p)
         }
 }
 
-static bool is_kept(const char *path, const char *of_path)
+static bool is_cached_copy_of(const char *path, const char *of_path)
 {
         char line[PATH_SIZE + 4] = "";
         FILE *file = fopen(path, "re");
@@ -64,22 +64,24 @@ static bool is_kept(const char *path, const char *of_path)
 
 /* Builds a plan from the saved copies, and then puts the paths of the original files into its file list, so
  * that the originals are the ones monitored for changes. */
-bool director_take_kept(const struct resource *r, const struct config_director *config, struct plan *plan)
+bool director_file_cache_load(const struct resource *r, const struct config_director *config,
+                              struct director_plan *plan)
 {
         struct config_director before = *config;
-        char path[PATH_SIZE], why[PLAN_WHY];
-        struct plan kept = {0};
+        char path[PATH_SIZE], why[PLAN_ERROR_SIZE];
+        struct director_plan kept = {0};
         size_t count = plan->file_count, n = 0;
         bool good = count > 0;
 
-        before.made = NULL;
+        before.prepared_plan = NULL;
         before.ldirectord = calloc(count + 1, sizeof(*before.ldirectord));
         for (; before.ldirectord && good && n < count; n += good) {
-                good = kept_path(r, n, path) && is_kept(path, plan->file[n].path);
+                good = cached_file_path(r, n, path) && is_cached_copy_of(path, plan->file[n].path);
                 before.ldirectord[n] = good ? strdup(path) : NULL;
                 good = before.ldirectord[n] != NULL;
         }
-        good = before.ldirectord && good && plan_take(&before, &kept, why) == 0 && kept.file_count == count;
+        good = before.ldirectord && good && plan_take_or_build(&before, &kept, why) == 0 &&
+               kept.file_count == count;
         for (size_t i = 0; i < n; i++)
                 free(before.ldirectord[i]);
         free(before.ldirectord);

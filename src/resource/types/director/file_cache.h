@@ -7,7 +7,8 @@
 
 /* Saves the contents of the plan's ldirectord files in the run directory, and then frees those contents in
  * the plan. A file is not saved if the total size would exceed PLAN_TEXT_MAX. */
-void director_keep(const struct resource *r, struct plan *p);
+void director_file_cache_save(const struct resource *r, struct director_plan *p);
 /* Replaces `plan`, which is invalid or unread, with a plan built from the saved files. Returns false if there
  * is no usable saved version. */
-bool director_take_kept(const struct resource *r, const struct config_director *config, struct plan *plan);
+bool director_file_cache_load(const struct resource *r, const struct config_director *config,
+                              struct director_plan *plan);

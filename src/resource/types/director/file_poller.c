@@ -8,73 +8,75 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct director_look {
-        struct beside *beside;
-        void (*on_looked)(void *user, struct looked *l);
+struct director_file_poller {
+        struct worker_thread *worker;
+        void (*on_result)(void *user, struct file_poll_result *l);
         void *user;
-        struct looked l; /* Belongs to the worker thread while it is busy. */
+        struct file_poll_result result; /* Belongs to the worker thread while it is busy. */
 };
 
-static void read_all(struct looked *l)
+static void read_all_files(struct file_poll_result *l)
 {
         char **path = calloc(l->files.file_count + 1, sizeof(*path));
 
         for (size_t i = 0; path && i < l->files.file_count; i++)
                 path[i] = l->files.file[i].path;
-        l->read = path != NULL;
+        l->was_read = path != NULL;
         if (path)
-                l->error = plan_put_files(&l->plan, path, l->why);
+                l->error = plan_load_files(&l->plan, path, l->error_text);
         free(path);
 }
 
-static void work(void *user)
+static void poll_files(void *user)
 {
-        struct looked *l = &((struct director_look *)user)->l;
-        bool read = l->read;
+        struct file_poll_result *l = &((struct director_file_poller *)user)->result;
+        bool read = l->was_read;
 
         for (size_t i = 0; i < l->files.file_count; i++)
-                read |= plan_file_changed(&l->files.file[i]);
+                read |= plan_file_has_changed(&l->files.file[i]);
         if (read)
-                read_all(l);
+                read_all_files(l);
 }
 
-static void forget(struct looked *l)
+static void free_poll_result(struct file_poll_result *l)
 {
         plan_free(&l->files);
         plan_free(&l->plan);
 }
 
-static void on_done(void *user)
+static void on_worker_done(void *user)
 {
-        struct director_look *look = user;
-        struct looked l = look->l;
+        struct director_file_poller *look = user;
+        struct file_poll_result l = look->result;
 
-        look->l = (struct looked){0};
-        look->on_looked(look->user, &l);
-        forget(&l);
+        look->result = (struct file_poll_result){0};
+        look->on_result(look->user, &l);
+        free_poll_result(&l);
 }
 
-static void release(void *user)
+static void free_poller(void *user)
 {
-        struct director_look *look = user;
+        struct director_file_poller *look = user;
 
-        forget(&look->l);
+        free_poll_result(&look->result);
         free(look);
 }
 
-int director_look_new(uv_loop_t *loop, void (*on_looked)(void *user, struct looked *l), void *user,
-                      struct director_look **ret_look)
+int director_file_poller_new(uv_loop_t *loop, void (*on_looked)(void *user, struct file_poll_result *l),
+                             void *user, struct director_file_poller **ret_look)
 {
-        struct director_look *look = calloc(1, sizeof(*look));
+        struct director_file_poller *look = calloc(1, sizeof(*look));
 
         if (!look)
                 return -ENOMEM;
-        look->on_looked = on_looked;
+        look->on_result = on_looked;
         look->user = user;
-        int error = beside_new(
-                &(struct beside_setup){
-                        .loop = loop, .policy = SCHED_OTHER, .work = work, .on_done = on_done, .user = look},
-                &look->beside);
+        int error = worker_new(&(struct worker_setup){.loop = loop,
+                                                      .policy = SCHED_OTHER,
+                                                      .work = poll_files,
+                                                      .on_done = on_worker_done,
+                                                      .user = look},
+                               &look->worker);
         if (error) {
                 free(look);
                 return error;
@@ -83,19 +85,20 @@ int director_look_new(uv_loop_t *loop, void (*on_looked)(void *user, struct look
         return 0;
 }
 
-void director_look_free(struct director_look *look)
+void director_file_poller_free(struct director_file_poller *look)
 {
         if (look)
-                beside_leave(look->beside, release);
+                worker_abandon(look->worker, free_poller);
 }
 
-void director_look_at(struct director_look *look, const struct plan_file *file, size_t count, bool read)
+void director_file_poller_start(struct director_file_poller *look, const struct plan_file *file, size_t count,
+                                bool read)
 {
-        if (beside_busy(look->beside))
+        if (worker_is_busy(look->worker))
                 return;
-        look->l.read = read;
-        if (plan_copy_files(&look->l.files, file, count) == 0)
-                beside_ask(look->beside);
+        look->result.was_read = read;
+        if (plan_copy_files(&look->result.files, file, count) == 0)
+                worker_request_run(look->worker);
         else
-                forget(&look->l);
+                free_poll_result(&look->result);
 }

@@ -6,26 +6,27 @@
 
 #include <uv.h>
 
-struct director_look;
+struct director_file_poller;
 
-struct looked {
-        /* The files that were passed to director_look_at(), each marked as changed or unchanged. Only the
+struct file_poll_result {
+        /* The files that were passed to director_file_poller_start(), each marked as changed or unchanged. Only the
          * file list of this plan is used. */
-        struct plan files;
+        struct director_plan files;
         /* True if the files were read, because one had changed or because the caller asked for it. The fields
          * below are valid only in that case. */
-        bool read;
-        struct plan plan;   /* The plan that plan_put_files() built from all files. */
-        int error;          /* The return value of plan_put_files(). */
-        char why[PLAN_WHY]; /* The error message of plan_put_files(). */
+        bool was_read;
+        struct director_plan plan;        /* The plan that plan_load_files() built from all files. */
+        int error;                        /* The return value of plan_load_files(). */
+        char error_text[PLAN_ERROR_SIZE]; /* The error message of plan_load_files(). */
 };
 
 /* Starts the worker thread. `on_looked` runs in the event loop, and may take ownership of the plan. Returns 0
  * or a negative errno. */
-int director_look_new(uv_loop_t *loop, void (*on_looked)(void *user, struct looked *l), void *user,
-                      struct director_look **ret_look);
+int director_file_poller_new(uv_loop_t *loop, void (*on_looked)(void *user, struct file_poll_result *l),
+                             void *user, struct director_file_poller **ret_look);
 /* Frees the worker without waiting for a check in progress. */
-void director_look_free(struct director_look *look);
+void director_file_poller_free(struct director_file_poller *look);
 /* Starts a check, unless one is already in progress. With `read`, the files are read even if none has
  * changed. */
-void director_look_at(struct director_look *look, const struct plan_file *file, size_t count, bool read);
+void director_file_poller_start(struct director_file_poller *look, const struct plan_file *file, size_t count,
+                                bool read);

@@ -1,8 +1,8 @@
 /* The settings and the descriptor of the resource type `director`. See config/resource_type.h. */
 #include "base/text.h"
 #include "config/build/build_internal.h"
-#include "config/parser/argv.h"
 #include "config/output/print_internal.h"
+#include "config/parser/argv.h"
 #include "config/resource_section.h"
 
 #include <stdlib.h>
@@ -13,25 +13,25 @@
 
 static const char *const backends[] = {"ipvs", "nft", "auto", NULL};
 
-static const struct word words[] = {
-        {"director", "backend", &type_choice, .choices = backends, .offset = DIRECTOR(backend),
-         .fallback = "ipvs", .help = "kernel facility that balances the connections"},
-        {"director", "masquerade", &type_bool, .offset = DIRECTOR(masquerade), .fallback = "no",
+static const struct config_setting settings_table[] = {
+        {"director", "backend", &value_type_choice, .choices = backends, .offset = DIRECTOR(backend),
+         .default_value = "ipvs", .help = "kernel facility that balances the connections"},
+        {"director", "masquerade", &value_type_bool, .offset = DIRECTOR(masquerade), .default_value = "no",
          .help = "whether to apply source NAT; requires backend = nft"},
-        {"director", "sync-interface", &type_device, .offset = DIRECTOR(sync_interface), .most = 16,
-         .fallback = "", .help = "interface for connection synchronization; default: none"},
-        {"director", "sync-id", &type_int, .offset = DIRECTOR(sync_id), .least = 0, .most = 255,
-         .fallback = "0", .help = "ID that distinguishes director pairs on one network"},
-        {"director", "sweep", &type_bool, .offset = DIRECTOR(sweep), .fallback = "no",
+        {"director", "sync-interface", &value_type_device, .offset = DIRECTOR(sync_interface), .max = 16,
+         .default_value = "", .help = "interface for connection synchronization; default: none"},
+        {"director", "sync-id", &value_type_int, .offset = DIRECTOR(sync_id), .min = 0, .max = 255,
+         .default_value = "0", .help = "ID that distinguishes director pairs on one network"},
+        {"director", "sweep", &value_type_bool, .offset = DIRECTOR(sweep), .default_value = "no",
          .help = "whether to remove virtual services that haven did not create"},
-        {"director", "ldirectord", &type_texts, .list = true, .offset = DIRECTOR(ldirectord), .most = 256,
-         .help = "ldirectord configuration files whose services are added"},
+        {"director", "ldirectord", &value_type_string_list, .is_list = true, .offset = DIRECTOR(ldirectord),
+         .max = 256, .help = "ldirectord configuration files whose services are added"},
 };
 
 static void free_hooks(struct config_hooks *hooks)
 {
-        command_free(hooks->on_up);
-        command_free(hooks->on_down);
+        argv_free(hooks->on_up);
+        argv_free(hooks->on_down);
 }
 
 static void free_director(struct config_director *d)
@@ -41,7 +41,7 @@ static void free_director(struct config_director *d)
                 for (size_t k = 0; p->check && k < p->check_count; k++) {
                         for (size_t j = 0; p->check[k].check && j < p->server_count; j++) {
                                 if (p->check[k].check[j])
-                                        check_done(p->check[k].check[j]);
+                                        config_check_destroy(p->check[k].check[j]);
                                 free(p->check[k].check[j]);
                         }
                         free(p->check[k].check);
@@ -49,16 +49,16 @@ static void free_director(struct config_director *d)
                 }
                 for (size_t j = 0; j < p->server_count; j++)
                         free_hooks(&p->server[j].hooks);
-                free_hooks(&p->all.hooks);
+                free_hooks(&p->server_defaults.hooks);
                 free(p->server);
                 free(p->check);
         }
         for (size_t i = 0; d && i < d->virtual_count; i++) {
-                command_free(d->virtual[i].pool);
+                argv_free(d->virtual[i].pool);
                 free_hooks(&d->virtual[i].hooks);
         }
         if (d) {
-                command_free(d->ldirectord);
+                argv_free(d->ldirectord);
                 free(d->pool);
                 free(d->virtual);
         }
@@ -77,13 +77,13 @@ static void free_settings(struct config_resource *r)
 
 static void print(const struct config *c, const struct config_resource *r, FILE *to)
 {
-        print_director(c, r->director, to);
+        config_print_director(c, r->director, to);
 }
 
 static int compare_extra(const struct config_resource *a, const struct config_resource *b, const char *who,
                          FILE *to)
 {
-        return compare_directors(a->director, b->director, who, to);
+        return config_diff_directors(a->director, b->director, who, to);
 }
 
 static bool same_instance(const struct config_resource *a, const struct config_resource *b)
@@ -96,9 +96,9 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 
 const struct resource_type resource_type_director = {
         .name = "director",
-        .words = words,
-        .word_count = COUNT(words),
-        .build = build_director,
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
+        .build = config_build_director,
         .finish = finish,
         .free_settings = free_settings,
         .print = print,

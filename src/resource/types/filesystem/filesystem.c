@@ -18,20 +18,20 @@
  * treat as stale. The list is empty if `probe` is set, because the cluster then has no proof that the
  * previous owner has stopped. Otherwise the list contains the offline nodes. It also contains this node,
  * whose own mark can only be left over from a crash. */
-static void name_gone(const struct program *p, char *text, size_t size)
+static void format_offline_nodes(const struct program_resource *p, char *text, size_t size)
 {
-        const struct engine_setup *setup = &p->r.world->setup;
+        const struct engine_setup *setup = &p->r.context->setup;
         size_t used = text_format(text, size, "gone=");
 
-        for (size_t i = 0; !p->r.probe && setup->is_silent && i < setup->config->node_count; i++)
+        for (size_t i = 0; !p->r.probe && setup->is_offline && i < setup->config->node_count; i++)
                 if (setup->config->node[i].name[0] &&
-                    ((int)i == setup->self || setup->is_silent(setup->user, (int)i)))
+                    ((int)i == setup->self || setup->is_offline(setup->user, (int)i)))
                         used += text_format(text + used, size - used, "%s ", setup->config->node[i].name);
 }
 
-static void name_all(const struct program *p, char *text, size_t size)
+static void format_all_nodes(const struct program_resource *p, char *text, size_t size)
 {
-        const struct config *c = p->r.world->setup.config;
+        const struct config *c = p->r.context->setup.config;
         size_t used = text_format(text, size, "nodes=");
 
         for (size_t i = 0; i < c->node_count; i++)
@@ -40,12 +40,12 @@ static void name_all(const struct program *p, char *text, size_t size)
 
 /* Formats the cluster, node and epoch under which this node reserves the disk. haven-mount derives the
  * reservation key from them. */
-static void name_claim(const struct program *p, char *text, size_t size)
+static void format_reservation_owner(const struct program_resource *p, char *text, size_t size)
 {
-        const struct engine_setup *setup = &p->r.world->setup;
+        const struct engine_setup *setup = &p->r.context->setup;
 
         if (p->r.config.filesystem.guard != DISK_GUARD_CLUSTER)
-                text_format(text, size, "claim=%u.%d.%u.%u", text_id(setup->config->cluster), setup->self,
+                text_format(text, size, "claim=%u.%d.%u.%u", text_hash(setup->config->cluster), setup->self,
                             p->r.epoch.term, p->r.epoch.n);
         else
                 text_format(text, size, "claim=");
@@ -54,17 +54,19 @@ static void name_claim(const struct program *p, char *text, size_t size)
 /* Formats the parameter `owing`, which names a previous owner of the group that might still have the file
  * system mounted. That node could write to the file system as soon as the disk accepts its writes. The value
  * is empty if there is no such node. */
-static void name_owing(const struct program *p, char *text, size_t size)
+static void format_previous_owner(const struct program_resource *p, char *text, size_t size)
 {
-        const struct engine_setup *setup = &p->r.world->setup;
-        int node = setup->earlier_holder ? setup->earlier_holder(setup->user, p->r.group, p->r.epoch) : -1;
+        const struct engine_setup *setup = &p->r.context->setup;
+        int node = setup->find_previous_owner
+                           ? setup->find_previous_owner(setup->user, p->r.group, p->r.epoch)
+                           : -1;
 
         text_format(text, size, "owing=%s", node < 0 ? "" : setup->config->node[node].name);
 }
 
 /* Formats the parameter `keycommand`, the command that supplies the key of an encrypted disk, with one
  * argument per line. Returns NULL if memory runs out. */
-static char *key_command(const struct config_resource *c)
+static char *format_key_command(const struct config_resource *c)
 {
         size_t size = sizeof("keycommand="), used;
 
@@ -81,10 +83,10 @@ static char *key_command(const struct config_resource *c)
 }
 
 /* Formats the mount points of all other groups, one per line. Returns NULL if memory runs out. */
-static char *managed_mount_points(const struct program *p)
+static char *format_managed_mount_points(const struct program_resource *p)
 {
-        const struct config *c = p->r.world->setup.config;
-        char *text = NULL, point[MOUNT_POINT_TEXT];
+        const struct config *c = p->r.context->setup.config;
+        char *text = NULL, point[MOUNT_POINT_SIZE];
         size_t size;
         FILE *to = open_memstream(&text, &size);
 
@@ -102,25 +104,25 @@ static char *managed_mount_points(const struct program *p)
         return NULL;
 }
 
-char **filesystem_environment(const struct program *p, const struct agent_call *call)
+char **filesystem_build_environment(const struct program_resource *p, const struct agent_call *call)
 {
         const struct config_resource *c = &p->r.config;
         char nodes[NODES_MAX * (NAME_SIZE + 1) + 8], claim[64], lease[sizeof(c->filesystem.lease) + 16];
-        char record[PROGRAM_PATH], gone[NODES_MAX * (NAME_SIZE + 1) + 8];
+        char record[PROGRAM_PATH_SIZE], gone[NODES_MAX * (NAME_SIZE + 1) + 8];
         char device[sizeof(c->filesystem.device) + 16], directory[sizeof(c->name) + 16],
                 type[sizeof(c->filesystem.fstype) + 16], options[sizeof(c->filesystem.mount_options) + 16],
-                own[PROGRAM_PATH + 8], owing[NAME_SIZE + 8], key[sizeof(c->filesystem.key) + 8],
-                *command = key_command(c), *managed = managed_mount_points(p);
+                own[PROGRAM_PATH_SIZE + 8], owing[NAME_SIZE + 8], key[sizeof(c->filesystem.key) + 8],
+                *command = format_key_command(c), *managed = format_managed_mount_points(p);
         char *parameters[] = {device, directory, type,  options, own,     gone,    nodes,
                               claim,  lease,     owing, key,     command, managed, NULL};
         struct config_resource as_agent = *c;
         struct agent_call own_call = *call;
 
-        program_record(p, "filesystem", record);
-        name_gone(p, gone, sizeof(gone));
-        name_all(p, nodes, sizeof(nodes));
-        name_claim(p, claim, sizeof(claim));
-        name_owing(p, owing, sizeof(owing));
+        program_state_file_path(p, "filesystem", record);
+        format_offline_nodes(p, gone, sizeof(gone));
+        format_all_nodes(p, nodes, sizeof(nodes));
+        format_reservation_owner(p, claim, sizeof(claim));
+        format_previous_owner(p, owing, sizeof(owing));
         text_format(lease, sizeof(lease), "lease=%s", c->filesystem.lease);
         text_format(key, sizeof(key), "key=%s", c->filesystem.key);
         text_format(device, sizeof(device), "device=%s", c->filesystem.device);
@@ -131,17 +133,17 @@ char **filesystem_environment(const struct program *p, const struct agent_call *
         as_agent.kind = RESOURCE_OCF;
         as_agent.ocf = (struct config_ocf_resource){.agent = "haven:filesystem", .parameters = parameters};
         own_call.resource = &as_agent;
-        char **environment = command && managed ? agent_environment(&own_call) : NULL;
+        char **environment = command && managed ? agent_build_environment(&own_call) : NULL;
         free(command);
         free(managed);
         return environment;
 }
 
-bool filesystem_is_checked(struct program *p)
+bool filesystem_is_fsck_running(struct program_resource *p)
 {
-        char path[PROGRAM_PATH], text[64];
+        char path[PROGRAM_PATH_SIZE], text[64];
 
-        program_record(p, "filesystem", path);
+        program_state_file_path(p, "filesystem", path);
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
         if (strncmp(text, "checking", 8) != 0)
@@ -151,13 +153,13 @@ bool filesystem_is_checked(struct program *p)
         return true;
 }
 
-bool filesystem_is_written(struct program *p, uint64_t *written)
+bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written)
 {
-        char path[PROGRAM_PATH], text[256];
+        char path[PROGRAM_PATH_SIZE], text[256];
         unsigned high, low;
         uint64_t sectors;
 
-        program_record(p, "filesystem", path);
+        program_state_file_path(p, "filesystem", path);
         ssize_t n = file_read(path, text, sizeof(text) - 1);
         text[n > 0 ? n : 0] = '\0';
         if (sscanf(text, "%u:%u", &high, &low) != 2)
@@ -175,37 +177,38 @@ bool filesystem_is_written(struct program *p, uint64_t *written)
 /* --- Output of haven-mount --- */
 
 /* Calls `say` with the rest of each output line that begins with `mark`. */
-static void each(struct program *p, const struct action_result *result, const char *mark,
-                 void (*say)(struct program *p, const char *text))
+static void for_each_prefixed_line(struct program_resource *p, const struct action_result *result,
+                                   const char *mark,
+                                   void (*say)(struct program_resource *p, const char *text))
 {
-        char line[RESOURCE_TEXT];
+        char line[RESOURCE_TEXT_SIZE];
         size_t n = strlen(mark);
 
         for (const char *at = result->output; at && *at;
              at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL) {
                 text_format(line, sizeof(line), "%.*s", (int)strcspn(at, "\n"), at);
                 if (strncmp(line, mark, n) == 0)
-                        say(p, text_clean(line) + n);
+                        say(p, text_sanitize(line) + n);
         }
 }
 
-static void note(struct program *p, const char *text)
+static void report_helper_event(struct program_resource *p, const char *text)
 {
-        resource_say(&p->r, RESOURCE_EV_NOTE, "%s", text);
+        resource_report(&p->r, RESOURCE_EV_INFO, "%s", text);
 }
 
-static void show(struct program *p, const char *text)
+static void set_status_text(struct program_resource *p, const char *text)
 {
         text_copy(p->r.text, sizeof(p->r.text), text);
 }
 
-void filesystem_tell(struct program *p, const struct action_result *result)
+void filesystem_log_helper_events(struct program_resource *p, const struct action_result *result)
 {
-        each(p, result, "haven-event:", note);
+        for_each_prefixed_line(p, result, "haven-event:", report_helper_event);
 }
 
-void filesystem_show(struct program *p, const struct action_result *result)
+void filesystem_update_status_text(struct program_resource *p, const struct action_result *result)
 {
         if (p->r.state == RESOURCE_STARTED)
-                each(p, result, "haven-state:", show);
+                for_each_prefixed_line(p, result, "haven-state:", set_status_text);
 }

@@ -6,18 +6,18 @@
 #include "resource/engine/exec/program.h"
 
 /* Returns the environment for a call of haven-mount, or NULL if memory runs out. The caller frees it with
- * strings_free(). */
-char **filesystem_environment(const struct program *p, const struct agent_call *call);
+ * resource_strv_free(). */
+char **filesystem_build_environment(const struct program_resource *p, const struct agent_call *call);
 /* Logs the events ("haven-event:" lines) in the helper's output. Call this function before reporting the
  * result of the action, because that report can free `p`. */
-void filesystem_tell(struct program *p, const struct action_result *result);
+void filesystem_log_helper_events(struct program_resource *p, const struct action_result *result);
 /* Sets the status text of a mounted file system to the helper's "haven-state:" line, which says how the file
  * system is protected. */
-void filesystem_show(struct program *p, const struct action_result *result);
+void filesystem_update_status_text(struct program_resource *p, const struct action_result *result);
 /* Returns true if haven-mount is running fsck, and then sets the status text to the progress of fsck. The
  * caller uses this to exempt fsck from the start timeout. */
-bool filesystem_is_checked(struct program *p);
+bool filesystem_is_fsck_running(struct program_resource *p);
 /* Returns true if the file system's disk has been written to since the last call. `written` holds the disk's
  * count of written sectors between calls. The caller uses this to extend the stop timeout for as long as an
  * unmount is still flushing cached data. */
-bool filesystem_is_written(struct program *p, uint64_t *written);
+bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written);

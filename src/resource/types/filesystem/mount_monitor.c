@@ -3,8 +3,8 @@
  * the mount table, and reading the table accesses no disk that could hang. */
 #include "resource/types/filesystem/mount_monitor.h"
 
-#include "base/system/mount_visibility.h"
 #include "base/handle.h"
+#include "base/system/mount_visibility.h"
 #include "base/text.h"
 
 #include <fcntl.h>
@@ -13,39 +13,39 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MOUNTS "/proc/self/mountinfo"
+#define MOUNTINFO_PATH "/proc/self/mountinfo"
 /* The delay between a change of the mount table and reading the table. It batches changes, which are frequent
  * on a machine with containers. */
-#define PAUSE span_s(1)
+#define DEBOUNCE_DELAY span_s(1)
 
-struct mounted {
+struct mount_monitor {
         struct resource *r;
         int fd;
         /* The resource existed when this haven-core started, so it might never have been probed. */
         bool inherited;
         struct loop_watch *watch;
-        struct loop_timer *pause;
+        struct loop_timer *debounce_timer;
 };
 
 /* Writes the mount point of the device to `point`, or "" if it is not mounted. Also records whether that
  * mount is read-only. */
-static void find(struct resource *r, char *point, size_t size)
+static void find_device_mount_point(struct resource *r, char *point, size_t size)
 {
         struct mount_table t;
         struct stat st;
 
         point[0] = '\0';
         if (stat(r->config.filesystem.device, &st) == -1 || !S_ISBLK(st.st_mode) ||
-            mount_table_read(MOUNTS, &t) != 0)
+            mount_table_read(MOUNTINFO_PATH, &t) != 0)
                 return;
-        const struct mount_entry *e = mount_of(&t, st.st_rdev);
+        const struct mount_entry *e = mount_find_by_device(&t, st.st_rdev);
         if (e)
                 text_copy(point, size, e->point);
-        r->stray_is_harmless = e && text_has_word(e->super, "ro");
+        r->stray_is_harmless = e && text_list_contains(e->super_options, "ro");
         mount_table_free(&t);
 }
 
-static bool is_configured(const struct config *c, const char *point)
+static bool is_configured_mount_point(const struct config *c, const char *point)
 {
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
@@ -63,70 +63,73 @@ static void check_mount_point(struct resource *r)
 {
         struct mount_table t;
 
-        if (r->config.kind != RESOURCE_FILESYSTEM || mount_table_read(MOUNTS, &t) != 0)
+        if (r->config.kind != RESOURCE_FILESYSTEM || mount_table_read(MOUNTINFO_PATH, &t) != 0)
                 return;
-        const struct mount_entry *below =
-                cover_visible_at(&t, r->config.name) ? NULL : cover_visible_below(&t, r->config.name);
-        if (below && !is_configured(r->world->setup.config, below->point))
-                resource_say(
-                        r, RESOURCE_EV_UNFIT,
+        const struct mount_entry *below = mount_find_visible_at(&t, r->config.name)
+                                                  ? NULL
+                                                  : mount_find_visible_below(&t, r->config.name);
+        if (below && !is_configured_mount_point(r->context->setup.config, below->point))
+                resource_report(
+                        r, RESOURCE_EV_INELIGIBLE,
                         "cannot be mounted, because it would hide %s, which is mounted on %s and must be unmounted first",
                         below->source, below->point);
         else
-                resource_say(r, RESOURCE_EV_FIT, "%s", "no longer hides another mount");
+                resource_report(r, RESOURCE_EV_ELIGIBLE, "%s", "no longer hides another mount");
         mount_table_free(&t);
 }
 
-static void look(void *user)
+static void check_mount_table(void *user)
 {
-        struct mounted *m = user;
+        struct mount_monitor *m = user;
         struct resource *r = m->r;
-        char point[RESOURCE_TEXT / 2];
+        char point[RESOURCE_TEXT_SIZE / 2];
 
         check_mount_point(r);
         if (r->state != RESOURCE_STOPPED && (r->state != RESOURCE_UNKNOWN || !m->inherited))
                 return;
-        find(r, point, sizeof(point));
+        find_device_mount_point(r, point, sizeof(point));
         if (point[0] && !r->stray)
-                resource_say(r, RESOURCE_EV_STRAY, "the device is mounted on %s", point);
+                resource_report(r, RESOURCE_EV_STRAY, "the device is mounted on %s", point);
         else if (!point[0] && r->stray)
-                resource_say(r, RESOURCE_EV_STRAY_GONE, "%s", "the device is no longer mounted on this node");
+                resource_report(r, RESOURCE_EV_STRAY_GONE, "%s",
+                                "the device is no longer mounted on this node");
 }
 
-static void on_change(void *user, int events)
+static void on_mount_table_changed(void *user, int events)
 {
-        struct mounted *m = user;
+        struct mount_monitor *m = user;
 
-        loop_timer_set(m->pause, PAUSE);
+        loop_timer_set(m->debounce_timer, DEBOUNCE_DELAY);
 }
 
-void mounted_free(struct mounted *m)
+void mount_monitor_free(struct mount_monitor *m)
 {
         if (!m)
                 return;
         loop_watch_free(m->watch);
-        loop_timer_free(m->pause);
+        loop_timer_free(m->debounce_timer);
         if (m->fd != -1)
                 close(m->fd);
         free(m);
 }
 
-struct mounted *mounted_new(struct resource *r)
+struct mount_monitor *mount_monitor_new(struct resource *r)
 {
-        struct mounted *m = calloc(1, sizeof(*m));
+        struct mount_monitor *m = calloc(1, sizeof(*m));
 
         if (!m)
                 return NULL;
         m->r = r;
-        m->inherited = !r->world->begun;
-        m->fd = open(MOUNTS, O_RDONLY | O_CLOEXEC);
-        m->pause = loop_timer_new(r->world->setup.loop, look, m);
-        if (m->fd != -1 && m->pause)
-                m->watch = loop_watch_new(r->world->setup.loop, m->fd, UV_PRIORITIZED, on_change, m);
+        m->inherited = !r->context->loop_running;
+        m->fd = open(MOUNTINFO_PATH, O_RDONLY | O_CLOEXEC);
+        m->debounce_timer = loop_timer_new(r->context->setup.loop, check_mount_table, m);
+        if (m->fd != -1 && m->debounce_timer)
+                m->watch = loop_watch_new(r->context->setup.loop, m->fd, UV_PRIORITIZED,
+                                          on_mount_table_changed, m);
         if (!m->watch) {
-                mounted_free(m);
+                mount_monitor_free(m);
                 return NULL;
         }
-        loop_timer_set(m->pause, PAUSE);
+        loop_timer_set(m->debounce_timer, DEBOUNCE_DELAY);
         return m;
 }

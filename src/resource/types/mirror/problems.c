@@ -1,8 +1,8 @@
 /* Raises the problems of a mirror on this node, based on the reports of haven-mirror. */
 #include "resource/types/mirror/mirror_internal.h"
 
-#include "base/text.h"
 #include "base/problem/problem.h"
+#include "base/text.h"
 
 #include <string.h>
 
@@ -18,7 +18,7 @@ static const struct problem_type state_unknown = {
                 "look for a hung disk or a stopped haven-mirror process on that node, and read havend's log",
 };
 
-/* This problem does not set `disqualifies`, because mirror_judge() decides whether the node is eligible, and
+/* This problem does not set `disqualifies`, because mirror_update_eligibility() decides whether the node is eligible, and
  * might still allow a switchover to it. */
 static const struct problem_type replica_ineligible = {
         .code = "mirror-replica-ineligible",
@@ -46,7 +46,7 @@ static const struct problem_type receiver_disconnected = {
 };
 
 /* The problems that haven-mirror detects itself (resource/mirror/problems.h). */
-static const struct problem_type reported[] = {
+static const struct problem_type helper_problem_types[] = {
         {.code = "mirror-files-damaged",
          .severity = SEVERITY_WARNING,
          .delay_s = 5,
@@ -91,21 +91,21 @@ static const struct problem_type reported[] = {
                  "correct the command of the mirror's on-change setting, or the cause of its failure; haven repeats the command until it succeeds"},
 };
 
-static void check_reported(const struct mirror_said *s, const struct problem_sink *to)
+static void raise_helper_problems(const struct mirror_status *s, const struct problem_sink *to)
 {
         for (size_t i = 0; i < s->problem_count; i++)
-                for (size_t k = 0; k < COUNT(reported); k++)
-                        if (strcmp(s->problem[i].code, reported[k].code) == 0)
-                                problem_raise(to, &reported[k], "%s", s->problem[i].cause);
+                for (size_t k = 0; k < ARRAY_SIZE(helper_problem_types); k++)
+                        if (strcmp(s->problem[i].code, helper_problem_types[k].code) == 0)
+                                problem_raise(to, &helper_problem_types[k], "%s", s->problem[i].cause);
 }
 
-static void check_receivers(const struct mirrored *m, const struct problem_sink *to)
+static void raise_receiver_problems(const struct mirror_resource *m, const struct problem_sink *to)
 {
         char names[PROBLEM_TEXT_SIZE];
         size_t n = 0;
 
         for (char **name = m->r.config.mirror.receivers; name && *name; name++)
-                if (!mirror_is_connected(&m->said, *name))
+                if (!mirror_is_receiver_connected(&m->status, *name))
                         n += text_format(names + n, sizeof(names) - n, "%s%s", n ? ", " : "", *name);
         if (n > 0)
                 problem_raise(
@@ -118,17 +118,19 @@ static void check_receivers(const struct mirrored *m, const struct problem_sink 
  * whose lag is still within the setting `loss` is reported only if replication has stalled, because a file
  * cannot be fetched or the connection is down. Lag that is merely due to the amount of data is not a
  * problem. */
-static void check_replica(const struct mirrored *m, const struct problem_sink *to)
+static void raise_replica_problems(const struct mirror_resource *m, const struct problem_sink *to)
 {
-        const struct mirror_said *s = &m->said;
+        const struct mirror_status *s = &m->status;
 
-        if (m->lacks[0] && !mirror_has_primary(m))
+        if (m->ineligible_reason[0] && !mirror_has_remote_primary(m))
                 problem_set_remedy(
-                        problem_raise(to, &replica_ineligible, "%s", m->lacks),
+                        problem_raise(to, &replica_ineligible, "%s", m->ineligible_reason),
                         "the mirror has no primary, so this node cannot catch up. Bring back the node with the newest files. Use 'haven files --accept-loss DIRECTORY' only as a last resort, because it gives up the changes that this node lacks");
-        else if (m->lacks[0] || m->switchover_only)
-                problem_raise(to, &replica_ineligible, "%s", m->lacks[0] ? m->lacks : m->text);
-        else if (!mirror_has_primary(m) || !instant_reached(to->now, instant_add(m->level, STALLED_AFTER)))
+        else if (m->ineligible_reason[0] || m->switchover_only)
+                problem_raise(to, &replica_ineligible, "%s",
+                              m->ineligible_reason[0] ? m->ineligible_reason : m->text);
+        else if (!mirror_has_remote_primary(m) ||
+                 !instant_reached(to->now, instant_add(m->up_to_date_at, STALLED_AFTER)))
                 return;
         else if (s->lacks[0])
                 problem_raise(to, &replication_stalled, "%s", s->lacks);
@@ -141,23 +143,23 @@ static void check_replica(const struct mirrored *m, const struct problem_sink *t
                         (int)m->r.config.mirror.port);
 }
 
-void mirror_readiness(struct resource *r, const struct problem_sink *to)
+void mirror_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
-        const struct mirrored *m = (const struct mirrored *)r;
-        instant sent = {.us = m->said.sent_ms * 1000};
+        const struct mirror_resource *m = (const struct mirror_resource *)r;
+        instant sent = {.us = m->status.sent_ms * 1000};
 
-        if (!m->wanted)
+        if (!m->enabled)
                 return;
-        if (!m->heard || instant_reached(to->now, instant_add(sent, STALE_AFTER)))
+        if (!m->has_status || instant_reached(to->now, instant_add(sent, STALE_AFTER)))
                 problem_raise(to, &state_unknown, "haven-mirror, which replicates the directory, %s",
                               !m->helper.running ? "is not running"
-                              : m->heard         ? "has stopped reporting"
+                              : m->has_status    ? "has stopped reporting"
                                                  : "has not reported yet")
-                        ->disqualifies = !resource_is_to_lead(r);
-        else if (m->said.role == MIRROR_LEADS)
-                check_receivers(m, to);
+                        ->disqualifies = !resource_should_be_primary(r);
+        else if (m->status.role == MIRROR_ROLE_PRIMARY)
+                raise_receiver_problems(m, to);
         else
-                check_replica(m, to);
-        if (m->heard)
-                check_reported(&m->said, to);
+                raise_replica_problems(m, to);
+        if (m->has_status)
+                raise_helper_problems(&m->status, to);
 }

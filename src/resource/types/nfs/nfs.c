@@ -11,15 +11,16 @@
 #include <string.h>
 
 #define PARAMETERS_MAX 13
-#define HOST_MAX       64 /* The maximum size of a host name, including the NUL. */
+#define HOSTNAME_SIZE  64 /* The maximum size of a host name, including the NUL. */
 
-struct parameters {
+struct parameter_list {
         size_t count;
         char *text[PARAMETERS_MAX + 1]; /* NULL-terminated. */
         bool failed;
 };
 
-static void __attribute__((format(printf, 2, 3))) add(struct parameters *p, const char *format, ...)
+static void __attribute__((format(printf, 2, 3)))
+add_parameter(struct parameter_list *p, const char *format, ...)
 {
         va_list args;
 
@@ -33,7 +34,7 @@ static void __attribute__((format(printf, 2, 3))) add(struct parameters *p, cons
 }
 
 /* Adds the parameter `name`, whose value consists of `lines` separated by newlines. */
-static void add_lines(struct parameters *p, const char *name, char *const *lines)
+static void add_multiline_parameter(struct parameter_list *p, const char *name, char *const *lines)
 {
         size_t size = strlen(name) + 2, used;
 
@@ -52,22 +53,22 @@ static void add_lines(struct parameters *p, const char *name, char *const *lines
 
 /* Adds the directory for the server's client records. By default it lies on the group's file system, next to
  * the exported files. */
-static void add_state(struct parameters *p, const struct program *of)
+static void add_state_directory(struct parameter_list *p, const struct program_resource *of)
 {
-        const struct config *c = of->r.world->setup.config;
+        const struct config *c = of->r.context->setup.config;
         int g = config_find_group(c, of->r.group);
-        const struct config_resource *disk = g >= 0 ? config_filesystem(&c->group[g]) : NULL;
+        const struct config_resource *disk = g >= 0 ? config_first_filesystem(&c->group[g]) : NULL;
 
         if (of->r.config.nfs.state_directory[0])
-                add(p, "state=%s", of->r.config.nfs.state_directory);
+                add_parameter(p, "state=%s", of->r.config.nfs.state_directory);
         else
-                add(p, "state=%s/.nfs-%s", disk ? disk->name : of->r.config.nfs.exports[0],
-                    of->r.config.name);
+                add_parameter(p, "state=%s/.nfs-%s", disk ? disk->name : of->r.config.nfs.exports[0],
+                              of->r.config.name);
 }
 
-static void add_filesystems(struct parameters *p, const struct program *of)
+static void add_filesystems(struct parameter_list *p, const struct program_resource *of)
 {
-        const struct config *c = of->r.world->setup.config;
+        const struct config *c = of->r.context->setup.config;
         int g = config_find_group(c, of->r.group);
         char *point[RESOURCES_MAX + 1] = {NULL};
         size_t n = 0;
@@ -75,14 +76,14 @@ static void add_filesystems(struct parameters *p, const struct program *of)
         for (size_t i = 0; g >= 0 && i < c->group[g].resource_count && n < RESOURCES_MAX; i++)
                 if (c->group[g].resource[i].kind == RESOURCE_FILESYSTEM)
                         point[n++] = (char *)c->group[g].resource[i].name;
-        add_lines(p, "filesystems", point);
+        add_multiline_parameter(p, "filesystems", point);
 }
 
-static void add_virtual_ips(struct parameters *p, const struct program *of)
+static void add_virtual_ips(struct parameter_list *p, const struct program_resource *of)
 {
-        const struct config *c = of->r.world->setup.config;
+        const struct config *c = of->r.context->setup.config;
         int g = config_find_group(c, of->r.group);
-        char text[RESOURCES_MAX][IP_TEXT], *address[RESOURCES_MAX + 1] = {NULL};
+        char text[RESOURCES_MAX][IP_TEXT_SIZE], *address[RESOURCES_MAX + 1] = {NULL};
         size_t n = 0;
 
         for (size_t i = 0; g >= 0 && i < c->group[g].resource_count && n < RESOURCES_MAX; i++)
@@ -91,47 +92,47 @@ static void add_virtual_ips(struct parameters *p, const struct program *of)
                         address[n] = text[n];
                         n++;
                 }
-        add_lines(p, "virtual_ips", address);
+        add_multiline_parameter(p, "virtual_ips", address);
 }
 
-static void add_all(struct parameters *p, const struct program *of)
+static void add_all_parameters(struct parameter_list *p, const struct program_resource *of)
 {
         static const char *const squash[] = {[NFS_SQUASH_ROOT] = "Root_Squash",
                                              [NFS_SQUASH_ALL] = "All_Squash",
                                              [NFS_SQUASH_NONE] = "No_Root_Squash"};
         const struct config_resource *c = &of->r.config;
-        char record[PROGRAM_PATH], address[IP_TEXT] = "", host[HOST_MAX];
+        char record[PROGRAM_PATH_SIZE], address[IP_TEXT_SIZE] = "", host[HOSTNAME_SIZE];
 
-        program_record(of, "nfs", record);
+        program_state_file_path(of, "nfs", record);
         /* The server name must be the same on all nodes, and differ from that of any other NFS server. */
-        text_format(host, sizeof(host), "%08x-%s-%s", text_id(of->r.world->setup.config->cluster), c->name,
-                    of->r.group);
-        add_lines(p, "exports", c->nfs.exports);
-        add_lines(p, "clients", c->nfs.clients);
-        add(p, "record=%s", record);
-        add(p, "name=%s", host);
-        add(p, "address=%s", c->nfs.ip.family ? ip_format(&c->nfs.ip, address) : "");
-        add(p, "port=%d", c->nfs.port);
-        add(p, "squash=%s", squash[c->nfs.squash]);
-        add(p, "read_only=%d", c->nfs.read_only);
-        add(p, "lease=%lld", (long long)(span_to_ms(c->nfs.client_lease) / 1000));
-        add_state(p, of);
+        text_format(host, sizeof(host), "%08x-%s-%s", text_hash(of->r.context->setup.config->cluster),
+                    c->name, of->r.group);
+        add_multiline_parameter(p, "exports", c->nfs.exports);
+        add_multiline_parameter(p, "clients", c->nfs.clients);
+        add_parameter(p, "record=%s", record);
+        add_parameter(p, "name=%s", host);
+        add_parameter(p, "address=%s", c->nfs.ip.family ? ip_format(&c->nfs.ip, address) : "");
+        add_parameter(p, "port=%d", c->nfs.port);
+        add_parameter(p, "squash=%s", squash[c->nfs.squash]);
+        add_parameter(p, "read_only=%d", c->nfs.read_only);
+        add_parameter(p, "lease=%lld", (long long)(span_to_ms(c->nfs.client_lease) / 1000));
+        add_state_directory(p, of);
         add_filesystems(p, of);
-        add(p, "nfsv3=%d", c->nfs.nfsv3);
+        add_parameter(p, "nfsv3=%d", c->nfs.nfsv3);
         add_virtual_ips(p, of);
 }
 
-char **nfs_environment(const struct program *p, const struct agent_call *call)
+char **nfs_build_environment(const struct program_resource *p, const struct agent_call *call)
 {
-        struct parameters own = {0};
+        struct parameter_list own = {0};
         struct config_resource as_agent = p->r.config;
         struct agent_call own_call = *call;
 
-        add_all(&own, p);
+        add_all_parameters(&own, p);
         as_agent.kind = RESOURCE_OCF;
         as_agent.ocf = (struct config_ocf_resource){.agent = "haven:nfs", .parameters = own.text};
         own_call.resource = &as_agent;
-        char **environment = own.failed ? NULL : agent_environment(&own_call);
+        char **environment = own.failed ? NULL : agent_build_environment(&own_call);
         for (size_t i = 0; i < own.count; i++)
                 free(own.text[i]);
         return environment;

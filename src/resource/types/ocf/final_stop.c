@@ -8,39 +8,39 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct last_stop {
-        struct resource_world *world;
+struct final_stop {
+        struct resource_context *context;
         struct action *action;
-        struct last_stop *other;
+        struct final_stop *next;
         char name[NAME_SIZE];
 };
 
-static void unlist(struct last_stop *s)
+static void remove_from_list(struct final_stop *s)
 {
-        struct last_stop **at = &s->world->stopping;
+        struct final_stop **at = &s->context->final_stops;
 
         while (*at != s)
-                at = &(*at)->other;
-        *at = s->other;
+                at = &(*at)->next;
+        *at = s->next;
 }
 
-static void on_done(void *user, const struct action_result *result)
+static void on_stop_done(void *user, const struct action_result *result)
 {
-        struct last_stop *s = user;
-        struct resource_world *w = s->world;
+        struct final_stop *s = user;
+        struct resource_context *w = s->context;
 
         if (result->status != 0)
                 log_warning("ocf %s: stop action %s", s->name, result->text);
-        unlist(s);
+        remove_from_list(s);
         free(s);
-        if (!w->ending && !w->stopping && w->on_ended)
-                w->on_ended(w->ended_user);
+        if (!w->stopping_databases && !w->final_stops && w->on_shutdown_done)
+                w->on_shutdown_done(w->shutdown_user);
 }
 
-void last_stop_begin(struct resource_world *w, const struct action_want *want, const char *name)
+void final_stop_begin(struct resource_context *w, const struct action_request *want, const char *name)
 {
-        struct last_stop *s = calloc(1, sizeof(*s));
-        int error = s ? action_run(w->setup.loop, want, on_done, s, &s->action) : -ENOMEM;
+        struct final_stop *s = calloc(1, sizeof(*s));
+        int error = s ? action_run(w->setup.loop, want, on_stop_done, s, &s->action) : -ENOMEM;
 
         if (error) {
                 log_warning("ocf %s: cannot be stopped: %s; stop the resource manually", name,
@@ -48,25 +48,25 @@ void last_stop_begin(struct resource_world *w, const struct action_want *want, c
                 free(s);
                 return;
         }
-        s->world = w;
-        s->other = w->stopping;
-        w->stopping = s;
+        s->context = w;
+        s->next = w->final_stops;
+        w->final_stops = s;
         text_copy(s->name, sizeof(s->name), name);
 }
 
-bool last_stop_runs(const struct resource_world *w, const char *name)
+bool final_stop_is_running(const struct resource_context *w, const char *name)
 {
-        for (const struct last_stop *s = w->stopping; s; s = s->other)
+        for (const struct final_stop *s = w->final_stops; s; s = s->next)
                 if (strcmp(s->name, name) == 0)
                         return true;
         return false;
 }
 
-void last_stops_free(struct resource_world *w)
+void final_stop_free_all(struct resource_context *w)
 {
-        while (w->stopping) {
-                struct last_stop *s = w->stopping;
-                w->stopping = s->other;
+        while (w->final_stops) {
+                struct final_stop *s = w->final_stops;
+                w->final_stops = s->next;
                 action_free(s->action);
                 free(s);
         }

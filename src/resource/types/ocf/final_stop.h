@@ -6,8 +6,8 @@
 #include "resource/engine/resource_ops.h"
 
 /* Starts the stop action of the resource `name`. The arguments need to be valid only during the call. */
-void last_stop_begin(struct resource_world *w, const struct action_want *want, const char *name);
+void final_stop_begin(struct resource_context *w, const struct action_request *want, const char *name);
 /* Returns true if a final stop of the resource `name` is in progress. */
-bool last_stop_runs(const struct resource_world *w, const char *name);
+bool final_stop_is_running(const struct resource_context *w, const char *name);
 /* Frees the records of all final stops. Their commands keep running. */
-void last_stops_free(struct resource_world *w);
+void final_stop_free_all(struct resource_context *w);

@@ -8,55 +8,56 @@
  *
  * An action is complete when the agent exits, not when its output ends, because servers inherit the agent's
  * standard output and can keep it open. */
-#include "resource/agent/agent.h"
 #include "base/text.h"
-#include "resource/types/filesystem/filesystem.h"
+#include "resource/agent/agent.h"
 #include "resource/engine/exec/executable_check.h"
-#include "resource/types/gluster/gluster.h"
+#include "resource/engine/prerequisites.h"
+#include "resource/types/filesystem/filesystem.h"
 #include "resource/types/filesystem/mount_monitor.h"
+#include "resource/types/gluster/gluster.h"
 #include "resource/types/nfs/nfs.h"
+#include "resource/types/ocf/crm_tools.h"
 #include "resource/types/ocf/ocf_metadata.h"
 #include "resource/types/ocf/ocf_probe.h"
 #include "resource/types/ocf/ocf_reload.h"
-#include "resource/engine/prerequisites.h"
 #include "resource/types/ocf/storage_health.h"
-#include "resource/types/ocf/crm_tools.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/wait.h>
 
-#define CHECK_LOOK span_s(2) /* The interval at which the progress of fsck is read. */
-#define WRITE_LOOK span_s(5) /* An unmount that writes nothing for this long is considered stuck. */
+#define FSCK_POLL_INTERVAL span_s(2) /* The interval at which the progress of fsck is read. */
+#define UNMOUNT_STALL_TIMEOUT                                                                                \
+        span_s(5) /* An unmount that writes nothing for this long is considered stuck. */
 
-struct ocf {
-        struct program p;
+struct ocf_resource {
+        struct program_resource p;
         /* The check, in a worker thread, that the agent's executable exists; NULL if none is in progress.
          * This check precedes each operation. */
-        struct find *find;
-        struct ocf_advice *advice;
+        struct executable_check *executable_check;
+        struct ocf_metadata *metadata;
         /* The callback of an operation that is waiting for the agent's metadata, which supplies its timeout;
          * NULL if none is waiting. */
-        find_done_fn *deferred;
-        char **new_parameters;   /* The parameters that reload-agent is to apply, or NULL. */
-        struct mounted *mounted; /* The mount monitor of a file system; may be NULL. */
-        struct storage *storage; /* NULL for the type `ocf`. */
-        bool broken;             /* The probe found the resource in a failed state. */
-        bool degraded;           /* The resource is degraded, and this has been reported. */
-        instant began;           /* When the start began, or when fsck was last seen running. */
-        /* The disk's count of written sectors at the last call of filesystem_is_written(). */
-        uint64_t written;
-        char path[AGENT_PATH];
+        executable_check_fn *deferred;
+        char **new_parameters;               /* The parameters that reload-agent is to apply, or NULL. */
+        struct mount_monitor *mount_monitor; /* The mount monitor of a file system; may be NULL. */
+        struct storage_health *storage;      /* NULL for the type `ocf`. */
+        bool found_failed;                   /* The probe found the resource in a failed state. */
+        bool degraded;                       /* The resource is degraded, and this has been reported. */
+        instant started_at;                  /* When the start began, or when fsck was last seen running. */
+        /* The disk's count of written sectors at the last call of filesystem_has_new_writes(). */
+        uint64_t sectors_written;
+        char path[AGENT_PATH_SIZE];
         struct prerequisites *prerequisites;
         struct ocf_probe probe;
 };
 
-static struct ocf *of(struct resource *r)
+static struct ocf_resource *as_ocf_resource(struct resource *r)
 {
-        return (struct ocf *)r;
+        return (struct ocf_resource *)r;
 }
 
-static bool is_filesystem(const struct program *p)
+static bool is_filesystem(const struct program_resource *p)
 {
         return p->r.config.kind == RESOURCE_FILESYSTEM;
 }
@@ -64,23 +65,24 @@ static bool is_filesystem(const struct program *p)
 /* The resource types whose agent is one of haven's own programs. */
 static const struct {
         const char *program;
-        char **(*environment)(const struct program *p, const struct agent_call *call);
-} ours[RESOURCE_KINDS] = {
-        [RESOURCE_FILESYSTEM] = {"haven-mount", filesystem_environment},
-        [RESOURCE_NFS] = {"haven-nfs", nfs_environment},
-        [RESOURCE_GLUSTER] = {"haven-gluster", gluster_environment},
+        char **(*environment)(const struct program_resource *p, const struct agent_call *call);
+} builtin_agents[RESOURCE_TYPE_COUNT] = {
+        [RESOURCE_FILESYSTEM] = {"haven-mount", filesystem_build_environment},
+        [RESOURCE_NFS] = {"haven-nfs", nfs_build_environment},
+        [RESOURCE_GLUSTER] = {"haven-gluster", gluster_build_environment},
 };
 
-static char **environment(const struct program *p, const struct agent_call *call)
+static char **build_environment(const struct program_resource *p, const struct agent_call *call)
 {
-        return ours[p->r.config.kind].program ? ours[p->r.config.kind].environment(p, call)
-                                              : agent_environment(call);
+        return builtin_agents[p->r.config.kind].program
+                       ? builtin_agents[p->r.config.kind].environment(p, call)
+                       : agent_build_environment(call);
 }
 
-static void seek_no_more(struct ocf *o)
+static void cancel_executable_check(struct ocf_resource *o)
 {
-        find_free(o->find);
-        o->find = NULL;
+        executable_check_cancel(o->executable_check);
+        o->executable_check = NULL;
         o->deferred = NULL;
 }
 
@@ -88,191 +90,200 @@ static enum program_action current_action(const struct resource *r)
 {
         return r->state == RESOURCE_STARTING   ? PROGRAM_START
                : r->state == RESOURCE_STOPPING ? PROGRAM_STOP
-                                               : PROGRAM_LOOK;
+                                               : PROGRAM_PROBE;
 }
 
 /* Checks that the agent's executable exists, and then calls `on_found`. The check runs in a worker thread,
  * because the disk that holds the agent might hang. If the operation's timeout must come from the agent's
- * metadata, which has not arrived yet, the check is deferred until on_advice() is called. */
-static void seek(struct ocf *o, find_done_fn *on_found)
+ * metadata, which has not arrived yet, the check is deferred until on_metadata_ready() is called. */
+static void start_executable_check(struct ocf_resource *o, executable_check_fn *on_found)
 {
         ocf_probe_cancel(&o->probe);
-        seek_no_more(o);
-        if (ocf_advice_is_pending(o->advice, &o->p.r.config, current_action(&o->p.r))) {
+        cancel_executable_check(o);
+        if (ocf_metadata_is_pending(o->metadata, &o->p.r.config, current_action(&o->p.r))) {
                 o->deferred = on_found;
                 return;
         }
-        int error = find_program(o->p.r.world->setup.loop, o->path, on_found, o, &o->find);
+        int error = executable_check_start(o->p.r.context->setup.loop, o->path, on_found, o,
+                                           &o->executable_check);
         if (error) /* Skip the check. A missing agent is then detected when it is run. */
                 on_found(o, 0);
 }
 
-static void done(struct resource *r)
+static void ocf_resource_destroy(struct resource *r)
 {
-        prerequisites_free(of(r)->prerequisites);
-        ocf_probe_done(&of(r)->probe);
-        seek_no_more(of(r));
-        program_done(r);
-        ocf_advice_free(of(r)->advice);
-        strings_free(of(r)->new_parameters);
-        mounted_free(of(r)->mounted);
-        storage_free(of(r)->storage);
+        prerequisites_free(as_ocf_resource(r)->prerequisites);
+        ocf_probe_destroy(&as_ocf_resource(r)->probe);
+        cancel_executable_check(as_ocf_resource(r));
+        program_destroy(r);
+        ocf_metadata_free(as_ocf_resource(r)->metadata);
+        resource_strv_free(as_ocf_resource(r)->new_parameters);
+        mount_monitor_free(as_ocf_resource(r)->mount_monitor);
+        storage_health_free(as_ocf_resource(r)->storage);
 }
 
-static void ready(struct resource *r, bool wanted, bool held)
+static void ocf_resource_set_ready(struct resource *r, bool wanted, bool held)
 {
         if (wanted)
-                ocf_advice_ask(of(r)->advice);
+                ocf_metadata_query(as_ocf_resource(r)->metadata);
 }
 
 /* ---- Interpreting results ---- */
 
-static enum program_answer judge(const struct program *p, const struct action_result *look)
+static enum program_status evaluate_monitor_result(const struct program_resource *p,
+                                                   const struct action_result *look)
 {
-        if (look->status == -1 || look->timed_out || look->cut_short)
-                return PROGRAM_UNCLEAR;
-        switch (program_exit(look)) {
+        if (look->status == -1 || look->timed_out || look->aborted)
+                return PROGRAM_STATUS_UNKNOWN;
+        switch (program_exit_code(look)) {
         case AGENT_SUCCESS:
         case AGENT_PROMOTED:
         case AGENT_DEGRADED:
-        case AGENT_DEGRADED_PROMOTED: return PROGRAM_RUNS;
-        case AGENT_NOT_RUNNING: return PROGRAM_RUNS_NOT;
-        case AGENT_NOT_INSTALLED: return resource_was_seen(&p->r) ? PROGRAM_BROKEN : PROGRAM_RUNS_NOT;
-        default: return PROGRAM_BROKEN;
+        case AGENT_DEGRADED_PROMOTED: return PROGRAM_RUNNING;
+        case AGENT_NOT_RUNNING: return PROGRAM_NOT_RUNNING;
+        case AGENT_NOT_INSTALLED:
+                return resource_was_seen_running(&p->r) ? PROGRAM_FAILED : PROGRAM_NOT_RUNNING;
+        default: return PROGRAM_FAILED;
         }
 }
 
-static bool is_hopeless(const struct program *p, int status)
+static bool is_permanent_failure(const struct program_resource *p, int status)
 {
-        return agent_exit_is_hopeless(status);
+        return agent_exit_is_permanent_error(status);
 }
 
-static const char *explain(const struct program *p, enum program_action action,
-                           const struct action_result *result, char text[static PROGRAM_TEXT])
+static const char *describe_result(const struct program_resource *p, enum program_action action,
+                                   const struct action_result *result, char text[static PROGRAM_TEXT_SIZE])
 {
         /* If one of haven's own helpers has given a reason, omit its OCF exit status from the message,
          * because the status adds nothing. */
-        bool explained = ((const struct ocf *)p)->storage && strstr(result->output, "ocf-exit-reason:");
+        bool explained =
+                ((const struct ocf_resource *)p)->storage && strstr(result->output, "ocf-exit-reason:");
 
-        return agent_explain(explained || result->timed_out || result->cut_short ? -1 : result->status,
-                             result->output, result->text, text);
+        return agent_describe_result(explained || result->timed_out || result->aborted ? -1 : result->status,
+                                     result->output, result->text, text);
 }
 
 /* ---- Running the agent ---- */
 
-static span limit(const struct program *p, enum program_action action)
+static span action_timeout(const struct program_resource *p, enum program_action action)
 {
-        return ocf_advice_timeout(((const struct ocf *)p)->advice, &p->r.config, action);
+        return ocf_metadata_action_timeout(((const struct ocf_resource *)p)->metadata, &p->r.config, action);
 }
 
-static span interval(const struct program *p)
+static span monitor_interval(const struct program_resource *p)
 {
-        return p->r.config.status_interval.us > 0 ? p->r.config.status_interval
-                                                  : ocf_advice_interval(((const struct ocf *)p)->advice);
+        return p->r.config.status_interval.us > 0
+                       ? p->r.config.status_interval
+                       : ocf_metadata_monitor_interval(((const struct ocf_resource *)p)->metadata);
 }
 
-static int call(struct program *p, enum program_action action, struct action_want *want)
+static int run_agent(struct program_resource *p, enum program_action action, struct action_request *want)
 {
-        static const char *const verb[PROGRAM_ACTIONS] = {
-                [PROGRAM_START] = "start", [PROGRAM_STOP] = "stop", [PROGRAM_LOOK] = "monitor"};
-        const struct engine_setup *setup = &p->r.world->setup;
+        static const char *const verb[PROGRAM_ACTION_COUNT] = {
+                [PROGRAM_START] = "start", [PROGRAM_STOP] = "stop", [PROGRAM_PROBE] = "monitor"};
+        const struct engine_setup *setup = &p->r.context->setup;
         const struct agent_call agent = {.resource = &p->r.config,
                                          .action = verb[action],
-                                         .timeout = limit(p, action),
-                                         .interval = p->step == PROGRAM_WATCHING ? interval(p) : SPAN_ZERO,
+                                         .timeout = action_timeout(p, action),
+                                         .interval = p->step == PROGRAM_MONITORING ? monitor_interval(p)
+                                                                                   : SPAN_ZERO,
                                          .node = setup->config->node[setup->self].name,
-                                         .tools = tools_for_agent(&p->r)};
+                                         .tools_dir = crm_tools_directory_for_agent(&p->r)};
         int error = -ENOMEM;
 
-        agent_make_notes();
-        want->argv = (char *[]){((struct ocf *)p)->path, (char *)verb[action], NULL};
-        want->env = environment(p, &agent);
+        agent_create_temp_directory();
+        want->argv = (char *[]){((struct ocf_resource *)p)->path, (char *)verb[action], NULL};
+        want->env = build_environment(p, &agent);
         if (want->env)
-                error = program_call(p, want);
-        strings_free((char **)want->env);
+                error = program_spawn_action(p, want);
+        resource_strv_free((char **)want->env);
         return error;
 }
 
 /* Called when the agent's metadata has arrived, or has taken too long to wait for. Resumes an operation that
  * was waiting for the metadata. If a start or stop is already running with the default timeout, its timer is
  * reset to the timeout that the agent recommends. */
-static void on_advice(void *user)
+static void on_metadata_ready(void *user)
 {
-        struct ocf *o = user;
-        struct program *p = &o->p;
+        struct ocf_resource *o = user;
+        struct program_resource *p = &o->p;
         enum program_action action = current_action(&p->r);
-        bool runs = (p->step == PROGRAM_STARTING && !p->late) || (p->step == PROGRAM_STOPPING && !p->killed);
+        bool runs = (p->step == PROGRAM_STARTING && !p->start_timed_out) ||
+                    (p->step == PROGRAM_STOPPING && !p->killed);
 
-        if ((o->deferred || runs) && ocf_advice_is_needed(&p->r.config, action))
-                resource_timer(&p->r, limit(p, action));
+        if ((o->deferred || runs) && ocf_metadata_is_needed(&p->r.config, action))
+                resource_set_timeout(&p->r, action_timeout(p, action));
         if (o->deferred)
-                seek(o, o->deferred);
+                start_executable_check(o, o->deferred);
 }
 
 /* ---- Starting ---- */
 
-static void on_found_to_start(void *user, int error)
+static void continue_start(void *user, int error)
 {
-        struct ocf *o = user;
+        struct ocf_resource *o = user;
         struct resource *r = &o->p.r;
 
-        o->find = NULL;
-        if (error && ours[r->config.kind].program)
-                resource_say(r, RESOURCE_EV_START_REFUSED, "%s is not installed",
-                             ours[r->config.kind].program);
+        o->executable_check = NULL;
+        if (error && builtin_agents[r->config.kind].program)
+                resource_report(r, RESOURCE_EV_START_REFUSED, "%s is not installed",
+                                builtin_agents[r->config.kind].program);
         else if (error)
-                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s%s", o->path, strerror(-error),
-                             error == -ENOENT
-                                     ? "; check that the package resource-agents is installed on this node"
-                                     : "");
-        else if (!o->broken || program_run(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
+                resource_report(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s%s", o->path,
+                                strerror(-error),
+                                error == -ENOENT
+                                        ? "; check that the package resource-agents is installed on this node"
+                                        : "");
+        else if (!o->found_failed || program_run_action(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
                 /* Start the resource now. If the probe found it in a failed state, the condition above has
-                 * instead begun a stop action to clean up, and answered() runs the start afterward. */
+                 * instead begun a stop action to clean up, and on_action_done() runs the start afterward. */
                 program_run_start(&o->p);
 }
 
-static void start(struct resource *r)
+static void ocf_resource_start(struct resource *r)
 {
-        struct ocf *o = of(r);
+        struct ocf_resource *o = as_ocf_resource(r);
 
-        o->p.late = o->degraded = false;
+        o->p.start_timed_out = o->degraded = false;
         ocf_reload_commit(r, &o->new_parameters);
-        ocf_advice_ask_again(o->advice);
-        o->began = instant_now();
-        resource_timer(r, is_filesystem(&o->p) ? span_min(limit(&o->p, PROGRAM_START), CHECK_LOOK)
-                                               : limit(&o->p, PROGRAM_START));
-        seek(o, on_found_to_start);
+        ocf_metadata_query_or_retry(o->metadata);
+        o->started_at = instant_now();
+        resource_set_timeout(r, is_filesystem(&o->p)
+                                        ? span_min(action_timeout(&o->p, PROGRAM_START), FSCK_POLL_INTERVAL)
+                                        : action_timeout(&o->p, PROGRAM_START));
+        start_executable_check(o, continue_start);
 }
 
-static void on_start_done(struct ocf *o, const struct action_result *result)
+static void on_start_done(struct ocf_resource *o, const struct action_result *result)
 {
-        if (!agent_exit_is_hopeless(result->status))
-                resource_set_seen(&o->p.r, true);
-        o->broken = false;
-        program_started(&o->p, result);
+        if (!agent_exit_is_permanent_error(result->status))
+                resource_set_seen_running(&o->p.r, true);
+        o->found_failed = false;
+        program_report_start_result(&o->p, result);
         if (is_filesystem(&o->p))
-                filesystem_show(&o->p, result);
+                filesystem_update_status_text(&o->p, result);
 }
 
 /* ---- Probing ---- */
 
-static void tell_degraded(struct program *p, const struct action_result *result)
+static void report_degraded_state(struct program_resource *p, const struct action_result *result)
 {
-        struct ocf *o = (struct ocf *)p;
-        int code = program_exit(result);
+        struct ocf_resource *o = (struct ocf_resource *)p;
+        int code = program_exit_code(result);
         bool degraded = code == AGENT_DEGRADED || code == AGENT_DEGRADED_PROMOTED;
-        char text[PROGRAM_TEXT] = "";
+        char text[PROGRAM_TEXT_SIZE] = "";
 
         if (o->storage)
-                storage_monitored(o->storage, result);
+                storage_health_record_check(o->storage, result);
         if (!degraded && !o->degraded)
                 return;
         if (degraded)
-                explain(p, PROGRAM_LOOK, result, text);
+                describe_result(p, PROGRAM_PROBE, result, text);
         if (degraded && !o->degraded)
-                resource_say(&p->r, RESOURCE_EV_NOTE, "running, but degraded: %s", text);
+                resource_report(&p->r, RESOURCE_EV_INFO, "running, but degraded: %s", text);
         else if (!degraded)
-                resource_say(&p->r, RESOURCE_EV_NOTE, "no longer degraded");
+                resource_report(&p->r, RESOURCE_EV_INFO, "no longer degraded");
         o->degraded = degraded;
         /* The reason can change while the resource stays degraded. */
         text_copy(p->r.text, sizeof(p->r.text), text);
@@ -282,79 +293,80 @@ static void tell_degraded(struct program *p, const struct action_result *result)
  * counts as failed, so it is stopped before it is started again. On a standby node, the error might only mean
  * that the agent cannot work there. The state is then reported as unclear, and the group runs a stop to make
  * sure. */
-static void found_broken(struct ocf *o, const char *text)
+static void handle_failed_probe(struct ocf_resource *o, const char *text)
 {
         o->p.step = PROGRAM_IDLE;
         if (o->p.r.on_standby) {
-                resource_say(&o->p.r, RESOURCE_EV_UNCLEAR, "%s", text);
+                resource_report(&o->p.r, RESOURCE_EV_PROBE_FAILED, "%s", text);
                 return;
         }
-        o->broken = true;
-        resource_set_seen(&o->p.r, true);
-        resource_say(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
-        resource_say(&o->p.r, RESOURCE_EV_FAILED, "was found in a failed state: %s", text);
+        o->found_failed = true;
+        resource_set_seen_running(&o->p.r, true);
+        resource_report(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
+        resource_report(&o->p.r, RESOURCE_EV_FAILED, "was found in a failed state: %s", text);
 }
 
-static void on_found_to_look(void *user, int error)
+static void continue_probe(void *user, int error)
 {
-        struct ocf *o = user;
+        struct ocf_resource *o = user;
 
-        o->find = NULL;
-        ocf_probe_time(&o->probe);
+        o->executable_check = NULL;
+        ocf_probe_start_timing(&o->probe);
         if (!error)
-                error = program_run(&o->p, PROGRAM_LOOKING, PROGRAM_LOOK);
+                error = program_run_action(&o->p, PROGRAM_PROBING, PROGRAM_PROBE);
         if (error)
-                found_broken(o, strerror(-error));
+                handle_failed_probe(o, strerror(-error));
 }
 
-static void look(struct resource *r)
+static void ocf_resource_probe(struct resource *r)
 {
-        struct ocf *o = of(r);
+        struct ocf_resource *o = as_ocf_resource(r);
 
-        ocf_advice_ask(o->advice);
-        resource_timer(r, limit(&o->p, PROGRAM_LOOK));
-        seek(o, on_found_to_look);
+        ocf_metadata_query(o->metadata);
+        resource_set_timeout(r, action_timeout(&o->p, PROGRAM_PROBE));
+        start_executable_check(o, continue_probe);
 }
 
-static void on_looked(struct ocf *o, const struct action_result *result)
+static void on_probe_done(struct ocf_resource *o, const struct action_result *result)
 {
-        enum program_answer answer = judge(&o->p, result);
-        char text[PROGRAM_TEXT];
+        enum program_status answer = evaluate_monitor_result(&o->p, result);
+        char text[PROGRAM_TEXT_SIZE];
 
-        ocf_probe_record(&o->probe, result);
-        if (answer == PROGRAM_RUNS_NOT) {
+        ocf_probe_record_result(&o->probe, result);
+        if (answer == PROGRAM_NOT_RUNNING) {
                 o->p.step = PROGRAM_IDLE;
-                resource_set_seen(&o->p.r, false);
-                resource_say(&o->p.r, RESOURCE_EV_ABSENT, "%s", explain(&o->p, PROGRAM_LOOK, result, text));
-        } else if (answer == PROGRAM_RUNS) {
-                program_watch(&o->p);
-                resource_say(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
-                tell_degraded(&o->p, result);
+                resource_set_seen_running(&o->p.r, false);
+                resource_report(&o->p.r, RESOURCE_EV_ABSENT, "%s",
+                                describe_result(&o->p, PROGRAM_PROBE, result, text));
+        } else if (answer == PROGRAM_RUNNING) {
+                program_start_monitoring(&o->p);
+                resource_report(&o->p.r, RESOURCE_EV_PRESENT, "%s", "");
+                report_degraded_state(&o->p, result);
         } else {
-                found_broken(o, explain(&o->p, PROGRAM_LOOK, result, text));
+                handle_failed_probe(o, describe_result(&o->p, PROGRAM_PROBE, result, text));
         }
 }
 
 /* ---- Stopping ---- */
 
-static void stopped(struct program *p)
+static void on_stopped(struct program_resource *p)
 {
-        struct ocf *o = (struct ocf *)p;
+        struct ocf_resource *o = (struct ocf_resource *)p;
 
-        o->broken = o->degraded = false;
+        o->found_failed = o->degraded = false;
         ocf_reload_commit(&p->r, &o->new_parameters);
 }
 
-static void on_found_to_stop(void *user, int error)
+static void continue_stop(void *user, int error)
 {
-        struct ocf *o = user;
-        struct program *p = &o->p;
-        bool seen = resource_was_seen(&p->r);
-        char text[PROGRAM_TEXT];
+        struct ocf_resource *o = user;
+        struct program_resource *p = &o->p;
+        bool seen = resource_was_seen_running(&p->r);
+        char text[PROGRAM_TEXT_SIZE];
 
-        o->find = NULL;
-        if (error == -ENOENT && !seen && !cgroup_populated(p->cgroup)) {
-                program_stopped(p, "the agent is not installed");
+        o->executable_check = NULL;
+        if (error == -ENOENT && !seen && !liveness_cgroup_is_populated(p->cgroup)) {
+                program_report_stopped(p, "the agent is not installed");
                 return;
         }
         if (error) {
@@ -362,119 +374,122 @@ static void on_found_to_stop(void *user, int error)
                         text, sizeof(text),
                         "cannot run its agent %s: %s; reinstall the agent, because only the agent can stop the resource",
                         o->path, strerror(-error));
-                program_stop_failed(p, text);
+                program_report_stop_failed(p, text);
         } else if (
                 seen ||
                 is_filesystem(
                         p)) { /* Always stop a file system, because its device can be busy even without a visible mount. */
                 program_run_stop(p);
         } else {
-                program_stop_look(p);
+                program_probe_during_stop(p);
         }
 }
 
-static void begin_stop(struct program *p)
+static void begin_stop(struct program_resource *p)
 {
-        seek((struct ocf *)p, on_found_to_stop);
+        start_executable_check((struct ocf_resource *)p, continue_stop);
 }
 
-static void stop(struct resource *r)
+static void ocf_resource_stop(struct resource *r)
 {
-        struct ocf *o = of(r);
+        struct ocf_resource *o = as_ocf_resource(r);
 
-        seek_no_more(o);
-        ocf_advice_ask(o->advice);
+        cancel_executable_check(o);
+        ocf_metadata_query(o->metadata);
         if (o->p.action && (o->p.step == PROGRAM_STARTING || o->p.step == PROGRAM_PREPARING))
-                resource_set_seen(r, true);
+                resource_set_seen_running(r, true);
         if (is_filesystem(&o->p))
-                (void)filesystem_is_written(&o->p, &o->written);
-        resource_timer(r, limit(&o->p, PROGRAM_STOP));
+                (void)filesystem_has_new_writes(&o->p, &o->sectors_written);
+        resource_set_timeout(r, action_timeout(&o->p, PROGRAM_STOP));
         program_stop(r);
 }
 
 /* Returns true if a failed stop can be treated as successful because the resource cannot have been running.
  * That is the case if the resource was never seen running, and the agent has rejected both the probe and the
  * stop because its software is not installed or configured on this node. */
-static bool never_ran(const struct ocf *o, const struct action_result *stop_result)
+static bool has_never_run(const struct ocf_resource *o, const struct action_result *stop_result)
 {
-        int code = program_exit(stop_result);
+        int code = program_exit_code(stop_result);
 
-        return o->p.unusable && !resource_was_seen(&o->p.r) && agent_exit_is_hopeless(stop_result->status) &&
-               code != AGENT_NOT_IMPLEMENTED && code != AGENT_NOT_PERMITTED;
+        return o->p.unusable && !resource_was_seen_running(&o->p.r) &&
+               agent_exit_is_permanent_error(stop_result->status) && code != AGENT_NOT_IMPLEMENTED &&
+               code != AGENT_NOT_PERMITTED;
 }
 
-static void on_stop_done(struct ocf *o, const struct action_result *result)
+static void on_stop_done(struct ocf_resource *o, const struct action_result *result)
 {
-        char text[PROGRAM_TEXT];
+        char text[PROGRAM_TEXT_SIZE];
 
         if (action_succeeded(result)) {
-                program_stop_worked(&o->p);
+                program_wait_for_empty_cgroup(&o->p);
                 return;
         }
-        resource_say(&o->p.r, RESOURCE_EV_NOTE, "stop action failed: %s",
-                     explain(&o->p, PROGRAM_STOP, result, text));
-        if (never_ran(o, result))
-                program_stop_worked(&o->p);
+        resource_report(&o->p.r, RESOURCE_EV_INFO, "stop action failed: %s",
+                        describe_result(&o->p, PROGRAM_STOP, result, text));
+        if (has_never_run(o, result))
+                program_wait_for_empty_cgroup(&o->p);
         else
-                program_stop_look(&o->p);
+                program_probe_during_stop(&o->p);
 }
 
-static void answered(struct program *p, enum program_step step, const struct action_result *result)
+static void on_action_done(struct program_resource *p, enum program_step step,
+                           const struct action_result *result)
 {
-        struct ocf *o = (struct ocf *)p;
+        struct ocf_resource *o = (struct ocf_resource *)p;
 
-        if (ours[p->r.config.kind].program)
-                filesystem_tell(p, result);
-        if (step == PROGRAM_PREPARING && !p->late)
+        if (builtin_agents[p->r.config.kind].program)
+                filesystem_log_helper_events(p, result);
+        if (step == PROGRAM_PREPARING && !p->start_timed_out)
                 program_run_start(p);
         else if (step == PROGRAM_PREPARING || step == PROGRAM_STARTING)
                 on_start_done(o, result);
-        else if (step == PROGRAM_LOOKING)
-                on_looked(o, result);
+        else if (step == PROGRAM_PROBING)
+                on_probe_done(o, result);
         else if (step == PROGRAM_RELOADING)
                 ocf_reload_finish(p, result);
         else
                 on_stop_done(o, result);
 }
 
-static bool expired(struct resource *r)
+static bool ocf_resource_on_timeout(struct resource *r)
 {
-        struct program *p = &of(r)->p;
+        struct program_resource *p = &as_ocf_resource(r)->p;
 
-        if (r->state == RESOURCE_LOOKING)
-                seek_no_more(of(r));
+        if (r->state == RESOURCE_PROBING)
+                cancel_executable_check(as_ocf_resource(r));
         /* The stop has timed out while still checking that the agent exists, so the stop action never ran.
          * Abandon the check. */
-        if (r->state == RESOURCE_STOPPING && !p->killed && of(r)->find) {
-                seek_no_more(of(r));
-                return program_expired(r);
+        if (r->state == RESOURCE_STOPPING && !p->killed && as_ocf_resource(r)->executable_check) {
+                cancel_executable_check(as_ocf_resource(r));
+                return program_on_timeout(r);
         }
         if (r->state == RESOURCE_STOPPING && is_filesystem(p) && !p->killed &&
-            filesystem_is_written(p, &of(r)->written)) {
-                resource_timer(r, WRITE_LOOK);
+            filesystem_has_new_writes(p, &as_ocf_resource(r)->sectors_written)) {
+                resource_set_timeout(r, UNMOUNT_STALL_TIMEOUT);
                 return true;
         }
         if (r->state != RESOURCE_STARTING || !is_filesystem(p))
-                return program_expired(r);
-        if (filesystem_is_checked(p))
-                of(r)->began = instant_now();
-        span left = span_between(instant_now(), instant_add(of(r)->began, limit(p, PROGRAM_START)));
+                return program_on_timeout(r);
+        if (filesystem_is_fsck_running(p))
+                as_ocf_resource(r)->started_at = instant_now();
+        span left = span_between(
+                instant_now(), instant_add(as_ocf_resource(r)->started_at, action_timeout(p, PROGRAM_START)));
         if (left.us <= 0)
-                return program_expired(r);
-        resource_timer(r, span_min(left, CHECK_LOOK));
+                return program_on_timeout(r);
+        resource_set_timeout(r, span_min(left, FSCK_POLL_INTERVAL));
         return true;
 }
 
 /* ---- Changed settings ---- */
 
-static bool can_reload(const struct resource *r, const struct config_resource *config)
+static bool ocf_resource_can_reload(const struct resource *r, const struct config_resource *config)
 {
-        return ocf_reload_is_possible(r, ((const struct ocf *)r)->advice, config);
+        return ocf_reload_is_possible(r, ((const struct ocf_resource *)r)->metadata, config);
 }
 
-static bool reload(struct program *p)
+static bool reload_pending_parameters(struct program_resource *p)
 {
-        struct ocf *o = (struct ocf *)p;
+        struct ocf_resource *o = (struct ocf_resource *)p;
 
         if (!o->new_parameters)
                 return false;
@@ -486,32 +501,32 @@ static bool reload(struct program *p)
 /* A new key for an encrypted disk takes effect the next time the disk is opened. */
 static int renew_key(struct resource *r, const struct config_resource *config)
 {
-        char **key_command = strings_copy(config->filesystem.key_command);
+        char **key_command = resource_strv_copy(config->filesystem.key_command);
 
         if (!key_command)
                 return -ENOMEM;
-        strings_free(r->config.filesystem.key_command);
+        resource_strv_free(r->config.filesystem.key_command);
         r->config.filesystem.key_command = key_command;
         memcpy(r->config.filesystem.key, config->filesystem.key, sizeof(config->filesystem.key));
         return 0;
 }
 
-static int renew(struct resource *r, const struct config_resource *config)
+static int ocf_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
         if (config->kind != RESOURCE_OCF)
                 return config->kind == RESOURCE_FILESYSTEM ? renew_key(r, config) : 0;
-        int error = ocf_reload_prepare(r, config, &of(r)->new_parameters);
-        if (of(r)->new_parameters)
+        int error = ocf_reload_prepare(r, config, &as_ocf_resource(r)->new_parameters);
+        if (as_ocf_resource(r)->new_parameters)
                 program_check_now(r);
         return error;
 }
 
-static void probed(struct program *p, const struct action_result *result)
+static void on_stop_probe_done(struct program_resource *p, const struct action_result *result)
 {
-        ocf_probe_record(&((struct ocf *)p)->probe, result);
+        ocf_probe_record_result(&((struct ocf_resource *)p)->probe, result);
 }
 
-static void agent_readiness(struct ocf *o, const struct problem_sink *to)
+static void report_agent_problems(struct ocf_resource *o, const struct problem_sink *to)
 {
         static const struct problem_type resource_degraded = {
                 .code = "resource-degraded",
@@ -526,60 +541,66 @@ static void agent_readiness(struct ocf *o, const struct problem_sink *to)
         prerequisites_check(&o->prerequisites, r, &(struct prerequisite){PREREQUISITE_PROGRAM, o->path}, 1,
                             to);
         if (prerequisites_are_met(o->prerequisites))
-                ocf_probe_check(&o->probe, to);
+                ocf_probe_check_readiness(&o->probe, to);
 }
 
-static const struct program_how how = {
+static const struct program_ops ocf_program_ops = {
         .stop_tries = 3,
-        .call = call,
-        .limit = limit,
-        .interval = interval,
-        .judge = judge,
-        .is_hopeless = is_hopeless,
-        .explain = explain,
-        .answered = answered,
+        .run_action = run_agent,
+        .timeout = action_timeout,
+        .interval = monitor_interval,
+        .evaluate_status = evaluate_monitor_result,
+        .is_permanent_failure = is_permanent_failure,
+        .describe_result = describe_result,
+        .on_action_done = on_action_done,
         .begin_stop = begin_stop,
-        .watched = tell_degraded,
-        .probed = probed,
-        .reload = reload,
-        .stopped = stopped,
+        .on_check_passed = report_degraded_state,
+        .on_stop_probe_done = on_stop_probe_done,
+        .reload = reload_pending_parameters,
+        .on_stopped = on_stopped,
 };
 
-static int init(struct resource *r)
+static int ocf_resource_init(struct resource *r)
 {
-        int error = program_init(&of(r)->p, &how);
-        const char *program = ours[r->config.kind].program;
+        int error = program_init(&as_ocf_resource(r)->p, &ocf_program_ops);
+        const char *program = builtin_agents[r->config.kind].program;
 
-        of(r)->probe = (struct ocf_probe){.program = &of(r)->p, .agent = of(r)->path};
+        as_ocf_resource(r)->probe =
+                (struct ocf_probe){.program = &as_ocf_resource(r)->p, .agent = as_ocf_resource(r)->path};
         if (!program)
-                agent_path(config_as_ocf(&r->config)->agent, of(r)->path);
-        else if (!program_find_helper(&r->world->setup, program, of(r)->path))
-                of(r)->path[0] = '\0';
-        if (!error && program && !(of(r)->storage = storage_new(&of(r)->p, of(r)->path)))
+                agent_path(config_as_ocf(&r->config)->agent, as_ocf_resource(r)->path);
+        else if (!program_find_helper(&r->context->setup, program, as_ocf_resource(r)->path))
+                as_ocf_resource(r)->path[0] = '\0';
+        if (!error && program &&
+            !(as_ocf_resource(r)->storage =
+                      storage_health_new(&as_ocf_resource(r)->p, as_ocf_resource(r)->path)))
                 error = -ENOMEM;
-        if (!error && is_filesystem(&of(r)->p))
-                of(r)->mounted = mounted_new(r);
+        if (!error && is_filesystem(&as_ocf_resource(r)->p))
+                as_ocf_resource(r)->mount_monitor = mount_monitor_new(r);
         return error ? error
-                     : ocf_advice_new(&r->world->setup, config_as_ocf(&r->config)->agent, on_advice, r,
-                                      &of(r)->advice);
+                     : ocf_metadata_new(&r->context->setup, config_as_ocf(&r->config)->agent,
+                                        on_metadata_ready, r, &as_ocf_resource(r)->metadata);
 }
 
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void ocf_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
-        if (of(r)->storage)
-                storage_readiness(of(r)->storage, to);
+        if (as_ocf_resource(r)->storage)
+                storage_health_report_problems(as_ocf_resource(r)->storage, to);
         else
-                agent_readiness(of(r), to);
+                report_agent_problems(as_ocf_resource(r), to);
 }
 
-#define KIND(called)                                                                                         \
+#define OCF_RESOURCE_OPS(called)                                                                             \
         {                                                                                                    \
-                .name = (called), .size = sizeof(struct ocf), .init = init, .done = done, .start = start,    \
-                .stop = stop, .look = look, .expired = expired, .ready = ready, .renew = renew,              \
-                .check_now = program_check_now, .readiness = readiness, .can_reload = can_reload,            \
+                .name = (called), .size = sizeof(struct ocf_resource), .init = ocf_resource_init,            \
+                .destroy = ocf_resource_destroy, .start = ocf_resource_start, .stop = ocf_resource_stop,     \
+                .probe = ocf_resource_probe, .on_timeout = ocf_resource_on_timeout,                          \
+                .set_ready = ocf_resource_set_ready, .reconfigure = ocf_resource_reconfigure,                \
+                .check_now = program_check_now, .report_problems = ocf_resource_report_problems,             \
+                .can_reload = ocf_resource_can_reload,                                                       \
         }
 
-const struct kind kind_ocf = KIND("ocf");
-const struct kind kind_filesystem = KIND("filesystem");
-const struct kind kind_nfs = KIND("nfs");
-const struct kind kind_gluster = KIND("gluster");
+const struct resource_ops resource_ops_ocf = OCF_RESOURCE_OPS("ocf");
+const struct resource_ops resource_ops_filesystem = OCF_RESOURCE_OPS("filesystem");
+const struct resource_ops resource_ops_nfs = OCF_RESOURCE_OPS("nfs");
+const struct resource_ops resource_ops_gluster = OCF_RESOURCE_OPS("gluster");

@@ -2,9 +2,9 @@
  * prints. */
 #include "resource/types/ocf/ocf_metadata.h"
 
-#include "resource/agent/agent.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/agent/agent.h"
 #include "resource/engine/exec/action.h"
 
 #include <errno.h>
@@ -12,133 +12,137 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWER span_s(60) /* The time limit for haven-agent, whose own limit for the agent is shorter. */
+#define QUERY_TIMEOUT                                                                                        \
+        span_s(60) /* The time limit for haven-agent, whose own limit for the agent is shorter. */
 /* How long an action waits for the agent's recommended timeout before it begins with the default. */
-#define WAIT     span_s(5)
-#define INTERVAL span_s(10)
+#define METADATA_WAIT_MAX        span_s(5)
+#define DEFAULT_MONITOR_INTERVAL span_s(10)
 /* The minimum for a recommended timeout or interval. A shorter value is assumed to be an error in the agent,
  * and is raised to this one. */
-#define LEAST span_s(1)
+#define RECOMMENDED_TIME_MIN span_s(1)
 
-#define RELOADABLE "\nreloadable "
+#define RELOADABLE_PREFIX "\nreloadable "
 
-static const span defaults[PROGRAM_ACTIONS] = {
-        [PROGRAM_START] = {60000000}, [PROGRAM_STOP] = {60000000}, [PROGRAM_LOOK] = {20000000}};
+static const span default_timeouts[PROGRAM_ACTION_COUNT] = {
+        [PROGRAM_START] = {60000000}, [PROGRAM_STOP] = {60000000}, [PROGRAM_PROBE] = {20000000}};
 
-struct ocf_advice {
+struct ocf_metadata {
         const struct engine_setup *setup;
         const char *agent;
-        struct action *question;
-        struct loop_timer *wait;
-        ocf_advice_fn *on_change;
+        struct action *query;
+        struct loop_timer *wait_timer;
+        ocf_metadata_ready_fn *on_change;
         void *user;
-        bool asked, pending;
+        bool queried, pending;
         bool failed_quickly;
         char *reloadable; /* Comma-separated parameter names; NULL without reload-agent. */
-        bool slow;        /* The running query has taken longer than WAIT. */
-        span timeout[PROGRAM_ACTIONS];
+        bool slow;        /* The running query has taken longer than METADATA_WAIT_MAX. */
+        span timeout[PROGRAM_ACTION_COUNT];
         span interval;
 };
 
-static void end_wait(void *user)
+static void end_metadata_wait(void *user)
 {
-        struct ocf_advice *a = user;
+        struct ocf_metadata *a = user;
 
-        a->slow = a->question != NULL;
+        a->slow = a->query != NULL;
         a->pending = false;
-        loop_timer_clear(a->wait);
+        loop_timer_cancel(a->wait_timer);
         a->on_change(a->user);
 }
 
-int ocf_advice_new(const struct engine_setup *setup, const char *agent, ocf_advice_fn *on_change, void *user,
-                   struct ocf_advice **ret_advice)
+int ocf_metadata_new(const struct engine_setup *setup, const char *agent, ocf_metadata_ready_fn *on_change,
+                     void *user, struct ocf_metadata **ret_advice)
 {
-        struct ocf_advice *a = calloc(1, sizeof(*a));
+        struct ocf_metadata *a = calloc(1, sizeof(*a));
 
         if (!a)
                 return -ENOMEM;
-        *a = (struct ocf_advice){
-                .setup = setup, .agent = agent, .on_change = on_change, .user = user, .interval = INTERVAL};
-        a->wait = loop_timer_new(setup->loop, end_wait, a);
-        if (!a->wait) {
+        *a = (struct ocf_metadata){.setup = setup,
+                                   .agent = agent,
+                                   .on_change = on_change,
+                                   .user = user,
+                                   .interval = DEFAULT_MONITOR_INTERVAL};
+        a->wait_timer = loop_timer_new(setup->loop, end_metadata_wait, a);
+        if (!a->wait_timer) {
                 free(a);
                 return -ENOMEM;
         }
-        memcpy(a->timeout, defaults, sizeof(defaults));
+        memcpy(a->timeout, default_timeouts, sizeof(default_timeouts));
         *ret_advice = a;
         return 0;
 }
 
-void ocf_advice_free(struct ocf_advice *a)
+void ocf_metadata_free(struct ocf_metadata *a)
 {
         if (!a)
                 return;
-        action_free(a->question);
-        loop_timer_free(a->wait);
+        action_free(a->query);
+        loop_timer_free(a->wait_timer);
         free(a->reloadable);
         free(a);
 }
 
-static void read_answer(struct ocf_advice *a, const struct action_result *result)
+static void parse_query_output(struct ocf_metadata *a, const struct action_result *result)
 {
-        const char *names = strstr(result->output, RELOADABLE);
-        unsigned timeout[PROGRAM_ACTIONS], interval;
+        const char *names = strstr(result->output, RELOADABLE_PREFIX);
+        unsigned timeout[PROGRAM_ACTION_COUNT], interval;
 
         if (result->status != 0 || sscanf(result->output, "%u %u %u %u", &timeout[PROGRAM_START],
-                                          &timeout[PROGRAM_STOP], &timeout[PROGRAM_LOOK], &interval) != 4) {
+                                          &timeout[PROGRAM_STOP], &timeout[PROGRAM_PROBE], &interval) != 4) {
                 log_info("cannot read the recommended timeouts of agent %s, using the defaults: %s", a->agent,
                          result->text);
                 a->failed_quickly = !a->slow;
                 return;
         }
-        for (int i = 0; i < PROGRAM_ACTIONS; i++)
+        for (int i = 0; i < PROGRAM_ACTION_COUNT; i++)
                 if (timeout[i] > 0)
-                        a->timeout[i] = span_max(span_ms(timeout[i]), LEAST);
+                        a->timeout[i] = span_max(span_ms(timeout[i]), RECOMMENDED_TIME_MIN);
         if (interval > 0)
-                a->interval = span_max(span_ms(interval), LEAST);
+                a->interval = span_max(span_ms(interval), RECOMMENDED_TIME_MIN);
         if (names) {
-                names += strlen(RELOADABLE);
+                names += strlen(RELOADABLE_PREFIX);
                 a->reloadable = strndup(names, strcspn(names, "\n"));
         }
 }
 
-static void on_answer(void *user, const struct action_result *result)
+static void on_query_done(void *user, const struct action_result *result)
 {
-        struct ocf_advice *a = user;
+        struct ocf_metadata *a = user;
 
-        a->question = NULL;
-        read_answer(a, result);
-        end_wait(a);
+        a->query = NULL;
+        parse_query_output(a, result);
+        end_metadata_wait(a);
 }
 
-void ocf_advice_ask(struct ocf_advice *a)
+void ocf_metadata_query(struct ocf_metadata *a)
 {
-        char path[AGENT_PATH], root[AGENT_PATH];
+        char path[AGENT_PATH_SIZE], root[AGENT_PATH_SIZE];
 
-        if (a->asked || !a->agent[0] || !program_find_helper(a->setup, "haven-agent", path))
+        if (a->queried || !a->agent[0] || !program_find_helper(a->setup, "haven-agent", path))
                 return;
-        a->asked = true;
-        snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root());
-        struct action_want want = {.argv = (char *[]){path, "times", (char *)a->agent, NULL},
-                                   .env = (char *[]){root, NULL},
-                                   .cgroup = "",
-                                   .timeout = ANSWER};
-        int error = action_run(a->setup->loop, &want, on_answer, a, &a->question);
+        a->queried = true;
+        snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root_directory());
+        struct action_request want = {.argv = (char *[]){path, "times", (char *)a->agent, NULL},
+                                      .env = (char *[]){root, NULL},
+                                      .cgroup = "",
+                                      .timeout = QUERY_TIMEOUT};
+        int error = action_run(a->setup->loop, &want, on_query_done, a, &a->query);
         if (error)
                 log_info("cannot query agent %s for its recommended timeouts, using the defaults: %s",
                          a->agent, strerror(-error));
         else
-                loop_timer_set(a->wait, WAIT);
+                loop_timer_set(a->wait_timer, METADATA_WAIT_MAX);
         a->pending = !error;
         a->failed_quickly = error != 0;
 }
 
-void ocf_advice_ask_again(struct ocf_advice *a)
+void ocf_metadata_query_or_retry(struct ocf_metadata *a)
 {
-        bool repeats = a->failed_quickly && !a->question;
+        bool repeats = a->failed_quickly && !a->query;
 
-        a->asked &= !repeats;
-        ocf_advice_ask(a);
+        a->queried &= !repeats;
+        ocf_metadata_query(a);
         /* Actions do not wait for a repeated query. Otherwise an agent whose metadata can never be read would
          * delay every start. */
         a->pending &= !repeats;
@@ -152,37 +156,37 @@ static span configured_timeout(const struct config_resource *c, enum program_act
                                         : c->status_timeout;
 }
 
-bool ocf_advice_is_needed(const struct config_resource *c, enum program_action action)
+bool ocf_metadata_is_needed(const struct config_resource *c, enum program_action action)
 {
         return configured_timeout(c, action).us == 0;
 }
 
-bool ocf_advice_is_pending(const struct ocf_advice *a, const struct config_resource *c,
-                           enum program_action action)
+bool ocf_metadata_is_pending(const struct ocf_metadata *a, const struct config_resource *c,
+                             enum program_action action)
 {
-        return a->pending && ocf_advice_is_needed(c, action);
+        return a->pending && ocf_metadata_is_needed(c, action);
 }
 
-span ocf_advice_timeout(const struct ocf_advice *a, const struct config_resource *c,
-                        enum program_action action)
+span ocf_metadata_action_timeout(const struct ocf_metadata *a, const struct config_resource *c,
+                                 enum program_action action)
 {
-        return ocf_advice_is_needed(c, action) ? a->timeout[action] : configured_timeout(c, action);
+        return ocf_metadata_is_needed(c, action) ? a->timeout[action] : configured_timeout(c, action);
 }
 
-span ocf_advice_interval(const struct ocf_advice *a)
+span ocf_metadata_monitor_interval(const struct ocf_metadata *a)
 {
         return a->interval;
 }
 
-bool ocf_advice_has_reload(const struct ocf_advice *a)
+bool ocf_metadata_supports_reload(const struct ocf_metadata *a)
 {
         return a->reloadable != NULL;
 }
 
-bool ocf_advice_is_reloadable(const struct ocf_advice *a, const char *parameter)
+bool ocf_metadata_is_reloadable(const struct ocf_metadata *a, const char *parameter)
 {
         char name[256];
 
         text_format(name, sizeof(name), "%.*s", (int)strcspn(parameter, "="), parameter);
-        return a->reloadable && text_has_word(a->reloadable, name);
+        return a->reloadable && text_list_contains(a->reloadable, name);
 }

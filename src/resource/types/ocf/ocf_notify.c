@@ -10,118 +10,119 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATIENCE      span_s(30) /* How long to wait for the acknowledgments of the other nodes. */
-#define PATIENCE_DOWN span_s(5)  /* The shorter wait for a stop or demotion. */
-#define VARIABLES_MAX 64
-#define COPIES_TEXT   1200
+#define ACK_TIMEOUT        span_s(30) /* How long to wait for the acknowledgments of the other nodes. */
+#define STOP_ACK_TIMEOUT   span_s(5)  /* The shorter wait for a stop or demotion. */
+#define VARIABLES_MAX      64
+#define INSTANCE_LIST_SIZE 1200
 
-static const char *self_name(const struct resource *r)
+static const char *local_node_name(const struct resource *r)
 {
-        return r->world->setup.config->node[r->world->setup.self].name;
+        return r->context->setup.config->node[r->context->setup.self].name;
 }
 
-static const struct config_group *group_of(const struct resource *r)
+static const struct config_group *find_group_config(const struct resource *r)
 {
-        int g = config_find_group(r->world->setup.config, r->group);
+        int g = config_find_group(r->context->setup.config, r->group);
 
-        return g < 0 ? NULL : &r->world->setup.config->group[g];
+        return g < 0 ? NULL : &r->context->setup.config->group[g];
 }
 
 static bool is_online(const struct resource *r, uint8_t node)
 {
-        const struct engine_setup *s = &r->world->setup;
+        const struct engine_setup *s = &r->context->setup;
 
-        return node == s->self || !s->is_silent(s->user, node);
+        return node == s->self || !s->is_offline(s->user, node);
 }
 
 /* Formats the roles of all instances as this node knows them: 'p' is promoted, 'u' unpromoted, and '-'
  * stopped or offline. */
-static void describe(const struct resource *r, char text[static NOTIFY_BEFORE])
+static void format_instance_roles(const struct resource *r, char text[static NOTIFY_ROLES_SIZE])
 {
-        const struct config_group *g = group_of(r);
+        const struct config_group *g = find_group_config(r);
         size_t used = 0;
 
         text[0] = '\0';
         for (size_t i = 0; g && i < g->node_count; i++) {
-                const char *name = r->world->setup.config->node[g->node[i]].name;
-                used += text_format(text + used, NOTIFY_BEFORE - used, "%s%s=%c", i ? " " : "", name,
-                                    is_online(r, g->node[i]) ? tools_role(r->world, r->config.name, name)
-                                                             : '-');
+                const char *name = r->context->setup.config->node[g->node[i]].name;
+                used += text_format(text + used, NOTIFY_ROLES_SIZE - used, "%s%s=%c", i ? " " : "", name,
+                                    is_online(r, g->node[i])
+                                            ? crm_tools_get_role(r->context, r->config.name, name)
+                                            : '-');
         }
 }
 
 /* --- Sending notifications --- */
 
-static void operation_name(const struct resource *r, const char *node, char name[static TOOLS_TEXT])
+static void format_operation_key(const struct resource *r, const char *node, char name[static CRM_TEXT_SIZE])
 {
-        text_format(name, TOOLS_TEXT, "operation/%s/%s", r->config.name, node);
+        text_format(name, CRM_TEXT_SIZE, "operation/%s/%s", r->config.name, node);
 }
 
-static void heard_name(const struct resource *r, const char *who, const char *of,
-                       char name[static TOOLS_TEXT])
+static void format_ack_key(const struct resource *r, const char *who, const char *of,
+                           char name[static CRM_TEXT_SIZE])
 {
-        text_format(name, TOOLS_TEXT, "heard/%s/%s/%s", r->config.name, who, of);
+        text_format(name, CRM_TEXT_SIZE, "heard/%s/%s/%s", r->config.name, who, of);
 }
 
-static void put(const struct resource *r, const char *name, const char *text)
+static void write_shared_note(const struct resource *r, const char *name, const char *text)
 {
-        r->world->setup.notes->put(r->world->setup.user, name, text);
+        r->context->setup.notes->put(r->context->setup.user, name, text);
 }
 
-static const char *get(const struct resource *r, const char *name)
+static const char *read_shared_note(const struct resource *r, const char *name)
 {
-        return r->world->setup.notes->get(r->world->setup.user, name);
+        return r->context->setup.notes->get(r->context->setup.user, name);
 }
 
-static void publish(const struct resource *r, struct operation *o)
+static void publish_notification(const struct resource *r, struct ocf_operation *o)
 {
-        char name[TOOLS_TEXT], text[TOOLS_TEXT];
+        char name[CRM_TEXT_SIZE], text[CRM_TEXT_SIZE];
 
         o->since = instant_now();
         text_format(o->serial, sizeof(o->serial), "%llx", (unsigned long long)o->since.us);
-        text_format(text, sizeof(text), "%s %s %s %s", o->serial, o->after ? "post" : "pre", o->verb,
-                    o->before);
-        operation_name(r, self_name(r), name);
-        put(r, name, text);
+        text_format(text, sizeof(text), "%s %s %s %s", o->serial, o->is_post ? "post" : "pre", o->action,
+                    o->previous_roles);
+        format_operation_key(r, local_node_name(r), name);
+        write_shared_note(r, name, text);
 }
 
-void notify_begin(const struct resource *r, struct operation *o, const char *verb)
+void ocf_notify_send_pre(const struct resource *r, struct ocf_operation *o, const char *verb)
 {
-        o->verb = verb;
-        o->after = false;
-        describe(r, o->before);
-        publish(r, o);
+        o->action = verb;
+        o->is_post = false;
+        format_instance_roles(r, o->previous_roles);
+        publish_notification(r, o);
 }
 
-void notify_after(const struct resource *r, struct operation *o)
+void ocf_notify_send_post(const struct resource *r, struct ocf_operation *o)
 {
-        o->after = true;
-        publish(r, o);
+        o->is_post = true;
+        publish_notification(r, o);
 }
 
-void notify_end(const struct resource *r, struct operation *o)
+void ocf_notify_end(const struct resource *r, struct ocf_operation *o)
 {
-        char name[TOOLS_TEXT];
+        char name[CRM_TEXT_SIZE];
 
-        operation_name(r, self_name(r), name);
-        put(r, name, "");
-        o->verb = NULL;
+        format_operation_key(r, local_node_name(r), name);
+        write_shared_note(r, name, "");
+        o->action = NULL;
 }
 
-bool notify_is_heard(const struct resource *r, const struct operation *o)
+bool ocf_notify_is_acknowledged(const struct resource *r, const struct ocf_operation *o)
 {
-        const struct config_group *g = group_of(r);
-        bool down = strcmp(o->verb, "stop") == 0 || strcmp(o->verb, "demote") == 0;
-        char name[TOOLS_TEXT];
+        const struct config_group *g = find_group_config(r);
+        bool down = strcmp(o->action, "stop") == 0 || strcmp(o->action, "demote") == 0;
+        char name[CRM_TEXT_SIZE];
 
-        if (instant_reached(instant_now(), instant_add(o->since, down ? PATIENCE_DOWN : PATIENCE)))
+        if (instant_reached(instant_now(), instant_add(o->since, down ? STOP_ACK_TIMEOUT : ACK_TIMEOUT)))
                 return true;
         for (size_t i = 0; g && i < g->node_count; i++) {
-                const char *node = r->world->setup.config->node[g->node[i]].name;
-                if (!is_online(r, g->node[i]) || tools_role(r->world, r->config.name, node) == '-')
+                const char *node = r->context->setup.config->node[g->node[i]].name;
+                if (!is_online(r, g->node[i]) || crm_tools_get_role(r->context, r->config.name, node) == '-')
                         continue;
-                heard_name(r, node, self_name(r), name);
-                const char *heard = get(r, name);
+                format_ack_key(r, node, local_node_name(r), name);
+                const char *heard = read_shared_note(r, name);
                 if (!heard || strcmp(heard, o->serial) != 0)
                         return false;
         }
@@ -130,20 +131,20 @@ bool notify_is_heard(const struct resource *r, const struct operation *o)
 
 /* --- Receiving notifications --- */
 
-bool notify_find(const struct resource *r, struct news *ret_news)
+bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *ret_news)
 {
-        const struct config_group *g = group_of(r);
-        char name[TOOLS_TEXT];
+        const struct config_group *g = find_group_config(r);
+        char name[CRM_TEXT_SIZE];
 
         for (size_t i = 0; g && i < g->node_count; i++) {
-                const char *node = r->world->setup.config->node[g->node[i]].name;
-                operation_name(r, node, name);
-                const char *text = is_online(r, g->node[i]) ? get(r, name) : NULL;
+                const char *node = r->context->setup.config->node[g->node[i]].name;
+                format_operation_key(r, node, name);
+                const char *text = is_online(r, g->node[i]) ? read_shared_note(r, name) : NULL;
                 if (!text || sscanf(text, "%31s %7s %15s %899[^\n]", ret_news->serial, ret_news->type,
-                                    ret_news->verb, ret_news->before) != 4)
+                                    ret_news->action, ret_news->previous_roles) != 4)
                         continue;
-                heard_name(r, self_name(r), node, name);
-                const char *heard = get(r, name);
+                format_ack_key(r, local_node_name(r), node, name);
+                const char *heard = read_shared_note(r, name);
                 ret_news->node = g->node[i];
                 if (!heard || strcmp(heard, ret_news->serial) != 0)
                         return true;
@@ -151,23 +152,24 @@ bool notify_find(const struct resource *r, struct news *ret_news)
         return false;
 }
 
-void notify_heard(const struct resource *r, const struct news *n)
+void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notification *n)
 {
-        char name[TOOLS_TEXT];
+        char name[CRM_TEXT_SIZE];
 
-        heard_name(r, self_name(r), r->world->setup.config->node[n->node].name, name);
-        put(r, name, n->serial);
+        format_ack_key(r, local_node_name(r), r->context->setup.config->node[n->node].name, name);
+        write_shared_note(r, name, n->serial);
 }
 
 /* --- Environment --- */
 
-struct list {
+struct variable_list {
         char **text;
         size_t count;
         bool failed;
 };
 
-static void __attribute__((format(printf, 2, 3))) add(struct list *l, const char *format, ...)
+static void __attribute__((format(printf, 2, 3)))
+add_variable(struct variable_list *l, const char *format, ...)
 {
         va_list args;
 
@@ -183,10 +185,10 @@ static void __attribute__((format(printf, 2, 3))) add(struct list *l, const char
  * describe the instances whose role letter in `before` is one of the letters in `roles`. The first variable
  * lists their nodes, as in "alpha beta", and the second repeats the resource name once for each node. An
  * empty list is written as a single space, because agents test for exactly that value. */
-static void add_copies(struct list *l, const struct resource *r, const char *what, const char *before,
-                       const char *roles)
+static void add_instance_variables(struct variable_list *l, const struct resource *r, const char *what,
+                                   const char *before, const char *roles)
 {
-        char nodes[COPIES_TEXT] = "", names[COPIES_TEXT * 2] = "";
+        char nodes[INSTANCE_LIST_SIZE] = "", names[INSTANCE_LIST_SIZE * 2] = "";
         size_t used = 0, named = 0;
 
         for (const char *at = before; *at;) {
@@ -199,54 +201,56 @@ static void add_copies(struct list *l, const struct resource *r, const char *wha
                 }
                 at += n + strspn(at + n, " ");
         }
-        add(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", what, used ? nodes : " ");
-        add(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", what, named ? names : " ");
+        add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", what, used ? nodes : " ");
+        add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", what, named ? names : " ");
 }
 
-static void add_operation(struct list *l, const struct resource *r, const struct news *news)
+static void add_operation_variables(struct variable_list *l, const struct resource *r,
+                                    const struct ocf_notification *news)
 {
         static const char *const verbs[] = {"start", "stop", "promote", "demote"};
 
-        for (size_t i = 0; i < COUNT(verbs); i++) {
-                bool is = news && strcmp(news->verb, verbs[i]) == 0;
-                add(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", verbs[i],
-                    is ? r->world->setup.config->node[news->node].name : " ");
-                add(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", verbs[i], is ? r->config.name : " ");
+        for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
+                bool is = news && strcmp(news->action, verbs[i]) == 0;
+                add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", verbs[i],
+                             is ? r->context->setup.config->node[news->node].name : " ");
+                add_variable(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", verbs[i],
+                             is ? r->config.name : " ");
         }
         if (!news || !news->type[0])
                 return;
-        add(l, "OCF_RESKEY_CRM_meta_notify_type=%s", news->type);
-        add(l, "OCF_RESKEY_CRM_meta_notify_operation=%s", news->verb);
+        add_variable(l, "OCF_RESKEY_CRM_meta_notify_type=%s", news->type);
+        add_variable(l, "OCF_RESKEY_CRM_meta_notify_operation=%s", news->action);
 }
 
-char **notify_environment(const struct resource *r, const struct news *news)
+char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *news)
 {
         static const char *const ones[] = {"clone_node_max", "master_max", "master_node_max", "promoted_max",
                                            "promoted_node_max"};
-        const struct config_group *g = group_of(r);
-        char now[NOTIFY_BEFORE];
-        struct list l = {.text = calloc(VARIABLES_MAX, sizeof(*l.text))};
+        const struct config_group *g = find_group_config(r);
+        char now[NOTIFY_ROLES_SIZE];
+        struct variable_list l = {.text = calloc(VARIABLES_MAX, sizeof(*l.text))};
 
         if (!l.text)
                 return NULL;
-        describe(r, now);
-        const char *before = news && news->before[0] ? news->before : now;
-        for (size_t i = 0; i < COUNT(ones); i++)
-                add(&l, "OCF_RESKEY_CRM_meta_%s=1", ones[i]);
-        add(&l, "OCF_RESKEY_CRM_meta_clone=0");
-        add(&l, "OCF_RESKEY_CRM_meta_clone_max=%zu", g ? g->node_count : 1);
-        add(&l, "OCF_RESKEY_CRM_meta_notify=true");
-        add(&l, "OCF_RESKEY_CRM_meta_promotable=true");
-        add(&l, "OCF_RESKEY_CRM_meta_globally_unique=false");
-        add_copies(&l, r, "active", before, "up");
-        add_copies(&l, r, "inactive", before, "-");
-        add_copies(&l, r, "master", before, "p"); /* The role names for older agents. */
-        add_copies(&l, r, "slave", before, "u");
-        add_copies(&l, r, "promoted", before, "p"); /* The role names for newer agents. */
-        add_copies(&l, r, "unpromoted", before, "u");
-        add_operation(&l, r, news);
+        format_instance_roles(r, now);
+        const char *before = news && news->previous_roles[0] ? news->previous_roles : now;
+        for (size_t i = 0; i < ARRAY_SIZE(ones); i++)
+                add_variable(&l, "OCF_RESKEY_CRM_meta_%s=1", ones[i]);
+        add_variable(&l, "OCF_RESKEY_CRM_meta_clone=0");
+        add_variable(&l, "OCF_RESKEY_CRM_meta_clone_max=%zu", g ? g->node_count : 1);
+        add_variable(&l, "OCF_RESKEY_CRM_meta_notify=true");
+        add_variable(&l, "OCF_RESKEY_CRM_meta_promotable=true");
+        add_variable(&l, "OCF_RESKEY_CRM_meta_globally_unique=false");
+        add_instance_variables(&l, r, "active", before, "up");
+        add_instance_variables(&l, r, "inactive", before, "-");
+        add_instance_variables(&l, r, "master", before, "p"); /* The role names for older agents. */
+        add_instance_variables(&l, r, "slave", before, "u");
+        add_instance_variables(&l, r, "promoted", before, "p"); /* The role names for newer agents. */
+        add_instance_variables(&l, r, "unpromoted", before, "u");
+        add_operation_variables(&l, r, news);
         if (!l.failed)
                 return l.text;
-        strings_free(l.text);
+        resource_strv_free(l.text);
         return NULL;
 }

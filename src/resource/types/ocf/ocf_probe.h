@@ -10,25 +10,25 @@
 
 /* Set `program` and `agent`, and leave the other members zero. */
 struct ocf_probe {
-        const struct program *program;
+        const struct program_resource *program;
         const char *agent; /* The path of the agent. */
 
-        struct readiness readiness;
+        struct readiness_check readiness;
         struct action *action;
-        /* True if `began` holds the start time of the probe in progress, so that its duration can be
+        /* True if `started_at` holds the start time of the probe in progress, so that its duration can be
          * measured. */
         bool is_timed;
-        instant began;
+        instant started_at;
 };
 
 /* Starts a probe if one is due, and raises the problem that the last one has found. */
-void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to);
+void ocf_probe_check_readiness(struct ocf_probe *probe, const struct problem_sink *to);
 /* Records the start time of a probe that is not part of this readiness check, such as one before an adoption.
- * ocf_probe_record() uses the time to learn how long the agent normally takes. */
-void ocf_probe_time(struct ocf_probe *probe);
+ * ocf_probe_record_result() uses the time to learn how long the agent normally takes. */
+void ocf_probe_start_timing(struct ocf_probe *probe);
 /* Records the result of a probe. A probe that was run for another purpose also counts as a readiness check,
  * and so postpones the next one. */
-void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result);
+void ocf_probe_record_result(struct ocf_probe *probe, const struct action_result *result);
 /* Terminates a running probe, because another action is about to begin. */
 void ocf_probe_cancel(struct ocf_probe *probe);
-void ocf_probe_done(struct ocf_probe *probe);
+void ocf_probe_destroy(struct ocf_probe *probe);

@@ -8,9 +8,9 @@
 #include <errno.h>
 #include <string.h>
 
-#define ACTION "reload-agent"
+#define RELOAD_ACTION "reload-agent"
 
-static bool contains(char *const *list, const char *entry)
+static bool list_contains(char *const *list, const char *entry)
 {
         for (; list && *list; list++)
                 if (strcmp(*list, entry) == 0)
@@ -19,15 +19,15 @@ static bool contains(char *const *list, const char *entry)
 }
 
 /* Returns true if every parameter of `a` is reloadable or has the same value in `b`. */
-static bool keeps_fixed_parameters(const struct ocf_advice *advice, char *const *a, char *const *b)
+static bool are_changes_reloadable(const struct ocf_metadata *advice, char *const *a, char *const *b)
 {
         for (; a && *a; a++)
-                if (!contains(b, *a) && !ocf_advice_is_reloadable(advice, *a))
+                if (!list_contains(b, *a) && !ocf_metadata_is_reloadable(advice, *a))
                         return false;
         return true;
 }
 
-bool ocf_reload_is_possible(const struct resource *r, const struct ocf_advice *advice,
+bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *advice,
                             const struct config_resource *config)
 {
         struct config_resource rest = *config;
@@ -35,17 +35,18 @@ bool ocf_reload_is_possible(const struct resource *r, const struct ocf_advice *a
         if (r->config.kind != RESOURCE_OCF || config->kind != RESOURCE_OCF)
                 return false;
         rest.ocf.parameters = r->config.ocf.parameters;
-        return r->state == RESOURCE_STARTED && ocf_advice_has_reload(advice) && resource_is(r, &rest) &&
-               keeps_fixed_parameters(advice, r->config.ocf.parameters, config->ocf.parameters) &&
-               keeps_fixed_parameters(advice, config->ocf.parameters, r->config.ocf.parameters);
+        return r->state == RESOURCE_STARTED && ocf_metadata_supports_reload(advice) &&
+               resource_matches_config(r, &rest) &&
+               are_changes_reloadable(advice, r->config.ocf.parameters, config->ocf.parameters) &&
+               are_changes_reloadable(advice, config->ocf.parameters, r->config.ocf.parameters);
 }
 
 int ocf_reload_prepare(const struct resource *r, const struct config_resource *config, char ***pending)
 {
-        bool same = resource_is(r, config);
+        bool same = resource_matches_config(r, config);
 
-        strings_free(*pending);
-        *pending = same ? NULL : strings_copy(config->ocf.parameters);
+        resource_strv_free(*pending);
+        *pending = same ? NULL : resource_strv_copy(config->ocf.parameters);
         return same || *pending ? 0 : -ENOMEM;
 }
 
@@ -53,47 +54,47 @@ void ocf_reload_commit(struct resource *r, char ***pending)
 {
         if (!*pending)
                 return;
-        strings_free(r->config.ocf.parameters);
+        resource_strv_free(r->config.ocf.parameters);
         r->config.ocf.parameters = *pending;
         *pending = NULL;
 }
 
-static void report_failure(struct program *p, const char *cause)
+static void report_failure(struct program_resource *p, const char *cause)
 {
         p->step = PROGRAM_IDLE;
-        resource_say(&p->r, RESOURCE_EV_FAILED,
-                     "failed to apply its changed parameters (action " ACTION "): %s", cause);
+        resource_report(&p->r, RESOURCE_EV_FAILED,
+                        "failed to apply its changed parameters (action " RELOAD_ACTION "): %s", cause);
 }
 
-void ocf_reload_run(struct program *p, const char *agent)
+void ocf_reload_run(struct program_resource *p, const char *agent)
 {
-        const struct engine_setup *setup = &p->r.world->setup;
+        const struct engine_setup *setup = &p->r.context->setup;
         const struct agent_call call = {.resource = &p->r.config,
-                                        .action = ACTION,
-                                        .timeout = p->how->limit(p, PROGRAM_START),
+                                        .action = RELOAD_ACTION,
+                                        .timeout = p->ops->timeout(p, PROGRAM_START),
                                         .node = setup->config->node[setup->self].name,
-                                        .tools = tools_for_agent(&p->r)};
-        struct action_want want = {.argv = (char *[]){(char *)agent, ACTION, NULL},
-                                   .env = agent_environment(&call),
-                                   .cgroup = p->cgroup,
-                                   .timeout = call.timeout};
+                                        .tools_dir = crm_tools_directory_for_agent(&p->r)};
+        struct action_request want = {.argv = (char *[]){(char *)agent, RELOAD_ACTION, NULL},
+                                      .env = agent_build_environment(&call),
+                                      .cgroup = p->cgroup,
+                                      .timeout = call.timeout};
 
         p->step = PROGRAM_RELOADING;
-        int error = want.env ? program_call(p, &want) : -ENOMEM;
-        strings_free((char **)want.env);
+        int error = want.env ? program_spawn_action(p, &want) : -ENOMEM;
+        resource_strv_free((char **)want.env);
         if (error)
                 report_failure(p, strerror(-error));
 }
 
-void ocf_reload_finish(struct program *p, const struct action_result *result)
+void ocf_reload_finish(struct program_resource *p, const struct action_result *result)
 {
-        char text[PROGRAM_TEXT];
+        char text[PROGRAM_TEXT_SIZE];
 
         if (!action_succeeded(result)) {
-                report_failure(p, p->how->explain(p, PROGRAM_START, result, text));
+                report_failure(p, p->ops->describe_result(p, PROGRAM_START, result, text));
                 return;
         }
-        program_watch(p);
+        program_start_monitoring(p);
         program_check_now(&p->r);
-        resource_say(&p->r, RESOURCE_EV_NOTE, "the changed parameters were applied without a restart");
+        resource_report(&p->r, RESOURCE_EV_INFO, "the changed parameters were applied without a restart");
 }

@@ -5,7 +5,7 @@
 
 /* Returns true if the resource is started, and `config` differs from its definition only in reloadable
  * parameters. */
-bool ocf_reload_is_possible(const struct resource *r, const struct ocf_advice *advice,
+bool ocf_reload_is_possible(const struct resource *r, const struct ocf_metadata *advice,
                             const struct config_resource *config);
 /* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if the resource has them already. Returns 0 or
  * -ENOMEM. */
@@ -13,5 +13,5 @@ int ocf_reload_prepare(const struct resource *r, const struct config_resource *c
 /* Makes the pending parameters, if any, those of the resource. */
 void ocf_reload_commit(struct resource *r, char ***pending);
 /* Runs reload-agent as the step PROGRAM_RELOADING. `agent` is the path of the agent. */
-void ocf_reload_run(struct program *p, const char *agent);
-void ocf_reload_finish(struct program *p, const struct action_result *result);
+void ocf_reload_run(struct program_resource *p, const char *agent);
+void ocf_reload_finish(struct program_resource *p, const struct action_result *result);

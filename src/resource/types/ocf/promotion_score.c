@@ -8,32 +8,32 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SCORE_NONE (-1000001)
-#define INFINITE   1000000
+#define SCORE_NONE     (-1000001)
+#define SCORE_INFINITY 1000000
 
-static long score_on(const struct resource *r, const char *node)
+static long get_node_score(const struct resource *r, const char *node)
 {
         char name[NAME_SIZE + 16];
 
         text_format(name, sizeof(name), "master-%s", r->config.name);
-        const char *text = tools_attribute(r->world, node, name);
+        const char *text = crm_tools_get_attribute(r->context, node, name);
         if (!text || !text[0])
                 return SCORE_NONE;
         if (strcmp(text, "INFINITY") == 0 || strcmp(text, "+INFINITY") == 0)
-                return INFINITE;
-        return strcmp(text, "-INFINITY") == 0 ? -INFINITE : strtol(text, NULL, 10);
+                return SCORE_INFINITY;
+        return strcmp(text, "-INFINITY") == 0 ? -SCORE_INFINITY : strtol(text, NULL, 10);
 }
 
-static const char *self_name(const struct resource *r)
+static const char *local_node_name(const struct resource *r)
 {
-        return r->world->setup.config->node[r->world->setup.self].name;
+        return r->context->setup.config->node[r->context->setup.self].name;
 }
 
-const char *promotion_obstacle(const struct resource *r)
+const char *promotion_blocked_reason(const struct resource *r)
 {
-        const struct engine_setup *s = &r->world->setup;
+        const struct engine_setup *s = &r->context->setup;
         int group = config_find_group(s->config, r->group);
-        long own = score_on(r, self_name(r)), best = own;
+        long own = get_node_score(r, local_node_name(r)), best = own;
 
         if (own < 0)
                 return own == SCORE_NONE ? "the agent has set no promotion score on this node"
@@ -41,10 +41,10 @@ const char *promotion_obstacle(const struct resource *r)
         for (size_t i = 0; group >= 0 && i < s->config->group[group].node_count; i++) {
                 uint8_t node = s->config->group[group].node[i];
                 const char *name = s->config->node[node].name;
-                if (node == s->self || s->is_silent(s->user, node))
+                if (node == s->self || s->is_offline(s->user, node))
                         continue;
-                char role = tools_role(r->world, r->config.name, name);
-                long score = role == 'u' ? score_on(r, name) : SCORE_NONE;
+                char role = crm_tools_get_role(r->context, r->config.name, name);
+                long score = role == 'u' ? get_node_score(r, name) : SCORE_NONE;
                 if (role == 'p')
                         return NULL;
                 best = score > best ? score : best;
@@ -56,13 +56,14 @@ const char *promotion_obstacle(const struct resource *r)
  * replica without a score is therefore no fault as long as another replica has one. */
 bool promotion_has_candidate(const struct resource *r)
 {
-        const struct engine_setup *s = &r->world->setup;
-        bool found = score_on(r, self_name(r)) >= 0;
+        const struct engine_setup *s = &r->context->setup;
+        bool found = get_node_score(r, local_node_name(r)) >= 0;
 
         for (int node = 0; !found && node < (int)s->config->node_count; node++) {
                 const char *name = s->config->node[node].name;
-                found = node != s->self && name[0] && !s->is_silent(s->user, node) &&
-                        tools_role(r->world, r->config.name, name) == 'u' && score_on(r, name) >= 0;
+                found = node != s->self && name[0] && !s->is_offline(s->user, node) &&
+                        crm_tools_get_role(r->context, r->config.name, name) == 'u' &&
+                        get_node_score(r, name) >= 0;
         }
         return found;
 }

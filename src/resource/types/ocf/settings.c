@@ -1,40 +1,45 @@
 /* The settings and the descriptor of the resource type `ocf`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/resource/ocf.h"
 #include "config/output/print_internal.h"
+#include "config/resource/ocf.h"
 #include "config/resource_section.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-static const struct word words[] = {
-        {"ocf", "agent", &type_ocf_agent, .required = true, .offset = RESOURCE_FIELD(ocf.agent), .most = 96,
-         .help = "PROVIDER:TYPE, such as heartbeat:Filesystem"},
-        {"ocf", "monitor-interval", &type_span, .offset = RESOURCE_FIELD(status_interval), .least = 0,
-         .most = DAY, .fallback = "0s", .at_first = "",
+static const struct config_setting settings_table[] = {
+        {"ocf", "agent", &value_type_ocf_agent, .required = true, .offset = RESOURCE_FIELD(ocf.agent),
+         .max = 96, .help = "PROVIDER:TYPE, such as heartbeat:Filesystem"},
+        {"ocf", "monitor-interval", &value_type_span, .offset = RESOURCE_FIELD(status_interval), .min = 0,
+         .max = DAY, .default_value = "0s", .original_default = "",
          .help = "interval between monitor actions; 0s: as the agent recommends"},
-        {"ocf", "monitor-timeout", &type_span, .offset = RESOURCE_FIELD(status_timeout), .least = 0,
-         .most = HOUR, .fallback = "0s", .at_first = "",
+        {"ocf", "monitor-timeout", &value_type_span, .offset = RESOURCE_FIELD(status_timeout), .min = 0,
+         .max = HOUR, .default_value = "0s", .original_default = "",
          .help = "timeout for one monitor action; 0s: as the agent recommends"},
-        {"ocf", "check-level", &type_int, .offset = RESOURCE_FIELD(ocf.check_level), .least = 0, .most = 100,
-         .fallback = "0", .at_first = "", .help = "depth of the monitor action, usually 0, 10 or 20"},
-        {"ocf", "runs-in", &type_text, .offset = RESOURCE_FIELD(ocf.runs_in), .most = 96, .fallback = "",
-         .at_first = "", .help = "earlier resource of the group whose stop also ends this resource"},
-        {"ocf", "promotable", &type_bool, .offset = RESOURCE_FIELD(ocf.promotable), .fallback = "no",
-         .at_first = "", .help = "whether the resource runs on all nodes and is promoted on the active node"},
-        {"ocf", "live-migration", &type_bool, .offset = RESOURCE_FIELD(ocf.live_migration), .fallback = "no",
-         .at_first = "",
+        {"ocf", "check-level", &value_type_int, .offset = RESOURCE_FIELD(ocf.check_level), .min = 0,
+         .max = 100, .default_value = "0", .original_default = "",
+         .help = "depth of the monitor action, usually 0, 10 or 20"},
+        {"ocf", "runs-in", &value_type_text, .offset = RESOURCE_FIELD(ocf.runs_in), .max = 96,
+         .default_value = "", .original_default = "",
+         .help = "earlier resource of the group whose stop also ends this resource"},
+        {"ocf", "promotable", &value_type_bool, .offset = RESOURCE_FIELD(ocf.promotable),
+         .default_value = "no", .original_default = "",
+         .help = "whether the resource runs on all nodes and is promoted on the active node"},
+        {"ocf", "live-migration", &value_type_bool, .offset = RESOURCE_FIELD(ocf.live_migration),
+         .default_value = "no", .original_default = "",
          .help = "whether a switchover migrates the running resource instead of restarting it"},
-        {"ocf", "migration-timeout", &type_span, .offset = RESOURCE_FIELD(ocf.migration_timeout),
-         .least = SECOND, .most = DAY, .fallback = "5m", .at_first = "",
+        {"ocf", "migration-timeout", &value_type_span, .offset = RESOURCE_FIELD(ocf.migration_timeout),
+         .min = SECOND, .max = DAY, .default_value = "5m", .original_default = "",
          .help = "timeout for a live migration"},
-        {"ocf", "warm", &type_bool, .offset = RESOURCE_FIELD(warm), .fallback = "no", .at_first = "",
+        {"ocf", "warm", &value_type_bool, .offset = RESOURCE_FIELD(warm), .default_value = "no",
+         .original_default = "",
          .help = "whether the resource may start before it has stopped on the old node"},
-        {"ocf", "start-timeout", &type_span, .offset = RESOURCE_FIELD(start_timeout), .least = 0,
-         .most = HOUR, .fallback = "0s", .at_first = "",
+        {"ocf", "start-timeout", &value_type_span, .offset = RESOURCE_FIELD(start_timeout), .min = 0,
+         .max = HOUR, .default_value = "0s", .original_default = "",
          .help = "timeout for starting; 0s: as the agent recommends"},
-        {"ocf", "stop-timeout", &type_span, .offset = RESOURCE_FIELD(stop_timeout), .least = 0, .most = HOUR,
-         .fallback = "0s", .at_first = "", .help = "timeout for stopping; 0s: as the agent recommends"},
+        {"ocf", "stop-timeout", &value_type_span, .offset = RESOURCE_FIELD(stop_timeout), .min = 0,
+         .max = HOUR, .default_value = "0s", .original_default = "",
+         .help = "timeout for stopping; 0s: as the agent recommends"},
 };
 
 static void free_settings(struct config_resource *r)
@@ -63,10 +68,10 @@ static void mount_point(const struct config_resource *r, char path[static RESOUR
 
 static void print(const struct config *c, const struct config_resource *r, FILE *to)
 {
-        struct target from = {.object = (void *)r, .config = c};
+        struct setting_target from = {.object = (void *)r, .config = c};
 
-        print_words("ocf", NULL, &from, "        ", to);
-        parameters_print(r, "        ", to);
+        config_print_settings("ocf", NULL, &from, "        ", to);
+        config_ocf_print_parameters(r, "        ", to);
 }
 
 static bool same_instance(const struct config_resource *a, const struct config_resource *b)
@@ -86,15 +91,15 @@ static void update(struct config_resource *to, const struct config_resource *fro
 
 const struct resource_type resource_type_ocf = {
         .name = "ocf",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .list_offsets = {RESOURCE_FIELD(ocf.parameters)},
-        .add_parameter = parameter_take,
+        .add_parameter = config_ocf_add_parameter,
         .free_settings = free_settings,
         .conflict = conflict,
         .mount_point = mount_point,
         .print = print,
-        .compare_extra = parameters_compare,
+        .compare_extra = config_ocf_diff_parameters,
         .same_instance = same_instance,
         .update = update,
         .runs_user_program = true,

@@ -2,24 +2,24 @@
  * readiness checks of these resources on standby nodes. */
 #include "resource/types/ocf/storage_health.h"
 
-#include "base/system/mount_table.h"
-#include "base/redact.h"
-#include "base/text.h"
 #include "base/problem/readiness.h"
+#include "base/redact.h"
+#include "base/system/mount_table.h"
+#include "base/text.h"
+#include "resource/engine/prerequisites.h"
 #include "resource/types/filesystem/filesystem.h"
 #include "resource/types/nfs/nfs.h"
-#include "resource/engine/prerequisites.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define MARK         "haven-problem:"
-#define FINDINGS_MAX 6
-#define INTERVAL     span_s(25)
-#define RETRY        span_s(10)
-#define HANGS_AFTER  span_s(25)
-#define SLOW_FAILURE span_s(12)
+#define PROBLEM_LINE_PREFIX    "haven-problem:"
+#define FINDINGS_MAX           6
+#define PROBE_INTERVAL         span_s(25)
+#define RETRY_INTERVAL         span_s(10)
+#define HANG_THRESHOLD         span_s(25)
+#define SLOW_FAILURE_THRESHOLD span_s(12)
 
 /* A problem that a helper program has printed. */
 struct finding {
@@ -28,11 +28,11 @@ struct finding {
         char cause[PROBLEM_TEXT_SIZE];
 };
 
-struct storage {
-        struct program *p;
+struct storage_health {
+        struct program_resource *p;
         const char *helper;
         struct prerequisites *prerequisites;
-        struct readiness
+        struct readiness_check
                 /* The helper's action "ready", which runs while the resource is stopped on this node. */
                 standby;
         struct action *probe;
@@ -163,7 +163,7 @@ static const struct problem_type status_unknown = {
         .remedy = "check that glusterd is running on that node; see /var/log/glusterfs/glusterd.log",
 };
 
-static const struct problem_type *const reported_types[] = {
+static const struct problem_type *const helper_problem_types[] = {
         &device_unusable,    &mount_point_unusable, &type_unusable,  &filesystem_errors, &guard_failing,
         &export_unavailable, &state_unwritable,     &brick_offline,  &heal_pending,      &split_brain,
         &module_missing,     &port_in_use,          &status_unknown, &key_unusable,      &locking_unavailable,
@@ -179,12 +179,12 @@ static bool parse_finding(const char *text, struct finding *ret_finding)
         text_format(line, sizeof(line), "%.*s", (int)strcspn(text, "\n"), text);
         const char *code = strsep(&cause, ":");
         const char *node = strsep(&cause, ":");
-        for (size_t i = 0; cause && i < COUNT(reported_types); i++)
-                if (strcmp(code, reported_types[i]->code) == 0) {
-                        ret_finding->type = reported_types[i];
+        for (size_t i = 0; cause && i < ARRAY_SIZE(helper_problem_types); i++)
+                if (strcmp(code, helper_problem_types[i]->code) == 0) {
+                        ret_finding->type = helper_problem_types[i];
                         text_copy(ret_finding->node, sizeof(ret_finding->node), node);
                         text_copy(ret_finding->cause, sizeof(ret_finding->cause), cause);
-                        redact(ret_finding->cause);
+                        redact_secrets(ret_finding->cause);
                         return true;
                 }
         return false;
@@ -196,14 +196,15 @@ static size_t parse_findings(const char *output, struct finding *list, size_t ca
 
         for (const char *at = output; at && count < capacity;
              at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
-                if (strncmp(at, MARK, strlen(MARK)) == 0 && parse_finding(at + strlen(MARK), &list[count]))
+                if (strncmp(at, PROBLEM_LINE_PREFIX, strlen(PROBLEM_LINE_PREFIX)) == 0 &&
+                    parse_finding(at + strlen(PROBLEM_LINE_PREFIX), &list[count]))
                         count++;
         return count;
 }
 
 /* --- Running resources --- */
 
-void storage_monitored(struct storage *s, const struct action_result *result)
+void storage_health_record_check(struct storage_health *s, const struct action_result *result)
 {
         struct finding now[FINDINGS_MAX];
         size_t count = parse_findings(result->output, now, FINDINGS_MAX);
@@ -226,18 +227,19 @@ static bool is_offline(const struct engine_setup *setup, const char *node)
 {
         int index = config_find_node(setup->config, node);
 
-        return index >= 0 && index != setup->self && setup->is_silent && setup->is_silent(setup->user, index);
+        return index >= 0 && index != setup->self && setup->is_offline &&
+               setup->is_offline(setup->user, index);
 }
 
 /* Raises the problems that the last health check has found. A problem type that has a delay (`delay_s`) can
  * be transient, so such a problem is marked as confirmed only if two health checks in a row have found it. */
-static void raise_findings(const struct storage *s, const struct problem_sink *to)
+static void raise_findings(const struct storage_health *s, const struct problem_sink *to)
 {
         for (size_t i = 0; i < s->count; i++) {
                 const struct finding *f = &s->finding[i];
                 struct problem_sink about = *to;
 
-                if (is_offline(&s->p->r.world->setup, f->node))
+                if (is_offline(&s->p->r.context->setup, f->node))
                         continue;
                 if (f->node[0])
                         about.node = strcmp(f->node, "*") == 0 ? "" : f->node;
@@ -249,12 +251,12 @@ static void raise_findings(const struct storage *s, const struct problem_sink *t
 /* Does two things so that problems are reported sooner. It runs the health check ahead of schedule to confirm
  * a new problem, instead of waiting for the next regular check. It also reports a hung health check of a
  * GlusterFS volume without waiting for the check's timeout. */
-static void follow_health_check(struct storage *s, const struct problem_sink *to)
+static void supervise_health_check(struct storage_health *s, const struct problem_sink *to)
 {
-        struct program *p = s->p;
+        struct program_resource *p = s->p;
 
-        if (p->step == PROGRAM_WATCHING) {
-                s->overdue_at = instant_min(s->overdue_at, instant_add(to->now, HANGS_AFTER));
+        if (p->step == PROGRAM_MONITORING) {
+                s->overdue_at = instant_min(s->overdue_at, instant_add(to->now, HANG_THRESHOLD));
         } else if (instant_reached(to->now, s->repeat_at)) {
                 s->repeat_at = INSTANT_NEVER;
                 program_check_now(&p->r);
@@ -269,7 +271,7 @@ static void follow_health_check(struct storage *s, const struct problem_sink *to
 
 /* Returns true if an earlier resource or group runs programs that might attach the disk or mount
  * something. */
-static bool follows_foreign_code(const struct config_group *g, const struct config_resource *own)
+static bool starts_after_external_program(const struct config_group *g, const struct config_resource *own)
 {
         if ((g->after && g->after[0]) || (g->with && g->with[0]))
                 return true;
@@ -287,7 +289,7 @@ static bool is_on_other_filesystem(const struct config *config, const struct res
 {
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
-                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_in(r->config.name, c->name) &&
+                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_within(r->config.name, c->name) &&
                             (strcmp(g->name, r->group) != 0 || strcmp(c->name, r->config.name) != 0))
                                 return true;
         return false;
@@ -295,7 +297,7 @@ static bool is_on_other_filesystem(const struct config *config, const struct res
 
 static bool is_on_drbd(const struct config_group *g)
 {
-        const struct config_resource *copy = config_copy(g);
+        const struct config_resource *copy = config_replicated_resource(g);
 
         return copy && copy->kind == RESOURCE_DRBD;
 }
@@ -309,43 +311,46 @@ static bool can_test_key(const struct config *config, const struct config_group 
                 return false;
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
-                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_in(fs->filesystem.key, c->name))
+                        if (c->kind == RESOURCE_FILESYSTEM &&
+                            mount_path_is_within(fs->filesystem.key, c->name))
                                 return false;
-        return fs->filesystem.key[0] && !is_on_drbd(own) && config_volume_group(fs->filesystem.device) == 0;
+        return fs->filesystem.key[0] && !is_on_drbd(own) &&
+               config_lvm_prefix_length(fs->filesystem.device) == 0;
 }
 
-const char *storage_unverified(const struct config *config, const struct config_group *g,
-                               const struct config_resource *fs)
+const char *storage_health_untestable_parts(const struct config *config, const struct config_group *g,
+                                            const struct config_resource *fs)
 {
         bool is_encrypted =
                 fs->filesystem.key[0] || (fs->filesystem.key_command && fs->filesystem.key_command[0]);
 
-        if (follows_foreign_code(g, fs))
+        if (starts_after_external_program(g, fs))
                 return is_encrypted ? "the device, LUKS key and mount point" : "the device and mount point";
         return is_encrypted && !can_test_key(config, g, fs) ? "the LUKS key" : NULL;
 }
 
-static void on_probed(void *user, const struct action_result *result)
+static void on_probe_done(void *user, const struct action_result *result)
 {
-        struct storage *s = user;
+        struct storage_health *s = user;
         struct finding f;
 
         s->probe = NULL;
         if (!s->standby.running) /* The resource has been started meanwhile. */
                 return;
         if (action_succeeded(result))
-                readiness_passed(&s->standby, instant_now());
+                readiness_record_success(&s->standby, instant_now());
         else if (parse_findings(result->output, &f, 1) == 1)
-                readiness_failed(&s->standby, instant_now(), f.type, "%s", f.cause);
+                readiness_record_failure(&s->standby, instant_now(), f.type, "%s", f.cause);
         else
-                readiness_failed(&s->standby, instant_now(), &check_failed,
-                                 "cannot check whether this node could start the resource: %s", result->text);
+                readiness_record_failure(&s->standby, instant_now(), &check_failed,
+                                         "cannot check whether this node could start the resource: %s",
+                                         result->text);
 }
 
 /* Returns true if the NFS server of another group uses one of this server's ports on all addresses. The two
  * servers never run on the same node at once, so it is not a problem if the readiness check finds that port
  * in use by the other server. */
-static bool shares_port(const struct config *config, const struct resource *r)
+static bool shares_nfs_port(const struct config *config, const struct resource *r)
 {
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
@@ -358,61 +363,61 @@ static bool shares_port(const struct config *config, const struct resource *r)
 }
 
 /* Returns the environment for the action "ready", or NULL if memory runs out. */
-static char **probe_environment(const struct program *p, const struct config_group *g)
+static char **build_probe_environment(const struct program_resource *p, const struct config_group *g)
 {
-        const struct engine_setup *setup = &p->r.world->setup;
+        const struct engine_setup *setup = &p->r.context->setup;
         char *flags[4] = {NULL};
         const struct agent_call call = {
-                .action = "ready", .node = setup->config->node[setup->self].name, .more = flags};
+                .action = "ready", .node = setup->config->node[setup->self].name, .extra_env = flags};
         size_t n = 0;
 
         if (p->r.config.kind == RESOURCE_NFS) {
-                flags[0] = shares_port(setup->config, &p->r) ? "HAVEN_PORT_SHARED=1" : NULL;
-                return nfs_environment(p, &call);
+                flags[0] = shares_nfs_port(setup->config, &p->r) ? "HAVEN_PORT_SHARED=1" : NULL;
+                return nfs_build_environment(p, &call);
         }
-        bool foreign = follows_foreign_code(g, &p->r.config);
+        bool foreign = starts_after_external_program(g, &p->r.config);
         if (foreign || is_on_drbd(g))
                 flags[n++] = "HAVEN_DEVICE_LATER=1";
         if (foreign || is_on_other_filesystem(setup->config, &p->r))
                 flags[n++] = "HAVEN_MOUNT_POINT_LATER=1";
         if (can_test_key(setup->config, g, &p->r.config))
                 flags[n++] = "HAVEN_TEST_KEY=1";
-        return filesystem_environment(p, &call);
+        return filesystem_build_environment(p, &call);
 }
 
 /* Starts the helper's action "ready", which checks whether this node could start the resource. The action has
  * no timeout and is never killed. A process that hangs in a disk read would survive the kill, and each new
  * probe would add another hung process. */
-static void start_probe(struct storage *s, const struct config_group *g)
+static void start_probe(struct storage_health *s, const struct config_group *g)
 {
-        char **environment = probe_environment(s->p, g);
-        const struct action_want want = {
+        char **environment = build_probe_environment(s->p, g);
+        const struct action_request want = {
                 .argv = (char *[]){(char *)s->helper, "ready", NULL}, .env = environment, .cgroup = ""};
-        int error =
-                environment ? action_run(s->p->r.world->setup.loop, &want, on_probed, s, &s->probe) : -ENOMEM;
+        int error = environment ? action_run(s->p->r.context->setup.loop, &want, on_probe_done, s, &s->probe)
+                                : -ENOMEM;
 
-        strings_free(environment);
+        resource_strv_free(environment);
         if (error)
-                readiness_failed(&s->standby, instant_now(), &check_failed, "cannot run %s: %s", s->helper,
-                                 strerror(-error));
+                readiness_record_failure(&s->standby, instant_now(), &check_failed, "cannot run %s: %s",
+                                         s->helper, strerror(-error));
 }
 
 /* Runs the readiness check of a stopped resource. While the resource is running, its health check is used
  * instead. */
-static void check_standby(struct storage *s, const struct problem_sink *to)
+static void check_standby_readiness(struct storage_health *s, const struct problem_sink *to)
 {
         const struct resource *r = &s->p->r;
-        const struct config *config = r->world->setup.config;
+        const struct config *config = r->context->setup.config;
         int g = config_find_group(config, r->group);
 
         if (g < 0 || (r->state != RESOURCE_STOPPED && r->state != RESOURCE_UNKNOWN)) {
                 readiness_reset(&s->standby);
                 return;
         }
-        if (readiness_due(&s->standby, to) && !s->probe)
+        if (readiness_begin_if_due(&s->standby, to) && !s->probe)
                 start_probe(s, &config->group[g]);
         if (r->config.kind == RESOURCE_FILESYSTEM && s->standby.running &&
-            instant_reached(to->now, instant_add(s->standby.started, HANGS_AFTER)))
+            instant_reached(to->now, instant_add(s->standby.started, HANG_THRESHOLD)))
                 problem_raise(to, &device_unusable,
                               "the check of %s and its mount point hangs; the disk might not be responding",
                               config_as_filesystem(&r->config)->device);
@@ -422,7 +427,7 @@ static void check_standby(struct storage *s, const struct problem_sink *to)
 
 /* --- Programs and files --- */
 
-static void check_prerequisites(struct storage *s, const struct problem_sink *to)
+static void check_prerequisites(struct storage_health *s, const struct problem_sink *to)
 {
         const struct resource *r = &s->p->r;
         const struct config_resource *c = &r->config;
@@ -453,10 +458,10 @@ static void check_prerequisites(struct storage *s, const struct problem_sink *to
                 problem_set_remedy(p, "install %s on that node", packages);
 }
 
-void storage_readiness(struct storage *s, const struct problem_sink *to)
+void storage_health_report_problems(struct storage_health *s, const struct problem_sink *to)
 {
         if (s->p->r.state == RESOURCE_STARTED) {
-                follow_health_check(s, to);
+                supervise_health_check(s, to);
         } else {
                 s->count = 0;
                 s->repeat_at = s->overdue_at = INSTANT_NEVER;
@@ -464,26 +469,26 @@ void storage_readiness(struct storage *s, const struct problem_sink *to)
         raise_findings(s, to);
         check_prerequisites(s, to);
         if (s->p->r.config.kind != RESOURCE_GLUSTER)
-                check_standby(s, to);
+                check_standby_readiness(s, to);
 }
 
-struct storage *storage_new(struct program *p, const char *helper)
+struct storage_health *storage_health_new(struct program_resource *p, const char *helper)
 {
-        struct storage *s = malloc(sizeof(*s));
+        struct storage_health *s = malloc(sizeof(*s));
 
         if (s)
-                *s = (struct storage){.p = p,
-                                      .helper = helper,
-                                      .standby = {.what = "the storage resource",
-                                                  .interval = INTERVAL,
-                                                  .retry = RETRY,
-                                                  .conclusive = SLOW_FAILURE},
-                                      .repeat_at = INSTANT_NEVER,
-                                      .overdue_at = INSTANT_NEVER};
+                *s = (struct storage_health){.p = p,
+                                             .helper = helper,
+                                             .standby = {.subject = "the storage resource",
+                                                         .interval = PROBE_INTERVAL,
+                                                         .retry_interval = RETRY_INTERVAL,
+                                                         .conclusive_after = SLOW_FAILURE_THRESHOLD},
+                                             .repeat_at = INSTANT_NEVER,
+                                             .overdue_at = INSTANT_NEVER};
         return s;
 }
 
-void storage_free(struct storage *s)
+void storage_health_free(struct storage_health *s)
 {
         if (!s)
                 return;

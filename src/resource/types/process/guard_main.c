@@ -34,23 +34,23 @@
 #include <syslog.h>
 #include <unistd.h>
 
-enum { USAGE = 2, CANNOT_RUN = 126, NOT_FOUND = 127 };
+enum { EXIT_USAGE = 2, EXIT_CANNOT_RUN = 126, EXIT_NOT_FOUND = 127 };
 
 struct guard {
         const char *user;
         const char *directory;
         const char *cgroup;
         const char *log_name;
-        int go_fd;
-        int life_fd;
+        int start_fd;
+        int supervisor_fd;
         char **command;
         bool is_init;
         pid_t child;
 };
 
-static void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+static void print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-static void say(const char *format, ...)
+static void print_error(const char *format, ...)
 {
         char text[512];
         va_list args;
@@ -68,14 +68,14 @@ static void write_file(const char *path, const char *text)
         if (fd == -1)
                 return;
         if (write(fd, text, strlen(text)) == -1 && errno != ESRCH)
-                say("cannot write %s: %s; continuing despite this error", path, strerror(errno));
+                print_error("cannot write %s: %s; continuing despite this error", path, strerror(errno));
         close(fd);
 }
 
 /* Exits, and makes sure that all remaining processes of the resource are killed. If the guard is the init
  * process of a PID namespace, the kernel kills them. Otherwise the guard kills the command's process group
  * and the cgroup, which includes the guard itself. */
-static void __attribute__((noreturn)) leave(const struct guard *g, int status)
+static void __attribute__((noreturn)) kill_all_and_exit(const struct guard *g, int status)
 {
         char path[4096];
 
@@ -90,22 +90,23 @@ static void __attribute__((noreturn)) leave(const struct guard *g, int status)
         _exit(status);
 }
 
-static void become_user(const char *user)
+static void switch_user(const char *user)
 {
         struct passwd *pw;
 
         errno = 0;
         pw = getpwnam(user);
         if (!pw) {
-                say("cannot look up user %s: %s", user, errno ? strerror(errno) : "no such user");
-                _exit(CANNOT_RUN);
+                print_error("cannot look up user %s: %s", user, errno ? strerror(errno) : "no such user");
+                _exit(EXIT_CANNOT_RUN);
         }
         if (initgroups(user, pw->pw_gid) == -1 || setgid(pw->pw_gid) == -1 || setuid(pw->pw_uid) == -1) {
-                say("cannot become user %s: %s%s", user, strerror(errno),
-                    errno == EPERM
-                            ? "; this requires CAP_SETUID and CAP_SETGID (--cap-add SETUID --cap-add SETGID)"
-                            : "");
-                _exit(CANNOT_RUN);
+                print_error(
+                        "cannot become user %s: %s%s", user, strerror(errno),
+                        errno == EPERM
+                                ? "; this requires CAP_SETUID and CAP_SETGID (--cap-add SETUID --cap-add SETGID)"
+                                : "");
+                _exit(EXIT_CANNOT_RUN);
         }
         setenv("HOME", pw->pw_dir, 0);
         setenv("USER", user, 0);
@@ -140,80 +141,82 @@ static void __attribute__((noreturn)) run_command(const struct guard *g)
         /* The command must not inherit haven-core's protection from the OOM killer. */
         write_file("/proc/self/oom_score_adj", "0");
         if (g->user)
-                become_user(g->user);
+                switch_user(g->user);
         /* Without a PID namespace, the command would keep running if the guard were killed, so ask the kernel
          * to send SIGKILL when the guard exits. This must be done after switching users, because that switch
          * clears the parent-death signal. */
         if (!g->is_init && (prctl(PR_SET_PDEATHSIG, SIGKILL) == -1 || getppid() != guard))
-                _exit(CANNOT_RUN);
+                _exit(EXIT_CANNOT_RUN);
         if (g->log_name)
                 open_journal(g->log_name);
         if (g->directory && chdir(g->directory) == -1) {
-                say("cannot change to directory %s: %s", g->directory, strerror(errno));
-                _exit(CANNOT_RUN);
+                print_error("cannot change to directory %s: %s", g->directory, strerror(errno));
+                _exit(EXIT_CANNOT_RUN);
         }
         execv(g->command[0], g->command);
         int error = errno;
-        say("cannot run %s: %s", g->command[0], strerror(error));
-        _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
+        print_error("cannot run %s: %s", g->command[0], strerror(error));
+        _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN);
 }
 
-static void enter_namespace(void)
+static void set_up_mount_namespace(void)
 {
         /* With MS_SLAVE, later mounts of the host are visible inside, but no mount propagates out. */
         if (mount("", "/", NULL, MS_REC | MS_SLAVE, NULL) == -1 ||
             mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == -1)
-                say("cannot mount a private /proc: %s; using the host's /proc", strerror(errno));
+                print_error("cannot mount a private /proc: %s; using the host's /proc", strerror(errno));
 }
 
-static void await_go(const struct guard *g)
+static void wait_for_start_signal(const struct guard *g)
 {
         char byte;
         ssize_t n;
 
-        if (g->go_fd == -1)
+        if (g->start_fd == -1)
                 return;
         do
-                n = read(g->go_fd, &byte, 1);
+                n = read(g->start_fd, &byte, 1);
         while (n == -1 && errno == EINTR);
         if (n != 1)
-                _exit(CANNOT_RUN); /* haven-core has exited or failed before it recorded the guard. */
-        close(g->go_fd);
+                _exit(EXIT_CANNOT_RUN); /* haven-core has exited or failed before it recorded the guard. */
+        close(g->start_fd);
 }
 
 /* Reaps all children that have exited, and exits if the command is among them. */
-static void reap(const struct guard *g)
+static void reap_children(const struct guard *g)
 {
         int status;
         pid_t pid;
 
         while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
                 if (pid == g->child)
-                        leave(g, WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+                        kill_all_and_exit(g,
+                                          WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
 }
 
-static void __attribute__((noreturn)) stand_over(const struct guard *g, int signals)
+static void __attribute__((noreturn)) supervise_command(const struct guard *g, int signals)
 {
-        struct pollfd fds[] = {{.fd = signals, .events = POLLIN}, {.fd = g->life_fd, .events = POLLIN}};
+        struct pollfd fds[] = {{.fd = signals, .events = POLLIN}, {.fd = g->supervisor_fd, .events = POLLIN}};
         struct signalfd_siginfo info;
 
         for (;;) {
                 if (poll(fds, 2, -1) == -1 && errno != EINTR)
-                        leave(g, EXIT_FAILURE);
+                        kill_all_and_exit(g, EXIT_FAILURE);
                 /* Nothing is ever written to this pipe, so any event means end of file. */
                 if (fds[1].revents)
-                        leave(g, 128 + SIGKILL);
+                        kill_all_and_exit(g, 128 + SIGKILL);
                 while (read(signals, &info, sizeof(info)) == sizeof(info)) {
                         if (info.ssi_signo == SIGCHLD)
-                                reap(g);
+                                reap_children(g);
                         else if (kill(g->child, (int)info.ssi_signo) == -1 && errno == EPERM)
-                                say("cannot signal %s: sending a signal to another user's process requires CAP_KILL (--cap-add KILL)",
-                                    g->command[0]);
+                                print_error(
+                                        "cannot signal %s: sending a signal to another user's process requires CAP_KILL (--cap-add KILL)",
+                                        g->command[0]);
                 }
         }
 }
 
-static void parse(int argc, char **argv, struct guard *g)
+static void parse_arguments(int argc, char **argv, struct guard *g)
 {
         int c;
 
@@ -222,47 +225,49 @@ static void parse(int argc, char **argv, struct guard *g)
                 case 'u': g->user = optarg; break;
                 case 'd': g->directory = optarg; break;
                 case 'c': g->cgroup = optarg; break;
-                case 'g': g->go_fd = atoi(optarg); break;
+                case 'g': g->start_fd = atoi(optarg); break;
                 case 'l': g->log_name = optarg; break;
-                default: exit(USAGE);
+                default: exit(EXIT_USAGE);
                 }
         }
         if (argc - optind < 3 || strcmp(argv[optind + 1], "--") != 0) {
-                say("usage: haven-guard [-u USER] [-d DIRECTORY] [-c CGROUP] [-g GO_FD] [-l NAME] LIFE_FD -- "
-                    "COMMAND...");
-                exit(USAGE);
+                print_error(
+                        "usage: haven-guard [-u USER] [-d DIRECTORY] [-c CGROUP] [-g GO_FD] [-l NAME] LIFE_FD -- "
+                        "COMMAND...");
+                exit(EXIT_USAGE);
         }
-        g->life_fd = atoi(argv[optind]);
+        g->supervisor_fd = atoi(argv[optind]);
         g->command = argv + optind + 2;
 }
 
 int main(int argc, char **argv)
 {
-        struct guard g = {.go_fd = -1, .is_init = getpid() == 1};
+        struct guard g = {.start_fd = -1, .is_init = getpid() == 1};
         sigset_t all;
 
-        parse(argc, argv, &g);
+        parse_arguments(argc, argv, &g);
         /* The kernel drops signals for an init process unless they are blocked or handled, so block them all
          * and read them from a signalfd. */
         sigfillset(&all);
         sigprocmask(SIG_SETMASK, &all, NULL);
         int signals = signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);
-        if (signals == -1 || fcntl(g.life_fd, F_SETFD, FD_CLOEXEC) == -1) {
-                say("cannot run the command, because haven-guard cannot set up its monitoring of haven (file descriptor %d): %s",
-                    g.life_fd, strerror(errno));
-                return CANNOT_RUN;
+        if (signals == -1 || fcntl(g.supervisor_fd, F_SETFD, FD_CLOEXEC) == -1) {
+                print_error(
+                        "cannot run the command, because haven-guard cannot set up its monitoring of haven (file descriptor %d): %s",
+                        g.supervisor_fd, strerror(errno));
+                return EXIT_CANNOT_RUN;
         }
         if (g.is_init)
-                enter_namespace();
+                set_up_mount_namespace();
         else
                 prctl(PR_SET_CHILD_SUBREAPER, 1);
-        await_go(&g);
+        wait_for_start_signal(&g);
         g.child = fork();
         if (g.child == -1) {
-                say("cannot fork: %s", strerror(errno));
-                return CANNOT_RUN;
+                print_error("cannot fork: %s", strerror(errno));
+                return EXIT_CANNOT_RUN;
         }
         if (g.child == 0)
                 run_command(&g);
-        stand_over(&g, signals);
+        supervise_command(&g, signals);
 }

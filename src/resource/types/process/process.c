@@ -5,16 +5,16 @@
  * The command must stay in the foreground. When it exits, the resource has ended, and all processes that it
  * started are killed. The command does survive a restart of haven-core. The new haven-core finds it through
  * RUN_DIR/process.GROUP.NAME, which holds the guard's PID and start time (field 22 of /proc/PID/stat). */
+#include "base/child/child.h"
+#include "base/child/pre_exec.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
-#include "base/child/child.h"
-#include "base/child/pre_exec.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/exec/executable_check.h"
-#include "resource/engine/resource_ops.h"
 #include "resource/engine/prerequisites.h"
+#include "resource/engine/resource_ops.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -29,104 +29,105 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define KILL_GRACE  span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
-#define ASK_AGAIN   span_s(1) /* The first delay before the stop signal is repeated; it then doubles. */
-#define RECORD_SIZE 64
-#define ARGV_OWN    16
+#define KILL_GRACE span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
+#define STOP_SIGNAL_RETRY_DELAY                                                                              \
+        span_s(1) /* The first delay before the stop signal is repeated; it then doubles. */
+#define PID_FILE_SIZE  64
+#define GUARD_ARGS_MAX 16
 
-enum phase {
-        ABSENT,   /* No process is known to exist. */
-        CLEARING, /* A start waits until the leftover processes of an earlier run are gone. */
-        RUNNING,  /* The guard is running. */
-        SWEEPING, /* During a stop: the guard has exited, and the rest of its cgroup is being killed. */
+enum process_phase {
+        PHASE_ABSENT,            /* No process is known to exist. */
+        PHASE_PRE_START_CLEANUP, /* A start waits until the leftover processes of an earlier run are gone. */
+        PHASE_RUNNING,           /* The guard is running. */
+        PHASE_POST_STOP_CLEANUP, /* During a stop: the guard has exited, and the rest of its cgroup is being killed. */
 };
 
-struct process {
+struct process_resource {
         struct resource r;
-        enum phase phase;
+        enum process_phase phase;
         pid_t pid;           /* The PID of the guard. */
         struct child *guard; /* NULL unless the guard is known to be running. */
         /* The check, in a worker thread, that the program exists; NULL if none is in progress. */
-        struct find *find;
-        bool sought_early; /* True if the check in `find` was begun by prepare(), before the start. */
+        struct executable_check *executable_check;
+        bool checked_early; /* True if the check in `executable_check` was begun by process_resource_prepare(), before the start. */
         /* If an early check has found the program, the time until which a start may skip its own check. */
-        instant found_until;
-        struct resource_cgroup_await *emptied;
-        struct loop_timer *remind; /* Repeats the stop signal. */
-        span pause;                /* The delay before the next repetition. */
-        bool frozen;               /* freeze() has succeeded, so the next start only thaws the process. */
-        bool killed;               /* This stop has escalated to SIGKILL. */
-        bool kill_denied;          /* The last attempt to kill the command was not permitted. */
-        const char *no_freezer;    /* Why this machine cannot freeze processes, or NULL. */
+        instant check_valid_until;
+        struct resource_cgroup_waiter *cgroup_waiter;
+        struct loop_timer *resignal_timer; /* Repeats the stop signal. */
+        span resignal_delay;               /* The delay before the next repetition. */
+        bool frozen; /* process_resource_freeze() has succeeded, so the next start only thaws the process. */
+        bool killed; /* This stop has escalated to SIGKILL. */
+        bool kill_denied;           /* The last attempt to kill the command was not permitted. */
+        const char *freeze_blocker; /* Why this machine cannot freeze processes, or NULL. */
         struct prerequisites *prerequisites;
-        char cgroup[CGROUP_PATH];
+        char cgroup[CGROUP_PATH_SIZE];
         char log_name[2 * NAME_SIZE]; /* GROUP/NAME. */
-        char record[PATH_MAX];
+        char pid_file[PATH_MAX];
 };
 
-static struct process *of(struct resource *r)
+static struct process_resource *as_process_resource(struct resource *r)
 {
-        return (struct process *)r;
+        return (struct process_resource *)r;
 }
 
-static void ask_to_end(void *user);
-static void on_ended(void *user, int status);
+static void send_stop_signal(void *user);
+static void on_guard_exit(void *user, int status);
 
-static int init(struct resource *r)
+static int process_resource_init(struct resource *r)
 {
-        struct process *p = of(r);
-        const struct engine_setup *setup = &r->world->setup;
+        struct process_resource *p = as_process_resource(r);
+        const struct engine_setup *setup = &r->context->setup;
 
-        p->no_freezer = resource_cgroup_freezer_obstacle(setup->cgroup_root);
-        p->found_until = INSTANT_LONG_AGO;
-        p->remind = loop_timer_new(setup->loop, ask_to_end, p);
+        p->freeze_blocker = resource_cgroup_freeze_blocker(setup->cgroup_root);
+        p->check_valid_until = INSTANT_LONG_AGO;
+        p->resignal_timer = loop_timer_new(setup->loop, send_stop_signal, p);
         resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
         text_format(p->log_name, sizeof(p->log_name), "%s/%s", r->group, r->config.name);
-        size_t head = (size_t)snprintf(p->record, sizeof(p->record), "%s/", setup->run_dir);
-        snprintf(p->record + head, sizeof(p->record) - head, "process.%s.%s", r->group, r->config.name);
-        for (char *c = p->record + head; *c; c++)
+        size_t head = (size_t)snprintf(p->pid_file, sizeof(p->pid_file), "%s/", setup->run_dir);
+        snprintf(p->pid_file + head, sizeof(p->pid_file) - head, "process.%s.%s", r->group, r->config.name);
+        for (char *c = p->pid_file + head; *c; c++)
                 if (*c == '/')
                         *c = '_';
-        return p->remind ? 0 : -ENOMEM;
+        return p->resignal_timer ? 0 : -ENOMEM;
 }
 
-static void forget(struct process *p)
+static void release_process_handles(struct process_resource *p)
 {
-        find_free(p->find);
-        p->find = NULL;
-        resource_cgroup_await_free(p->emptied);
-        p->emptied = NULL;
-        if (p->remind)
-                loop_timer_clear(p->remind);
+        executable_check_cancel(p->executable_check);
+        p->executable_check = NULL;
+        resource_cgroup_waiter_free(p->cgroup_waiter);
+        p->cgroup_waiter = NULL;
+        if (p->resignal_timer)
+                loop_timer_cancel(p->resignal_timer);
         if (p->guard)
-                child_release(p->guard);
+                child_detach(p->guard);
         p->guard = NULL;
         p->pid = 0;
         p->frozen = false;
 }
 
-static void done(struct resource *r)
+static void process_resource_destroy(struct resource *r)
 {
-        forget(of(r));
-        loop_timer_free(of(r)->remind);
-        prerequisites_free(of(r)->prerequisites);
+        release_process_handles(as_process_resource(r));
+        loop_timer_free(as_process_resource(r)->resignal_timer);
+        prerequisites_free(as_process_resource(r)->prerequisites);
 }
 
 /* ---- The PID record, and adoption after a restart of haven-core ---- */
 
 /* Writes the guard's PID and start time. The file is not synced, because neither the run directory nor the
  * processes survive a reboot. */
-static int write_record(const struct process *p)
+static int write_pid_file(const struct process_resource *p)
 {
-        char fresh[PATH_MAX + 8], text[RECORD_SIZE];
-        int n = snprintf(text, sizeof(text), "%d %llu\n", p->pid, process_started(p->pid));
+        char fresh[PATH_MAX + 8], text[PID_FILE_SIZE];
+        int n = snprintf(text, sizeof(text), "%d %llu\n", p->pid, liveness_process_start_time(p->pid));
         int error = 0;
 
-        snprintf(fresh, sizeof(fresh), "%s.new", p->record);
+        snprintf(fresh, sizeof(fresh), "%s.new", p->pid_file);
         int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
-        if (write(fd, text, (size_t)n) != n || rename(fresh, p->record) == -1)
+        if (write(fd, text, (size_t)n) != n || rename(fresh, p->pid_file) == -1)
                 error = errno ? -errno : -EIO;
         close(fd);
         return error;
@@ -134,12 +135,12 @@ static int write_record(const struct process *p)
 
 /* Adopts the recorded guard if that same process is still running in the resource's cgroup.
  * Returns 1 if it is, 0 if it is not, and a negative errno if that cannot be determined. */
-static int find_recorded(struct process *p)
+static int open_guard_from_pid_file(struct process_resource *p)
 {
-        char text[RECORD_SIZE];
+        char text[PID_FILE_SIZE];
         unsigned long long ticks;
         int pid;
-        ssize_t n = file_read(p->record, text, sizeof(text) - 1);
+        ssize_t n = file_read(p->pid_file, text, sizeof(text) - 1);
 
         if (n <= 0)
                 return n == -ENOENT ? 0 : (int)n;
@@ -153,33 +154,34 @@ static int find_recorded(struct process *p)
                 return errno == ESRCH || errno == EINVAL || errno == ENOENT ? 0 : -errno;
         /* Check the identity only after opening the pidfd, so that PID reuse cannot make the pidfd refer to
          * another process. */
-        if (process_started(pid) != ticks || (p->cgroup[0] && !resource_cgroup_contains(p->cgroup, pid))) {
+        if (liveness_process_start_time(pid) != ticks ||
+            (p->cgroup[0] && !resource_cgroup_contains(p->cgroup, pid))) {
                 close(fd);
                 return 0;
         }
-        int error = child_adopt(p->r.world->setup.loop, pid, fd, on_ended, p, &p->guard);
+        int error = child_adopt(p->r.context->setup.loop, pid, fd, on_guard_exit, p, &p->guard);
         if (error)
                 return error;
         p->pid = pid;
-        p->phase = RUNNING;
+        p->phase = PHASE_RUNNING;
         return 1;
 }
 
-static void look(struct resource *r)
+static void process_resource_probe(struct resource *r)
 {
-        struct process *p = of(r);
-        int found = p->phase == ABSENT ? find_recorded(p) : 1;
+        struct process_resource *p = as_process_resource(r);
+        int found = p->phase == PHASE_ABSENT ? open_guard_from_pid_file(p) : 1;
 
         if (found <= 0) {
-                forget(p);
+                release_process_handles(p);
                 if (found == 0)
-                        resource_say(r, RESOURCE_EV_ABSENT, "is not running");
+                        resource_report(r, RESOURCE_EV_ABSENT, "is not running");
                 else
-                        resource_say(r, RESOURCE_EV_UNCLEAR, "cannot determine whether it is running: %s",
-                                     strerror(-found));
+                        resource_report(r, RESOURCE_EV_PROBE_FAILED,
+                                        "cannot determine whether it is running: %s", strerror(-found));
                 return;
         }
-        resource_say(r, RESOURCE_EV_PRESENT, "pid %d", p->pid);
+        resource_report(r, RESOURCE_EV_PRESENT, "pid %d", p->pid);
 }
 
 /* ---- Starting ---- */
@@ -195,17 +197,17 @@ static bool writes_to_journal(void)
                fstat(STDERR_FILENO, &st) == 0 && st.st_dev == device && st.st_ino == inode;
 }
 
-static char **guard_argv(const struct process *p, bool namespaces)
+static char **build_guard_argv(const struct process_resource *p, bool namespaces)
 {
         const struct config_resource *c = &p->r.config;
         size_t n = 0, i = 0;
 
         while (c->process.argv[n])
                 n++;
-        char **argv = calloc(n + ARGV_OWN, sizeof(*argv));
+        char **argv = calloc(n + GUARD_ARGS_MAX, sizeof(*argv));
         if (!argv)
                 return NULL;
-        argv[i++] = (char *)p->r.world->setup.guard;
+        argv[i++] = (char *)p->r.context->setup.guard_path;
         if (c->process.user[0]) {
                 argv[i++] = "-u";
                 argv[i++] = (char *)c->process.user;
@@ -231,44 +233,44 @@ static char **guard_argv(const struct process *p, bool namespaces)
 }
 
 /* Starts the guard, which waits for a byte on `go` before it runs the command. */
-static int spawn_guard(struct process *p, int go, bool namespaces)
+static int spawn_guard(struct process_resource *p, int go, bool namespaces)
 {
-        char **env = resource_environment(&p->r, false);
-        char **argv = guard_argv(p, namespaces);
+        char **env = resource_build_environment(&p->r, false);
+        char **argv = build_guard_argv(p, namespaces);
         const struct child_containment containment = {
                 .cgroup = p->cgroup, .namespaces = namespaces, .signals_blocked = true};
         /* The command's output goes to the same place as haven-core's log. */
-        const struct child_setup setup = {.loop = p->r.world->setup.loop,
+        const struct child_setup setup = {.loop = p->r.context->setup.loop,
                                           .argv = argv,
                                           .environment = env,
                                           .stdin_fd = -1,
-                                          .extra_fd = p->r.world->setup.life_fd,
+                                          .extra_fd = p->r.context->setup.supervisor_fd,
                                           .second_extra_fd = go,
                                           .containment = &containment,
-                                          .on_exit = on_ended,
+                                          .on_exit = on_guard_exit,
                                           .user = p};
         int error = env && argv ? child_start(&setup, &p->guard) : -ENOMEM;
 
         free(argv);
-        strings_free(env);
+        resource_strv_free(env);
         return error;
 }
 
-static int spawn_contained(struct process *p, int go)
+static int spawn_guard_with_fallback(struct process_resource *p, int go)
 {
         int error = spawn_guard(p, go, true);
 
         if (error != -EPERM && error != -EINVAL && error != -ENOSPC && error != -ENOSYS)
                 return error;
-        resource_say(
-                &p->r, RESOURCE_EV_NOTE, "cannot create a PID namespace (%s); %s", strerror(-error),
+        resource_report(
+                &p->r, RESOURCE_EV_INFO, "cannot create a PID namespace (%s); %s", strerror(-error),
                 p->cgroup[0]
                         ? "haven tracks the processes of this resource by their cgroup instead"
                         : "daemons that the process starts might keep running after the process is stopped");
         return spawn_guard(p, go, false);
 }
 
-static bool has_pid_namespace(const struct process *p)
+static bool has_pid_namespace(const struct process_resource *p)
 {
         char path[48];
         struct stat own, guard;
@@ -279,7 +281,7 @@ static bool has_pid_namespace(const struct process *p)
 
 /* Kills the children of the guard and their process groups. The guard is a subreaper, so its children include
  * daemons that have detached. Returns false if permission to kill one of them is denied. */
-static bool kill_guard_children(const struct process *p)
+static bool kill_guard_children(const struct process_resource *p)
 {
         char path[64];
         bool permitted = true;
@@ -301,7 +303,7 @@ static bool kill_guard_children(const struct process *p)
         return permitted;
 }
 
-static void kill_all(struct process *p)
+static void kill_all_processes(struct process_resource *p)
 {
         /* If there is neither a cgroup nor a PID namespace, as in most containers, killing the guard would
          * not kill the command. Kill the guard's children first in that case. If that is not permitted, leave
@@ -319,234 +321,242 @@ static void kill_all(struct process *p)
                 (void)child_signal_process(p->guard, SIGKILL);
 }
 
-static void launch(struct process *p)
+static void launch_process(struct process_resource *p)
 {
         struct resource *r = &p->r;
         int go[2], error;
 
         if (pipe2(go, O_CLOEXEC) == -1) {
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot create the process: %s", strerror(errno));
+                resource_report(r, RESOURCE_EV_START_FAILED, "cannot create the process: %s",
+                                strerror(errno));
                 return;
         }
-        error = spawn_contained(p, go[0]);
+        error = spawn_guard_with_fallback(p, go[0]);
         if (!error) {
                 p->pid = child_pid(p->guard);
-                p->phase = RUNNING;
-                error = write_record(p);
+                p->phase = PHASE_RUNNING;
+                error = write_pid_file(p);
         }
         if (!error && write(go[1], "", 1) != 1)
                 error = -EIO;
         close(go[0]);
         close(go[1]); /* After an error, the guard reads end of file and exits. */
         if (error)
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot create the process: %s", strerror(-error));
+                resource_report(r, RESOURCE_EV_START_FAILED, "cannot create the process: %s",
+                                strerror(-error));
         else if (r->config.process.ready_after.us > 0)
-                resource_timer(r, r->config.process.ready_after);
+                resource_set_timeout(r, r->config.process.ready_after);
         else
-                resource_say(r, RESOURCE_EV_STARTED, "pid %d", p->pid);
+                resource_report(r, RESOURCE_EV_STARTED, "pid %d", p->pid);
 }
 
-static void on_cleared(void *user)
+static void on_pre_start_cleanup_done(void *user)
 {
-        struct process *p = user;
+        struct process_resource *p = user;
 
-        forget(p);
-        p->phase = ABSENT;
-        int error = resource_cgroup_make(p->cgroup);
+        release_process_handles(p);
+        p->phase = PHASE_ABSENT;
+        int error = resource_cgroup_create(p->cgroup);
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot create cgroup %s: %s", p->cgroup,
-                             strerror(-error));
+                resource_report(&p->r, RESOURCE_EV_START_FAILED, "cannot create cgroup %s: %s", p->cgroup,
+                                strerror(-error));
         else
-                launch(p);
+                launch_process(p);
 }
 
-static void start_found(struct process *p)
+static void prepare_cgroup_and_launch(struct process_resource *p)
 {
         struct resource *r = &p->r;
-        int error = p->cgroup[0] ? resource_cgroup_make(p->cgroup) : 0;
+        int error = p->cgroup[0] ? resource_cgroup_create(p->cgroup) : 0;
 
         if (error) {
-                resource_say(r, RESOURCE_EV_NOTE,
-                             "cannot create cgroup %s: %s; haven starts the process without a cgroup",
-                             p->cgroup, strerror(-error));
+                resource_report(r, RESOURCE_EV_INFO,
+                                "cannot create cgroup %s: %s; haven starts the process without a cgroup",
+                                p->cgroup, strerror(-error));
                 p->cgroup[0] = '\0';
         }
-        if (!cgroup_populated(p->cgroup)) {
-                launch(p);
+        if (!liveness_cgroup_is_populated(p->cgroup)) {
+                launch_process(p);
                 return;
         }
-        kill_all(p);
-        p->phase = CLEARING;
-        p->emptied = resource_cgroup_await_new(r->world->setup.loop, p->cgroup, on_cleared, p);
-        if (!p->emptied)
-                resource_say(
+        kill_all_processes(p);
+        p->phase = PHASE_PRE_START_CLEANUP;
+        p->cgroup_waiter =
+                resource_cgroup_waiter_new(r->context->setup.loop, p->cgroup, on_pre_start_cleanup_done, p);
+        if (!p->cgroup_waiter)
+                resource_report(
                         r, RESOURCE_EV_START_FAILED,
                         "cannot watch the cgroup %s to detect when the process exits; check whether havend has run out of file descriptors or memory",
                         p->cgroup);
 }
 
-static void seek_to_start(struct process *p);
+static void check_executable_then_start(struct process_resource *p);
 
-static void on_found(void *user, int error)
+static void on_executable_checked(void *user, int error)
 {
-        struct process *p = user;
+        struct process_resource *p = user;
         struct resource *r = &p->r;
 
-        p->find = NULL;
+        p->executable_check = NULL;
         if (r->state != RESOURCE_STARTING)
-                p->found_until = error ? INSTANT_LONG_AGO : instant_add(instant_now(), FIND_FRESH);
+                p->check_valid_until =
+                        error ? INSTANT_LONG_AGO : instant_add(instant_now(), EXECUTABLE_CHECK_TTL);
         else if (!error)
-                start_found(p);
+                prepare_cgroup_and_launch(p);
         /* The early check did not find the program. Check again, because a resource that has started since
          * then, such as the group's file system, might provide it. */
-        else if (p->sought_early)
-                seek_to_start(p);
+        else if (p->checked_early)
+                check_executable_then_start(p);
         else
-                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.process.argv[0],
-                             strerror(-error));
+                resource_report(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.process.argv[0],
+                                strerror(-error));
 }
 
-static int seek(struct process *p)
+static int start_executable_check(struct process_resource *p)
 {
-        if (p->find)
+        if (p->executable_check)
                 return 0;
-        p->sought_early = p->r.state != RESOURCE_STARTING;
-        return find_program(p->r.world->setup.loop, p->r.config.process.argv[0], on_found, p, &p->find);
+        p->checked_early = p->r.state != RESOURCE_STARTING;
+        return executable_check_start(p->r.context->setup.loop, p->r.config.process.argv[0],
+                                      on_executable_checked, p, &p->executable_check);
 }
 
-static void seek_to_start(struct process *p)
+static void check_executable_then_start(struct process_resource *p)
 {
-        int error = seek(p);
+        int error = start_executable_check(p);
 
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot search for the executable: %s",
-                             strerror(-error));
+                resource_report(&p->r, RESOURCE_EV_START_FAILED, "cannot search for the executable: %s",
+                                strerror(-error));
 }
 
-static bool was_just_found(const struct process *p)
+static bool is_executable_check_fresh(const struct process_resource *p)
 {
-        return instant_before(instant_now(), p->found_until);
+        return instant_before(instant_now(), p->check_valid_until);
 }
 
-static void prepare(struct resource *r)
+static void process_resource_prepare(struct resource *r)
 {
-        if (of(r)->phase == ABSENT && r->state != RESOURCE_STARTING && !was_just_found(of(r)))
-                (void)seek(of(r)); /* After an error, start() tries again. */
+        if (as_process_resource(r)->phase == PHASE_ABSENT && r->state != RESOURCE_STARTING &&
+            !is_executable_check_fresh(as_process_resource(r)))
+                (void)start_executable_check(
+                        as_process_resource(r)); /* After an error, process_resource_start() tries again. */
 }
 
-static void freeze(struct resource *r)
+static void process_resource_freeze(struct resource *r)
 {
-        int error = resource_cgroup_freeze(of(r)->cgroup, true);
+        int error = resource_cgroup_freeze(as_process_resource(r)->cgroup, true);
 
-        of(r)->frozen = !error;
-        resource_freeze_ended(r, error == -ENOTSUP ? "cgroup version 2 is not available"
-                                 : error           ? strerror(-error)
-                                                   : NULL);
+        as_process_resource(r)->frozen = !error;
+        resource_report_freeze_result(r, error == -ENOTSUP ? "cgroup version 2 is not available"
+                                         : error           ? strerror(-error)
+                                                           : NULL);
 }
 
-static const char *freeze_obstacle(const struct resource *r)
+static const char *process_resource_freeze_blocker(const struct resource *r)
 {
-        return ((const struct process *)r)->no_freezer;
+        return ((const struct process_resource *)r)->freeze_blocker;
 }
 
-static void thaw(struct resource *r)
+static void process_resource_thaw(struct resource *r)
 {
-        of(r)->frozen = false;
-        (void)resource_cgroup_freeze(of(r)->cgroup, false);
+        as_process_resource(r)->frozen = false;
+        (void)resource_cgroup_freeze(as_process_resource(r)->cgroup, false);
 }
 
-static void resume(struct process *p)
+static void resume_frozen_process(struct process_resource *p)
 {
         int error = resource_cgroup_freeze(p->cgroup, false);
 
         p->frozen = false;
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot thaw the process: %s",
-                             strerror(-error));
+                resource_report(&p->r, RESOURCE_EV_START_FAILED, "cannot thaw the process: %s",
+                                strerror(-error));
         else
-                resource_say(&p->r, RESOURCE_EV_STARTED, "pid %d", p->pid);
+                resource_report(&p->r, RESOURCE_EV_STARTED, "pid %d", p->pid);
 }
 
 /* Starts the process once its program has been found. The result of an early check is used for only one
  * start. */
-static void start(struct resource *r)
+static void process_resource_start(struct resource *r)
 {
-        struct process *p = of(r);
+        struct process_resource *p = as_process_resource(r);
 
         if (p->frozen) {
-                resume(p);
+                resume_frozen_process(p);
                 return;
         }
-        if (!was_just_found(p)) {
-                seek_to_start(p);
+        if (!is_executable_check_fresh(p)) {
+                check_executable_then_start(p);
                 return;
         }
         /* No check may be in progress here, because its callback would start the process a second time. */
-        assert(!p->find);
-        p->found_until = INSTANT_LONG_AGO;
-        start_found(p);
+        assert(!p->executable_check);
+        p->check_valid_until = INSTANT_LONG_AGO;
+        prepare_cgroup_and_launch(p);
 }
 
 /* ---- Stopping ---- */
 
-static void stopped(struct process *p)
+static void finish_stop(struct process_resource *p)
 {
-        forget(p);
-        p->phase = ABSENT;
-        unlink(p->record);
+        release_process_handles(p);
+        p->phase = PHASE_ABSENT;
+        unlink(p->pid_file);
         resource_cgroup_remove(p->cgroup);
-        resource_say(&p->r, RESOURCE_EV_STOPPED, "%s",
-                     p->killed ? "had to be killed, because it did not stop normally" : "");
+        resource_report(&p->r, RESOURCE_EV_STOPPED, "%s",
+                        p->killed ? "had to be killed, because it did not stop normally" : "");
 }
 
-static void on_swept(void *user)
+static void on_post_stop_cleanup_done(void *user)
 {
-        stopped(user);
+        finish_stop(user);
 }
 
 /* Kills the processes that remain in the cgroup after the guard has exited, and completes the stop when they
  * are gone. */
-static void sweep(struct process *p)
+static void kill_leftover_processes(struct process_resource *p)
 {
-        forget(p);
-        if (!cgroup_populated(p->cgroup)) {
-                stopped(p);
+        release_process_handles(p);
+        if (!liveness_cgroup_is_populated(p->cgroup)) {
+                finish_stop(p);
                 return;
         }
-        p->phase = SWEEPING;
-        kill_all(p);
-        p->emptied = resource_cgroup_await_new(p->r.world->setup.loop, p->cgroup, on_swept, p);
-        if (!p->emptied)
-                resource_say(
+        p->phase = PHASE_POST_STOP_CLEANUP;
+        kill_all_processes(p);
+        p->cgroup_waiter =
+                resource_cgroup_waiter_new(p->r.context->setup.loop, p->cgroup, on_post_stop_cleanup_done, p);
+        if (!p->cgroup_waiter)
+                resource_report(
                         &p->r, RESOURCE_EV_STOP_FAILED,
                         "cannot watch the cgroup %s to detect when the process exits; check whether havend has run out of file descriptors or memory",
                         p->cgroup);
         else if (!p->killed)
-                resource_timer(&p->r, KILL_GRACE);
+                resource_set_timeout(&p->r, KILL_GRACE);
         p->killed = true;
 }
 
-static void on_ended(void *user, int status)
+static void on_guard_exit(void *user, int status)
 {
-        struct process *p = user;
-        char how[CHILD_STATUS_TEXT] = "exited";
+        struct process_resource *p = user;
+        char how[CHILD_STATUS_TEXT_SIZE] = "exited";
         bool known = status != CHILD_STATUS_UNKNOWN;
 
         p->guard = NULL;
         if (known)
                 child_status_phrase(status, how);
         if (p->r.state == RESOURCE_STOPPING) {
-                sweep(p);
+                kill_leftover_processes(p);
                 return;
         }
-        forget(p);
-        p->phase = ABSENT;
+        release_process_handles(p);
+        p->phase = PHASE_ABSENT;
         if (p->r.state == RESOURCE_STARTING) {
-                bool unfound = known && WIFEXITED(status) && WEXITSTATUS(status) == ORDINARY_NOT_RUN;
-                resource_say(&p->r, unfound ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
-                             unfound ? "the command cannot be executed; see the log of havend" : how);
+                bool unfound = known && WIFEXITED(status) && WEXITSTATUS(status) == EXIT_EXEC_FAILED;
+                resource_report(&p->r, unfound ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
+                                unfound ? "the command cannot be executed; see the log of havend" : how);
         } else {
-                resource_say(&p->r, RESOURCE_EV_FAILED, "%s", how);
+                resource_report(&p->r, RESOURCE_EV_FAILED, "%s", how);
         }
 }
 
@@ -562,9 +572,9 @@ static int signal_by_name(const char *name)
 }
 
 /* Returns true if the process might still be initializing, because it is younger than the start timeout. */
-static bool is_young(const struct process *p)
+static bool may_be_initializing(const struct process_resource *p)
 {
-        int64_t began = (int64_t)process_started(p->pid) * 1000000 / sysconf(_SC_CLK_TCK);
+        int64_t began = (int64_t)liveness_process_start_time(p->pid) * 1000000 / sysconf(_SC_CLK_TCK);
 
         return span_between((instant){began}, instant_now()).us < p->r.config.start_timeout.us;
 }
@@ -572,98 +582,98 @@ static bool is_young(const struct process *p)
 /* Sends the stop signal, and repeats it while the process is young. A program can miss a signal during
  * startup; nginx does so just after writing its PID file. An older process gets the signal only once, because
  * many programs treat a second signal as a request to exit immediately without saving. */
-static void ask_to_end(void *user)
+static void send_stop_signal(void *user)
 {
-        struct process *p = user;
+        struct process_resource *p = user;
         int error = child_signal_process(p->guard, signal_by_name(p->r.config.process.stop_signal));
 
         if (error && error != -ESRCH)
-                kill_all(p);
-        if (is_young(p))
-                loop_timer_set(p->remind, p->pause);
+                kill_all_processes(p);
+        if (may_be_initializing(p))
+                loop_timer_set(p->resignal_timer, p->resignal_delay);
         /* A program might restart its cleanup at each signal. Doubling the delay eventually gives it time to
          * finish. */
-        p->pause = span_times(p->pause, 2);
+        p->resignal_delay = span_multiply(p->resignal_delay, 2);
 }
 
-static void stop(struct resource *r)
+static void process_resource_stop(struct resource *r)
 {
-        struct process *p = of(r);
+        struct process_resource *p = as_process_resource(r);
 
         p->killed = false;
-        p->pause = ASK_AGAIN;
-        int found = p->phase == ABSENT ? find_recorded(p) : 0;
+        p->resignal_delay = STOP_SIGNAL_RETRY_DELAY;
+        int found = p->phase == PHASE_ABSENT ? open_guard_from_pid_file(p) : 0;
         if (found < 0 && !p->cgroup[0]) {
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot determine whether it is running: %s",
-                             strerror(-found));
+                resource_report(r, RESOURCE_EV_STOP_FAILED, "cannot determine whether it is running: %s",
+                                strerror(-found));
                 return;
         }
-        if (p->phase != RUNNING) {
-                sweep(p);
+        if (p->phase != PHASE_RUNNING) {
+                kill_leftover_processes(p);
                 return;
         }
-        ask_to_end(p);
+        send_stop_signal(p);
         /* An earlier haven-core may have frozen the process too. If thawing fails, the stop timeout ends with
          * SIGKILL, which also works on a frozen process. */
-        thaw(r);
+        process_resource_thaw(r);
 }
 
-static bool expired(struct resource *r)
+static bool process_resource_on_timeout(struct resource *r)
 {
-        struct process *p = of(r);
+        struct process_resource *p = as_process_resource(r);
 
-        if (r->state == RESOURCE_STARTING && p->phase == RUNNING) {
-                resource_say(r, RESOURCE_EV_STARTED, "pid %d", p->pid);
+        if (r->state == RESOURCE_STARTING && p->phase == PHASE_RUNNING) {
+                resource_report(r, RESOURCE_EV_STARTED, "pid %d", p->pid);
                 return true;
         }
-        find_free(p->find);
-        p->find = NULL;
+        executable_check_cancel(p->executable_check);
+        p->executable_check = NULL;
         if (r->state != RESOURCE_STOPPING)
                 return false;
         if (p->killed && p->kill_denied) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot kill the process: %s",
-                             privilege_explain(CAP_KILL, -EPERM, cause));
+                resource_report(r, RESOURCE_EV_STOP_FAILED, "cannot kill the process: %s",
+                                privilege_explain_error(CAP_KILL, -EPERM, cause));
                 return true;
         }
         if (p->killed) {
-                resource_say(
+                resource_report(
                         r, RESOURCE_EV_STOP_FAILED,
                         "the process did not exit even after SIGKILL and is probably stuck in the kernel (pid %d)",
                         p->pid);
                 return true;
         }
         p->killed = true;
-        kill_all(p);
-        resource_timer(r, KILL_GRACE);
+        kill_all_processes(p);
+        resource_set_timeout(r, KILL_GRACE);
         return true;
 }
 
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void process_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
         const struct prerequisite list[] = {
-                {PREREQUISITE_PROGRAM, r->world->setup.guard},
+                {PREREQUISITE_PROGRAM, r->context->setup.guard_path},
                 {PREREQUISITE_RUN_AS, r->config.process.user},
                 {PREREQUISITE_PROGRAM, r->config.process.argv[0]},
                 {PREREQUISITE_DIRECTORY, r->config.process.directory},
         };
 
-        prerequisites_check(&of(r)->prerequisites, r, list, COUNT(list), to);
+        prerequisites_check(&as_process_resource(r)->prerequisites, r, list, ARRAY_SIZE(list), to);
 }
 
-const struct kind kind_process = {
+const struct resource_ops resource_ops_process = {
         .name = "process",
-        .size = sizeof(struct process),
-        .init = init,
-        .done = done,
-        .start = start,
-        .prepare = prepare,
-        .stop = stop,
-        .freeze = freeze,
-        .thaw = thaw,
-        .freeze_obstacle = freeze_obstacle,
-        .look = look,
-        .expired = expired,
-        .readiness = readiness,
+        .size = sizeof(struct process_resource),
+        .init = process_resource_init,
+        .destroy = process_resource_destroy,
+        .start = process_resource_start,
+        .prepare = process_resource_prepare,
+        .stop = process_resource_stop,
+        .freeze = process_resource_freeze,
+        .thaw = process_resource_thaw,
+        .freeze_blocker = process_resource_freeze_blocker,
+        .probe = process_resource_probe,
+        .on_timeout = process_resource_on_timeout,
+        .report_problems = process_resource_report_problems,
 };

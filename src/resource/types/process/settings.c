@@ -5,23 +5,24 @@
 
 #include <string.h>
 
-static const struct word words[] = {
-        {"process", "command", &type_command, .required = true, .offset = RESOURCE_FIELD(process.argv),
+static const struct config_setting settings_table[] = {
+        {"process", "command", &value_type_command, .required = true, .offset = RESOURCE_FIELD(process.argv),
          .help = "the program and its arguments"},
-        {"process", "user", &type_user, .offset = RESOURCE_FIELD(process.user), .most = 32, .fallback = "",
-         .help = "user that runs the process; default: root"},
-        {"process", "directory", &type_path, .offset = RESOURCE_FIELD(process.directory), .most = 256,
-         .fallback = "/", .help = "working directory"},
-        {"process", "environment", &type_environment, .list = true,
+        {"process", "user", &value_type_user, .offset = RESOURCE_FIELD(process.user), .max = 32,
+         .default_value = "", .help = "user that runs the process; default: root"},
+        {"process", "directory", &value_type_path, .offset = RESOURCE_FIELD(process.directory), .max = 256,
+         .default_value = "/", .help = "working directory"},
+        {"process", "environment", &value_type_environment, .is_list = true,
          .offset = RESOURCE_FIELD(process.environment), .help = "NAME=VALUE environment variables"},
-        {"process", "stop-signal", &type_signal, .offset = RESOURCE_FIELD(process.stop_signal),
-         .fallback = "TERM", .help = "signal that stops the process"},
-        {"process", "ready-after", &type_span, .offset = RESOURCE_FIELD(process.ready_after), .least = 0,
-         .most = HOUR, .fallback = "100ms", .help = "time the process must run before it counts as started"},
-        {"process", "resumable", &type_later_bool, .offset = RESOURCE_FIELD(process.resumable),
-         .fallback = "no", .at_first = "",
+        {"process", "stop-signal", &value_type_signal, .offset = RESOURCE_FIELD(process.stop_signal),
+         .default_value = "TERM", .help = "signal that stops the process"},
+        {"process", "ready-after", &value_type_span, .offset = RESOURCE_FIELD(process.ready_after), .min = 0,
+         .max = HOUR, .default_value = "100ms",
+         .help = "time the process must run before it counts as started"},
+        {"process", "resumable", &value_type_optional_bool, .offset = RESOURCE_FIELD(process.resumable),
+         .default_value = "no", .original_default = "",
          .help = "whether a failback may resume the frozen process instead of restarting it"},
-        PROGRAM_WORDS("process"),
+        PROGRAM_SETTINGS("process"),
 };
 
 static bool same_instance(const struct config_resource *a, const struct config_resource *b)
@@ -41,8 +42,8 @@ static void update(struct config_resource *to, const struct config_resource *fro
 
 const struct resource_type resource_type_process = {
         .name = "process",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .list_offsets = {RESOURCE_FIELD(process.argv), RESOURCE_FIELD(process.environment)},
         .same_instance = same_instance,
         .update = update,

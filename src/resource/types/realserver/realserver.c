@@ -1,8 +1,8 @@
 /* The resource type `realserver`: a director's virtual address that this node serves as a backend, on its
  * loopback interface (src/resource/director/loopback_vip.h). Unlike the virtual IP of an `address` resource, it is
  * configured on several nodes at once. */
-#include "resource/director/loopback_vip.h"
 #include "base/problem/problem.h"
+#include "resource/director/loopback_vip.h"
 #include "resource/engine/resource_ops.h"
 
 #include <errno.h>
@@ -11,12 +11,13 @@
 #include <stdlib.h>
 
 /* The interval at which haven checks the address, and restores it if other software has removed it. */
-#define LOOK_AGAIN span_s(10)
+#define ADDRESS_CHECK_INTERVAL span_s(10)
 
-struct realserver {
+struct realserver_resource {
         struct resource r;
-        char keep[256];
-        char user[192]; /* GROUP/ADDRESS%INTERFACE, which identifies this resource to resource/director/loopback_vip.h. */
+        char state_path[256];
+        char owner_id
+                [192]; /* GROUP/ADDRESS%INTERFACE, which identifies this resource to resource/director/loopback_vip.h. */
 };
 
 static const struct problem_type realserver_interface_missing = {
@@ -27,91 +28,92 @@ static const struct problem_type realserver_interface_missing = {
         .remedy = "create the interface on that node, or correct the setting 'device'",
 };
 
-static struct loopback of(struct resource *r)
+static struct loopback_vip loopback_from_resource(struct resource *r)
 {
-        struct realserver *s = (struct realserver *)r;
+        struct realserver_resource *s = (struct realserver_resource *)r;
 
-        return (struct loopback){.ip = r->config.realserver.ip,
-                                 .device = r->config.realserver.device,
-                                 .keep = s->keep,
-                                 .user = s->user};
+        return (struct loopback_vip){.ip = r->config.realserver.ip,
+                                     .device = r->config.realserver.device,
+                                     .state_path = s->state_path,
+                                     .user = s->owner_id};
 }
 
-static int init(struct resource *r)
+static int realserver_init(struct resource *r)
 {
-        struct realserver *s = (struct realserver *)r;
+        struct realserver_resource *s = (struct realserver_resource *)r;
 
-        snprintf(s->keep, sizeof(s->keep), "%s/realserver", r->world->setup.run_dir);
-        snprintf(s->user, sizeof(s->user), "%s/%s%%%s", r->group, r->config.name,
+        snprintf(s->state_path, sizeof(s->state_path), "%s/realserver", r->context->setup.run_dir);
+        snprintf(s->owner_id, sizeof(s->owner_id), "%s/%s%%%s", r->group, r->config.name,
                  r->config.realserver.device);
         return 0;
 }
 
-static void done(struct resource *r)
+static void realserver_destroy(struct resource *r)
 {
         (void)r; /* The address stays configured in the kernel. */
 }
 
-static void start(struct resource *r)
+static void realserver_start(struct resource *r)
 {
-        struct loopback l = of(r);
-        char why[LOOPBACK_WHY], no[LOOPBACK_WHY];
-        int error = loopback_set(&l, why);
+        struct loopback_vip l = loopback_from_resource(r);
+        char why[LOOPBACK_MESSAGE_SIZE], no[LOOPBACK_MESSAGE_SIZE];
+        int error = loopback_vip_add(&l, why);
 
         if (error < 0) {
-                loopback_clear(&l, no); /* Undo a partial setup; the original settings have been saved. */
-                resource_say(r, RESOURCE_EV_START_FAILED, "%s", why);
+                loopback_vip_remove(&l,
+                                    no); /* Undo a partial setup; the original settings have been saved. */
+                resource_report(r, RESOURCE_EV_START_FAILED, "%s", why);
                 return;
         }
-        resource_say(r, RESOURCE_EV_STARTED, "%s", "");
-        resource_timer(r, LOOK_AGAIN);
+        resource_report(r, RESOURCE_EV_STARTED, "%s", "");
+        resource_set_timeout(r, ADDRESS_CHECK_INTERVAL);
 }
 
-static void stop(struct resource *r)
+static void realserver_stop(struct resource *r)
 {
-        struct loopback l = of(r);
-        char why[LOOPBACK_WHY];
+        struct loopback_vip l = loopback_from_resource(r);
+        char why[LOOPBACK_MESSAGE_SIZE];
 
-        if (loopback_clear(&l, why) < 0)
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "%s", why);
+        if (loopback_vip_remove(&l, why) < 0)
+                resource_report(r, RESOURCE_EV_STOP_FAILED, "%s", why);
         else
-                resource_say(r, RESOURCE_EV_STOPPED, "%s", "");
+                resource_report(r, RESOURCE_EV_STOPPED, "%s", "");
 }
 
-static void look(struct resource *r)
+static void realserver_probe(struct resource *r)
 {
-        struct loopback l = of(r);
+        struct loopback_vip l = loopback_from_resource(r);
 
-        if (!loopback_there(&l)) {
-                resource_say(r, RESOURCE_EV_ABSENT, "is not assigned to the loopback interface");
+        if (!loopback_vip_exists(&l)) {
+                resource_report(r, RESOURCE_EV_ABSENT, "is not assigned to the loopback interface");
                 return;
         }
-        resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
-        resource_timer(r, LOOK_AGAIN);
+        resource_report(r, RESOURCE_EV_PRESENT, "%s", "");
+        resource_set_timeout(r, ADDRESS_CHECK_INTERVAL);
 }
 
-static bool expired(struct resource *r)
+static bool realserver_on_timeout(struct resource *r)
 {
-        struct loopback l = of(r);
-        char why[LOOPBACK_WHY];
+        struct loopback_vip l = loopback_from_resource(r);
+        char why[LOOPBACK_MESSAGE_SIZE];
 
         if (r->state != RESOURCE_STARTED)
                 return false;
-        int done = loopback_set(&l, why);
+        int done = loopback_vip_add(&l, why);
         if (done < 0) {
-                resource_say(r, RESOURCE_EV_FAILED, "cannot be restored: %s", why);
+                resource_report(r, RESOURCE_EV_FAILED, "cannot be restored: %s", why);
                 return true;
         }
         if (done > 0)
-                resource_say(r, RESOURCE_EV_NOTE, "%s; restored it", why);
-        resource_timer(r, LOOK_AGAIN);
+                resource_report(r, RESOURCE_EV_INFO, "%s; restored it", why);
+        resource_set_timeout(r, ADDRESS_CHECK_INTERVAL);
         return true;
 }
 
 /* Raises a problem if the configured interface does not exist. Only an IPv4 address needs the interface,
- * because haven changes the interface's ARP settings. A started resource is skipped here, because expired()
+ * because haven changes the interface's ARP settings. A started resource is skipped here, because realserver_on_timeout()
  * already checks those settings periodically. */
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void realserver_report_problems(struct resource *r, const struct problem_sink *to)
 {
         if (r->state != RESOURCE_STARTED && r->config.realserver.ip.family == AF_INET &&
             r->config.realserver.device[0] && if_nametoindex(r->config.realserver.device) == 0 &&
@@ -120,14 +122,14 @@ static void readiness(struct resource *r, const struct problem_sink *to)
                               r->config.realserver.device);
 }
 
-const struct kind kind_realserver = {
+const struct resource_ops resource_ops_realserver = {
         .name = "realserver",
-        .size = sizeof(struct realserver),
-        .init = init,
-        .done = done,
-        .start = start,
-        .stop = stop,
-        .look = look,
-        .expired = expired,
-        .readiness = readiness,
+        .size = sizeof(struct realserver_resource),
+        .init = realserver_init,
+        .destroy = realserver_destroy,
+        .start = realserver_start,
+        .stop = realserver_stop,
+        .probe = realserver_probe,
+        .on_timeout = realserver_on_timeout,
+        .report_problems = realserver_report_problems,
 };

@@ -1,17 +1,17 @@
 /* The settings and the descriptor of the resource type `realserver`. See config/resource_type.h. */
 #include "base/text.h"
-#include "config/validate/validate.h"
 #include "config/resource_section.h"
+#include "config/validate/validate.h"
 
 #include <string.h>
 
-static const struct word words[] = {
-        {"realserver", "device", &type_device, .offset = RESOURCE_FIELD(realserver.device), .most = 16,
-         .fallback = "",
+static const struct config_setting settings_table[] = {
+        {"realserver", "device", &value_type_device, .offset = RESOURCE_FIELD(realserver.device), .max = 16,
+         .default_value = "",
          .help = "interface on which ARP replies for the address are suppressed; default: all"},
 };
 
-static void parse_title(struct tree *t, const struct entry *e, struct config_resource *r)
+static void parse_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
 {
         resource_parse_host_title(t, e, r, &r->realserver.ip);
 }
@@ -21,14 +21,14 @@ static void finish(struct config_resource *r)
         r->start_timeout = r->stop_timeout = RESOURCE_KERNEL_TIMEOUT;
 }
 
-static void validate(struct tree *t, const struct config *c, const struct config_resource *r)
+static void validate(struct config_tree *t, const struct config *c, const struct config_resource *r)
 {
-        const char *why = r->realserver.ip.family ? address_unusable(&r->realserver.ip) : NULL;
+        const char *why = r->realserver.ip.family ? config_host_address_error(&r->realserver.ip) : NULL;
 
         if (why)
-                tree_mistake(t, r->place, "realserver %s %s", r->name, why);
+                config_error(t, r->place, "realserver %s %s", r->name, why);
         if (r->realserver.ip.family == AF_INET6 && r->realserver.device[0])
-                tree_mistake(
+                config_error(
                         t, r->place,
                         "realserver %s: the 'device' setting controls ARP and does not apply to IPv6; remove "
                         "the setting",
@@ -52,8 +52,8 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 
 const struct resource_type resource_type_realserver = {
         .name = "realserver",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .ip_offset = RESOURCE_FIELD(realserver.ip),
         .interface_offset = RESOURCE_FIELD(realserver.device),
         .parse_title = parse_title,

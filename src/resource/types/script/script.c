@@ -5,8 +5,8 @@
  * ARG... ACTION, and the result of `status` is read from its output instead of its exit status. */
 #include "base/text.h"
 #include "resource/engine/exec/executable_check.h"
-#include "resource/engine/prerequisites.h"
 #include "resource/engine/exec/program.h"
+#include "resource/engine/prerequisites.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -16,86 +16,86 @@
 
 #define STATUS_TIMEOUT span_s(10) /* The status timeout if the configuration sets none. */
 
-struct script {
-        struct program p;
+struct script_resource {
+        struct program_resource p;
         /* The check, in a worker thread, that the script exists; NULL if none is in progress. It precedes
          * each start and stop. */
-        struct find *find;
+        struct executable_check *executable_check;
         struct prerequisites *prerequisites;
 };
 
-static struct program *of(struct resource *r)
+static struct program_resource *as_program_resource(struct resource *r)
 {
-        return (struct program *)r;
+        return (struct program_resource *)r;
 }
 
-static void seek_no_more(struct resource *r)
+static void cancel_executable_check(struct resource *r)
 {
-        struct script *s = (struct script *)r;
+        struct script_resource *s = (struct script_resource *)r;
 
-        find_free(s->find);
-        s->find = NULL;
+        executable_check_cancel(s->executable_check);
+        s->executable_check = NULL;
 }
 
-static int seek(struct program *p, find_done_fn *on_found)
+static int start_executable_check(struct program_resource *p, executable_check_fn *on_found)
 {
-        seek_no_more(&p->r);
-        return find_program(p->r.world->setup.loop, p->r.config.script.argv[0], on_found, p,
-                            &((struct script *)p)->find);
+        cancel_executable_check(&p->r);
+        return executable_check_start(p->r.context->setup.loop, p->r.config.script.argv[0], on_found, p,
+                                      &((struct script_resource *)p)->executable_check);
 }
 
 /* ---- Interpreting results ---- */
 
 /* Interprets the output of `status`, testing the patterns in the same order as heartbeat does. */
-static enum program_answer judge_heartbeat(const char *output)
+static enum program_status evaluate_heartbeat_status(const char *output)
 {
         if (!fnmatch("*[Nn][Oo][Tt] [Rr]unning*", output, 0))
-                return PROGRAM_RUNS_NOT;
+                return PROGRAM_NOT_RUNNING;
         return strstr(output, "running") || strstr(output, "Running") || strstr(output, "OK")
-                       ? PROGRAM_RUNS
-                       : PROGRAM_RUNS_NOT;
+                       ? PROGRAM_RUNNING
+                       : PROGRAM_NOT_RUNNING;
 }
 
 /* Returns true if the status action of a heartbeat script has itself failed, instead of reporting a state.
- * The output of a failed action does not contain "running", so judge_heartbeat() would wrongly take it as
+ * The output of a failed action does not contain "running", so evaluate_heartbeat_status() would wrongly take it as
  * proof that the resource has stopped. */
 static bool heartbeat_status_failed(const struct action_result *look)
 {
-        int code = program_exit(look);
+        int code = program_exit_code(look);
 
         return code != 0 && code != 3 && !strcasestr(look->output, "stopped") &&
                !strcasestr(look->output, "not running");
 }
 
-static enum program_answer judge_lsb(const struct program *p, int code)
+static enum program_status evaluate_lsb_status(const struct program_resource *p, int code)
 {
         switch (code) {
-        case 0: return PROGRAM_RUNS;
+        case 0: return PROGRAM_RUNNING;
         case 1: /* Dead, but its PID file exists. */
         case 2: /* Dead, but its lock file exists. */
-        case 3: /* Not running. */ return PROGRAM_RUNS_NOT;
+        case 3: /* Not running. */ return PROGRAM_NOT_RUNNING;
         case 5: /* Not installed. If the resource was seen running, its process might still exist. */
-                return resource_was_seen(&p->r) ? PROGRAM_UNCLEAR : PROGRAM_RUNS_NOT;
-        default: return PROGRAM_UNCLEAR;
+                return resource_was_seen_running(&p->r) ? PROGRAM_STATUS_UNKNOWN : PROGRAM_NOT_RUNNING;
+        default: return PROGRAM_STATUS_UNKNOWN;
         }
 }
 
-static enum program_answer judge(const struct program *p, const struct action_result *look)
+static enum program_status evaluate_status(const struct program_resource *p, const struct action_result *look)
 {
-        if (program_exit(look) == -1 || look->timed_out || look->cut_short)
-                return PROGRAM_UNCLEAR;
+        if (program_exit_code(look) == -1 || look->timed_out || look->aborted)
+                return PROGRAM_STATUS_UNKNOWN;
         if (p->r.config.script.style != SCRIPT_HEARTBEAT)
-                return judge_lsb(p, program_exit(look));
-        enum program_answer answer = judge_heartbeat(look->output);
-        if (answer == PROGRAM_RUNS_NOT && p->r.state != RESOURCE_STARTED && heartbeat_status_failed(look) &&
-            resource_was_seen(&p->r))
-                return PROGRAM_UNCLEAR;
+                return evaluate_lsb_status(p, program_exit_code(look));
+        enum program_status answer = evaluate_heartbeat_status(look->output);
+        if (answer == PROGRAM_NOT_RUNNING && p->r.state != RESOURCE_STARTED &&
+            heartbeat_status_failed(look) && resource_was_seen_running(&p->r))
+                return PROGRAM_STATUS_UNKNOWN;
         return answer;
 }
 
 /* Returns true for 127 (command not found), and for the LSB statuses 2 to 6: invalid arguments, not
  * implemented, insufficient privileges, not installed, not configured. */
-static bool is_hopeless(const struct program *p, int status)
+static bool is_permanent_failure(const struct program_resource *p, int status)
 {
         if (status == -1 || !WIFEXITED(status))
                 return false;
@@ -105,17 +105,17 @@ static bool is_hopeless(const struct program *p, int status)
 
 /* ---- Running the script ---- */
 
-static const char *const verb[PROGRAM_ACTIONS] = {
-        [PROGRAM_START] = "start", [PROGRAM_STOP] = "stop", [PROGRAM_LOOK] = "status"};
+static const char *const action_names[PROGRAM_ACTION_COUNT] = {
+        [PROGRAM_START] = "start", [PROGRAM_STOP] = "stop", [PROGRAM_PROBE] = "status"};
 
-static const char *explain(const struct program *p, enum program_action action,
-                           const struct action_result *result, char text[static PROGRAM_TEXT])
+static const char *describe_result(const struct program_resource *p, enum program_action action,
+                                   const struct action_result *result, char text[static PROGRAM_TEXT_SIZE])
 {
-        text_format(text, PROGRAM_TEXT, "%s action %s", verb[action], result->text);
+        text_format(text, PROGRAM_TEXT_SIZE, "%s action %s", action_names[action], result->text);
         return text;
 }
 
-static span limit(const struct program *p, enum program_action action)
+static span action_timeout(const struct program_resource *p, enum program_action action)
 {
         span own = p->r.config.status_timeout;
 
@@ -123,12 +123,12 @@ static span limit(const struct program *p, enum program_action action)
         return own.us > 0 ? own : STATUS_TIMEOUT;
 }
 
-static span interval(const struct program *p)
+static span monitor_interval(const struct program_resource *p)
 {
         return p->r.config.status_interval;
 }
 
-static int call(struct program *p, enum program_action action, struct action_want *want)
+static int run_script(struct program_resource *p, enum program_action action, struct action_request *want)
 {
         char *const *own = p->r.config.script.argv;
         size_t n = 0;
@@ -137,27 +137,27 @@ static int call(struct program *p, enum program_action action, struct action_wan
         while (own[n])
                 n++;
         char **argv = calloc(n + 2, sizeof(*argv));
-        char **env = resource_environment(&p->r, true);
+        char **env = resource_build_environment(&p->r, true);
         if (argv && env) {
                 memcpy(argv, own, n * sizeof(*argv));
-                argv[n] = (char *)verb[action];
+                argv[n] = (char *)action_names[action];
                 want->argv = argv;
                 want->env = env;
-                error = program_call(p, want);
+                error = program_spawn_action(p, want);
         }
         free(argv);
-        strings_free(env);
+        resource_strv_free(env);
         return error;
 }
 
-static void on_found(void *user, int error)
+static void continue_start(void *user, int error)
 {
-        struct program *p = user;
+        struct program_resource *p = user;
 
-        ((struct script *)p)->find = NULL;
+        ((struct script_resource *)p)->executable_check = NULL;
         if (error) {
-                resource_say(&p->r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s",
-                             p->r.config.script.argv[0], strerror(-error));
+                resource_report(&p->r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s",
+                                p->r.config.script.argv[0], strerror(-error));
                 return;
         }
         if (p->r.config.script.style != SCRIPT_HEARTBEAT) {
@@ -165,156 +165,159 @@ static void on_found(void *user, int error)
                 return;
         }
         /* As heartbeat does, run `status` first, and skip the start if the resource is already running. */
-        error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK);
+        error = program_run_action(p, PROGRAM_PREPARING, PROGRAM_PROBE);
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
+                resource_report(&p->r, RESOURCE_EV_START_FAILED, "cannot run the script: %s",
+                                strerror(-error));
 }
 
-static void start(struct resource *r)
+static void script_resource_start(struct resource *r)
 {
-        of(r)->late = false;
-        int error = seek(of(r), on_found);
+        as_program_resource(r)->start_timed_out = false;
+        int error = start_executable_check(as_program_resource(r), continue_start);
         if (error)
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
+                resource_report(r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
 }
 
-static void look(struct resource *r)
+static void script_resource_probe(struct resource *r)
 {
-        int error = program_run(of(r), PROGRAM_LOOKING, PROGRAM_LOOK);
+        int error = program_run_action(as_program_resource(r), PROGRAM_PROBING, PROGRAM_PROBE);
 
         if (error)
-                resource_say(r, RESOURCE_EV_UNCLEAR, "cannot run the script: %s", strerror(-error));
+                resource_report(r, RESOURCE_EV_PROBE_FAILED, "cannot run the script: %s", strerror(-error));
 }
 
-static void on_found_to_stop(void *user, int error)
+static void continue_stop(void *user, int error)
 {
-        struct program *p = user;
+        struct program_resource *p = user;
 
-        ((struct script *)p)->find = NULL;
-        if (error == -ENOENT && resource_was_seen(&p->r))
-                program_stop_failed(
+        ((struct script_resource *)p)->executable_check = NULL;
+        if (error == -ENOENT && resource_was_seen_running(&p->r))
+                program_report_stop_failed(
                         p,
                         "the script no longer exists; reinstall the script, because only the script can stop the resource");
-        else if (error == -ENOENT && !cgroup_populated(p->cgroup))
-                program_stopped(p, "the script is not installed");
+        else if (error == -ENOENT && !liveness_cgroup_is_populated(p->cgroup))
+                program_report_stopped(p, "the script is not installed");
         else
                 program_run_stop(p);
 }
 
-static void begin_stop(struct program *p)
+static void begin_stop(struct program_resource *p)
 {
-        if (seek(p, on_found_to_stop) != 0)
+        if (start_executable_check(p, continue_stop) != 0)
                 program_run_stop(p);
 }
 
 /* ---- Results of actions ---- */
 
-static void on_prepared(struct program *p, const struct action_result *result)
+static void on_pre_start_status(struct program_resource *p, const struct action_result *result)
 {
-        if (p->late) {
-                program_started(p, result);
-        } else if (judge(p, result) == PROGRAM_RUNS) {
-                program_watch(p);
-                resource_say(&p->r, RESOURCE_EV_STARTED, "was already running");
+        if (p->start_timed_out) {
+                program_report_start_result(p, result);
+        } else if (evaluate_status(p, result) == PROGRAM_RUNNING) {
+                program_start_monitoring(p);
+                resource_report(&p->r, RESOURCE_EV_STARTED, "was already running");
         } else {
                 program_run_start(p);
         }
 }
 
-static void on_looked(struct program *p, const struct action_result *result)
+static void on_probe_done(struct program_resource *p, const struct action_result *result)
 {
-        enum program_answer answer = judge(p, result);
+        enum program_status answer = evaluate_status(p, result);
 
-        if (answer == PROGRAM_RUNS) {
-                program_watch(p);
-                resource_say(&p->r, RESOURCE_EV_PRESENT, "%s", "");
+        if (answer == PROGRAM_RUNNING) {
+                program_start_monitoring(p);
+                resource_report(&p->r, RESOURCE_EV_PRESENT, "%s", "");
         } else {
                 p->step = PROGRAM_IDLE;
-                if (answer == PROGRAM_RUNS_NOT)
-                        resource_set_seen(&p->r, false);
-                resource_say(&p->r, answer == PROGRAM_RUNS_NOT ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR,
-                             "status action %s", result->text);
+                if (answer == PROGRAM_NOT_RUNNING)
+                        resource_set_seen_running(&p->r, false);
+                resource_report(&p->r,
+                                answer == PROGRAM_NOT_RUNNING ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
+                                "status action %s", result->text);
         }
 }
 
-static void on_stop_done(struct program *p, const struct action_result *result)
+static void on_stop_done(struct program_resource *p, const struct action_result *result)
 {
         /* The LSB status 7 means that the service was not running. */
         if (action_succeeded(result) ||
-            (p->r.config.script.style == SCRIPT_LSB && program_exit(result) == 7)) {
-                program_stop_worked(p);
+            (p->r.config.script.style == SCRIPT_LSB && program_exit_code(result) == 7)) {
+                program_wait_for_empty_cgroup(p);
                 return;
         }
-        resource_say(&p->r, RESOURCE_EV_NOTE, "stop action %s", result->text);
-        program_stop_look(p);
+        resource_report(&p->r, RESOURCE_EV_INFO, "stop action %s", result->text);
+        program_probe_during_stop(p);
 }
 
-static void answered(struct program *p, enum program_step step, const struct action_result *result)
+static void on_action_done(struct program_resource *p, enum program_step step,
+                           const struct action_result *result)
 {
         if (step == PROGRAM_PREPARING)
-                on_prepared(p, result);
+                on_pre_start_status(p, result);
         else if (step == PROGRAM_STARTING)
-                program_started(p, result);
-        else if (step == PROGRAM_LOOKING)
-                on_looked(p, result);
+                program_report_start_result(p, result);
+        else if (step == PROGRAM_PROBING)
+                on_probe_done(p, result);
         else
                 on_stop_done(p, result);
 }
 
-static const struct program_how how = {
+static const struct program_ops script_program_ops = {
         .stop_tries = 10, /* The same as heartbeat's HA_STOPRETRYMAX. */
-        .call = call,
-        .limit = limit,
-        .interval = interval,
-        .judge = judge,
-        .is_hopeless = is_hopeless,
-        .explain = explain,
-        .answered = answered,
+        .run_action = run_script,
+        .timeout = action_timeout,
+        .interval = monitor_interval,
+        .evaluate_status = evaluate_status,
+        .is_permanent_failure = is_permanent_failure,
+        .describe_result = describe_result,
+        .on_action_done = on_action_done,
         .begin_stop = begin_stop,
 };
 
-static int init(struct resource *r)
+static int script_resource_init(struct resource *r)
 {
-        return program_init(of(r), &how);
+        return program_init(as_program_resource(r), &script_program_ops);
 }
 
-static void done(struct resource *r)
+static void script_resource_destroy(struct resource *r)
 {
-        seek_no_more(r);
-        program_done(r);
-        prerequisites_free(((struct script *)r)->prerequisites);
+        cancel_executable_check(r);
+        program_destroy(r);
+        prerequisites_free(((struct script_resource *)r)->prerequisites);
 }
 
-static void stop(struct resource *r)
+static void script_resource_stop(struct resource *r)
 {
-        seek_no_more(r);
+        cancel_executable_check(r);
         program_stop(r);
 }
 
 /* Handles a timeout. If the check that the script exists is still hanging, the check is abandoned, and the
  * operation times out as if the script itself had hung. */
-static bool expired(struct resource *r)
+static bool script_resource_on_timeout(struct resource *r)
 {
-        seek_no_more(r);
-        return program_expired(r);
+        cancel_executable_check(r);
+        return program_on_timeout(r);
 }
 
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void script_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
         const struct prerequisite script = {PREREQUISITE_PROGRAM, r->config.script.argv[0]};
 
-        prerequisites_check(&((struct script *)r)->prerequisites, r, &script, 1, to);
+        prerequisites_check(&((struct script_resource *)r)->prerequisites, r, &script, 1, to);
 }
 
-const struct kind kind_script = {
+const struct resource_ops resource_ops_script = {
         .name = "script",
-        .size = sizeof(struct script),
-        .init = init,
-        .done = done,
-        .start = start,
-        .stop = stop,
-        .look = look,
+        .size = sizeof(struct script_resource),
+        .init = script_resource_init,
+        .destroy = script_resource_destroy,
+        .start = script_resource_start,
+        .stop = script_resource_stop,
+        .probe = script_resource_probe,
         .check_now = program_check_now,
-        .expired = expired,
-        .readiness = readiness,
+        .on_timeout = script_resource_on_timeout,
+        .report_problems = script_resource_report_problems,
 };

@@ -2,24 +2,25 @@
 #include "base/text.h"
 #include "config/resource_section.h"
 
-static const char *const script_styles[] = {"lsb", "heartbeat", NULL};
+static const char *const schema_script_styles[] = {"lsb", "heartbeat", NULL};
 
-static const struct word words[] = {
-        {"script", "command", &type_command, .required = true, .offset = RESOURCE_FIELD(script.argv),
+static const struct config_setting settings_table[] = {
+        {"script", "command", &value_type_command, .required = true, .offset = RESOURCE_FIELD(script.argv),
          .help = "the script, with its leading arguments if style = heartbeat"},
-        {"script", "style", &type_choice, .choices = script_styles, .offset = RESOURCE_FIELD(script.style),
-         .fallback = "lsb", .help = "calling convention of the script"},
-        {"script", "status-interval", &type_span, .offset = RESOURCE_FIELD(status_interval), .least = 0,
-         .most = DAY, .fallback = "10s", .help = "interval between status checks; 0s disables them"},
-        {"script", "status-timeout", &type_span, .offset = RESOURCE_FIELD(status_timeout), .least = 10 * MS,
-         .most = HOUR, .fallback = "20s", .help = "timeout for one status check"},
-        PROGRAM_WORDS("script"),
+        {"script", "style", &value_type_choice, .choices = schema_script_styles,
+         .offset = RESOURCE_FIELD(script.style), .default_value = "lsb",
+         .help = "calling convention of the script"},
+        {"script", "status-interval", &value_type_span, .offset = RESOURCE_FIELD(status_interval), .min = 0,
+         .max = DAY, .default_value = "10s", .help = "interval between status checks; 0s disables them"},
+        {"script", "status-timeout", &value_type_span, .offset = RESOURCE_FIELD(status_timeout),
+         .min = 10 * MS, .max = HOUR, .default_value = "20s", .help = "timeout for one status check"},
+        PROGRAM_SETTINGS("script"),
 };
 
-static void validate(struct tree *t, const struct config *c, const struct config_resource *r)
+static void validate(struct config_tree *t, const struct config *c, const struct config_resource *r)
 {
         if (r->script.style == SCRIPT_LSB && r->script.argv && r->script.argv[0] && r->script.argv[1])
-                tree_mistake(t, r->place,
+                config_error(t, r->place,
                              "script %s: an LSB script is called with the action as its only "
                              "argument; remove the arguments from 'command', or set style = "
                              "heartbeat if the script expects arguments before the action",
@@ -35,8 +36,8 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 
 const struct resource_type resource_type_script = {
         .name = "script",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .list_offsets = {RESOURCE_FIELD(script.argv)},
         .validate = validate,
         .same_instance = same_instance,

@@ -4,7 +4,7 @@
 
 #include <systemd/sd-bus.h>
 
-#define SYMBOLS(X)                                                                                           \
+#define LIBSYSTEMD_SYMBOLS(X)                                                                                \
         X(sd_bus_new)                                                                                        \
         X(sd_bus_open_system)                                                                                \
         X(sd_bus_set_address)                                                                                \
@@ -26,10 +26,10 @@
         X(sd_bus_message_get_error)                                                                          \
         X(sd_bus_slot_unref)
 
-struct bus_library {
+struct libsystemd {
         void *handle;
 /* NOLINTNEXTLINE(bugprone-macro-parentheses): it declares; a name in parentheses would be none */
 #define X(name) typeof(name) *name;
-        SYMBOLS(X)
+        LIBSYSTEMD_SYMBOLS(X)
 #undef X
 };

@@ -8,12 +8,12 @@
  * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
  * come back, and has recovered once it stays up for a while. */
 #include "base/duration.h"
-#include "base/text.h"
 #include "base/problem/readiness.h"
-#include "resource/types/service/systemd_bus.h"
+#include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
-#include "resource/engine/resource_ops.h"
 #include "resource/engine/prerequisites.h"
+#include "resource/engine/resource_ops.h"
+#include "resource/types/service/systemd_bus.h"
 #include "resource/types/service/unit_command.h"
 
 #include <errno.h>
@@ -27,42 +27,42 @@
 #define KILL_GRACE span_s(5)
 /* The delay before a request is repeated while systemd is not on the bus. systemd is typically unreachable
  * for a third of a second when it reexecutes itself. */
-#define ASK_ANEW    span_ms(250)
-#define LOOK_ANEW   span_s(1)
-#define STEADY_MOST span_s(10)
+#define REQUEST_RETRY_DELAY span_ms(250)
+#define STATE_POLL_INTERVAL span_s(1)
+#define STABLE_UPTIME_MAX   span_s(10)
 /* How long to wait before reporting a failure when the unit was stopped outside haven. During a system
  * shutdown, systemd might stop the unit and havend at the same time, and havend's own stop command should
  * arrive first. */
-#define ORDERS_COME   span_ms(500)
-#define JOB_PATH      96
-#define QUERY_EVERY   span_s(20)
-#define QUERY_TIMEOUT span_s(15)
+#define EXTERNAL_STOP_GRACE span_ms(500)
+#define JOB_PATH_SIZE       96
+#define QUERY_INTERVAL      span_s(20)
+#define QUERY_TIMEOUT       span_s(15)
 
-struct service {
+struct service_resource {
         struct resource r;
-        struct bus_unit *unit;
-        struct loop_timer *again; /* Repeats the query or the command. */
-        enum bus_order order;     /* The last command of this start or stop. */
-        bool ordered;             /* `order` is valid. */
-        bool taken;               /* systemd has responded to `order`. */
-        char job[JOB_PATH];       /* The path of the job that systemd queued for `order`; "" if unknown. */
-        char refusal[160];        /* systemd's reason for refusing the stop, or "". */
-        instant fell; /* Since when the started unit has been down or unstable; 0 if it is healthy. */
-        bool up;      /* True if the unit was up at the last query. This matters only while `fell` is set. */
-        bool stopped; /* The unit was stopped outside haven, and no job is starting it. */
-        /* The descriptor of the file whose lock keeps the unit running at system shutdown (bus_keep()), or
+        struct systemd_unit *unit;
+        struct loop_timer *retry_timer;    /* Repeats the query or the command. */
+        enum systemd_command last_command; /* The last command of this start or stop. */
+        bool command_sent;                 /* `last_command` is valid. */
+        bool command_answered;             /* systemd has responded to `last_command`. */
+        char job[JOB_PATH_SIZE]; /* The path of the job that systemd queued for `last_command`; "" if unknown. */
+        char stop_error[160];    /* systemd's reason for refusing the stop, or "". */
+        instant unstable_since; /* Since when the started unit has been down or unstable; 0 if it is healthy. */
+        bool up; /* True if the unit was up at the last query. This matters only while `unstable_since` is set. */
+        bool stopped_externally; /* The unit was stopped outside haven, and no job is starting it. */
+        /* The descriptor of the file whose lock keeps the unit running at system shutdown (systemd_unit_delay_shutdown()), or
          * -1. */
-        int keeps;
-        bool meddled; /* A job that haven did not request has finished since the unit was last up. */
-        bool running; /* At the last query, the unit was a service with a running process. */
+        int shutdown_lock_fd;
+        bool external_job_seen; /* A job that haven did not request has finished since the unit was last up. */
+        bool running;           /* At the last query, the unit was a service with a running process. */
         /* The unit must be thawed before it can be stopped. A new haven-core assumes this, because its
          * predecessor may have frozen the unit. */
         bool may_be_frozen;
-        bool freezer_busy;      /* systemd has not answered BUS_FREEZE or BUS_THAW yet. */
-        bool frozen;            /* The next start only thaws the unit. */
-        bool exited;            /* At the last query, the unit was active although its process had exited. */
-        const char *no_freezer; /* Why systemd cannot freeze any unit on this machine, or NULL. */
-        struct readiness readiness;
+        bool freezer_busy; /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
+        bool frozen;       /* The next start only thaws the unit. */
+        bool exited;       /* At the last query, the unit was active although its process had exited. */
+        const char *freeze_blocker; /* Why systemd cannot freeze any unit on this machine, or NULL. */
+        struct readiness_check readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */
         struct prerequisites *prerequisites;
 };
@@ -84,64 +84,64 @@ static const struct problem_type unit_not_loadable = {
                 "install, unmask or correct the unit on that node, then run 'systemctl daemon-reload' there",
 };
 
-static struct service *of(struct resource *r)
+static struct service_resource *as_service_resource(struct resource *r)
 {
-        return (struct service *)r;
+        return (struct service_resource *)r;
 }
 
-static bool is_up(const struct bus_unit_state *state)
+static bool is_unit_up(const struct systemd_unit_state *state)
 {
         return !strcmp(state->active, "active") || !strcmp(state->active, "reloading") ||
                !strcmp(state->active, "refreshing");
 }
 
 /* Returns true if the unit is down, and has no queued job that could change that. */
-static bool is_down(const struct bus_unit_state *state)
+static bool is_unit_down(const struct systemd_unit_state *state)
 {
         return (!strcmp(state->active, "inactive") || !strcmp(state->active, "failed")) && !state->job[0];
 }
 
 /* ---- Commands ---- */
 
-static void look_now(struct service *s)
+static void query_unit_state(struct service_resource *s)
 {
-        /* If there is no connection, `on_again` repeats the query later. */
-        bus_look(s->unit);
+        /* If there is no connection, `on_reconnected` repeats the query later. */
+        systemd_unit_query_state(s->unit);
         if (s->r.state == RESOURCE_STARTING || s->r.state == RESOURCE_STOPPING)
-                loop_timer_set(s->again, LOOK_ANEW);
+                loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
 }
 
 /* Sends a command to systemd. Returns 0, or a negative errno if there is no connection; the command is then
  * sent after reconnecting. */
-static int order(struct service *s, enum bus_order what)
+static int send_unit_command(struct service_resource *s, enum systemd_command what)
 {
-        s->order = what;
-        s->ordered = true;
-        s->taken = false;
+        s->last_command = what;
+        s->command_sent = true;
+        s->command_answered = false;
         s->job[0] = '\0';
-        int error = bus_order(s->unit, what);
-        s->freezer_busy = !error && (what == BUS_FREEZE || what == BUS_THAW);
+        int error = systemd_unit_send_command(s->unit, what);
+        s->freezer_busy = !error && (what == SYSTEMD_FREEZE || what == SYSTEMD_THAW);
         return error;
 }
 
 /* Repeats the pending command or query, after a timeout or a reconnection. */
-static void go_on(void *user)
+static void retry_pending_request(void *user)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
 
         switch (s->r.state) {
         case RESOURCE_STARTING:
         case RESOURCE_STOPPING:
-                if (s->ordered && !s->taken)
-                        order(s, s->order);
+                if (s->command_sent && !s->command_answered)
+                        send_unit_command(s, s->last_command);
                 else
-                        look_now(s);
+                        query_unit_state(s);
                 break;
-        case RESOURCE_LOOKING:
-        case RESOURCE_STARTED: look_now(s); break;
+        case RESOURCE_PROBING:
+        case RESOURCE_STARTED: query_unit_state(s); break;
         case RESOURCE_STOPPED:
                 if (s->r.stray)
-                        look_now(s);
+                        query_unit_state(s);
                 break;
         case RESOURCE_UNKNOWN:
         case RESOURCE_FAILED:
@@ -150,249 +150,252 @@ static void go_on(void *user)
 }
 
 /* Keeps systemd from stopping the running unit at system shutdown, so that haven can move the group first. */
-static void keep(struct service *s)
+static void acquire_shutdown_lock(struct service_resource *s)
 {
         const struct resource *r = &s->r;
         char path[PATH_MAX];
-        size_t head = (size_t)snprintf(path, sizeof(path), "%s/", r->world->setup.run_dir);
+        size_t head = (size_t)snprintf(path, sizeof(path), "%s/", r->context->setup.run_dir);
 
-        if (s->keeps >= 0 || head >= sizeof(path))
+        if (s->shutdown_lock_fd >= 0 || head >= sizeof(path))
                 return;
         snprintf(path + head, sizeof(path) - head, "service.%s.%s", r->group, r->config.name);
         for (char *c = path + head; *c; c++)
                 *c = *c == '/' ? '-' : *c;
-        s->keeps = open(path, O_CREAT | O_RDWR | O_CLOEXEC | O_NOFOLLOW, 0600);
-        if (s->keeps >= 0 && flock(s->keeps, LOCK_EX | LOCK_NB) == 0)
-                bus_keep(s->unit, path);
+        s->shutdown_lock_fd = open(path, O_CREAT | O_RDWR | O_CLOEXEC | O_NOFOLLOW, 0600);
+        if (s->shutdown_lock_fd >= 0 && flock(s->shutdown_lock_fd, LOCK_EX | LOCK_NB) == 0)
+                systemd_unit_delay_shutdown(s->unit, path);
 }
 
-static void let_go(struct service *s)
+static void release_shutdown_lock(struct service_resource *s)
 {
-        if (s->keeps >= 0)
-                close(s->keeps);
-        s->keeps = -1;
+        if (s->shutdown_lock_fd >= 0)
+                close(s->shutdown_lock_fd);
+        s->shutdown_lock_fd = -1;
 }
 
-static void begin(struct service *s)
+static void reset_operation_state(struct service_resource *s)
 {
-        loop_timer_clear(s->again);
-        s->ordered = s->stopped = s->meddled = false;
-        s->refusal[0] = '\0';
-        s->fell = INSTANT_LONG_AGO;
+        loop_timer_cancel(s->retry_timer);
+        s->command_sent = s->stopped_externally = s->external_job_seen = false;
+        s->stop_error[0] = '\0';
+        s->unstable_since = INSTANT_LONG_AGO;
 }
 
-static void start(struct resource *r)
+static void service_resource_start(struct resource *r)
 {
-        struct service *s = of(r);
+        struct service_resource *s = as_service_resource(r);
 
-        begin(s);
-        int error = order(s, s->frozen ? BUS_THAW : BUS_START);
+        reset_operation_state(s);
+        int error = send_unit_command(s, s->frozen ? SYSTEMD_THAW : SYSTEMD_START);
         s->frozen = false;
         if (error && error != -EAGAIN)
-                resource_say(r, error == -ENXIO ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
-                             bus_trouble(r->world->bus));
+                resource_report(r, error == -ENXIO ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED,
+                                "%s", systemd_bus_last_error(r->context->bus));
 }
 
-static const char *freeze_obstacle(const struct resource *r)
+static const char *service_resource_freeze_blocker(const struct resource *r)
 {
-        const struct service *s = (const struct service *)r;
+        const struct service_resource *s = (const struct service_resource *)r;
 
-        if (s->no_freezer)
-                return s->no_freezer;
-        if (s->command.freeze_obstacle)
-                return s->command.freeze_obstacle;
+        if (s->freeze_blocker)
+                return s->freeze_blocker;
+        if (s->command.freeze_blocker)
+                return s->command.freeze_blocker;
         return r->state == RESOURCE_STARTED && s->exited ? "the unit has no running process" : NULL;
 }
 
 /* Freezing would have no effect on a unit without a running process, such as a target or a one-shot service,
  * so such a unit must be stopped. */
-static void freeze(struct resource *r)
+static void service_resource_freeze(struct resource *r)
 {
-        struct service *s = of(r);
+        struct service_resource *s = as_service_resource(r);
 
-        if (s->no_freezer)
-                resource_freeze_ended(r, s->no_freezer);
+        if (s->freeze_blocker)
+                resource_report_freeze_result(r, s->freeze_blocker);
         else if (!s->running)
-                resource_freeze_ended(r, "the unit has no running process");
-        else if (order(s, BUS_FREEZE) < 0)
-                resource_freeze_ended(r, bus_trouble(r->world->bus));
+                resource_report_freeze_result(r, "the unit has no running process");
+        else if (send_unit_command(s, SYSTEMD_FREEZE) < 0)
+                resource_report_freeze_result(r, systemd_bus_last_error(r->context->bus));
         else
                 s->may_be_frozen = true;
 }
 
-static void thaw(struct resource *r)
+static void service_resource_thaw(struct resource *r)
 {
-        struct service *s = of(r);
+        struct service_resource *s = as_service_resource(r);
 
         s->frozen = false;
         if (s->may_be_frozen && !s->freezer_busy)
-                order(s, BUS_THAW);
+                send_unit_command(s, SYSTEMD_THAW);
 }
 
-/* Handles the reply to BUS_FREEZE or BUS_THAW. `error` is NULL after a success. */
-static void on_freezer_reply(struct service *s, enum bus_order what, const char *error)
+/* Handles the reply to SYSTEMD_FREEZE or SYSTEMD_THAW. `error` is NULL after a success. */
+static void on_freezer_reply(struct service_resource *s, enum systemd_command what, const char *error)
 {
         struct resource *r = &s->r;
 
         s->freezer_busy = false;
-        s->taken = true;
-        s->may_be_frozen = what == BUS_FREEZE || error;
+        s->command_answered = true;
+        s->may_be_frozen = what == SYSTEMD_FREEZE || error;
         if (r->state == RESOURCE_STOPPING) {
-                order(s, what == BUS_FREEZE ? BUS_THAW : BUS_STOP);
-        } else if (what == BUS_FREEZE && r->freezer == RESOURCE_THAWED) {
-                thaw(r); /* The group has begun to stop in the meantime. */
-        } else if (what == BUS_FREEZE) {
+                send_unit_command(s, what == SYSTEMD_FREEZE ? SYSTEMD_THAW : SYSTEMD_STOP);
+        } else if (what == SYSTEMD_FREEZE && r->freeze_state == RESOURCE_THAWED) {
+                service_resource_thaw(r); /* The group has begun to stop in the meantime. */
+        } else if (what == SYSTEMD_FREEZE) {
                 s->frozen = !error;
-                resource_freeze_ended(r, error);
+                resource_report_freeze_result(r, error);
         } else if (error) {
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot thaw %s: %s", r->config.service.unit,
-                             error);
+                resource_report(r, RESOURCE_EV_START_FAILED, "cannot thaw %s: %s", r->config.service.unit,
+                                error);
         } else {
-                look_now(s);
+                query_unit_state(s);
         }
 }
 
 /* Queries the unit before stopping it, because a unit that is down or does not exist needs no stop
  * command. */
-static void stop(struct resource *r)
+static void service_resource_stop(struct resource *r)
 {
-        struct service *s = of(r);
+        struct service_resource *s = as_service_resource(r);
 
-        begin(s);
-        let_go(s);
+        reset_operation_state(s);
+        release_shutdown_lock(s);
         s->frozen = false;
-        if (bus_look(s->unit) == -ENXIO)
-                resource_say(r, RESOURCE_EV_STOPPED, "%s", bus_trouble(r->world->bus));
+        if (systemd_unit_query_state(s->unit) == -ENXIO)
+                resource_report(r, RESOURCE_EV_STOPPED, "%s", systemd_bus_last_error(r->context->bus));
         else
-                loop_timer_set(s->again, LOOK_ANEW);
+                loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
 }
 
-static void look(struct resource *r)
+static void service_resource_probe(struct resource *r)
 {
-        begin(of(r));
-        if (bus_look(of(r)->unit) == -ENXIO)
-                resource_say(r, RESOURCE_EV_ABSENT, "%s", bus_trouble(r->world->bus));
+        reset_operation_state(as_service_resource(r));
+        if (systemd_unit_query_state(as_service_resource(r)->unit) == -ENXIO)
+                resource_report(r, RESOURCE_EV_ABSENT, "%s", systemd_bus_last_error(r->context->bus));
 }
 
 /* ---- The state of the unit ---- */
 
-static void judge_start(struct service *s, const struct bus_unit_state *state)
+static void evaluate_starting_unit(struct service_resource *s, const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
 
-        if (!s->taken)
+        if (!s->command_answered)
                 return;
-        if (is_up(state)) {
-                keep(s);
-                resource_say(r, RESOURCE_EV_STARTED, "%s", "");
-        } else if (is_down(state)) {
-                resource_say(
+        if (is_unit_up(state)) {
+                acquire_shutdown_lock(s);
+                resource_report(r, RESOURCE_EV_STARTED, "%s", "");
+        } else if (is_unit_down(state)) {
+                resource_report(
                         r, RESOURCE_EV_START_FAILED,
                         "%s is %s after it was started (a unit with Type=oneshot needs RemainAfterExit=yes)",
                         r->config.service.unit, state->active);
         }
 }
 
-static void judge_stop(struct service *s, const struct bus_unit_state *state)
+static void evaluate_stopping_unit(struct service_resource *s, const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
 
-        if (is_down(state))
-                resource_say(r, RESOURCE_EV_STOPPED, "%s",
-                             s->ordered && s->order == BUS_KILL
-                                     ? "had to be killed, because it did not stop normally"
-                                     : "");
+        if (is_unit_down(state))
+                resource_report(r, RESOURCE_EV_STOPPED, "%s",
+                                s->command_sent && s->last_command == SYSTEMD_KILL
+                                        ? "had to be killed, because it did not stop normally"
+                                        : "");
         else if (s->freezer_busy) /* on_freezer_reply() continues the stop. */
                 return;
-        else if (!s->ordered)
-                order(s, s->may_be_frozen ? BUS_THAW : BUS_STOP);
-        else if (s->order == BUS_STOP && s->taken && !state->job[0] && is_up(state))
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
-                             r->config.service.unit, state->active,
-                             s->refusal[0] ? s->refusal
-                                           : "something outside of haven has started the unit again");
+        else if (!s->command_sent)
+                send_unit_command(s, s->may_be_frozen ? SYSTEMD_THAW : SYSTEMD_STOP);
+        else if (s->last_command == SYSTEMD_STOP && s->command_answered && !state->job[0] &&
+                 is_unit_up(state))
+                resource_report(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
+                                r->config.service.unit, state->active,
+                                s->stop_error[0] ? s->stop_error
+                                                 : "something outside of haven has started the unit again");
 }
 
 /* Returns how long the unit must stay up to count as recovered. A unit that keeps crashing is briefly active
  * after each restart. */
-static span steady(const struct resource *r)
+static span required_stable_uptime(const struct resource *r)
 {
-        return span_min(STEADY_MOST, span_us(r->config.start_timeout.us / 4));
+        return span_min(STABLE_UPTIME_MAX, span_us(r->config.start_timeout.us / 4));
 }
 
-static void judge_started(struct service *s, const struct bus_unit_state *state)
+static void evaluate_started_unit(struct service_resource *s, const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
-        bool was_well = s->fell.us == 0, was_up = s->up;
+        bool was_well = s->unstable_since.us == 0, was_up = s->up;
         instant now = instant_now();
 
-        s->up = is_up(state);
-        if (is_down(state) && s->stopped)
+        s->up = is_unit_up(state);
+        if (is_unit_down(state) && s->stopped_externally)
                 return;
-        s->stopped = is_down(state) && s->meddled && !strcmp(state->active, "inactive");
+        s->stopped_externally =
+                is_unit_down(state) && s->external_job_seen && !strcmp(state->active, "inactive");
         /* Wait briefly before reporting a failure. If the whole machine is shutting down, havend is about to
          * stop the group anyway. */
-        if (s->stopped) {
+        if (s->stopped_externally) {
                 text_format(r->text, sizeof(r->text), "%s is inactive: it was stopped outside of haven",
                             r->config.service.unit);
-                resource_timer(r, ORDERS_COME);
-                s->fell = was_well ? now : s->fell;
+                resource_set_timeout(r, EXTERNAL_STOP_GRACE);
+                s->unstable_since = was_well ? now : s->unstable_since;
                 return;
         }
-        if (is_down(state)) {
-                resource_say(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.service.unit,
-                             state->active);
+        if (is_unit_down(state)) {
+                resource_report(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.service.unit,
+                                state->active);
                 return;
         }
-        s->meddled = s->meddled && !s->up;
+        s->external_job_seen = s->external_job_seen && !s->up;
         if (s->up && (was_well || was_up))
                 return;
         if (s->up) {
-                resource_timer(r, steady(r));
+                resource_set_timeout(r, required_stable_uptime(r));
                 return;
         }
         text_format(r->text, sizeof(r->text), "%s is %s (%s)", r->config.service.unit, state->active,
                     state->sub);
         if (was_well)
-                s->fell = now;
+                s->unstable_since = now;
         else if (!was_up)
                 return;
-        span left = span_between(now, instant_add(s->fell, r->config.start_timeout));
-        resource_timer(r, span_max(left, span_us(1)));
+        span left = span_between(now, instant_add(s->unstable_since, r->config.start_timeout));
+        resource_set_timeout(r, span_max(left, span_us(1)));
 }
 
 /* Detects that the unit was started or stopped outside haven while the resource is stopped. */
-static void judge_stopped(struct service *s, const struct bus_unit_state *state)
+static void evaluate_stopped_unit(struct service_resource *s, const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
-        bool runs = is_up(state) || !strcmp(state->active, "activating");
+        bool runs = is_unit_up(state) || !strcmp(state->active, "activating");
 
-        if (r->stray && is_down(state))
-                resource_say(r, RESOURCE_EV_STRAY_GONE, "%s is %s", r->config.service.unit, state->active);
+        if (r->stray && is_unit_down(state))
+                resource_report(r, RESOURCE_EV_STRAY_GONE, "%s is %s", r->config.service.unit, state->active);
         else if (!r->stray && runs)
-                resource_say(r, RESOURCE_EV_STRAY, "%s is %s", r->config.service.unit, state->active);
+                resource_report(r, RESOURCE_EV_STRAY, "%s is %s", r->config.service.unit, state->active);
 }
 
-static void on_state(void *user, const struct bus_unit_state *state)
+static void on_unit_state(void *user, const struct systemd_unit_state *state)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
         struct resource *r = &s->r;
 
         s->running = !strcmp(state->sub, "running");
         s->exited = !strcmp(state->sub, "exited");
-        s->may_be_frozen = s->may_be_frozen && !is_down(state);
+        s->may_be_frozen = s->may_be_frozen && !is_unit_down(state);
         switch (r->state) {
-        case RESOURCE_STARTING: judge_start(s, state); break;
-        case RESOURCE_STARTED: judge_started(s, state); break;
-        case RESOURCE_STOPPING: judge_stop(s, state); break;
-        case RESOURCE_STOPPED: judge_stopped(s, state); break;
-        case RESOURCE_LOOKING:
-                if (is_up(state)) {
-                        keep(s);
-                        resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
+        case RESOURCE_STARTING: evaluate_starting_unit(s, state); break;
+        case RESOURCE_STARTED: evaluate_started_unit(s, state); break;
+        case RESOURCE_STOPPING: evaluate_stopping_unit(s, state); break;
+        case RESOURCE_STOPPED: evaluate_stopped_unit(s, state); break;
+        case RESOURCE_PROBING:
+                if (is_unit_up(state)) {
+                        acquire_shutdown_lock(s);
+                        resource_report(r, RESOURCE_EV_PRESENT, "%s", "");
                 } else {
-                        resource_say(r, is_down(state) ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s is %s",
-                                     r->config.service.unit, state->active);
+                        resource_report(r,
+                                        is_unit_down(state) ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
+                                        "%s is %s", r->config.service.unit, state->active);
                 }
                 break;
         case RESOURCE_UNKNOWN:
@@ -403,71 +406,78 @@ static void on_state(void *user, const struct bus_unit_state *state)
 
 /* ---- Other replies and signals ---- */
 
-static void on_taken(void *user, enum bus_order what, const char *job)
+static void on_command_accepted(void *user, enum systemd_command what, const char *job)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
 
-        if (what == BUS_FREEZE || what == BUS_THAW) {
+        if (what == SYSTEMD_FREEZE || what == SYSTEMD_THAW) {
                 on_freezer_reply(s, what, NULL);
                 return;
         }
-        s->taken = true;
+        s->command_answered = true;
         text_copy(s->job, sizeof(s->job), job);
-        loop_timer_set(s->again, LOOK_ANEW);
+        loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
 }
 
-static void on_order_failed(void *user, enum bus_order what, enum bus_error error, const char *text)
+static void on_command_failed(void *user, enum systemd_command what, enum systemd_error error,
+                              const char *text)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
 
         s->freezer_busy = false;
-        if (what == BUS_FREEZE || (what == BUS_THAW && error != BUS_AWAY)) {
+        if (what == SYSTEMD_FREEZE || (what == SYSTEMD_THAW && error != SYSTEMD_ERROR_UNREACHABLE)) {
                 on_freezer_reply(s, what, text);
-        } else if (error == BUS_AWAY) {
-                loop_timer_set(s->again, ASK_ANEW);
-        } else if (what == BUS_START) {
-                resource_say(&s->r, error == BUS_NEVER ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED,
-                             "%s", text);
+        } else if (error == SYSTEMD_ERROR_UNREACHABLE) {
+                loop_timer_set(s->retry_timer, REQUEST_RETRY_DELAY);
+        } else if (what == SYSTEMD_START) {
+                resource_report(&s->r,
+                                error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_START_REFUSED
+                                                                 : RESOURCE_EV_START_FAILED,
+                                "%s", text);
         } else { /* systemd has refused to stop or kill the unit. Query the unit's state, because the stop still succeeds if the unit is down anyway. */
-                s->taken = true;
-                text_copy(s->refusal, sizeof(s->refusal), text);
-                look_now(s);
+                s->command_answered = true;
+                text_copy(s->stop_error, sizeof(s->stop_error), text);
+                query_unit_state(s);
         }
 }
 
-static void on_look_failed(void *user, enum bus_error error, const char *text)
+static void on_query_failed(void *user, enum systemd_error error, const char *text)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
         struct resource *r = &s->r;
 
-        if (error == BUS_AWAY)
-                loop_timer_set(s->again, ASK_ANEW);
+        if (error == SYSTEMD_ERROR_UNREACHABLE)
+                loop_timer_set(s->retry_timer, REQUEST_RETRY_DELAY);
         else if (r->state == RESOURCE_STOPPING)
-                resource_say(r, error == BUS_NEVER ? RESOURCE_EV_STOPPED : RESOURCE_EV_STOP_FAILED, "%s",
-                             text);
-        else if (r->state == RESOURCE_LOOKING)
-                resource_say(r, error == BUS_NEVER ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s", text);
+                resource_report(
+                        r, error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_STOPPED : RESOURCE_EV_STOP_FAILED,
+                        "%s", text);
+        else if (r->state == RESOURCE_PROBING)
+                resource_report(
+                        r, error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
+                        "%s", text);
         else if (r->state == RESOURCE_STARTED) /* The next change triggers another query. */
-                resource_say(r, RESOURCE_EV_NOTE,
-                             "cannot query the state of %s: %s; haven assumes that the unit is still running",
-                             r->config.service.unit, text);
+                resource_report(
+                        r, RESOURCE_EV_INFO,
+                        "cannot query the state of %s: %s; haven assumes that the unit is still running",
+                        r->config.service.unit, text);
 }
 
-static void on_changed(void *user)
+static void on_unit_changed(void *user)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
 
         switch (s->r.state) {
-        case RESOURCE_LOOKING:
+        case RESOURCE_PROBING:
         case RESOURCE_STARTING:
         case RESOURCE_STARTED:
-        case RESOURCE_STOPPING: bus_look(s->unit); break;
+        case RESOURCE_STOPPING: systemd_unit_query_state(s->unit); break;
         case RESOURCE_STOPPED:
                 /* Query a stopped unit only if it was found running outside haven. Querying an inactive unit
                  * makes systemd load and unload it, which signals another change and would cause an endless
                  * loop. */
                 if (s->r.stray)
-                        bus_look(s->unit);
+                        systemd_unit_query_state(s->unit);
                 break;
         case RESOURCE_UNKNOWN:
         case RESOURCE_FAILED:
@@ -475,36 +485,36 @@ static void on_changed(void *user)
         }
 }
 
-static void on_job(void *user, const char *job, bool own, const char *result)
+static void on_job_finished(void *user, const char *job, bool own, const char *result)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
         struct resource *r = &s->r;
         bool ours = s->job[0] && !strcmp(job, s->job);
         bool undecided = !strcmp(result, "done") || !strcmp(result, "canceled") || !strcmp(result, "skipped");
 
         if (ours && r->state == RESOURCE_STARTING && !undecided)
-                resource_say(r, RESOURCE_EV_START_FAILED,
-                             "the start job of %s ended with result '%s'; see 'journalctl -u %s'",
-                             r->config.service.unit, result, r->config.service.unit);
+                resource_report(r, RESOURCE_EV_START_FAILED,
+                                "the start job of %s ended with result '%s'; see 'journalctl -u %s'",
+                                r->config.service.unit, result, r->config.service.unit);
         else if (ours || (own && r->state == RESOURCE_STOPPED))
-                bus_look(s->unit);
+                systemd_unit_query_state(s->unit);
         else if (own)
-                s->meddled = true;
+                s->external_job_seen = true;
 }
 
 /* ---- Readiness ---- */
 
 static void on_load_failed(void *user, const char *error)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
 
-        readiness_failed(&s->readiness, instant_now(), &systemd_unreachable, "cannot query systemd: %s",
-                         error);
+        readiness_record_failure(&s->readiness, instant_now(), &systemd_unreachable,
+                                 "cannot query systemd: %s", error);
 }
 
 static void on_load_state(void *user, const char *load_state, const struct unit_command *command)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
 
         if (strcmp(s->command.program, command->program) != 0 ||
             strcmp(s->command.user, command->user) != 0) {
@@ -514,16 +524,16 @@ static void on_load_state(void *user, const char *load_state, const struct unit_
         }
         s->command = *command;
         if (strcmp(load_state, "loaded") == 0)
-                readiness_passed(&s->readiness, instant_now());
+                readiness_record_success(&s->readiness, instant_now());
         else
-                readiness_failed(&s->readiness, instant_now(), &unit_not_loadable,
-                                 "systemd cannot load %s: its load state is '%s'", s->r.config.service.unit,
-                                 load_state);
+                readiness_record_failure(&s->readiness, instant_now(), &unit_not_loadable,
+                                         "systemd cannot load %s: its load state is '%s'",
+                                         s->r.config.service.unit, load_state);
 }
 
 /* Checks that the unit's user and program exist. The user's access to the program is not tested, because the
  * unit can grant groups and privileges. */
-static void check_command(struct service *s, const struct problem_sink *to)
+static void check_unit_prerequisites(struct service_resource *s, const struct problem_sink *to)
 {
         const struct unit_command *c = &s->command;
         const struct prerequisite list[] = {
@@ -533,108 +543,111 @@ static void check_command(struct service *s, const struct problem_sink *to)
         };
 
         if (c->program[0] || c->user[0])
-                prerequisites_check(&s->prerequisites, &s->r, list, COUNT(list), to);
+                prerequisites_check(&s->prerequisites, &s->r, list, ARRAY_SIZE(list), to);
 }
 
-static void readiness(struct resource *r, const struct problem_sink *to)
+static void service_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
-        struct readiness *check = &of(r)->readiness;
+        struct readiness_check *check = &as_service_resource(r)->readiness;
         struct problem_sink about = *to;
 
         if (check->running && instant_reached(to->now, instant_add(check->started, QUERY_TIMEOUT)))
-                readiness_failed(check, to->now, &systemd_unreachable,
-                                 "systemd has not answered within 15 s");
-        if (readiness_due(check, to) && bus_query_load(of(r)->unit) < 0)
-                readiness_failed(check, to->now, &systemd_unreachable, "%s", bus_trouble(r->world->bus));
+                readiness_record_failure(check, to->now, &systemd_unreachable,
+                                         "systemd has not answered within 15 s");
+        if (readiness_begin_if_due(check, to) &&
+            systemd_unit_query_load_state(as_service_resource(r)->unit) < 0)
+                readiness_record_failure(check, to->now, &systemd_unreachable, "%s",
+                                         systemd_bus_last_error(r->context->bus));
         if (check->failures > 0 && check->type == &systemd_unreachable)
                 about.object = "program systemd"; /* One problem covers all services of the group. */
         readiness_report(check, &about);
-        check_command(of(r), to);
+        check_unit_prerequisites(as_service_resource(r), to);
 }
 
 static void on_reconnected(void *user)
 {
-        struct service *s = user;
+        struct service_resource *s = user;
 
         if (s->freezer_busy)
-                on_order_failed(s, s->order, BUS_AWAY, "the connection to systemd was lost");
+                on_command_failed(s, s->last_command, SYSTEMD_ERROR_UNREACHABLE,
+                                  "the connection to systemd was lost");
         else
-                go_on(s);
+                retry_pending_request(s);
 }
 
-static const struct bus_unit_events events = {
+static const struct systemd_unit_callbacks unit_callbacks = {
         .on_load_state = on_load_state,
         .on_load_failed = on_load_failed,
-        .on_state = on_state,
-        .on_taken = on_taken,
-        .on_changed = on_changed,
-        .on_job = on_job,
-        .on_again = on_reconnected,
-        .on_look_failed = on_look_failed,
-        .on_order_failed = on_order_failed,
+        .on_state = on_unit_state,
+        .on_command_accepted = on_command_accepted,
+        .on_changed = on_unit_changed,
+        .on_job_finished = on_job_finished,
+        .on_reconnected = on_reconnected,
+        .on_query_failed = on_query_failed,
+        .on_command_failed = on_command_failed,
 };
 
 /* ---- Timeouts ---- */
 
-static bool stop_expired(struct service *s)
+static bool on_stop_timeout(struct service_resource *s)
 {
         struct resource *r = &s->r;
-        const char *trouble = bus_trouble(r->world->bus);
-        bool killed = s->ordered && s->order == BUS_KILL;
+        const char *trouble = systemd_bus_last_error(r->context->bus);
+        bool killed = s->command_sent && s->last_command == SYSTEMD_KILL;
 
         if (killed || trouble[0]) {
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "%s",
-                             trouble[0] ? trouble : "the unit did not stop even after SIGKILL");
+                resource_report(r, RESOURCE_EV_STOP_FAILED, "%s",
+                                trouble[0] ? trouble : "the unit did not stop even after SIGKILL");
                 return true;
         }
-        order(s, BUS_KILL);
-        resource_timer(r, KILL_GRACE);
+        send_unit_command(s, SYSTEMD_KILL);
+        resource_set_timeout(r, KILL_GRACE);
         return true;
 }
 
-static bool start_expired(struct service *s)
+static bool on_start_timeout(struct service_resource *s)
 {
-        const char *trouble = bus_trouble(s->r.world->bus);
+        const char *trouble = systemd_bus_last_error(s->r.context->bus);
 
         if (trouble[0])
-                resource_say(&s->r, RESOURCE_EV_START_FAILED, "%s", trouble);
+                resource_report(&s->r, RESOURCE_EV_START_FAILED, "%s", trouble);
         return trouble[0];
 }
 
 /* Ends a period in which the started unit was down or unstable, and reports that it has recovered or
  * failed. */
-static bool spell_is_over(struct service *s)
+static bool on_unstable_period_end(struct service_resource *s)
 {
         struct resource *r = &s->r;
-        char time[SPAN_TEXT], why[sizeof(r->text)];
+        char time[SPAN_TEXT_SIZE], why[sizeof(r->text)];
 
         if (s->up) {
-                duration_readable(span_between(s->fell, instant_now()), time);
-                s->fell = INSTANT_LONG_AGO;
+                duration_format(span_between(s->unstable_since, instant_now()), time);
+                s->unstable_since = INSTANT_LONG_AGO;
                 r->text[0] = '\0';
-                resource_say(
-                        r, RESOURCE_EV_NOTE,
+                resource_report(
+                        r, RESOURCE_EV_INFO,
                         "%s was restarted %s ago outside of haven, for example by systemd or an administrator",
                         r->config.service.unit, time);
                 return true;
         }
         text_copy(why, sizeof(why), r->text);
-        if (s->stopped)
-                resource_say(r, RESOURCE_EV_FAILED, "is down: %s", why);
+        if (s->stopped_externally)
+                resource_report(r, RESOURCE_EV_FAILED, "is down: %s", why);
         else
-                resource_say(r, RESOURCE_EV_FAILED,
-                             "is down: %s; the systemd unit stopped running %s ago and has not recovered",
-                             why, duration_readable(span_between(s->fell, instant_now()), time));
+                resource_report(r, RESOURCE_EV_FAILED,
+                                "is down: %s; the systemd unit stopped running %s ago and has not recovered",
+                                why, duration_format(span_between(s->unstable_since, instant_now()), time));
         return true;
 }
 
-static bool expired(struct resource *r)
+static bool service_resource_on_timeout(struct resource *r)
 {
         switch (r->state) {
-        case RESOURCE_STARTING: return start_expired(of(r));
-        case RESOURCE_STOPPING: return stop_expired(of(r));
-        case RESOURCE_STARTED: return spell_is_over(of(r));
-        case RESOURCE_LOOKING:
+        case RESOURCE_STARTING: return on_start_timeout(as_service_resource(r));
+        case RESOURCE_STOPPING: return on_stop_timeout(as_service_resource(r));
+        case RESOURCE_STARTED: return on_unstable_period_end(as_service_resource(r));
+        case RESOURCE_PROBING:
         case RESOURCE_UNKNOWN:
         case RESOURCE_STOPPED:
         case RESOURCE_FAILED:
@@ -643,43 +656,43 @@ static bool expired(struct resource *r)
         return false;
 }
 
-static int init(struct resource *r)
+static int service_resource_init(struct resource *r)
 {
-        struct resource_world *world = r->world;
-        struct service *s = of(r);
+        struct resource_context *world = r->context;
+        struct service_resource *s = as_service_resource(r);
 
-        s->keeps = -1;
+        s->shutdown_lock_fd = -1;
         s->may_be_frozen = true;
-        s->no_freezer = resource_cgroup_unit_freezer_obstacle(world->setup.cgroup_root);
-        s->readiness = (struct readiness){.what = "the systemd unit", .interval = QUERY_EVERY};
+        s->freeze_blocker = resource_unit_freeze_blocker(world->setup.cgroup_root);
+        s->readiness = (struct readiness_check){.subject = "the systemd unit", .interval = QUERY_INTERVAL};
         if (!world->bus)
-                world->bus = bus_new(world->setup.loop);
+                world->bus = systemd_bus_new(world->setup.loop);
         if (world->bus)
-                s->unit = bus_unit_new(world->bus, r->config.service.unit, &events, s);
+                s->unit = systemd_unit_new(world->bus, r->config.service.unit, &unit_callbacks, s);
         if (s->unit)
-                s->again = loop_timer_new(world->setup.loop, go_on, s);
-        return s->again ? 0 : -ENOMEM;
+                s->retry_timer = loop_timer_new(world->setup.loop, retry_pending_request, s);
+        return s->retry_timer ? 0 : -ENOMEM;
 }
 
-static void done(struct resource *r)
+static void service_resource_destroy(struct resource *r)
 {
-        let_go(of(r));
-        loop_timer_free(of(r)->again);
-        bus_unit_free(of(r)->unit);
-        prerequisites_free(of(r)->prerequisites);
+        release_shutdown_lock(as_service_resource(r));
+        loop_timer_free(as_service_resource(r)->retry_timer);
+        systemd_unit_free(as_service_resource(r)->unit);
+        prerequisites_free(as_service_resource(r)->prerequisites);
 }
 
-const struct kind kind_service = {
+const struct resource_ops resource_ops_service = {
         .name = "service",
-        .size = sizeof(struct service),
-        .init = init,
-        .done = done,
-        .start = start,
-        .stop = stop,
-        .freeze = freeze,
-        .thaw = thaw,
-        .freeze_obstacle = freeze_obstacle,
-        .look = look,
-        .expired = expired,
-        .readiness = readiness,
+        .size = sizeof(struct service_resource),
+        .init = service_resource_init,
+        .destroy = service_resource_destroy,
+        .start = service_resource_start,
+        .stop = service_resource_stop,
+        .freeze = service_resource_freeze,
+        .thaw = service_resource_thaw,
+        .freeze_blocker = service_resource_freeze_blocker,
+        .probe = service_resource_probe,
+        .on_timeout = service_resource_on_timeout,
+        .report_problems = service_resource_report_problems,
 };

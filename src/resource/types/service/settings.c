@@ -5,28 +5,28 @@
 
 #include <string.h>
 
-static const struct word words[] = {
-        PROGRAM_WORDS("service"),
+static const struct config_setting settings_table[] = {
+        PROGRAM_SETTINGS("service"),
 };
 
-static void parse_title(struct tree *t, const struct entry *e, struct config_resource *r)
+static void parse_title(struct config_tree *t, const struct config_entry *e, struct config_resource *r)
 {
         static const char *const types[] = {".service", ".target", ".socket", ".mount", ".timer", ".path"};
         const char *title = e->title ? e->title : "";
 
         if (!title[0] || strpbrk(title, "/ \t") || strlen(title) > sizeof(r->service.unit) - 10) {
-                tree_mistake(t, e->place,
+                config_error(t, e->place,
                              "'%s' is not a valid systemd unit name; write, for example, service nginx",
                              title);
                 return;
         }
-        if (strict() && (title[strlen(title) - 1] == '@' || strstr(title, "@.")))
-                tree_mistake(t, e->place,
+        if (config_is_strict() && (title[strlen(title) - 1] == '@' || strstr(title, "@.")))
+                config_error(t, e->place,
                              "service %s is a systemd template, which cannot be started; specify an "
                              "instance, such as %.*s@main",
                              title, (int)strcspn(title, "@"), title);
         text_copy(r->service.unit, sizeof(r->service.unit), title);
-        for (size_t i = 0; i < COUNT(types); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(types); i++) {
                 size_t n = strlen(title), m = strlen(types[i]);
                 if (n > m && strcmp(title + n - m, types[i]) == 0)
                         return;
@@ -49,8 +49,8 @@ static const char *conflict(const struct config_resource *a, const struct config
 
 const struct resource_type resource_type_service = {
         .name = "service",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .parse_title = parse_title,
         .same_instance = same_instance,
         .conflict = conflict,

@@ -20,58 +20,58 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MANAGER         "org.freedesktop.systemd1"
-#define MANAGER_PATH    "/org/freedesktop/systemd1"
-#define MANAGER_METHODS "org.freedesktop.systemd1.Manager"
-#define UNIT_PREFIX     "/org/freedesktop/systemd1/unit"
-#define UNIT_PROPERTIES "org.freedesktop.systemd1.Unit"
-#define PROPERTIES      "org.freedesktop.DBus.Properties"
-#define PRIVATE_SOCKET  "unix:path=/run/systemd/private"
-#define BOOTED          "/run/systemd/system" /* Exists if systemd is running; see sd_booted(3). */
-#define BACK                                                                                                 \
+#define SYSTEMD_BUS_NAME     "org.freedesktop.systemd1"
+#define MANAGER_PATH         "/org/freedesktop/systemd1"
+#define MANAGER_INTERFACE    "org.freedesktop.systemd1.Manager"
+#define UNIT_PATH_PREFIX     "/org/freedesktop/systemd1/unit"
+#define UNIT_INTERFACE       "org.freedesktop.systemd1.Unit"
+#define PROPERTIES_INTERFACE "org.freedesktop.DBus.Properties"
+#define PRIVATE_SOCKET       "unix:path=/run/systemd/private"
+#define SYSTEMD_RUNTIME_DIR  "/run/systemd/system" /* Exists if systemd is running; see sd_booted(3). */
+#define NAME_OWNER_CHANGED_MATCH                                                                             \
         "type='signal',sender='org.freedesktop.DBus',interface='org.freedesktop.DBus',"                      \
-        "member='NameOwnerChanged',arg0='" MANAGER "'"
-#define SPAWN     "org.freedesktop.DBus.Error.Spawn."
-#define RECONNECT span_s(1)
-#define SERVICE   ".service"
-#define FLOCK     "/usr/bin/flock"
-#define KEEP_MOST                                                                                            \
-        UINT64_MAX /* The stop timeout of the companion unit of bus_keep(): infinite. No timeout is needed, because havend limits the duration of its own shutdown, and the lock is released when haven-core exits. */
-#define KEEPER_NAME 300
+        "member='NameOwnerChanged',arg0='" SYSTEMD_BUS_NAME "'"
+#define SPAWN_ERROR_PREFIX "org.freedesktop.DBus.Error.Spawn."
+#define RECONNECT_DELAY    span_s(1)
+#define SERVICE_SUFFIX     ".service"
+#define FLOCK_PATH         "/usr/bin/flock"
+#define COMPANION_STOP_TIMEOUT                                                                               \
+        UINT64_MAX /* The stop timeout of the companion unit of systemd_unit_delay_shutdown(): infinite. No timeout is needed, because havend limits the duration of its own shutdown, and the lock is released when haven-core exits. */
+#define COMPANION_NAME_SIZE 300
 
-struct bus {
+struct systemd_bus {
         uv_loop_t *loop;
-        struct bus_library lib;
+        struct libsystemd lib;
         sd_bus *bus; /* NULL while disconnected. */
-        sd_bus_slot *jobs, *back;
+        sd_bus_slot *job_match, *name_owner_match;
         struct loop_watch *watch;
         struct loop_timer *timer; /* For sd-bus's timeouts, or the next connection attempt. */
-        bool met;                 /* A connection has been established at least once. */
+        bool was_connected;       /* A connection has been established at least once. */
         bool processing;
-        struct bus_unit *units;
-        /* While callbacks are being called for all units, the unit whose turn is next. bus_unit_free()
+        struct systemd_unit *units;
+        /* While callbacks are being called for all units, the unit whose turn is next. systemd_unit_free()
          * advances this pointer if a callback frees that unit. */
-        struct bus_unit *next;
-        char trouble[160];
+        struct systemd_unit *next;
+        char last_error[160];
 };
 
-struct bus_unit {
-        struct bus *b;
-        struct bus_unit *next;
-        const struct bus_unit_events *events;
+struct systemd_unit {
+        struct systemd_bus *b;
+        struct systemd_unit *next;
+        const struct systemd_unit_callbacks *events;
         void *user;
-        sd_bus_slot *changes;
-        sd_bus_slot *look;
-        bool look_again; /* Another query was requested while one was in progress. */
+        sd_bus_slot *property_match;
+        sd_bus_slot *state_query;
+        bool query_again; /* Another query was requested while one was in progress. */
         sd_bus_slot *load_query;
         sd_bus_slot *call;
-        enum bus_order order; /* The command that `call` is waiting for. */
-        char *id;             /* The primary name and object path from systemd; NULL until known. */
+        enum systemd_command command; /* The command that `call` is waiting for. */
+        char *id;                     /* The primary name and object path from systemd; NULL until known. */
         char *path;
         char name[]; /* The name in the configuration. */
 };
 
-static int load(struct bus_library *lib)
+static int load_libsystemd(struct libsystemd *lib)
 {
         if (lib->handle)
                 return 0;
@@ -84,7 +84,7 @@ static int load(struct bus_library *lib)
                 dlclose(handle);                                                                             \
                 return -ENOSYS;                                                                              \
         }
-        SYMBOLS(X)
+        LIBSYSTEMD_SYMBOLS(X)
 #undef X
         lib->handle = handle;
         return 0;
@@ -92,7 +92,7 @@ static int load(struct bus_library *lib)
 
 /* ---- Connection ---- */
 
-static int open_address(struct bus *b, const char *address, bool brokered)
+static int open_bus_at_address(struct systemd_bus *b, const char *address, bool brokered)
 {
         sd_bus *bus = NULL;
         int r = b->lib.sd_bus_new(&bus);
@@ -113,59 +113,60 @@ static int open_address(struct bus *b, const char *address, bool brokered)
 }
 
 /* Returns true if systemd is running or a bus address is configured. */
-static bool booted(void)
+static bool is_systemd_available(void)
 {
-        return secure_getenv("HAVEN_SYSTEMD_BUS") || access(BOOTED, F_OK) == 0;
+        return secure_getenv("HAVEN_SYSTEMD_BUS") || access(SYSTEMD_RUNTIME_DIR, F_OK) == 0;
 }
 
-static int open_bus(struct bus *b)
+static int open_bus(struct systemd_bus *b)
 {
         const char *address = secure_getenv("HAVEN_SYSTEMD_BUS");
         int r;
 
         if (address)
-                return open_address(b, address, !strstr(address, "systemd/private"));
+                return open_bus_at_address(b, address, !strstr(address, "systemd/private"));
         r = b->lib.sd_bus_open_system(&b->bus);
         if (r >= 0)
                 return 0;
         b->bus = NULL;
-        return open_address(b, PRIVATE_SOCKET, false) == 0 ? 0 : r;
+        return open_bus_at_address(b, PRIVATE_SOCKET, false) == 0 ? 0 : r;
 }
 
-static void drop(struct bus *b, int error)
+static void disconnect_bus(struct systemd_bus *b, int error)
 {
         loop_watch_free(b->watch);
         b->watch = NULL;
-        for (struct bus_unit *u = b->units; u; u = u->next) {
-                u->changes = b->lib.sd_bus_slot_unref(u->changes);
-                u->look = b->lib.sd_bus_slot_unref(u->look);
+        for (struct systemd_unit *u = b->units; u; u = u->next) {
+                u->property_match = b->lib.sd_bus_slot_unref(u->property_match);
+                u->state_query = b->lib.sd_bus_slot_unref(u->state_query);
                 u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
                 u->call = b->lib.sd_bus_slot_unref(u->call);
         }
-        b->jobs = b->lib.sd_bus_slot_unref(b->jobs);
-        b->back = b->lib.sd_bus_slot_unref(b->back);
+        b->job_match = b->lib.sd_bus_slot_unref(b->job_match);
+        b->name_owner_match = b->lib.sd_bus_slot_unref(b->name_owner_match);
         b->bus = b->lib.sd_bus_close_unref(b->bus);
-        snprintf(b->trouble, sizeof(b->trouble), "lost the connection to systemd: %s", strerror(-error));
-        loop_timer_set(b->timer, RECONNECT);
+        snprintf(b->last_error, sizeof(b->last_error), "lost the connection to systemd: %s",
+                 strerror(-error));
+        loop_timer_set(b->timer, RECONNECT_DELAY);
 }
 
 /* Updates the poll events and the timer to what sd-bus is waiting for. */
-static void arm(struct bus *b)
+static void update_poll_and_timer(struct systemd_bus *b)
 {
         uint64_t until = UINT64_MAX;
         int events = b->lib.sd_bus_get_events(b->bus);
 
-        loop_watch_set(b->watch, UV_READABLE | (events > 0 && (events & POLLOUT) ? UV_WRITABLE : 0));
+        loop_watch_set_events(b->watch, UV_READABLE | (events > 0 && (events & POLLOUT) ? UV_WRITABLE : 0));
         b->lib.sd_bus_get_timeout(b->bus, &until);
         if (until == UINT64_MAX) {
-                loop_timer_clear(b->timer);
+                loop_timer_cancel(b->timer);
                 return;
         }
         /* sd_bus_get_timeout(3) returns a time on CLOCK_MONOTONIC. */
         loop_timer_set(b->timer, span_us((int64_t)until - clock_now_us(CLOCK_MONOTONIC)));
 }
 
-static void process(struct bus *b)
+static void process_messages(struct systemd_bus *b)
 {
         int r;
 
@@ -176,36 +177,36 @@ static void process(struct bus *b)
                 ;
         b->processing = false;
         if (r < 0)
-                drop(b, r);
+                disconnect_bus(b, r);
         else
-                arm(b);
+                update_poll_and_timer(b);
 }
 
 static void on_readable(void *user, int events)
 {
         (void)events;
-        process(user);
+        process_messages(user);
 }
 
 static int on_job_removed(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus *b = user;
+        struct systemd_bus *b = user;
         const char *job, *name, *result;
         uint32_t id;
 
         (void)ret_error;
         if (b->lib.sd_bus_message_read(m, "uoss", &id, &job, &name, &result) < 0)
                 return 0;
-        for (struct bus_unit *u = b->units; u; u = b->next) {
+        for (struct systemd_unit *u = b->units; u; u = b->next) {
                 b->next = u->next;
-                u->events->on_job(u->user, job, u->id && !strcmp(u->id, name), result);
+                u->events->on_job_finished(u->user, job, u->id && !strcmp(u->id, name), result);
         }
         return 0;
 }
 
-static int on_properties(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+static int on_properties_changed(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus_unit *u = user;
+        struct systemd_unit *u = user;
 
         (void)m;
         (void)ret_error;
@@ -215,108 +216,111 @@ static int on_properties(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 
 /* Subscribes to the unit's property changes. The object path must be known from an earlier query, because a
  * match without a path would receive the signals of all units. */
-static int listen_to_unit(struct bus_unit *u)
+static int subscribe_to_unit(struct systemd_unit *u)
 {
-        struct bus *b = u->b;
+        struct systemd_bus *b = u->b;
 
         assert(u->path);
-        u->changes = b->lib.sd_bus_slot_unref(u->changes);
-        return b->lib.sd_bus_match_signal_async(b->bus, &u->changes, MANAGER, u->path, PROPERTIES,
-                                                "PropertiesChanged", on_properties, NULL, u);
+        u->property_match = b->lib.sd_bus_slot_unref(u->property_match);
+        return b->lib.sd_bus_match_signal_async(b->bus, &u->property_match, SYSTEMD_BUS_NAME, u->path,
+                                                PROPERTIES_INTERFACE, "PropertiesChanged",
+                                                on_properties_changed, NULL, u);
 }
 
 /* Asks systemd to send signals about jobs and units. systemd sends them only while at least one client has
  * subscribed. */
-static int subscribe(struct bus *b)
+static int subscribe_to_manager(struct systemd_bus *b)
 {
-        return b->lib.sd_bus_call_method_async(b->bus, NULL, MANAGER, MANAGER_PATH, MANAGER_METHODS,
-                                               "Subscribe", NULL, NULL, NULL);
+        return b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                               MANAGER_INTERFACE, "Subscribe", NULL, NULL, NULL);
 }
 
-static void tell_again(struct bus *b)
+static void notify_reconnected(struct systemd_bus *b)
 {
-        /* The `on_again` callbacks send new requests. Errors need no handling here: if the connection is
-         * broken again, the next call of process() detects that. */
-        for (struct bus_unit *u = b->units; u; u = b->next) {
+        /* The `on_reconnected` callbacks send new requests. Errors need no handling here: if the connection is
+         * broken again, the next call of process_messages() detects that. */
+        for (struct systemd_unit *u = b->units; u; u = b->next) {
                 b->next = u->next;
-                u->events->on_again(u->user);
+                u->events->on_reconnected(u->user);
         }
 }
 
 /* Handles the signal that systemd has reappeared on the bus, by subscribing again and letting all units
  * repeat their requests. systemd leaves the bus and returns when it reexecutes itself. haven's own connection
  * to the D-Bus broker stays up during that time. */
-static int on_owner(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+static int on_name_owner_changed(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus *b = user;
+        struct systemd_bus *b = user;
         const char *name, *old, *new;
 
         (void)ret_error;
         if (b->lib.sd_bus_message_read(m, "sss", &name, &old, &new) < 0 || !new[0])
                 return 0;
-        subscribe(b);
-        tell_again(b);
+        subscribe_to_manager(b);
+        notify_reconnected(b);
         return 0;
 }
 
-static int introduce(struct bus *b)
+static int add_signal_matches(struct systemd_bus *b)
 {
-        int r = b->lib.sd_bus_match_signal_async(b->bus, &b->jobs, MANAGER, MANAGER_PATH, MANAGER_METHODS,
-                                                 "JobRemoved", on_job_removed, NULL, b);
+        int r = b->lib.sd_bus_match_signal_async(b->bus, &b->job_match, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                 MANAGER_INTERFACE, "JobRemoved", on_job_removed, NULL, b);
 
         if (r >= 0)
-                r = b->lib.sd_bus_add_match_async(b->bus, &b->back, BACK, on_owner, NULL, b);
+                r = b->lib.sd_bus_add_match_async(b->bus, &b->name_owner_match, NAME_OWNER_CHANGED_MATCH,
+                                                  on_name_owner_changed, NULL, b);
         if (r >= 0)
-                r = subscribe(b);
-        for (struct bus_unit *u = b->units; u && r >= 0; u = u->next)
+                r = subscribe_to_manager(b);
+        for (struct systemd_unit *u = b->units; u && r >= 0; u = u->next)
                 if (u->path)
-                        r = listen_to_unit(u);
+                        r = subscribe_to_unit(u);
         return r;
 }
 
-static int connect_bus(struct bus *b)
+static int connect_bus(struct systemd_bus *b)
 {
-        int r = load(&b->lib);
+        int r = load_libsystemd(&b->lib);
 
         if (r < 0) {
-                snprintf(b->trouble, sizeof(b->trouble), "cannot load libsystemd.so.0: %s", strerror(-r));
+                snprintf(b->last_error, sizeof(b->last_error), "cannot load libsystemd.so.0: %s",
+                         strerror(-r));
                 return r;
         }
         r = open_bus(b);
-        if (r < 0 && !booted()) {
-                snprintf(b->trouble, sizeof(b->trouble), "systemd is not running on this machine");
+        if (r < 0 && !is_systemd_available()) {
+                snprintf(b->last_error, sizeof(b->last_error), "systemd is not running on this machine");
                 return -ENXIO;
         }
         if (r < 0) {
-                snprintf(b->trouble, sizeof(b->trouble), "cannot connect to systemd: %s", strerror(-r));
-                loop_timer_set(b->timer, RECONNECT);
-                return b->met ? -EAGAIN : r;
+                snprintf(b->last_error, sizeof(b->last_error), "cannot connect to systemd: %s", strerror(-r));
+                loop_timer_set(b->timer, RECONNECT_DELAY);
+                return b->was_connected ? -EAGAIN : r;
         }
         b->watch = loop_watch_new(b->loop, b->lib.sd_bus_get_fd(b->bus), UV_READABLE, on_readable, b);
-        r = b->watch ? introduce(b) : -ENOMEM;
+        r = b->watch ? add_signal_matches(b) : -ENOMEM;
         if (r < 0) {
-                drop(b, r);
+                disconnect_bus(b, r);
                 return r;
         }
-        b->met = true;
-        b->trouble[0] = '\0';
-        arm(b);
+        b->was_connected = true;
+        b->last_error[0] = '\0';
+        update_poll_and_timer(b);
         return 0;
 }
 
 static void on_timer(void *user)
 {
-        struct bus *b = user;
+        struct systemd_bus *b = user;
 
         if (b->bus)
-                process(b);
+                process_messages(b);
         else if (connect_bus(b) == 0)
-                tell_again(b);
+                notify_reconnected(b);
 }
 
-struct bus *bus_new(uv_loop_t *loop)
+struct systemd_bus *systemd_bus_new(uv_loop_t *loop)
 {
-        struct bus *b = calloc(1, sizeof(*b));
+        struct systemd_bus *b = calloc(1, sizeof(*b));
 
         if (!b)
                 return NULL;
@@ -328,27 +332,27 @@ struct bus *bus_new(uv_loop_t *loop)
         return NULL;
 }
 
-void bus_free(struct bus *b)
+void systemd_bus_free(struct systemd_bus *b)
 {
         if (!b)
                 return;
         if (b->bus)
-                drop(b, -ESHUTDOWN);
+                disconnect_bus(b, -ESHUTDOWN);
         loop_timer_free(b->timer);
         free(b); /* libsystemd stays loaded, because its dependencies cannot be unloaded safely. */
 }
 
-const char *bus_trouble(const struct bus *b)
+const char *systemd_bus_last_error(const struct systemd_bus *b)
 {
-        return b->trouble;
+        return b->last_error;
 }
 
 /* ---- Units ---- */
 
-struct bus_unit *bus_unit_new(struct bus *b, const char *unit, const struct bus_unit_events *events,
-                              void *user)
+struct systemd_unit *systemd_unit_new(struct systemd_bus *b, const char *unit,
+                                      const struct systemd_unit_callbacks *events, void *user)
 {
-        struct bus_unit *u = calloc(1, sizeof(*u) + strlen(unit) + 1);
+        struct systemd_unit *u = calloc(1, sizeof(*u) + strlen(unit) + 1);
 
         if (!u)
                 return NULL;
@@ -361,19 +365,19 @@ struct bus_unit *bus_unit_new(struct bus *b, const char *unit, const struct bus_
         return u;
 }
 
-void bus_unit_free(struct bus_unit *u)
+void systemd_unit_free(struct systemd_unit *u)
 {
         if (!u)
                 return;
         if (u->b->lib.handle) {
-                u->b->lib.sd_bus_slot_unref(u->changes);
-                u->b->lib.sd_bus_slot_unref(u->look);
+                u->b->lib.sd_bus_slot_unref(u->property_match);
+                u->b->lib.sd_bus_slot_unref(u->state_query);
                 u->b->lib.sd_bus_slot_unref(u->load_query);
                 u->b->lib.sd_bus_slot_unref(u->call);
         }
         if (u->b->next == u)
                 u->b->next = u->next;
-        for (struct bus_unit **at = &u->b->units; *at; at = &(*at)->next)
+        for (struct systemd_unit **at = &u->b->units; *at; at = &(*at)->next)
                 if (*at == u) {
                         *at = u->next;
                         break;
@@ -385,14 +389,14 @@ void bus_unit_free(struct bus_unit *u)
 
 /* ---- Replies from systemd ---- */
 
-static bool is_one_of(const char *name, const char *const *names)
+static bool is_in_list(const char *name, const char *const *names)
 {
         while (*names && strcmp(*names, name) != 0)
                 names++;
         return *names;
 }
 
-static enum bus_error kind_of(const char *name)
+static enum systemd_error classify_error(const char *name)
 {
         static const char *const away[] = {
                 "org.freedesktop.DBus.Error.NoReply",
@@ -414,32 +418,33 @@ static enum bus_error kind_of(const char *name)
                                             NULL};
 
         /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
-         * with SPAWN means that the broker tried to launch systemd and failed. These errors are temporary,
+         * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are temporary,
          * unless this machine does not run systemd at all. */
-        if (is_one_of(name, away) || !strncmp(name, SPAWN, strlen(SPAWN)))
-                return booted() ? BUS_AWAY : BUS_NEVER;
-        return is_one_of(name, never) ? BUS_NEVER : BUS_REFUSED;
+        if (is_in_list(name, away) || !strncmp(name, SPAWN_ERROR_PREFIX, strlen(SPAWN_ERROR_PREFIX)))
+                return is_systemd_available() ? SYSTEMD_ERROR_UNREACHABLE : SYSTEMD_ERROR_PERMANENT;
+        return is_in_list(name, never) ? SYSTEMD_ERROR_PERMANENT : SYSTEMD_ERROR_REFUSED;
 }
 
 /* Returns true if `m` is an error reply, and classifies the error. Sets `trouble` if systemd did not respond,
  * and clears it otherwise. */
-static bool read_error(struct bus *b, sd_bus_message *m, enum bus_error *ret_kind, const char **ret_text)
+static bool read_error(struct systemd_bus *b, sd_bus_message *m, enum systemd_error *ret_kind,
+                       const char **ret_text)
 {
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
 
-        b->trouble[0] = '\0';
+        b->last_error[0] = '\0';
         if (!error)
                 return false;
-        *ret_kind = kind_of(error->name);
+        *ret_kind = classify_error(error->name);
         *ret_text = error->message ? error->message : error->name;
-        if (*ret_kind == BUS_AWAY)
-                snprintf(b->trouble, sizeof(b->trouble), "systemd does not respond: %s", *ret_text);
+        if (*ret_kind == SYSTEMD_ERROR_UNREACHABLE)
+                snprintf(b->last_error, sizeof(b->last_error), "systemd does not respond: %s", *ret_text);
         return true;
 }
 
 /* Stores the unit's primary name and object path. Returns 1 if the path has changed, so that the signal match
  * must be renewed, 0 if it has not, or -ENOMEM. */
-static int take_names(struct bus_unit *u, const char *id, const char *path)
+static int store_unit_identity(struct systemd_unit *u, const char *id, const char *path)
 {
         if (u->path && !strcmp(u->path, path))
                 return 0;
@@ -456,59 +461,59 @@ static int take_names(struct bus_unit *u, const char *id, const char *path)
         return 1;
 }
 
-static bool is_access_denied(const struct bus *b, sd_bus_message *m)
+static bool is_access_denied(const struct systemd_bus *b, sd_bus_message *m)
 {
         const sd_bus_error *e = b->lib.sd_bus_message_get_error(m);
 
         return e && e->name && strcmp(e->name, "org.freedesktop.DBus.Error.AccessDenied") == 0;
 }
 
-static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus_unit *u = user;
-        struct bus_unit_state state;
+        struct systemd_unit *u = user;
+        struct systemd_unit_state state;
         const char *id, *about, *load, *follows, *path, *job_path, *text;
-        enum bus_error error;
+        enum systemd_error error;
         uint32_t job;
         int r;
 
         (void)ret_error;
-        u->look = u->b->lib.sd_bus_slot_unref(u->look);
+        u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
         if (read_error(u->b, m, &error, &text)) {
-                /* If access is denied, the unit itself might be fine. Report BUS_REFUSED, because BUS_NEVER
+                /* If access is denied, the unit itself might be fine. Report SYSTEMD_ERROR_REFUSED, because SYSTEMD_ERROR_PERMANENT
                  * would mean that the unit is unusable. */
-                bool denied = error == BUS_NEVER && is_access_denied(u->b, m);
-                u->events->on_look_failed(u->user, denied ? BUS_REFUSED : error, text);
+                bool denied = error == SYSTEMD_ERROR_PERMANENT && is_access_denied(u->b, m);
+                u->events->on_query_failed(u->user, denied ? SYSTEMD_ERROR_REFUSED : error, text);
                 return 0;
         }
         r = u->b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, &id, &about, &load, &state.active,
                                           &state.sub, &follows, &path, &job, &state.job, &job_path);
         if (r < 0) {
-                u->events->on_look_failed(u->user, BUS_REFUSED,
-                                          "cannot parse systemd's reply to a query about the unit");
+                u->events->on_query_failed(u->user, SYSTEMD_ERROR_REFUSED,
+                                           "cannot parse systemd's reply to a query about the unit");
                 return 0;
         }
         if (r == 0) {
-                u->events->on_look_failed(
-                        u->user, BUS_NEVER,
+                u->events->on_query_failed(
+                        u->user, SYSTEMD_ERROR_PERMANENT,
                         "systemd does not accept the configured name as a unit name; correct the name of the service section");
                 return 0;
         }
-        r = take_names(u, id, path);
+        r = store_unit_identity(u, id, path);
         if (r > 0)
-                r = listen_to_unit(u);
-        /* If listen_to_unit() has just subscribed to the unit's signals, query the state again, because a
+                r = subscribe_to_unit(u);
+        /* If subscribe_to_unit() has just subscribed to the unit's signals, query the state again, because a
          * change just before the subscription would otherwise be missed. Also send a query that was requested
          * while this one was in progress. */
-        if (r > 0 || u->look_again)
-                bus_look(u);
+        if (r > 0 || u->query_again)
+                systemd_unit_query_state(u);
         u->events->on_state(u->user, &state);
         return 0;
 }
 
 static int on_unit_properties(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus_unit *u = user;
+        struct systemd_unit *u = user;
         const sd_bus_error *error = u->b->lib.sd_bus_message_get_error(m);
         struct unit_command command;
 
@@ -525,8 +530,8 @@ static int on_unit_properties(sd_bus_message *m, void *user, sd_bus_error *ret_e
 
 static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus_unit *u = user;
-        struct bus *b = u->b;
+        struct systemd_unit *u = user;
+        struct systemd_bus *b = u->b;
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
         const char *load = "bad-name"; /* systemd omits an invalid name from its reply. */
         const char *path = NULL;
@@ -540,106 +545,111 @@ static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
                 u->events->on_load_failed(u->user, "cannot parse systemd's reply to a query about the unit");
         else if (strcmp(load, "loaded") != 0)
                 u->events->on_load_state(u->user, load, &(struct unit_command){0});
-        else if (b->lib.sd_bus_call_method_async(b->bus, &u->load_query, MANAGER, path, PROPERTIES, "GetAll",
-                                                 on_unit_properties, u, "s", "") < 0)
+        else if (b->lib.sd_bus_call_method_async(b->bus, &u->load_query, SYSTEMD_BUS_NAME, path,
+                                                 PROPERTIES_INTERFACE, "GetAll", on_unit_properties, u, "s",
+                                                 "") < 0)
                 u->events->on_load_failed(u->user, "cannot request the properties of the unit");
         return 0;
 }
 
-static int on_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+static int on_command_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus_unit *u = user;
+        struct systemd_unit *u = user;
         const char *text = "";
-        enum bus_error error;
+        enum systemd_error error;
 
         (void)ret_error;
         u->call = u->b->lib.sd_bus_slot_unref(u->call);
         if (read_error(u->b, m, &error, &text)) {
-                u->events->on_order_failed(u->user, u->order, error, text);
+                u->events->on_command_failed(u->user, u->command, error, text);
                 return 0;
         }
-        if ((u->order == BUS_START || u->order == BUS_STOP) &&
+        if ((u->command == SYSTEMD_START || u->command == SYSTEMD_STOP) &&
             u->b->lib.sd_bus_message_read(m, "o", &text) < 0)
                 text = "";
-        u->events->on_taken(u->user, u->order, text);
+        u->events->on_command_accepted(u->user, u->command, text);
         return 0;
 }
 
 /* ---- Requests to systemd ---- */
 
-static int sent(struct bus *b, int r)
+static int handle_send_result(struct systemd_bus *b, int r)
 {
         if (r < 0) {
-                snprintf(b->trouble, sizeof(b->trouble), "cannot send a request to systemd: %s",
+                snprintf(b->last_error, sizeof(b->last_error), "cannot send a request to systemd: %s",
                          strerror(-r));
                 return r;
         }
         if (!b->processing)
-                arm(b);
+                update_poll_and_timer(b);
         return 0;
 }
 
-int bus_look(struct bus_unit *u)
+int systemd_unit_query_state(struct systemd_unit *u)
 {
-        struct bus *b = u->b;
+        struct systemd_bus *b = u->b;
         int r = b->bus ? 0 : connect_bus(b);
 
         if (r < 0)
                 return r;
         /* Do not replace a pending query: if changes arrived faster than replies, no query would finish. */
-        u->look_again = u->look != NULL;
-        if (u->look)
+        u->query_again = u->state_query != NULL;
+        if (u->state_query)
                 return 0;
-        return sent(b,
-                    b->lib.sd_bus_call_method_async(b->bus, &u->look, MANAGER, MANAGER_PATH, MANAGER_METHODS,
-                                                    "ListUnitsByNames", on_looked, u, "as", 1, u->name));
+        return handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->state_query,
+                                                                     SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                                     MANAGER_INTERFACE, "ListUnitsByNames",
+                                                                     on_state_reply, u, "as", 1, u->name));
 }
 
-int bus_query_load(struct bus_unit *u)
+int systemd_unit_query_load_state(struct systemd_unit *u)
 {
-        struct bus *b = u->b;
+        struct systemd_bus *b = u->b;
 
         if (!b->bus) {
                 int r = connect_bus(b);
                 if (r < 0)
                         return r;
-                /* The reconnection timer normally calls `on_again` for all units after it has reconnected.
+                /* The reconnection timer normally calls `on_reconnected` for all units after it has reconnected.
                  * connect_bus() has just canceled that timer, so notify the units here. */
-                tell_again(b);
+                notify_reconnected(b);
         }
         u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
-        return sent(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, MANAGER, MANAGER_PATH,
-                                                       MANAGER_METHODS, "ListUnitsByNames", on_load_state, u,
-                                                       "as", 1, u->name));
+        return handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, SYSTEMD_BUS_NAME,
+                                                                     MANAGER_PATH, MANAGER_INTERFACE,
+                                                                     "ListUnitsByNames", on_load_state, u,
+                                                                     "as", 1, u->name));
 }
 
-int bus_order(struct bus_unit *u, enum bus_order order)
+int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order)
 {
-        struct bus *b = u->b;
+        struct systemd_bus *b = u->b;
         int r = b->bus ? 0 : connect_bus(b);
 
         if (r < 0)
                 return r;
         u->call = b->lib.sd_bus_slot_unref(u->call);
-        u->order = order;
-        if (order == BUS_KILL)
-                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, MANAGER, MANAGER_PATH, MANAGER_METHODS,
-                                                    "KillUnit", on_reply, u, "ssi", u->name, "all",
-                                                    (int32_t)SIGKILL);
-        else if (order == BUS_FREEZE || order == BUS_THAW)
-                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, MANAGER, MANAGER_PATH, MANAGER_METHODS,
-                                                    order == BUS_FREEZE ? "FreezeUnit" : "ThawUnit", on_reply,
-                                                    u, "s", u->name);
+        u->command = order;
+        if (order == SYSTEMD_KILL)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE, "KillUnit", on_command_reply, u, "ssi",
+                                                    u->name, "all", (int32_t)SIGKILL);
+        else if (order == SYSTEMD_FREEZE || order == SYSTEMD_THAW)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE,
+                                                    order == SYSTEMD_FREEZE ? "FreezeUnit" : "ThawUnit",
+                                                    on_command_reply, u, "s", u->name);
         else
-                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, MANAGER, MANAGER_PATH, MANAGER_METHODS,
-                                                    order == BUS_START ? "StartUnit" : "StopUnit", on_reply,
-                                                    u, "ss", u->name, "replace");
-        return sent(b, r);
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
+                                                    MANAGER_INTERFACE,
+                                                    order == SYSTEMD_START ? "StartUnit" : "StopUnit",
+                                                    on_command_reply, u, "ss", u->name, "replace");
+        return handle_send_result(b, r);
 }
 
-static int on_kept(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+static int on_companion_unit_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
-        struct bus *b = user;
+        struct systemd_bus *b = user;
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
 
         (void)ret_error;
@@ -650,31 +660,31 @@ static int on_kept(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         return 0;
 }
 
-/* Builds the name of the companion unit for bus_keep(). '@' is replaced so that the name never denotes a
+/* Builds the name of the companion unit for systemd_unit_delay_shutdown(). '@' is replaced so that the name never denotes a
  * template instance. */
-static void keeper_name(const struct bus_unit *u, char name[static KEEPER_NAME])
+static void format_companion_name(const struct systemd_unit *u, char name[static COMPANION_NAME_SIZE])
 {
-        size_t length = strlen(u->name), suffix = strlen(SERVICE);
-        bool service = length > suffix && !strcmp(u->name + length - suffix, SERVICE);
+        size_t length = strlen(u->name), suffix = strlen(SERVICE_SUFFIX);
+        bool service = length > suffix && !strcmp(u->name + length - suffix, SERVICE_SUFFIX);
 
-        text_format(name, KEEPER_NAME, "haven-keeps-%s%s", u->name, service ? "" : SERVICE);
+        text_format(name, COMPANION_NAME_SIZE, "haven-keeps-%s%s", u->name, service ? "" : SERVICE_SUFFIX);
         for (char *c = strchr(name, '@'); c; c = strchr(c, '@'))
                 *c = '-';
 }
 
-void bus_keep(struct bus_unit *u, const char *lock)
+void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
 {
         static const char properties[] = "ssa(sv)a(sa(sv))";
-        struct bus *b = u->b;
-        char name[KEEPER_NAME], about[KEEPER_NAME];
+        struct systemd_bus *b = u->b;
+        char name[COMPANION_NAME_SIZE], about[COMPANION_NAME_SIZE];
 
         if (!b->bus)
                 return;
-        keeper_name(u, name);
+        format_companion_name(u, name);
         snprintf(about, sizeof(about), "Keeps %s running until haven stops it", u->name);
         /* clang-format off */
-        sent(b, b->lib.sd_bus_call_method_async(
-                b->bus, NULL, MANAGER, MANAGER_PATH, MANAGER_METHODS, "StartTransientUnit", on_kept, b,
+        handle_send_result(b, b->lib.sd_bus_call_method_async(
+                b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, "StartTransientUnit", on_companion_unit_reply, b,
                 properties, name, "fail", 10,
                 "Description", "s", about,
                 "DefaultDependencies", "b", 0, /* The default dependencies would pull in sysinit.target. */
@@ -684,8 +694,8 @@ void bus_keep(struct bus_unit *u, const char *lock)
                 "PartOf", "as", 1, "havend.service",
                 "Type", "s", "oneshot",
                 "RemainAfterExit", "b", 1,
-                "TimeoutStopUSec", "t", KEEP_MOST,
-                "ExecStop", "a(sasb)", 1, FLOCK, 4, FLOCK, "--shared", lock, "/bin/true", 1,
+                "TimeoutStopUSec", "t", COMPANION_STOP_TIMEOUT,
+                "ExecStop", "a(sasb)", 1, FLOCK_PATH, 4, FLOCK_PATH, "--shared", lock, "/bin/true", 1,
                 0));
         /* clang-format on */
 }

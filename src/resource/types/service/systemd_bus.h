@@ -1,7 +1,7 @@
 /* haven-core's D-Bus connection to the systemd manager, for the resource type `service`.
  *
  * libsystemd is loaded only when the first service needs it. One connection serves all services of an engine.
- * If the connection breaks, it is reestablished, and every unit gets `on_again` so that it can repeat its
+ * If the connection breaks, it is reestablished, and every unit gets `on_reconnected` so that it can repeat its
  * request. The same happens when systemd itself has left the bus and returned.
  *
  * A unit can have several names, but systemd's signals use only the primary name. This module therefore never
@@ -16,78 +16,79 @@
 #include <stdbool.h>
 #include <uv.h>
 
-struct bus;
-struct bus_unit;
+struct systemd_bus;
+struct systemd_unit;
 struct unit_command;
 
-enum bus_order {
-        BUS_START,
-        BUS_STOP,
-        BUS_KILL,   /* Send SIGKILL to all processes of the unit. */
-        BUS_FREEZE, /* systemd replies when all processes of the unit are frozen. */
-        BUS_THAW,
+enum systemd_command {
+        SYSTEMD_START,
+        SYSTEMD_STOP,
+        SYSTEMD_KILL,   /* Send SIGKILL to all processes of the unit. */
+        SYSTEMD_FREEZE, /* systemd replies when all processes of the unit are frozen. */
+        SYSTEMD_THAW,
 };
 
 /* A snapshot of the state of a unit. */
-struct bus_unit_state {
+struct systemd_unit_state {
         const char *active; /* ActiveState: active, inactive, activating, ... */
         const char *sub;    /* SubState: running, auto-restart, ... */
         const char *job;    /* The type of the queued job (start, stop, restart, ...), or "". */
 };
 
-enum bus_error {
-        BUS_AWAY,    /* It is unknown whether systemd received the request; repeat it. */
-        BUS_NEVER,   /* A retry cannot help, for example because the unit is missing or masked. */
-        BUS_REFUSED, /* Any other refusal by systemd. */
+enum systemd_error {
+        SYSTEMD_ERROR_UNREACHABLE, /* It is unknown whether systemd received the request; repeat it. */
+        SYSTEMD_ERROR_PERMANENT, /* A retry cannot help, for example because the unit is missing or masked. */
+        SYSTEMD_ERROR_REFUSED,   /* Any other refusal by systemd. */
 };
 
-struct bus_unit_events {
-        void (*on_state)(void *user, const struct bus_unit_state *state);
+struct systemd_unit_callbacks {
+        void (*on_state)(void *user, const struct systemd_unit_state *state);
         /* systemd has accepted the command. `job` is the object path of the queued job, or "" for
          * a command that needs no job. */
-        void (*on_taken)(void *user, enum bus_order order, const char *job);
-        /* A property of the unit has changed. Call bus_look() to get the new state. */
+        void (*on_command_accepted)(void *user, enum systemd_command order, const char *job);
+        /* A property of the unit has changed. Call systemd_unit_query_state() to get the new state. */
         void (*on_changed)(void *user);
         /* A job has finished. `result` is "done", "failed", "canceled", "timeout", "dependency", "skipped" or
          * similar. `own` is true if the job was for this unit, regardless of who requested it. */
-        void (*on_job)(void *user, const char *job, bool own, const char *result);
+        void (*on_job_finished)(void *user, const char *job, bool own, const char *result);
         /* The connection to systemd is back after an interruption. Earlier requests might never be answered,
          * and signals might have been missed. */
-        void (*on_again)(void *user);
-        /* The reply to bus_query_load(): the unit's LoadState, and its command, which is empty unless the
+        void (*on_reconnected)(void *user);
+        /* The reply to systemd_unit_query_load_state(): the unit's LoadState, and its command, which is empty unless the
          * unit is loaded. */
         void (*on_load_state)(void *user, const char *load_state, const struct unit_command *command);
         void (*on_load_failed)(void *user, const char *error);
         /* A query or command has failed. `text` is the error message, usually from systemd. */
-        void (*on_look_failed)(void *user, enum bus_error error, const char *text);
-        void (*on_order_failed)(void *user, enum bus_order order, enum bus_error error, const char *text);
+        void (*on_query_failed)(void *user, enum systemd_error error, const char *text);
+        void (*on_command_failed)(void *user, enum systemd_command order, enum systemd_error error,
+                                  const char *text);
 };
 
 /* Creates the connection object, or returns NULL if memory runs out. The connection to systemd is not opened
  * until the first request for a unit. */
-struct bus *bus_new(uv_loop_t *loop);
+struct systemd_bus *systemd_bus_new(uv_loop_t *loop);
 /* Closes the connection and frees `b`. All units of the bus must have been freed before this call. */
-void bus_free(struct bus *b);
+void systemd_bus_free(struct systemd_bus *b);
 
 /* Registers a unit. `events` must remain valid until the unit is freed. Returns NULL if memory runs out. */
-struct bus_unit *bus_unit_new(struct bus *b, const char *unit, const struct bus_unit_events *events,
-                              void *user);
-void bus_unit_free(struct bus_unit *u);
+struct systemd_unit *systemd_unit_new(struct systemd_bus *b, const char *unit,
+                                      const struct systemd_unit_callbacks *events, void *user);
+void systemd_unit_free(struct systemd_unit *u);
 
-/* bus_look() asks systemd for the state of the unit, and bus_order() sends a command for the unit. The result
+/* systemd_unit_query_state() asks systemd for the state of the unit, and systemd_unit_send_command() sends a command for the unit. The result
  * arrives later through a callback, never before the function has returned. If the reply to an earlier
- * command is still outstanding, bus_order() discards that reply. If a query is already in progress,
- * bus_look() schedules another one after it.
+ * command is still outstanding, systemd_unit_send_command() discards that reply. If a query is already in progress,
+ * systemd_unit_query_state() schedules another one after it.
  *
- * Both return 0, or a negative errno if there is currently no connection. bus_trouble() then gives the
- * reason, and `on_again` is called once the connection is up. -EAGAIN means that an earlier connection was
+ * Both return 0, or a negative errno if there is currently no connection. systemd_bus_last_error() then gives the
+ * reason, and `on_reconnected` is called once the connection is up. -EAGAIN means that an earlier connection was
  * lost, and -ENXIO that systemd is not running on this machine. */
-int bus_look(struct bus_unit *u);
-int bus_order(struct bus_unit *u, enum bus_order order);
+int systemd_unit_query_state(struct systemd_unit *u);
+int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order);
 /* Asks whether systemd can load the unit, and which command the unit runs. The query is independent of
- * bus_look(), and has the same return values. The reply to an earlier query is discarded. If the connection
+ * systemd_unit_query_state(), and has the same return values. The reply to an earlier query is discarded. If the connection
  * breaks, no reply arrives. */
-int bus_query_load(struct bus_unit *u);
+int systemd_unit_query_load_state(struct systemd_unit *u);
 /* Keeps the unit running during a system shutdown for as long as any process holds an exclusive flock(2) on
  * the file `lock`. Without this, systemd would stop the unit at the same time as havend, before haven has
  * moved it to another node.
@@ -96,6 +97,6 @@ int bus_query_load(struct bus_unit *u);
  * companion unit is ordered after this unit, so systemd stops this unit only when the companion has stopped.
  * The companion unit is harmless once haven no longer manages the unit, because no process holds the lock
  * then. */
-void bus_keep(struct bus_unit *u, const char *lock);
+void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock);
 /* Returns the reason why systemd is currently unreachable, or "" while it responds. */
-const char *bus_trouble(const struct bus *b);
+const char *systemd_bus_last_error(const struct systemd_bus *b);

@@ -6,19 +6,19 @@
 
 #include <string.h>
 
-struct parser {
-        const struct bus_library *lib;
+struct property_parser {
+        const struct libsystemd *lib;
         sd_bus_message *m;
         struct unit_command *command;
         bool has_own_root, has_own_paths, has_dynamic_user;
-        bool knows_freezer, can_freeze, is_oneshot;
+        bool has_can_freeze, can_freeze, is_oneshot;
 };
 
 /* The read_*() functions below parse the properties in the table `properties`. When one is called, the
  * message is positioned inside the property's value. The function need not read the whole value, because the
  * caller skips the rest. */
 
-static int read_start(struct parser *p)
+static int read_exec_start(struct property_parser *p)
 {
         const char *program = "";
         int may_fail = 0, r = p->lib->sd_bus_message_enter_container(p->m, 'r', "sasbttttuii");
@@ -39,7 +39,7 @@ static int read_start(struct parser *p)
         return p->lib->sd_bus_message_exit_container(p->m);
 }
 
-static int read_preparation(struct parser *p)
+static int read_exec_start_pre(struct property_parser *p)
 {
         p->command->has_preparation |= p->lib->sd_bus_message_at_end(p->m, false) == 0;
         return 0;
@@ -47,7 +47,7 @@ static int read_preparation(struct parser *p)
 
 /* Sets `has_preparation` if the unit depends on a mount or a service. The mounts of / and /tmp are ignored,
  * because systemd adds them to many units automatically. */
-static int read_dependencies(struct parser *p)
+static int read_dependencies(struct property_parser *p)
 {
         const char *unit;
         int r;
@@ -62,13 +62,13 @@ static int read_dependencies(struct parser *p)
         return r;
 }
 
-static int read_paths(struct parser *p)
+static int read_private_paths(struct property_parser *p)
 {
         p->has_own_paths |= p->lib->sd_bus_message_at_end(p->m, false) == 0;
         return 0;
 }
 
-static int read_root(struct parser *p)
+static int read_root_directory(struct property_parser *p)
 {
         const char *root = "";
         int r = p->lib->sd_bus_message_read(p->m, "s", &root);
@@ -78,7 +78,7 @@ static int read_root(struct parser *p)
 }
 
 /* Reads the user name. A numeric user is ignored, because the check looks users up by name. */
-static int read_user(struct parser *p)
+static int read_user(struct property_parser *p)
 {
         const char *user = "";
         int r = p->lib->sd_bus_message_read(p->m, "s", &user);
@@ -88,7 +88,7 @@ static int read_user(struct parser *p)
         return r;
 }
 
-static int read_dynamic_user(struct parser *p)
+static int read_dynamic_user(struct property_parser *p)
 {
         int dynamic = 0, r = p->lib->sd_bus_message_read(p->m, "b", &dynamic);
 
@@ -96,16 +96,16 @@ static int read_dynamic_user(struct parser *p)
         return r;
 }
 
-static int read_can_freeze(struct parser *p)
+static int read_can_freeze(struct property_parser *p)
 {
         int can = 0, r = p->lib->sd_bus_message_read(p->m, "b", &can);
 
-        p->knows_freezer = true;
+        p->has_can_freeze = true;
         p->can_freeze = can;
         return r;
 }
 
-static int read_type(struct parser *p)
+static int read_service_type(struct property_parser *p)
 {
         const char *type = "";
         int r = p->lib->sd_bus_message_read(p->m, "s", &type);
@@ -114,9 +114,9 @@ static int read_type(struct parser *p)
         return r;
 }
 
-static const char *freeze_obstacle(const struct parser *p)
+static const char *find_freeze_blocker(const struct property_parser *p)
 {
-        if (!p->knows_freezer)
+        if (!p->has_can_freeze)
                 return "freezing a unit requires systemd 246 or later";
         if (!p->can_freeze)
                 return "systemd cannot freeze a unit of this type";
@@ -125,29 +125,29 @@ static const char *freeze_obstacle(const struct parser *p)
 
 static const struct property {
         const char *name, *type;
-        int (*read)(struct parser *p);
+        int (*read)(struct property_parser *p);
 } properties[] = {
-        {"ExecStart", "a(sasbttttuii)", read_start},
-        {"ExecStartPre", "a(sasbttttuii)", read_preparation},
+        {"ExecStart", "a(sasbttttuii)", read_exec_start},
+        {"ExecStartPre", "a(sasbttttuii)", read_exec_start_pre},
         {"Requires", "as", read_dependencies},
         {"Wants", "as", read_dependencies},
         {"BindsTo", "as", read_dependencies},
         {"CanFreeze", "b", read_can_freeze},
-        {"Type", "s", read_type},
+        {"Type", "s", read_service_type},
         {"User", "s", read_user},
         {"DynamicUser", "b", read_dynamic_user},
-        {"RootDirectory", "s", read_root},
-        {"RootImage", "s", read_root},
-        {"BindPaths", "a(ssbt)", read_paths},
-        {"BindReadOnlyPaths", "a(ssbt)", read_paths},
-        {"MountImages", "a(ssba(ss))", read_paths},
-        {"ExtensionImages", "a(sba(ss))", read_paths},
-        {"ExtensionDirectories", "as", read_paths},
-        {"ExecSearchPath", "as", read_paths},
+        {"RootDirectory", "s", read_root_directory},
+        {"RootImage", "s", read_root_directory},
+        {"BindPaths", "a(ssbt)", read_private_paths},
+        {"BindReadOnlyPaths", "a(ssbt)", read_private_paths},
+        {"MountImages", "a(ssba(ss))", read_private_paths},
+        {"ExtensionImages", "a(sba(ss))", read_private_paths},
+        {"ExtensionDirectories", "as", read_private_paths},
+        {"ExecSearchPath", "as", read_private_paths},
 };
 
 /* Skips the rest of the current container, and leaves it. */
-static int leave(const struct parser *p)
+static int exit_container(const struct property_parser *p)
 {
         int r = 0;
 
@@ -156,7 +156,7 @@ static int leave(const struct parser *p)
         return r < 0 ? r : p->lib->sd_bus_message_exit_container(p->m);
 }
 
-static int read_value(struct parser *p, const struct property *property)
+static int read_property_value(struct property_parser *p, const struct property *property)
 {
         bool is_array = property->type[0] == 'a';
         int r = p->lib->sd_bus_message_enter_container(p->m, 'v', property->type);
@@ -166,24 +166,24 @@ static int read_value(struct parser *p, const struct property *property)
         if (r >= 0)
                 r = property->read(p);
         if (r >= 0 && is_array)
-                r = leave(p);
-        return r < 0 ? r : leave(p);
+                r = exit_container(p);
+        return r < 0 ? r : exit_container(p);
 }
 
-static int read_property(struct parser *p)
+static int read_property(struct property_parser *p)
 {
         const char *name = "";
         int r = p->lib->sd_bus_message_read(p->m, "s", &name);
 
-        for (size_t i = 0; r >= 0 && i < COUNT(properties); i++)
+        for (size_t i = 0; r >= 0 && i < ARRAY_SIZE(properties); i++)
                 if (strcmp(name, properties[i].name) == 0)
-                        r = read_value(p, &properties[i]);
-        return r < 0 ? r : leave(p);
+                        r = read_property_value(p, &properties[i]);
+        return r < 0 ? r : exit_container(p);
 }
 
-int unit_command_read(const struct bus_library *lib, sd_bus_message *m, struct unit_command *ret_command)
+int unit_command_read(const struct libsystemd *lib, sd_bus_message *m, struct unit_command *ret_command)
 {
-        struct parser p = {.lib = lib, .m = m, .command = ret_command};
+        struct property_parser p = {.lib = lib, .m = m, .command = ret_command};
         int r = lib->sd_bus_message_enter_container(m, 'a', "{sv}");
 
         *ret_command = (struct unit_command){0};
@@ -193,6 +193,6 @@ int unit_command_read(const struct bus_library *lib, sd_bus_message *m, struct u
                 ret_command->program[0] = '\0';
         if (p.has_own_root || p.has_dynamic_user)
                 ret_command->user[0] = '\0';
-        ret_command->freeze_obstacle = freeze_obstacle(&p);
+        ret_command->freeze_blocker = find_freeze_blocker(&p);
         return r;
 }

@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <stdbool.h>
 
-struct bus_library;
+struct libsystemd;
 struct sd_bus_message;
 
 struct unit_command {
@@ -14,9 +14,9 @@ struct unit_command {
         char user[LOGIN_NAME_MAX]; /* The user; "" unless that user must exist before the unit starts. */
         /* Another command, service or mount starts first, and might provide the program. */
         bool has_preparation;
-        const char *freeze_obstacle; /* Why systemd cannot freeze the unit's processes, or NULL. */
+        const char *freeze_blocker; /* Why systemd cannot freeze the unit's processes, or NULL. */
 };
 
 /* Reads the reply to GetAll for all interfaces of a unit. Returns 0 or a negative errno. */
-int unit_command_read(const struct bus_library *lib, struct sd_bus_message *m,
+int unit_command_read(const struct libsystemd *lib, struct sd_bus_message *m,
                       struct unit_command *ret_command);

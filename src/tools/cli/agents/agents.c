@@ -14,24 +14,24 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DESCRIPTION (1 << 20)
+#define METADATA_SIZE_MAX (1 << 20)
 /* timeout for the helper haven-agent, which runs the OCF agent with a shorter timeout of its own */
-#define LIMIT span_s(60)
+#define HELPER_TIMEOUT span_s(60)
 
-static int by_name(const void *a, const void *b)
+static int compare_by_name(const void *a, const void *b)
 {
         return strcasecmp(*(char *const *)a, *(char *const *)b);
 }
 
 /* Appends the executables in the provider's directory to the list. Other files are skipped, because some
  * packages install a library next to their agents. */
-static void add_provider(char ***list, size_t *count, const char *provider)
+static void add_provider_agents(char ***list, size_t *count, const char *provider)
 {
-        char path[AGENT_PATH + NAME_MAX];
+        char path[AGENT_PATH_SIZE + NAME_MAX];
         struct dirent *e;
         struct stat st;
 
-        snprintf(path, sizeof(path), "%s/resource.d/%s", agent_root(), provider);
+        snprintf(path, sizeof(path), "%s/resource.d/%s", agent_root_directory(), provider);
         DIR *dir = opendir(path);
         while (dir && (e = readdir(dir))) {
                 if (e->d_name[0] == '.' || fstatat(dirfd(dir), e->d_name, &st, 0) == -1 ||
@@ -45,73 +45,73 @@ static void add_provider(char ***list, size_t *count, const char *provider)
                 closedir(dir);
 }
 
-char **agents_installed(void)
+char **agents_list_installed(void)
 {
-        char path[AGENT_PATH], **list = calloc(1, sizeof(*list));
+        char path[AGENT_PATH_SIZE], **list = calloc(1, sizeof(*list));
         size_t count = 0;
         struct dirent *e;
 
-        snprintf(path, sizeof(path), "%s/resource.d", agent_root());
+        snprintf(path, sizeof(path), "%s/resource.d", agent_root_directory());
         DIR *dir = opendir(path);
         while (dir && (e = readdir(dir)))
                 if (e->d_name[0] != '.')
-                        add_provider(&list, &count, e->d_name);
+                        add_provider_agents(&list, &count, e->d_name);
         if (dir)
                 closedir(dir);
         if (!list)
                 abort();
         list[count] = NULL;
-        qsort(list, count, sizeof(*list), by_name);
+        qsort(list, count, sizeof(*list), compare_by_name);
         return list;
 }
 
-void agents_free(char **list)
+void agents_free_list(char **list)
 {
         for (char **l = list; *l; l++)
                 free(*l);
         free(list);
 }
 
-const char *agents_meant(char *const *list, const char *agent)
+const char *agents_find_similar(char *const *list, const char *agent)
 {
         size_t count = 0;
 
         while (list[count])
                 count++;
-        return nearest(agent, (const char *const *)list, count);
+        return config_suggest_spelling(agent, (const char *const *)list, count);
 }
 
-json_t *agents_describe(const char *agent, char why[static AGENTS_WHY])
+json_t *agents_read_metadata(const char *agent, char why[static AGENTS_ERROR_SIZE])
 {
         char path[PATH_SIZE], root[PATH_SIZE + 16];
         json_t *meta = NULL;
 
-        int error = path_program("haven-agent", path);
-        snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root());
+        int error = path_find_program("haven-agent", path);
+        snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root_directory());
         struct child_run run = {.argv = (char *[]){path, "describe", (char *)agent, NULL},
                                 .env = (char *[]){root, NULL},
-                                .limit = LIMIT,
+                                .limit = HELPER_TIMEOUT,
                                 .errors = true,
-                                .output = malloc(DESCRIPTION),
-                                .size = DESCRIPTION};
+                                .output = malloc(METADATA_SIZE_MAX),
+                                .size = METADATA_SIZE_MAX};
         if (!run.output)
                 abort();
         error = error ? error : child_run(&run);
         if (error)
-                snprintf(why, AGENTS_WHY,
+                snprintf(why, AGENTS_ERROR_SIZE,
                          "cannot run haven-agent: %s; check that haven is installed completely",
                          strerror(-error));
         else if (run.status != 0)
-                snprintf(why, AGENTS_WHY, "%.*s", (int)strcspn(run.output, "\n"), run.output);
+                snprintf(why, AGENTS_ERROR_SIZE, "%.*s", (int)strcspn(run.output, "\n"), run.output);
         else if (!(meta = json_loads(run.output, 0, NULL)))
                 snprintf(
-                        why, AGENTS_WHY,
+                        why, AGENTS_ERROR_SIZE,
                         "haven-agent returned invalid JSON; check that haven and haven-agent are of the same release");
         free(run.output);
         return meta;
 }
 
-span agents_time(const json_t *meta, const char *action, span otherwise)
+span agents_recommended_timeout(const json_t *meta, const char *action, span otherwise)
 {
         const json_t *a;
         size_t i;
@@ -126,12 +126,12 @@ span agents_time(const json_t *meta, const char *action, span otherwise)
         return otherwise;
 }
 
-int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
+int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SIZE])
 {
         static char output[65536];
-        char path[AGENT_PATH];
+        char path[AGENT_PATH_SIZE];
         struct child_run run = {.argv = (char *[]){path, (char *)c->action, NULL},
-                                .env = agent_environment(c),
+                                .env = agent_build_environment(c),
                                 .limit = c->timeout,
                                 .errors = true,
                                 .output = output,
@@ -146,7 +146,7 @@ int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
                 free(*e);
         free((void *)run.env);
         if (error) {
-                snprintf(text, AGENT_TEXT, "cannot run the agent: %s", strerror(-error));
+                snprintf(text, AGENT_TEXT_SIZE, "cannot run the agent: %s", strerror(-error));
                 return -1;
         }
         bool exited = run.status != -1 && WIFEXITED(run.status);
@@ -155,6 +155,6 @@ int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
         else
                 snprintf(said, sizeof(said), "status %d",
                          exited ? WEXITSTATUS(run.status) : 128 + WTERMSIG(run.status));
-        agent_explain(run.status, output, said, text);
+        agent_describe_result(run.status, output, said, text);
         return exited ? WEXITSTATUS(run.status) : -1;
 }

@@ -8,35 +8,35 @@
 
 #include <jansson.h>
 
-#define AGENTS_WHY 512
+#define AGENTS_ERROR_SIZE 512
 
 /* Returns the sorted, NULL-terminated list of the agents installed on this machine, with names such as
- * "heartbeat:IPaddr2". The caller frees the list with agents_free(). */
-char **agents_installed(void);
-void agents_free(char **list);
+ * "heartbeat:IPaddr2". The caller frees the list with agents_free_list(). */
+char **agents_list_installed(void);
+void agents_free_list(char **list);
 /* Returns the entry of `list` that is closest to `agent`, which may be an exact match, or NULL if no entry is
  * similar. */
-const char *agents_meant(char *const *list, const char *agent);
+const char *agents_find_similar(char *const *list, const char *agent);
 /* Returns the agent's metadata (resource/agent/metadata.h) as a new reference. On failure, returns NULL and writes the
  * reason to `why`. */
-json_t *agents_describe(const char *agent, char why[static AGENTS_WHY]);
+json_t *agents_read_metadata(const char *agent, char why[static AGENTS_ERROR_SIZE]);
 /* Returns the timeout that the metadata recommends for the action, or `otherwise` if there is none. */
-span agents_time(const json_t *meta, const char *action, span otherwise);
+span agents_recommended_timeout(const json_t *meta, const char *action, span otherwise);
 /* Runs an action of an agent, and writes a human-readable description of the result to `text`. Returns the
  * agent's exit status, or -1 if the agent could not be run, timed out or was killed by a signal. */
-int agents_call(const struct agent_call *c, char text[static AGENT_TEXT]);
+int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SIZE]);
 
 /* Runs the action validate-all for each `ocf` resource that node `self` may run. If `self` is -1, the host
  * name selects the node. Returns false if an agent failed. Defined in validate_all.c. */
-bool agents_validate(const struct config *c, int self);
+bool agents_run_validate_all(const struct config *c, int self);
 
 /* Check all `ocf` sections, or a single one, against the metadata of their agents. Errors and warnings, such
  * as an agent that is missing on this machine, are printed on stderr. Return false if there is an error.
  * Defined in check_parameters.c. */
-bool check_agents(const struct config *c);
-bool check_agent(const struct config *c, const struct config_resource *r);
+bool agents_check_all_resources(const struct config *c);
+bool agents_check_resource(const struct config *c, const struct config_resource *r);
 
 /* Starts and stops a resource on this machine, to test whether its agent follows the OCF rules. `what` is
  * either a whole section, "ocf NAME { ... }", or the NAME of a section in the configuration file `path`. A
  * NULL `path` selects the machine's own configuration. Defined in conformance_test.c. */
-enum cli_status agents_try(const struct arguments *a, const char *what, const char *path);
+enum cli_status agents_test_resource(const struct arguments *a, const char *what, const char *path);

@@ -5,29 +5,30 @@
 
 #include "base/json.h"
 #include "base/text.h"
-#include "config/validate/constraints.h"
 #include "config/output/secret.h"
+#include "config/validate/constraints.h"
 
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define PARAMETERS_MAX 256
-#define TITLE          100 /* maximum length of a parameter's title when it is quoted in a message */
+#define PARAMETERS_MAX   256
+#define TITLE_LENGTH_MAX 100 /* maximum length of a parameter's title when it is quoted in a message */
 
-struct subject {
+struct resource_check {
         const struct config *config;
         const struct config_group *group; /* NULL if the resource is checked on its own */
         const struct config_resource *resource;
         const json_t *meta;
-        bool good;
+        bool valid;
 };
 
-static void say(const struct subject *s, struct config_place where, const char *format, ...)
-        __attribute__((format(printf, 3, 4)));
+static void print_diagnostic(const struct resource_check *s, struct config_location where, const char *format,
+                             ...) __attribute__((format(printf, 3, 4)));
 
-static void say(const struct subject *s, struct config_place where, const char *format, ...)
+static void print_diagnostic(const struct resource_check *s, struct config_location where, const char *format,
+                             ...)
 {
         char text[1024];
         va_list args;
@@ -35,8 +36,8 @@ static void say(const struct subject *s, struct config_place where, const char *
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        text_cut(text);
-        config_print_mistake(stderr, s->config->file[where.file], where.line, text_clean(text));
+        text_trim_partial_utf8(text);
+        config_print_error(stderr, s->config->file[where.file], where.line, text_sanitize(text));
 }
 
 static const json_t *find_parameter(const json_t *meta, const char *name)
@@ -50,26 +51,28 @@ static const json_t *find_parameter(const json_t *meta, const char *name)
 }
 
 /* Reports an unknown parameter, and suggests the most similar agent parameter or haven setting. */
-static void complain_unknown(struct subject *s, struct config_place where, const char *name)
+static void report_unknown_parameter(struct resource_check *s, struct config_location where, const char *name)
 {
-        const char *known[PARAMETERS_MAX + WORDS_MAX];
+        const char *known[PARAMETERS_MAX + SECTION_SETTINGS_MAX];
         const struct config_resource *r = s->resource;
         const json_t *p;
         size_t i, count = 0;
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p) if (count < PARAMETERS_MAX)
                 known[count++] = json_get_string(p, "name");
-        count += words_of("ocf", &known[count]);
-        const char *meant = nearest(name, known, count);
+        count += schema_list_settings("ocf", &known[count]);
+        const char *meant = config_suggest_spelling(name, known, count);
         const char *title = meant ? json_get_string(find_parameter(s->meta, meant), "title") : "";
-        s->good = false;
+        s->valid = false;
         if (meant)
-                say(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s", r->name,
-                    r->ocf.agent, name, meant, title[0] ? " (" : "", TITLE, title, title[0] ? ")" : "");
+                print_diagnostic(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s",
+                                 r->name, r->ocf.agent, name, meant, title[0] ? " (" : "", TITLE_LENGTH_MAX,
+                                 title, title[0] ? ")" : "");
         else
-                say(s, where,
-                    "ocf %s: %s has no parameter '%s'; run 'haven agents %s' to list its parameters", r->name,
-                    r->ocf.agent, name, r->ocf.agent);
+                print_diagnostic(
+                        s, where,
+                        "ocf %s: %s has no parameter '%s'; run 'haven agents %s' to list its parameters",
+                        r->name, r->ocf.agent, name, r->ocf.agent);
 }
 
 /* --- values --- */
@@ -87,13 +90,13 @@ static bool is_boolean(const char *text)
         static const char *const known[] = {"yes", "true",  "1", "on",  "ja",   "y",
                                             "no",  "false", "0", "off", "nein", "n"};
 
-        for (size_t i = 0; i < COUNT(known); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(known); i++)
                 if (strcasecmp(text, known[i]) == 0)
                         return true;
         return false;
 }
 
-static bool is_choice(const json_t *parameter, const char *text)
+static bool is_allowed_choice(const json_t *parameter, const char *text)
 {
         const json_t *choice;
         size_t i;
@@ -105,7 +108,7 @@ static bool is_choice(const json_t *parameter, const char *text)
 
 /* Returns true if the parameter's description mentions `value` in quotes. Such a value is accepted, because
  * some agents declare a parameter as boolean although its description lists further values. */
-static bool is_documented(const json_t *parameter, const char *value)
+static bool is_documented_value(const json_t *parameter, const char *value)
 {
         const char *description = json_get_string(parameter, "text");
         size_t n = strlen(value);
@@ -117,7 +120,7 @@ static bool is_documented(const json_t *parameter, const char *value)
 }
 
 /* Returns a description of the expected value if `text` is invalid, or NULL if it is valid. */
-static const char *wrong_with(const json_t *parameter, const char *text)
+static const char *validate_value(const json_t *parameter, const char *text)
 {
         const char *type = json_get_string(parameter, "type");
 
@@ -125,10 +128,10 @@ static const char *wrong_with(const json_t *parameter, const char *text)
                 return "a number";
         if (strcmp(type, "boolean") == 0 && !is_boolean(text))
                 return "yes or no";
-        return is_choice(parameter, text) ? NULL : "one of the allowed values";
+        return is_allowed_choice(parameter, text) ? NULL : "one of the allowed values";
 }
 
-static void check_parameter(struct subject *s, const char *setting, struct config_place where)
+static void check_parameter(struct resource_check *s, const char *setting, struct config_location where)
 {
         const struct config_resource *r = s->resource;
         const char *value = strchr(setting, '=') + 1;
@@ -137,21 +140,22 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
         snprintf(name, sizeof(name), "%.*s", (int)(value - setting - 1), setting);
         const json_t *p = find_parameter(s->meta, name);
         if (!p) {
-                complain_unknown(s, where, name);
+                report_unknown_parameter(s, where, name);
                 return;
         }
         /* Do not enforce the declared type if the agent's own default violates it. For example, some agents
          * declare a parameter as an integer but have a default that is not a number. */
-        const char *own = json_get_string(p, "default"), *right = wrong_with(p, value);
-        if (!right || !value[0] || (own[0] && wrong_with(p, own)) || is_documented(p, value))
+        const char *own = json_get_string(p, "default"), *right = validate_value(p, value);
+        if (!right || !value[0] || (own[0] && validate_value(p, own)) || is_documented_value(p, value))
                 return;
-        s->good = false;
-        say(s, where, "ocf %s: %s: '%s' is not %s; 'haven agents %s' describes this parameter", r->name, name,
-            secret_is_named(name) ? SECRET_SIGN : value, right, r->ocf.agent);
+        s->valid = false;
+        print_diagnostic(s, where, "ocf %s: %s: '%s' is not %s; 'haven agents %s' describes this parameter",
+                         r->name, name, secret_is_sensitive_name(name) ? REDACT_PLACEHOLDER : value, right,
+                         r->ocf.agent);
 }
 
 /* Returns the value of an agent parameter, or NULL if the parameter is not set. */
-static const char *value_of(const struct config_resource *r, const char *name)
+static const char *get_parameter_value(const struct config_resource *r, const char *name)
 {
         size_t n = strlen(name);
 
@@ -161,7 +165,7 @@ static const char *value_of(const struct config_resource *r, const char *name)
         return NULL;
 }
 
-static void check_required(struct subject *s)
+static void check_required_parameters(struct resource_check *s)
 {
         const struct config_resource *r = s->resource;
         const json_t *p;
@@ -171,32 +175,35 @@ static void check_required(struct subject *s)
         {
                 const char *name = json_get_string(p, "name");
                 if (!json_is_true(json_object_get(p, "required")) || json_get_string(p, "default")[0] ||
-                    value_of(r, name))
+                    get_parameter_value(r, name))
                         continue;
-                s->good = false;
-                say(s, r->place,
-                    "ocf %s: %s requires the parameter %s: %.*s; add the parameter to this ocf section",
-                    r->name, r->ocf.agent, name, TITLE, json_get_string(p, "title"));
+                s->valid = false;
+                print_diagnostic(
+                        s, r->place,
+                        "ocf %s: %s requires the parameter %s: %.*s; add the parameter to this ocf section",
+                        r->name, r->ocf.agent, name, TITLE_LENGTH_MAX, json_get_string(p, "title"));
         }
 }
 
 /* Warns about a timeout that is shorter than the agent recommends. Such a timeout is valid, but may expire
  * when the machine is busy. */
-static void note_time(const struct subject *s, const char *word, span own, const char *action)
+static void warn_if_timeout_short(const struct resource_check *s, const char *word, span own,
+                                  const char *action)
 {
-        span least = agents_time(s->meta, action, SPAN_ZERO);
-        char text[SPAN_TEXT], needed[SPAN_TEXT];
+        span least = agents_recommended_timeout(s->meta, action, SPAN_ZERO);
+        char text[SPAN_TEXT_SIZE], needed[SPAN_TEXT_SIZE];
 
         if (own.us > 0 && own.us < least.us)
-                say(s, s->resource->place,
-                    "ocf %s: %s = %s is shorter than the %s that the agent recommends, so a slow "
-                    "operation might be treated as a failure; increase or remove the setting",
-                    s->resource->name, word, span_format(own, text), span_format(least, needed));
+                print_diagnostic(
+                        s, s->resource->place,
+                        "ocf %s: %s = %s is shorter than the %s that the agent recommends, so a slow "
+                        "operation might be treated as a failure; increase or remove the setting",
+                        s->resource->name, word, span_format(own, text), span_format(least, needed));
 }
 
 /* --- resources that use the same agent --- */
 
-static void note_same(const struct subject *s, const struct config_resource *other)
+static void compare_unique_parameters(const struct resource_check *s, const struct config_resource *other)
 {
         const struct config_resource *r = s->resource;
         const json_t *p;
@@ -204,89 +211,93 @@ static void note_same(const struct subject *s, const struct config_resource *oth
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
         {
-                const char *name = json_get_string(p, "name"), *own = value_of(r, name),
-                           *its = value_of(other, name);
+                const char *name = json_get_string(p, "name"), *own = get_parameter_value(r, name),
+                           *its = get_parameter_value(other, name);
                 if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
-                        say(s, r->place,
-                            "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a unique value; change the value in one of the two sections",
-                            r->name, name, other->name, r->ocf.agent);
+                        print_diagnostic(
+                                s, r->place,
+                                "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a unique value; change the value in one of the two sections",
+                                r->name, name, other->name, r->ocf.agent);
         }
 }
 
 /* Warns if a parameter that the agent declares as unique has the same value in two resources that can run on
  * the same node. Without this warning, the conflict might go unnoticed until a failover brings the two
  * together. */
-static void note_twins(const struct subject *s)
+static void check_unique_parameters(const struct resource_check *s)
 {
         for (size_t g = 0; s->group && g < s->config->group_count; g++) {
                 const struct config_group *group = &s->config->group[g];
-                for (size_t i = 0; judge_share_a_node(s->group, group) && i < group->resource_count; i++) {
+                for (size_t i = 0; config_groups_share_node(s->group, group) && i < group->resource_count;
+                     i++) {
                         const struct config_resource *r = &group->resource[i];
                         if (r == s->resource)
                                 return; /* Report each pair only once, at the later resource. */
                         if (r->kind == RESOURCE_OCF && strcmp(r->ocf.agent, s->resource->ocf.agent) == 0)
-                                note_same(s, r);
+                                compare_unique_parameters(s, r);
                 }
         }
 }
 
 /* --- checking a whole resource --- */
 
-static void say_missing(const struct subject *s, const char *why)
+static void report_missing_agent(const struct resource_check *s, const char *why)
 {
-        char **installed = agents_installed();
+        char **installed = agents_list_installed();
         const struct config_resource *r = s->resource;
-        const char *meant = agents_meant(installed, r->ocf.agent);
-        char path[AGENT_PATH];
+        const char *meant = agents_find_similar(installed, r->ocf.agent);
+        char path[AGENT_PATH_SIZE];
 
         if (meant && strcmp(meant, r->ocf.agent) != 0)
-                say(s, r->place, "ocf %s: agent %s is not installed on this machine; did you mean %s?",
-                    r->name, r->ocf.agent, meant);
+                print_diagnostic(s, r->place,
+                                 "ocf %s: agent %s is not installed on this machine; did you mean %s?",
+                                 r->name, r->ocf.agent, meant);
         else if (meant)
-                say(s, r->place, "ocf %s: cannot read the metadata of agent %s: %s", r->name, r->ocf.agent,
-                    why);
+                print_diagnostic(s, r->place, "ocf %s: cannot read the metadata of agent %s: %s", r->name,
+                                 r->ocf.agent, why);
         else
-                say(s, r->place,
-                    "ocf %s: agent %s is not installed on this machine, so its parameters were not "
-                    "checked; install the agent as %s, or correct the 'agent' setting",
-                    r->name, r->ocf.agent, agent_path(r->ocf.agent, path));
-        agents_free(installed);
+                print_diagnostic(
+                        s, r->place,
+                        "ocf %s: agent %s is not installed on this machine, so its parameters were not "
+                        "checked; install the agent as %s, or correct the 'agent' setting",
+                        r->name, r->ocf.agent, agent_path(r->ocf.agent, path));
+        agents_free_list(installed);
 }
 
-static bool check_one(const struct config *c, const struct config_group *group,
-                      const struct config_resource *r)
+static bool check_ocf_resource(const struct config *c, const struct config_group *group,
+                               const struct config_resource *r)
 {
-        char why[AGENTS_WHY];
-        json_t *meta = agents_describe(r->ocf.agent, why);
-        struct subject s = {.config = c, .group = group, .resource = r, .meta = meta, .good = true};
+        char why[AGENTS_ERROR_SIZE];
+        json_t *meta = agents_read_metadata(r->ocf.agent, why);
+        struct resource_check s = {.config = c, .group = group, .resource = r, .meta = meta, .valid = true};
 
         if (!meta) {
-                say_missing(&s, why);
+                report_missing_agent(&s, why);
                 return true;
         }
         for (size_t i = 0; r->ocf.parameters && r->ocf.parameters[i]; i++)
                 check_parameter(&s, r->ocf.parameters[i], r->ocf.parameter_place[i]);
-        check_required(&s);
-        note_time(&s, "start-timeout", r->start_timeout, "start");
-        note_time(&s, "stop-timeout", r->stop_timeout, "stop");
-        note_time(&s, "monitor-timeout", r->status_timeout, "monitor");
-        note_twins(&s);
+        check_required_parameters(&s);
+        warn_if_timeout_short(&s, "start-timeout", r->start_timeout, "start");
+        warn_if_timeout_short(&s, "stop-timeout", r->stop_timeout, "stop");
+        warn_if_timeout_short(&s, "monitor-timeout", r->status_timeout, "monitor");
+        check_unique_parameters(&s);
         json_decref(meta);
-        return s.good;
+        return s.valid;
 }
 
-bool check_agent(const struct config *c, const struct config_resource *r)
+bool agents_check_resource(const struct config *c, const struct config_resource *r)
 {
-        return check_one(c, NULL, r);
+        return check_ocf_resource(c, NULL, r);
 }
 
-bool check_agents(const struct config *c)
+bool agents_check_all_resources(const struct config *c)
 {
         bool good = true;
 
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (c->group[g].resource[i].kind == RESOURCE_OCF)
-                                good &= check_one(c, &c->group[g], &c->group[g].resource[i]);
+                                good &= check_ocf_resource(c, &c->group[g], &c->group[g].resource[i]);
         return good;
 }

@@ -6,8 +6,8 @@
 #include "config/node_overrides.h"
 #include "config/resource/mac.h"
 #include "config/resource_type.h"
-#include "resource/director/server_farm.h"
 #include "resource/director/ipvs/ipvs.h"
+#include "resource/director/server_farm.h"
 #include "tools/import/import.h"
 
 #include <errno.h>
@@ -21,10 +21,10 @@ struct comparison {
         int differences;
 };
 
-static void differs(struct comparison *c, const struct config_group *g, const char *format, ...)
+static void report_difference(struct comparison *c, const struct config_group *g, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
-static void differs(struct comparison *c, const struct config_group *g, const char *format, ...)
+static void report_difference(struct comparison *c, const struct config_group *g, const char *format, ...)
 {
         va_list args;
 
@@ -36,7 +36,7 @@ static void differs(struct comparison *c, const struct config_group *g, const ch
         c->differences++;
 }
 
-static const struct machine_address *find_here(const struct comparison *c, const struct ip *ip)
+static const struct machine_address *find_local_address(const struct comparison *c, const struct ip *ip)
 {
         for (const struct machine_address *a = c->machine.machine.address; a; a = a->next)
                 if (ip_equal(&a->ip, ip))
@@ -49,16 +49,17 @@ static const struct machine_address *find_here(const struct comparison *c, const
 static void compare_address(struct comparison *c, const struct config_group *g,
                             const struct config_resource *r, const struct machine_address *here)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         ip_format(&r->address.ip, text);
-        if (here->bits != r->address.prefix)
-                differs(c, g, "this machine has %s/%u, but the configuration specifies the prefix length /%u",
-                        text, here->bits, r->address.prefix);
-        const char *device = config_interface(&c->config->node[c->self], r->address.device);
+        if (here->prefix_length != r->address.prefix)
+                report_difference(
+                        c, g, "this machine has %s/%u, but the configuration specifies the prefix length /%u",
+                        text, here->prefix_length, r->address.prefix);
+        const char *device = config_local_interface(&c->config->node[c->self], r->address.device);
         if (device[0] && !config_has_mac(r) && strcmp(device, here->device) != 0)
-                differs(c, g, "%s is on interface %s, but the configuration specifies %s", text, here->device,
-                        device);
+                report_difference(c, g, "%s is on interface %s, but the configuration specifies %s", text,
+                                  here->device, device);
 }
 
 /* Compares the group's virtual IPs, and stores their number in *ret_count. Returns true if all of them are
@@ -72,7 +73,7 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_ADDRESS)
                         continue;
-                const struct machine_address *here = find_here(c, &r->address.ip);
+                const struct machine_address *here = find_local_address(c, &r->address.ip);
                 ++*ret_count;
                 if (here)
                         compare_address(c, g, r, here);
@@ -80,48 +81,51 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
                 found = here ? r->name : found;
         }
         if (missing && found)
-                differs(c, g,
+                report_difference(
+                        c, g,
                         "this machine currently has virtual IP %s but not %s; haven would keep all virtual IPs of the group together on one node, so put addresses that must run on different nodes into separate groups",
                         found, missing);
         return found && !missing;
 }
 
-static void compare_tables(struct comparison *c, const struct config_group *g, const struct table *wanted,
-                           const struct table *actual)
+static void compare_ipvs_tables(struct comparison *c, const struct config_group *g,
+                                const struct lb_table *wanted, const struct lb_table *actual)
 {
-        struct changes changes = {0};
-        char text[CHANGE_TEXT];
+        struct lb_change_list changes = {0};
+        char text[CHANGE_TEXT_SIZE];
 
-        if (changes_between(wanted, actual, NULL, false, &changes) == 0) {
+        if (lb_table_diff(wanted, actual, NULL, false, &changes) == 0) {
                 for (size_t i = 0; i < changes.count; i++)
-                        differs(c, g, "haven would change the IPVS table: %s",
-                                change_format(&changes.change[i], text));
+                        report_difference(c, g, "haven would change the IPVS table: %s",
+                                          lb_change_format(&changes.change[i], text));
                 if (changes.count == 0)
                         printf("group %s: the IPVS table matches the configuration (%zu virtual services)\n",
                                g->name, wanted->count);
                 if (changes.foreign)
-                        differs(c, g,
+                        report_difference(
+                                c, g,
                                 "%zu IPVS virtual services on this machine are not in the configuration; list them with 'ipvsadm -Sn'",
                                 changes.foreign);
         }
-        changes_free(&changes);
+        lb_change_list_free(&changes);
 }
 
 static void compare_director(struct comparison *c, const struct config_group *g,
                              const struct config_director *d)
 {
-        struct table wanted = {0}, actual = {0};
-        char why[PLAN_WHY];
-        struct ipvs kernel;
-        struct plan plan;
+        struct lb_table wanted = {0}, actual = {0};
+        char why[PLAN_ERROR_SIZE];
+        struct ipvs_client kernel;
+        struct director_plan plan;
         int error = ipvs_open(&kernel);
 
         if (error == 0) {
-                error = ipvs_read(&kernel, &actual);
+                error = ipvs_read_table(&kernel, &actual);
                 ipvs_close(&kernel);
         }
         if (error)
-                differs(c, g,
+                report_difference(
+                        c, g,
                         "cannot read the kernel's IPVS table (%s), so the table is assumed to differ; run this command as root, with the module ip_vs loaded",
                         strerror(-error));
         if (!error && plan_from_config(d, &plan, why) == 0) {
@@ -129,14 +133,14 @@ static void compare_director(struct comparison *c, const struct config_group *g,
                 if (farm)
                         /* Take the health of the real servers from the kernel's current table, as the product
                          * that is being replaced has set it. This command runs no health checks. */
-                        farm_find(farm, &actual);
-                if (farm && farm_table(farm, instant_now(), &wanted) == 0)
-                        compare_tables(c, g, &wanted, &actual);
+                        farm_adopt_kernel_state(farm, &actual);
+                if (farm && farm_build_table(farm, instant_now(), &wanted) == 0)
+                        compare_ipvs_tables(c, g, &wanted, &actual);
                 farm_free(farm);
                 plan_free(&plan);
         }
-        table_free(&wanted);
-        table_free(&actual);
+        lb_table_free(&wanted);
+        lb_table_free(&actual);
 }
 
 static void compare_group(struct comparison *c, const struct config_group *g)
@@ -150,14 +154,17 @@ static void compare_group(struct comparison *c, const struct config_group *g)
                 printf("group %s has no virtual IP, so haven cannot determine which node currently runs the group; check that manually before you start havend\n",
                        g->name);
         else if (here && !listed)
-                differs(c, g,
+                report_difference(
+                        c, g,
                         "the group is active on this machine, but its 'nodes' setting does not include %s; add this node to that setting",
                         self);
         else if (here && g->node[0] != c->self)
-                differs(c, g, "the group is active on %s, but haven would run it on its preferred node %s",
+                report_difference(
+                        c, g, "the group is active on %s, but haven would run it on its preferred node %s",
                         self, first);
         else if (!here && g->node[0] == c->self)
-                differs(c, g,
+                report_difference(
+                        c, g,
                         "the group is currently not active on this machine, but haven would run it here because this machine is its preferred node");
         else
                 printf("group %s: %s, which matches the configuration\n", g->name,
@@ -170,7 +177,7 @@ static void compare_group(struct comparison *c, const struct config_group *g)
                         compare_director(c, g, config_director_of(&g->resource[i]));
 }
 
-static bool is_in_file(const struct config *c, const struct ip *ip)
+static bool is_configured_address(const struct config *c, const struct ip *ip)
 {
         for (size_t n = 0; n < c->node_count; n++)
                 for (size_t l = 0; l < LINKS_MAX; l++)
@@ -188,36 +195,37 @@ static bool is_in_file(const struct config *c, const struct ip *ip)
 /* Reports addresses that look like virtual IPs but are not in the configuration. An address is probably a
  * virtual IP if the interface already has another address in the same subnet, or if the address has a host
  * prefix (/32 or /128). */
-static void find_others(struct comparison *c)
+static void report_unconfigured_vips(struct comparison *c)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         for (const struct machine_address *a = c->machine.machine.address; a; a = a->next) {
-                bool more = a->bits == 8 * ip_size(&a->ip);
+                bool more = a->prefix_length == 8 * ip_size(&a->ip);
                 for (const struct machine_address *b = c->machine.machine.address; b != a; b = b->next)
                         more |= b->ip.family == a->ip.family && strcmp(a->device, b->device) == 0 &&
-                                ip_same_network(&a->ip, &b->ip, b->bits);
-                if (more && !is_in_file(c->config, &a->ip))
-                        differs(c, NULL,
+                                ip_same_network(&a->ip, &b->ip, b->prefix_length);
+                if (more && !is_configured_address(c->config, &a->ip))
+                        report_difference(
+                                c, NULL,
                                 "this machine has %s/%u on %s, an address that is not in any group of the configuration; if it is a virtual IP, add an address section for it",
-                                ip_format(&a->ip, text), a->bits, a->device);
+                                ip_format(&a->ip, text), a->prefix_length, a->device);
         }
 }
 
-bool check_running(const struct arguments *a, const struct config *config)
+bool cli_check_against_running(const struct arguments *a, const struct config *config)
 {
         struct comparison c = {.config = config};
         char self[NAME_SIZE];
 
-        if (!offline_node(a, config, self))
+        if (!cli_get_local_node_name(a, config, self))
                 return false;
         c.self = (uint8_t)config_find_node(config, self);
         import_init(&c.machine);
-        import_ask_machine(&c.machine, "/dev/null");
+        import_read_machine_info(&c.machine, "/dev/null");
         for (size_t g = 0; g < config->group_count; g++)
                 if (!config->group[g].everywhere)
                         compare_group(&c, &config->group[g]);
-        find_others(&c);
+        report_unconfigured_vips(&c);
         import_free(&c.machine);
         if (c.differences == 0)
                 printf("the current state of %s matches the configuration\n", self);

@@ -2,9 +2,9 @@
  * this machine. */
 #include "tools/cli/offline.h"
 
-#include "base/text.h"
 #include "base/child/environment.h"
 #include "base/child/run.h"
+#include "base/text.h"
 #include "config/resource_type.h"
 #include "resource/database/settings.h"
 #include "state/paths.h"
@@ -15,15 +15,15 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define LIMIT span_s(60)
+#define HELPER_TIMEOUT span_s(60)
 
 /* Builds the settings that are passed to haven-data. The state file and the secret are set to dummy values.
  * haven-data does not use them for a check, but rejects settings that lack them. */
-static void make_settings(struct data_settings *s, const struct config *c, const struct config_group *g,
-                          int self)
+static void build_helper_settings(struct data_settings *s, const struct config *c,
+                                  const struct config_group *g, int self)
 {
         memset(s, 0, sizeof(*s));
-        data_settings_configure(s, c, g, config_copy(g));
+        data_settings_from_config(s, c, g, config_replicated_resource(g));
         text_copy(s->group, sizeof(s->group), g->name);
         text_copy(s->memory, sizeof(s->memory), "/nonexistent/memory");
         text_copy(s->secret, sizeof(s->secret), "-");
@@ -31,19 +31,19 @@ static void make_settings(struct data_settings *s, const struct config *c, const
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct config_node *n = &c->node[g->node[i]];
 
-                text_copy(s->node[g->node[i]].name, DATA_NAME, n->name);
+                text_copy(s->node[g->node[i]].name, DATA_NAME_SIZE, n->name);
                 if (config_node_ip(n) != NULL)
                         ip_format(config_node_ip(n), s->node[g->node[i]].address);
         }
 }
 
-static int run_engine(const struct data_settings *s, const char *engine, struct child_run *run)
+static int run_haven_data_check(const struct data_settings *s, const char *engine, struct child_run *run)
 {
-        static char text[DATA_TALK_MAX];
+        static char text[DATA_MESSAGE_SIZE_MAX];
         char path[PATH_SIZE];
         char *argv[] = {path, (char *)engine, "check", NULL};
-        size_t n = data_settings_write(s, text, sizeof(text));
-        int r = path_program("haven-data", path);
+        size_t n = data_settings_encode(s, text, sizeof(text));
+        int r = path_find_program("haven-data", path);
 
         if (r != 0)
                 return r;
@@ -57,19 +57,19 @@ static int run_engine(const struct data_settings *s, const char *engine, struct 
         return r;
 }
 
-void check_handover(const struct config *c, const struct config_group *g, int self)
+void cli_check_database_settings(const struct config *c, const struct config_group *g, int self)
 {
         static struct data_settings settings;
         static char output[65536];
-        const struct config_resource *r = config_copy(g);
-        const char *engine = resource_kind_name(r->kind);
+        const struct config_resource *r = config_replicated_resource(g);
+        const char *engine = config_resource_type_name(r->kind);
         struct child_run run = {.env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", NULL},
-                                .limit = LIMIT,
+                                .limit = HELPER_TIMEOUT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
 
-        if (access(config_copy_path(r), F_OK) == -1 && errno == ENOENT)
+        if (access(config_replicated_path(r), F_OK) == -1 && errno == ENOENT)
                 return;
         if (geteuid() != 0) {
                 fprintf(stderr,
@@ -77,12 +77,12 @@ void check_handover(const struct config *c, const struct config_group *g, int se
                         engine, r->name);
                 return;
         }
-        make_settings(&settings, c, g, self);
-        int error = run_engine(&settings, engine, &run);
+        build_helper_settings(&settings, c, g, self);
+        int error = run_haven_data_check(&settings, engine, &run);
         char *rest = error == 0 ? output : NULL, *line;
         while ((line = strsep(&rest, "\n")) != NULL)
                 if (line[0] != '\0')
-                        fprintf(stderr, "on this machine: %s %s: %s\n", engine, r->name, text_clean(line));
+                        fprintf(stderr, "on this machine: %s %s: %s\n", engine, r->name, text_sanitize(line));
         if (error != 0 || run.status != 0)
                 fprintf(stderr, "on this machine: %s %s: cannot check the server's configuration: %s\n",
                         engine, r->name,

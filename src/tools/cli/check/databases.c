@@ -13,30 +13,32 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ENABLED "/etc/systemd/system/*.wants/"
+#define ENABLED_UNITS_GLOB "/etc/systemd/system/*.wants/"
 
 /* Warns if a systemd unit of the database server is enabled, because only haven may start the server.
  * Distribution packages enable these units on installation. */
-static void look_at_units(const struct config_resource *r)
+static void warn_about_enabled_units(const struct config_resource *r)
 {
         bool postgresql = r->kind == RESOURCE_POSTGRESQL;
         glob_t found;
 
-        if (glob(postgresql ? ENABLED "postgresql*.service" : ENABLED "{mariadb,mysql}*.service", GLOB_BRACE,
-                 NULL, &found) != 0)
+        if (glob(postgresql ? ENABLED_UNITS_GLOB "postgresql*.service"
+                            : ENABLED_UNITS_GLOB "{mariadb,mysql}*.service",
+                 GLOB_BRACE, NULL, &found) != 0)
                 return;
         for (size_t i = 0; i < found.gl_pathc; i++) {
                 const char *unit = strrchr(found.gl_pathv[i], '/') + 1;
                 fprintf(stderr,
                         "on this machine: %s %s: %s is enabled in systemd, but it must be started only by "
                         "haven; run: systemctl disable --now %.*s\n",
-                        resource_kind_name(r->kind), r->name, unit, (int)(strrchr(unit, '.') - unit), unit);
+                        config_resource_type_name(r->kind), r->name, unit, (int)(strrchr(unit, '.') - unit),
+                        unit);
         }
         globfree(&found);
 }
 
 /* Warns if DRBD's tools or the backing device are missing. */
-static void look_at_drbd(const struct config_resource *r)
+static void check_drbd_prerequisites(const struct config_resource *r)
 {
         if (access("/usr/sbin/drbdadm", X_OK) == -1 && access("/sbin/drbdadm", X_OK) == -1)
                 fprintf(stderr, "on this machine: drbd %s: drbdadm is not installed; install drbd-utils\n",
@@ -49,9 +51,9 @@ static void look_at_drbd(const struct config_resource *r)
 
 static void check_mariadb_tables(const struct config_resource *r)
 {
-        struct maria_tables tables;
+        struct maria_table_counts tables;
         char names[8192];
-        int error = maria_tables_find(config_as_database(r)->data, &tables, names, sizeof(names));
+        int error = maria_find_nontransactional(config_as_database(r)->data, &tables, names, sizeof(names));
 
         if (names[0] != '\0')
                 fprintf(stderr,
@@ -64,9 +66,9 @@ static void check_mariadb_tables(const struct config_resource *r)
                         r->name, config_as_database(r)->data, strerror(-error));
 }
 
-static void look_at(const struct config_resource *r)
+static void check_database_prerequisites(const struct config_resource *r)
 {
-        const char *kind = resource_kind_name(r->kind);
+        const char *kind = config_resource_type_name(r->kind);
 
         if (!getpwnam(config_as_database(r)->user))
                 fprintf(stderr,
@@ -77,30 +79,30 @@ static void look_at(const struct config_resource *r)
                 fprintf(stderr,
                         "on this machine: %s %s: the configuration file %s is missing; create the file, or correct the 'config' setting\n",
                         kind, r->name, config_as_database(r)->config_file);
-        look_at_units(r);
+        warn_about_enabled_units(r);
         if (r->kind == RESOURCE_MARIADB)
                 check_mariadb_tables(r);
         if (r->kind == RESOURCE_POSTGRESQL)
-                check_postgresql(r);
+                cli_check_unlogged_tables(r);
 }
 
-void check_databases(const struct config *c)
+void cli_check_databases(const struct config *c)
 {
         char host[HOST_NAME_MAX + 1] = "";
-        int self = gethostname(host, sizeof(host) - 1) == 0 ? config_find_host(c, host) : -1;
+        int self = gethostname(host, sizeof(host) - 1) == 0 ? config_find_node_by_hostname(c, host) : -1;
 
         for (size_t i = 0; self >= 0 && i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
-                const struct config_resource *r = config_copy(g);
+                const struct config_resource *r = config_replicated_resource(g);
 
                 if (!r || !memchr(g->node, self, g->node_count))
                         continue;
                 if (r->kind == RESOURCE_DRBD) {
-                        look_at_drbd(r);
+                        check_drbd_prerequisites(r);
                         continue;
                 }
-                look_at(r);
+                check_database_prerequisites(r);
                 if (getpwnam(config_as_database(r)->user))
-                        check_handover(c, g, self);
+                        cli_check_database_settings(c, g, self);
         }
 }

@@ -1,23 +1,23 @@
 /* The part of `haven check` that deals with directors (load balancers). It validates their ldirectord files,
  * checks IP forwarding, and reports whether established connections survive a failover. */
+#include "resource/director/plan.h"
 #include "tools/cli/commands/drill_client.h"
 #include "tools/cli/offline.h"
-#include "resource/director/plan.h"
 
 #include <errno.h>
 #include <string.h>
 
 /* IPVS sends the state of an active connection to the other nodes every ten seconds. After that interval plus
  * a margin, a node that has just returned knows all active connections. */
-#define TOLD_AGAIN span_s(15)
+#define CONNECTION_RESYNC_TIME span_s(15)
 
-static bool files_are_right(const struct config_director *d)
+static bool validate_ldirectord_files(const struct config_director *d)
 {
-        char why[PLAN_WHY];
-        struct plan plan;
+        char why[PLAN_ERROR_SIZE];
+        struct director_plan plan;
         int error = plan_from_config(d, &plan, why);
 
-        if (!error && d->backend == BACKEND_NFT && !plan_fits_nft(&plan, why))
+        if (!error && d->backend == BACKEND_NFT && !plan_is_supported_by_nft(&plan, why))
                 error = -EINVAL;
         if (error == -ENOENT)
                 fprintf(stderr, "%s, on this machine\n", why);
@@ -27,7 +27,7 @@ static bool files_are_right(const struct config_director *d)
         return error == 0 || error == -ENOENT;
 }
 
-bool check_director_files(const struct config *c)
+bool cli_check_director_files(const struct config *c)
 {
         bool good = true;
 
@@ -35,28 +35,29 @@ bool check_director_files(const struct config *c)
                 for (size_t k = 0; k < c->group[i].resource_count; k++) {
                         const struct config_director *d = config_director_of(&c->group[i].resource[k]);
                         if (d && d->ldirectord)
-                                good = files_are_right(d) && good;
+                                good = validate_ldirectord_files(d) && good;
                 }
         return good;
 }
 
 /* Returns a real server of the given address family whose responses must be routed through this machine
  * (NAT), or NULL. */
-static const struct config_real *find_behind(const struct config_director *d, sa_family_t family)
+static const struct config_real_server *find_nat_real_server(const struct config_director *d,
+                                                             sa_family_t family)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         for (size_t p = 0; p < d->pool_count; p++)
                 for (size_t i = 0; i < d->pool[p].server_count; i++) {
-                        const struct config_real *r = &d->pool[p].server[i];
+                        const struct config_real_server *r = &d->pool[p].server[i];
                         if (r->forward == FORWARD_MASQ && r->ip.family == family && !ip_is_loopback(&r->ip) &&
-                            !client_is_own(ip_format(&r->ip, text)))
+                            !cli_is_local_address(ip_format(&r->ip, text)))
                                 return r;
                 }
         return NULL;
 }
 
-static void look_at_forwarding(const struct config_group *g, const struct config_resource *r)
+static void warn_if_forwarding_off(const struct config_group *g, const struct config_resource *r)
 {
         static const struct {
                 sa_family_t family;
@@ -65,7 +66,8 @@ static void look_at_forwarding(const struct config_group *g, const struct config
                        {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
 
         for (size_t i = 0; i < sizeof(setting) / sizeof(setting[0]); i++) {
-                const struct config_real *behind = find_behind(r->director, setting[i].family);
+                const struct config_real_server *behind =
+                        find_nat_real_server(r->director, setting[i].family);
                 FILE *f = behind ? fopen(setting[i].path, "re") : NULL;
                 if (f && fgetc(f) == '0')
                         fprintf(stderr,
@@ -77,18 +79,18 @@ static void look_at_forwarding(const struct config_group *g, const struct config
         }
 }
 
-void check_forwarding(const struct config *c, int self)
+void cli_check_ip_forwarding(const struct config *c, int self)
 {
         for (size_t g = 0; self >= 0 && g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (config_director_of(&c->group[g].resource[i]) &&
                             memchr(c->group[g].node, self, c->group[g].node_count))
-                                look_at_forwarding(&c->group[g], &c->group[g].resource[i]);
+                                warn_if_forwarding_off(&c->group[g], &c->group[g].resource[i]);
 }
 
 /* Returns the number of virtual services that choose the real server by a hash, which gives the same result
  * on every node. */
-static size_t hashed(const struct config_director *d)
+static size_t count_hashed_services(const struct config_director *d)
 {
         size_t n = 0;
 
@@ -97,10 +99,10 @@ static size_t hashed(const struct config_director *d)
         return n;
 }
 
-static void print_told(const struct config_group *g, const struct config_director *d)
+static void print_failover_with_sync(const struct config_group *g, const struct config_director *d)
 {
         bool early = g->failback == FAILBACK_AUTO ||
-                     (g->failback == FAILBACK_AFTER && g->failback_after.us < TOLD_AGAIN.us);
+                     (g->failback == FAILBACK_AFTER && g->failback_after.us < CONNECTION_RESYNC_TIME.us);
 
         printf("established connections survive a failover (they are synchronized over %s)",
                d->sync_interface);
@@ -108,27 +110,29 @@ static void print_told(const struct config_group *g, const struct config_directo
                 printf("; a quick failback can lose connections that are not yet synchronized to the returning node, so set failback = \"after 15s\" in the group");
 }
 
-static void print_untold(const struct config_director *d)
+static void print_failover_without_sync(const struct config_director *d)
 {
-        if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
+        if (d->virtual_count > 0 && count_hashed_services(d) == d->virtual_count)
                 printf("established TCP connections survive a failover, because the real server is chosen by "
                        "a hash of the client address");
         else
                 printf("established connections are lost in a failover%s, because sync-interface is not set",
-                       hashed(d) ? " (except TCP connections of services that use scheduler sh or mh)" : "");
+                       count_hashed_services(d)
+                               ? " (except TCP connections of services that use scheduler sh or mh)"
+                               : "");
 }
 
-static void print_nft(const struct config_director *d)
+static void print_failover_with_nft(const struct config_director *d)
 {
         if (d->masquerade)
                 printf("uses nftables; established connections are lost in a failover");
-        else if (d->virtual_count > 0 && hashed(d) == d->virtual_count)
+        else if (d->virtual_count > 0 && count_hashed_services(d) == d->virtual_count)
                 printf("uses nftables; most established TCP connections survive a failover");
         else
                 printf("uses nftables; an established TCP connection survives a failover only if the real server sends the next packet before the client does, or if the scheduler is sh or mh");
 }
 
-void check_print_directors(const struct config_group *g)
+void cli_describe_directors(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count && g->node_count > 1 && !g->everywhere; i++) {
                 const struct config_director *d = config_director_of(&g->resource[i]);
@@ -136,11 +140,11 @@ void check_print_directors(const struct config_group *g)
                         continue;
                 printf("director %s of group %s: ", g->resource[i].name, g->name);
                 if (d->backend == BACKEND_NFT)
-                        print_nft(d);
+                        print_failover_with_nft(d);
                 else if (d->sync_interface[0])
-                        print_told(g, d);
+                        print_failover_with_sync(g, d);
                 else
-                        print_untold(d);
+                        print_failover_without_sync(d);
                 putchar('\n');
         }
 }

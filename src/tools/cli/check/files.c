@@ -21,33 +21,33 @@
 
 /* Returns true if the current user lacks permission to read the file. Callers skip such a file without
  * reporting an error. */
-static bool is_hidden(const char *path)
+static bool is_access_denied(const char *path)
 {
         return access(path, R_OK) == -1 && errno == EACCES;
 }
 
-static bool is_absent(const char *path)
+static bool is_file_missing(const char *path)
 {
         return access(path, F_OK) == -1 && (errno == ENOENT || errno == ENOTDIR);
 }
 
-static bool key_is_good(const struct config *c, bool installed)
+static bool validate_key_file(const struct config *c, bool installed)
 {
-        char why[KEY_REASON];
+        char why[KEY_ERROR_SIZE];
         struct keyring keys;
 
-        if (is_hidden(c->key_path) || key_load(c->key_path, &keys, why) == 0) {
+        if (is_access_denied(c->key_path) || key_load(c->key_path, &keys, why) == 0) {
                 key_wipe(&keys);
                 return true;
         }
-        bool elsewhere = !installed && is_absent(c->key_path);
+        bool elsewhere = !installed && is_file_missing(c->key_path);
         fprintf(stderr, "%s%s\n", elsewhere ? "on this machine: " : "", why);
         return elsewhere;
 }
 
 /* Reads a secret file, and validates its first line. Returns a description of the problem, or NULL if there
  * is none. */
-static const char *read_secret(const char *path, struct stat *ret_st)
+static const char *check_secret_contents(const char *path, struct stat *ret_st)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         char text[1024];
@@ -60,27 +60,27 @@ static const char *read_secret(const char *path, struct stat *ret_st)
         }
         ssize_t n = S_ISREG(ret_st->st_mode) ? read(fd, text, sizeof(text) - 1) : -1;
         close(fd);
-        const char *wrong =
-                n < 0 ? "is not a readable regular file" : secret_line(text, (size_t)n, sizeof(text));
+        const char *wrong = n < 0 ? "is not a readable regular file"
+                                  : secret_extract_first_line(text, (size_t)n, sizeof(text));
         explicit_bzero(text, sizeof(text));
         return wrong;
 }
 
 /* Validates a secret file. With `strict`, a file that other users can read is an error instead of a warning,
  * because the program that uses the file would reject it. */
-static bool secret_is_good(const char *what, const char *name, const char *path, bool strict)
+static bool validate_secret_file(const char *what, const char *name, const char *path, bool strict)
 {
         struct stat st = {0};
 
-        if (path[0] == '\0' || is_hidden(path))
+        if (path[0] == '\0' || is_access_denied(path))
                 return true;
-        if (is_absent(path)) {
+        if (is_file_missing(path)) {
                 fprintf(stderr,
                         "on this machine: %s %s: %s is missing; create the file with the password or token on its first line, and make it readable only by root\n",
                         what, name, path);
                 return true;
         }
-        const char *wrong = read_secret(path, &st);
+        const char *wrong = check_secret_contents(path, &st);
         if (wrong) {
                 fprintf(stderr, "%s %s: %s %s\n", what, name, path, wrong);
                 return false;
@@ -96,13 +96,13 @@ static bool secret_is_good(const char *what, const char *name, const char *path,
 
 /* Warns if a heartbeat address of this node is not assigned to any interface. This is not an error, because
  * the address may be added later. Until then, the other nodes receive no heartbeats from that address. */
-static void look_at_own_addresses(const struct config *c, int self)
+static void check_heartbeat_addresses(const struct config *c, int self)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
                 const struct ip *own = config_link_local_ip(c, l, self);
-                if (own && !client_is_own(ip_format(own, text)))
+                if (own && !cli_is_local_address(ip_format(own, text)))
                         fprintf(stderr,
                                 "on this machine: node %s: address %s is not configured on any interface; add the "
                                 "address to an interface, or correct the node section\n",
@@ -111,7 +111,7 @@ static void look_at_own_addresses(const struct config *c, int self)
 }
 
 /* Returns false if no interface of this machine is in a subnet that contains `ip`. */
-static bool has_subnet_of(const struct ip *ip)
+static bool is_in_local_subnet(const struct ip *ip)
 {
         struct ifaddrs *all;
         bool found = false;
@@ -131,42 +131,43 @@ static bool has_subnet_of(const struct ip *ip)
 }
 
 /* Warns about a resource that would wait forever for its interface, or cannot use the node's VRF. */
-static void look_at_network(const struct config_node *n, const struct config_group *g,
-                            const struct config_resource *r)
+static void check_resource_interface(const struct config_node *n, const struct config_group *g,
+                                     const struct config_resource *r)
 {
-        const char *device = config_interface(n, config_resource_interface(r)),
-                   *kind = resource_kind_name(r->kind);
+        const char *device = config_local_interface(n, config_resource_interface(r)),
+                   *kind = config_resource_type_name(r->kind);
         const struct ip *own = config_node_local_ip(n);
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         if (device[0] && if_nametoindex(device) == 0)
                 fprintf(stderr,
                         "on this machine: group %s: %s %s: interface %s does not exist; create the interface before the group starts here, or correct the 'device' setting\n",
                         g->name, kind, r->name, device);
         if (r->kind == RESOURCE_ADDRESS && !device[0] && r->address.prefix < 8 * ip_size(&r->address.ip) &&
-            own && client_is_own(ip_format(own, text)) && !has_subnet_of(&r->address.ip))
+            own && cli_is_local_address(ip_format(own, text)) && !is_in_local_subnet(&r->address.ip))
                 fprintf(stderr,
                         "on this machine: group %s: address %s: no interface is in the subnet of this address, so the group cannot start here; name the interface in the 'device' setting\n",
                         g->name, r->name);
         if (r->kind == RESOURCE_DRBD && r->drbd.link > 1 && (size_t)r->drbd.link <= n->address_count)
                 own = config_local_ip(n, &n->address[r->drbd.link - 1]);
-        if ((resource_kind_is_copy(r->kind) || r->kind == RESOURCE_GLUSTER) && vrf_of(own))
+        if ((config_type_is_replicated(r->kind) || r->kind == RESOURCE_GLUSTER) && vrf_for_local_address(own))
                 fprintf(stderr,
                         "on this machine: group %s: %s %s replicates through the default VRF, but the node's address %s is in another VRF; use an address in the default VRF\n",
                         g->name, kind, r->name, ip_format(own, text));
 }
 
-static void look_at_interfaces(const struct config *c, int self)
+static void check_interfaces(const struct config *c, int self)
 {
         for (size_t g = 0; self >= 0 && g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (memchr(c->group[g].node, self, c->group[g].node_count))
-                                look_at_network(&c->node[self], &c->group[g], &c->group[g].resource[i]);
+                                check_resource_interface(&c->node[self], &c->group[g],
+                                                         &c->group[g].resource[i]);
 }
 
 /* Warns about missing disks and key files. These are not errors, because a disk may be attached later.
  * Logical volumes are skipped, because an inactive volume has no device file. */
-static void look_at_disks(const struct config_group *g, int self)
+static void check_disks_exist(const struct config_group *g, int self)
 {
         bool here = self >= 0 && memchr(g->node, self, g->node_count);
         struct stat st;
@@ -175,14 +176,14 @@ static void look_at_disks(const struct config_group *g, int self)
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_FILESYSTEM)
                         continue;
-                if (here && is_absent(r->filesystem.device) &&
-                    config_volume_group(r->filesystem.device) == 0 && !config_copy(g))
+                if (here && is_file_missing(r->filesystem.device) &&
+                    config_lvm_prefix_length(r->filesystem.device) == 0 && !config_replicated_resource(g))
                         fprintf(stderr,
                                 "on this machine: filesystem %s: device %s does not exist; attach the shared disk to this machine, or correct the 'device' setting\n",
                                 r->name, r->filesystem.device);
                 if (!r->filesystem.key[0])
                         continue;
-                if (is_absent(r->filesystem.key))
+                if (is_file_missing(r->filesystem.key))
                         fprintf(stderr,
                                 "on this machine: filesystem %s: the key file %s is missing; copy the file that unlocks the encrypted disk to this machine, or correct the 'key' setting\n",
                                 r->name, r->filesystem.key);
@@ -194,16 +195,16 @@ static void look_at_disks(const struct config_group *g, int self)
 
 /* Warns about mirrored directories that are missing. A missing directory prevents the group from starting on
  * any node, and stops the group if it is running. */
-static void look_at_trees(const struct config_group *g, int self)
+static void check_mirror_dirs_exist(const struct config_group *g, int self)
 {
         bool here = self >= 0 && memchr(g->node, self, g->node_count);
         struct stat st;
 
         for (size_t i = 0; here && i < g->resource_count; i++) {
                 const char *path = g->resource[i].name;
-                if (g->resource[i].kind != RESOURCE_MIRROR || is_hidden(path))
+                if (g->resource[i].kind != RESOURCE_MIRROR || is_access_denied(path))
                         continue;
-                if (is_absent(path))
+                if (is_file_missing(path))
                         fprintf(stderr,
                                 "on this machine: mirror %s: the directory does not exist; run: mkdir -p %s\n",
                                 path, path);
@@ -212,28 +213,28 @@ static void look_at_trees(const struct config_group *g, int self)
                                 "on this machine: mirror %s: this path is not a directory; only directories can be mirrored, so correct the path of the mirror section\n",
                                 path);
                 else
-                        check_tree(&g->resource[i]);
+                        cli_check_mirror_contents(&g->resource[i]);
         }
 }
 
 /* Warns about unknown users and groups. These are not errors, because the account may exist on another node
  * or be created later. */
-static void look_at_people(const char *what, const struct config_person *list, size_t count)
+static void check_accounts_exist(const char *what, const struct config_access_entry *list, size_t count)
 {
         for (size_t i = 0; i < count; i++)
-                if (list[i].id == -1 && strcmp(list[i].name, PEOPLE_ALL) != 0)
+                if (list[i].id == -1 && strcmp(list[i].name, ACCESS_EVERYBODY) != 0)
                         fprintf(stderr,
                                 "on this machine: %s: %s is not listed in /etc/%s, so the entry has no effect here; create the account, or use the numeric ID for an account from a directory service such as LDAP\n",
                                 what, list[i].name, list[i].name[0] == '@' ? "group" : "passwd");
 }
 
-static void look_at_web(const struct config_web *w)
+static void check_web_files(const struct config_web *w)
 {
         const char *const path[] = {w->certificate, w->key, w->users};
         struct stat st;
 
         for (size_t i = 0; i < sizeof(path) / sizeof(path[0]); i++)
-                if (path[i][0] && is_absent(path[i]))
+                if (path[i][0] && is_file_missing(path[i]))
                         fprintf(stderr, "on this machine: web section: %s is missing%s\n", path[i],
                                 path[i] == w->users
                                         ? "; create its entries with 'haven password NAME'"
@@ -244,34 +245,34 @@ static void look_at_web(const struct config_web *w)
                                 path[i]);
 }
 
-bool check_files(const struct config *c, bool installed)
+bool cli_check_files(const struct config *c, bool installed)
 {
         char host[HOST_NAME_MAX + 1] = "";
-        int self = gethostname(host, sizeof(host) - 1) == 0 ? config_find_host(c, host) : -1;
-        bool good = key_is_good(c, installed);
+        int self = gethostname(host, sizeof(host) - 1) == 0 ? config_find_node_by_hostname(c, host) : -1;
+        bool good = validate_key_file(c, installed);
 
         for (size_t i = 0; i < c->fence_count; i++)
-                good &= secret_is_good("fence", c->fence[i].name, c->fence[i].password_file, true);
+                good &= validate_secret_file("fence", c->fence[i].name, c->fence[i].password_file, true);
         for (size_t i = 0; i < c->alert_count; i++) {
-                if (c->alert[i].argv && is_absent(c->alert[i].argv[0]))
+                if (c->alert[i].argv && is_file_missing(c->alert[i].argv[0]))
                         fprintf(stderr,
                                 "on this machine: alert %s: %s is missing; install the program or correct its path\n",
                                 c->alert[i].name, c->alert[i].argv[0]);
-                good &= secret_is_good("alert", c->alert[i].name, c->alert[i].secret_file, false);
+                good &= validate_secret_file("alert", c->alert[i].name, c->alert[i].secret_file, false);
         }
         for (size_t i = 0; i < c->group_count; i++) {
-                look_at_disks(&c->group[i], self);
-                look_at_trees(&c->group[i], self);
+                check_disks_exist(&c->group[i], self);
+                check_mirror_dirs_exist(&c->group[i], self);
         }
-        look_at_own_addresses(c, self);
-        look_at_interfaces(c, self);
-        check_ping_targets(c, self);
-        check_forwarding(c, self);
-        check_services(c, self);
-        look_at_web(&c->web);
-        look_at_people("operators", c->operators, c->operator_count);
-        look_at_people("viewers", c->viewers, c->viewer_count);
-        look_at_people("lockers", c->lockers, c->locker_count);
-        check_databases(c);
+        check_heartbeat_addresses(c, self);
+        check_interfaces(c, self);
+        cli_check_ping_targets(c, self);
+        cli_check_ip_forwarding(c, self);
+        cli_check_services(c, self);
+        check_web_files(&c->web);
+        check_accounts_exist("operators", c->operators, c->operator_count);
+        check_accounts_exist("viewers", c->viewers, c->viewer_count);
+        check_accounts_exist("lockers", c->lockers, c->locker_count);
+        cli_check_databases(c);
         return good;
 }

@@ -2,17 +2,17 @@
  * mounted on two nodes, and what its disk supports. */
 #include "tools/cli/offline.h"
 
-#include "base/text.h"
 #include "base/child/run.h"
+#include "base/text.h"
 #include "state/paths.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#define LIMIT span_s(20) /* timeout for haven-mount, because a disk may hang */
+#define HELPER_TIMEOUT span_s(20) /* timeout for haven-mount, because a disk may hang */
 
-static const char *guard_text(const struct config_resource *r)
+static const char *describe_disk_protection(const struct config_resource *r)
 {
         switch (r->filesystem.guard) {
         case DISK_GUARD_RESERVATION:
@@ -26,36 +26,36 @@ static const char *guard_text(const struct config_resource *r)
 
 /* Prints haven-mount's description of the disk, if the disk is attached to this machine and this user may
  * read it. */
-static void print_disk(const struct config_resource *r)
+static void print_disk_description(const struct config_resource *r)
 {
         char path[PATH_SIZE], device[300], output[512];
 
-        if (access(r->filesystem.device, R_OK) == -1 || path_program("haven-mount", path) != 0)
+        if (access(r->filesystem.device, R_OK) == -1 || path_find_program("haven-mount", path) != 0)
                 return;
         text_format(device, sizeof(device), "OCF_RESKEY_device=%s", r->filesystem.device);
         struct child_run run = {.argv = (char *[]){path, "describe", NULL},
                                 .env = (char *[]){device, "OCF_RESKEY_record=none", NULL},
-                                .limit = LIMIT,
+                                .limit = HELPER_TIMEOUT,
                                 .output = output,
                                 .size = sizeof(output)};
         if (child_run(&run) == 0 && run.status == 0)
                 printf("; %.*s", (int)strcspn(output, "\n"), output);
 }
 
-void check_print_filesystems(const struct config_group *g)
+void cli_describe_filesystems(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_FILESYSTEM)
                         continue;
-                if (config_copy(g)) {
+                if (config_replicated_resource(g)) {
                         printf("  filesystem %s: on drbd %s, which is replicated to each node\n", r->name,
-                               config_copy(g)->name);
+                               config_replicated_resource(g)->name);
                         continue;
                 }
-                printf("  filesystem %s: %s", r->name, guard_text(r));
+                printf("  filesystem %s: %s", r->name, describe_disk_protection(r));
                 fflush(stdout);
-                print_disk(r);
+                print_disk_description(r);
                 putchar('\n');
         }
 }

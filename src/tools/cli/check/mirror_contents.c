@@ -3,8 +3,8 @@
 #include "tools/cli/offline.h"
 
 #include "base/text.h"
-#include "resource/mirror/scan/detect.h"
 #include "resource/mirror/options.h"
+#include "resource/mirror/scan/detect.h"
 #include "resource/mirror/scan/pattern.h"
 
 #include <fcntl.h>
@@ -17,27 +17,27 @@
 
 /* Maximum number of entries to examine, so that the user does not have to wait for the scan of a large
  * tree. */
-#define NAMES 10000
-#define LEAST 1048576 /* minimum size in bytes of a disk image or SQLite file that is reported */
+#define SCAN_ENTRIES_MAX  10000
+#define REPORTED_SIZE_MIN 1048576 /* minimum size in bytes of a disk image or SQLite file that is reported */
 
-static bool is_run(const FTSENT *e)
+static bool is_disk_image_in_use(const FTSENT *e)
 {
-        if (!S_ISREG(e->fts_statp->st_mode) || e->fts_statp->st_size < LEAST)
+        if (!S_ISREG(e->fts_statp->st_mode) || e->fts_statp->st_size < REPORTED_SIZE_MIN)
                 return false;
         int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        bool run = fd != -1 && foreign_is_run(fd);
+        bool run = fd != -1 && detect_active_vm_image(fd);
 
         if (fd != -1)
                 close(fd);
         return run;
 }
 
-static bool is_sqlite(const FTSENT *e)
+static bool is_sqlite_database(const FTSENT *e)
 {
         static const char magic[] = "SQLite format 3";
         char header[sizeof(magic)];
 
-        if (e->fts_statp->st_size < LEAST)
+        if (e->fts_statp->st_size < REPORTED_SIZE_MIN)
                 return false;
         int fd = open(e->fts_accpath, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         bool is = fd != -1 && read(fd, header, sizeof(header)) == sizeof(header) &&
@@ -48,16 +48,16 @@ static bool is_sqlite(const FTSENT *e)
         return is;
 }
 
-static void say(const char *tree, const char *path, const char *what)
+static void print_file_warning(const char *tree, const char *path, const char *what)
 {
         char text[PATH_MAX];
 
         text_copy(text, sizeof(text), path);
-        text_clean(text);
+        text_sanitize(text);
         fprintf(stderr, "on this machine: mirror %s: %s %s\n", tree, text, what);
 }
 
-void check_tree(const struct config_resource *mirror)
+void cli_check_mirror_contents(const struct config_resource *mirror)
 {
         const char *path = mirror->name;
         struct mirror_options options;
@@ -66,20 +66,21 @@ void check_tree(const struct config_resource *mirror)
         FTSENT *e;
 
         mirror_options_from_config(&mirror->mirror.options, &options);
-        for (int i = 0; tree && i < NAMES && (e = fts_read(tree)) != NULL; i++) {
+        for (int i = 0; tree && i < SCAN_ENTRIES_MAX && (e = fts_read(tree)) != NULL; i++) {
                 bool directory = e->fts_info == FTS_D;
                 if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* haven's work area */
                     (e->fts_level > 0 &&
                      pattern_excludes_entry(options.exclude, e->fts_path + strlen(path) + 1, directory))) {
                         fts_set(tree, e, FTS_SKIP);
-                } else if (e->fts_info == FTS_F && is_run(e)) {
-                        say(path, e->fts_path, FOREIGN_RUN);
-                } else if (e->fts_info == FTS_F && is_sqlite(e)) {
-                        say(path, e->fts_path,
-                            "is an SQLite database; haven replicates it from temporary snapshots, which need free "
-                            "disk space; see LIMITS in haven-mirror(5)");
-                } else if (e->fts_info == FTS_D && foreign_is_database(AT_FDCWD, e->fts_path)) {
-                        say(path, e->fts_path, FOREIGN_DATABASE);
+                } else if (e->fts_info == FTS_F && is_disk_image_in_use(e)) {
+                        print_file_warning(path, e->fts_path, ACTIVE_VM_IMAGE_MESSAGE);
+                } else if (e->fts_info == FTS_F && is_sqlite_database(e)) {
+                        print_file_warning(
+                                path, e->fts_path,
+                                "is an SQLite database; haven replicates it from temporary snapshots, which need free "
+                                "disk space; see LIMITS in haven-mirror(5)");
+                } else if (e->fts_info == FTS_D && detect_database_directory(AT_FDCWD, e->fts_path)) {
+                        print_file_warning(path, e->fts_path, DATABASE_DIRECTORY_MESSAGE);
                         fts_set(tree, e, FTS_SKIP);
                 }
         }

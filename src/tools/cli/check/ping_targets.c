@@ -14,55 +14,56 @@
 #include <string.h>
 #include <unistd.h>
 
-#define TRIES    3
-#define TRY_TIME span_ms(350)
+#define PING_ATTEMPTS 3
+#define PING_TIMEOUT  span_ms(350)
 
 /* ICMP and ICMPv6 echo messages have the same layout. */
-struct echo {
+struct echo_message {
         uint8_t type, code;
         uint16_t checksum, id, sequence;
         int64_t cookie;
 };
 
-struct survey {
+struct ping_test {
         const struct config_arbiter *arbiter;
-        const struct ip *own;
+        const struct ip *local_ip;
         struct pollfd socket[2]; /* IPv4, IPv6; negative if this user may not send ICMP */
         int64_t cookie;
-        unsigned silent; /* bit i: target i has not answered */
+        unsigned unanswered; /* bit i: target i has not answered */
 };
 
 /* Returns true if this machine has one of the node's heartbeat addresses. On any other machine, a ping would
  * say nothing about the cluster. */
 static bool is_cluster_node(const struct config *c, int self)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
                 const struct ip *own = config_link_local_ip(c, l, self);
-                if (own && !ip_is_loopback(own) && client_is_own(ip_format(own, text)))
+                if (own && !ip_is_loopback(own) && cli_is_local_address(ip_format(own, text)))
                         return true;
         }
         return false;
 }
 
-static void send_requests(const struct survey *s)
+static void send_echo_requests(const struct ping_test *s)
 {
         for (size_t i = 0; i < s->arbiter->target_count; i++) {
                 bool v6 = s->arbiter->target[i].family == AF_INET6;
-                struct echo echo = {.type = v6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO, .cookie = s->cookie};
+                struct echo_message echo = {.type = v6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO, .cookie = s->cookie};
                 const struct ip *to = &s->arbiter->target[i];
 
                 echo.checksum = v6 ? 0 : icmp_checksum(&echo, sizeof(echo));
-                if (s->silent & 1U << i)
-                        (void)vrf_send(s->socket[v6].fd, vrf_toward(to, s->own), to, &echo, sizeof(echo));
+                if (s->unanswered & 1U << i)
+                        (void)vrf_send(s->socket[v6].fd, vrf_for_destination(to, s->local_ip), to, &echo,
+                                       sizeof(echo));
         }
 }
 
 /* Reads one reply from `fd`, and marks the target that sent it as having answered. The socket delivers only
  * echo replies. The cookie identifies replies to this process. It is read from the end of the packet, because
  * the packet may or may not begin with an IP header. */
-static void receive_reply(struct survey *s, int fd)
+static void receive_reply(struct ping_test *s, int fd)
 {
         uint8_t bytes[128];
         struct sockaddr_storage from;
@@ -70,20 +71,20 @@ static void receive_reply(struct survey *s, int fd)
         struct ip ip;
         ssize_t n = recvfrom(fd, bytes, sizeof(bytes), 0, (struct sockaddr *)&from, &size);
 
-        if (n < (ssize_t)sizeof(struct echo) ||
+        if (n < (ssize_t)sizeof(struct echo_message) ||
             memcmp(bytes + n - sizeof(s->cookie), &s->cookie, sizeof(s->cookie)) != 0)
                 return;
         ip_from_sockaddr((struct sockaddr *)&from, &ip);
         for (size_t i = 0; i < s->arbiter->target_count; i++)
                 if (ip_equal(&s->arbiter->target[i], &ip))
-                        s->silent &= ~(1U << i);
+                        s->unanswered &= ~(1U << i);
 }
 
-static void wait_for_replies(struct survey *s)
+static void wait_for_replies(struct ping_test *s)
 {
-        instant end = instant_add(instant_now(), TRY_TIME);
+        instant end = instant_add(instant_now(), PING_TIMEOUT);
 
-        for (instant now = instant_now(); s->silent && instant_before(now, end); now = instant_now()) {
+        for (instant now = instant_now(); s->unanswered && instant_before(now, end); now = instant_now()) {
                 if (poll(s->socket, 2, (int)span_to_ms(span_between(now, end))) <= 0)
                         return;
                 for (int i = 0; i < 2; i++)
@@ -92,26 +93,26 @@ static void wait_for_replies(struct survey *s)
         }
 }
 
-void check_ping_targets(const struct config *c, int self)
+void cli_check_ping_targets(const struct config *c, int self)
 {
-        struct survey s = {.arbiter = &c->arbiter, .cookie = instant_now().us};
-        char text[IP_TEXT];
+        struct ping_test s = {.arbiter = &c->arbiter, .cookie = instant_now().us};
+        char text[IP_TEXT_SIZE];
 
-        if (c->arbiter.kind != ARBITER_PING || !is_cluster_node(c, self))
+        if (c->arbiter.type != ARBITER_PING || !is_cluster_node(c, self))
                 return;
-        s.own = config_node_local_ip(&c->node[self]);
+        s.local_ip = config_node_local_ip(&c->node[self]);
         for (int i = 0; i < 2; i++)
                 s.socket[i] =
                         (struct pollfd){.fd = icmp_socket_open(i ? AF_INET6 : AF_INET), .events = POLLIN};
         for (size_t i = 0; i < c->arbiter.target_count; i++)
                 if (s.socket[c->arbiter.target[i].family == AF_INET6].fd >= 0)
-                        s.silent |= 1U << i;
-        for (int i = 0; s.silent && i < TRIES; i++) {
-                send_requests(&s);
+                        s.unanswered |= 1U << i;
+        for (int i = 0; s.unanswered && i < PING_ATTEMPTS; i++) {
+                send_echo_requests(&s);
                 wait_for_replies(&s);
         }
         for (size_t i = 0; i < c->arbiter.target_count; i++)
-                if (s.silent & 1U << i)
+                if (s.unanswered & 1U << i)
                         fprintf(stderr,
                                 "on this machine: arbiter ping: target %s does not answer; a node that reaches no target cannot "
                                 "take over, so check the address, the route and the firewalls\n",

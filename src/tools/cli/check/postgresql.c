@@ -2,10 +2,10 @@
  * failover empties them. */
 #include "tools/cli/offline.h"
 
-#include "base/file.h"
-#include "base/text.h"
 #include "base/child/environment.h"
 #include "base/child/run.h"
+#include "base/file.h"
+#include "base/text.h"
 
 #include <limits.h>
 #include <pwd.h>
@@ -14,19 +14,19 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LIMIT  span_s(10)
-#define OUTPUT 65536
+#define QUERY_TIMEOUT span_s(10)
+#define OUTPUT_SIZE   65536
 
-struct server {
+struct psql_context {
         const struct config_resource *resource;
         char uid[32], gid[32];                         /* options for setpriv */
         char host[PATH_MAX], port[32], path[PATH_MAX]; /* environment for psql */
-        char output[OUTPUT];
+        char output[OUTPUT_SIZE];
 };
 
 /* Reads the port and the socket directory from the fourth and fifth lines of postmaster.pid. Returns false if
  * no server is running. */
-static bool find_server(struct server *s)
+static bool find_running_server(struct psql_context *s)
 {
         const struct config_resource *r = s->resource;
         const struct passwd *user = getpwnam(r->database.user);
@@ -35,7 +35,7 @@ static bool find_server(struct server *s)
         text_format(path, sizeof(path), "%s/postmaster.pid", r->database.data);
         if (user == NULL || file_read(path, text, sizeof(text) - 1) <= 0)
                 return false;
-        for (size_t i = 0; i < COUNT(line); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(line); i++)
                 line[i] = strsep(&at, "\n");
         if (line[4] == NULL || line[4][0] != '/')
                 return false;
@@ -51,7 +51,7 @@ static bool find_server(struct server *s)
 /* Runs a query with psql as the server's user, and leaves the result in `s->output`. The database name is
  * passed in PGDATABASE, because psql could misinterpret it on the command line, for example as a connection
  * string. */
-static bool ask(struct server *s, const char *database, const char *sql)
+static bool run_query(struct psql_context *s, const char *database, const char *sql)
 {
         char name[128];
         char *argv[] = {"/usr/bin/setpriv", s->uid, s->gid, "--clear-groups", "psql", "-XAtw", "-c",
@@ -60,7 +60,7 @@ static bool ask(struct server *s, const char *database, const char *sql)
                                 .env = (char *[]){s->path, s->host, s->port, name,
                                                   "PGOPTIONS=-c search_path=pg_catalog", "LC_ALL=C.UTF-8",
                                                   NULL},
-                                .limit = LIMIT,
+                                .limit = QUERY_TIMEOUT,
                                 .errors = true,
                                 .output = s->output,
                                 .size = sizeof(s->output)};
@@ -73,9 +73,9 @@ static bool ask(struct server *s, const char *database, const char *sql)
                 return true;
         fprintf(stderr,
                 "on this machine: postgresql %s: cannot look for UNLOGGED tables: ", s->resource->name);
-        text_print(stderr, r != 0             ? strerror(-r)
-                           : run.status == -1 ? "the server is not responding"
-                                              : s->output);
+        text_print_sanitized(stderr, r != 0             ? strerror(-r)
+                                     : run.status == -1 ? "the server is not responding"
+                                                        : s->output);
         fputc('\n', stderr);
         return false;
 }
@@ -83,16 +83,17 @@ static bool ask(struct server *s, const char *database, const char *sql)
 /* Reports the UNLOGGED tables of one database. `hex` is the name of the database in hexadecimal. The name is
  * encoded so that it can be extracted reliably from psql's output: a name may contain any character, and the
  * output may also contain warnings. */
-static void look_at_database(struct server *s, const char *hex)
+static void report_unlogged_tables(struct psql_context *s, const char *hex)
 {
         char database[64] = "";
         unsigned int byte;
 
         for (size_t i = 0; i < sizeof(database) - 1 && sscanf(hex + 2 * i, "%2x", &byte) == 1; i++)
                 database[i] = (char)byte;
-        if (!ask(s, database,
-                 "select 'tables=' || string_agg(format('%I.%s', current_database(), oid::regclass), ', ' order by relname) "
-                 "from pg_class where relpersistence = 'u' and relkind = 'r'"))
+        if (!run_query(
+                    s, database,
+                    "select 'tables=' || string_agg(format('%I.%s', current_database(), oid::regclass), ', ' order by relname) "
+                    "from pg_class where relpersistence = 'u' and relkind = 'r'"))
                 return;
         const char *tables = strstr(s->output, "tables=");
         if (tables == NULL)
@@ -100,21 +101,22 @@ static void look_at_database(struct server *s, const char *hex)
         fprintf(stderr,
                 "on this machine: postgresql %s: a failover or switchover empties the UNLOGGED tables ",
                 s->resource->name);
-        text_print(stderr, tables + strlen("tables="));
+        text_print_sanitized(stderr, tables + strlen("tables="));
         fputs("; to replicate such a table and keep its rows, run ALTER TABLE ... SET LOGGED\n", stderr);
 }
 
-void check_postgresql(const struct config_resource *r)
+void cli_check_unlogged_tables(const struct config_resource *r)
 {
-        static struct server s;
-        static char databases[OUTPUT];
+        static struct psql_context s;
+        static char databases[OUTPUT_SIZE];
 
         s.resource = r;
-        if (geteuid() != 0 || !find_server(&s) ||
-            !ask(&s, "template1",
-                 "select 'database=' || encode(textsend(datname), 'hex') || ';' from pg_database where datallowconn"))
+        if (geteuid() != 0 || !find_running_server(&s) ||
+            !run_query(
+                    &s, "template1",
+                    "select 'database=' || encode(textsend(datname), 'hex') || ';' from pg_database where datallowconn"))
                 return;
         memcpy(databases, s.output, sizeof(databases));
         for (const char *at = databases; (at = strstr(at, "database=")) != NULL; at++)
-                look_at_database(&s, at + strlen("database="));
+                report_unlogged_tables(&s, at + strlen("database="));
 }

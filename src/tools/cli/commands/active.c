@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-bool here_directory(const char *socket, char *directory, size_t size)
+bool cli_get_run_dir(const char *socket, char *directory, size_t size)
 {
         const char *slash = strrchr(socket, '/');
 
@@ -24,7 +24,7 @@ bool here_directory(const char *socket, char *directory, size_t size)
         return true;
 }
 
-void here_say(const char *directory, const char *group, int error)
+void cli_report_role_error(const char *directory, const char *group, int error)
 {
         if (error == -ENOENT)
                 cli_fail("group '%s' does not exist; 'haven status' lists the groups", group);
@@ -42,18 +42,18 @@ enum cli_status command_active(const struct command *command, const struct argum
         struct haven_role role;
         struct haven *h;
 
-        if (!here_directory(a->socket, directory, sizeof(directory)))
-                return CLI_NOT_DONE;
+        if (!cli_get_run_dir(a->socket, directory, sizeof(directory)))
+                return CLI_FAILED;
         int error = haven_open(directory, &h);
         if (error)
                 return cli_fail("%s: %s", directory, strerror(-error));
-        error = haven_role(h, a->word[0], &role);
+        error = haven_role(h, a->positional[0], &role);
         haven_close(h);
-        here_say(directory, a->word[0], error);
+        cli_report_role_error(directory, a->positional[0], error);
         if (error)
                 return error == -ENOENT ? CLI_USAGE : CLI_NO_DAEMON;
-        result_set("active", json_boolean(role.state == HAVEN_ACTIVE));
-        result_set("node", json_string(role.node));
-        result_set("error", json_string("the group is not running on this node"));
-        return role.state == HAVEN_ACTIVE ? CLI_DONE : CLI_NOT_DONE;
+        cli_result_set("active", json_boolean(role.state == HAVEN_ACTIVE));
+        cli_result_set("node", json_string(role.node));
+        cli_result_set("error", json_string("the group is not running on this node"));
+        return role.state == HAVEN_ACTIVE ? CLI_OK : CLI_FAILED;
 }

@@ -3,8 +3,8 @@
 
 #include "base/instant.h"
 #include "base/text.h"
-#include "tools/cli/json_result.h"
 #include "state/paths.h"
+#include "tools/cli/json_result.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -14,7 +14,8 @@
 #include <time.h>
 #include <unistd.h>
 
-static const char *run_file(const struct arguments *a, const char *name, char path[static 2 * PATH_SIZE])
+static const char *build_run_dir_path(const struct arguments *a, const char *name,
+                                      char path[static 2 * PATH_SIZE])
 {
         char socket[PATH_SIZE];
 
@@ -25,26 +26,26 @@ static const char *run_file(const struct arguments *a, const char *name, char pa
 
 /* Replaces this process with haven-admin, which runs the command `name`. Consumes `arguments`. Returns only
  * on failure. */
-static enum cli_status become_admin(const struct arguments *a, const char *name, json_t *arguments)
+static enum cli_status exec_haven_admin(const struct arguments *a, const char *name, json_t *arguments)
 {
         char program[PATH_SIZE], run_dir[2 * PATH_SIZE];
-        struct connection c;
+        struct control_connection c;
 
         if (!arguments)
                 return cli_fail(
                         "an argument is not valid UTF-8; check the encoding of the terminal with 'locale'");
         json_object_set_new(arguments, "json", json_boolean(a->given[OPTION_JSON]));
-        json_object_set_new(arguments, "user", json_string(cli_who()));
+        json_object_set_new(arguments, "user", json_string(cli_user_name()));
         char *text = json_dumps(arguments, JSON_COMPACT);
         json_decref(arguments);
         enum cli_status status = geteuid() == 0
-                                         ? connection_open(&c, a->socket, false)
+                                         ? cli_connection_open(&c, a->socket, false)
                                          : cli_fail("only root can run this command; try again with sudo");
-        if (status == CLI_DONE) {
+        if (status == CLI_OK) {
                 connection_close(&c);
-                int error = -path_program("haven-admin", program);
+                int error = -path_find_program("haven-admin", program);
                 if (!error)
-                        execl(program, program, name, run_file(a, "", run_dir), text, NULL);
+                        execl(program, program, name, build_run_dir_path(a, "", run_dir), text, NULL);
                 status = cli_fail(
                         "cannot run haven-admin: %s; it is missing if haven was built with -Dmirror=disabled",
                         strerror(error ? error : errno));
@@ -79,20 +80,22 @@ enum cli_status command_apply(const struct command *command, const struct argume
         if (a->given[OPTION_LIST] &&
             (a->count || restore || removed || within || a->given[OPTION_FORCE] || a->given[OPTION_DRY_RUN]))
                 return command_usage_error(command, "--list can be combined only with --json");
-        if (a->count && !a->word[0][0])
+        if (a->count && !a->positional[0][0])
                 return command_usage_error(command, "FILE is empty");
         if (a->given[OPTION_LIST])
-                return become_admin(a, "history", json_object());
-        return become_admin(a, "apply",
-                            json_pack("{s:s, s:s, s:I, s:I, s:b, s:b}", "file", a->count ? a->word[0] : "",
-                                      "remove_node", removed ? removed : "", "restore", number, "confirm_ms",
-                                      (json_int_t)span_to_ms(confirm), "force", a->given[OPTION_FORCE],
-                                      "dry_run", a->given[OPTION_DRY_RUN]));
+                return exec_haven_admin(a, "history", json_object());
+        return exec_haven_admin(a, "apply",
+                                json_pack("{s:s, s:s, s:I, s:I, s:b, s:b}", "file",
+                                          a->count ? a->positional[0] : "", "remove_node",
+                                          removed ? removed : "", "restore", number, "confirm_ms",
+                                          (json_int_t)span_to_ms(confirm), "force", a->given[OPTION_FORCE],
+                                          "dry_run", a->given[OPTION_DRY_RUN]));
 }
 
-bool apply_file(const char *socket, const char *path)
+bool cli_apply_config_file(const char *socket, const char *path)
 {
-        const struct arguments a = {.socket = socket, .count = 1, .word = (char *[]){(char *)path, NULL}};
+        const struct arguments a = {
+                .socket = socket, .count = 1, .positional = (char *[]){(char *)path, NULL}};
         int status = -1;
 
         fflush(stdout);
@@ -102,32 +105,32 @@ bool apply_file(const char *socket, const char *path)
         return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-bool apply_is_unconfirmed(const struct arguments *a)
+bool cli_apply_is_unconfirmed(const struct arguments *a)
 {
         char path[2 * PATH_SIZE];
 
-        return access(run_file(a, PATH_APPLY_DEADLINE, path), F_OK) == 0;
+        return access(build_run_dir_path(a, PATH_APPLY_DEADLINE, path), F_OK) == 0;
 }
 
-enum cli_status apply_confirm(const struct arguments *a)
+enum cli_status cli_confirm_apply(const struct arguments *a)
 {
         int status = 0;
 
-        if (!result_is_open())
-                return become_admin(a, "confirm", json_object());
+        if (!cli_result_is_open())
+                return exec_haven_admin(a, "confirm", json_object());
         /* Run haven-admin in a child, because this process must remain to print the JSON result. */
         pid_t pid = fork();
         if (pid == 0)
-                _exit(become_admin(&(struct arguments){.socket = a->socket}, "confirm", json_object()));
+                _exit(exec_haven_admin(&(struct arguments){.socket = a->socket}, "confirm", json_object()));
         if (pid == -1 || waitpid(pid, &status, 0) != pid)
                 return cli_fail("cannot run haven-admin: %s", strerror(errno));
-        return result_changed_if_done(WIFEXITED(status) ? (enum cli_status)WEXITSTATUS(status)
-                                                        : CLI_NOT_DONE);
+        return cli_result_mark_changed_if_ok(WIFEXITED(status) ? (enum cli_status)WEXITSTATUS(status)
+                                                               : CLI_FAILED);
 }
 
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a)
 {
-        return become_admin(a, "rotate-key", json_object());
+        return exec_haven_admin(a, "rotate-key", json_object());
 }
 
 enum cli_status command_report(const struct command *command, const struct arguments *a)
@@ -137,5 +140,5 @@ enum cli_status command_report(const struct command *command, const struct argum
         struct tm tm;
 
         strftime(name, sizeof(name), "haven-report-%Y%m%d-%H%M%S.tar", localtime_r(&now, &tm));
-        return become_admin(a, "report", json_pack("{s:s}", "file", a->count ? a->word[0] : name));
+        return exec_haven_admin(a, "report", json_pack("{s:s}", "file", a->count ? a->positional[0] : name));
 }

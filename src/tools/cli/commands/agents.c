@@ -8,9 +8,9 @@
 
 #include <string.h>
 
-#define WIDTH 96
+#define WRAP_WIDTH 96
 
-/* Prints one paragraph, wrapped to WIDTH, because an agent's description has the line breaks and indentation
+/* Prints one paragraph, wrapped to WRAP_WIDTH, because an agent's description has the line breaks and indentation
  * of its source code. Returns the start of the next paragraph. */
 static const char *print_paragraph(const char *text, int indent)
 {
@@ -23,8 +23,8 @@ static const char *print_paragraph(const char *text, int indent)
                 if (n == 0)
                         break;
                 snprintf(word, sizeof(word), "%.*s", n, text);
-                text_clean(word);
-                if (column > 0 && column + n + 1 > WIDTH - indent)
+                text_sanitize(word);
+                if (column > 0 && column + n + 1 > WRAP_WIDTH - indent)
                         column = 0 * putchar('\n');
                 printf("%*s%s", column ? 1 : indent, "", word);
                 column += n + 1;
@@ -39,7 +39,7 @@ static const char *print_paragraph(const char *text, int indent)
         return text + strspn(text, " \t\r\n");
 }
 
-static void print_text(const char *text, int indent)
+static void print_wrapped_text(const char *text, int indent)
 {
         while (*text) {
                 text = print_paragraph(text, indent);
@@ -55,29 +55,29 @@ static void print_parameter(const json_t *p)
         size_t i;
 
         printf("\n  ");
-        text_print(stdout, json_get_string(p, "name"));
+        text_print_sanitized(stdout, json_get_string(p, "name"));
         if (json_is_true(json_object_get(p, "required")))
                 printf(" (required)");
         if (json_is_true(json_object_get(p, "reloadable")))
                 printf(" (reloadable)");
         if (own[0]) {
                 printf(" = ");
-                text_print(stdout, own);
+                text_print_sanitized(stdout, own);
         }
         json_array_foreach(json_object_get(p, "choices"), i, choice)
         {
                 printf("%s", i ? "|" : "  ");
-                text_print(stdout, json_string_value(choice));
+                text_print_sanitized(stdout, json_string_value(choice));
         }
         putchar('\n');
-        print_text(text[0] ? text : json_get_string(p, "title"), 6);
+        print_wrapped_text(text[0] ? text : json_get_string(p, "title"), 6);
 }
 
-static void print_times(const json_t *meta)
+static void print_recommended_timeouts(const json_t *meta)
 {
         const char *before = "\nRecommended timeouts: ";
         const json_t *action;
-        char text[SPAN_TEXT];
+        char text[SPAN_TEXT_SIZE];
         size_t i;
 
         json_array_foreach(json_object_get(meta, "actions"), i, action)
@@ -96,7 +96,7 @@ static void print_times(const json_t *meta)
 }
 
 /* Prints a minimal `ocf` section as a starting point for the user. */
-static void print_example(const char *agent, const json_t *meta)
+static void print_example_section(const char *agent, const json_t *meta)
 {
         const json_t *p;
         size_t i;
@@ -110,40 +110,40 @@ static void print_example(const char *agent, const json_t *meta)
                 if (!json_is_true(json_object_get(p, "required")))
                         continue;
                 printf("      ");
-                text_print(stdout, json_get_string(p, "name"));
+                text_print_sanitized(stdout, json_get_string(p, "name"));
                 printf(" = ...\n");
         }
         printf("  }\n");
 }
 
-static enum cli_status say_missing(const char *agent, char *why)
+static enum cli_status report_missing_agent(const char *agent, char *why)
 {
-        char **installed = agents_installed();
-        const char *meant = agents_meant(installed, agent);
+        char **installed = agents_list_installed();
+        const char *meant = agents_find_similar(installed, agent);
 
         if (meant && strcmp(meant, agent) != 0)
                 cli_fail("agent %s is not installed on this machine; did you mean %s?", agent, meant);
         else
-                cli_fail("%s", text_clean(why));
-        agents_free(installed);
-        return CLI_NOT_DONE;
+                cli_fail("%s", text_sanitize(why));
+        agents_free_list(installed);
+        return CLI_FAILED;
 }
 
-static enum cli_status explain(const char *agent, bool as_json)
+static enum cli_status describe_agent(const char *agent, bool as_json)
 {
-        char why[AGENTS_WHY];
-        json_t *meta = agents_describe(agent, why);
+        char why[AGENTS_ERROR_SIZE];
+        json_t *meta = agents_read_metadata(agent, why);
 
         if (!meta)
-                return say_missing(agent, why);
+                return report_missing_agent(agent, why);
         if (as_json) {
                 json_dumpf(meta, stdout, JSON_INDENT(2));
                 putchar('\n');
         } else {
                 printf("%s: ", agent);
-                text_print(stdout, json_get_string(meta, "title"));
+                text_print_sanitized(stdout, json_get_string(meta, "title"));
                 printf("\n\n");
-                print_text(json_get_string(meta, "text"), 2);
+                print_wrapped_text(json_get_string(meta, "text"), 2);
                 printf("\nParameters:\n");
                 const json_t *p;
                 size_t i;
@@ -151,17 +151,17 @@ static enum cli_status explain(const char *agent, bool as_json)
                 {
                         print_parameter(p);
                 }
-                print_times(meta);
-                print_example(agent, meta);
+                print_recommended_timeouts(meta);
+                print_example_section(agent, meta);
         }
         json_decref(meta);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
-static enum cli_status list(bool as_json)
+static enum cli_status list_agents(bool as_json)
 {
-        char **installed = agents_installed();
-        enum cli_status status = CLI_DONE;
+        char **installed = agents_list_installed();
+        enum cli_status status = CLI_OK;
         json_t *all = json_array();
 
         for (char **name = installed; *name; name++) {
@@ -174,29 +174,29 @@ static enum cli_status list(bool as_json)
                 putchar('\n');
         } else if (!installed[0]) {
                 status = cli_fail("no agents found in %s/resource.d; install the package resource-agents",
-                                  agent_root());
+                                  agent_root_directory());
         }
         json_decref(all);
-        agents_free(installed);
+        agents_free_list(installed);
         return status;
 }
 
 enum cli_status command_agents(const struct command *command, const struct arguments *a)
 {
-        const char *word = a->count ? a->word[0] : NULL;
+        const char *word = a->count ? a->positional[0] : NULL;
 
-        if (a->given[OPTION_TRY] && a->given[OPTION_JSON] && !result_begin())
-                return CLI_NOT_DONE;
+        if (a->given[OPTION_TRY] && a->given[OPTION_JSON] && !cli_result_begin())
+                return CLI_FAILED;
         if (a->given[OPTION_TRY])
-                return agents_try(a, a->value[OPTION_TRY], word);
+                return agents_test_resource(a, a->value[OPTION_TRY], word);
         if (!word)
-                return list(a->given[OPTION_JSON]);
+                return list_agents(a->given[OPTION_JSON]);
         /* Accept the prefix that Pacemaker's tools use. */
         word = strncmp(word, "ocf:", 4) == 0 ? word + 4 : word;
         if (strchr(word, ':'))
-                return explain(word, a->given[OPTION_JSON]);
+                return describe_agent(word, a->given[OPTION_JSON]);
         /* Default to the provider "heartbeat", which supplies most agents. */
         char agent[128];
         snprintf(agent, sizeof(agent), "heartbeat:%s", word);
-        return explain(agent, a->given[OPTION_JSON]);
+        return describe_agent(agent, a->given[OPTION_JSON]);
 }

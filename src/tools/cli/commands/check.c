@@ -6,9 +6,9 @@
 #include "base/duration.h"
 #include "cluster/timing/delay_stats.h"
 #include "cluster/timing/restart_cost.h"
+#include "config/parser/source_file.h"
 #include "config/resource/freeze.h"
 #include "config/resource/replicas.h"
-#include "config/parser/source_file.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -16,63 +16,64 @@
 #include <time.h>
 #include <unistd.h>
 
-static void on_mistake(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        config_print_mistake(stderr, file, line, text);
+        config_print_error(stderr, file, line, text);
 }
 
-const char *offline_config_path(void)
+const char *cli_default_config_path(void)
 {
         const char *path = getenv("HAVEN_CONFIG");
 
-        return path && path[0] ? path : CLI_CONFIG;
+        return path && path[0] ? path : CLI_DEFAULT_CONFIG;
 }
 
-static struct config *read_input(void)
+static struct config *read_config_from_stdin(void)
 {
-        char why[SOURCE_WHY];
-        char *text = source_take(STDIN_FILENO, why);
-        struct config *c = text ? config_parse(text, "standard input", on_mistake, NULL) : NULL;
+        char why[SOURCE_REASON_SIZE];
+        char *text = config_source_read_fd(STDIN_FILENO, why);
+        struct config *c = text ? config_parse(text, "standard input", on_config_error, NULL) : NULL;
 
         if (!text)
-                on_mistake(NULL, "standard input", 0, why);
+                on_config_error(NULL, "standard input", 0, why);
         free(text);
         return c;
 }
 
-struct config *offline_config_at(const char *path)
+struct config *cli_load_config_file(const char *path)
 {
         if (path && strcmp(path, "-") == 0)
-                return read_input();
-        return config_load(path ? path : offline_config_path(), on_mistake, NULL);
+                return read_config_from_stdin();
+        return config_load(path ? path : cli_default_config_path(), on_config_error, NULL);
 }
 
-struct config *offline_config(const struct arguments *a)
+struct config *cli_load_config(const struct arguments *a)
 {
-        return offline_config_at(a->count ? a->word[0] : NULL);
+        return cli_load_config_file(a->count ? a->positional[0] : NULL);
 }
 
 static void print_span(const char *before, span s)
 {
-        char text[DURATION_TEXT];
+        char text[DURATION_TEXT_SIZE];
 
-        printf("%s%s", before, duration_readable(s, text));
+        printf("%s%s", before, duration_format(s, text));
 }
 
 /* Warns if the host name matches no node. This is not an error, because havend can be given the node name
  * with -n. */
-static void print_self(const struct config *c)
+static void warn_if_host_not_node(const struct config *c)
 {
         char host[HOST_NAME_MAX + 1] = "";
 
-        if (gethostname(host, sizeof(host) - 1) == 0 && config_find_host(c, host) < 0)
+        if (gethostname(host, sizeof(host) - 1) == 0 && config_find_node_by_hostname(c, host) < 0)
                 printf("no node matches the host name %s; start havend with -n NODE on this machine, where NODE is a node name from the configuration\n",
                        host);
 }
 
-const char *offline_what_frees(const struct config *c, const struct config_group *g, bool *ret_by_hand)
+const char *cli_failover_condition_text(const struct config *c, const struct config_group *g,
+                                        bool *ret_by_hand)
 {
-        bool all_fenced = true, weak = config_may_split(c);
+        bool all_fenced = true, weak = config_risks_split_brain(c);
 
         *ret_by_hand = false;
         for (size_t i = 0; i < g->node_count; i++)
@@ -80,7 +81,7 @@ const char *offline_what_frees(const struct config *c, const struct config_group
         if (g->accept_split && weak)
                 return "the group fails over immediately, and can run on both sides of a network "
                        "partition (split brain)";
-        if (config_disks_shut_out(c, g))
+        if (config_disks_fence_old_owner(c, g))
                 return "the group fails over immediately, and a disk reservation blocks writes from the "
                        "failed node";
         if (all_fenced)
@@ -96,7 +97,7 @@ static void print_replicas(const struct config *c, const struct config_group *g,
 {
         for (size_t i = 0; i < g->node_count; i++) {
                 const char *node = c->node[g->node[i]].name;
-                struct config_replica replica = config_replica_on(database, node);
+                struct config_replica replica = config_replica_for_node(database, node);
 
                 if (!replica.never_promote)
                         continue;
@@ -111,13 +112,13 @@ static void print_replicas(const struct config *c, const struct config_group *g,
 }
 
 /* Prints how a node failure affects a group with a replicated database. */
-static void print_copy(const struct config *c, const struct config_group *g,
-                       const struct config_resource *copy)
+static void print_database_failover(const struct config *c, const struct config_group *g,
+                                    const struct config_resource *copy)
 {
-        bool weak = config_may_split(c);
+        bool weak = config_risks_split_brain(c);
 
-        printf("\n  %s %s, %s on each node: ", resource_kind_name(copy->kind), copy->name,
-               config_copy_path(copy));
+        printf("\n  %s %s, %s on each node: ", config_resource_type_name(copy->kind), copy->name,
+               config_replicated_path(copy));
         if (g->node_count == 1) {
                 printf("no replica; the database is unavailable while its node is down, and a disk "
                        "failure loses all data\n");
@@ -133,7 +134,7 @@ static void print_copy(const struct config *c, const struct config_group *g,
 }
 
 /* Prints how many changes to mirrored directories a failover can lose. */
-static void print_mirrors(const struct config_group *g)
+static void print_mirror_data_loss(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count && g->node_count > 1; i++) {
                 if (g->resource[i].kind != RESOURCE_MIRROR)
@@ -152,7 +153,8 @@ static void print_group(const struct config *c, const struct config_group *g)
         printf("group %s: ", g->name);
         for (size_t i = 0, shown = 0; i < g->node_count; i++) {
                 const char *node = c->node[g->node[i]].name;
-                if (!config_copy(g) || !config_replica_on(config_copy(g), node).never_promote)
+                if (!config_replicated_resource(g) ||
+                    !config_replica_for_node(config_replicated_resource(g), node).never_promote)
                         printf("%s%s", shown++ ? g->everywhere ? ", " : ", then " : "", node);
         }
         if (g->initial_state != INITIAL_STARTED)
@@ -179,42 +181,42 @@ static void print_group(const struct config *c, const struct config_group *g)
                         break;
                 }
         }
-        if (config_copy(g)) {
-                print_copy(c, g, config_copy(g));
+        if (config_replicated_resource(g)) {
+                print_database_failover(c, g, config_replicated_resource(g));
                 return;
         }
         switch (g->exclusive) {
         case EXCLUSIVE_ADDRESS: printf("; fails over without fencing (exclusive = address)"); break;
         case EXCLUSIVE_DATA:
                 printf("; the group's data must never be used by two nodes at once (exclusive = data), so if the active node becomes unreachable, %s",
-                       offline_what_frees(c, g, &by_hand));
+                       cli_failover_condition_text(c, g, &by_hand));
                 break;
         }
         putchar('\n');
-        print_mirrors(g);
+        print_mirror_data_loss(g);
 }
 
 /* Prints whether the quorum setup prevents split brain, in the same terms as `haven status`. Also says what
  * the operator must do about the arbiter when the number of nodes changes. */
-static void print_promise(const struct config *c)
+static void print_quorum_guarantee(const struct config *c)
 {
-        const char *kind = arbiter_kind_name(c->arbiter.kind);
+        const char *kind = config_arbiter_type_name(c->arbiter.type);
 
         if (c->node_count < 2)
                 return;
         if (c->node_count % 2)
                 printf("quorum: a majority of the nodes, which prevents split brain; if you change to an "
                        "even number of nodes, you must add an arbiter (tiebreaker) while havend is stopped on all nodes\n");
-        else if (c->arbiter.kind == ARBITER_MAJORITY)
+        else if (c->arbiter.type == ARBITER_MAJORITY)
                 printf("arbiter majority (strong): quorum is %zu of the %zu nodes, which prevents split brain; "
                        "if half of the nodes fail or are cut off, the groups stop\n",
                        c->node_count / 2 + 1, c->node_count);
-        else if (arbiter_kind_is_strong(c->arbiter.kind))
+        else if (config_arbiter_is_strong(c->arbiter.type))
                 printf("arbiter %s (strong): quorum is a majority of the nodes and the arbiter, which "
                        "prevents split brain; if you change to an odd number of nodes, you must remove the "
                        "arbiter while havend is stopped on all nodes\n",
                        kind);
-        else if (c->arbiter.kind == ARBITER_NONE)
+        else if (c->arbiter.type == ARBITER_NONE)
                 printf("arbiter none (weak): a network partition can run a group on both sides (split "
                        "brain); to prevent this, add a node, or add an arbiter (tiebreaker) of type witness, disk, etcd or fence\n");
         else
@@ -228,7 +230,7 @@ static bool may_restart_slowly(const struct config *c)
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (size_t i = 0; !g->everywhere && i < g->resource_count; i++)
                         if (resource_type_of(&g->resource[i])->freeze != FREEZE_BY_STOP &&
-                            !config_group_freezes(g))
+                            !config_group_can_freeze(g))
                                 return true;
         return false;
 }
@@ -236,60 +238,60 @@ static bool may_restart_slowly(const struct config *c)
 /* Prints how long a node failure interrupts the clients of a virtual IP. After the failure timeout, a
  * failover takes a few milliseconds (measured with bench/failover --pieces) plus the start time of the
  * services. */
-static void print_takeover(const struct config *c)
+static void print_failover_time(const struct config *c)
 {
         if (c->node_count < 2 || c->group_count == 0)
                 return;
-        bool chosen = c->pace || c->no_times;
-        print_span("a node failure is detected after ", chosen ? config_dead_least(c) : c->dead);
+        bool chosen = c->auto_tuning || c->timing_unset;
+        print_span("a node failure is detected after ", chosen ? config_min_failure_timeout(c) : c->dead);
         if (chosen) {
-                print_span(" to ", PACE_MOST);
+                print_span(" to ", TUNING_TIMEOUT_MAX);
                 print_span("; this timeout is tuned automatically (initially ", c->dead);
-                if (c->no_times)
+                if (c->timing_unset)
                         printf("; a cluster that was created with a fixed timeout or by an earlier release needs profile = auto to enable tuning");
                 printf("; 'haven status' shows the current value)");
-        } else if (c->dead.us <= PACE_MOST.us && config_dead_least(c).us < c->dead.us) {
+        } else if (c->dead.us <= TUNING_TIMEOUT_MAX.us && config_min_failure_timeout(c).us < c->dead.us) {
                 printf(" (the setting profile = auto would tune this timeout automatically)");
         }
         printf("; a failover then takes a few milliseconds plus the start time of the services\n");
         if (chosen && c->dead_least.us == 0 && may_restart_slowly(c)) {
                 print_span(
                         "if a group that cannot be frozen restarts slowly, automatic tuning raises the failure timeout further, to at most ",
-                        RESTART_DEAD_MOST);
+                        RESTART_FAILURE_TIMEOUT_MAX);
                 putchar('\n');
         }
 }
 
 /* Prints the latency that the arbiter disk must achieve, and how long a failover takes with that arbiter. */
-static void print_disk(const struct config *c)
+static void print_arbiter_disk_limits(const struct config *c)
 {
-        struct disk_needs need = offline_disk_needs(c);
+        struct disk_latency_limits need = cli_disk_latency_limits(c);
 
-        if (c->arbiter.kind != ARBITER_DISK)
+        if (c->arbiter.type != ARBITER_DISK)
                 return;
         printf("disk %s: to keep its groups running after a node failure, the surviving node must write and read this arbiter disk in less than",
                c->arbiter.device);
-        print_span(" ", need.first);
+        print_span(" ", need.first_operation);
         print_span(". While the failed node is down, each further write and read must take at most ",
-                   need.each);
+                   need.later_operation);
         print_span(".\n  A failover takes up to ", span_add(c->dead, c->heartbeat));
         print_span(
                 " plus the time for two or three disk writes and reads. If the failed node was the cluster leader and needed the disk's vote for its quorum, the failover takes ",
-                need.dead);
+                need.failure_timeout);
         putchar('\n');
 }
 
 /* Prints how long it takes to send a heartbeat over each serial line. Serial lines are the only links so slow
  * that heartbeats can saturate them. */
-static void print_lines(const struct config *c)
+static void print_serial_link_timing(const struct config *c)
 {
         for (int l = 0; l < (int)c->link_count; l++)
                 for (int n = 0; n < (int)c->node_count; n++)
                         for (int m = n + 1; m < (int)c->node_count; m++) {
-                                if (c->link[l].kind != LINK_SERIAL || !config_link_shared(c, l, n, m))
+                                if (c->link[l].type != LINK_SERIAL || !config_link_is_shared(c, l, n, m))
                                         continue;
                                 const struct config_serial *s = config_link_serial(c, l, n, m);
-                                span takes = config_serial_time(c, s->baud);
+                                span takes = config_serial_heartbeat_time(c, s->baud);
                                 printf("serial line %s %s to %s %s, %d baud: sending a heartbeat takes",
                                        c->node[n].name, s->device, c->node[m].name,
                                        config_link_serial(c, l, m, n)->device, s->baud);
@@ -300,7 +302,7 @@ static void print_lines(const struct config *c)
                         }
 }
 
-static void print_depends(const char *before, char *const *depends)
+static void print_dependencies(const char *before, char *const *depends)
 {
         for (; depends && *depends; depends++, before = ", ")
                 printf("%s%s", before, *depends);
@@ -312,18 +314,18 @@ static void print_depends(const char *before, char *const *depends)
 static void print_watch_check(const struct config_watch_check *w)
 {
         const struct config_check *k = w->check[0];
-        const char *kind = check_kind_name(k->kind);
+        const char *kind = config_check_type_name(k->type);
         bool named = strcmp(w->name, kind) != 0;
 
         printf("%s%s%s", kind, named ? " " : "", named ? w->name : "");
         print_span(" every ", k->interval);
         print_span(", detects a failure within ",
-                   span_add(span_add(k->interval, span_times(k->quick, k->fall - 1)), k->timeout));
+                   span_add(span_add(k->interval, span_multiply(k->quick, k->fall - 1)), k->timeout));
 }
 
 static void print_service(const struct config_watch *w, const struct config_service *s)
 {
-        char period[PERIOD_TEXT];
+        char period[PERIOD_TEXT_SIZE];
 
         printf("  %s: ", s->name);
         for (size_t i = 0; w->host_count > 0 && i < s->check_count; i++) {
@@ -332,7 +334,7 @@ static void print_service(const struct config_watch *w, const struct config_serv
         }
         for (size_t i = 0; i < s->period_count; i++)
                 printf("%s%s", i ? ", " : "; alerts during ", period_format(&s->period[i], period));
-        print_depends("; no alerts while one of these dependencies is down: ", s->depends);
+        print_dependencies("; no alerts while one of these dependencies is down: ", s->depends);
         putchar('\n');
 }
 
@@ -344,7 +346,7 @@ static void print_watch(const struct config_watch *w)
                 printf("the node that runs group %s", w->group);
         else
                 printf("the cluster leader");
-        print_depends("; no alerts while one of these dependencies is down: ", w->depends);
+        print_dependencies("; no alerts while one of these dependencies is down: ", w->depends);
         putchar('\n');
         for (size_t i = 0; i < w->service_count; i++)
                 print_service(w, &w->service[i]);
@@ -358,26 +360,26 @@ static void print_watches(const struct config *c)
                 printf("no alert is configured: only 'haven status' and 'haven events' show failures; to be notified of failures, add an alert section (see haven-alerts(7))\n");
 }
 
-#define HOLDS_LITTLE span_ms(50)
+#define NEGLIGIBLE_RELOAD_DELAY span_ms(50)
 
 /* Warns if reloading this configuration could delay heartbeats enough to cause a failover. haven-core parses
  * a new configuration in a worker thread, but applies it in one event loop iteration, during which no
  * heartbeat is sent. Measurements show that applying takes about 2/5 of the time for parsing. This process
  * has just parsed the same file, so the delay is estimated as 2/5 of the CPU time that it has used. */
-static void print_reload(const struct config *c)
+static void warn_if_reload_slow(const struct config *c)
 {
         struct timespec used;
-        char least[SPAN_TEXT];
+        char least[SPAN_TEXT_SIZE];
 
         if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used) == -1)
                 return;
         span holds = span_ms((used.tv_sec * 1000 + used.tv_nsec / 1000000) * 2 / 5);
-        if (holds.us < HOLDS_LITTLE.us || 2 * holds.us < c->dead.us)
+        if (holds.us < NEGLIGIBLE_RELOAD_DELAY.us || 2 * holds.us < c->dead.us)
                 return;
         print_span("reloading a configuration of this size delays heartbeats by about ", holds);
         print_span(", but the failure timeout is ", c->dead);
         printf("; to avoid a false failover during a reload, set dead = %s or more in the cluster section\n",
-               span_format(span_times(holds, 2), least));
+               span_format(span_multiply(holds, 2), least));
 }
 
 static bool validate_agents(const struct arguments *a, const struct config *c)
@@ -385,7 +387,7 @@ static bool validate_agents(const struct arguments *a, const struct config *c)
         int self = a->given[OPTION_NODE] ? config_find_node(c, a->value[OPTION_NODE]) : -1;
 
         if (self >= 0 || !a->given[OPTION_NODE])
-                return agents_validate(c, self);
+                return agents_run_validate_all(c, self);
         cli_fail("%s has no node named %s", c->path, a->value[OPTION_NODE]);
         return false;
 }
@@ -394,64 +396,64 @@ enum cli_status command_check(const struct command *command, const struct argume
 {
         if (a->given[OPTION_SECRETS] && !a->given[OPTION_PRINT])
                 return command_usage_error(command, "--secrets requires --print");
-        if (a->given[OPTION_RUNNING] && a->given[OPTION_PRINT])
+        if (a->given[OPTION_AGAINST_RUNNING] && a->given[OPTION_PRINT])
                 return command_usage_error(command, "--against-running cannot be combined with --print");
-        if (a->given[OPTION_VALIDATE] && (a->given[OPTION_PRINT] || a->given[OPTION_RUNNING]))
+        if (a->given[OPTION_VALIDATE_AGENTS] && (a->given[OPTION_PRINT] || a->given[OPTION_AGAINST_RUNNING]))
                 return command_usage_error(
                         command, "--validate-agents cannot be combined with --print or --against-running");
-        if (a->given[OPTION_VALIDATE] && geteuid() != 0)
+        if (a->given[OPTION_VALIDATE_AGENTS] && geteuid() != 0)
                 return cli_fail(
                         "--validate-agents runs OCF agents, which requires root; try again with sudo");
-        struct config *c = offline_config(a);
+        struct config *c = cli_load_config(a);
         if (!c)
-                return CLI_NOT_DONE;
-        if (a->given[OPTION_RUNNING]) {
-                bool same = check_running(a, c);
+                return CLI_FAILED;
+        if (a->given[OPTION_AGAINST_RUNNING]) {
+                bool same = cli_check_against_running(a, c);
                 config_free(c);
-                return same ? CLI_DONE : CLI_NOT_DONE;
+                return same ? CLI_OK : CLI_FAILED;
         }
-        bool good = a->given[OPTION_PRINT] || check_files(c, a->count == 0);
-        good = (a->given[OPTION_PRINT] || check_director_files(c)) && good;
+        bool good = a->given[OPTION_PRINT] || cli_check_files(c, a->count == 0);
+        good = (a->given[OPTION_PRINT] || cli_check_director_files(c)) && good;
         /* `itself` tells whether the file as such is valid, whereas `good` is about this machine. Errors in
          * the parameters of OCF agents are errors in the file. */
-        bool itself = a->given[OPTION_PRINT] || check_agents(c);
-        if (itself && a->given[OPTION_VALIDATE])
+        bool itself = a->given[OPTION_PRINT] || agents_check_all_resources(c);
+        if (itself && a->given[OPTION_VALIDATE_AGENTS])
                 itself = validate_agents(a, c);
         if (!good || !itself) {
                 if (itself)
                         fprintf(stderr, "%s is valid, but the problems listed above must be fixed\n",
                                 c->path);
                 config_free(c);
-                return CLI_NOT_DONE;
+                return CLI_FAILED;
         }
         if (a->given[OPTION_PRINT] && a->given[OPTION_SECRETS]) {
                 fputs(c->text, stdout);
         } else if (a->given[OPTION_PRINT]) {
-                config_print_for_all(c, stdout);
+                config_print_masked(c, stdout);
         } else {
                 printf("%s is valid: cluster %s, %zu node%s, %zu group%s", c->path, c->cluster, c->node_count,
                        c->node_count == 1 ? "" : "s", c->group_count, c->group_count == 1 ? "" : "s");
-                if (!c->pace) {
+                if (!c->auto_tuning) {
                         print_span("; heartbeat interval ", c->heartbeat);
                         print_span(", failure timeout ", c->dead);
-                        fputs(c->no_times ? " (initial values)" : "", stdout);
+                        fputs(c->timing_unset ? " (initial values)" : "", stdout);
                 }
                 putchar('\n');
-                fputs(c->notes ? c->notes : "", stdout);
+                fputs(c->warnings ? c->warnings : "", stdout);
                 if (a->count == 0)
-                        print_self(c);
-                print_promise(c);
-                print_takeover(c);
-                print_lines(c);
-                print_disk(c);
+                        warn_if_host_not_node(c);
+                print_quorum_guarantee(c);
+                print_failover_time(c);
+                print_serial_link_timing(c);
+                print_arbiter_disk_limits(c);
                 for (size_t i = 0; i < c->group_count; i++) {
                         print_group(c, &c->group[i]);
-                        check_print_directors(&c->group[i]);
-                        check_print_filesystems(&c->group[i]);
+                        cli_describe_directors(&c->group[i]);
+                        cli_describe_filesystems(&c->group[i]);
                 }
                 print_watches(c);
-                print_reload(c);
+                warn_if_reload_slow(c);
         }
         config_free(c);
-        return CLI_DONE;
+        return CLI_OK;
 }

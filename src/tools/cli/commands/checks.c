@@ -17,7 +17,7 @@
 
 /* Like printf(), but neutralizes terminal control characters, because the text comes from monitored servers
  * and from operators. */
-__attribute__((format(printf, 1, 2))) static void print_part(const char *format, ...)
+__attribute__((format(printf, 1, 2))) static void print_sanitized(const char *format, ...)
 {
         char part[1024];
         va_list args;
@@ -25,53 +25,54 @@ __attribute__((format(printf, 1, 2))) static void print_part(const char *format,
         va_start(args, format);
         vsnprintf(part, sizeof(part), format, args);
         va_end(args);
-        text_cut(part);
-        text_print(stdout, part);
+        text_trim_partial_utf8(part);
+        text_print_sanitized(stdout, part);
 }
 
-static const char *age_of(const json_t *object, const char *key, char text[static SPAN_TEXT])
+static const char *format_duration_member(const json_t *object, const char *key,
+                                          char text[static SPAN_TEXT_SIZE])
 {
         int64_t us = json_integer_value(json_object_get(object, key));
 
         text[0] = '\0';
-        return us < 0 ? text : duration_readable(span_us(us), text);
+        return us < 0 ? text : duration_format(span_us(us), text);
 }
 
-static void print_own(const json_t *c)
+static void print_node_check(const json_t *c)
 {
-        char age[SPAN_TEXT];
+        char age[SPAN_TEXT_SIZE];
 
-        print_part("node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
-                   json_get_string(c, "state"));
-        if (age_of(c, "age_us", age)[0])
-                print_part(" for %s", age);
-        print_part("%s%s", json_get_string(c, "text")[0] ? ": " : "", json_get_string(c, "text"));
+        print_sanitized("node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
+                        json_get_string(c, "state"));
+        if (format_duration_member(c, "age_us", age)[0])
+                print_sanitized(" for %s", age);
+        print_sanitized("%s%s", json_get_string(c, "text")[0] ? ": " : "", json_get_string(c, "text"));
         putchar('\n');
 }
 
-static void print_watched(const json_t *w)
+static void print_watched_service(const json_t *w)
 {
-        char age[SPAN_TEXT];
+        char age[SPAN_TEXT_SIZE];
 
-        print_part("%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
-                   json_get_string(w, "host"), json_get_string(w, "state"));
-        if (age_of(w, "age_us", age)[0])
-                print_part(" for %s", age);
+        print_sanitized("%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
+                        json_get_string(w, "host"), json_get_string(w, "state"));
+        if (format_duration_member(w, "age_us", age)[0])
+                print_sanitized(" for %s", age);
         if (json_get_string(w, "quiet")[0])
-                print_part(" (%s)", json_get_string(w, "quiet"));
-        print_part("%s%s", json_get_string(w, "text")[0] ? ": " : "", json_get_string(w, "text"));
+                print_sanitized(" (%s)", json_get_string(w, "quiet"));
+        print_sanitized("%s%s", json_get_string(w, "text")[0] ? ": " : "", json_get_string(w, "text"));
         putchar('\n');
 }
 
-static void print_mark(const json_t *m)
+static void print_alert_suppression(const json_t *m)
 {
-        char left[SPAN_TEXT];
+        char left[SPAN_TEXT_SIZE];
 
-        print_part("%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
-                   json_get_string(m, "who"));
-        if (age_of(m, "left_us", left)[0])
-                print_part(", expires in %s", left);
-        print_part("%s%s", json_get_string(m, "text")[0] ? ": " : "", json_get_string(m, "text"));
+        print_sanitized("%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
+                        json_get_string(m, "who"));
+        if (format_duration_member(m, "left_us", left)[0])
+                print_sanitized(", expires in %s", left);
+        print_sanitized("%s%s", json_get_string(m, "text")[0] ? ": " : "", json_get_string(m, "text"));
         putchar('\n');
 }
 
@@ -83,7 +84,7 @@ static bool has_checks(const struct view *v)
         return false;
 }
 
-static enum cli_status print_all(const json_t *view, const json_t *checks)
+static enum cli_status print_all_checks(const json_t *view, const json_t *checks)
 {
         const json_t *watched = json_object_get(checks, "watched"), *marks = json_object_get(checks, "marks");
         const json_t *own = json_object_get(checks, "own");
@@ -94,7 +95,7 @@ static enum cli_status print_all(const json_t *view, const json_t *checks)
         assert(v);
         int error = view_from_json(view, v);
         if (!error && (has_checks(v) || json_array_size(watched) + json_array_size(own) == 0))
-                view_print_checks(v, cli_colour(), stdout);
+                view_print_checks(v, cli_use_color(), stdout);
         free(v);
         if (error)
                 return cli_fail(
@@ -102,19 +103,19 @@ static enum cli_status print_all(const json_t *view, const json_t *checks)
                         "haven and havend are of different versions");
         json_array_foreach(own, i, one)
         {
-                print_own(one);
+                print_node_check(one);
         }
         json_array_foreach(watched, i, one)
         {
-                print_watched(one);
+                print_watched_service(one);
         }
         if (json_array_size(marks) > 0)
                 putchar('\n');
         json_array_foreach(marks, i, one)
         {
-                print_mark(one);
+                print_alert_suppression(one);
         }
-        return CLI_DONE;
+        return CLI_OK;
 }
 
 /* Implements `haven checks`. This takes two requests to havend: "status" returns the health checks of the
@@ -125,12 +126,12 @@ enum cli_status command_checks(const struct command *command, const struct argum
         enum cli_status r;
 
         if (a->given[OPTION_TRY])
-                return command_try(a->value[OPTION_TRY], a->given[OPTION_JSON]);
-        r = ask(a->socket, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S, &status);
-        if (r != CLI_DONE)
+                return command_try_check(a->value[OPTION_TRY], a->given[OPTION_JSON]);
+        r = cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &status);
+        if (r != CLI_OK)
                 return r;
-        r = ask(a->socket, json_pack("{s:s}", "command", "checks"), PATIENCE_LOOK_S, &answer);
-        if (r != CLI_DONE) {
+        r = cli_request(a->socket, json_pack("{s:s}", "command", "checks"), CLI_QUERY_TIMEOUT_S, &answer);
+        if (r != CLI_OK) {
                 json_decref(status);
                 return r;
         }
@@ -142,45 +143,46 @@ enum cli_status command_checks(const struct command *command, const struct argum
                 json_dumpf(checks, stdout, JSON_INDENT(2));
                 putchar('\n');
         } else {
-                r = print_all(json_object_get(status, "view"), checks);
+                r = print_all_checks(json_object_get(status, "view"), checks);
         }
         json_decref(status);
         json_decref(answer);
         return r;
 }
 
-static enum cli_status say(const struct arguments *a, const char *command, const char *about,
-                           const char *lasts, const char *text)
+static enum cli_status send_alert_command(const struct arguments *a, const char *command, const char *about,
+                                          const char *lasts, const char *text)
 {
         json_t *answer, *request = json_pack("{s:s, s:s, s:s*, s:s*}", "command", command, "about", about,
                                              "for", lasts, "text", text);
 
         if (request)
-                json_object_set_new(request, "who", json_string(cli_who()));
-        enum cli_status r = ask(a->socket, request, PATIENCE_LOOK_S, &answer);
-        if (r != CLI_DONE)
+                json_object_set_new(request, "who", json_string(cli_user_name()));
+        enum cli_status r = cli_request(a->socket, request, CLI_QUERY_TIMEOUT_S, &answer);
+        if (r != CLI_OK)
                 return r;
         printf("%s: %s\n", about, json_get_string(answer, "text"));
         json_decref(answer);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
 enum cli_status command_ack(const struct command *command, const struct arguments *a)
 {
-        return say(a, command->name, a->word[0], NULL, a->count > 1 ? a->word[1] : NULL);
+        return send_alert_command(a, command->name, a->positional[0], NULL,
+                                  a->count > 1 ? a->positional[1] : NULL);
 }
 
 enum cli_status command_silence(const struct command *command, const struct arguments *a)
 {
-        bool reason = a->count > 2 && strchr(a->word[a->count - 1], ' ');
-        const char *text = reason ? a->word[a->count - 1] : NULL;
-        enum cli_status r = CLI_DONE;
+        bool reason = a->count > 2 && strchr(a->positional[a->count - 1], ' ');
+        const char *text = reason ? a->positional[a->count - 1] : NULL;
+        enum cli_status r = CLI_OK;
         span lasts;
 
-        if (span_parse(a->word[0], &lasts) != 0 || lasts.us <= 0)
+        if (span_parse(a->positional[0], &lasts) != 0 || lasts.us <= 0)
                 return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
-                                           a->word[0]);
-        for (int i = 1; i < a->count - (reason ? 1 : 0) && r == CLI_DONE; i++)
-                r = say(a, command->name, a->word[i], a->word[0], text);
+                                           a->positional[0]);
+        for (int i = 1; i < a->count - (reason ? 1 : 0) && r == CLI_OK; i++)
+                r = send_alert_command(a, command->name, a->positional[i], a->positional[0], text);
         return r;
 }

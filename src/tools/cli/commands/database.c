@@ -8,13 +8,12 @@
 #include <string.h>
 
 /* how long 'adopt' waits for the cluster leader to learn that the chosen node has data */
-#define CHOICE_LIMIT span_s(15)
+#define ADOPT_TIMEOUT span_s(15)
 
-static json_t *describe(struct database_run *run, const char *node)
+static json_t *fetch_server_status(struct cli_db_context *run, const char *node)
 {
-        json_t *answer =
-                database_exchange(run, json_pack("{s:s, s:s, s:s, s:s}", "command", "database", "group",
-                                                 run->group, "node", node, "operation", "status"));
+        json_t *answer = cli_db_request(run, json_pack("{s:s, s:s, s:s, s:s}", "command", "database", "group",
+                                                       run->group, "node", node, "operation", "status"));
         const json_t *server = json_object_get(answer, "database");
         bool busy = strcmp(json_get_string(server, "state"), "running") == 0;
         json_t *line = !answer ? NULL
@@ -31,121 +30,122 @@ static json_t *describe(struct database_run *run, const char *node)
         return line;
 }
 
-static void print_status(const json_t *line)
+static void print_server_status(const json_t *line)
 {
-        text_print(stdout, json_get_string(line, "node"));
+        text_print_sanitized(stdout, json_get_string(line, "node"));
         fputs(": ", stdout);
-        text_print(stdout, json_get_string(line, "text"));
+        text_print_sanitized(stdout, json_get_string(line, "text"));
         if (json_is_true(json_object_get(line, "restart_pending")))
                 fputs(" (restart pending)", stdout);
         if (json_get_string(line, "operation")[0]) {
                 fputs(" (running: ", stdout);
-                text_print(stdout, json_get_string(line, "operation"));
+                text_print_sanitized(stdout, json_get_string(line, "operation"));
                 putchar(')');
         }
         putchar('\n');
 }
 
-static void show_status(struct database_run *run, const char *node)
+static void show_status(struct cli_db_context *run, const char *node)
 {
         struct database_group g;
         bool any = false;
 
-        if (!database_read_group(run, &g))
+        if (!cli_db_fetch_group(run, &g))
                 return;
-        for (size_t i = 0; i < g.node_count && run->status == CLI_DONE; i++) {
-                json_t *line = !node || strcmp(node, g.node[i]) == 0 ? describe(run, g.node[i]) : NULL;
+        for (size_t i = 0; i < g.node_count && run->status == CLI_OK; i++) {
+                json_t *line =
+                        !node || strcmp(node, g.node[i]) == 0 ? fetch_server_status(run, g.node[i]) : NULL;
 
                 any |= line != NULL;
                 if (line && run->arguments->given[OPTION_JSON]) {
                         json_dumpf(line, stdout, JSON_COMPACT);
                         putchar('\n');
                 } else if (line) {
-                        print_status(line);
+                        print_server_status(line);
                 }
                 json_decref(line);
         }
-        if (!any && run->status == CLI_DONE)
-                database_fail(run, "",
-                              "%s is not a node of this group; 'haven database status GROUP' lists its nodes",
-                              node);
+        if (!any && run->status == CLI_OK)
+                cli_db_fail(run, "",
+                            "%s is not a node of this group; 'haven database status GROUP' lists its nodes",
+                            node);
 }
 
-static void pause_replica(struct database_run *run, const char *node)
+static void pause_replica(struct cli_db_context *run, const char *node)
 {
         const struct arguments *a = run->arguments;
-        const char *duration = a->count > 3 ? a->word[a->count - 1] : NULL;
+        const char *duration = a->count > 3 ? a->positional[a->count - 1] : NULL;
 
-        if (database_operate(run, node, "pause", duration))
-                database_done(run, node, "replay is paused%s%s", duration ? " for " : "",
-                              duration ? duration : "");
+        if (cli_db_run_operation(run, node, "pause", duration))
+                cli_db_report_done(run, node, "replay is paused%s%s", duration ? " for " : "",
+                                   duration ? duration : "");
 }
 
-static void resume_replica(struct database_run *run, const char *node)
+static void resume_replica(struct cli_db_context *run, const char *node)
 {
-        if (database_operate(run, node, "resume", NULL))
-                database_done(run, node, "replay is no longer paused");
+        if (cli_db_run_operation(run, node, "resume", NULL))
+                cli_db_report_done(run, node, "replay is no longer paused");
 }
 
-static void rebuild_replica(struct database_run *run, const char *node)
+static void rebuild_replica(struct cli_db_context *run, const char *node)
 {
-        if (database_operate(run, node, "rebuild", NULL))
-                database_done(run, node, "the replica was rebuilt");
+        if (cli_db_run_operation(run, node, "rebuild", NULL))
+                cli_db_report_done(run, node, "the replica was rebuilt");
 }
 
-static bool choose_data(struct database_run *run, const char *node)
+static bool force_move_to_node(struct cli_db_context *run, const char *node)
 {
-        instant end = instant_add(instant_now(), CHOICE_LIMIT);
+        instant end = instant_add(instant_now(), ADOPT_TIMEOUT);
 
-        for (;; database_sleep()) {
+        for (;; cli_db_poll_sleep()) {
                 json_t *answer =
-                        database_exchange(run, json_pack("{s:s, s:s, s:s, s:b}", "command", "move", "group",
-                                                         run->group, "node", node, "accept_loss", 1));
+                        cli_db_request(run, json_pack("{s:s, s:s, s:s, s:b}", "command", "move", "group",
+                                                      run->group, "node", node, "accept_loss", 1));
                 bool chosen = json_is_true(json_object_get(answer, "ok"));
 
                 if (answer && !chosen &&
                     (strcmp(json_get_string(answer, "code"), "no-data") != 0 ||
                      instant_reached(instant_now(), end)))
-                        database_fail(run, node, "%s", json_get_string(answer, "error"));
+                        cli_db_fail(run, node, "%s", json_get_string(answer, "error"));
                 json_decref(answer);
-                if (chosen || run->status != CLI_DONE)
+                if (chosen || run->status != CLI_OK)
                         return chosen;
         }
 }
 
-static void adopt_data(struct database_run *run, const char *node)
+static void adopt_data(struct cli_db_context *run, const char *node)
 {
         struct database_group g;
 
-        if (!database_operate(run, node, "adopt", NULL) || !choose_data(run, node))
+        if (!cli_db_run_operation(run, node, "adopt", NULL) || !force_move_to_node(run, node))
                 return;
-        database_progress(run, node, "the group now uses this node's data");
-        if (database_command(run, "start", NULL) && database_wait_started(run, "", &g))
-                database_done(run, "", "%s is the primary; the other nodes are resynchronizing with it",
-                              g.primary);
+        cli_db_report_progress(run, node, "the group now uses this node's data");
+        if (cli_db_send_group_command(run, "start", NULL) && cli_db_wait_started(run, "", &g))
+                cli_db_report_done(run, "", "%s is the primary; the other nodes are resynchronizing with it",
+                                   g.primary);
 }
 
 static const struct operation {
         const char *name;
-        void (*run)(struct database_run *run, const char *node);
-        bool needs_node, may_lose;
+        void (*run)(struct cli_db_context *run, const char *node);
+        bool needs_node, may_lose_data;
 } operations[] = {
         {"status", show_status, false, false},    {"pause", pause_replica, true, false},
-        {"resume", resume_replica, true, false},  {"restart", database_restart, false, false},
+        {"resume", resume_replica, true, false},  {"restart", cli_db_restart, false, false},
         {"rebuild", rebuild_replica, true, true}, {"adopt", adopt_data, true, true},
 };
 
 static enum cli_status check_duration(const struct command *command, const struct arguments *a)
 {
-        const char *last = a->word[a->count - 1];
+        const char *last = a->positional[a->count - 1];
         span duration;
 
-        if (a->count != (strcmp(a->word[3], "for") == 0 ? 5 : 4))
+        if (a->count != (strcmp(a->positional[3], "for") == 0 ? 5 : 4))
                 return command_usage_error(command,
                                            "expected 'for' and a duration such as 2h after the node name");
         if (span_parse(last, &duration) != 0 || duration.us <= 0)
                 return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h", last);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
 static enum cli_status check_arguments(const struct command *command, const struct arguments *a,
@@ -154,37 +154,37 @@ static enum cli_status check_arguments(const struct command *command, const stru
         if (o->needs_node && a->count < 3)
                 return command_usage_error(command, "'%s' requires a NODE", o->name);
         for (int i = 1; i < a->count && i < 3; i++)
-                if (!text_is_name(a->word[i]))
+                if (!text_is_valid_name(a->positional[i]))
                         return command_usage_error(
                                 command,
                                 "the %s argument is not a valid name; names consist of letters, digits, '.', '_' and '-'",
                                 i == 1 ? "GROUP" : "NODE");
-        if (a->given[OPTION_ACCEPT_LOSS] && !o->may_lose)
+        if (a->given[OPTION_ACCEPT_LOSS] && !o->may_lose_data)
                 return command_usage_error(command, "--accept-loss applies only to 'rebuild' and 'adopt'");
         if (o->run == adopt_data && !a->given[OPTION_ACCEPT_LOSS])
                 return command_usage_error(
                         command,
                         "'adopt' makes the data on %s the group's data, and discards any newer writes on other nodes; to confirm, add --accept-loss",
-                        a->word[2]);
+                        a->positional[2]);
         if (a->count > 3 && o->run != pause_replica)
-                return command_usage_error(command, "unexpected argument '%s'", a->word[3]);
-        return a->count > 3 ? check_duration(command, a) : CLI_DONE;
+                return command_usage_error(command, "unexpected argument '%s'", a->positional[3]);
+        return a->count > 3 ? check_duration(command, a) : CLI_OK;
 }
 
 enum cli_status command_database(const struct command *command, const struct arguments *a)
 {
-        for (size_t i = 0; i < COUNT(operations); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(operations); i++) {
                 const struct operation *o = &operations[i];
 
-                if (strcmp(o->name, a->word[0]) != 0)
+                if (strcmp(o->name, a->positional[0]) != 0)
                         continue;
-                struct database_run run = {.arguments = a,
-                                           .operation = o->name,
-                                           .group = a->word[1],
-                                           .status = check_arguments(command, a, o)};
-                if (run.status == CLI_DONE)
-                        o->run(&run, a->count > 2 ? a->word[2] : NULL);
+                struct cli_db_context run = {.arguments = a,
+                                             .operation = o->name,
+                                             .group = a->positional[1],
+                                             .status = check_arguments(command, a, o)};
+                if (run.status == CLI_OK)
+                        o->run(&run, a->count > 2 ? a->positional[2] : NULL);
                 return run.status;
         }
-        return command_usage_error(command, "unknown operation '%s'", a->word[0]);
+        return command_usage_error(command, "unknown operation '%s'", a->positional[0]);
 }

@@ -4,9 +4,9 @@
 
 #include "base/duration.h"
 #include "base/text.h"
-#include "tools/cli/json_result.h"
 #include "quorum/disk/device.h"
 #include "quorum/pill/format.h"
+#include "tools/cli/json_result.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,59 +19,60 @@
 
 /* Seconds to watch the disk for writes before overwriting it. A running node writes at least once in that
  * time. */
-#define WATCH_S 2
-#define CHUNK   (64 * DISK_BLOCK)
+#define ACTIVITY_CHECK_S 2
+#define WRITE_CHUNK_SIZE (64 * DISK_BLOCK_SIZE)
 
-static _Alignas(DISK_BLOCK) uint8_t records[DISK_NODES_MAX][2 * DISK_RECORD];
-static _Alignas(DISK_BLOCK) uint8_t zeros[CHUNK];
+static _Alignas(DISK_BLOCK_SIZE) uint8_t record_buffers[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
+static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[WRITE_CHUNK_SIZE];
 
 /* The newest record that one node has written to the disk. The record is decoded without the cluster key, and
  * is therefore not authenticated. */
-struct slot {
-        enum disk_refusal is;
+struct node_slot {
+        enum disk_decode_result record_status;
         struct disk_record record;
-        enum disk_refusal life_is;
+        enum disk_decode_result pill_reader_status;
         /* the status record of the node's haven-pill process, which checks the disk for poison pills */
-        struct disk_life life;
+        struct pill_node_status pill_reader;
 };
 
-static int read_slots(const struct area *a, const struct disk_header *h, struct slot *ret_slot)
+static int read_slots(const struct disk_device *a, const struct disk_header *h, struct node_slot *ret_slot)
 {
         static const struct disk_keys no_keys;
-        static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         int error = 0;
 
         for (uint8_t i = 0; i < h->node_count && !error; i++) {
-                const uint8_t *bytes[2] = {records[i], records[i] + DISK_RECORD};
+                const uint8_t *bytes[2] = {record_buffers[i], record_buffers[i] + DISK_RECORD_SIZE};
                 size_t n[2];
                 unsigned which;
-                error = area_read_records(a, h, i, records[i], n);
+                error = disk_device_read_records(a, h, i, record_buffers[i], n);
                 if (!error)
-                        ret_slot[i].is =
-                                disk_newest(bytes, n, h->uuid, i, &no_keys, &ret_slot[i].record, &which);
+                        ret_slot[i].record_status = disk_record_decode_newest(bytes, n, h->uuid, i, &no_keys,
+                                                                              &ret_slot[i].record, &which);
                 if (!error)
-                        error = area_read(a, disk_life_place(i), block, sizeof(block));
+                        error = disk_device_read(a, pill_status_offset(i), block, sizeof(block));
                 if (!error)
-                        ret_slot[i].life_is =
-                                disk_life_decode(block, h->uuid, i, &no_keys, &ret_slot[i].life);
+                        ret_slot[i].pill_reader_status =
+                                pill_status_decode(block, h->uuid, i, &no_keys, &ret_slot[i].pill_reader);
         }
         return error;
 }
 
-static void print_uuid(const uint8_t uuid[static DISK_UUID], char text[static 37])
+static void format_uuid(const uint8_t uuid[static DISK_UUID_SIZE], char text[static 37])
 {
         char *at = text;
 
-        for (int i = 0; i < DISK_UUID; i++)
+        for (int i = 0; i < DISK_UUID_SIZE; i++)
                 at += sprintf(at, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", uuid[i]);
 }
 
-static bool read_header(const struct area *a, struct disk_header *ret_header, enum disk_refusal *ret_is)
+static bool read_header(const struct disk_device *a, struct disk_header *ret_header,
+                        enum disk_decode_result *ret_is)
 {
-        static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
 
         *ret_is = DISK_BLANK;
-        if (area_read(a, 0, block, sizeof(block)) == 0)
+        if (disk_device_read(a, 0, block, sizeof(block)) == 0)
                 *ret_is = disk_header_decode(block, ret_header);
         return *ret_is == DISK_OK;
 }
@@ -80,7 +81,7 @@ static bool read_header(const struct area *a, struct disk_header *ret_header, en
 
 /* Creates a file of the required size if `path` is missing or is an empty file. Leaves anything else, such as
  * a device, unchanged. Returns 0 or a negative errno. */
-static int make_file(const char *path, uint64_t bytes)
+static int create_backing_file(const char *path, uint64_t bytes)
 {
         struct stat is;
         bool absent = stat(path, &is) == -1 && errno == ENOENT;
@@ -99,7 +100,7 @@ static int make_file(const char *path, uint64_t bytes)
 
 /* Returns true if the block device is mounted or otherwise in use by the system. In that case, opening it
  * with O_EXCL fails with EBUSY (see open(2)). */
-static bool is_in_use(const char *path)
+static bool is_device_in_use(const char *path)
 {
         int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);
         bool used = fd == -1 && errno == EBUSY;
@@ -109,27 +110,28 @@ static bool is_in_use(const char *path)
         return used;
 }
 
-static bool written_meanwhile(const struct area *a, const struct disk_header *h, uint8_t *ret_node)
+static bool detect_active_writer(const struct disk_device *a, const struct disk_header *h, uint8_t *ret_node)
 {
-        static struct slot before[DISK_NODES_MAX], after[DISK_NODES_MAX];
-        static uint8_t mail[2][DISK_NODES_MAX][DISK_NODES_MAX][DISK_MAIL_HEAD];
-        static _Alignas(DISK_BLOCK) uint8_t bytes[DISK_MAIL];
+        static struct node_slot before[DISK_NODES_MAX], after[DISK_NODES_MAX];
+        static uint8_t mail[2][DISK_NODES_MAX][DISK_NODES_MAX][DISK_MESSAGE_HEADER_SIZE];
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[DISK_MESSAGE_SIZE];
         size_t n;
 
         for (int look = 0; look < 2; look++) {
                 if (look)
-                        sleep(WATCH_S);
+                        sleep(ACTIVITY_CHECK_S);
                 if (read_slots(a, h, look ? after : before) != 0)
                         return false; /* An unreadable area is no reason to refuse initialization. */
                 for (uint8_t i = 0; i < h->node_count; i++)
                         for (uint8_t j = 0; j < h->node_count; j++)
-                                if (area_read_mail(a, i, j, bytes, &n) == 0)
-                                        memcpy(mail[look][i][j], bytes, DISK_MAIL_HEAD);
+                                if (disk_device_read_message(a, i, j, bytes, &n) == 0)
+                                        memcpy(mail[look][i][j], bytes, DISK_MESSAGE_HEADER_SIZE);
         }
         for (uint8_t i = 0; i < h->node_count; i++)
-                if (before[i].is != after[i].is ||
-                    (after[i].is == DISK_OK && before[i].record.seq != after[i].record.seq) ||
-                    (after[i].life_is == DISK_OK && before[i].life.count != after[i].life.count) ||
+                if (before[i].record_status != after[i].record_status ||
+                    (after[i].record_status == DISK_OK && before[i].record.seq != after[i].record.seq) ||
+                    (after[i].pill_reader_status == DISK_OK &&
+                     before[i].pill_reader.count != after[i].pill_reader.count) ||
                     memcmp(mail[0][i], mail[1][i], sizeof(mail[0][i])) != 0) {
                         *ret_node = i;
                         return true;
@@ -137,58 +139,60 @@ static bool written_meanwhile(const struct area *a, const struct disk_header *h,
         return false;
 }
 
-/* Checks that the area can safely be initialized. Returns CLI_DONE, or prints the reason for refusing. */
-static enum cli_status refuse_init(const struct area *a, const char *path, uint8_t nodes, bool force)
+/* Checks that the area can safely be initialized. Returns CLI_OK, or prints the reason for refusing. */
+static enum cli_status check_safe_to_init(const struct disk_device *a, const char *path, uint8_t nodes,
+                                          bool force)
 {
-        char what[AREA_TEXT];
+        char what[DISK_ERROR_SIZE];
         struct disk_header h;
-        enum disk_refusal is;
+        enum disk_decode_result is;
         uint8_t node;
 
-        if (a->block_device && is_in_use(path))
+        if (a->block_device && is_device_in_use(path))
                 return cli_fail(
                         "%s is mounted or otherwise in use; nothing was written; the arbiter disk must be a device or partition that nothing else uses",
                         path);
-        if (a->bytes < DISK_BYTES(nodes))
+        if (a->bytes < DISK_REQUIRED_SIZE(nodes))
                 return cli_fail(
                         "%s is too small: it has %llu KiB, but %u nodes require %llu KiB; nothing was written; use a larger device",
                         path, (unsigned long long)a->bytes / 1024, nodes,
-                        (unsigned long long)DISK_BYTES(nodes) / 1024);
+                        (unsigned long long)DISK_REQUIRED_SIZE(nodes) / 1024);
         if (read_header(a, &h, &is)) {
                 if (!force)
                         return cli_fail(
                                 "%s is already initialized for cluster %s (%u nodes); initializing it again erases the votes that protect the cluster from split brain. To initialize it anyway, stop havend on all nodes, then add --force",
                                 path, h.cluster, h.node_count);
-                if (written_meanwhile(a, &h, &node))
+                if (detect_active_writer(a, &h, &node))
                         return cli_fail(
                                 "%s: node %u of cluster %s is currently writing to it as its arbiter disk; stop "
                                 "havend on all nodes first; nothing was written",
                                 path, node + 1u, h.cluster);
-                return CLI_DONE;
+                return CLI_OK;
         }
-        if (!force && area_recognise(a, what))
+        if (!force && disk_device_has_foreign_data(a, what))
                 return cli_fail("%s contains %s; nothing was written; use --force to overwrite it", path,
                                 what);
         if (!force && is != DISK_BLANK)
                 return cli_fail("%s is not empty (its first block is not zero); nothing was written; use "
                                 "--force to overwrite it",
                                 path);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
-static int write_area(const struct area *a, const struct config *c, uint8_t nodes, const char *path)
+static int format_disk_area(const struct disk_device *a, const struct config *c, uint8_t nodes,
+                            const char *path)
 {
-        static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         struct disk_header h = {.node_count = nodes, .made = (uint64_t)time(NULL)};
-        uint64_t bytes = DISK_BYTES(nodes);
+        uint64_t bytes = DISK_REQUIRED_SIZE(nodes);
         bool shown = isatty(STDERR_FILENO);
         int error = 0;
 
         text_copy(h.cluster, sizeof(h.cluster), c->cluster);
         randombytes_buf(h.uuid, sizeof(h.uuid));
-        for (uint64_t at = 0; at < bytes && !error; at += CHUNK) {
-                uint64_t n = bytes - at < CHUNK ? bytes - at : CHUNK;
-                error = area_write(a, at, zeros, (size_t)n);
+        for (uint64_t at = 0; at < bytes && !error; at += WRITE_CHUNK_SIZE) {
+                uint64_t n = bytes - at < WRITE_CHUNK_SIZE ? bytes - at : WRITE_CHUNK_SIZE;
+                error = disk_device_write(a, at, zeros, (size_t)n);
                 if (shown)
                         fprintf(stderr, "\r%s: %llu of %llu KiB", path, (unsigned long long)(at + n) / 1024,
                                 (unsigned long long)bytes / 1024);
@@ -196,138 +200,141 @@ static int write_area(const struct area *a, const struct config *c, uint8_t node
         if (shown)
                 fputs("\r\033[K", stderr);
         disk_header_encode(&h, block); /* Write the header last, because the header makes the area valid. */
-        return error ? error : area_write(a, 0, block, sizeof(block));
+        return error ? error : disk_device_write(a, 0, block, sizeof(block));
 }
 
 /* Returns the number of nodes to reserve space for, or 0 if --nodes is out of range. */
-static uint8_t wanted_room(const struct arguments *a, const struct config *c)
+static uint8_t requested_slot_count(const struct arguments *a, const struct config *c)
 {
         int nodes = a->given[OPTION_NODES] ? atoi(a->value[OPTION_NODES]) : (int)c->node_count;
 
         return nodes >= (int)c->node_count && nodes <= DISK_NODES_MAX ? (uint8_t)nodes : 0;
 }
 
-static enum cli_status prepare(const struct arguments *a, const struct config *c, const char *path)
+static enum cli_status init_disk(const struct arguments *a, const struct config *c, const char *path)
 {
-        char why[AREA_TEXT];
-        struct area area;
-        uint8_t nodes = wanted_room(a, c);
+        char why[DISK_ERROR_SIZE];
+        struct disk_device area;
+        uint8_t nodes = requested_slot_count(a, c);
 
         if (nodes == 0)
                 return cli_fail("invalid --nodes %s: the value must be between %zu (the configured number "
                                 "of nodes) and %d",
                                 a->value[OPTION_NODES], c->node_count, DISK_NODES_MAX);
-        int error = make_file(path, DISK_BYTES(nodes));
+        int error = create_backing_file(path, DISK_REQUIRED_SIZE(nodes));
         if (error)
                 return cli_fail("cannot create %s: %s", path, strerror(-error));
-        if (area_open(&area, path, true, why) != 0)
+        if (disk_device_open(&area, path, true, why) != 0)
                 return cli_fail("%s %s", path, why);
-        enum cli_status status = refuse_init(&area, path, nodes, a->given[OPTION_FORCE]);
-        if (status == CLI_DONE) {
-                error = write_area(&area, c, nodes, path);
+        enum cli_status status = check_safe_to_init(&area, path, nodes, a->given[OPTION_FORCE]);
+        if (status == CLI_OK) {
+                error = format_disk_area(&area, c, nodes, path);
                 if (error)
                         status = cli_fail("cannot write %s: %s", path, strerror(-error));
                 else
                         printf("%s: initialized for cluster %s, %u nodes, %llu KiB\n", path, c->cluster,
-                               nodes, (unsigned long long)DISK_BYTES(nodes) / 1024);
+                               nodes, (unsigned long long)DISK_REQUIRED_SIZE(nodes) / 1024);
         }
-        area_close(&area);
+        disk_device_close(&area);
         return status;
 }
 
-static enum cli_status init(const struct arguments *a, const char *path)
+static enum cli_status run_disk_init(const struct arguments *a, const char *path)
 {
-        struct config *c = offline_config_at(a->given[OPTION_CONFIG] ? a->value[OPTION_CONFIG] : NULL);
+        struct config *c = cli_load_config_file(a->given[OPTION_CONFIG] ? a->value[OPTION_CONFIG] : NULL);
 
         if (!c)
-                return CLI_NOT_DONE;
-        enum cli_status status = prepare(a, c, path);
+                return CLI_FAILED;
+        enum cli_status status = init_disk(a, c, path);
         config_free(c);
         return status;
 }
 
 /* --- show --- */
 
-static const char *const kind_names[] = {[DISK_BALLOT] = "ballot", [DISK_RENEWAL] = "renewal"};
+static const char *const record_type_names[] = {[DISK_BALLOT] = "ballot", [DISK_RENEWAL] = "renewal"};
 
-static span since(uint64_t then, time_t now)
+static span time_since(uint64_t then, time_t now)
 {
         return span_s((uint64_t)now > then ? (int64_t)((uint64_t)now - then) : 0);
 }
 
-static const char *slot_advice(enum disk_refusal refusal)
+static const char *slot_error_advice(enum disk_decode_result refusal)
 {
-        if (refusal == DISK_FORGED)
+        if (refusal == DISK_AUTH_FAILED)
                 return "; check that all nodes have the same key file, and that no other cluster uses this disk";
-        if (refusal == DISK_NOT_OURS || refusal == DISK_BAD)
+        if (refusal == DISK_FOREIGN_DATA || refusal == DISK_BAD_VALUE)
                 return " in this node's block; check that no other program writes to this disk";
         return "";
 }
 
-static void show_life(uint8_t i, const struct slot *s, time_t now)
+static void print_pill_reader_status(uint8_t i, const struct node_slot *s, time_t now)
 {
-        char age[DURATION_TEXT], watchdog[DURATION_TEXT];
+        char age[DURATION_TEXT_SIZE], watchdog[DURATION_TEXT_SIZE];
 
-        if (s->life_is == DISK_BLANK)
+        if (s->pill_reader_status == DISK_BLANK)
                 return;
-        if (s->life_is != DISK_OK)
-                printf("node %u, poison pills: %s%s\n", i + 1u, disk_refusal_text(s->life_is),
-                       slot_advice(s->life_is));
-        else if (s->life.taken)
+        if (s->pill_reader_status != DISK_OK)
+                printf("node %u, poison pills: %s%s\n", i + 1u,
+                       disk_decode_result_text(s->pill_reader_status),
+                       slot_error_advice(s->pill_reader_status));
+        else if (s->pill_reader.taken)
                 printf("node %u accepted a poison pill (a request to reset itself) %s ago; the node's watchdog timeout is %s\n",
-                       i + 1u, duration_readable(since(s->life.written, now), age),
-                       duration_readable(s->life.watchdog, watchdog));
+                       i + 1u, duration_format(time_since(s->pill_reader.written, now), age),
+                       duration_format(s->pill_reader.watchdog, watchdog));
         else
                 printf("node %u last checked this disk for poison pills (requests to reset itself) %s ago; %s%s\n",
-                       i + 1u, duration_readable(since(s->life.written, now), age),
-                       s->life.watchdog.us
+                       i + 1u, duration_format(time_since(s->pill_reader.written, now), age),
+                       s->pill_reader.watchdog.us
                                ? "its watchdog timeout is "
                                : "the node has no armed watchdog, so it cannot be fenced with a poison pill",
-                       s->life.watchdog.us ? duration_readable(s->life.watchdog, watchdog) : "");
+                       s->pill_reader.watchdog.us ? duration_format(s->pill_reader.watchdog, watchdog) : "");
 }
 
-static void show_text(const char *path, const struct disk_header *h, const struct slot *slot)
+static void print_disk_text(const char *path, const struct disk_header *h, const struct node_slot *slot)
 {
-        char uuid[37], made[32] = "", age[DURATION_TEXT];
+        char uuid[37], made[32] = "", age[DURATION_TEXT_SIZE];
         time_t at = (time_t)h->made, now = time(NULL);
         struct tm tm;
 
-        print_uuid(h->uuid, uuid);
+        format_uuid(h->uuid, uuid);
         if (localtime_r(&at, &tm))
                 strftime(made, sizeof(made), "%Y-%m-%d %H:%M:%S", &tm);
         printf("%s: cluster %s, %u nodes, initialized %s, UUID %s\n", path, h->cluster, h->node_count, made,
                uuid);
         for (uint8_t i = 0; i < h->node_count; i++) {
                 const struct disk_record *r = &slot[i].record;
-                if (slot[i].is != DISK_OK) {
-                        printf("node %u: %s%s\n", i + 1u, disk_refusal_text(slot[i].is),
-                               slot_advice(slot[i].is));
-                        show_life(i, &slot[i], now);
+                if (slot[i].record_status != DISK_OK) {
+                        printf("node %u: %s%s\n", i + 1u, disk_decode_result_text(slot[i].record_status),
+                               slot_error_advice(slot[i].record_status));
+                        print_pill_reader_status(i, &slot[i], now);
                         continue;
                 }
                 int64_t seconds = (int64_t)now - (int64_t)r->written;
                 printf("node %u: last wrote a %s record (leader election %u, write number %llu) %s ago; the record contains version %u.%u.%u of the cluster state (%u bytes)\n",
-                       i + 1u, kind_names[r->kind], r->term, (unsigned long long)r->seq,
-                       duration_readable(span_s(seconds > 0 ? seconds : 0), age), r->version.term,
+                       i + 1u, record_type_names[r->kind], r->term, (unsigned long long)r->seq,
+                       duration_format(span_s(seconds > 0 ? seconds : 0), age), r->version.term,
                        r->version.author, r->version.n, r->document_n);
-                show_life(i, &slot[i], now);
+                print_pill_reader_status(i, &slot[i], now);
         }
 }
 
-static json_t *slot_json(uint8_t i, const struct slot *s)
+static json_t *slot_to_json(uint8_t i, const struct node_slot *s)
 {
         const struct disk_record *r = &s->record;
-        json_t *j = json_pack("{s:i, s:s}", "node", i + 1, "state", disk_refusal_name(s->is));
+        json_t *j =
+                json_pack("{s:i, s:s}", "node", i + 1, "state", disk_decode_result_name(s->record_status));
 
-        if (s->life_is == DISK_OK)
+        if (s->pill_reader_status == DISK_OK)
                 json_object_set_new(j, "pills",
-                                    json_pack("{s:I, s:I, s:I, s:b}", "read", (json_int_t)s->life.written,
-                                              "count", (json_int_t)s->life.count, "watchdog_ms",
-                                              (json_int_t)span_to_ms(s->life.watchdog), "taken",
-                                              s->life.taken != 0));
-        if (s->is != DISK_OK)
+                                    json_pack("{s:I, s:I, s:I, s:b}", "read",
+                                              (json_int_t)s->pill_reader.written, "count",
+                                              (json_int_t)s->pill_reader.count, "watchdog_ms",
+                                              (json_int_t)span_to_ms(s->pill_reader.watchdog), "taken",
+                                              s->pill_reader.taken != 0));
+        if (s->record_status != DISK_OK)
                 return j;
-        json_object_set_new(j, "kind", json_string(kind_names[r->kind]));
+        json_object_set_new(j, "kind", json_string(record_type_names[r->kind]));
         json_object_set_new(j, "term", json_integer(r->term));
         json_object_set_new(j, "boot", json_integer((json_int_t)r->writer.boot));
         json_object_set_new(j, "number", json_integer((json_int_t)r->seq));
@@ -339,14 +346,14 @@ static json_t *slot_json(uint8_t i, const struct slot *s)
         return j;
 }
 
-static void show_json(const char *path, const struct disk_header *h, const struct slot *slot)
+static void print_disk_json(const char *path, const struct disk_header *h, const struct node_slot *slot)
 {
         json_t *nodes = json_array(), *j;
         char uuid[37];
 
-        print_uuid(h->uuid, uuid);
+        format_uuid(h->uuid, uuid);
         for (uint8_t i = 0; i < h->node_count; i++)
-                json_array_append_new(nodes, slot_json(i, &slot[i]));
+                json_array_append_new(nodes, slot_to_json(i, &slot[i]));
         j = json_pack("{s:s, s:s, s:s, s:I, s:o}", "device", path, "cluster", h->cluster, "uuid", uuid,
                       "made", (json_int_t)h->made, "nodes", nodes);
         json_dumpf(j, stdout, JSON_INDENT(2));
@@ -354,48 +361,48 @@ static void show_json(const char *path, const struct disk_header *h, const struc
         json_decref(j);
 }
 
-static enum cli_status show(const struct arguments *a, const char *path)
+static enum cli_status run_disk_show(const struct arguments *a, const char *path)
 {
-        static struct slot slot[DISK_NODES_MAX];
-        char why[AREA_TEXT], what[AREA_TEXT];
+        static struct node_slot slot[DISK_NODES_MAX];
+        char why[DISK_ERROR_SIZE], what[DISK_ERROR_SIZE];
         struct disk_header h;
-        enum disk_refusal is;
-        struct area area;
+        enum disk_decode_result is;
+        struct disk_device area;
 
-        if (area_open(&area, path, false, why) != 0)
+        if (disk_device_open(&area, path, false, why) != 0)
                 return cli_fail("%s %s", path, why);
         int error = read_header(&area, &h, &is) ? read_slots(&area, &h, slot) : -EINVAL;
-        bool known = error == -EINVAL && area_recognise(&area, what);
-        area_close(&area);
+        bool known = error == -EINVAL && disk_device_has_foreign_data(&area, what);
+        disk_device_close(&area);
         if (is != DISK_OK)
                 return known ? cli_fail("%s is not an arbiter disk: it contains %s; check the device name",
                                         path, what)
                              : cli_fail(
                                        "%s is not an arbiter disk (%s); initialize it with 'haven disk init'",
-                                       path, disk_refusal_text(is));
+                                       path, disk_decode_result_text(is));
         if (error)
                 return cli_fail("cannot read %s: %s", path, strerror(-error));
         if (a->given[OPTION_JSON])
-                show_json(path, &h, slot);
+                print_disk_json(path, &h, slot);
         else
-                show_text(path, &h, slot);
-        return CLI_DONE;
+                print_disk_text(path, &h, slot);
+        return CLI_OK;
 }
 
 enum cli_status command_disk(const struct command *command, const struct arguments *a)
 {
-        if (a->given[OPTION_JSON] && cli_has_word("init clear", a->word[0]) && !result_begin())
-                return CLI_NOT_DONE;
-        if (strcmp(a->word[0], "clear") == 0)
-                return result_changed_if_done(disk_clear(a, a->word[1]));
+        if (a->given[OPTION_JSON] && cli_has_word("init clear", a->positional[0]) && !cli_result_begin())
+                return CLI_FAILED;
+        if (strcmp(a->positional[0], "clear") == 0)
+                return cli_result_mark_changed_if_ok(command_disk_clear(a, a->positional[1]));
         if (a->count > 2)
-                return command_usage_error(command, "unexpected argument '%s'", a->word[2]);
-        if (strcmp(a->word[0], "init") == 0)
-                return result_changed_if_done(init(a, a->word[1]));
-        if (strcmp(a->word[0], "show") == 0)
-                return show(a, a->word[1]);
-        if (strcmp(a->word[0], "measure") == 0)
-                return disk_measure(a, a->word[1]);
+                return command_usage_error(command, "unexpected argument '%s'", a->positional[2]);
+        if (strcmp(a->positional[0], "init") == 0)
+                return cli_result_mark_changed_if_ok(run_disk_init(a, a->positional[1]));
+        if (strcmp(a->positional[0], "show") == 0)
+                return run_disk_show(a, a->positional[1]);
+        if (strcmp(a->positional[0], "measure") == 0)
+                return command_disk_measure(a, a->positional[1]);
         return command_usage_error(command, "unknown action '%s'; use init, show, measure or clear",
-                                   a->word[0]);
+                                   a->positional[0]);
 }

@@ -13,27 +13,27 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define EVERY_MS  10
-#define ASKED_MAX 100 /* maximum number of pending connections: one second's worth */
+#define CONNECT_INTERVAL_MS  10
+#define PENDING_CONNECTS_MAX 100 /* maximum number of pending connections: one second's worth */
 /* if the time between two responses is longer than this, the service was interrupted */
-#define MISSING span_ms(100)
+#define OUTAGE_THRESHOLD span_ms(100)
 /* the discard port, which is normally closed, so that a node with the address responds by refusing the
  * connection */
-#define PORT_OF_NO_ONE 9
+#define DISCARD_PORT 9
 
-struct client {
+struct drill_client {
         struct sockaddr_storage address;
         socklen_t size;
-        bool any; /* a refused connection also counts as a response */
+        bool accept_refusal; /* a refused connection also counts as a response */
         pthread_t thread;
         pthread_mutex_t lock; /* protects all fields below */
-        bool ends;
-        instant last;      /* time of the last response; 0 if there was none */
-        instant gap_ended; /* time of the first response after the latest interruption (see MISSING) */
-        span longest;
+        bool stop_requested;
+        instant last_response; /* time of the last response; 0 if there was none */
+        instant gap_ended; /* time of the first response after the latest interruption (see OUTAGE_THRESHOLD) */
+        span longest_gap;
 };
 
-bool client_is_own(const char *address)
+bool cli_is_local_address(const char *address)
 {
         struct ifaddrs *all = NULL;
         struct ip wanted, ip;
@@ -51,28 +51,28 @@ bool client_is_own(const char *address)
         return own;
 }
 
-static void note_answer(struct client *c)
+static void record_response(struct drill_client *c)
 {
         instant now = instant_now();
 
         pthread_mutex_lock(&c->lock);
-        span gap = c->last.us ? span_between(c->last, now) : SPAN_ZERO;
-        c->longest = span_max(c->longest, gap);
-        if (gap.us > MISSING.us || !c->last.us)
+        span gap = c->last_response.us ? span_between(c->last_response, now) : SPAN_ZERO;
+        c->longest_gap = span_max(c->longest_gap, gap);
+        if (gap.us > OUTAGE_THRESHOLD.us || !c->last_response.us)
                 c->gap_ended = now;
-        c->last = now;
+        c->last_response = now;
         pthread_mutex_unlock(&c->lock);
 }
 
-static void judge(struct client *c, int error)
+static void handle_connect_result(struct drill_client *c, int error)
 {
-        if (error == 0 || (c->any && error == ECONNREFUSED))
-                note_answer(c);
+        if (error == 0 || (c->accept_refusal && error == ECONNREFUSED))
+                record_response(c);
 }
 
 /* Starts a connection attempt. Returns its descriptor while the attempt is pending, or -1 if it has already
  * succeeded or failed. */
-static int ask_once(struct client *c)
+static int start_connect(struct drill_client *c)
 {
         int fd = socket(c->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
@@ -83,124 +83,125 @@ static int ask_once(struct client *c)
                 return fd;
         /* connect() has finished at once, which means that this machine itself accepted or refused the
          * connection. */
-        judge(c, error);
+        handle_connect_result(c, error);
         close(fd);
         return -1;
 }
 
-static void take_answer(struct client *c, int fd)
+static void finish_connect(struct drill_client *c, int fd)
 {
         int error = 0;
         socklen_t size = sizeof(error);
 
         if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0)
-                judge(c, error);
+                handle_connect_result(c, error);
 }
 
-static bool has_ended(struct client *c)
+static bool is_stop_requested(struct drill_client *c)
 {
         pthread_mutex_lock(&c->lock);
-        bool ends = c->ends;
+        bool ends = c->stop_requested;
         pthread_mutex_unlock(&c->lock);
         return ends;
 }
 
-/* The main function of the client thread. Starts a connection attempt every EVERY_MS. Pending attempts are
+/* The main function of the client thread. Starts a connection attempt every CONNECT_INTERVAL_MS. Pending attempts are
  * kept in a ring buffer, so an attempt that gets no response is abandoned when its slot is reused. */
-static void *run(void *user)
+static void *client_thread_main(void *user)
 {
-        struct client *c = user;
-        struct pollfd asked[ASKED_MAX];
+        struct drill_client *c = user;
+        struct pollfd asked[PENDING_CONNECTS_MAX];
         int next = 0;
 
-        for (int i = 0; i < ASKED_MAX; i++)
+        for (int i = 0; i < PENDING_CONNECTS_MAX; i++)
                 asked[i] = (struct pollfd){.fd = -1, .events = POLLOUT};
-        while (!has_ended(c)) {
-                instant due = instant_add(instant_now(), span_ms(EVERY_MS));
+        while (!is_stop_requested(c)) {
+                instant due = instant_add(instant_now(), span_ms(CONNECT_INTERVAL_MS));
                 if (asked[next].fd != -1)
                         close(asked[next].fd);
-                asked[next].fd = ask_once(c);
-                next = (next + 1) % ASKED_MAX;
+                asked[next].fd = start_connect(c);
+                next = (next + 1) % PENDING_CONNECTS_MAX;
                 for (instant now = instant_now(); instant_before(now, due); now = instant_now()) {
-                        poll(asked, ASKED_MAX, (int)span_to_ms(span_between(now, due)) + 1);
-                        for (int i = 0; i < ASKED_MAX; i++) {
+                        poll(asked, PENDING_CONNECTS_MAX, (int)span_to_ms(span_between(now, due)) + 1);
+                        for (int i = 0; i < PENDING_CONNECTS_MAX; i++) {
                                 if (asked[i].fd == -1 || !asked[i].revents)
                                         continue;
-                                take_answer(c, asked[i].fd);
+                                finish_connect(c, asked[i].fd);
                                 close(asked[i].fd);
                                 asked[i].fd = -1;
                         }
                 }
         }
-        for (int i = 0; i < ASKED_MAX; i++)
+        for (int i = 0; i < PENDING_CONNECTS_MAX; i++)
                 if (asked[i].fd != -1)
                         close(asked[i].fd);
         return NULL;
 }
 
-struct client *client_new(const char *address, int port)
+struct drill_client *drill_client_new(const char *address, int port)
 {
-        struct client *c = calloc(1, sizeof(*c));
+        struct drill_client *c = calloc(1, sizeof(*c));
         struct ip ip;
 
         if (!c || ip_parse(address, &ip) != 0) {
                 free(c);
                 return NULL;
         }
-        c->any = port == 0;
-        c->size = ip_to_sockaddr(&ip, (uint16_t)(port ? port : PORT_OF_NO_ONE), &c->address);
+        c->accept_refusal = port == 0;
+        c->size = ip_to_sockaddr(&ip, (uint16_t)(port ? port : DISCARD_PORT), &c->address);
         pthread_mutex_init(&c->lock, NULL);
-        if (pthread_create(&c->thread, NULL, run, c) != 0) {
+        if (pthread_create(&c->thread, NULL, client_thread_main, c) != 0) {
                 free(c);
                 return NULL;
         }
         return c;
 }
 
-void client_free(struct client *c)
+void drill_client_free(struct drill_client *c)
 {
         if (!c)
                 return;
         pthread_mutex_lock(&c->lock);
-        c->ends = true;
+        c->stop_requested = true;
         pthread_mutex_unlock(&c->lock);
         pthread_join(c->thread, NULL);
         pthread_mutex_destroy(&c->lock);
         free(c);
 }
 
-bool client_answered(struct client *c)
+bool drill_client_has_response(struct drill_client *c)
 {
         pthread_mutex_lock(&c->lock);
-        bool answered = c->last.us != 0;
+        bool answered = c->last_response.us != 0;
         pthread_mutex_unlock(&c->lock);
         return answered;
 }
 
-void client_begin(struct client *c)
+void drill_client_reset_gap(struct drill_client *c)
 {
         pthread_mutex_lock(&c->lock);
-        c->longest = SPAN_ZERO;
+        c->longest_gap = SPAN_ZERO;
         pthread_mutex_unlock(&c->lock);
 }
 
-bool client_quiet(struct client *c, span time)
+bool drill_client_is_stable(struct drill_client *c, span time)
 {
         instant now = instant_now();
 
         pthread_mutex_lock(&c->lock);
-        bool quiet = c->last.us && span_between(c->last, now).us <= MISSING.us &&
+        bool quiet = c->last_response.us && span_between(c->last_response, now).us <= OUTAGE_THRESHOLD.us &&
                      span_between(c->gap_ended, now).us >= time.us;
         pthread_mutex_unlock(&c->lock);
         return quiet;
 }
 
-span client_longest(struct client *c)
+span drill_client_longest_gap(struct drill_client *c)
 {
         instant now = instant_now();
 
         pthread_mutex_lock(&c->lock);
-        span longest = span_max(c->longest, c->last.us ? span_between(c->last, now) : SPAN_ZERO);
+        span longest = span_max(c->longest_gap,
+                                c->last_response.us ? span_between(c->last_response, now) : SPAN_ZERO);
         pthread_mutex_unlock(&c->lock);
         return longest;
 }

@@ -12,9 +12,9 @@
 
 /* Timeout in seconds for --all. It is long because the other nodes send their events slowly, in the unused
  * space of their heartbeat packets. */
-#define PATIENCE_ALL_S 60
-#define COUNT_MOST     1000
-#define COUNT_ALL_MOST 200
+#define ALL_NODES_TIMEOUT_S       60
+#define EVENT_COUNT_MAX           1000
+#define ALL_NODES_EVENT_COUNT_MAX 200
 
 static void print_event(const struct arguments *a, const json_t *json)
 {
@@ -24,43 +24,43 @@ static void print_event(const struct arguments *a, const json_t *json)
                 json_dumpf(json, stdout, JSON_COMPACT);
                 putchar('\n');
         } else if (view_event_from_json(json, &e) == 0) {
-                view_event_print(&e, cli_colour(), stdout);
+                view_event_print(&e, cli_use_color(), stdout);
         }
 }
 
 /* The state of one `haven events` command. */
-struct reading {
-        const struct arguments *a;
-        struct connection connection;
-        const char *about; /* group or node name to filter by; NULL for all events */
+struct event_reader {
+        const struct arguments *args;
+        struct control_connection connection;
+        const char *subject_filter; /* group or node name to filter by; NULL for all events */
         /* events collected for printing after the last one has arrived; NULL if each event is printed at
          * once */
-        json_t *past;
-        size_t most;     /* maximum number of events to keep in `past` */
-        json_int_t last; /* number of the newest event received */
+        json_t *collected;
+        size_t max_collected;   /* maximum number of events to keep in `collected` */
+        json_int_t last_number; /* number of the newest event received */
 };
 
 /* Prints the collected events, with a column for the node that recorded each. `silent` is an array of the
  * nodes that did not answer; a warning for each of them is printed on stderr. */
-static void print_past(const struct reading *r, const json_t *silent)
+static void print_collected_events(const struct event_reader *r, const json_t *silent)
 {
         struct view_event e;
         const json_t *one;
         int width = 0;
         size_t i;
 
-        json_array_foreach(r->past, i, one)
+        json_array_foreach(r->collected, i, one)
         {
                 int n = (int)json_string_length(json_object_get(one, "node"));
                 width = n > width ? n : width;
         }
-        json_array_foreach(r->past, i, one)
+        json_array_foreach(r->collected, i, one)
         {
-                if (r->a->given[OPTION_JSON])
-                        print_event(r->a, one);
+                if (r->args->given[OPTION_JSON])
+                        print_event(r->args, one);
                 else if (view_event_from_json(one, &e) == 0)
-                        view_event_print_of(&e, json_string_value(json_object_get(one, "node")), width,
-                                            cli_colour(), stdout);
+                        view_event_print_with_node(&e, json_string_value(json_object_get(one, "node")), width,
+                                                   cli_use_color(), stdout);
         }
         fflush(stdout);
         json_array_foreach(silent, i, one)
@@ -70,82 +70,83 @@ static void print_past(const struct reading *r, const json_t *silent)
                         "release that cannot send events; run 'haven events' on that node\n",
                         json_string_value(one));
         }
-        if (r->about && r->most > 0 && json_array_size(r->past) == 0)
+        if (r->subject_filter && r->max_collected > 0 && json_array_size(r->collected) == 0)
                 fprintf(stderr,
                         "haven: no recorded event concerns '%s'; 'haven status' lists the groups and nodes\n",
-                        r->about);
+                        r->subject_filter);
 }
 
 /* Requests the last `count` events and, with `follow`, all future events. */
-static void send_request(struct reading *r, bool follow, int count)
+static void send_request(struct event_reader *r, bool follow, int count)
 {
         json_t *request = json_pack("{s:s, s:b, s:i}", "command", "events", "follow", follow, "count", count);
 
-        if (r->a->given[OPTION_ALL])
+        if (r->args->given[OPTION_ALL])
                 json_object_set_new(request, "all", json_true());
-        else if (r->last)
-                json_object_set_new(request, "after", json_integer(r->last));
+        else if (r->last_number)
+                json_object_set_new(request, "after", json_integer(r->last_number));
         connection_send(&r->connection, request); /* If sending fails, the next read reports the error. */
 }
 
 /* Waits for the next line from havend, and returns it as a new reference. On failure, prints the reason, sets
  * *ret_status and returns NULL. */
-static json_t *next_line(struct reading *r, enum cli_status *ret_status)
+static json_t *receive_line(struct event_reader *r, enum cli_status *ret_status)
 {
         json_t *line;
         bool bad;
 
-        *ret_status = CLI_DONE;
-        while (!(line = connection_next(&r->connection, &bad)) && !bad && *ret_status == CLI_DONE) {
+        *ret_status = CLI_OK;
+        while (!(line = connection_next_line(&r->connection, &bad)) && !bad && *ret_status == CLI_OK) {
                 /* Flush before blocking, because a reader on a pipe is waiting for the events so far. */
                 *ret_status = cli_flush();
-                int error = *ret_status == CLI_DONE ? connection_fill(&r->connection) : 0;
-                if (error && r->a->given[OPTION_FOLLOW] && !r->past) {
+                int error = *ret_status == CLI_OK ? connection_receive(&r->connection) : 0;
+                if (error && r->args->given[OPTION_FOLLOW] && !r->collected) {
                         /* haven-core may have been restarted, for example by an upgrade. Reconnect, and
                          * request the missed events first. */
-                        *ret_status = connection_again(&r->connection, r->a->socket);
-                        if (*ret_status == CLI_DONE)
-                                send_request(r, true, r->last ? COUNT_MOST : 0);
+                        *ret_status = cli_connection_reconnect(&r->connection, r->args->socket);
+                        if (*ret_status == CLI_OK)
+                                send_request(r, true, r->last_number ? EVENT_COUNT_MAX : 0);
                 } else if (error) {
-                        *ret_status =
-                                say_lost(error, r->a->given[OPTION_ALL] ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
+                        *ret_status = cli_report_connection_error(error, r->args->given[OPTION_ALL]
+                                                                                 ? ALL_NODES_TIMEOUT_S
+                                                                                 : CLI_QUERY_TIMEOUT_S);
                 }
         }
         if (bad)
                 *ret_status = cli_fail(
                         "invalid response on %s; check that this path is the control socket of havend",
-                        r->a->socket);
+                        r->args->socket);
         return line;
 }
 
-static void take_event(struct reading *r, json_t *event)
+static void handle_event(struct event_reader *r, json_t *event)
 {
-        r->last = json_integer_value(json_object_get(event, "number"));
-        if (r->about && strcmp(json_get_string(event, "subject"), r->about) != 0)
+        r->last_number = json_integer_value(json_object_get(event, "number"));
+        if (r->subject_filter && strcmp(json_get_string(event, "subject"), r->subject_filter) != 0)
                 return;
-        if (!r->past) {
-                print_event(r->a, event);
+        if (!r->collected) {
+                print_event(r->args, event);
                 return;
         }
-        json_array_append(r->past, event);
-        if (json_array_size(r->past) > r->most)
-                json_array_remove(r->past, 0);
+        json_array_append(r->collected, event);
+        if (json_array_size(r->collected) > r->max_collected)
+                json_array_remove(r->collected, 0);
 }
 
 /* Processes events until havend sends the line that ends the list. */
-static enum cli_status take_events(struct reading *r)
+static enum cli_status receive_events(struct event_reader *r)
 {
         enum cli_status status;
         json_t *line;
 
-        while ((line = next_line(r, &status))) {
+        while ((line = receive_line(r, &status))) {
                 json_t *event = json_object_get(line, "event");
                 if (event)
-                        take_event(r, event);
+                        handle_event(r, event);
                 else if (json_object_get(line, "error"))
-                        status = say_refused(line);
-                else if (r->past)
-                        print_past(r, json_object_get(line, "silent"));
+                        status = cli_report_refusal(line);
+                else if (r->collected)
+                        print_collected_events(r, json_object_get(line, "silent"));
                 json_decref(line);
                 if (!event)
                         break;
@@ -156,9 +157,9 @@ static enum cli_status take_events(struct reading *r)
 enum cli_status command_events(const struct command *command, const struct arguments *a)
 {
         bool all = a->given[OPTION_ALL], follow = a->given[OPTION_FOLLOW];
-        struct reading r = {.a = a, .about = a->count ? a->word[0] : NULL};
+        struct event_reader r = {.args = a, .subject_filter = a->count ? a->positional[0] : NULL};
         const char *count = a->value[OPTION_COUNT];
-        int most = all ? COUNT_ALL_MOST : COUNT_MOST;
+        int most = all ? ALL_NODES_EVENT_COUNT_MAX : EVENT_COUNT_MAX;
         long n = REQUEST_EVENTS_DEFAULT;
         char *end;
 
@@ -170,24 +171,24 @@ enum cli_status command_events(const struct command *command, const struct argum
                         return command_usage_error(command, "--count: '%s' is not a number from 0 to %d",
                                                    count, most);
         }
-        enum cli_status status = connection_open(&r.connection, a->socket, false);
-        if (status != CLI_DONE)
+        enum cli_status status = cli_connection_open(&r.connection, a->socket, false);
+        if (status != CLI_OK)
                 return status;
         if (!follow)
-                connection_set_patience(&r.connection, all ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
-        r.most = (size_t)n;
-        r.past = all || r.about ? json_array() : NULL;
+                connection_set_timeout(&r.connection, all ? ALL_NODES_TIMEOUT_S : CLI_QUERY_TIMEOUT_S);
+        r.max_collected = (size_t)n;
+        r.collected = all || r.subject_filter ? json_array() : NULL;
         /* To filter by group or node, request as many events as possible and filter them in this process.
          * Filtering is not left to havend, so that it also works with a havend of an earlier release. */
-        send_request(&r, follow && !r.past, r.about ? most : (int)n);
-        status = take_events(&r);
-        if (status == CLI_DONE && follow && r.past) {
-                json_decref(r.past);
-                r.past = NULL;
-                send_request(&r, true, COUNT_MOST);
-                status = take_events(&r);
+        send_request(&r, follow && !r.collected, r.subject_filter ? most : (int)n);
+        status = receive_events(&r);
+        if (status == CLI_OK && follow && r.collected) {
+                json_decref(r.collected);
+                r.collected = NULL;
+                send_request(&r, true, EVENT_COUNT_MAX);
+                status = receive_events(&r);
         }
-        json_decref(r.past);
+        json_decref(r.collected);
         connection_close(&r.connection);
         return status;
 }

@@ -12,95 +12,97 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOOK_MS 200
-#define BEGIN_S 5 /* seconds to wait for the status to show that fencing has begun */
+#define POLL_INTERVAL_MS      200
+#define FENCE_START_TIMEOUT_S 5 /* seconds to wait for the status to show that fencing has begun */
 /* seconds to wait for the result; long, because several fence devices may be tried in turn, each with its own
  * timeouts */
-#define FENCE_S 600
+#define FENCE_TIMEOUT_S 600
 
-static bool agreed(const char *question, const char *node)
+static bool confirm_by_node_name(const char *question, const char *node)
 {
         char answer[128];
 
-        result_prompt(stdout, "%s\nType the name of the node to continue: ", question);
+        cli_print_prompt(stdout, "%s\nType the name of the node to continue: ", question);
         if (!fgets(answer, sizeof(answer), stdin))
                 return false;
         answer[strcspn(answer, "\r\n")] = '\0';
         return strcmp(answer, node) == 0;
 }
 
-static enum cli_status make_sure(const struct arguments *a, const char *question)
+static enum cli_status require_confirmation(const struct arguments *a, const char *question)
 {
         if (a->given[OPTION_YES])
-                return CLI_DONE;
+                return CLI_OK;
         if (!isatty(STDIN_FILENO))
                 return cli_fail("cannot ask for confirmation because standard input is not a terminal; "
                                 "add --yes to proceed");
-        return agreed(question, a->word[0]) ? CLI_DONE : cli_fail("canceled; nothing was done");
+        return confirm_by_node_name(question, a->positional[0]) ? CLI_OK
+                                                                : cli_fail("canceled; nothing was done");
 }
 
-static enum cli_status send_order(const struct command *command, const struct arguments *a)
+static enum cli_status send_node_command(const struct command *command, const struct arguments *a)
 {
         json_t *answer;
-        enum cli_status status = ask(
-                a->socket,
-                json_pack("{s:s, s:s, s:s}", "command", command->name, "node", a->word[0], "text", cli_who()),
-                PATIENCE_ORDER_S, &answer);
+        enum cli_status status = cli_request(a->socket,
+                                             json_pack("{s:s, s:s, s:s}", "command", command->name, "node",
+                                                       a->positional[0], "text", cli_user_name()),
+                                             CLI_COMMAND_TIMEOUT_S, &answer);
 
-        if (status == CLI_DONE)
+        if (status == CLI_OK)
                 json_decref(answer);
         return status;
 }
 
 /* Fetches the node's fencing state from the status into `power`. Returns false if havend does not answer. */
-static bool look(const struct arguments *a, char power[16], enum cli_status *ret_status)
+static bool fetch_fence_state(const struct arguments *a, char power[16], enum cli_status *ret_status)
 {
         json_t *answer, *node;
         size_t i;
 
-        *ret_status = ask(a->socket, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S, &answer);
-        if (*ret_status != CLI_DONE)
+        *ret_status =
+                cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &answer);
+        if (*ret_status != CLI_OK)
                 return false;
         power[0] = '\0';
         json_array_foreach(json_object_get(json_object_get(answer, "view"), "nodes"), i, node)
         {
                 const char *name = json_string_value(json_object_get(node, "name"));
                 const char *value = json_string_value(json_object_get(node, "power"));
-                if (name && value && strcmp(name, a->word[0]) == 0)
+                if (name && value && strcmp(name, a->positional[0]) == 0)
                         snprintf(power, 16, "%s", value);
         }
         json_decref(answer);
         return true;
 }
 
-static enum cli_status wait_for_end(const struct arguments *a)
+static enum cli_status wait_for_fence_result(const struct arguments *a)
 {
-        const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
+        const struct timespec pause = {.tv_nsec = POLL_INTERVAL_MS * 1000000L};
         enum cli_status status;
         bool begun = false;
         char power[16];
 
-        for (int waited = 0; waited < FENCE_S * 1000; waited += LOOK_MS) {
-                if (!look(a, power, &status))
+        for (int waited = 0; waited < FENCE_TIMEOUT_S * 1000; waited += POLL_INTERVAL_MS) {
+                if (!fetch_fence_state(a, power, &status))
                         return status;
                 if (strcmp(power, "off") == 0) {
                         printf("%s is fenced, as confirmed by its fence device; its groups can now start on other nodes\n",
-                               a->word[0]);
-                        return CLI_DONE;
+                               a->positional[0]);
+                        return CLI_OK;
                 }
                 if (strcmp(power, "fencing") == 0 && !begun) {
-                        printf("fencing %s...\n", a->word[0]);
+                        printf("fencing %s...\n", a->positional[0]);
                         fflush(stdout);
                         begun = true;
-                } else if (power[0] == '\0' && (begun || waited >= BEGIN_S * 1000)) {
+                } else if (power[0] == '\0' && (begun || waited >= FENCE_START_TIMEOUT_S * 1000)) {
                         return cli_fail(
                                 "fencing of %s failed: the node might still be running; run 'haven events --all' to see the cause",
-                                a->word[0]);
+                                a->positional[0]);
                 }
                 nanosleep(&pause, NULL);
         }
-        return cli_fail("fencing of %s has not finished after %d s; see 'haven events --all'", a->word[0],
-                        FENCE_S);
+        return cli_fail("fencing of %s has not finished after %d s; see 'haven events --all'",
+                        a->positional[0], FENCE_TIMEOUT_S);
 }
 
 enum cli_status command_fence(const struct command *command, const struct arguments *a)
@@ -108,11 +110,11 @@ enum cli_status command_fence(const struct command *command, const struct argume
         char question[160];
 
         snprintf(question, sizeof(question),
-                 "This powers off node %.32s immediately, without stopping its services.", a->word[0]);
-        enum cli_status status = make_sure(a, question);
-        if (status == CLI_DONE)
-                status = send_order(command, a);
-        return status == CLI_DONE ? wait_for_end(a) : status;
+                 "This powers off node %.32s immediately, without stopping its services.", a->positional[0]);
+        enum cli_status status = require_confirmation(a, question);
+        if (status == CLI_OK)
+                status = send_node_command(command, a);
+        return status == CLI_OK ? wait_for_fence_result(a) : status;
 }
 
 enum cli_status command_confirm_off(const struct command *command, const struct arguments *a)
@@ -122,11 +124,11 @@ enum cli_status command_confirm_off(const struct command *command, const struct 
         snprintf(question, sizeof(question),
                  "Are you sure that node %.32s is powered off? If it is still running, starting its "
                  "groups on another node can corrupt their data.",
-                 a->word[0]);
-        enum cli_status status = make_sure(a, question);
-        if (status == CLI_DONE)
-                status = send_order(command, a);
-        if (status == CLI_DONE)
-                printf("%s is considered powered off until it sends a heartbeat again\n", a->word[0]);
+                 a->positional[0]);
+        enum cli_status status = require_confirmation(a, question);
+        if (status == CLI_OK)
+                status = send_node_command(command, a);
+        if (status == CLI_OK)
+                printf("%s is considered powered off until it sends a heartbeat again\n", a->positional[0]);
         return status;
 }

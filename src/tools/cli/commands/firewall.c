@@ -8,19 +8,19 @@ enum cli_status command_firewall(const struct command *command, const struct arg
 
         if (a->given[OPTION_REMOVE]) {
                 firewall_print_removal(stdout);
-                return CLI_DONE;
+                return CLI_OK;
         }
-        struct config *c = offline_config(a);
-        if (!c || !offline_node(a, c, node)) {
+        struct config *c = cli_load_config(a);
+        if (!c || !cli_get_local_node_name(a, c, node)) {
                 config_free(c);
-                return CLI_NOT_DONE;
+                return CLI_FAILED;
         }
         int self = config_find_node(c, node);
-        enum cli_status status = CLI_DONE;
+        enum cli_status status = CLI_OK;
         if (self == -1)
                 status = cli_fail("%s has no node '%s'; specify the node with -n", c->path, node);
         else
-                firewall_print(c, self, stdout);
+                firewall_print_rules(c, self, stdout);
         config_free(c);
         return status;
 }

@@ -11,12 +11,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define TIMEOUT_DEFAULT span_s(8) /* shorter than the 10 s after which Nagios's NRPE terminates a plugin */
-#define POLL_US         250000
+#define TIMEOUT_DEFAULT  span_s(8) /* shorter than the 10 s after which Nagios's NRPE terminates a plugin */
+#define POLL_INTERVAL_US 250000
 
 /* Reads the status from havend's response into `v`. Returns NULL on success, or the reason why the response
  * has no list of problems. */
-static const char *read_health(const json_t *answer, struct view *v)
+static const char *parse_health_response(const json_t *answer, struct view *v)
 {
         if (json_object_get(answer, "witness"))
                 return "this havend is a witness (quorum tiebreaker) and does not track cluster problems; run 'haven health' on a cluster node";
@@ -34,24 +34,24 @@ static const char *fetch_health(const char *socket, span timeout, struct view *v
 {
         instant deadline = instant_add(instant_now(), timeout);
 
-        for (int patience_s = PATIENCE_LOOK_S;;) {
+        for (int patience_s = CLI_QUERY_TIMEOUT_S;;) {
                 json_t *answer;
                 enum cli_status status =
-                        ask(socket, json_pack("{s:s}", "command", "status"), patience_s, &answer);
-                if (status != CLI_DONE)
+                        cli_request(socket, json_pack("{s:s}", "command", "status"), patience_s, &answer);
+                if (status != CLI_OK)
                         return status == CLI_NO_DAEMON ? "havend is not running on this node"
                                                        : "cannot get the status from havend";
-                const char *error = read_health(answer, v);
+                const char *error = parse_health_response(answer, v);
                 json_decref(answer);
                 span left = span_between(instant_now(), deadline);
-                if (error || view_health_of(v) != HEALTH_UNKNOWN || left.us <= 0)
+                if (error || view_get_health(v) != HEALTH_UNKNOWN || left.us <= 0)
                         return error;
-                usleep(POLL_US);
-                patience_s = (int)(span_min(left, span_s(PATIENCE_LOOK_S - 1)).us / 1000000) + 1;
+                usleep(POLL_INTERVAL_US);
+                patience_s = (int)(span_min(left, span_s(CLI_QUERY_TIMEOUT_S - 1)).us / 1000000) + 1;
         }
 }
 
-static void print_json(const struct view *v, const char *error)
+static void print_health_json(const struct view *v, const char *error)
 {
         json_t *json = json_object();
 
@@ -66,14 +66,14 @@ static void print_json(const struct view *v, const char *error)
 
 /* Prints the problems for a monitoring system. Nagios treats everything after a vertical bar as performance
  * data, so each bar is replaced by a broken bar. */
-static void print_for_plugin(const struct view *v)
+static void print_nagios_output(const struct view *v)
 {
         char *text = NULL;
         size_t size;
         FILE *to = open_memstream(&text, &size);
 
         assert(to);
-        view_print_health(v, wall_now_us(), false, to);
+        view_print_health(v, instant_wall_clock_us(), false, to);
         fclose(to);
         for (const char *c = text; *c; c++) {
                 if (*c == '|')
@@ -100,14 +100,14 @@ enum cli_status command_health(const struct command *command, const struct argum
                 v->problem_count = v->problems_omitted = 0;
         }
         if (a->given[OPTION_JSON])
-                print_json(v, error);
+                print_health_json(v, error);
         else if (error)
                 printf("HAVEN UNKNOWN - %s\n", error);
         else if (isatty(STDOUT_FILENO))
-                view_print_health(v, wall_now_us(), cli_colour(), stdout);
+                view_print_health(v, instant_wall_clock_us(), cli_use_color(), stdout);
         else
-                print_for_plugin(v);
-        enum view_health health = view_health_of(v);
+                print_nagios_output(v);
+        enum view_health health = view_get_health(v);
         free(v);
-        return cli_flush() == CLI_DONE ? (enum cli_status)health : CLI_HEALTH_UNKNOWN;
+        return cli_flush() == CLI_OK ? (enum cli_status)health : CLI_HEALTH_UNKNOWN;
 }

@@ -20,7 +20,7 @@ static const struct {
         void (*read)(struct import *im, int count, char *const *word);
         int least; /* minimum number of arguments after the product's name */
         const char *words;
-} programs[] = {
+} importers[] = {
         {"keepalived", import_keepalived, 1,
          "NODE=FILE for each node, where FILE is that node's keepalived.conf"},
         {"heartbeat", import_heartbeat, 0, "the configuration directory"},
@@ -31,7 +31,7 @@ static const struct {
 };
 
 /* Writes the result to a new file. An existing file is never overwritten, because it may still be needed. */
-static enum cli_status write_new(const char *path, const char *text, size_t size, bool secret)
+static enum cli_status write_new_file(const char *path, const char *text, size_t size, bool secret)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, secret ? 0600 : 0644);
         FILE *f = fd == -1 ? NULL : fdopen(fd, "w");
@@ -45,16 +45,16 @@ static enum cli_status write_new(const char *path, const char *text, size_t size
         bool good = fwrite(text, 1, size, f) == size;
         int error = errno;
         if (fclose(f) == 0 && good)
-                return CLI_DONE;
+                return CLI_OK;
         unlink(path);
         return cli_fail("cannot write %s: %s", path, strerror(good ? errno : error));
 }
 
 /* Writes the converted configuration, and then prints the converter's remarks about it on stderr. The remarks
  * come last so that they do not scroll off the terminal. */
-static enum cli_status finish(struct import *im, const char *path)
+static enum cli_status write_import_result(struct import *im, const char *path)
 {
-        enum cli_status status = CLI_DONE;
+        enum cli_status status = CLI_OK;
         char *text = NULL, *report = NULL;
         size_t size = 0, report_size = 0;
         FILE *to = open_memstream(&text, &size), *remarks = open_memstream(&report, &report_size);
@@ -65,14 +65,14 @@ static enum cli_status finish(struct import *im, const char *path)
         fclose(to);
         fclose(remarks);
         if (result != IMPORT_FAILED && path)
-                status = write_new(path, text, size, im->secret);
+                status = write_new_file(path, text, size, im->has_secret);
         else if (result != IMPORT_FAILED && (fwrite(text, 1, size, stdout) != size || fflush(stdout) != 0))
                 status = cli_fail("cannot write to standard output: %s", strerror(errno));
-        if (status == CLI_DONE)
+        if (status == CLI_OK)
                 fwrite(report, 1, report_size, stderr);
         free(text);
         free(report);
-        return result == IMPORT_GOOD ? status : CLI_NOT_DONE;
+        return result == IMPORT_OK ? status : CLI_FAILED;
 }
 
 enum cli_status command_import(const struct command *command, const struct arguments *a)
@@ -81,24 +81,25 @@ enum cli_status command_import(const struct command *command, const struct argum
         struct import im;
         size_t i = 0;
 
-        while (i < sizeof(programs) / sizeof(programs[0]) && strcmp(programs[i].name, a->word[0]) != 0)
+        while (i < sizeof(importers) / sizeof(importers[0]) &&
+               strcmp(importers[i].name, a->positional[0]) != 0)
                 i++;
-        if (i == sizeof(programs) / sizeof(programs[0]))
+        if (i == sizeof(importers) / sizeof(importers[0]))
                 return command_usage_error(
                         command,
                         "cannot import from '%s'; use keepalived, heartbeat, mon, ldirectord or pacemaker",
-                        a->word[0]);
-        if (a->count - 1 < programs[i].least)
-                return command_usage_error(command, "%s: missing argument; specify %s", programs[i].name,
-                                           programs[i].words);
+                        a->positional[0]);
+        if (a->count - 1 < importers[i].least)
+                return command_usage_error(command, "%s: missing argument; specify %s", importers[i].name,
+                                           importers[i].words);
         import_init(&im);
         im.to_file = path != NULL;
-        import_ask_machine(&im, "/etc/hosts");
-        programs[i].read(&im, a->count - 1, a->word + 1);
+        import_read_machine_info(&im, "/etc/hosts");
+        importers[i].read(&im, a->count - 1, a->positional + 1);
         bool existed = path && access(path, F_OK) == 0;
-        enum cli_status status = finish(&im, path);
+        enum cli_status status = write_import_result(&im, path);
         if (path && !existed && access(path, F_OK) == 0)
-                result_changed();
+                cli_result_mark_changed();
         import_free(&im);
         return status;
 }

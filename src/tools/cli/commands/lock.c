@@ -12,14 +12,14 @@
 #include <unistd.h>
 
 /* timeout without --wait; long enough for the election of a new cluster leader, which grants the locks */
-#define LEADER_WAIT span_s(10)
+#define LEADER_ELECTION_TIMEOUT span_s(10)
 /* minimum timeout with --wait, because even a free lock is granted only after the leader has saved its state
  * to disk */
-#define GRANT_WAIT span_s(1)
-#define NAME_MAX_  30
+#define GRANT_TIMEOUT_MIN    span_s(1)
+#define LOCK_NAME_LENGTH_MAX 30
 
 /* Parses the value of --wait. A plain number means seconds, as in similar programs. */
-static bool take_wait(const char *text, span *ret_wait)
+static bool parse_wait_option(const char *text, span *ret_wait)
 {
         if (!text)
                 return true;
@@ -35,7 +35,7 @@ static bool take_wait(const char *text, span *ret_wait)
 /* Explains why the lock was not acquired, and returns the exit status. If the lock is merely held by another
  * program, the message is printed only if stderr is a terminal. That outcome is normal for a scheduled job
  * that starts on every node, and should not fill the logs. */
-static int say_why(const struct run *r, const char *directory, int error)
+static int report_lock_failure(const struct run_context *r, const char *directory, int error)
 {
         const char *name = r->name + 1;
         bool conflict = !error && r->role.node[0] && run_node_has_lease(directory);
@@ -52,19 +52,19 @@ static int say_why(const struct run *r, const char *directory, int error)
                         name);
         else if (isatty(STDERR_FILENO))
                 cli_fail("lock %s is held on node %s; the command was not run", name, r->role.node);
-        return conflict ? run_conflict(r) : CLI_NOT_RUN;
+        return conflict ? run_report_conflict(r) : CLI_NOT_RUN;
 }
 
 /* Tries to acquire the lock until the deadline `due`, and then runs the command. If another program holds the
  * lock, gives up at once unless `waits` is set. Returns the exit status. */
-static int take_and_run(struct run *r, const char *directory, bool waits, instant due)
+static int acquire_lock_and_run(struct run_context *r, const char *directory, bool waits, instant due)
 {
         struct haven_role here;
 
         for (;;) {
-                int error = run_look(r);
+                int error = run_refresh_role(r);
                 if (r->role.state == HAVEN_ACTIVE)
-                        return run_command(r, directory);
+                        return run_supervise_command(r, directory);
                 if (r->role.state == HAVEN_AWAY &&
                     !error) { /* The lock was granted, but was lost before the command started. */
                         haven_unlock(r->haven, r->name + 1);
@@ -73,37 +73,38 @@ static int take_and_run(struct run *r, const char *directory, bool waits, instan
                 bool gone = error == -ENOTCONN && haven_role(r->haven, "", &here) == -ENOTCONN;
                 if (error == -EPERM || (!waits && (r->role.node[0] || gone)) ||
                     instant_reached(instant_now(), due))
-                        return say_why(r, directory, error);
-                run_await(r, due);
-                if (run_was_ended(r))
+                        return report_lock_failure(r, directory, error);
+                run_wait_for_event(r, due);
+                if (run_was_interrupted(r))
                         return CLI_NOT_RUN;
         }
 }
 
 enum cli_status command_lock(const struct command *command, const struct arguments *a)
 {
-        char directory[512], name[NAME_MAX_ + 2];
-        struct run r = {.name = name, .child.argv = a->word + 1};
+        char directory[512], name[LOCK_NAME_LENGTH_MAX + 2];
+        struct run_context r = {.name = name, .child.argv = a->positional + 1};
         const char *wait = a->value[OPTION_WAIT_FOR];
         span most = SPAN_ZERO;
 
-        if (!text_is_name(a->word[0]) || strlen(a->word[0]) > NAME_MAX_)
+        if (!text_is_valid_name(a->positional[0]) || strlen(a->positional[0]) > LOCK_NAME_LENGTH_MAX)
                 return command_usage_error(
                         command,
                         "'%s' is not a valid lock name: use up to %d letters, digits, '.', '_' and '-'",
-                        a->word[0], NAME_MAX_);
-        if (!take_wait(wait, &most))
+                        a->positional[0], LOCK_NAME_LENGTH_MAX);
+        if (!parse_wait_option(wait, &most))
                 return command_usage_error(
                         command, "--wait: '%s' is not a duration, such as 30 (seconds) or 5m", wait);
-        enum cli_status usage = run_take_options(&r, command, a);
-        if (usage != CLI_DONE)
+        enum cli_status usage = run_parse_options(&r, command, a);
+        if (usage != CLI_OK)
                 return usage;
-        snprintf(name, sizeof(name), "@%s", a->word[0]);
-        if (!here_directory(a->socket, directory, sizeof(directory)) || !run_open(&r, directory))
+        snprintf(name, sizeof(name), "@%s", a->positional[0]);
+        if (!cli_get_run_dir(a->socket, directory, sizeof(directory)) || !run_context_open(&r, directory))
                 return CLI_NOT_RUN;
         bool waits = most.us > 0;
-        instant due = instant_add(instant_now(), waits ? span_max(most, GRANT_WAIT) : LEADER_WAIT);
-        int status = take_and_run(&r, directory, waits, due);
-        run_close(&r);
+        instant due = instant_add(instant_now(),
+                                  waits ? span_max(most, GRANT_TIMEOUT_MIN) : LEADER_ELECTION_TIMEOUT);
+        int status = acquire_lock_and_run(&r, directory, waits, due);
+        run_context_close(&r);
         return (enum cli_status)status;
 }

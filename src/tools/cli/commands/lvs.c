@@ -8,15 +8,15 @@
 #include <string.h>
 #include <time.h>
 
-/* If a response has data older than OLD_MS, the request is repeated, up to ASK_MOST times at intervals of
- * ASK_AGAIN_MS. */
-#define OLD_MS       2000
-#define ASK_AGAIN_MS 100
-#define ASK_MOST     10
+/* If a response has data older than STALE_AFTER_MS, the request is repeated, up to RETRIES_MAX times at intervals of
+ * RETRY_INTERVAL_MS. */
+#define STALE_AFTER_MS    2000
+#define RETRY_INTERVAL_MS 100
+#define RETRIES_MAX       10
 
 /* Returns true if the table of an active director in the response is stale. havend reads large tables from
  * the kernel in the background, so it responds with a cached copy and reports the age of that copy. */
-static bool is_old(const json_t *lvs)
+static bool has_stale_table(const json_t *lvs)
 {
         const json_t *director;
         size_t i;
@@ -24,20 +24,21 @@ static bool is_old(const json_t *lvs)
         json_array_foreach(json_object_get(lvs, "directors"), i, director)
         {
                 if (strcmp(json_get_string(director, "state"), "active") == 0 &&
-                    json_get_integer(director, "read_ms_ago") > OLD_MS)
+                    json_get_integer(director, "read_ms_ago") > STALE_AFTER_MS)
                         return true;
         }
         return false;
 }
 
-static enum cli_status ask_for_news(const char *socket, const char *command, json_t **ret_answer)
+static enum cli_status fetch_fresh_tables(const char *socket, const char *command, json_t **ret_answer)
 {
-        const struct timespec pause = {.tv_nsec = ASK_AGAIN_MS * 1000000L};
+        const struct timespec pause = {.tv_nsec = RETRY_INTERVAL_MS * 1000000L};
 
         for (int i = 0;; i++) {
-                enum cli_status status =
-                        ask(socket, json_pack("{s:s}", "command", command), PATIENCE_LOOK_S, ret_answer);
-                if (status != CLI_DONE || i == ASK_MOST || !is_old(json_object_get(*ret_answer, "lvs")))
+                enum cli_status status = cli_request(socket, json_pack("{s:s}", "command", command),
+                                                     CLI_QUERY_TIMEOUT_S, ret_answer);
+                if (status != CLI_OK || i == RETRIES_MAX ||
+                    !has_stale_table(json_object_get(*ret_answer, "lvs")))
                         return status;
                 json_decref(*ret_answer);
                 nanosleep(&pause, NULL);
@@ -49,8 +50,8 @@ enum cli_status command_lvs(const struct command *command, const struct argument
         const json_t *lvs;
         json_t *answer;
 
-        enum cli_status status = ask_for_news(a->socket, command->name, &answer);
-        if (status != CLI_DONE)
+        enum cli_status status = fetch_fresh_tables(a->socket, command->name, &answer);
+        if (status != CLI_OK)
                 return status;
         lvs = json_object_get(answer, "lvs");
         if (a->given[OPTION_JSON]) {
@@ -62,19 +63,19 @@ enum cli_status command_lvs(const struct command *command, const struct argument
                         puts("the configuration has no director (IPVS load balancer) section");
         }
         json_decref(answer);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
 enum cli_status command_drain(const struct command *command, const struct arguments *a)
 {
         json_t *answer;
-        enum cli_status status =
-                ask(a->socket, json_pack("{s:s, s:s}", "command", command->name, "server", a->word[0]),
-                    PATIENCE_LOOK_S, &answer);
+        enum cli_status status = cli_request(
+                a->socket, json_pack("{s:s, s:s}", "command", command->name, "server", a->positional[0]),
+                CLI_QUERY_TIMEOUT_S, &answer);
 
-        if (status != CLI_DONE)
+        if (status != CLI_OK)
                 return status;
         puts(json_get_string(answer, "text"));
         json_decref(answer);
-        return CLI_DONE;
+        return CLI_OK;
 }

@@ -13,19 +13,19 @@
 
 static const struct operation {
         const char *name;
-        void (*run)(struct mirror_run *run);
+        void (*run)(struct cli_mirror_context *run);
         uint64_t options; /* allowed options, in addition to --json */
         bool needs_path;
 } operations[] = {
-        {"list", mirror_list, 0, false},
-        {"verify", mirror_verify, BIT(OPTION_REPAIR), false},
-        {"wait", mirror_wait_for_replicas, BIT(OPTION_TIMEOUT), false},
-        {"deleted", mirror_deleted, BIT(OPTION_SINCE), false},
-        {"restore", mirror_restore, BIT(OPTION_SINCE), true},
+        {"list", cli_mirror_list, 0, false},
+        {"verify", cli_mirror_verify, BIT(OPTION_REPAIR), false},
+        {"wait", cli_mirror_wait_for_replicas, BIT(OPTION_TIMEOUT), false},
+        {"deleted", cli_mirror_list_deleted, BIT(OPTION_SINCE), false},
+        {"restore", cli_mirror_restore, BIT(OPTION_SINCE), true},
 };
 
 /* Makes `given` absolute, and removes empty components, "." and "..". The file need not exist. */
-static bool normalize(const char *given, char path[static PATH_MAX])
+static bool normalize_path(const char *given, char path[static PATH_MAX])
 {
         if (given[0] == '/')
                 path[0] = '\0';
@@ -52,7 +52,7 @@ static bool normalize(const char *given, char path[static PATH_MAX])
 /* Writes to `resolved` a copy of `path` in which symbolic links in the parent directories are resolved.
  * Parent directories that do not exist, and the last component, are kept as they are. Returns false if no
  * parent could be resolved. */
-static bool resolve_parents(const char *path, char resolved[static PATH_MAX])
+static bool resolve_parent_symlinks(const char *path, char resolved[static PATH_MAX])
 {
         char parent[PATH_MAX];
 
@@ -67,7 +67,7 @@ static bool resolve_parents(const char *path, char resolved[static PATH_MAX])
         return false;
 }
 
-static bool take_path(struct mirror_run *run, const char *directory, const char *path)
+static bool set_relative_path(struct cli_mirror_context *run, const char *directory, const char *path)
 {
         size_t n = strlen(directory);
 
@@ -77,7 +77,7 @@ static bool take_path(struct mirror_run *run, const char *directory, const char 
 
 /* Sets `run->group` and `run->mirror` to the next mirror resource in the configuration. Returns false if
  * there is none. */
-static bool next_mirror(struct mirror_run *run)
+static bool next_mirror(struct cli_mirror_context *run)
 {
         const struct config *c = run->config;
 
@@ -95,17 +95,17 @@ static bool next_mirror(struct mirror_run *run)
         return false;
 }
 
-static bool find_mirror(struct mirror_run *run, const char *given)
+static bool find_mirror(struct cli_mirror_context *run, const char *given)
 {
         char path[PATH_MAX], resolved[PATH_MAX], directory[PATH_MAX];
 
-        if (!normalize(given, path))
+        if (!normalize_path(given, path))
                 return false;
-        if (!resolve_parents(path, resolved))
+        if (!resolve_parent_symlinks(path, resolved))
                 text_copy(resolved, sizeof(resolved), path);
         while (next_mirror(run))
-                if ((realpath(run->mirror->name, directory) && take_path(run, directory, resolved)) ||
-                    take_path(run, run->mirror->name, path))
+                if ((realpath(run->mirror->name, directory) && set_relative_path(run, directory, resolved)) ||
+                    set_relative_path(run, run->mirror->name, path))
                         return true;
         return false;
 }
@@ -113,33 +113,33 @@ static bool find_mirror(struct mirror_run *run, const char *given)
 static enum cli_status run_on_paths(const struct operation *o, const struct arguments *a,
                                     const struct config *c)
 {
-        enum cli_status status = CLI_DONE;
+        enum cli_status status = CLI_OK;
 
         for (int i = 1; i < a->count; i++) {
-                struct mirror_run run = {.arguments = a, .config = c};
+                struct cli_mirror_context run = {.arguments = a, .config = c};
 
-                if (find_mirror(&run, a->word[i]))
+                if (find_mirror(&run, a->positional[i]))
                         o->run(&run);
                 else
                         run.status = cli_fail(
                                 "%s is not in a mirrored directory; specify a path that belongs to a mirror section in %s",
-                                a->word[i], c->path);
-                status = status == CLI_DONE ? run.status : status;
+                                a->positional[i], c->path);
+                status = status == CLI_OK ? run.status : status;
         }
         return status;
 }
 
-static enum cli_status run_on_all(const struct operation *o, const struct arguments *a,
-                                  const struct config *c)
+static enum cli_status run_on_all_mirrors(const struct operation *o, const struct arguments *a,
+                                          const struct config *c)
 {
-        struct mirror_run run = {.arguments = a, .config = c};
-        enum cli_status status = CLI_DONE;
+        struct cli_mirror_context run = {.arguments = a, .config = c};
+        enum cli_status status = CLI_OK;
         bool any = false;
 
         for (; next_mirror(&run); any = true) {
-                run.status = CLI_DONE;
+                run.status = CLI_OK;
                 o->run(&run);
-                status = status == CLI_DONE ? run.status : status;
+                status = status == CLI_OK ? run.status : status;
         }
         return any ? status
                    : cli_fail(
@@ -154,7 +154,7 @@ static enum cli_status check_arguments(const struct command *command, const stru
 
         if (o->needs_path && a->count < 2)
                 return command_usage_error(command, "'%s' requires a PATH", o->name);
-        for (int option = 0; option < OPTIONS; option++) {
+        for (int option = 0; option < NUM_CLI_OPTIONS; option++) {
                 if (!a->given[option] || option == OPTION_JSON)
                         continue;
                 if (!(o->options & BIT(option)))
@@ -165,24 +165,24 @@ static enum cli_status check_arguments(const struct command *command, const stru
                         return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
                                                    a->value[option]);
         }
-        return CLI_DONE;
+        return CLI_OK;
 }
 
 enum cli_status command_mirror(const struct command *command, const struct arguments *a)
 {
         const struct operation *o = operations;
 
-        while (o < operations + COUNT(operations) && strcmp(o->name, a->word[0]) != 0)
+        while (o < operations + ARRAY_SIZE(operations) && strcmp(o->name, a->positional[0]) != 0)
                 o++;
-        if (o == operations + COUNT(operations))
-                return command_usage_error(command, "unknown operation '%s'", a->word[0]);
+        if (o == operations + ARRAY_SIZE(operations))
+                return command_usage_error(command, "unknown operation '%s'", a->positional[0]);
         enum cli_status status = check_arguments(command, a, o);
-        if (status != CLI_DONE)
+        if (status != CLI_OK)
                 return status;
-        struct config *c = offline_config_at(NULL);
+        struct config *c = cli_load_config_file(NULL);
         if (!c)
-                return CLI_NOT_DONE;
-        status = a->count > 1 ? run_on_paths(o, a, c) : run_on_all(o, a, c);
+                return CLI_FAILED;
+        status = a->count > 1 ? run_on_paths(o, a, c) : run_on_all_mirrors(o, a, c);
         config_free(c);
         return status;
 }

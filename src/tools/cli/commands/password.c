@@ -13,28 +13,28 @@
 #include <termios.h>
 #include <unistd.h>
 
-#define NAME_MAX_BYTES 31
-#define SHORTEST       8
-#define PASSES         2 /* the lowest number of passes that is recommended for Argon2id */
+#define USER_NAME_LENGTH_MAX 31
+#define PASSWORD_LENGTH_MIN  8
+#define ARGON2_PASSES        2 /* the lowest number of passes that is recommended for Argon2id */
 /* The memory size in bytes that is recommended for Argon2id with that number of passes. haven-web needs this
  * much for each password that it verifies, and verifies at most four at once. */
-#define MEMORY (19U << 20)
+#define ARGON2_MEMORY_BYTES (19U << 20)
 
-static volatile sig_atomic_t ended_by;
+static volatile sig_atomic_t caught_signal;
 
-static void on_end(int number)
+static void on_termination_signal(int number)
 {
-        ended_by = number;
+        caught_signal = number;
 }
 
 /* Reads a line from the terminal with echo turned off. Restores the terminal even if a signal such as Ctrl-C
  * ends the program. */
-static bool read_unseen(const char *prompt, char *text, size_t size)
+static bool read_line_without_echo(const char *prompt, char *text, size_t size)
 {
         static const int ends[] = {SIGINT, SIGQUIT, SIGTERM, SIGHUP};
         /* SA_RESTART is not set, so that a signal interrupts the wait for input. */
-        const struct sigaction action = {.sa_handler = on_end};
-        struct sigaction before[COUNT(ends)];
+        const struct sigaction action = {.sa_handler = on_termination_signal};
+        struct sigaction before[ARRAY_SIZE(ends)];
         struct pollfd typed = {.fd = STDIN_FILENO, .events = POLLIN};
         struct termios was, unseen;
         sigset_t ending, mask;
@@ -42,13 +42,13 @@ static bool read_unseen(const char *prompt, char *text, size_t size)
         if (tcgetattr(STDIN_FILENO, &was) == -1)
                 return false;
         sigemptyset(&ending);
-        for (size_t i = 0; i < COUNT(ends); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(ends); i++) {
                 sigaction(ends[i], &action, &before[i]);
                 sigaddset(&ending, ends[i]);
         }
         unseen = was;
         unseen.c_lflag &= ~(tcflag_t)ECHO;
-        result_prompt(stderr, "%s", prompt);
+        cli_print_prompt(stderr, "%s", prompt);
         /* Block the signals except inside ppoll(). Otherwise a signal that arrived just before the wait would
          * be missed, and the read would block. */
         sigprocmask(SIG_BLOCK, &ending, &mask);
@@ -56,18 +56,18 @@ static bool read_unseen(const char *prompt, char *text, size_t size)
         bool there = ppoll(&typed, 1, NULL, &mask) == 1 && fgets(text, (int)size, stdin) != NULL;
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &was);
         sigprocmask(SIG_SETMASK, &mask, NULL);
-        result_prompt(stderr, "\n");
-        for (size_t i = 0; i < COUNT(ends); i++)
+        cli_print_prompt(stderr, "\n");
+        for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
                 sigaction(ends[i], &before[i], NULL);
-        if (ended_by)
-                raise(ended_by);
+        if (caught_signal)
+                raise(caught_signal);
         return there;
 }
 
 /* Reads one line, without echo if the input is a terminal. Returns its length, or 0 if there is no line. */
 static size_t read_line(const char *prompt, char *text, size_t size)
 {
-        bool there = isatty(STDIN_FILENO) ? read_unseen(prompt, text, size)
+        bool there = isatty(STDIN_FILENO) ? read_line_without_echo(prompt, text, size)
                                           : fgets(text, (int)size, stdin) != NULL;
         size_t n = there ? strcspn(text, "\r\n") : 0;
 
@@ -75,57 +75,59 @@ static size_t read_line(const char *prompt, char *text, size_t size)
         return n;
 }
 
-static bool check_name(const char *name)
+static bool validate_user_name(const char *name)
 {
-        if (text_is_clean(name) && name[0] && !strpbrk(name, ": #") && strlen(name) <= NAME_MAX_BYTES)
+        if (text_is_sanitized(name) && name[0] && !strpbrk(name, ": #") &&
+            strlen(name) <= USER_NAME_LENGTH_MAX)
                 return true;
         cli_fail("'%s' is not a valid user name: use up to %d characters, without spaces, ':' or '#'", name,
-                 NAME_MAX_BYTES);
+                 USER_NAME_LENGTH_MAX);
         return false;
 }
 
-static void print_entry(const struct arguments *a, const char *hash)
+static void print_users_file_entry(const struct arguments *a, const char *hash)
 {
-        printf("%s:%s%s\n", a->word[0], hash, a->given[OPTION_READ_ONLY] ? ":" ACCOUNT_READ_ONLY : "");
+        printf("%s:%s%s\n", a->positional[0], hash, a->given[OPTION_READ_ONLY] ? ":" ACCOUNT_READ_ONLY : "");
 }
 
 enum cli_status command_token(const struct command *command, const struct arguments *a)
 {
         unsigned char random[32];
-        char token[sizeof(ACCOUNT_TOKEN_PREFIX) + 2 * sizeof(random)], hash[ACCOUNT_TOKEN_HASH];
+        char token[sizeof(ACCOUNT_TOKEN_PREFIX) + 2 * sizeof(random)], hash[ACCOUNT_TOKEN_HASH_SIZE];
 
-        if (!check_name(a->word[0]))
-                return CLI_NOT_DONE;
+        if (!validate_user_name(a->positional[0]))
+                return CLI_FAILED;
         if (sodium_init() < 0)
                 return cli_fail("cannot generate a token: no random numbers are available");
         randombytes_buf(random, sizeof(random));
         sodium_bin2hex(stpcpy(token, ACCOUNT_TOKEN_PREFIX), 2 * sizeof(random) + 1, random, sizeof(random));
         account_hash_token(token, hash);
-        result_set("token", json_string(token));
-        if (!result_is_open())
+        cli_result_set("token", json_string(token));
+        if (!cli_result_is_open())
                 fprintf(stderr, "API token for %s (it is not stored and cannot be shown again): %s\n",
-                        a->word[0], token);
-        print_entry(a, hash);
-        return CLI_DONE;
+                        a->positional[0], token);
+        print_users_file_entry(a, hash);
+        return CLI_OK;
 }
 
 enum cli_status command_password(const struct command *command, const struct arguments *a)
 {
         char password[512], again[512], hash[crypto_pwhash_STRBYTES];
 
-        if (!check_name(a->word[0]))
-                return CLI_NOT_DONE;
-        if (read_line("password: ", password, sizeof(password)) < SHORTEST)
-                return cli_fail("the password must have at least %d characters", SHORTEST);
+        if (!validate_user_name(a->positional[0]))
+                return CLI_FAILED;
+        if (read_line("password: ", password, sizeof(password)) < PASSWORD_LENGTH_MIN)
+                return cli_fail("the password must have at least %d characters", PASSWORD_LENGTH_MIN);
         if (isatty(STDIN_FILENO)) {
                 read_line("repeat the password: ", again, sizeof(again));
                 if (strcmp(password, again) != 0)
                         return cli_fail("the passwords do not match");
         }
-        if (sodium_init() < 0 || crypto_pwhash_str(hash, password, strlen(password), PASSES, MEMORY) != 0)
+        if (sodium_init() < 0 ||
+            crypto_pwhash_str(hash, password, strlen(password), ARGON2_PASSES, ARGON2_MEMORY_BYTES) != 0)
                 return cli_fail("cannot hash the password: out of memory");
         sodium_memzero(password, sizeof(password));
         sodium_memzero(again, sizeof(again));
-        print_entry(a, hash);
-        return CLI_DONE;
+        print_users_file_entry(a, hash);
+        return CLI_OK;
 }

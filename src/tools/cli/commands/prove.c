@@ -1,7 +1,7 @@
 /* `haven prove`: prints where each group would run after one or two nodes fail, as a table or as JSON. The
  * simulation is in failure_simulation.c. */
-#include "tools/cli/offline.h"
 #include "tools/cli/failure_simulation.h"
+#include "tools/cli/offline.h"
 
 #include "config/cluster_settings.h"
 
@@ -9,20 +9,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CELL_LEAST 6
+#define CELL_WIDTH_MIN 6
 
-struct report {
+struct prove_report {
         const struct cluster_settings *settings;
         const struct config *config;
         json_t *cases; /* JSON output; NULL if a table is printed */
-        int first_width;
+        int first_column_width;
         /* The number of simulated cases in which some group cannot run, counted separately for cases with 0,
          * 1 and 2 failed nodes. */
-        unsigned lost_by_none, lost_by_one, lost_by_two;
-        bool by_hand; /* some group fails over only after an operator runs `haven confirm-off` */
+        unsigned baseline_outages, single_failure_outages, double_failure_outages;
+        bool needs_operator; /* some group fails over only after an operator runs `haven confirm-off` */
 };
 
-static const char *case_name(const struct report *r, const struct prove_case *c, char *text, size_t size)
+static const char *format_case_name(const struct prove_report *r, const struct prove_case *c, char *text,
+                                    size_t size)
 {
         const char *a = c->failed_count > 0 ? r->settings->node_name[c->failed[0]] : "";
         const char *b = c->failed_count > 1 ? r->settings->node_name[c->failed[1]] : "";
@@ -32,30 +33,30 @@ static const char *case_name(const struct report *r, const struct prove_case *c,
         else if (c->failed_count == 1)
                 snprintf(text, size, "%s", a);
         else
-                snprintf(text, size, "%s%s%s", a, c->either ? " and " : ", then ", b);
+                snprintf(text, size, "%s%s%s", a, c->order_independent ? " and " : ", then ", b);
         return text;
 }
 
-static bool any_lost(const struct report *r, const struct prove_case *c)
+static bool is_any_group_down(const struct prove_report *r, const struct prove_case *c)
 {
         for (uint8_t g = 0; g < r->settings->group_count; g++)
-                if (prove_lost(c, r->settings, g))
+                if (prove_is_group_down(c, r->settings, g))
                         return true;
         return false;
 }
 
-static const char *why_lost(const struct prove_case *c, uint8_t g)
+static const char *group_down_reason(const struct prove_case *c, uint8_t g)
 {
         if (c->quorum && c->group[g].to != NODE_NONE)
                 return "it depends on a group that cannot run (setting 'after' or 'restart-with')";
-        return c->quorum ? placement_reason_text(c->group[g].why) : "no quorum";
+        return c->quorum ? placement_reason_text(c->group[g].reason) : "no quorum";
 }
 
-static const char *why_idle(const struct prove_case *c, uint8_t g)
+static const char *group_idle_reason(const struct prove_case *c, uint8_t g)
 {
-        if (c->group[g].why == PLACEMENT_HALTED)
+        if (c->group[g].reason == PLACEMENT_DEPENDENCY_STOPPED)
                 return "it depends on a group that starts out stopped (setting 'initial-state')";
-        return c->group[g].why == PLACEMENT_DISABLED
+        return c->group[g].reason == PLACEMENT_DISABLED
                        ? "it starts out stopped (setting 'initial-state')"
                        : "it starts out in maintenance (setting 'initial-state')";
 }
@@ -70,19 +71,19 @@ static int cell_width(const struct cluster_settings *s, uint8_t g)
                 size_t n = strlen(s->node_name[s->group[g].node[i]]);
                 width = n > width ? n : width;
         }
-        return width < CELL_LEAST ? CELL_LEAST : (int)width;
+        return width < CELL_WIDTH_MIN ? CELL_WIDTH_MIN : (int)width;
 }
 
-static void print_head(struct report *r)
+static void print_table_header(struct prove_report *r)
 {
         const struct cluster_settings *s = r->settings;
 
         for (uint8_t i = 0; i < s->node_count; i++) {
                 int n = (int)strlen(s->node_name[i]);
-                r->first_width = n > r->first_width ? n : r->first_width;
+                r->first_column_width = n > r->first_column_width ? n : r->first_column_width;
         }
-        r->first_width = 2 * r->first_width + (int)strlen(", then ");
-        printf("%-*s", r->first_width, "failed");
+        r->first_column_width = 2 * r->first_column_width + (int)strlen(", then ");
+        printf("%-*s", r->first_column_width, "failed");
         for (uint8_t g = 0; g < s->group_count; g++)
                 if (!s->group[g].everywhere)
                         printf("  %-*s", cell_width(s, g), s->group[g].name);
@@ -90,7 +91,7 @@ static void print_head(struct report *r)
 }
 
 /* Prints the load of each surviving node that has a capacity limit. */
-static void print_load(const struct report *r, const struct prove_case *c)
+static void print_node_loads(const struct prove_report *r, const struct prove_case *c)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++) {
                 bool failed = memchr(c->failed, i, c->failed_count) != NULL;
@@ -101,42 +102,44 @@ static void print_load(const struct report *r, const struct prove_case *c)
         }
 }
 
-static void print_case(const struct report *r, const struct prove_case *c)
+static void print_case_row(const struct prove_report *r, const struct prove_case *c)
 {
         const struct cluster_settings *s = r->settings;
-        char name[3 * CLUSTER_NAME];
+        char name[3 * CLUSTER_NAME_SIZE];
 
-        printf("%-*s", r->first_width, case_name(r, c, name, sizeof(name)));
+        printf("%-*s", r->first_column_width, format_case_name(r, c, name, sizeof(name)));
         for (uint8_t g = 0; g < s->group_count; g++)
                 if (!s->group[g].everywhere)
-                        printf("  %-*s", cell_width(s, g), !c->runs[g] ? "-" : s->node_name[c->group[g].to]);
-        print_load(r, c);
+                        printf("  %-*s", cell_width(s, g),
+                               !c->running_on[g] ? "-" : s->node_name[c->group[g].to]);
+        print_node_loads(r, c);
         putchar('\n');
         for (uint8_t g = 0; c->failed_count == 0 && g < s->group_count; g++)
-                if (prove_idle(c, g))
-                        printf("%-*s  %s is not simulated: %s\n", r->first_width, "", s->group[g].name,
-                               why_idle(c, g));
+                if (prove_is_group_idle(c, g))
+                        printf("%-*s  %s is not simulated: %s\n", r->first_column_width, "", s->group[g].name,
+                               group_idle_reason(c, g));
         for (uint8_t g = 0; c->quorum && g < s->group_count; g++)
-                if (prove_lost(c, s, g))
-                        printf("%-*s  %s stops: %s\n", r->first_width, "", s->group[g].name, why_lost(c, g));
-        if (!c->quorum && any_lost(r, c))
-                printf("%-*s  all groups stop: no quorum\n", r->first_width, "");
+                if (prove_is_group_down(c, s, g))
+                        printf("%-*s  %s stops: %s\n", r->first_column_width, "", s->group[g].name,
+                               group_down_reason(c, g));
+        if (!c->quorum && is_any_group_down(r, c))
+                printf("%-*s  all groups stop: no quorum\n", r->first_column_width, "");
 }
 
 /* Reports what must happen before each group with `exclusive = data` can fail over, such as fencing. Having
  * another node to run on is not enough for such a group: it must also wait until the failed node can no
  * longer write the data. The report is appended to the JSON array `to`, or printed as text if `to` is
  * NULL. */
-static void tell_data(struct report *r, const struct config *c, json_t *to)
+static void report_failover_conditions(struct prove_report *r, const struct config *c, json_t *to)
 {
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
-                const struct config_resource *disk = config_filesystem(g);
+                const struct config_resource *disk = config_first_filesystem(g);
                 bool by_hand;
-                if (g->exclusive != EXCLUSIVE_DATA || config_copy(g) || g->node_count < 2)
+                if (g->exclusive != EXCLUSIVE_DATA || config_replicated_resource(g) || g->node_count < 2)
                         continue;
-                const char *what = offline_what_frees(c, g, &by_hand);
-                r->by_hand |= by_hand;
+                const char *what = cli_failover_condition_text(c, g, &by_hand);
+                r->needs_operator |= by_hand;
                 if (to)
                         json_array_append_new(to, json_pack("{s:s, s:s, s:b, s:s}", "group", g->name,
                                                             "filesystem", disk ? disk->name : "", "by_hand",
@@ -147,24 +150,24 @@ static void tell_data(struct report *r, const struct config *c, json_t *to)
         }
 }
 
-static void print_end(const struct report *r)
+static void print_summary(const struct prove_report *r)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++)
                 if (r->settings->initial_standby & 1ULL << i)
                         printf("node %s runs no groups in this simulation, because it starts out in standby (setting 'initial-state')\n",
                                r->settings->node_name[i]);
-        if (r->lost_by_none)
+        if (r->baseline_outages)
                 printf("at least one group cannot run even when all nodes are online; see the row '(none)' in the table above\n");
-        else if (r->lost_by_one)
+        else if (r->single_failure_outages)
                 printf("%u of %u nodes are single points of failure: if one of those nodes fails, at least "
                        "one group cannot run\n",
-                       r->lost_by_one, r->settings->node_count);
+                       r->single_failure_outages, r->settings->node_count);
         else
                 printf("the cluster survives the failure of any %s\n",
-                       r->lost_by_two
+                       r->double_failure_outages
                                ? "one node. If two nodes fail, groups can stop, as shown in the table above"
                                : "two nodes, one after the other");
-        if (r->by_hand)
+        if (r->needs_operator)
                 printf("the groups listed above as blocked do not fail over automatically; after a node fails, make sure that it is powered off, then run 'haven confirm-off NODE'\n");
 }
 
@@ -172,11 +175,12 @@ static void print_end(const struct report *r)
 
 /* Adds to the JSON object `to` the list of nodes that run the instances or replicas of group `g` in case `c`,
  * in the order of the group's node list. Does nothing for a group that has neither. */
-static void add_instances(const struct report *r, const struct prove_case *c, uint8_t g, json_t *to)
+static void add_instances_json(const struct prove_report *r, const struct prove_case *c, uint8_t g,
+                               json_t *to)
 {
         const struct cluster_settings *s = r->settings;
         const struct cluster_group *group = &s->group[g];
-        bool replicated = group->copies;
+        bool replicated = group->replicated;
 
         for (size_t i = 0; i < r->config->group[g].resource_count; i++)
                 replicated |= config_as_ocf(&r->config->group[g].resource[i])->promotable;
@@ -184,17 +188,17 @@ static void add_instances(const struct report *r, const struct prove_case *c, ui
                 return;
         json_t *nodes = json_array();
         for (uint8_t i = 0; i < group->node_count; i++) {
-                bool runs = c->runs[g] & 1ULL << group->node[i];
-                if (group->everywhere
-                            ? runs
-                            : !runs && !prove_idle(c, g) && !(s->initial_standby & 1ULL << group->node[i]) &&
-                                      !memchr(c->failed, group->node[i], c->failed_count))
+                bool runs = c->running_on[g] & 1ULL << group->node[i];
+                if (group->everywhere ? runs
+                                      : !runs && !prove_is_group_idle(c, g) &&
+                                                !(s->initial_standby & 1ULL << group->node[i]) &&
+                                                !memchr(c->failed, group->node[i], c->failed_count))
                         json_array_append_new(nodes, json_string(s->node_name[group->node[i]]));
         }
         json_object_set_new(to, group->everywhere ? "instances" : "replicas", nodes);
 }
 
-static void add_case(const struct report *r, const struct prove_case *c)
+static void add_case_json(const struct prove_report *r, const struct prove_case *c)
 {
         const struct cluster_settings *s = r->settings;
         json_t *failed = json_array(), *groups = json_array(), *nodes = json_array();
@@ -203,15 +207,16 @@ static void add_case(const struct report *r, const struct prove_case *c)
         for (uint8_t i = 0; i < c->failed_count; i++)
                 json_array_append_new(failed, json_string(s->node_name[c->failed[i]]));
         for (uint8_t g = 0; g < s->group_count; g++) {
-                bool lost = prove_lost(c, s, g), everywhere = s->group[g].everywhere;
-                json_array_append_new(groups,
-                                      json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
-                                                !c->runs[g] || everywhere ? "" : s->node_name[c->group[g].to],
-                                                "lost", lost, "why",
-                                                lost               ? why_lost(c, g)
-                                                : prove_idle(c, g) ? why_idle(c, g)
-                                                                   : placement_reason_text(c->group[g].why)));
-                add_instances(r, c, g, json_array_get(groups, g));
+                bool lost = prove_is_group_down(c, s, g), everywhere = s->group[g].everywhere;
+                json_array_append_new(
+                        groups,
+                        json_pack("{s:s, s:s, s:b, s:s}", "name", s->group[g].name, "node",
+                                  !c->running_on[g] || everywhere ? "" : s->node_name[c->group[g].to], "lost",
+                                  lost, "why",
+                                  lost                        ? group_down_reason(c, g)
+                                  : prove_is_group_idle(c, g) ? group_idle_reason(c, g)
+                                                              : placement_reason_text(c->group[g].reason)));
+                add_instances_json(r, c, g, json_array_get(groups, g));
         }
         for (uint8_t i = 0; i < s->node_count; i++)
                 if (!memchr(c->failed, i, c->failed_count))
@@ -219,40 +224,42 @@ static void add_case(const struct report *r, const struct prove_case *c)
                                                                "load", c->quorum ? (int)c->load[i] : 0,
                                                                "capacity", (int)s->capacity[i]));
         json_array_append_new(r->cases, json_pack("{s:o, s:b, s:b, s:o, s:o}", "failed", failed, "any_order",
-                                                  c->failed_count < 2 || c->either, "quorum", c->quorum,
-                                                  "groups", groups, "nodes", nodes));
+                                                  c->failed_count < 2 || c->order_independent, "quorum",
+                                                  c->quorum, "groups", groups, "nodes", nodes));
 }
 
-static void on_case(void *user, const struct prove_case *c)
+static void on_simulated_case(void *user, const struct prove_case *c)
 {
-        struct report *r = user;
+        struct prove_report *r = user;
 
-        if (any_lost(r, c)) {
-                r->lost_by_none += c->failed_count == 0;
-                r->lost_by_one += c->failed_count == 1;
-                r->lost_by_two += c->failed_count == 2;
+        if (is_any_group_down(r, c)) {
+                r->baseline_outages += c->failed_count == 0;
+                r->single_failure_outages += c->failed_count == 1;
+                r->double_failure_outages += c->failed_count == 2;
         }
         if (r->cases)
-                add_case(r, c);
+                add_case_json(r, c);
         else
-                print_case(r, c);
+                print_case_row(r, c);
 }
 
-static void report(struct report *r, const struct config *c, bool json)
+static void simulate_and_report(struct prove_report *r, const struct config *c, bool json)
 {
         r->cases = json ? json_array() : NULL;
         if (!json)
-                print_head(r);
-        prove(r->settings, on_case, r);
+                print_table_header(r);
+        prove_simulate_failures(r->settings, on_simulated_case, r);
         json_t *data = json ? json_array() : NULL;
-        tell_data(r, c, data);
+        report_failover_conditions(r, c, data);
         if (!json) {
-                print_end(r);
+                print_summary(r);
                 return;
         }
-        json_t *all = json_pack("{s:o, s:b, s:b, s:o}", "cases", r->cases, "survives_one",
-                                !r->lost_by_none && !r->lost_by_one, "survives_two",
-                                !r->lost_by_none && !r->lost_by_one && !r->lost_by_two, "data", data);
+        json_t *all =
+                json_pack("{s:o, s:b, s:b, s:o}", "cases", r->cases, "survives_one",
+                          !r->baseline_outages && !r->single_failure_outages, "survives_two",
+                          !r->baseline_outages && !r->single_failure_outages && !r->double_failure_outages,
+                          "data", data);
         assert(all);
         json_dumpf(all, stdout, JSON_INDENT(1));
         putchar('\n');
@@ -261,22 +268,22 @@ static void report(struct report *r, const struct config *c, bool json)
 
 enum cli_status command_prove(const struct command *command, const struct arguments *a)
 {
-        struct config *c = offline_config(a);
+        struct config *c = cli_load_config(a);
         struct cluster_settings *s = calloc(1, sizeof(*s));
-        struct report r = {.settings = s, .config = c};
+        struct prove_report r = {.settings = s, .config = c};
 
         assert(s);
         if (!c) {
                 free(s);
-                return CLI_NOT_DONE;
+                return CLI_FAILED;
         }
-        settings_groups(c, s);
+        config_to_cluster_settings(c, s);
         /* A cluster with an odd number of nodes has no arbiter, and neither has one with `arbiter
          * majority`. */
-        s->arbiter = c->node_count % 2 || c->arbiter.kind == ARBITER_MAJORITY ? CLUSTER_ARBITER_ABSENT
+        s->arbiter = c->node_count % 2 || c->arbiter.type == ARBITER_MAJORITY ? CLUSTER_ARBITER_ABSENT
                                                                               : CLUSTER_ARBITER_WEAK;
-        report(&r, c, a->given[OPTION_JSON]);
+        simulate_and_report(&r, c, a->given[OPTION_JSON]);
         config_free(c);
         free(s);
-        return r.lost_by_none || r.lost_by_one ? CLI_NOT_DONE : CLI_DONE;
+        return r.baseline_outages || r.single_failure_outages ? CLI_FAILED : CLI_OK;
 }

@@ -11,21 +11,21 @@
 #include <time.h>
 
 /* seconds to wait for havend to respond again; generous, because a restart takes well under a second */
-#define BACK_S  10
-#define GONE_S  60 /* havend first waits for the election of a new leader and for systemd */
-#define LOOK_MS 20
+#define RESTART_TIMEOUT_S 10
+#define EXIT_TIMEOUT_S    60 /* havend first waits for the election of a new leader and for systemd */
+#define POLL_INTERVAL_MS  20
 
 /* Identifies the running haven-core process, so that a restart can be detected. Returns the sequence number
  * that havend gave to the process, and stores in *ret_boot the number of times that havend has been started.
  * Returns -1 if there is no response. */
-static json_int_t core_number(const char *socket, json_int_t *ret_boot)
+static json_int_t fetch_core_generation(const char *socket, json_int_t *ret_boot)
 {
-        struct connection c;
+        struct control_connection c;
         json_int_t core = -1;
 
-        if (connection_open(&c, socket, true) != CLI_DONE)
+        if (cli_connection_open(&c, socket, true) != CLI_OK)
                 return -1;
-        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S);
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S);
         connection_close(&c);
         json_t *node, *nodes = json_object_get(json_object_get(answer, "view"), "nodes");
         size_t i;
@@ -43,22 +43,22 @@ static json_int_t core_number(const char *socket, json_int_t *ret_boot)
 
 static enum cli_status restart_havend(const struct command *command, const struct arguments *a)
 {
-        const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
-        json_int_t boot = 0, boot_after = 0, core, before = core_number(a->socket, &boot);
+        const struct timespec pause = {.tv_nsec = POLL_INTERVAL_MS * 1000000L};
+        json_int_t boot = 0, boot_after = 0, core, before = fetch_core_generation(a->socket, &boot);
         json_t *answer;
 
-        enum cli_status status =
-                ask(a->socket, json_pack("{s:s}", "command", command->name), PATIENCE_ORDER_S, &answer);
-        if (status != CLI_DONE)
+        enum cli_status status = cli_request(a->socket, json_pack("{s:s}", "command", command->name),
+                                             CLI_COMMAND_TIMEOUT_S, &answer);
+        if (status != CLI_OK)
                 return status;
         json_decref(answer);
-        instant end = instant_add(instant_now(), span_s(BACK_S));
+        instant end = instant_add(instant_now(), span_s(RESTART_TIMEOUT_S));
         do {
                 nanosleep(&pause, NULL);
-                core = core_number(a->socket, &boot_after);
+                core = fetch_core_generation(a->socket, &boot_after);
                 if (core != -1 && (core != before || boot_after != boot)) {
                         printf("havend was restarted; no group has moved\n");
-                        return CLI_DONE;
+                        return CLI_OK;
                 }
         } while (instant_before(instant_now(), end));
         return core == -1
@@ -77,18 +77,18 @@ enum cli_status command_restart(const struct command *command, const struct argu
  * haven-core means that the command has failed. */
 enum cli_status command_detach(const struct command *command, const struct arguments *a)
 {
-        const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
-        json_int_t boot = 0, boot_after = 0, before = core_number(a->socket, &boot);
+        const struct timespec pause = {.tv_nsec = POLL_INTERVAL_MS * 1000000L};
+        json_int_t boot = 0, boot_after = 0, before = fetch_core_generation(a->socket, &boot);
         json_t *answer;
 
-        enum cli_status status =
-                ask(a->socket, json_pack("{s:s}", "command", command->name), PATIENCE_ORDER_S, &answer);
-        if (status != CLI_DONE)
+        enum cli_status status = cli_request(a->socket, json_pack("{s:s}", "command", command->name),
+                                             CLI_COMMAND_TIMEOUT_S, &answer);
+        if (status != CLI_OK)
                 return status;
         json_decref(answer);
-        instant end = instant_add(instant_now(), span_s(GONE_S));
+        instant end = instant_add(instant_now(), span_s(EXIT_TIMEOUT_S));
         while (!havend_is_detached(a->socket)) {
-                json_int_t core = core_number(a->socket, &boot_after);
+                json_int_t core = fetch_core_generation(a->socket, &boot_after);
                 if (core != -1 && (core != before || boot_after != boot))
                         return cli_fail(
                                 "the node is not detached: havend is running again and has adopted the groups; see the system log ('journalctl -u havend') for the cause");
@@ -98,5 +98,5 @@ enum cli_status command_detach(const struct command *command, const struct argum
                 nanosleep(&pause, NULL);
         }
         printf("havend has exited; the groups on this node keep running without monitoring or failover until you start havend again\n");
-        return CLI_DONE;
+        return CLI_OK;
 }

@@ -2,26 +2,26 @@
  * command is asked to terminate, and the group waits for it (src/daemon/core/group/run_commands.c). If instead the node is about
  * to lose its cluster lease (its permission to run groups), nothing can wait for the command, so it is killed
  * before the lease expires. */
-#include "tools/cli/local_role.h"
 #include "tools/cli/run/run.h"
+#include "tools/cli/local_role.h"
 
-#include "base/text.h"
 #include "api/library/run_commands.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-/* Takes a shared lock on the group's byte in RUNS_FILE. havend delays stopping the group while this lock is
+/* Takes a shared lock on the group's byte in RUN_COMMANDS_LOCK_FILE. havend delays stopping the group while this lock is
  * held. Returns the descriptor that holds the lock, or prints the reason and returns -1. */
-static int lock_group(const struct run *r, const char *directory)
+static int lock_group(const struct run_context *r, const char *directory)
 {
         struct flock lock = {
-                .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = text_id(r->name), .l_len = 1};
+                .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = text_hash(r->name), .l_len = 1};
         char path[600];
 
-        snprintf(path, sizeof(path), "%s/" RUNS_FILE, directory);
+        snprintf(path, sizeof(path), "%s/" RUN_COMMANDS_LOCK_FILE, directory);
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
         if (fd != -1 && fcntl(fd, F_OFD_SETLK, &lock) == 0)
                 return fd;
@@ -37,21 +37,21 @@ static int lock_group(const struct run *r, const char *directory)
 }
 
 /* Waits until the group is active on this node. Returns false if a signal ended the wait. */
-static bool wait_for_group(struct run *r)
+static bool wait_for_group(struct run_context *r)
 {
         for (;;) {
-                int error = run_look(r);
+                int error = run_refresh_role(r);
                 if (r->role.state == HAVEN_ACTIVE || error == -ENOENT)
                         /* If the group does not exist, stop waiting too. The caller checks the group again
                          * and reports the error. */
                         return true;
-                run_await(r, INSTANT_NEVER);
-                if (run_was_ended(r))
+                run_wait_for_event(r, INSTANT_NEVER);
+                if (run_was_interrupted(r))
                         return false;
         }
 }
 
-static int run(struct run *r, const char *directory, bool wait)
+static int run_while_group_active(struct run_context *r, const char *directory, bool wait)
 {
         if (wait && !wait_for_group(r))
                 return CLI_NOT_RUN;
@@ -60,31 +60,31 @@ static int run(struct run *r, const char *directory, bool wait)
                 return CLI_NOT_RUN;
         /* Check the group's state only after taking the lock, so that the group cannot stop unnoticed in
          * between. */
-        int error = run_look(r), status = CLI_NOT_RUN;
-        here_say(directory, r->name, error);
+        int error = run_refresh_role(r), status = CLI_NOT_RUN;
+        cli_report_role_error(directory, r->name, error);
         if (r->role.state == HAVEN_ACTIVE)
-                status = run_command(r, directory);
+                status = run_supervise_command(r, directory);
         else if (!error && r->role.node[0] && run_node_has_lease(directory))
-                status = run_conflict(r);
+                status = run_report_conflict(r);
         close(lock);
         return status;
 }
 
 enum cli_status command_run(const struct command *command, const struct arguments *a)
 {
-        struct run r = {.name = a->word[0], .child.argv = a->word + 1};
+        struct run_context r = {.name = a->positional[0], .child.argv = a->positional + 1};
         char directory[512];
 
-        enum cli_status usage = run_take_options(&r, command, a);
-        if (usage != CLI_DONE)
+        enum cli_status usage = run_parse_options(&r, command, a);
+        if (usage != CLI_OK)
                 return usage;
-        if (a->word[0][0] == '@')
+        if (a->positional[0][0] == '@')
                 return command_usage_error(
                         command, "'%s' is not a group name; to run a command under a lock, use 'haven lock'",
-                        a->word[0]);
-        if (!here_directory(a->socket, directory, sizeof(directory)) || !run_open(&r, directory))
+                        a->positional[0]);
+        if (!cli_get_run_dir(a->socket, directory, sizeof(directory)) || !run_context_open(&r, directory))
                 return CLI_NOT_RUN;
-        int status = run(&r, directory, a->given[OPTION_WAIT]);
-        run_close(&r);
+        int status = run_while_group_active(&r, directory, a->given[OPTION_WAIT]);
+        run_context_close(&r);
         return (enum cli_status)status;
 }

@@ -18,12 +18,12 @@ static enum cli_status print_view(const json_t *json, print_fn *print)
         assert(v);
         int error = view_from_json(json, v);
         if (!error)
-                print(v, cli_colour(), stdout);
+                print(v, cli_use_color(), stdout);
         free(v);
         return error ? cli_fail(
                                "the response from havend contains no status; run 'haven version' to check whether "
                                "haven and havend are of different versions")
-                     : CLI_DONE;
+                     : CLI_OK;
 }
 
 /* Prints `before` and the member `name`, unless the member is empty or missing. */
@@ -37,10 +37,10 @@ static void print_field(const json_t *object, const char *name, const char *befo
 
 /* Prints the status of a witness, which is not a node: the clusters that it serves, and the packets that it
  * has rejected. */
-static void print_witness(const json_t *witness)
+static void print_witness_status(const json_t *witness)
 {
         const json_t *clusters = json_object_get(witness, "clusters"), *refused;
-        char age[DURATION_TEXT];
+        char age[DURATION_TEXT_SIZE];
         size_t i;
         const json_t *c;
 
@@ -58,7 +58,7 @@ static void print_witness(const json_t *witness)
                 else
                         printf(", %lld requests, last %s ago",
                                (long long)json_integer_value(json_object_get(c, "asked")),
-                               duration_readable(span_us(silent), age));
+                               duration_format(span_us(silent), age));
                 print_field(c, "text", "\n      ");
                 putchar('\n');
         }
@@ -72,29 +72,29 @@ static void print_witness(const json_t *witness)
         }
 }
 
-static enum cli_status look(const struct arguments *a, print_fn *print)
+static enum cli_status fetch_and_print_status(const struct arguments *a, print_fn *print)
 {
         json_t *answer;
         enum cli_status status =
-                ask(a->socket, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S, &answer);
+                cli_request(a->socket, json_pack("{s:s}", "command", "status"), CLI_QUERY_TIMEOUT_S, &answer);
 
-        if (status != CLI_DONE)
+        if (status != CLI_OK)
                 return status;
         const json_t *view = json_object_get(answer, "view");
         const json_t *witness = json_object_get(answer, "witness");
         if (witness && !a->given[OPTION_JSON]) {
-                print_witness(witness);
+                print_witness_status(witness);
                 json_decref(answer);
-                return CLI_DONE;
+                return CLI_OK;
         }
         view = witness ? witness : view;
         if (a->given[OPTION_JSON]) {
                 json_dumpf(view, stdout, JSON_INDENT(2) | JSON_ENCODE_ANY);
                 putchar('\n');
         } else {
-                char release[RELEASE_TEXT];
+                char release[VERSION_MESSAGE_SIZE];
                 status = print_view(view, print);
-                if (status == CLI_DONE && release_differs(answer, release))
+                if (status == CLI_OK && cli_daemon_version_differs(answer, release))
                         printf("\n%s\n", release);
         }
         json_decref(answer);
@@ -106,5 +106,5 @@ enum cli_status command_status(const struct command *command, const struct argum
         if (a->given[OPTION_JSON] && a->given[OPTION_LINKS])
                 return command_usage_error(
                         command, "--links cannot be combined with --json, which already includes the links");
-        return look(a, a->given[OPTION_LINKS] ? view_print_links : view_print_status);
+        return fetch_and_print_status(a, a->given[OPTION_LINKS] ? view_print_links : view_print_status);
 }

@@ -5,8 +5,8 @@
 
 static void print_version(const char *program, const char *version, const char *revision)
 {
-        result_set(program,
-                   json_pack("{s:s, s:s}", "version", version, "revision", revision ? revision : ""));
+        cli_result_set(program,
+                       json_pack("{s:s, s:s}", "version", version, "revision", revision ? revision : ""));
         if (revision && *revision)
                 printf("%s %s (revision %s)\n", program, version, revision);
         else
@@ -15,9 +15,9 @@ static void print_version(const char *program, const char *version, const char *
 
 enum cli_status command_version(const struct command *command, const struct arguments *a)
 {
-        json_t *answer = ask_quietly(a->socket, "status");
+        json_t *answer = cli_request_quietly(a->socket, "status");
         const char *runs = json_string_value(json_object_get(answer, "version"));
-        char release[RELEASE_TEXT];
+        char release[VERSION_MESSAGE_SIZE];
 
         (void)command;
         print_version("haven", HAVEN_VERSION, HAVEN_REVISION);
@@ -25,8 +25,8 @@ enum cli_status command_version(const struct command *command, const struct argu
                 print_version(
                         "havend", runs,
                         json_string_value(json_object_get(json_object_get(answer, "view"), "revision")));
-        if (answer && release_differs(answer, release))
+        if (answer && cli_daemon_version_differs(answer, release))
                 printf("%s\n", release);
         json_decref(answer);
-        return CLI_DONE;
+        return CLI_OK;
 }

@@ -8,8 +8,8 @@
 
 static const struct {
         const char *object, *state;
-        enum goal_kind kind;
-} conditions[] = {
+        enum goal_type kind;
+} wait_conditions[] = {
         {"quorum", NULL, GOAL_QUORUM},
         {"healthy", NULL, GOAL_HEALTHY},
         {"group", "started", GOAL_GROUP_STARTED},
@@ -21,19 +21,19 @@ static const struct {
 
 static bool parse_goal(const struct arguments *a, struct goal *goal)
 {
-        for (size_t i = 0; i < COUNT(conditions); i++) {
-                const char *state = conditions[i].state;
-                if (strcmp(a->word[0], conditions[i].object) != 0 ||
-                    (state && (a->count < 3 || strcmp(a->word[2], state) != 0)))
+        for (size_t i = 0; i < ARRAY_SIZE(wait_conditions); i++) {
+                const char *state = wait_conditions[i].state;
+                if (strcmp(a->positional[0], wait_conditions[i].object) != 0 ||
+                    (state && (a->count < 3 || strcmp(a->positional[2], state) != 0)))
                         continue;
-                goal->kind = conditions[i].kind;
+                goal->type = wait_conditions[i].kind;
                 if (!state)
                         return a->count == 1;
-                *(strcmp(a->word[0], "group") == 0 ? &goal->group : &goal->node) = a->word[1];
-                if (goal->kind != GOAL_GROUP_STARTED || a->count == 3)
+                *(strcmp(a->positional[0], "group") == 0 ? &goal->group : &goal->node) = a->positional[1];
+                if (goal->type != GOAL_GROUP_STARTED || a->count == 3)
                         return a->count == 3;
-                goal->node = a->word[a->count - 1];
-                return a->count == 5 && strcmp(a->word[3], "on") == 0;
+                goal->node = a->positional[a->count - 1];
+                return a->count == 5 && strcmp(a->positional[3], "on") == 0;
         }
         return false;
 }
@@ -47,6 +47,6 @@ enum cli_status command_wait(const struct command *command, const struct argumen
                 return command_usage_error(
                         command,
                         "expected 'group GROUP started [on NODE]', 'group GROUP stopped', 'node NODE online|standby|offline', 'quorum' or 'healthy'");
-        enum cli_status status = goal_timeout(command, a, &timeout);
-        return status == CLI_DONE ? goal_wait(&goal, a->socket, timeout) : status;
+        enum cli_status status = goal_parse_timeout(command, a, &timeout);
+        return status == CLI_OK ? goal_wait(&goal, a->socket, timeout) : status;
 }

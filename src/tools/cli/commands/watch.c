@@ -21,40 +21,40 @@
 
 /* If the node has no director (load balancer), the request "lvs" is sent only once per this many status
  * updates. It is still sent, because a reload may add a director. */
-#define LVS_RARELY 10
-#define RETRY_MS   1000 /* reconnection interval; havend may be restarting */
+#define LVS_IDLE_POLL_UPDATES 10
+#define RETRY_MS              1000 /* reconnection interval; havend may be restarting */
 
 /* Escape codes that switch to the alternate screen without cursor and line wrapping, and back. */
-#define SCREEN_ENTER "\033[?1049h\033[?25l\033[?7l"
-#define SCREEN_LEAVE "\033[?7h\033[?25h\033[?1049l"
+#define ALT_SCREEN_ENTER "\033[?1049h\033[?25l\033[?7l"
+#define ALT_SCREEN_LEAVE "\033[?7h\033[?25h\033[?1049l"
 
-struct watch {
+struct watch_session {
         const char *socket;
-        bool screen; /* redraw the screen, instead of printing changes as lines */
-        bool json;   /* print each status as one line of JSON */
-        struct connection connection;
-        struct view *now;
-        struct view *old; /* in line mode, the status that was printed last */
-        bool seen;        /* at least one status has been received */
+        bool full_screen; /* redraw the screen, instead of printing changes as lines */
+        bool json;        /* print each status as one line of JSON */
+        struct control_connection connection;
+        struct view *current;
+        struct view *previous; /* in line mode, the status that was printed last */
+        bool has_status;       /* at least one status has been received */
 
         /* A second connection to havend, used to request the load balancers' tables ("lvs") after a status
          * update. */
-        struct connection asking;
-        bool asked;   /* a response on `asking` is outstanding */
-        int patience; /* number of status updates to let pass before the next "lvs" request */
-        json_t *lvs;  /* the last response to "lvs", or NULL */
+        struct control_connection lvs_connection;
+        bool lvs_pending;  /* a response on `lvs_connection` is outstanding */
+        int lvs_countdown; /* number of status updates to let pass before the next "lvs" request */
+        json_t *lvs;       /* the last response to "lvs", or NULL */
 };
 
-static volatile sig_atomic_t ended;
+static volatile sig_atomic_t quit_requested;
 
 static void on_signal(int number)
 {
         if (number != SIGWINCH) /* A resize only interrupts poll(), which causes a redraw. */
-                ended = 1;
+                quit_requested = 1;
 }
 
 /* Like poll(), but also returns at once if a termination signal arrived just before the call. */
-static int wait_unless_ended(struct pollfd *fds, nfds_t n, int ms)
+static int poll_unless_quitting(struct pollfd *fds, nfds_t n, int ms)
 {
         const struct timespec patience = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         sigset_t ending, before;
@@ -64,7 +64,7 @@ static int wait_unless_ended(struct pollfd *fds, nfds_t n, int ms)
         sigaddset(&ending, SIGTERM);
         sigaddset(&ending, SIGHUP);
         sigprocmask(SIG_BLOCK, &ending, &before);
-        int ready = ended ? -1 : ppoll(fds, n, ms == -1 ? NULL : &patience, &before);
+        int ready = quit_requested ? -1 : ppoll(fds, n, ms == -1 ? NULL : &patience, &before);
         sigprocmask(SIG_SETMASK, &before, NULL);
         return ready;
 }
@@ -77,7 +77,7 @@ static void write_terminal(const char *text, size_t n)
 
 /* Redraws the screen by overwriting it, because clearing it first would flicker. Lines that do not fit are
  * left out. */
-static void draw(const struct watch *w, const char *note)
+static void redraw_screen(const struct watch_session *w, const char *note)
 {
         struct winsize size = {0};
         char *text = NULL, *frame = NULL;
@@ -91,9 +91,9 @@ static void draw(const struct watch *w, const char *note)
                 size.ws_row = 24; /* A serial console does not report its size. */
         FILE *to = open_memstream(&text, &n);
         assert(to);
-        if (w->seen)
-                view_print_status(w->now, cli_colour(), to);
-        if (w->seen && lvs_has_directors(w->lvs)) {
+        if (w->has_status)
+                view_print_status(w->current, cli_use_color(), to);
+        if (w->has_status && lvs_has_directors(w->lvs)) {
                 putc('\n', to);
                 lvs_print(w->lvs, to);
         }
@@ -118,7 +118,7 @@ static void draw(const struct watch *w, const char *note)
 }
 
 /* Prints each line of `text` with the current time in front. Frees `text`. */
-static void print_lines(char *text)
+static void print_timestamped_lines(char *text)
 {
         time_t wall = time(NULL);
         struct tm tm;
@@ -132,170 +132,171 @@ static void print_lines(char *text)
 }
 
 /* Prints the differences from the status that was printed last. */
-static void print_changes(struct watch *w)
+static void print_changes(struct watch_session *w)
 {
         char *text = NULL;
         size_t n = 0;
 
         FILE *to = open_memstream(&text, &n);
         assert(to);
-        view_print_changes(w->old, w->now, to);
+        view_print_changes(w->previous, w->current, to);
         fclose(to);
-        print_lines(text);
-        *w->old = *w->now;
+        print_timestamped_lines(text);
+        *w->previous = *w->current;
 }
 
 /* --- the directors' tables --- */
 
-static void lvs_close(struct watch *w)
+static void close_lvs_connection(struct watch_session *w)
 {
-        connection_close(&w->asking);
-        w->asked = false;
+        connection_close(&w->lvs_connection);
+        w->lvs_pending = false;
 }
 
-static void lvs_ask(struct watch *w)
+static void send_lvs_request(struct watch_session *w)
 {
-        if (w->asked || w->patience-- > 0)
+        if (w->lvs_pending || w->lvs_countdown-- > 0)
                 return;
-        if (w->asking.fd == -1 && connection_open(&w->asking, w->socket, true) != CLI_DONE)
+        if (w->lvs_connection.fd == -1 && cli_connection_open(&w->lvs_connection, w->socket, true) != CLI_OK)
                 return;
-        w->asked = connection_send(&w->asking, json_pack("{s:s}", "command", "lvs")) == 0;
-        if (!w->asked)
-                lvs_close(w);
+        w->lvs_pending = connection_send(&w->lvs_connection, json_pack("{s:s}", "command", "lvs")) == 0;
+        if (!w->lvs_pending)
+                close_lvs_connection(w);
 }
 
 /* Stores a new response to "lvs", and prints what has changed unless the whole screen is redrawn. Consumes
  * `lvs`. */
-static void lvs_take(struct watch *w, json_t *lvs)
+static void handle_lvs_response(struct watch_session *w, json_t *lvs)
 {
         char *text = NULL;
         size_t n = 0;
 
-        if (!w->screen) {
+        if (!w->full_screen) {
                 FILE *to = open_memstream(&text, &n);
                 assert(to);
                 lvs_print_changes(w->lvs, lvs, to);
                 fclose(to);
-                print_lines(text);
+                print_timestamped_lines(text);
         }
         json_decref(w->lvs);
         w->lvs = lvs;
-        w->patience = lvs_has_directors(lvs) ? 0 : LVS_RARELY;
+        w->lvs_countdown = lvs_has_directors(lvs) ? 0 : LVS_IDLE_POLL_UPDATES;
 }
 
 /* Reads responses to "lvs". After an error, the request is simply repeated later; the main connection detects
  * whether havend is gone. */
-static void lvs_read(struct watch *w)
+static void read_lvs_responses(struct watch_session *w)
 {
         bool bad = false;
         json_t *answer, *lvs;
 
-        if (connection_fill(&w->asking) != 0) {
-                lvs_close(w);
+        if (connection_receive(&w->lvs_connection) != 0) {
+                close_lvs_connection(w);
                 return;
         }
-        while ((answer = connection_next(&w->asking, &bad))) {
+        while ((answer = connection_next_line(&w->lvs_connection, &bad))) {
                 lvs = json_object_get(answer, "lvs");
                 if (lvs)
-                        lvs_take(w, json_incref(lvs));
+                        handle_lvs_response(w, json_incref(lvs));
                 json_decref(answer);
-                w->asked = false;
+                w->lvs_pending = false;
         }
         if (bad)
-                lvs_close(w);
+                close_lvs_connection(w);
 }
 
 /* --- status updates --- */
 
-/* Processes the status updates that have arrived. Returns CLI_DONE to continue, or the exit status after an
+/* Processes the status updates that have arrived. Returns CLI_OK to continue, or the exit status after an
  * error. */
-static enum cli_status take_views(struct watch *w)
+static enum cli_status handle_status_updates(struct watch_session *w)
 {
         bool bad;
 
-        for (json_t *line; (line = connection_next(&w->connection, &bad));) {
+        for (json_t *line; (line = connection_next_line(&w->connection, &bad));) {
                 const char *refusal = json_string_value(json_object_get(line, "error"));
-                enum cli_status status = refusal ? cli_fail("%s", refusal) : CLI_DONE;
-                if (status == CLI_DONE && view_from_json(json_object_get(line, "view"), w->now) == 0) {
-                        w->seen = true;
-                        lvs_ask(w);
+                enum cli_status status = refusal ? cli_fail("%s", refusal) : CLI_OK;
+                if (status == CLI_OK && view_from_json(json_object_get(line, "view"), w->current) == 0) {
+                        w->has_status = true;
+                        send_lvs_request(w);
                         if (w->json) {
                                 json_dumpf(json_object_get(line, "view"), stdout, JSON_COMPACT);
                                 putchar('\n');
                                 fflush(stdout);
-                        } else if (!w->screen) {
+                        } else if (!w->full_screen) {
                                 print_changes(w);
                         }
                 }
                 json_decref(line);
-                if (status != CLI_DONE)
+                if (status != CLI_OK)
                         return status;
         }
         return bad ? cli_fail("invalid response on %s; check that this path is the control socket of havend",
                               w->socket)
-                   : CLI_DONE;
+                   : CLI_OK;
 }
 
-static enum cli_status connect_and_ask(struct watch *w, bool quiet)
+static enum cli_status subscribe_to_status(struct watch_session *w, bool quiet)
 {
-        enum cli_status status = connection_open(&w->connection, w->socket, quiet);
+        enum cli_status status = cli_connection_open(&w->connection, w->socket, quiet);
 
-        if (status == CLI_DONE)
+        if (status == CLI_OK)
                 connection_send(&w->connection, json_pack("{s:s}", "command", "watch"));
         return status;
 }
 
-/* Waits for a key press, a status update or the time to reconnect. Returns CLI_DONE to continue, or the exit
+/* Waits for a key press, a status update or the time to reconnect. Returns CLI_OK to continue, or the exit
  * status after an error. */
-static enum cli_status watch_turn(struct watch *w)
+static enum cli_status run_watch_iteration(struct watch_session *w)
 {
         struct pollfd fds[] = {{.fd = w->connection.fd, .events = POLLIN},
-                               {.fd = w->screen ? STDIN_FILENO : -1, .events = POLLIN},
-                               {.fd = w->asked ? w->asking.fd : -1, .events = POLLIN}};
+                               {.fd = w->full_screen ? STDIN_FILENO : -1, .events = POLLIN},
+                               {.fd = w->lvs_pending ? w->lvs_connection.fd : -1, .events = POLLIN}};
         char key;
 
-        if (wait_unless_ended(fds, 3, w->connection.fd == -1 ? RETRY_MS : -1) == -1)
-                return CLI_DONE;
+        if (poll_unless_quitting(fds, 3, w->connection.fd == -1 ? RETRY_MS : -1) == -1)
+                return CLI_OK;
         if (fds[1].revents && (read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == 'Q' || key == 3))
-                ended = 1;
+                quit_requested = 1;
         if (fds[2].revents)
-                lvs_read(w);
+                read_lvs_responses(w);
         if (w->connection.fd == -1) {
-                connect_and_ask(w, true);
-                return CLI_DONE;
+                subscribe_to_status(w, true);
+                return CLI_OK;
         }
         if (!fds[0].revents)
-                return CLI_DONE;
-        if (connection_fill(&w->connection) == 0)
-                return take_views(w);
+                return CLI_OK;
+        if (connection_receive(&w->connection) == 0)
+                return handle_status_updates(w);
         connection_close(&w->connection);
-        lvs_close(w);
-        if (w->screen)
-                return CLI_DONE;
-        enum cli_status status = connection_again(&w->connection, w->socket);
-        if (status == CLI_DONE)
+        close_lvs_connection(w);
+        if (w->full_screen)
+                return CLI_OK;
+        enum cli_status status = cli_connection_reconnect(&w->connection, w->socket);
+        if (status == CLI_OK)
                 connection_send(&w->connection, json_pack("{s:s}", "command", "watch"));
         return status;
 }
 
-static enum cli_status watch_loop(struct watch *w)
+static enum cli_status watch_loop(struct watch_session *w)
 {
-        enum cli_status status = CLI_DONE;
+        enum cli_status status = CLI_OK;
 
-        while (!ended && status == CLI_DONE) {
-                if (w->screen && w->connection.fd == -1)
-                        draw(w, "no response from havend, retrying; the status below is outdated. Press q "
-                                "to quit");
-                else if (w->screen && w->seen)
-                        draw(w, "Press q to quit");
-                status = watch_turn(w);
-                if (!w->screen && status == CLI_DONE)
+        while (!quit_requested && status == CLI_OK) {
+                if (w->full_screen && w->connection.fd == -1)
+                        redraw_screen(
+                                w, "no response from havend, retrying; the status below is outdated. Press q "
+                                   "to quit");
+                else if (w->full_screen && w->has_status)
+                        redraw_screen(w, "Press q to quit");
+                status = run_watch_iteration(w);
+                if (!w->full_screen && status == CLI_OK)
                         status = cli_flush();
         }
         return status;
 }
 
-static enum cli_status watch_on_screen(struct watch *w)
+static enum cli_status watch_full_screen(struct watch_session *w)
 {
         struct termios before, raw;
         bool keys = tcgetattr(STDIN_FILENO, &before) == 0;
@@ -305,9 +306,9 @@ static enum cli_status watch_on_screen(struct watch *w)
                 raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
                 tcsetattr(STDIN_FILENO, TCSANOW, &raw);
         }
-        write_terminal(SCREEN_ENTER, strlen(SCREEN_ENTER));
+        write_terminal(ALT_SCREEN_ENTER, strlen(ALT_SCREEN_ENTER));
         enum cli_status status = watch_loop(w);
-        write_terminal(SCREEN_LEAVE, strlen(SCREEN_LEAVE));
+        write_terminal(ALT_SCREEN_LEAVE, strlen(ALT_SCREEN_LEAVE));
         if (keys)
                 tcsetattr(STDIN_FILENO, TCSANOW, &before);
         return status;
@@ -315,27 +316,28 @@ static enum cli_status watch_on_screen(struct watch *w)
 
 enum cli_status command_watch(const struct command *command, const struct arguments *a)
 {
-        struct watch w = {.socket = a->socket,
-                          .json = a->given[OPTION_JSON],
-                          .screen = !a->given[OPTION_JSON] && cli_screen() && isatty(STDIN_FILENO),
-                          .asking = {.fd = -1}};
+        struct watch_session w = {.socket = a->socket,
+                                  .json = a->given[OPTION_JSON],
+                                  .full_screen = !a->given[OPTION_JSON] && cli_is_ansi_terminal() &&
+                                                 isatty(STDIN_FILENO),
+                                  .lvs_connection = {.fd = -1}};
         const struct sigaction action = {.sa_handler = on_signal}; /* no SA_RESTART: poll() must return */
 
-        enum cli_status status = connect_and_ask(&w, false);
-        if (status != CLI_DONE)
+        enum cli_status status = subscribe_to_status(&w, false);
+        if (status != CLI_OK)
                 return status;
-        w.now = calloc(1, sizeof(*w.now));
-        w.old = calloc(1, sizeof(*w.old));
-        assert(w.now && w.old);
+        w.current = calloc(1, sizeof(*w.current));
+        w.previous = calloc(1, sizeof(*w.previous));
+        assert(w.current && w.previous);
         sigaction(SIGINT, &action, NULL);
         sigaction(SIGTERM, &action, NULL);
         sigaction(SIGHUP, &action, NULL);
         sigaction(SIGWINCH, &action, NULL);
-        status = w.screen ? watch_on_screen(&w) : watch_loop(&w);
+        status = w.full_screen ? watch_full_screen(&w) : watch_loop(&w);
         connection_close(&w.connection);
-        lvs_close(&w);
+        close_lvs_connection(&w);
         json_decref(w.lvs);
-        free(w.now);
-        free(w.old);
+        free(w.current);
+        free(w.previous);
         return status;
 }

@@ -2,14 +2,14 @@
  * already reported the failure. */
 #pragma once
 
-#include "tools/cli/cli.h"
 #include "config/config.h"
+#include "tools/cli/cli.h"
 
-struct database_run {
+struct cli_db_context {
         const struct arguments *arguments;
         const char *operation, *group;
         enum cli_status status;
-        char printed[1024]; /* the last progress line, to avoid repeating it */
+        char last_printed[1024]; /* the last progress line, to avoid repeating it */
 };
 
 /* A database group, as described by the cluster status. */
@@ -22,32 +22,32 @@ struct database_group {
 
 /* These functions print a line of progress, or the final result. `node` is "" for a message about the whole
  * group. Defined in request.c. */
-void database_progress(struct database_run *run, const char *node, const char *format, ...)
+void cli_db_report_progress(struct cli_db_context *run, const char *node, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-void database_done(struct database_run *run, const char *node, const char *format, ...)
+void cli_db_report_done(struct cli_db_context *run, const char *node, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 /* Reports a failure, and sets `run->status`. Always returns false. */
-bool database_fail(struct database_run *run, const char *node, const char *format, ...)
+bool cli_db_fail(struct cli_db_context *run, const char *node, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-void database_sleep(void);
+void cli_db_poll_sleep(void);
 
 /* Sends a request, and consumes the reference. Returns havend's response as a new reference, even if it is a
  * refusal. */
-json_t *database_exchange(struct database_run *run, json_t *request);
+json_t *cli_db_request(struct cli_db_context *run, json_t *request);
 /* Sends a command for the group: "stop", "start" or "move". */
-bool database_command(struct database_run *run, const char *command, const char *node);
+bool cli_db_send_group_command(struct cli_db_context *run, const char *command, const char *node);
 /* Asks havend to start an operation on the database server of `node`. Returns as soon as that node has
  * accepted the operation, without waiting for its end. The result is a new reference to a JSON description of
  * the server's state. `duration` may be NULL. */
-json_t *database_call(struct database_run *run, const char *node, const char *operation,
-                      const char *duration);
+json_t *cli_db_start_operation(struct cli_db_context *run, const char *node, const char *operation,
+                               const char *duration);
 /* Starts an operation, and prints its progress until it has ended. */
-bool database_operate(struct database_run *run, const char *node, const char *operation,
-                      const char *duration);
+bool cli_db_run_operation(struct cli_db_context *run, const char *node, const char *operation,
+                          const char *duration);
 
-bool database_read_group(struct database_run *run, struct database_group *ret_group);
+bool cli_db_fetch_group(struct cli_db_context *run, struct database_group *ret_group);
 /* Waits until the group has started on a node other than `former`, which may be "". */
-bool database_wait_started(struct database_run *run, const char *former, struct database_group *ret_group);
+bool cli_db_wait_started(struct cli_db_context *run, const char *former, struct database_group *ret_group);
 
 /* Restarts the server on `node`, or all servers if `node` is NULL. Defined in rolling_restart.c. */
-void database_restart(struct database_run *run, const char *node);
+void cli_db_restart(struct cli_db_context *run, const char *node);

@@ -3,8 +3,8 @@
  * snapshots. */
 #include "tools/cli/offline.h"
 
-#include "base/text.h"
 #include "base/child/run.h"
+#include "base/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,25 +13,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LIMIT span_s(20)
-#define SAID  (256 * 1024)
-#define NAME  128
-#define MARK  ".haven-"
+#define LVM_TIMEOUT          span_s(20)
+#define LVM_OUTPUT_SIZE      (256 * 1024)
+#define LVM_NAME_SIZE        128
+#define SNAPSHOT_NAME_MARKER ".haven-"
 
-struct snapshot {
-        char group[NAME], name[NAME], origin[NAME], used[32];
+struct lvm_snapshot {
+        char volume_group[LVM_NAME_SIZE], name[LVM_NAME_SIZE], origin[LVM_NAME_SIZE], used_percent[32];
         uint64_t size;
 };
 
 /* Parses a line of `lvs` output, such as "  vg0/files.haven-7.129-20261224-023100/files/33554432/12.50".
  * Returns false unless the line describes one of haven's snapshots. */
-static bool read_line(const char *line, struct snapshot *ret)
+static bool parse_snapshot_line(const char *line, struct lvm_snapshot *ret)
 {
-        struct snapshot s = {0};
+        struct lvm_snapshot s = {0};
 
-        if (sscanf(line, " %127[^/ \n]/%127[^/ \n]/%127[^/ \n]/%" SCNu64 "/%31[^/ \n]", s.group, s.name,
-                   s.origin, &s.size, s.used) < 4 ||
-            strstr(s.name, MARK) == NULL)
+        if (sscanf(line, " %127[^/ \n]/%127[^/ \n]/%127[^/ \n]/%" SCNu64 "/%31[^/ \n]", s.volume_group,
+                   s.name, s.origin, &s.size, s.used_percent) < 4 ||
+            strstr(s.name, SNAPSHOT_NAME_MARKER) == NULL)
                 return false;
         *ret = s;
         return true;
@@ -39,46 +39,48 @@ static bool read_line(const char *line, struct snapshot *ret)
 
 /* Returns true if the snapshot's origin is the backing device of the DRBD resource. Device numbers are
  * compared, because a device can have many names. */
-static bool is_of(const struct config_resource *r, const struct snapshot *s)
+static bool is_snapshot_of_resource(const struct config_resource *r, const struct lvm_snapshot *s)
 {
-        char path[2 * NAME + 16];
+        char path[2 * LVM_NAME_SIZE + 16];
         struct stat a, b;
 
-        text_format(path, sizeof(path), "/dev/%s/%s", s->group, s->origin);
+        text_format(path, sizeof(path), "/dev/%s/%s", s->volume_group, s->origin);
         return stat(path, &a) == 0 && stat(r->drbd.disk, &b) == 0 && a.st_rdev == b.st_rdev;
 }
 
-static void show_one(const struct snapshot *s, json_t *to)
+static void print_snapshot(const struct lvm_snapshot *s, json_t *to)
 {
-        char path[2 * NAME + 16];
+        char path[2 * LVM_NAME_SIZE + 16];
 
-        text_format(path, sizeof(path), "/dev/%s/%s", s->group, s->name);
+        text_format(path, sizeof(path), "/dev/%s/%s", s->volume_group, s->name);
         if (to)
                 json_array_append_new(to,
                                       json_pack("{s:s, s:I, s:f}", "path", path, "size", (json_int_t)s->size,
-                                                "used_percent", strtod(s->used, NULL)));
+                                                "used_percent", strtod(s->used_percent, NULL)));
         else
-                printf("  %12" PRIu64 "  %s, %s %% used\n", s->size, path, s->used[0] ? s->used : "0");
+                printf("  %12" PRIu64 "  %s, %s %% used\n", s->size, path,
+                       s->used_percent[0] ? s->used_percent : "0");
 }
 
-static size_t list(const struct config_resource *r, const char *said, json_t *to, struct snapshot *ret_last)
+static size_t list_snapshots(const struct config_resource *r, const char *said, json_t *to,
+                             struct lvm_snapshot *ret_last)
 {
-        struct snapshot s;
+        struct lvm_snapshot s;
         size_t count = 0;
 
         for (const char *at = said; *at; at += strcspn(at, "\n"), at += *at == '\n') {
-                if (!read_line(at, &s) || !is_of(r, &s))
+                if (!parse_snapshot_line(at, &s) || !is_snapshot_of_resource(r, &s))
                         continue;
-                show_one(&s, to);
+                print_snapshot(&s, to);
                 *ret_last = s;
                 count++;
         }
         return count;
 }
 
-static void explain(const struct config_group *g, const struct snapshot *s)
+static void print_snapshot_advice(const struct config_group *g, const struct lvm_snapshot *s)
 {
-        const struct config_resource *mounted = config_filesystem(g);
+        const struct config_resource *mounted = config_first_filesystem(g);
         const char *type = mounted && mounted->filesystem.fstype[0] ? mounted->filesystem.fstype : "ext4";
 
         printf("  A snapshot holds changes that only this node had before DRBD resynchronized the node.\n"
@@ -86,20 +88,21 @@ static void explain(const struct config_group *g, const struct snapshot *s)
                "    mount -t %s -o ro%s /dev/%s/%s /mnt\n"
                "    lvremove %s/%s\n"
                "  A snapshot that is 100 %% used has overflowed, and its contents are lost.\n",
-               type, strcmp(type, "xfs") == 0 ? ",nouuid" : "", s->group, s->name, s->group, s->name);
+               type, strcmp(type, "xfs") == 0 ? ",nouuid" : "", s->volume_group, s->name, s->volume_group,
+               s->name);
 }
 
 /* Runs `lvs`, and stores its output in `said`. Returns NULL on success, or the reason for the failure. */
-static const char *ask_lvm(char said[static SAID])
+static const char *query_logical_volumes(char said[static LVM_OUTPUT_SIZE])
 {
         char *lvm = access("/sbin/lvm", X_OK) == 0 ? "/sbin/lvm" : "/usr/sbin/lvm";
         struct child_run run = {.argv = (char *[]){lvm, "lvs", "--config",
                                                    "devices { filter=[\"r|/dev/drbd.*|\"] }", "--noheadings",
                                                    "--nosuffix", "--units", "b", "--separator", "/", "-o",
                                                    "vg_name,lv_name,origin,lv_size,data_percent", NULL},
-                                .limit = LIMIT,
+                                .limit = LVM_TIMEOUT,
                                 .output = said,
-                                .size = SAID};
+                                .size = LVM_OUTPUT_SIZE};
 
         if (geteuid() != 0)
                 return "permission denied; run as root";
@@ -110,19 +113,19 @@ static const char *ask_lvm(char said[static SAID])
                        : "the LVM command 'lvs' failed; run it to see the error";
 }
 
-enum cli_status files_show_snapshots(const struct config_group *g, const struct config_resource *r,
-                                     json_t *all)
+enum cli_status cli_show_drbd_snapshots(const struct config_group *g, const struct config_resource *r,
+                                        json_t *all)
 {
         json_t *snapshots = all ? json_array() : NULL;
-        struct snapshot last = {0};
-        char *said = calloc(1, SAID);
+        struct lvm_snapshot last = {0};
+        char *said = calloc(1, LVM_OUTPUT_SIZE);
 
         if (!said)
                 abort();
         if (!all)
                 printf("drbd %s\n", r->name);
-        const char *unknown = ask_lvm(said);
-        size_t count = list(r, said, snapshots, &last);
+        const char *unknown = query_logical_volumes(said);
+        size_t count = list_snapshots(r, said, snapshots, &last);
         free(said);
         if (unknown && count == 0) {
                 json_decref(snapshots);
@@ -131,8 +134,8 @@ enum cli_status files_show_snapshots(const struct config_group *g, const struct 
         if (all)
                 json_array_append_new(all, json_pack("{s:s, s:o}", "drbd", r->name, "snapshots", snapshots));
         else if (count > 0)
-                explain(g, &last);
+                print_snapshot_advice(g, &last);
         else
                 puts("  no snapshots on this node");
-        return CLI_DONE;
+        return CLI_OK;
 }

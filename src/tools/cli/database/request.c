@@ -11,23 +11,24 @@
 #include <string.h>
 #include <time.h>
 
-#define POLL_MS     100
-#define START_LIMIT span_s(PATIENCE_ORDER_S)
-#define STILL_LIMIT span_s(15) /* timeout for a group that is neither starting nor stopping */
+#define POLL_INTERVAL_MS 100
+#define START_TIMEOUT    span_s(CLI_COMMAND_TIMEOUT_S)
+#define STALL_TIMEOUT    span_s(15) /* timeout for a group that is neither starting nor stopping */
 
 static void __attribute__((format(printf, 4, 0)))
-report(struct database_run *run, const char *state, const char *node, const char *format, va_list args)
+report_operation_state(struct cli_db_context *run, const char *state, const char *node, const char *format,
+                       va_list args)
 {
-        char text[768], line[sizeof(run->printed)];
+        char text[768], line[sizeof(run->last_printed)];
         bool failed = strcmp(state, "failed") == 0, running = strcmp(state, "running") == 0;
 
         vsnprintf(text, sizeof(text), format, args);
-        text_cut(text);
-        text_clean(text);
+        text_trim_partial_utf8(text);
+        text_sanitize(text);
         text_format(line, sizeof(line), "%s: %s", node[0] ? node : run->group, text);
-        if (running && (!text[0] || strcmp(line, run->printed) == 0))
+        if (running && (!text[0] || strcmp(line, run->last_printed) == 0))
                 return;
-        text_copy(run->printed, sizeof(run->printed), line);
+        text_copy(run->last_printed, sizeof(run->last_printed), line);
         if (run->arguments->given[OPTION_JSON]) {
                 json_t *json =
                         json_pack("{s:s, s:s, s:s?, s:s, s:s}", "operation", run->operation, "group",
@@ -48,128 +49,130 @@ report(struct database_run *run, const char *state, const char *node, const char
                 run->status = cli_fail("%s", line);
 }
 
-void database_progress(struct database_run *run, const char *node, const char *format, ...)
+void cli_db_report_progress(struct cli_db_context *run, const char *node, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        report(run, "running", node, format, args);
+        report_operation_state(run, "running", node, format, args);
         va_end(args);
 }
 
-void database_done(struct database_run *run, const char *node, const char *format, ...)
+void cli_db_report_done(struct cli_db_context *run, const char *node, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        report(run, "done", node, format, args);
+        report_operation_state(run, "done", node, format, args);
         va_end(args);
 }
 
-bool database_fail(struct database_run *run, const char *node, const char *format, ...)
+bool cli_db_fail(struct cli_db_context *run, const char *node, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        report(run, "failed", node, format, args);
+        report_operation_state(run, "failed", node, format, args);
         va_end(args);
         return false;
 }
 
-void database_sleep(void)
+void cli_db_poll_sleep(void)
 {
-        nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = POLL_INTERVAL_MS * 1000000L}, NULL);
 }
 
-json_t *database_exchange(struct database_run *run, json_t *request)
+json_t *cli_db_request(struct cli_db_context *run, json_t *request)
 {
-        struct connection c;
+        struct control_connection c;
         json_t *answer = NULL;
-        enum cli_status status = connection_open(&c, run->arguments->socket, false);
+        enum cli_status status = cli_connection_open(&c, run->arguments->socket, false);
 
-        if (status != CLI_DONE) {
+        if (status != CLI_OK) {
                 json_decref(request);
                 run->status = status;
                 return NULL;
         }
-        connection_set_patience(&c, PATIENCE_ORDER_S);
+        connection_set_timeout(&c, CLI_COMMAND_TIMEOUT_S);
         int error = connection_send(&c, request);
         if (!error || error == -EPIPE)
                 error = connection_receive(&c, &answer);
         connection_close(&c);
         if (!answer)
-                run->status = say_lost(error, PATIENCE_ORDER_S);
+                run->status = cli_report_connection_error(error, CLI_COMMAND_TIMEOUT_S);
         return answer;
 }
 
-/* Like database_exchange(), but reports a refusal as a failure and returns NULL. */
-static json_t *demand(struct database_run *run, const char *node, json_t *request)
+/* Like cli_db_request(), but reports a refusal as a failure and returns NULL. */
+static json_t *request_or_fail(struct cli_db_context *run, const char *node, json_t *request)
 {
-        json_t *answer = database_exchange(run, request);
-        char release[RELEASE_TEXT];
+        json_t *answer = cli_db_request(run, request);
+        char release[VERSION_MESSAGE_SIZE];
 
         if (!answer || json_is_true(json_object_get(answer, "ok")))
                 return answer;
         bool too_old = strncmp(json_get_string(answer, "error"), "unknown command",
                                strlen("unknown command")) == 0 &&
-                       release_differs(answer, release);
-        database_fail(run, node, "%s", too_old ? release : json_get_string(answer, "error"));
+                       cli_daemon_version_differs(answer, release);
+        cli_db_fail(run, node, "%s", too_old ? release : json_get_string(answer, "error"));
         json_decref(answer);
         return NULL;
 }
 
-bool database_command(struct database_run *run, const char *command, const char *node)
+bool cli_db_send_group_command(struct cli_db_context *run, const char *command, const char *node)
 {
-        json_t *answer =
-                demand(run, "",
-                       json_pack("{s:s, s:s, s:s*}", "command", command, "group", run->group, "node", node));
+        json_t *answer = request_or_fail(
+                run, "",
+                json_pack("{s:s, s:s, s:s*}", "command", command, "group", run->group, "node", node));
 
         json_decref(answer);
         return answer != NULL;
 }
 
-json_t *database_call(struct database_run *run, const char *node, const char *operation, const char *duration)
+json_t *cli_db_start_operation(struct cli_db_context *run, const char *node, const char *operation,
+                               const char *duration)
 {
         json_t *request = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "command", "database", "group", run->group,
                                     "node", node, "operation", operation, "for", duration);
 
         if (run->arguments->given[OPTION_ACCEPT_LOSS])
                 json_object_set_new(request, "accept_loss", json_true());
-        json_t *answer = demand(run, node, request),
+        json_t *answer = request_or_fail(run, node, request),
                *server = json_incref(json_object_get(answer, "database"));
         if (answer && !server)
-                database_fail(
+                cli_db_fail(
                         run, node,
                         "the response from havend does not describe the database; run 'haven version' to check whether haven and havend are of different versions");
         json_decref(answer);
         return server;
 }
 
-bool database_operate(struct database_run *run, const char *node, const char *operation, const char *duration)
+bool cli_db_run_operation(struct cli_db_context *run, const char *node, const char *operation,
+                          const char *duration)
 {
-        json_t *server = database_call(run, node, operation, duration);
+        json_t *server = cli_db_start_operation(run, node, operation, duration);
         long long id = json_get_integer(server, "id");
 
         while (server && json_get_integer(server, "id") == id &&
                strcmp(json_get_string(server, "state"), "running") == 0) {
                 json_decref(server);
-                database_sleep();
-                server = database_call(run, node, "status", NULL);
+                cli_db_poll_sleep();
+                server = cli_db_start_operation(run, node, "status", NULL);
                 if (strcmp(json_get_string(server, "state"), "running") == 0)
-                        database_progress(run, node, "%s", json_get_string(server, "text"));
+                        cli_db_report_progress(run, node, "%s", json_get_string(server, "text"));
         }
         if (server && json_get_integer(server, "id") != id)
-                database_fail(
+                cli_db_fail(
                         run, node,
                         "the operation was interrupted by another 'haven database' command, or by a restart of havend; see 'haven database status %s'",
                         run->group);
         else if (server && strcmp(json_get_string(server, "state"), "done") != 0)
-                database_fail(run, node, "%s", json_get_string(server, "error"));
+                cli_db_fail(run, node, "%s", json_get_string(server, "error"));
         json_decref(server);
-        return run->status == CLI_DONE;
+        return run->status == CLI_OK;
 }
 
-static void read_group(const json_t *json, struct database_group *g)
+static void parse_group_status(const json_t *json, struct database_group *g)
 {
         const json_t *copy;
         size_t i;
@@ -188,30 +191,30 @@ static void read_group(const json_t *json, struct database_group *g)
         }
 }
 
-bool database_read_group(struct database_run *run, struct database_group *ret_group)
+bool cli_db_fetch_group(struct cli_db_context *run, struct database_group *ret_group)
 {
-        json_t *answer = demand(run, "", json_pack("{s:s}", "command", "status")), *group;
+        json_t *answer = request_or_fail(run, "", json_pack("{s:s}", "command", "status")), *group;
         size_t i;
 
         *ret_group = (struct database_group){0};
         json_array_foreach(json_object_get(json_object_get(answer, "view"), "groups"), i, group)
         {
                 if (strcmp(json_get_string(group, "name"), run->group) == 0)
-                        read_group(group, ret_group);
+                        parse_group_status(group, ret_group);
         }
         if (answer && ret_group->node_count == 0)
-                database_fail(
+                cli_db_fail(
                         run, "",
                         "there is no group of this name with a postgresql or mariadb section; 'haven status' lists the groups");
         json_decref(answer);
         return ret_group->node_count > 0;
 }
 
-bool database_wait_started(struct database_run *run, const char *former, struct database_group *g)
+bool cli_db_wait_started(struct cli_db_context *run, const char *former, struct database_group *g)
 {
         instant start = instant_now(), moving = start;
 
-        while (database_read_group(run, g)) {
+        while (cli_db_fetch_group(run, g)) {
                 bool started = strcmp(g->state, "started") == 0;
                 instant now = instant_now();
 
@@ -219,15 +222,14 @@ bool database_wait_started(struct database_run *run, const char *former, struct 
                         return true;
                 if (strcmp(g->state, "starting") == 0 || strcmp(g->state, "stopping") == 0) {
                         moving = now;
-                        database_progress(run, "", "%s on %s", g->state, g->primary);
+                        cli_db_report_progress(run, "", "%s on %s", g->state, g->primary);
                 }
-                if (instant_reached(now, instant_min(instant_add(moving, STILL_LIMIT),
-                                                     instant_add(start, START_LIMIT))))
-                        return database_fail(run, "", "the group is %s%s%s%s%s; see 'haven explain %s'",
-                                             started ? "still running" : g->state,
-                                             g->primary[0] ? " on " : "", g->primary, g->text[0] ? ": " : "",
-                                             g->text, run->group);
-                database_sleep();
+                if (instant_reached(now, instant_min(instant_add(moving, STALL_TIMEOUT),
+                                                     instant_add(start, START_TIMEOUT))))
+                        return cli_db_fail(run, "", "the group is %s%s%s%s%s; see 'haven explain %s'",
+                                           started ? "still running" : g->state, g->primary[0] ? " on " : "",
+                                           g->primary, g->text[0] ? ": " : "", g->text, run->group);
+                cli_db_poll_sleep();
         }
         return false;
 }

@@ -7,25 +7,25 @@
 
 #include <string.h>
 
-#define REJOIN_LIMIT span_s(600)
+#define REJOIN_TIMEOUT span_s(600)
 
-struct plan {
+struct restart_plan {
         struct database_group group;
         bool selected[NODES_MAX];
-        size_t primary; /* index in group.node */
-        long long pid;  /* process ID of the primary server */
+        size_t primary;        /* index in group.node */
+        long long primary_pid; /* process ID of the primary server */
         /* a limit such as max_connections is being lowered, so the replicas need a second restart after the
          * switchover */
         bool lowers_limits;
 };
 
-static bool select_nodes(struct database_run *run, const char *node, struct plan *p)
+static bool select_nodes(struct cli_db_context *run, const char *node, struct restart_plan *p)
 {
         const struct database_group *g = &p->group;
         bool any = false;
 
         if (strcmp(g->state, "started") != 0)
-                return database_fail(
+                return cli_db_fail(
                         run, "",
                         "the group is %s, but a restart requires a running primary; see 'haven explain %s'",
                         g->state, run->group);
@@ -36,22 +36,22 @@ static bool select_nodes(struct database_run *run, const char *node, struct plan
                         p->primary = i;
         }
         return any ||
-               database_fail(run, "",
-                             "%s is not a node of this group; 'haven database status GROUP' lists its nodes",
-                             node);
+               cli_db_fail(run, "",
+                           "%s is not a node of this group; 'haven database status GROUP' lists its nodes",
+                           node);
 }
 
-static bool check_nodes(struct database_run *run, struct plan *p)
+static bool check_server_configs(struct cli_db_context *run, struct restart_plan *p)
 {
         for (size_t i = 0; i < p->group.node_count; i++) {
                 if (!p->selected[i])
                         continue;
-                database_progress(run, p->group.node[i], "checking the configuration");
-                json_t *server = database_call(run, p->group.node[i], "check", NULL);
+                cli_db_report_progress(run, p->group.node[i], "checking the configuration");
+                json_t *server = cli_db_start_operation(run, p->group.node[i], "check", NULL);
                 if (!server)
                         return false;
                 if (i == p->primary) {
-                        p->pid = json_get_integer(server, "pid");
+                        p->primary_pid = json_get_integer(server, "pid");
                         p->lowers_limits = json_is_true(json_object_get(server, "lowers_limits"));
                 }
                 json_decref(server);
@@ -59,32 +59,32 @@ static bool check_nodes(struct database_run *run, struct plan *p)
         return true;
 }
 
-static bool restart_replica(struct database_run *run, const char *node)
+static bool restart_replica(struct cli_db_context *run, const char *node)
 {
-        database_progress(run, node, "restarting the replica");
-        return database_operate(run, node, "restart", NULL);
+        cli_db_report_progress(run, node, "restarting the replica");
+        return cli_db_run_operation(run, node, "restart", NULL);
 }
 
 /* Waits until a server replicates again. Returns its process ID, or -1. */
-static long long wait_until_ready(struct database_run *run, const char *node)
+static long long wait_until_ready(struct cli_db_context *run, const char *node)
 {
-        instant end = instant_add(instant_now(), REJOIN_LIMIT);
+        instant end = instant_add(instant_now(), REJOIN_TIMEOUT);
         long long pid = -1;
 
-        while (pid == -1 && run->status == CLI_DONE) {
-                json_t *server = database_call(run, node, "status", NULL);
+        while (pid == -1 && run->status == CLI_OK) {
+                json_t *server = cli_db_start_operation(run, node, "status", NULL);
 
                 if (json_is_true(json_object_get(server, "ready")))
                         pid = json_get_integer(server, "pid");
                 else if (server && instant_reached(instant_now(), end))
-                        database_fail(
+                        cli_db_fail(
                                 run, node,
                                 "timed out waiting for the replica to catch up with the primary (its last status was \"%s\"); follow its progress with 'haven database status %s'",
                                 json_get_string(server, "text"), run->group);
                 else if (server)
-                        database_progress(run, node, "%s", json_get_string(server, "text"));
+                        cli_db_report_progress(run, node, "%s", json_get_string(server, "text"));
                 json_decref(server);
-                database_sleep();
+                cli_db_poll_sleep();
         }
         return pid;
 }
@@ -92,31 +92,31 @@ static long long wait_until_ready(struct database_run *run, const char *node)
 /* Restarts the primary by switching over to a replica. A PostgreSQL primary restarts anyway when it becomes a
  * replica, but a MariaDB primary does not. If the former primary still has the same process ID afterwards, it
  * is therefore restarted explicitly. */
-static bool restart_by_switchover(struct database_run *run, const struct plan *p)
+static bool restart_by_switchover(struct cli_db_context *run, const struct restart_plan *p)
 {
         const char *former = p->group.primary;
         struct database_group now;
 
-        if (!database_read_group(run, &now))
+        if (!cli_db_fetch_group(run, &now))
                 return false;
         if (strcmp(now.primary, former) != 0)
-                return database_fail(run, "",
-                                     "the primary has changed during the restart; run the command again");
+                return cli_db_fail(run, "",
+                                   "the primary has changed during the restart; run the command again");
         if (!now.has_synchronous_replica)
-                return database_fail(
+                return cli_db_fail(
                         run, former,
                         "the primary was not restarted, because no replica can take over; to restart it with "
                         "an outage, run 'haven stop %s' and 'haven start %s'",
                         run->group, run->group);
-        database_progress(run, former, "switching over to a replica");
-        if (!database_command(run, "move", NULL) || !database_wait_started(run, former, &now))
+        cli_db_report_progress(run, former, "switching over to a replica");
+        if (!cli_db_send_group_command(run, "move", NULL) || !cli_db_wait_started(run, former, &now))
                 return false;
-        database_progress(run, "", "the primary is now %s", now.primary);
+        cli_db_report_progress(run, "", "the primary is now %s", now.primary);
         long long pid = wait_until_ready(run, former);
-        return pid != -1 && (pid != p->pid || restart_replica(run, former));
+        return pid != -1 && (pid != p->primary_pid || restart_replica(run, former));
 }
 
-static bool restart_replicas(struct database_run *run, const struct plan *p, const char *primary)
+static bool restart_replicas(struct cli_db_context *run, const struct restart_plan *p, const char *primary)
 {
         for (size_t i = 0; i < p->group.node_count; i++)
                 if (p->selected[i] && strcmp(p->group.node[i], primary) != 0 &&
@@ -128,13 +128,13 @@ static bool restart_replicas(struct database_run *run, const struct plan *p, con
 /* Restarts the replicas a second time, to apply lowered limits such as max_connections. The first restart
  * could not apply them, because a replica cannot lower such a limit until the primary has done so and the
  * replica has replayed that change. */
-static bool lower_replicas(struct database_run *run, const struct plan *p)
+static bool apply_lowered_limits(struct cli_db_context *run, const struct restart_plan *p)
 {
         struct database_group now;
 
-        if (!database_read_group(run, &now))
+        if (!cli_db_fetch_group(run, &now))
                 return false;
-        database_progress(
+        cli_db_report_progress(
                 run, "",
                 "restarting the replicas again to apply a lowered limit (such as max_connections); a replica can lower such a limit only after the primary has done so");
         for (size_t i = 0; i < p->group.node_count; i++)
@@ -144,18 +144,18 @@ static bool lower_replicas(struct database_run *run, const struct plan *p)
         return restart_replicas(run, p, now.primary);
 }
 
-void database_restart(struct database_run *run, const char *node)
+void cli_db_restart(struct cli_db_context *run, const char *node)
 {
-        struct plan p = {0};
+        struct restart_plan p = {0};
 
-        if (!database_read_group(run, &p.group) || !select_nodes(run, node, &p) || !check_nodes(run, &p) ||
-            !restart_replicas(run, &p, p.group.primary))
+        if (!cli_db_fetch_group(run, &p.group) || !select_nodes(run, node, &p) ||
+            !check_server_configs(run, &p) || !restart_replicas(run, &p, p.group.primary))
                 return;
         if (p.selected[p.primary] && !restart_by_switchover(run, &p))
                 return;
-        if (p.lowers_limits && !lower_replicas(run, &p))
+        if (p.lowers_limits && !apply_lowered_limits(run, &p))
                 return;
-        if (database_read_group(run, &p.group))
-                database_done(run, "", "%s %s restarted; the primary is %s", node ? node : "all servers",
-                              node ? "was" : "were", p.group.primary);
+        if (cli_db_fetch_group(run, &p.group))
+                cli_db_report_done(run, "", "%s %s restarted; the primary is %s", node ? node : "all servers",
+                                   node ? "was" : "were", p.group.primary);
 }

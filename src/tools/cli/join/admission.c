@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void on_mistake(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        config_print_mistake(stderr, file, line, text);
+        config_print_error(stderr, file, line, text);
 }
 
 static bool has_addresses(const struct config_node *n, char *const *address, int count)
@@ -28,9 +28,9 @@ static bool has_addresses(const struct config_node *n, char *const *address, int
 
 /* Replaces the invitation's configuration, in memory only, with one that includes the new node. On failure,
  * prints the reason and returns false. */
-static bool add_node(struct invitation *v, const char *name, char *const *address, size_t count)
+static bool add_node_to_config(struct invitation *v, const char *name, char *const *address, size_t count)
 {
-        char why[SOURCE_WHY];
+        char why[SOURCE_REASON_SIZE];
         struct ip ip;
 
         for (size_t i = 0; i < count; i++)
@@ -40,13 +40,13 @@ static bool add_node(struct invitation *v, const char *name, char *const *addres
                                  address[i]);
                         return false;
                 }
-        v->old_text = source_read(v->path, why);
+        v->old_text = config_source_read_file(v->path, why);
         if (!v->old_text) {
                 cli_fail("%s: %s", v->path, why);
                 return false;
         }
-        v->text = join_edit(v->config, v->old_text, name, address, count);
-        struct config *with = config_parse(v->text, v->path, on_mistake, NULL);
+        v->text = join_add_node_to_config(v->config, v->old_text, name, address, count);
+        struct config *with = config_parse(v->text, v->path, on_config_error, NULL);
         if (!with) {
                 cli_fail(
                         "adding node %s would cause the errors above; nothing was changed; correct those errors and repeat the command",
@@ -62,12 +62,12 @@ static bool add_node(struct invitation *v, const char *name, char *const *addres
  * from the one that havend is running with. For example, a cluster with an odd number of nodes must have no
  * arbiter. A reload can add nodes, but cannot change the arbiter. On failure, prints the reason and returns
  * false. */
-static bool arbiter_stays(const struct invitation *v, size_t nodes)
+static bool check_arbiter_unchanged(const struct invitation *v, size_t nodes)
 {
         const struct config *c = v->config;
-        bool odd = nodes % 2, leaves = odd && c->arbiter.kind != ARBITER_NONE;
-        const char *wants = arbiter_kind_name(odd ? ARBITER_NONE : c->arbiter.kind);
-        json_t *answer = ask_quietly(v->socket, "status"),
+        bool odd = nodes % 2, leaves = odd && c->arbiter.type != ARBITER_NONE;
+        const char *wants = config_arbiter_type_name(odd ? ARBITER_NONE : c->arbiter.type);
+        json_t *answer = cli_request_quietly(v->socket, "status"),
                *quorum = json_object_get(json_object_get(answer, "view"), "quorum");
         const char *runs = json_string_value(json_object_get(quorum, "arbiter"));
         bool stays = !runs || strcmp(runs, wants) == 0;
@@ -83,34 +83,34 @@ static bool arbiter_stays(const struct invitation *v, size_t nodes)
 
 /* Selects the named node as the guest, and adds it to the configuration if necessary. On failure, prints the
  * reason and returns false. */
-static bool choose_named(struct invitation *v, const char *name, char *const *address, int count)
+static bool select_named_node(struct invitation *v, const char *name, char *const *address, int count)
 {
         struct ip ip;
 
-        v->guest = config_find_host(v->config, name);
-        if (v->guest < 0 && ip_parse(name, &ip) == 0) {
+        v->invited_node = config_find_node_by_hostname(v->config, name);
+        if (v->invited_node < 0 && ip_parse(name, &ip) == 0) {
                 cli_fail("'%s' is an address; specify the name of the new server first, as in 'haven "
                          "invite web2 %s'",
                          name, name);
                 return false;
         }
-        if (!text_is_name(name) || strlen(name) >= NAME_SIZE) {
+        if (!text_is_valid_name(name) || strlen(name) >= NAME_SIZE) {
                 cli_fail("'%s' is not a valid node name: use up to 31 letters, digits, '.', '_' or '-'",
                          name);
                 return false;
         }
-        if (v->guest < 0 && count == 0) {
+        if (v->invited_node < 0 && count == 0) {
                 cli_fail("%s has no node '%s'; to add it, specify its address, as in 'haven invite %s "
                          "192.168.0.2'",
                          v->path, name, name);
                 return false;
         }
-        if (!arbiter_stays(v, v->config->node_count + (v->guest < 0)))
+        if (!check_arbiter_unchanged(v, v->config->node_count + (v->invited_node < 0)))
                 return false;
-        if (v->guest < 0 && !add_node(v, name, address, (size_t)count))
+        if (v->invited_node < 0 && !add_node_to_config(v, name, address, (size_t)count))
                 return false;
-        v->guest = config_find_host(v->config, name);
-        if (has_addresses(&v->config->node[v->guest], address, count))
+        v->invited_node = config_find_node_by_hostname(v->config, name);
+        if (has_addresses(&v->config->node[v->invited_node], address, count))
                 return true;
         cli_fail("%s already has node %s with a different address; change the address in the file "
                  "first, or omit the address from this command",
@@ -118,27 +118,27 @@ static bool choose_named(struct invitation *v, const char *name, char *const *ad
         return false;
 }
 
-bool invite_choose(struct invitation *v, const struct arguments *a, const char *self)
+bool invite_select_node(struct invitation *v, const struct arguments *a, const char *self)
 {
         if (config_find_node(v->config, self) < 0)
                 cli_fail("%s has no node '%s'; specify the local node with -n", v->path, self);
-        else if (a->count > 0 && config_is_host(self, a->word[0]))
+        else if (a->count > 0 && config_hostname_matches(self, a->positional[0]))
                 cli_fail("cannot invite %s: it is the local node; specify the name of the new server", self);
         else if (a->count > 0)
-                return choose_named(v, a->word[0], a->word + 1, a->count - 1);
+                return select_named_node(v, a->positional[0], a->positional + 1, a->count - 1);
         else if (v->config->node_count == 1)
                 cli_fail("%s has no other node; specify the name and address of the new server, as in "
                          "'haven invite web2 192.168.0.2'",
                          v->path);
         else
-                return arbiter_stays(v, v->config->node_count);
+                return check_arbiter_unchanged(v, v->config->node_count);
         return false;
 }
 
 /* Returns true if a node with this name is already online in the cluster. */
-static bool is_online(const struct invitation *v, const char *name)
+static bool is_node_online(const struct invitation *v, const char *name)
 {
-        json_t *answer = ask_quietly(v->socket, "status"), *node;
+        json_t *answer = cli_request_quietly(v->socket, "status"), *node;
         bool online = false;
         size_t i;
 
@@ -152,17 +152,17 @@ static bool is_online(const struct invitation *v, const char *name)
         return online;
 }
 
-int invite_judge(const struct invitation *v, const char *host, char *why, size_t size)
+int invite_authorize_host(const struct invitation *v, const char *host, char *why, size_t size)
 {
         const struct config *c = v->config;
         const char *self = c->node[v->self].name;
-        int node = config_find_host(c, host);
+        int node = config_find_node_by_hostname(c, host);
 
-        if (v->guest >= 0 && node != v->guest)
+        if (v->invited_node >= 0 && node != v->invited_node)
                 snprintf(why, size,
                          "%s invited %s, but the host name of the joining machine is '%s'; run 'hostnamectl "
                          "set-hostname %s' on the joining machine, then repeat the join command",
-                         self, c->node[v->guest].name, host, c->node[v->guest].name);
+                         self, c->node[v->invited_node].name, host, c->node[v->invited_node].name);
         else if (node < 0)
                 snprintf(why, size,
                          "cluster %s has no node '%s' (the host name of the joining machine); rename the "
@@ -174,7 +174,7 @@ int invite_judge(const struct invitation *v, const char *host, char *why, size_t
                         why, size,
                         "the joining machine has the same host name as the inviting node ('%s'); rename the joining machine",
                         host);
-        else if (is_online(v, c->node[node].name))
+        else if (is_node_online(v, c->node[node].name))
                 snprintf(
                         why, size,
                         "node %s is already online in the cluster; check whether two machines have the same host name",

@@ -12,68 +12,68 @@
  * number of files u8, and the files. Trailing bytes are ignored, so that fields can be appended.
  *
  * Format of a file: path string, mode u16, length u32, and the contents. */
-#define VERSION   1
-#define FLAG_RUNS 1
-#define ROOM_FILE (1 + PATH_SIZE + 2 + 4)
-#define ROOM_HEAD (3 + 3 * (1 + NAME_SIZE))
+#define BUNDLE_VERSION         1
+#define FLAG_CLUSTER_STARTED   1
+#define FILE_HEADER_SIZE_MAX   (1 + PATH_SIZE + 2 + 4)
+#define BUNDLE_HEADER_SIZE_MAX (3 + 3 * (1 + NAME_SIZE))
 
-static void put_file(struct writer *w, const struct join_file *f)
+static void encode_file(struct state_writer *w, const struct join_file *f)
 {
-        put_text(w, f->path);
-        put_u16(w, f->mode);
-        put_u32(w, (uint32_t)f->n);
-        put_bytes(w, f->bytes, f->n);
+        writer_put_text(w, f->path);
+        writer_put_u16(w, f->mode);
+        writer_put_u32(w, (uint32_t)f->size);
+        writer_put_bytes(w, f->bytes, f->size);
 }
 
-static void get_file(struct reader *r, struct join_file *f)
+static void decode_file(struct reader *r, struct join_file *f)
 {
-        get_text(r, f->path, sizeof(f->path));
-        f->mode = get_u16(r);
-        f->n = get_u32(r);
-        f->bytes = get_bytes(r, f->n);
+        reader_get_text(r, f->path, sizeof(f->path));
+        f->mode = reader_get_u16(r);
+        f->size = reader_get_u32(r);
+        f->bytes = reader_get_bytes(r, f->size);
 }
 
-uint8_t *join_parcel_encode(const struct join_parcel *p, size_t *ret_n)
+uint8_t *join_bundle_encode(const struct join_bundle *p, size_t *ret_n)
 {
-        size_t room = ROOM_HEAD + ROOM_FILE + p->key.n;
-        struct writer w;
+        size_t room = BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + p->key.size;
+        struct state_writer w;
 
         for (size_t i = 0; i < p->file_count; i++)
-                room += ROOM_FILE + p->file[i].n;
-        uint8_t *bytes = room <= JOIN_BYTES_MAX ? malloc(room) : NULL;
+                room += FILE_HEADER_SIZE_MAX + p->file[i].size;
+        uint8_t *bytes = room <= JOIN_MESSAGE_SIZE_MAX ? malloc(room) : NULL;
         if (!bytes)
                 return NULL;
         writer_init(&w, bytes, room);
-        put_u8(&w, VERSION);
-        put_u8(&w, p->runs ? FLAG_RUNS : 0);
-        put_text(&w, p->cluster);
-        put_text(&w, p->from);
-        put_text(&w, p->node);
-        put_file(&w, &p->key);
-        put_u8(&w, (uint8_t)p->file_count);
+        writer_put_u8(&w, BUNDLE_VERSION);
+        writer_put_u8(&w, p->cluster_started ? FLAG_CLUSTER_STARTED : 0);
+        writer_put_text(&w, p->cluster);
+        writer_put_text(&w, p->inviter);
+        writer_put_text(&w, p->node);
+        encode_file(&w, &p->key);
+        writer_put_u8(&w, (uint8_t)p->file_count);
         for (size_t i = 0; i < p->file_count; i++)
-                put_file(&w, &p->file[i]);
+                encode_file(&w, &p->file[i]);
         *ret_n = (size_t)(w.at - bytes);
         return bytes;
 }
 
-int join_parcel_decode(const uint8_t *bytes, size_t n, struct join_parcel *ret_parcel)
+int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_parcel)
 {
-        struct join_parcel p = {0};
+        struct join_bundle p = {0};
         struct reader r;
 
         reader_init(&r, bytes, n);
-        uint8_t version = get_u8(&r);
-        p.runs = get_u8(&r) & FLAG_RUNS;
-        get_text(&r, p.cluster, sizeof(p.cluster));
-        get_text(&r, p.from, sizeof(p.from));
-        get_text(&r, p.node, sizeof(p.node));
-        get_file(&r, &p.key);
-        p.file_count = get_u8(&r);
-        if (r.failed || version != VERSION || p.file_count == 0 || p.file_count > CONFIG_FILES_MAX)
+        uint8_t version = reader_get_u8(&r);
+        p.cluster_started = reader_get_u8(&r) & FLAG_CLUSTER_STARTED;
+        reader_get_text(&r, p.cluster, sizeof(p.cluster));
+        reader_get_text(&r, p.inviter, sizeof(p.inviter));
+        reader_get_text(&r, p.node, sizeof(p.node));
+        decode_file(&r, &p.key);
+        p.file_count = reader_get_u8(&r);
+        if (r.failed || version != BUNDLE_VERSION || p.file_count == 0 || p.file_count > CONFIG_FILES_MAX)
                 return -EBADMSG;
         for (size_t i = 0; i < p.file_count; i++)
-                get_file(&r, &p.file[i]);
+                decode_file(&r, &p.file[i]);
         if (r.failed)
                 return -EBADMSG;
         *ret_parcel = p;

@@ -15,21 +15,21 @@ struct join_file {
         char path[PATH_SIZE];
         uint16_t mode;
         const uint8_t *bytes;
-        size_t n;
+        size_t size;
 };
 
-struct join_parcel {
+struct join_bundle {
         /* The names of the cluster, the inviting node and the new node. */
-        char cluster[NAME_SIZE], from[NAME_SIZE], node[NAME_SIZE];
+        char cluster[NAME_SIZE], inviter[NAME_SIZE], node[NAME_SIZE];
         /* True if the cluster has already been started (has had a leader). The new node then skips `haven
          * init`, and waits until the other nodes accept it as a voter. */
-        bool runs;
+        bool cluster_started;
         struct join_file key;
         size_t file_count;
         struct join_file file[CONFIG_FILES_MAX];
 };
 
-/* Returns the encoded parcel, which the caller frees, or NULL if it could exceed JOIN_BYTES_MAX. */
-uint8_t *join_parcel_encode(const struct join_parcel *p, size_t *ret_n);
+/* Returns the encoded parcel, which the caller frees, or NULL if it could exceed JOIN_MESSAGE_SIZE_MAX. */
+uint8_t *join_bundle_encode(const struct join_bundle *p, size_t *ret_n);
 /* Decodes a parcel. Returns 0 or -EBADMSG. The file contents in the result point into `bytes`. */
-int join_parcel_decode(const uint8_t *bytes, size_t n, struct join_parcel *ret_parcel);
+int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_parcel);

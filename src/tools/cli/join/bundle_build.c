@@ -1,8 +1,8 @@
 /* Builds the parcel that `haven invite` sends to a new server: the cluster key and the configuration
  * files. */
 #include "tools/cli/connection.h"
-#include "tools/cli/join/invite.h"
 #include "tools/cli/join/bundle.h"
+#include "tools/cli/join/invite.h"
 #include "tools/cli/join/ipc.h"
 
 #include "base/file.h"
@@ -16,13 +16,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-bool invite_cluster_runs(const struct invitation *v)
+bool invite_is_cluster_started(const struct invitation *v)
 {
-        json_t *answer = ask_quietly(v->socket, "status");
+        json_t *answer = cli_request_quietly(v->socket, "status");
         const char *leader = json_string_value(json_object_get(json_object_get(answer, "view"), "leader"));
         bool led = leader && leader[0];
-        char text[STATE_TEXT];
-        struct state s;
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
 
         json_decref(answer);
         return led || (state_load(CLI_STATE_DIR, &s, text) == 0 && s.document.version.n > 0);
@@ -30,11 +30,11 @@ bool invite_cluster_runs(const struct invitation *v)
 
 /* Reads a whole file. Returns its contents, which the caller frees, or NULL if the file cannot be read or is
  * too large. */
-static uint8_t *read_bytes(const char *path, size_t *ret_n, uint16_t *ret_mode)
+static uint8_t *read_whole_file(const char *path, size_t *ret_n, uint16_t *ret_mode)
 {
         struct stat st;
 
-        if (stat(path, &st) == -1 || st.st_size > JOIN_BYTES_MAX)
+        if (stat(path, &st) == -1 || st.st_size > JOIN_MESSAGE_SIZE_MAX)
                 return NULL;
         uint8_t *bytes = malloc((size_t)st.st_size + 1);
         ssize_t n = bytes ? file_read(path, bytes, (size_t)st.st_size + 1) : -ENOMEM;
@@ -49,7 +49,7 @@ static uint8_t *read_bytes(const char *path, size_t *ret_n, uint16_t *ret_mode)
 
 /* Names an included file relative to the directory of the main file `first`. A file outside that directory
  * keeps its full path. */
-static void name_file(const char *first, const char *path, char name[static PATH_SIZE])
+static void make_relative_name(const char *first, const char *path, char name[static PATH_SIZE])
 {
         const char *slash = strrchr(first, '/');
         size_t n = slash ? (size_t)(slash + 1 - first) : 0;
@@ -59,46 +59,46 @@ static void name_file(const char *first, const char *path, char name[static PATH
 
 /* Adds the main file and the files that it includes to the parcel. Returns false if one of them cannot be
  * read. */
-static bool add_files(const struct invitation *v, struct join_parcel *p)
+static bool add_config_files(const struct invitation *v, struct join_bundle *p)
 {
-        struct tree t;
+        struct config_tree t;
         bool good = true;
 
-        tree_init(&t, "root");
-        read_path(&t, v->path);
+        config_tree_init(&t, "root");
+        config_tree_parse_file(&t, v->path);
         for (size_t i = 0; i < t.file_count && good; i++) {
                 struct join_file *f = &p->file[p->file_count];
-                f->bytes = read_bytes(t.file[i], &f->n, &f->mode);
+                f->bytes = read_whole_file(t.file[i], &f->size, &f->mode);
                 if (i > 0)
-                        name_file(v->path, t.file[i], f->path);
+                        make_relative_name(v->path, t.file[i], f->path);
                 good = f->bytes != NULL;
                 p->file_count += good;
         }
         if (good && v->text) {
                 free((void *)p->file[0].bytes);
-                p->file[0].bytes = (const uint8_t *)memory_text(v->text);
-                p->file[0].n = strlen(v->text);
+                p->file[0].bytes = (const uint8_t *)config_xstrdup(v->text);
+                p->file[0].size = strlen(v->text);
         }
-        tree_done(&t);
+        config_tree_destroy(&t);
         return good;
 }
 
-uint8_t *invite_pack(const struct invitation *v, int node, size_t *ret_n)
+uint8_t *invite_build_bundle(const struct invitation *v, int node, size_t *ret_n)
 {
         const struct config *c = v->config;
-        struct join_parcel p = {.runs = invite_cluster_runs(v)};
+        struct join_bundle p = {.cluster_started = invite_is_cluster_started(v)};
         uint8_t *bytes = NULL;
 
         text_copy(p.cluster, sizeof(p.cluster), c->cluster);
-        text_copy(p.from, sizeof(p.from), c->node[v->self].name);
+        text_copy(p.inviter, sizeof(p.inviter), c->node[v->self].name);
         text_copy(p.node, sizeof(p.node), c->node[node].name);
-        p.key.bytes = read_bytes(c->key_path, &p.key.n, &p.key.mode);
-        if (add_files(v, &p) && p.key.bytes)
-                bytes = join_parcel_encode(&p, ret_n);
+        p.key.bytes = read_whole_file(c->key_path, &p.key.size, &p.key.mode);
+        if (add_config_files(v, &p) && p.key.bytes)
+                bytes = join_bundle_encode(&p, ret_n);
         for (size_t i = 0; i < p.file_count; i++)
                 free((void *)p.file[i].bytes);
         if (p.key.bytes)
-                sodium_memzero((void *)p.key.bytes, p.key.n);
+                sodium_memzero((void *)p.key.bytes, p.key.size);
         free((void *)p.key.bytes);
         return bytes;
 }

@@ -11,11 +11,11 @@
 
 /* The text being edited. Insertions into lists add no lines, so the line numbers of the syntax tree stay
  * valid. */
-struct edit {
+struct edit_buffer {
         char *text;
 };
 
-static char *line_at(const struct edit *e, int line)
+static char *find_line_start(const struct edit_buffer *e, int line)
 {
         char *at = e->text;
 
@@ -26,11 +26,11 @@ static char *line_at(const struct edit *e, int line)
         return at;
 }
 
-static void insert(struct edit *e, const char *at, const char *what)
+static void insert_text(struct edit_buffer *e, const char *at, const char *what)
 {
         size_t before = (size_t)(at - e->text), n = strlen(what), length = strlen(e->text);
 
-        e->text = memory_grow(e->text, length + n + 1, 1);
+        e->text = config_xreallocarray(e->text, length + n + 1, 1);
         memmove(e->text + before + n, e->text + before, length - before + 1);
         memcpy(e->text + before, what, n);
 }
@@ -48,16 +48,16 @@ static char *find_word(char *from, const char *word)
 }
 
 /* Appends `name` to a list setting. A single value is turned into a list in braces. */
-static void add_to_list(struct edit *e, const struct entry *list, const char *name)
+static void append_to_list_setting(struct edit_buffer *e, const struct config_entry *list, const char *name)
 {
-        const struct value *last = &list->value[list->value_count - 1];
-        char *from = line_at(e, last->line), more[NAME_SIZE + 8];
+        const struct config_value *last = &list->value[list->value_count - 1];
+        char *from = find_line_start(e, last->line), more[NAME_SIZE + 8];
 
         /* If the last value is on the same line as the setting's name, search only after that name. The same
          * word might also occur earlier on the line. */
         if (from && last->line == list->place.line) {
-                from = find_word(from, list->word);
-                from = from ? from + strlen(list->word) : NULL;
+                from = find_word(from, list->keyword);
+                from = from ? from + strlen(list->keyword) : NULL;
         }
         char *word = from ? find_word(from, last->text) : NULL;
         if (!word)
@@ -73,36 +73,38 @@ static void add_to_list(struct edit *e, const struct entry *list, const char *na
         bool alone = before > e->text && before[-1] == '=';
         snprintf(more, sizeof(more), ", %s%s", name, alone ? "}" : "");
         size_t at = (size_t)(begin - e->text);
-        insert(e, end, more);
+        insert_text(e, end, more);
         if (alone)
-                insert(e, e->text + at, "{");
+                insert_text(e, e->text + at, "{");
 }
 
-static void add_to_groups(struct edit *e, const struct config *c, const struct tree *t, const char *name)
+static void add_node_to_groups(struct edit_buffer *e, const struct config *c, const struct config_tree *t,
+                               const char *name)
 {
         for (size_t i = 0; i < t->root->child_count; i++) {
-                const struct entry *group = t->root->child[i];
-                int known = group->section && strcmp(group->word, "group") == 0 && group->place.file == 0
-                                    ? config_find_group(c, group->title ? group->title : "")
-                                    : -1;
-                const struct entry *nodes = known < 0 ? NULL : entry_find(group, "nodes");
+                const struct config_entry *group = t->root->child[i];
+                int known =
+                        group->is_section && strcmp(group->keyword, "group") == 0 && group->place.file == 0
+                                ? config_find_group(c, group->title ? group->title : "")
+                                : -1;
+                const struct config_entry *nodes = known < 0 ? NULL : config_entry_find(group, "nodes");
                 if (nodes && nodes->value_count > 0 && c->group[known].node_count == c->node_count)
-                        add_to_list(e, nodes, name);
+                        append_to_list_setting(e, nodes, name);
         }
 }
 
 /* Inserts the text `what` of the new node section. If the last existing node section is written on a single
  * line, the text goes directly below that line. Otherwise it goes at the end of the file. */
-static void add_node(struct edit *e, const struct tree *t, const char *what)
+static void insert_node_section(struct edit_buffer *e, const struct config_tree *t, const char *what)
 {
-        const struct entry *last = NULL;
+        const struct config_entry *last = NULL;
         char *line = NULL, *end = NULL;
 
         for (size_t i = 0; i < t->root->child_count; i++)
-                if (strcmp(t->root->child[i]->word, "node") == 0 && t->root->child[i]->place.file == 0)
+                if (strcmp(t->root->child[i]->keyword, "node") == 0 && t->root->child[i]->place.file == 0)
                         last = t->root->child[i];
         if (last)
-                line = line_at(e, last->place.line);
+                line = find_line_start(e, last->place.line);
         if (line)
                 end = strchr(line, '\n');
         assert(e->text);
@@ -112,21 +114,21 @@ static void add_node(struct edit *e, const struct tree *t, const char *what)
                 braces += *at == '{';
         }
         if (end && braces > 0 && depth == 0) {
-                insert(e, end + 1, what);
+                insert_text(e, end + 1, what);
                 return;
         }
         size_t length = strlen(e->text);
         if (length > 0 && e->text[length - 1] != '\n')
-                insert(e, e->text + length, "\n");
-        insert(e, e->text + strlen(e->text), what);
+                insert_text(e, e->text + length, "\n");
+        insert_text(e, e->text + strlen(e->text), what);
 }
 
-char *join_edit(const struct config *c, const char *text, const char *node, char *const *address,
-                size_t count)
+char *join_add_node_to_config(const struct config *c, const char *text, const char *node,
+                              char *const *address, size_t count)
 {
-        struct edit e = {memory_text(text)};
+        struct edit_buffer e = {config_xstrdup(text)};
         char *what = NULL;
-        struct tree t;
+        struct config_tree t;
         size_t size;
         FILE *to = open_memstream(&what, &size);
 
@@ -137,11 +139,11 @@ char *join_edit(const struct config *c, const char *text, const char *node, char
                 fprintf(to, "%s%s", i ? ", " : "", address[i]);
         fputs("} }\n", to);
         fclose(to);
-        tree_init(&t, "root");
-        read_text(&t, c->path, text);
-        add_to_groups(&e, c, &t, node);
-        add_node(&e, &t, what);
-        tree_done(&t);
+        config_tree_init(&t, "root");
+        config_tree_parse_text(&t, c->path, text);
+        add_node_to_groups(&e, c, &t, node);
+        insert_node_section(&e, &t, what);
+        config_tree_destroy(&t);
         free(what);
         return e.text;
 }

@@ -10,5 +10,5 @@
  * files are not changed. The new node's section is placed after the existing node sections. The node is also
  * added to each group whose `nodes` setting lists all existing nodes. The caller frees the result, and must
  * validate it. */
-char *join_edit(const struct config *c, const char *text, const char *node, char *const *address,
-                size_t count);
+char *join_add_node_to_config(const struct config *c, const char *text, const char *node,
+                              char *const *address, size_t count);

@@ -18,9 +18,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define JOIN_HELLO  80 /* size in bytes of the hello; JOIN_ANSWER is that of the answer */
-#define JOIN_ANSWER 64
-#define JOIN_SEAL   16 /* bytes that encryption adds to a message */
+#define JOIN_HELLO_SIZE    80 /* size in bytes of the hello; JOIN_ANSWER_SIZE is that of the answer */
+#define JOIN_ANSWER_SIZE   64
+#define JOIN_AUTH_TAG_SIZE 16 /* bytes that encryption adds to a message */
 
 struct join_keys {
         uint8_t send[32], receive[32];
@@ -28,25 +28,25 @@ struct join_keys {
 };
 
 /* The state that the joining machine keeps until the answer arrives. */
-struct join_asking {
-        uint8_t word[32];
+struct join_handshake {
+        uint8_t token_key[32];
         uint8_t secret[32];
-        uint8_t hello[JOIN_HELLO];
+        uint8_t hello[JOIN_HELLO_SIZE];
 };
 
 /* Creates the hello of the joining machine in `ret_asking->hello`. */
-void join_ask(const char *word, struct join_asking *ret_asking);
+void join_handshake_start(const char *word, struct join_handshake *ret_asking);
 /* Verifies a hello, builds the answer and derives the session keys. Returns false if the sender does not know
  * the token; no answer must be sent then. */
-bool join_answer(const char *word, const uint8_t hello[static JOIN_HELLO], uint8_t answer[static JOIN_ANSWER],
-                 struct join_keys *ret_keys);
+bool join_handshake_respond(const char *word, const uint8_t hello[static JOIN_HELLO_SIZE],
+                            uint8_t answer[static JOIN_ANSWER_SIZE], struct join_keys *ret_keys);
 /* Verifies the answer and derives the session keys. Returns false if the sender does not know the token.
  * Wipes `asking`. */
-bool join_agree(struct join_asking *asking, const uint8_t answer[static JOIN_ANSWER],
-                struct join_keys *ret_keys);
+bool join_handshake_finish(struct join_handshake *asking, const uint8_t answer[static JOIN_ANSWER_SIZE],
+                           struct join_keys *ret_keys);
 
-/* Encrypts and authenticates a message. Writes n + JOIN_SEAL bytes to `to`. */
-void join_seal(struct join_keys *k, const uint8_t *bytes, size_t n, uint8_t *to);
-/* Verifies and decrypts a message in place. `n` includes the JOIN_SEAL bytes. Returns false unless this is
+/* Encrypts and authenticates a message. Writes n + JOIN_AUTH_TAG_SIZE bytes to `to`. */
+void join_encrypt(struct join_keys *k, const uint8_t *bytes, size_t n, uint8_t *to);
+/* Verifies and decrypts a message in place. `n` includes the JOIN_AUTH_TAG_SIZE bytes. Returns false unless this is
  * the next message that the peer has encrypted. */
-bool join_open(struct join_keys *k, uint8_t *bytes, size_t n);
+bool join_decrypt(struct join_keys *k, uint8_t *bytes, size_t n);

@@ -3,8 +3,8 @@
 #include "tools/cli/join/protocol.h"
 
 #include "base/net/ip.h"
-#include "base/text.h"
 #include "base/net/vrf.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -16,13 +16,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CONNECT_TIME span_s(5) /* timeout for each address */
-#define ANSWER_TIME  span_s(20)
-#define PARCEL_TIME  span_s(90)
+#define CONNECT_TIMEOUT   span_s(5) /* timeout for each address */
+#define HANDSHAKE_TIMEOUT span_s(20)
+#define BUNDLE_TIMEOUT    span_s(90)
 
-static int fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+static int report_failure(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-static int fail(const char *format, ...)
+static int report_failure(const char *format, ...)
 {
         char text[1024];
         va_list args;
@@ -30,12 +30,12 @@ static int fail(const char *format, ...)
         va_start(args, format);
         vsnprintf(text, sizeof(text), format, args);
         va_end(args);
-        join_talk_say_text(JOIN_TALK_FD, JOIN_FAILED, text);
+        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_FAILED, text);
         return EXIT_FAILURE;
 }
 
 /* Connects to one address, with a timeout. Returns 0 or a negative errno. */
-static int connect_to(const struct addrinfo *a, int *ret_fd)
+static int connect_with_timeout(const struct addrinfo *a, int *ret_fd)
 {
         int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), error = 0;
         socklen_t size = sizeof(error);
@@ -44,11 +44,12 @@ static int connect_to(const struct addrinfo *a, int *ret_fd)
         if (fd == -1)
                 return -errno;
         ip_from_sockaddr(a->ai_addr, &to);
-        if (vrf_bind(fd, vrf_toward(&to, NULL)) == -1 || connect(fd, a->ai_addr, a->ai_addrlen) == -1)
+        if (vrf_bind(fd, vrf_for_destination(&to, NULL)) == -1 ||
+            connect(fd, a->ai_addr, a->ai_addrlen) == -1)
                 error = errno;
         if (error == EINPROGRESS) {
                 struct pollfd p = {.fd = fd, .events = POLLOUT};
-                int r = poll(&p, 1, (int)span_to_ms(CONNECT_TIME));
+                int r = poll(&p, 1, (int)span_to_ms(CONNECT_TIMEOUT));
                 error = r == 0 ? ETIMEDOUT : r == -1 ? errno : 0;
                 if (r > 0)
                         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
@@ -60,33 +61,34 @@ static int connect_to(const struct addrinfo *a, int *ret_fd)
         return -error;
 }
 
-static int say_unreachable(const char *where, const char *port, int error)
+static int report_unreachable(const char *where, const char *port, int error)
 {
         if (error == -ECONNREFUSED)
-                return fail(
+                return report_failure(
                         "no invitation is open at %s port %s; run 'haven invite' on that server, then run the "
                         "printed command on this machine before the invitation expires",
                         where, port);
-        return fail("cannot connect to %s, TCP port %s: %s; use the address that 'haven invite' printed, "
-                    "and check the firewall",
-                    where, port, strerror(-error));
+        return report_failure(
+                "cannot connect to %s, TCP port %s: %s; use the address that 'haven invite' printed, "
+                "and check the firewall",
+                where, port, strerror(-error));
 }
 
 /* Resolves `where`, and connects to the first address that works. Returns the socket, or reports the reason
  * and returns -1. */
-static int find(const char *where, const char *port)
+static int resolve_and_connect(const char *where, const char *port)
 {
         struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *all;
         int fd = -1, error = 0;
 
         int r = getaddrinfo(where, port, &hints, &all);
         if (r != 0) {
-                fail("cannot resolve %s: %s; use the IP address that 'haven invite' printed", where,
-                     r == EAI_SYSTEM ? strerror(errno) : gai_strerror(r));
+                report_failure("cannot resolve %s: %s; use the IP address that 'haven invite' printed", where,
+                               r == EAI_SYSTEM ? strerror(errno) : gai_strerror(r));
                 return -1;
         }
         for (const struct addrinfo *a = all; a && fd == -1; a = a->ai_next) {
-                int this_error = connect_to(a, &fd);
+                int this_error = connect_with_timeout(a, &fd);
                 /* If several addresses fail, report the first error, but prefer "connection refused", which
                  * is more informative than a timeout. */
                 if (!error || this_error == -ECONNREFUSED)
@@ -94,31 +96,33 @@ static int find(const char *where, const char *port)
         }
         freeaddrinfo(all);
         if (fd == -1)
-                say_unreachable(where, port, error);
+                report_unreachable(where, port, error);
         return fd;
 }
 
 /* Performs the handshake (crypto.h). On failure, reports the reason and returns false. */
-static bool agree(int fd, const char *word, const char *where, struct join_keys *ret_keys)
+static bool perform_handshake(int fd, const char *word, const char *where, struct join_keys *ret_keys)
 {
-        uint8_t answer[JOIN_ANSWER];
-        struct join_asking asking;
-        instant until = instant_add(instant_now(), ANSWER_TIME);
+        uint8_t answer[JOIN_ANSWER_SIZE];
+        struct join_handshake asking;
+        instant until = instant_add(instant_now(), HANDSHAKE_TIMEOUT);
 
-        join_ask(word, &asking);
-        int error = join_write(fd, asking.hello, sizeof(asking.hello), until);
+        join_handshake_start(word, &asking);
+        int error = join_write_all(fd, asking.hello, sizeof(asking.hello), until);
         if (!error)
-                error = join_read(fd, answer, sizeof(answer), until);
+                error = join_read_exact(fd, answer, sizeof(answer), until);
         if (error == -ENODATA || error == -ECONNRESET || error == -EPIPE)
-                fail("%s rejected the token: it is wrong, expired or already used; use the latest command "
-                     "that 'haven invite' printed, or run 'haven invite' again",
-                     where);
+                report_failure(
+                        "%s rejected the token: it is wrong, expired or already used; use the latest command "
+                        "that 'haven invite' printed, or run 'haven invite' again",
+                        where);
         else if (error)
-                fail("%s: %s", where, strerror(-error));
-        else if (!join_agree(&asking, answer, ret_keys))
-                fail("the server at %s failed to prove that it knows the token; no data was exchanged; "
-                     "check that this is the address that 'haven invite' printed",
-                     where);
+                report_failure("%s: %s", where, strerror(-error));
+        else if (!join_handshake_finish(&asking, answer, ret_keys))
+                report_failure(
+                        "the server at %s failed to prove that it knows the token; no data was exchanged; "
+                        "check that this is the address that 'haven invite' printed",
+                        where);
         else
                 return true;
         return false;
@@ -126,37 +130,38 @@ static bool agree(int fd, const char *word, const char *where, struct join_keys 
 
 /* Runs the whole exchange, and returns the exit status. `hello` has the form "HOST ADDRESS PORT": this
  * machine's host name, and the address and port of the inviting node. */
-static int talk(const char *word, char *hello)
+static int run_join_exchange(const char *word, char *hello)
 {
         const char *host = strsep(&hello, " "), *where = strsep(&hello, " "), *port = hello;
-        struct join_message m = {.kind = JOIN_ASKS, .n = strlen(host), .bytes = (uint8_t *)host}, parcel,
-                            outcome;
+        struct join_message m = {.type = JOIN_MSG_REQUEST, .size = strlen(host), .bytes = (uint8_t *)host},
+                            parcel, outcome;
         struct join_keys keys;
 
         if (!where || !port)
                 return EXIT_FAILURE;
-        int fd = find(where, port);
-        if (fd == -1 || !agree(fd, word, where, &keys))
+        int fd = resolve_and_connect(where, port);
+        if (fd == -1 || !perform_handshake(fd, word, where, &keys))
                 return EXIT_FAILURE;
-        int error = join_wire_say(fd, &keys, &m, instant_add(instant_now(), ANSWER_TIME));
+        int error = join_send_encrypted(fd, &keys, &m, instant_add(instant_now(), HANDSHAKE_TIMEOUT));
         if (!error)
-                error = join_wire_hear(fd, &keys, JOIN_BYTES_MAX, instant_add(instant_now(), PARCEL_TIME),
-                                       &parcel);
+                error = join_receive_encrypted(fd, &keys, JOIN_MESSAGE_SIZE_MAX,
+                                               instant_add(instant_now(), BUNDLE_TIMEOUT), &parcel);
         if (error)
-                return fail("the connection to %s was lost (%s); run 'haven invite' again on that server",
-                            where, strerror(-error));
-        join_talk_say(JOIN_TALK_FD, parcel.kind, parcel.bytes, parcel.n);
-        if (parcel.kind == JOIN_PARCEL && join_talk_hear(JOIN_TALK_FD, &outcome) == 0)
-                join_wire_say(fd, &keys, &outcome, instant_add(instant_now(), ANSWER_TIME));
+                return report_failure(
+                        "the connection to %s was lost (%s); run 'haven invite' again on that server", where,
+                        strerror(-error));
+        join_ipc_send(JOIN_IPC_FD, parcel.type, parcel.bytes, parcel.size);
+        if (parcel.type == JOIN_MSG_BUNDLE && join_ipc_receive(JOIN_IPC_FD, &outcome) == 0)
+                join_send_encrypted(fd, &keys, &outcome, instant_add(instant_now(), HANDSHAKE_TIMEOUT));
         return EXIT_SUCCESS; /* Nothing is freed, because the process exits. */
 }
 
-int join_call(void)
+int join_run_client(void)
 {
         struct join_message word, hello;
 
-        if (join_talk_hear(JOIN_TALK_FD, &word) != 0 || join_talk_hear(JOIN_TALK_FD, &hello) != 0 ||
-            word.kind != JOIN_WORD_IS || hello.kind != JOIN_CALL)
+        if (join_ipc_receive(JOIN_IPC_FD, &word) != 0 || join_ipc_receive(JOIN_IPC_FD, &hello) != 0 ||
+            word.type != JOIN_MSG_TOKEN || hello.type != JOIN_MSG_CONNECT)
                 return EXIT_FAILURE;
-        return talk((const char *)word.bytes, (char *)hello.bytes);
+        return run_join_exchange((const char *)word.bytes, (char *)hello.bytes);
 }

@@ -2,8 +2,8 @@
  * join`. It runs without privileges, and exits when the command that started it does. */
 #include "tools/cli/join/protocol.h"
 
-#include "base/system/privilege.h"
 #include "base/child/sandbox.h"
+#include "base/system/privilege.h"
 
 #include <signal.h>
 #include <sodium.h>
@@ -18,7 +18,7 @@ int main(int argc, char **argv)
         int error = sodium_init() == -1 ? -1 : sandbox_enter();
 
         if (error) {
-                char cause[PRIVILEGE_TEXT];
+                char cause[PRIVILEGE_TEXT_SIZE];
 
                 fprintf(stderr, "haven-join: cannot drop privileges: %s\n",
                         privilege_explain_user_switch(error, cause));
@@ -28,9 +28,9 @@ int main(int argc, char **argv)
         prctl(PR_SET_DUMPABLE, 0);
         signal(SIGPIPE, SIG_IGN);
         if (argc == 3 && strcmp(argv[1], "listen") == 0 && span_parse(argv[2], &lasts) == 0)
-                return join_listen(lasts);
+                return join_run_server(lasts);
         if (argc == 2 && strcmp(argv[1], "call") == 0)
-                return join_call();
+                return join_run_client();
         fprintf(stderr, "haven-join is an internal helper of 'haven invite' and 'haven join'; do not run "
                         "it directly\n");
         return EXIT_FAILURE;

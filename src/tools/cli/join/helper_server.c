@@ -13,34 +13,34 @@
 #include <string.h>
 #include <unistd.h>
 
-#define GUESTS_MAX 16
+#define PENDING_CLIENTS_MAX 16
 /* timeout from accepting a connection to receiving the client's complete first message, the hello
  * (crypto.h) */
-#define HELLO_TIME span_s(10)
-#define ASK_TIME   span_s(10)
-#define GIVE_TIME  span_s(60)
-#define WRITE_TIME span_s(120) /* timeout for the client to install the files and report the outcome */
-#define TRIES_MAX  5           /* maximum number of wrong tokens; allows for a mistyped or outdated token */
-#define ASK_MAX    128
+#define HELLO_TIMEOUT       span_s(10)
+#define REQUEST_TIMEOUT     span_s(10)
+#define SEND_BUNDLE_TIMEOUT span_s(60)
+#define INSTALL_TIMEOUT     span_s(120) /* timeout for the client to install the files and report the outcome */
+#define WRONG_TOKENS_MAX    5 /* maximum number of wrong tokens; allows for a mistyped or outdated token */
+#define REQUEST_SIZE_MAX    128
 
 /* A client that has connected, but has not sent a complete hello yet. */
-struct guest {
+struct pending_client {
         int fd; /* -1 if the slot is free */
-        instant until;
+        instant deadline;
         size_t used;
-        uint8_t hello[JOIN_HELLO];
-        char from[IP_TEXT];
+        uint8_t hello[JOIN_HELLO_SIZE];
+        char address[IP_TEXT_SIZE];
 };
 
 struct listener {
-        char word[JOIN_WORD];
-        instant until;
-        int tries;
-        bool over;
-        struct guest guest[GUESTS_MAX];
+        char token[JOIN_TOKEN_SIZE];
+        instant deadline;
+        int wrong_tokens;
+        bool finished;
+        struct pending_client client[PENDING_CLIENTS_MAX];
 };
 
-static void let_go(struct guest *g)
+static void close_client(struct pending_client *g)
 {
         if (g->fd != -1)
                 close(g->fd);
@@ -49,151 +49,154 @@ static void let_go(struct guest *g)
 
 /* Accepts a connection. If all slots are in use, the oldest connection is dropped, so that idle clients
  * cannot lock others out. */
-static void admit(struct listener *l)
+static void accept_client(struct listener *l)
 {
         struct sockaddr_storage from;
         socklen_t size = sizeof(from);
-        struct guest *g = &l->guest[0];
+        struct pending_client *g = &l->client[0];
         struct ip ip;
 
         int fd = accept4(JOIN_LISTEN_FD, (struct sockaddr *)&from, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd == -1)
                 return;
-        for (int i = 0; i < GUESTS_MAX && g->fd != -1; i++)
-                if (l->guest[i].fd == -1 || instant_before(l->guest[i].until, g->until))
-                        g = &l->guest[i];
-        let_go(g);
-        *g = (struct guest){.fd = fd, .until = instant_add(instant_now(), HELLO_TIME)};
+        for (int i = 0; i < PENDING_CLIENTS_MAX && g->fd != -1; i++)
+                if (l->client[i].fd == -1 || instant_before(l->client[i].deadline, g->deadline))
+                        g = &l->client[i];
+        close_client(g);
+        *g = (struct pending_client){.fd = fd, .deadline = instant_add(instant_now(), HELLO_TIMEOUT)};
         ip_from_sockaddr((const struct sockaddr *)&from, &ip);
-        ip_format(&ip, g->from);
+        ip_format(&ip, g->address);
 }
 
-static void note_try(struct listener *l, const struct guest *g)
+static void record_wrong_token(struct listener *l, const struct pending_client *g)
 {
-        join_talk_say_text(JOIN_TALK_FD, JOIN_TRIED, g->from);
-        if (++l->tries < TRIES_MAX)
+        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_WRONG_TOKEN, g->address);
+        if (++l->wrong_tokens < WRONG_TOKENS_MAX)
                 return;
-        join_talk_say_text(JOIN_TALK_FD, JOIN_TOO_MANY, "");
-        l->over = true;
+        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_TOO_MANY_TRIES, "");
+        l->finished = true;
 }
 
 /* Sends the join request "HOST ADDRESS" to the parent, and waits for its answer. Returns false if the parent
  * has exited. */
-static bool ask_root(const struct guest *g, const struct join_message *host, struct join_message *ret_answer)
+static bool forward_request_to_parent(const struct pending_client *g, const struct join_message *host,
+                                      struct join_message *ret_answer)
 {
-        char text[ASK_MAX + IP_TEXT + 2];
+        char text[REQUEST_SIZE_MAX + IP_TEXT_SIZE + 2];
 
-        snprintf(text, sizeof(text), "%s %s", (const char *)host->bytes, g->from);
-        return join_talk_say_text(JOIN_TALK_FD, JOIN_ASKS, text) == 0 &&
-               join_talk_hear(JOIN_TALK_FD, ret_answer) == 0;
+        snprintf(text, sizeof(text), "%s %s", (const char *)host->bytes, g->address);
+        return join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_REQUEST, text) == 0 &&
+               join_ipc_receive(JOIN_IPC_FD, ret_answer) == 0;
 }
 
 /* Waits until the client has installed the parcel and reported the outcome, and passes that outcome to the
  * parent. */
-static void hear_outcome(struct guest *g, struct join_keys *keys)
+static void relay_install_result(struct pending_client *g, struct join_keys *keys)
 {
         struct join_message outcome;
-        int error =
-                join_wire_hear(g->fd, keys, ASK_MAX * 8, instant_add(instant_now(), WRITE_TIME), &outcome);
+        int error = join_receive_encrypted(g->fd, keys, REQUEST_SIZE_MAX * 8,
+                                           instant_add(instant_now(), INSTALL_TIMEOUT), &outcome);
 
-        if (error || outcome.kind != JOIN_OUTCOME)
-                join_talk_say_text(JOIN_TALK_FD, JOIN_LOST, g->from);
+        if (error || outcome.type != JOIN_MSG_INSTALL_RESULT)
+                join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, g->address);
         else
-                join_talk_say(JOIN_TALK_FD, JOIN_OUTCOME, outcome.bytes, outcome.n);
+                join_ipc_send(JOIN_IPC_FD, JOIN_MSG_INSTALL_RESULT, outcome.bytes, outcome.size);
         if (!error)
                 free(outcome.bytes);
 }
 
-static void serve(struct listener *l, struct guest *g)
+static void serve_client(struct listener *l, struct pending_client *g)
 {
-        uint8_t answer[JOIN_ANSWER];
+        uint8_t answer[JOIN_ANSWER_SIZE];
         struct join_keys keys;
         struct join_message host = {0}, given = {0};
-        instant soon = instant_add(instant_now(), ASK_TIME);
+        instant soon = instant_add(instant_now(), REQUEST_TIMEOUT);
 
         /* A valid hello is not enough, because an attacker could replay a captured one. The client is
          * authenticated only by its next message, which such an attacker cannot encrypt. */
-        if (!join_answer(l->word, g->hello, answer, &keys) ||
-            join_write(g->fd, answer, sizeof(answer), soon) != 0 ||
-            join_wire_hear(g->fd, &keys, ASK_MAX, soon, &host) != 0) {
-                note_try(l, g);
+        if (!join_handshake_respond(l->token, g->hello, answer, &keys) ||
+            join_write_all(g->fd, answer, sizeof(answer), soon) != 0 ||
+            join_receive_encrypted(g->fd, &keys, REQUEST_SIZE_MAX, soon, &host) != 0) {
+                record_wrong_token(l, g);
                 return;
         }
-        l->over = host.kind != JOIN_ASKS || !ask_root(g, &host, &given);
-        if (!l->over) {
-                int error = join_wire_say(g->fd, &keys, &given, instant_add(instant_now(), GIVE_TIME));
+        l->finished = host.type != JOIN_MSG_REQUEST || !forward_request_to_parent(g, &host, &given);
+        if (!l->finished) {
+                int error = join_send_encrypted(g->fd, &keys, &given,
+                                                instant_add(instant_now(), SEND_BUNDLE_TIMEOUT));
                 /* The token is for one use only, so the invitation ends once the parcel has been sent, even
                  * if it may not have arrived. */
-                l->over = given.kind == JOIN_PARCEL;
-                if (l->over && error)
-                        join_talk_say_text(JOIN_TALK_FD, JOIN_LOST, g->from);
-                else if (l->over)
-                        hear_outcome(g, &keys);
+                l->finished = given.type == JOIN_MSG_BUNDLE;
+                if (l->finished && error)
+                        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, g->address);
+                else if (l->finished)
+                        relay_install_result(g, &keys);
         }
         free(host.bytes);
         free(given.bytes);
 }
 
-static void hear(struct listener *l, struct guest *g)
+static void receive_hello(struct listener *l, struct pending_client *g)
 {
-        ssize_t n = recv(g->fd, g->hello + g->used, JOIN_HELLO - g->used, 0);
+        ssize_t n = recv(g->fd, g->hello + g->used, JOIN_HELLO_SIZE - g->used, 0);
 
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
         if (n > 0) {
                 g->used += (size_t)n;
-                if (g->used < JOIN_HELLO)
+                if (g->used < JOIN_HELLO_SIZE)
                         return;
-                serve(l, g);
+                serve_client(l, g);
         }
-        let_go(g);
+        close_client(g);
 }
 
 /* Waits until a socket is readable, or until the invitation or a client times out. */
-static void wait(struct listener *l, struct pollfd p[static GUESTS_MAX + 2])
+static void poll_sockets(struct listener *l, struct pollfd p[static PENDING_CLIENTS_MAX + 2])
 {
-        instant until = l->until, now = instant_now();
+        instant until = l->deadline, now = instant_now();
 
-        p[0] = (struct pollfd){.fd = JOIN_TALK_FD, .events = POLLIN};
+        p[0] = (struct pollfd){.fd = JOIN_IPC_FD, .events = POLLIN};
         p[1] = (struct pollfd){.fd = JOIN_LISTEN_FD, .events = POLLIN};
-        for (int i = 0; i < GUESTS_MAX; i++) {
-                struct guest *g = &l->guest[i];
-                if (g->fd != -1 && instant_reached(now, g->until))
-                        let_go(g);
+        for (int i = 0; i < PENDING_CLIENTS_MAX; i++) {
+                struct pending_client *g = &l->client[i];
+                if (g->fd != -1 && instant_reached(now, g->deadline))
+                        close_client(g);
                 if (g->fd != -1)
-                        until = instant_min(until, g->until);
+                        until = instant_min(until, g->deadline);
                 p[i + 2] = (struct pollfd){.fd = g->fd, .events = POLLIN};
         }
-        if (poll(p, GUESTS_MAX + 2, (int)span_to_ms(span_between(now, until))) <= 0)
-                for (int i = 0; i < GUESTS_MAX + 2; i++)
+        if (poll(p, PENDING_CLIENTS_MAX + 2, (int)span_to_ms(span_between(now, until))) <= 0)
+                for (int i = 0; i < PENDING_CLIENTS_MAX + 2; i++)
                         p[i].revents = 0;
 }
 
-int join_listen(span lasts)
+int join_run_server(span lasts)
 {
-        struct listener l = {.until = instant_add(instant_now(), lasts)};
-        struct pollfd p[GUESTS_MAX + 2];
+        struct listener l = {.deadline = instant_add(instant_now(), lasts)};
+        struct pollfd p[PENDING_CLIENTS_MAX + 2];
         struct join_message word;
 
-        if (join_talk_hear(JOIN_TALK_FD, &word) != 0 || word.kind != JOIN_WORD_IS ||
-            !join_word_read((const char *)word.bytes, l.word))
+        if (join_ipc_receive(JOIN_IPC_FD, &word) != 0 || word.type != JOIN_MSG_TOKEN ||
+            !join_token_parse((const char *)word.bytes, l.token))
                 return EXIT_FAILURE;
         free(word.bytes);
-        for (int i = 0; i < GUESTS_MAX; i++)
-                l.guest[i].fd = -1;
-        while (!l.over) {
-                if (instant_reached(instant_now(), l.until))
-                        return join_talk_say_text(JOIN_TALK_FD, JOIN_LATE, "") ? EXIT_FAILURE : EXIT_SUCCESS;
-                wait(&l, p);
+        for (int i = 0; i < PENDING_CLIENTS_MAX; i++)
+                l.client[i].fd = -1;
+        while (!l.finished) {
+                if (instant_reached(instant_now(), l.deadline))
+                        return join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_EXPIRED, "") ? EXIT_FAILURE
+                                                                                     : EXIT_SUCCESS;
+                poll_sockets(&l, p);
                 if (p[0].revents)
                         /* The parent sends only in response to a message from this process. A readable socket
                          * therefore means that the parent has exited. */
                         break;
-                for (int i = 0; i < GUESTS_MAX && !l.over; i++)
+                for (int i = 0; i < PENDING_CLIENTS_MAX && !l.finished; i++)
                         if (p[i + 2].revents)
-                                hear(&l, &l.guest[i]);
-                if (p[1].revents && !l.over)
-                        admit(&l);
+                                receive_hello(&l, &l.client[i]);
+                if (p[1].revents && !l.finished)
+                        accept_client(&l);
         }
         return EXIT_SUCCESS;
 }

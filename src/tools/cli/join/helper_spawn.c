@@ -10,29 +10,29 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-int join_start(char *const *argv, int listening, pid_t *ret_pid)
+int join_start_helper(char *const *argv, int listening, pid_t *ret_pid)
 {
         char program[PATH_SIZE];
-        int error = path_program(argv[0], program);
+        int error = path_find_program(argv[0], program);
 
         return error ? error : child_connect(program, argv, SOCK_STREAM, listening, ret_pid);
 }
 
-void join_end(int fd, pid_t pid)
+void join_stop_helper(int fd, pid_t pid)
 {
         close(fd);
         waitpid(pid, NULL, 0);
 }
 
-bool join_has_state(void)
+bool join_has_persistent_state(void)
 {
-        char text[STATE_TEXT];
-        struct state s;
+        char text[STATE_ERROR_SIZE];
+        struct persistent_state s;
 
         return state_load(CLI_STATE_DIR, &s, text) == 0 && s.valid;
 }
 
-void join_print_next(bool init)
+void join_print_next_steps(bool init)
 {
         bool systemd = access("/run/systemd/system", F_OK) == 0;
 

@@ -13,14 +13,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static bool is_there(const char *path)
+static bool path_exists(const char *path)
 {
         struct stat st;
 
         return lstat(path, &st) == 0;
 }
 
-static bool holds(const char *path, const void *bytes, size_t n)
+static bool file_has_contents(const char *path, const void *bytes, size_t n)
 {
         char *old = malloc(n + 1);
         bool same = old && file_read(path, old, n + 1) == (ssize_t)n && memcmp(old, bytes, n) == 0;
@@ -31,7 +31,7 @@ static bool holds(const char *path, const void *bytes, size_t n)
 
 /* Renames the file to PATH.before-join, or to PATH.before-join.N with the first free number if that name is
  * taken. */
-static int put_aside(struct place *p)
+static int rename_to_backup(struct join_undo_entry *p)
 {
         char aside[PATH_SIZE];
 
@@ -40,35 +40,35 @@ static int put_aside(struct place *p)
                                : snprintf(aside, sizeof(aside), "%s.before-join.%d", p->path, i);
                 if (n >= (int)sizeof(aside))
                         return -ENAMETOOLONG;
-                if (is_there(aside))
+                if (path_exists(aside))
                         continue;
                 if (rename(p->path, aside) == -1)
                         return -errno;
-                text_copy(p->aside, sizeof(p->aside), aside);
+                text_copy(p->backup_path, sizeof(p->backup_path), aside);
                 return 0;
         }
         return -EEXIST;
 }
 
-static struct place *next(struct places *p, const char *path)
+static struct join_undo_entry *next_undo_entry(struct join_undo_log *p, const char *path)
 {
-        assert(p->count < PLACES_MAX);
-        struct place *here = &p->place[p->count];
-        *here = (struct place){0};
+        assert(p->count < JOIN_UNDO_ENTRIES_MAX);
+        struct join_undo_entry *here = &p->entry[p->count];
+        *here = (struct join_undo_entry){0};
         return text_copy(here->path, sizeof(here->path), path) ? here : NULL;
 }
 
-static void undo(const struct place *p)
+static void undo_file_change(const struct join_undo_entry *p)
 {
-        if (p->fresh)
+        if (p->created)
                 unlink(p->path);
-        if (p->aside[0] && rename(p->aside, p->path) == -1)
+        if (p->backup_path[0] && rename(p->backup_path, p->path) == -1)
                 fprintf(stderr,
                         "haven: cannot restore %s from its backup %s: %s; rename the backup manually\n",
-                        p->path, p->aside, strerror(errno));
+                        p->path, p->backup_path, strerror(errno));
 }
 
-static int make_directory_of(const char *path)
+static int create_parent_directory(const char *path)
 {
         char copy[PATH_SIZE];
 
@@ -76,37 +76,37 @@ static int make_directory_of(const char *path)
         return mkdir(dirname(copy), 0755) == -1 && errno != EEXIST ? -errno : 0;
 }
 
-int place_file(struct places *p, const char *path, const void *bytes, size_t n, unsigned mode)
+int join_install_file(struct join_undo_log *p, const char *path, const void *bytes, size_t n, unsigned mode)
 {
-        struct place *here = next(p, path);
-        int error = here ? make_directory_of(path) : -ENAMETOOLONG;
-        bool same = !error && holds(path, bytes, n);
+        struct join_undo_entry *here = next_undo_entry(p, path);
+        int error = here ? create_parent_directory(path) : -ENAMETOOLONG;
+        bool same = !error && file_has_contents(path, bytes, n);
 
-        if (!error && !same && is_there(path))
-                error = put_aside(here);
+        if (!error && !same && path_exists(path))
+                error = rename_to_backup(here);
         if (error)
                 return error;
         error = file_replace(path, bytes, n, mode);
         if (error) {
-                undo(here);
+                undo_file_change(here);
                 return error;
         }
-        here->fresh = !same;
+        here->created = !same;
         p->count++;
         return 0;
 }
 
-int place_nothing(struct places *p, const char *path)
+int join_move_to_backup(struct join_undo_log *p, const char *path)
 {
-        struct place *here = next(p, path);
-        int error = !here ? -ENAMETOOLONG : is_there(path) ? put_aside(here) : 0;
+        struct join_undo_entry *here = next_undo_entry(p, path);
+        int error = !here ? -ENAMETOOLONG : path_exists(path) ? rename_to_backup(here) : 0;
 
-        p->count += !error && here->aside[0];
+        p->count += !error && here->backup_path[0];
         return error;
 }
 
-void places_undo(struct places *p)
+void join_undo_install(struct join_undo_log *p)
 {
         while (p->count > 0)
-                undo(&p->place[--p->count]);
+                undo_file_change(&p->entry[--p->count]);
 }

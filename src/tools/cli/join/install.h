@@ -8,23 +8,23 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define PLACES_MAX (CONFIG_FILES_MAX + 4)
+#define JOIN_UNDO_ENTRIES_MAX (CONFIG_FILES_MAX + 4)
 
-struct places {
+struct join_undo_log {
         size_t count;
-        struct place {
+        struct join_undo_entry {
                 char path[PATH_SIZE];
                 /* The backup of the previous file; "" if there was no file, or if it was identical. */
-                char aside[PATH_SIZE];
-                bool fresh; /* a new file was written, which undoing must remove */
-        } place[PLACES_MAX];
+                char backup_path[PATH_SIZE];
+                bool created; /* a new file was written, which undoing must remove */
+        } entry[JOIN_UNDO_ENTRIES_MAX];
 };
 
 /* Installs a file, and records the change in `p`. Returns 0 or a negative errno; on failure, the file is
  * unchanged. */
-int place_file(struct places *p, const char *path, const void *bytes, size_t n, unsigned mode);
+int join_install_file(struct join_undo_log *p, const char *path, const void *bytes, size_t n, unsigned mode);
 /* Moves the file at `path` away to its backup name, and installs nothing in its place. A missing file is not
  * an error. Returns 0 or a negative errno. */
-int place_nothing(struct places *p, const char *path);
+int join_move_to_backup(struct join_undo_log *p, const char *path);
 /* Undoes all changes that `p` records, in reverse order. */
-void places_undo(struct places *p);
+void join_undo_install(struct join_undo_log *p);

@@ -10,10 +10,10 @@
 #include "base/duration.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "tools/cli/json_result.h"
 #include "config/node_overrides.h"
 #include "config/parser/source_file.h"
 #include "net/heartbeat/key.h"
+#include "tools/cli/json_result.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -25,29 +25,29 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LASTS      span_s(10 * 60)
-#define LASTS_MOST span_s(60 * 60)
+#define INVITE_LIFETIME_DEFAULT span_s(10 * 60)
+#define INVITE_LIFETIME_MAX     span_s(60 * 60)
 
 /* Answers a join request `asks`, which has the form "HOST ADDRESS". Sends either the cluster key and the
  * configuration (the parcel), or a refusal. Returns the index of the admitted node, or -1. */
-static int answer(const struct invitation *v, int fd, char *asks)
+static int answer_join_request(const struct invitation *v, int fd, char *asks)
 {
-        const char *host = text_clean(strsep(&asks, " "));
+        const char *host = text_sanitize(strsep(&asks, " "));
         char why[640];
         size_t n = 0;
 
-        int node = invite_judge(v, host, why, sizeof(why));
-        uint8_t *bytes = node < 0 ? NULL : invite_pack(v, node, &n);
+        int node = invite_authorize_host(v, host, why, sizeof(why));
+        uint8_t *bytes = node < 0 ? NULL : invite_build_bundle(v, node, &n);
         if (node >= 0 && !bytes)
                 snprintf(why, sizeof(why),
                          "%s can no longer read its configuration; run 'haven check' on that node",
                          v->config->node[v->self].name);
         if (!bytes) {
                 printf("%s sent the correct join token, but cannot join the cluster: %s\n", host, why);
-                join_talk_say_text(fd, JOIN_REFUSED, why);
+                join_ipc_send_text(fd, JOIN_MSG_REFUSED, why);
                 return -1;
         }
-        join_talk_say(fd, JOIN_PARCEL, bytes, n);
+        join_ipc_send(fd, JOIN_MSG_BUNDLE, bytes, n);
         sodium_memzero(bytes, n);
         free(bytes);
         return node;
@@ -57,10 +57,10 @@ static int answer(const struct invitation *v, int fd, char *asks)
 
 /* Writes the configuration with the new node. Fails without writing if the file has changed since the
  * invitation was made. */
-static bool write_text(const struct invitation *v)
+static bool write_updated_config(const struct invitation *v)
 {
-        char path[PATH_MAX], why[SOURCE_WHY];
-        char *now = source_read(v->path, why);
+        char path[PATH_MAX], why[SOURCE_REASON_SIZE];
+        char *now = config_source_read_file(v->path, why);
         bool same = now && strcmp(now, v->old_text) == 0;
         struct stat st;
 
@@ -76,26 +76,27 @@ static bool write_text(const struct invitation *v)
 
 /* Puts the new configuration into effect. Returns false if havend is not running on this machine. Sets
  * *ret_everywhere if the other nodes have also received the configuration. */
-static bool reload(const struct invitation *v, bool *ret_everywhere)
+static bool activate_new_config(const struct invitation *v, bool *ret_everywhere)
 {
         const char *socket = v->socket;
-        json_t *said = ask_quietly(socket, "status"), *reloaded = NULL;
+        json_t *said = cli_request_quietly(socket, "status"), *reloaded = NULL;
 
         if (!said)
                 return false;
         json_decref(said);
-        *ret_everywhere =
-                v->config->node_count > 2 && v->config->apply == APPLY_YES && apply_file(socket, v->path);
+        *ret_everywhere = v->config->node_count > 2 && v->config->apply == APPLY_YES &&
+                          cli_apply_config_file(socket, v->path);
         if (*ret_everywhere)
                 return true;
-        if (ask(socket, json_pack("{s:s}", "command", "reload"), PATIENCE_ORDER_S, &reloaded) == CLI_DONE)
+        if (cli_request(socket, json_pack("{s:s}", "command", "reload"), CLI_COMMAND_TIMEOUT_S, &reloaded) ==
+            CLI_OK)
                 printf("%s\n", json_string_value(json_object_get(reloaded, "text")));
         json_decref(reloaded);
         return true;
 }
 
 /* Prints what the operator must do on the other existing nodes, which may not know the new node yet. */
-static void tell_the_others(const struct invitation *v, int node, bool runs, bool everywhere)
+static void print_steps_for_peers(const struct invitation *v, int node, bool runs, bool everywhere)
 {
         const struct config *c = v->config;
 
@@ -108,65 +109,65 @@ static void tell_the_others(const struct invitation *v, int node, bool runs, boo
                "the new node: haven firewall | nft -f -\n");
 }
 
-static enum cli_status welcome(const struct invitation *v, int node)
+static enum cli_status complete_join(const struct invitation *v, int node)
 {
         const char *name = v->config->node[node].name;
-        bool led = invite_cluster_runs(v), runs = true, everywhere = false;
+        bool led = invite_is_cluster_started(v), runs = true, everywhere = false;
 
         printf("%s has received the configuration and the key%s\n", name,
                v->text || v->config->node_count < 3 ? ""
                                                     : "; run 'haven invite' again for each remaining node");
-        if (v->text && !write_text(v))
+        if (v->text && !write_updated_config(v))
                 return cli_fail(
                         "%s was modified in the meantime or is not writable, so the new node was not added to it. Copy the section 'node %s' into that file from the configuration on %s, then run 'haven reload'",
                         v->path, name, name);
         if (v->text) {
                 printf("added node %s to %s\n", name, v->path);
-                runs = reload(v, &everywhere);
-                tell_the_others(v, node, runs, everywhere);
+                runs = activate_new_config(v, &everywhere);
+                print_steps_for_peers(v, node, runs, everywhere);
         }
         if (!runs || !led)
-                join_print_next(!join_has_state());
-        return CLI_DONE;
+                join_print_next_steps(!join_has_persistent_state());
+        return CLI_OK;
 }
 
 /* --- waiting --- */
 
-static enum cli_status wait_for_guest(const struct invitation *v, int fd)
+static enum cli_status wait_for_joining_node(const struct invitation *v, int fd)
 {
-        enum cli_status status = CLI_NOT_DONE;
-        char lasts[DURATION_TEXT];
+        enum cli_status status = CLI_FAILED;
+        char lasts[DURATION_TEXT_SIZE];
         struct join_message m;
         int node = -1;
 
         for (bool over = false; !over; free(m.bytes)) {
                 fflush(stdout);
-                if (join_talk_hear(fd, &m) != 0)
+                if (join_ipc_receive(fd, &m) != 0)
                         return cli_fail(
                                 "haven-join exited unexpectedly; the invitation is canceled; run 'haven invite' again");
-                char *text = text_clean((char *)m.bytes);
-                over = m.kind != JOIN_TRIED && m.kind != JOIN_ASKS;
-                if (m.kind == JOIN_TRIED)
+                char *text = text_sanitize((char *)m.bytes);
+                over = m.type != JOIN_MSG_WRONG_TOKEN && m.type != JOIN_MSG_REQUEST;
+                if (m.type == JOIN_MSG_WRONG_TOKEN)
                         fprintf(stderr,
                                 "haven: rejected a wrong token from %s; the new server must use the token in the 'haven join' command shown above\n",
                                 text);
-                else if (m.kind == JOIN_ASKS)
-                        node = answer(v, fd, text);
-                else if (m.kind == JOIN_OUTCOME && node >= 0 && !text[0])
-                        status = welcome(v, node);
-                else if (m.kind == JOIN_OUTCOME)
+                else if (m.type == JOIN_MSG_REQUEST)
+                        node = answer_join_request(v, fd, text);
+                else if (m.type == JOIN_MSG_INSTALL_RESULT && node >= 0 && !text[0])
+                        status = complete_join(v, node);
+                else if (m.type == JOIN_MSG_INSTALL_RESULT)
                         cli_fail(
                                 "the new server could not join: %s; for details, see the output of 'haven join' on that server",
                                 text);
-                else if (m.kind == JOIN_LOST)
+                else if (m.type == JOIN_MSG_CONNECTION_LOST)
                         cli_fail(
                                 "the connection to %s was lost after that server received the key and the "
                                 "configuration. Run 'haven check' on that server to see whether it installed them; nothing was changed on this node",
                                 text);
-                else if (m.kind == JOIN_LATE)
+                else if (m.type == JOIN_MSG_EXPIRED)
                         cli_fail(
                                 "the invitation has expired: no server joined within %s; run 'haven invite' again for a new token",
-                                duration_readable(v->lasts, lasts));
+                                duration_format(v->lifetime, lasts));
                 else
                         cli_fail(
                                 "too many attempts to join with a wrong token; the invitation is canceled; run 'haven invite' again for a new token");
@@ -177,11 +178,11 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
 /* Opens the listening socket, bound to this node's first address only. The TCP port has the same number as
  * the UDP port of the heartbeats; if that port is unavailable, any free port is used. On failure, prints the
  * reason and returns false. */
-static bool open_door(struct invitation *v)
+static bool open_listener(struct invitation *v)
 {
         const struct config_node *self = &v->config->node[v->self];
         struct sockaddr_storage address;
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
         socklen_t size;
         int yes = 1, error = 0;
 
@@ -192,16 +193,16 @@ static bool open_door(struct invitation *v)
                 return false;
         }
         const struct ip *own = config_node_local_ip(self);
-        v->listening = socket(own->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        vrf_bind(v->listening, vrf_of(own)); /* After a failure, bind() reports the error. */
-        setsockopt(v->listening, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
+        v->listen_fd = socket(own->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        vrf_bind(v->listen_fd, vrf_for_local_address(own)); /* After a failure, bind() reports the error. */
+        setsockopt(v->listen_fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
         for (uint16_t port = v->config->port;; port = 0) {
                 size = ip_to_sockaddr(own, port, &address);
-                error = bind(v->listening, (struct sockaddr *)&address, size) == -1 ? errno : 0;
+                error = bind(v->listen_fd, (struct sockaddr *)&address, size) == -1 ? errno : 0;
                 if (port == 0 || (error != EADDRINUSE && error != EACCES))
                         break;
         }
-        if (!error && listen(v->listening, 8) == -1)
+        if (!error && listen(v->listen_fd, 8) == -1)
                 error = errno;
         if (error) {
                 cli_fail(
@@ -210,75 +211,75 @@ static bool open_door(struct invitation *v)
                 return false;
         }
         struct ip ip;
-        getsockname(v->listening, (struct sockaddr *)&address, &size);
+        getsockname(v->listen_fd, (struct sockaddr *)&address, &size);
         uint16_t port = ip_from_sockaddr((struct sockaddr *)&address, &ip);
         if (port == HAVEN_PORT)
-                snprintf(v->where, sizeof(v->where), "%s", self->address_text[0]);
+                snprintf(v->address, sizeof(v->address), "%s", self->address_text[0]);
         else if (ip.family == AF_INET6) /* Quoted, because some shells expand brackets. */
-                snprintf(v->where, sizeof(v->where), "'[%s]:%u'", self->address_text[0], port);
+                snprintf(v->address, sizeof(v->address), "'[%s]:%u'", self->address_text[0], port);
         else
-                snprintf(v->where, sizeof(v->where), "%s:%u", self->address_text[0], port);
+                snprintf(v->address, sizeof(v->address), "%s:%u", self->address_text[0], port);
         return true;
 }
 
-static void print_line(const struct invitation *v, const char *word)
+static void print_join_command(const struct invitation *v, const char *word)
 {
         const struct config *c = v->config;
         const char *before = "";
-        char lasts[DURATION_TEXT];
+        char lasts[DURATION_TEXT_SIZE];
 
         for (int i = 0; i < (int)c->node_count; i++)
-                if (i != v->self && (v->guest < 0 || i == v->guest)) {
+                if (i != v->self && (v->invited_node < 0 || i == v->invited_node)) {
                         printf("%s%s", before, c->node[i].name);
                         before = " or ";
                 }
         printf(" can join cluster %s once within %s. Run this command on the new server:\n\n"
                "    haven join %s %s\n\n"
                "Waiting for the server to join. Press Ctrl-C to cancel the invitation.\n",
-               c->cluster, duration_readable(v->lasts, lasts), v->where, word);
-        result_progress(json_pack("{s:s, s:s}", "address", v->where, "token", word));
+               c->cluster, duration_format(v->lifetime, lasts), v->address, word);
+        cli_result_print_progress(json_pack("{s:s, s:s}", "address", v->address, "token", word));
 }
 
-static enum cli_status invite(struct invitation *v)
+static enum cli_status run_invitation(struct invitation *v)
 {
-        char lasts[24], word[JOIN_WORD];
+        char lasts[24], word[JOIN_TOKEN_SIZE];
         char *argv[] = {"haven-join", "listen", lasts, NULL};
         pid_t pid;
 
-        if (!open_door(v))
-                return CLI_NOT_DONE;
-        snprintf(lasts, sizeof(lasts), "%" PRId64 "us", v->lasts.us);
-        int fd = join_start(argv, v->listening, &pid);
-        close(v->listening);
+        if (!open_listener(v))
+                return CLI_FAILED;
+        snprintf(lasts, sizeof(lasts), "%" PRId64 "us", v->lifetime.us);
+        int fd = join_start_helper(argv, v->listen_fd, &pid);
+        close(v->listen_fd);
         if (fd < 0)
                 return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
                                 strerror(-fd));
-        join_word_make(word);
-        join_talk_say_text(fd, JOIN_WORD_IS, word);
-        print_line(v, word);
+        join_token_generate(word);
+        join_ipc_send_text(fd, JOIN_MSG_TOKEN, word);
+        print_join_command(v, word);
         sodium_memzero(word, sizeof(word));
-        enum cli_status status = wait_for_guest(v, fd);
-        join_end(fd, pid);
+        enum cli_status status = wait_for_joining_node(v, fd);
+        join_stop_helper(fd, pid);
         return status;
 }
 
 /* Checks that the cluster key exists. On the first node of a new cluster, creates a missing key as `haven
  * keygen` does. */
-static bool has_key(const struct invitation *v)
+static bool ensure_cluster_key(const struct invitation *v)
 {
         const struct config *c = v->config;
-        char why[KEY_REASON];
+        char why[KEY_ERROR_SIZE];
         struct keyring keys = {.count = 1};
 
         int error = key_load(c->key_path, &keys, why);
-        if (error == -ENOENT && !invite_cluster_runs(v)) {
+        if (error == -ENOENT && !invite_is_cluster_started(v)) {
                 keys.count = 1;
                 key_generate(1, &keys.key[0]);
                 error = key_save(c->key_path, &keys);
                 snprintf(why, sizeof(why), "%s: %s", c->key_path, strerror(-error));
                 if (!error) {
                         printf("created the cluster key %s\n", c->key_path);
-                        result_changed();
+                        cli_result_mark_changed();
                 }
         }
         key_wipe(&keys);
@@ -290,21 +291,24 @@ static bool has_key(const struct invitation *v)
 enum cli_status command_invite(const struct command *command, const struct arguments *a)
 {
         const char *within = a->value[OPTION_WITHIN];
-        struct invitation v = {
-                .socket = a->socket, .path = offline_config_path(), .guest = -1, .lasts = LASTS};
-        enum cli_status status = CLI_NOT_DONE;
+        struct invitation v = {.socket = a->socket,
+                               .path = cli_default_config_path(),
+                               .invited_node = -1,
+                               .lifetime = INVITE_LIFETIME_DEFAULT};
+        enum cli_status status = CLI_FAILED;
         char self[NAME_SIZE];
 
-        if (within &&
-            (span_parse(within, &v.lasts) != 0 || v.lasts.us < span_s(1).us || v.lasts.us > LASTS_MOST.us))
+        if (within && (span_parse(within, &v.lifetime) != 0 || v.lifetime.us < span_s(1).us ||
+                       v.lifetime.us > INVITE_LIFETIME_MAX.us))
                 return command_usage_error(
                         command, "--within: '%s' is not a duration between 1s and 1h, such as 30m", within);
-        v.config = offline_config_at(NULL);
+        v.config = cli_load_config_file(NULL);
         if (!v.config || sodium_init() == -1)
-                return CLI_NOT_DONE;
-        if (offline_node(a, v.config, self) && invite_choose(&v, a, self) && has_key(&v)) {
+                return CLI_FAILED;
+        if (cli_get_local_node_name(a, v.config, self) && invite_select_node(&v, a, self) &&
+            ensure_cluster_key(&v)) {
                 v.self = config_find_node(v.config, self);
-                status = result_changed_if_done(invite(&v));
+                status = cli_result_mark_changed_if_ok(run_invitation(&v));
         }
         config_free(v.config);
         free(v.old_text);

@@ -3,8 +3,8 @@
 
 #include "base/instant.h"
 #include "base/net/ip.h"
-#include "tools/cli/cli.h"
 #include "config/config.h"
+#include "tools/cli/cli.h"
 
 struct invitation {
         const char *socket, *path;
@@ -12,25 +12,25 @@ struct invitation {
         char *old_text; /* the original text of the main file if that file must change; otherwise NULL */
         char *text;
         int self;
-        int guest; /* the invited node, as an index into `config->node`; -1 admits any configured node */
-        int listening;
-        span lasts;
-        char where[IP_TEXT + 12]; /* this node's address, as the user must type it for `haven join` */
+        int invited_node; /* the invited node, as an index into `config->node`; -1 admits any configured node */
+        int listen_fd;
+        span lifetime;
+        char address[IP_TEXT_SIZE + 12]; /* this node's address, as the user must type it for `haven join` */
 };
 
 /* --- admission.c --- */
 /* Selects the invited node from the command's arguments. `self` is this node's name. On failure, prints the
  * reason and returns false. */
-bool invite_choose(struct invitation *v, const struct arguments *a, const char *self);
+bool invite_select_node(struct invitation *v, const struct arguments *a, const char *self);
 /* Decides whether the machine with the host name `host` may join. If so, returns the index of its node in
  * `v->config`. Otherwise writes the reason to `why` and returns -1. */
-int invite_judge(const struct invitation *v, const char *host, char *why, size_t size);
+int invite_authorize_host(const struct invitation *v, const char *host, char *why, size_t size);
 
 /* --- bundle_build.c --- */
 /* Returns true if the cluster has ever had a leader, which means that it has already been started. A node
  * that joins such a cluster must not run `haven init`, but waits until the other nodes accept it as a
  * voter. */
-bool invite_cluster_runs(const struct invitation *v);
+bool invite_is_cluster_started(const struct invitation *v);
 /* Returns the encoded parcel (the cluster key and the configuration files; see bundle.h) for `node`. The
  * caller frees it. Returns NULL if a file cannot be read or the parcel is too large. */
-uint8_t *invite_pack(const struct invitation *v, int node, size_t *ret_n);
+uint8_t *invite_build_bundle(const struct invitation *v, int node, size_t *ret_n);

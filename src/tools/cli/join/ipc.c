@@ -10,11 +10,11 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define HEAD 5 /* size of the message header: kind u8, length u32 */
+#define HEADER_SIZE 5 /* size of the message header: kind u8, length u32 */
 
 /* Waits for `events` on `fd`. Returns 0 if the socket is ready or has an error that the next call will
  * report, and otherwise a negative errno. */
-static int wait_for(int fd, short events, instant until)
+static int wait_for_socket(int fd, short events, instant until)
 {
         struct pollfd p = {.fd = fd, .events = events};
 
@@ -30,7 +30,7 @@ static int wait_for(int fd, short events, instant until)
         }
 }
 
-int join_read(int fd, void *bytes, size_t n, instant until)
+int join_read_exact(int fd, void *bytes, size_t n, instant until)
 {
         for (size_t done = 0; done < n;) {
                 ssize_t r = recv(fd, (uint8_t *)bytes + done, n - done, MSG_DONTWAIT);
@@ -38,7 +38,7 @@ int join_read(int fd, void *bytes, size_t n, instant until)
                         return -ENODATA;
                 if (r == -1 && errno != EAGAIN && errno != EINTR)
                         return -errno;
-                int error = r == -1 ? wait_for(fd, POLLIN, until) : 0;
+                int error = r == -1 ? wait_for_socket(fd, POLLIN, until) : 0;
                 if (error)
                         return error;
                 done += r > 0 ? (size_t)r : 0;
@@ -46,13 +46,13 @@ int join_read(int fd, void *bytes, size_t n, instant until)
         return 0;
 }
 
-int join_write(int fd, const void *bytes, size_t n, instant until)
+int join_write_all(int fd, const void *bytes, size_t n, instant until)
 {
         for (size_t done = 0; done < n;) {
                 ssize_t r = send(fd, (const uint8_t *)bytes + done, n - done, MSG_DONTWAIT | MSG_NOSIGNAL);
                 if (r == -1 && errno != EAGAIN && errno != EINTR)
                         return -errno;
-                int error = r == -1 ? wait_for(fd, POLLOUT, until) : 0;
+                int error = r == -1 ? wait_for_socket(fd, POLLOUT, until) : 0;
                 if (error)
                         return error;
                 done += r > 0 ? (size_t)r : 0;
@@ -62,42 +62,42 @@ int join_write(int fd, const void *bytes, size_t n, instant until)
 
 /* Returns a deadline that is practically unlimited, because the two processes trust each other to make
  * progress. */
-static instant one_day(void)
+static instant distant_deadline(void)
 {
         return instant_add(instant_now(), span_s(24 * 60 * 60));
 }
 
-int join_talk_say(int fd, enum join_talk kind, const void *bytes, size_t n)
+int join_ipc_send(int fd, enum join_message_type kind, const void *bytes, size_t n)
 {
-        uint8_t head[HEAD];
-        struct writer w;
+        uint8_t head[HEADER_SIZE];
+        struct state_writer w;
 
         writer_init(&w, head, sizeof(head));
-        put_u8(&w, (uint8_t)kind);
-        put_u32(&w, (uint32_t)n);
-        int error = join_write(fd, head, sizeof(head), one_day());
-        return error ? error : join_write(fd, bytes, n, one_day());
+        writer_put_u8(&w, (uint8_t)kind);
+        writer_put_u32(&w, (uint32_t)n);
+        int error = join_write_all(fd, head, sizeof(head), distant_deadline());
+        return error ? error : join_write_all(fd, bytes, n, distant_deadline());
 }
 
-int join_talk_say_text(int fd, enum join_talk kind, const char *text)
+int join_ipc_send_text(int fd, enum join_message_type kind, const char *text)
 {
-        return join_talk_say(fd, kind, text, strlen(text));
+        return join_ipc_send(fd, kind, text, strlen(text));
 }
 
-int join_talk_hear(int fd, struct join_message *ret_message)
+int join_ipc_receive(int fd, struct join_message *ret_message)
 {
-        uint8_t head[HEAD];
+        uint8_t head[HEADER_SIZE];
         struct reader r;
-        int error = join_read(fd, head, sizeof(head), one_day());
+        int error = join_read_exact(fd, head, sizeof(head), distant_deadline());
 
         if (error)
                 return error;
         reader_init(&r, head, sizeof(head));
-        struct join_message m = {.kind = get_u8(&r), .n = get_u32(&r)};
-        if (m.kind >= JOIN_TALKS || m.n > JOIN_BYTES_MAX)
+        struct join_message m = {.type = reader_get_u8(&r), .size = reader_get_u32(&r)};
+        if (m.type >= JOIN_MSG_TYPE_COUNT || m.size > JOIN_MESSAGE_SIZE_MAX)
                 return -EBADMSG;
-        m.bytes = calloc(m.n + 1, 1);
-        error = m.bytes ? join_read(fd, m.bytes, m.n, one_day()) : -ENOMEM;
+        m.bytes = calloc(m.size + 1, 1);
+        error = m.bytes ? join_read_exact(fd, m.bytes, m.size, distant_deadline()) : -ENOMEM;
         if (error)
                 free(m.bytes);
         else

@@ -8,43 +8,43 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define JOIN_TALK_FD   3 /* the socket to the parent, in haven-join */
+#define JOIN_IPC_FD    3 /* the socket to the parent, in haven-join */
 #define JOIN_LISTEN_FD 4 /* the listening socket, which the parent has bound */
 /* Maximum size of a message: twice the maximum size of a configuration file. */
-#define JOIN_BYTES_MAX (16 * 1024 * 1024)
+#define JOIN_MESSAGE_SIZE_MAX (16 * 1024 * 1024)
 
-enum join_talk {
-        JOIN_WORD_IS, /* first message to haven-join: the join token */
+enum join_message_type {
+        JOIN_MSG_TOKEN, /* first message to haven-join: the join token */
         /* Second message to haven-join in client mode: "HOST ADDRESS PORT". HOST is the local host name, and
          * ADDRESS and PORT say where to connect. */
-        JOIN_CALL,
-        JOIN_TRIED, /* from the listener: the ADDRESS of a client that did not know the token */
-        /* From the listener: "HOST ADDRESS" of a client that knows the token. The answer is JOIN_PARCEL or
-         * JOIN_REFUSED. */
-        JOIN_ASKS,
-        JOIN_PARCEL,   /* the files for the new server (bundle.h) */
-        JOIN_REFUSED,  /* the reason why the new server is refused; the token stays valid */
-        JOIN_FAILED,   /* from the client: the reason why it failed */
-        JOIN_OUTCOME,  /* the result of installing the parcel: "" on success, otherwise the reason */
-        JOIN_LOST,     /* from the listener: the connection was lost during or after sending the parcel */
-        JOIN_TOO_MANY, /* from the listener: too many wrong tokens; the listener exits */
-        JOIN_LATE,     /* from the listener: the invitation has expired; the listener exits */
-        JOIN_TALKS
+        JOIN_MSG_CONNECT,
+        JOIN_MSG_WRONG_TOKEN, /* from the listener: the ADDRESS of a client that did not know the token */
+        /* From the listener: "HOST ADDRESS" of a client that knows the token. The answer is JOIN_MSG_BUNDLE or
+         * JOIN_MSG_REFUSED. */
+        JOIN_MSG_REQUEST,
+        JOIN_MSG_BUNDLE,         /* the files for the new server (bundle.h) */
+        JOIN_MSG_REFUSED,        /* the reason why the new server is refused; the token stays valid */
+        JOIN_MSG_FAILED,         /* from the client: the reason why it failed */
+        JOIN_MSG_INSTALL_RESULT, /* the result of installing the parcel: "" on success, otherwise the reason */
+        JOIN_MSG_CONNECTION_LOST, /* from the listener: the connection was lost during or after sending the parcel */
+        JOIN_MSG_TOO_MANY_TRIES, /* from the listener: too many wrong tokens; the listener exits */
+        JOIN_MSG_EXPIRED,        /* from the listener: the invitation has expired; the listener exits */
+        JOIN_MSG_TYPE_COUNT
 };
 
 struct join_message {
-        enum join_talk kind;
-        size_t n;
-        uint8_t *bytes; /* `n` bytes followed by a NUL; the receiver frees them */
+        enum join_message_type type;
+        size_t size;
+        uint8_t *bytes; /* `size` bytes followed by a NUL; the receiver frees them */
 };
 
 /* Send one message. Return 0 or a negative errno. */
-int join_talk_say(int fd, enum join_talk kind, const void *bytes, size_t n);
-int join_talk_say_text(int fd, enum join_talk kind, const char *text);
+int join_ipc_send(int fd, enum join_message_type kind, const void *bytes, size_t n);
+int join_ipc_send_text(int fd, enum join_message_type kind, const char *text);
 /* Waits for the next message. Returns 0, -ENODATA if the peer has exited, or another negative errno. */
-int join_talk_hear(int fd, struct join_message *ret_message);
+int join_ipc_receive(int fd, struct join_message *ret_message);
 
 /* Read or write exactly `n` bytes before the deadline `until`. Return 0, -ETIMEDOUT, -ENODATA if the peer has
  * closed the connection, or another negative errno. The descriptor need not be non-blocking. */
-int join_read(int fd, void *bytes, size_t n, instant until);
-int join_write(int fd, const void *bytes, size_t n, instant until);
+int join_read_exact(int fd, void *bytes, size_t n, instant until);
+int join_write_all(int fd, const void *bytes, size_t n, instant until);

@@ -11,13 +11,13 @@
 /* Starts haven-join, which exits when the calling process does. `listening` is a listening socket that the
  * helper inherits as descriptor 4, or -1 if there is none. Returns the caller's end of a socket pair that is
  * connected to the helper, or a negative errno. */
-int join_start(char *const *argv, int listening, pid_t *ret_pid);
+int join_start_helper(char *const *argv, int listening, pid_t *ret_pid);
 /* Closes the socket to haven-join, and waits until the helper has exited. */
-void join_end(int fd, pid_t pid);
+void join_stop_helper(int fd, pid_t pid);
 
 /* Prints the commands that start havend on this machine. With `init`, they include `haven init`, which
  * creates the persistent state. */
-void join_print_next(bool init);
+void join_print_next_steps(bool init);
 /* Returns true if the state directory holds valid persistent state, which a node needs in order to vote in
  * leader elections. */
-bool join_has_state(void);
+bool join_has_persistent_state(void);

@@ -1,9 +1,9 @@
 /* `haven join`: fetches the cluster key and the configuration from the inviting node, and installs them. The
  * helper haven-join (helper_client.c) handles the network. */
 #include "tools/cli/connection.h"
-#include "tools/cli/join/join.h"
 #include "tools/cli/join/bundle.h"
 #include "tools/cli/join/install.h"
+#include "tools/cli/join/join.h"
 #include "tools/cli/join/token.h"
 #include "tools/cli/offline.h"
 
@@ -19,16 +19,16 @@
 #include <string.h>
 #include <unistd.h>
 
-static void on_mistake(void *user, const char *file, int line, const char *text)
+static void on_config_error(void *user, const char *file, int line, const char *text)
 {
-        config_print_mistake(stderr, file, line, text);
+        config_print_error(stderr, file, line, text);
 }
 
 /* --- arguments --- */
 
 /* Parses the address that the user typed, and builds the message "HOST ADDRESS PORT" for haven-join. Returns
  * false if the address is invalid. */
-static bool say_where(const char *typed, char *text, size_t size)
+static bool format_connect_message(const char *typed, char *text, size_t size)
 {
         char host[HOST_NAME_MAX + 1] = "", where[256];
         unsigned port = HAVEN_PORT;
@@ -57,22 +57,22 @@ static bool say_where(const char *typed, char *text, size_t size)
 
 /* Reads the join token from the second argument or, if there is none, from standard input. The latter keeps
  * the token out of the process list. Returns false if the token is mistyped. */
-static bool take_word(const struct arguments *a, char word[static JOIN_WORD])
+static bool read_join_token(const struct arguments *a, char word[static JOIN_TOKEN_SIZE])
 {
         char typed[128] = "";
 
         if (a->count > 1)
-                return join_word_read(a->word[1], word);
+                return join_token_parse(a->positional[1], word);
         if (isatty(STDIN_FILENO))
-                result_prompt(stderr, "token: ");
-        return fgets(typed, sizeof(typed), stdin) && join_word_read(typed, word);
+                cli_print_prompt(stderr, "token: ");
+        return fgets(typed, sizeof(typed), stdin) && join_token_parse(typed, word);
 }
 
 /* --- installing the parcel --- */
 
 /* Computes the local path of a file in the parcel. A relative name is resolved against the directory of the
  * main file `first`, and "" is the main file itself. */
-static int find_path(const char *first, const char *name, char path[static PATH_SIZE])
+static int resolve_local_path(const char *first, const char *name, char path[static PATH_SIZE])
 {
         const char *slash = strrchr(first, '/');
         int n = !name[0] ? snprintf(path, PATH_SIZE, "%s", first)
@@ -83,93 +83,96 @@ static int find_path(const char *first, const char *name, char path[static PATH_
         return n < PATH_SIZE ? 0 : -ENAMETOOLONG;
 }
 
-struct taking {
-        const struct join_parcel *parcel;
-        struct places places;
+struct install_context {
+        const struct join_bundle *bundle;
+        struct join_undo_log undo_log;
         struct config *config;
         /* this machine already had the same cluster key, so any persistent state here belongs to this
          * cluster */
-        bool known;
-        char why[PATH_SIZE + 160]; /* the reason for a failure; "" on success */
+        bool had_same_key;
+        char error[PATH_SIZE + 160]; /* the reason for a failure; "" on success */
 };
 
-static bool fail(struct taking *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static bool set_install_error(struct install_context *t, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 
-static bool fail(struct taking *t, const char *format, ...)
+static bool set_install_error(struct install_context *t, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        vsnprintf(t->why, sizeof(t->why), format, args);
+        vsnprintf(t->error, sizeof(t->error), format, args);
         va_end(args);
         return false;
 }
 
-static bool put(struct taking *t, const char *path, const struct join_file *f, unsigned mode)
+static bool install_bundle_file(struct install_context *t, const char *path, const struct join_file *f,
+                                unsigned mode)
 {
-        int error = place_file(&t->places, path, f->bytes, f->n, mode);
+        int error = join_install_file(&t->undo_log, path, f->bytes, f->size, mode);
 
-        return error ? fail(t, "%s: %s", path, strerror(-error)) : true;
+        return error ? set_install_error(t, "%s: %s", path, strerror(-error)) : true;
 }
 
-static bool put_configuration(struct taking *t)
+static bool install_config_files(struct install_context *t)
 {
-        const char *first = offline_config_path();
+        const char *first = cli_default_config_path();
         char path[PATH_SIZE];
 
-        for (size_t i = 0; i < t->parcel->file_count; i++) {
-                const struct join_file *f = &t->parcel->file[i];
-                if (find_path(first, f->path, path) < 0)
-                        return fail(t, "%s: %s", f->path, strerror(ENAMETOOLONG));
-                if (!put(t, path, f, 0400 | (f->mode & 0644)))
+        for (size_t i = 0; i < t->bundle->file_count; i++) {
+                const struct join_file *f = &t->bundle->file[i];
+                if (resolve_local_path(first, f->path, path) < 0)
+                        return set_install_error(t, "%s: %s", f->path, strerror(ENAMETOOLONG));
+                if (!install_bundle_file(t, path, f, 0400 | (f->mode & 0644)))
                         return false;
         }
-        t->config = config_load(first, on_mistake, NULL);
+        t->config = config_load(first, on_config_error, NULL);
         if (!t->config)
-                return fail(
+                return set_install_error(
                         t,
                         "haven " HAVEN_VERSION
                         " rejects the received configuration (see the errors above); if %s runs a newer version of haven, install that version on this machine",
-                        t->parcel->from);
+                        t->bundle->inviter);
         return true;
 }
 
-static bool put_key(struct taking *t)
+static bool install_cluster_key(struct install_context *t)
 {
         const char *path = t->config->key_path;
-        size_t before = t->places.count;
+        size_t before = t->undo_log.count;
 
-        if (!put(t, path, &t->parcel->key, 0600))
+        if (!install_bundle_file(t, path, &t->bundle->key, 0600))
                 return false;
-        t->known = t->places.count > before && !t->places.place[before].fresh;
+        t->had_same_key = t->undo_log.count > before && !t->undo_log.entry[before].created;
         return true;
 }
 
 /* Moves the existing persistent state to a backup, unless this machine already had this cluster's key. Such
  * state belongs to another cluster, whose votes and alert state would be meaningless in this one. */
-static bool forget_other_cluster(struct taking *t)
+static bool move_old_cluster_state(struct install_context *t)
 {
-        static const char *const names[] = {PATH_CLUSTER, "watch"};
+        static const char *const names[] = {PATH_CLUSTER_STATE, "watch"};
         char path[PATH_SIZE];
 
-        for (size_t i = 0; !t->known && i < COUNT(names); i++) {
+        for (size_t i = 0; !t->had_same_key && i < ARRAY_SIZE(names); i++) {
                 path_join(CLI_STATE_DIR, names[i], path);
-                int error = place_nothing(&t->places, path);
+                int error = join_move_to_backup(&t->undo_log, path);
                 if (error)
-                        return fail(t, "%s: %s", path, strerror(-error));
+                        return set_install_error(t, "%s: %s", path, strerror(-error));
         }
         return true;
 }
 
-static bool check(struct taking *t)
+static bool check_installed_config(struct install_context *t)
 {
         fflush(stdout);
-        return command_check(command_find("check"), &(struct arguments){0}) == CLI_DONE ||
-               fail(t,
-                    "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
+        return command_check(command_find("check"), &(struct arguments){0}) == CLI_OK ||
+               set_install_error(
+                       t,
+                       "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
 }
 
-static void print_needs(const struct taking *t)
+static void print_prerequisites(const struct install_context *t)
 {
         const struct config *c = t->config;
         const char *before = "services that only haven may start (do not enable them in systemd): ";
@@ -184,65 +187,67 @@ static void print_needs(const struct taking *t)
                 putchar('\n');
 }
 
-static enum cli_status take(const struct join_message *m, int fd)
+static enum cli_status install_bundle(const struct join_message *m, int fd)
 {
-        struct join_parcel p;
-        struct taking t = {.parcel = &p};
+        struct join_bundle p;
+        struct install_context t = {.bundle = &p};
 
-        if (join_parcel_decode(m->bytes, m->n, &p) != 0)
+        if (join_bundle_decode(m->bytes, m->size, &p) != 0)
                 return cli_fail(
                         "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
-        bool good = put_configuration(&t) && put_key(&t) && forget_other_cluster(&t) && check(&t);
+        bool good = install_config_files(&t) && install_cluster_key(&t) && move_old_cluster_state(&t) &&
+                    check_installed_config(&t);
         if (!good)
-                places_undo(&t.places);
-        join_talk_say_text(fd, JOIN_OUTCOME, t.why);
+                join_undo_install(&t.undo_log);
+        join_ipc_send_text(fd, JOIN_MSG_INSTALL_RESULT, t.error);
         if (!good) {
                 config_free(t.config);
-                return cli_fail("cannot join, and nothing was changed on this machine: %s", t.why);
+                return cli_fail("cannot join, and nothing was changed on this machine: %s", t.error);
         }
-        result_changed();
+        cli_result_mark_changed();
         printf("this machine is now node %s of cluster %s\n", p.node, p.cluster);
-        for (size_t i = 0; i < t.places.count; i++)
-                if (t.places.place[i].aside[0])
-                        printf("the previous %s was saved as %s\n", t.places.place[i].path,
-                               t.places.place[i].aside);
-        print_needs(&t);
-        join_print_next(!p.runs && !join_has_state());
+        for (size_t i = 0; i < t.undo_log.count; i++)
+                if (t.undo_log.entry[i].backup_path[0])
+                        printf("the previous %s was saved as %s\n", t.undo_log.entry[i].path,
+                               t.undo_log.entry[i].backup_path);
+        print_prerequisites(&t);
+        join_print_next_steps(!p.cluster_started && !join_has_persistent_state());
         config_free(t.config);
-        return CLI_DONE;
+        return CLI_OK;
 }
 
 /* --- the command --- */
 
-static enum cli_status fetch(const char *word, const char *hello)
+static enum cli_status fetch_and_install_bundle(const char *word, const char *hello)
 {
         char *argv[] = {"haven-join", "call", NULL};
         struct join_message m;
         enum cli_status status;
         pid_t pid;
 
-        int fd = join_start(argv, -1, &pid);
+        int fd = join_start_helper(argv, -1, &pid);
         if (fd < 0)
                 return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
                                 strerror(-fd));
-        join_talk_say_text(fd, JOIN_WORD_IS, word);
-        join_talk_say_text(fd, JOIN_CALL, hello);
-        int error = join_talk_hear(fd, &m);
+        join_ipc_send_text(fd, JOIN_MSG_TOKEN, word);
+        join_ipc_send_text(fd, JOIN_MSG_CONNECT, hello);
+        int error = join_ipc_receive(fd, &m);
         if (error) {
                 status = cli_fail("haven-join exited unexpectedly");
         } else {
-                status = m.kind == JOIN_PARCEL ? take(&m, fd) : cli_fail("%s", text_clean((char *)m.bytes));
-                sodium_memzero(m.bytes, m.n);
+                status = m.type == JOIN_MSG_BUNDLE ? install_bundle(&m, fd)
+                                                   : cli_fail("%s", text_sanitize((char *)m.bytes));
+                sodium_memzero(m.bytes, m.size);
                 free(m.bytes);
         }
-        join_end(fd, pid);
+        join_stop_helper(fd, pid);
         return status;
 }
 
 enum cli_status command_join_cluster(const struct command *command, const struct arguments *a)
 {
-        char word[JOIN_WORD], hello[HOST_NAME_MAX + 300];
-        json_t *runs = ask_quietly(a->socket, "status");
+        char word[JOIN_TOKEN_SIZE], hello[HOST_NAME_MAX + 300];
+        json_t *runs = cli_request_quietly(a->socket, "status");
 
         if (runs) {
                 json_decref(runs);
@@ -252,17 +257,17 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         }
         if (geteuid() != 0)
                 return cli_fail("only root can join a cluster; try again with sudo");
-        if (!say_where(a->word[0], hello, sizeof(hello)))
+        if (!format_connect_message(a->positional[0], hello, sizeof(hello)))
                 return command_usage_error(
                         command, "'%s' is not a valid address; use the address that 'haven invite' printed",
-                        a->word[0]);
+                        a->positional[0]);
         if (sodium_init() == -1)
                 return cli_fail(
                         "cannot initialize the random number generator (libsodium), which is needed to encrypt the connection; check that /dev/urandom is readable");
-        if (!take_word(a, word))
+        if (!read_join_token(a, word))
                 return cli_fail(
                         "the token is mistyped; compare it with the command that 'haven invite' printed");
-        enum cli_status status = fetch(word, hello);
+        enum cli_status status = fetch_and_install_bundle(word, hello);
         sodium_memzero(word, sizeof(word));
         return status;
 }

@@ -5,69 +5,69 @@
 #include <sodium.h>
 #include <string.h>
 
-#define SYMBOLS 18
-#define PART    6 /* symbols between two hyphens */
+#define TOKEN_SYMBOLS     18
+#define SYMBOLS_PER_GROUP 6 /* symbols between two hyphens */
 /* size of the alphabet; a prime, so that any wrong symbol and any swap of two symbols changes the checksum */
-#define BASE 29
+#define ALPHABET_SIZE 29
 
-static const char alphabet[BASE + 1] = "0123456789acdefghjkmnpqrtvwxy";
-static const char taken_for[][2] = {{'o', '0'}, {'i', '1'}, {'l', '1'}, {'z', '2'},
-                                    {'s', '5'}, {'b', '8'}, {'u', 'v'}};
+static const char alphabet[ALPHABET_SIZE + 1] = "0123456789acdefghjkmnpqrtvwxy";
+static const char lookalike_chars[][2] = {{'o', '0'}, {'i', '1'}, {'l', '1'}, {'z', '2'},
+                                          {'s', '5'}, {'b', '8'}, {'u', 'v'}};
 
-static int value_of(char c)
+static int decode_symbol(char c)
 {
         c = (char)tolower((unsigned char)c);
-        for (size_t i = 0; i < sizeof(taken_for) / sizeof(taken_for[0]); i++)
-                if (taken_for[i][0] == c)
-                        c = taken_for[i][1];
+        for (size_t i = 0; i < sizeof(lookalike_chars) / sizeof(lookalike_chars[0]); i++)
+                if (lookalike_chars[i][0] == c)
+                        c = lookalike_chars[i][1];
         const char *at = c ? strchr(alphabet, c) : NULL;
         return at ? (int)(at - alphabet) : -1;
 }
 
-static int sum(const int value[static SYMBOLS])
+static int compute_checksum(const int value[static TOKEN_SYMBOLS])
 {
         int s = 0;
 
-        for (int i = 0; i < SYMBOLS - 1; i++)
+        for (int i = 0; i < TOKEN_SYMBOLS - 1; i++)
                 s += (i + 1) * value[i];
-        return s % BASE;
+        return s % ALPHABET_SIZE;
 }
 
-static void write_word(const int value[static SYMBOLS], char *to)
+static void format_token(const int value[static TOKEN_SYMBOLS], char *to)
 {
-        for (int i = 0; i < SYMBOLS; i++) {
-                if (i > 0 && i % PART == 0)
+        for (int i = 0; i < TOKEN_SYMBOLS; i++) {
+                if (i > 0 && i % SYMBOLS_PER_GROUP == 0)
                         *to++ = '-';
                 *to++ = alphabet[value[i]];
         }
         *to = '\0';
 }
 
-void join_word_make(char word[static JOIN_WORD])
+void join_token_generate(char word[static JOIN_TOKEN_SIZE])
 {
-        int value[SYMBOLS];
+        int value[TOKEN_SYMBOLS];
 
-        for (int i = 0; i < SYMBOLS - 1; i++)
-                value[i] = (int)randombytes_uniform(BASE);
-        value[SYMBOLS - 1] = sum(value);
-        write_word(value, word);
+        for (int i = 0; i < TOKEN_SYMBOLS - 1; i++)
+                value[i] = (int)randombytes_uniform(ALPHABET_SIZE);
+        value[TOKEN_SYMBOLS - 1] = compute_checksum(value);
+        format_token(value, word);
         sodium_memzero(value, sizeof(value));
 }
 
-bool join_word_read(const char *typed, char word[static JOIN_WORD])
+bool join_token_parse(const char *typed, char word[static JOIN_TOKEN_SIZE])
 {
-        int value[SYMBOLS], n = 0;
+        int value[TOKEN_SYMBOLS], n = 0;
 
         for (; *typed; typed++) {
                 if (strchr("- \t\r\n", *typed))
                         continue;
-                int v = value_of(*typed);
-                if (v < 0 || n == SYMBOLS)
+                int v = decode_symbol(*typed);
+                if (v < 0 || n == TOKEN_SYMBOLS)
                         return false;
                 value[n++] = v;
         }
-        if (n != SYMBOLS || value[SYMBOLS - 1] != sum(value))
+        if (n != TOKEN_SYMBOLS || value[TOKEN_SYMBOLS - 1] != compute_checksum(value))
                 return false;
-        write_word(value, word);
+        format_token(value, word);
         return true;
 }

@@ -8,10 +8,10 @@
 
 #include <stdbool.h>
 
-#define JOIN_WORD 21 /* buffer size, including the hyphens and the terminating NUL */
+#define JOIN_TOKEN_SIZE 21 /* buffer size, including the hyphens and the terminating NUL */
 
 /* Generates a random token. sodium_init() must have been called. */
-void join_word_make(char word[static JOIN_WORD]);
-/* Converts a typed token to the form that join_word_make() produces. Case, hyphens and whitespace are
+void join_token_generate(char word[static JOIN_TOKEN_SIZE]);
+/* Converts a typed token to the form that join_token_generate() produces. Case, hyphens and whitespace are
  * ignored. Returns false if the token is mistyped. */
-bool join_word_read(const char *typed, char word[static JOIN_WORD]);
+bool join_token_parse(const char *typed, char word[static JOIN_TOKEN_SIZE]);

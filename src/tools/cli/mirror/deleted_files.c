@@ -2,14 +2,14 @@
  * mirror still keep. */
 #include "tools/cli/mirror/mirror.h"
 
-#include "base/net/ip.h"
 #include "base/json.h"
+#include "base/net/ip.h"
 #include "base/text.h"
 
 #include <string.h>
 #include <time.h>
 
-static json_t *new_request(const struct mirror_run *run, const char *operation)
+static json_t *new_request(const struct cli_mirror_context *run, const char *operation)
 {
         span since = {0};
 
@@ -19,7 +19,7 @@ static json_t *new_request(const struct mirror_run *run, const char *operation)
                          (json_int_t)((since.us + 999) / 1000));
 }
 
-static void print_deleted(const struct mirror_run *run, const json_t *row)
+static void print_deleted_file(const struct cli_mirror_context *run, const json_t *row)
 {
         time_t when = (time_t)json_get_integer(row, "deleted");
         char date[32] = "";
@@ -28,23 +28,23 @@ static void print_deleted(const struct mirror_run *run, const json_t *row)
         if (localtime_r(&when, &tm))
                 strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &tm);
         printf("%s  %12lld  %s  ", date, json_get_integer(row, "size"), json_get_string(row, "node"));
-        mirror_print_path(run, row);
+        cli_mirror_print_path(run, row);
         puts(strcmp(json_get_string(row, "type"), "directory") == 0 ? "/" : "");
 }
 
-void mirror_deleted(struct mirror_run *run)
+void cli_mirror_list_deleted(struct cli_mirror_context *run)
 {
-        mirror_print_rows(run, new_request(run, "deleted"), print_deleted,
-                          "no matching deleted files are kept on any node");
+        cli_mirror_query_and_print(run, new_request(run, "deleted"), print_deleted_file,
+                                   "no matching deleted files are kept on any node");
 }
 
-static json_t *list_nodes(const struct mirror_run *run)
+static json_t *group_nodes_to_json(const struct cli_mirror_context *run)
 {
         json_t *nodes = json_array();
 
         for (size_t i = 0; i < run->group->node_count; i++) {
                 const struct config_node *node = &run->config->node[run->group->node[i]];
-                char address[IP_TEXT] = "-";
+                char address[IP_TEXT_SIZE] = "-";
 
                 if (config_node_ip(node))
                         ip_format(config_node_ip(node), address);
@@ -55,12 +55,12 @@ static json_t *list_nodes(const struct mirror_run *run)
 
 /* Appends a row of the reply to the array `user`. The rows are printed only after the whole reply has
  * arrived, so that a slow reader of the output, such as a pager, cannot block haven-mirror on the primary. */
-static void add_row(struct mirror_run *run, const json_t *row, void *user)
+static void add_row(struct cli_mirror_context *run, const json_t *row, void *user)
 {
         json_array_append_new(user, json_deep_copy(row));
 }
 
-static size_t print_results(const struct mirror_run *run, const json_t *rows, const char *state)
+static size_t print_results(const struct cli_mirror_context *run, const json_t *rows, const char *state)
 {
         const json_t *row;
         size_t i, count = 0;
@@ -71,24 +71,24 @@ static size_t print_results(const struct mirror_run *run, const json_t *rows, co
                         continue;
                 count++;
                 if (run->arguments->given[OPTION_JSON]) {
-                        mirror_print_json(run, row);
+                        cli_mirror_print_json(run, row);
                         continue;
                 }
                 printf("%-8s  ", state);
-                mirror_print_path(run, row);
+                cli_mirror_print_path(run, row);
                 fputs(json_object_get(row, "reason") ? ": " : "", stdout);
-                text_print(stdout, json_get_string(row, "reason"));
+                text_print_sanitized(stdout, json_get_string(row, "reason"));
                 putchar('\n');
         }
         return count;
 }
 
-void mirror_restore(struct mirror_run *run)
+void cli_mirror_restore(struct cli_mirror_context *run)
 {
         json_t *request = new_request(run, "restore"), *rows = json_array();
 
-        json_object_set_new(request, "nodes", list_nodes(run));
-        bool succeeded = mirror_request(run, MIRROR_PRIMARY, request, span_us(0), add_row, rows);
+        json_object_set_new(request, "nodes", group_nodes_to_json(run));
+        bool succeeded = cli_mirror_request(run, MIRROR_NODE_PRIMARY, request, span_us(0), add_row, rows);
         size_t restored = print_results(run, rows, "restored"), existing = print_results(run, rows, "exists"),
                failed = print_results(run, rows, "failed");
         json_decref(rows);
@@ -105,5 +105,5 @@ void mirror_restore(struct mirror_run *run)
                                 : "no matching deleted files are kept on any node; see 'haven mirror deleted'");
         else if (succeeded)
                 return;
-        mirror_report_error(run, MIRROR_PRIMARY);
+        cli_mirror_report_error(run, MIRROR_NODE_PRIMARY);
 }

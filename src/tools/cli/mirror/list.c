@@ -4,21 +4,21 @@
 #include "base/json.h"
 #include "base/text.h"
 
-static void print_entry(const struct mirror_run *run, const json_t *row)
+static void print_entry(const struct cli_mirror_context *run, const json_t *row)
 {
         char columns[128];
 
         text_format(columns, sizeof(columns), "%-7s  %s  ", json_get_string(row, "state"),
                     json_get_string(row, "node"));
-        text_print(stdout, columns);
-        mirror_print_path(run, row);
+        text_print_sanitized(stdout, columns);
+        cli_mirror_print_path(run, row);
         fputs(": ", stdout);
-        text_print(stdout, json_get_string(row, "reason"));
+        text_print_sanitized(stdout, json_get_string(row, "reason"));
         putchar('\n');
 }
 
-void mirror_list(struct mirror_run *run)
+void cli_mirror_list(struct cli_mirror_context *run)
 {
-        mirror_print_rows(run, json_pack("{s:s}", "operation", "list"), print_entry,
-                          "no files are pending, failed or skipped");
+        cli_mirror_query_and_print(run, json_pack("{s:s}", "operation", "list"), print_entry,
+                                   "no files are pending, failed or skipped");
 }

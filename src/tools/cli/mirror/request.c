@@ -1,8 +1,8 @@
 /* Sends the requests of `haven mirror` to haven-mirror, and prints the rows (JSON objects) of the replies. */
 #include "tools/cli/mirror/mirror.h"
 
-#include "base/net/ip.h"
 #include "base/json.h"
+#include "base/net/ip.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -13,10 +13,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define SILENCE_LIMIT span_s(60)
-#define PATH_SIZE     (2 * PATH_MAX)
+#define ROW_TIMEOUT span_s(60)
+#define PATH_SIZE   (2 * PATH_MAX)
 
-static int connect_to_mirror(struct mirror_run *run)
+static int connect_to_mirror(struct cli_mirror_context *run)
 {
         char socket_path[PATH_MAX];
 
@@ -43,25 +43,25 @@ static int connect_to_mirror(struct mirror_run *run)
         return -1;
 }
 
-static void add_target(const struct mirror_run *run, int node, json_t *request)
+static void set_request_target(const struct cli_mirror_context *run, int node, json_t *request)
 {
         const struct ip *ip = node >= 0 ? config_node_ip(&run->config->node[node]) : NULL;
-        char address[IP_TEXT] = "-";
+        char address[IP_TEXT_SIZE] = "-";
 
         if (ip)
                 ip_format(ip, address);
         if (node >= 0)
                 json_object_set_new(request, "address", json_string(address));
-        else if (node == MIRROR_PRIMARY)
+        else if (node == MIRROR_NODE_PRIMARY)
                 json_object_set_new(request, "primary", json_true());
-        request_set_name(request, "path", run->path);
+        request_set_file_name(request, "path", run->path);
 }
 
 /* Waits for the next message, and returns it as a new reference. On failure, returns NULL and stores the
  * reason in `run->error`. */
-static json_t *receive_message(struct mirror_run *run, int fd, span silence)
+static json_t *receive_message(struct cli_mirror_context *run, int fd, span silence)
 {
-        static char text[REQUEST_MESSAGE];
+        static char text[REQUEST_MESSAGE_MAX];
         struct pollfd p = {.fd = fd, .events = POLLIN};
         int64_t ms = silence.us / 1000;
         int ready = poll(&p, 1, ms <= 0 || ms > INT_MAX ? -1 : (int)ms);
@@ -79,13 +79,13 @@ static json_t *receive_message(struct mirror_run *run, int fd, span silence)
         return message;
 }
 
-bool mirror_request(struct mirror_run *run, int node, json_t *request, span silence, mirror_row_fn *on_row,
-                    void *user)
+bool cli_mirror_request(struct cli_mirror_context *run, int node, json_t *request, span silence,
+                        mirror_row_fn *on_row, void *user)
 {
         int fd = connect_to_mirror(run);
         bool succeeded = false, more = fd != -1;
 
-        add_target(run, node, request);
+        set_request_target(run, node, request);
         char *text = json_dumps(request, JSON_COMPACT);
         json_decref(request);
         if (more && (!text || send(fd, text, strlen(text), MSG_NOSIGNAL) == -1))
@@ -109,25 +109,25 @@ bool mirror_request(struct mirror_run *run, int node, json_t *request, span sile
         return succeeded;
 }
 
-void mirror_report_error(struct mirror_run *run, int node)
+void cli_mirror_report_error(struct cli_mirror_context *run, int node)
 {
         bool named = node >= 0 && run->status != CLI_NO_DAEMON;
 
         fflush(stdout);
         (void)cli_fail("mirror %s%s%s: %s", run->mirror->name, named ? " on " : "",
-                       named ? run->config->node[node].name : "", text_clean(run->error));
-        if (run->status == CLI_DONE)
-                run->status = CLI_NOT_DONE;
+                       named ? run->config->node[node].name : "", text_sanitize(run->error));
+        if (run->status == CLI_OK)
+                run->status = CLI_FAILED;
 }
 
-struct collection {
+struct row_collector {
         json_t *rows;
         const char *node;
 };
 
-static void collect_row(struct mirror_run *run, const json_t *row, void *user)
+static void collect_row(struct cli_mirror_context *run, const json_t *row, void *user)
 {
-        const struct collection *c = user;
+        const struct row_collector *c = user;
         json_t *copy = json_deep_copy(row);
 
         if (!json_object_get(copy, "node"))
@@ -162,70 +162,72 @@ static json_t *sort_rows(json_t *rows)
         return sorted;
 }
 
-static json_t *collect_rows(struct mirror_run *run, json_t *request)
+static json_t *collect_rows(struct cli_mirror_context *run, json_t *request)
 {
-        struct collection c = {.rows = json_array()};
+        struct row_collector c = {.rows = json_array()};
 
         for (size_t i = 0; i < run->group->node_count && run->status != CLI_NO_DAEMON; i++) {
                 int node = run->group->node[i];
 
                 c.node = run->config->node[node].name;
-                if (!mirror_request(run, node, json_deep_copy(request), SILENCE_LIMIT, collect_row, &c))
-                        mirror_report_error(run, node);
+                if (!cli_mirror_request(run, node, json_deep_copy(request), ROW_TIMEOUT, collect_row, &c))
+                        cli_mirror_report_error(run, node);
         }
         json_decref(request);
         return sort_rows(c.rows);
 }
 
-void mirror_print_rows(struct mirror_run *run, json_t *request,
-                       void (*print)(const struct mirror_run *run, const json_t *row), const char *none)
+void cli_mirror_query_and_print(struct cli_mirror_context *run, json_t *request,
+                                void (*print)(const struct cli_mirror_context *run, const json_t *row),
+                                const char *none)
 {
         json_t *rows = collect_rows(run, request);
         bool as_json = run->arguments->given[OPTION_JSON];
 
         for (size_t i = 0; i < json_array_size(rows); i++)
-                (as_json ? mirror_print_json : print)(run, json_array_get(rows, i));
-        if (!as_json && json_array_size(rows) == 0 && run->status == CLI_DONE)
+                (as_json ? cli_mirror_print_json : print)(run, json_array_get(rows, i));
+        if (!as_json && json_array_size(rows) == 0 && run->status == CLI_OK)
                 printf("%s: %s\n", run->mirror->name, none);
         json_decref(rows);
 }
 
-static void absolute_path(const struct mirror_run *run, const json_t *row, char path[static PATH_SIZE])
+static void build_absolute_path(const struct cli_mirror_context *run, const json_t *row,
+                                char path[static PATH_SIZE])
 {
         size_t n = text_format(path, PATH_SIZE, "%s/", run->mirror->name);
 
-        if (!request_get_name(row, "path", path + n, PATH_SIZE - n) || !path[n])
+        if (!request_get_file_name(row, "path", path + n, PATH_SIZE - n) || !path[n])
                 path[n - 1] = '\0';
 }
 
 /* Returns true if the row says that a file was repaired or restored. The member "repaired" is a boolean in
  * the row for a single file, and a count in a summary row. */
-static bool reports_change(const json_t *row)
+static bool row_reports_change(const json_t *row)
 {
         return json_is_true(json_object_get(row, "repaired")) || json_get_integer(row, "repaired") > 0 ||
                strcmp(json_get_string(row, "state"), "restored") == 0;
 }
 
-void mirror_print_json(const struct mirror_run *run, const json_t *row)
+void cli_mirror_print_json(const struct cli_mirror_context *run, const json_t *row)
 {
         json_t *copy = json_deep_copy(row);
         char path[PATH_SIZE];
 
         json_object_set_new(copy, "mirror", json_string(run->mirror->name));
-        json_object_set_new(copy, "changed", json_boolean(reports_change(row)));
+        json_object_set_new(copy, "changed", json_boolean(row_reports_change(row)));
         if (json_object_get(row, "path")) {
-                absolute_path(run, row, path);
-                request_set_name(copy, "path", path);
+                build_absolute_path(run, row, path);
+                request_set_file_name(copy, "path", path);
         }
         json_dumpf(copy, stdout, JSON_COMPACT | JSON_SORT_KEYS);
         putchar('\n');
         json_decref(copy);
 }
 
-void mirror_print_path(const struct mirror_run *run, const json_t *row)
+void cli_mirror_print_path(const struct cli_mirror_context *run, const json_t *row)
 {
         char path[PATH_SIZE];
 
-        absolute_path(run, row, path);
-        text_print(stdout, path);
+        build_absolute_path(run, row, path);
+        text_print_sanitized(stdout, path);
 }

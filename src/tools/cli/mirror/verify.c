@@ -6,28 +6,28 @@
 
 #include <string.h>
 
-#define SILENCE_LIMIT span_s(300)
+#define ROW_TIMEOUT span_s(300)
 
-struct outcome {
+struct verify_result {
         char node[64]; /* the node that answered the last request */
         bool unrepaired;
 };
 
-static void print_file(const struct mirror_run *run, const json_t *row)
+static void print_mismatched_file(const struct cli_mirror_context *run, const json_t *row)
 {
-        text_print(stdout, json_get_string(row, "node"));
+        text_print_sanitized(stdout, json_get_string(row, "node"));
         fputs(": ", stdout);
-        mirror_print_path(run, row);
+        cli_mirror_print_path(run, row);
         putchar(' ');
-        text_print(stdout, json_get_string(row, "reason"));
+        text_print_sanitized(stdout, json_get_string(row, "reason"));
         puts(json_get_bool(row, "repaired") ? "; repaired" : "");
 }
 
-static void print_summary(const struct mirror_run *run, const json_t *row)
+static void print_summary(const struct cli_mirror_context *run, const json_t *row)
 {
         long long files = json_get_integer(row, "files"), mismatches = json_get_integer(row, "mismatches");
 
-        text_print(stdout, json_get_string(row, "node"));
+        text_print_sanitized(stdout, json_get_string(row, "node"));
         printf(" (%s): %s: verified %lld file%s, %lld bytes; ",
                json_get_bool(row, "primary") ? "primary" : "replica", run->mirror->name, files,
                files == 1 ? "" : "s", json_get_integer(row, "bytes"));
@@ -47,49 +47,49 @@ static void print_summary(const struct mirror_run *run, const json_t *row)
                      : "; not compared with the primary, because the replica is not connected");
 }
 
-static void on_row(struct mirror_run *run, const json_t *row, void *user)
+static void on_row(struct cli_mirror_context *run, const json_t *row, void *user)
 {
         const char *type = json_get_string(row, "type");
         bool summary = strcmp(type, "summary") == 0;
-        struct outcome *o = user;
+        struct verify_result *o = user;
 
         text_copy(o->node, sizeof(o->node), json_get_string(row, "node"));
         if (!summary && strcmp(type, "file") != 0)
                 return;
         if (run->arguments->given[OPTION_JSON])
-                mirror_print_json(run, row);
+                cli_mirror_print_json(run, row);
         else if (summary)
                 print_summary(run, row);
         else
-                print_file(run, row);
+                print_mismatched_file(run, row);
         fflush(stdout);
         o->unrepaired |= summary && json_get_integer(row, "repaired") < json_get_integer(row, "mismatches");
         if (summary &&
             (o->unrepaired || json_get_integer(row, "missing") > 0 || !json_get_bool(row, "compared")))
-                run->status = CLI_NOT_DONE;
+                run->status = CLI_FAILED;
 }
 
-static bool verify_node(struct mirror_run *run, int node, struct outcome *o)
+static bool verify_node(struct cli_mirror_context *run, int node, struct verify_result *o)
 {
         json_t *request = json_pack("{s:s, s:b}", "operation", "verify", "repair",
                                     (int)run->arguments->given[OPTION_REPAIR]);
 
         o->node[0] = '\0';
-        return mirror_request(run, node, request, SILENCE_LIMIT, on_row, o);
+        return cli_mirror_request(run, node, request, ROW_TIMEOUT, on_row, o);
 }
 
 /* Verifies all nodes. The primary comes first, because the replicas are repaired from its files. */
-void mirror_verify(struct mirror_run *run)
+void cli_mirror_verify(struct cli_mirror_context *run)
 {
-        struct outcome o = {0};
-        bool verified = verify_node(run, MIRROR_PRIMARY, &o);
-        int primary = o.node[0] ? config_find_node(run->config, o.node) : MIRROR_PRIMARY;
+        struct verify_result o = {0};
+        bool verified = verify_node(run, MIRROR_NODE_PRIMARY, &o);
+        int primary = o.node[0] ? config_find_node(run->config, o.node) : MIRROR_NODE_PRIMARY;
 
         if (!verified && (primary >= 0 || run->status == CLI_NO_DAEMON))
-                mirror_report_error(run, primary);
+                cli_mirror_report_error(run, primary);
         for (size_t i = 0; i < run->group->node_count && run->status != CLI_NO_DAEMON; i++)
                 if (run->group->node[i] != primary && !verify_node(run, run->group->node[i], &o))
-                        mirror_report_error(run, run->group->node[i]);
+                        cli_mirror_report_error(run, run->group->node[i]);
         if (o.unrepaired && !run->arguments->given[OPTION_REPAIR] && !run->arguments->given[OPTION_JSON])
                 puts("To repair the files, run the command with --repair. Replaced versions are quarantined.");
 }

@@ -4,15 +4,15 @@
 #define DEFAULT_TIMEOUT span_s(300)
 /* The primary enforces the user's timeout. This process waits that much longer, to allow for the time needed
  * to reach the primary. */
-#define MARGIN span_s(15)
+#define TIMEOUT_MARGIN span_s(15)
 
-static void print_replica(struct mirror_run *run, const json_t *row, void *user)
+static void print_replica(struct cli_mirror_context *run, const json_t *row, void *user)
 {
         if (run->arguments->given[OPTION_JSON])
-                mirror_print_json(run, row);
+                cli_mirror_print_json(run, row);
 }
 
-void mirror_wait_for_replicas(struct mirror_run *run)
+void cli_mirror_wait_for_replicas(struct cli_mirror_context *run)
 {
         span timeout = DEFAULT_TIMEOUT;
 
@@ -20,8 +20,9 @@ void mirror_wait_for_replicas(struct mirror_run *run)
                 (void)span_parse(run->arguments->value[OPTION_TIMEOUT], &timeout);
         json_t *request =
                 json_pack("{s:s, s:I}", "operation", "wait", "timeout_ms", (json_int_t)(timeout.us / 1000));
-        if (!mirror_request(run, MIRROR_PRIMARY, request, span_add(timeout, MARGIN), print_replica, NULL))
-                mirror_report_error(run, MIRROR_PRIMARY);
+        if (!cli_mirror_request(run, MIRROR_NODE_PRIMARY, request, span_add(timeout, TIMEOUT_MARGIN),
+                                print_replica, NULL))
+                cli_mirror_report_error(run, MIRROR_NODE_PRIMARY);
         else if (!run->arguments->given[OPTION_JSON])
                 printf("%s: all replicas are up to date\n", run->mirror->name);
 }

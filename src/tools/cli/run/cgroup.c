@@ -6,11 +6,11 @@
  * cgroup.kill, so it kills the command's remaining processes one by one. */
 #include "tools/cli/run/run.h"
 
-#include "base/text.h"
-#include "tools/cli/connection.h"
-#include "api/library/status_file.h"
 #include "api/library/run_commands.h"
+#include "api/library/status_file.h"
+#include "base/text.h"
 #include "state/paths.h"
+#include "tools/cli/connection.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +22,7 @@
 #define ANSWER_TIMEOUT_S 10 /* long enough to outlast a restart of haven-core */
 #define RETRY_US         50000
 
-static bool write_to(const char *cgroup, const char *file, const char *text)
+static bool write_cgroup_file(const char *cgroup, const char *file, const char *text)
 {
         char path[1100];
 
@@ -34,12 +34,12 @@ static bool write_to(const char *cgroup, const char *file, const char *text)
         return done;
 }
 
-/* Reads a member of the status file (`struct page`) that libhaven does not expose. */
-static bool read_page(const char *directory, void *member, size_t size, off_t offset)
+/* Reads a member of the status file (`struct status_file`) that libhaven does not expose. */
+static bool read_status_file_member(const char *directory, void *member, size_t size, off_t offset)
 {
         char path[600];
 
-        snprintf(path, sizeof(path), "%s/" PAGE_FILE, directory);
+        snprintf(path, sizeof(path), "%s/" STATUS_FILE_NAME, directory);
         int fd = open(path, O_RDONLY | O_CLOEXEC);
         bool done = fd != -1 && pread(fd, member, size, offset) == (ssize_t)size;
         if (fd != -1)
@@ -51,21 +51,24 @@ bool run_node_has_lease(const char *directory)
 {
         instant until = {0};
 
-        return read_page(directory, &until.us, sizeof(until.us), offsetof(struct page, until_us)) &&
+        return read_status_file_member(directory, &until.us, sizeof(until.us),
+                                       offsetof(struct status_file, until_us)) &&
                instant_before(instant_now(), until);
 }
 
 /* Creates a cgroup for the command below havend's, and stores its path in c->cgroup. Leaves c->cgroup empty
  * if havend has no cgroup, or if this user may not create one there. */
-void run_confine_prepare(struct run_child *c, const char *directory, const char *name)
+void run_cgroup_create(struct run_child *c, const char *directory, const char *name)
 {
-        char root[PAGE_PATH];
+        char root[STATUS_FILE_PATH_SIZE];
 
         c->cgroup[0] = '\0';
-        if (!read_page(directory, root, sizeof(root), offsetof(struct page, cgroup_root)) || root[0] == '\0')
+        if (!read_status_file_member(directory, root, sizeof(root),
+                                     offsetof(struct status_file, cgroup_root)) ||
+            root[0] == '\0')
                 return;
         root[sizeof(root) - 1] = '\0';
-        runs_cgroup(root, name, c->cgroup);
+        run_commands_cgroup_path(root, name, c->cgroup);
         if (mkdir(c->cgroup, 0755) == -1 && errno != EEXIST) {
                 c->cgroup[0] = '\0';
                 return;
@@ -81,9 +84,9 @@ void run_confine_prepare(struct run_child *c, const char *directory, const char 
  * the response, or NULL if there is none or havend has too many clients. */
 static json_t *request_cgroup(const char *socket, const char *name)
 {
-        struct connection c;
+        struct control_connection c;
 
-        if (connection_open(&c, socket, true) != CLI_DONE)
+        if (cli_connection_open(&c, socket, true) != CLI_OK)
                 return NULL;
         json_t *answer = connection_request(&c, json_pack("{s:s}", "confine", name), ANSWER_TIMEOUT_S);
         connection_close(&c);
@@ -95,19 +98,19 @@ static json_t *request_cgroup(const char *socket, const char *name)
         return answer;
 }
 
-enum run_confined run_confine_self(const struct run_child *c, const char *directory, const char *name,
-                                   char *why, size_t size)
+enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const char *directory, const char *name,
+                                        char *why, size_t size)
 {
         instant deadline = instant_add(instant_now(), span_s(ANSWER_TIMEOUT_S));
         char socket[600];
         json_t *answer;
 
-        if (c->cgroup[0] && write_to(c->cgroup, "cgroup.procs", "0"))
-                return RUN_CONFINED;
-        snprintf(socket, sizeof(socket), "%s/" PATH_LOCKS, directory);
+        if (c->cgroup[0] && write_cgroup_file(c->cgroup, "cgroup.procs", "0"))
+                return RUN_CGROUP_ENTERED;
+        snprintf(socket, sizeof(socket), "%s/" PATH_LOCKS_SOCKET, directory);
         while (!(answer = request_cgroup(socket, name))) {
                 if (instant_reached(instant_now(), deadline))
-                        return RUN_NO_ANSWER;
+                        return RUN_CGROUP_NO_RESPONSE;
                 usleep(RETRY_US);
         }
         bool confined = json_is_true(json_object_get(answer, "ok"));
@@ -121,21 +124,21 @@ enum run_confined run_confine_self(const struct run_child *c, const char *direct
                         : "the running havend is too old to track the command in a cgroup; run 'haven restart' to switch to "
                           "the installed version");
         json_decref(answer);
-        return confined ? RUN_CONFINED : RUN_UNCONFINED;
+        return confined ? RUN_CGROUP_ENTERED : RUN_CGROUP_FAILED;
 }
 
-void run_confine_kill(const struct run_child *c)
+void run_cgroup_kill(const struct run_child *c)
 {
         if (c->cgroup[0])
-                write_to(c->cgroup, "cgroup.kill", "1");
+                write_cgroup_file(c->cgroup, "cgroup.kill", "1");
 }
 
-void run_confine_clear(struct run_child *c)
+void run_cgroup_cleanup(struct run_child *c)
 {
         struct timespec moment = {.tv_nsec = 1000000};
 
         if (!c->cgroup[0])
-                run_tree_kill(c);
+                run_kill_orphans(c);
         /* Killed processes take a moment to leave the cgroup. */
         for (int i = 0; c->cgroup[0] && rmdir(c->cgroup) == -1 && errno == EBUSY && i < 1000; i++)
                 nanosleep(&moment, NULL);

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { CANNOT_RUN = 126, NOT_FOUND = 127 };
+enum { EXIT_CANNOT_EXECUTE = 126, EXIT_NOT_FOUND = 127 };
 
 static void set_environment(const char *group, const struct haven_role *role)
 {
@@ -31,7 +31,7 @@ static void set_environment(const char *group, const struct haven_role *role)
         setenv("HAVEN_TOKEN", text, 1);
 }
 
-static bool is_still_held(const struct run *r)
+static bool is_still_owner(const struct run_context *r)
 {
         struct haven_role now;
 
@@ -42,21 +42,21 @@ static bool is_still_held(const struct run *r)
 /* Enters the cgroup, and returns true if the command may start. Runs in the child process. The order matters:
  * havend can kill this process only once it is in the cgroup, so only after that is it safe to check that
  * this node still has the group or lock. */
-static bool may_start(const struct run *r, const char *directory)
+static bool enter_cgroup_and_recheck(const struct run_context *r, const char *directory)
 {
         const char *program = r->child.argv[0];
         char why[200];
-        enum run_confined confined = run_confine_self(&r->child, directory, r->name, why, sizeof(why));
+        enum run_cgroup_result confined = run_cgroup_enter(&r->child, directory, r->name, why, sizeof(why));
 
-        if (confined == RUN_NO_ANSWER) {
+        if (confined == RUN_CGROUP_NO_RESPONSE) {
                 cli_fail("%s was not run: havend did not answer the request for a cgroup, which is needed to "
                          "stop the command reliably; try again",
                          program);
                 return false;
         }
-        if (!is_still_held(r))
+        if (!is_still_owner(r))
                 return false;
-        if (confined == RUN_UNCONFINED)
+        if (confined == RUN_CGROUP_FAILED)
                 cli_fail(
                         "warning: %s. If this haven process is killed or suspended, %s might keep running while "
                         "another node runs the same command",
@@ -84,29 +84,30 @@ static bool switch_user(const struct passwd *user)
 
 /* Arranges for this process to be killed when the client dies. The kernel clears this setting when the user
  * ID changes, so the function must be called again afterwards. */
-static void die_with(pid_t parent)
+static void set_parent_death_signal(pid_t parent)
 {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != parent)
-                _exit(CANNOT_RUN);
+                _exit(EXIT_CANNOT_EXECUTE);
 }
 
-static void __attribute__((noreturn)) become(const struct run *r, const char *directory, pid_t parent)
+static void __attribute__((noreturn))
+exec_command(const struct run_context *r, const char *directory, pid_t parent)
 {
         const struct run_child *c = &r->child;
 
-        die_with(parent);
-        result_leave();
+        set_parent_death_signal(parent);
+        cli_result_end_child_capture();
         if (!c->shares_terminal)
                 setpgid(0, 0);
-        if (!may_start(r, directory) || (c->user && !switch_user(c->user)))
+        if (!enter_cgroup_and_recheck(r, directory) || (c->user && !switch_user(c->user)))
                 _exit(CLI_NOT_RUN);
-        die_with(parent);
+        set_parent_death_signal(parent);
         sigprocmask(SIG_SETMASK, &c->mask, NULL);
         execvp(c->argv[0], c->argv);
         int error = errno;
         cli_fail("cannot run %s: %s", c->argv[0], strerror(error));
-        _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
+        _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
 }
 
 /* Returns true if the client has a terminal. The controlling terminal is checked as well as standard input,
@@ -120,18 +121,18 @@ static bool has_terminal(void)
         return fd != -1 || isatty(STDIN_FILENO);
 }
 
-void run_child_start(struct run *r, const char *directory)
+void run_child_start(struct run_context *r, const char *directory)
 {
         struct run_child *c = &r->child;
         pid_t self = getpid();
 
-        run_confine_prepare(c, directory, r->name);
-        run_tree_prepare(c);
+        run_cgroup_create(c, directory, r->name);
+        run_become_subreaper(c);
         set_environment(r->name, &r->role);
         c->shares_terminal = has_terminal();
         c->pid = fork();
         if (c->pid == 0)
-                become(r, directory, self);
+                exec_command(r, directory, self);
         if (c->pid == -1)
                 cli_fail("cannot run %s: %s", c->argv[0], strerror(errno));
         else if (!c->shares_terminal)
@@ -145,16 +146,16 @@ void run_child_signal(const struct run_child *c, int number)
         if (c->pid <= 0)
                 return;
         if (number == SIGTERM) /* Signal the descendants first, while their parents are still alive. */
-                run_tree_signal(c, number);
+                run_signal_descendants(c, number);
         kill(c->shares_terminal ? c->pid : -c->pid, number);
 }
 
 void run_child_kill(struct run_child *c)
 {
         c->killed = true;
-        run_confine_kill(c);
+        run_cgroup_kill(c);
         run_child_signal(c, SIGKILL);
-        run_tree_signal(c, SIGKILL);
+        run_signal_descendants(c, SIGKILL);
 }
 
 /* Checks for the exit without reaping the process. It stays a zombie until run_child_finish(), so that its
@@ -172,10 +173,10 @@ int run_child_finish(struct run_child *c)
         int status = 0;
 
         if (c->pid == -1)
-                return CANNOT_RUN;
+                return EXIT_CANNOT_EXECUTE;
         run_child_kill(c);
         waitpid(c->pid, &status, 0);
-        run_confine_clear(c);
+        run_cgroup_cleanup(c);
         c->pid = -1;
         return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

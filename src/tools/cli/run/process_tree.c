@@ -12,24 +12,24 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-struct pids {
+struct pid_list {
         pid_t *pid;
-        size_t count, room;
+        size_t count, capacity;
 };
 
-static void append(struct pids *list, pid_t pid)
+static void append_pid(struct pid_list *list, pid_t pid)
 {
-        if (list->count == list->room) {
-                pid_t *larger = reallocarray(list->pid, 2 * list->room + 64, sizeof(*larger));
+        if (list->count == list->capacity) {
+                pid_t *larger = reallocarray(list->pid, 2 * list->capacity + 64, sizeof(*larger));
                 if (!larger)
                         return;
                 list->pid = larger;
-                list->room = 2 * list->room + 64;
+                list->capacity = 2 * list->capacity + 64;
         }
         list->pid[list->count++] = pid;
 }
 
-static bool is_inherited(const struct run_child *c, pid_t pid)
+static bool is_inherited_child(const struct run_child *c, pid_t pid)
 {
         for (size_t i = 0; i < c->inherited_count; i++)
                 if (c->inherited[i] == pid)
@@ -39,7 +39,7 @@ static bool is_inherited(const struct run_child *c, pid_t pid)
 
 /* Appends the children of all threads of `parent` to `list`. Skips the children that the client already had
  * before it started the command. */
-static void list_children(const struct run_child *c, pid_t parent, struct pids *list)
+static void list_children(const struct run_child *c, pid_t parent, struct pid_list *list)
 {
         char path[320];
         int pid;
@@ -50,8 +50,8 @@ static void list_children(const struct run_child *c, pid_t parent, struct pids *
                 snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, thread->d_name);
                 FILE *children = thread->d_name[0] == '.' ? NULL : fopen(path, "re");
                 while (children && fscanf(children, "%d", &pid) == 1)
-                        if (!is_inherited(c, pid))
-                                append(list, pid);
+                        if (!is_inherited_child(c, pid))
+                                append_pid(list, pid);
                 if (children)
                         fclose(children);
         }
@@ -62,20 +62,20 @@ static void list_children(const struct run_child *c, pid_t parent, struct pids *
 /* Makes the client a subreaper, and records the children that it already has, because those do not belong to
  * the command. A shell may have started them before it executed this program, as in `haven lock ... >
  * >(logger)`. */
-void run_tree_prepare(struct run_child *c)
+void run_become_subreaper(struct run_child *c)
 {
-        struct pids children = {0};
+        struct pid_list children = {0};
 
         prctl(PR_SET_CHILD_SUBREAPER, 1);
         list_children(c, getpid(), &children);
-        for (size_t i = 0; i < children.count && c->inherited_count < COUNT(c->inherited); i++)
+        for (size_t i = 0; i < children.count && c->inherited_count < ARRAY_SIZE(c->inherited); i++)
                 c->inherited[c->inherited_count++] = children.pid[i];
         free(children.pid);
 }
 
-void run_tree_signal(const struct run_child *c, int number)
+void run_signal_descendants(const struct run_child *c, int number)
 {
-        struct pids all = {0};
+        struct pid_list all = {0};
 
         list_children(c, getpid(), &all);
         for (size_t i = 0; i < all.count; i++)
@@ -86,12 +86,12 @@ void run_tree_signal(const struct run_child *c, int number)
         free(all.pid);
 }
 
-bool run_tree_reap(const struct run_child *c)
+bool run_reap_orphans(const struct run_child *c)
 {
         bool running, reaped;
 
         do { /* Repeat, because the children of an exited process become children of this one. */
-                struct pids orphans = {0};
+                struct pid_list orphans = {0};
                 running = reaped = false;
                 list_children(c, getpid(), &orphans);
                 for (size_t i = 0; i < orphans.count; i++) {
@@ -106,10 +106,10 @@ bool run_tree_reap(const struct run_child *c)
         return running;
 }
 
-void run_tree_kill(const struct run_child *c)
+void run_kill_orphans(const struct run_child *c)
 {
         for (bool killed = true; killed;) { /* Each round kills one generation of processes. */
-                struct pids orphans = {0};
+                struct pid_list orphans = {0};
                 killed = false;
                 list_children(c, getpid(), &orphans);
                 for (size_t i = 0; i < orphans.count; i++)

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "base/instant.h"
-#include "tools/cli/cli.h"
 #include "haven.h"
+#include "tools/cli/cli.h"
 
 #include <pwd.h>
 #include <signal.h>
@@ -27,15 +27,15 @@ struct run_child {
         size_t inherited_count;
 };
 
-struct run {
+struct run_context {
         const char *name; /* the group name, or "@" followed by the lock name */
         struct haven *haven;
         struct haven_role role;
-        int signals;
+        int signal_fd;
         span grace;
         struct run_child child;
-        instant kill_at; /* when to send SIGKILL; INSTANT_NEVER until the group or lock is being lost */
-        bool left;       /* the command is being terminated because the group or lock is being lost */
+        instant kill_at;     /* when to send SIGKILL; INSTANT_NEVER until the group or lock is being lost */
+        bool ownership_lost; /* the command is being terminated because the group or lock is being lost */
         /* end of the grace period that began with SIGTERM; until then, the command's children may keep
          * running after it has exited */
         instant grace_end;
@@ -46,29 +46,30 @@ struct run {
 
 /* Opens libhaven on the run directory, and redirects signals to a signalfd. On failure, prints the reason and
  * returns false. */
-bool run_open(struct run *r, const char *directory);
-void run_close(struct run *r);
-/* Parses the options that both commands have. Returns CLI_DONE, or prints an error and returns the exit
+bool run_context_open(struct run_context *r, const char *directory);
+void run_context_close(struct run_context *r);
+/* Parses the options that both commands have. Returns CLI_OK, or prints an error and returns the exit
  * status. */
-enum cli_status run_take_options(struct run *r, const struct command *command, const struct arguments *a);
+enum cli_status run_parse_options(struct run_context *r, const struct command *command,
+                                  const struct arguments *a);
 /* Updates `r->role`, and consumes pending libhaven events so that the handle's descriptor is no longer
  * readable. Returns the result of haven_role() or, for a lock, of haven_lock(). */
-int run_look(struct run *r);
+int run_refresh_role(struct run_context *r);
 /* Waits for a signal, a libhaven event or the time `due`. */
-void run_await(const struct run *r, instant due);
+void run_wait_for_event(const struct run_context *r, instant due);
 /* Returns true if a signal has ended the wait for the group or lock, and prints a message in that case. */
-bool run_was_ended(const struct run *r);
+bool run_was_interrupted(const struct run_context *r);
 /* Records for --json that another node or program has the group or lock. Returns the exit status for that case. */
-int run_conflict(const struct run *r);
+int run_report_conflict(const struct run_context *r);
 /* Runs the command, and terminates it if this node loses the group or lock. Returns the exit status for
  * `haven`. */
-int run_command(struct run *r, const char *directory);
+int run_supervise_command(struct run_context *r, const char *directory);
 
 /* --- child.c --- */
 
 /* Starts the command, with HAVEN_GROUP or HAVEN_LOCK, HAVEN_EPOCH and HAVEN_TOKEN in its environment. If the
  * command cannot be executed, the child exits at once with status 126 or 127. */
-void run_child_start(struct run *r, const char *directory);
+void run_child_start(struct run_context *r, const char *directory);
 /* Sends a signal to the command. SIGTERM reaches every process of the command. Other signals reach its
  * process group, or only its main process if it shares the terminal. */
 void run_child_signal(const struct run_child *c, int number);
@@ -83,28 +84,28 @@ int run_child_finish(struct run_child *c);
 
 /* Makes the client a subreaper, so that it becomes the parent of any process of the command whose own parent
  * exits (an orphan). Call before the fork. */
-void run_tree_prepare(struct run_child *c);
+void run_become_subreaper(struct run_child *c);
 /* Signals the descendants of the command that a signal to its process group does not reach. */
-void run_tree_signal(const struct run_child *c, int number);
+void run_signal_descendants(const struct run_child *c, int number);
 /* Reaps the orphans that have exited. Returns true if any orphan is still running. */
-bool run_tree_reap(const struct run_child *c);
+bool run_reap_orphans(const struct run_child *c);
 /* Kills and reaps all orphans. Call after the command has been reaped. */
-void run_tree_kill(const struct run_child *c);
+void run_kill_orphans(const struct run_child *c);
 
 /* --- cgroup.c --- */
 
-enum run_confined { RUN_CONFINED, RUN_UNCONFINED, RUN_NO_ANSWER };
+enum run_cgroup_result { RUN_CGROUP_ENTERED, RUN_CGROUP_FAILED, RUN_CGROUP_NO_RESPONSE };
 
 /* Creates a cgroup for the command if this user may. Call before the fork. */
-void run_confine_prepare(struct run_child *c, const char *directory, const char *name);
+void run_cgroup_create(struct run_child *c, const char *directory, const char *name);
 /* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
- * RUN_CONFINED on success, RUN_NO_ANSWER if havend does not respond, or RUN_UNCONFINED with the reason in
+ * RUN_CGROUP_ENTERED on success, RUN_CGROUP_NO_RESPONSE if havend does not respond, or RUN_CGROUP_FAILED with the reason in
  * `why`. */
-enum run_confined run_confine_self(const struct run_child *c, const char *directory, const char *name,
-                                   char *why, size_t size);
+enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const char *directory, const char *name,
+                                        char *why, size_t size);
 /* Returns true if this node has a valid cluster lease, and thus a quorum. */
 bool run_node_has_lease(const char *directory);
-void run_confine_kill(const struct run_child *c);
+void run_cgroup_kill(const struct run_child *c);
 /* Ends the processes that the command left behind, and removes the cgroup. Call after the command has been
  * reaped. */
-void run_confine_clear(struct run_child *c);
+void run_cgroup_cleanup(struct run_child *c);

@@ -14,20 +14,20 @@
 #include <time.h>
 #include <unistd.h>
 
-#define GRACE      span_s(10)
-#define GRACE_MOST span_s(3600)
+#define GRACE_PERIOD_DEFAULT span_s(10)
+#define GRACE_PERIOD_MAX     span_s(3600)
 
-void run_await(const struct run *r, instant due)
+void run_wait_for_event(const struct run_context *r, instant due)
 {
-        struct pollfd fds[] = {{.fd = r->signals, .events = POLLIN},
+        struct pollfd fds[] = {{.fd = r->signal_fd, .events = POLLIN},
                                {.fd = haven_fd(r->haven), .events = POLLIN}};
         span left = span_max(span_between(instant_now(), due), SPAN_ZERO);
         struct timespec ts = {.tv_sec = left.us / 1000000, .tv_nsec = left.us % 1000000 * 1000};
 
-        ppoll(fds, COUNT(fds), due.us == INSTANT_NEVER.us ? NULL : &ts, NULL);
+        ppoll(fds, ARRAY_SIZE(fds), due.us == INSTANT_NEVER.us ? NULL : &ts, NULL);
 }
 
-int run_look(struct run *r)
+int run_refresh_role(struct run_context *r)
 {
         struct haven_event event;
 
@@ -37,11 +37,11 @@ int run_look(struct run *r)
                                  : haven_role(r->haven, r->name, &r->role);
 }
 
-bool run_was_ended(const struct run *r)
+bool run_was_interrupted(const struct run_context *r)
 {
         struct signalfd_siginfo info;
 
-        while (read(r->signals, &info, sizeof(info)) == sizeof(info))
+        while (read(r->signal_fd, &info, sizeof(info)) == sizeof(info))
                 if (info.ssi_signo != SIGCHLD) {
                         cli_fail("%s was not run: a signal ended the wait (%s)", r->child.argv[0],
                                  strsignal((int)info.ssi_signo));
@@ -50,7 +50,7 @@ bool run_was_ended(const struct run *r)
         return false;
 }
 
-static void send_signal(struct run *r, int number)
+static void send_signal(struct run_context *r, int number)
 {
         if (number == SIGTERM)
                 r->grace_end = instant_add(instant_now(), r->grace);
@@ -59,34 +59,34 @@ static void send_signal(struct run *r, int number)
 
 /* Forwards received signals to the command. Signals from a shared terminal, such as Ctrl-C, are not
  * forwarded, because the command has received them too. */
-static void pass_signals(struct run *r)
+static void forward_signals(struct run_context *r)
 {
         struct signalfd_siginfo info;
 
-        while (read(r->signals, &info, sizeof(info)) == sizeof(info))
+        while (read(r->signal_fd, &info, sizeof(info)) == sizeof(info))
                 if (info.ssi_signo != SIGCHLD && (info.ssi_code != SI_KERNEL || !r->child.shares_terminal))
                         send_signal(r, (int)info.ssi_signo);
 }
 
-static void see_to_it(struct run *r)
+static void terminate_if_ownership_lost(struct run_context *r)
 {
         instant now = instant_now();
 
-        run_look(r);
+        run_refresh_role(r);
         bool here = r->role.state == HAVEN_ACTIVE, leaving = r->role.state == HAVEN_LEAVING;
-        if (!here && !r->left) {
-                r->left = true;
+        if (!here && !r->ownership_lost) {
+                r->ownership_lost = true;
                 r->kill_at = leaving ? instant_add(now, r->grace) : now;
                 if (leaving)
                         send_signal(r, SIGTERM);
         }
-        if (r->left && (!leaving || instant_reached(now, r->kill_at)))
+        if (r->ownership_lost && (!leaving || instant_reached(now, r->kill_at)))
                 run_child_kill(&r->child);
 }
 
 /* Returns the time at which the supervision loop must next wake up. This is never later than the expiry of
  * the cluster lease, because the command must be killed then even if its grace period has not ended. */
-static instant next_look(const struct run *r)
+static instant next_wakeup_time(const struct run_context *r)
 {
         instant due = instant_min(r->kill_at, (instant){r->role.until_us});
 
@@ -96,28 +96,28 @@ static instant next_look(const struct run *r)
 /* Returns true if the command has exited and there is no need to wait for its orphans. After a SIGTERM,
  * orphans may run until the grace period ends. For example, a shell script exits at once on SIGTERM, but a
  * worker that it has started may need time to finish. */
-static bool is_finished(const struct run *r)
+static bool is_command_finished(const struct run_context *r)
 {
-        bool exited = run_child_has_exited(&r->child), has_orphans = run_tree_reap(&r->child);
+        bool exited = run_child_has_exited(&r->child), has_orphans = run_reap_orphans(&r->child);
 
         return exited && (!has_orphans || r->child.killed || instant_reached(instant_now(), r->grace_end));
 }
 
-int run_command(struct run *r, const char *directory)
+int run_supervise_command(struct run_context *r, const char *directory)
 {
         run_child_start(r, directory);
-        for (instant due = next_look(r); !is_finished(r); due = next_look(r)) {
-                run_await(r, r->child.killed ? INSTANT_NEVER : due);
-                pass_signals(r);
+        for (instant due = next_wakeup_time(r); !is_command_finished(r); due = next_wakeup_time(r)) {
+                run_wait_for_event(r, r->child.killed ? INSTANT_NEVER : due);
+                forward_signals(r);
                 if (!r->child.killed)
-                        see_to_it(r);
+                        terminate_if_ownership_lost(r);
         }
         int status = run_child_finish(&r->child);
-        result_changed();
-        result_set("exit_status", json_integer(status));
-        result_set("code", json_string(r->left ? "terminated" : "command-failed"));
-        if (!r->left) {
-                result_set("error", json_sprintf("the command exited with status %d", status));
+        cli_result_mark_changed();
+        cli_result_set("exit_status", json_integer(status));
+        cli_result_set("code", json_string(r->ownership_lost ? "terminated" : "command-failed"));
+        if (!r->ownership_lost) {
+                cli_result_set("error", json_sprintf("the command exited with status %d", status));
                 return status;
         }
         cli_fail(
@@ -128,7 +128,7 @@ int run_command(struct run *r, const char *directory)
         return CLI_GROUP_LEFT;
 }
 
-static bool is_ignored(int number)
+static bool is_signal_ignored(int number)
 {
         struct sigaction action;
 
@@ -138,7 +138,7 @@ static bool is_ignored(int number)
 /* Blocks the signals that the client handles, and returns a signalfd for them. A signal that was ignored at
  * startup, for example under nohup, stays ignored. SIGCHLD and SIGTERM are always handled, because the client
  * needs them to collect the exit status and to stop the command. */
-static int open_signals(sigset_t *ret_before)
+static int open_signal_fd(sigset_t *ret_before)
 {
         static const int taken[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
         sigset_t set;
@@ -146,8 +146,8 @@ static int open_signals(sigset_t *ret_before)
         signal(SIGCHLD, SIG_DFL);
         signal(SIGTERM, SIG_DFL);
         sigemptyset(&set);
-        for (size_t i = 0; i < COUNT(taken); i++)
-                if (!is_ignored(taken[i]))
+        for (size_t i = 0; i < ARRAY_SIZE(taken); i++)
+                if (!is_signal_ignored(taken[i]))
                         sigaddset(&set, taken[i]);
         sigprocmask(SIG_BLOCK, &set, ret_before);
         sigdelset(ret_before, SIGTERM);
@@ -164,54 +164,56 @@ static bool parse_exit_status(const char *text, int *ret_status)
         return *ret_status <= 255;
 }
 
-enum cli_status run_take_options(struct run *r, const struct command *command, const struct arguments *a)
+enum cli_status run_parse_options(struct run_context *r, const struct command *command,
+                                  const struct arguments *a)
 {
         const char *grace = a->value[OPTION_GRACE], *conflict = a->value[OPTION_CONFLICT];
         const char *user = a->value[OPTION_USER];
 
-        r->grace = GRACE;
+        r->grace = GRACE_PERIOD_DEFAULT;
         r->conflict_status = CLI_NOT_RUN;
-        if (grace && (span_parse(grace, &r->grace) != 0 || r->grace.us > GRACE_MOST.us))
+        if (grace && (span_parse(grace, &r->grace) != 0 || r->grace.us > GRACE_PERIOD_MAX.us))
                 return command_usage_error(command,
                                            "--grace: '%s' is not a duration of up to 1h, such as 30s", grace);
         if (conflict && !parse_exit_status(conflict, &r->conflict_status))
                 return command_usage_error(
                         command, "--conflict-exit-code: '%s' is not a number from 0 to 255", conflict);
-        result_set("exit_status", json_null());
-        result_set("code", json_string("not-run"));
+        cli_result_set("exit_status", json_null());
+        cli_result_set("code", json_string("not-run"));
         r->child.user = user ? getpwnam(user) : NULL;
         if (user && !r->child.user) {
                 cli_fail("--user: user '%s' does not exist on this machine", user);
                 return CLI_NOT_RUN;
         }
-        return CLI_DONE;
+        return CLI_OK;
 }
 
-int run_conflict(const struct run *r)
+int run_report_conflict(const struct run_context *r)
 {
         bool is_lock = r->name[0] == '@';
 
-        result_set("code", json_string("conflict"));
-        result_set("error", json_sprintf(is_lock ? "lock %s is held on node %s" : "group %s runs on node %s",
-                                         r->name + is_lock, r->role.node));
+        cli_result_set("code", json_string("conflict"));
+        cli_result_set("error",
+                       json_sprintf(is_lock ? "lock %s is held on node %s" : "group %s runs on node %s",
+                                    r->name + is_lock, r->role.node));
         return r->conflict_status;
 }
 
-bool run_open(struct run *r, const char *directory)
+bool run_context_open(struct run_context *r, const char *directory)
 {
         int error = haven_open(directory, &r->haven);
 
         r->kill_at = INSTANT_NEVER;
         r->grace_end = INSTANT_LONG_AGO;
-        r->signals = open_signals(&r->child.mask);
-        if (!error && r->signals != -1)
+        r->signal_fd = open_signal_fd(&r->child.mask);
+        if (!error && r->signal_fd != -1)
                 return true;
         cli_fail("%s: %s", directory, strerror(error ? -error : errno));
         return false;
 }
 
-void run_close(struct run *r)
+void run_context_close(struct run_context *r)
 {
-        close(r->signals);
+        close(r->signal_fd);
         haven_close(r->haven);
 }

@@ -13,11 +13,11 @@
 
 /* Heartbeat's resource scripts that only call an OCF agent. `parameter` lists the agent's parameters in the
  * order of the script's arguments. */
-static const struct wrapper {
+static const struct ocf_wrapper {
         const char *name;
         const char *parameter[4];
-        bool data; /* the resource holds data, and must never run on two nodes at once */
-} wrappers[] = {
+        bool holds_data; /* the resource holds data, and must never run on two nodes at once */
+} ocf_wrappers[] = {
         {"Filesystem", {"device", "directory", "fstype", "options"}, true},
         {"LVM", {"volgrpname"}, true},
         {"Raid1", {"raidconf", "raiddev"}, true},
@@ -31,12 +31,12 @@ static const struct wrapper {
         {"ServeRAID", {"serveraid", "mergegroup"}, true},
 };
 
-struct line {
-        struct hb *h;
-        struct directive *d;
-        struct item *group;
-        bool data;
-        bool disk; /* the group contains a file system on a shared disk */
+struct haresources_line {
+        struct heartbeat_importer *importer;
+        struct directive *directive;
+        struct import_item *group;
+        bool holds_data;
+        bool has_shared_disk; /* the group contains a file system on a shared disk */
 };
 
 /* Returns whether a word of haresources is a bare IP address. */
@@ -50,111 +50,123 @@ static bool is_address(const char *word)
 }
 
 /* Imports an address of the form IP[/BITS[/IF[:LABEL]][/BROADCAST]]. */
-static void draft_address(struct line *l, const char *text)
+static void convert_address(struct haresources_line *l, const char *text)
 {
-        struct import *im = l->h->im;
+        struct import *im = l->importer->im;
         size_t length =
                 strlen(text) -
                 (strlen(text) > 2 && strchr(text, '.') && strcmp(text + strlen(text) - 2, "::") == 0 ? 2 : 0);
-        char *copy = arena_text(&im->arena, text, length), *address = strsep(&copy, "/"),
+        char *copy = arena_strndup(&im->arena, text, length), *address = strsep(&copy, "/"),
              *bits = strsep(&copy, "/"), *device = strsep(&copy, "/");
         const struct machine_address *network = NULL;
         struct ip ip;
 
         if (ip_parse(address, &ip) == 0 && (!bits || !*bits))
-                network = machine_network(im, &ip);
-        const char *prefix = bits && *bits ? import_prefix(im, bits)
-                             : network     ? arena_format(&im->arena, "%d", network->bits)
+                network = import_find_local_network(im, &ip);
+        const char *prefix = bits && *bits ? import_netmask_to_prefix(im, bits)
+                             : network     ? arena_format(&im->arena, "%d", network->prefix_length)
                                            : "PREFIX";
-        struct item *a =
-                item_section(im, l->group, "address", arena_format(&im->arena, "%s/%s", address, prefix));
+        struct import_item *a = import_add_section(im, l->group, "address",
+                                                   arena_format(&im->arena, "%s/%s", address, prefix));
         if (device && *device && !isdigit((unsigned char)*device)) {
-                const char *label = import_label(device);
-                item_set(im, a, "device", "%s", arena_text(&im->arena, device, strcspn(device, ":")));
+                const char *label = import_interface_label(device);
+                import_set_value(im, a, "device", "%s",
+                                 arena_strndup(&im->arena, device, strcspn(device, ":")));
                 if (*label && ip_parse(address, &ip) == 0 && ip.family == AF_INET)
-                        item_set(im, a, "label", "%s", label);
+                        import_set_value(im, a, "label", "%s", label);
         }
         const char *broadcast = device && isdigit((unsigned char)*device) ? device : copy;
         if (broadcast && *broadcast)
-                remark(im, REMARK_LEFT, l->d->at, a,
-                       "broadcast address %.60s of %.60s is not imported, because haven derives the "
-                       "broadcast address from the prefix length",
-                       broadcast, address);
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, l->directive->location, a,
+                        "broadcast address %.60s of %.60s is not imported, because haven derives the "
+                        "broadcast address from the prefix length",
+                        broadcast, address);
         if (network)
-                remark(im, REMARK_OTHER, l->d->at, a,
-                       "address %s has no prefix length, so the importer used the prefix length of this "
-                       "machine's network on interface %s: /%d",
-                       address, network->device, network->bits);
+                import_add_remark(
+                        im, REMARK_CHANGED, l->directive->location, a,
+                        "address %s has no prefix length, so the importer used the prefix length of this "
+                        "machine's network on interface %s: /%d",
+                        address, network->device, network->prefix_length);
         else if (strcmp(prefix, "PREFIX") == 0)
-                remark(im, REMARK_WRITE, l->d->at, a,
-                       "replace PREFIX with the prefix length of the network of %.60s, such as 24", address);
+                import_add_remark(im, REMARK_NEEDS_EDIT, l->directive->location, a,
+                                  "replace PREFIX with the prefix length of the network of %.60s, such as 24",
+                                  address);
 }
 
 /* Imports an ldirectord resource as a director. haven requires an absolute path, so the file name is resolved
  * as ldirectord resolves it. */
-static void draft_ldirectord(struct line *l, const char *name)
+static void convert_ldirectord(struct haresources_line *l, const char *name)
 {
-        struct import *im = l->h->im;
-        const char *in_ha = arena_format(&im->arena, "%s/%s", l->h->directory, name),
-                   *in_conf = arena_format(&im->arena, "%s/conf/%s", l->h->directory, name);
+        struct import *im = l->importer->im;
+        const char *in_ha = arena_format(&im->arena, "%s/%s", l->importer->directory, name),
+                   *in_conf = arena_format(&im->arena, "%s/conf/%s", l->importer->directory, name);
         bool is_conf = access(in_ha, F_OK) != 0 && access(in_conf, F_OK) == 0;
         const char *path = name[0] == '/'
                                    ? name
                                    : arena_format(&im->arena, "/etc/ha.d/%s%s", is_conf ? "conf/" : "", name);
-        struct item *d = item_section(im, l->group, "director", import_name(im, "director", "ldirectord"));
+        struct import_item *d = import_add_section(im, l->group, "director",
+                                                   import_unique_name(im, "director", "ldirectord"));
 
-        item_add(im, d, "ldirectord", path);
-        remark(im, REMARK_OTHER, l->d->at, d,
-               "ldirectord became a 'director' section (haven's load balancer) that reads the existing "
-               "ldirectord configuration file; to convert that file to haven's syntax, run 'haven import "
-               "ldirectord'");
+        import_append_value(im, d, "ldirectord", path);
+        import_add_remark(
+                im, REMARK_CHANGED, l->directive->location, d,
+                "ldirectord became a 'director' section (haven's load balancer) that reads the existing "
+                "ldirectord configuration file; to convert that file to haven's syntax, run 'haven import "
+                "ldirectord'");
 }
 
-static void draft_script(struct line *l, const char *name, char *const *part, int parts)
+static void convert_script(struct haresources_line *l, const char *name, char *const *part, int parts)
 {
-        struct import *im = l->h->im;
-        struct growing command = {.arena = &im->arena};
+        struct import *im = l->importer->im;
+        struct arena_string command = {.arena = &im->arena};
 
-        import_argument(im, &command, arena_format(&im->arena, "/etc/ha.d/resource.d/%s", name));
+        import_append_argument(im, &command, arena_format(&im->arena, "/etc/ha.d/resource.d/%s", name));
         for (int i = 1; i < parts; i++)
-                import_argument(im, &command, part[i]);
-        struct item *s = item_section(im, l->group, "script", import_name(im, "script", name));
-        item_set(im, s, "command", "%s", command.text);
-        item_set(im, s, "style", "heartbeat");
-        l->data |= strncmp(name, "drbd", 4) == 0;
-        remark(im, REMARK_OTHER, l->d->at, s,
-               "%.100s: haven runs Heartbeat's resource script unchanged, so keep /etc/ha.d/resource.d when "
-               "you uninstall Heartbeat",
-               name);
+                import_append_argument(im, &command, part[i]);
+        struct import_item *s =
+                import_add_section(im, l->group, "script", import_unique_name(im, "script", name));
+        import_set_value(im, s, "command", "%s", command.text);
+        import_set_value(im, s, "style", "heartbeat");
+        l->holds_data |= strncmp(name, "drbd", 4) == 0;
+        import_add_remark(
+                im, REMARK_CHANGED, l->directive->location, s,
+                "%.100s: haven runs Heartbeat's resource script unchanged, so keep /etc/ha.d/resource.d when "
+                "you uninstall Heartbeat",
+                name);
 }
 
-static void draft_agent(struct line *l, const struct wrapper *w, char *const *part, int parts)
+static void convert_ocf_wrapper(struct haresources_line *l, const struct ocf_wrapper *w, char *const *part,
+                                int parts)
 {
-        struct import *im = l->h->im;
-        struct item *o = item_section(im, l->group, "ocf", import_name(im, "script", w->name));
+        struct import *im = l->importer->im;
+        struct import_item *o =
+                import_add_section(im, l->group, "ocf", import_unique_name(im, "script", w->name));
 
-        item_set(im, o, "agent", "heartbeat:%s", w->name);
+        import_set_value(im, o, "agent", "heartbeat:%s", w->name);
         for (int i = 1; i < parts; i++)
                 if (i <= 4 && w->parameter[i - 1])
-                        item_set(im, o, w->parameter[i - 1], "%s", part[i]);
+                        import_set_value(im, o, w->parameter[i - 1], "%s", part[i]);
                 else
-                        remark(im, REMARK_LEFT, l->d->at, o,
-                               "%s: argument %.100s is not imported, because Heartbeat's resource script "
-                               "does not use it",
-                               w->name, part[i]);
-        l->data |= w->data;
-        remark(im, REMARK_OTHER, l->d->at, o,
-               "%s became an 'ocf' resource, which runs the OCF agent that Heartbeat's resource script "
-               "calls; install the package resource-agents, which provides the agent",
-               w->name);
+                        import_add_remark(
+                                im, REMARK_NOT_IMPORTED, l->directive->location, o,
+                                "%s: argument %.100s is not imported, because Heartbeat's resource script "
+                                "does not use it",
+                                w->name, part[i]);
+        l->holds_data |= w->holds_data;
+        import_add_remark(
+                im, REMARK_CHANGED, l->directive->location, o,
+                "%s became an 'ocf' resource, which runs the OCF agent that Heartbeat's resource script "
+                "calls; install the package resource-agents, which provides the agent",
+                w->name);
 }
 
 /* Returns the name under which udev lists a disk label in /dev/disk/by-label, with special characters
  * escaped. Such labels are common, because old disks often have their mount point, such as "/data", as their
  * label. */
-static char *link_name(struct import *im, const char *text)
+static char *escape_udev_label(struct import *im, const char *text)
 {
-        char *name = arena_new(&im->arena, 4 * strlen(text) + 1), *to = name;
+        char *name = arena_alloc(&im->arena, 4 * strlen(text) + 1), *to = name;
 
         for (; *text; text++)
                 if (isalnum((unsigned char)*text) || (unsigned char)*text >= 0x80 ||
@@ -168,25 +180,25 @@ static char *link_name(struct import *im, const char *text)
 
 /* Returns the device path of a disk that is specified in any of the forms that mount(8) accepts. Returns NULL
  * if the text names no disk, as with a network file system. */
-static const char *disk_path(struct import *im, const char *text)
+static const char *resolve_disk_path(struct import *im, const char *text)
 {
         static const struct {
                 const char *begin, *kind;
         } tags[] = {{"LABEL=", "label"},       {"UUID=", "uuid"}, {"PARTLABEL=", "partlabel"},
                     {"PARTUUID=", "partuuid"}, {"-L", "label"},   {"-U", "uuid"}};
 
-        for (size_t i = 0; i < COUNT(tags); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(tags); i++) {
                 size_t n = strlen(tags[i].begin);
                 if (strncmp(text, tags[i].begin, n) == 0 && text[n])
                         return arena_format(&im->arena, "/dev/disk/by-%s/%s", tags[i].kind,
-                                            link_name(im, text + n));
+                                            escape_udev_label(im, text + n));
         }
         return text[0] == '/' && text[1] != '/' ? text : NULL; /* //SERVER/SHARE is a CIFS share. */
 }
 
 /* Returns whether the Filesystem resource mounts a writable disk. Network file systems, bind mounts, loop
  * mounts, read-only mounts and DRBD devices are left to the OCF agent. */
-static bool is_disk(const char *device, char *const *part, int parts)
+static bool is_writable_disk(const char *device, char *const *part, int parts)
 {
         static const char *const others[] = {"ro", "loop", "bind", "rbind"};
         struct config_resource r = {.kind = RESOURCE_OCF, .ocf.agent = "heartbeat:Filesystem"};
@@ -194,60 +206,61 @@ static bool is_disk(const char *device, char *const *part, int parts)
 
         text_format(type, sizeof(type), "fstype=%s", parts > 3 && *part[3] ? part[3] : "ext4");
         r.ocf.parameters = environment;
-        for (size_t i = 0; parts > 4 && i < COUNT(others); i++)
-                if (text_has_word(part[4], others[i]))
+        for (size_t i = 0; parts > 4 && i < ARRAY_SIZE(others); i++)
+                if (text_list_contains(part[4], others[i]))
                         return false;
-        return strncmp(device, "/dev/drbd", 9) != 0 && ocf_owns_data(&r);
+        return strncmp(device, "/dev/drbd", 9) != 0 && config_ocf_has_exclusive_data(&r);
 }
 
 /* Imports Filesystem::DEVICE::DIRECTORY[::TYPE[::OPTIONS]] as a `filesystem` if it is on a shared disk.
  * Returns false otherwise, and also for DRBD, which has its own protection against concurrent mounts. */
-static bool draft_filesystem(struct line *l, char *const *part, int parts)
+static bool convert_filesystem(struct haresources_line *l, char *const *part, int parts)
 {
         static const char *const needless[] = {"nofail", "noauto", "auto", "defaults", "rw"};
-        struct import *im = l->h->im;
-        struct growing options = {.arena = &im->arena};
-        const char *device = parts < 3 ? NULL : disk_path(im, part[1]);
+        struct import *im = l->importer->im;
+        struct arena_string options = {.arena = &im->arena};
+        const char *device = parts < 3 ? NULL : resolve_disk_path(im, part[1]);
         char *save = NULL;
 
-        if (!device || !is_disk(device, part, parts))
+        if (!device || !is_writable_disk(device, part, parts))
                 return false;
-        struct item *f = item_section(im, l->group, "filesystem", part[2]);
-        item_set(im, f, "device", "%s", device);
+        struct import_item *f = import_add_section(im, l->group, "filesystem", part[2]);
+        import_set_value(im, f, "device", "%s", device);
         if (parts > 3 && *part[3])
-                item_set(im, f, "type", "%s", part[3]);
+                import_set_value(im, f, "type", "%s", part[3]);
         for (char *w = parts > 4 ? strtok_r(part[4], ",", &save) : NULL; w; w = strtok_r(NULL, ",", &save)) {
                 bool is_needless = false;
-                for (size_t i = 0; i < COUNT(needless); i++)
+                for (size_t i = 0; i < ARRAY_SIZE(needless); i++)
                         is_needless |= strcmp(w, needless[i]) == 0;
                 if (!is_needless)
-                        grow_text(&options, "%s%s", options.text ? "," : "", w);
+                        arena_string_append(&options, "%s%s", options.text ? "," : "", w);
         }
         if (options.text)
-                item_set(im, f, "options", "%s", options.text);
+                import_set_value(im, f, "options", "%s", options.text);
         for (int i = 5; i < parts; i++)
-                remark(im, REMARK_LEFT, l->d->at, f,
-                       "argument %.100s of Filesystem is not imported, because Heartbeat's resource script "
-                       "does not use it",
-                       part[i]);
-        l->disk = true;
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, l->directive->location, f,
+                        "argument %.100s of Filesystem is not imported, because Heartbeat's resource script "
+                        "does not use it",
+                        part[i]);
+        l->has_shared_disk = true;
         return true;
 }
 
-static void draft_resource(struct line *l, const char *word)
+static void convert_resource(struct haresources_line *l, const char *word)
 {
-        struct import *im = l->h->im;
-        char *copy = arena_text(&im->arena, word, strlen(word)),
-             **part = arena_new(&im->arena, (strlen(word) / 2 + 1) * sizeof(*part));
+        struct import *im = l->importer->im;
+        char *copy = arena_strndup(&im->arena, word, strlen(word)),
+             **part = arena_alloc(&im->arena, (strlen(word) / 2 + 1) * sizeof(*part));
         int parts = 1;
 
         part[0] = copy;
         if (is_address(word)) {
-                draft_address(l, word);
+                convert_address(l, word);
                 return;
         }
         if (strncmp(word, "IPv6addr::", 10) == 0) { /* The argument itself contains colons. */
-                draft_address(l, word + 10);
+                convert_address(l, word + 10);
                 return;
         }
         for (char *c = copy; (c = strstr(c, "::")); c += 2) {
@@ -257,34 +270,35 @@ static void draft_resource(struct line *l, const char *word)
         if (parts > 1 && !*part[parts - 1])
                 parts--;
         if (strcmp(copy, "ldirectord") == 0) {
-                return; /* draft_group() has already put the director before the addresses. */
+                return; /* convert_haresources_line() has already put the director before the addresses. */
         }
         if (strcmp(copy, "IPaddr") == 0 || strcmp(copy, "IPaddr2") == 0) {
-                draft_address(l, parts > 1 ? word + strlen(copy) + 2 : "");
+                convert_address(l, parts > 1 ? word + strlen(copy) + 2 : "");
                 return;
         }
-        if (strcmp(copy, "Filesystem") == 0 && draft_filesystem(l, part, parts))
+        if (strcmp(copy, "Filesystem") == 0 && convert_filesystem(l, part, parts))
                 return;
-        for (size_t i = 0; i < COUNT(wrappers) && parts > 1; i++)
-                if (strcmp(copy, wrappers[i].name) == 0) {
-                        draft_agent(l, &wrappers[i], part, parts);
+        for (size_t i = 0; i < ARRAY_SIZE(ocf_wrappers) && parts > 1; i++)
+                if (strcmp(copy, ocf_wrappers[i].name) == 0) {
+                        convert_ocf_wrapper(l, &ocf_wrappers[i], part, parts);
                         return;
                 }
         if (parts > 1 || strncmp(copy, "drbd", 4) == 0 ||
-            access(arena_format(&im->arena, "%s/resource.d/%s", l->h->directory, copy), X_OK) == 0) {
-                draft_script(l, copy, part, parts);
+            access(arena_format(&im->arena, "%s/resource.d/%s", l->importer->directory, copy), X_OK) == 0) {
+                convert_script(l, copy, part, parts);
                 return;
         }
         const char *unit = strcmp(copy, "apache") == 0 ? "apache2" : copy;
-        item_section(im, l->group, "service", unit);
+        import_add_section(im, l->group, "service", unit);
         if (unit != copy)
-                remark(im, REMARK_OTHER, l->d->at, NULL,
-                       "apache became the service apache2, which is the unit name on Debian; on other "
-                       "distributions, change the name to httpd");
+                import_add_remark(
+                        im, REMARK_CHANGED, l->directive->location, NULL,
+                        "apache became the service apache2, which is the unit name on Debian; on other "
+                        "distributions, change the name to httpd");
 }
 
 /* Returns a name for the group: that of its first service, or else its address. */
-static const char *group_name(const struct directive *d)
+static const char *choose_group_name(const struct directive *d)
 {
         for (size_t w = 1; w < d->count; w++)
                 if (!is_address(d->word[w]) && strncmp(d->word[w], "IP", 2) != 0 && !strstr(d->word[w], "::"))
@@ -292,102 +306,106 @@ static const char *group_name(const struct directive *d)
         return d->count > 1 && strchr(d->word[1], ':') ? strrchr(d->word[1], ':') + 1 : directive_word(d, 1);
 }
 
-static void draft_nodes(struct line *l, const char *first)
+static void add_group_nodes(struct haresources_line *l, const char *first)
 {
-        struct hb *h = l->h;
+        struct heartbeat_importer *h = l->importer;
         bool found = false;
 
         for (int n = 0; n < h->node_count; n++)
                 if (strcasecmp(h->node[n], first) == 0) {
-                        item_add(h->im, l->group, "nodes", h->node[n]);
+                        import_append_value(h->im, l->group, "nodes", h->node[n]);
                         found = true;
                 }
         for (int n = 0; n < h->node_count; n++)
                 if (strcasecmp(h->node[n], first) != 0)
-                        item_add(h->im, l->group, "nodes", h->node[n]);
+                        import_append_value(h->im, l->group, "nodes", h->node[n]);
         if (!found)
-                remark(h->im, REMARK_OTHER, l->d->at, l->group,
-                       "%.60s is not a node in ha.cf, so the imported group prefers the first node listed in ha.cf; "
-                       "to prefer another node, list it first in the group's 'nodes' setting",
-                       first);
+                import_add_remark(
+                        h->im, REMARK_CHANGED, l->directive->location, l->group,
+                        "%.60s is not a node in ha.cf, so the imported group prefers the first node listed in ha.cf; "
+                        "to prefer another node, list it first in the group's 'nodes' setting",
+                        first);
 }
 
-static void draft_group(struct hb *h, struct directive *d)
+static void convert_haresources_line(struct heartbeat_importer *h, struct directive *d)
 {
-        const char *name = group_name(d);
-        struct line l = {.h = h, .d = d};
+        const char *name = choose_group_name(d);
+        struct haresources_line l = {.importer = h, .directive = d};
 
-        name = arena_text(&h->im->arena, name, strcspn(name, "/"));
-        l.group = item_section(
+        name = arena_strndup(&h->im->arena, name, strcspn(name, "/"));
+        l.group = import_add_section(
                 h->im, NULL, "group",
-                import_name(h->im, "group",
-                            is_address(name) ? arena_format(&h->im->arena, "ip-%s", name) : name));
+                import_unique_name(h->im, "group",
+                                   is_address(name) ? arena_format(&h->im->arena, "ip-%s", name) : name));
         l.group->comment = d->comment;
-        draft_nodes(&l, directive_word(d, 0));
+        add_group_nodes(&l, directive_word(d, 0));
         if (strcmp(h->failback, "auto") != 0)
-                item_set(h->im, l.group, "failback", "%s", h->failback);
-        struct item *after = l.group->last;
+                import_set_value(h->im, l.group, "failback", "%s", h->failback);
+        struct import_item *after = l.group->last;
         for (size_t w = 1; w < d->count; w++)
                 if (strcmp(d->word[w], "ldirectord") == 0 || strncmp(d->word[w], "ldirectord::", 12) == 0)
-                        draft_ldirectord(&l, strlen(d->word[w]) > 12 ? d->word[w] + 12 : "ldirectord.cf");
+                        convert_ldirectord(&l, strlen(d->word[w]) > 12 ? d->word[w] + 12 : "ldirectord.cf");
         for (size_t w = 1; w < d->count; w++)
-                draft_resource(&l, d->word[w]);
+                convert_resource(&l, d->word[w]);
         /* A group with a `filesystem` already defaults to exclusive = data, and does not allow
          * `accept-split`. */
-        if (l.disk)
-                remark(h->im, REMARK_WRITE, d->at, l.group,
-                       "group %s mounts a shared disk, which two nodes must never mount at once, even during "
-                       "a network partition; run 'haven check', and add a witness or fence devices if it "
-                       "asks for them",
-                       l.group->title);
-        else if (l.data) {
-                struct item settings = {.section = true};
-                item_set(h->im, &settings, "exclusive", "data");
+        if (l.has_shared_disk)
+                import_add_remark(
+                        h->im, REMARK_NEEDS_EDIT, d->location, l.group,
+                        "group %s mounts a shared disk, which two nodes must never mount at once, even during "
+                        "a network partition; run 'haven check', and add a witness or fence devices if it "
+                        "asks for them",
+                        l.group->title);
+        else if (l.holds_data) {
+                struct import_item settings = {.is_section = true};
+                import_set_value(h->im, &settings, "exclusive", "data");
                 if (!h->protected)
-                        item_set(h->im, &settings, "accept-split", "yes");
-                item_insert(l.group, after, &settings);
+                        import_set_value(h->im, &settings, "accept-split", "yes");
+                import_insert_items(l.group, after, &settings);
                 if (!h->protected)
-                        remark(h->im, REMARK_OTHER, d->at, l.group,
-                               "group %s has 'accept-split = yes': as with Heartbeat, a network partition can cause both nodes to "
-                               "write the group's data (split brain); add fence devices or a witness to prevent that",
-                               l.group->title);
+                        import_add_remark(
+                                h->im, REMARK_CHANGED, d->location, l.group,
+                                "group %s has 'accept-split = yes': as with Heartbeat, a network partition can cause both nodes to "
+                                "write the group's data (split brain); add fence devices or a witness to prevent that",
+                                l.group->title);
         }
 }
 
 /* As in Heartbeat, comments are removed from each line before lines that end in a backslash are joined. */
-void hb_groups(struct hb *h, const char *path)
+void hb_convert_haresources(struct heartbeat_importer *h, const char *path)
 {
-        struct directive *root = directive_new(h->im, NULL, (struct place){path, 0}, 0, NULL);
-        char *text = access(path, F_OK) == 0 ? import_read(h->im, path) : NULL, *save = text;
-        struct growing joined = {.arena = &h->im->arena}, comment = joined;
-        struct place at = {path, 0}, begun = at;
+        struct directive *root = directive_new(h->im, NULL, (struct input_location){path, 0}, 0, NULL);
+        char *text = access(path, F_OK) == 0 ? import_read_file(h->im, path) : NULL, *save = text;
+        struct arena_string joined = {.arena = &h->im->arena}, comment = joined;
+        struct input_location at = {path, 0}, begun = at;
 
         for (char *line; text && (line = strsep(&save, "\n"));) {
                 at.line++;
-                if (!joined.length && hb_comment(&comment, line))
+                if (!joined.length && hb_parse_comment(&comment, line))
                         continue;
                 char *behind = strchr(line, '#');
                 if (behind) {
                         *behind++ = '\0';
-                        comment_keep(&comment, behind);
+                        directive_collect_comment(&comment, behind);
                 }
                 size_t n = strlen(line);
                 bool goes_on = n && line[n - 1] == '\\';
                 if (!joined.length)
                         begun = at;
-                grow_text(&joined, "%.*s ", (int)(n - goes_on), line);
+                arena_string_append(&joined, "%.*s ", (int)(n - goes_on), line);
                 if (goes_on && save)
                         continue;
-                struct directive *d =
-                        hb_line(h->im, root, arena_text(&h->im->arena, joined.text, joined.length), begun);
+                struct directive *d = hb_parse_line(
+                        h->im, root, arena_strndup(&h->im->arena, joined.text, joined.length), begun);
                 joined.length = 0;
                 if (!d)
                         continue;
-                d->comment = comment_take(&comment);
-                draft_group(h, d);
+                d->comment = directive_take_comments(&comment);
+                convert_haresources_line(h, d);
         }
         if (!root->first && !h->im->failed)
-                remark(h->im, REMARK_WRITE, at, item_section(h->im, NULL, "group", "NAME"),
-                       "add a group to the new configuration: no resources were imported, because "
-                       "haresources is missing or empty");
+                import_add_remark(h->im, REMARK_NEEDS_EDIT, at,
+                                  import_add_section(h->im, NULL, "group", "NAME"),
+                                  "add a group to the new configuration: no resources were imported, because "
+                                  "haresources is missing or empty");
 }

@@ -11,9 +11,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SECOND 1000000
+#define US_PER_SECOND 1000000
 
-bool hb_comment(struct growing *waiting, const char *line)
+bool hb_parse_comment(struct arena_string *waiting, const char *line)
 {
         const char *c = line + strspn(line, " \t\r\f");
 
@@ -22,16 +22,16 @@ bool hb_comment(struct growing *waiting, const char *line)
         while (*c && isascii(*c) && !isalnum((unsigned char)*c))
                 c++;
         if (*c)
-                comment_keep(waiting, line + strspn(line, "# \t\r\f"));
+                directive_collect_comment(waiting, line + strspn(line, "# \t\r\f"));
         else
-                comment_take(waiting);
+                directive_take_comments(waiting);
         return true;
 }
 
-struct directive *hb_line(struct import *im, struct directive *in, char *line, struct place at)
+struct directive *hb_parse_line(struct import *im, struct directive *in, char *line, struct input_location at)
 {
         size_t count = 0, room = strlen(line) / 2 + 1;
-        const char **word = arena_new(&im->arena, room * sizeof(*word));
+        const char **word = arena_alloc(&im->arena, room * sizeof(*word));
         char *save = NULL, *comment = strchr(line, '#');
 
         if (comment)
@@ -43,29 +43,31 @@ struct directive *hb_line(struct import *im, struct directive *in, char *line, s
         struct directive *d = directive_new(im, in, at, count, word);
         while (comment && isspace((unsigned char)*comment))
                 comment++;
-        d->beside = comment && *comment ? comment : NULL;
+        d->inline_comment = comment && *comment ? comment : NULL;
         return d;
 }
 
-static struct directive *read_conf(struct import *im, const char *path)
+static struct directive *parse_ha_cf(struct import *im, const char *path)
 {
-        struct directive *root = directive_new(im, NULL, (struct place){path, 0}, 0, NULL);
-        char *text = import_read(im, path), *save = text;
-        struct growing comment = {.arena = &im->arena};
+        struct directive *root = directive_new(im, NULL, (struct input_location){path, 0}, 0, NULL);
+        char *text = import_read_file(im, path), *save = text;
+        struct arena_string comment = {.arena = &im->arena};
 
         for (char *line; text && (line = strsep(&save, "\n"));) {
-                root->at.line++;
-                struct directive *d = hb_comment(&comment, line) ? NULL : hb_line(im, root, line, root->at);
+                root->location.line++;
+                struct directive *d = hb_parse_comment(&comment, line)
+                                              ? NULL
+                                              : hb_parse_line(im, root, line, root->location);
                 if (d)
-                        d->comment = comment_take(&comment);
+                        d->comment = directive_take_comments(&comment);
         }
-        root->at.line = 0;
+        root->location.line = 0;
         return root;
 }
 
 /* Returns the directive's time value in microseconds, or `fallback` if it is missing or invalid. A number
  * without a unit means seconds. */
-static int64_t time_of(const struct directive *d, int64_t fallback)
+static int64_t parse_time_us(const struct directive *d, int64_t fallback)
 {
         const char *text = d ? directive_word(d, 1) : "";
         char *end;
@@ -73,203 +75,219 @@ static int64_t time_of(const struct directive *d, int64_t fallback)
 
         if (end == text || !(n >= 0 && n < 1e7))
                 return fallback;
-        return llround(n * (strncmp(end, "ms", 2) == 0 ? 1000 : strncmp(end, "us", 2) == 0 ? 1 : SECOND));
+        return llround(n * (strncmp(end, "ms", 2) == 0   ? 1000
+                            : strncmp(end, "us", 2) == 0 ? 1
+                                                         : US_PER_SECOND));
 }
 
-static const char *time_text(struct import *im, int64_t us)
+static const char *format_time_us(struct import *im, int64_t us)
 {
-        return us % SECOND ? arena_format(&im->arena, "%lldms", (long long)us / 1000)
-                           : arena_format(&im->arena, "%llds", (long long)us / SECOND);
+        return us % US_PER_SECOND ? arena_format(&im->arena, "%lldms", (long long)us / 1000)
+                                  : arena_format(&im->arena, "%llds", (long long)us / US_PER_SECOND);
 }
 
-static void keep_comments(struct item *i, const struct directive *d)
+static void copy_comments(struct import_item *i, const struct directive *d)
 {
         i->comment = d ? d->comment : NULL;
-        i->beside = d ? d->beside : NULL;
+        i->inline_comment = d ? d->inline_comment : NULL;
 }
 
-static void draft_timing(struct hb *h, struct item *cluster)
+static void convert_timing(struct heartbeat_importer *h, struct import_item *cluster)
 {
         struct import *im = h->im;
-        struct directive *alive = directive_use(h->conf, "keepalive"),
-                         *silent = directive_use(h->conf, "deadtime"),
-                         *late = directive_use(h->conf, "warntime"),
-                         *first = directive_use(h->conf, "initdead"),
-                         *port = directive_use(h->conf, "udpport");
-        int64_t heartbeat = time_of(alive, SECOND), dead = time_of(silent, 30 * SECOND),
-                warn = time_of(late, 0);
-        struct place at = silent ? silent->at : alive ? alive->at : h->conf->at;
+        struct directive *alive = directive_lookup(h->conf, "keepalive"),
+                         *silent = directive_lookup(h->conf, "deadtime"),
+                         *late = directive_lookup(h->conf, "warntime"),
+                         *first = directive_lookup(h->conf, "initdead"),
+                         *port = directive_lookup(h->conf, "udpport");
+        int64_t heartbeat = parse_time_us(alive, US_PER_SECOND),
+                dead = parse_time_us(silent, 30 * US_PER_SECOND), warn = parse_time_us(late, 0);
+        struct input_location at = silent ? silent->location : alive ? alive->location : h->conf->location;
 
-        if (heartbeat > 10 * SECOND || heartbeat < 10000) {
-                heartbeat = heartbeat > SECOND ? 10 * SECOND : 10000;
-                remark(im, REMARK_OTHER, at, NULL,
-                       "the value of 'keepalive' was changed to the nearest allowed value, because haven's "
-                       "heartbeat interval must be between 10 ms and 10 s");
+        if (heartbeat > 10 * US_PER_SECOND || heartbeat < 10000) {
+                heartbeat = heartbeat > US_PER_SECOND ? 10 * US_PER_SECOND : 10000;
+                import_add_remark(
+                        im, REMARK_CHANGED, at, NULL,
+                        "the value of 'keepalive' was changed to the nearest allowed value, because haven's "
+                        "heartbeat interval must be between 10 ms and 10 s");
         }
         if (dead < 3 * heartbeat) {
                 dead = 3 * heartbeat;
-                remark(im, REMARK_OTHER, at, NULL,
-                       "deadtime: %s is used instead of the original value, because haven's failure timeout "
-                       "must be at least three heartbeat intervals (five are recommended); to get a shorter "
-                       "failure timeout, decrease 'keepalive'",
-                       time_text(im, dead));
+                import_add_remark(
+                        im, REMARK_CHANGED, at, NULL,
+                        "deadtime: %s is used instead of the original value, because haven's failure timeout "
+                        "must be at least three heartbeat intervals (five are recommended); to get a shorter "
+                        "failure timeout, decrease 'keepalive'",
+                        format_time_us(im, dead));
         }
-        if (dead > 300LL * SECOND) {
-                dead = 300LL * SECOND;
-                remark(im, REMARK_OTHER, at, NULL,
-                       "deadtime was reduced to haven's maximum failure timeout of 5 minutes");
+        if (dead > 300LL * US_PER_SECOND) {
+                dead = 300LL * US_PER_SECOND;
+                import_add_remark(im, REMARK_CHANGED, at, NULL,
+                                  "deadtime was reduced to haven's maximum failure timeout of 5 minutes");
         }
-        keep_comments(item_set(im, cluster, "heartbeat", "%s", time_text(im, heartbeat)), alive);
-        keep_comments(item_set(im, cluster, "dead", "%s", time_text(im, dead)), silent);
+        copy_comments(import_set_value(im, cluster, "heartbeat", "%s", format_time_us(im, heartbeat)), alive);
+        copy_comments(import_set_value(im, cluster, "dead", "%s", format_time_us(im, dead)), silent);
         if (late && warn > heartbeat && warn < dead)
-                item_set(im, cluster, "warn", "%s", time_text(im, warn));
+                import_set_value(im, cluster, "warn", "%s", format_time_us(im, warn));
         else if (late)
-                remark(im, REMARK_LEFT, late->at, NULL,
-                       "warntime is not imported, because its value is not between the values of 'keepalive' and "
-                       "'deadtime'; to be warned of delayed heartbeats, set 'warn' in the cluster section to a time in that range");
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, late->location, NULL,
+                        "warntime is not imported, because its value is not between the values of 'keepalive' and "
+                        "'deadtime'; to be warned of delayed heartbeats, set 'warn' in the cluster section to a time in that range");
         if (first)
-                item_set(im, cluster, "start-wait", "%s", time_text(im, time_of(first, dead)));
+                import_set_value(im, cluster, "start-wait", "%s",
+                                 format_time_us(im, parse_time_us(first, dead)));
         if (port && strcmp(directive_word(port, 1), "694") != 0)
-                item_set(im, cluster, "port", "%s", directive_word(port, 1));
+                import_set_value(im, cluster, "port", "%s", directive_word(port, 1));
         if (alive || silent)
-                remark(im, REMARK_OTHER, at, NULL,
-                       "keepalive and deadtime became the settings 'heartbeat' (heartbeat interval) and "
-                       "'dead' (failure timeout); if you remove both settings, haven's defaults apply and "
-                       "failover begins after half a second");
+                import_add_remark(
+                        im, REMARK_CHANGED, at, NULL,
+                        "keepalive and deadtime became the settings 'heartbeat' (heartbeat interval) and "
+                        "'dead' (failure timeout); if you remove both settings, haven's defaults apply and "
+                        "failover begins after half a second");
 }
 
-static void collect_nodes(struct hb *h)
+static void collect_nodes(struct heartbeat_importer *h)
 {
-        for (struct directive *d = directive_use(h->conf, "node"); d; d = directive_next(d, "node"))
+        for (struct directive *d = directive_lookup(h->conf, "node"); d; d = directive_lookup_next(d, "node"))
                 for (size_t w = 1; w < d->count; w++) {
-                        char *name = arena_text(&h->im->arena, d->word[w], strlen(d->word[w]));
+                        char *name = arena_strndup(&h->im->arena, d->word[w], strlen(d->word[w]));
                         for (char *c = name; *c; c++)
                                 *c = (char)tolower((unsigned char)*c);
                         char *save = NULL;
                         for (name = strtok_r(name, ",", &save); name; name = strtok_r(NULL, ",", &save)) {
                                 if (h->node_count == NODES_MAX) {
-                                        remark(h->im, REMARK_UNSAFE, d->at, NULL,
-                                               "node %.60s is not imported: haven supports at most %d nodes",
-                                               name, NODES_MAX);
+                                        import_add_remark(
+                                                h->im, REMARK_UNSAFE, d->location, NULL,
+                                                "node %.60s is not imported: haven supports at most %d nodes",
+                                                name, NODES_MAX);
                                         continue;
                                 }
-                                h->node_at[h->node_count] = d->at;
-                                h->node[h->node_count++] = import_node_name(h->im, name, d->at);
+                                h->node_location[h->node_count] = d->location;
+                                h->node[h->node_count++] = import_unique_node_name(h->im, name, d->location);
                         }
                 }
         if (!h->node_count)
-                remark(h->im, REMARK_WRITE, h->conf->at, item_section(h->im, NULL, "node", "NAME"),
-                       "add the nodes to the new configuration: ha.cf defines no nodes, and haven has no "
-                       "equivalent of autojoin");
+                import_add_remark(
+                        h->im, REMARK_NEEDS_EDIT, h->conf->location,
+                        import_add_section(h->im, NULL, "node", "NAME"),
+                        "add the nodes to the new configuration: ha.cf defines no nodes, and haven has no "
+                        "equivalent of autojoin");
 }
 
 /* Imports the ping targets, with which a node tests its network connectivity. If the number of nodes is even,
  * the targets become a ping arbiter. If the file starts ipfail, Heartbeat's helper that moves resources off a
  * node without connectivity, they also become health checks of the nodes. */
-static void draft_ping(struct hb *h)
+static void convert_ping_targets(struct heartbeat_importer *h)
 {
         static const char *const words[] = {"ping", "ping6", "ping_group"};
         struct import *im = h->im;
-        struct item *arbiter = NULL;
+        struct import_item *arbiter = NULL;
         bool ipfail = false;
 
-        for (struct directive *d = directive_use(h->conf, "respawn"); d; d = directive_next(d, "respawn")) {
+        for (struct directive *d = directive_lookup(h->conf, "respawn"); d;
+             d = directive_lookup_next(d, "respawn")) {
                 const char *program = strrchr(directive_word(d, 2), '/');
                 if (program && strcmp(program, "/ipfail") == 0) {
                         ipfail = true;
                         continue;
                 }
-                remark(im, REMARK_LEFT, d->at, NULL, "respawn %.100s is not imported; %s",
-                       directive_word(d, 2),
-                       program && strcmp(program, "/dopd") == 0
-                               ? "dopd works only with Heartbeat, so use another fence-peer handler in the DRBD configuration"
-                               : "to keep the program running, define it as a 'process' in a group with 'everywhere = yes'");
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, d->location, NULL, "respawn %.100s is not imported; %s",
+                        directive_word(d, 2),
+                        program && strcmp(program, "/dopd") == 0
+                                ? "dopd works only with Heartbeat, so use another fence-peer handler in the DRBD configuration"
+                                : "to keep the program running, define it as a 'process' in a group with 'everywhere = yes'");
         }
         const char *gives_away =
                 ipfail ? "; as with ipfail, groups move away from a node that cannot reach the ping target"
                        : "";
-        for (size_t i = 0; i < COUNT(words); i++)
-                for (struct directive *d = directive_use(h->conf, words[i]); d;
-                     d = directive_next(d, words[i]))
+        for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+                for (struct directive *d = directive_lookup(h->conf, words[i]); d;
+                     d = directive_lookup_next(d, words[i]))
                         for (size_t w = 1 + (i == 2); w < d->count; w++) {
                                 if (h->node_count % 2)
-                                        remark(im, REMARK_OTHER, d->at, NULL,
-                                               "%s: no arbiter (quorum tiebreaker) was added, because a cluster of "
-                                               "%d nodes decides by majority%s",
-                                               words[i], h->node_count, gives_away);
+                                        import_add_remark(
+                                                im, REMARK_CHANGED, d->location, NULL,
+                                                "%s: no arbiter (quorum tiebreaker) was added, because a cluster of "
+                                                "%d nodes decides by majority%s",
+                                                words[i], h->node_count, gives_away);
                                 else if (!arbiter) {
-                                        arbiter = item_section(im, NULL, "arbiter", "ping");
+                                        arbiter = import_add_section(im, NULL, "arbiter", "ping");
                                         arbiter->comment = d->comment;
-                                        remark(im, REMARK_OTHER, d->at, arbiter,
-                                               "%s became 'arbiter ping': when the two nodes lose contact, a node "
-                                               "that can still reach the ping target is allowed to run groups%s",
-                                               words[i], gives_away);
+                                        import_add_remark(
+                                                im, REMARK_CHANGED, d->location, arbiter,
+                                                "%s became 'arbiter ping': when the two nodes lose contact, a node "
+                                                "that can still reach the ping target is allowed to run groups%s",
+                                                words[i], gives_away);
                                 }
                                 if (arbiter)
-                                        item_add(im, arbiter, "target", d->word[w]);
+                                        import_append_value(im, arbiter, "target", d->word[w]);
                                 for (int n = 0; ipfail && n < h->node_count && w < CHECKS_MAX; n++) {
-                                        struct item *check =
-                                                item_section(im, h->node_item[n], "check", "icmp");
-                                        item_set(im, check, "name", "%s",
-                                                 import_name(im, h->node[n], d->word[w]));
-                                        item_set(im, check, "address", "%s", d->word[w]);
+                                        struct import_item *check =
+                                                import_add_section(im, h->node_item[n], "check", "icmp");
+                                        import_set_value(im, check, "name", "%s",
+                                                         import_unique_name(im, h->node[n], d->word[w]));
+                                        import_set_value(im, check, "address", "%s", d->word[w]);
                                 }
                         }
 }
 
-static bool is_no(const char *word)
+static bool is_false_value(const char *word)
 {
         static const char *const words[] = {"off", "no", "false", "n", "0"};
 
-        for (size_t i = 0; i < COUNT(words); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(words); i++)
                 if (strcasecmp(word, words[i]) == 0)
                         return true;
         return false;
 }
 
-static void draft_others(struct hb *h)
+static void convert_watchdog_and_failback(struct heartbeat_importer *h)
 {
-        struct directive *watchdog = directive_use(h->conf, "watchdog"),
-                         *back = directive_use(h->conf, "auto_failback"),
-                         *old = directive_use(h->conf, "nice_failback");
+        struct directive *watchdog = directive_lookup(h->conf, "watchdog"),
+                         *back = directive_lookup(h->conf, "auto_failback"),
+                         *old = directive_lookup(h->conf, "nice_failback");
         const char *word = back ? directive_word(back, 1) : old ? directive_word(old, 1) : "legacy";
-        bool stays = back ? is_no(word) : strcmp(word, "on") == 0;
+        bool stays = back ? is_false_value(word) : strcmp(word, "on") == 0;
 
         h->failback = stays ? "manual" : "auto";
         if (watchdog) {
-                struct item *w = item_section(h->im, NULL, "watchdog", NULL);
+                struct import_item *w = import_add_section(h->im, NULL, "watchdog", NULL);
                 if (strcmp(directive_word(watchdog, 1), "/dev/watchdog") != 0)
-                        item_set(h->im, w, "device", "%s", directive_word(watchdog, 1));
+                        import_set_value(h->im, w, "device", "%s", directive_word(watchdog, 1));
         }
 }
 
 /* Reports that Heartbeat's protection against split brain (STONITH or a quorum server) is not imported. The
  * parameters of a STONITH plug-in are not printed, because they include its password. */
-static void report_protection(struct hb *h)
+static void report_unimported_fencing(struct heartbeat_importer *h)
 {
         for (struct directive *d = h->conf->first; d; d = d->next) {
                 const char *word = directive_word(d, 0);
                 bool per_host = strcmp(word, "stonith_host") == 0,
                      stonith = per_host || strcmp(word, "stonith") == 0;
                 if (stonith)
-                        remark(h->im, REMARK_UNSAFE, d->at, NULL,
-                               "%s: the plug-in %.60s is not imported, so failed nodes are no longer fenced; "
-                               "write a 'fence' section with an "
-                               "agent of the package fence-agents, and %s",
-                               word, directive_word(d, 1 + per_host),
-                               h->node_count == 2 ? "use 'arbiter fence'"
-                                                  : "set 'exclusive = data' in the groups");
+                        import_add_remark(
+                                h->im, REMARK_UNSAFE, d->location, NULL,
+                                "%s: the plug-in %.60s is not imported, so failed nodes are no longer fenced; "
+                                "write a 'fence' section with an "
+                                "agent of the package fence-agents, and %s",
+                                word, directive_word(d, 1 + per_host),
+                                h->node_count == 2 ? "use 'arbiter fence'"
+                                                   : "set 'exclusive = data' in the groups");
                 else if (strcmp(word, "quorum_server") == 0)
-                        remark(h->im, REMARK_UNSAFE, d->at, NULL,
-                               "quorum_server is not imported, so a network partition can cause a group to run "
-                               "on both sides (split brain); use 'arbiter witness'");
+                        import_add_remark(
+                                h->im, REMARK_UNSAFE, d->location, NULL,
+                                "quorum_server is not imported, so a network partition can cause a group to run "
+                                "on both sides (split brain); use 'arbiter witness'");
                 else
                         continue;
                 d->used = h->protected = true;
         }
 }
 
-static const struct reason reasons[] = {
+static const struct skip_reason skip_reasons[] = {
         {"logfile", NULL},
         {"logfacility", NULL},
         {"debugfile", NULL},
@@ -303,29 +321,32 @@ static const struct reason reasons[] = {
 void import_heartbeat(struct import *im, int count, char *const *word)
 {
         const char *directory = count ? word[0] : "/etc/ha.d";
-        struct hb h = {.im = im, .directory = directory};
+        struct heartbeat_importer h = {.im = im, .directory = directory};
         const char *keys = arena_format(&im->arena, "%s/authkeys", directory);
 
-        h.conf = read_conf(im, arena_format(&im->arena, "%s/ha.cf", directory));
+        h.conf = parse_ha_cf(im, arena_format(&im->arena, "%s/ha.cf", directory));
         if (im->failed)
                 return;
-        struct directive *name = directive_use(h.conf, "cluster"), *crm = directive_use(h.conf, "crm");
-        struct item *cluster = item_section(
-                im, NULL, "cluster", import_name(im, "cluster", name ? directive_word(name, 1) : "ha"));
-        crm = crm ? crm : directive_use(h.conf, "pacemaker");
-        draft_timing(&h, cluster);
+        struct directive *name = directive_lookup(h.conf, "cluster"), *crm = directive_lookup(h.conf, "crm");
+        struct import_item *cluster =
+                import_add_section(im, NULL, "cluster",
+                                   import_unique_name(im, "cluster", name ? directive_word(name, 1) : "ha"));
+        crm = crm ? crm : directive_lookup(h.conf, "pacemaker");
+        convert_timing(&h, cluster);
         collect_nodes(&h);
-        hb_links(&h);
-        draft_ping(&h);
-        draft_others(&h);
-        report_protection(&h);
-        if (crm && !is_no(directive_word(crm, 1)))
-                remark(im, REMARK_UNSAFE, crm->at, NULL,
-                       "no resources were imported, because Pacemaker manages them and haresources is not used; "
-                       "run 'haven import pacemaker'");
+        hb_convert_links(&h);
+        convert_ping_targets(&h);
+        convert_watchdog_and_failback(&h);
+        report_unimported_fencing(&h);
+        if (crm && !is_false_value(directive_word(crm, 1)))
+                import_add_remark(
+                        im, REMARK_UNSAFE, crm->location, NULL,
+                        "no resources were imported, because Pacemaker manages them and haresources is not used; "
+                        "run 'haven import pacemaker'");
         else
-                hb_groups(&h, arena_format(&im->arena, "%s/haresources", directory));
-        remark(im, REMARK_OTHER, (struct place){keys, 0}, NULL,
-               "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes");
-        directive_report(im, h.conf, reasons);
+                hb_convert_haresources(&h, arena_format(&im->arena, "%s/haresources", directory));
+        import_add_remark(
+                im, REMARK_CHANGED, (struct input_location){keys, 0}, NULL,
+                "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes");
+        directive_report_unused(im, h.conf, skip_reasons);
 }

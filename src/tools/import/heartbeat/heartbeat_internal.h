@@ -4,14 +4,14 @@
 #include "config/config.h"
 #include "tools/import/directive.h"
 
-struct hb {
+struct heartbeat_importer {
         struct import *im;
         const char *directory; /* directory of Heartbeat's configuration files and scripts */
         struct directive *conf;
         int node_count;
         const char *node[NODES_MAX];
-        struct place node_at[NODES_MAX];
-        struct item *node_item[NODES_MAX];
+        struct input_location node_location[NODES_MAX];
+        struct import_item *node_item[NODES_MAX];
         bool protected;       /* Heartbeat used fencing or a quorum server */
         const char *failback; /* failback setting for all groups */
 };
@@ -20,10 +20,11 @@ struct hb {
  * collects the comments for the next directive. A blank line, or a comment line without text, discards the
  * collected comments. This drops the long explanations in Heartbeat's sample files, which have such a line
  * between the explanation of a keyword and the setting itself. */
-bool hb_comment(struct growing *waiting, const char *line);
+bool hb_parse_comment(struct arena_string *waiting, const char *line);
 /* Splits a line into words, ignoring anything after '#', and appends it to `in`. Returns NULL if the line has
  * no words. */
-struct directive *hb_line(struct import *im, struct directive *in, char *line, struct place at);
-void hb_links(struct hb *h); /* adds the node sections with their addresses */
+struct directive *hb_parse_line(struct import *im, struct directive *in, char *line,
+                                struct input_location at);
+void hb_convert_links(struct heartbeat_importer *h); /* adds the node sections with their addresses */
 /* Adds a group for each line of the haresources file at `path`. */
-void hb_groups(struct hb *h, const char *path);
+void hb_convert_haresources(struct heartbeat_importer *h, const char *path);

@@ -10,17 +10,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SECOND 1000000
+#define US_PER_SECOND 1000000
 
-int64_t ka_time(const struct directive *d, int64_t fallback)
+int64_t ka_parse_time_us(const struct directive *d, int64_t fallback)
 {
         char *end;
         double s = d ? strtod(directive_word(d, 1), &end) : 0;
 
-        return d && end != directive_word(d, 1) && s >= 0 && s < 1e7 ? llround(s * SECOND) : fallback;
+        return d && end != directive_word(d, 1) && s >= 0 && s < 1e7 ? llround(s * US_PER_SECOND) : fallback;
 }
 
-int ka_number(const struct directive *d, int fallback)
+int ka_parse_int(const struct directive *d, int fallback)
 {
         char *end;
         long n = d ? strtol(directive_word(d, 1), &end, 10) : 0;
@@ -28,22 +28,22 @@ int ka_number(const struct directive *d, int fallback)
         return d && end != directive_word(d, 1) && labs(n) < 1000000000 ? (int)n : fallback;
 }
 
-const char *ka_time_text(struct import *im, int64_t us)
+const char *ka_format_time_us(struct import *im, int64_t us)
 {
-        if (us % SECOND == 0)
-                return arena_format(&im->arena, "%llds", (long long)(us / SECOND));
-        if (us > SECOND && us % 100000 == 0)
-                return arena_format(&im->arena, "%.1fs", (double)us / SECOND);
+        if (us % US_PER_SECOND == 0)
+                return arena_format(&im->arena, "%llds", (long long)(us / US_PER_SECOND));
+        if (us > US_PER_SECOND && us % 100000 == 0)
+                return arena_format(&im->arena, "%.1fs", (double)us / US_PER_SECOND);
         if (us % 1000 == 0)
                 return arena_format(&im->arena, "%lldms", (long long)(us / 1000));
         return arena_format(&im->arena, "%lldus", (long long)us);
 }
 
-struct directive *ka_setting(const struct ka *k, int node, struct directive *in, const char *word,
-                             const char *global_word)
+struct directive *ka_find_setting(const struct keepalived_importer *k, int node, struct directive *in,
+                                  const char *word, const char *global_word)
 {
-        struct directive *d = directive_use(in, word),
-                         *global = directive_use(k->node[node].global, global_word);
+        struct directive *d = directive_lookup(in, word),
+                         *global = directive_lookup(k->node[node].global, global_word);
 
         return d ? d : global;
 }
@@ -53,68 +53,71 @@ struct directive *ka_setting(const struct ka *k, int node, struct directive *in,
 
 static void refuse_excess_instances(struct import *im, struct directive *conf)
 {
-        struct directive *d = directive_use(conf, "vrrp_instance");
+        struct directive *d = directive_lookup(conf, "vrrp_instance");
 
         for (int i = 0; d && i < INSTANCES_MAX; i++)
-                d = directive_next(d, "vrrp_instance");
+                d = directive_lookup_next(d, "vrrp_instance");
         if (d)
-                refuse(im, d->at,
-                       "too many vrrp_instance blocks: the import accepts at most %d for each node; divide the "
-                       "configuration",
-                       INSTANCES_MAX);
+                import_reject_input(
+                        im, d->location,
+                        "too many vrrp_instance blocks: the import accepts at most %d for each node; divide the "
+                        "configuration",
+                        INSTANCES_MAX);
 }
 
 /* Reads the file of one node from an argument NAME=FILE. A FILE without a name belongs to this machine. */
-static void read_node(struct ka *k, const char *word)
+static void read_node_config(struct keepalived_importer *k, const char *word)
 {
         struct import *im = k->im;
         const char *equals = strchr(word, '=');
         struct ka_node *n = &k->node[k->node_count];
 
-        if (k->node_count == KA_NODES) {
-                refuse(im, (struct place){word, 0},
-                       "too many files: specify one file for each node; haven supports at most %d nodes",
-                       KA_NODES);
+        if (k->node_count == KA_NODES_MAX) {
+                import_reject_input(
+                        im, (struct input_location){word, 0},
+                        "too many files: specify one file for each node; haven supports at most %d nodes",
+                        KA_NODES_MAX);
                 return;
         }
         if (equals == word || (equals && !equals[1])) {
-                refuse(im, (struct place){word, 0},
-                       "this argument does not have the form NODE=FILE; write, for example, "
-                       "web1=keepalived.conf");
+                import_reject_input(im, (struct input_location){word, 0},
+                                    "this argument does not have the form NODE=FILE; write, for example, "
+                                    "web1=keepalived.conf");
                 return;
         }
         n->path = equals ? equals + 1 : word;
-        n->name = equals ? arena_text(&im->arena, word, (size_t)(equals - word)) : im->machine.host;
+        n->name = equals ? arena_strndup(&im->arena, word, (size_t)(equals - word)) : im->machine.host;
         for (int i = 0; i < k->node_count; i++)
                 if (strcmp(k->node[i].name, n->name) == 0) {
-                        refuse(im, (struct place){n->path, 0},
-                               "node %s is specified twice; specify one file for each node, as in web1=FILE web2=FILE",
-                               n->name);
+                        import_reject_input(
+                                im, (struct input_location){n->path, 0},
+                                "node %s is specified twice; specify one file for each node, as in web1=FILE web2=FILE",
+                                n->name);
                         return;
                 }
-        n->name = import_node_name(im, n->name, (struct place){n->path, 0});
-        n->conf = keepalived_read(im, n->path, n->name);
+        n->name = import_unique_node_name(im, n->name, (struct input_location){n->path, 0});
+        n->conf = keepalived_parse_config(im, n->path, n->name);
         if (n->conf)
-                ka_drop_ignored(im, n->conf);
+                ka_normalize_config(im, n->conf);
         refuse_excess_instances(im, n->conf);
-        n->global = directive_use(n->conf, "global_defs");
+        n->global = directive_lookup(n->conf, "global_defs");
         k->node_count++;
 }
 
 /* Returns the node's address according to the VRRP instances, or NULL. The first choice is the source address
  * in the node's own file. With two nodes, the second choice is the only unicast peer in the other node's
  * file. */
-static const char *node_address(struct ka *k, int node)
+static const char *find_node_address(struct keepalived_importer *k, int node)
 {
         const char *from = NULL;
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int other = 0; other < k->node_count; other++) {
-                        struct directive *own = directive_use(i->of[other], "unicast_src_ip"),
-                                         *multi = directive_use(i->of[other], "mcast_src_ip"),
-                                         *peers = directive_use(i->of[other], "unicast_peer");
+                        struct directive *own = directive_lookup(i->block[other], "unicast_src_ip"),
+                                         *multi = directive_lookup(i->block[other], "mcast_src_ip"),
+                                         *peers = directive_lookup(i->block[other], "unicast_peer");
                         if (peers)
-                                directive_use_all(peers);
+                                directive_mark_all_used(peers);
                         own = own ? own : multi;
                         if (other == node && own)
                                 return directive_word(own, 1);
@@ -125,86 +128,94 @@ static const char *node_address(struct ka *k, int node)
         return from;
 }
 
-static void draft_nodes(struct ka *k)
+static void add_node_sections(struct keepalived_importer *k)
 {
         for (int n = 0; n < k->node_count; n++)
-                k->node[n].item = import_node(k->im, k->node[n].name, node_address(k, n),
-                                              (struct place){k->node[n].path, 0});
+                k->node[n].item = import_add_node(k->im, k->node[n].name, find_node_address(k, n),
+                                                  (struct input_location){k->node[n].path, 0});
         if (k->node_count == 1)
-                remark(k->im, REMARK_OTHER, (struct place){k->node[0].path, 0}, NULL,
-                       "only one node was imported; to import all nodes, repeat the import with the "
-                       "keepalived.conf of every node, as in web1=FILE web2=FILE");
+                import_add_remark(
+                        k->im, REMARK_CHANGED, (struct input_location){k->node[0].path, 0}, NULL,
+                        "only one node was imported; to import all nodes, repeat the import with the "
+                        "keepalived.conf of every node, as in web1=FILE web2=FILE");
 }
 
 /* Returns the failure timeout of the instance in microseconds: how long the node with the second-highest
  * priority waits without advertisements before it takes over (Master_Down_Interval in RFC 5798, 6.1).
  * `advert` is the advertisement interval. */
-static int64_t silence(struct ka *k, const struct ka_instance *i, int64_t advert)
+static int64_t master_down_interval(struct keepalived_importer *k, const struct ka_instance *i,
+                                    int64_t advert)
 {
         const struct ka_group *g = i->group;
         int next = g->order[g->node_count > 1 ? 1 : 0],
             priority = i->priority[next] ? i->priority[next] : 100;
-        struct directive *in = i->of[next] ? i->of[next] : i->of[g->order[0]];
-        int adverts = ka_number(ka_setting(k, next, in, "down_timer_adverts", "vrrp_down_timer_adverts"), 3);
-        int version = ka_number(ka_setting(k, next, in, "version", "vrrp_version"), 2);
-        int64_t skew = (256 - priority) * (version == 3 ? advert : SECOND) / 256;
+        struct directive *in = i->block[next] ? i->block[next] : i->block[g->order[0]];
+        int adverts = ka_parse_int(
+                ka_find_setting(k, next, in, "down_timer_adverts", "vrrp_down_timer_adverts"), 3);
+        int version = ka_parse_int(ka_find_setting(k, next, in, "version", "vrrp_version"), 2);
+        int64_t skew = (256 - priority) * (version == 3 ? advert : US_PER_SECOND) / 256;
 
         return (adverts < 3 ? 3 : adverts) * advert + skew;
 }
 
 /* Reports the instances whose advertisement interval in keepalived differs from haven's `heartbeat`. */
-static void report_intervals(struct ka *k, int64_t heartbeat)
+static void report_advert_intervals(struct keepalived_importer *k, int64_t heartbeat)
 {
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
-                        const struct directive *d = directive_use(i->of[n], "advert_int");
-                        int version = ka_number(ka_setting(k, n, i->of[n], "version", "vrrp_version"), 2);
-                        if (i->of[n] && ka_time(d, SECOND) > heartbeat)
-                                remark(k->im, REMARK_OTHER, d ? d->at : i->of[n]->at, NULL,
-                                       "advert_int differs between the instances, but haven has one heartbeat interval for all "
-                                       "groups and uses the shortest; this instance therefore fails over sooner than before");
-                        if (d && version != 3 && ka_time(d, SECOND) % SECOND)
-                                remark(k->im, REMARK_OTHER, d->at, NULL,
-                                       "advert_int: with VRRP version 2, keepalived rounds this value to whole seconds, whereas "
-                                       "haven uses it as written; to keep the previous timing, adjust 'heartbeat' and 'dead' in the "
-                                       "cluster section");
+                        const struct directive *d = directive_lookup(i->block[n], "advert_int");
+                        int version = ka_parse_int(
+                                ka_find_setting(k, n, i->block[n], "version", "vrrp_version"), 2);
+                        if (i->block[n] && ka_parse_time_us(d, US_PER_SECOND) > heartbeat)
+                                import_add_remark(
+                                        k->im, REMARK_CHANGED, d ? d->location : i->block[n]->location, NULL,
+                                        "advert_int differs between the instances, but haven has one heartbeat interval for all "
+                                        "groups and uses the shortest; this instance therefore fails over sooner than before");
+                        if (d && version != 3 && ka_parse_time_us(d, US_PER_SECOND) % US_PER_SECOND)
+                                import_add_remark(
+                                        k->im, REMARK_CHANGED, d->location, NULL,
+                                        "advert_int: with VRRP version 2, keepalived rounds this value to whole seconds, whereas "
+                                        "haven uses it as written; to keep the previous timing, adjust 'heartbeat' and 'dead' in the "
+                                        "cluster section");
                 }
 }
 
-static void draft_timing(struct ka *k, struct item *cluster)
+static void convert_timing(struct keepalived_importer *k, struct import_item *cluster)
 {
         int64_t least = INT64_MAX, dead = 0;
         struct directive *said = NULL;
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
-                        struct directive *d = directive_use(i->of[n], "advert_int");
-                        int64_t advert = ka_time(d, SECOND);
-                        if (!i->of[n] || advert >= least)
+                        struct directive *d = directive_lookup(i->block[n], "advert_int");
+                        int64_t advert = ka_parse_time_us(d, US_PER_SECOND);
+                        if (!i->block[n] || advert >= least)
                                 continue;
                         least = advert < 10000 ? 10000 : advert;
-                        dead = silence(k, i, least);
-                        said = d ? d : i->of[n];
+                        dead = master_down_interval(k, i, least);
+                        said = d ? d : i->block[n];
                 }
         if (!said)
                 return;
-        report_intervals(k, least);
-        if (least > 10 * SECOND) {
-                remark(k->im, REMARK_OTHER, said->at, NULL,
-                       "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
-                least = 10 * SECOND;
+        report_advert_intervals(k, least);
+        if (least > 10 * US_PER_SECOND) {
+                import_add_remark(k->im, REMARK_CHANGED, said->location, NULL,
+                                  "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
+                least = 10 * US_PER_SECOND;
         }
         dead = (dead + 99999) / 100000 * 100000;
-        item_set(k->im, cluster, "heartbeat", "%s", ka_time_text(k->im, least));
-        item_set(k->im, cluster, "dead", "%s",
-                 ka_time_text(k->im, dead > 300LL * SECOND ? 300LL * SECOND : dead));
-        remark(k->im, REMARK_OTHER, said->at, cluster,
-               "advert_int became the settings 'heartbeat' (heartbeat interval) and 'dead' (failure timeout, "
-               "which includes VRRP's skew time); if you remove both settings, haven's defaults apply and "
-               "failover begins after half a second");
+        import_set_value(k->im, cluster, "heartbeat", "%s", ka_format_time_us(k->im, least));
+        import_set_value(
+                k->im, cluster, "dead", "%s",
+                ka_format_time_us(k->im, dead > 300LL * US_PER_SECOND ? 300LL * US_PER_SECOND : dead));
+        import_add_remark(
+                k->im, REMARK_CHANGED, said->location, cluster,
+                "advert_int became the settings 'heartbeat' (heartbeat interval) and 'dead' (failure timeout, "
+                "which includes VRRP's skew time); if you remove both settings, haven's defaults apply and "
+                "failover begins after half a second");
 }
 
-static bool is_sample(const char *address)
+static bool is_sample_mail_address(const char *address)
 {
         size_t n = strlen(address);
 
@@ -213,80 +224,84 @@ static bool is_sample(const char *address)
 
 /* Returns true if the block or any nested block enables mail with smtp_alert. If `servers_do` is true, any
  * real_server counts too, because keepalived then sends mail about real servers by default. */
-static bool sends_mail(const struct directive *in, bool servers_do)
+static bool has_smtp_alert(const struct directive *in, bool servers_do)
 {
         for (const struct directive *d = in->first; d; d = d->next)
                 if ((strncmp(directive_word(d, 0), "smtp_alert", 10) == 0 &&
-                     !text_has_word("no,off,false", directive_word(d, 1))) ||
+                     !text_list_contains("no,off,false", directive_word(d, 1))) ||
                     (servers_do && strcmp(directive_word(d, 0), "real_server") == 0) ||
-                    sends_mail(d, servers_do))
+                    has_smtp_alert(d, servers_do))
                         return true;
         return false;
 }
 
 /* Returns the recipients of a node's mail, or NULL if keepalived sends none. */
-static struct directive *recipients(struct ka *k, const struct ka_node *n)
+static struct directive *find_mail_recipients(struct keepalived_importer *k, const struct ka_node *n)
 {
-        struct directive *to = directive_use(n->global, "notification_email");
-        bool has_server = directive_use(n->global, "smtp_server");
+        struct directive *to = directive_lookup(n->global, "notification_email");
+        bool has_server = directive_lookup(n->global, "smtp_server");
 
-        if (!to || (has_server && sends_mail(n->conf, !directive_use(n->global, "no_checker_emails"))))
+        if (!to || (has_server && has_smtp_alert(n->conf, !directive_lookup(n->global, "no_checker_emails"))))
                 return to;
-        directive_use_all(to);
-        remark(k->im, REMARK_LEFT, to->at, NULL,
-               "notification_email: keepalived sends no mail with this file, because %s is not set, so haven sends "
-               "none either; to get mail, add an 'alert mail' section",
-               has_server ? "smtp_alert" : "smtp_server");
+        directive_mark_all_used(to);
+        import_add_remark(
+                k->im, REMARK_NOT_IMPORTED, to->location, NULL,
+                "notification_email: keepalived sends no mail with this file, because %s is not set, so haven sends "
+                "none either; to get mail, add an 'alert mail' section",
+                has_server ? "smtp_alert" : "smtp_server");
         return NULL;
 }
 
-static void draft_mail(struct ka *k)
+static void convert_mail_alerts(struct keepalived_importer *k)
 {
         struct import *im = k->im;
-        struct item *alert = NULL;
-        struct names told = {.arena = &im->arena};
+        struct import_item *alert = NULL;
+        struct arena_map told = {.arena = &im->arena};
 
         for (int n = 0; n < k->node_count; n++) {
-                struct directive *global = k->node[n].global, *to = recipients(k, &k->node[n]);
-                struct directive *from = directive_use(global, "notification_email_from"),
-                                 *server = directive_use(global, "smtp_server");
+                struct directive *global = k->node[n].global, *to = find_mail_recipients(k, &k->node[n]);
+                struct directive *from = directive_lookup(global, "notification_email_from"),
+                                 *server = directive_lookup(global, "smtp_server");
                 for (struct directive *d = to ? to->first : NULL; d; d = d->next) {
                         const char *address = directive_word(d, 0);
                         d->used = true;
-                        if (is_sample(address)) {
-                                remark(im, REMARK_LEFT, d->at, NULL,
-                                       "mail address %s is not imported, because it is a placeholder from "
-                                       "keepalived's sample configuration",
-                                       address);
+                        if (is_sample_mail_address(address)) {
+                                import_add_remark(
+                                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                        "mail address %s is not imported, because it is a placeholder from "
+                                        "keepalived's sample configuration",
+                                        address);
                                 continue;
                         }
                         if (!alert) {
-                                alert = item_section(im, NULL, "alert", "mail");
+                                alert = import_add_section(im, NULL, "alert", "mail");
                                 alert->comment = to->comment;
-                                remark(im, REMARK_OTHER, to->at, alert,
-                                       "notification_email became 'alert mail', which reports all events; to "
-                                       "report only some events, list them in the 'on' setting of that "
-                                       "section");
+                                import_add_remark(
+                                        im, REMARK_CHANGED, to->location, alert,
+                                        "notification_email became 'alert mail', which reports all events; to "
+                                        "report only some events, list them in the 'on' setting of that "
+                                        "section");
                         }
-                        if (!names_find(&told, address))
-                                item_add(im, alert, "to", address);
-                        names_put(&told, address, d);
+                        if (!arena_map_get(&told, address))
+                                import_append_value(im, alert, "to", address);
+                        arena_map_put(&told, address, d);
                 }
-                if (alert && from && !item_find(alert, "from") && !is_sample(directive_word(from, 1)))
-                        item_set(im, alert, "from", "%s", directive_word(from, 1));
-                if (alert && server && !item_find(alert, "server")) {
+                if (alert && from && !import_find_item(alert, "from") &&
+                    !is_sample_mail_address(directive_word(from, 1)))
+                        import_set_value(im, alert, "from", "%s", directive_word(from, 1));
+                if (alert && server && !import_find_item(alert, "server")) {
                         const char *host = directive_word(server, 1), *port = directive_word(server, 2);
                         bool six = strchr(host, ':');
-                        item_set(im, alert, "server", "smtp://%s%s%s%s%s", six ? "[" : "", host,
-                                 six ? "]" : "", *port ? ":" : "", port);
+                        import_set_value(im, alert, "server", "smtp://%s%s%s%s%s", six ? "[" : "", host,
+                                         six ? "]" : "", *port ? ":" : "", port);
                 }
         }
 }
 
-#define NO_DIRECTOR                                                                                          \
+#define NO_DIRECTOR_MESSAGE                                                                                  \
         "haven synchronizes IPVS connections only for its own load balancer, and the file has no virtual_server; no action is needed unless another program manages IPVS"
 
-static const struct reason reasons[] = {
+static const struct skip_reason skip_reasons[] = {
         {"smtp_connect_timeout", NULL},
         {"smtp_alert",
          "'alert mail' applies to all groups; to get mail about only some groups, list those groups in the "
@@ -331,8 +346,8 @@ static const struct reason reasons[] = {
         {"no_checker_emails",
          "'alert mail' also reports real servers; to report only some events, list them in the 'on' setting of that section"},
         {"dont_track_primary", "haven always moves a virtual IP away from an interface that has no carrier"},
-        {"lvs_sync_daemon", NO_DIRECTOR},
-        {"lvs_sync_daemon_interface", NO_DIRECTOR},
+        {"lvs_sync_daemon", NO_DIRECTOR_MESSAGE},
+        {"lvs_sync_daemon_interface", NO_DIRECTOR_MESSAGE},
         {"linkbeat_use_polling", NULL},
         {"preempt", NULL},
         {"nat_mask", NULL},
@@ -397,30 +412,31 @@ static const struct reason reasons[] = {
 
 void import_keepalived(struct import *im, int count, char *const *word)
 {
-        struct ka k = {.im = im, .owners.arena = &im->arena};
-        k.group_end = &k.group;
-        struct item *cluster = item_section(im, NULL, "cluster", "ha");
+        struct keepalived_importer k = {.im = im, .group_by_vip.arena = &im->arena};
+        k.group_tail = &k.group;
+        struct import_item *cluster = import_add_section(im, NULL, "cluster", "ha");
 
         for (int i = 0; i < count && !im->failed; i++)
-                read_node(&k, word[i]);
+                read_node_config(&k, word[i]);
         if (im->failed)
                 return;
-        ka_vrrp(&k);
+        ka_collect_vrrp_instances(&k);
         ka_report_invalid_instances(&k);
-        draft_timing(&k, cluster);
-        draft_nodes(&k);
-        ka_groups(&k);
-        ka_track(&k);
-        ka_lvs(&k);
-        ka_addresses(&k);
+        convert_timing(&k, cluster);
+        add_node_sections(&k);
+        ka_add_group_sections(&k);
+        ka_convert_tracking(&k);
+        ka_convert_virtual_servers(&k);
+        ka_convert_addresses(&k);
         ka_audit_addresses(&k);
-        ka_notify(&k);
-        ka_prefer(&k);
-        draft_mail(&k);
+        ka_convert_routes_and_notify(&k);
+        ka_convert_priorities(&k);
+        convert_mail_alerts(&k);
         if (!k.group)
-                remark(im, REMARK_WRITE, (struct place){k.node[0].path, 0}, NULL,
-                       "add a group to the new configuration: nothing was imported, because the file has no "
-                       "vrrp_instance and no virtual_server");
+                import_add_remark(
+                        im, REMARK_NEEDS_EDIT, (struct input_location){k.node[0].path, 0}, NULL,
+                        "add a group to the new configuration: nothing was imported, because the file has no "
+                        "vrrp_instance and no virtual_server");
         for (int n = 0; n < k.node_count; n++)
-                directive_report(im, k.node[n].conf, reasons);
+                directive_report_unused(im, k.node[n].conf, skip_reasons);
 }

@@ -9,7 +9,7 @@
 #include <pwd.h>
 #include <string.h>
 
-#define LAST_WINS                                                                                            \
+#define LAST_WINS_KEYWORDS                                                                                   \
         "priority,interface,virtual_router_id,advert_int,preempt_delay,version,down_timer_adverts,"          \
         "unicast_src_ip,mcast_src_ip,script,interval,timeout,weight,rise,fall,user,process,quorum,"          \
         "hysteresis,script_user,smtp_server,notification_email_from,delay_loop,lvs_sched,lvs_method,"        \
@@ -17,16 +17,16 @@
         "connect_port,connect_ip,bindto,retry,delay_before_retry,misc_path,misc_timeout,path,uthreshold,"    \
         "lthreshold,nopreempt,garp_master_refresh,garp_master_refresh_repeat,vrrp_garp_master_refresh,"      \
         "vrrp_garp_master_refresh_repeat"
-#define FIRST_WINS                                                                                           \
+#define FIRST_WINS_KEYWORDS                                                                                  \
         "notify,notify_master,notify_backup,notify_fault,notify_stop,notify_up,notify_down,quorum_up,quorum_down"
-#define JOINED                                                                                               \
+#define MERGED_BLOCK_KEYWORDS                                                                                \
         "global_defs,notification_email,virtual_ipaddress,virtual_ipaddress_excluded,virtual_routes,"        \
         "virtual_rules,track_script,track_interface,track_process"
-#define LISTS                                                                                                \
+#define LIST_BLOCK_KEYWORDS                                                                                  \
         "notification_email,virtual_ipaddress,virtual_ipaddress_excluded,virtual_routes,virtual_rules,"      \
         "track_script,track_interface,track_process,group,unicast_peer,virtual_server_group"
 
-static void ignore(struct directive *d)
+static void mark_ignored(struct directive *d)
 {
         d->count = 0;
         d->used = true;
@@ -46,54 +46,55 @@ static void unlink_ignored(struct directive *in)
                 }
 }
 
-static void join(struct directive *to, struct directive *from)
+static void merge_blocks(struct directive *to, struct directive *from)
 {
         for (struct directive *d = from->first; d; d = d->next)
-                d->in = to;
+                d->parent = to;
         if (from->first) {
                 *(to->last ? &to->last->next : &to->first) = from->first;
                 to->last = from->last;
         }
-        ignore(from);
+        mark_ignored(from);
 }
 
 /* Returns the canonical keyword, so that aliases of the same setting have the same key. */
-static const char *key_of(const struct directive *d)
+static const char *canonical_keyword(const struct directive *d)
 {
         static const char *const aliases[][2] = {{"lb_algo", "lvs_sched"},
                                                  {"lb_kind", "lvs_method"},
                                                  {"nb_get_retry", "retry"},
                                                  {"preempt", "nopreempt"}};
 
-        for (size_t i = 0; i < COUNT(aliases); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
                 if (strcmp(directive_word(d, 0), aliases[i][0]) == 0)
                         return aliases[i][1];
         return directive_word(d, 0);
 }
 
-static void drop_repeated(struct import *im, struct directive *in)
+static void drop_duplicate_directives(struct import *im, struct directive *in)
 {
-        struct names seen = {.arena = &im->arena};
+        struct arena_map seen = {.arena = &im->arena};
 
         for (struct directive *d = in->first; d; d = d->next) {
-                const char *key = key_of(d);
-                struct directive *before = names_find(&seen, key);
-                bool last_wins = before && text_has_word(LAST_WINS, key);
-                if (before && text_has_word(JOINED, key)) {
-                        join(before, d);
-                } else if (last_wins || (before && text_has_word(FIRST_WINS ",digest", key))) {
+                const char *key = canonical_keyword(d);
+                struct directive *before = arena_map_get(&seen, key);
+                bool last_wins = before && text_list_contains(LAST_WINS_KEYWORDS, key);
+                if (before && text_list_contains(MERGED_BLOCK_KEYWORDS, key)) {
+                        merge_blocks(before, d);
+                } else if (last_wins || (before && text_list_contains(FIRST_WINS_KEYWORDS ",digest", key))) {
                         struct directive *loser = last_wins ? before : d;
-                        remark(im, REMARK_LEFT, loser->at, NULL,
-                               "%s is set more than once; keepalived uses the %s value, and so does the new configuration",
-                               directive_word(loser, 0), last_wins ? "last" : "first");
-                        ignore(loser);
+                        import_add_remark(
+                                im, REMARK_NOT_IMPORTED, loser->location, NULL,
+                                "%s is set more than once; keepalived uses the %s value, and so does the new configuration",
+                                directive_word(loser, 0), last_wins ? "last" : "first");
+                        mark_ignored(loser);
                 }
                 if (d->count > 0)
-                        names_put(&seen, key, d);
+                        arena_map_put(&seen, key, d);
         }
 }
 
-static void drop_other_family(struct import *im, struct directive *addresses)
+static void drop_mixed_family_addresses(struct import *im, struct directive *addresses)
 {
         int family = 0;
 
@@ -105,16 +106,17 @@ static void drop_other_family(struct import *im, struct directive *addresses)
                 family = family ? family : ip.family;
                 if (ip.family == family)
                         continue;
-                remark(im, REMARK_LEFT, d->at, NULL,
-                       "keepalived 2 ignores this address, because one virtual_ipaddress block cannot mix IPv4 and "
-                       "IPv6; if you want the address, add an 'address' section for it to the group");
-                ignore(d);
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        "keepalived 2 ignores this address, because one virtual_ipaddress block cannot mix IPv4 and "
+                        "IPv6; if you want the address, add an 'address' section for it to the group");
+                mark_ignored(d);
         }
 }
 
 /* Returns whether the word could be a user or group name. Directory services permit more characters than
  * useradd(8) does. */
-static bool can_be_account(const char *word)
+static bool is_possible_account_name(const char *word)
 {
         for (const unsigned char *c = (const unsigned char *)word; *c; c++)
                 if (*c < 0x80 && !isalnum(*c) && !strchr("._-@$\\ ", *c))
@@ -127,18 +129,21 @@ static bool can_be_account(const char *word)
  * the account is merely missing on this machine. */
 static void drop_script_without_account(struct import *im, struct directive *d)
 {
-        if (!can_be_account(d->word[2]) || (d->count > 3 && !can_be_account(d->word[3]))) {
-                remark(im, REMARK_LEFT, d->at, NULL,
-                       "%s: keepalived never runs this script, because it takes the unquoted words after the program for a "
-                       "user and a group; to import the script, put quotes around the whole command and repeat the import",
-                       d->word[0]);
-                ignore(d);
+        if (!is_possible_account_name(d->word[2]) ||
+            (d->count > 3 && !is_possible_account_name(d->word[3]))) {
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        "%s: keepalived never runs this script, because it takes the unquoted words after the program for a "
+                        "user and a group; to import the script, put quotes around the whole command and repeat the import",
+                        d->word[0]);
+                mark_ignored(d);
         } else if (!getpwnam(d->word[2]) || (d->count > 3 && !getgrnam(d->word[3]))) {
-                remark(im, REMARK_OTHER, d->at, NULL,
-                       "the unquoted words after the program name an account (%.40s%s%.40s) that does not exist on this "
-                       "machine. Neither keepalived nor haven runs the script on a node without that account; if the words "
-                       "are arguments, put quotes around the whole command and repeat the import",
-                       d->word[2], d->count > 3 ? ":" : "", directive_word(d, 3));
+                import_add_remark(
+                        im, REMARK_CHANGED, d->location, NULL,
+                        "the unquoted words after the program name an account (%.40s%s%.40s) that does not exist on this "
+                        "machine. Neither keepalived nor haven runs the script on a node without that account; if the words "
+                        "are arguments, put quotes around the whole command and repeat the import",
+                        d->word[2], d->count > 3 ? ":" : "", directive_word(d, 3));
         }
 }
 
@@ -149,27 +154,29 @@ static void drop_unquoted_arguments(struct import *im, struct directive *d)
 {
         const char *keyword = directive_word(d, 0);
 
-        if (d->count > 2 && text_has_word("script,misc_path", keyword)) {
-                remark(im, REMARK_LEFT, d->at, NULL,
-                       "%s: keepalived passes no arguments that are outside the quotes, and neither does the new "
-                       "configuration; if the program needs these arguments, add them to the check's 'command'",
-                       keyword);
+        if (d->count > 2 && text_list_contains("script,misc_path", keyword)) {
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        "%s: keepalived passes no arguments that are outside the quotes, and neither does the new "
+                        "configuration; if the program needs these arguments, add them to the check's 'command'",
+                        keyword);
                 d->count = 2;
-        } else if (d->count > 2 && text_has_word(FIRST_WINS, keyword)) {
+        } else if (d->count > 2 && text_list_contains(FIRST_WINS_KEYWORDS, keyword)) {
                 drop_script_without_account(im, d);
         }
 }
 
 static void drop_misnamed_block(struct import *im, struct directive *d)
 {
-        if (d->in->in || d->count == 2 ||
-            !text_has_word("vrrp_instance,vrrp_sync_group", directive_word(d, 0)))
+        if (d->parent->parent || d->count == 2 ||
+            !text_list_contains("vrrp_instance,vrrp_sync_group", directive_word(d, 0)))
                 return;
-        remark(im, REMARK_WRITE, d->at, NULL,
-               "keepalived ignores a %s whose name is not exactly one word, so the block is not imported; correct "
-               "the name in line %d of %.200s, or remove the block, and repeat the import",
-               d->word[0], d->at.line, d->at.file);
-        ignore(d);
+        import_add_remark(
+                im, REMARK_NEEDS_EDIT, d->location, NULL,
+                "keepalived ignores a %s whose name is not exactly one word, so the block is not imported; correct "
+                "the name in line %d of %.200s, or remove the block, and repeat the import",
+                d->word[0], d->location.line, d->location.file);
+        mark_ignored(d);
 }
 
 static void drop_invalid_routes(struct import *im, struct directive *routes)
@@ -181,27 +188,29 @@ static void drop_invalid_routes(struct import *im, struct directive *routes)
                         if (!strchr(d->word[w], '/') || !strpbrk(d->word[w], ".:") ||
                             ip_parse_prefix(d->word[w], &ip, &bits) == 0)
                                 continue;
-                        remark(im, REMARK_LEFT, d->at, NULL,
-                               "keepalived ignores this line, because %.60s is not a valid network; to import the line, "
-                               "correct it and repeat the import",
-                               d->word[w]);
-                        ignore(d);
+                        import_add_remark(
+                                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                "keepalived ignores this line, because %.60s is not a valid network; to import the line, "
+                                "correct it and repeat the import",
+                                d->word[w]);
+                        mark_ignored(d);
                 }
 }
 
 static void drop_invalid_number(struct import *im, struct directive *d)
 {
-        const char *keyword = directive_word(d, 0), *block = directive_word(d->in, 0);
+        const char *keyword = directive_word(d, 0), *block = directive_word(d->parent, 0);
         bool is_priority = strcmp(block, "vrrp_instance") == 0 && strcmp(keyword, "priority") == 0;
-        bool is_rhythm =
-                strcmp(block, "vrrp_script") == 0 && text_has_word("interval,timeout,fall,rise", keyword);
+        bool is_rhythm = strcmp(block, "vrrp_script") == 0 &&
+                         text_list_contains("interval,timeout,fall,rise", keyword);
 
-        if ((is_priority && (ka_number(d, 1) < 1 || ka_number(d, 1) > KA_OWNER)) ||
-            (is_rhythm && ka_time(d, 1) == 0)) {
-                remark(im, REMARK_LEFT, d->at, NULL,
-                       "%s %.20s is out of range; keepalived uses the default instead, and so does the new configuration",
-                       keyword, directive_word(d, 1));
-                ignore(d);
+        if ((is_priority && (ka_parse_int(d, 1) < 1 || ka_parse_int(d, 1) > VRRP_OWNER_PRIORITY)) ||
+            (is_rhythm && ka_parse_time_us(d, 1) == 0)) {
+                import_add_remark(
+                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        "%s %.20s is out of range; keepalived uses the default instead, and so does the new configuration",
+                        keyword, directive_word(d, 1));
+                mark_ignored(d);
         }
 }
 
@@ -212,47 +221,49 @@ static void drop_invalid_digest(struct import *im, struct directive *d)
         if (strcmp(directive_word(d, 0), "digest") != 0 ||
             (strlen(digest) == 32 && strspn(digest, "0123456789abcdefABCDEF") == 32))
                 return;
-        remark(im, REMARK_LEFT, d->at, NULL,
-               "keepalived ignores this line, because an MD5 sum has 32 hexadecimal digits; the new check ignores it too");
-        ignore(d);
+        import_add_remark(
+                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                "keepalived ignores this line, because an MD5 sum has 32 hexadecimal digits; the new check ignores it too");
+        mark_ignored(d);
 }
 
 static void drop_empty_script(struct import *im, struct directive *d)
 {
         const char *keyword = strcmp(directive_word(d, 0), "MISC_CHECK") == 0 ? "misc_path" : "script";
 
-        if (!text_has_word("vrrp_script,MISC_CHECK", directive_word(d, 0)))
+        if (!text_list_contains("vrrp_script,MISC_CHECK", directive_word(d, 0)))
                 return;
         for (const struct directive *line = d->first; line; line = line->next)
                 if (strcmp(directive_word(line, 0), keyword) == 0 && line->count > 1)
                         return;
-        remark(im, REMARK_LEFT, d->at, NULL,
-               "%s%s%.100s has no '%s' line for this node, so keepalived ignores it and it is not imported",
-               d->word[0], d->count > 1 ? " " : "", directive_word(d, 1), keyword);
-        ignore(d);
+        import_add_remark(
+                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                "%s%s%.100s has no '%s' line for this node, so keepalived ignores it and it is not imported",
+                d->word[0], d->count > 1 ? " " : "", directive_word(d, 1), keyword);
+        mark_ignored(d);
 }
 
-void ka_drop_ignored(struct import *im, struct directive *in)
+void ka_normalize_config(struct import *im, struct directive *in)
 {
         if (strcmp(directive_word(in, 0), "virtual_ipaddress") == 0)
-                drop_other_family(im, in);
-        if (text_has_word("virtual_routes,virtual_rules", directive_word(in, 0)))
+                drop_mixed_family_addresses(im, in);
+        if (text_list_contains("virtual_routes,virtual_rules", directive_word(in, 0)))
                 drop_invalid_routes(im, in);
-        if (!text_has_word(LISTS, directive_word(in, 0))) {
+        if (!text_list_contains(LIST_BLOCK_KEYWORDS, directive_word(in, 0))) {
                 for (struct directive *d = in->first; d; d = d->next) {
                         if (ka_report_missing_parameter(im, d) ||
                             (d->count == 1 && strcmp(d->word[0], "status_code") == 0))
-                                ignore(d);
+                                mark_ignored(d);
                         drop_misnamed_block(im, d);
                         drop_unquoted_arguments(im, d);
                         drop_invalid_number(im, d);
                         drop_invalid_digest(im, d);
                         drop_empty_script(im, d);
                 }
-                drop_repeated(im, in);
+                drop_duplicate_directives(im, in);
         }
         unlink_ignored(in);
         for (struct directive *d = in->first; d; d = d->next)
                 if (d->first)
-                        ka_drop_ignored(im, d);
+                        ka_normalize_config(im, d);
 }

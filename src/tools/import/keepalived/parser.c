@@ -10,27 +10,27 @@
 #include <string.h>
 #include <unistd.h>
 
-#define FILES_MAX     256
-#define INCLUDE_DEPTH 16
-#define BLOCK_DEPTH   64
-#define EXPANDED_MAX  (16 * 1024 * 1024) /* total size of all lines after parameter substitution */
-#define EXPAND_DEPTH  8
+#define FILES_MAX         256
+#define INCLUDE_DEPTH_MAX 16
+#define BLOCK_DEPTH_MAX   64
+#define EXPANDED_SIZE_MAX (16 * 1024 * 1024) /* total size of all lines after parameter substitution */
+#define EXPAND_DEPTH_MAX  8
 
-struct reader {
+struct ka_parser {
         struct import *im;
         const char *id;
-        struct names parameters; /* values of $NAME */
-        struct directive *in;    /* the innermost open block */
+        struct arena_map parameters;     /* values of $NAME */
+        struct directive *current_block; /* the innermost open block */
         int depth, files, include_depth;
         size_t expanded;
-        struct growing comment;
-        char *letters; /* buffer for the longest word of a line */
-        size_t letters_size;
+        struct arena_string comment;
+        char *word_buffer; /* buffer for the longest word of a line */
+        size_t word_buffer_size;
         const char **word; /* the words of the current line */
         size_t word_size;
 };
 
-static void read_file(struct reader *r, const char *path);
+static void parse_file(struct ka_parser *r, const char *path);
 
 /* Returns the start of a comment outside quotes, or the end of the line if there is none. */
 static char *find_comment(char *line)
@@ -51,9 +51,9 @@ static char *find_comment(char *line)
 }
 
 /* Writes `text` with the parameters "$NAME" and "${NAME}" replaced, recursively. */
-static void expand_into(struct reader *r, const char *text, int depth, FILE *to)
+static void write_expanded_text(struct ka_parser *r, const char *text, int depth, FILE *to)
 {
-        while (*text && r->expanded < EXPANDED_MAX) {
+        while (*text && r->expanded < EXPANDED_SIZE_MAX) {
                 bool braced = text[0] == '$' && text[1] == '{';
                 const char *name = text + 1 + braced, *value = NULL;
                 size_t n = text[0] == '$' ? 0 : strcspn(text, "$");
@@ -65,10 +65,10 @@ static void expand_into(struct reader *r, const char *text, int depth, FILE *to)
                 }
                 while (isalnum((unsigned char)name[n]) || name[n] == '_')
                         n++;
-                if (n && depth < EXPAND_DEPTH && (!braced || name[n] == '}'))
-                        value = names_find(&r->parameters, arena_text(&r->im->arena, name, n));
+                if (n && depth < EXPAND_DEPTH_MAX && (!braced || name[n] == '}'))
+                        value = arena_map_get(&r->parameters, arena_strndup(&r->im->arena, name, n));
                 if (value)
-                        expand_into(r, value, depth + 1, to);
+                        write_expanded_text(r, value, depth + 1, to);
                 else
                         fputc('$', to);
                 text = value ? name + n + braced : text + 1;
@@ -76,7 +76,7 @@ static void expand_into(struct reader *r, const char *text, int depth, FILE *to)
         }
 }
 
-static char *expand(struct reader *r, char *line, struct place at)
+static char *expand_parameters(struct ka_parser *r, char *line, struct input_location at)
 {
         char *text = NULL;
         size_t size;
@@ -86,18 +86,18 @@ static char *expand(struct reader *r, char *line, struct place at)
         FILE *to = open_memstream(&text, &size);
         if (!to)
                 abort();
-        expand_into(r, line, 0, to);
+        write_expanded_text(r, line, 0, to);
         fclose(to);
-        if (r->expanded >= EXPANDED_MAX)
-                refuse(r->im, at, "the file is larger than %d MiB after parameter substitution",
-                       EXPANDED_MAX >> 20);
-        line = arena_text(&r->im->arena, text, size);
+        if (r->expanded >= EXPANDED_SIZE_MAX)
+                import_reject_input(r->im, at, "the file is larger than %d MiB after parameter substitution",
+                                    EXPANDED_SIZE_MAX >> 20);
+        line = arena_strndup(&r->im->arena, text, size);
         free(text);
         return line;
 }
 
 /* Handles a definition $NAME=VALUE at the beginning of a line. Returns false for any other line. */
-static bool take_parameter(struct reader *r, const char *line)
+static bool parse_parameter_definition(struct ka_parser *r, const char *line)
 {
         size_t n = 1;
 
@@ -107,8 +107,8 @@ static bool take_parameter(struct reader *r, const char *line)
                 n++;
         if (n == 1 || line[n] != '=')
                 return false;
-        names_put(&r->parameters, arena_text(&r->im->arena, line + 1, n - 1),
-                  arena_text(&r->im->arena, line + n + 1, strlen(line + n + 1)));
+        arena_map_put(&r->parameters, arena_strndup(&r->im->arena, line + 1, n - 1),
+                      arena_strndup(&r->im->arena, line + n + 1, strlen(line + n + 1)));
         return true;
 }
 
@@ -141,9 +141,9 @@ char keepalived_unescape(const char **at)
 
 /* Returns the next word without its quotes, or NULL at the end of the line. A brace at the start or end of a
  * word is a separate word. */
-static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
+static char *next_word(struct ka_parser *r, const char **at, bool *ret_quoted)
 {
-        char *to = r->letters, quote = 0;
+        char *to = r->word_buffer, quote = 0;
         const char *c = *at;
         bool has_brace = false;
 
@@ -154,11 +154,11 @@ static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
         if (template) { /* an unexpanded template placeholder */
                 *at = template + 2;
                 *ret_quoted = true;
-                return arena_text(&r->im->arena, c, (size_t)(*at - c));
+                return arena_strndup(&r->im->arena, c, (size_t)(*at - c));
         }
         if (*c == '{' || *c == '}') {
                 *at = c + 1;
-                return arena_text(&r->im->arena, c, 1);
+                return arena_strndup(&r->im->arena, c, 1);
         }
         for (; *c && (quote || !isspace((unsigned char)*c)); c++) {
                 bool at_edge = !quote && (!c[1] || isspace((unsigned char)c[1]));
@@ -177,114 +177,120 @@ static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
         if (c == *at + strspn(*at, " \t\f\v\r") && !*c)
                 return NULL;
         *at = c;
-        return arena_text(&r->im->arena, r->letters, (size_t)(to - r->letters));
+        return arena_strndup(&r->im->arena, r->word_buffer, (size_t)(to - r->word_buffer));
 }
 
 /* Returns true if it is harmless that an include matches no file. That is the case for a wildcard pattern
  * whose directory exists. In any other case, a file that the configuration needs is missing on this
  * machine. */
-static bool may_find_nothing(struct reader *r, const char *pattern)
+static bool is_optional_include(struct ka_parser *r, const char *pattern)
 {
         const char *slash = strrchr(pattern, '/'), *file = slash ? slash + 1 : pattern;
 
         return strpbrk(file, "*?[") &&
-               (!slash || access(arena_text(&r->im->arena, pattern, (size_t)(slash - pattern)), F_OK) == 0);
+               (!slash ||
+                access(arena_strndup(&r->im->arena, pattern, (size_t)(slash - pattern)), F_OK) == 0);
 }
 
-static void include(struct reader *r, const struct directive *d, struct place at)
+static void process_include(struct ka_parser *r, const struct directive *d, struct input_location at)
 {
         const char *pattern = directive_word(d, 1), *slash = strrchr(at.file, '/');
         glob_t found;
 
         if (pattern[0] != '/' && slash)
                 pattern = arena_format(&r->im->arena, "%.*s/%s", (int)(slash - at.file), at.file, pattern);
-        if (r->include_depth >= INCLUDE_DEPTH) {
-                refuse(r->im, at, "includes are nested more than %d levels deep", INCLUDE_DEPTH);
+        if (r->include_depth >= INCLUDE_DEPTH_MAX) {
+                import_reject_input(r->im, at, "includes are nested more than %d levels deep",
+                                    INCLUDE_DEPTH_MAX);
                 return;
         }
         if (glob(pattern, GLOB_BRACE, NULL, &found) != 0) {
-                remark(r->im, may_find_nothing(r, pattern) ? REMARK_LEFT : REMARK_WRITE, at, NULL,
-                       "%.40s %.200s: no such file on this machine; copy the included file from the "
-                       "keepalived node to this machine and repeat the import",
-                       directive_word(d, 0), pattern);
+                import_add_remark(
+                        r->im, is_optional_include(r, pattern) ? REMARK_NOT_IMPORTED : REMARK_NEEDS_EDIT, at,
+                        NULL,
+                        "%.40s %.200s: no such file on this machine; copy the included file from the "
+                        "keepalived node to this machine and repeat the import",
+                        directive_word(d, 0), pattern);
                 return;
         }
         size_t top = strcspn(pattern + 1, "/") + 1;
         /* Warn about an absolute include outside the main file's top-level directory. The main file might be
          * a copy from another node, whereas the included file is this machine's own. */
         if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0)
-                remark(r->im, REMARK_OTHER, at, NULL,
-                       "%.40s %.200s was read from this machine; verify that the included files are the same "
-                       "as those on the keepalived node",
-                       directive_word(d, 0), pattern);
+                import_add_remark(
+                        r->im, REMARK_CHANGED, at, NULL,
+                        "%.40s %.200s was read from this machine; verify that the included files are the same "
+                        "as those on the keepalived node",
+                        directive_word(d, 0), pattern);
         r->include_depth++;
         for (size_t i = 0; i < found.gl_pathc && !r->im->failed; i++)
-                read_file(r, arena_text(&r->im->arena, found.gl_pathv[i], strlen(found.gl_pathv[i])));
+                parse_file(r, arena_strndup(&r->im->arena, found.gl_pathv[i], strlen(found.gl_pathv[i])));
         r->include_depth--;
         globfree(&found);
 }
 
-static void open_block(struct reader *r, struct directive *d, struct place at)
+static void open_block(struct ka_parser *r, struct directive *d, struct input_location at)
 {
-        if (r->depth >= BLOCK_DEPTH) {
-                refuse(r->im, at, "blocks are nested more than %d levels deep", BLOCK_DEPTH);
+        if (r->depth >= BLOCK_DEPTH_MAX) {
+                import_reject_input(r->im, at, "blocks are nested more than %d levels deep", BLOCK_DEPTH_MAX);
                 return;
         }
         if (!d) { /* A brace on its own line belongs to the previous line. */
-                d = r->in->last;
-                if (!d || d->block)
-                        d = directive_new(r->im, r->in, at, 0, NULL);
+                d = r->current_block->last;
+                if (!d || d->is_block)
+                        d = directive_new(r->im, r->current_block, at, 0, NULL);
         }
-        d->block = true;
-        r->in = d;
+        d->is_block = true;
+        r->current_block = d;
         r->depth++;
 }
 
-static void close_block(struct reader *r, struct place at)
+static void close_block(struct ka_parser *r, struct input_location at)
 {
-        if (r->in->in) {
-                r->in = r->in->in;
+        if (r->current_block->parent) {
+                r->current_block = r->current_block->parent;
                 r->depth--;
         } else {
-                remark(r->im, REMARK_LEFT, at, NULL, "unmatched closing brace");
+                import_add_remark(r->im, REMARK_NOT_IMPORTED, at, NULL, "unmatched closing brace");
         }
 }
 
-static struct directive *add_words(struct reader *r, struct place at, size_t count)
+static struct directive *add_directive(struct ka_parser *r, struct input_location at, size_t count)
 {
-        const char **kept = arena_new(&r->im->arena, count * sizeof(*kept));
+        const char **kept = arena_alloc(&r->im->arena, count * sizeof(*kept));
 
         memcpy(kept, r->word, count * sizeof(*kept));
-        struct directive *d = directive_new(r->im, r->in, at, count, kept);
-        d->comment = comment_take(&r->comment);
+        struct directive *d = directive_new(r->im, r->current_block, at, count, kept);
+        d->comment = directive_take_comments(&r->comment);
         return d;
 }
 
 /* Enlarges the buffers for the words of a line of `size` bytes. */
-static void make_room(struct reader *r, size_t size)
+static void grow_word_buffers(struct ka_parser *r, size_t size)
 {
-        if (size + 1 <= r->letters_size)
+        if (size + 1 <= r->word_buffer_size)
                 return;
-        r->letters_size = 2 * size + 256;
-        r->letters = memory_grow(r->letters, r->letters_size, 1);
-        r->word = memory_grow(r->word, r->letters_size, sizeof(*r->word));
+        r->word_buffer_size = 2 * size + 256;
+        r->word_buffer = config_xreallocarray(r->word_buffer, r->word_buffer_size, 1);
+        r->word = config_xreallocarray(r->word, r->word_buffer_size, sizeof(*r->word));
 }
 
-static void read_words(struct reader *r, const char *line, struct place at, const char *beside)
+static void parse_directives(struct ka_parser *r, const char *line, struct input_location at,
+                             const char *beside)
 {
         struct directive *d = NULL;
         const char *next;
         size_t count = 0;
         bool quoted;
 
-        make_room(r, strlen(line));
+        grow_word_buffers(r, strlen(line));
         while ((next = next_word(r, &line, &quoted)) && !r->im->failed) {
                 if (quoted || (strcmp(next, "{") != 0 && strcmp(next, "}") != 0)) {
                         r->word[count++] = next;
                         continue;
                 }
                 if (count)
-                        d = add_words(r, at, count);
+                        d = add_directive(r, at, count);
                 if (*next == '{')
                         open_block(r, count ? d : NULL, at);
                 else
@@ -292,18 +298,18 @@ static void read_words(struct reader *r, const char *line, struct place at, cons
                 count = 0;
         }
         if (count)
-                d = add_words(r, at, count);
+                d = add_directive(r, at, count);
         if (d)
-                d->beside = beside;
-        if (d && !d->block && strncmp(directive_word(d, 0), "include", 7) == 0) {
+                d->inline_comment = beside;
+        if (d && !d->is_block && strncmp(directive_word(d, 0), "include", 7) == 0) {
                 d->used = true;
-                include(r, d, at);
+                process_include(r, d, at);
         }
 }
 
 /* Evaluates the conditions "@ID ..." and "@^ID ...". Returns the rest of the line if it applies to this node,
  * or else NULL. */
-static char *for_node(const struct reader *r, char *line)
+static char *apply_node_condition(const struct ka_parser *r, char *line)
 {
         if (line[strspn(line, " \t")] != '@')
                 return line;
@@ -315,11 +321,11 @@ static char *for_node(const struct reader *r, char *line)
         return is_it != other ? id + n : NULL;
 }
 
-static void read_line(struct reader *r, char *line, struct place at)
+static void parse_line(struct ka_parser *r, char *line, struct input_location at)
 {
         char *comment, *beside = NULL;
 
-        if (!(line = for_node(r, line)))
+        if (!(line = apply_node_condition(r, line)))
                 return;
         comment = find_comment(line);
         if (*comment) {
@@ -328,32 +334,34 @@ static void read_line(struct reader *r, char *line, struct place at)
                 while (isspace((unsigned char)*beside) || *beside == '#' || *beside == '!')
                         beside++;
         }
-        if (take_parameter(r, line))
+        if (parse_parameter_definition(r, line))
                 return;
         if (line[strspn(line, " \t\f\v")] == '\0') {
                 if (beside)
-                        comment_keep(&r->comment, beside);
+                        directive_collect_comment(&r->comment, beside);
                 else
-                        comment_take(&r->comment); /* A blank line detaches the preceding comments. */
+                        directive_take_comments(
+                                &r->comment); /* A blank line detaches the preceding comments. */
                 return;
         }
         if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||
             strncmp(line + strspn(line, " \t"), "~LST", 4) == 0) {
-                remark(r->im, REMARK_UNSAFE, at, NULL,
-                       "lines with ~SEQ or ~LST are not imported, so any virtual IPs or servers that they "
-                       "define are missing; expand those lines by hand and repeat the import");
+                import_add_remark(
+                        r->im, REMARK_UNSAFE, at, NULL,
+                        "lines with ~SEQ or ~LST are not imported, so any virtual IPs or servers that they "
+                        "define are missing; expand those lines by hand and repeat the import");
                 return;
         }
-        read_words(r, expand(r, line, at), at, beside && *beside ? beside : NULL);
+        parse_directives(r, expand_parameters(r, line, at), at, beside && *beside ? beside : NULL);
 }
 
-static void read_file(struct reader *r, const char *path)
+static void parse_file(struct ka_parser *r, const char *path)
 {
-        char *text = import_read(r->im, path), *next;
-        struct place at = {path, 0};
+        char *text = import_read_file(r->im, path), *next;
+        struct input_location at = {path, 0};
 
         if (text && ++r->files > FILES_MAX) {
-                refuse(r->im, at, "more than %d files are included", FILES_MAX);
+                import_reject_input(r->im, at, "more than %d files are included", FILES_MAX);
                 return;
         }
         for (char *line = text; line && *line && !r->im->failed; line = next) {
@@ -361,24 +369,26 @@ static void read_file(struct reader *r, const char *path)
                 at.line++;
                 next = line + n + (line[n] == '\n');
                 line[n] = '\0';
-                read_line(r, line, at);
+                parse_line(r, line, at);
         }
-        comment_take(&r->comment);
+        directive_take_comments(&r->comment);
 }
 
-struct directive *keepalived_read(struct import *im, const char *path, const char *id)
+struct directive *keepalived_parse_config(struct import *im, const char *path, const char *id)
 {
-        struct reader r = {.im = im, .id = id, .parameters.arena = &im->arena, .comment.arena = &im->arena};
-        struct directive *root = directive_new(im, NULL, (struct place){path, 0}, 0, NULL);
+        struct ka_parser r = {
+                .im = im, .id = id, .parameters.arena = &im->arena, .comment.arena = &im->arena};
+        struct directive *root = directive_new(im, NULL, (struct input_location){path, 0}, 0, NULL);
 
-        r.in = root;
-        make_room(&r, 256);
-        read_file(&r, path);
-        free(r.letters);
+        r.current_block = root;
+        grow_word_buffers(&r, 256);
+        parse_file(&r, path);
+        free(r.word_buffer);
         free(r.word);
-        if (r.in != root && !im->failed)
-                remark(im, REMARK_OTHER, r.in->at, NULL,
-                       "this block has no closing brace; the importer assumes that the block ends at the end "
-                       "of the file");
+        if (r.current_block != root && !im->failed)
+                import_add_remark(
+                        im, REMARK_CHANGED, r.current_block->location, NULL,
+                        "this block has no closing brace; the importer assumes that the block ends at the end "
+                        "of the file");
         return im->failed ? NULL : root;
 }

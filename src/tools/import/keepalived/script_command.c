@@ -12,7 +12,7 @@
 static const char *next_word(struct import *im, const char **at)
 {
         const char *c = *at + strspn(*at, " \t\n");
-        struct growing word = {.arena = &im->arena};
+        struct arena_string word = {.arena = &im->arena};
         char quote = 0;
 
         if (!*c)
@@ -21,9 +21,9 @@ static const char *next_word(struct import *im, const char **at)
                 if (quote ? *c == quote : *c == '"' || *c == '\'')
                         quote = quote ? 0 : *c;
                 else if (*c == '\\' && c[1])
-                        grow_text(&word, "%c", keepalived_unescape(&c));
+                        arena_string_append(&word, "%c", keepalived_unescape(&c));
                 else
-                        grow_text(&word, "%c", *c);
+                        arena_string_append(&word, "%c", *c);
         *at = c;
         return word.text ? word.text : "";
 }
@@ -32,39 +32,41 @@ static const char *next_word(struct import *im, const char **at)
  * shell keyword or contains shell syntax. */
 static bool is_shell_syntax(const char *word)
 {
-        return word[0] != '/' && (strpbrk(word, SHELL_SPECIAL "=") ||
-                                  text_has_word("if,for,while,case,exit,exec,cd,!,:,.", word));
+        return word[0] != '/' && (strpbrk(word, SHELL_SPECIAL_CHARS "=") ||
+                                  text_list_contains("if,for,while,case,exit,exec,cd,!,:,.", word));
 }
 
-const char *ka_command(struct ka *k, const char *text, struct place at)
+const char *ka_convert_command(struct keepalived_importer *k, const char *text, struct input_location at)
 {
         struct import *im = k->im;
-        struct growing command = {.arena = &im->arena};
+        struct arena_string command = {.arena = &im->arena};
         const char *rest = text, *word = next_word(im, &rest);
         bool special = false;
 
         if (word && word[0] != '<' && is_shell_syntax(word))
-                remark(im, REMARK_OTHER, at, NULL,
-                       "this command begins with shell syntax; keepalived 1 ran such commands, but keepalived 2 "
-                       "does not. haven runs the command with a shell; remove it from the new configuration if it should not run");
+                import_add_remark(
+                        im, REMARK_CHANGED, at, NULL,
+                        "this command begins with shell syntax; keepalived 1 ran such commands, but keepalived 2 "
+                        "does not. haven runs the command with a shell; remove it from the new configuration if it should not run");
         if (!word || is_shell_syntax(word))
-                return import_command(im, text);
+                return import_convert_command(im, text);
         if (word[0] != '/')
-                grow_text(&command, "/usr/bin/env");
+                arena_string_append(&command, "/usr/bin/env");
         for (; word; word = next_word(im, &rest)) {
                 special |= *word && strchr("|&;<>$`", *word);
-                import_argument(im, &command, word);
+                import_append_argument(im, &command, word);
         }
         if (special)
-                remark(im, REMARK_OTHER, at, NULL,
-                       "shell operators in this command are passed as ordinary arguments, as in keepalived "
-                       "2; if a shell should interpret the operators, run the command with /bin/sh -c '...'");
+                import_add_remark(
+                        im, REMARK_CHANGED, at, NULL,
+                        "shell operators in this command are passed as ordinary arguments, as in keepalived "
+                        "2; if a shell should interpret the operators, run the command with /bin/sh -c '...'");
         return command.text;
 }
 
 /* Returns whether enable_script_security is set. Does not mark the line as used, so that the report mentions
  * it. */
-static bool has_script_security(const struct ka *k, int node)
+static bool has_script_security(const struct keepalived_importer *k, int node)
 {
         const struct directive *d = k->node[node].global ? k->node[node].global->first : NULL;
 
@@ -73,9 +75,10 @@ static bool has_script_security(const struct ka *k, int node)
         return d;
 }
 
-struct ka_account ka_account(struct ka *k, int node, const struct directive *d, size_t word)
+struct ka_account ka_get_script_account(struct keepalived_importer *k, int node, const struct directive *d,
+                                        size_t word)
 {
-        const struct directive *global = directive_use(k->node[node].global, "script_user");
+        const struct directive *global = directive_lookup(k->node[node].global, "script_user");
 
         if (d && word < d->count)
                 return (struct ka_account){d->word[word], directive_word(d, word + 1), true};
@@ -87,24 +90,28 @@ struct ka_account ka_account(struct ka *k, int node, const struct directive *d, 
         return (struct ka_account){getpwnam("keepalived_script") ? "keepalived_script" : "root", "", false};
 }
 
-void ka_draft_user(struct ka *k, int node, struct directive *script, struct item *check)
+void ka_convert_script_user(struct keepalived_importer *k, int node, struct directive *script,
+                            struct import_item *check)
 {
-        struct ka_account a = ka_account(k, node, directive_use(script, "user"), 1);
+        struct ka_account a = ka_get_script_account(k, node, directive_lookup(script, "user"), 1);
 
-        item_set(k->im, check, "user", "%s%s%s", a.user, *a.group ? ":" : "", a.group);
-        if (!a.is_named && has_script_security(k, node))
-                remark(k->im, REMARK_OTHER, script->at, check,
-                       "the script names no user and enable_script_security is set, so haven runs the script as "
-                       "user keepalived_script, as keepalived did; create that user on every node, or change 'user' "
-                       "in the new check");
-        else if (!a.is_named)
-                remark(k->im, REMARK_OTHER, script->at, check,
-                       "the script names no user, so keepalived ran it as keepalived_script if that user exists, "
-                       "and otherwise as root. The new check has 'user = %s'; change that setting if the script "
-                       "must run as another user",
-                       a.user);
-        remark(k->im, REMARK_OTHER, script->at, check,
-               "haven uses only the exit status of the script, and kills the processes that it leaves "
-               "behind. To cause a failover, the script must exit with status 1 instead of stopping "
-               "keepalived. To start a daemon, the script must use systemctl");
+        import_set_value(k->im, check, "user", "%s%s%s", a.user, *a.group ? ":" : "", a.group);
+        if (!a.is_explicit && has_script_security(k, node))
+                import_add_remark(
+                        k->im, REMARK_CHANGED, script->location, check,
+                        "the script names no user and enable_script_security is set, so haven runs the script as "
+                        "user keepalived_script, as keepalived did; create that user on every node, or change 'user' "
+                        "in the new check");
+        else if (!a.is_explicit)
+                import_add_remark(
+                        k->im, REMARK_CHANGED, script->location, check,
+                        "the script names no user, so keepalived ran it as keepalived_script if that user exists, "
+                        "and otherwise as root. The new check has 'user = %s'; change that setting if the script "
+                        "must run as another user",
+                        a.user);
+        import_add_remark(
+                k->im, REMARK_CHANGED, script->location, check,
+                "haven uses only the exit status of the script, and kills the processes that it leaves "
+                "behind. To cause a failover, the script must exit with status 1 instead of stopping "
+                "keepalived. To start a daemon, the script must use systemctl");
 }

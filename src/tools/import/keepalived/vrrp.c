@@ -7,20 +7,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct ka_instance *find_instance(struct ka *k, struct names *by_name, struct names *by_number,
-                                         const char *name, const char *number)
+static struct ka_instance *find_instance(struct keepalived_importer *k, struct arena_map *by_name,
+                                         struct arena_map *by_number, const char *name, const char *number)
 {
-        struct ka_instance *i = names_find(by_name, name);
+        struct ka_instance *i = arena_map_get(by_name, name);
 
-        return i ? i : number[0] ? names_find(by_number, number) : NULL;
+        return i ? i : number[0] ? arena_map_get(by_number, number) : NULL;
 }
 
 /* Returns a key made of the virtual_router_id and the address family. Two instances in one file can have the
  * same ID if one is IPv4 and the other IPv6, or if they use different interfaces. */
-static const char *number_of(struct ka *k, struct directive *d)
+static const char *router_id_key(struct keepalived_importer *k, struct directive *d)
 {
-        const struct directive *number = directive_use(d, "virtual_router_id"),
-                               *ips = directive_use(d, "virtual_ipaddress");
+        const struct directive *number = directive_lookup(d, "virtual_router_id"),
+                               *ips = directive_lookup(d, "virtual_ipaddress");
         bool six = ips && ips->first && strchr(directive_word(ips->first, 0), ':');
 
         return number ? arena_format(&k->im->arena, "%s %d", directive_word(number, 1), six) : "";
@@ -28,113 +28,117 @@ static const char *number_of(struct ka *k, struct directive *d)
 
 /* Returns true if the instance has a line "state MASTER" on this node. A later "state BACKUP" does not
  * override that line. */
-static bool is_master(const struct ka_instance *i, int node)
+static bool has_state_master(const struct ka_instance *i, int node)
 {
         bool master = false;
 
-        for (struct directive *d = directive_use(i->of[node], "state"); d; d = directive_next(d, "state"))
+        for (struct directive *d = directive_lookup(i->block[node], "state"); d;
+             d = directive_lookup_next(d, "state"))
                 master |= strcmp(directive_word(d, 1), "MASTER") == 0;
         return master;
 }
 
-bool ka_is_strict(struct ka *k, const struct ka_instance *i, int node)
+bool ka_is_strict_mode(struct keepalived_importer *k, const struct ka_instance *i, int node)
 {
-        return directive_use(i->of[node], "strict_mode")
-                       ? directive_flag(i->of[node], "strict_mode")
-                       : directive_flag(k->node[node].global, "vrrp_strict");
+        return directive_lookup(i->block[node], "strict_mode")
+                       ? directive_is_enabled(i->block[node], "strict_mode")
+                       : directive_is_enabled(k->node[node].global, "vrrp_strict");
 }
 
-static void collect_instances(struct ka *k)
+static void collect_instances(struct keepalived_importer *k)
 {
-        struct names by_name = {.arena = &k->im->arena}, by_number = by_name;
+        struct arena_map by_name = {.arena = &k->im->arena}, by_number = by_name;
         struct ka_instance **end = &k->instance;
 
         for (int n = 0; n < k->node_count; n++)
-                for (struct directive *d = directive_use(k->node[n].conf, "vrrp_instance"); d;
-                     d = directive_next(d, "vrrp_instance")) {
-                        const char *name = directive_word(d, 1), *number = number_of(k, d);
+                for (struct directive *d = directive_lookup(k->node[n].conf, "vrrp_instance"); d;
+                     d = directive_lookup_next(d, "vrrp_instance")) {
+                        const char *name = directive_word(d, 1), *number = router_id_key(k, d);
                         struct ka_instance *i = find_instance(k, &by_name, &by_number, name, number);
-                        if (i && i->of[n]) {
+                        if (i && i->block[n]) {
                                 if (strcmp(i->name, name) == 0)
-                                        remark(k->im, REMARK_LEFT, d->at, NULL,
-                                               "vrrp_instance %.100s is defined twice; only the first definition is imported",
-                                               name);
+                                        import_add_remark(
+                                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                                "vrrp_instance %.100s is defined twice; only the first definition is imported",
+                                                name);
                                 i = strcmp(i->name, name) == 0 ? i : NULL;
                                 if (i) {
-                                        directive_use_all(d);
+                                        directive_mark_all_used(d);
                                         continue;
                                 }
                         }
                         if (!i) {
-                                i = arena_new(&k->im->arena, sizeof(*i));
+                                i = arena_alloc(&k->im->arena, sizeof(*i));
                                 i->name = name;
                                 *end = i;
                                 end = &i->next;
-                                names_put(&by_name, name, i);
+                                arena_map_put(&by_name, name, i);
                                 if (number[0])
-                                        names_put(&by_number, number, i);
+                                        arena_map_put(&by_number, number, i);
                         } else if (strcmp(i->name, name) != 0) {
-                                remark(k->im, REMARK_OTHER, d->at, NULL,
-                                       "vrrp_instance %.100s was merged with vrrp_instance %.100s of another "
-                                       "node, because both have the same virtual_router_id",
-                                       name, i->name);
-                                names_put(&by_name, name, i);
+                                import_add_remark(
+                                        k->im, REMARK_CHANGED, d->location, NULL,
+                                        "vrrp_instance %.100s was merged with vrrp_instance %.100s of another "
+                                        "node, because both have the same virtual_router_id",
+                                        name, i->name);
+                                arena_map_put(&by_name, name, i);
                         }
-                        i->of[n] = d;
-                        i->priority[n] =
-                                ka_number(directive_use(d, "priority"), is_master(i, n) ? KA_OWNER : 100);
-                        directive_use(d, "interface");
+                        i->block[n] = d;
+                        i->priority[n] = ka_parse_int(directive_lookup(d, "priority"),
+                                                      has_state_master(i, n) ? VRRP_OWNER_PRIORITY : 100);
+                        directive_lookup(d, "interface");
                 }
 }
 
-static struct ka_group *new_group(struct ka *k, const char *name)
+static struct ka_group *new_group(struct keepalived_importer *k, const char *name)
 {
-        struct ka_group *g = arena_new(&k->im->arena, sizeof(*g));
+        struct ka_group *g = arena_alloc(&k->im->arena, sizeof(*g));
 
         g->name = name;
-        *k->group_end = g;
-        k->group_end = &g->next;
+        *k->group_tail = g;
+        k->group_tail = &g->next;
         return g;
 }
 
 /* Assigns the instances in a sync group's "group" block to `g`. The names can be on one line or on
  * several. */
-static void join_members(struct ka *k, struct ka_group *g, const struct names *by_name,
-                         struct directive *members)
+static void assign_sync_group_members(struct keepalived_importer *k, struct ka_group *g,
+                                      const struct arena_map *by_name, struct directive *members)
 {
         for (struct directive *d = members ? members->first : NULL; d; d = d->next) {
                 d->used = true;
                 for (size_t w = 0; w < d->count; w++) {
-                        struct ka_instance *i = names_find(by_name, d->word[w]);
+                        struct ka_instance *i = arena_map_get(by_name, d->word[w]);
                         if (i && !i->group)
                                 i->group = g;
                         else if (!i)
-                                remark(k->im, REMARK_LEFT, d->at, NULL,
-                                       "member %.100s of the sync group is not imported, because no "
-                                       "vrrp_instance has that name",
-                                       d->word[w]);
+                                import_add_remark(
+                                        k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                        "member %.100s of the sync group is not imported, because no "
+                                        "vrrp_instance has that name",
+                                        d->word[w]);
                 }
         }
 }
 
-static void collect_groups(struct ka *k)
+static void collect_groups(struct keepalived_importer *k)
 {
-        struct names by_name = {.arena = &k->im->arena}, groups = by_name;
+        struct arena_map by_name = {.arena = &k->im->arena}, groups = by_name;
 
         for (struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++)
-                        if (i->of[n])
-                                names_put(&by_name, directive_word(i->of[n], 1), i);
+                        if (i->block[n])
+                                arena_map_put(&by_name, directive_word(i->block[n], 1), i);
         for (int n = 0; n < k->node_count; n++)
-                for (struct directive *d = directive_use(k->node[n].conf, "vrrp_sync_group"); d;
-                     d = directive_next(d, "vrrp_sync_group")) {
-                        struct ka_group *g = names_find(&groups, directive_word(d, 1));
+                for (struct directive *d = directive_lookup(k->node[n].conf, "vrrp_sync_group"); d;
+                     d = directive_lookup_next(d, "vrrp_sync_group")) {
+                        struct ka_group *g = arena_map_get(&groups, directive_word(d, 1));
                         if (!g) {
                                 g = new_group(k, directive_word(d, 1));
-                                names_put(&groups, g->name, g);
+                                arena_map_put(&groups, g->name, g);
                         }
-                        g->sync[n] = d;
-                        join_members(k, g, &by_name, directive_use(d, "group"));
+                        g->sync_block[n] = d;
+                        assign_sync_group_members(k, g, &by_name, directive_lookup(d, "group"));
                 }
         for (struct ka_instance *i = k->instance; i; i = i->next)
                 if (!i->group)
@@ -143,18 +147,18 @@ static void collect_groups(struct ka *k)
 
 /* Orders the group's nodes by descending priority. On a tie, a node whose initial state is MASTER comes
  * first. */
-static void order_nodes(struct ka *k, const struct ka_instance *i)
+static void sort_nodes_by_priority(struct keepalived_importer *k, const struct ka_instance *i)
 {
         struct ka_group *g = i->group;
 
         for (int n = 0; n < k->node_count; n++) {
                 int at = g->node_count;
-                if (!i->of[n] || g->priority[n])
+                if (!i->block[n] || g->priority[n])
                         continue;
                 g->priority[n] = i->priority[n] > 0 ? i->priority[n] : 1;
                 while (at > 0 && (g->priority[g->order[at - 1]] < g->priority[n] ||
-                                  (g->priority[g->order[at - 1]] == g->priority[n] && is_master(i, n) &&
-                                   !is_master(i, g->order[at - 1]))))
+                                  (g->priority[g->order[at - 1]] == g->priority[n] &&
+                                   has_state_master(i, n) && !has_state_master(i, g->order[at - 1]))))
                         at--;
                 memmove(&g->order[at + 1], &g->order[at], (size_t)(g->node_count - at) * sizeof(g->order[0]));
                 g->order[at] = n;
@@ -162,152 +166,164 @@ static void order_nodes(struct ka *k, const struct ka_instance *i)
                 k->group_count[n]++;
         }
         if (g->node_count > 1 && g->priority[g->order[0]] == g->priority[g->order[1]])
-                remark(k->im, REMARK_OTHER, i->of[g->order[0]]->at, NULL,
-                       "%.100s has the same priority on %s and %s; keepalived then prefers the higher IP "
-                       "address, whereas haven prefers the node that is listed first in the group's 'nodes' "
-                       "setting",
-                       i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
+                import_add_remark(
+                        k->im, REMARK_CHANGED, i->block[g->order[0]]->location, NULL,
+                        "%.100s has the same priority on %s and %s; keepalived then prefers the higher IP "
+                        "address, whereas haven prefers the node that is listed first in the group's 'nodes' "
+                        "setting",
+                        i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
 }
 
 /* Returns the setting that makes keepalived ignore nopreempt and preempt_delay for the instance on this node:
  * "priority 255" or "state MASTER". Returns NULL if there is none. "state MASTER" does not count in strict
  * mode, where the priority alone determines the initial state. */
-static const char *always_preempts(struct ka *k, const struct ka_instance *i, int node)
+static const char *forced_preemption_reason(struct keepalived_importer *k, const struct ka_instance *i,
+                                            int node)
 {
-        if (i->priority[node] == KA_OWNER)
+        if (i->priority[node] == VRRP_OWNER_PRIORITY)
                 return "priority 255";
-        return is_master(i, node) && !ka_is_strict(k, i, node) ? "state MASTER" : NULL;
+        return has_state_master(i, node) && !ka_is_strict_mode(k, i, node) ? "state MASTER" : NULL;
 }
 
-static int64_t preempt_delay(struct ka *k, const struct ka_instance *i, int node)
+static int64_t get_preempt_delay(struct keepalived_importer *k, const struct ka_instance *i, int node)
 {
-        const struct directive *d = directive_use(i->of[node], "preempt_delay");
-        const char *reason = ka_is_strict(k, i, node) ? "vrrp_strict" : always_preempts(k, i, node);
+        const struct directive *d = directive_lookup(i->block[node], "preempt_delay");
+        const char *reason =
+                ka_is_strict_mode(k, i, node) ? "vrrp_strict" : forced_preemption_reason(k, i, node);
 
-        if (!reason || ka_time(d, 0) == 0)
-                return ka_time(d, 0);
-        remark(k->im, REMARK_LEFT, d->at, NULL,
-               "preempt_delay: keepalived ignores this option with '%s', so the importer ignores it too; to delay "
-               "the return of the virtual IP, set 'failback = \"after %s\"' in the group",
-               reason, ka_time_text(k->im, ka_time(d, 0)));
+        if (!reason || ka_parse_time_us(d, 0) == 0)
+                return ka_parse_time_us(d, 0);
+        import_add_remark(
+                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                "preempt_delay: keepalived ignores this option with '%s', so the importer ignores it too; to delay "
+                "the return of the virtual IP, set 'failback = \"after %s\"' in the group",
+                reason, ka_format_time_us(k->im, ka_parse_time_us(d, 0)));
         return 0;
 }
 
-static const struct directive *find_nopreempt(struct ka *k, const struct ka_instance *i, int node)
+static const struct directive *find_nopreempt(struct keepalived_importer *k, const struct ka_instance *i,
+                                              int node)
 {
-        const struct directive *d = directive_use(i->of[node], "nopreempt");
+        const struct directive *d = directive_lookup(i->block[node], "nopreempt");
 
-        if (!d || !always_preempts(k, i, node))
+        if (!d || !forced_preemption_reason(k, i, node))
                 return d;
-        remark(k->im, REMARK_LEFT, d->at, NULL,
-               "nopreempt: keepalived ignores this option with '%s', so the "
-               "importer ignores it too; to keep the virtual IP from moving back to a "
-               "recovered node, set 'failback = manual' in the group",
-               always_preempts(k, i, node));
+        import_add_remark(k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                          "nopreempt: keepalived ignores this option with '%s', so the "
+                          "importer ignores it too; to keep the virtual IP from moving back to a "
+                          "recovered node, set 'failback = manual' in the group",
+                          forced_preemption_reason(k, i, node));
         return NULL;
 }
 
-static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
+static void convert_failback(struct keepalived_importer *k, const struct ka_instance *i, int best)
 {
-        int64_t delay = preempt_delay(k, i, best);
-        struct item *item = i->group->item;
+        int64_t delay = get_preempt_delay(k, i, best);
+        struct import_item *item = i->group->item;
 
         if (find_nopreempt(k, i, best))
-                item_set(k->im, item, "failback", "manual");
+                import_set_value(k->im, item, "failback", "manual");
         else if (delay > 0)
-                item_set(k->im, item, "failback", "after %s", ka_time_text(k->im, delay));
+                import_set_value(k->im, item, "failback", "after %s", ka_format_time_us(k->im, delay));
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = find_nopreempt(k, i, n);
-                directive_use(i->of[n], "preempt_delay");
+                directive_lookup(i->block[n], "preempt_delay");
                 if (d && n != best && !find_nopreempt(k, i, best))
-                        remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "nopreempt on node %s has no effect, because node %s has a higher priority and no nopreempt; "
-                               "the node with the higher priority takes the virtual IP back when it recovers",
-                               k->node[n].name, k->node[best].name);
+                        import_add_remark(
+                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                "nopreempt on node %s has no effect, because node %s has a higher priority and no nopreempt; "
+                                "the node with the higher priority takes the virtual IP back when it recovers",
+                                k->node[n].name, k->node[best].name);
         }
 }
 
 /* Reports an instance whose failback settings cannot be kept. All instances of a sync group become one haven
  * group, which takes its `failback` setting from the first instance. */
-static void join_failback(struct ka *k, const struct ka_instance *i)
+static void report_failback_conflict(struct keepalived_importer *k, const struct ka_instance *i)
 {
-        const struct item *failback = item_find(i->group->item, "failback");
+        const struct import_item *failback = import_find_item(i->group->item, "failback");
         const char *has = failback ? failback->value->text : "";
         bool stays = strcmp(has, "manual") == 0;
         int best = i->group->order[0];
-        int64_t delay = preempt_delay(k, i, best);
+        int64_t delay = get_preempt_delay(k, i, best);
         const char *wants = find_nopreempt(k, i, best) ? "manual"
-                            : delay ? arena_format(&k->im->arena, "after %s", ka_time_text(k->im, delay))
+                            : delay ? arena_format(&k->im->arena, "after %s", ka_format_time_us(k->im, delay))
                                     : "";
 
-        if (i->of[best] && strcmp(wants, has) != 0 && strcmp(wants, "manual") != 0)
-                remark(k->im, REMARK_OTHER, i->of[best]->at, NULL,
-                       "instance %.100s differs from the first instance of sync group %.100s in nopreempt or "
-                       "preempt_delay; the whole group fails back like the first instance; to change that, edit the "
-                       "group's 'failback' setting",
-                       i->name, i->group->name);
+        if (i->block[best] && strcmp(wants, has) != 0 && strcmp(wants, "manual") != 0)
+                import_add_remark(
+                        k->im, REMARK_CHANGED, i->block[best]->location, NULL,
+                        "instance %.100s differs from the first instance of sync group %.100s in nopreempt or "
+                        "preempt_delay; the whole group fails back like the first instance; to change that, edit the "
+                        "group's 'failback' setting",
+                        i->name, i->group->name);
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = find_nopreempt(k, i, n);
-                directive_use(i->of[n], "preempt_delay");
+                directive_lookup(i->block[n], "preempt_delay");
                 if (d && !stays)
-                        remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "the nopreempt setting of instance %.100s is not imported, because all "
-                               "instances of sync group %.100s fail back together; the setting of the first "
-                               "instance applies",
-                               i->name, i->group->name);
+                        import_add_remark(
+                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                "the nopreempt setting of instance %.100s is not imported, because all "
+                                "instances of sync group %.100s fail back together; the setting of the first "
+                                "instance applies",
+                                i->name, i->group->name);
         }
 }
 
-void ka_vrrp(struct ka *k)
+void ka_collect_vrrp_instances(struct keepalived_importer *k)
 {
         collect_instances(k);
         collect_groups(k);
         for (struct ka_instance *i = k->instance; i; i = i->next) {
-                order_nodes(k, i);
+                sort_nodes_by_priority(k, i);
                 for (int n = 0; n < k->node_count; n++)
-                        if (i->of[n] && ka_is_strict(k, i, n) && i->priority[n] != KA_OWNER)
-                                remark(k->im, REMARK_OTHER, i->of[n]->at, NULL,
-                                       "vrrp_strict: in strict mode, keepalived drops packets that are addressed to the "
-                                       "virtual IP, whereas haven accepts them; if they must be dropped, add a firewall rule");
+                        if (i->block[n] && ka_is_strict_mode(k, i, n) &&
+                            i->priority[n] != VRRP_OWNER_PRIORITY)
+                                import_add_remark(
+                                        k->im, REMARK_CHANGED, i->block[n]->location, NULL,
+                                        "vrrp_strict: in strict mode, keepalived drops packets that are addressed to the "
+                                        "virtual IP, whereas haven accepts them; if they must be dropped, add a firewall rule");
         }
 }
 
-/* Records in `k->owners` the group that each virtual IP of the instance belongs to. Directors are added
+/* Records in `k->group_by_vip` the group that each virtual IP of the instance belongs to. Directors are added
  * before the addresses, and use this table to find their group. */
-static void note_owners(struct ka *k, const struct ka_instance *i, const char *word)
+static void index_vips_by_group(struct keepalived_importer *k, const struct ka_instance *i, const char *word)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
         uint8_t bits;
         struct ip ip;
 
         for (int n = 0; n < k->node_count; n++) {
-                const struct directive *block = directive_use(i->of[n], word);
+                const struct directive *block = directive_lookup(i->block[n], word);
                 for (const struct directive *d = block ? block->first : NULL; d; d = d->next)
                         if (ip_parse_prefix(directive_word(d, 0), &ip, &bits) == 0)
-                                names_put(&k->owners, arena_format(&k->im->arena, "%s", ip_format(&ip, text)),
-                                          i->group);
+                                arena_map_put(&k->group_by_vip,
+                                              arena_format(&k->im->arena, "%s", ip_format(&ip, text)),
+                                              i->group);
         }
 }
 
-void ka_groups(struct ka *k)
+void ka_add_group_sections(struct keepalived_importer *k)
 {
         for (struct ka_instance *i = k->instance; i; i = i->next) {
                 struct ka_group *g = i->group;
-                note_owners(k, i, "virtual_ipaddress");
-                note_owners(k, i, "virtual_ipaddress_excluded");
+                index_vips_by_group(k, i, "virtual_ipaddress");
+                index_vips_by_group(k, i, "virtual_ipaddress_excluded");
                 if (g->item) {
-                        join_failback(k, i);
+                        report_failback_conflict(k, i);
                         continue;
                 }
-                g->item = item_section(k->im, NULL, "group", import_name(k->im, "group", g->name));
-                g->item->comment = i->of[g->order[0]]->comment;
+                g->item =
+                        import_add_section(k->im, NULL, "group", import_unique_name(k->im, "group", g->name));
+                g->item->comment = i->block[g->order[0]]->comment;
                 for (int at = 0; at < g->node_count; at++)
-                        item_add(k->im, g->item, "nodes", k->node[g->order[at]].name);
-                draft_failback(k, i, g->order[0]);
+                        import_append_value(k->im, g->item, "nodes", k->node[g->order[at]].name);
+                convert_failback(k, i, g->order[0]);
         }
 }
 
-static bool mentions(const struct directive *root, const char *word)
+static bool tree_contains_word(const struct directive *root, const char *word)
 {
         const struct directive *d = root->first;
 
@@ -319,8 +335,8 @@ static bool mentions(const struct directive *root, const char *word)
                         d = d->first;
                         continue;
                 }
-                while (d->in && d->in != root && !d->next)
-                        d = d->in;
+                while (d->parent && d->parent != root && !d->next)
+                        d = d->parent;
                 d = d->next;
         }
         return false;
@@ -328,33 +344,35 @@ static bool mentions(const struct directive *root, const char *word)
 
 /* Records in the node's section that its name for the interface `device` is `own`. Returns false if that is
  * impossible, because `device` already means another interface on that node. */
-static bool rename_interface(struct ka *k, const struct ka_node *node, const char *device, const char *own)
+static bool add_interface_mapping(struct keepalived_importer *k, const struct ka_node *node,
+                                  const char *device, const char *own)
 {
-        const struct item *list = item_find(node->item, "interfaces");
+        const struct import_item *list = import_find_item(node->item, "interfaces");
         const char *pair = arena_format(&k->im->arena, "%s=%s", device, own);
 
         for (const struct item_value *v = list ? list->value : NULL; v; v = v->next)
                 if (strncmp(v->text, pair, strlen(device) + 1) == 0)
                         return strcmp(v->text, pair) == 0;
-        if (mentions(node->conf, device))
+        if (tree_contains_word(node->conf, device))
                 return false;
-        item_add(k->im, node->item, "interfaces", pair);
+        import_append_value(k->im, node->item, "interfaces", pair);
         return true;
 }
 
 /* Returns the interface of an instance, or NULL if no one name can stand for it on all nodes. */
-static const char *device_of(struct ka *k, const struct ka_instance *i)
+static const char *get_instance_interface(struct keepalived_importer *k, const struct ka_instance *i)
 {
         const char *device = NULL;
 
         for (int n = 0; n < k->node_count; n++) {
-                const struct directive *d = directive_use(i->of[n], "interface");
+                const struct directive *d = directive_lookup(i->block[n], "interface");
                 if (d && device && strcmp(device, directive_word(d, 1)) != 0 &&
-                    !rename_interface(k, &k->node[n], device, directive_word(d, 1))) {
-                        remark(k->im, REMARK_OTHER, d->at, NULL,
-                               "interface %.50s is called %.50s on another node, so the new configuration names no interface (setting 'device'); each node uses the interface that has an address in the subnet of the "
-                               "virtual IP",
-                               directive_word(d, 1), device);
+                    !add_interface_mapping(k, &k->node[n], device, directive_word(d, 1))) {
+                        import_add_remark(
+                                k->im, REMARK_CHANGED, d->location, NULL,
+                                "interface %.50s is called %.50s on another node, so the new configuration names no interface (setting 'device'); each node uses the interface that has an address in the subnet of the "
+                                "virtual IP",
+                                directive_word(d, 1), device);
                         return NULL;
                 }
                 device = d && !device ? directive_word(d, 1) : device;
@@ -364,11 +382,11 @@ static const char *device_of(struct ka *k, const struct ka_instance *i)
 
 /* Sets `broadcast` to the address `given`, unless haven would derive the same address itself. In keepalived,
  * "+" means the last address of the subnet, and "-" means the first. */
-static void draft_broadcast(struct ka *k, struct item *address, const struct ip *ip, uint8_t bits,
-                            const char *given)
+static void convert_broadcast(struct keepalived_importer *k, struct import_item *address, const struct ip *ip,
+                              uint8_t bits, const char *given)
 {
         struct ip last = *ip, first = ip_network(ip, bits), broadcast;
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         for (int bit = bits; bit < 32; bit++)
                 last.bytes[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
@@ -377,36 +395,40 @@ static void draft_broadcast(struct ka *k, struct item *address, const struct ip 
         if (strcmp(given, "-") == 0)
                 given = ip_format(&first, text);
         if (ip_parse(given, &broadcast) != 0 || !ip_equal(&broadcast, &last) || bits == 31)
-                item_set(k->im, address, "broadcast", "%s", given);
+                import_set_value(k->im, address, "broadcast", "%s", given);
 }
 
 /* The options that follow an address. */
-struct address_words {
+struct ka_address_options {
         const char *device; /* NULL means the instance's interface */
         const char *label, *broadcast;
 };
 
-static struct address_words take_address_words(struct ka *k, const struct directive *d)
+static struct ka_address_options parse_address_options(struct keepalived_importer *k,
+                                                       const struct directive *d)
 {
-        struct address_words words = {.label = "", .broadcast = ""};
+        struct ka_address_options words = {.label = "", .broadcast = ""};
 
         for (size_t w = 1; w < d->count; w++) {
                 const char *word = d->word[w], *value = directive_word(d, w + 1);
                 if (strcmp(word, "dev") == 0) {
                         words.device = value;
                 } else if (strcmp(word, "label") == 0) {
-                        words.label = import_label(value);
+                        words.label = import_interface_label(value);
                 } else if (strcmp(word, "scope") == 0) {
                         if (strcmp(value, "global") != 0)
-                                remark(k->im, REMARK_LEFT, d->at, NULL,
-                                       "scope %.50s is not imported, because haven always adds virtual IPs "
-                                       "with global scope",
-                                       value);
+                                import_add_remark(
+                                        k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                        "scope %.50s is not imported, because haven always adds virtual IPs "
+                                        "with global scope",
+                                        value);
                 } else if (strcmp(word, "brd") == 0 || strcmp(word, "broadcast") == 0) {
                         words.broadcast = value;
                 } else {
-                        remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "address option %.50s is not imported, because haven has no equivalent", word);
+                        import_add_remark(
+                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                "address option %.50s is not imported, because haven has no equivalent",
+                                word);
                         continue;
                 }
                 w++;
@@ -416,174 +438,185 @@ static struct address_words take_address_words(struct ka *k, const struct direct
 
 /* Returns whether the address has already been imported, and records it otherwise. Every node's file repeats
  * the addresses. Within one file, an address can be on several interfaces, as fe80::1 often is. */
-static bool is_drafted(struct ka *k, struct names *drafted, const char *address, int node, const char *device)
+static bool test_and_mark_imported(struct keepalived_importer *k, struct arena_map *drafted,
+                                   const char *address, int node, const char *device)
 {
-        const struct ka_node *first = names_find(drafted, address);
+        const struct ka_node *first = arena_map_get(drafted, address);
         const char *key = arena_format(&k->im->arena, "%s %s", address, device ? device : "");
 
-        if ((first && first != &k->node[node]) || names_find(drafted, key))
+        if ((first && first != &k->node[node]) || arena_map_get(drafted, key))
                 return true;
-        names_put(drafted, address, &k->node[node]);
-        names_put(drafted, key, &k->node[node]);
+        arena_map_put(drafted, address, &k->node[node]);
+        arena_map_put(drafted, key, &k->node[node]);
         return false;
 }
 
 /* Returns whether the instance uses VRRP for IPv6, which its first virtual IP decides. */
 static bool is_ipv6_instance(struct directive *instance)
 {
-        const struct directive *block = directive_use(instance, "virtual_ipaddress");
+        const struct directive *block = directive_lookup(instance, "virtual_ipaddress");
 
         return block && block->first && strchr(directive_word(block->first, 0), ':');
 }
 
 /* Sets `mac` if the address is on keepalived's macvlan interface, and returns whether it has done so. The MAC
  * address is that of RFC 5798, section 7.3, unless `use_vmac` gives all of it or its first five bytes. */
-static bool draft_mac(struct ka *k, const struct ka_instance *i, int node, const char *device,
-                      struct item *address)
+static bool convert_virtual_mac(struct keepalived_importer *k, const struct ka_instance *i, int node,
+                                const char *device, struct import_item *address)
 {
-        struct directive *own = directive_use(i->of[node], "interface");
+        struct directive *own = directive_lookup(i->block[node], "interface");
 
         if (device && (!own || strcmp(device, directive_word(own, 1)) != 0))
                 return false;
-        const struct directive *vmac = directive_use(i->of[node], "use_vmac");
+        const struct directive *vmac = directive_lookup(i->block[node], "use_vmac");
         if (!vmac)
                 return false;
         for (int n = 0; n < k->node_count; n++)
-                directive_use(i->of[n], "use_vmac");
-        const struct directive *id = directive_use(i->of[node], "virtual_router_id");
+                directive_lookup(i->block[n], "use_vmac");
+        const struct directive *id = directive_lookup(i->block[node], "virtual_router_id");
         const char *given = directive_word(vmac, strchr(directive_word(vmac, 1), ':') ? 1 : 2);
         long number = id ? strtol(directive_word(id, 1), NULL, 10) : 0;
         size_t colons = 0;
 
         if (!strchr(given, ':'))
-                given = is_ipv6_instance(i->of[node]) ? "00:00:5e:00:02" : "00:00:5e:00:01";
+                given = is_ipv6_instance(i->block[node]) ? "00:00:5e:00:02" : "00:00:5e:00:01";
         for (const char *at = given; *at; at++)
                 colons += *at == ':' && at[1];
         if (colons >= 5)
-                item_set(k->im, address, "mac", "%s", given);
+                import_set_value(k->im, address, "mac", "%s", given);
         else if (number >= 1 && number <= 255)
-                item_set(k->im, address, "mac", "%.14s:%02lx", given, number);
+                import_set_value(k->im, address, "mac", "%.14s:%02lx", given, number);
         else
-                remark(k->im, REMARK_WRITE, vmac->at, address,
-                       "use_vmac requires a virtual_router_id from 1 to 255; add the setting 'mac' to this address");
-        remark(k->im, REMARK_OTHER, vmac->at, NULL,
-               "use_vmac: haven keeps the virtual MAC address, but its macvlan interface has another name, which starts with hv; update firewall rules that name keepalived's interface");
+                import_add_remark(
+                        k->im, REMARK_NEEDS_EDIT, vmac->location, address,
+                        "use_vmac requires a virtual_router_id from 1 to 255; add the setting 'mac' to this address");
+        import_add_remark(
+                k->im, REMARK_CHANGED, vmac->location, NULL,
+                "use_vmac: haven keeps the virtual MAC address, but its macvlan interface has another name, which starts with hv; update firewall rules that name keepalived's interface");
         return true;
 }
 
-static void draft_address(struct ka *k, const struct ka_instance *i, int node, struct directive *d,
-                          struct names *drafted)
+static void convert_address(struct keepalived_importer *k, const struct ka_instance *i, int node,
+                            struct directive *d, struct arena_map *drafted)
 {
-        const struct address_words words = take_address_words(k, d);
+        const struct ka_address_options words = parse_address_options(k, d);
         const char *device = words.device, *name, *title;
         bool has_prefix = strchr(directive_word(d, 0), '/');
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
         uint8_t bits;
         struct ip ip;
 
         if (ip_parse_prefix(directive_word(d, 0), &ip, &bits) != 0) {
-                struct item *odd = item_section(k->im, i->group->item, "address", directive_word(d, 0));
-                remark(k->im, REMARK_WRITE, d->at, odd,
-                       "%.100s is not a valid IP address; replace it with the intended address in the new "
-                       "configuration",
-                       directive_word(d, 0));
+                struct import_item *odd =
+                        import_add_section(k->im, i->group->item, "address", directive_word(d, 0));
+                import_add_remark(
+                        k->im, REMARK_NEEDS_EDIT, d->location, odd,
+                        "%.100s is not a valid IP address; replace it with the intended address in the new "
+                        "configuration",
+                        directive_word(d, 0));
                 return;
         }
         name = arena_format(&k->im->arena, "%s", ip_format(&ip, text));
-        device = device ? device : device_of(k, i);
-        if (is_drafted(k, drafted, name, node, device)) {
-                if (names_find(drafted, name) == &k->node[node])
-                        remark(k->im, REMARK_LEFT, d->at, NULL,
-                               "virtual IP %s is listed twice for one interface, and only the first line is imported; "
-                               "check its group, prefix length and label in the new configuration",
-                               name);
+        device = device ? device : get_instance_interface(k, i);
+        if (test_and_mark_imported(k, drafted, name, node, device)) {
+                if (arena_map_get(drafted, name) == &k->node[node])
+                        import_add_remark(
+                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                "virtual IP %s is listed twice for one interface, and only the first line is imported; "
+                                "check its group, prefix length and label in the new configuration",
+                                name);
                 return;
         }
         title = arena_format(&k->im->arena, device || has_prefix ? "%s/%d" : "%s/PREFIX", name, bits);
-        struct item *a = item_section(k->im, i->group->item, "address", title);
+        struct import_item *a = import_add_section(k->im, i->group->item, "address", title);
         a->comment = d->comment;
-        a->beside = d->beside;
+        a->inline_comment = d->inline_comment;
         if (device)
-                item_set(k->im, a, "device", "%s", device);
-        bool has_mac = draft_mac(k, i, node, words.device, a);
+                import_set_value(k->im, a, "device", "%s", device);
+        bool has_mac = convert_virtual_mac(k, i, node, words.device, a);
         if (*words.label && has_mac)
-                remark(k->im, REMARK_LEFT, d->at, NULL,
-                       "the label is not imported, because haven cannot label an address that has a virtual MAC address");
+                import_add_remark(
+                        k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        "the label is not imported, because haven cannot label an address that has a virtual MAC address");
         else if (*words.label && ip.family == AF_INET)
-                item_set(k->im, a, "label", "%s", words.label);
+                import_set_value(k->im, a, "label", "%s", words.label);
         if (ip.family == AF_INET)
-                draft_broadcast(k, a, &ip, bits, words.broadcast);
-        ka_draft_announcements(k, i, a);
+                convert_broadcast(k, a, &ip, bits, words.broadcast);
+        ka_convert_garp_refresh(k, i, a);
         if (!has_prefix && device)
-                remark(k->im, REMARK_OTHER, d->at, a,
-                       "this address has no prefix length, so the importer added /%d, which is also "
-                       "keepalived's default",
-                       bits);
+                import_add_remark(
+                        k->im, REMARK_CHANGED, d->location, a,
+                        "this address has no prefix length, so the importer added /%d, which is also "
+                        "keepalived's default",
+                        bits);
         else if (!has_prefix)
-                remark(k->im, REMARK_WRITE, d->at, a,
-                       "replace PREFIX with the prefix length of the network of %s, such as 24", name);
+                import_add_remark(k->im, REMARK_NEEDS_EDIT, d->location, a,
+                                  "replace PREFIX with the prefix length of the network of %s, such as 24",
+                                  name);
 }
 
-void ka_addresses(struct ka *k)
+void ka_convert_addresses(struct keepalived_importer *k)
 {
         static const char *const blocks[] = {"virtual_ipaddress", "virtual_ipaddress_excluded"};
-        struct names drafted = {.arena = &k->im->arena};
+        struct arena_map drafted = {.arena = &k->im->arena};
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int at = 0; at < 2 * i->group->node_count; at++) {
                         int node = i->group->order[at / 2];
-                        for (struct directive *block = directive_use(i->of[node], blocks[at % 2]); block;
-                             block = directive_next(block, blocks[at % 2]))
+                        for (struct directive *block = directive_lookup(i->block[node], blocks[at % 2]);
+                             block; block = directive_lookup_next(block, blocks[at % 2]))
                                 for (struct directive *d = block->first; d; d = d->next) {
                                         d->used = true;
-                                        draft_address(k, i, node, d, &drafted);
+                                        convert_address(k, i, node, d, &drafted);
                                 }
                 }
 }
 
 /* Returns the address in canonical form without its prefix length, or NULL if the word is not an address. */
-static const char *address_of(struct ka *k, const char *word)
+static const char *canonical_address(struct keepalived_importer *k, const char *word)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
         struct ip ip;
 
-        if (ip_parse(arena_text(&k->im->arena, word, strcspn(word, "/")), &ip) != 0)
+        if (ip_parse(arena_strndup(&k->im->arena, word, strcspn(word, "/")), &ip) != 0)
                 return NULL;
         return arena_format(&k->im->arena, "%s", ip_format(&ip, text));
 }
 
-static void audit_block(struct ka *k, const struct directive *in, const struct names *drafted)
+static void audit_block_addresses(struct keepalived_importer *k, const struct directive *in,
+                                  const struct arena_map *drafted)
 {
         for (const struct directive *d = in->first; d; d = d->next) {
                 bool addresses = strncmp(directive_word(in, 0), "virtual_ipaddress", 17) == 0 ||
                                  strncmp(directive_word(d, 0), "virtual_ipaddress", 17) == 0;
                 for (size_t w = 0; addresses && w < d->count; w++) {
-                        const char *address = address_of(k, d->word[w]);
-                        if (address && !names_find(drafted, address) &&
-                            !(w && text_has_word("brd,broadcast,peer", d->word[w - 1])))
-                                remark(k->im, REMARK_UNSAFE, d->at, NULL,
-                                       "virtual IP %s is missing from the new configuration; add an "
-                                       "'address' section for it to a group",
-                                       address);
+                        const char *address = canonical_address(k, d->word[w]);
+                        if (address && !arena_map_get(drafted, address) &&
+                            !(w && text_list_contains("brd,broadcast,peer", d->word[w - 1])))
+                                import_add_remark(
+                                        k->im, REMARK_UNSAFE, d->location, NULL,
+                                        "virtual IP %s is missing from the new configuration; add an "
+                                        "'address' section for it to a group",
+                                        address);
                 }
-                audit_block(k, d, drafted);
+                audit_block_addresses(k, d, drafted);
         }
 }
 
 /* This is a safety net that does not depend on how the instances were translated. It searches the input files
  * for virtual IPs and verifies that each one is in the draft. */
-void ka_audit_addresses(struct ka *k)
+void ka_audit_addresses(struct keepalived_importer *k)
 {
-        struct names drafted = {.arena = &k->im->arena};
+        struct arena_map drafted = {.arena = &k->im->arena};
 
-        for (const struct item *group = k->im->root.first; group; group = group->next)
-                for (struct item *i = group->first; i; i = i->next) {
-                        const char *address = i->section && strcmp(i->word, "address") == 0
-                                                      ? address_of(k, i->title)
+        for (const struct import_item *group = k->im->root.first; group; group = group->next)
+                for (struct import_item *i = group->first; i; i = i->next) {
+                        const char *address = i->is_section && strcmp(i->keyword, "address") == 0
+                                                      ? canonical_address(k, i->title)
                                                       : NULL;
                         if (address)
-                                names_put(&drafted, address, i);
+                                arena_map_put(&drafted, address, i);
                 }
         for (int n = 0; n < k->node_count; n++)
-                audit_block(k, k->node[n].conf, &drafted);
+                audit_block_addresses(k, k->node[n].conf, &drafted);
 }

@@ -7,119 +7,127 @@
 #include <ctype.h>
 #include <string.h>
 
-static bool is_host(const char *text)
+static bool is_host_name(const char *text)
 {
         return isalnum((unsigned char)text[0]) &&
                !text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:")];
 }
 
 /* The enabled members of a hostgroup. */
-struct members {
-        struct growing text;
-        bool odd; /* at least one member is not a host name */
+struct hostgroup_members {
+        struct arena_string text;
+        bool has_non_host; /* at least one member is not a host name */
 };
 
-static void add_host(struct mon *m, struct item *watch, const char *host, struct place at,
-                     struct members *members)
+static void add_host(struct mon_importer *m, struct import_item *watch, const char *host,
+                     struct input_location at, struct hostgroup_members *members)
 {
         if (host[0] == '*')
-                remark(m->im, REMARK_LEFT, at, NULL,
-                       "disabled host %.100s is not imported; to keep it as a disabled host, add it to the "
-                       "'hosts' setting of the watch and run 'haven disable @HOST'",
-                       host);
-        else if (is_host(host))
-                item_add(m->im, watch, "hosts", host);
+                import_add_remark(
+                        m->im, REMARK_NOT_IMPORTED, at, NULL,
+                        "disabled host %.100s is not imported; to keep it as a disabled host, add it to the "
+                        "'hosts' setting of the watch and run 'haven disable @HOST'",
+                        host);
+        else if (is_host_name(host))
+                import_append_value(m->im, watch, "hosts", host);
         if (host[0] != '*')
-                import_argument(m->im, &members->text, host);
-        members->odd |= host[0] != '*' && !is_host(host);
+                import_append_argument(m->im, &members->text, host);
+        members->has_non_host |= host[0] != '*' && !is_host_name(host);
 }
 
 /* Adds the members of the watch's hostgroup to its `hosts` setting, and normally returns NULL. A mon
  * hostgroup can also have members that are not hosts, such as file systems. In that case, returns all members
  * as a string of arguments, which the caller must put on the monitor's command line. */
-static const char *draft_hosts(struct mon *m, struct item *watch, const struct directive *d)
+static const char *convert_hostgroup(struct mon_importer *m, struct import_item *watch,
+                                     const struct directive *d)
 {
-        struct directive *group = names_find(&m->hosts, directive_word(d, 1));
-        struct members members = {.text.arena = &m->im->arena};
+        struct directive *group = arena_map_get(&m->hostgroups, directive_word(d, 1));
+        struct hostgroup_members members = {.text.arena = &m->im->arena};
 
         if (!group) {
-                item_add(m->im, watch, "hosts", directive_word(d, 1));
+                import_append_value(m->im, watch, "hosts", directive_word(d, 1));
                 return NULL;
         }
         group->used = true;
-        if (mon_is_local(d)) {
-                remark(m->im, REMARK_OTHER, d->at, watch,
-                       "watch %.100s: mon passes no host names to any monitor of this watch, so the "
-                       "imported watch lists only localhost",
-                       directive_word(d, 1));
-                item_add(m->im, watch, "hosts", "localhost");
+        if (mon_is_local_watch(d)) {
+                import_add_remark(
+                        m->im, REMARK_CHANGED, d->location, watch,
+                        "watch %.100s: mon passes no host names to any monitor of this watch, so the "
+                        "imported watch lists only localhost",
+                        directive_word(d, 1));
+                import_append_value(m->im, watch, "hosts", "localhost");
                 return NULL;
         }
         for (size_t w = 2; w < group->count; w++)
-                add_host(m, watch, group->word[w], group->at, &members);
+                add_host(m, watch, group->word[w], group->location, &members);
         for (const struct directive *more = group->first; more; more = more->next)
                 for (size_t w = 0; w < more->count; w++)
-                        add_host(m, watch, more->word[w], more->at, &members);
-        if (!item_find(watch, "hosts"))
-                item_add(m->im, watch, "hosts", "localhost");
-        return members.odd ? members.text.text : NULL;
+                        add_host(m, watch, more->word[w], more->location, &members);
+        if (!import_find_item(watch, "hosts"))
+                import_append_value(m->im, watch, "hosts", "localhost");
+        return members.has_non_host ? members.text.text : NULL;
 }
 
 /* Imports dependencies such as "SELF:ping && routers:ping". Only conjunctions are supported. */
-static void draft_depends(struct mon *m, struct item *service, struct directive *d, const char *self)
+static void convert_dependencies(struct mon_importer *m, struct import_item *service, struct directive *d,
+                                 const char *self)
 {
         static const char *const words[] = {"depend", "alertdepend", "monitordepend", "hostdepend"};
 
         for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-                const struct directive *depend = directive_use(d, words[i]);
+                const struct directive *depend = directive_lookup(d, words[i]);
                 if (!depend)
                         continue;
-                const char *text = directive_text(m->im, depend);
-                char *copy = arena_text(&m->im->arena, text, strlen(text)), *save = NULL;
+                const char *text = directive_join_args(m->im, depend);
+                char *copy = arena_strndup(&m->im->arena, text, strlen(text)), *save = NULL;
                 if (strpbrk(text, "|!")) {
-                        remark(m->im, REMARK_LEFT, depend->at, NULL,
-                               "%s with 'or' or 'not' is not imported, because haven's 'depends' setting "
-                               "supports only a list of services that must all be up",
-                               words[i]);
+                        import_add_remark(
+                                m->im, REMARK_NOT_IMPORTED, depend->location, NULL,
+                                "%s with 'or' or 'not' is not imported, because haven's 'depends' setting "
+                                "supports only a list of services that must all be up",
+                                words[i]);
                         continue;
                 }
                 for (char *w = strtok_r(copy, " \t&()", &save); w; w = strtok_r(NULL, " \t&()", &save)) {
                         char *colon = strchr(w, ':');
                         if (!colon) {
-                                remark(m->im, REMARK_LEFT, depend->at, NULL,
-                                       "%s %.100s is not imported, because a dependency must have the form "
-                                       "WATCH:SERVICE",
-                                       words[i], w);
+                                import_add_remark(
+                                        m->im, REMARK_NOT_IMPORTED, depend->location, NULL,
+                                        "%s %.100s is not imported, because a dependency must have the form "
+                                        "WATCH:SERVICE",
+                                        words[i], w);
                                 continue;
                         }
                         *colon = '\0';
-                        const char *watch = strcmp(w, "SELF") == 0 ? self : names_find(&m->watches, w);
-                        item_add(m->im, service, "depends",
-                                 arena_format(&m->im->arena, "%s:%s", watch ? watch : w, colon + 1));
+                        const char *watch = strcmp(w, "SELF") == 0 ? self : arena_map_get(&m->watches, w);
+                        import_append_value(
+                                m->im, service, "depends",
+                                arena_format(&m->im->arena, "%s:%s", watch ? watch : w, colon + 1));
                 }
         }
 }
 
-static void draft_watch(struct mon *m, struct directive *d)
+static void convert_watch(struct mon_importer *m, struct directive *d)
 {
         struct import *im = m->im;
-        const char *name = names_find(&m->watches, directive_word(d, 1));
-        struct item *watch = item_section(im, NULL, "watch", name);
-        const char *odd = draft_hosts(m, watch, d);
+        const char *name = arena_map_get(&m->watches, directive_word(d, 1));
+        struct import_item *watch = import_add_section(im, NULL, "watch", name);
+        const char *odd = convert_hostgroup(m, watch, d);
 
         watch->comment = d->comment;
-        for (struct directive *s = directive_use(d, "service"); s; s = directive_next(s, "service")) {
-                const char *title = import_name(im, name, directive_word(s, 1));
-                struct item *service = item_section(im, watch, "service", title);
-                const struct directive *description = directive_use(s, "description");
-                service->comment = description ? directive_text(im, description) : s->comment;
-                draft_depends(m, service, s, name);
-                mon_check(m, service, s, d, odd);
-                mon_alerts(m, s, arena_format(&im->arena, "%s:%s", name, title));
+        for (struct directive *s = directive_lookup(d, "service"); s;
+             s = directive_lookup_next(s, "service")) {
+                const char *title = import_unique_name(im, name, directive_word(s, 1));
+                struct import_item *service = import_add_section(im, watch, "service", title);
+                const struct directive *description = directive_lookup(s, "description");
+                service->comment = description ? directive_join_args(im, description) : s->comment;
+                convert_dependencies(m, service, s, name);
+                mon_convert_monitor(m, service, s, d, odd);
+                mon_convert_alerts(m, s, arena_format(&im->arena, "%s:%s", name, title));
         }
 }
 
-static const struct reason reasons[] = {
+static const struct skip_reason skip_reasons[] = {
         {"cfbasedir", NULL},
         {"basedir", NULL},
         {"pidfile", NULL},
@@ -169,34 +177,37 @@ static const struct reason reasons[] = {
 
 void import_mon(struct import *im, int count, char *const *word)
 {
-        struct mon m = {.im = im, .conf = mon_read(im, word[0])};
+        struct mon_importer m = {.im = im, .conf = mon_parse_config(im, word[0])};
 
-        m.hosts.arena = m.alerts.arena = m.watches.arena = &im->arena;
+        m.hostgroups.arena = m.alerts.arena = m.watches.arena = &im->arena;
         if (!m.conf)
                 return;
         if (count > 1)
-                refuse(im, (struct place){word[1], 0}, "too many files: specify a single mon.cf");
-        m.monitors = directive_use(m.conf, "mondir");
-        m.programs = directive_use(m.conf, "alertdir");
-        item_section(im, NULL, "cluster", "mon");
+                import_reject_input(im, (struct input_location){word[1], 0},
+                                    "too many files: specify a single mon.cf");
+        m.mondir = directive_lookup(m.conf, "mondir");
+        m.alertdir = directive_lookup(m.conf, "alertdir");
+        import_add_section(im, NULL, "cluster", "mon");
         const char *host = im->machine.host[0] ? im->machine.host : "localhost";
-        import_node(im, import_node_name(im, host, m.conf->at), NULL, m.conf->at);
+        import_add_node(im, import_unique_node_name(im, host, m.conf->location), NULL, m.conf->location);
         for (struct directive *d = m.conf->first; d; d = d->next)
                 if (strcmp(directive_word(d, 0), "hostgroup") == 0)
-                        names_put(&m.hosts, directive_word(d, 1), d);
+                        arena_map_put(&m.hostgroups, directive_word(d, 1), d);
                 else if (strcmp(directive_word(d, 0), "watch") == 0 &&
-                         !names_find(&m.watches, directive_word(d, 1)))
-                        names_put(&m.watches, directive_word(d, 1),
-                                  (void *)import_name(im, "watch", directive_word(d, 1)));
-        struct directive *first = directive_use(m.conf, "watch");
+                         !arena_map_get(&m.watches, directive_word(d, 1)))
+                        arena_map_put(&m.watches, directive_word(d, 1),
+                                      (void *)import_unique_name(im, "watch", directive_word(d, 1)));
+        struct directive *first = directive_lookup(m.conf, "watch");
         if (!first)
-                remark(im, REMARK_WRITE, m.conf->at, item_section(im, NULL, "watch", "NAME"),
-                       "add a watch section to the new configuration: the mon configuration defines no watch");
-        for (struct directive *d = first; d; d = directive_next(d, "watch"))
-                draft_watch(&m, d);
-        directive_report(im, m.conf, reasons);
-        remark(im, REMARK_OTHER, m.conf->at, NULL,
-               "the new configuration runs on this machine alone; if you copy its watch and "
-               "alert sections into the haven.conf of a cluster, one node at a time (the "
-               "cluster leader) runs the checks and sends the alerts");
+                import_add_remark(
+                        im, REMARK_NEEDS_EDIT, m.conf->location,
+                        import_add_section(im, NULL, "watch", "NAME"),
+                        "add a watch section to the new configuration: the mon configuration defines no watch");
+        for (struct directive *d = first; d; d = directive_lookup_next(d, "watch"))
+                convert_watch(&m, d);
+        directive_report_unused(im, m.conf, skip_reasons);
+        import_add_remark(im, REMARK_CHANGED, m.conf->location, NULL,
+                          "the new configuration runs on this machine alone; if you copy its watch and "
+                          "alert sections into the haven.conf of a cluster, one node at a time (the "
+                          "cluster leader) runs the checks and sends the alerts");
 }

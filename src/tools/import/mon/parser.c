@@ -12,11 +12,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define M4_SECONDS 5
-#define M4_BYTES   (512 << 20)
-#define M4_OUTPUT  (32 << 20) /* Stops endless output; import_take() applies a lower limit. */
+#define M4_CPU_LIMIT_S  5
+#define M4_MEMORY_LIMIT (512 << 20)
+#define M4_OUTPUT       (32 << 20) /* Stops endless output; import_read_fd() applies a lower limit. */
 
-static bool wants_m4(const char *path, const char *text)
+static bool needs_m4(const char *path, const char *text)
 {
         size_t n = strlen(path);
 
@@ -26,7 +26,7 @@ static bool wants_m4(const char *path, const char *text)
 
 static void limit_m4(void)
 {
-        struct rlimit time = {M4_SECONDS, M4_SECONDS}, memory = {M4_BYTES, M4_BYTES};
+        struct rlimit time = {M4_CPU_LIMIT_S, M4_CPU_LIMIT_S}, memory = {M4_MEMORY_LIMIT, M4_MEMORY_LIMIT};
 
         setrlimit(RLIMIT_CPU, &time);
         setrlimit(RLIMIT_AS, &memory);
@@ -43,7 +43,7 @@ static bool store_output(void *user, const char *bytes, size_t n)
  * are limited. The output has "#line" markers that give the original line numbers. */
 static char *run_m4(struct import *im, const char *path)
 {
-        struct place at = {path, 0};
+        struct input_location at = {path, 0};
         char *argv[] = {"m4",        "-s",         "-Usyscmd", "-Uesyscmd",  "-Ubuiltin", "-Udebugfile",
                         "-Umkstemp", "-Umaketemp", "--",       (char *)path, NULL};
         int output = memfd_create("m4", MFD_CLOEXEC);
@@ -60,22 +60,25 @@ static char *run_m4(struct import *im, const char *path)
                 abort();
         int error = child_run(&run);
         lseek(output, 0, SEEK_SET);
-        char *text = error ? NULL : import_take(im, output, path);
+        char *text = error ? NULL : import_read_fd(im, output, path);
         close(output);
         if (error || run.status == W_EXITCODE(127, 0))
-                refuse(im, at, "the file uses m4 macros, but m4 could not be run; install the package m4");
+                import_reject_input(
+                        im, at, "the file uses m4 macros, but m4 could not be run; install the package m4");
         else if (run.status != 0)
-                refuse(im, at,
-                       "m4 failed on this file, or exceeded its time or memory limit; expand the "
-                       "macros with m4 yourself, and import the result");
+                import_reject_input(
+                        im, at,
+                        "m4 failed on this file, or exceeded its time or memory limit; expand the "
+                        "macros with m4 yourself, and import the result");
         if (!im->failed && text && strstr(text, "syscmd("))
-                remark(im, REMARK_WRITE, at, NULL,
-                       "the file runs a program with the m4 macro syscmd or esyscmd, which the importer does not do; "
-                       "if you trust the file, expand the macros with m4 yourself, and import the result");
+                import_add_remark(
+                        im, REMARK_NEEDS_EDIT, at, NULL,
+                        "the file runs a program with the m4 macro syscmd or esyscmd, which the importer does not do; "
+                        "if you trust the file, expand the macros with m4 yourself, and import the result");
         return im->failed ? NULL : text;
 }
 
-static bool is_in(const char *word, const char *const *words)
+static bool is_one_of(const char *word, const char *const *words)
 {
         while (*words && strcmp(*words, word) != 0)
                 words++;
@@ -83,33 +86,33 @@ static bool is_in(const char *word, const char *const *words)
 }
 
 /* Returns the block to which a line with this keyword belongs. */
-static struct directive *block_for(struct directive *at, const char *keyword)
+static struct directive *find_parent_block(struct directive *at, const char *keyword)
 {
         static const char *const outer[] = {"watch", "hostgroup", "view", "alias", NULL};
         static const char *const of_period[] = {
                 "alert",       "upalert",           "startupalert",   "ackalert",  "disablealert",
                 "alertevery",  "alertafter",        "upalertafter",   "numalerts", "no_comp_alerts",
                 "comp_alerts", "alerts_dont_count", "alertexitrange", NULL};
-        const char *stop = is_in(keyword, outer)             ? NULL
+        const char *stop = is_one_of(keyword, outer)         ? NULL
                            : strcmp(keyword, "service") == 0 ? "watch"
-                           : is_in(keyword, of_period)       ? "period"
+                           : is_one_of(keyword, of_period)   ? "period"
                                                              : "service";
 
-        while (at->in && (!stop || strcmp(directive_word(at, 0), stop) != 0)) {
+        while (at->parent && (!stop || strcmp(directive_word(at, 0), stop) != 0)) {
                 if (stop && strcmp(stop, "service") == 0 && strcmp(directive_word(at, 0), "watch") == 0)
                         break; /* The line is a variable of the watch. */
                 if (stop && strcmp(stop, "period") == 0 && strcmp(directive_word(at, 0), "service") == 0)
                         break;
-                at = at->in;
+                at = at->parent;
         }
         return at;
 }
 
-struct parse {
+struct mon_parser {
         struct import *im;
-        struct directive *root, *at;
-        struct directive *hosts; /* the open hostgroup, which continues until a blank line */
-        struct growing comment;
+        struct directive *root, *current_block;
+        struct directive *open_hostgroup; /* the open hostgroup, which continues until a blank line */
+        struct arena_string comment;
 };
 
 /* Returns the next argument of a command and advances `*at`, or returns NULL at the end. Quotes are handled
@@ -135,51 +138,53 @@ static char *next_argument(char **at)
         return word;
 }
 
-static struct directive *split(struct import *im, struct directive *in, char *line, struct place at)
+static struct directive *split_into_directive(struct import *im, struct directive *in, char *line,
+                                              struct input_location at)
 {
         static const char *const commands[] = {"monitor", "alert", "upalert", "ackalert", NULL};
-        const char **word = arena_new(&im->arena, (strlen(line) / 2 + 2) * sizeof(*word));
+        const char **word = arena_alloc(&im->arena, (strlen(line) / 2 + 2) * sizeof(*word));
         size_t count = 0;
         char *rest = NULL;
 
         for (char *w = strtok_r(line, " \t", &rest); w;
-             w = is_in(word[0], commands) ? next_argument(&rest) : strtok_r(NULL, " \t", &rest))
+             w = is_one_of(word[0], commands) ? next_argument(&rest) : strtok_r(NULL, " \t", &rest))
                 word[count++] = w;
         return directive_new(im, in, at, count, word);
 }
 
-static void take_line(struct parse *p, char *line, struct place at)
+static void parse_line(struct mon_parser *p, char *line, struct input_location at)
 {
         static const char *const records[] = {"watch",   "hostgroup", "view", "alias",
                                               "service", "period",    NULL};
         char *equals = strchr(line, '=');
         size_t n = strcspn(line, " \t=");
-        const char *keyword = arena_text(&p->im->arena, line, n);
+        const char *keyword = arena_strndup(&p->im->arena, line, n);
 
-        if (p->hosts && !is_in(keyword, records)) {
-                split(p->im, p->hosts, line, at)->used = true;
+        if (p->open_hostgroup && !is_one_of(keyword, records)) {
+                split_into_directive(p->im, p->open_hostgroup, line, at)->used = true;
                 return;
         }
-        p->hosts = NULL;
+        p->open_hostgroup = NULL;
         if (equals && line + n + strspn(line + n, " \t") == equals && islower((unsigned char)line[0])) {
                 *equals = ' ';
-                split(p->im, p->root, line, at);
+                split_into_directive(p->im, p->root, line, at);
                 return;
         }
-        struct directive *d = split(p->im, block_for(p->at, keyword), line, at);
-        d->comment = comment_take(&p->comment);
-        if (is_in(keyword, records))
-                p->at = d;
+        struct directive *d =
+                split_into_directive(p->im, find_parent_block(p->current_block, keyword), line, at);
+        d->comment = directive_take_comments(&p->comment);
+        if (is_one_of(keyword, records))
+                p->current_block = d;
         if (strcmp(keyword, "hostgroup") == 0 || strcmp(keyword, "view") == 0 ||
             strcmp(keyword, "alias") == 0) {
-                p->hosts = d;
-                p->at = p->root;
+                p->open_hostgroup = d;
+                p->current_block = p->root;
         }
 }
 
 /* Handles an m4 marker such as `#line 7 "file"`, which means that the next line is line 7. Returns false for
  * any other line. */
-static bool take_place(const char *line, struct place *at)
+static bool parse_line_marker(const char *line, struct input_location *at)
 {
         int number;
 
@@ -189,19 +194,20 @@ static bool take_place(const char *line, struct place *at)
         return true;
 }
 
-struct directive *mon_read(struct import *im, const char *path)
+struct directive *mon_parse_config(struct import *im, const char *path)
 {
-        struct parse p = {.im = im, .root = directive_new(im, NULL, (struct place){path, 0}, 0, NULL)};
-        char *text = import_read(im, path);
-        struct place at = {path, 0}, begun = at;
-        struct growing joined = {.arena = &im->arena};
+        struct mon_parser p = {.im = im,
+                               .root = directive_new(im, NULL, (struct input_location){path, 0}, 0, NULL)};
+        char *text = import_read_file(im, path);
+        struct input_location at = {path, 0}, begun = at;
+        struct arena_string joined = {.arena = &im->arena};
 
-        p.at = p.root;
+        p.current_block = p.root;
         p.comment.arena = &im->arena;
-        if (text && strcmp(path, "-") != 0 && wants_m4(path, text))
+        if (text && strcmp(path, "-") != 0 && needs_m4(path, text))
                 text = run_m4(im, path);
         for (char *line; text && (line = strsep(&text, "\n"));) {
-                if (take_place(line, &at))
+                if (parse_line_marker(line, &at))
                         continue;
                 at.line++;
                 line += strspn(line, " \t");
@@ -209,21 +215,22 @@ struct directive *mon_read(struct import *im, const char *path)
                 while (n && isspace((unsigned char)line[n - 1]))
                         line[--n] = '\0';
                 if (line[0] == '#') {
-                        comment_keep(&p.comment, line + strspn(line, "#"));
+                        directive_collect_comment(&p.comment, line + strspn(line, "#"));
                         continue;
                 }
                 if (n == 0 && !joined.length) {
-                        p.hosts = NULL;
-                        comment_take(&p.comment); /* A blank line detaches the preceding comments. */
+                        p.open_hostgroup = NULL;
+                        directive_take_comments(
+                                &p.comment); /* A blank line detaches the preceding comments. */
                         continue;
                 }
                 if (!joined.length)
                         begun = at;
                 bool goes_on = n && line[n - 1] == '\\';
-                grow_text(&joined, "%.*s", (int)(n - goes_on), line);
+                arena_string_append(&joined, "%.*s", (int)(n - goes_on), line);
                 if (goes_on && text)
                         continue;
-                take_line(&p, arena_text(&im->arena, joined.text, joined.length), begun);
+                parse_line(&p, arena_strndup(&im->arena, joined.text, joined.length), begun);
                 joined.length = 0;
         }
         return im->failed ? NULL : p.root;

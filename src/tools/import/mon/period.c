@@ -6,12 +6,12 @@
 #include <string.h>
 
 /* The set of weekdays, or of hours, that a period names. */
-struct scale {
+struct time_bitset {
         unsigned bits; /* one bit per day or hour; 0 if unrestricted */
         int count;
 };
 
-static int day_of(const char *text)
+static int parse_weekday(const char *text)
 {
         static const char days[] = "sumotuwethfrsa";
 
@@ -23,7 +23,7 @@ static int day_of(const char *text)
         return -1;
 }
 
-static int hour_of(const char *text)
+static int parse_hour(const char *text)
 {
         char *end;
         long hour = strtol(text, &end, 10);
@@ -37,7 +37,7 @@ static int hour_of(const char *text)
 }
 
 /* Parses ranges such as "Mon-Fri Sun" or "7am-10pm". Returns false if the text is invalid. */
-static bool take_ranges(char *text, int (*value_of)(const char *), struct scale *s)
+static bool parse_ranges(char *text, int (*value_of)(const char *), struct time_bitset *s)
 {
         char *save = NULL;
 
@@ -55,7 +55,7 @@ static bool take_ranges(char *text, int (*value_of)(const char *), struct scale 
         return true;
 }
 
-static void print_days(const struct scale *s, struct growing *to)
+static void print_days(const struct time_bitset *s, struct arena_string *to)
 {
         static const char *const days[] = {"sun", "mon", "tue", "wed", "thu", "fri", "sat"};
 
@@ -67,16 +67,16 @@ static void print_days(const struct scale *s, struct growing *to)
                         continue;
                 while (last < 7 && s->bits & 1U << (last + 1) % 7)
                         last++;
-                grow_text(to, "%s%s", to->length ? " " : "", days[i % 7]);
+                arena_string_append(to, "%s%s", to->length ? " " : "", days[i % 7]);
                 if (last > i)
-                        grow_text(to, "-%s", days[last % 7]);
+                        arena_string_append(to, "-%s", days[last % 7]);
                 i = last;
         }
 }
 
 /* Writes the ranges of consecutive hours, which can span midnight. A range includes the whole of its last
  * hour. */
-static void print_hours(const struct scale *s, struct growing *to)
+static void print_hours(const struct time_bitset *s, struct arena_string *to)
 {
         if (s->bits == 0 || s->bits == 0xffffff)
                 return;
@@ -86,16 +86,16 @@ static void print_hours(const struct scale *s, struct growing *to)
                         continue;
                 while (s->bits & 1U << end)
                         end = (end + 1) % 24;
-                grow_text(to, "%s%d:00-%d:00", to->length ? " " : "", i, end ? end : 24);
+                arena_string_append(to, "%s%d:00-%d:00", to->length ? " " : "", i, end ? end : 24);
         }
 }
 
-const char *mon_period(struct import *im, const struct directive *period)
+const char *mon_convert_period(struct import *im, const struct directive *period)
 {
-        struct scale days = {0, 7}, hours = {0, 24};
-        struct growing text = {.arena = &im->arena};
-        const char *said = directive_text(im, period);
-        char *at = arena_text(&im->arena, said, strlen(said)), *label = strchr(at, ':');
+        struct time_bitset days = {0, 7}, hours = {0, 24};
+        struct arena_string text = {.arena = &im->arena};
+        const char *said = directive_join_args(im, period);
+        char *at = arena_strndup(&im->arena, said, strlen(said)), *label = strchr(at, ':');
 
         if (label && !memchr(at, '{', (size_t)(label - at)))
                 at = label + 1;
@@ -106,12 +106,13 @@ const char *mon_period(struct import *im, const struct directive *period)
                 if (close)
                         *close = '\0';
                 if (!close || !(is_day || is_hour) ||
-                    !take_ranges(open + 1, is_day ? day_of : hour_of, is_day ? &days : &hours) ||
+                    !parse_ranges(open + 1, is_day ? parse_weekday : parse_hour, is_day ? &days : &hours) ||
                     close[1] == ',') {
-                        remark(im, REMARK_LEFT, period->at, NULL,
-                               "period %.100s is not imported, because haven supports only days of the week and times of "
-                               "day; this alert will be sent at any time of any day, unless you set 'period' in its alert section",
-                               said);
+                        import_add_remark(
+                                im, REMARK_NOT_IMPORTED, period->location, NULL,
+                                "period %.100s is not imported, because haven supports only days of the week and times of "
+                                "day; this alert will be sent at any time of any day, unless you set 'period' in its alert section",
+                                said);
                         return NULL;
                 }
                 at = close + 1;

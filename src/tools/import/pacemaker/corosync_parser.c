@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static char *cut_blanks(char *text)
+static char *trim_whitespace(char *text)
 {
         size_t n;
 
@@ -19,11 +19,12 @@ static char *cut_blanks(char *text)
 
 /* Stores a link address, given as an IP address or as a name that this machine can resolve. Loopback
  * addresses, as in Debian's default file, are ignored. */
-static void take_address(struct import *im, struct corosync_node *node, unsigned link, const char *value)
+static void parse_link_address(struct import *im, struct corosync_node *node, unsigned link,
+                               const char *value)
 {
-        const struct ip *known = machine_find(im, value);
+        const struct ip *known = import_resolve_host(im, value);
         struct ip ip;
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         if (link >= LINKS_MAX || (ip_parse(value, &ip) != 0 && !known))
                 return;
@@ -32,39 +33,41 @@ static void take_address(struct import *im, struct corosync_node *node, unsigned
                 node->address[link] = arena_format(&im->arena, "%s", ip_format(&ip, text));
 }
 
-static void take_setting(struct import *im, struct corosync_node *node, const char *key, const char *value)
+static void parse_node_setting(struct import *im, struct corosync_node *node, const char *key,
+                               const char *value)
 {
         unsigned link;
 
-        value = arena_text(&im->arena, value, strlen(value));
+        value = arena_strndup(&im->arena, value, strlen(value));
         if (strcmp(key, "name") == 0)
                 node->name = value;
         else if (strcmp(key, "nodeid") == 0)
                 node->id = value;
         else if (sscanf(key, "ring%u_addr", &link) == 1)
-                take_address(im, node, link, value);
+                parse_link_address(im, node, link, value);
 }
 
-struct corosync_node *pcm_read_corosync(struct import *im, const char *path, struct place *ret_device)
+struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
+                                        struct input_location *ret_device)
 {
         struct corosync_node *first = NULL, **end = &first, *open = NULL;
-        char *text = import_read(im, path);
+        char *text = import_read_file(im, path);
         int line_number = 0;
 
         for (char *line; text && (line = strsep(&text, "\n"));) {
                 char *colon, *brace;
                 line_number++;
-                line = cut_blanks(line);
+                line = trim_whitespace(line);
                 if (line[0] == '#')
                         continue;
                 if ((brace = strchr(line, '{'))) {
                         *brace = '\0';
                         open = NULL;
-                        if (strcmp(cut_blanks(line), "device") == 0)
-                                *ret_device = (struct place){path, line_number};
-                        if (strcmp(cut_blanks(line), "node") == 0) {
-                                open = arena_new(&im->arena, sizeof(*open));
-                                open->at = (struct place){path, line_number};
+                        if (strcmp(trim_whitespace(line), "device") == 0)
+                                *ret_device = (struct input_location){path, line_number};
+                        if (strcmp(trim_whitespace(line), "node") == 0) {
+                                open = arena_alloc(&im->arena, sizeof(*open));
+                                open->location = (struct input_location){path, line_number};
                                 *end = open;
                                 end = &open->next;
                         }
@@ -72,7 +75,7 @@ struct corosync_node *pcm_read_corosync(struct import *im, const char *path, str
                         open = NULL;
                 } else if (open && (colon = strchr(line, ':'))) {
                         *colon = '\0';
-                        take_setting(im, open, cut_blanks(line), cut_blanks(colon + 1));
+                        parse_node_setting(im, open, trim_whitespace(line), trim_whitespace(colon + 1));
                 }
         }
         return first;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *element_get(const struct directive *e, const char *name)
+const char *element_attribute(const struct directive *e, const char *name)
 {
         for (size_t w = 1; e && w + 1 < e->count; w += 2)
                 if (strcmp(e->word[w], name) == 0)
@@ -22,22 +22,23 @@ struct directive *element_next(const struct directive *root, struct directive *e
         if (e->first && strcmp(directive_word(e, 0), "status") != 0)
                 return e->first;
         while (e != root && !e->next)
-                e = e->in;
+                e = e->parent;
         return e == root ? NULL : e->next;
 }
 
 /* A resource can have several attribute sets that define the name. The set with the highest score takes
  * precedence. Among sets with equal scores, the first one does. */
-const char *element_value(struct directive *resource, const char *in, const char *name)
+const char *element_nvpair_value(struct directive *resource, const char *in, const char *name)
 {
         const char *value = NULL;
         double best = 0;
 
-        for (struct directive *set = directive_use(resource, in); set; set = directive_next(set, in)) {
-                double score = pcm_score(element_get(set, "score"));
+        for (struct directive *set = directive_lookup(resource, in); set;
+             set = directive_lookup_next(set, in)) {
+                double score = pcm_parse_score(element_attribute(set, "score"));
                 for (struct directive *pair = set->first; pair && (!value || score > best); pair = pair->next)
-                        if (strcmp(element_get(pair, "name"), name) == 0) {
-                                value = element_get(pair, "value");
+                        if (strcmp(element_attribute(pair, "name"), name) == 0) {
+                                value = element_attribute(pair, "value");
                                 best = score;
                         }
         }
@@ -47,45 +48,46 @@ const char *element_value(struct directive *resource, const char *in, const char
 bool element_has_rule(const struct directive *set)
 {
         for (const struct directive *e = set->first; e; e = e->next)
-                if (element_is(e, "rule"))
+                if (element_has_name(e, "rule"))
                         return true;
         return false;
 }
 
 const char *element_parameter(struct directive *resource, const char *name)
 {
-        return element_value(resource, "instance_attributes", name);
+        return element_nvpair_value(resource, "instance_attributes", name);
 }
 
-bool element_is(const struct directive *e, const char *name)
+bool element_has_name(const struct directive *e, const char *name)
 {
         return strcmp(directive_word(e, 0), name) == 0;
 }
 
-bool element_is_set(const struct directive *e)
+bool element_is_container(const struct directive *e)
 {
-        return element_is(e, "group") || element_is(e, "clone") || element_is(e, "master") ||
-               element_is(e, "bundle");
+        return element_has_name(e, "group") || element_has_name(e, "clone") ||
+               element_has_name(e, "master") || element_has_name(e, "bundle");
 }
 
-static bool has(const struct directive *e, const char *attribute, const char *value)
+static bool attribute_equals(const struct directive *e, const char *attribute, const char *value)
 {
-        return strcmp(element_get(e, attribute), value) == 0;
+        return strcmp(element_attribute(e, attribute), value) == 0;
 }
 
 bool element_is_stonith(const struct directive *e)
 {
-        return element_is(e, "primitive") && has(e, "class", "stonith");
+        return element_has_name(e, "primitive") && attribute_equals(e, "class", "stonith");
 }
 
 bool element_is_remote(const struct directive *e)
 {
-        return has(e, "provider", "pacemaker") && has(e, "type", "remote");
+        return attribute_equals(e, "provider", "pacemaker") && attribute_equals(e, "type", "remote");
 }
 
 bool element_is_drbd(const struct directive *e)
 {
-        return has(e, "type", "drbd") && (has(e, "provider", "linbit") || has(e, "provider", "heartbeat"));
+        return attribute_equals(e, "type", "drbd") &&
+               (attribute_equals(e, "provider", "linbit") || attribute_equals(e, "provider", "heartbeat"));
 }
 
 /* Returns whether `value` is in the NULL-terminated list `words`, ignoring case. */
@@ -116,7 +118,7 @@ bool pcm_role_is_unpromoted(const char *role)
         return is_one_of(role, (const char *const[]){"Slave", "Unpromoted", NULL});
 }
 
-bool pcm_action_stops(const char *action)
+bool pcm_is_stop_action(const char *action)
 {
         return is_one_of(action, (const char *const[]){"stop", "demote", NULL});
 }
@@ -128,7 +130,7 @@ bool pcm_is_legacy_meta(const char *name)
                                                      "resource-stickiness", NULL});
 }
 
-double pcm_score(const char *text)
+double pcm_parse_score(const char *text)
 {
         bool less = text[0] == '-';
         const char *word = text + (less || text[0] == '+');
@@ -140,7 +142,7 @@ double pcm_score(const char *text)
 }
 
 /* Converts an ISO 8601 duration without years and months, such as P1DT2H3M4S. `text` begins after the P. */
-static const char *iso_time(struct import *im, const char *text)
+static const char *convert_iso_duration(struct import *im, const char *text)
 {
         long long seconds = 0;
         bool clock = false;
@@ -163,12 +165,12 @@ static const char *iso_time(struct import *im, const char *text)
 }
 
 /* A number without a unit means seconds. */
-const char *pcm_time(struct import *im, const char *text)
+const char *pcm_convert_duration(struct import *im, const char *text)
 {
         if (!text)
                 return NULL;
         if (text[0] == 'P')
-                return iso_time(im, text + 1);
+                return convert_iso_duration(im, text + 1);
         size_t n = strspn(text, "0123456789");
         const char *unit = text + n + strspn(text + n, " ");
         if (strspn(text, "0") == n)

@@ -5,26 +5,27 @@
 
 #include <string.h>
 
-#define COPIES_MAX                                                                                           \
+#define COPIED_ELEMENTS_MAX                                                                                  \
         100000 /* total copied elements; nested references could otherwise multiply without limit */
 #define NESTING_MAX 16
 
 struct expansion {
-        struct pcm *p;
-        struct names by_id; /* elements, with the key "ELEMENT ID" */
+        struct pcm_importer *importer;
+        struct arena_map by_id; /* elements, with the key "ELEMENT ID" */
         int budget;
 };
 
-static struct directive *find(const struct expansion *x, const char *element, const char *id)
+static struct directive *find_element_by_id(const struct expansion *x, const char *element, const char *id)
 {
-        return *id ? names_find(&x->by_id, arena_format(&x->p->im->arena, "%s %s", element, id)) : NULL;
+        return *id ? arena_map_get(&x->by_id, arena_format(&x->importer->im->arena, "%s %s", element, id))
+                   : NULL;
 }
 
-/* Overrides an attribute. element_get() returns the first value of a name, so the new value is put at the
+/* Overrides an attribute. element_attribute() returns the first value of a name, so the new value is put at the
  * front. */
 static void set_attribute(struct expansion *x, struct directive *e, const char *name, const char *value)
 {
-        const char **word = arena_new(&x->p->im->arena, (e->count + 2) * sizeof(*word));
+        const char **word = arena_alloc(&x->importer->im->arena, (e->count + 2) * sizeof(*word));
 
         word[0] = e->word[0];
         word[1] = name;
@@ -36,20 +37,20 @@ static void set_attribute(struct expansion *x, struct directive *e, const char *
 
 /* Appends a deep copy of `from` to `in`, and deducts the copied elements from `x->budget`. The budget is not
  * enforced here. Callers test it before they start an expansion, so that no copy is left incomplete. */
-static struct directive *copy(struct expansion *x, const struct directive *from, struct directive *in)
+static struct directive *copy_element(struct expansion *x, const struct directive *from, struct directive *in)
 {
-        struct directive *e = directive_new(x->p->im, in, from->at, from->count, from->word);
+        struct directive *e = directive_new(x->importer->im, in, from->location, from->count, from->word);
 
         x->budget--;
         for (const struct directive *c = from->first; c; c = c->next)
-                copy(x, c, e);
+                copy_element(x, c, e);
         return e;
 }
 
 /* Returns whether `source` can be copied into `e` without making the tree infinite or very deep. */
-static bool can_copy(const struct directive *source, const struct directive *e)
+static bool can_copy_element(const struct directive *source, const struct directive *e)
 {
-        for (int depth = 0; e; e = e->in)
+        for (int depth = 0; e; e = e->parent)
                 if (e == source || ++depth > NESTING_MAX)
                         return false;
         return source != NULL;
@@ -57,24 +58,25 @@ static bool can_copy(const struct directive *source, const struct directive *e)
 
 static void resolve_reference(struct expansion *x, struct directive *e)
 {
-        const struct directive *target = find(x, directive_word(e, 0), element_get(e, "id-ref"));
-        const char *name = element_get(e, "name");
+        const struct directive *target =
+                find_element_by_id(x, directive_word(e, 0), element_attribute(e, "id-ref"));
+        const char *name = element_attribute(e, "name");
 
-        if (!can_copy(target, e) || e->first)
+        if (!can_copy_element(target, e) || e->first)
                 return;
         e->word = target->word;
         e->count = target->count;
         if (*name)
                 set_attribute(x, e, "name", name);
         for (const struct directive *c = target->first; c; c = c->next)
-                copy(x, c, e);
+                copy_element(x, c, e);
 }
 
 static bool has_operation(const struct directive *operations, const struct directive *op)
 {
         for (const struct directive *own = operations->first; own; own = own->next)
-                if (strcmp(element_get(own, "name"), element_get(op, "name")) == 0 &&
-                    strcmp(element_get(own, "role"), element_get(op, "role")) == 0)
+                if (strcmp(element_attribute(own, "name"), element_attribute(op, "name")) == 0 &&
+                    strcmp(element_attribute(own, "role"), element_attribute(op, "role")) == 0)
                         return true;
         return false;
 }
@@ -84,50 +86,55 @@ static bool has_operation(const struct directive *operations, const struct direc
 static void apply_template(struct expansion *x, struct directive *e)
 {
         static const char *const inherited[] = {"class", "provider", "type"};
-        const struct directive *template = find(x, "template", element_get(e, "template"));
-        struct directive *operations = directive_use(e, "operations");
+        const struct directive *template =
+                find_element_by_id(x, "template", element_attribute(e, "template"));
+        struct directive *operations = directive_lookup(e, "operations");
 
-        if (!can_copy(template, e))
+        if (!can_copy_element(template, e))
                 return;
         for (size_t i = 0; i < sizeof(inherited) / sizeof(inherited[0]); i++)
-                set_attribute(x, e, inherited[i], element_get(template, inherited[i]));
+                set_attribute(x, e, inherited[i], element_attribute(template, inherited[i]));
         set_attribute(x, e, "template", "");
         for (const struct directive *c = template->first; c; c = c->next) {
-                if (!operations || !element_is(c, "operations")) {
-                        copy(x, c, e);
+                if (!operations || !element_has_name(c, "operations")) {
+                        copy_element(x, c, e);
                         continue;
                 }
                 for (const struct directive *op = c->first; op; op = op->next)
                         if (!has_operation(operations, op))
-                                copy(x, op, operations);
+                                copy_element(x, op, operations);
         }
 }
 
 /* Adds the colocation and the order that the meta attribute 'container' implies. */
 static void add_container_constraints(struct expansion *x, struct directive *e)
 {
-        const char *id = element_get(e, "id"), *container = element_value(e, "meta_attributes", "container");
+        const char *id = element_attribute(e, "id"),
+                   *container = element_nvpair_value(e, "meta_attributes", "container");
         const char *const words[][7] = {{"rsc_colocation", "id", id, "rsc", id, "with-rsc", container},
                                         {"rsc_order", "id", id, "first", container, "then", id}};
 
         for (size_t i = 0; container && i < sizeof(words) / sizeof(words[0]); i++)
-                directive_new(
-                        x->p->im, x->p->root, e->at, sizeof(words[i]) / sizeof(words[i][0]),
-                        memcpy(arena_new(&x->p->im->arena, sizeof(words[i])), words[i], sizeof(words[i])));
+                directive_new(x->importer->im, x->importer->root, e->location,
+                              sizeof(words[i]) / sizeof(words[i][0]),
+                              memcpy(arena_alloc(&x->importer->im->arena, sizeof(words[i])), words[i],
+                                     sizeof(words[i])));
 }
 
-void pcm_expand_definitions(struct pcm *p)
+void pcm_expand_definitions(struct pcm_importer *p)
 {
-        struct expansion x = {p, {.arena = &p->im->arena}, COPIES_MAX};
+        struct expansion x = {p, {.arena = &p->im->arena}, COPIED_ELEMENTS_MAX};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (*element_get(e, "id"))
-                        names_put(&x.by_id,
-                                  arena_format(&p->im->arena, "%s %s", e->word[0], element_get(e, "id")), e);
+                if (*element_attribute(e, "id"))
+                        arena_map_put(
+                                &x.by_id,
+                                arena_format(&p->im->arena, "%s %s", e->word[0], element_attribute(e, "id")),
+                                e);
         for (struct directive *e = p->root; e && x.budget > 0; e = element_next(p->root, e))
                 resolve_reference(&x, e);
         for (struct directive *e = p->root; e && x.budget > 0; e = element_next(p->root, e))
-                if (element_is(e, "primitive")) {
+                if (element_has_name(e, "primitive")) {
                         apply_template(&x, e);
                         add_container_constraints(&x, e);
                 }
@@ -137,9 +144,10 @@ void pcm_expand_definitions(struct pcm *p)
 
 /* Returns 1 if the constraint applies to the unit, 0 if not, or -1 if the constraint cannot be expanded. A
  * pattern that matches a group or clone is not applied to its members again. */
-static int selects(const struct pcm *p, const struct directive *e, const struct pcm_unit *u)
+static int location_matches_unit(const struct pcm_importer *p, const struct directive *e,
+                                 const struct pcm_unit *u)
 {
-        const char *pattern = element_get(e, "rsc-pattern");
+        const char *pattern = element_attribute(e, "rsc-pattern");
         bool inverted = *pattern == '!';
 
         if (*pattern) {
@@ -148,10 +156,10 @@ static int selects(const struct pcm *p, const struct directive *e, const struct 
         }
         int found = 0;
         for (const struct directive *set = e->first; set; set = set->next)
-                for (const struct directive *ref = element_is(set, "resource_set") ? set->first : NULL; ref;
-                     ref = ref->next) {
-                        const struct pcm_unit *named = names_find(&p->units, element_get(ref, "id"));
-                        if (!named || *element_get(set, "role"))
+                for (const struct directive *ref = element_has_name(set, "resource_set") ? set->first : NULL;
+                     ref; ref = ref->next) {
+                        const struct pcm_unit *named = arena_map_get(&p->units, element_attribute(ref, "id"));
+                        if (!named || *element_attribute(set, "role"))
                                 return -1;
                         found |= named == u;
                 }
@@ -162,28 +170,29 @@ static int selects(const struct pcm *p, const struct directive *e, const struct 
  * disabled by removing its words. If the constraint cannot be expanded, the original stays in place. */
 static void expand_location(struct expansion *x, struct directive *e)
 {
-        for (const struct pcm_unit *u = x->p->unit; u; u = u->next) {
-                int selected = selects(x->p, e, u);
+        for (const struct pcm_unit *u = x->importer->unit; u; u = u->next) {
+                int selected = location_matches_unit(x->importer, e, u);
                 if (selected < 0 || --x->budget < 0)
                         return;
                 if (!selected)
                         continue;
-                struct directive *single = directive_new(x->p->im, e->in, e->at, e->count, e->word);
+                struct directive *single =
+                        directive_new(x->importer->im, e->parent, e->location, e->count, e->word);
                 set_attribute(x, single, "rsc", u->id);
                 for (const struct directive *rule = e->first; rule; rule = rule->next)
-                        if (element_is(rule, "rule"))
-                                copy(x, rule, single);
+                        if (element_has_name(rule, "rule"))
+                                copy_element(x, rule, single);
         }
         e->count = 0;
-        directive_use_all(e);
+        directive_mark_all_used(e);
 }
 
-void pcm_expand_locations(struct pcm *p)
+void pcm_expand_locations(struct pcm_importer *p)
 {
-        struct expansion x = {.p = p, .budget = COPIES_MAX};
+        struct expansion x = {.importer = p, .budget = COPIED_ELEMENTS_MAX};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (element_is(e, "rsc_location") && !*element_get(e, "rsc") &&
-                    (*element_get(e, "rsc-pattern") || directive_use(e, "resource_set")))
+                if (element_has_name(e, "rsc_location") && !*element_attribute(e, "rsc") &&
+                    (*element_attribute(e, "rsc-pattern") || directive_lookup(e, "resource_set")))
                         expand_location(&x, e);
 }

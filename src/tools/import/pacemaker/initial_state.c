@@ -4,140 +4,151 @@
 
 #include <string.h>
 
-static bool is_stopped(const struct pcm *p, const struct pcm_member *m)
+static bool is_member_stopped(const struct pcm_importer *p, const struct pcm_member *m)
 {
-        const char *role = pcm_meta(p, m, "target-role");
+        const char *role = pcm_meta_attribute(p, m, "target-role");
 
         return (role && strcasecmp(role, "stopped") == 0) ||
-               pcm_is_true(pcm_property(p, "stop-all-resources"));
+               pcm_is_true(pcm_cluster_property(p, "stop-all-resources"));
 }
 
-static bool is_unmanaged(const struct pcm *p, const struct pcm_member *m)
+static bool is_unmanaged(const struct pcm_importer *p, const struct pcm_member *m)
 {
-        const char *managed = pcm_meta(p, m, "is-managed");
+        const char *managed = pcm_meta_attribute(p, m, "is-managed");
 
-        return pcm_is_false(managed ? managed : pcm_property(p, "is-managed-default")) ||
-               pcm_is_true(pcm_meta(p, m, "maintenance")) || pcm_is_true(pcm_property(p, "maintenance-mode"));
+        return pcm_is_false(managed ? managed : pcm_cluster_property(p, "is-managed-default")) ||
+               pcm_is_true(pcm_meta_attribute(p, m, "maintenance")) ||
+               pcm_is_true(pcm_cluster_property(p, "maintenance-mode"));
 }
 
 /* Determines whether the unit is stopped or unmanaged. A stopped member also stops the members after it. */
-static void read_unit(const struct pcm *p, struct pcm_unit *u)
+static void read_unit_state(const struct pcm_importer *p, struct pcm_unit *u)
 {
         bool stopped = false;
 
         for (const struct pcm_member *m = u->member; m; m = m->next) {
-                stopped |= is_stopped(p, m);
-                if (stopped && element_is_sensor(m->e))
-                        remark(p->im, REMARK_OTHER, m->e->at, NULL,
-                               "resource %.100s is stopped in Pacemaker, but haven always runs the checks that replace it; "
-                               "remove those checks from the node sections if you do not want them",
-                               element_get(m->e, "id"));
-                u->size += !stopped;
+                stopped |= is_member_stopped(p, m);
+                if (stopped && element_is_sensor(m->element))
+                        import_add_remark(
+                                p->im, REMARK_CHANGED, m->element->location, NULL,
+                                "resource %.100s is stopped in Pacemaker, but haven always runs the checks that replace it; "
+                                "remove those checks from the node sections if you do not want them",
+                                element_attribute(m->element, "id"));
+                u->active_members += !stopped;
                 u->unmanaged |= is_unmanaged(p, m);
         }
-        u->stopped = u->size == 0 || u->copies == 0;
+        u->stopped = u->active_members == 0 || u->clone_max == 0;
 }
 
-void pcm_read_states(struct pcm *p)
+void pcm_read_states(struct pcm_importer *p)
 {
         for (int n = 0; n < p->node_count; n++) {
                 if (!pcm_is_true(element_parameter(p->node_element[n], "standby")))
                         continue;
                 p->standby |= 1U << n;
-                item_set(p->im, p->node_item[n], "initial-state", "standby");
-                remark(p->im, REMARK_OTHER, p->node_element[n]->at, NULL,
-                       "node %s is in standby, and has 'initial-state = standby'; 'haven online %s' ends the standby",
-                       p->node[n], p->node[n]);
+                import_set_value(p->im, p->node_item[n], "initial-state", "standby");
+                import_add_remark(
+                        p->im, REMARK_CHANGED, p->node_element[n]->location, NULL,
+                        "node %s is in standby, and has 'initial-state = standby'; 'haven online %s' ends the standby",
+                        p->node[n], p->node[n]);
         }
         for (struct pcm_unit *u = p->unit; u; u = u->next)
-                read_unit(p, u);
+                read_unit_state(p, u);
 }
 
-static bool is_idle(const struct pcm_unit *u)
+static bool is_stopped_or_blocked(const struct pcm_unit *u)
 {
         return u->stopped || u->blocked;
 }
 
 /* Marks the units that cannot start because they are ordered after, or colocated with, a unit that does not
  * start. In haven, `after` makes a group wait for a stopped group, but `with` does not. A unit that is
- * blocked only by a colocation is therefore also marked as `stranded`, and later gets `initial-state =
+ * blocked only by a colocation is therefore also marked as `blocked_by_colocation`, and later gets `initial-state =
  * stopped`. */
-void pcm_block_dependents(struct pcm *p)
+void pcm_block_dependents(struct pcm_importer *p)
 {
         bool changed = true;
 
         for (int depth = 0; changed && depth < GROUPS_MAX; depth++) {
                 changed = false;
                 for (struct pcm_unit *u = p->unit; u; u = u->next) {
-                        bool before = is_idle(u);
-                        for (const struct pcm_link *l = u->needs; l; l = l->next)
-                                u->blocked |= is_idle(l->to) && pcm_is_group(l->to);
+                        bool before = is_stopped_or_blocked(u);
+                        for (const struct pcm_link *l = u->prerequisites; l; l = l->next)
+                                u->blocked |= is_stopped_or_blocked(l->to) && pcm_has_group_resources(l->to);
                         for (const struct pcm_link *l = u->with; l; l = l->next)
-                                u->stranded |= is_idle(l->to) && pcm_is_group(l->to);
-                        u->blocked |= u->stranded;
-                        changed |= is_idle(u) != before;
+                                u->blocked_by_colocation |=
+                                        is_stopped_or_blocked(l->to) && pcm_has_group_resources(l->to);
+                        u->blocked |= u->blocked_by_colocation;
+                        changed |= is_stopped_or_blocked(u) != before;
                 }
         }
 }
 
-static bool waits_for_idle_group(const struct pcm_unit *u)
+static bool depends_on_stopped_group(const struct pcm_unit *u)
 {
-        for (const struct pcm_link *l = u->needs; l; l = l->next)
-                if (is_idle(l->to) && l->to->item && l->to->item != u->item)
+        for (const struct pcm_link *l = u->prerequisites; l; l = l->next)
+                if (is_stopped_or_blocked(l->to) && l->to->item && l->to->item != u->item)
                         return true;
         return false;
 }
 
 /* Reports members whose state differs from the group's, because haven has one state for a whole group. */
-static void report_mixture(struct pcm *p, const struct pcm_unit *u, bool unmanaged)
+static void report_mixed_member_states(struct pcm_importer *p, const struct pcm_unit *u, bool unmanaged)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)
                 if (unmanaged && !is_unmanaged(p, m))
-                        remark(p->im, REMARK_OTHER, m->e->at, NULL,
-                               "placement of resource %.100s: Pacemaker manages the resource, but another resource of group %s is "
-                               "unmanaged, so haven leaves the whole group in maintenance",
-                               element_get(m->e, "id"), u->item->title);
-                else if (is_stopped(p, m) && (unmanaged || !u->stopped))
-                        remark(p->im, REMARK_LEFT, m->e->at, NULL,
-                               "target-role = Stopped of resource %.100s: haven starts all resources of group %s%s; remove the resource "
-                               "from the group if it must stay stopped",
-                               element_get(m->e, "id"), u->item->title,
-                               unmanaged ? " when the maintenance ends" : "");
+                        import_add_remark(
+                                p->im, REMARK_CHANGED, m->element->location, NULL,
+                                "placement of resource %.100s: Pacemaker manages the resource, but another resource of group %s is "
+                                "unmanaged, so haven leaves the whole group in maintenance",
+                                element_attribute(m->element, "id"), u->item->title);
+                else if (is_member_stopped(p, m) && (unmanaged || !u->stopped))
+                        import_add_remark(
+                                p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
+                                "target-role = Stopped of resource %.100s: haven starts all resources of group %s%s; remove the resource "
+                                "from the group if it must stay stopped",
+                                element_attribute(m->element, "id"), u->item->title,
+                                unmanaged ? " when the maintenance ends" : "");
 }
 
-void pcm_draft_state(struct pcm *p, const struct pcm_unit *u)
+void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_unit *u)
 {
         const struct pcm_unit *disk =
-                u->disk ? names_find(&p->units, element_get(pcm_disk_element(u->disk), "id")) : u;
+                u->disk ? arena_map_get(&p->units, element_attribute(pcm_disk_element(u->disk), "id")) : u;
         const char *group = u->item->title;
 
-        report_mixture(p, u, u->unmanaged);
+        report_mixed_member_states(p, u, u->unmanaged);
         for (const struct pcm_link *l = u->stopped ? NULL : u->with; l; l = l->next)
-                if (l->to->blocked && !l->to->stopped && !l->to->stranded && !u->needs)
-                        remark(p->im, REMARK_OTHER, u->e->at, NULL,
-                               "placement of resource %.100s: the resource must run with %.100s, which waits for a stopped resource. "
-                               "Some releases of Pacemaker start the resource anyway, but haven does not",
-                               u->id, l->to->id);
-        if (u->promoted && u->blocked && !u->stopped)
-                remark(p->im, REMARK_OTHER, u->e->at, NULL,
-                       "placement of resource %.100s: the resource needs a stopped resource. Pacemaker might still run its "
-                       "unpromoted instances, but haven might run no instance of group %s until that resource has started",
-                       u->id, group);
+                if (l->to->blocked && !l->to->stopped && !l->to->blocked_by_colocation && !u->prerequisites)
+                        import_add_remark(
+                                p->im, REMARK_CHANGED, u->element->location, NULL,
+                                "placement of resource %.100s: the resource must run with %.100s, which waits for a stopped resource. "
+                                "Some releases of Pacemaker start the resource anyway, but haven does not",
+                                u->id, l->to->id);
+        if (u->promotable && u->blocked && !u->stopped)
+                import_add_remark(
+                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        "placement of resource %.100s: the resource needs a stopped resource. Pacemaker might still run its "
+                        "unpromoted instances, but haven might run no instance of group %s until that resource has started",
+                        u->id, group);
         if (u->unmanaged) {
-                pcm_group_set(p, u->item, "initial-state", "maintenance", false);
-                remark(p->im, REMARK_OTHER, u->e->at, NULL,
-                       "resource %.100s is not managed by Pacemaker, so group %s has 'initial-state = maintenance'; "
-                       "'haven maintenance group %s off' makes haven manage it",
-                       u->id, group, group);
-        } else if (u->stopped || disk->stopped || (u->stranded && !waits_for_idle_group(u))) {
-                pcm_group_set(p, u->item, "initial-state", "stopped", false);
-                remark(p->im, REMARK_OTHER, u->e->at, NULL,
-                       "resource %.100s %s, so group %s has 'initial-state = stopped'; 'haven start %s' starts it",
-                       u->id,
-                       u->stopped && p->opt_in && !u->located
-                               ? "has no location constraint, which Pacemaker requires with symmetric-cluster = false"
-                       : u->stopped ? "is stopped in Pacemaker"
-                                    : "must run with a stopped resource",
-                       group, group);
+                pcm_add_group_setting(p, u->item, "initial-state", "maintenance", false);
+                import_add_remark(
+                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        "resource %.100s is not managed by Pacemaker, so group %s has 'initial-state = maintenance'; "
+                        "'haven maintenance group %s off' makes haven manage it",
+                        u->id, group, group);
+        } else if (u->stopped || disk->stopped ||
+                   (u->blocked_by_colocation && !depends_on_stopped_group(u))) {
+                pcm_add_group_setting(p, u->item, "initial-state", "stopped", false);
+                import_add_remark(
+                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        "resource %.100s %s, so group %s has 'initial-state = stopped'; 'haven start %s' starts it",
+                        u->id,
+                        u->stopped && p->opt_in && !u->has_location
+                                ? "has no location constraint, which Pacemaker requires with symmetric-cluster = false"
+                        : u->stopped ? "is stopped in Pacemaker"
+                                     : "must run with a stopped resource",
+                        group, group);
         }
 }

@@ -7,53 +7,54 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool is_named(const struct directive *op, const char *name)
+static bool operation_has_name(const struct directive *op, const char *name)
 {
-        return strcmp(element_get(op, "name"), name) == 0;
+        return strcmp(element_attribute(op, "name"), name) == 0;
 }
 
 static struct directive *first_operation(struct directive *e)
 {
-        const struct directive *operations = directive_use(e, "operations");
+        const struct directive *operations = directive_lookup(e, "operations");
 
         return operations ? operations->first : NULL;
 }
 
 /* Returns the option as set in the operation itself, or "". `op` can be NULL. */
-static const char *own_option(struct directive *op, const char *name)
+static const char *get_explicit_option(struct directive *op, const char *name)
 {
-        const char *value =
-                *element_get(op, name) ? element_get(op, name) : element_value(op, "meta_attributes", name);
+        const char *value = *element_attribute(op, name) ? element_attribute(op, name)
+                                                         : element_nvpair_value(op, "meta_attributes", name);
 
         value = value ? value : element_parameter(op, name);
         return value ? value : "";
 }
 
-const char *pcm_operation_option(const struct pcm *p, struct directive *op, const char *name)
+const char *pcm_operation_option(const struct pcm_importer *p, struct directive *op, const char *name)
 {
-        const char *value = *own_option(op, name) ? own_option(op, name) : pcm_operation_default(p, name);
+        const char *value = *get_explicit_option(op, name) ? get_explicit_option(op, name)
+                                                           : pcm_operation_default(p, name);
 
         return value ? value : "";
 }
 
-static bool is_enabled(struct directive *op)
+static bool is_operation_enabled(struct directive *op)
 {
-        return !pcm_is_false(own_option(op, "enabled"));
+        return !pcm_is_false(get_explicit_option(op, "enabled"));
 }
 
 static struct directive *find_operation(struct directive *e, const char *name)
 {
         struct directive *op = first_operation(e);
 
-        while (op && !(is_named(op, name) && is_enabled(op)))
+        while (op && !(operation_has_name(op, name) && is_operation_enabled(op)))
                 op = op->next;
         return op;
 }
 
-static void draft_timeout(struct pcm *p, struct item *r, struct directive *e, struct directive *op,
-                          const char *word)
+static void convert_timeout(struct pcm_importer *p, struct import_item *r, struct directive *e,
+                            struct directive *op, const char *word)
 {
-        const char *timeout = pcm_time(p->im, pcm_operation_option(p, op, "timeout"));
+        const char *timeout = pcm_convert_duration(p->im, pcm_operation_option(p, op, "timeout"));
         bool migration = strcmp(word, "migration-timeout") == 0;
         int hours = migration ? 24 : 1; /* haven's maximum */
         char *unit;
@@ -66,123 +67,127 @@ static void draft_timeout(struct pcm *p, struct item *r, struct directive *e, st
                    : strcmp(unit, "s") == 0 ? 1
                                             : 0.001;
         if (seconds > hours * 3600) {
-                remark(p->im, REMARK_OTHER, (op ? op : e)->at, r,
-                       "the %s of resource %.100s is shortened from %.30s to %dh, which is haven's maximum; check that the operation never takes longer",
-                       word, element_get(e, "id"), timeout, hours);
+                import_add_remark(
+                        p->im, REMARK_CHANGED, (op ? op : e)->location, r,
+                        "the %s of resource %.100s is shortened from %.30s to %dh, which is haven's maximum; check that the operation never takes longer",
+                        word, element_attribute(e, "id"), timeout, hours);
                 timeout = arena_format(&p->im->arena, "%dh", hours);
         }
         if (migration && seconds < 1)
                 timeout = "1s"; /* haven's minimum */
-        item_set(p->im, r, word, "%s", timeout);
+        import_set_value(p->im, r, word, "%s", timeout);
 }
 
 /* Imports the monitor operations. Pacemaker allows several for one resource, but haven has only one. A
  * recurring monitor is preferred, because one without an interval runs only once, as a probe. The highest
  * check level of all monitors is used. */
-static void draft_monitor(struct pcm *p, struct item *r, struct directive *e)
+static void convert_monitor(struct pcm_importer *p, struct import_item *r, struct directive *e)
 {
         struct directive *monitor = NULL;
         int level = 0;
 
         for (struct directive *op = first_operation(e); op; op = op->next) {
-                if (!is_named(op, "monitor") || !is_enabled(op))
+                if (!operation_has_name(op, "monitor") || !is_operation_enabled(op))
                         continue;
-                if (atoi(own_option(op, "OCF_CHECK_LEVEL")) > level)
-                        level = atoi(own_option(op, "OCF_CHECK_LEVEL"));
-                if (!monitor || (pcm_time(p->im, own_option(op, "interval")) &&
-                                 !pcm_role_is_promoted(element_get(monitor, "role"))))
+                if (atoi(get_explicit_option(op, "OCF_CHECK_LEVEL")) > level)
+                        level = atoi(get_explicit_option(op, "OCF_CHECK_LEVEL"));
+                if (!monitor || (pcm_convert_duration(p->im, get_explicit_option(op, "interval")) &&
+                                 !pcm_role_is_promoted(element_attribute(monitor, "role"))))
                         monitor = op;
         }
-        const char *interval = pcm_time(p->im, own_option(monitor, "interval"));
+        const char *interval = pcm_convert_duration(p->im, get_explicit_option(monitor, "interval"));
         if (level)
-                item_set(p->im, r, "check-level", "%d", level);
+                import_set_value(p->im, r, "check-level", "%d", level);
         if (interval)
-                item_set(p->im, r, "monitor-interval", "%s", interval);
-        draft_timeout(p, r, e, monitor, "monitor-timeout");
+                import_set_value(p->im, r, "monitor-interval", "%s", interval);
+        convert_timeout(p, r, e, monitor, "monitor-timeout");
 }
 
-void pcm_draft_operations(struct pcm *p, struct item *r, struct directive *e)
+void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struct directive *e)
 {
         for (struct directive *op = first_operation(e); op; op = op->next)
-                if (!is_enabled(op))
-                        remark(p->im, REMARK_LEFT, op->at, r,
-                               "enabled = false of operation %.30s of resource %.100s is not imported, "
-                               "because operations cannot be disabled in haven",
-                               element_get(op, "name"), element_get(e, "id"));
-        if (strcmp(r->word, "ocf") == 0)
-                draft_monitor(p, r, e);
-        draft_timeout(p, r, e, find_operation(e, "start"), "start-timeout");
-        draft_timeout(p, r, e, find_operation(e, "stop"), "stop-timeout");
+                if (!is_operation_enabled(op))
+                        import_add_remark(
+                                p->im, REMARK_NOT_IMPORTED, op->location, r,
+                                "enabled = false of operation %.30s of resource %.100s is not imported, "
+                                "because operations cannot be disabled in haven",
+                                element_attribute(op, "name"), element_attribute(e, "id"));
+        if (strcmp(r->keyword, "ocf") == 0)
+                convert_monitor(p, r, e);
+        convert_timeout(p, r, e, find_operation(e, "start"), "start-timeout");
+        convert_timeout(p, r, e, find_operation(e, "stop"), "stop-timeout");
 }
 
 /* --- allow-migrate --- */
 
 /* Returns the unit whose group contains `u`. A DRBD clone belongs to the group that has received its disk. */
-static const struct pcm_unit *group_unit(const struct pcm_unit *u)
+static const struct pcm_unit *containing_unit(const struct pcm_unit *u)
 {
-        return u->user ? u->user : u;
+        return u->merged_into ? u->merged_into : u;
 }
 
-static bool links_to(const struct pcm_link *link, const struct pcm_unit *u)
+static bool has_link_to_unit(const struct pcm_link *link, const struct pcm_unit *u)
 {
-        while (link && group_unit(link->to) != group_unit(u))
+        while (link && containing_unit(link->to) != containing_unit(u))
                 link = link->next;
         return link != NULL;
 }
 
 /* Returns the group's resource if it is the only one and has the type ocf, or NULL. */
-static struct item *only_agent(const struct item *group)
+static struct import_item *find_sole_ocf_resource(const struct import_item *group)
 {
-        struct item *found = NULL;
+        struct import_item *found = NULL;
 
-        for (struct item *i = group->first; i; i = i->next) {
-                if (i->section && (found || strcmp(i->word, "ocf") != 0))
+        for (struct import_item *i = group->first; i; i = i->next) {
+                if (i->is_section && (found || strcmp(i->keyword, "ocf") != 0))
                         return NULL;
-                found = i->section ? i : found;
+                found = i->is_section ? i : found;
         }
         return found;
 }
 
 /* Returns why haven cannot migrate a resource of the unit, or NULL if it can. */
-static const char *migration_obstacle(const struct pcm *p, const struct pcm_unit *u)
+static const char *unsupported_migration_reason(const struct pcm_importer *p, const struct pcm_unit *u)
 {
-        if (u->everywhere || u->promoted)
+        if (u->everywhere || u->promotable)
                 return "haven does not migrate the instances of a clone";
-        if (!only_agent(u->item))
+        if (!find_sole_ocf_resource(u->item))
                 return "haven migrates only an OCF resource that is alone in its group";
         for (const struct pcm_unit *o = p->unit; o; o = o->next)
-                if (!o->everywhere && links_to(o->later, u) &&
-                    (links_to(u->with, o) || links_to(u->followers, o)))
+                if (!o->everywhere && has_link_to_unit(o->successors, u) &&
+                    (has_link_to_unit(u->with, o) || has_link_to_unit(u->colocated_dependents, o)))
                         return "the resource needs another one that moves with it";
         return NULL;
 }
 
-bool pcm_draft_migration(struct pcm *p, const struct pcm_unit *u)
+bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_unit *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next) {
-                if (!pcm_is_true(pcm_meta(p, m, "allow-migrate")))
+                if (!pcm_is_true(pcm_meta_attribute(p, m, "allow-migrate")))
                         continue;
-                const char *obstacle = migration_obstacle(p, u);
-                struct item *r = only_agent(u->item);
-                if (!obstacle && r->origin == m->e) {
-                        item_set(p->im, r, "live-migration", "yes");
-                        draft_timeout(p, r, m->e, find_operation(m->e, "migrate_to"), "migration-timeout");
+                const char *obstacle = unsupported_migration_reason(p, u);
+                struct import_item *r = find_sole_ocf_resource(u->item);
+                if (!obstacle && r->origin == m->element) {
+                        import_set_value(p->im, r, "live-migration", "yes");
+                        convert_timeout(p, r, m->element, find_operation(m->element, "migrate_to"),
+                                        "migration-timeout");
                         return true;
                 }
                 if (obstacle)
-                        remark(p->im, REMARK_LEFT, m->e->at, NULL,
-                               "allow-migrate = true of resource %.100s: %s, so a switchover stops the resource and starts it on the other node",
-                               element_get(m->e, "id"), obstacle);
+                        import_add_remark(
+                                p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
+                                "allow-migrate = true of resource %.100s: %s, so a switchover stops the resource and starts it on the other node",
+                                element_attribute(m->element, "id"), obstacle);
         }
         return false;
 }
 
 /* --- on-fail --- */
 
-static bool can_fence_all(const struct pcm *p, const struct pcm_unit *u)
+static bool can_fence_all_nodes(const struct pcm_importer *p, const struct pcm_unit *u)
 {
         for (int n = 0; n < p->node_count; n++)
-                if (u->score[n] > -PCM_INFINITY || !(u->barred & 1U << n))
+                if (u->score[n] > -PCM_INFINITY || !(u->banned_nodes & 1U << n))
                         if (!(p->fenceable & 1U << n))
                                 return false;
         return p->node_count > 1;
@@ -190,7 +195,7 @@ static bool can_fence_all(const struct pcm *p, const struct pcm_unit *u)
 
 /* Returns the operation's effective on-fail action. With fencing disabled, Pacemaker stops the resource
  * instead of fencing its node. */
-static const char *failure_action(const struct pcm *p, struct directive *op)
+static const char *get_on_fail_action(const struct pcm_importer *p, struct directive *op)
 {
         const char *action = pcm_operation_option(p, op, "on-fail");
 
@@ -201,72 +206,74 @@ static const char *failure_action(const struct pcm *p, struct directive *op)
 
 /* Returns the group's 'on-failure' value. This is the action on which the monitor operations of all members
  * agree, if the group supports it, and otherwise "restart". */
-static const char *common_action(const struct pcm *p, const struct pcm_unit *u)
+static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_unit *u)
 {
         const char *common = NULL;
 
         for (const struct pcm_member *m = u->member; m; m = m->next)
-                for (struct directive *op = first_operation(m->e); op; op = op->next) {
-                        if (!is_named(op, "monitor") || !is_enabled(op))
+                for (struct directive *op = first_operation(m->element); op; op = op->next) {
+                        if (!operation_has_name(op, "monitor") || !is_operation_enabled(op))
                                 continue;
-                        if (common && strcmp(common, failure_action(p, op)) != 0)
+                        if (common && strcmp(common, get_on_fail_action(p, op)) != 0)
                                 return "restart";
-                        common = failure_action(p, op);
+                        common = get_on_fail_action(p, op);
                 }
-        if (!common || u->disk || (strcmp(common, "fence") == 0 && !can_fence_all(p, u)))
+        if (!common || u->disk || (strcmp(common, "fence") == 0 && !can_fence_all_nodes(p, u)))
                 return "restart";
-        return text_has_word(u->everywhere ? "stop,ignore,standby" : "stop,ignore,standby,block,fence",
-                             common)
+        return text_list_contains(u->everywhere ? "stop,ignore,standby" : "stop,ignore,standby,block,fence",
+                                  common)
                        ? common
                        : "restart";
 }
 
 /* Returns the group's 'on-stop-failure' value. Pacemaker's default after a failed stop is to fence the node.
  * If any member must block instead, the whole group does. */
-static const char *stop_action(const struct pcm *p, const struct pcm_unit *u)
+static const char *choose_stop_failure_action(const struct pcm_importer *p, const struct pcm_unit *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)
-                if (!text_has_word("restart,fence,standby", failure_action(p, find_operation(m->e, "stop"))))
+                if (!text_list_contains("restart,fence,standby",
+                                        get_on_fail_action(p, find_operation(m->element, "stop"))))
                         return "block";
-        return can_fence_all(p, u) ? "fence" : p->watchdog ? "reset" : "block";
+        return can_fence_all_nodes(p, u) ? "fence" : p->has_watchdog ? "reset" : "block";
 }
 
-static void report_action(struct pcm *p, const struct directive *e, struct directive *op, const char *action,
-                          const char *on_stop)
+static void report_changed_on_fail(struct pcm_importer *p, const struct directive *e, struct directive *op,
+                                   const char *action, const char *on_stop)
 {
-        const char *wanted = failure_action(p, op);
-        bool stop = is_named(op, "stop"), kept;
+        const char *wanted = get_on_fail_action(p, op);
+        bool stop = operation_has_name(op, "stop"), kept;
 
         if (stop)
                 kept = !*pcm_operation_option(p, op, "on-fail") || strcmp(wanted, on_stop) == 0 ||
                        (strcmp(wanted, "stop") == 0 && strcmp(on_stop, "block") == 0);
-        else if (is_named(op, "monitor"))
+        else if (operation_has_name(op, "monitor"))
                 kept = strcmp(wanted, action) == 0;
         else
                 kept = (strcmp(wanted, "stop") == 0) == (strcmp(action, "stop") == 0) &&
-                       text_has_word("restart,stop", wanted);
+                       text_list_contains("restart,stop", wanted);
         if (!kept)
-                remark(p->im, REMARK_LEFT, op->at, NULL,
-                       "on-fail = %.30s of the %.30s operation of resource %.100s: haven has one failure action for "
-                       "a whole group, and this group has '%s = %s'; change that setting if you need another action "
-                       "(see haven-groups(5))",
-                       wanted, element_get(op, "name"), element_get(e, "id"),
-                       stop ? "on-stop-failure" : "on-failure", stop ? on_stop : action);
+                import_add_remark(
+                        p->im, REMARK_NOT_IMPORTED, op->location, NULL,
+                        "on-fail = %.30s of the %.30s operation of resource %.100s: haven has one failure action for "
+                        "a whole group, and this group has '%s = %s'; change that setting if you need another action "
+                        "(see haven-groups(5))",
+                        wanted, element_attribute(op, "name"), element_attribute(e, "id"),
+                        stop ? "on-stop-failure" : "on-failure", stop ? on_stop : action);
 }
 
-void pcm_draft_failure(struct pcm *p, const struct pcm_unit *u)
+void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_unit *u)
 {
-        const char *action = common_action(p, u), *on_stop = stop_action(p, u);
-        struct directive *disk = u->disk && !u->promoted ? pcm_disk_element(u->disk) : NULL;
+        const char *action = choose_failure_action(p, u), *on_stop = choose_stop_failure_action(p, u);
+        struct directive *disk = u->disk && !u->promotable ? pcm_disk_element(u->disk) : NULL;
 
         if (strcmp(action, "restart") != 0)
-                item_set(p->im, u->item, "on-failure", "%s", action);
+                import_set_value(p->im, u->item, "on-failure", "%s", action);
         if (strcmp(on_stop, "block") != 0)
-                item_set(p->im, u->item, "on-stop-failure", "%s", on_stop);
+                import_set_value(p->im, u->item, "on-stop-failure", "%s", on_stop);
         for (const struct pcm_member *m = u->member; m; m = m->next)
-                for (struct directive *op = first_operation(m->e); op; op = op->next)
-                        if (is_enabled(op))
-                                report_action(p, m->e, op, action, on_stop);
+                for (struct directive *op = first_operation(m->element); op; op = op->next)
+                        if (is_operation_enabled(op))
+                                report_changed_on_fail(p, m->element, op, action, on_stop);
         for (struct directive *op = disk ? first_operation(disk) : NULL; op; op = op->next)
-                report_action(p, disk, op, action, on_stop);
+                report_changed_on_fail(p, disk, op, action, on_stop);
 }

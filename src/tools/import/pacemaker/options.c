@@ -10,109 +10,114 @@
 
 #define RESTARTS_MAX 100
 
-static const char *find_in(const struct directive *set, const char *name)
+static const char *find_nvpair_value(const struct directive *set, const char *name)
 {
         for (struct directive *pair = set ? set->first : NULL; pair; pair = element_next(set, pair))
-                if (element_is(pair, "nvpair") && strcmp(element_get(pair, "name"), name) == 0 &&
-                    !element_has_rule(pair->in))
-                        return element_get(pair, "value");
+                if (element_has_name(pair, "nvpair") && strcmp(element_attribute(pair, "name"), name) == 0 &&
+                    !element_has_rule(pair->parent))
+                        return element_attribute(pair, "value");
         return NULL;
 }
 
 /* Looks up a cluster-wide option, with caching. In a CIB, the first set takes precedence; in a script of crm
  * commands, the last command does. */
-static const char *find_global(const struct pcm *p, const char *set, const char *name)
+static const char *find_cluster_option(const struct pcm_importer *p, const char *set, const char *name)
 {
         const char *key = arena_format(&p->im->arena, "%s %s", set, name), *value = NULL;
-        const char **known = names_find(p->options, key);
+        const char **known = arena_map_get(p->options, key);
 
         if (known)
                 return *known;
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (element_is(e, set) && find_in(e, name) && (!value || e->in == p->root))
-                        value = find_in(e, name);
-        known = arena_new(&p->im->arena, sizeof(*known));
+                if (element_has_name(e, set) && find_nvpair_value(e, name) &&
+                    (!value || e->parent == p->root))
+                        value = find_nvpair_value(e, name);
+        known = arena_alloc(&p->im->arena, sizeof(*known));
         *known = value;
-        names_put(p->options, key, (void *)known);
+        arena_map_put(p->options, key, (void *)known);
         return value;
 }
 
-const char *pcm_property(const struct pcm *p, const char *name)
+const char *pcm_cluster_property(const struct pcm_importer *p, const char *name)
 {
-        return find_global(p, "cluster_property_set", name);
+        return find_cluster_option(p, "cluster_property_set", name);
 }
 
-const char *pcm_fencing_property(const struct pcm *p, const char *name)
+const char *pcm_fencing_property(const struct pcm_importer *p, const char *name)
 {
-        const char *value = pcm_property(p, arena_format(&p->im->arena, "fencing-%s", name));
+        const char *value = pcm_cluster_property(p, arena_format(&p->im->arena, "fencing-%s", name));
 
-        return value ? value : pcm_property(p, arena_format(&p->im->arena, "stonith-%s", name));
+        return value ? value : pcm_cluster_property(p, arena_format(&p->im->arena, "stonith-%s", name));
 }
 
-const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char *name)
+const char *pcm_meta_attribute(const struct pcm_importer *p, const struct pcm_member *m, const char *name)
 {
         for (; m; m = m->parent) {
-                const char *value = element_value(m->e, "meta_attributes", name);
+                const char *value = element_nvpair_value(m->element, "meta_attributes", name);
                 if (value)
                         return value;
         }
-        return find_global(p, "rsc_defaults", name);
+        return find_cluster_option(p, "rsc_defaults", name);
 }
 
-const char *pcm_operation_default(const struct pcm *p, const char *name)
+const char *pcm_operation_default(const struct pcm_importer *p, const char *name)
 {
-        return find_global(p, "op_defaults", name);
+        return find_cluster_option(p, "op_defaults", name);
 }
 
-static double score_option(const struct pcm *p, const struct pcm_member *m, const char *name)
+static double get_meta_score(const struct pcm_importer *p, const struct pcm_member *m, const char *name)
 {
-        const char *value = pcm_meta(p, m, name);
+        const char *value = pcm_meta_attribute(p, m, name);
 
-        return pcm_score(value ? value : "0");
+        return pcm_parse_score(value ? value : "0");
 }
 
 /* Reads the unit's stickiness, priority and clone options. The stickiness of a group is the sum over its
  * members. */
-void pcm_read_options(const struct pcm *p, struct pcm_unit *u)
+void pcm_read_unit_options(const struct pcm_importer *p, struct pcm_unit *u)
 {
-        const struct pcm_member top = {.e = u->e};
-        const char *fallback = pcm_property(p, "default-resource-stickiness"),
-                   *copies = pcm_meta(p, &top, "clone-max");
+        const struct pcm_member top = {.element = u->element};
+        const char *fallback = pcm_cluster_property(p, "default-resource-stickiness"),
+                   *copies = pcm_meta_attribute(p, &top, "clone-max");
 
         for (const struct pcm_member *m = u->member; m; m = m->next) {
-                const char *value = pcm_meta(p, m, "resource-stickiness");
-                u->stickiness += fmax(-PCM_INFINITY, pcm_score(value ? value : fallback ? fallback : "0"));
+                const char *value = pcm_meta_attribute(p, m, "resource-stickiness");
+                u->stickiness += fmax(-PCM_INFINITY, pcm_parse_score(value      ? value
+                                                                     : fallback ? fallback
+                                                                                : "0"));
         }
-        u->priority = score_option(p, &top, "priority");
-        u->copies =
+        u->priority = get_meta_score(p, &top, "priority");
+        u->clone_max =
                 copies && atoi(copies) >= 0 && atoi(copies) < p->node_count ? atoi(copies) : p->node_count;
-        u->promoted = element_is(u->e, "master") ||
-                      (element_is(u->e, "clone") &&
-                       pcm_is_true(element_value(u->e, "meta_attributes", "promotable")));
-        u->everywhere = element_is(u->e, "clone") && !u->promoted && !(copies && atoi(copies) == 1);
+        u->promotable = element_has_name(u->element, "master") ||
+                        (element_has_name(u->element, "clone") &&
+                         pcm_is_true(element_nvpair_value(u->element, "meta_attributes", "promotable")));
+        u->everywhere =
+                element_has_name(u->element, "clone") && !u->promotable && !(copies && atoi(copies) == 1);
 }
 
 /* Sets the group's `failback`, `restart` and `forgive` settings. The lowest migration-threshold of all
  * members is used, because the failure of any member moves the whole group. */
-void pcm_draft_options(struct pcm *p, struct pcm_unit *u)
+void pcm_convert_unit_options(struct pcm_importer *p, struct pcm_unit *u)
 {
         const char *forgive = NULL;
         double threshold = 0;
 
-        if (u->stays)
-                item_set(p->im, u->item, "failback", "manual");
+        if (u->no_failback)
+                import_set_value(p->im, u->item, "failback", "manual");
         for (const struct pcm_member *m = u->member; m; m = m->next) {
-                const char *value = pcm_meta(p, m, "migration-threshold");
-                double own = value ? pcm_score(value) : 0;
+                const char *value = pcm_meta_attribute(p, m, "migration-threshold");
+                double own = value ? pcm_parse_score(value) : 0;
                 if (own > 0 && (threshold == 0 || own < threshold))
                         threshold = own;
-                forgive = forgive ? forgive : pcm_time(p->im, pcm_meta(p, m, "failure-timeout"));
+                forgive = forgive ? forgive
+                                  : pcm_convert_duration(p->im, pcm_meta_attribute(p, m, "failure-timeout"));
         }
         if (threshold > 0)
-                item_set(p->im, u->item, "restart", "%d in 1h",
-                         threshold > RESTARTS_MAX ? RESTARTS_MAX : (int)threshold - 1);
+                import_set_value(p->im, u->item, "restart", "%d in 1h",
+                                 threshold > RESTARTS_MAX ? RESTARTS_MAX : (int)threshold - 1);
         if (forgive)
-                item_set(p->im, u->item, "forgive", "%s", forgive);
+                import_set_value(p->im, u->item, "forgive", "%s", forgive);
 }
 
 static bool is_listed(const char *name, const char *list)
@@ -128,7 +133,7 @@ static bool is_listed(const char *name, const char *list)
 /* Each of the *_advice() functions below returns the text for the report about one option. The result is NULL
  * if the option needs no remark, because it is translated or has no effect. */
 
-static const char *property_advice(const struct pcm *p, const char *name, const char *value)
+static const char *property_remark_text(const struct pcm_importer *p, const char *name, const char *value)
 {
         if (is_listed(
                     name,
@@ -156,10 +161,10 @@ static const char *property_advice(const struct pcm *p, const char *name, const 
         return "haven has no equivalent";
 }
 
-static const char *clone_advice(const struct pcm *p, const struct pcm_unit *u, const char *name,
-                                const char *value)
+static const char *clone_option_remark_text(const struct pcm_importer *p, const struct pcm_unit *u,
+                                            const char *name, const char *value)
 {
-        const struct item *nodes = u && u->item ? item_find(u->item, "nodes") : NULL;
+        const struct import_item *nodes = u && u->item ? import_find_item(u->item, "nodes") : NULL;
         int count = 0;
 
         if (is_listed(name, "master-max promoted-max master-node-max promoted-node-max"))
@@ -177,20 +182,20 @@ static const char *clone_advice(const struct pcm *p, const struct pcm_unit *u, c
         for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
                 count++;
         if (atoi(value) == 0 || atoi(value) >= (nodes ? count : p->node_count) ||
-            (nodes && item_find(u->item, "instances")) ||
-            (u && !u->everywhere && !u->promoted && atoi(value) == 1))
+            (nodes && import_find_item(u->item, "instances")) ||
+            (u && !u->everywhere && !u->promotable && atoi(value) == 1))
                 return NULL;
         return "haven cannot limit the instances of a promotable clone, or of a clone with which other resources are colocated, "
                "and runs one on every node of the group; to run fewer instances, remove nodes from "
                "the group's 'nodes' setting";
 }
 
-static const char *meta_advice(const struct pcm *p, const struct directive *resource, const char *name,
-                               const char *value)
+static const char *meta_attribute_remark_text(const struct pcm_importer *p, const struct directive *resource,
+                                              const char *name, const char *value)
 {
-        const struct pcm_unit *u = names_find(&p->units, element_get(resource, "id"));
+        const struct pcm_unit *u = arena_map_get(&p->units, element_attribute(resource, "id"));
         bool device = element_is_stonith(resource) ||
-                      (u && !u->item && u->member && element_is_stonith(u->member->e));
+                      (u && !u->item && u->member && element_is_stonith(u->member->element));
 
         if (is_listed(
                     name,
@@ -201,7 +206,7 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
         if (is_listed(
                     name,
                     "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique"))
-                return clone_advice(p, u, name, value);
+                return clone_option_remark_text(p, u, name, value);
         if (strcmp(name, "target-role") == 0)
                 return pcm_role_is_unpromoted(value)
                                ? "haven always promotes one instance of a promotable resource"
@@ -224,74 +229,78 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
 
 /* Returns the text for the report about a node attribute, or NULL. Attributes that were imported get no
  * remark, and neither do the promotion scores ("master-...") that agents store for themselves. */
-static const char *node_advice(const struct pcm *p, const char *name, const char *value)
+static const char *node_attribute_remark_text(const struct pcm_importer *p, const char *name,
+                                              const char *value)
 {
         if (strcmp(name, "maintenance") == 0)
                 return pcm_is_true(value)
                                ? "maintenance of a node is not a setting in haven; run 'haven maintenance node NODE on' instead"
                                : NULL;
-        if (strcmp(name, "standby") == 0 || names_find(&p->attributes, name) ||
+        if (strcmp(name, "standby") == 0 || arena_map_get(&p->attributes, name) ||
             strncmp(name, "master-", 7) == 0)
                 return NULL;
         return "this node attribute was not copied, which matters only if a resource agent reads it; "
                "location rules that test the attribute were converted into the groups' 'nodes' settings";
 }
 
-static void report_pair(struct pcm *p, const struct directive *pair)
+static void report_nvpair(struct pcm_importer *p, const struct directive *pair)
 {
-        const char *name = element_get(pair, "name"), *value = element_get(pair, "value"), *advice = NULL,
-                   *of = "";
-        const struct directive *set = pair->in, *owner = set;
+        const char *name = element_attribute(pair, "name"), *value = element_attribute(pair, "value"),
+                   *advice = NULL, *of = "";
+        const struct directive *set = pair->parent, *owner = set;
 
-        while (owner->in && !element_is(owner, "cluster_property_set") &&
-               !element_is(owner, "rsc_defaults") && !element_is(owner, "op_defaults") &&
-               !element_is(owner, "node") && !element_is(owner, "op") && !element_is(owner, "primitive") &&
-               !element_is_set(owner))
-                owner = owner->in;
-        if (!owner->in || !*name || element_is(owner, "op"))
+        while (owner->parent && !element_has_name(owner, "cluster_property_set") &&
+               !element_has_name(owner, "rsc_defaults") && !element_has_name(owner, "op_defaults") &&
+               !element_has_name(owner, "node") && !element_has_name(owner, "op") &&
+               !element_has_name(owner, "primitive") && !element_is_container(owner))
+                owner = owner->parent;
+        if (!owner->parent || !*name || element_has_name(owner, "op"))
                 return;
-        if (element_has_rule(set) && !*element_get(owner, "uname") && !element_is(owner, "primitive") &&
-            !element_is_set(owner)) {
+        if (element_has_rule(set) && !*element_attribute(owner, "uname") &&
+            !element_has_name(owner, "primitive") && !element_is_container(owner)) {
                 advice =
                         "this default depends on a Pacemaker rule, which the importer does not evaluate; if you need "
                         "the value, set its equivalent in the new configuration by hand";
-        } else if (element_is(owner, "op_defaults")) {
+        } else if (element_has_name(owner, "op_defaults")) {
                 advice = is_listed(name, "timeout on-fail record-pending")
                                  ? NULL
                                  : "haven has no equivalent of this operation default";
-        } else if (element_is(owner, "cluster_property_set")) {
-                advice = property_advice(p, name, value);
-        } else if (element_is(owner, "rsc_defaults")) {
-                advice = meta_advice(p, owner, name, value);
-        } else if (element_is(owner, "node")) {
-                of = arena_format(&p->im->arena, " of node %.100s", element_get(owner, "uname"));
-                if (element_is(set, "instance_attributes"))
-                        advice = node_advice(p, name, value);
+        } else if (element_has_name(owner, "cluster_property_set")) {
+                advice = property_remark_text(p, name, value);
+        } else if (element_has_name(owner, "rsc_defaults")) {
+                advice = meta_attribute_remark_text(p, owner, name, value);
+        } else if (element_has_name(owner, "node")) {
+                of = arena_format(&p->im->arena, " of node %.100s", element_attribute(owner, "uname"));
+                if (element_has_name(set, "instance_attributes"))
+                        advice = node_attribute_remark_text(p, name, value);
         } else {
-                of = arena_format(&p->im->arena, " of resource %.100s", element_get(owner, "id"));
-                if (element_is(set, "utilization"))
-                        pcm_report_utilization(p, pair, element_get(owner, "id"));
-                else if (element_is(set, "meta_attributes"))
-                        advice = meta_advice(p, owner, name, value);
+                of = arena_format(&p->im->arena, " of resource %.100s", element_attribute(owner, "id"));
+                if (element_has_name(set, "utilization"))
+                        pcm_report_utilization(p, pair, element_attribute(owner, "id"));
+                else if (element_has_name(set, "meta_attributes"))
+                        advice = meta_attribute_remark_text(p, owner, name, value);
                 else if (pcm_is_legacy_meta(name))
-                        remark(p->im, REMARK_LEFT, pair->at, NULL,
-                               "parameter %.60s%s: Pacemaker 2.0 and later ignore this option too, because it is not among the meta "
-                               "attributes; if an older release applies it, move it there and repeat the import",
-                               name, of);
-                else if (element_is_set(owner)) /* Omit the value, which might be a secret. */
-                        remark(p->im, REMARK_LEFT, pair->at, NULL,
-                               "parameter %.60s%s: in haven, the resources of a group or clone do not "
-                               "inherit parameters; set the parameter in each resource",
-                               name, of);
+                        import_add_remark(
+                                p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                                "parameter %.60s%s: Pacemaker 2.0 and later ignore this option too, because it is not among the meta "
+                                "attributes; if an older release applies it, move it there and repeat the import",
+                                name, of);
+                else if (element_is_container(owner)) /* Omit the value, which might be a secret. */
+                        import_add_remark(
+                                p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                                "parameter %.60s%s: in haven, the resources of a group or clone do not "
+                                "inherit parameters; set the parameter in each resource",
+                                name, of);
         }
         if (advice)
-                remark(p->im, REMARK_LEFT, pair->at, NULL, "%.60s = %.60s%s: %s", name,
-                       secret_is_named(name) ? SECRET_SIGN : value, of, advice);
+                import_add_remark(p->im, REMARK_NOT_IMPORTED, pair->location, NULL, "%.60s = %.60s%s: %s",
+                                  name, secret_is_sensitive_name(name) ? REDACT_PLACEHOLDER : value, of,
+                                  advice);
 }
 
-void pcm_report_options(struct pcm *p)
+void pcm_report_options(struct pcm_importer *p)
 {
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (element_is(e, "nvpair"))
-                        report_pair(p, e);
+                if (element_has_name(e, "nvpair"))
+                        report_nvpair(p, e);
 }

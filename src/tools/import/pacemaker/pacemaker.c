@@ -16,7 +16,7 @@
 
 #define NESTING_MAX 8
 
-int pcm_find_node(const struct pcm *p, const char *uname)
+int pcm_find_node(const struct pcm_importer *p, const char *uname)
 {
         for (int n = 0; n < p->node_count; n++)
                 if (strcasecmp(p->uname[n], uname) == 0)
@@ -24,161 +24,168 @@ int pcm_find_node(const struct pcm *p, const char *uname)
         return -1;
 }
 
-void pcm_explain(struct pcm *p, const struct directive *e, const char *format, ...)
+void pcm_set_skip_reason(struct pcm_importer *p, const struct directive *e, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
         char *text = arena_format_va(&p->im->arena, format, args);
         va_end(args);
-        names_put(&p->explanations, arena_format(&p->im->arena, "%p", (const void *)e), text);
+        arena_map_put(&p->skip_reasons, arena_format(&p->im->arena, "%p", (const void *)e), text);
 }
 
-const char *pcm_explanation(const struct pcm *p, const struct directive *e)
+const char *pcm_get_skip_reason(const struct pcm_importer *p, const struct directive *e)
 {
-        return names_find(&p->explanations, arena_format(&p->im->arena, "%p", (const void *)e));
+        return arena_map_get(&p->skip_reasons, arena_format(&p->im->arena, "%p", (const void *)e));
 }
 
-void pcm_group_set(struct pcm *p, struct item *group, const char *word, const char *value, bool list)
+void pcm_add_group_setting(struct pcm_importer *p, struct import_item *group, const char *word,
+                           const char *value, bool list)
 {
-        struct item added = {.section = true}, *in = item_find(group, word) ? group : &added, *last = NULL;
+        struct import_item added = {.is_section = true}, *in = import_find_item(group, word) ? group : &added,
+                           *last = NULL;
 
         if (list)
-                item_add(p->im, in, word, value);
+                import_append_value(p->im, in, word, value);
         else
-                item_set(p->im, in, word, "%s", value);
-        for (struct item *i = group->first; i && !i->section; i = i->next)
+                import_set_value(p->im, in, word, "%s", value);
+        for (struct import_item *i = group->first; i && !i->is_section; i = i->next)
                 last = i;
-        item_insert(group, last, &added);
+        import_insert_items(group, last, &added);
 }
 
-static void add_node(struct pcm *p, const char *name, const struct corosync_node *known, struct place at)
+static void add_node(struct pcm_importer *p, const char *name, const struct corosync_node *known,
+                     struct input_location at)
 {
         struct import *im = p->im;
         int first = 0;
 
         if (p->node_count == NODES_MAX) {
-                remark(im, REMARK_UNSAFE, at, NULL,
-                       "node %.60s is not imported: haven supports at most %d nodes", name, NODES_MAX);
+                import_add_remark(im, REMARK_UNSAFE, at, NULL,
+                                  "node %.60s is not imported: haven supports at most %d nodes", name,
+                                  NODES_MAX);
                 return;
         }
         while (known && first < LINKS_MAX - 1 && !known->address[first])
                 first++;
-        struct item *node =
-                import_node(im, import_node_name(im, name, at), known ? known->address[first] : NULL, at);
+        struct import_item *node = import_add_node(im, import_unique_node_name(im, name, at),
+                                                   known ? known->address[first] : NULL, at);
         for (int i = first + 1; known && i < LINKS_MAX; i++)
                 if (known->address[i])
-                        item_add(im, node, "address", known->address[i]);
+                        import_append_value(im, node, "address", known->address[i]);
         p->uname[p->node_count] = name;
         p->node[p->node_count] = node->title;
         p->node_item[p->node_count++] = node;
 }
 
-static const struct corosync_node *find_corosync(const struct pcm *p, const struct directive *e)
+static const struct corosync_node *find_corosync_node(const struct pcm_importer *p, const struct directive *e)
 {
         const struct corosync_node *n = p->corosync;
 
-        while (n && strcasecmp(n->name ? n->name : "", element_get(e, "uname")) != 0 &&
-               (n->name || !n->id || strcmp(n->id, element_get(e, "id")) != 0))
+        while (n && strcasecmp(n->name ? n->name : "", element_attribute(e, "uname")) != 0 &&
+               (n->name || !n->id || strcmp(n->id, element_attribute(e, "id")) != 0))
                 n = n->next;
         return n;
 }
 
-static void collect_nodes(struct pcm *p)
+static void collect_nodes(struct pcm_importer *p)
 {
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                const char *name = element_get(e, "uname");
-                if (!element_is(e, "node") || !*name)
+                const char *name = element_attribute(e, "uname");
+                if (!element_has_name(e, "node") || !*name)
                         continue;
                 e->used = true;
-                if (strcmp(element_get(e, "type"), "remote") == 0) {
-                        remark(p->im, REMARK_UNSAFE, e->at, NULL,
-                               "node %.60s is not imported: haven does not support Pacemaker Remote; install haven on that machine, "
-                               "and add a 'node' section for it",
-                               name);
+                if (strcmp(element_attribute(e, "type"), "remote") == 0) {
+                        import_add_remark(
+                                p->im, REMARK_UNSAFE, e->location, NULL,
+                                "node %.60s is not imported: haven does not support Pacemaker Remote; install haven on that machine, "
+                                "and add a 'node' section for it",
+                                name);
                         continue;
                 }
                 if (p->node_count < NODES_MAX)
                         p->node_element[p->node_count] = e;
-                add_node(p, name, find_corosync(p, e), e->at);
+                add_node(p, name, find_corosync_node(p, e), e->location);
         }
         for (const struct corosync_node *n = p->node_count ? NULL : p->corosync; n; n = n->next)
                 if (n->name && n->address[0])
-                        add_node(p, n->name, n, n->at);
+                        add_node(p, n->name, n, n->location);
         if (p->node_count)
                 return;
-        add_node(p, "NAME", NULL, p->at);
-        remark(p->im, REMARK_WRITE, p->at, p->node_item[0],
-               "add the nodes to the new configuration: the Pacemaker configuration defines no nodes; to "
-               "read the nodes from corosync.conf, run 'haven import pacemaker %.200s corosync.conf'",
-               p->at.file);
+        add_node(p, "NAME", NULL, p->location);
+        import_add_remark(
+                p->im, REMARK_NEEDS_EDIT, p->location, p->node_item[0],
+                "add the nodes to the new configuration: the Pacemaker configuration defines no nodes; to "
+                "read the nodes from corosync.conf, run 'haven import pacemaker %.200s corosync.conf'",
+                p->location.file);
 }
 
 /* Adds a resource to the unit, recursively for groups and clones. The unit can then be found by its own ID
  * and by the ID of any resource in it. */
-static void add_member(struct pcm *p, struct pcm_unit *u, struct directive *e,
-                       const struct pcm_member *parent, int depth)
+static void add_unit_member(struct pcm_importer *p, struct pcm_unit *u, struct directive *e,
+                            const struct pcm_member *parent, int depth)
 {
-        struct pcm_member *m = arena_new(&p->im->arena, sizeof(*m));
+        struct pcm_member *m = arena_alloc(&p->im->arena, sizeof(*m));
 
-        *m = (struct pcm_member){.e = e, .parent = parent};
-        names_put(&p->units, element_get(e, "id"), u);
-        if (element_is(e, "primitive")) {
-                *u->member_end = m;
-                u->member_end = &m->next;
+        *m = (struct pcm_member){.element = e, .parent = parent};
+        arena_map_put(&p->units, element_attribute(e, "id"), u);
+        if (element_has_name(e, "primitive")) {
+                *u->member_tail = m;
+                u->member_tail = &m->next;
                 return;
         }
         for (struct directive *c = e->first; c; c = c->next) {
-                const char *id = element_get(c, "id");
-                bool refers = element_is(c, "resource_ref");
-                struct directive *member = refers ? names_find(&p->resources, id) : c;
-                if (!refers && !element_is(c, "primitive") && !element_is_set(c))
+                const char *id = element_attribute(c, "id");
+                bool refers = element_has_name(c, "resource_ref");
+                struct directive *member = refers ? arena_map_get(&p->resources, id) : c;
+                if (!refers && !element_has_name(c, "primitive") && !element_is_container(c))
                         continue;
-                if (member && !names_find(&p->units, id) && depth < NESTING_MAX)
-                        add_member(p, u, member, m, depth + 1);
+                if (member && !arena_map_get(&p->units, id) && depth < NESTING_MAX)
+                        add_unit_member(p, u, member, m, depth + 1);
                 else
-                        remark(p->im, REMARK_UNSAFE, c->at, NULL,
-                               "member %.100s of %.100s is not imported: %s", id, element_get(e, "id"),
-                               !member ? "no resource has that name"
-                               : depth < NESTING_MAX
-                                       ? "the resource is listed more than once"
-                                       : "the resource is inside too many levels of groups and clones");
+                        import_add_remark(
+                                p->im, REMARK_UNSAFE, c->location, NULL,
+                                "member %.100s of %.100s is not imported: %s", id, element_attribute(e, "id"),
+                                !member ? "no resource has that name"
+                                : depth < NESTING_MAX
+                                        ? "the resource is listed more than once"
+                                        : "the resource is inside too many levels of groups and clones");
         }
 }
 
-static void add_unit(struct pcm *p, struct directive *e, struct pcm_unit ***end)
+static void add_unit(struct pcm_importer *p, struct directive *e, struct pcm_unit ***end)
 {
-        if (names_find(&p->units, element_get(e, "id")))
+        if (arena_map_get(&p->units, element_attribute(e, "id")))
                 return;
-        struct pcm_unit *u = arena_new(&p->im->arena, sizeof(*u));
-        u->id = element_get(e, "id");
-        u->e = e;
-        u->member_end = &u->member;
+        struct pcm_unit *u = arena_alloc(&p->im->arena, sizeof(*u));
+        u->id = element_attribute(e, "id");
+        u->element = e;
+        u->member_tail = &u->member;
         **end = u;
         *end = &u->next;
-        add_member(p, u, e, NULL, 0);
-        pcm_read_options(p, u);
+        add_unit_member(p, u, e, NULL, 0);
+        pcm_read_unit_options(p, u);
 }
 
-static void collect_units(struct pcm *p)
+static void collect_units(struct pcm_importer *p)
 {
         struct pcm_unit **end = &p->unit;
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                if (element_is(e, "primitive") || element_is_set(e))
-                        names_put(&p->resources, element_get(e, "id"), e);
+                if (element_has_name(e, "primitive") || element_is_container(e))
+                        arena_map_put(&p->resources, element_attribute(e, "id"), e);
         /* Create the units for clones and groups before those for primitives. In crm syntax, a primitive is
          * defined at the top level, before the group that contains it, and would otherwise become a unit of
          * its own. */
         static const char *const order[] = {"clone", "master", "bundle", "group", "primitive"};
-        for (size_t i = 0; i < COUNT(order); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(order); i++)
                 for (struct directive *e = p->root; e; e = element_next(p->root, e))
-                        if (element_is(e, order[i]))
+                        if (element_has_name(e, order[i]))
                                 add_unit(p, e, &end);
         int position = 0;
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                struct pcm_unit *u = names_find(&p->units, element_get(e, "id"));
-                if (u && u->e == e)
+                struct pcm_unit *u = arena_map_get(&p->units, element_attribute(e, "id"));
+                if (u && u->element == e)
                         u->position = position++;
         }
 }
@@ -188,37 +195,39 @@ static bool is_group_resource(struct directive *e)
         return !element_is_stonith(e) && !element_is_sensor(e) && !element_is_remote(e);
 }
 
-bool pcm_is_group(const struct pcm_unit *u)
+bool pcm_has_group_resources(const struct pcm_unit *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)
-                if (is_group_resource(m->e))
+                if (is_group_resource(m->element))
                         return true;
         return false;
 }
 
-static void draft_promoted(struct pcm *p, const struct pcm_unit *u)
+static void mark_resources_promotable(struct pcm_importer *p, const struct pcm_unit *u)
 {
         int count = 0;
 
-        for (struct item *agent = u->item->first; agent; agent = agent->next)
-                if (agent->section && ++count)
-                        item_set(p->im, agent, "promotable", "yes");
-        remark(p->im, REMARK_OTHER, u->e->at, u->item,
-               "resource %s is promoted on the active node of its group, and runs unpromoted on the other "
-               "nodes. For PostgreSQL and MariaDB, haven's own 'postgresql' and 'mariadb' resources give "
-               "stronger guarantees",
-               u->id);
+        for (struct import_item *agent = u->item->first; agent; agent = agent->next)
+                if (agent->is_section && ++count)
+                        import_set_value(p->im, agent, "promotable", "yes");
+        import_add_remark(
+                p->im, REMARK_CHANGED, u->element->location, u->item,
+                "resource %s is promoted on the active node of its group, and runs unpromoted on the other "
+                "nodes. For PostgreSQL and MariaDB, haven's own 'postgresql' and 'mariadb' resources give "
+                "stronger guarantees",
+                u->id);
         if (count > 1)
-                remark(p->im, REMARK_OTHER, u->e->at, u->item,
-                       "haven promotes the members of %s in their order, but starts their unpromoted instances independently; "
-                       "check that no member needs an earlier one before it is promoted",
-                       u->id);
+                import_add_remark(
+                        p->im, REMARK_CHANGED, u->element->location, u->item,
+                        "haven promotes the members of %s in their order, but starts their unpromoted instances independently; "
+                        "check that no member needs an earlier one before it is promoted",
+                        u->id);
 }
 
-static bool has_only_addresses(const struct item *group)
+static bool has_only_addresses(const struct import_item *group)
 {
-        for (const struct item *i = group->first; i; i = i->next)
-                if (i->section && strcmp(i->word, "address") != 0)
+        for (const struct import_item *i = group->first; i; i = i->next)
+                if (i->is_section && strcmp(i->keyword, "address") != 0)
                         return false;
         return true;
 }
@@ -227,72 +236,74 @@ static bool has_only_addresses(const struct item *group)
  * recovers any resource. With `arbiter fence`, haven does the same for all groups. With other arbiters, haven
  * waits for fencing only in groups with exclusive = data, so that setting is added. A group of only virtual
  * IPs does not need it if a majority decides. */
-static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
+static void set_split_brain_protection(struct pcm_importer *p, const struct pcm_unit *u, bool data)
 {
         bool fence_arbiter = p->arbiter && strcmp(p->arbiter->title, "fence") == 0,
              majority = p->node_count % 2 || (p->arbiter && !fence_arbiter);
 
         if (u->everywhere || p->node_count < 2)
                 return;
-        if (p->fences || (p->watchdog && majority)) {
+        if (p->has_fencing || (p->has_watchdog && majority)) {
                 /* Unfencing requires the setting too, because only groups with exclusive = data wait for
                  * it. */
                 if ((!fence_arbiter && !(majority && has_only_addresses(u->item))) ||
-                    (p->unfences && !has_only_addresses(u->item)))
-                        pcm_group_set(p, u->item, "exclusive", "data", false);
+                    (p->has_unfencing && !has_only_addresses(u->item)))
+                        pcm_add_group_setting(p, u->item, "exclusive", "data", false);
                 return;
         }
         if (!data)
                 return;
         if (!majority) {
-                pcm_group_set(p, u->item, "accept-split", "yes", false);
-                remark(p->im, REMARK_OTHER, u->e->at, u->item,
-                       "group %s has 'accept-split = yes': without fencing, a network partition can cause both sides to "
-                       "write the group's data (split brain); add fence devices or a witness to prevent that",
-                       u->item->title);
+                pcm_add_group_setting(p, u->item, "accept-split", "yes", false);
+                import_add_remark(
+                        p->im, REMARK_CHANGED, u->element->location, u->item,
+                        "group %s has 'accept-split = yes': without fencing, a network partition can cause both sides to "
+                        "write the group's data (split brain); add fence devices or a witness to prevent that",
+                        u->item->title);
         }
-        remark(p->im, REMARK_OTHER, u->e->at, u->item,
-               "group %s stores data, but the configuration has no fence device; if the "
-               "active node stops responding, failover %s for an operator to confirm with "
-               "'haven confirm-off' that the node is powered off",
-               u->item->title, majority ? "waits" : "may have to wait");
+        import_add_remark(p->im, REMARK_CHANGED, u->element->location, u->item,
+                          "group %s stores data, but the configuration has no fence device; if the "
+                          "active node stops responding, failover %s for an operator to confirm with "
+                          "'haven confirm-off' that the node is powered off",
+                          u->item->title, majority ? "waits" : "may have to wait");
 }
 
-static void draft_group(struct pcm *p, struct pcm_unit *u)
+static void convert_unit_to_group(struct pcm_importer *p, struct pcm_unit *u)
 {
-        bool data = u->disk || u->promoted;
+        bool data = u->disk || u->promotable;
 
-        u->item = item_section(p->im, NULL, "group", import_name(p->im, "group", u->id));
-        u->item->comment = u->e->comment;
-        pcm_draft_nodes(p, u);
+        u->item = import_add_section(p->im, NULL, "group", import_unique_name(p->im, "group", u->id));
+        u->item->comment = u->element->comment;
+        pcm_add_group_nodes(p, u);
         if (u->everywhere)
-                item_set(p->im, u->item, "everywhere", "yes");
-        if (u->everywhere && u->copies > 0 && u->copies < u->node_count && !u->followers)
-                item_set(p->im, u->item, "instances", "%d", u->copies);
-        if (element_is(u->e, "clone") && !u->promoted && !u->everywhere)
-                remark(p->im, REMARK_OTHER, u->e->at, u->item,
-                       "clone %s has clone-max = 1, so it became a group that runs on one node", u->id);
-        pcm_draft_options(p, u);
-        pcm_draft_failure(p, u);
-        pcm_draft_load(p, u);
+                import_set_value(p->im, u->item, "everywhere", "yes");
+        if (u->everywhere && u->clone_max > 0 && u->clone_max < u->node_count && !u->colocated_dependents)
+                import_set_value(p->im, u->item, "instances", "%d", u->clone_max);
+        if (element_has_name(u->element, "clone") && !u->promotable && !u->everywhere)
+                import_add_remark(p->im, REMARK_CHANGED, u->element->location, u->item,
+                                  "clone %s has clone-max = 1, so it became a group that runs on one node",
+                                  u->id);
+        pcm_convert_unit_options(p, u);
+        pcm_convert_on_fail(p, u);
+        pcm_convert_load(p, u);
         if (u->disk)
-                pcm_draft_disk(p, u);
-        for (const struct pcm_member *m = u->disk && u->promoted ? NULL : u->member; m; m = m->next)
-                if (is_group_resource(m->e))
-                        pcm_resource(p, u, m->e, &data);
-        if (u->promoted && !u->disk)
-                draft_promoted(p, u);
-        data |= pcm_draft_migration(p, u);
-        draft_protection(p, u, data);
+                pcm_convert_drbd_disk(p, u);
+        for (const struct pcm_member *m = u->disk && u->promotable ? NULL : u->member; m; m = m->next)
+                if (is_group_resource(m->element))
+                        pcm_convert_resource(p, u, m->element, &data);
+        if (u->promotable && !u->disk)
+                mark_resources_promotable(p, u);
+        data |= pcm_convert_migration(p, u);
+        set_split_brain_protection(p, u, data);
 }
 
 /* Returns why the unit cannot become a group, or NULL if it can. */
-static const char *obstacle(const struct pcm_unit *u)
+static const char *unsupported_unit_reason(const struct pcm_unit *u)
 {
-        if (element_is(u->e, "bundle"))
+        if (element_has_name(u->element, "bundle"))
                 return "bundles are not supported; run the container as a 'process' or 'service' of a group";
-        for (const struct pcm_member *m = u->promoted ? u->member : NULL; m; m = m->next)
-                if (strcmp(element_get(m->e, "class"), "ocf") != 0)
+        for (const struct pcm_member *m = u->promotable ? u->member : NULL; m; m = m->next)
+                if (strcmp(element_attribute(m->element, "class"), "ocf") != 0)
                         return "haven supports a promotable clone only if the clone consists of OCF resources";
         if (!u->node_count)
                 return "no node of the new configuration satisfies its constraints and its utilization "
@@ -303,52 +314,54 @@ static const char *obstacle(const struct pcm_unit *u)
 /* Several steps of the import compare each unit with all others, so the number of units is limited. */
 #define INPUT_UNITS_MAX 2048
 
-static bool refuse_excess_units(struct pcm *p)
+static bool refuse_excess_units(struct pcm_importer *p)
 {
         const struct pcm_unit *u = p->unit;
 
         for (int i = 0; u && i < INPUT_UNITS_MAX; i++)
                 u = u->next;
         if (u)
-                refuse(p->im, u->e->at,
-                       "too many resources: the import accepts at most %d top-level resources, and a haven "
-                       "cluster has at most %d groups; divide the configuration",
-                       INPUT_UNITS_MAX, GROUPS_MAX);
+                import_reject_input(
+                        p->im, u->element->location,
+                        "too many resources: the import accepts at most %d top-level resources, and a haven "
+                        "cluster has at most %d groups; divide the configuration",
+                        INPUT_UNITS_MAX, GROUPS_MAX);
         return u != NULL;
 }
 
-static void draft_units(struct pcm *p)
+static void convert_units(struct pcm_importer *p)
 {
         for (struct pcm_unit *u = p->unit; u; u = u->next) {
-                const char *why = obstacle(u);
+                const char *why = unsupported_unit_reason(u);
                 bool is_group = false;
                 if (why)
-                        pcm_explain(p, u->e, "%s", why);
+                        pcm_set_skip_reason(p, u->element, "%s", why);
                 for (const struct pcm_member *m = u->member; m; m = m->next) {
-                        if (element_is_stonith(m->e) || element_is_remote(m->e))
+                        if (element_is_stonith(m->element) || element_is_remote(m->element))
                                 continue;
-                        if (element_is_sensor(m->e))
-                                pcm_draft_sensor(p, m->e);
-                        else if (why && m->e == u->e)
+                        if (element_is_sensor(m->element))
+                                pcm_convert_sensor(p, m->element);
+                        else if (why && m->element == u->element)
                                 continue;
                         else if (why)
-                                pcm_explain(p, m->e, "it is part of %s, which cannot be imported: %s", u->id,
-                                            why);
+                                pcm_set_skip_reason(p, m->element,
+                                                    "it is part of %s, which cannot be imported: %s", u->id,
+                                                    why);
                         else
                                 is_group = true;
                 }
-                if (is_group && !u->user)
-                        draft_group(p, u);
+                if (is_group && !u->merged_into)
+                        convert_unit_to_group(p, u);
         }
         for (struct pcm_unit *u = p->unit; u; u = u->next)
-                if (u->user)
-                        u->item = u->user->item;
+                if (u->merged_into)
+                        u->item = u->merged_into->item;
         for (const struct pcm_unit *u = p->unit; u; u = u->next)
-                if (u->item && !u->user)
-                        pcm_draft_state(p, u);
+                if (u->item && !u->merged_into)
+                        pcm_convert_initial_state(p, u);
 }
 
-static const struct reason reasons[] = {
+static const struct skip_reason skip_reasons[] = {
         {"tags", NULL},
         {"tag", NULL},
         {"acls", "haven has no Pacemaker-style ACLs; root and the users in the 'operators' setting of the "
@@ -367,23 +380,24 @@ static const struct reason reasons[] = {
 
 /* Classifies the arguments after the first: a corosync.conf, DRBD resource files, sbd's configuration file,
  * and ha.cf. Returns the path of the given corosync.conf, or else that of this machine's, or NULL. */
-static const char *take_words(struct pcm *p, int count, char *const *word)
+static const char *classify_input_files(struct pcm_importer *p, int count, char *const *word)
 {
         const char *corosync = NULL;
-        char **drbd = arena_new(&p->im->arena, (size_t)count * sizeof(*drbd));
+        char **drbd = arena_alloc(&p->im->arena, (size_t)count * sizeof(*drbd));
 
         for (int i = 1; i < count; i++) {
                 size_t n = strlen(word[i]);
                 if (n > 4 && strcmp(word[i] + n - 4, ".res") == 0)
-                        drbd[p->drbd_files++] = word[i];
+                        drbd[p->drbd_file_count++] = word[i];
                 else if (strcmp(basename(word[i]), "sbd") == 0)
                         p->sbd_file = word[i];
                 else if (strcmp(basename(word[i]), "ha.cf") == 0)
                         p->heartbeat_file = word[i];
                 else if (corosync)
-                        refuse(p->im, (struct place){word[i], 0},
-                               "too many files: specify one cib.xml and one corosync.conf, because these "
-                               "files are the same on all nodes");
+                        import_reject_input(
+                                p->im, (struct input_location){word[i], 0},
+                                "too many files: specify one cib.xml and one corosync.conf, because these "
+                                "files are the same on all nodes");
                 else
                         corosync = word[i];
         }
@@ -393,7 +407,7 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
 
 /* Marks two kinds of element as used, so that the final report does not list them as unknown keywords: the
  * pure containers, and the elements that the audit or pcm_report_options() has already reported on. */
-static void use_known_elements(struct pcm *p)
+static void mark_known_elements_used(struct pcm_importer *p)
 {
         static const char *const containers[] = {"cib",   "configuration", "crm_config",
                                                  "nodes", "resources",     "constraints"};
@@ -417,41 +431,41 @@ static void use_known_elements(struct pcm *p)
                                               "unreadable"};
 
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                for (size_t i = 0; i < COUNT(containers); i++)
-                        e->used |= element_is(e, containers[i]);
-                for (size_t i = 0; i < COUNT(covered); i++)
-                        if (element_is(e, covered[i]))
-                                directive_use_all(e);
+                for (size_t i = 0; i < ARRAY_SIZE(containers); i++)
+                        e->used |= element_has_name(e, containers[i]);
+                for (size_t i = 0; i < ARRAY_SIZE(covered); i++)
+                        if (element_has_name(e, covered[i]))
+                                directive_mark_all_used(e);
         }
 }
 
 void import_pacemaker(struct import *im, int count, char *const *word)
 {
         const char *path = word[0];
-        struct pcm p = {.im = im,
-                        .at = {path, 0},
-                        .resources.arena = &im->arena,
-                        .sensors.arena = &im->arena,
-                        .attributes.arena = &im->arena,
-                        .units.arena = &im->arena,
-                        .explanations.arena = &im->arena,
-                        .options = &(struct names){.arena = &im->arena},
-                        .said.arena = &im->arena};
-        char *text = import_read(im, path);
+        struct pcm_importer p = {.im = im,
+                                 .location = {path, 0},
+                                 .resources.arena = &im->arena,
+                                 .sensors.arena = &im->arena,
+                                 .attributes.arena = &im->arena,
+                                 .units.arena = &im->arena,
+                                 .skip_reasons.arena = &im->arena,
+                                 .options = &(struct arena_map){.arena = &im->arena},
+                                 .added_relations.arena = &im->arena};
+        char *text = import_read_file(im, path);
 
-        const char *corosync = take_words(&p, count, word);
+        const char *corosync = classify_input_files(&p, count, word);
         if (corosync)
                 p.corosync = pcm_read_corosync(im, corosync, &p.quorum_device);
         if (im->failed)
                 return;
-        p.root = directive_new(im, NULL, p.at, 0, NULL);
+        p.root = directive_new(im, NULL, p.location, 0, NULL);
         if (text[strspn(text, " \t\n")] == '<')
-                pcm_read_xml(im, path, text, p.root);
+                pcm_parse_xml(im, path, text, p.root);
         else
-                pcm_read_crm(im, path, text, p.root);
+                pcm_parse_crm(im, path, text, p.root);
         if (im->failed)
                 return;
-        item_section(im, NULL, "cluster", "ha");
+        import_add_section(im, NULL, "cluster", "ha");
         pcm_expand_definitions(&p);
         collect_nodes(&p);
         collect_units(&p);
@@ -459,33 +473,35 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                 return;
         pcm_read_states(&p);
         pcm_expand_locations(&p);
-        p.opt_in = pcm_is_false(pcm_property(&p, "symmetric-cluster"));
-        pcm_link_units(&p);
+        p.opt_in = pcm_is_false(pcm_cluster_property(&p, "symmetric-cluster"));
+        pcm_build_constraint_graph(&p);
         pcm_collect_sensors(&p);
-        pcm_capacities(&p);
-        pcm_locations(&p);
+        pcm_convert_capacities(&p);
+        pcm_compute_location_scores(&p);
         pcm_block_dependents(&p);
-        pcm_schedule(&p);
-        pcm_assign_disks(&p);
-        pcm_fences(&p);
-        draft_units(&p);
-        pcm_constraints(&p);
-        pcm_draft_priorities(&p);
-        pcm_report_ties(&p);
+        pcm_compute_node_lists(&p);
+        pcm_assign_drbd_disks(&p);
+        pcm_convert_fencing(&p);
+        convert_units(&p);
+        pcm_convert_constraints(&p);
+        pcm_convert_priorities(&p);
+        pcm_report_score_ties(&p);
         if (!p.unit)
-                remark(im, REMARK_WRITE, p.at, item_section(im, NULL, "group", "NAME"),
-                       "add a group to the new configuration: the Pacemaker configuration defines no "
-                       "resources");
-        /* Audit first. pcm_draft_conditions() below adds banned nodes back to the `nodes` lists and excludes
+                import_add_remark(
+                        im, REMARK_NEEDS_EDIT, p.location, import_add_section(im, NULL, "group", "NAME"),
+                        "add a group to the new configuration: the Pacemaker configuration defines no "
+                        "resources");
+        /* Audit first. pcm_convert_conditions() below adds banned nodes back to the `nodes` lists and excludes
          * them with `require` instead, and the audit would mistake that for a lost ban. */
-        pcm_audit(&p);
+        pcm_audit_import(&p);
         for (const struct pcm_unit *u = p.unit; u; u = u->next)
-                if (u->item && !u->user)
-                        pcm_draft_conditions(&p, u);
+                if (u->item && !u->merged_into)
+                        pcm_convert_conditions(&p, u);
         pcm_report_options(&p);
-        use_known_elements(&p);
-        directive_report(im, p.root, reasons);
-        remark(im, REMARK_OTHER, (struct place){path, 0}, NULL,
-               "the timeouts of corosync.conf are not imported; haven declares a node offline after half a "
-               "second without heartbeats (to change this failure timeout, set 'dead' in the cluster section)");
+        mark_known_elements_used(&p);
+        directive_report_unused(im, p.root, skip_reasons);
+        import_add_remark(
+                im, REMARK_CHANGED, (struct input_location){path, 0}, NULL,
+                "the timeouts of corosync.conf are not imported; haven declares a node offline after half a "
+                "second without heartbeats (to change this failure timeout, set 'dead' in the cluster section)");
 }

@@ -9,47 +9,48 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATTERN_MAX   200
-#define CONDITION_MAX 100
-#define NESTING_MAX   8
-#define PLAIN         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define PATTERN_MAX      200
+#define CONDITION_MAX    100
+#define NESTING_MAX      8
+#define PLAIN_NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
-static bool has(const struct directive *e, const char *attribute, const char *value)
+static bool attribute_equals(const struct directive *e, const char *attribute, const char *value)
 {
-        return strcmp(element_get(e, attribute), value) == 0;
+        return strcmp(element_attribute(e, attribute), value) == 0;
 }
 
-static const char *stored_attribute(const struct pcm *p, int node, const char *name)
+static const char *configured_node_attribute(const struct pcm_importer *p, int node, const char *name)
 {
         return element_parameter(p->node_element[node], name);
 }
 
-static bool is_conditional(const struct directive *node, const char *name)
+static bool is_conditional_attribute(const struct directive *node, const char *name)
 {
         for (const struct directive *set = node ? node->first : NULL; set; set = set->next)
                 for (const struct directive *pair = element_has_rule(set) ? set->first : NULL; pair;
                      pair = pair->next)
-                        if (has(pair, "name", name))
+                        if (attribute_equals(pair, "name", name))
                                 return true;
         return false;
 }
 
 /* Gets the value of a node attribute. Returns false if the value is unknown, either because it depends on a
  * rule, or because no node has the attribute and a program might set it at run time. */
-static bool find_attribute(const struct pcm *p, int node, const char *name, const char **ret_value)
+static bool find_node_attribute(const struct pcm_importer *p, int node, const char *name,
+                                const char **ret_value)
 {
         *ret_value = strcmp(name, "#uname") == 0  ? p->uname[node]
-                     : strcmp(name, "#id") == 0   ? element_get(p->node_element[node], "id")
+                     : strcmp(name, "#id") == 0   ? element_attribute(p->node_element[node], "id")
                      : strcmp(name, "#kind") == 0 ? "cluster"
-                                                  : names_find(&p->sensors, name);
+                                                  : arena_map_get(&p->sensors, name);
         if (*ret_value)
                 return true;
         for (int n = 0; n < p->node_count; n++)
-                if (is_conditional(p->node_element[n], name))
+                if (is_conditional_attribute(p->node_element[n], name))
                         return false;
-        *ret_value = stored_attribute(p, node, name);
+        *ret_value = configured_node_attribute(p, node, name);
         for (int n = 0; n < p->node_count; n++)
-                if (stored_attribute(p, n, name))
+                if (configured_node_attribute(p, n, name))
                         return true;
         return false;
 }
@@ -58,7 +59,7 @@ static bool find_attribute(const struct pcm *p, int node, const char *name, cons
  * not numbers are compared as strings. */
 static double compare_numbers(const struct directive *x, const char *a, const char *b)
 {
-        bool integer = has(x, "type", "integer");
+        bool integer = attribute_equals(x, "type", "integer");
         char *end_a, *end_b;
         double first = integer ? (double)strtoll(a, &end_a, 10) : strtod(a, &end_a),
                second = integer ? (double)strtoll(b, &end_b, 10) : strtod(b, &end_b);
@@ -66,39 +67,40 @@ static double compare_numbers(const struct directive *x, const char *a, const ch
         return end_a == a || end_b == b ? (double)strcasecmp(a, b) : first - second;
 }
 
-static int expression_matches(const struct pcm *p, const struct directive *x, int node)
+static int expression_matches(const struct pcm_importer *p, const struct directive *x, int node)
 {
         /* The index is a bit mask of the accepted results: 1 for less, 2 for equal, 4 for greater. */
         static const char *const operations[] = {"", "lt", "eq", "lte", "gt", "ne", "gte"};
-        const char *value, *wanted = element_get(x, "value");
+        const char *value, *wanted = element_attribute(x, "value");
         size_t accepts = 1;
 
-        if (!(has(x, "value-source", "") || has(x, "value-source", "literal")) ||
-            !find_attribute(p, node, element_get(x, "attribute"), &value))
+        if (!(attribute_equals(x, "value-source", "") || attribute_equals(x, "value-source", "literal")) ||
+            !find_node_attribute(p, node, element_attribute(x, "attribute"), &value))
                 return -1;
-        if (has(x, "operation", "defined") || has(x, "operation", "not_defined"))
-                return (value != NULL) == has(x, "operation", "defined");
-        while (accepts < COUNT(operations) && !has(x, "operation", operations[accepts]))
+        if (attribute_equals(x, "operation", "defined") || attribute_equals(x, "operation", "not_defined"))
+                return (value != NULL) == attribute_equals(x, "operation", "defined");
+        while (accepts < ARRAY_SIZE(operations) && !attribute_equals(x, "operation", operations[accepts]))
                 accepts++;
-        if (accepts == COUNT(operations) || has(x, "type", "version"))
+        if (accepts == ARRAY_SIZE(operations) || attribute_equals(x, "type", "version"))
                 return -1;
         if (!value)
-                return has(x, "operation", "ne");
-        bool text = has(x, "type", "") ? has(x, "operation", "eq") || has(x, "operation", "ne")
-                                       : has(x, "type", "string");
+                return attribute_equals(x, "operation", "ne");
+        bool text = attribute_equals(x, "type", "")
+                            ? attribute_equals(x, "operation", "eq") || attribute_equals(x, "operation", "ne")
+                            : attribute_equals(x, "type", "string");
         double difference = text ? (double)strcasecmp(value, wanted) : compare_numbers(x, value, wanted);
         return (accepts & (difference < 0 ? 1 : difference > 0 ? 4 : 2)) != 0;
 }
 
-static int rule_matches(const struct pcm *p, const struct directive *rule, int node, int depth)
+static int rule_matches(const struct pcm_importer *p, const struct directive *rule, int node, int depth)
 {
-        int decisive = has(rule, "boolean-op", "or"), result = !decisive;
+        int decisive = attribute_equals(rule, "boolean-op", "or"), result = !decisive;
 
-        if (!element_is(rule, "rule") || !rule->first || depth > NESTING_MAX)
+        if (!element_has_name(rule, "rule") || !rule->first || depth > NESTING_MAX)
                 return -1;
         for (const struct directive *x = rule->first; x; x = x->next) {
-                int matches = element_is(x, "expression") ? expression_matches(p, x, node)
-                                                          : rule_matches(p, x, node, depth + 1);
+                int matches = element_has_name(x, "expression") ? expression_matches(p, x, node)
+                                                                : rule_matches(p, x, node, depth + 1);
                 if (matches == decisive)
                         return decisive;
                 result = matches < 0 ? -1 : result;
@@ -106,21 +108,23 @@ static int rule_matches(const struct pcm *p, const struct directive *rule, int n
         return result;
 }
 
-int pcm_rule_matches(const struct pcm *p, const struct directive *rule, int node, double *ret_score)
+int pcm_rule_matches(const struct pcm_importer *p, const struct directive *rule, int node, double *ret_score)
 {
-        const char *name = element_get(rule, "score-attribute"), *score = element_get(rule, "score");
+        const char *name = element_attribute(rule, "score-attribute"),
+                   *score = element_attribute(rule, "score");
 
-        *ret_score = pcm_score(score);
-        if (*name && !find_attribute(p, node, name, &score))
+        *ret_score = pcm_parse_score(score);
+        if (*name && !find_node_attribute(p, node, name, &score))
                 return -1;
-        *ret_score = pcm_score(score ? score : "-INFINITY");
+        *ret_score = pcm_parse_score(score ? score : "-INFINITY");
         return rule_matches(p, rule, node, 0);
 }
 
-bool pcm_rule_tests_sensor(const struct pcm *p, struct directive *rule)
+bool pcm_rule_tests_sensor(const struct pcm_importer *p, struct directive *rule)
 {
         for (struct directive *x = rule; x; x = element_next(rule, x))
-                if (names_find(&p->sensors, element_get(x, x == rule ? "score-attribute" : "attribute")))
+                if (arena_map_get(&p->sensors,
+                                  element_attribute(x, x == rule ? "score-attribute" : "attribute")))
                         return true;
         return false;
 }
@@ -139,73 +143,78 @@ int pcm_pattern_matches(const char *pattern, const char *text)
         return matches;
 }
 
-int pcm_level_matches(const struct pcm *p, const struct directive *level, int node)
+int pcm_level_matches(const struct pcm_importer *p, const struct directive *level, int node)
 {
-        const char *target = element_get(level, "target"), *name = element_get(level, "target-attribute"),
-                   *value;
+        const char *target = element_attribute(level, "target"),
+                   *name = element_attribute(level, "target-attribute"), *value;
 
         if (*target)
                 return strcasecmp(target, p->uname[node]) == 0;
         if (!*name)
-                return pcm_pattern_matches(element_get(level, "target-pattern"), p->uname[node]);
-        if (!find_attribute(p, node, name, &value))
+                return pcm_pattern_matches(element_attribute(level, "target-pattern"), p->uname[node]);
+        if (!find_node_attribute(p, node, name, &value))
                 return -1;
-        return value && has(level, "target-value", value);
+        return value && attribute_equals(level, "target-value", value);
 }
 
 int pcm_level_rank(const struct directive *level)
 {
-        return *element_get(level, "target") ? 3 : *element_get(level, "target-attribute") ? 1 : 2;
+        return *element_attribute(level, "target")             ? 3
+               : *element_attribute(level, "target-attribute") ? 1
+                                                               : 2;
 }
 
 /* --- 'attributes', 'require' and 'prefer' --- */
 
-static bool is_plain(const char *text)
+static bool is_plain_name(const char *text)
 {
-        return *text && !text[strspn(text, PLAIN)] && strlen(text) < CONDITION_MAX / 2;
+        return *text && !text[strspn(text, PLAIN_NAME_CHARS)] && strlen(text) < CONDITION_MAX / 2;
 }
 
-const char *pcm_rule_condition(const struct pcm *p, const struct directive *rule, bool negated)
+const char *pcm_rule_to_condition(const struct pcm_importer *p, const struct directive *rule, bool negated)
 {
         const struct directive *x = rule->first;
-        const char *name = element_get(x, "attribute"), *wanted = element_get(x, "value");
+        const char *name = element_attribute(x, "attribute"), *wanted = element_attribute(x, "value");
         bool stored = false;
 
-        if (!x || x->next || !is_plain(name) || secret_is_named(name) || names_find(&p->sensors, name) ||
-            *element_get(rule, "score-attribute") || !(has(x, "type", "") || has(x, "type", "string")))
+        if (!x || x->next || !is_plain_name(name) || secret_is_sensitive_name(name) ||
+            arena_map_get(&p->sensors, name) || *element_attribute(rule, "score-attribute") ||
+            !(attribute_equals(x, "type", "") || attribute_equals(x, "type", "string")))
                 return NULL;
         for (int n = 0; n < p->node_count; n++) {
-                const char *value = stored_attribute(p, n, name);
+                const char *value = configured_node_attribute(p, n, name);
                 /* Give up if a value matches only when case is ignored, as Pacemaker does. haven compares
                  * exactly. */
                 if (value &&
-                    (!is_plain(value) || (strcasecmp(value, wanted) == 0 && strcmp(value, wanted) != 0)))
+                    (!is_plain_name(value) || (strcasecmp(value, wanted) == 0 && strcmp(value, wanted) != 0)))
                         return NULL;
                 stored |= value != NULL;
         }
         if (!stored || expression_matches(p, x, 0) < 0)
                 return NULL;
-        if (has(x, "operation", negated ? "not_defined" : "defined"))
+        if (attribute_equals(x, "operation", negated ? "not_defined" : "defined"))
                 return name;
-        if (!is_plain(wanted) || !(has(x, "operation", "eq") || has(x, "operation", "ne")))
+        if (!is_plain_name(wanted) ||
+            !(attribute_equals(x, "operation", "eq") || attribute_equals(x, "operation", "ne")))
                 return NULL;
         return arena_format(&p->im->arena, "%s%s%s", name,
-                            has(x, "operation", "eq") != negated ? "=" : "!=", wanted);
+                            attribute_equals(x, "operation", "eq") != negated ? "=" : "!=", wanted);
 }
 
-void pcm_draft_condition(struct pcm *p, struct item *group, const char *word, const char *condition)
+void pcm_add_condition(struct pcm_importer *p, struct import_item *group, const char *word,
+                       const char *condition)
 {
-        const char *name = arena_text(&p->im->arena, condition, strspn(condition, PLAIN));
+        const char *name = arena_strndup(&p->im->arena, condition, strspn(condition, PLAIN_NAME_CHARS));
 
-        if (!item_has(group, word, condition))
-                pcm_group_set(p, group, word, condition, true);
-        if (names_find(&p->attributes, name))
+        if (!import_has_value(group, word, condition))
+                pcm_add_group_setting(p, group, word, condition, true);
+        if (arena_map_get(&p->attributes, name))
                 return;
-        names_put(&p->attributes, name, group);
+        arena_map_put(&p->attributes, name, group);
         for (int n = 0; n < p->node_count; n++)
-                if (stored_attribute(p, n, name))
-                        pcm_group_set(
-                                p, p->node_item[n], "attributes",
-                                arena_format(&p->im->arena, "%s=%s", name, stored_attribute(p, n, name)),
-                                true);
+                if (configured_node_attribute(p, n, name))
+                        pcm_add_group_setting(p, p->node_item[n], "attributes",
+                                              arena_format(&p->im->arena, "%s=%s", name,
+                                                           configured_node_attribute(p, n, name)),
+                                              true);
 }

@@ -13,52 +13,54 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define UNITS_MAX       (4 * GROUPS_MAX)
-#define PROMOTION_SCORE 100 /* promotion score that the agent is assumed to set on every node */
-#define NEVER           (-(double)PCM_INFINITY)
+#define UNITS_MAX            (4 * GROUPS_MAX)
+#define PROMOTION_SCORE      100 /* promotion score that the agent is assumed to set on every node */
+#define SCORE_MINUS_INFINITY (-(double)PCM_INFINITY)
 
 /* The placement of one unit in one simulated situation. */
-struct seat {
-        unsigned runs;       /* bit N: the unit has an instance on node N */
-        int active;          /* node of the only or the promoted instance; -1 if none */
-        int rank[NODES_MAX]; /* the number of the instance on each node */
+struct unit_placement {
+        unsigned running_on;            /* bit N: the unit has an instance on node N */
+        int active;                     /* node of the only or the promoted instance; -1 if none */
+        int instance_number[NODES_MAX]; /* the number of the instance on each node */
         double weight[NODES_MAX];
         /* An idle unit is stopped or colocated with a stopped unit, so it occupies no node. */
-        bool begun, idle;
+        bool visited, idle;
 };
 
 /* One simulated placement of all units, for a given set of available nodes. */
-struct round {
-        struct pcm *p;
+struct scheduler_run {
+        struct pcm_importer *importer;
         unsigned absent; /* bit N: node N is offline or in standby */
         /* previous placement, indexed by unit position; NULL if nothing runs yet */
-        const struct seat *before;
-        struct seat *seat;
+        const struct unit_placement *previous;
+        struct unit_placement *placement;
         int count[NODES_MAX];
-        long long room[NODES_MAX];
+        long long free_capacity[NODES_MAX];
 };
 
-static double add(double a, double b)
+static double add_scores(double a, double b)
 {
-        if (a <= NEVER || b <= NEVER)
-                return NEVER;
-        return a >= PCM_INFINITY || b >= PCM_INFINITY ? PCM_INFINITY : fmax(NEVER, fmin(a + b, PCM_INFINITY));
+        if (a <= SCORE_MINUS_INFINITY || b <= SCORE_MINUS_INFINITY)
+                return SCORE_MINUS_INFINITY;
+        return a >= PCM_INFINITY || b >= PCM_INFINITY ? PCM_INFINITY
+                                                      : fmax(SCORE_MINUS_INFINITY, fmin(a + b, PCM_INFINITY));
 }
 
-static int current(const struct round *r, const struct pcm_unit *u)
+static int current_node(const struct scheduler_run *r, const struct pcm_unit *u)
 {
-        return r->before ? r->before[u->position].active : -1;
+        return r->previous ? r->previous[u->position].active : -1;
 }
 
-static double own_score(const struct round *r, const struct pcm_unit *u, int node)
+static double base_node_score(const struct scheduler_run *r, const struct pcm_unit *u, int node)
 {
-        return r->absent & 1U << node ? NEVER
-                                      : add(u->score[node], node == current(r, u) ? u->stickiness : 0);
+        return r->absent & 1U << node
+                       ? SCORE_MINUS_INFINITY
+                       : add_scores(u->score[node], node == current_node(r, u) ? u->stickiness : 0);
 }
 
-static bool any_usable(const struct round *r, const double *weight)
+static bool has_usable_node(const struct scheduler_run *r, const double *weight)
 {
-        for (int n = 0; n < r->p->node_count; n++)
+        for (int n = 0; n < r->importer->node_count; n++)
                 if (weight[n] >= 0)
                         return true;
         return false;
@@ -67,149 +69,157 @@ static bool any_usable(const struct round *r, const double *weight)
 /* Adds to `weight`, for each node, the scores of the units that are colocated with `u`, directly or
  * indirectly. `root` is the unit that is being placed. A unit is skipped if its scores would leave no usable
  * node. */
-static void merge_dependents(struct round *r, struct pcm_unit *root, struct pcm_unit *u, double sign,
-                             double *weight)
+static void merge_dependent_scores(struct scheduler_run *r, struct pcm_unit *root, struct pcm_unit *u,
+                                   double sign, double *weight)
 {
-        u->visit = r->p->visit;
+        u->visit_id = r->importer->visit_id;
         for (const struct pcm_colocation *c = u->dependents; c; c = c->next_dependent) {
-                double factor = sign * add(c->score, 0) / PCM_INFINITY, work[NODES_MAX];
-                if (c->dependent->visit == r->p->visit || c->on_replica || c->dependent->stopped)
+                double factor = sign * add_scores(c->score, 0) / PCM_INFINITY, work[NODES_MAX];
+                if (c->dependent->visit_id == r->importer->visit_id || c->with_unpromoted ||
+                    c->dependent->stopped)
                         continue;
-                for (int n = 0; n < r->p->node_count; n++) {
-                        double score = own_score(r, c->dependent, n), part = factor * score;
+                for (int n = 0; n < r->importer->node_count; n++) {
+                        double score = base_node_score(r, c->dependent, n), part = factor * score;
                         part = part != 0 && fabs(part) < 1 ? copysign(1, factor) : round(part);
-                        work[n] = factor < 0 && score < 0 ? weight[n] : add(weight[n], part);
-                        if ((root->promoted || root->everywhere) && work[n] < 0 && weight[n] >= 0)
+                        work[n] = factor < 0 && score < 0 ? weight[n] : add_scores(weight[n], part);
+                        if ((root->promotable || root->everywhere) && work[n] < 0 && weight[n] >= 0)
                                 work[n] = weight[n] > 0; /* A dependent never keeps a clone off a node. */
                 }
-                if (!any_usable(r, work))
+                if (!has_usable_node(r, work))
                         continue;
-                memcpy(weight, work, (size_t)r->p->node_count * sizeof(*work));
-                root->sticky |= c->dependent->stickiness > 0;
-                merge_dependents(r, root, c->dependent, factor < 0 ? -1 : 1, weight);
+                memcpy(weight, work, (size_t)r->importer->node_count * sizeof(*work));
+                root->has_sticky_dependent |= c->dependent->stickiness > 0;
+                merge_dependent_scores(r, root, c->dependent, factor < 0 ? -1 : 1, weight);
         }
 }
 
-static void apply_colocation(const struct round *r, const struct pcm_colocation *c, double *weight)
+static void apply_colocation(const struct scheduler_run *r, const struct pcm_colocation *c, double *weight)
 {
-        const struct seat *other = &r->seat[c->primary->position];
+        const struct unit_placement *other = &r->placement[c->primary->position];
         unsigned active = other->active < 0 ? 0 : 1U << other->active;
-        unsigned nodes = c->on_replica ? other->runs & ~active : c->on_promoted ? active : other->runs;
+        unsigned nodes = c->with_unpromoted ? other->running_on & ~active
+                         : c->with_promoted ? active
+                                            : other->running_on;
         double work[NODES_MAX];
 
-        for (int n = 0; n < r->p->node_count; n++)
+        for (int n = 0; n < r->importer->node_count; n++)
                 if (c->score == INFINITY)
-                        work[n] = nodes & 1U << n ? weight[n] : NEVER;
+                        work[n] = nodes & 1U << n ? weight[n] : SCORE_MINUS_INFINITY;
                 else
-                        work[n] = nodes & 1U << n ? add(weight[n], c->score) : weight[n];
-        if (isinf(c->score) || any_usable(r, work))
-                memcpy(weight, work, (size_t)r->p->node_count * sizeof(*work));
+                        work[n] = nodes & 1U << n ? add_scores(weight[n], c->score) : weight[n];
+        if (isinf(c->score) || has_usable_node(r, work))
+                memcpy(weight, work, (size_t)r->importer->node_count * sizeof(*work));
 }
 
-static bool is_better(const struct round *r, const double *weight, int stay, int a, int b)
+static bool is_better_node(const struct scheduler_run *r, const double *weight, int stay, int a, int b)
 {
         if (weight[a] != weight[b])
                 return weight[a] > weight[b];
         if (a == stay || b == stay)
                 return a == stay;
-        if (r->p->strategy == PCM_BALANCED && r->room[a] != r->room[b])
-                return r->room[a] > r->room[b];
-        if (r->p->strategy != PCM_MINIMAL && r->count[a] != r->count[b])
+        if (r->importer->strategy == PCM_STRATEGY_BALANCED && r->free_capacity[a] != r->free_capacity[b])
+                return r->free_capacity[a] > r->free_capacity[b];
+        if (r->importer->strategy != PCM_STRATEGY_MINIMAL && r->count[a] != r->count[b])
                 return r->count[a] < r->count[b];
-        return strcmp(r->p->uname[a], r->p->uname[b]) < 0;
+        return strcmp(r->importer->uname[a], r->importer->uname[b]) < 0;
 }
 
 /* Places one more instance of the unit on the best node in the bit mask `among`. Returns that node, or -1 if
  * none is usable. */
-static int place_instance(struct round *r, const struct pcm_unit *u, unsigned among)
+static int place_instance(struct scheduler_run *r, const struct pcm_unit *u, unsigned among)
 {
-        struct seat *s = &r->seat[u->position];
+        struct unit_placement *s = &r->placement[u->position];
         int best = -1;
 
-        for (int n = 0; n < r->p->node_count; n++)
-                if (among & ~s->runs & 1U << n && s->weight[n] >= 0 && u->load <= r->room[n] &&
-                    (best < 0 || is_better(r, s->weight, current(r, u), n, best)))
+        for (int n = 0; n < r->importer->node_count; n++)
+                if (among & ~s->running_on & 1U << n && s->weight[n] >= 0 && u->load <= r->free_capacity[n] &&
+                    (best < 0 || is_better_node(r, s->weight, current_node(r, u), n, best)))
                         best = n;
         if (best < 0)
                 return -1;
-        s->rank[best] = r->before && r->before[u->position].runs & 1U << best
-                                ? r->before[u->position].rank[best]
-                                : (r->before ? NODES_MAX : 0) + __builtin_popcount(s->runs);
-        s->runs |= 1U << best;
-        r->count[best] += s->idle ? 0 : u->size;
-        r->room[best] -= s->idle ? 0 : u->load;
+        s->instance_number[best] =
+                r->previous && r->previous[u->position].running_on & 1U << best
+                        ? r->previous[u->position].instance_number[best]
+                        : (r->previous ? NODES_MAX : 0) + __builtin_popcount(s->running_on);
+        s->running_on |= 1U << best;
+        r->count[best] += s->idle ? 0 : u->active_members;
+        r->free_capacity[best] -= s->idle ? 0 : u->load;
         return best;
 }
 
-static void promote(struct round *r, struct pcm_unit *u)
+static void choose_promoted_node(struct scheduler_run *r, struct pcm_unit *u)
 {
-        struct seat *s = &r->seat[u->position];
+        struct unit_placement *s = &r->placement[u->position];
 
         for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
-                if (c->of_promoted)
+                if (c->dependent_promoted)
                         apply_colocation(r, c, s->weight);
-        for (int n = 0; n < r->p->node_count; n++) {
+        for (int n = 0; n < r->importer->node_count; n++) {
                 int best = s->active;
-                if (!(s->runs & 1U << n) || s->weight[n] < 0)
+                if (!(s->running_on & 1U << n) || s->weight[n] < 0)
                         continue;
                 if (best < 0 || s->weight[n] > s->weight[best] ||
-                    (s->weight[n] == s->weight[best] && best != current(r, u) &&
-                     (n == current(r, u) || s->rank[n] < s->rank[best])))
+                    (s->weight[n] == s->weight[best] && best != current_node(r, u) &&
+                     (n == current_node(r, u) || s->instance_number[n] < s->instance_number[best])))
                         s->active = n;
         }
 }
 
-static void assign(struct round *r, struct pcm_unit *u)
+static void place_unit(struct scheduler_run *r, struct pcm_unit *u)
 {
-        struct seat *s = &r->seat[u->position];
+        struct unit_placement *s = &r->placement[u->position];
 
-        if (s->begun)
+        if (s->visited)
                 return;
-        *s = (struct seat){.begun = true, .active = -1, .idle = u->stopped || u->unmanaged};
-        for (int n = 0; n < r->p->node_count; n++)
-                s->weight[n] = u->promoted && !(r->absent & 1U << n) ? add(u->score[n], PROMOTION_SCORE)
-                                                                     : own_score(r, u, n);
+        *s = (struct unit_placement){.visited = true, .active = -1, .idle = u->stopped || u->unmanaged};
+        for (int n = 0; n < r->importer->node_count; n++)
+                s->weight[n] = u->promotable && !(r->absent & 1U << n)
+                                       ? add_scores(u->score[n], PROMOTION_SCORE)
+                                       : base_node_score(r, u, n);
         for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
-                assign(r, c->primary);
-                s->idle |= c->score == INFINITY && r->seat[c->primary->position].idle;
-                if (!c->of_promoted && (c->score == INFINITY || !r->seat[c->primary->position].idle))
+                place_unit(r, c->primary);
+                s->idle |= c->score == INFINITY && r->placement[c->primary->position].idle;
+                if (!c->dependent_promoted &&
+                    (c->score == INFINITY || !r->placement[c->primary->position].idle))
                         apply_colocation(r, c, s->weight);
         }
-        r->p->visit++;
-        merge_dependents(r, u, u, 1, s->weight);
-        if (!u->promoted && !u->everywhere) {
+        r->importer->visit_id++;
+        merge_dependent_scores(r, u, u, 1, s->weight);
+        if (!u->promotable && !u->everywhere) {
                 s->active = place_instance(r, u, ~0U);
                 return;
         }
-        unsigned running = r->before ? r->before[u->position].runs : 0;
-        for (int i = 0; i < u->copies; i++)
+        unsigned running = r->previous ? r->previous[u->position].running_on : 0;
+        for (int i = 0; i < u->clone_max; i++)
                 if (place_instance(r, u, running) < 0)
                         place_instance(r, u, ~0U);
-        if (u->promoted)
-                promote(r, u);
+        if (u->promotable)
+                choose_promoted_node(r, u);
 }
 
-static const struct seat *play(struct pcm *p, struct pcm_unit *const *unit, int count,
-                               const struct seat *before, unsigned absent)
+static const struct unit_placement *simulate_placement(struct pcm_importer *p, struct pcm_unit *const *unit,
+                                                       int count, const struct unit_placement *before,
+                                                       unsigned absent)
 {
-        struct round r = {p,   absent, before, arena_new(&p->im->arena, (size_t)count * sizeof(*r.seat)),
-                          {0}, {0}};
+        struct scheduler_run r = {p,      absent,
+                                  before, arena_alloc(&p->im->arena, (size_t)count * sizeof(*r.placement)),
+                                  {0},    {0}};
 
-        memcpy(r.room, p->capacity, sizeof(r.room));
+        memcpy(r.free_capacity, p->capacity, sizeof(r.free_capacity));
         /* Place the running resources that have stickiness first, so that they keep their share of the
          * capacity. */
-        for (int i = 0; i < count && p->measure; i++)
-                if (unit[i]->stickiness > 0 && current(&r, unit[i]) >= 0 &&
-                    !(absent & 1U << current(&r, unit[i])))
-                        assign(&r, unit[i]);
+        for (int i = 0; i < count && p->load_attribute; i++)
+                if (unit[i]->stickiness > 0 && current_node(&r, unit[i]) >= 0 &&
+                    !(absent & 1U << current_node(&r, unit[i])))
+                        place_unit(&r, unit[i]);
         for (int i = 0; i < count; i++)
-                assign(&r, unit[i]);
-        return r.seat;
+                place_unit(&r, unit[i]);
+        return r.placement;
 }
 
 /* --- from the outcomes to a list of nodes --- */
 
-static void append(struct pcm_unit *u, int node)
+static void append_node(struct pcm_unit *u, int node)
 {
         for (int i = 0; i < u->node_count; i++)
                 if (u->node[i] == node)
@@ -220,52 +230,54 @@ static void append(struct pcm_unit *u, int node)
 
 /* Appends the nodes in the bit mask `among` by descending weight. Nodes with equal weights stay in file
  * order. */
-static void append_by_weight(const struct pcm *p, struct pcm_unit *u, const double *weight, unsigned among)
+static void append_nodes_by_weight(const struct pcm_importer *p, struct pcm_unit *u, const double *weight,
+                                   unsigned among)
 {
         for (among &= (1U << p->node_count) - 1; among;) {
                 int best = __builtin_ctz(among);
                 for (int n = 0; n < p->node_count; n++)
                         best = among & 1U << n && weight[n] > weight[best] ? n : best;
-                append(u, best);
+                append_node(u, best);
                 among &= ~(1U << best);
         }
 }
 
 /* Builds the unit's node list from the predicted placements. Pacemaker does not use a node whose total score
  * is negative, even if that score is finite. */
-static void list_nodes(const struct pcm *p, struct pcm_unit *u, const struct seat *healthy,
-                       const struct seat *const *without)
+static void build_node_list(const struct pcm_importer *p, struct pcm_unit *u,
+                            const struct unit_placement *healthy, const struct unit_placement *const *without)
 {
-        const struct seat *s = &healthy[u->position];
+        const struct unit_placement *s = &healthy[u->position];
         unsigned usable = 0, spare = 0;
 
         for (int n = 0; n < p->node_count; n++) {
                 usable |= u->score[n] >= 0 ? 1U << n : 0;
-                spare |= without[n][u->position].runs;
+                spare |= without[n][u->position].running_on;
         }
-        append(u, s->active);
+        append_node(u, s->active);
         if (s->active >= 0)
-                append(u, without[s->active][u->position].active);
-        append_by_weight(p, u, s->weight, s->runs);
-        if (u->everywhere || u->promoted)
-                append_by_weight(p, u, s->weight, spare);
-        append_by_weight(p, u, s->weight, usable | spare);
+                append_node(u, without[s->active][u->position].active);
+        append_nodes_by_weight(p, u, s->weight, s->running_on);
+        if (u->everywhere || u->promotable)
+                append_nodes_by_weight(p, u, s->weight, spare);
+        append_nodes_by_weight(p, u, s->weight, usable | spare);
 }
 
 /* Sets `u->deviation` to describe the first predicted behavior of Pacemaker that an ordered list of nodes
  * cannot reproduce. `healthy` is the placement with all nodes online, and without[n] is the placement after
  * node n has failed. */
-static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct seat *healthy,
-                           const struct seat *const *without, unsigned standby)
+static void find_placement_deviation(const struct pcm_importer *p, struct pcm_unit *u,
+                                     const struct unit_placement *healthy,
+                                     const struct unit_placement *const *without, unsigned standby)
 {
-        const struct seat *s = &healthy[u->position];
+        const struct unit_placement *s = &healthy[u->position];
         int usable = 0;
 
         for (int i = 0; i < u->node_count; i++)
                 usable += !(standby & 1U << u->node[i]);
         if (!usable)
                 return;
-        if (u->everywhere ? !s->runs : s->active < 0) {
+        if (u->everywhere ? !s->running_on : s->active < 0) {
                 u->deviation = "Pacemaker would find no node for the resource even with all nodes online";
                 return;
         }
@@ -290,16 +302,16 @@ static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct
         }
 }
 
-static bool has_tie(const struct pcm_unit *u, const struct seat *s)
+static bool has_equal_weights(const struct pcm_unit *u, const struct unit_placement *s)
 {
-        for (int i = 0; i < u->node_count && (!u->everywhere || u->copies < u->node_count); i++)
+        for (int i = 0; i < u->node_count && (!u->everywhere || u->clone_max < u->node_count); i++)
                 for (int k = 0; k < i; k++)
                         if (s->weight[u->node[i]] >= 0 && s->weight[u->node[i]] == s->weight[u->node[k]])
                                 return true;
         return false;
 }
 
-static int by_priority(const void *a, const void *b)
+static int compare_by_priority(const void *a, const void *b)
 {
         const struct pcm_unit *x = *(struct pcm_unit *const *)a, *y = *(struct pcm_unit *const *)b;
 
@@ -307,34 +319,35 @@ static int by_priority(const void *a, const void *b)
 }
 
 /* Computes the node lists of all units as if the nodes in `standby` could run nothing. */
-static void predict(struct pcm *p, struct pcm_unit *const *unit, int count, unsigned standby)
+static void predict_node_lists(struct pcm_importer *p, struct pcm_unit *const *unit, int count,
+                               unsigned standby)
 {
-        const struct seat *cold = play(p, unit, count, NULL, standby),
-                          *healthy = play(p, unit, count, cold, standby);
-        const struct seat *without[NODES_MAX] = {0}, *back[NODES_MAX] = {0};
+        const struct unit_placement *cold = simulate_placement(p, unit, count, NULL, standby),
+                                    *healthy = simulate_placement(p, unit, count, cold, standby);
+        const struct unit_placement *without[NODES_MAX] = {0}, *back[NODES_MAX] = {0};
 
         for (int n = 0; n < p->node_count; n++) {
-                without[n] = play(p, unit, count, healthy, standby | 1U << n);
-                back[n] = play(p, unit, count, without[n], standby);
+                without[n] = simulate_placement(p, unit, count, healthy, standby | 1U << n);
+                back[n] = simulate_placement(p, unit, count, without[n], standby);
         }
         for (struct pcm_unit *u = p->unit; u; u = u->next) {
                 int home = healthy[u->position].active;
-                list_nodes(p, u, healthy, without);
+                build_node_list(p, u, healthy, without);
                 if (!u->deviation && !healthy[u->position].idle)
-                        find_deviation(p, u, healthy, without, standby);
-                u->tied |= has_tie(u, &cold[u->position]) ||
-                           (home >= 0 && has_tie(u, &without[home][u->position]));
-                u->stays |= (u->sticky || u->stickiness > 0) && home >= 0 &&
-                            back[home][u->position].active != home;
+                        find_placement_deviation(p, u, healthy, without, standby);
+                u->has_score_tie |= has_equal_weights(u, &cold[u->position]) ||
+                                    (home >= 0 && has_equal_weights(u, &without[home][u->position]));
+                u->no_failback |= (u->has_sticky_dependent || u->stickiness > 0) && home >= 0 &&
+                                  back[home][u->position].active != home;
         }
 }
 
 /* Adjusts the node lists for the nodes that are in standby. A node in standby keeps the position that it has
  * in the list computed with all nodes online. The remaining positions are filled with the other nodes, in the
  * order that results when the standby nodes are absent. */
-static void predict_standby(struct pcm *p, struct pcm_unit *const *unit, int count)
+static void adjust_for_standby_nodes(struct pcm_importer *p, struct pcm_unit *const *unit, int count)
 {
-        int(*online)[NODES_MAX] = arena_new(&p->im->arena, (size_t)count * sizeof(*online)),
+        int(*online)[NODES_MAX] = arena_alloc(&p->im->arena, (size_t)count * sizeof(*online)),
         length[UNITS_MAX];
 
         for (int i = 0; i < count; i++) {
@@ -342,7 +355,7 @@ static void predict_standby(struct pcm *p, struct pcm_unit *const *unit, int cou
                 length[i] = unit[i]->node_count;
                 unit[i]->node_count = 0;
         }
-        predict(p, unit, count, p->standby);
+        predict_node_lists(p, unit, count, p->standby);
         for (int i = 0; i < count; i++) {
                 struct pcm_unit *u = unit[i];
                 int now[NODES_MAX], left = 0, used = 0;
@@ -351,14 +364,14 @@ static void predict_standby(struct pcm *p, struct pcm_unit *const *unit, int cou
                                 now[left++] = u->node[k];
                 u->node_count = 0;
                 for (int k = 0; k < length[i]; k++)
-                        append(u,
-                               p->standby & 1U << online[i][k] || used == left ? online[i][k] : now[used++]);
+                        append_node(u, p->standby & 1U << online[i][k] || used == left ? online[i][k]
+                                                                                       : now[used++]);
                 while (used < left)
-                        append(u, now[used++]);
+                        append_node(u, now[used++]);
         }
 }
 
-void pcm_schedule(struct pcm *p)
+void pcm_compute_node_lists(struct pcm_importer *p)
 {
         struct pcm_unit *unit[UNITS_MAX] = {0};
         int count = 0;
@@ -368,11 +381,11 @@ void pcm_schedule(struct pcm *p)
                         unit[count - 1] = u;
         if (count > UNITS_MAX) { /* Far more units than haven accepts, so skip the simulation. */
                 for (struct pcm_unit *u = p->unit; u; u = u->next)
-                        append_by_weight(p, u, u->score, ~0U);
+                        append_nodes_by_weight(p, u, u->score, ~0U);
                 return;
         }
-        qsort(unit, (size_t)count, sizeof(struct pcm_unit *), by_priority);
-        predict(p, unit, count, 0);
+        qsort(unit, (size_t)count, sizeof(struct pcm_unit *), compare_by_priority);
+        predict_node_lists(p, unit, count, 0);
         if (p->standby)
-                predict_standby(p, unit, count);
+                adjust_for_standby_nodes(p, unit, count);
 }

@@ -10,22 +10,22 @@
 #define CAPACITY_MAX 1000000
 #define PRIORITY_MAX 1000
 
-static long long amount(struct directive *e, const char *name)
+static long long get_utilization(struct directive *e, const char *name)
 {
-        const char *value = element_value(e, "utilization", name);
+        const char *value = element_nvpair_value(e, "utilization", name);
 
         return value && atoi(value) > 0 ? atoi(value) : 0;
 }
 
-static long long load_of(const struct pcm_unit *u, const char *name)
+static long long compute_unit_load(const struct pcm_unit *u, const char *name)
 {
         long long load = 0;
 
         for (const struct pcm_member *m = u->member; m; m = m->next) {
                 const struct pcm_member *source = m;
-                while (source->parent && !element_value(source->e, "utilization", name))
+                while (source->parent && !element_nvpair_value(source->element, "utilization", name))
                         source = source->parent;
-                load += amount(source->e, name);
+                load += get_utilization(source->element, name);
         }
         return load;
 }
@@ -33,138 +33,146 @@ static long long load_of(const struct pcm_unit *u, const char *name)
 /* Returns how scarce the utilization attribute `name` is: the total load of all units divided by the capacity
  * of the smallest node. If the result is at most 1, everything fits on any node, so the attribute never
  * limits placement. */
-static double pressure(const struct pcm *p, const char *name)
+static double load_to_capacity_ratio(const struct pcm_importer *p, const char *name)
 {
         double load = 0, least = INFINITY;
 
         for (const struct pcm_unit *u = p->unit; u; u = u->next)
-                load += (double)load_of(u, name);
+                load += (double)compute_unit_load(u, name);
         for (int n = 0; n < p->node_count; n++)
-                least = fmin(least, (double)amount(p->node_element[n], name));
+                least = fmin(least, (double)get_utilization(p->node_element[n], name));
         return load / fmax(least, 0.5);
 }
 
-static bool is_in_range(const struct pcm *p, const char *name)
+static bool is_utilization_in_range(const struct pcm_importer *p, const char *name)
 {
         for (const struct pcm_unit *u = p->unit; u; u = u->next)
-                if (load_of(u, name) > LOAD_MAX)
+                if (compute_unit_load(u, name) > LOAD_MAX)
                         return false;
         for (int n = 0; n < p->node_count; n++)
-                if (amount(p->node_element[n], name) > CAPACITY_MAX)
+                if (get_utilization(p->node_element[n], name) > CAPACITY_MAX)
                         return false;
         return true;
 }
 
 /* Chooses the utilization attribute to import. haven supports only one measure of load, so the scarcest one
  * is used. */
-static const char *choose_measure(const struct pcm *p)
+static const char *choose_load_attribute(const struct pcm_importer *p)
 {
-        struct names seen = {.arena = &p->im->arena};
+        struct arena_map seen = {.arena = &p->im->arena};
         const char *measure = NULL;
         double most = 0;
 
         for (struct directive *e = p->root; e && seen.count < GROUPS_MAX; e = element_next(p->root, e)) {
-                const char *name = element_get(e, "name");
-                if (!element_is(e, "nvpair") || !element_is(e->in, "utilization") || names_find(&seen, name))
+                const char *name = element_attribute(e, "name");
+                if (!element_has_name(e, "nvpair") || !element_has_name(e->parent, "utilization") ||
+                    arena_map_get(&seen, name))
                         continue;
-                names_put(&seen, name, e);
-                if (pressure(p, name) > most && is_in_range(p, name)) {
-                        most = pressure(p, name);
+                arena_map_put(&seen, name, e);
+                if (load_to_capacity_ratio(p, name) > most && is_utilization_in_range(p, name)) {
+                        most = load_to_capacity_ratio(p, name);
                         measure = name;
                 }
         }
         return measure;
 }
 
-void pcm_capacities(struct pcm *p)
+void pcm_convert_capacities(struct pcm_importer *p)
 {
-        const char *strategy = pcm_property(p, "placement-strategy");
+        const char *strategy = pcm_cluster_property(p, "placement-strategy");
 
-        p->strategy = !strategy || strcmp(strategy, "default") == 0 ? PCM_DEFAULT
-                      : strcmp(strategy, "balanced") == 0           ? PCM_BALANCED
-                      : strcmp(strategy, "minimal") == 0            ? PCM_MINIMAL
-                                                                    : PCM_UTILIZATION;
-        p->measure = p->strategy == PCM_DEFAULT ? NULL : choose_measure(p);
-        for (int n = 0; n < p->node_count && p->measure; n++) {
-                p->capacity[n] = amount(p->node_element[n], p->measure);
+        p->strategy = !strategy || strcmp(strategy, "default") == 0 ? PCM_STRATEGY_DEFAULT
+                      : strcmp(strategy, "balanced") == 0           ? PCM_STRATEGY_BALANCED
+                      : strcmp(strategy, "minimal") == 0            ? PCM_STRATEGY_MINIMAL
+                                                                    : PCM_STRATEGY_UTILIZATION;
+        p->load_attribute = p->strategy == PCM_STRATEGY_DEFAULT ? NULL : choose_load_attribute(p);
+        for (int n = 0; n < p->node_count && p->load_attribute; n++) {
+                p->capacity[n] = get_utilization(p->node_element[n], p->load_attribute);
                 if (p->capacity[n])
-                        item_set(p->im, p->node_item[n], "capacity", "%lld", p->capacity[n]);
+                        import_set_value(p->im, p->node_item[n], "capacity", "%lld", p->capacity[n]);
         }
-        for (struct pcm_unit *u = p->unit; u && p->measure; u = u->next) {
-                u->load = load_of(u, p->measure);
+        for (struct pcm_unit *u = p->unit; u && p->load_attribute; u = u->next) {
+                u->load = compute_unit_load(u, p->load_attribute);
                 for (int n = 0; n < p->node_count; n++)
                         if (u->load > p->capacity[n]) {
                                 u->score[n] = -INFINITY;
-                                u->barred |= 1U << n;
+                                u->banned_nodes |= 1U << n;
                         }
         }
 }
 
-static struct pcm_unit *group_of(struct pcm_unit *u)
+static struct pcm_unit *containing_unit(struct pcm_unit *u)
 {
-        return u->user ? u->user : u;
+        return u->merged_into ? u->merged_into : u;
 }
 
 /* Sets the groups' `priority`. If two resources must be apart and only one node is left, Pacemaker stops the
  * dependent resource (the "rsc" of the constraint) and keeps the other one. That other group therefore gets
  * the higher priority. */
-void pcm_draft_priorities(struct pcm *p)
+void pcm_convert_priorities(struct pcm_importer *p)
 {
         bool raised = true;
 
-        for (struct pcm_unit *u = p->unit; u && p->measure; u = u->next)
-                u->precedence = (int)fmax(0, fmin(u->priority, PRIORITY_MAX));
+        for (struct pcm_unit *u = p->unit; u && p->load_attribute; u = u->next)
+                u->haven_priority = (int)fmax(0, fmin(u->priority, PRIORITY_MAX));
         for (int depth = 0; raised && depth < GROUPS_MAX; depth++) {
                 raised = false;
                 for (struct pcm_unit *u = p->unit; u; u = u->next)
                         for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary) {
-                                struct pcm_unit *own = group_of(u), *other = group_of(c->primary);
+                                struct pcm_unit *own = containing_unit(u),
+                                                *other = containing_unit(c->primary);
                                 if (c->score != -INFINITY || !own->item || !other->item ||
-                                    !item_has(own->item, "apart", other->item->title) ||
-                                    item_has(other->item, "apart", own->item->title) ||
-                                    other->precedence > own->precedence || own->precedence == PRIORITY_MAX)
+                                    !import_has_value(own->item, "apart", other->item->title) ||
+                                    import_has_value(other->item, "apart", own->item->title) ||
+                                    other->haven_priority > own->haven_priority ||
+                                    own->haven_priority == PRIORITY_MAX)
                                         continue;
-                                other->precedence = own->precedence + 1;
+                                other->haven_priority = own->haven_priority + 1;
                                 raised = true;
                         }
         }
         for (const struct pcm_unit *u = p->unit; u; u = u->next)
-                if (u->item && !u->user && !u->everywhere && u->precedence)
-                        pcm_group_set(p, u->item, "priority",
-                                      arena_format(&p->im->arena, "%d", u->precedence), false);
+                if (u->item && !u->merged_into && !u->everywhere && u->haven_priority)
+                        pcm_add_group_setting(p, u->item, "priority",
+                                              arena_format(&p->im->arena, "%d", u->haven_priority), false);
 }
 
-void pcm_draft_load(struct pcm *p, const struct pcm_unit *u)
+void pcm_convert_load(struct pcm_importer *p, const struct pcm_unit *u)
 {
-        if (p->measure)
-                item_set(p->im, u->item, "load", "%lld", u->load);
+        if (p->load_attribute)
+                import_set_value(p->im, u->item, "load", "%lld", u->load);
         const struct pcm_unit *rival = p->unit;
         while (rival && !(rival->load && rival->deviation))
                 rival = rival->next;
         if (u->load && rival && !u->deviation)
-                remark(p->im, REMARK_OTHER, u->e->at, NULL,
-                       "utilization of resource %.100s: the resource shares the capacity of the nodes with %.100s, which haven places "
-                       "differently; check the placement with 'haven prove', and set 'priority' in the group that matters more",
-                       u->id, rival->id);
-        if (u->load && (u->promoted || (u->everywhere && u->copies < u->node_count)))
-                remark(p->im, REMARK_OTHER, u->e->at, NULL,
-                       "utilization of resource %.100s: Pacemaker counts each running instance, but haven counts the load %s; "
-                       "check the placement with 'haven prove'",
-                       u->id, u->promoted ? "only on the promoted node" : "on every node of the group");
+                import_add_remark(
+                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        "utilization of resource %.100s: the resource shares the capacity of the nodes with %.100s, which haven places "
+                        "differently; check the placement with 'haven prove', and set 'priority' in the group that matters more",
+                        u->id, rival->id);
+        if (u->load && (u->promotable || (u->everywhere && u->clone_max < u->node_count)))
+                import_add_remark(
+                        p->im, REMARK_CHANGED, u->element->location, NULL,
+                        "utilization of resource %.100s: Pacemaker counts each running instance, but haven counts the load %s; "
+                        "check the placement with 'haven prove'",
+                        u->id, u->promotable ? "only on the promoted node" : "on every node of the group");
 }
 
-void pcm_report_utilization(struct pcm *p, const struct directive *pair, const char *id)
+void pcm_report_utilization(struct pcm_importer *p, const struct directive *pair, const char *id)
 {
-        const char *name = element_get(pair, "name");
-        const struct pcm_unit *u = names_find(&p->units, id);
+        const char *name = element_attribute(pair, "name");
+        const struct pcm_unit *u = arena_map_get(&p->units, id);
 
-        if (p->strategy == PCM_DEFAULT)
-                remark(p->im, REMARK_LEFT, pair->at, NULL,
-                       "utilization attributes: they have no effect in Pacemaker either, because placement-strategy is 'default'; no action is needed");
-        else if (!p->measure || strcmp(name, p->measure) != 0 || (u && (u->user || !u->item)))
-                remark(p->im, REMARK_LEFT, pair->at, NULL,
-                       "utilization of resource %.100s: haven does not count its '%.60s' attribute when it places "
-                       "groups. haven supports only one utilization value per group (the setting 'load', at most "
-                       "%d); if this attribute matters, adjust the group's 'load' and the nodes' 'capacity'",
-                       id, name, LOAD_MAX);
+        if (p->strategy == PCM_STRATEGY_DEFAULT)
+                import_add_remark(
+                        p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                        "utilization attributes: they have no effect in Pacemaker either, because placement-strategy is 'default'; no action is needed");
+        else if (!p->load_attribute || strcmp(name, p->load_attribute) != 0 ||
+                 (u && (u->merged_into || !u->item)))
+                import_add_remark(
+                        p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                        "utilization of resource %.100s: haven does not count its '%.60s' attribute when it places "
+                        "groups. haven supports only one utilization value per group (the setting 'load', at most "
+                        "%d); if this attribute matters, adjust the group's 'load' and the nodes' 'capacity'",
+                        id, name, LOAD_MAX);
 }

@@ -11,7 +11,7 @@
 #define DEPTH_MAX 64
 
 /* The functions of libexpat. Only an XML import needs the library, so it is loaded on demand. */
-struct expat {
+struct expat_functions {
         __typeof__(XML_ParserCreate) *create;
         __typeof__(XML_ParserFree) *free;
         __typeof__(XML_SetUserData) *set_user;
@@ -24,16 +24,16 @@ struct expat {
         __typeof__(EXPAT_LINE_NUMBER) *line;
 };
 
-struct xml {
-        const struct expat *expat;
+struct xml_parse_state {
+        const struct expat_functions *expat;
         XML_Parser parser;
         struct import *im;
-        const char *path, *why; /* `why` is set if a handler rejects the file */
-        struct directive *in;
+        const char *path, *error; /* `error` is set if a handler rejects the file */
+        struct directive *current;
         int depth;
 };
 
-static bool load(struct expat *e)
+static bool load_libexpat(struct expat_functions *e)
 {
         void *library = dlopen("libexpat.so.1", RTLD_NOW | RTLD_LOCAL);
         const struct {
@@ -58,71 +58,74 @@ static bool load(struct expat *e)
         return true;
 }
 
-static void on_begin(void *user, const char *name, const char **attributes)
+static void on_element_start(void *user, const char *name, const char **attributes)
 {
-        struct xml *x = user;
+        struct xml_parse_state *x = user;
         struct arena *a = &x->im->arena;
         size_t count = 0;
 
         if (++x->depth > DEPTH_MAX) {
-                x->why = "XML elements are nested too deeply";
+                x->error = "XML elements are nested too deeply";
                 x->expat->stop(x->parser, XML_FALSE);
                 return;
         }
         while (attributes[count])
                 count++;
-        const char **word = arena_new(a, (count + 1) * sizeof(*word));
-        word[0] = arena_text(a, name, strlen(name));
+        const char **word = arena_alloc(a, (count + 1) * sizeof(*word));
+        word[0] = arena_strndup(a, name, strlen(name));
         for (size_t i = 0; i < count; i++)
-                word[i + 1] = arena_text(a, attributes[i], strlen(attributes[i]));
-        x->in = directive_new(x->im, x->in, (struct place){x->path, (int)x->expat->line(x->parser)},
-                              count + 1, word);
+                word[i + 1] = arena_strndup(a, attributes[i], strlen(attributes[i]));
+        x->current = directive_new(x->im, x->current,
+                                   (struct input_location){x->path, (int)x->expat->line(x->parser)},
+                                   count + 1, word);
 }
 
-static void on_end(void *user, const char *name)
+static void on_element_end(void *user, const char *name)
 {
-        struct xml *x = user;
+        struct xml_parse_state *x = user;
 
         x->depth--;
-        x->in = x->in->in;
+        x->current = x->current->parent;
 }
 
 /* Rejects a DOCTYPE. It could define entities that expand without limit, and no CIB has one. */
 static void on_doctype(void *user, const char *name, const char *system, const char *public, int has_subset)
 {
-        struct xml *x = user;
+        struct xml_parse_state *x = user;
 
-        x->why = "the file has a DOCTYPE declaration, which is not allowed in a Pacemaker CIB; import the "
-                 "output of 'cibadmin -Q' instead";
+        x->error = "the file has a DOCTYPE declaration, which is not allowed in a Pacemaker CIB; import the "
+                   "output of 'cibadmin -Q' instead";
         x->expat->stop(x->parser, XML_FALSE);
 }
 
-bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root)
+bool pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root)
 {
-        struct expat expat;
-        struct xml x = {.expat = &expat, .im = im, .path = path, .in = root};
+        struct expat_functions expat;
+        struct xml_parse_state x = {.expat = &expat, .im = im, .path = path, .current = root};
 
-        if (!load(&expat)) {
-                refuse(im, (struct place){path, 0},
-                       "cannot read XML: libexpat.so.1 is not available; install the package libexpat1, or import the output of 'crm configure show'");
+        if (!load_libexpat(&expat)) {
+                import_reject_input(
+                        im, (struct input_location){path, 0},
+                        "cannot read XML: libexpat.so.1 is not available; install the package libexpat1, or import the output of 'crm configure show'");
                 return false;
         }
         x.parser = expat.create("UTF-8");
         expat.set_user(x.parser, &x);
-        expat.set_element(x.parser, on_begin, on_end);
+        expat.set_element(x.parser, on_element_start, on_element_end);
         expat.set_doctype(x.parser, on_doctype);
         bool good = expat.parse(x.parser, text, (int)strlen(text), 1) == XML_STATUS_OK;
         if (!good)
-                refuse(im, (struct place){path, (int)expat.line(x.parser)}, "%s",
-                       x.why ? x.why : expat.string(expat.code(x.parser)));
+                import_reject_input(im, (struct input_location){path, (int)expat.line(x.parser)}, "%s",
+                                    x.error ? x.error : expat.string(expat.code(x.parser)));
         expat.free(x.parser);
         return good;
 }
 #else
-bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root)
+bool pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root)
 {
-        refuse(im, (struct place){path, 0},
-               "cannot read XML: haven was built without expat; import the output of 'crm configure show' instead");
+        import_reject_input(
+                im, (struct input_location){path, 0},
+                "cannot read XML: haven was built without expat; import the output of 'crm configure show' instead");
         return false;
 }
 #endif

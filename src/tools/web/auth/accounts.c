@@ -17,46 +17,46 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PEOPLE_MAX 256
-#define TRIED_MAX  4 /* maximum concurrent verifications; each needs some memory and a whole CPU */
-/* seconds to delay the answer to a wrong password; the attempt counts against TRIED_MAX meanwhile, which
+#define ACCOUNTS_MAX        256
+#define PASSWORD_CHECKS_MAX 4 /* maximum concurrent verifications; each needs some memory and a whole CPU */
+/* seconds to delay the answer to a wrong password; the attempt counts against PASSWORD_CHECKS_MAX meanwhile, which
  * slows down guessing */
-#define WRONG_S 1
+#define FAILED_LOGIN_DELAY_S 1
 
-struct person {
-        char name[PERSON_NAME];
+struct web_account {
+        char name[WEB_ACCOUNT_NAME_SIZE];
         char hash[200];
         bool read_only;
 };
 
-static struct person people[PEOPLE_MAX];
-static int people_count;
-static int tried;
+static struct web_account accounts[ACCOUNTS_MAX];
+static int account_count;
+static int running_checks;
 
-static struct person *find(const char *name)
+static struct web_account *find_account(const char *name)
 {
-        for (int i = 0; i < people_count; i++)
-                if (strcmp(people[i].name, name) == 0)
-                        return &people[i];
+        for (int i = 0; i < account_count; i++)
+                if (strcmp(accounts[i].name, name) == 0)
+                        return &accounts[i];
         return NULL;
 }
 
-static void take_line(char *line)
+static void parse_account_line(char *line)
 {
         char *hash = strchr(line, ':');
 
         line[strcspn(line, "\r")] = '\0';
-        if (!hash || line[0] == '#' || hash == line || hash - line >= PERSON_NAME)
+        if (!hash || line[0] == '#' || hash == line || hash - line >= WEB_ACCOUNT_NAME_SIZE)
                 return;
         *hash++ = '\0';
         char *role = strchr(hash, ':');
         if (role)
                 *role++ = '\0';
-        if (!text_is_clean(line) || strlen(hash) >= sizeof(people[0].hash))
+        if (!text_is_sanitized(line) || strlen(hash) >= sizeof(accounts[0].hash))
                 return;
-        struct person *p = find(line);
-        if (!p && people_count < PEOPLE_MAX)
-                p = &people[people_count++];
+        struct web_account *p = find_account(line);
+        if (!p && account_count < ACCOUNTS_MAX)
+                p = &accounts[account_count++];
         if (!p)
                 return;
         text_copy(p->name, sizeof(p->name), line);
@@ -69,23 +69,23 @@ static void take_line(char *line)
                         p->name);
 }
 
-int people_take(const char *text)
+int web_accounts_load(const char *text)
 {
-        char *copy = strdup(text + encoding_mark_size(text)), *rest = copy;
+        char *copy = strdup(text + encoding_bom_size(text)), *rest = copy;
 
         if (!copy)
-                return people_count;
-        people_count = 0;
-        memset(people, 0, sizeof(people));
+                return account_count;
+        account_count = 0;
+        memset(accounts, 0, sizeof(accounts));
         for (char *line; (line = strsep(&rest, "\n"));)
-                take_line(line);
+                parse_account_line(line);
         free(copy);
-        return people_count;
+        return account_count;
 }
 
-unsigned long long people_mark(const char *name)
+unsigned long long web_account_fingerprint(const char *name)
 {
-        const struct person *p = find(name);
+        const struct web_account *p = find_account(name);
         unsigned long long mark = 14695981039346656037ULL;
 
         if (!p)
@@ -95,25 +95,25 @@ unsigned long long people_mark(const char *name)
         return mark ? mark : 1;
 }
 
-bool people_is_read_only(const char *name)
+bool web_account_is_read_only(const char *name)
 {
-        const struct person *p = find(name);
+        const struct web_account *p = find_account(name);
 
         return !p || p->read_only;
 }
 
-const char *people_find_token(const char *token)
+const char *web_account_find_by_token(const char *token)
 {
-        char hash[ACCOUNT_TOKEN_HASH];
+        char hash[ACCOUNT_TOKEN_HASH_SIZE];
 
         account_hash_token(token, hash);
-        for (int i = 0; i < people_count; i++)
-                if (sodium_memcmp(people[i].hash, hash, sizeof(hash)) == 0)
-                        return people[i].name;
+        for (int i = 0; i < account_count; i++)
+                if (sodium_memcmp(accounts[i].hash, hash, sizeof(hash)) == 0)
+                        return accounts[i].name;
         return NULL;
 }
 
-static bool is_right(const char *hash, const char *password)
+static bool password_matches(const char *hash, const char *password)
 {
         if (strncmp(hash, "$argon2", 7) == 0)
                 return crypto_pwhash_str_verify(hash, password, strlen(password)) == 0;
@@ -125,54 +125,54 @@ static bool is_right(const char *hash, const char *password)
 /* Returns the password hash of an account. If there is no such account or it has only an API token, returns a
  * hash that matches no password. In that case a dummy hash is computed first, so that the response time does
  * not reveal which accounts exist. */
-static const char *hash_of(const char *name, char made[static crypto_pwhash_STRBYTES])
+static const char *get_password_hash(const char *name, char made[static crypto_pwhash_STRBYTES])
 {
-        const struct person *p = find(name);
+        const struct web_account *p = find_account(name);
 
         if (p && strncmp(p->hash, ACCOUNT_TOKEN_SCHEME, strlen(ACCOUNT_TOKEN_SCHEME)) != 0)
                 return p->hash;
         return crypto_pwhash_str(made, "", 0, 2, 19 << 20) == 0 ? "*" : "";
 }
 
-static void try_it(int fd, const char *name, const char *password, const char *client)
+static void verify_password_in_child(int fd, const char *name, const char *password, const char *client)
 {
         char made[crypto_pwhash_STRBYTES];
 
         dup2(fd, STDIN_FILENO);
         /* Close inherited sockets, so that a connection really ends when the server closes it. */
         close_range(STDERR_FILENO + 1, ~0U, 0);
-        bool right = is_right(hash_of(name, made), password);
+        bool right = password_matches(get_password_hash(name, made), password);
         const char *answer = right ? "{\"ok\":true}\n" : "{\"ok\":false}\n";
 
-        if (!right && find(name))
+        if (!right && find_account(name))
                 log_warning("web: failed login from %s: wrong password for user %s", client, name);
         else if (!right) /* Do not log the name, which might be a password typed into the wrong field. */
                 log_warning("web: failed login from %s: unknown user", client);
         if (!right)
-                sleep(WRONG_S);
+                sleep(FAILED_LOGIN_DELAY_S);
         send(STDIN_FILENO, answer, strlen(answer), MSG_NOSIGNAL);
         _exit(0);
 }
 
-int people_try(const char *name, const char *password, const char *client)
+int web_start_password_check(const char *name, const char *password, const char *client)
 {
         int pair[2];
 
-        while (tried > 0 && waitpid(-1, NULL, WNOHANG) > 0)
-                tried--;
-        if (tried == TRIED_MAX)
+        while (running_checks > 0 && waitpid(-1, NULL, WNOHANG) > 0)
+                running_checks--;
+        if (running_checks == PASSWORD_CHECKS_MAX)
                 return -EAGAIN;
         if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) == -1)
                 return -errno;
         pid_t child = fork();
         if (child == 0)
-                try_it(pair[1], name, password, client);
+                verify_password_in_child(pair[1], name, password, client);
         int error = child == -1 ? -errno : 0;
         close(pair[1]);
         if (error) {
                 close(pair[0]);
                 return error;
         }
-        tried++;
+        running_checks++;
         return pair[0];
 }

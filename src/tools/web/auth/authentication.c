@@ -8,11 +8,11 @@
 
 #include <string.h>
 
-#define LOGGED_PER_SECOND 5
+#define LOG_LINES_PER_SECOND_MAX 5
 
 /* Returns the API token of the request, or NULL. A bearer token without haven's prefix is ignored, because a
  * single sign-on proxy may forward a token of its own. */
-static const char *api_token(struct MHD_Connection *c)
+static const char *get_api_token(struct MHD_Connection *c)
 {
         const char *value = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Authorization");
 
@@ -24,7 +24,7 @@ static const char *api_token(struct MHD_Connection *c)
 
 /* Logs a rejected token, with a rate limit. Unlike a wrong password, a wrong token is rejected without any
  * delay, so a client could otherwise flood the log. */
-static void log_rejection(const struct client *client, const char *why)
+static void log_rejection(const struct web_client *client, const char *why)
 {
         static instant period_end;
         static int logged;
@@ -34,37 +34,37 @@ static void log_rejection(const struct client *client, const char *why)
                 period_end = instant_add(now, span_s(1));
                 logged = 0;
         }
-        if (logged < LOGGED_PER_SECOND) {
+        if (logged < LOG_LINES_PER_SECOND_MAX) {
                 logged++;
                 log_warning("web: failed login from %s: %s", client->address, why);
         }
 }
 
-struct identity identity_of(struct MHD_Connection *c, const struct client *client)
+struct web_identity web_authenticate(struct MHD_Connection *c, const struct web_client *client)
 {
-        struct identity id = {.error = NULL};
-        const char *token = api_token(c);
+        struct web_identity id = {.error = NULL};
+        const char *token = get_api_token(c);
 
         if (token) {
-                const char *name = client->secure ? people_find_token(token) : NULL;
+                const char *name = client->secure ? web_account_find_by_token(token) : NULL;
                 if (name)
                         text_copy(id.name, sizeof(id.name), name);
                 else
                         id.error = client->secure ? "unknown API token"
                                                   : "an API token is accepted only over HTTPS";
         } else if (client->secure) {
-                const struct session *s = session_of(c);
+                const struct web_session *s = web_session_from_request(c);
                 text_copy(id.name, sizeof(id.name), s ? s->name : "");
                 text_copy(id.session, sizeof(id.session), s ? s->token : "");
         }
         if (id.error)
                 log_rejection(client, id.error);
-        id.mark = people_mark(id.name);
+        id.fingerprint = web_account_fingerprint(id.name);
         return id;
 }
 
-bool identity_is_valid(const struct identity *id)
+bool web_identity_is_valid(const struct web_identity *id)
 {
-        return id->mark != 0 && people_mark(id->name) == id->mark &&
-               (!id->session[0] || session_find(id->session));
+        return id->fingerprint != 0 && web_account_fingerprint(id->name) == id->fingerprint &&
+               (!id->session[0] || web_session_find(id->session));
 }

@@ -6,16 +6,16 @@
 
 #include <string.h>
 
-bool networks_add(struct networks *list, const char *text)
+bool web_network_list_add(struct network_list *list, const char *text)
 {
-        if (list->count == COUNT(list->ip) ||
+        if (list->count == ARRAY_SIZE(list->ip) ||
             ip_parse_prefix(text, &list->ip[list->count], &list->bits[list->count]) != 0)
                 return false;
         list->count++;
         return true;
 }
 
-static bool contains(const struct networks *list, const struct ip *ip)
+static bool network_list_contains(const struct network_list *list, const struct ip *ip)
 {
         for (size_t i = 0; i < list->count; i++)
                 if (list->ip[i].family == ip->family && ip_same_network(&list->ip[i], ip, list->bits[i]))
@@ -25,10 +25,10 @@ static bool contains(const struct networks *list, const struct ip *ip)
 
 /* The values of the forwarding headers. A header can occur several times, and a proxy appends its values to
  * those that it has received. */
-struct headers {
+struct forwarding_headers {
         bool any_forwarded;
         const char *host, *protocol; /* the last element of X-Forwarded-Host and of X-Forwarded-Proto */
-        const struct networks *proxies;
+        const struct network_list *proxies;
         /* the last address in X-Forwarded-For that is not a configured proxy; its family is 0 if it is
          * unknown */
         struct ip client;
@@ -46,7 +46,7 @@ static const char *last_element(const char *list)
  * socket sends. Returns an address with family 0 if the text is invalid. */
 static struct ip parse_address(const char *element, size_t n)
 {
-        char text[IP_TEXT + 16];
+        char text[IP_TEXT_SIZE + 16];
         struct ip ip = {0};
         uint16_t port;
 
@@ -60,11 +60,11 @@ static struct ip parse_address(const char *element, size_t n)
 /* Finds the client's address in an X-Forwarded-For header. Each proxy appends the address from which it
  * received the request, and the client can forge all elements before that. The client is therefore taken to
  * be the last address in the list that is not a configured proxy. */
-static void read_forwarded_for(struct headers *h, const char *list)
+static void read_forwarded_for(struct forwarding_headers *h, const char *list)
 {
         for (size_t n; list += strspn(list, ", \t"), (n = strcspn(list, ", \t")) > 0; list += n) {
                 struct ip ip = parse_address(list, n);
-                if (!h->client_named || !contains(h->proxies, &ip))
+                if (!h->client_named || !network_list_contains(h->proxies, &ip))
                         h->client = ip;
                 h->client_named = true;
         }
@@ -72,7 +72,7 @@ static void read_forwarded_for(struct headers *h, const char *list)
 
 static enum MHD_Result read_header(void *user, enum MHD_ValueKind kind, const char *name, const char *value)
 {
-        struct headers *h = user;
+        struct forwarding_headers *h = user;
 
         h->any_forwarded |= strncasecmp(name, "X-Forwarded-", 12) == 0 ||
                             strcasecmp(name, "Forwarded") == 0 || strcasecmp(name, "X-Real-IP") == 0 ||
@@ -88,7 +88,7 @@ static enum MHD_Result read_header(void *user, enum MHD_ValueKind kind, const ch
         return MHD_YES;
 }
 
-static bool read_addresses(struct MHD_Connection *c, struct ip *ret_own, struct ip *ret_peer)
+static bool read_socket_addresses(struct MHD_Connection *c, struct ip *ret_own, struct ip *ret_peer)
 {
         const union MHD_ConnectionInfo *info = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD);
         struct sockaddr_storage here = {0}, there = {0};
@@ -109,27 +109,28 @@ static bool uses_tls(struct MHD_Connection *c)
         return info && info->tls_session;
 }
 
-struct client client_of(const struct client_rules *rules, struct MHD_Connection *c)
+struct web_client web_identify_client(const struct web_trust_rules *rules, struct MHD_Connection *c)
 {
-        struct client client = {.address = "unknown",
-                                .secure = uses_tls(c),
-                                .host = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Host")};
-        struct headers h = {.proxies = &rules->proxies};
+        struct web_client client = {.address = "unknown",
+                                    .secure = uses_tls(c),
+                                    .host = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Host")};
+        struct forwarding_headers h = {.proxies = &rules->proxies};
         struct ip own = {0}, peer = {0};
 
-        if (!read_addresses(c, &own, &peer))
+        if (!read_socket_addresses(c, &own, &peer))
                 return client;
         MHD_get_connection_values(c, MHD_HEADER_KIND, read_header, &h);
-        if (!contains(&rules->proxies, &peer)) {
+        if (!network_list_contains(&rules->proxies, &peer)) {
                 bool local = !h.any_forwarded && (ip_equal(&own, &peer) || ip_is_loopback(&peer));
                 ip_format(&peer, client.address);
                 client.forwarded = h.any_forwarded;
-                client.trusted = (local && rules->trust_local) || contains(&rules->trusted, &peer);
+                client.trusted =
+                        (local && rules->trust_local) || network_list_contains(&rules->trusted, &peer);
                 return client;
         }
         ip_format(h.client.family ? &h.client : &peer, client.address);
         client.forwarded = true;
-        client.trusted = contains(&rules->trusted, &h.client);
+        client.trusted = network_list_contains(&rules->trusted, &h.client);
         if (h.protocol)
                 client.secure = strcasecmp(h.protocol, "https") == 0;
         if (h.host)

@@ -6,21 +6,21 @@
 
 #include <microhttpd.h>
 
-struct networks {
+struct network_list {
         size_t count;
         struct ip ip[16];
         uint8_t bits[16];
 };
 
-struct client_rules {
-        struct networks trusted, proxies;
+struct web_trust_rules {
+        struct network_list trusted, proxies;
         bool trust_local;
 };
 
-struct client {
+struct web_client {
         /* The client's address, for the log. For a request through a proxy that does not report the client's
          * address, this is the proxy's address. */
-        char address[IP_TEXT];
+        char address[IP_TEXT_SIZE];
         bool trusted; /* may read without a login */
         /* the request came through a proxy, whether or not that proxy is listed in the configuration */
         bool forwarded;
@@ -30,6 +30,6 @@ struct client {
 
 /* Adds an address or a network "ADDRESS/BITS" to the list. Returns false if the text is invalid or the list
  * is full. */
-bool networks_add(struct networks *list, const char *text);
+bool web_network_list_add(struct network_list *list, const char *text);
 
-struct client client_of(const struct client_rules *rules, struct MHD_Connection *c);
+struct web_client web_identify_client(const struct web_trust_rules *rules, struct MHD_Connection *c);

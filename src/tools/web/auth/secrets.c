@@ -19,10 +19,10 @@
 
 /* Polling interval. The files are polled rather than watched with inotify, because certificates are often
  * replaced by changing a symbolic link, which a watch on the file would miss. */
-#define LOOK_MS 2000
+#define POLL_INTERVAL_MS 2000
 
 /* The file attributes by which a change is detected. */
-struct stamp {
+struct file_stamp {
         bool known;
         int error;
         ino_t inode;
@@ -30,27 +30,28 @@ struct stamp {
         struct timespec changed;
 };
 
-static struct stamp stamp_of(const char *path)
+static struct file_stamp read_file_stamp(const char *path)
 {
         struct stat st;
 
         if (stat(path, &st) == -1)
-                return (struct stamp){.known = true, .error = errno};
-        return (struct stamp){.known = true, .inode = st.st_ino, .size = st.st_size, .changed = st.st_ctim};
+                return (struct file_stamp){.known = true, .error = errno};
+        return (struct file_stamp){
+                .known = true, .inode = st.st_ino, .size = st.st_size, .changed = st.st_ctim};
 }
 
-static bool is_same(const struct stamp *a, const struct stamp *b)
+static bool file_stamps_equal(const struct file_stamp *a, const struct file_stamp *b)
 {
         return a->known == b->known && a->error == b->error && a->inode == b->inode && a->size == b->size &&
                a->changed.tv_sec == b->changed.tv_sec && a->changed.tv_nsec == b->changed.tv_nsec;
 }
 
-static size_t read_file(const char *path, struct secret_news *news)
+static size_t read_file(const char *path, struct secret_update *news)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         ssize_t n = fd == -1 ? -1 : read(fd, news->text, sizeof(news->text));
 
-        news->error = n == -1 ? errno : n > SECRET_MAX ? EFBIG : 0;
+        news->error = n == -1 ? errno : n > SECRET_SIZE_MAX ? EFBIG : 0;
         if (fd != -1)
                 close(fd);
         return news->error ? 0 : (size_t)n;
@@ -59,12 +60,12 @@ static size_t read_file(const char *path, struct secret_news *news)
 /* Drops all capabilities except one that allows reading any file. CAP_DAC_READ_SEARCH is preferred, but
  * containers usually grant only CAP_DAC_OVERRIDE. The function must choose a capability that the process
  * really has, because otherwise capset(2) would fail and drop nothing. */
-static void keep_reading(void)
+static void drop_all_but_read_capability(void)
 {
         struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-        unsigned keep = privilege_has(CAP_DAC_READ_SEARCH) ? 1U << CAP_DAC_READ_SEARCH
-                        : privilege_has(CAP_DAC_OVERRIDE)  ? 1U << CAP_DAC_OVERRIDE
-                                                           : 0;
+        unsigned keep = privilege_has_capability(CAP_DAC_READ_SEARCH) ? 1U << CAP_DAC_READ_SEARCH
+                        : privilege_has_capability(CAP_DAC_OVERRIDE)  ? 1U << CAP_DAC_OVERRIDE
+                                                                      : 0;
         struct __user_cap_data_struct only[_LINUX_CAPABILITY_U32S_3] = {
                 {.effective = keep, .permitted = keep}};
 
@@ -73,30 +74,30 @@ static void keep_reading(void)
         prctl(PR_SET_NAME, "haven-web-files");
 }
 
-static void keep_telling(int fd, const char *const path[static SECRETS])
+static void run_file_poll_loop(int fd, const char *const path[static SECRET_FILE_COUNT])
 {
-        static struct secret_news news;
-        struct stamp seen[SECRETS] = {{0}};
+        static struct secret_update news;
+        struct file_stamp seen[SECRET_FILE_COUNT] = {{0}};
         struct pollfd end = {.fd = fd, .events = POLLIN};
 
         do {
-                for (int i = 0; i < SECRETS; i++) {
-                        struct stamp now = path[i] ? stamp_of(path[i]) : seen[i];
-                        if (is_same(&now, &seen[i]))
+                for (int i = 0; i < SECRET_FILE_COUNT; i++) {
+                        struct file_stamp now = path[i] ? read_file_stamp(path[i]) : seen[i];
+                        if (file_stamps_equal(&now, &seen[i]))
                                 continue;
                         seen[i] = now;
-                        news.which = i;
+                        news.type = i;
                         size_t n = read_file(path[i], &news);
-                        if (send(fd, &news, offsetof(struct secret_news, text) + n, MSG_NOSIGNAL) == -1)
+                        if (send(fd, &news, offsetof(struct secret_update, text) + n, MSG_NOSIGNAL) == -1)
                                 return;
                         explicit_bzero(news.text, n);
                 }
-        } while (poll(&end, 1, LOOK_MS) == 0);
+        } while (poll(&end, 1, POLL_INTERVAL_MS) == 0);
 }
 
-int secrets_open(const char *const path[static SECRETS])
+int web_secrets_start_helper(const char *const path[static SECRET_FILE_COUNT])
 {
-        int pair[2], room = 2 * SECRET_MAX;
+        int pair[2], room = 2 * SECRET_SIZE_MAX;
 
         if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1)
                 return -errno;
@@ -106,8 +107,8 @@ int secrets_open(const char *const path[static SECRETS])
                 dup2(pair[1], STDIN_FILENO);
                 /* The helper must not hold the listening sockets or the connection to haven-core. */
                 close_range(STDERR_FILENO + 1, ~0U, 0);
-                keep_reading();
-                keep_telling(STDIN_FILENO, path);
+                drop_all_but_read_capability();
+                run_file_poll_loop(STDIN_FILENO, path);
                 _exit(0);
         }
         int error = child == -1 ? -errno : 0;
@@ -120,9 +121,9 @@ int secrets_open(const char *const path[static SECRETS])
         return pair[0];
 }
 
-int secrets_next(int fd, struct secret_news *ret_news)
+int web_secrets_receive(int fd, struct secret_update *ret_news)
 {
-        const size_t head = offsetof(struct secret_news, text);
+        const size_t head = offsetof(struct secret_update, text);
         ssize_t n = recv(fd, ret_news, sizeof(*ret_news) - 1, 0);
 
         if (n == -1)

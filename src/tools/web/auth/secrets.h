@@ -6,21 +6,21 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SECRET_MAX (128 * 1024)
+#define SECRET_SIZE_MAX (128 * 1024)
 
-enum secret { SECRET_CERTIFICATE, SECRET_KEY, SECRET_USERS, SECRETS };
+enum secret_file_type { SECRET_CERTIFICATE, SECRET_KEY, SECRET_USERS, SECRET_FILE_COUNT };
 
 /* A message from the helper with the new contents of one file. */
-struct secret_news {
-        int32_t which; /* enum secret */
+struct secret_update {
+        int32_t type;  /* enum secret_file_type */
         int32_t error; /* an errno if the file could not be read, otherwise 0 */
-        char text[SECRET_MAX + 1];
+        char text[SECRET_SIZE_MAX + 1];
 };
 
 /* Starts the helper, which exits when the returned descriptor is closed. The descriptor is readable when a
  * file has changed; every file is also sent once at the start. Entries of `path` may be NULL. Returns a
  * negative errno on failure. */
-int secrets_open(const char *const path[static SECRETS]);
+int web_secrets_start_helper(const char *const path[static SECRET_FILE_COUNT]);
 /* Receives the next changed file without blocking. Returns the size of its text, -EAGAIN if there is none, or
  * another negative errno if the helper has exited. */
-int secrets_next(int fd, struct secret_news *ret_news);
+int web_secrets_receive(int fd, struct secret_update *ret_news);

@@ -15,128 +15,133 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SESSIONS_MAX 64
-#define IDLE         span_s(3600L)
-#define LONGEST      span_s(12 * 3600L)
+#define SESSIONS_MAX    64
+#define IDLE_TIMEOUT    span_s(3600L)
+#define SESSION_MAX_AGE span_s(12 * 3600L)
 /* The base of the cookie name. Browsers accept a cookie whose name begins with "__Host-" only over TLS, and
  * only for this exact host. */
-#define COOKIE "__Host-haven"
+#define COOKIE_BASE_NAME "__Host-haven"
 
 /* The session table. It is also written to a file, from which the next haven-web restores it. */
-static struct kept {
+static struct session_store {
         char format[8];
-        char boot[40]; /* the boot ID, because the times are relative to the boot */
-        struct session session[SESSIONS_MAX];
-} kept = {.format = "logins1"};
-static struct session *const sessions = kept.session;
-/* The name of the session cookie. session_open() appends a suffix that is unique to this node, because a
+        char boot_id[40]; /* the boot ID, because the times are relative to the boot */
+        struct web_session session[SESSIONS_MAX];
+} store = {.format = "logins1"};
+static struct web_session *const sessions = store.session;
+/* The name of the session cookie. web_sessions_load() appends a suffix that is unique to this node, because a
  * reverse proxy can serve several nodes under one host name, and their cookies must not overwrite each
  * other. */
-static char cookie[32] = COOKIE;
-static char path[PATH_SIZE];
-static int file = -1; /* -1 if sessions are not saved, and so end with this process */
+static char cookie_name[32] = COOKIE_BASE_NAME;
+static char session_file_path[PATH_SIZE];
+static int session_file_fd = -1; /* -1 if sessions are not saved, and so end with this process */
 
 /* Stops saving sessions, and empties the file. An outdated file must not be restored, because a user may have
  * logged out in the meantime. */
-static void give_up(int error)
+static void disable_persistence(int error)
 {
         log_warning("web: cannot save sessions in %s: %s; users must log in again after haven-web "
                     "restarts",
-                    path, strerror(error));
-        if (file != -1 && (ftruncate(file, 0) == -1 || close(file) == -1))
+                    session_file_path, strerror(error));
+        if (session_file_fd != -1 && (ftruncate(session_file_fd, 0) == -1 || close(session_file_fd) == -1))
                 log_error(
                         "web: cannot clear %s: %s; delete the file, because it might still contain the sessions of users who have logged out",
-                        path, strerror(errno));
-        file = -1;
+                        session_file_path, strerror(errno));
+        session_file_fd = -1;
 }
 
-static void keep(const void *part, size_t n)
+static void write_store_range(const void *part, size_t n)
 {
-        off_t at = (const char *)part - (const char *)&kept;
+        off_t at = (const char *)part - (const char *)&store;
 
         errno = ENOSPC; /* Report a short write as a full disk. */
-        if (file != -1 && pwrite(file, part, n, at) != (ssize_t)n)
-                give_up(errno);
+        if (session_file_fd != -1 && pwrite(session_file_fd, part, n, at) != (ssize_t)n)
+                disable_persistence(errno);
 }
 
-void session_open(const char *run_dir)
+void web_sessions_load(const char *run_dir)
 {
-        static struct kept before;
+        static struct session_store before;
 
-        snprintf(path, sizeof(path), "%s/" PATH_LOGINS, run_dir);
-        if (boot_id_read(kept.boot) > 0)
-                file = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-        text_format(cookie, sizeof(cookie), COOKIE "-%08x", text_id(kept.boot) ^ text_id(run_dir));
-        if (file == -1) {
-                give_up(errno);
+        snprintf(session_file_path, sizeof(session_file_path), "%s/" PATH_LOGINS, run_dir);
+        if (boot_id_read(store.boot_id) > 0)
+                session_file_fd = open(session_file_path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        text_format(cookie_name, sizeof(cookie_name), COOKIE_BASE_NAME "-%08x",
+                    text_hash(store.boot_id) ^ text_hash(run_dir));
+        if (session_file_fd == -1) {
+                disable_persistence(errno);
                 return;
         }
-        if (pread(file, &before, sizeof(before), 0) == (ssize_t)sizeof(before) &&
-            strncmp(before.format, kept.format, sizeof(kept.format)) == 0 &&
-            strncmp(before.boot, kept.boot, sizeof(kept.boot)) == 0)
-                kept = before;
+        if (pread(session_file_fd, &before, sizeof(before), 0) == (ssize_t)sizeof(before) &&
+            strncmp(before.format, store.format, sizeof(store.format)) == 0 &&
+            strncmp(before.boot_id, store.boot_id, sizeof(store.boot_id)) == 0)
+                store = before;
         for (size_t i = 0; i < SESSIONS_MAX; i++)
-                sessions[i].token[sizeof(sessions[i].token) - 1] = sessions[i].name[PERSON_NAME - 1] = '\0';
+                sessions[i].token[sizeof(sessions[i].token) - 1] =
+                        sessions[i].name[WEB_ACCOUNT_NAME_SIZE - 1] = '\0';
         /* Write the whole file now, so that later updates need no new disk space. */
-        keep(&kept, sizeof(kept));
+        write_store_range(&store, sizeof(store));
 }
 
-static bool is_alive(const struct session *s, instant now)
+static bool is_session_valid(const struct web_session *s, instant now)
 {
-        return s->token[0] && span_between((instant){s->used_us}, now).us < IDLE.us &&
-               span_between((instant){s->begun_us}, now).us < LONGEST.us && people_mark(s->name) == s->mark;
+        return s->token[0] && span_between((instant){s->last_used_us}, now).us < IDLE_TIMEOUT.us &&
+               span_between((instant){s->created_us}, now).us < SESSION_MAX_AGE.us &&
+               web_account_fingerprint(s->name) == s->fingerprint;
 }
 
-struct session *session_begin(const char *name)
+struct web_session *web_session_create(const char *name)
 {
-        struct session *s = &sessions[0];
+        struct web_session *s = &sessions[0];
         unsigned char random[32];
         instant now = instant_now();
 
-        for (size_t i = 0; i < SESSIONS_MAX && is_alive(s, now); i++)
-                if (!is_alive(&sessions[i], now) || sessions[i].used_us < s->used_us)
+        for (size_t i = 0; i < SESSIONS_MAX && is_session_valid(s, now); i++)
+                if (!is_session_valid(&sessions[i], now) || sessions[i].last_used_us < s->last_used_us)
                         s = &sessions[i];
-        *s = (struct session){.mark = people_mark(name), .begun_us = now.us, .used_us = now.us};
+        *s = (struct web_session){
+                .fingerprint = web_account_fingerprint(name), .created_us = now.us, .last_used_us = now.us};
         randombytes_buf(random, sizeof(random));
         sodium_bin2hex(s->token, sizeof(s->token), random, sizeof(random));
         text_copy(s->name, sizeof(s->name), name);
-        keep(s, sizeof(*s));
+        write_store_range(s, sizeof(*s));
         return s;
 }
 
-struct session *session_find(const char *token)
+struct web_session *web_session_find(const char *token)
 {
-        if (!token || strlen(token) != SESSION_TOKEN - 1)
+        if (!token || strlen(token) != SESSION_TOKEN_SIZE - 1)
                 return NULL;
         for (size_t i = 0; i < SESSIONS_MAX; i++)
-                if (sodium_memcmp(sessions[i].token, token, SESSION_TOKEN - 1) == 0)
-                        return is_alive(&sessions[i], instant_now()) ? &sessions[i] : NULL;
+                if (sodium_memcmp(sessions[i].token, token, SESSION_TOKEN_SIZE - 1) == 0)
+                        return is_session_valid(&sessions[i], instant_now()) ? &sessions[i] : NULL;
         return NULL;
 }
 
-struct session *session_of(struct MHD_Connection *c)
+struct web_session *web_session_from_request(struct MHD_Connection *c)
 {
-        struct session *s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, cookie));
+        struct web_session *s =
+                web_session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, cookie_name));
 
         /* Also accept the cookie name without a suffix, which earlier releases used, so that logins survive
          * an upgrade. */
         if (!s)
-                s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE));
+                s = web_session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE_BASE_NAME));
         if (s) {
-                s->used_us = instant_now().us;
-                keep(&s->used_us, sizeof(s->used_us));
+                s->last_used_us = instant_now().us;
+                write_store_range(&s->last_used_us, sizeof(s->last_used_us));
         }
         return s;
 }
 
-void session_end(struct session *s)
+void web_session_destroy(struct web_session *s)
 {
         sodium_memzero(s, sizeof(*s));
-        keep(s, sizeof(*s));
+        write_store_range(s, sizeof(*s));
 }
 
-void session_cookie(const struct session *s, char *text, size_t size)
+void web_session_format_cookie(const struct web_session *s, char *text, size_t size)
 {
-        snprintf(text, size, "%s=%s; Path=/; Secure; HttpOnly; SameSite=Strict%s", cookie, s ? s->token : "",
-                 s ? "" : "; Max-Age=0");
+        snprintf(text, size, "%s=%s; Path=/; Secure; HttpOnly; SameSite=Strict%s", cookie_name,
+                 s ? s->token : "", s ? "" : "; Max-Age=0");
 }

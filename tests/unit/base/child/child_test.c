@@ -87,7 +87,7 @@ static void it_has_what_it_was_given_and_no_more(void **state)
 
 static void one_that_cannot_be_run_says_why(void **state)
 {
-        char text[CHILD_STATUS_TEXT];
+        char text[CHILD_STATUS_TEXT_SIZE];
         struct run r;
 
         begin(&r, "/nonexistent", "", -1, 0, -1);
@@ -100,7 +100,7 @@ static void one_that_cannot_be_run_says_why(void **state)
 
 static void a_signal_reaches_one_that_is_not_there_yet(void **state)
 {
-        char text[CHILD_STATUS_TEXT];
+        char text[CHILD_STATUS_TEXT_SIZE];
         struct run r;
 
         begin(&r, "/bin/sh", "exec sleep 1000", -1, 0, -1);
@@ -117,10 +117,10 @@ static void who_is_forgotten_is_not_heard_of_again(void **state)
         struct run r;
 
         begin(&r, "/bin/sh", "exec sleep 1000", -1, 0, -1);
-        child_forget(r.child, 0);
+        child_abandon_and_kill(r.child, 0);
         end(&r);
         begin(&r, "/bin/sh", "exec sleep 1000", -1, 0, -1);
-        child_forget(r.child, 50);
+        child_abandon_and_kill(r.child, 50);
         end(&r);
         assert_int_equal(r.ends, 0);
 }
@@ -132,7 +132,7 @@ static void who_is_released_lives_on(void **state)
         struct run r;
 
         begin(&r, "/bin/sh", "echo lives", -1, output, -1);
-        child_release(r.child);
+        child_detach(r.child);
         end(&r);
         assert_int_equal(r.ends, 0);
         assert_true(wait(NULL) > 0);

@@ -1,6 +1,6 @@
 /* Problem reports cross a network that loses, duplicates, reorders and damages them, and are merged. */
-#include "base/text.h"
 #include "base/problem/exchange.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -74,7 +74,7 @@ enum network { PERFECT, UNRELIABLE, SMALL_ONLY, DAMAGING, DOWN };
 static void send_heartbeat(int from, enum network network)
 {
         struct packet p = {0};
-        struct writer w;
+        struct state_writer w;
 
         writer_init(&w, p.bytes, sizeof(p.bytes));
         if (!problem_exchange_write(node[from], !from, now, &w))
@@ -108,7 +108,7 @@ static void run(int seconds, enum network network)
 
 static void assert_arrived(int from)
 {
-        const struct problem_list *got = problem_exchange_report(node[!from], from, now, MAX_AGE);
+        const struct problem_list *got = problem_exchange_peer_report(node[!from], from, now, MAX_AGE);
 
         assert_non_null(got);
         assert_int_equal(got->count, own[from].count);
@@ -125,7 +125,7 @@ static void test_reports_arrive_over_an_unreliable_network(void **state)
                 int i = (int)random_below(2);
                 fill(&own[i], random_below(8), round);
                 if (random_below(8) == 0)
-                        problem_exchange_forget(node[i], !i);
+                        problem_exchange_reset_peer(node[i], !i);
                 run((int)random_below(3), UNRELIABLE);
                 if (round % 5 != 0)
                         continue;
@@ -152,14 +152,14 @@ static void test_a_report_expires_and_does_not_survive_a_restart_of_its_sender(v
         fill(&own[0], 1, 1);
         run(2, PERFECT);
         run(21, DOWN);
-        assert_null(problem_exchange_report(node[1], 0, now, MAX_AGE));
+        assert_null(problem_exchange_peer_report(node[1], 0, now, MAX_AGE));
         run(6, PERFECT);
         assert_arrived(0);
         problem_exchange_free(node[0]);
         node[0] = problem_exchange_new(0);
         fill(&own[0], 2, 2);
         run(2, SMALL_ONLY);
-        assert_null(problem_exchange_report(node[1], 0, now, MAX_AGE));
+        assert_null(problem_exchange_peer_report(node[1], 0, now, MAX_AGE));
         run(2, PERFECT);
         assert_arrived(0);
         assert_arrived(1);
@@ -171,7 +171,7 @@ static void test_most_heartbeats_stay_small_when_large_ones_are_dropped(void **s
         fill(&own[0], 3, 1);
         run(40, SMALL_ONLY);
         assert_in_range(sent_large, 1, 400 / 4 + 1);
-        assert_null(problem_exchange_report(node[1], 0, now, MAX_AGE));
+        assert_null(problem_exchange_peer_report(node[1], 0, now, MAX_AGE));
 }
 
 static void test_damaged_data_is_never_read_beyond_its_end(void **state)
@@ -189,7 +189,7 @@ static void test_damaged_data_is_never_read_beyond_its_end(void **state)
         for (int round = 0; round < 300; round++) {
                 fill(&own[round % 2], random_below(8), round);
                 run(2, DAMAGING);
-                problem_exchange_forget(node[round % 2], !(round % 2));
+                problem_exchange_reset_peer(node[round % 2], !(round % 2));
         }
 }
 

@@ -1,7 +1,7 @@
 /* Problems appear, are confirmed and end; readiness checks are scheduled and their results age. */
-#include "base/text.h"
 #include "base/problem/readiness.h"
 #include "base/problem/table.h"
+#include "base/text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -42,7 +42,7 @@ static int tear_down(void **state)
 /* Ends the pass, and sets the time of the next one. */
 static void finish(int seconds)
 {
-        assert_int_equal(problem_table_finish(&to, &report), 0);
+        assert_int_equal(problem_table_end_pass(&to, &report), 0);
         to.now = instant_add(to.now, span_s(seconds));
         to.wall_us += span_s(seconds).us;
 }
@@ -85,12 +85,12 @@ static void test_a_full_table_keeps_the_most_severe_problems_and_counts_the_rest
                 assert_int_equal(report.count, PROBLEM_REPORT_MAX);
                 assert_string_equal(report.item[PROBLEM_REPORT_MAX - 1].code, "problems-omitted");
                 assert_non_null(strstr(report.item[PROBLEM_REPORT_MAX - 1].cause, "; 74 are"));
-                problem_list_rank(&report);
+                problem_list_sort_by_priority(&report);
                 assert_string_equal(report.item[0].code, "broken");
         }
 }
 
-static void report_check(const struct readiness *c, int seconds, const char *code, bool confirmed)
+static void report_check(const struct readiness_check *c, int seconds, const char *code, bool confirmed)
 {
         readiness_report(c, &to);
         finish(seconds);
@@ -103,65 +103,68 @@ static void report_check(const struct readiness *c, int seconds, const char *cod
 
 static void test_a_failure_is_confirmed_by_a_second_probe(void **state)
 {
-        struct readiness c = {.what = "the disk", .interval = span_s(20), .retry = span_s(10)};
+        struct readiness_check c = {
+                .subject = "the disk", .interval = span_s(20), .retry_interval = span_s(10)};
 
-        assert_true(readiness_due(&c, &to));
-        assert_false(readiness_due(&c, &to));
+        assert_true(readiness_begin_if_due(&c, &to));
+        assert_false(readiness_begin_if_due(&c, &to));
         report_check(&c, 1, "readiness-unknown", false);
-        readiness_failed(&c, to.now, &broken, "cause");
+        readiness_record_failure(&c, to.now, &broken, "cause");
         report_check(&c, 2, "broken", false);
-        assert_true(readiness_due(&c, &to));
-        readiness_failed(&c, to.now, &broken, "cause");
+        assert_true(readiness_begin_if_due(&c, &to));
+        readiness_record_failure(&c, to.now, &broken, "cause");
         report_check(&c, 9, "broken", true);
-        assert_false(readiness_due(&c, &to));
+        assert_false(readiness_begin_if_due(&c, &to));
         report_check(&c, 1, "broken", true);
-        assert_true(readiness_due(&c, &to));
-        readiness_passed(&c, to.now);
+        assert_true(readiness_begin_if_due(&c, &to));
+        readiness_record_success(&c, to.now);
         report_check(&c, 19, NULL, false);
-        assert_false(readiness_due(&c, &to));
-        to.recheck++;
-        assert_true(readiness_due(&c, &to));
+        assert_false(readiness_begin_if_due(&c, &to));
+        to.recheck_generation++;
+        assert_true(readiness_begin_if_due(&c, &to));
 }
 
 static void test_an_old_result_becomes_unknown(void **state)
 {
-        struct readiness hung = {.what = "the disk", .interval = span_s(20)}, skipped = hung;
+        struct readiness_check hung = {.subject = "the disk", .interval = span_s(20)}, skipped = hung;
 
-        assert_true(readiness_due(&hung, &to));
-        readiness_passed(&hung, to.now);
-        readiness_passed(&skipped, to.now);
+        assert_true(readiness_begin_if_due(&hung, &to));
+        readiness_record_success(&hung, to.now);
+        readiness_record_success(&skipped, to.now);
         finish(20);
-        assert_true(readiness_due(&hung, &to));
+        assert_true(readiness_begin_if_due(&hung, &to));
         report_check(&hung, 10, NULL, false);
         report_check(&hung, 20, "readiness-unknown", false);
         report_check(&hung, 0, "readiness-unknown", true);
         report_check(&skipped, 0, "readiness-unknown", true);
         readiness_reset(&hung);
-        assert_true(readiness_due(&hung, &to));
+        assert_true(readiness_begin_if_due(&hung, &to));
 }
 
 static void test_a_slow_failure_needs_no_second_probe(void **state)
 {
-        struct readiness c = {.what = "the disk", .interval = span_s(20), .conclusive = span_s(8)};
+        struct readiness_check c = {
+                .subject = "the disk", .interval = span_s(20), .conclusive_after = span_s(8)};
 
-        assert_true(readiness_due(&c, &to));
+        assert_true(readiness_begin_if_due(&c, &to));
         finish(7);
-        readiness_failed(&c, to.now, &broken, "cause");
+        readiness_record_failure(&c, to.now, &broken, "cause");
         report_check(&c, 0, "broken", false);
         readiness_reset(&c);
-        assert_true(readiness_due(&c, &to));
+        assert_true(readiness_begin_if_due(&c, &to));
         finish(8);
-        readiness_failed(&c, to.now, &broken, "cause");
+        readiness_record_failure(&c, to.now, &broken, "cause");
         report_check(&c, 0, "broken", true);
 }
 
 static void test_a_probe_is_not_late_within_its_usual_time(void **state)
 {
-        struct readiness c = {.what = "the agent", .interval = span_s(20), .usual = span_s(50)};
+        struct readiness_check c = {
+                .subject = "the agent", .interval = span_s(20), .expected_duration = span_s(50)};
 
-        readiness_passed(&c, to.now);
+        readiness_record_success(&c, to.now);
         finish(20);
-        assert_true(readiness_due(&c, &to));
+        assert_true(readiness_begin_if_due(&c, &to));
         finish(59);
         report_check(&c, 21, NULL, false);
         report_check(&c, 0, "readiness-unknown", true);
@@ -173,12 +176,12 @@ static void test_the_place_says_how_the_node_relates_to_the_object(void **state)
         struct problem query = {.code = "readiness-unknown", .object = "fence ipmi", .node = "alpha"};
         struct problem ping = {
                 .code = "ping-target-unreachable", .object = "ping-target 10.0.0.1", .node = "beta"};
-        char text[PROBLEM_PLACE_SIZE];
+        char text[PROBLEM_SUBJECT_SIZE];
 
         (void)state;
-        assert_string_equal(problem_place(&fence, text), "fence ipmi (used to fence beta)");
-        assert_string_equal(problem_place(&query, text), "fence ipmi on alpha");
-        assert_string_equal(problem_place(&ping, text), "ping-target 10.0.0.1 as seen by beta");
+        assert_string_equal(problem_format_subject(&fence, text), "fence ipmi (used to fence beta)");
+        assert_string_equal(problem_format_subject(&query, text), "fence ipmi on alpha");
+        assert_string_equal(problem_format_subject(&ping, text), "ping-target 10.0.0.1 as seen by beta");
 }
 
 int main(void)

@@ -5,8 +5,8 @@
 #include "base/text.h"
 #include "daemon/core/config/admin.h"
 #include "daemon/core/problems/problems.h"
-#include "resource/types/database/database.h"
 #include "resource/types/database/data_helper.h"
+#include "resource/types/database/database.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,12 +29,12 @@ static const char configuration[] =
         "group shop { nodes = {alpha, beta}  postgresql main { data = /srv/data } }\n";
 static uv_loop_t loop;
 static struct core core = {.loop = &loop};
-static struct copy_view view = {
-        .heard = true,
-        .process = (struct copy_process *)&view,
-        .is = {.role = DATA_ROLE_FOLLOWER, .text = "paused", .warning[DATA_WARN_PAUSED] = "paused"}};
-static struct data_report report;
-static struct data_call received;
+static struct replica_view view = {
+        .has_report = true,
+        .helper = (struct data_helper *)&view,
+        .status = {.role = DATA_ROLE_REPLICA, .text = "paused", .warning[DATA_WARN_PAUSED] = "paused"}};
+static struct data_operation_report report;
+static struct data_operation_request received;
 static char replied[512];
 static bool asks_for_port, port_was_asked_for;
 
@@ -52,20 +52,20 @@ enum node_state node_is_online(const struct cluster *c, uint8_t node, instant no
 {
         return NODE_ONLINE;
 }
-const struct copy_view *engine_copy(const struct engine *e, int group)
+const struct replica_view *engine_get_replica_view(const struct engine *e, int group)
 {
         return &view;
 }
-const struct data_report *copy_process_report(const struct copy_process *p)
+const struct data_operation_report *data_helper_last_report(const struct data_helper *p)
 {
         return &report;
 }
-bool copy_process_call(struct copy_process *p, const struct data_call *call)
+bool data_helper_send_request(struct data_helper *p, const struct data_operation_request *call)
 {
         received = *call;
         return true;
 }
-void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text)
+void api_reply_error(struct api_reply *reply, enum api_error code, const char *text)
 {
         text_copy(replied, sizeof(replied), text);
 }
@@ -74,15 +74,15 @@ void api_reply_object(struct api_reply *reply, const char *key, json_t *value)
         replied[json_dumpb(value, replied, sizeof(replied) - 1, JSON_COMPACT)] = '\0';
         json_decref(value);
 }
-size_t core_watch_post(void *user, int node, uint8_t *bytes, size_t size)
+size_t core_alert_state_write(void *user, int node, uint8_t *bytes, size_t size)
 {
         return 0;
 }
-void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n)
+void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
 {
         fail();
 }
-bool core_problems_write(struct core *of, int node, struct writer *w)
+bool core_problems_write(struct core *of, int node, struct state_writer *w)
 {
         return false;
 }
@@ -90,11 +90,11 @@ void core_problems_read(struct core *of, int node, struct reader *r)
 {
         fail();
 }
-bool core_admin_asks(int node)
+bool core_admin_take_listen_request(int node)
 {
         return asks_for_port;
 }
-void core_admin_asked(struct core *of)
+void core_admin_open_port(struct core *of)
 {
         port_was_asked_for = true;
 }
@@ -136,21 +136,21 @@ static void call_and_receive(const char *answer)
         const struct request request = {.group = "shop",
                                         .node = "beta",
                                         .operation = "pause",
-                                        .lasts = span_s(3600),
+                                        .duration = span_s(3600),
                                         .accept_loss = true};
         uint8_t sample[SAMPLE_MAX], written[SAMPLE_MAX];
         size_t n = read_sample(GOLDEN "/database-call-1.hex", sample);
 
         core.self = ALPHA;
         core_database_command(&core, &request, NULL);
-        assert_int_equal(core_post(&core, BETA, written, sizeof(written)), n);
+        assert_int_equal(core_piggyback_write(&core, BETA, written, sizeof(written)), n);
         memcpy(sample + ID_AT, written + ID_AT, ID_SIZE);
         assert_memory_equal(written, sample, n);
 
         n = read_sample(answer, sample);
         memcpy(sample + ID_AT, written + ID_AT, ID_SIZE);
-        core_post_heard(&core, BETA, sample, n);
-        assert_int_equal(core_post(&core, BETA, written, sizeof(written)), 0);
+        core_piggyback_read(&core, BETA, sample, n);
+        assert_int_equal(core_piggyback_write(&core, BETA, written, sizeof(written)), 0);
 }
 
 static void test_the_call_is_written_and_the_answers_are_read(void **state)
@@ -171,21 +171,21 @@ static void receive_and_answer(const char *answer)
         size_t n = read_sample(GOLDEN "/database-call-1.hex", sample);
 
         core.self = BETA;
-        view.heard_at = instant_now();
-        core_post_heard(&core, ALPHA, sample, n);
+        view.reported_at = instant_now();
+        core_piggyback_read(&core, ALPHA, sample, n);
         n = read_sample(answer, sample);
-        assert_int_equal(core_post(&core, ALPHA, written, sizeof(written)), n);
+        assert_int_equal(core_piggyback_write(&core, ALPHA, written, sizeof(written)), n);
         assert_memory_equal(written, sample, n);
 }
 
 static void test_the_call_is_read_and_the_answers_are_written(void **state)
 {
-        report = (struct data_report){.call = ID,
-                                      .id = ID,
-                                      .operation = DATA_OP_PAUSE,
-                                      .state = DATA_STATE_DONE,
-                                      .ready = true,
-                                      .pid = 1234};
+        report = (struct data_operation_report){.call = ID,
+                                                .id = ID,
+                                                .operation = DATA_OP_PAUSE,
+                                                .state = DATA_OP_STATE_DONE,
+                                                .ready = true,
+                                                .pid = 1234};
         receive_and_answer(GOLDEN "/database-answer-1.hex");
         assert_int_equal(received.id, ID);
         assert_int_equal(received.operation, DATA_OP_PAUSE);
@@ -201,22 +201,22 @@ static void test_the_request_for_the_administration_port(void **state)
         uint8_t sample[SAMPLE_MAX], written[SAMPLE_MAX];
         size_t n = read_sample(GOLDEN "/admin-request-1.hex", sample);
 
-        core_post_heard(&core, BETA, sample, n);
+        core_piggyback_read(&core, BETA, sample, n);
         assert_true(port_was_asked_for);
         asks_for_port = true;
-        assert_int_equal(core_post(&core, BETA, written, sizeof(written)), n);
+        assert_int_equal(core_piggyback_write(&core, BETA, written, sizeof(written)), n);
         asks_for_port = false;
         assert_memory_equal(written, sample, n);
 }
 
 static void test_the_names_of_the_operations(void **state)
 {
-        assert_int_equal(data_operation_find("status"), DATA_OP_STATUS);
-        assert_int_equal(data_operation_find("resume"), DATA_OP_RESUME);
-        assert_int_equal(data_operation_find("check"), DATA_OP_CHECK);
-        assert_int_equal(data_operation_find("restart"), DATA_OP_RESTART);
-        assert_int_equal(data_operation_find("rebuild"), DATA_OP_REBUILD);
-        assert_int_equal(data_operation_find("adopt"), DATA_OP_ADOPT);
+        assert_int_equal(data_operation_from_name("status"), DATA_OP_STATUS);
+        assert_int_equal(data_operation_from_name("resume"), DATA_OP_RESUME);
+        assert_int_equal(data_operation_from_name("check"), DATA_OP_CHECK);
+        assert_int_equal(data_operation_from_name("restart"), DATA_OP_RESTART);
+        assert_int_equal(data_operation_from_name("rebuild"), DATA_OP_REBUILD);
+        assert_int_equal(data_operation_from_name("adopt"), DATA_OP_ADOPT);
 }
 
 int main(void)

@@ -20,7 +20,7 @@ enum { A, B, LOCKS };
 static const char *const names[] = {"@a", "@b"};
 
 static struct {
-        struct cluster_promise promise;
+        struct cluster_shared_state promise;
         unsigned asked, ended[LOCKS], stopped[LOCKS], strange;
         bool lets_go; /* of B, with the next that it hears */
 } brain;
@@ -28,25 +28,25 @@ static struct {
 static struct core *core;
 static uv_loop_t loop;
 
-static void act_on(enum cluster_action_kind kind, uint8_t lock)
+static void act_on(enum cluster_action_type kind, uint8_t lock)
 {
-        core_locks_act(core, &(struct cluster_action){.kind = kind,
-                                                      .group = lock,
-                                                      .lock = text_id(names[lock]),
-                                                      .epoch = {.term = 1, .n = 64U + lock}});
+        core_locks_execute_action(core, &(struct cluster_action){.type = kind,
+                                                                 .group = lock,
+                                                                 .lock = text_hash(names[lock]),
+                                                                 .epoch = {.term = 1, .n = 64U + lock}});
 }
 
 /* --- what is around it --- */
 
-void core_event(struct core *c, const struct cluster_event *event)
+void core_dispatch_event(struct core *c, const struct cluster_event *event)
 {
-        unsigned *count = event->kind == CLUSTER_EV_ENDED     ? brain.ended
-                          : event->kind == CLUSTER_EV_STOPPED ? brain.stopped
-                                                              : NULL;
+        unsigned *count = event->type == CLUSTER_EV_EPOCH_ENDED ? brain.ended
+                          : event->type == CLUSTER_EV_STOPPED   ? brain.stopped
+                                                                : NULL;
         uint8_t lock = 0;
 
-        brain.asked += event->kind == CLUSTER_EV_LOCK;
-        while (lock < LOCKS && event->lock != text_id(names[lock]))
+        brain.asked += event->type == CLUSTER_EV_LOCK;
+        while (lock < LOCKS && event->lock != text_hash(names[lock]))
                 lock++;
         if (count)
                 ++*(lock < LOCKS ? &count[lock] : &brain.strange);
@@ -56,7 +56,7 @@ void core_event(struct core *c, const struct cluster_event *event)
         act_on(ACTION_STOP, B);
 }
 
-const struct cluster_promise *cluster_promise(const struct cluster *c)
+const struct cluster_shared_state *cluster_get_shared_state(const struct cluster *c)
 {
         return &brain.promise;
 }
@@ -66,27 +66,27 @@ uint8_t cluster_group_count(const struct cluster *c)
         return LOCKS;
 }
 
-bool cluster_lock(const struct cluster *c, uint8_t group, struct cluster_lock *ret_lock)
+bool cluster_get_lock_info(const struct cluster *c, uint8_t group, struct cluster_lock_info *ret_lock)
 {
         return false;
 }
 
-bool cluster_lock_refused(const struct cluster *c, const char *name, char *text, size_t size)
+bool cluster_is_lock_refused(const struct cluster *c, const char *name, char *text, size_t size)
 {
         return false;
 }
 
-bool core_may_lock(const struct core *c, const struct peer *who)
+bool core_may_lock(const struct core *c, const struct peer_credentials *who)
 {
         return true;
 }
 
-void core_page_write(struct core *c)
+void core_status_file_write(struct core *c)
 {
 }
 
-void core_tell(struct core *c, const char *kind, enum code code, const char *subject, unsigned alert,
-               const char *text)
+void core_log_event(struct core *c, const char *kind, enum reason_code code, const char *subject,
+                    unsigned alert, const char *text)
 {
 }
 
@@ -94,15 +94,15 @@ static int open_core(void **state)
 {
         memset(&brain, 0, sizeof(brain));
         for (int i = 0; i < LOCKS; i++)
-                text_copy(brain.promise.tenure[i].lock, CLUSTER_NAME, names[i]);
+                text_copy(brain.promise.ownership[i].lock, CLUSTER_NAME_SIZE, names[i]);
         core = calloc(1, sizeof(*core));
         assert_non_null(core);
         text_copy(core->options.run_dir, sizeof(core->options.run_dir), "/tmp/haven-locks-XXXXXX");
         assert_non_null(mkdtemp(core->options.run_dir));
         assert_int_equal(uv_loop_init(&loop), 0);
         core->loop = &loop;
-        assert_int_equal(ledger_create(1, &core->inherited.ledger, &core->inherited.ledger_fd), 0);
-        ledger_lease_set(core->inherited.ledger, instant_add(instant_now(), span_s(3600)));
+        assert_int_equal(shared_state_create(1, &core->inherited.shared, &core->inherited.shared_fd), 0);
+        shared_state_set_lease_end(core->inherited.shared, instant_add(instant_now(), span_s(3600)));
         return core_locks_open(core);
 }
 
@@ -111,8 +111,8 @@ static int close_core(void **state)
         core_locks_close(core);
         uv_run(&loop, UV_RUN_DEFAULT);
         int error = uv_loop_close(&loop);
-        ledger_unmap(core->inherited.ledger);
-        close(core->inherited.ledger_fd);
+        shared_state_unmap(core->inherited.shared);
+        close(core->inherited.shared_fd);
         rmdir(core->options.run_dir);
         free(core);
         return error;
@@ -125,7 +125,7 @@ static int take(uint8_t lock)
         int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
         char path[PATH_SIZE], request[64];
 
-        assert_int_equal(path_join(core->options.run_dir, PATH_LOCKS, path), 0);
+        assert_int_equal(path_join(core->options.run_dir, PATH_LOCKS_SOCKET, path), 0);
         text_copy(address.sun_path, sizeof(address.sun_path), path);
         assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
         int n = snprintf(request, sizeof(request), "{\"lock\": \"%s\"}\n", names[lock] + 1);
@@ -145,7 +145,7 @@ static void what_is_let_go_of_meanwhile_is_told_once_and_by_its_name(void **stat
         act_on(ACTION_STOP, A);
         uv_run(&loop, UV_RUN_NOWAIT);
         assert_int_equal(brain.stopped[A], 0); /* its program has its grace */
-        ledger_lease_set(core->inherited.ledger, instant_now());
+        shared_state_set_lease_end(core->inherited.shared, instant_now());
         brain.lets_go = true;
         while (!brain.stopped[A] || !brain.stopped[B])
                 uv_run(&loop, UV_RUN_NOWAIT);

@@ -12,16 +12,16 @@
 
 #include <cmocka.h>
 
-static const struct notice one = {.on = ALERT_DOWN,
-                                  .kind = "watch",
-                                  .subject = "web:http@10.1.0.1",
-                                  .text = "said ``` <!channel> & \"no\"",
-                                  .node = "alpha",
-                                  .wall_us = 1700000000000000};
+static const struct notification one = {.event = ALERT_DOWN,
+                                        .kind = "watch",
+                                        .subject = "web:http@10.1.0.1",
+                                        .text = "said ``` <!channel> & \"no\"",
+                                        .node = "alpha",
+                                        .wall_us = 1700000000000000};
 
 static void expect(enum webhook_style style, const char *text)
 {
-        json_t *message = chat_json(style, "shop", &one, 1);
+        json_t *message = chat_build_payload(style, "shop", &one, 1);
         char *made = json_dumps(message, JSON_COMPACT | JSON_SORT_KEYS);
 
         assert_string_equal(made, text);
@@ -57,9 +57,9 @@ static void each_gets_what_it_reads(void **state)
                "\"summary\":\"" HEAD "\",\"text\":\"" HEAD "\",\"type\":\"message\"}");
 }
 
-static size_t length(enum webhook_style style, const struct notice *n)
+static size_t length(enum webhook_style style, const struct notification *n)
 {
-        json_t *message = chat_json(style, "shop", n, chat_most(style));
+        json_t *message = chat_build_payload(style, "shop", n, chat_max_batch_size(style));
         const char *text = json_string_value(json_object_get(message, "text"));
         size_t size = 0;
 
@@ -80,9 +80,9 @@ static size_t length(enum webhook_style style, const struct notice *n)
 /* As many as go into one message fit the limits of the service, however long they are. */
 static void nothing_is_too_long(void **state)
 {
-        static struct notice n[DELIVER_BATCH_MAX];
+        static struct notification n[DELIVERY_BATCH_MAX];
 
-        for (size_t i = 0; i < COUNT(n); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(n); i++) {
                 n[i] = one;
                 memset(n[i].subject, 's', sizeof(n[i].subject) - 1);
                 memset(n[i].text, 't', sizeof(n[i].text) - 1);

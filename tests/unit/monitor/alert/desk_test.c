@@ -26,8 +26,8 @@
 
 static uv_loop_t loop;
 static struct config *config;
-static struct board *board;
-static struct desk *desk;
+static struct alert_state *board;
+static struct alert_queue *desk;
 static char directory[] = "/tmp/haven-desk-XXXXXX";
 static char trouble[2000];
 
@@ -47,15 +47,15 @@ static void on_change(void *user)
 {
 }
 
-static struct desk *make_desk(struct board *on)
+static struct alert_queue *make_desk(struct alert_state *on)
 {
-        const struct desk_hooks hooks = {.on_trouble = on_trouble, .on_change = on_change};
+        const struct alert_queue_hooks hooks = {.on_delivery_event = on_trouble, .on_change = on_change};
         char program[64];
-        struct desk *d;
+        struct alert_queue *d;
 
         snprintf(program, sizeof(program), "%s/haven-alert", directory);
-        assert_int_equal(desk_new(&loop, config, 1, on, program, &hooks, &d), 0);
-        desk_retry_after(d, span_ms(5));
+        assert_int_equal(alert_queue_new(&loop, config, 1, on, program, &hooks, &d), 0);
+        alert_queue_set_retry_delay(d, span_ms(5));
         return d;
 }
 
@@ -69,17 +69,17 @@ static void begin(const char *alerts)
         config = config_parse(text, "text", on_mistake, NULL);
         assert_non_null(config);
         assert_int_equal(uv_loop_init(&loop), 0);
-        board = board_new(2, 22);
+        board = alert_state_new(2, 22);
         desk = make_desk(board);
-        desk_role(desk, DESK_LEADS);
+        alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
 }
 
 static void end(void)
 {
-        desk_free(desk);
+        alert_queue_free(desk);
         uv_run(&loop, UV_RUN_DEFAULT);
         assert_int_equal(uv_loop_close(&loop), 0);
-        board_free(board);
+        alert_state_free(board);
         config_free(config);
 }
 
@@ -108,9 +108,9 @@ static bool are_told(size_t lines)
 
 static bool are_left(size_t waiting)
 {
-        struct desk_view v;
+        struct alert_queue_status v;
 
-        desk_view(desk, &v);
+        alert_queue_get_status(desk, &v);
         return v.waiting <= waiting;
 }
 
@@ -139,7 +139,7 @@ static void until(size_t lines)
 /* What is raised from here on and until it leads again comes together, however slow the computer is. */
 static void hold_back(void)
 {
-        desk_role(desk, DESK_WAITS);
+        alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
 }
 
 static void the_command_is_told_by_environment_and_by_input(void **state)
@@ -147,8 +147,10 @@ static void the_command_is_told_by_environment_and_by_input(void **state)
         begin("alert exec { on = {down, up}  command = \"/bin/sh -c '{ env | grep ^HAVEN_ | grep -v -e TIME "
               "-e "
               "_ID | sort; echo --; grep -v -e TIME -e _ID; } >>told'\" }");
-        desk_raise(desk, ALERT_DOWN, "group-failed", "web", "status 503,\nwanted 200-399", NULL);
-        desk_raise(desk, ALERT_MOVED, "group-moved", "web", "nobody asked for this", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", "status 503,\nwanted 200-399",
+                                       NULL);
+        alert_queue_notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "nobody asked for this",
+                                       NULL);
         until(0);
         assert_string_equal(told(), "HAVEN_ALERT=down\nHAVEN_CLUSTER=shop\nHAVEN_DROPPED=0\n"
                                     "HAVEN_EVENT=group-failed\nHAVEN_NODE=beta\nHAVEN_SUBJECT=web\n"
@@ -165,8 +167,8 @@ static void one_after_the_other_in_order(void **state)
               ">>told; "
               "rm busy'\" }");
         for (int i = 0; i < 5; i++) {
-                desk_raise(desk, ALERT_DOWN, "node-down", (const char *[]){"a", "b", "c", "d", "e"}[i], "",
-                           NULL);
+                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down",
+                                               (const char *[]){"a", "b", "c", "d", "e"}[i], "", NULL);
                 usleep(10); /* the order is that of the clock */
         }
         until(0);
@@ -182,7 +184,7 @@ static bool is_troubled(size_t n)
 static void a_program_that_is_missing_is_named(void **state)
 {
         begin("alert exec { command = /nowhere/page-me }");
-        desk_raise(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
         run_until(is_troubled, 0);
         assert_non_null(strstr(trouble, "exec: /nowhere/page-me: No such file or directory; not delivered"));
         end();
@@ -190,14 +192,14 @@ static void a_program_that_is_missing_is_named(void **state)
 
 static void what_cannot_be_told_is_kept_and_tried_again(void **state)
 {
-        struct desk_view v;
+        struct alert_queue_status v;
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT $HAVEN_ID >>told; test -e works'\" "
               "}");
         unlink("works");
-        desk_raise(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
         until(3);
-        desk_view(desk, &v);
+        alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 1);
         assert_string_equal(v.trouble, "alert exec: exit status 1");
         assert_non_null(strstr(trouble, "exec: exit status 1; not delivered, retrying in 5 ms\n"));
@@ -205,7 +207,7 @@ static void what_cannot_be_told_is_kept_and_tried_again(void **state)
         close(open("works", O_CREAT | O_WRONLY, 0600));
         until(0);
         assert_non_null(strstr(trouble, "exec: delivered after retrying\n"));
-        desk_view(desk, &v);
+        alert_queue_get_status(desk, &v);
         assert_string_equal(v.trouble, "");
         /* each try has told the same under the same name */
         char *first = strdup(told());
@@ -220,9 +222,9 @@ static void one_that_fails_does_not_keep_the_others(void **state)
 {
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $HAVEN_SUBJECT != "
               "bad'\" }");
-        desk_raise(desk, ALERT_DOWN, "node-down", "bad", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "bad", "", NULL);
         usleep(10);
-        desk_raise(desk, ALERT_DOWN, "node-down", "good", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "good", "", NULL);
         until(4);
         assert_non_null(strstr(told(), "good\n"));
         assert_null(strstr(strstr(told(), "good\n") + 1, "good"));
@@ -233,7 +235,7 @@ static void what_hangs_is_killed(void **state)
 {
         begin("alert exec { timeout = 100ms  command = \"/bin/sh -c 'echo try >>told; sleep 1000 & wait'\" "
               "}");
-        desk_raise(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         until(2);
         assert_non_null(strstr(trouble, "timed out and was killed"));
         end();
@@ -244,9 +246,9 @@ static void only_what_an_alert_is_for(void **state)
         begin("alert exec { name = web  for = web  on = {moved, down}  command = \"/bin/sh -c 'echo web "
               "$HAVEN_SUBJECT >>told'\" }\n"
               "alert exec { name = boss  unacknowledged = 1h  command = \"/bin/sh -c 'echo boss >>told'\" }");
-        desk_raise(desk, ALERT_MOVED, "group-moved", "web", "", NULL);
-        desk_raise(desk, ALERT_UP, "group-started", "web", "", NULL);
-        desk_raise(desk, ALERT_DOWN, "node-down", "alpha", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_UP, "group-started", "web", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "", NULL);
         until(0);
         assert_string_equal(told(), "web web\n");
         end();
@@ -255,11 +257,11 @@ static void only_what_an_alert_is_for(void **state)
 static void the_same_thing_is_told_once(void **state)
 {
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
-        desk_take(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "one id");
-        desk_take(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "one id");
+        alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "one id");
+        alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "one id");
         until(0);
-        desk_take(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "one id");
-        desk_take(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "another");
+        alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "one id");
+        alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "another");
         until(0);
         assert_string_equal(told(), "farm:http@10.1.0.1\nfarm:http@10.1.0.1\n");
         end();
@@ -267,15 +269,15 @@ static void the_same_thing_is_told_once(void **state)
 
 static void more_than_is_wanted_waits(void **state)
 {
-        struct desk_view v;
+        struct alert_queue_status v;
 
         begin("alert exec { most = \"3 in 1h\"  command = \"/bin/sh -c 'echo x >>told'\" }");
         for (int i = 0; i < 6; i++)
-                desk_raise(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         run_until(are_left, 3);
         usleep(100000);
         uv_run(&loop, UV_RUN_NOWAIT);
-        desk_view(desk, &v);
+        alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 3);
         assert_string_equal(told(), "x\nx\nx\n");
         end();
@@ -283,47 +285,48 @@ static void more_than_is_wanted_waits(void **state)
 
 static void what_went_is_counted_however_much_it_was(void **state)
 {
-        struct sent s = {0}, read;
-        uint8_t bytes[SENT_RECORD_MAX];
+        struct delivery_history s = {0}, read;
+        uint8_t bytes[DELIVERY_HISTORY_RECORD_MAX];
         int64_t now = 1700000000000000;
         span hour = span_s(3600);
 
         for (int i = 0; i < 1000; i++) { /* one a second */
-                assert_int_equal(sent_wait(&s, 1000, hour, now).us, 0);
-                sent_add(&s, now, hour);
+                assert_int_equal(delivery_history_wait_time(&s, 1000, hour, now).us, 0);
+                delivery_history_add(&s, now, hour);
                 now += 1000000;
         }
-        assert_int_equal(s.count, SENT_MOMENTS);
-        span wait = sent_wait(&s, 1000, hour, now);
+        assert_int_equal(s.count, DELIVERY_HISTORY_ENTRIES);
+        span wait = delivery_history_wait_time(&s, 1000, hour, now);
         assert_true(wait.us >= span_s(2600).us && wait.us <= span_s(2700).us); /* never too early */
-        size_t n = sent_encode(&s, bytes);
-        assert_int_equal(sent_decode(bytes, n, &read), 0);
-        assert_int_equal(sent_wait(&read, 1000, hour, now).us, wait.us);
+        size_t n = delivery_history_encode(&s, bytes);
+        assert_int_equal(delivery_history_decode(bytes, n, &read), 0);
+        assert_int_equal(delivery_history_wait_time(&read, 1000, hour, now).us, wait.us);
         for (size_t cut = 0; cut < n; cut++)
-                assert_int_equal(sent_decode(bytes, cut, &read), -EBADMSG);
-        assert_int_equal(sent_wait(&s, 1000, hour, now - span_s(5000).us).us, 0); /* the clock was set back */
-        sent_add(&s, now - span_s(5000).us, hour);
+                assert_int_equal(delivery_history_decode(bytes, cut, &read), -EBADMSG);
+        assert_int_equal(delivery_history_wait_time(&s, 1000, hour, now - span_s(5000).us).us,
+                         0); /* the clock was set back */
+        delivery_history_add(&s, now - span_s(5000).us, hour);
         assert_int_equal(s.count, 1);
         now += hour.us;
-        assert_int_equal(sent_wait(&s, 1, hour, now).us, 0);
+        assert_int_equal(delivery_history_wait_time(&s, 1, hour, now).us, 0);
 }
 
 static void the_oldest_is_dropped_when_too_many_wait_and_that_is_said(void **state)
 {
-        struct desk_view v;
+        struct alert_queue_status v;
         char name[32];
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT $HAVEN_DROPPED >>told'\" }");
-        desk_role(desk, DESK_WAITS);
-        for (int i = 0; i < DESK_NOTICES_MAX + 3; i++) {
+        alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
+        for (int i = 0; i < ALERT_QUEUE_CAPACITY + 3; i++) {
                 snprintf(name, sizeof(name), "n%03d", i);
-                desk_raise(desk, ALERT_DOWN, "node-down", name, "", NULL);
+                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", name, "", NULL);
                 usleep(2);
         }
-        desk_view(desk, &v);
-        assert_int_equal(v.waiting, DESK_NOTICES_MAX);
+        alert_queue_get_status(desk, &v);
+        assert_int_equal(v.waiting, ALERT_QUEUE_CAPACITY);
         assert_int_equal(v.dropped, 3);
-        desk_role(desk, DESK_LEADS);
+        alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         until(1);
         assert_memory_equal(told(), "n003 3\n", 7);
         end();
@@ -331,84 +334,84 @@ static void the_oldest_is_dropped_when_too_many_wait_and_that_is_said(void **sta
 
 /* --- several nodes --- */
 
-static void talk(struct board *a, struct board *b)
+static void talk(struct alert_state *a, struct alert_state *b)
 {
         uint8_t post[4000];
 
         for (int i = 0; i < 20; i++) {
-                size_t n = board_post(a, 1, post, sizeof(post));
+                size_t n = alert_state_encode_update(a, 1, post, sizeof(post));
                 if (n > 0)
-                        assert_int_equal(board_take(b, 0, post, n, NULL, NULL), 0);
-                n = board_post(b, 0, post, sizeof(post));
+                        assert_int_equal(alert_state_merge_update(b, 0, post, n, NULL, NULL), 0);
+                n = alert_state_encode_update(b, 0, post, sizeof(post));
                 if (n > 0)
-                        assert_int_equal(board_take(a, 1, post, n, NULL, NULL), 0);
+                        assert_int_equal(alert_state_merge_update(a, 1, post, n, NULL, NULL), 0);
         }
 }
 
 static void who_leads_tells_what_others_saw_and_nobody_tells_it_again(void **state)
 {
-        struct board *other = board_new(1, 11);
+        struct alert_state *other = alert_state_new(1, 11);
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_NODE $HAVEN_SUBJECT >>told'\" }");
-        struct desk *elsewhere = make_desk(other); /* does not lead */
-        desk_raise(elsewhere, ALERT_DOWN, "node-down", "a", "", NULL);
+        struct alert_queue *elsewhere = make_desk(other); /* does not lead */
+        alert_queue_notify_subscribers(elsewhere, ALERT_DOWN, "node-down", "a", "", NULL);
         assert_string_equal(told(), "");
         talk(other, board);
-        desk_look(desk);
+        alert_queue_deliver_due(desk);
         until(0);
         assert_string_equal(told(), "beta a\n");
         talk(other, board);
-        desk_role(desk, DESK_WAITS);
-        desk_role(elsewhere, DESK_LEADS); /* a takeover */
+        alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
+        alert_queue_set_role(elsewhere, ALERT_QUEUE_LEADER); /* a takeover */
         for (int i = 0; i < 3; i++)
                 uv_run(&loop, UV_RUN_NOWAIT);
         assert_string_equal(told(), "beta a\n");
-        desk_free(elsewhere);
-        board_free(other);
+        alert_queue_free(elsewhere);
+        alert_state_free(other);
         end();
 }
 
 static void a_limit_is_counted_on_by_whoever_tells_next(void **state)
 {
-        struct board *other = board_new(1, 11);
-        struct desk_view v;
+        struct alert_state *other = alert_state_new(1, 11);
+        struct alert_queue_status v;
 
         begin("alert exec { most = \"2 in 1h\"  command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
         for (const char *const *name = (const char *const[]){"a", "b", "c", NULL}; *name; name++) {
-                desk_raise(desk, ALERT_DOWN, "node-down", *name, "", NULL);
+                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", *name, "", NULL);
                 usleep(2);
         }
         run_until(are_left, 1);
-        struct desk *elsewhere = make_desk(other);
+        struct alert_queue *elsewhere = make_desk(other);
         talk(other, board);
-        desk_role(desk, DESK_WAITS);
-        desk_role(elsewhere, DESK_LEADS);
+        alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
+        alert_queue_set_role(elsewhere, ALERT_QUEUE_LEADER);
         usleep(50000);
         for (int i = 0; i < 3; i++)
                 uv_run(&loop, UV_RUN_NOWAIT);
-        desk_view(elsewhere, &v);
+        alert_queue_get_status(elsewhere, &v);
         assert_int_equal(v.waiting, 1);
         assert_string_equal(told(), "a\nb\n");
-        desk_free(elsewhere);
-        board_free(other);
+        alert_queue_free(elsewhere);
+        alert_state_free(other);
         end();
 }
 
 static void alone_a_node_tells_what_no_other_has(void **state)
 {
-        struct board *other = board_new(1, 11);
+        struct alert_state *other = alert_state_new(1, 11);
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
-        desk_role(desk, DESK_WAITS);
-        desk_raise(desk, ALERT_DOWN, "node-down", "shared", "", NULL);
+        alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "shared", "", NULL);
         talk(other, board);
-        desk_raise(desk, ALERT_QUORUM, "quorum-lost", "mine", "", NULL);
-        desk_role(desk, DESK_ALONE);
+        alert_queue_notify_subscribers(desk, ALERT_QUORUM, "quorum-lost", "mine", "", NULL);
+        alert_queue_set_role(desk, ALERT_QUEUE_LEADERLESS);
         until(1);
         for (int i = 0; i < 3; i++)
                 uv_run(&loop, UV_RUN_NOWAIT);
         assert_string_equal(told(), "mine\n");
-        board_free(other);
+        alert_state_free(other);
         end();
 }
 
@@ -448,23 +451,23 @@ static size_t message_of(size_t line, char id[static 32])
 static void what_comes_together_is_one_message_and_stays_that_message(void **state)
 {
         char first[32], again[32];
-        struct desk_view v;
+        struct alert_queue_status v;
 
         begin("alert mail { to = root  gather = 200ms }");
         make_program();
         hold_back();
-        desk_take(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "1");
-        desk_take(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.2", "refused", "2");
-        desk_raise(desk, ALERT_DOWN, "node-down", "alpha", "silent", NULL);
-        desk_role(desk, DESK_LEADS);
+        alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "1");
+        alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.2", "refused", "2");
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "silent", NULL);
+        alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         until(1);
         assert_int_equal(message_of(0, first), 3);
-        desk_take(desk, 0, ALERT_UP, "watch", "farm:http@10.1.0.1", "works",
-                  "3"); /* while it cannot be told */
+        alert_queue_add(desk, 0, ALERT_UP, "watch", "farm:http@10.1.0.1", "works",
+                        "3"); /* while it cannot be told */
         until(2);
         assert_int_equal(message_of(1, again), 3);
         assert_string_equal(first, again);
-        desk_view(desk, &v);
+        alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 4);
         assert_string_equal(v.trouble, "alert mail: the server is down");
         close(open("works", O_CREAT | O_WRONLY, 0600));
@@ -480,7 +483,7 @@ static void what_comes_together_is_one_message_and_stays_that_message(void **sta
 /* A cut within a letter, a letter of another encoding and a line end: each costs itself at most. */
 static void a_text_with_wrong_letters_costs_no_mail(void **state)
 {
-        char text[NOTICE_TEXT + 40] = "x";
+        char text[NOTIFICATION_TEXT_SIZE + 40] = "x";
 
         begin("alert mail { to = root  gather = 100ms }");
         make_program();
@@ -488,10 +491,10 @@ static void a_text_with_wrong_letters_costs_no_mail(void **state)
         while (strlen(text) < sizeof(text) - 2)
                 strcat(text, "д");
         hold_back();
-        desk_raise(desk, ALERT_DOWN, "group-failed", "web", text, NULL);
-        desk_raise(desk, ALERT_DOWN, "group-failed", "shop", "L\366sung für Kühlung\n\nforged  up  web",
-                   NULL);
-        desk_role(desk, DESK_LEADS);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", text, NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "shop",
+                                       "L\366sung für Kühlung\n\nforged  up  web", NULL);
+        alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         until(0);
         json_t *json = json_loadb(told(), strcspn(told(), "\n"), 0, NULL);
         assert_non_null(json);
@@ -520,31 +523,32 @@ static void one_that_is_refused_for_good_silences_nothing(void **state)
 
         begin("alert mail { to = root  gather = 50ms }");
         make_server("case $m in *poison*) echo 554 no such words; exit 3;; esac; echo taken >>told");
-        for (size_t i = 0; i < COUNT(names); i++) {
-                desk_raise(desk, ALERT_DOWN, "group-failed", names[i], i == 2 ? "poison" : "", NULL);
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+                alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", names[i],
+                                               i == 2 ? "poison" : "", NULL);
                 usleep(2);
         }
         until(0);
         /* what was taken: messages that are followed by that word */
         char *text = strdup(told()), *line = text;
-        size_t seen[COUNT(names)] = {0};
+        size_t seen[ARRAY_SIZE(names)] = {0};
         for (char *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
                 *end = '\0';
-                for (size_t i = 0; strncmp(end + 1, "taken", 5) == 0 && i < COUNT(names); i++) {
+                for (size_t i = 0; strncmp(end + 1, "taken", 5) == 0 && i < ARRAY_SIZE(names); i++) {
                         char subject[32];
                         snprintf(subject, sizeof(subject), "\"subject\":\"%s\"", names[i]);
                         seen[i] += count_of(line, subject);
                 }
         }
         free(text);
-        for (size_t i = 0; i < COUNT(names); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
                 assert_int_equal(seen[i], 1);
         assert_non_null(strstr(
                 trouble,
                 "delivered in shortened form, without the details, because the recipient rejected the full alert"));
 
         make_server("echo 554 no; exit 3"); /* nothing at all is taken */
-        desk_raise(desk, ALERT_DOWN, "group-failed", "web", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", "", NULL);
         until(0);
         assert_non_null(strstr(
                 trouble,
@@ -554,20 +558,21 @@ static void one_that_is_refused_for_good_silences_nothing(void **state)
 
 static void an_address_that_was_not_reached_is_tried_alone(void **state)
 {
-        struct desk_view v;
+        struct alert_queue_status v;
 
         begin("alert mail { to = {ops, full}  gather = 0s }");
         make_server("case $m in *'\"to\":[\"ops\",\"full\"]'*) echo 'mail: <full>: 452 full'; echo full;; "
                     "*) test -e works || { echo 452 full; exit 1; };; esac");
         unlink("works");
-        desk_raise(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         until(2);
-        desk_raise(desk, ALERT_DOWN, "node-down", "b", "", NULL); /* the others do not wait for it */
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "b", "",
+                                       NULL); /* the others do not wait for it */
         for (int i = 0; i < 500 && count_of(told(), "[\"ops\",\"full\"]") < 2; i++)
                 uv_run(&loop, UV_RUN_ONCE);
         assert_int_equal(count_of(told(), "[\"ops\",\"full\"]"), 2);
         assert_non_null(strstr(trouble, "mail: <full>: 452 full"));
-        desk_view(desk, &v);
+        alert_queue_get_status(desk, &v);
         assert_true(v.waiting >= 1);
         close(open("works", O_CREAT | O_WRONLY, 0600));
         until(0);
@@ -580,25 +585,26 @@ static void an_address_that_was_not_reached_is_tried_alone(void **state)
  * waits. */
 static void news_leave_room_for_failures(void **state)
 {
-        struct desk_view v;
+        struct alert_queue_status v;
 
         begin("alert exec { most = \"12 in 1h\"  command = \"/bin/sh -c 'echo $HAVEN_ALERT $HAVEN_SUBJECT "
               ">>told'\" }");
         for (int i = 0; i < 20; i++)
-                desk_raise(desk, i % 2 ? ALERT_UP : ALERT_MOVED, "group-started", "web", "", NULL);
+                alert_queue_notify_subscribers(desk, i % 2 ? ALERT_UP : ALERT_MOVED, "group-started", "web",
+                                               "", NULL);
         run_until(are_left, 11);
-        desk_view(desk, &v);
+        alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 11);
         assert_non_null(strstr(
                 v.trouble,
                 "alert exec: rate limit of 12 messages in 1 h reached for informational alerts; next delivery at "));
-        desk_raise(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
         until(10);
         assert_non_null(strstr(told(), "down beta\n"));
         /* what was said of the same thing before it failed comes before that */
-        desk_raise(desk, ALERT_UP, "node-up", "gamma", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_UP, "node-up", "gamma", "", NULL);
         usleep(2);
-        desk_raise(desk, ALERT_DOWN, "node-down", "gamma", "", NULL);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "gamma", "", NULL);
         until(12);
         assert_non_null(strstr(told(), "up gamma\ndown gamma\n"));
         end();
@@ -617,13 +623,13 @@ static void a_mon_script_is_called_as_mon_calls_it(void **state)
               script);
         fchmod(fileno(script), 0755);
         fclose(script);
-        desk_take(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.2", "refused", "1");
+        alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.2", "refused", "1");
         until(0);
         assert_string_equal(told(), "-s http -g farm -h 10.1.0.1 10.1.0.2 -t T oncall -x\n10.1.0.2\nrefused\n"
                                     "MON_ALERTTYPE=failure\nMON_GROUP=farm\nMON_LAST_SUMMARY=10.1.0.2\n"
                                     "MON_OPSTATUS=0\nMON_RETVAL=1\nMON_SERVICE=http\n");
         unlink("told");
-        desk_take(desk, 0, ALERT_UP, "watch", "farm:http@10.1.0.2", "works", "2");
+        alert_queue_add(desk, 0, ALERT_UP, "watch", "farm:http@10.1.0.2", "works", "2");
         until(0);
         assert_non_null(strstr(told(), "-t T -u oncall -x\n"));
         assert_non_null(strstr(told(), "MON_ALERTTYPE=up\n"));

@@ -19,8 +19,8 @@ static void on_result(void *user, uint32_t id, const struct check_result *result
 
         assert_true(id < STAGE_IDS);
         s->last[id] = *result;
-        s->last[id].text = s->last[id].said = NULL;
-        snprintf(s->text[id], REASON_TEXT, "%s", result->text);
+        s->last[id].text = s->last[id].message = NULL;
+        snprintf(s->text[id], REASON_TEXT_SIZE, "%s", result->text);
         s->results[id]++;
         if (result->changed)
                 s->failures[id] = result->failures;
@@ -66,20 +66,20 @@ void stage_until(struct stage *s, stage_done_fn *done, int arg, const char *what
 
 static bool has_state(const struct stage *s, int arg)
 {
-        return s->results[arg & 0x3f] > 0 && s->last[arg & 0x3f].state == (enum verdict_state)(arg >> 6);
+        return s->results[arg & 0x3f] > 0 && s->last[arg & 0x3f].state == (enum check_state)(arg >> 6);
 }
 
 static bool has_reason(const struct stage *s, int arg)
 {
-        return s->results[arg & 0x3f] > 0 && s->last[arg & 0x3f].reason == (enum reason)(arg >> 6);
+        return s->results[arg & 0x3f] > 0 && s->last[arg & 0x3f].reason == (enum probe_reason)(arg >> 6);
 }
 
-void stage_until_state(struct stage *s, uint32_t id, enum verdict_state state)
+void stage_until_state(struct stage *s, uint32_t id, enum check_state state)
 {
-        stage_until(s, has_state, (int)id | (int)state << 6, verdict_name(state));
+        stage_until(s, has_state, (int)id | (int)state << 6, check_state_name(state));
 }
 
-void stage_until_reason(struct stage *s, uint32_t id, enum reason reason)
+void stage_until_reason(struct stage *s, uint32_t id, enum probe_reason reason)
 {
         stage_until(s, has_reason, (int)id | (int)reason << 6, reason_name(reason));
 }
@@ -95,11 +95,11 @@ char *stage_text(const char *format, ...)
         return texts[text_count++];
 }
 
-struct config_check any_check(enum check_kind kind)
+struct config_check any_check(enum check_type kind)
 {
         struct config_check c;
 
-        check_init(&c, kind);
+        config_check_init(&c, kind);
         c.interval = c.quick = span_ms(50);
         c.timeout = span_s(1);
         c.rise = c.fall = 2;

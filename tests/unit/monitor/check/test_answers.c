@@ -1,8 +1,8 @@
 /* What SIP and RADIUS servers answer, read from bytes. */
+#include "monitor/check/probe.h"
 #include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/types/radius_packet.h"
 #include "monitor/check/types/sip_response.h"
-#include "monitor/check/probe.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -57,9 +57,10 @@ static void test_what_a_sip_server_answers(void **state)
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-                struct sip_answer a;
-                int r = sip_answer_read(rows[i].text, strlen(rows[i].text), BRANCH, &a);
-                if (r != rows[i].result || (r == 0 && (a.status != rows[i].status || a.ours != rows[i].ours)))
+                struct sip_response a;
+                int r = sip_parse_response(rows[i].text, strlen(rows[i].text), BRANCH, &a);
+                if (r != rows[i].result ||
+                    (r == 0 && (a.status != rows[i].status || a.matches_request != rows[i].ours)))
                         fail_msg("%s: %d", rows[i].text, r);
         }
 }
@@ -68,23 +69,23 @@ static void test_a_sip_answer_ends_with_its_body(void **state)
 {
         static const char text[] =
                 "SIP/2.0 200 Everything is well\r\n" VIA CSEQ "Content-Length: 4\r\n\r\nbody";
-        struct sip_answer a;
+        struct sip_response a;
 
-        assert_int_equal(sip_answer_read(text, strlen(text), BRANCH, &a), 0);
+        assert_int_equal(sip_parse_response(text, strlen(text), BRANCH, &a), 0);
         assert_int_equal(a.size, strlen(text));
         assert_string_equal(a.phrase, "Everything is well");
 }
 
 static void test_a_sip_head_without_end_is_none(void **state)
 {
-        static char text[SIP_HEAD_MAX];
-        struct sip_answer a;
+        static char text[SIP_HEADERS_MAX];
+        struct sip_response a;
 
         memset(text, 'x', sizeof(text));
         for (size_t i = 0; i < 8; i++)
                 text[i] = "SIP/2.0 "[i];
-        assert_int_equal(sip_answer_read(text, sizeof(text) - 1, BRANCH, &a), -EAGAIN);
-        assert_int_equal(sip_answer_read(text, sizeof(text), BRANCH, &a), -EBADMSG);
+        assert_int_equal(sip_parse_response(text, sizeof(text) - 1, BRANCH, &a), -EAGAIN);
+        assert_int_equal(sip_parse_response(text, sizeof(text), BRANCH, &a), -EBADMSG);
 }
 
 /* RFC 2865 7.1: nemo logs in. */
@@ -103,7 +104,7 @@ static struct radius_request asked(const char *password)
         struct radius_request r = {.id = 0};
 
         memcpy(r.authenticator, authenticator, sizeof(authenticator));
-        assert_int_equal(radius_request_write(&r, &check), 0);
+        assert_int_equal(radius_encode_request(&r, &check), 0);
         return r;
 }
 
@@ -138,22 +139,24 @@ static void test_what_a_radius_server_answers(void **state)
 {
         struct radius_request r = asked("arctangent");
         uint8_t other[sizeof(granted) + 9];
-        char said[RADIUS_SAID];
+        char said[RADIUS_REPLY_MESSAGE_SIZE];
 
-        assert_int_equal(radius_answer_read(&r, SECRET, granted, sizeof(granted), said), RADIUS_ACCEPT);
-        assert_int_equal(radius_answer_read(&r, "other", granted, sizeof(granted), said), RADIUS_UNSIGNED);
+        assert_int_equal(radius_parse_response(&r, SECRET, granted, sizeof(granted), said), RADIUS_ACCEPT);
+        assert_int_equal(radius_parse_response(&r, "other", granted, sizeof(granted), said),
+                         RADIUS_BAD_SIGNATURE);
         memcpy(other, granted, sizeof(granted));
         memset(other + sizeof(granted), 0xaa, 9); /* what is behind its length does not count */
-        assert_int_equal(radius_answer_read(&r, SECRET, other, sizeof(other), said), RADIUS_ACCEPT);
+        assert_int_equal(radius_parse_response(&r, SECRET, other, sizeof(other), said), RADIUS_ACCEPT);
         for (size_t n = 0; n < sizeof(granted); n++)
-                assert_int_equal(radius_answer_read(&r, SECRET, granted, n, said), RADIUS_FOREIGN);
+                assert_int_equal(radius_parse_response(&r, SECRET, granted, n, said), RADIUS_UNRELATED);
         other[1] = 1; /* to another question */
-        assert_int_equal(radius_answer_read(&r, SECRET, other, sizeof(granted), said), RADIUS_FOREIGN);
+        assert_int_equal(radius_parse_response(&r, SECRET, other, sizeof(granted), said), RADIUS_UNRELATED);
         other[1] = 0;
         other[0] = 5; /* not about logins */
-        assert_int_equal(radius_answer_read(&r, SECRET, other, sizeof(granted), said), RADIUS_FOREIGN);
+        assert_int_equal(radius_parse_response(&r, SECRET, other, sizeof(granted), said), RADIUS_UNRELATED);
         other[0] = 3; /* a refusal made of an acceptance */
-        assert_int_equal(radius_answer_read(&r, SECRET, other, sizeof(granted), said), RADIUS_UNSIGNED);
+        assert_int_equal(radius_parse_response(&r, SECRET, other, sizeof(granted), said),
+                         RADIUS_BAD_SIGNATURE);
 }
 
 static void test_patterns_know_letters_and_lines(void **state)
@@ -181,20 +184,20 @@ static void test_patterns_know_letters_and_lines(void **state)
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
                 if (pattern_matches(rows[i].pattern, rows[i].text, strlen(rows[i].text)) != rows[i].matches)
                         fail_msg("'%s' and '%s'", rows[i].pattern, rows[i].text);
-        pattern_forget();
+        pattern_clear_cache();
 }
 
 static void test_what_is_said_keeps_its_letters(void **state)
 {
         const char *text = "Behälter 97 % – Störung";
-        struct ending e = {0};
+        struct probe_result e = {0};
 
-        ending_say(&e, "%s\x1b[1m\xff", text);
-        assert_string_equal(e.said, "Behälter 97 % – Störung?[1m?");
-        assert_true(said_is_clean(e.said, strlen(e.said)));
-        assert_int_equal(whole_letters(text, 4), 3); /* "Beh", and half an ä */
-        assert_int_equal(whole_letters(text, 5), 5);
-        assert_int_equal(whole_letters(text, 100), strlen(text));
+        probe_set_message(&e, "%s\x1b[1m\xff", text);
+        assert_string_equal(e.message, "Behälter 97 % – Störung?[1m?");
+        assert_true(probe_message_is_valid(e.message, strlen(e.message)));
+        assert_int_equal(probe_utf8_prefix_length(text, 4), 3); /* "Beh", and half an ä */
+        assert_int_equal(probe_utf8_prefix_length(text, 5), 5);
+        assert_int_equal(probe_utf8_prefix_length(text, 100), strlen(text));
 }
 
 int main(void)

@@ -110,7 +110,7 @@ static void web_close(void)
 
         if (web.pid != 0)
                 web_kill();
-        for (size_t i = 0; i < COUNT(rest); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rest); i++) {
                 snprintf(path, sizeof(path), "%s/%s", web.directory, rest[i]);
                 remove(path);
         }
@@ -135,7 +135,7 @@ static int close_stage(void **state)
 
 static void start(uint32_t id, const struct config_check *check)
 {
-        assert_int_equal(checker_start(stage.checker, id, check), 0);
+        assert_int_equal(checker_start_check(stage.checker, id, check), 0);
 }
 
 /* ---- tests ---- */
@@ -146,8 +146,8 @@ static void test_tcp_is_up_where_someone_listens_and_down_where_not(void **state
 
         start(1, &up);
         start(2, &down);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
         assert_int_equal(stage.last[2].reason, REASON_REFUSED);
         assert_true(stage.last[1].changed);
 }
@@ -170,24 +170,25 @@ static void test_a_web_server_dies_freezes_and_returns(void **state)
         start(2, &other);
         start(3, &mismatch);
         start(4, &tcp);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
         stage_until_reason(&stage, 2, REASON_BAD_STATUS);
         stage_until_reason(&stage, 3, REASON_MISMATCH);
         kill(web.pid, SIGSTOP);
-        stage_until_state(&stage, 1, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_DOWN);
         assert_int_equal(stage.failures[1], good.fall); /* told at once: it did not wait for others */
-        assert_int_equal(stage.last[1].reason, REASON_NO_ANSWER);
-        assert_int_equal(stage.last[4].state, VERDICT_UP); /* the kernel still accepts: why http is asked */
+        assert_int_equal(stage.last[1].reason, REASON_RESPONSE_TIMEOUT);
+        assert_int_equal(stage.last[4].state,
+                         CHECK_STATE_UP); /* the kernel still accepts: why http is asked */
         kill(web.pid, SIGCONT);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         web_kill();
-        stage_until_state(&stage, 1, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_DOWN);
         stage_until_reason(&stage, 1, REASON_REFUSED);
-        stage_until_state(&stage, 4, VERDICT_DOWN);
+        stage_until_state(&stage, 4, CHECK_STATE_DOWN);
         web_run();
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 4, VERDICT_UP); /* close_stage() ends the server, after a failure too */
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 4, CHECK_STATE_UP); /* close_stage() ends the server, after a failure too */
 }
 
 static void test_a_dead_checker_means_unknown_never_down(void **state)
@@ -196,13 +197,13 @@ static void test_a_dead_checker_means_unknown_never_down(void **state)
         int first;
 
         start(1, &c);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         first = checker_pid(stage.checker);
         assert_true(first > 0);
         kill(first, SIGKILL);
         stage_until_reason(&stage, 1, REASON_NO_CHECKER);
-        assert_int_equal(stage.last[1].state, VERDICT_UNKNOWN);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        assert_int_equal(stage.last[1].state, CHECK_STATE_UNKNOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         assert_int_not_equal(checker_pid(stage.checker), first);
 }
 
@@ -213,12 +214,12 @@ static void test_a_frozen_checker_is_killed_and_replaced(void **state)
 
         stage.checker->tick_ms = 300; /* four of them; the checker reports every half second or so */
         start(1, &c);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         first = checker_pid(stage.checker);
         kill(first, SIGSTOP);
         stage_until_reason(&stage, 1, REASON_NO_CHECKER);
-        assert_int_equal(stage.last[1].state, VERDICT_UNKNOWN);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        assert_int_equal(stage.last[1].state, CHECK_STATE_UNKNOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         assert_int_not_equal(checker_pid(stage.checker), first);
 }
 
@@ -234,14 +235,14 @@ static void test_the_process_lives_as_long_as_there_are_checks(void **state)
 
         assert_int_equal(checker_pid(stage.checker), 0);
         start(1, &c);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         pid = checker_pid(stage.checker);
-        checker_stop(stage.checker, 1);
+        checker_stop_check(stage.checker, 1);
         assert_int_equal(checker_pid(stage.checker), 0);
         stage_until(&stage, no_process, pid, "the end of the idle checker");
         start(1, &c);
         stage.results[1] = 0;
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
 }
 
 static void test_a_program_that_is_not_there_is_said(void **state)
@@ -250,18 +251,18 @@ static void test_a_program_that_is_not_there_is_said(void **state)
         struct stage other;
 
         stage_open(&other, "/nonexistent/haven-checker");
-        assert_int_equal(checker_start(other.checker, 1, &c), 0);
+        assert_int_equal(checker_start_check(other.checker, 1, &c), 0);
         stage_until_reason(&other, 1, REASON_NO_CHECKER);
         assert_non_null(strstr(other.text[1], "No such file"));
-        assert_int_equal(other.last[1].state, VERDICT_UNKNOWN);
-        assert_false(other.last[1].blind); /* it may be there again in a moment */
+        assert_int_equal(other.last[1].state, CHECK_STATE_UNKNOWN);
+        assert_false(other.last[1].cannot_probe); /* it may be there again in a moment */
         stage_close(&other);
 
         stage_open(&other, "/nonexistent/haven-checker");
         supervised_set_delay(&other.checker->helper, span_s(10)); /* it was tried often */
-        assert_int_equal(checker_start(other.checker, 1, &c), 0);
+        assert_int_equal(checker_start_check(other.checker, 1, &c), 0);
         stage_until_reason(&other, 1, REASON_NO_CHECKER);
-        assert_true(other.last[1].blind);
+        assert_true(other.last[1].cannot_probe);
         stage_close(&other);
 }
 
@@ -269,25 +270,25 @@ static void test_a_reload_keeps_what_did_not_change(void **state)
 {
         struct config_check c = tcp_check(hostile_port("silent"));
         struct check_result before, after;
-        char text[REASON_TEXT];
+        char text[REASON_TEXT_SIZE];
 
         start(1, &c);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        checker_result(stage.checker, 1, &before, text);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        checker_get_result(stage.checker, 1, &before, text);
         start(1, &c);
         c.interval = c.quick = span_ms(60);
         start(1, &c);
-        checker_result(stage.checker, 1, &after, text);
-        assert_int_equal(after.state, VERDICT_UP);
+        checker_get_result(stage.checker, 1, &after, text);
+        assert_int_equal(after.state, CHECK_STATE_UP);
         assert_int_equal(after.since.us, before.since.us);
         stage.results[1] = 0;
-        stage_until_reason(&stage, 1, REASON_WORKS); /* the new definition works on it */
+        stage_until_reason(&stage, 1, REASON_OK); /* the new definition works on it */
         assert_int_equal(stage.last[1].since.us, before.since.us);
         c.port = (uint16_t)hostile_port("gone");
         start(1, &c);
-        checker_result(stage.checker, 1, &after, text);
-        assert_int_equal(after.state, VERDICT_UNKNOWN);
-        stage_until_state(&stage, 1, VERDICT_DOWN);
+        checker_get_result(stage.checker, 1, &after, text);
+        assert_int_equal(after.state, CHECK_STATE_UNKNOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_DOWN);
 }
 
 static int listener(int *ret_port)
@@ -321,8 +322,8 @@ static void test_what_may_change_is_looked_at_quickly(void **state)
         up.rise = down.fall = 5;
         start(1, &up);
         start(2, &down);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
 }
 
 static void test_it_speaks_from_the_address_that_is_wanted(void **state)
@@ -335,14 +336,14 @@ static void test_it_speaks_from_the_address_that_is_wanted(void **state)
         c = tcp_check(port);
         ip_parse("127.0.0.5", &c.source);
         start(1, &c);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         got = accept(fd, (struct sockaddr *)&from, &size);
         assert_int_not_equal(got, -1);
         assert_int_equal(ntohl(from.sin_addr.s_addr), 0x7f000005);
         close(got);
         ip_parse("192.0.2.1", &c.source); /* not ours: that is no fault of the service */
         start(1, &c);
-        stage_until_reason(&stage, 1, REASON_LOCAL);
+        stage_until_reason(&stage, 1, REASON_LOCAL_ERROR);
         close(fd);
 }
 
@@ -355,15 +356,15 @@ static void test_a_check_stopped_while_being_changed_is_stopped_there_too(void *
         c.interval = c.quick = span_ms(50);
         start(0, &other); /* keeps the process alive */
         start(1, &c);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         c.interval = c.quick = span_ms(51);
         start(1, &c);
-        checker_stop(stage.checker, 1); /* before the process has heard of the change */
+        checker_stop_check(stage.checker, 1); /* before the process has heard of the change */
         start(2, &other);
-        stage_until_state(&stage, 2, VERDICT_UP); /* what was said before it has been read */
+        stage_until_state(&stage, 2, CHECK_STATE_UP); /* what was said before it has been read */
         assert_true(accept_all(fd) > 0);
         start(3, &other);
-        stage_until_state(&stage, 3, VERDICT_UP); /* many times the interval later */
+        stage_until_state(&stage, 3, CHECK_STATE_UP); /* many times the interval later */
         assert_int_equal(accept_all(fd), 0);
         close(fd);
 }
@@ -373,9 +374,9 @@ static void test_definitions_out_of_range_are_refused(void **state)
         struct config_check c = tcp_check(80);
 
         c.fall = 0;
-        assert_int_equal(checker_start(stage.checker, 1, &c), -EINVAL);
+        assert_int_equal(checker_start_check(stage.checker, 1, &c), -EINVAL);
         c.fall = 65;
-        assert_int_equal(checker_start(stage.checker, 1, &c), -EINVAL);
+        assert_int_equal(checker_start_check(stage.checker, 1, &c), -EINVAL);
         assert_int_equal(checker_pid(stage.checker), 0);
 }
 
@@ -389,14 +390,14 @@ static void test_failures_are_told_one_by_one_to_who_counts_them(void **state)
         struct config_check gone = tcp_check(hostile_port("gone"));
 
         start(1, &gone);
-        checker_count(stage.checker, 1, 16);
+        checker_report_each_failure(stage.checker, 1, 16);
         stage_until(&stage, has_failed_often, 16, "16 failures");
         assert_int_equal(stage.last[1].failures, 16);
         assert_true(stage.results[1] >= 16);
         int results = stage.results[1];
         stage_until(&stage, has_failed_often, 20, "some more");
-        assert_true(stage.results[1] < results + 4); /* now and then */
-        checker_count(stage.checker, 1, 1000);       /* the row goes on */
+        assert_true(stage.results[1] < results + 4);         /* now and then */
+        checker_report_each_failure(stage.checker, 1, 1000); /* the row goes on */
         stage_until(&stage, has_failed_often, stage.last[1].failures + 3, "three more");
 }
 
@@ -405,15 +406,15 @@ static void save_aged(const char *path, char format, int64_t age_s)
 {
         const size_t at = 4 + 36; /* behind the magic and the boot's id */
         uint8_t bytes[512];
-        struct writer time;
+        struct state_writer time;
         ssize_t n;
 
-        assert_int_equal(checker_save(stage.checker, path), 0);
+        assert_int_equal(checker_save_states(stage.checker, path), 0);
         n = file_read(path, bytes, sizeof(bytes));
         assert_true(n > (ssize_t)at + 8);
         bytes[3] = (uint8_t)format;
         writer_init(&time, bytes + at, 8);
-        put_u64(&time, (uint64_t)(instant_now().us - age_s * 1000000));
+        writer_put_u64(&time, (uint64_t)(instant_now().us - age_s * 1000000));
         if (format == '2') {
                 n -= 8;
                 memmove(bytes + at, bytes + at + 8, (size_t)n - at);
@@ -423,7 +424,7 @@ static void save_aged(const char *path, char format, int64_t age_s)
 
 static void test_states_and_their_age_outlive_the_core(void **state)
 {
-        char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT];
+        char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT_SIZE];
         struct config_check up = tcp_check(hostile_port("silent")), down = tcp_check(hostile_port("gone"));
         struct check_result first, second;
         struct stage next;
@@ -432,22 +433,23 @@ static void test_states_and_their_age_outlive_the_core(void **state)
         close(mkstemp(path));
         start(1, &up);
         start(2, &down);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
-        checker_result(stage.checker, 1, &first, text);
-        assert_int_equal(checker_save(stage.checker, path), 0);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
+        checker_get_result(stage.checker, 1, &first, text);
+        assert_int_equal(checker_save_states(stage.checker, path), 0);
 
         stage_open(&next, checker_path);
-        assert_int_equal(checker_load(next.checker, path), 0);
-        assert_int_equal(checker_start(next.checker, 1, &up), 0);
-        assert_int_equal(checker_start(next.checker, 2, &up), 0); /* the number is the same, the target not */
-        checker_result(next.checker, 1, &second, text);
-        assert_int_equal(second.state, VERDICT_UP);
+        assert_int_equal(checker_load_states(next.checker, path), 0);
+        assert_int_equal(checker_start_check(next.checker, 1, &up), 0);
+        assert_int_equal(checker_start_check(next.checker, 2, &up),
+                         0); /* the number is the same, the target not */
+        checker_get_result(next.checker, 1, &second, text);
+        assert_int_equal(second.state, CHECK_STATE_UP);
         assert_int_equal(second.since.us, first.since.us);
-        assert_int_equal(second.reason, REASON_NOT_YET);
-        checker_result(next.checker, 2, &second, text);
-        assert_int_equal(second.state, VERDICT_UNKNOWN);
-        stage_until_reason(&next, 1, REASON_WORKS);
+        assert_int_equal(second.reason, REASON_PENDING);
+        checker_get_result(next.checker, 2, &second, text);
+        assert_int_equal(second.state, CHECK_STATE_UNKNOWN);
+        stage_until_reason(&next, 1, REASON_OK);
         assert_int_equal(next.last[1].since.us, first.since.us);
         assert_false(next.last[1].changed);
         stage_close(&next);
@@ -459,13 +461,13 @@ static void test_states_and_their_age_outlive_the_core(void **state)
               f);
         fwrite("\0\0\0", 1, 4, f);
         fclose(f);
-        assert_int_equal(checker_load(next.checker, path), -ESTALE);
+        assert_int_equal(checker_load_states(next.checker, path), -ESTALE);
         f = fopen(path, "w");
         fputs("hvk", f);
         fclose(f);
-        assert_int_equal(checker_load(next.checker, path), -EBADMSG);
+        assert_int_equal(checker_load_states(next.checker, path), -EBADMSG);
         unlink(path);
-        assert_int_equal(checker_load(next.checker, path), -ENOENT);
+        assert_int_equal(checker_load_states(next.checker, path), -ENOENT);
         stage_close(&next);
 }
 
@@ -476,30 +478,30 @@ static void test_a_verdict_that_is_old_or_contradicted_is_not_gone_on_from(void 
                 char format; /* of "hvk3" */
                 int64_t age_s;
                 bool fails; /* says who has looked since */
-                enum verdict_state up, down;
-        } cases[] = {{'3', 1, false, VERDICT_UP, VERDICT_UNKNOWN},
-                     {'3', 1, true, VERDICT_UNKNOWN, VERDICT_DOWN},
-                     {'3', 20, false, VERDICT_UNKNOWN, VERDICT_UNKNOWN},
-                     {'2', 0, false, VERDICT_UP, VERDICT_UNKNOWN},
-                     {'2', 0, true, VERDICT_UNKNOWN, VERDICT_DOWN}};
+                enum check_state up, down;
+        } cases[] = {{'3', 1, false, CHECK_STATE_UP, CHECK_STATE_UNKNOWN},
+                     {'3', 1, true, CHECK_STATE_UNKNOWN, CHECK_STATE_DOWN},
+                     {'3', 20, false, CHECK_STATE_UNKNOWN, CHECK_STATE_UNKNOWN},
+                     {'2', 0, false, CHECK_STATE_UP, CHECK_STATE_UNKNOWN},
+                     {'2', 0, true, CHECK_STATE_UNKNOWN, CHECK_STATE_DOWN}};
         struct config_check up = tcp_check(hostile_port("silent")), down = tcp_check(hostile_port("gone"));
-        char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT];
+        char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT_SIZE];
         struct check_result result;
         struct stage next;
 
         close(mkstemp(path));
         start(1, &up);
         start(2, &down);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 save_aged(path, cases[i].format, cases[i].age_s);
                 stage_open(&next, checker_path);
-                assert_int_equal(checker_load(next.checker, path), 0);
+                assert_int_equal(checker_load_states(next.checker, path), 0);
                 for (uint32_t id = 1; id <= 2; id++) {
-                        checker_doubt(next.checker, id, cases[i].fails);
-                        assert_int_equal(checker_start(next.checker, id, id == 1 ? &up : &down), 0);
-                        checker_result(next.checker, id, &result, text);
+                        checker_discard_stale_state(next.checker, id, cases[i].fails);
+                        assert_int_equal(checker_start_check(next.checker, id, id == 1 ? &up : &down), 0);
+                        checker_get_result(next.checker, id, &result, text);
                         assert_int_equal(result.state, id == 1 ? cases[i].up : cases[i].down);
                 }
                 stage_close(&next);
@@ -513,15 +515,15 @@ static bool file_is_younger(const struct stage *s, int arg)
         struct reader r;
 
         reader_init(&r, bytes, (size_t)file_read(s->checker->saved_path, bytes, sizeof(bytes)));
-        get_bytes(&r, 4 + 36);
-        return (int64_t)get_u64(&r) > s->last[1].since.us + (int64_t)arg * 1000000;
+        reader_get_bytes(&r, 4 + 36);
+        return (int64_t)reader_get_u64(&r) > s->last[1].since.us + (int64_t)arg * 1000000;
 }
 
 /* A core that dies after weeks without a change leaves verdicts that are as old as its death. */
 static void test_what_is_saved_stays_young_while_the_core_lives(void **state)
 {
         struct config_check up = tcp_check(hostile_port("silent")), other = tcp_check(hostile_port("gone"));
-        char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT];
+        char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT_SIZE];
         struct check_result result;
         struct stage next;
 
@@ -529,19 +531,19 @@ static void test_what_is_saved_stays_young_while_the_core_lives(void **state)
         stage.checker->tick_ms = 1400;
         start(1, &up);
         start(2, &other);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
-        assert_int_equal(checker_save(stage.checker, path), 0);
-        checker_stop(stage.checker, 2);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
+        assert_int_equal(checker_save_states(stage.checker, path), 0);
+        checker_stop_check(stage.checker, 2);
         stage_until(&stage, file_is_younger, 2, "the file to be renewed twice");
         stage_open(&next, checker_path);
-        assert_int_equal(checker_load(next.checker, path), 0);
-        assert_int_equal(checker_start(next.checker, 1, &up), 0);
-        assert_int_equal(checker_start(next.checker, 2, &other), 0);
-        checker_result(next.checker, 1, &result, text);
-        assert_int_equal(result.state, VERDICT_UP);
-        checker_result(next.checker, 2, &result, text);
-        assert_int_equal(result.state, VERDICT_UNKNOWN); /* it was not looked at here any more */
+        assert_int_equal(checker_load_states(next.checker, path), 0);
+        assert_int_equal(checker_start_check(next.checker, 1, &up), 0);
+        assert_int_equal(checker_start_check(next.checker, 2, &other), 0);
+        checker_get_result(next.checker, 1, &result, text);
+        assert_int_equal(result.state, CHECK_STATE_UP);
+        checker_get_result(next.checker, 2, &result, text);
+        assert_int_equal(result.state, CHECK_STATE_UNKNOWN); /* it was not looked at here any more */
         stage_close(&next);
         unlink(path);
 }
@@ -571,9 +573,9 @@ static void test_the_process_has_no_privilege_left(void **state)
         int pid;
 
         start(1, &c);
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         pid = checker_pid(stage.checker);
-        for (size_t i = 0; i < COUNT(sets); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(sets); i++) {
                 if (strcmp(sets[i], "CapBnd") == 0 && getuid() != 0)
                         continue; /* only root can empty it */
                 status_line(pid, sets[i], value, sizeof(value));
@@ -603,7 +605,7 @@ static void test_many_checks_do_not_wait_for_each_other(void **state)
                 start(id, &slow);
         began = instant_now();
         start(60, &quick);
-        stage_until_state(&stage, 60, VERDICT_UP);
+        stage_until_state(&stage, 60, CHECK_STATE_UP);
         assert_true(span_between(began, instant_now()).us < 30 * 1000 * 1000); /* half the time of one */
 }
 
@@ -632,7 +634,7 @@ static void test_a_state_that_stays_is_confirmed(void **state)
         int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         struct check_result now;
         struct config_check c;
-        char text[REASON_TEXT];
+        char text[REASON_TEXT_SIZE];
         uv_poll_t poll;
         instant up;
 
@@ -647,16 +649,16 @@ static void test_a_state_that_stays_is_confirmed(void **state)
         c.timeout = span_s(5); /* a slow machine is not what this is about */
         for (uint32_t id = 0; id < STAGE_IDS; id++)
                 start(id, &c);
-        stage_until_state(&stage, 0, VERDICT_UP);
-        up = stage.last[0].at;
+        stage_until_state(&stage, 0, CHECK_STATE_UP);
+        up = stage.last[0].probed_at;
         stage_until(&stage, all_again, 4, "many looks");
         for (uint32_t id = 0; id < STAGE_IDS; id++) {
-                assert_true(checker_result(stage.checker, id, &now, text));
-                assert_int_equal(now.state, VERDICT_UP);
-                assert_int_equal(now.reason, REASON_WORKS);
+                assert_true(checker_get_result(stage.checker, id, &now, text));
+                assert_int_equal(now.state, CHECK_STATE_UP);
+                assert_int_equal(now.reason, REASON_OK);
                 assert_false(stage.last[id].changed);
-                assert_true(span_between(up, now.at).us > 0);
-                assert_true(now.took.us >= 0 && instant_before(now.since, now.at));
+                assert_true(span_between(up, now.probed_at).us > 0);
+                assert_true(now.duration.us >= 0 && instant_before(now.since, now.probed_at));
         }
         uv_close((uv_handle_t *)&poll, NULL);
         uv_run(&stage.loop, UV_RUN_NOWAIT);

@@ -2,8 +2,8 @@
  * Arguments: haven-checker, stubborn. */
 #include "stage.h"
 
-#include "base/text.h"
 #include "base/child/sandbox.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -62,9 +62,9 @@ static void touch(const char *name)
         close(open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
 }
 
-static void look(uint32_t id, const struct config_check *c, enum reason reason)
+static void look(uint32_t id, const struct config_check *c, enum probe_reason reason)
 {
-        assert_int_equal(checker_start(stage.checker, id, c), 0);
+        assert_int_equal(checker_start_check(stage.checker, id, c), 0);
         stage_until_reason(&stage, id, reason);
 }
 
@@ -74,42 +74,43 @@ static void test_each_style_has_its_meaning_of_the_exit_status(void **state)
                 enum command_style style;
                 enum command_warning warning;
                 char *script;
-                enum reason reason;
+                enum probe_reason reason;
                 int detail;
                 const char *text;
         } cases[] = {
-                {COMMAND_EXIT, 0, "echo fine; echo more; exit 0", REASON_WORKS, 0, ": fine"},
-                {COMMAND_EXIT, 0, "echo bad >&2; exit 3", REASON_FAILED, 3, "exit status 3, bad"},
+                {COMMAND_EXIT, 0, "echo fine; echo more; exit 0", REASON_OK, 0, ": fine"},
+                {COMMAND_EXIT, 0, "echo bad >&2; exit 3", REASON_COMMAND_FAILED, 3, "exit status 3, bad"},
                 {COMMAND_EXIT, 0, "kill -6 $$", REASON_KILLED, 6, "signal 6"},
-                {COMMAND_EXIT, 0, "exec >&- 2>&-; exit 4", REASON_FAILED, 4, "exit status 4"},
-                {COMMAND_EXIT, 0, "printf 'a\\033[1mb\\000c  \\r\\nd'", REASON_WORKS, 0, ": a?[1mb?c"},
-                {COMMAND_NAGIOS, 0, "echo 'OK | a=1;2;3'", REASON_WORKS, 0, ": OK | a=1;2;3"},
-                {COMMAND_NAGIOS, WARNING_WORKS, "echo WARNING; exit 1", REASON_WORKS, 0, ": WARNING"},
-                {COMMAND_NAGIOS, WARNING_FAILS, "echo WARNING; exit 1", REASON_LIMIT, 0,
+                {COMMAND_EXIT, 0, "exec >&- 2>&-; exit 4", REASON_COMMAND_FAILED, 4, "exit status 4"},
+                {COMMAND_EXIT, 0, "printf 'a\\033[1mb\\000c  \\r\\nd'", REASON_OK, 0, ": a?[1mb?c"},
+                {COMMAND_NAGIOS, 0, "echo 'OK | a=1;2;3'", REASON_OK, 0, ": OK | a=1;2;3"},
+                {COMMAND_NAGIOS, WARNING_IS_SUCCESS, "echo WARNING; exit 1", REASON_OK, 0, ": WARNING"},
+                {COMMAND_NAGIOS, WARNING_IS_FAILURE, "echo WARNING; exit 1", REASON_THRESHOLD, 0,
                  "threshold violated: WARNING"},
-                {COMMAND_NAGIOS, 0, "echo CRITICAL; exit 2", REASON_FAILED, 2, "2, CRITICAL"},
-                {COMMAND_NAGIOS, 0, "echo UNKNOWN; exit 3", REASON_LOCAL, 0,
+                {COMMAND_NAGIOS, 0, "echo CRITICAL; exit 2", REASON_COMMAND_FAILED, 2, "2, CRITICAL"},
+                {COMMAND_NAGIOS, 0, "echo UNKNOWN; exit 3", REASON_LOCAL_ERROR, 0,
                  "could not run the check: UNKNOWN"},
-                {COMMAND_NAGIOS, 0, "echo warning >&2; echo CRITICAL; exit 2", REASON_FAILED, 2,
+                {COMMAND_NAGIOS, 0, "echo warning >&2; echo CRITICAL; exit 2", REASON_COMMAND_FAILED, 2,
                  "2, CRITICAL"},
-                {COMMAND_NAGIOS, 0, "printf '\\nCRITICAL\\n'; exit 2", REASON_FAILED, 2, "2, CRITICAL"},
-                {COMMAND_MON, 0, "echo alpha beta; exit 9", REASON_FAILED, 9, "9, alpha beta"},
-                {COMMAND_MON, 0, "echo alpha >&2; echo beta; exit 1", REASON_FAILED, 1, "1, alpha"},
+                {COMMAND_NAGIOS, 0, "printf '\\nCRITICAL\\n'; exit 2", REASON_COMMAND_FAILED, 2,
+                 "2, CRITICAL"},
+                {COMMAND_MON, 0, "echo alpha beta; exit 9", REASON_COMMAND_FAILED, 9, "9, alpha beta"},
+                {COMMAND_MON, 0, "echo alpha >&2; echo beta; exit 1", REASON_COMMAND_FAILED, 1, "1, alpha"},
                 {COMMAND_EXIT, 0,
                  "i=0; while [ $i -lt 4000 ]; do echo $i 123456789012345678901234567890; i=$((i+1)); done",
-                 REASON_WORKS, 0, ": 0 1234567890"},
-                {COMMAND_EXIT, 0, "exec yes", REASON_BAD_ANSWER, 0, "16 MiB"},
+                 REASON_OK, 0, ": 0 1234567890"},
+                {COMMAND_EXIT, 0, "exec yes", REASON_BAD_RESPONSE, 0, "16 MiB"},
         };
-        static char *argv[COUNT(cases)][4];
+        static char *argv[ARRAY_SIZE(cases)][4];
 
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 memcpy(argv[i], (char *[]){"/bin/sh", "-c", cases[i].script, NULL}, sizeof(argv[i]));
                 struct config_check c = command_check(cases[i].style, argv[i]);
                 c.command.warning = (int)cases[i].warning;
                 look((uint32_t)i, &c, cases[i].reason);
                 if (stage.last[i].detail != cases[i].detail || !strstr(stage.text[i], cases[i].text))
                         fail_msg("%s: %d '%s'", cases[i].script, stage.last[i].detail, stage.text[i]);
-                checker_stop(stage.checker, (uint32_t)i);
+                checker_stop_check(stage.checker, (uint32_t)i);
         }
 }
 
@@ -129,10 +130,10 @@ static void test_a_monitor_is_called_as_mon_does(void **state)
         c.command.hosts = hosts;
         c.command.environment = environment;
         c.timeout = span_s(2);
-        look(1, &c, REASON_FAILED);
+        look(1, &c, REASON_COMMAND_FAILED);
         if (!strstr(stage.text[1], "-x alpha beta alpha sh /elsewhere ["))
                 fail_msg("%s", stage.text[1]);
-        stage_until_state(&stage, 1, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_DOWN);
 }
 
 static void test_a_program_that_is_not_there_is_this_nodes_trouble(void **state)
@@ -140,14 +141,14 @@ static void test_a_program_that_is_not_there_is_this_nodes_trouble(void **state)
         static char *argv[] = {"/nonexistent/program", NULL};
         struct config_check c = command_check(COMMAND_EXIT, argv);
 
-        look(1, &c, REASON_LOCAL);
+        look(1, &c, REASON_LOCAL_ERROR);
         assert_int_equal(stage.last[1].detail, ENOENT);
-        assert_int_equal(stage.last[1].state, VERDICT_UNKNOWN);
+        assert_int_equal(stage.last[1].state, CHECK_STATE_UNKNOWN);
 }
 
 static bool is_blind(const struct stage *s, int id)
 {
-        return s->last[id].blind;
+        return s->last[id].cannot_probe;
 }
 
 /* "UNKNOWN" is what check_by_ssh says when the machine is dead: people must hear of it. */
@@ -159,13 +160,13 @@ static void test_a_script_without_its_interpreter_says_so(void **state)
         char path[200];
         char *argv[] = {path, NULL};
 
-        for (uint32_t i = 0; i < COUNT(cases); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 snprintf(path, sizeof(path), "%s/script%u", directory, i);
                 int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0755);
                 assert_int_equal(write(fd, cases[i][0], strlen(cases[i][0])), strlen(cases[i][0]));
                 close(fd);
                 struct config_check c = command_check(COMMAND_NAGIOS, argv);
-                look(i, &c, REASON_LOCAL);
+                look(i, &c, REASON_LOCAL_ERROR);
                 assert_non_null(strstr(stage.text[i], cases[i][1]));
         }
 }
@@ -180,18 +181,18 @@ static void test_that_nobody_could_look_is_known_after_as_many_times_as_a_failur
         argv[2] = script;
         c = command_check(COMMAND_NAGIOS, argv);
         c.fall = 3;
-        look(1, &c, REASON_WORKS);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        assert_false(stage.last[1].blind);
+        look(1, &c, REASON_OK);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        assert_false(stage.last[1].cannot_probe);
         touch("dead");
-        stage_until_reason(&stage, 1, REASON_LOCAL);
-        assert_int_equal(stage.last[1].state, VERDICT_UP);
-        assert_false(stage.last[1].blind);
+        stage_until_reason(&stage, 1, REASON_LOCAL_ERROR);
+        assert_int_equal(stage.last[1].state, CHECK_STATE_UP);
+        assert_false(stage.last[1].cannot_probe);
         stage_until(&stage, is_blind, 1, "it to be told");
-        assert_int_equal(stage.last[1].state, VERDICT_UNKNOWN);
+        assert_int_equal(stage.last[1].state, CHECK_STATE_UNKNOWN);
         assert_non_null(strstr(stage.text[1], "refused"));
 
-        look(2, &c, REASON_LOCAL); /* it was never up */
+        look(2, &c, REASON_LOCAL_ERROR); /* it was never up */
         stage_until(&stage, is_blind, 2, "it to be told, too");
 }
 
@@ -254,7 +255,7 @@ static void test_a_command_that_will_not_end_is_ended_with_all_it_started(void *
                              directory);
         c = command_check(COMMAND_EXIT, argv);
         c.timeout = span_ms(1500);
-        look(1, &c, REASON_UNFINISHED);
+        look(1, &c, REASON_COMMAND_TIMEOUT);
         stage_until(&stage, file_has_pid, 0, "main pid");
         stage_until(&stage, file_has_pid, 1, "left pid");
         first = pid_in("main");
@@ -262,7 +263,7 @@ static void test_a_command_that_will_not_end_is_ended_with_all_it_started(void *
         assert_true(first > 1 && left > 1);
         stage_until(&stage, process_is_gone, first, "the command ends");
         stage_until(&stage, process_is_gone, left, "what left its session ends");
-        checker_stop(stage.checker, 1);
+        checker_stop_check(stage.checker, 1);
 }
 
 /* The program of somebody whom the commands' user is not, ready to be run. */
@@ -272,7 +273,7 @@ static void make_stubborn(const char *path)
         uid_t uid = 0;
         gid_t gid = 0;
 
-        assert_int_equal(sandbox_user(&uid, &gid), 0);
+        assert_int_equal(sandbox_find_user(&uid, &gid), 0);
         snprintf(command, sizeof(command), "cp %s %s && chown %u:%u %s && chmod 4755 %s", stubborn_path, path,
                  (unsigned)uid + 1, (unsigned)gid, path, path);
         assert_int_equal(system(command), 0);
@@ -295,18 +296,18 @@ static void test_a_command_that_cannot_be_ended_is_waited_for_by_nobody(void **s
         make_stubborn(stubborn[0]);
         c = command_check(COMMAND_EXIT, stubborn);
         c.timeout = c.interval = c.quick = span_ms(1500);
-        look(1, &c, REASON_UNFINISHED);
+        look(1, &c, REASON_COMMAND_TIMEOUT);
         stage_until(&stage, file_has_pid, 0, "main pid");
         pid = pid_in("main");
         stage_until(&stage, is_said_to_stay, 1, "it is known that it stays");
         c = command_check(COMMAND_EXIT, other);
-        look(2, &c, REASON_WORKS);
+        look(2, &c, REASON_OK);
         assert_true(process_is_there(&stage, pid));
         assert_int_equal(pid_in("main"), pid); /* no second one was begun beside it */
 
         assert_int_equal(kill(pid, SIGKILL), 0);
         stage_until(&stage, is_another, pid, "the next look begins another");
-        checker_stop(stage.checker, 1);
+        checker_stop_check(stage.checker, 1);
         assert_int_equal(kill(pid_in("main"), SIGKILL), 0);
 }
 
@@ -318,7 +319,7 @@ static void test_commands_end_with_the_checker(void **state)
 
         argv[2] = stage_text("cd %s; [ -e main ] || echo $$ > main; exec sleep 1000", directory);
         c = command_check(COMMAND_EXIT, argv);
-        assert_int_equal(checker_start(stage.checker, 1, &c), 0);
+        assert_int_equal(checker_start_check(stage.checker, 1, &c), 0);
         stage_until(&stage, file_has_pid, 0, "main pid");
         pid = pid_in("main");
         checker = checker_pid(stage.checker);
@@ -335,9 +336,9 @@ static void test_what_runs_here_is_seen(void **state)
         c.file.path = "/nonexistent/file";
         look(1, &c, REASON_MISSING);
         c.file.path = "/etc/passwd";
-        look(2, &c, REASON_WORKS);
+        look(2, &c, REASON_OK);
         c.file.size_min = 1 << 30;
-        look(3, &c, REASON_LIMIT);
+        look(3, &c, REASON_THRESHOLD);
 
         c = any_check(CHECK_HEARTBEAT);
         c.timeout = span_s(8);
@@ -345,44 +346,44 @@ static void test_what_runs_here_is_seen(void **state)
         c.heartbeat.age_max = span_s(3600);
         look(11, &c, REASON_MISSING);
         c.heartbeat.path = directory; /* files were made in it just now */
-        look(12, &c, REASON_WORKS);
+        look(12, &c, REASON_OK);
         c.heartbeat.path = "/proc/self/exe"; /* the time of a program that was built, not of a beat */
         c.heartbeat.age_max = span_ms(100);
-        look(13, &c, REASON_LIMIT);
+        look(13, &c, REASON_THRESHOLD);
 
         c = any_check(CHECK_DISK);
         c.timeout = span_s(8);
         free(c.disk.path); /* the default, which is the same */
         c.disk.path = "/";
         c.disk.free_min = 0;
-        look(4, &c, REASON_WORKS);
+        look(4, &c, REASON_OK);
         c.disk.space_min = 1LL << 50;
-        look(10, &c, REASON_LIMIT);
+        look(10, &c, REASON_THRESHOLD);
         c.disk.space_min = 0;
         c.disk.path = "/proc"; /* has no space at all, so there is nothing to run out of */
         c.disk.free_min = 100;
-        look(5, &c, REASON_WORKS);
+        look(5, &c, REASON_OK);
 
         c = any_check(CHECK_INTERFACE);
         c.timeout = span_s(8);
         c.interface.device = "lo";
-        look(8, &c, REASON_WORKS);
+        look(8, &c, REASON_OK);
         c.interface.speed_min = 10; /* it knows none */
-        look(9, &c, REASON_LIMIT);
+        look(9, &c, REASON_THRESHOLD);
         c.interface.device = "nonexistent0";
         look(10, &c, REASON_MISSING);
 
         c = any_check(CHECK_LOAD);
         c.timeout = span_s(8);
         c.load.percent_max = 100000;
-        look(6, &c, REASON_WORKS);
+        look(6, &c, REASON_OK);
 
         c = any_check(CHECK_PROCESS);
         c.timeout = span_s(8);
         c.process.program = "haven-commands";
-        look(7, &c, REASON_WORKS);
+        look(7, &c, REASON_OK);
         c.process.least = 100000;
-        look(8, &c, REASON_LIMIT);
+        look(8, &c, REASON_THRESHOLD);
         c.process.program = "no-such-program";
         look(9, &c, REASON_MISSING);
 }
@@ -395,30 +396,30 @@ static void test_a_command_runs_as_its_user(void **state)
         if (geteuid() != 0)
                 skip();
         c.command.user = "root";
-        look(1, &c, REASON_FAILED);
+        look(1, &c, REASON_COMMAND_FAILED);
         assert_non_null(strstr(stage.text[1], "root:root root /root"));
         c.command.user = "nobody:daemon";
         c.command.environment = (char *[]){"HOME=/srv", NULL};
-        look(2, &c, REASON_FAILED);
+        look(2, &c, REASON_COMMAND_FAILED);
         assert_non_null(strstr(stage.text[2], "nobody:daemon nobody /srv"));
         c.command.user = "haven-absent";
-        look(3, &c, REASON_LOCAL);
+        look(3, &c, REASON_LOCAL_ERROR);
         assert_non_null(strstr(stage.text[3], "user haven-absent does not exist"));
         c.command.user = "root:haven-absent";
-        look(4, &c, REASON_LOCAL);
+        look(4, &c, REASON_LOCAL_ERROR);
         assert_non_null(strstr(stage.text[4], "user group haven-absent does not exist"));
 
         c.command.argv = (char *[]){"/bin/sleep", "600", NULL};
         c.command.user = "daemon";
         c.timeout = span_ms(500);
-        look(5, &c, REASON_UNFINISHED);
+        look(5, &c, REASON_COMMAND_TIMEOUT);
 }
 
 static void test_the_user_of_a_check_can_change_and_its_state_is_saved(void **state)
 {
         struct config_check c =
                 command_check(COMMAND_EXIT, (char *[]){"/bin/sh", "-c", "test $(id -u) = 0", NULL});
-        char *path = stage_text("%s/saved", directory), text[REASON_TEXT];
+        char *path = stage_text("%s/saved", directory), text[REASON_TEXT_SIZE];
         struct check_result result;
         struct checker *next;
 
@@ -426,16 +427,16 @@ static void test_the_user_of_a_check_can_change_and_its_state_is_saved(void **st
                 skip();
         for (int i = 0; i < 4; i++) {
                 c.command.user = i % 2 ? "root" : NULL;
-                look(1, &c, i % 2 ? REASON_WORKS : REASON_FAILED);
+                look(1, &c, i % 2 ? REASON_OK : REASON_COMMAND_FAILED);
         }
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         assert_int_equal(checker_pid(stage.checker), 0);
-        assert_int_equal(checker_save(stage.checker, path), 0);
+        assert_int_equal(checker_save_states(stage.checker, path), 0);
         assert_int_equal(checker_new(&stage.loop, checker_path, NULL, NULL, &next), 0);
-        assert_int_equal(checker_load(next, path), 0);
-        assert_int_equal(checker_start(next, 1, &c), 0);
-        assert_true(checker_result(next, 1, &result, text));
-        assert_int_equal(result.state, VERDICT_UP);
+        assert_int_equal(checker_load_states(next, path), 0);
+        assert_int_equal(checker_start_check(next, 1, &c), 0);
+        assert_true(checker_get_result(next, 1, &result, text));
+        assert_int_equal(result.state, CHECK_STATE_UP);
         checker_free(next);
 }
 

@@ -177,7 +177,7 @@ static void test_unusual_responses(void **state)
         };
 
         for (size_t i = 0; i < ROWS(rows); i++)
-                check_all_splits(&(struct example){.text = rows[i]}, HTTP_UNUSUAL, false);
+                check_all_splits(&(struct example){.text = rows[i]}, HTTP_AMBIGUOUS, false);
 }
 
 static void test_malformed_responses(void **state)
@@ -258,7 +258,7 @@ static void test_supported_urls(void **state)
 
         for (size_t i = 0; i < ROWS(rows); i++) {
                 struct http_url url;
-                char ip[IP_TEXT];
+                char ip[IP_TEXT_SIZE];
 
                 assert_true(http_url_parse(rows[i].text, &url));
                 if (rows[i].ip == NULL)

@@ -37,7 +37,7 @@ static int close_stage(void **state)
 
 static void start(uint32_t id, const struct config_check *check)
 {
-        assert_int_equal(checker_start(stage.checker, id, check), 0);
+        assert_int_equal(checker_start_check(stage.checker, id, check), 0);
 }
 
 static void test_every_kind_of_misbehaviour_has_its_reason(void **state)
@@ -45,35 +45,43 @@ static void test_every_kind_of_misbehaviour_has_its_reason(void **state)
         static const struct {
                 const char *server;
                 const char *expect;
-                enum reason reason;
+                enum probe_reason reason;
         } rows[] = {
-                {"silent", "", REASON_NO_ANSWER},   {"drip", "", REASON_NO_ANSWER},
-                {"headers", "", REASON_BAD_ANSWER}, {"body", "", REASON_WORKS},
-                {"body", "^the beg", REASON_WORKS}, {"body", "the end", REASON_MISMATCH},
-                {"reset", "", REASON_RESET},        {"closed", "", REASON_CLOSED},
-                {"short", "", REASON_CLOSED},       {"noise", "", REASON_BAD_ANSWER},
-                {"status", "", REASON_BAD_STATUS},  {"redirect", "", REASON_WORKS},
-                {"gone", "", REASON_REFUSED},       {"bomb", "", REASON_WORKS},
-                {"bomb", "   ", REASON_MISMATCH},   {"hundreds", "", REASON_BAD_ANSWER},
+                {"silent", "", REASON_RESPONSE_TIMEOUT},
+                {"drip", "", REASON_RESPONSE_TIMEOUT},
+                {"headers", "", REASON_BAD_RESPONSE},
+                {"body", "", REASON_OK},
+                {"body", "^the beg", REASON_OK},
+                {"body", "the end", REASON_MISMATCH},
+                {"reset", "", REASON_RESET},
+                {"closed", "", REASON_CLOSED},
+                {"short", "", REASON_CLOSED},
+                {"noise", "", REASON_BAD_RESPONSE},
+                {"status", "", REASON_BAD_STATUS},
+                {"redirect", "", REASON_OK},
+                {"gone", "", REASON_REFUSED},
+                {"bomb", "", REASON_OK},
+                {"bomb", "   ", REASON_MISMATCH},
+                {"hundreds", "", REASON_BAD_RESPONSE},
         };
         struct config_check endless = http_check("127.0.0.1", hostile_port("chunks"), "/");
         char target[96];
 
-        start(COUNT(rows), &endless);
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        start(ARRAY_SIZE(rows), &endless);
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config_check c = http_check("127.0.0.1", hostile_port(rows[i].server), "/");
                 c.timeout = c.interval = c.quick = span_s(2); /* enough for a busy machine, too */
 
                 c.http.expect = rows[i].expect[0] == '\0' ? NULL : stage_text("%s", rows[i].expect);
                 start(i, &c);
         }
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 stage_until_reason(&stage, i, rows[i].reason);
-                assert_true(stage.last[i].took.us <
+                assert_true(stage.last[i].duration.us <
                             5 * 1000 * 1000); /* of servers that would go on for ever */
         }
         /* libcurl goes on to the timeout, our own reader has enough before */
-        stage_until_state(&stage, COUNT(rows), VERDICT_DOWN);
+        stage_until_state(&stage, ARRAY_SIZE(rows), CHECK_STATE_DOWN);
         snprintf(target, sizeof(target), "http://127.0.0.1:%d/: unexpected status 503, expected 200-399",
                  hostile_port("status"));
         assert_string_equal(stage.text[10], target);
@@ -93,7 +101,7 @@ static void test_answers_that_are_odd_and_right_are_good(void **state)
                     {"/long", "(*PERL)more</p>\\s+hello\\z"},
                     {"/portal", "^hello$"}};
 
-        for (uint32_t i = 0; i < 2 * COUNT(rows); i++) {
+        for (uint32_t i = 0; i < 2 * ARRAY_SIZE(rows); i++) {
                 struct config_check c = http_check(i % 2 == 0 ? "127.0.0.1" : "localhost",
                                                    hostile_port("odd"), rows[i / 2].path);
                 c.timeout = c.interval = c.quick = span_s(2); /* enough for a busy machine, too */
@@ -104,28 +112,28 @@ static void test_answers_that_are_odd_and_right_are_good(void **state)
                 c.http.expect = rows[i / 2].expect == NULL ? NULL : stage_text("%s", rows[i / 2].expect);
                 start(i, &c);
         }
-        for (uint32_t i = 0; i < 2 * COUNT(rows); i++)
-                stage_until_reason(&stage, i, REASON_WORKS);
+        for (uint32_t i = 0; i < 2 * ARRAY_SIZE(rows); i++)
+                stage_until_reason(&stage, i, REASON_OK);
 }
 
 static void test_mail_servers_are_taken_as_they_are_and_quoted(void **state)
 {
         static const struct {
-                enum check_kind kind;
+                enum check_type kind;
                 const char *server, *password;
-                enum reason reason;
+                enum probe_reason reason;
                 const char *text;
         } rows[] = {
-                {CHECK_POP3, "oldpost", NULL, REASON_WORKS, ""},
-                {CHECK_POP3, "oldpost", "secret", REASON_WORKS, ""},
-                {CHECK_SMTP, "hashes", "secret", REASON_WORKS, ""},
+                {CHECK_POP3, "oldpost", NULL, REASON_OK, ""},
+                {CHECK_POP3, "oldpost", "secret", REASON_OK, ""},
+                {CHECK_SMTP, "hashes", "secret", REASON_OK, ""},
                 {CHECK_SMTP, "hashes", "wrong", REASON_DENIED, "refused: 535 5.7.8 no, Anna"},
-                {CHECK_SMTP, "hashes_login", "secret", REASON_WORKS, ""},
+                {CHECK_SMTP, "hashes_login", "secret", REASON_OK, ""},
                 {CHECK_SMTP, "hashes_login", "wrong", REASON_DENIED, "refused: 535 5.7.8 no, Anna"},
-                {CHECK_SMTP, "busy", NULL, REASON_BAD_ANSWER, "421 too many of you"},
+                {CHECK_SMTP, "busy", NULL, REASON_BAD_RESPONSE, "421 too many of you"},
         };
 
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config_check c = any_check(rows[i].kind);
 
                 c.timeout = c.interval = c.quick = span_s(2);
@@ -136,7 +144,7 @@ static void test_mail_servers_are_taken_as_they_are_and_quoted(void **state)
                 }
                 start(i, &c);
         }
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 stage_until_reason(&stage, i, rows[i].reason);
                 if (strstr(stage.text[i], rows[i].text) == NULL)
                         fail_msg("%s", stage.text[i]);
@@ -169,17 +177,23 @@ static void test_libcurl_judges_alike(void **state)
 {
         static const struct {
                 const char *server, *expect;
-                enum reason reason;
+                enum probe_reason reason;
         } rows[] = {
-                {"silent", NULL, REASON_NO_ANSWER},  {"headers", NULL, REASON_BAD_ANSWER},
-                {"body", NULL, REASON_WORKS},        {"body", "the end", REASON_MISMATCH},
-                {"reset", NULL, REASON_RESET},       {"closed", NULL, REASON_CLOSED},
-                {"short", NULL, REASON_CLOSED},      {"noise", NULL, REASON_BAD_ANSWER},
-                {"status", NULL, REASON_BAD_STATUS}, {"gone", NULL, REASON_REFUSED},
-                {"bomb", "   ", REASON_MISMATCH},    {"redirect", NULL, REASON_BAD_ANSWER},
+                {"silent", NULL, REASON_RESPONSE_TIMEOUT},
+                {"headers", NULL, REASON_BAD_RESPONSE},
+                {"body", NULL, REASON_OK},
+                {"body", "the end", REASON_MISMATCH},
+                {"reset", NULL, REASON_RESET},
+                {"closed", NULL, REASON_CLOSED},
+                {"short", NULL, REASON_CLOSED},
+                {"noise", NULL, REASON_BAD_RESPONSE},
+                {"status", NULL, REASON_BAD_STATUS},
+                {"gone", NULL, REASON_REFUSED},
+                {"bomb", "   ", REASON_MISMATCH},
+                {"redirect", NULL, REASON_BAD_RESPONSE},
         };
         struct config_check c, direct;
-        uint32_t n = COUNT(rows);
+        uint32_t n = ARRAY_SIZE(rows);
 
         for (uint32_t i = 0; i < n; i++) {
                 c = http_check("user@127.0.0.1", hostile_port(rows[i].server), "/");
@@ -204,23 +218,23 @@ static void test_libcurl_judges_alike(void **state)
         start(n + 2, &c);
         for (uint32_t i = 0; i < n; i++)
                 stage_until_reason(&stage, i, rows[i].reason);
-        stage_until_reason(&stage, n, REASON_WORKS);
+        stage_until_reason(&stage, n, REASON_OK);
         stage_until_reason(&stage, n + 1, REASON_CERTIFICATE);
         stage_until_reason(&stage, n + 2, REASON_TLS);
-        stage_until_reason(&stage, n + 3, REASON_BAD_ANSWER);
+        stage_until_reason(&stage, n + 3, REASON_BAD_RESPONSE);
         stage_until_reason(&stage, n + 4, REASON_BAD_STATUS);
 }
 
 static void test_a_certificate_has_to_be_good_for_long_enough(void **state)
 {
         struct config_check c[8];
-        static const enum reason wanted[] = {REASON_WORKS,  REASON_CERTIFICATE, REASON_CERTIFICATE,
-                                             REASON_TLS,    REASON_NO_ANSWER,   REASON_TLS,
-                                             REASON_CLOSED, REASON_REFUSED};
+        static const enum probe_reason wanted[] = {REASON_OK,     REASON_CERTIFICATE,      REASON_CERTIFICATE,
+                                                   REASON_TLS,    REASON_RESPONSE_TIMEOUT, REASON_TLS,
+                                                   REASON_CLOSED, REASON_REFUSED};
         static const char *const servers[] = {"valid", "ended",   "valid",  "noise",
                                               "hello", "records", "closed", "gone"};
 
-        for (uint32_t i = 0; i < COUNT(c); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(c); i++) {
                 c[i] = any_check(CHECK_TLS);
                 c[i].port = (uint16_t)hostile_port(servers[i]);
                 c[i].tls.name = stage_text("localhost");
@@ -228,7 +242,7 @@ static void test_a_certificate_has_to_be_good_for_long_enough(void **state)
                 c[i].tls.verify = i == 2; /* who has signed it is trusted by nobody */
                 start(i, &c[i]);
         }
-        for (uint32_t i = 0; i < COUNT(c); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(c); i++) {
                 stage_until_reason(&stage, i, wanted[i]);
         }
         assert_non_null(strstr(stage.text[0], "(2099-12-31)"));
@@ -240,27 +254,27 @@ static void test_a_name_server_is_judged_by_what_it_says(void **state)
                 const char *name;
                 enum dns_type type;
                 const char *expect;
-                enum reason reason;
+                enum probe_reason reason;
                 bool others;
         } rows[] = {
                 {"two.example", DNS_TXT, "hello", REASON_MISMATCH},
-                {"two.example", DNS_TXT, "hello", REASON_WORKS, .others = true},
+                {"two.example", DNS_TXT, "hello", REASON_OK, .others = true},
                 {"two.example", DNS_TXT, "neither", REASON_MISMATCH, .others = true},
-                {"good.example", DNS_A, NULL, REASON_WORKS},
-                {"good.example", DNS_A, "10.0.0.7", REASON_WORKS},
+                {"good.example", DNS_A, NULL, REASON_OK},
+                {"good.example", DNS_A, "10.0.0.7", REASON_OK},
                 {"good.example", DNS_A, "10.0.0.8", REASON_MISMATCH},
-                {"good.example", DNS_MX, "10 MAIL.good.example.", REASON_WORKS},
-                {"good.example", DNS_TXT, "hello", REASON_WORKS},
-                {"good.example", DNS_SOA, "42", REASON_WORKS},
+                {"good.example", DNS_MX, "10 MAIL.good.example.", REASON_OK},
+                {"good.example", DNS_TXT, "hello", REASON_OK},
+                {"good.example", DNS_SOA, "42", REASON_OK},
                 {"none.example", DNS_A, NULL, REASON_NAME_NOT_FOUND},
                 {"empty.example", DNS_A, NULL, REASON_NAME_NOT_FOUND},
-                {"failing.example", DNS_A, NULL, REASON_BAD_ANSWER},
-                {"broken.example", DNS_A, NULL, REASON_BAD_ANSWER},
-                {"silent.example", DNS_A, NULL, REASON_SILENT},
-                {"liar.example", DNS_A, NULL, REASON_SILENT},
+                {"failing.example", DNS_A, NULL, REASON_BAD_RESPONSE},
+                {"broken.example", DNS_A, NULL, REASON_BAD_RESPONSE},
+                {"silent.example", DNS_A, NULL, REASON_DATAGRAM_TIMEOUT},
+                {"liar.example", DNS_A, NULL, REASON_DATAGRAM_TIMEOUT},
         };
 
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config_check c = any_check(CHECK_DNS);
                 char *expect[] = {(char *)rows[i].expect, NULL};
 
@@ -272,7 +286,7 @@ static void test_a_name_server_is_judged_by_what_it_says(void **state)
                         c.dns.expect = expect;
                 start(i, &c);
         }
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 stage_until_reason(&stage, i, rows[i].reason);
         }
 }
@@ -281,24 +295,24 @@ static void test_tcp_says_and_expects(void **state)
 {
         static const struct {
                 const char *server, *send, *expect;
-                enum reason reason;
+                enum probe_reason reason;
         } rows[] = {
-                {"status", "GET / HTTP/1.0\\r\\n\\r\\n", "^HTTP/1.1 503", REASON_WORKS},
+                {"status", "GET / HTTP/1.0\\r\\n\\r\\n", "^HTTP/1.1 503", REASON_OK},
                 {"status", "\\x47ET / HTTP/1.0\\r\\n\\r\\n", "^HTTP/1.1 200", REASON_MISMATCH},
-                {"silent", "hello", "anything", REASON_NO_ANSWER},
+                {"silent", "hello", "anything", REASON_RESPONSE_TIMEOUT},
                 {"closed", "hello", "anything", REASON_CLOSED},
                 {"body", "hello", "never there", REASON_MISMATCH},
                 {"gone", "hello", "anything", REASON_REFUSED},
         };
 
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config_check c = tcp_check(hostile_port(rows[i].server));
 
                 c.tcp.send = stage_text("%s", rows[i].send);
                 c.tcp.expect = stage_text("%s", rows[i].expect);
                 start(i, &c);
         }
-        for (uint32_t i = 0; i < COUNT(rows); i++)
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++)
                 stage_until_reason(&stage, i, rows[i].reason);
 }
 
@@ -307,21 +321,21 @@ static void test_a_copy_may_lack_something_for_a_while(void **state)
         static const struct {
                 const char *server;
                 int files;
-                enum reason reason;
+                enum probe_reason reason;
                 const char *text;
         } rows[] = {
-                {"owner", 0, REASON_WORKS, ""},
-                {"level", 0, REASON_WORKS, ""},
-                {"late", 0, REASON_LIMIT, "3 files have been missing"},
-                {"late", 3, REASON_WORKS, ""},
-                {"unheard", 3, REASON_LIMIT, "no contact with the active node for 20 s"},
-                {"beginner", 0, REASON_NOT_YET, ""},
+                {"owner", 0, REASON_OK, ""},
+                {"level", 0, REASON_OK, ""},
+                {"late", 0, REASON_THRESHOLD, "3 files have been missing"},
+                {"late", 3, REASON_OK, ""},
+                {"unheard", 3, REASON_THRESHOLD, "no contact with the active node for 20 s"},
+                {"beginner", 0, REASON_PENDING, ""},
                 {"empty", 0, REASON_MISSING, "no complete copy of /srv/www"},
                 {"closed", 0, REASON_MISSING, "does not mirror /srv/www"},
-                {"noise", 0, REASON_BAD_ANSWER, ""},
+                {"noise", 0, REASON_BAD_RESPONSE, ""},
         };
 
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config_check c = any_check(CHECK_MIRROR);
 
                 c.timeout = c.interval = c.quick = span_s(2);
@@ -330,7 +344,7 @@ static void test_a_copy_may_lack_something_for_a_while(void **state)
                 c.mirror.files = rows[i].files;
                 start(i, &c);
         }
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 stage_until_reason(&stage, i, rows[i].reason);
                 if (strstr(stage.text[i], rows[i].text) == NULL)
                         fail_msg("%s", stage.text[i]);
@@ -341,39 +355,39 @@ static void test_a_copy_may_lack_something_for_a_while(void **state)
 static void test_a_database_that_misbehaves_harms_its_own_look_only(void **state)
 {
         static const struct {
-                enum check_kind kind;
+                enum check_type kind;
                 const char *server;
-                enum reason reason;
+                enum probe_reason reason;
         } rows[] = {
                 {CHECK_POSTGRESQL, "gone", REASON_REFUSED},
-                {CHECK_POSTGRESQL, "silent", REASON_NO_ANSWER},
+                {CHECK_POSTGRESQL, "silent", REASON_RESPONSE_TIMEOUT},
                 {CHECK_POSTGRESQL, "closed", REASON_CLOSED},
                 {CHECK_POSTGRESQL, "reset", REASON_CLOSED},
-                {CHECK_POSTGRESQL, "rounds", REASON_NO_ANSWER},
+                {CHECK_POSTGRESQL, "rounds", REASON_RESPONSE_TIMEOUT},
 #ifndef SANITIZED /* its memory has no limit then */
-                {CHECK_POSTGRESQL, "row", REASON_BAD_ANSWER},
+                {CHECK_POSTGRESQL, "row", REASON_BAD_RESPONSE},
 #endif
-                {CHECK_POSTGRESQL, "noise", REASON_BAD_ANSWER},
+                {CHECK_POSTGRESQL, "noise", REASON_BAD_RESPONSE},
                 {CHECK_MYSQL, "gone", REASON_REFUSED},
-                {CHECK_MYSQL, "silent", REASON_NO_ANSWER},
+                {CHECK_MYSQL, "silent", REASON_RESPONSE_TIMEOUT},
         };
 
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config_check c = any_check(rows[i].kind);
 
-                if (!check_kind_is_built(rows[i].kind))
+                if (!config_check_type_is_supported(rows[i].kind))
                         continue;
                 c.port = (uint16_t)hostile_port(rows[i].server);
                 c.interval = c.quick = c.timeout = span_s(2);
                 c.sql.password = strdup("secret"); /* beside the defaults, which are its own, too */
                 start(i, &c);
-                check_done(&c);
+                config_check_destroy(&c);
         }
-        for (uint32_t i = 0; i < COUNT(rows); i++) {
-                if (!check_kind_is_built(rows[i].kind))
+        for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                if (!config_check_type_is_supported(rows[i].kind))
                         continue;
                 stage_until_reason(&stage, i, rows[i].reason);
-                checker_stop(stage.checker, i);
+                checker_stop_check(stage.checker, i);
         }
 }
 
@@ -436,7 +450,7 @@ static bool is_called(const struct stage *s, int id)
 /* Plugins and daemons run as the same user. */
 static void test_the_password_of_a_database_is_for_nobody_else(void **state)
 {
-        enum check_kind kind = check_kind_is_built(CHECK_MYSQL) ? CHECK_MYSQL : CHECK_POSTGRESQL;
+        enum check_type kind = config_check_type_is_supported(CHECK_MYSQL) ? CHECK_MYSQL : CHECK_POSTGRESQL;
         struct config_check c;
         static char text[65536];
         struct stat st;
@@ -445,14 +459,14 @@ static void test_the_password_of_a_database_is_for_nobody_else(void **state)
 #ifdef SANITIZED /* which looks into itself */
         skip();
 #endif
-        if (getuid() != 0 || !check_kind_is_built(kind))
+        if (getuid() != 0 || !config_check_type_is_supported(kind))
                 skip();
         c = any_check(kind);
         listener = listen_somewhere(&c.port);
         c.interval = c.quick = c.timeout = span_s(9);
         c.sql.password = strdup("only-for-the-server");
         start(1, &c);
-        check_done(&c);
+        config_check_destroy(&c);
         /* by then it has the password; in the middle of its exec any process looks closed, and empty */
         stage_until(&stage, is_called, 1, "a look that connects");
         for (int i = 0; i < 2; i++) {
@@ -492,7 +506,7 @@ static void send_trap(uint16_t port, const char *text)
 
 static bool is_over(const struct stage *s, int id)
 {
-        return s->last[id].reason == REASON_WORKS &&
+        return s->last[id].reason == REASON_OK &&
                strstr(s->text[id],
                       "the last reported failure (trap) has expired, because it is older than the setting 'lasts' allows") !=
                        NULL;
@@ -527,19 +541,19 @@ static void test_a_trap_says_how_it_is_until_the_next_one(void **state)
                 stage.text[4],
                 "trap web:smtp: not found: no status report (trap) from the external program within 100 ms"));
         for (uint32_t i = 1; i <= 3; i++)
-                stage_until_reason(&stage, i, REASON_NOT_YET);
+                stage_until_reason(&stage, i, REASON_PENDING);
 
         send_trap(any.port, "grp=web\nsvc=http\nsta=0\nsum=all is well\n");
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         assert_non_null(strstr(stage.text[1], "all is well"));
         send_trap(any.port, "grp=web\nsvc=http\nsta=one\n"); /* is none */
         send_trap(any.port, from_mon);
-        stage_until_state(&stage, 1, VERDICT_DOWN);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_DOWN);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
         assert_int_equal(stage.last[2].detail, 3);
         assert_non_null(strstr(stage.text[2], "3, alpha is bad"));
         stage_until(&stage, is_over, 5, "the failure has lasted long enough");
-        assert_int_equal(stage.last[3].reason, REASON_NOT_YET);
+        assert_int_equal(stage.last[3].reason, REASON_PENDING);
 }
 
 static void test_what_a_trap_said_outlives_the_checker(void **state)
@@ -555,31 +569,31 @@ static void test_what_a_trap_said_outlives_the_checker(void **state)
         old.trap.service = stage_text("smtp");
         old.trap.within = span_s(1);
         start(1, &known);
-        stage_until_reason(&stage, 1, REASON_NOT_YET);
+        stage_until_reason(&stage, 1, REASON_PENDING);
         send_trap(known.port, "grp=web\nsvc=http\nsta=2\nsum=torn\n");
-        stage_until_state(&stage, 1, VERDICT_DOWN);
-        instant at = stage.last[1].told;
+        stage_until_state(&stage, 1, CHECK_STATE_DOWN);
+        instant at = stage.last[1].trap_at;
         assert_true(at.us != 0 && instant_reached(instant_now(), at));
 
         kill(checker_pid(stage.checker), SIGKILL);
         stage_until_reason(&stage, 1, REASON_NO_CHECKER);
-        stage_until_state(&stage, 1, VERDICT_DOWN);
+        stage_until_state(&stage, 1, CHECK_STATE_DOWN);
         assert_non_null(strstr(stage.text[1], "2, torn"));
-        assert_int_equal(stage.last[1].told.us, at.us);
+        assert_int_equal(stage.last[1].trap_at.us, at.us);
 
         start(2, &told); /* what another node was told a while ago */
-        checker_remember(stage.checker, 2, instant_now(), 0, "done");
+        checker_restore_trap(stage.checker, 2, instant_now(), 0, "done");
         start(3, &old);
-        checker_remember(stage.checker, 3, (instant){instant_now().us - span_s(2).us}, 0, "done");
-        stage_until_state(&stage, 2, VERDICT_UP);
+        checker_restore_trap(stage.checker, 3, (instant){instant_now().us - span_s(2).us}, 0, "done");
+        stage_until_state(&stage, 2, CHECK_STATE_UP);
         assert_non_null(strstr(stage.text[2], "done"));
         stage_until_reason(&stage, 3, REASON_MISSING);
         send_trap(known.port, "grp=web\nsvc=dns\nsta=1\nsum=gone\n");
-        stage_until_state(&stage, 2, VERDICT_DOWN);
-        checker_remember(stage.checker, 2, instant_now(), 0, "done"); /* too late: it runs */
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
+        checker_restore_trap(stage.checker, 2, instant_now(), 0, "done"); /* too late: it runs */
         kill(checker_pid(stage.checker), SIGKILL);
         stage_until_reason(&stage, 2, REASON_NO_CHECKER);
-        stage_until_state(&stage, 2, VERDICT_DOWN);
+        stage_until_state(&stage, 2, CHECK_STATE_DOWN);
         assert_non_null(strstr(stage.text[2], "gone"));
 }
 
@@ -613,14 +627,14 @@ static void test_icmp_hears_who_answers_and_whose_packets_get_lost(void **state)
         start(3, &late);
         start(4, &six);
         start(5, &gone);
-        stage_until_state(&stage, 1, VERDICT_UP);
-        stage_until_state(&stage, 2, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
+        stage_until_state(&stage, 2, CHECK_STATE_UP);
         assert_non_null(strstr(stage.text[2], "0 of 5 packets lost"));
-        stage_until_reason(&stage, 3, REASON_LIMIT);
+        stage_until_reason(&stage, 3, REASON_THRESHOLD);
         assert_non_null(strstr(stage.text[3], "limit is 1 us"));
         if (access("/proc/net/if_inet6", R_OK) == 0)
-                stage_until_state(&stage, 4, VERDICT_UP);
-        stage_until_state(&stage, 5, VERDICT_DOWN);
+                stage_until_state(&stage, 4, CHECK_STATE_UP);
+        stage_until_state(&stage, 5, CHECK_STATE_DOWN);
 }
 
 int main(int argc, char **argv)

@@ -16,10 +16,10 @@
 
 static uv_loop_t loop;
 static struct pinger *pinger;
-static struct ping_answer got;
+static struct ping_result got;
 static int calls;
 
-static void on_answer(void *user, const struct ping_answer *answer)
+static void on_answer(void *user, const struct ping_result *answer)
 {
         got = *answer;
         calls++;
@@ -69,12 +69,12 @@ static void test_the_one_that_answers_is_named(void **state)
         struct ip targets[] = {ip("192.0.2.1"), ip("127.0.0.7"), ip("198.51.100.1")};
         instant before = instant_now();
 
-        assert_int_equal(pinger_ask(pinger, targets, 3, span_s(5), on_answer, &mark), 0);
+        assert_int_equal(pinger_start_query(pinger, targets, 3, span_s(5), on_answer, &mark), 0);
         assert_int_equal(calls, 0);
         uv_run(&loop, UV_RUN_DEFAULT); /* ends: nothing stays open after the answer */
         assert_int_equal(calls, 1);
-        assert_true(got.any);
-        assert_int_equal(got.which, 1);
+        assert_true(got.replied);
+        assert_int_equal(got.target_index, 1);
         assert_true(got.rtt.us >= 0 && got.rtt.us < 5000000);
         assert_true(instant_reached(got.sent_at, before));
 }
@@ -83,13 +83,13 @@ static void test_both_families(void **state)
 {
         struct ip six[] = {ip("::1")}, both[] = {ip("192.0.2.1"), ip("::1")};
 
-        assert_int_equal(pinger_ask(pinger, six, 1, span_s(5), on_answer, &mark), 0);
+        assert_int_equal(pinger_start_query(pinger, six, 1, span_s(5), on_answer, &mark), 0);
         uv_run(&loop, UV_RUN_DEFAULT);
-        assert_true(got.any);
-        assert_int_equal(pinger_ask(pinger, both, 2, span_s(5), on_answer, &mark), 0);
+        assert_true(got.replied);
+        assert_int_equal(pinger_start_query(pinger, both, 2, span_s(5), on_answer, &mark), 0);
         uv_run(&loop, UV_RUN_DEFAULT);
         assert_int_equal(calls, 2);
-        assert_int_equal(got.which, 1);
+        assert_int_equal(got.target_index, 1);
 }
 
 static void test_all_silent_is_said_at_the_timeout_once(void **state)
@@ -98,12 +98,12 @@ static void test_all_silent_is_said_at_the_timeout_once(void **state)
         instant began = instant_now();
 
         echo_replies("1");
-        assert_int_equal(pinger_ask(pinger, targets, 2, span_ms(150), on_answer, &mark), 0);
+        assert_int_equal(pinger_start_query(pinger, targets, 2, span_ms(150), on_answer, &mark), 0);
         uv_run(&loop, UV_RUN_DEFAULT);
         echo_replies("0");
         assert_int_equal(calls, 1);
-        assert_false(got.any);
-        assert_int_equal(got.which, -1);
+        assert_false(got.replied);
+        assert_int_equal(got.target_index, -1);
         assert_in_range(span_between(began, instant_now()).us, 145000, 30000000);
 }
 
@@ -122,9 +122,9 @@ static void test_a_lost_first_echo_costs_nothing(void **state)
         echo_replies("1");
         uv_timer_init(&loop, &heal);
         uv_timer_start(&heal, on_heal, 50, 0);
-        assert_int_equal(pinger_ask(pinger, &target, 1, span_s(3), on_answer, &mark), 0);
+        assert_int_equal(pinger_start_query(pinger, &target, 1, span_s(3), on_answer, &mark), 0);
         uv_run(&loop, UV_RUN_DEFAULT);
-        assert_true(got.any);
+        assert_true(got.replied);
         /* it is the second echo that was answered, and only that one proves anything */
         assert_true(span_between(began, got.sent_at).us >= 995000);
 }
@@ -134,13 +134,13 @@ static void test_questions_do_not_take_each_others_answers(void **state)
         struct ip dead = ip("192.0.2.1"), alive = ip("127.0.0.1");
         static int answers[2];
 
-        assert_int_equal(pinger_ask(pinger, &dead, 1, span_s(2), on_answer, &mark), 0);
-        assert_int_equal(pinger_ask(pinger, &alive, 1, span_s(5), on_answer, &mark), 0);
+        assert_int_equal(pinger_start_query(pinger, &dead, 1, span_s(2), on_answer, &mark), 0);
+        assert_int_equal(pinger_start_query(pinger, &alive, 1, span_s(5), on_answer, &mark), 0);
         while (calls < 1)
                 uv_run(&loop, UV_RUN_ONCE);
-        answers[0] = got.any;
+        answers[0] = got.replied;
         uv_run(&loop, UV_RUN_DEFAULT);
-        answers[1] = got.any;
+        answers[1] = got.replied;
         assert_int_equal(calls, 2);
         assert_true(answers[0]);
         assert_false(answers[1]);
@@ -152,12 +152,13 @@ static void test_limits(void **state)
 
         for (int i = 0; i <= PING_TARGETS_MAX; i++)
                 targets[i] = ip("192.0.2.1");
-        assert_int_equal(pinger_ask(pinger, targets, 0, span_s(1), on_answer, &mark), -EINVAL);
-        assert_int_equal(pinger_ask(pinger, targets, PING_TARGETS_MAX + 1, span_s(1), on_answer, &mark),
-                         -EINVAL);
-        for (int i = 0; i < PING_ASKS_MAX; i++)
-                assert_int_equal(pinger_ask(pinger, targets, 1, span_s(60), on_answer, &mark), 0);
-        assert_int_equal(pinger_ask(pinger, targets, 1, span_s(1), on_answer, &mark), -EBUSY);
+        assert_int_equal(pinger_start_query(pinger, targets, 0, span_s(1), on_answer, &mark), -EINVAL);
+        assert_int_equal(
+                pinger_start_query(pinger, targets, PING_TARGETS_MAX + 1, span_s(1), on_answer, &mark),
+                -EINVAL);
+        for (int i = 0; i < PING_QUERIES_MAX; i++)
+                assert_int_equal(pinger_start_query(pinger, targets, 1, span_s(60), on_answer, &mark), 0);
+        assert_int_equal(pinger_start_query(pinger, targets, 1, span_s(1), on_answer, &mark), -EBUSY);
         /* close_stage() drops them: no call */
 }
 

@@ -1,6 +1,6 @@
 /* What the runner is made of: what is due next, and the sockets it waits for. */
-#include "monitor/check/runner/timer_heap.h"
 #include "monitor/check/runner/poller.h"
+#include "monitor/check/runner/timer_heap.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,37 +24,37 @@ static uint32_t next_random(void)
 
 static void test_what_is_due_comes_by_its_latest_moment(void **state)
 {
-        static struct due things[1000];
-        struct due_heap heap = {0};
+        static struct timer_entry things[1000];
+        struct timer_heap heap = {0};
         uint64_t last = 0, by_ms;
         size_t left = COUNT(things);
 
-        assert_null(due_first(&heap, &by_ms));
+        assert_null(timer_heap_peek(&heap, &by_ms));
         for (size_t i = 0; i < COUNT(things); i++)
-                assert_int_equal(due_add(&heap, &things[i], 0, next_random() % 500), 0);
+                assert_int_equal(timer_heap_add(&heap, &things[i], 0, next_random() % 500), 0);
         for (size_t i = 0; i < COUNT(things); i += 3)
-                due_move(&heap, &things[i], 100, 100 + next_random() % 500);
+                timer_heap_reschedule(&heap, &things[i], 100, 100 + next_random() % 500);
         for (size_t i = 0; i < COUNT(things); i += 5, left--)
-                due_remove(&heap, &things[i]);
-        due_remove(&heap, &things[0]); /* is not in: ignored */
-        for (struct due *d; (d = due_first(&heap, &by_ms)) != NULL; left--) {
-                assert_true(by_ms >= last && by_ms >= d->from_ms);
+                timer_heap_remove(&heap, &things[i]);
+        timer_heap_remove(&heap, &things[0]); /* is not in: ignored */
+        for (struct timer_entry *d; (d = timer_heap_peek(&heap, &by_ms)) != NULL; left--) {
+                assert_true(by_ms >= last && by_ms >= d->earliest_ms);
                 last = by_ms;
-                due_remove(&heap, d);
+                timer_heap_remove(&heap, d);
         }
         assert_int_equal(left, 0);
-        due_done(&heap);
+        timer_heap_free(&heap);
 }
 
 struct end {
-        struct polled polled;
+        struct polled_socket polled;
         struct poller *poller;
         struct end *victim; /* closed when this one is ready */
         int other;          /* the socket's other end */
         int calls, bytes;
 };
 
-static void on_ready(struct polled *polled, uint32_t events)
+static void on_ready(struct polled_socket *polled, uint32_t events)
 {
         struct end *end = (struct end *)polled;
         char byte;
@@ -64,9 +64,9 @@ static void on_ready(struct polled *polled, uint32_t events)
                 return;
         assert_int_equal(read(polled->fd, &byte, 1), 1); /* one only: there may be more */
         if (++end->bytes == 1)
-                poller_again(end->poller, polled);
+                poller_rearm(end->poller, polled);
         if (end->victim != NULL)
-                poller_close(end->poller, &end->victim->polled);
+                poller_close_socket(end->poller, &end->victim->polled);
 }
 
 static void end_open(struct end *end, struct poller *poller)
@@ -108,7 +108,7 @@ static void test_a_socket_is_heard_until_it_is_closed(void **state)
         assert_int_equal(b.bytes, 0);
         assert_int_equal(read(b.other, &(char){0}, 1), -1); /* reset: what was sent was not read */
 
-        poller_close(poller, &a.polled);
+        poller_close_socket(poller, &a.polled);
         poller_free(poller);
         uv_run(&loop, UV_RUN_DEFAULT);
         assert_int_equal(uv_loop_close(&loop), 0);

@@ -76,10 +76,10 @@ static void who_stood_still_asks_again(void **state)
         c = tcp_check(service_open(&service, &stage.loop));
         c.timeout = span_s(4);
         c.tcp.expect = stage_text("well");
-        assert_int_equal(checker_start(stage.checker, 1, &c), 0);
+        assert_int_equal(checker_start_check(stage.checker, 1, &c), 0);
         serve(&stage, "well\n");
         serve(&stage, "well\n");
-        stage_until_state(&stage, 1, VERDICT_UP);
+        stage_until_state(&stage, 1, CHECK_STATE_UP);
         up = stage.last[1].since;
 
         stage_until(&stage, somebody_calls, 1, "the look in which it stands still");
@@ -92,8 +92,8 @@ static void who_stood_still_asks_again(void **state)
         serve(&stage, "ill\n"); /* the first failure, and two of them are needed */
         stage_until_reason(&stage, 1, REASON_MISMATCH);
         serve(&stage, "well\n");
-        stage_until_reason(&stage, 1, REASON_WORKS);
-        assert_int_equal(stage.last[1].state, VERDICT_UP);
+        stage_until_reason(&stage, 1, REASON_OK);
+        assert_int_equal(stage.last[1].state, CHECK_STATE_UP);
         assert_int_equal(stage.last[1].since.us, up.us);
 
         uv_close((uv_handle_t *)&service.poll, NULL);

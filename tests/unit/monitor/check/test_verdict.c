@@ -1,8 +1,8 @@
 /* What a row of findings makes of a check: '+' worked, '-' broken, '?' could not look. After each the state:
  * 'u' unknown, 'U' up, 'D' down. */
-#include "monitor/check/protocol.h"
-#include "monitor/check/check_map.h"
 #include "monitor/check/check_health.h"
+#include "monitor/check/check_map.h"
+#include "monitor/check/protocol.h"
 
 #include "base/text.h"
 
@@ -39,16 +39,18 @@ static const struct {
 
 static void test_rows(void **state)
 {
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                struct verdict v = verdict_new((instant){1000});
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                struct check_health v = check_health_new((instant){1000});
                 char got[32] = "";
 
                 for (size_t n = 0; rows[i].findings[n] != '\0'; n++) {
                         char c = rows[i].findings[n];
-                        enum finding f = c == '+' ? FINDING_WORKS : c == '-' ? FINDING_BROKEN : FINDING_NONE;
-                        enum verdict_state before = v.state;
+                        enum probe_status f = c == '+'   ? PROBE_SUCCEEDED
+                                              : c == '-' ? PROBE_FAILED
+                                                         : PROBE_INCONCLUSIVE;
+                        enum check_state before = v.state;
                         instant now = {2000 + (int64_t)n};
-                        bool changed = verdict_step(&v, rows[i].rise, rows[i].fall, f, now);
+                        bool changed = check_health_update(&v, rows[i].rise, rows[i].fall, f, now);
 
                         assert_int_equal(changed, v.state != before);
                         if (changed)
@@ -63,12 +65,12 @@ static void test_rows(void **state)
 
 static void test_longest_run(void **state)
 {
-        struct verdict v = verdict_new((instant){0});
+        struct check_health v = check_health_new((instant){0});
 
         for (int i = 0; i < 63; i++)
-                assert_false(verdict_step(&v, 64, 64, FINDING_BROKEN, (instant){i}));
-        assert_true(verdict_step(&v, 64, 64, FINDING_BROKEN, (instant){63}));
-        assert_int_equal(v.state, VERDICT_DOWN);
+                assert_false(check_health_update(&v, 64, 64, PROBE_FAILED, (instant){i}));
+        assert_true(check_health_update(&v, 64, 64, PROBE_FAILED, (instant){63}));
+        assert_int_equal(v.state, CHECK_STATE_DOWN);
 }
 
 /* As long as the configuration takes it, and with every kind of value. */
@@ -82,7 +84,7 @@ static void long_check(struct config_check *c)
         memset(host, 'h', sizeof(host) - 1);
         memset(expect, 'e', sizeof(expect) - 1);
         url[sizeof(url) - 1] = host[sizeof(host) - 1] = expect[sizeof(expect) - 1] = '\0';
-        check_init(c, CHECK_HTTP);
+        config_check_init(c, CHECK_HTTP);
         c->http.url = strdup(url);
         c->http.host = strdup(host);
         c->http.expect = strdup(expect);
@@ -97,54 +99,54 @@ static void long_check(struct config_check *c)
 
 static void test_the_longest_definition_travels_whole(void **state)
 {
-        uint8_t bytes[CHECK_BYTES_MAX], again[CHECK_BYTES_MAX];
+        uint8_t bytes[CHECK_ENCODED_MAX], again[CHECK_ENCODED_MAX];
         struct config_check c, d, copy;
         size_t rhythm, rhythm_again;
         int n;
 
         long_check(&c);
-        n = check_encode(&c, bytes, &rhythm);
+        n = config_check_encode(&c, bytes, &rhythm);
         assert_true(n > 900);
-        assert_int_equal(check_decode(bytes, (size_t)n, &d), 0);
+        assert_int_equal(config_check_decode(bytes, (size_t)n, &d), 0);
         assert_string_equal(d.http.url, c.http.url);
         assert_string_equal(d.http.header[1], c.http.header[1]);
         assert_int_equal(d.http.status.range[0].to, 399);
         assert_int_equal(d.interval.us, 1000000);
         assert_true(ip_equal(&d.source, &c.source));
-        assert_int_equal(check_encode(&d, again, &rhythm_again), n);
+        assert_int_equal(config_check_encode(&d, again, &rhythm_again), n);
         assert_int_equal(rhythm_again, rhythm);
         assert_memory_equal(again, bytes, (size_t)n);
-        check_done(&d);
+        config_check_destroy(&d);
         for (int cut = 0; cut < n; cut++)
-                assert_int_equal(check_decode(bytes, (size_t)cut, &d), -EBADMSG);
-        assert_int_equal(check_decode(bytes, (size_t)n + 1, &d), -EBADMSG);
-        assert_int_equal(check_copy(&c, &copy), 0);
+                assert_int_equal(config_check_decode(bytes, (size_t)cut, &d), -EBADMSG);
+        assert_int_equal(config_check_decode(bytes, (size_t)n + 1, &d), -EBADMSG);
+        assert_int_equal(config_check_copy(&c, &copy), 0);
         assert_ptr_not_equal(copy.http.url, c.http.url);
-        check_done(&copy);
-        check_done(&c);
+        config_check_destroy(&copy);
+        config_check_destroy(&c);
 }
 
 static void test_a_definition_without_what_it_needs_is_none(void **state)
 {
-        uint8_t bytes[CHECK_BYTES_MAX];
+        uint8_t bytes[CHECK_ENCODED_MAX];
         struct config_check c;
         size_t rhythm;
 
-        check_init(&c, CHECK_HTTP);
-        assert_int_equal(check_encode(&c, bytes, &rhythm), -EINVAL);
-        check_done(&c);
-        check_init(&c, CHECK_TCP);
+        config_check_init(&c, CHECK_HTTP);
+        assert_int_equal(config_check_encode(&c, bytes, &rhythm), -EINVAL);
+        config_check_destroy(&c);
+        config_check_init(&c, CHECK_TCP);
         c.port = 25;
-        assert_int_equal(check_encode(&c, bytes, &rhythm), -EINVAL);
-        check_done(&c);
+        assert_int_equal(config_check_encode(&c, bytes, &rhythm), -EINVAL);
+        config_check_destroy(&c);
 }
 
 static void test_a_start_carries_the_definition(void **state)
 {
-        struct packet p = {
-                .type = PACKET_START, .id = 7, .generation = 9, .verdict = verdict_new((instant){5})};
-        struct packet q;
-        uint8_t bytes[PACKET_MAX];
+        struct checker_packet p = {
+                .type = PACKET_START, .id = 7, .generation = 9, .health = check_health_new((instant){5})};
+        struct checker_packet q;
+        uint8_t bytes[CHECKER_PACKET_MAX];
         size_t n;
 
         p.check = (const uint8_t *)"any bytes";
@@ -153,7 +155,7 @@ static void test_a_start_carries_the_definition(void **state)
         assert_int_equal(checker_packet_decode(bytes, n, &q), 0);
         assert_int_equal(q.id, 7);
         assert_int_equal(q.generation, 9);
-        assert_int_equal(q.verdict.since.us, 5);
+        assert_int_equal(q.health.since.us, 5);
         assert_int_equal(q.check_size, 9);
         assert_memory_equal(q.check, p.check, 9);
         for (size_t cut = 0; cut <= n - 9; cut++)
@@ -162,13 +164,14 @@ static void test_a_start_carries_the_definition(void **state)
 
 static void test_a_report_that_cannot_be_is_refused(void **state)
 {
-        struct packet p = {.type = PACKET_REPORT,
-                           .id = 1,
-                           .generation = 2,
-                           .verdict = {.state = VERDICT_UP, .since = {5}, .history = 3, .known = 2},
-                           .outcome = {REASON_BAD_STATUS, 503, {1234}, NULL, {3}, 2},
-                           .said = "ok",
-                           .at = {9}};
+        struct checker_packet p = {
+                .type = PACKET_REPORT,
+                .id = 1,
+                .generation = 2,
+                .health = {.state = CHECK_STATE_UP, .since = {5}, .history = 3, .history_length = 2},
+                .outcome = {REASON_BAD_STATUS, 503, {1234}, NULL, {3}, 2},
+                .message = "ok",
+                .probed_at = {9}};
         static const char golden[] = "\3"
                                      "\0\0\0\1"
                                      "\0\0\0\2" /* type, id, generation */
@@ -184,40 +187,41 @@ static void test_a_report_that_cannot_be_is_refused(void **state)
                                      "\0\0\0\2" /* outcome */
                                      "\2ok"
                                      "\0\0\0\0\0\0\0\x09"; /* said, at */
-        uint8_t bytes[PACKET_MAX];
-        struct packet q;
+        uint8_t bytes[CHECKER_PACKET_MAX];
+        struct checker_packet q;
         size_t n = checker_packet_encode(&p, bytes);
 
         assert_int_equal(n, sizeof(golden) - 1);
         assert_memory_equal(bytes, golden, n);
         assert_int_equal(checker_packet_decode(bytes, n, &q), 0);
         assert_memory_equal(&p, &q, sizeof(p));
-        bytes[9] = VERDICT_STATES;
+        bytes[9] = CHECK_STATE_COUNT;
         assert_int_not_equal(checker_packet_decode(bytes, n, &q), 0);
-        bytes[9] = VERDICT_UP;
-        bytes[28] = REASONS;
+        bytes[9] = CHECK_STATE_UP;
+        bytes[28] = PROBE_REASON_COUNT;
         assert_int_not_equal(checker_packet_decode(bytes, n, &q), 0);
-        bytes[28] = REASON_WORKS;
+        bytes[28] = REASON_OK;
         bytes[54] = '\n'; /* what a service says is made safe where it comes in */
         assert_int_equal(checker_packet_decode(bytes, n, &q), 0);
-        assert_string_equal(q.said, " k");
+        assert_string_equal(q.message, " k");
         bytes[54] = 'o';
-        bytes[26] = VERDICT_RUN_MAX + 1;
+        bytes[26] = CHECK_HISTORY_MAX + 1;
         assert_int_not_equal(checker_packet_decode(bytes, n, &q), 0);
 }
 
 static void test_what_is_steady_goes_together(void **state)
 {
-        struct packet p = {.type = PACKET_STEADY, .steady_count = STEADY_MAX}, q;
+        struct checker_packet p = {.type = PACKET_UNCHANGED, .unchanged_count = UNCHANGED_REPORTS_MAX}, q;
         static const uint8_t golden[] = {5, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0,
                                          0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 0, 9};
-        uint8_t bytes[PACKET_MAX];
+        uint8_t bytes[CHECKER_PACKET_MAX];
         size_t n;
 
-        for (uint32_t i = 0; i < STEADY_MAX; i++)
-                p.steady[i] = (struct steady){.id = i, .generation = 7, .took = {8}, .at = {9}};
+        for (uint32_t i = 0; i < UNCHANGED_REPORTS_MAX; i++)
+                p.unchanged[i] = (struct unchanged_report){
+                        .id = i, .generation = 7, .duration = {8}, .probed_at = {9}};
         n = checker_packet_encode(&p, bytes);
-        assert_int_equal(n, 1 + STEADY_MAX * 24);
+        assert_int_equal(n, 1 + UNCHANGED_REPORTS_MAX * 24);
         assert_memory_equal(bytes, golden, sizeof(golden));
         assert_int_equal(checker_packet_decode(bytes, n, &q), 0);
         assert_memory_equal(&p, &q, sizeof(p));
@@ -231,22 +235,22 @@ static void test_what_is_steady_goes_together(void **state)
 static void test_a_table_finds_in_any_order(void **state)
 {
         static const uint32_t ids[] = {5, 1, 9, 3, 0, 7, 400000, 8, 2};
-        struct table t = {0};
+        struct check_map t = {0};
         uint32_t last = 0;
         size_t n = 0;
 
-        for (size_t i = 0; i < COUNT(ids); i++)
-                assert_int_equal(table_put(&t, ids[i], (void *)&ids[i]), 0);
-        assert_ptr_equal(table_find(&t, 400000), &ids[6]);
-        assert_null(table_find(&t, 4));
-        assert_ptr_equal(table_take(&t, 3), &ids[3]);
-        assert_null(table_take(&t, 3));
-        for (uint32_t id = 0; table_next(&t, &id) != NULL; id++, n++) {
+        for (size_t i = 0; i < ARRAY_SIZE(ids); i++)
+                assert_int_equal(check_map_put(&t, ids[i], (void *)&ids[i]), 0);
+        assert_ptr_equal(check_map_find(&t, 400000), &ids[6]);
+        assert_null(check_map_find(&t, 4));
+        assert_ptr_equal(check_map_remove(&t, 3), &ids[3]);
+        assert_null(check_map_remove(&t, 3));
+        for (uint32_t id = 0; check_map_next(&t, &id) != NULL; id++, n++) {
                 assert_true(n == 0 || id > last);
                 last = id;
         }
-        assert_int_equal(n, COUNT(ids) - 1);
-        table_done(&t);
+        assert_int_equal(n, ARRAY_SIZE(ids) - 1);
+        check_map_free(&t);
 }
 
 static void test_words(void **state)
@@ -254,33 +258,34 @@ static void test_words(void **state)
         static const char web[] = "http://10.0.0.111/", mail[] = "tcp [fd00::1]:25";
         static const struct {
                 const char *target;
-                struct outcome outcome;
+                struct probe_outcome outcome;
                 const char *text;
         } cases[] = {
                 {web,
                  {REASON_BAD_STATUS, 503, {0}, "expected 200-399"},
                  "unexpected status 503, expected 200-399"},
-                {web, {REASON_WORKS, 0, {12000}, NULL}, "succeeded in 12 ms"},
-                {web, {REASON_WORKS, 0, {12000}, "30 days left"}, "succeeded in 12 ms: 30 days left"},
+                {web, {REASON_OK, 0, {12000}, NULL}, "succeeded in 12 ms"},
+                {web, {REASON_OK, 0, {12000}, "30 days left"}, "succeeded in 12 ms: 30 days left"},
                 {web, {REASON_MISMATCH, 0, {0}, "no 'x'"}, "unexpected response: no 'x'"},
                 {mail, {REASON_REFUSED, 0, {0}, NULL}, "connection refused"},
-                {mail, {REASON_NO_CONNECTION, 0, {0}, NULL}, "no connection within 500 ms"},
+                {mail, {REASON_CONNECT_TIMEOUT, 0, {0}, NULL}, "no connection within 500 ms"},
                 {mail, {REASON_UNREACHABLE, 113, {0}, NULL}, "unreachable: No route to host"},
         };
-        struct config_check tcp = {.kind = CHECK_TCP, .port = 25};
-        char text[REASON_TEXT], wanted[REASON_TEXT], target[CHECK_TARGET];
+        struct config_check tcp = {.type = CHECK_TCP, .port = 25};
+        char text[REASON_TEXT_SIZE], wanted[REASON_TEXT_SIZE], target[CHECK_TARGET_SIZE];
 
         ip_parse("fd00::1", &tcp.ip);
-        assert_string_equal(check_target(&tcp, target), mail);
-        for (size_t i = 0; i < COUNT(cases); i++) {
+        assert_string_equal(config_check_format_target(&tcp, target), mail);
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 snprintf(wanted, sizeof(wanted), "%s: %s", cases[i].target, cases[i].text);
-                outcome_format(&cases[i].outcome, cases[i].target, span_ms(500), text);
+                probe_format_outcome(&cases[i].outcome, cases[i].target, span_ms(500), text);
                 assert_string_equal(text, wanted);
         }
-        for (int i = 0; i < REASONS; i++) {
-                assert_non_null(reason_name((enum reason)i));
+        for (int i = 0; i < PROBE_REASON_COUNT; i++) {
+                assert_non_null(reason_name((enum probe_reason)i));
                 for (int j = 0; j < i; j++)
-                        assert_string_not_equal(reason_name((enum reason)i), reason_name((enum reason)j));
+                        assert_string_not_equal(reason_name((enum probe_reason)i),
+                                                reason_name((enum probe_reason)j));
         }
 }
 

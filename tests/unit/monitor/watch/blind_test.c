@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#define is_blind(s, name) is(s, name, WATCHED_BLIND)
+#define is_blind(s, name) is(s, name, WATCH_TARGET_UNCHECKABLE)
 
 static void what_nobody_can_look_at_is_told_once_and_its_end(void **state)
 {
@@ -21,7 +21,7 @@ static void what_nobody_can_look_at_is_told_once_and_its_end(void **state)
         is_blind(&s, ONE);
         wait_s(&s, 100);
         expect(&s, "exec unknown " ONE "; ");
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_BLIND);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_UNCHECKABLE);
         is_up(&s, ONE);
         wait_s(&s, 100);
         expect(&s, "exec up " ONE "; ");
@@ -32,7 +32,7 @@ static void what_nobody_can_look_at_is_told_once_and_its_end(void **state)
         is_blind(&s, ONE); /* what was down stays down until it is seen to be up */
         wait_s(&s, 100);
         expect(&s, "");
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_DOWN);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_DOWN);
         is_up(&s, ONE);
         expect(&s, "exec up " ONE "; old up " ONE "; ");
         end(&s);
@@ -47,14 +47,14 @@ static void it_is_silenced_acknowledged_and_delayed_as_a_failure_is(void **state
         is_up(&s, ONE);
         is_blind(&s, ONE);
         expect(&s, "exec unknown " ONE "; ");
-        mark(&s, MARK_ACKNOWLEDGED, ONE, 0);
+        mark(&s, SUPPRESSION_ACKNOWLEDGED, ONE, 0);
         expect(&s, "exec acknowledged " ONE "; ");
         wait_s(&s, 100);
         expect(&s, "");
-        assert_true(watches_mark_matters(s.w, watches_mark_get(s.w, 0)));
+        assert_true(watches_suppression_has_failure(s.w, watches_get_suppression(s.w, 0)));
         is_up(&s, ONE);
         expect(&s, "exec up " ONE "; ");
-        mark(&s, MARK_SILENCED, TWO, 60);
+        mark(&s, SUPPRESSION_SILENCED, TWO, 60);
         is_blind(&s, TWO);
         wait_s(&s, 59);
         expect(&s, "");
@@ -70,17 +70,17 @@ static void one_check_that_cannot_look_does_not_hide_another(void **state)
         struct story s;
 
         begin(&s, text);
-        watches_result(s.w, 0, 0, WATCHED_BLIND, -1, "no plugin", &s.time);
-        watches_result(s.w, 0, 1, WATCHED_UP, 0, "answers", &s.time);
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_BLIND);
-        assert_string_equal(watches_get(s.w, 0)->text, "no plugin");
-        watches_result(s.w, 0, 1, WATCHED_DOWN, 3, "silent", &s.time);
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_DOWN);
-        assert_string_equal(watches_get(s.w, 0)->text, "silent");
-        watches_result(s.w, 0, 1, WATCHED_UP, 0, "answers", &s.time);
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_BLIND);
-        watches_result(s.w, 0, 0, WATCHED_UP, 0, "works", &s.time);
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_UP);
+        watches_record_result(s.w, 0, 0, WATCH_TARGET_UNCHECKABLE, -1, "no plugin", &s.time);
+        watches_record_result(s.w, 0, 1, WATCH_TARGET_UP, 0, "answers", &s.time);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_UNCHECKABLE);
+        assert_string_equal(watches_get_target(s.w, 0)->text, "no plugin");
+        watches_record_result(s.w, 0, 1, WATCH_TARGET_DOWN, 3, "silent", &s.time);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_DOWN);
+        assert_string_equal(watches_get_target(s.w, 0)->text, "silent");
+        watches_record_result(s.w, 0, 1, WATCH_TARGET_UP, 0, "answers", &s.time);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_UNCHECKABLE);
+        watches_record_result(s.w, 0, 0, WATCH_TARGET_UP, 0, "works", &s.time);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_UP);
         end(&s);
 }
 
@@ -91,16 +91,16 @@ static void whoever_looks_next_goes_on(void **state)
 
         begin(&a, text);
         begin(&b, text);
-        watches_run(b.w, 0, false, &b.time);
+        watches_set_run_locally(b.w, 0, false, &b.time);
         is_blind(&a, ONE);
         is_down(&a, TWO);
         expect(&a, "exec unknown " ONE "; exec down " TWO "; ");
         copy_records(&a, &b);
-        assert_int_equal(watches_get(b.w, 0)->state, WATCHED_BLIND);
-        watches_run(b.w, 0, true, &b.time);
+        assert_int_equal(watches_get_target(b.w, 0)->state, WATCH_TARGET_UNCHECKABLE);
+        watches_set_run_locally(b.w, 0, true, &b.time);
         is_blind(&b, ONE);
         is_blind(&b, TWO); /* it was seen to be down, if not from here */
-        assert_int_equal(watches_get(b.w, 1)->state, WATCHED_DOWN);
+        assert_int_equal(watches_get_target(b.w, 1)->state, WATCH_TARGET_DOWN);
         wait_s(&b, 10);
         expect(&b, "");
         is_down(&b, ONE);

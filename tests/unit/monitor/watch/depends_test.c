@@ -23,7 +23,7 @@ static void what_is_behind_a_dead_router_is_told_to_nobody(void **state)
         expect(&s, "exec down routers:ping@10.0.0.254; ");
         wait_s(&s, 1000);
         expect(&s, "");
-        assert_true(watches_get(s.w, (size_t)watches_find(s.w, ONE))->blocked);
+        assert_true(watches_get_target(s.w, (size_t)watches_find_target(s.w, ONE))->blocked);
         is_up(&s, "routers:ping@10.0.0.254");
         expect(&s, "exec up routers:ping@10.0.0.254; ");
         wait_s(&s, 2); /* they need a moment to be found well */
@@ -73,7 +73,7 @@ static void begin_two(struct story *a, struct story *b, const char *text)
         begin(a, text);
         begin(b, text);
         for (size_t i = 0; i < b->config->watch_count; i++)
-                watches_run(b->w, (int)i, false, &b->time);
+                watches_set_run_locally(b->w, (int)i, false, &b->time);
 }
 
 static void hear(struct story *from, struct story *to)
@@ -87,9 +87,9 @@ static void take_over(struct story *from, struct story *to)
 {
         hear(from, to);
         for (size_t i = 0; i < from->config->watch_count; i++)
-                watches_run(from->w, (int)i, false, &from->time);
+                watches_set_run_locally(from->w, (int)i, false, &from->time);
         for (size_t i = 0; i < to->config->watch_count; i++)
-                watches_run(to->w, (int)i, true, &to->time);
+                watches_set_run_locally(to->w, (int)i, true, &to->time);
         step(to);
 }
 

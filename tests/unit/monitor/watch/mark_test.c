@@ -12,24 +12,24 @@ static void an_hour_of_silence_is_an_hour_whatever_the_clocks_say(void **state)
 {
         static const int64_t day = 86400000000;
         const struct watch_time here = {.now = {span_s(5000).us}, .wall_us = 1700000000000000};
-        struct watch_mark m = {.kind = MARK_SILENCED,
-                               .about = "web",
-                               .since_wall_us = here.wall_us,
-                               .until = instant_add(here.now, span_s(3600))},
-                          read;
+        struct watch_suppression m = {.type = SUPPRESSION_SILENCED,
+                                      .about = "web",
+                                      .since_wall_us = here.wall_us,
+                                      .until = instant_add(here.now, span_s(3600))},
+                                 read;
         uint8_t bytes[WATCH_RECORD_MAX];
-        size_t n = watch_mark_record(&m, &here, bytes);
+        size_t n = watch_encode_suppression(&m, &here, bytes);
 
         for (int64_t off = -day; off <= day; off += day) {
                 const struct watch_time there = {.now = {span_s(77).us}, .wall_us = here.wall_us + off};
 
-                assert_int_equal(watch_mark_read(bytes, n, SPAN_ZERO, &there, &read), 0);
+                assert_int_equal(watch_decode_suppression(bytes, n, SPAN_ZERO, &there, &read), 0);
                 assert_int_equal(span_between(there.now, read.until).us, span_s(3600).us);
-                assert_int_equal(watch_mark_read(bytes, n, span_s(600), &there, &read),
+                assert_int_equal(watch_decode_suppression(bytes, n, span_s(600), &there, &read),
                                  0); /* from the disk */
                 assert_int_equal(span_between(there.now, read.until).us, span_s(3000).us);
                 /* as the first release writes it */
-                assert_int_equal(watch_mark_read(bytes, n - 8, SPAN_ZERO, &there, &read), 0);
+                assert_int_equal(watch_decode_suppression(bytes, n - 8, SPAN_ZERO, &there, &read), 0);
                 assert_int_equal(span_between(there.now, read.until).us, span_s(3600).us);
         }
 }
@@ -44,13 +44,13 @@ static void marks_of_the_first_release_are_read(void **state)
                                          "web\x00\x06\x0a\x24\x18\x1e\x40\x00\x00\x00\x00\x00\x00\x00\x00\x00"
                                          "\x04root\x00";
         const struct watch_time time = {.now = {span_s(9).us}, .wall_us = 1};
-        struct watch_mark m;
+        struct watch_suppression m;
 
-        assert_int_equal(watch_mark_read(silence, sizeof(silence) - 1, SPAN_ZERO, &time, &m), 0);
+        assert_int_equal(watch_decode_suppression(silence, sizeof(silence) - 1, SPAN_ZERO, &time, &m), 0);
         assert_string_equal(m.text, "new disk");
         assert_int_equal(span_between(time.now, m.until).us, span_s(3600).us);
-        assert_int_equal(watch_mark_read(disable, sizeof(disable) - 1, SPAN_ZERO, &time, &m), 0);
-        assert_true(m.kind == MARK_DISABLED && m.until.us == INSTANT_NEVER.us);
+        assert_int_equal(watch_decode_suppression(disable, sizeof(disable) - 1, SPAN_ZERO, &time, &m), 0);
+        assert_true(m.type == SUPPRESSION_DISABLED && m.until.us == INSTANT_NEVER.us);
 }
 
 int main(void)

@@ -26,42 +26,42 @@ static struct problem announced = {.code = "unit-not-loadable",
 
 static void test_the_recorded_problem_is_read(void **state)
 {
-        struct board *b = board_new(101, 1);
+        struct alert_state *b = alert_state_new(101, 1);
         struct problem_list list = {0};
         uint8_t sample[256];
 
-        assert_int_equal(board_decode(b, sample, sample_golden(SAMPLE, sample, sizeof(sample))), 0);
-        assert_int_equal(board_count(b, BOARD_PROBLEM), 1);
-        const struct board_record *r = board_get(b, board_key(BOARD_PROBLEM, IDENTITY));
+        assert_int_equal(alert_state_decode(b, sample, sample_golden(SAMPLE, sample, sizeof(sample))), 0);
+        assert_int_equal(alert_state_count(b, ALERT_RECORD_PROBLEM), 1);
+        const struct alert_record *r = alert_state_get(b, alert_state_key(ALERT_RECORD_PROBLEM, IDENTITY));
         assert_non_null(r);
-        assert_int_equal(problem_list_decode(&list, r->bytes, r->n), 0);
+        assert_int_equal(problem_list_decode(&list, r->bytes, r->size), 0);
         assert_int_equal(list.count, 1);
         assert_int_equal(problem_compare(&list.item[0], &announced), 0);
         assert_int_equal(list.item[0].severity, announced.severity);
         assert_int_equal(list.item[0].since_us, announced.since_us);
         assert_string_equal(list.item[0].cause, announced.cause);
         problem_list_free(&list);
-        board_free(b);
+        alert_state_free(b);
 }
 
 static void test_a_problem_is_written_as_recorded(void **state)
 {
-        struct board *b = board_new(100, 1);
+        struct alert_state *b = alert_state_new(100, 1);
         uint8_t sample[256], *value, *file;
         size_t value_n, file_n;
 
         assert_int_equal(
                 problem_list_encode(&(struct problem_list){.count = 1, .item = &announced}, &value, &value_n),
                 0);
-        assert_int_equal(
-                board_put(b, board_key(BOARD_PROBLEM, IDENTITY), BOARD_PROBLEM, value, value_n, 1700000005),
-                0);
-        assert_int_equal(board_encode(b, &file, &file_n), 0);
+        assert_int_equal(alert_state_put(b, alert_state_key(ALERT_RECORD_PROBLEM, IDENTITY),
+                                         ALERT_RECORD_PROBLEM, value, value_n, 1700000005),
+                         0);
+        assert_int_equal(alert_state_encode(b, &file, &file_n), 0);
         assert_int_equal(file_n, sample_golden(SAMPLE, sample, sizeof(sample)));
         assert_memory_equal(file, sample, file_n);
         free(value);
         free(file);
-        board_free(b);
+        alert_state_free(b);
 }
 
 int main(void)

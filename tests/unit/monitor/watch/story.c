@@ -24,7 +24,7 @@ void begin(struct story *s, const char *text)
         s->time = (struct watch_time){
                 .now = {span_s(1000).us}, .wall_us = 1700000000000000, .weekday = MONDAY, .minute = 12 * 60};
         for (size_t i = 0; i < s->config->watch_count; i++)
-                watches_run(s->w, (int)i, true, &s->time);
+                watches_set_run_locally(s->w, (int)i, true, &s->time);
 }
 
 void end(struct story *s)
@@ -33,14 +33,14 @@ void end(struct story *s)
         config_free(s->config);
 }
 
-static void on_notice(void *user, const struct watch_notice *n)
+static void on_notice(void *user, const struct watch_notification *n)
 {
         struct story *s = user;
-        char name[WATCHED_NAME];
+        char name[WATCH_TARGET_NAME_SIZE];
         size_t used = strlen(s->told);
 
         snprintf(s->told + used, sizeof(s->told) - used, "%s %s %s; ", s->config->alert[n->alert].name,
-                 alert_on_name(n->on), watched_name(s->w, n->watched, name));
+                 config_alert_event_name(n->event), watch_target_name(s->w, n->target, name));
         if (strstr(s->ids, n->id))
                 fail_msg("%s is told twice", n->id);
         used = strlen(s->ids);
@@ -49,7 +49,7 @@ static void on_notice(void *user, const struct watch_notice *n)
 
 void step(struct story *s)
 {
-        s->next = watches_step(s->w, &s->time, on_notice, s);
+        s->next = watches_send_due_notifications(s->w, &s->time, on_notice, s);
 }
 
 /* Time goes on, a second a step, while there is a reason to. */
@@ -64,20 +64,20 @@ void wait_s(struct story *s, int seconds)
 }
 
 /* As often in a row as it was seen to fail; -1: nobody looked. */
-void is_seen(struct story *s, const char *name, enum watched_state state, int failures)
+void is_seen(struct story *s, const char *name, enum watch_target_state state, int failures)
 {
-        int i = watches_find(s->w, name);
+        int i = watches_find_target(s->w, name);
 
         if (i < 0)
                 fail_msg("%s is not watched", name);
-        watches_result(s->w, (size_t)i, 0, state, failures, state == WATCHED_DOWN ? "refused" : "works",
-                       &s->time);
+        watches_record_result(s->w, (size_t)i, 0, state, failures,
+                              state == WATCH_TARGET_DOWN ? "refused" : "works", &s->time);
         step(s);
 }
 
-void is(struct story *s, const char *name, enum watched_state state)
+void is(struct story *s, const char *name, enum watch_target_state state)
 {
-        is_seen(s, name, state, state == WATCHED_DOWN ? 3 : state == WATCHED_UP ? 0 : -1);
+        is_seen(s, name, state, state == WATCH_TARGET_DOWN ? 3 : state == WATCH_TARGET_UP ? 0 : -1);
 }
 
 void expect(struct story *s, const char *told)
@@ -86,15 +86,15 @@ void expect(struct story *s, const char *told)
         s->told[0] = '\0';
 }
 
-void mark(struct story *s, enum watch_mark_kind kind, const char *about, int seconds)
+void mark(struct story *s, enum watch_suppression_type kind, const char *about, int seconds)
 {
-        struct watch_mark m = {
-                .kind = kind, .who = "me", .since_wall_us = s->time.wall_us, .until = INSTANT_NEVER};
+        struct watch_suppression m = {
+                .type = kind, .who = "me", .since_wall_us = s->time.wall_us, .until = INSTANT_NEVER};
 
         text_copy(m.about, sizeof(m.about), about);
         if (seconds)
                 m.until = instant_add(s->time.now, span_s(seconds));
-        assert_int_equal(watches_mark(s->w, &m), 0);
+        assert_int_equal(watches_add_suppression(s->w, &m), 0);
         step(s);
 }
 
@@ -102,12 +102,12 @@ void copy_records(struct story *from, struct story *to)
 {
         uint8_t bytes[WATCH_RECORD_MAX];
 
-        for (size_t i = 0; i < watches_count(from->w); i++) {
-                size_t n = watch_record(from->w, i, bytes);
+        for (size_t i = 0; i < watches_target_count(from->w); i++) {
+                size_t n = watch_encode_target(from->w, i, bytes);
 
                 if (n > 0)
-                        assert_int_equal(watch_learn(to->w, bytes, n, &to->time), i);
+                        assert_int_equal(watch_apply_target_record(to->w, bytes, n, &to->time), i);
                 else
-                        watch_forget(to->w, i, &to->time);
+                        watch_reset_target(to->w, i, &to->time);
         }
 }

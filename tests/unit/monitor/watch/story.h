@@ -34,13 +34,13 @@ void step(struct story *s);
 /* Time goes on, a second a step, while there is a reason to. */
 void wait_s(struct story *s, int seconds);
 /* As often in a row as it was seen to fail; -1: nobody looked. */
-void is_seen(struct story *s, const char *name, enum watched_state state, int failures);
-void is(struct story *s, const char *name, enum watched_state state);
-#define is_up(s, name)   is(s, name, WATCHED_UP)
-#define is_down(s, name) is(s, name, WATCHED_DOWN)
+void is_seen(struct story *s, const char *name, enum watch_target_state state, int failures);
+void is(struct story *s, const char *name, enum watch_target_state state);
+#define is_up(s, name)   is(s, name, WATCH_TARGET_UP)
+#define is_down(s, name) is(s, name, WATCH_TARGET_DOWN)
 /* So much was told since this was asked last. */
 void expect(struct story *s, const char *told);
 /* For so many seconds; 0: until it is taken back. */
-void mark(struct story *s, enum watch_mark_kind kind, const char *about, int seconds);
+void mark(struct story *s, enum watch_suppression_type kind, const char *about, int seconds);
 /* What one node knows comes to another. */
 void copy_records(struct story *from, struct story *to);

@@ -37,15 +37,15 @@ static void unknown_is_neither(void **state)
         struct story s;
 
         begin(&s, HEAD WEB("", "") PAGE);
-        is(&s, ONE, WATCHED_UNKNOWN);
+        is(&s, ONE, WATCH_TARGET_UNKNOWN);
         is_up(&s, ONE);
-        is(&s, ONE, WATCHED_UNKNOWN);
+        is(&s, ONE, WATCH_TARGET_UNKNOWN);
         expect(&s, "");
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_UP);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_UP);
         is_down(&s, ONE);
-        is(&s, ONE, WATCHED_UNKNOWN);
+        is(&s, ONE, WATCH_TARGET_UNKNOWN);
         expect(&s, "exec down " ONE "; ");
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_DOWN);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_DOWN);
         end(&s);
 }
 
@@ -55,14 +55,14 @@ static void one_of_several_checks_is_enough_to_be_down_and_all_to_be_up(void **s
 
         begin(&s, HEAD "watch web { hosts = h  service s { check http { name = a  url = http://%h/a }"
                        " check http { name = b  url = http://%h/b } } }\n" PAGE);
-        watches_result(s.w, 0, 0, WATCHED_UP, 0, "works", &s.time);
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_UNKNOWN);
-        watches_result(s.w, 0, 1, WATCHED_DOWN, 3, "status 503", &s.time);
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_DOWN);
-        watches_result(s.w, 0, 0, WATCHED_UP, 0, "works", &s.time);
-        assert_string_equal(watches_get(s.w, 0)->text, "status 503");
-        watches_result(s.w, 0, 1, WATCHED_UP, 0, "works", &s.time);
-        assert_int_equal(watches_get(s.w, 0)->state, WATCHED_UP);
+        watches_record_result(s.w, 0, 0, WATCH_TARGET_UP, 0, "works", &s.time);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_UNKNOWN);
+        watches_record_result(s.w, 0, 1, WATCH_TARGET_DOWN, 3, "status 503", &s.time);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_DOWN);
+        watches_record_result(s.w, 0, 0, WATCH_TARGET_UP, 0, "works", &s.time);
+        assert_string_equal(watches_get_target(s.w, 0)->text, "status 503");
+        watches_record_result(s.w, 0, 1, WATCH_TARGET_UP, 0, "works", &s.time);
+        assert_int_equal(watches_get_target(s.w, 0)->state, WATCH_TARGET_UP);
         end(&s);
 }
 
@@ -72,24 +72,24 @@ static void after_so_many_failures_or_so_long(void **state)
 
         begin(&s, HEAD WEB("", "") "alert exec { name = five  command = /a  after = 5 }\n"
                                    "alert exec { name = long  command = /b  after = 60s }\n");
-        assert_int_equal(watches_counted(s.w, 0), 5);
+        assert_int_equal(watches_max_alert_threshold(s.w, 0), 5);
         is_up(&s, ONE);
         is_down(&s, ONE); /* after three */
         wait_s(&s, 30);   /* the look under way hangs: however long it takes, it is one */
-        is_seen(&s, ONE, WATCHED_DOWN, 4);
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 4);
         expect(&s, "");
-        is_seen(&s, ONE, WATCHED_UNKNOWN, -1); /* the checker died; the next one counts from one */
-        is_seen(&s, ONE, WATCHED_UNKNOWN, 1);
+        is_seen(&s, ONE, WATCH_TARGET_UNKNOWN, -1); /* the checker died; the next one counts from one */
+        is_seen(&s, ONE, WATCH_TARGET_UNKNOWN, 1);
         expect(&s, "five down " ONE "; ");
         is_up(&s, ONE);
         expect(&s, "five up " ONE "; ");
         is_down(&s, ONE);
-        is_seen(&s, ONE, WATCHED_DOWN, 0); /* one that works, but not often enough to be up */
-        is_seen(&s, ONE, WATCHED_DOWN, 4);
-        assert_false(watches_reached(s.w, 0));
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 0); /* one that works, but not often enough to be up */
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 4);
+        assert_false(watches_is_threshold_reached(s.w, 0));
         expect(&s, "");
-        is_seen(&s, ONE, WATCHED_DOWN, 5);
-        assert_true(watches_reached(s.w, 0));
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 5);
+        assert_true(watches_is_threshold_reached(s.w, 0));
         expect(&s, "five down " ONE "; ");
         wait_s(&s, 59);
         expect(&s, "");
@@ -103,19 +103,19 @@ static void after_so_many_failures_within_a_time(void **state)
         struct story s;
 
         begin(&s, HEAD WEB("", "") "alert exec { command = /a  after = \"3 in 10m\" }\n");
-        assert_int_equal(watches_counted(s.w, 0), 3);
-        is_seen(&s, ONE, WATCHED_DOWN, 1);
+        assert_int_equal(watches_max_alert_threshold(s.w, 0), 3);
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 1);
         is_up(&s, ONE);
         wait_s(&s, 500);
-        is_seen(&s, ONE, WATCHED_DOWN, 1);
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 1);
         is_up(&s, ONE);
         expect(&s, "");
         wait_s(&s, 200); /* the first is too long ago */
-        is_seen(&s, ONE, WATCHED_DOWN, 1);
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 1);
         expect(&s, "");
         is_up(&s, ONE);
-        is_seen(&s, ONE, WATCHED_DOWN, 1);
-        assert_true(watches_reached(s.w, 0));
+        is_seen(&s, ONE, WATCH_TARGET_DOWN, 1);
+        assert_true(watches_is_threshold_reached(s.w, 0));
         expect(&s, "exec down " ONE "; ");
         end(&s);
 }
@@ -133,7 +133,7 @@ static void what_lasts_is_told_again_until_it_is_acknowledged(void **state)
         expect(&s, "exec failing " ONE "; ");
         wait_s(&s, 600);
         expect(&s, "exec failing " ONE "; ");
-        mark(&s, MARK_ACKNOWLEDGED, ONE, 0);
+        mark(&s, SUPPRESSION_ACKNOWLEDGED, ONE, 0);
         expect(&s, "exec acknowledged " ONE "; ");
         wait_s(&s, 6000);
         expect(&s, "");
@@ -152,7 +152,7 @@ static void what_is_acknowledged_before_it_is_told_is_not_told(void **state)
         is_down(&s, TWO);
         expect(&s, "first down " ONE "; first down " TWO "; ");
         wait_s(&s, 1000);
-        mark(&s, MARK_ACKNOWLEDGED, ONE, 0);
+        mark(&s, SUPPRESSION_ACKNOWLEDGED, ONE, 0);
         expect(&s, "first acknowledged " ONE "; ");
         wait_s(&s, 1000);
         expect(&s, "boss down " TWO "; ");
@@ -188,7 +188,7 @@ static void silence_ends_by_itself_and_what_still_fails_is_told(void **state)
         struct story s;
 
         begin(&s, HEAD WEB("", "") PAGE);
-        mark(&s, MARK_SILENCED, "web", 3600);
+        mark(&s, SUPPRESSION_SILENCED, "web", 3600);
         is_down(&s, ONE);
         is_down(&s, TWO);
         wait_s(&s, 1800);
@@ -205,24 +205,24 @@ static void what_is_disabled_is_not_told_until_it_is_enabled(void **state)
         static const char *const about[] = {"web", "web:http", ONE, "@10.1.0.1"};
         struct story s;
 
-        for (size_t i = 0; i < COUNT(about); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(about); i++) {
                 begin(&s, HEAD WEB("", "") PAGE);
-                assert_true(watches_knows(s.w, about[i]));
-                mark(&s, MARK_DISABLED, about[i], 0);
+                assert_true(watches_has_matching_target(s.w, about[i]));
+                mark(&s, SUPPRESSION_DISABLED, about[i], 0);
                 is_down(&s, ONE);
                 wait_s(&s, 100);
                 expect(&s, "");
-                watches_unmark(s.w, MARK_DISABLED, about[i]);
+                watches_remove_suppression(s.w, SUPPRESSION_DISABLED, about[i]);
                 wait_s(&s, 2);
                 expect(&s, "exec down " ONE "; ");
                 end(&s);
         }
         begin(&s, HEAD WEB("", "") PAGE);
-        assert_false(watches_knows(s.w, "we"));
-        assert_false(watches_knows(s.w, "web:htt"));
-        assert_false(watches_knows(s.w, "web:http@10.1.0"));
-        assert_false(watches_knows(s.w, "@10.1.0.11"));
-        mark(&s, MARK_DISABLED, TWO, 0);
+        assert_false(watches_has_matching_target(s.w, "we"));
+        assert_false(watches_has_matching_target(s.w, "web:htt"));
+        assert_false(watches_has_matching_target(s.w, "web:http@10.1.0"));
+        assert_false(watches_has_matching_target(s.w, "@10.1.0.11"));
+        mark(&s, SUPPRESSION_DISABLED, TWO, 0);
         is_down(&s, ONE);
         expect(&s, "exec down " ONE "; ");
         end(&s);
@@ -276,7 +276,7 @@ static void after_a_takeover_nothing_is_told_twice_and_the_end_is_told(void **st
 
         begin(&a, text);
         begin(&b, text);
-        watches_run(b.w, 0, false, &b.time);
+        watches_set_run_locally(b.w, 0, false, &b.time);
         b.time.now = (instant){span_s(50).us}; /* another machine's clock */
         b.time.wall_us = a.time.wall_us;
         is_up(&a, TWO);
@@ -285,13 +285,15 @@ static void after_a_takeover_nothing_is_told_twice_and_the_end_is_told(void **st
         wait_s(&a, 400);
         wait_s(&b, 400);
         copy_records(&a, &b);
-        one = watches_find(b.w, ONE);
-        assert_int_equal(watches_get(b.w, (size_t)one)->state, WATCHED_DOWN);
-        assert_int_equal(span_between(watches_get(b.w, (size_t)one)->since, b.time.now).us, span_s(400).us);
-        watches_run(b.w, 0, true, &b.time); /* a is dead */
+        one = watches_find_target(b.w, ONE);
+        assert_int_equal(watches_get_target(b.w, (size_t)one)->state, WATCH_TARGET_DOWN);
+        assert_int_equal(span_between(watches_get_target(b.w, (size_t)one)->since, b.time.now).us,
+                         span_s(400).us);
+        watches_set_run_locally(b.w, 0, true, &b.time); /* a is dead */
         step(&b);
-        assert_int_equal(watches_get(b.w, (size_t)watches_find(b.w, TWO))->state, WATCHED_UNKNOWN);
-        is(&b, ONE, WATCHED_UNKNOWN);
+        assert_int_equal(watches_get_target(b.w, (size_t)watches_find_target(b.w, TWO))->state,
+                         WATCH_TARGET_UNKNOWN);
+        is(&b, ONE, WATCH_TARGET_UNKNOWN);
         is_down(&b, ONE);
         is_up(&b, TWO);
         wait_s(&b, 199);
@@ -311,25 +313,25 @@ static void failures_are_counted_on_where_a_watch_runs_next(void **state)
 
         begin(&a, text);
         begin(&b, text);
-        watches_run(b.w, 0, false, &b.time);
+        watches_set_run_locally(b.w, 0, false, &b.time);
         is_up(&a, ONE);
         is_down(&a, ONE);
-        is_seen(&a, ONE, WATCHED_DOWN, 5);
-        assert_true(watches_take_changed(a.w, 0));
-        is_seen(&a, ONE, WATCHED_DOWN, 5);
-        assert_false(watches_take_changed(a.w, 0));
+        is_seen(&a, ONE, WATCH_TARGET_DOWN, 5);
+        assert_true(watches_test_and_clear_changed(a.w, 0));
+        is_seen(&a, ONE, WATCH_TARGET_DOWN, 5);
+        assert_false(watches_test_and_clear_changed(a.w, 0));
         copy_records(&a, &b);
-        watches_run(b.w, 0, true, &b.time);
-        is_seen(&b, ONE, WATCHED_UNKNOWN, 1);
+        watches_set_run_locally(b.w, 0, true, &b.time);
+        is_seen(&b, ONE, WATCH_TARGET_UNKNOWN, 1);
         expect(&b, "");
-        is_seen(&b, ONE, WATCHED_UNKNOWN, 2);
+        is_seen(&b, ONE, WATCH_TARGET_UNKNOWN, 2);
         expect(&b, "exec down " ONE "; ");
-        watches_take_changed(b.w, 0);
-        is_seen(&b, ONE, WATCHED_DOWN, 3);
-        assert_false(watches_take_changed(b.w, 0)); /* nobody wants to know how many more */
-        watches_run(b.w, 0, false, &b.time);
-        watch_forget(b.w, 0, &b.time);
-        assert_int_equal(watched_failures(watches_get(b.w, 0)), 0);
+        watches_test_and_clear_changed(b.w, 0);
+        is_seen(&b, ONE, WATCH_TARGET_DOWN, 3);
+        assert_false(watches_test_and_clear_changed(b.w, 0)); /* nobody wants to know how many more */
+        watches_set_run_locally(b.w, 0, false, &b.time);
+        watch_reset_target(b.w, 0, &b.time);
+        assert_int_equal(watch_target_failure_streak(watches_get_target(b.w, 0)), 0);
         end(&a);
         end(&b);
 }
@@ -341,29 +343,29 @@ static void flapping_is_judged_on_where_a_watch_runs_next(void **state)
 
         begin(&a, text);
         begin(&b, text);
-        watches_run(b.w, 0, false, &b.time);
+        watches_set_run_locally(b.w, 0, false, &b.time);
         is_up(&a, ONE);
         for (int i = 0; i < 3; i++) {
-                is(&a, ONE, i % 2 == 0 ? WATCHED_DOWN : WATCHED_UP);
+                is(&a, ONE, i % 2 == 0 ? WATCH_TARGET_DOWN : WATCH_TARGET_UP);
                 wait_s(&a, 1);
         }
         expect(&a, "exec down " ONE "; exec up " ONE "; exec down " ONE "; ");
         b.time = a.time;
         copy_records(&a, &b);
-        watches_run(b.w, 0, true, &b.time);
+        watches_set_run_locally(b.w, 0, true, &b.time);
         is_up(&b, ONE); /* the fourth */
         expect(&b, "exec flapping " ONE "; ");
-        watches_run(a.w, 0, false, &a.time);
+        watches_set_run_locally(a.w, 0, false, &a.time);
         copy_records(&b, &a);
         a.time = b.time;
-        watches_run(a.w, 0, true, &a.time);
+        watches_set_run_locally(a.w, 0, true, &a.time);
         is_down(&a, ONE);
         wait_s(&a, 30);
         expect(&a, ""); /* it still is */
         is_up(&a, ONE);
         wait_s(&a, 61);
         expect(&a, "exec up " ONE "; ");
-        assert_int_equal(watch_record(a.w, 0, (uint8_t[WATCH_RECORD_MAX]){0}), 0);
+        assert_int_equal(watch_encode_target(a.w, 0, (uint8_t[WATCH_RECORD_MAX]){0}), 0);
         end(&a);
         end(&b);
 }
@@ -377,14 +379,14 @@ static void a_notice_has_the_same_name_whoever_makes_it(void **state)
 
         begin(&a, text);
         begin(&b, text);
-        watches_run(b.w, 0, false, &b.time);
-        watches_result(a.w, 0, 0, WATCHED_DOWN, 3, "refused", &a.time);
-        size_t n = watch_record(a.w, 0, bytes);
-        assert_int_equal(watch_learn(b.w, bytes, n, &b.time), 0);
+        watches_set_run_locally(b.w, 0, false, &b.time);
+        watches_record_result(a.w, 0, 0, WATCH_TARGET_DOWN, 3, "refused", &a.time);
+        size_t n = watch_encode_target(a.w, 0, bytes);
+        assert_int_equal(watch_apply_target_record(b.w, bytes, n, &b.time), 0);
         step(&a);
         b.time.wall_us += 5000000;
         b.time.now = instant_add(b.time.now, span_s(7));
-        watches_run(b.w, 0, true, &b.time);
+        watches_set_run_locally(b.w, 0, true, &b.time);
         step(&b);
         assert_string_equal(a.told, b.told);
         assert_string_equal(a.ids, b.ids);
@@ -400,7 +402,7 @@ static void a_reload_keeps_what_is_known(void **state)
 
         begin(&s, HEAD WEB("", "") PAGE);
         is_down(&s, ONE);
-        mark(&s, MARK_SILENCED, TWO, 60);
+        mark(&s, SUPPRESSION_SILENCED, TWO, 60);
         expect(&s, "exec down " ONE "; ");
         fresh = config_parse(HEAD ROUTERS
                              "watch web { hosts = {10.1.0.1} service dns { check tcp { port = 53 } } "
@@ -408,14 +410,14 @@ static void a_reload_keeps_what_is_known(void **state)
                              "alert exec { name = another  command = /x }\n" PAGE,
                              "fresh", on_mistake, NULL);
         w = watches_new(fresh);
-        watches_inherit(w, s.w);
+        watches_inherit_state(w, s.w);
         watches_free(s.w);
         config_free(s.config);
         s.w = w;
         s.config = fresh;
         step(&s);
         expect(&s, "another down " ONE "; ");
-        assert_int_equal(watches_mark_count(s.w), 1);
+        assert_int_equal(watches_suppression_count(s.w), 1);
         is_up(&s, ONE);
         expect(&s, "another up " ONE "; exec up " ONE "; ");
         end(&s);
@@ -424,38 +426,38 @@ static void a_reload_keeps_what_is_known(void **state)
 static void what_is_no_record_is_refused(void **state)
 {
         uint8_t bytes[WATCH_RECORD_MAX];
-        struct watch_mark m = {.kind = MARK_SILENCED,
-                               .about = "web",
-                               .who = "me",
-                               .text = "new disk",
-                               .until = INSTANT_NEVER},
-                          read;
+        struct watch_suppression m = {.type = SUPPRESSION_SILENCED,
+                                      .about = "web",
+                                      .who = "me",
+                                      .text = "new disk",
+                                      .until = INSTANT_NEVER},
+                                 read;
         struct story s;
         size_t n;
 
         begin(&s, HEAD WEB("", "") PAGE);
         is_down(&s, ONE);
-        n = watch_record(s.w, 0, bytes);
+        n = watch_encode_target(s.w, 0, bytes);
         assert_true(n > 0);
-        assert_int_equal(watch_learn(s.w, bytes, n, &s.time), -EBUSY);
-        watches_run(s.w, 0, false, &s.time);
+        assert_int_equal(watch_apply_target_record(s.w, bytes, n, &s.time), -EBUSY);
+        watches_set_run_locally(s.w, 0, false, &s.time);
         for (size_t cut = 0; cut < n; cut++) {
                 uint8_t *exact = malloc(cut ? cut : 1);
 
                 memcpy(exact, bytes, cut);
-                int r = watch_learn(s.w, exact, cut, &s.time);
+                int r = watch_apply_target_record(s.w, exact, cut, &s.time);
                 assert_true(r == -EBADMSG || (n - cut) % 17 == 0); /* without an entry it is one, too */
                 free(exact);
         }
-        assert_int_equal(watch_learn(s.w, bytes, n, &s.time), 0);
+        assert_int_equal(watch_apply_target_record(s.w, bytes, n, &s.time), 0);
         memset(bytes + n, 7, 17); /* an entry that a later release adds */
-        assert_int_equal(watch_learn(s.w, bytes, n + 17, &s.time), 0);
-        assert_true(watches_get(s.w, 0)->told[0].told);
-        n = watch_mark_record(&m, &s.time, bytes);
-        assert_int_equal(watch_mark_read(bytes, n, SPAN_ZERO, &s.time, &read), 0);
+        assert_int_equal(watch_apply_target_record(s.w, bytes, n + 17, &s.time), 0);
+        assert_true(watches_get_target(s.w, 0)->notify_state[0].notified);
+        n = watch_encode_suppression(&m, &s.time, bytes);
+        assert_int_equal(watch_decode_suppression(bytes, n, SPAN_ZERO, &s.time, &read), 0);
         assert_string_equal(read.text, "new disk");
         for (size_t cut = 0; cut < n; cut++)
-                assert_int_equal(watch_mark_read(bytes, cut, SPAN_ZERO, &s.time, &read),
+                assert_int_equal(watch_decode_suppression(bytes, cut, SPAN_ZERO, &s.time, &read),
                                  cut == n - 8 ? 0 : -EBADMSG); /* without what is left it is an older one */
         end(&s);
 }

@@ -20,7 +20,7 @@
 
 struct node {
         uv_loop_t loop;
-        struct takeover *takeover;
+        struct vip_manager *takeover;
         struct address *address;
 };
 
@@ -38,27 +38,27 @@ static instant in_s(int64_t s)
 
 static void begin(struct node *n, bool adopts)
 {
-        struct address_want want = {.device = "v0"};
-        char why[TAKEOVER_REASON];
+        struct address_spec want = {.device = "v0"};
+        char why[VIP_GATE_TEXT_SIZE];
 
         uv_loop_init(&n->loop);
-        assert_int_equal(takeover_new(&n->loop, &n->takeover), 0);
-        assert_int_equal(takeover_gate_open(n->takeover, INSTANCE, why), 0);
-        takeover_lease(n->takeover, in_s(60));
+        assert_int_equal(vip_manager_new(&n->loop, &n->takeover), 0);
+        assert_int_equal(vip_gate_load(n->takeover, INSTANCE, why), 0);
+        vip_set_lease_expiry(n->takeover, in_s(60));
         assert_int_equal(ip_parse_prefix("10.9.0.111/24", &want.ip, &want.prefix), 0);
         if (adopts)
-                assert_int_equal(takeover_gate_guard(n->takeover, &want.ip, want.prefix, true), 0);
-        takeover_gate_hang(n->takeover);
-        assert_true(takeover_gate_text(n->takeover, why));
+                assert_int_equal(vip_gate_add_address(n->takeover, &want.ip, want.prefix, true), 0);
+        vip_gate_attach_all(n->takeover);
+        assert_true(vip_gate_get_status(n->takeover, why));
         assert_int_equal(address_new(n->takeover, &want, on_event, NULL, &n->address), 0);
-        (adopts ? address_adopt(n->address, in_s(60)) : address_take(n->address, false, in_s(60)));
+        (adopts ? address_adopt(n->address, in_s(60)) : address_acquire(n->address, false, in_s(60)));
 }
 
 /* As a core that dies: what hangs in the kernel stays. */
 static void end(struct node *n)
 {
         address_free(n->address);
-        takeover_free(n->takeover);
+        vip_manager_free(n->takeover);
         uv_run(&n->loop, UV_RUN_DEFAULT);
         assert_int_equal(uv_loop_close(&n->loop), 0);
 }
@@ -68,11 +68,11 @@ static bool answers(void)
         return peer_is("ping -c 2 -i 0.2 -W 1 10.9.0.111 >/dev/null");
 }
 
-static bool is_first(enum gate_way way)
+static bool is_first(enum gate_direction way)
 {
         struct tcx_list list;
 
-        assert_int_equal(tcx_list(v0, way, &list), 0);
+        assert_int_equal(tcx_list_programs(v0, way, &list), 0);
         int gate = tcx_find_gate(&list, INSTANCE);
         bool first = gate >= 0 && tcx_program_id(gate) == list.id[0];
         if (gate >= 0)
@@ -82,7 +82,7 @@ static bool is_first(enum gate_way way)
 
 static void await_first(void)
 {
-        for (int i = 0; !(is_first(GATE_IN) && is_first(GATE_OUT)); i++) {
+        for (int i = 0; !(is_first(GATE_INGRESS) && is_first(GATE_EGRESS)); i++) {
                 assert_true(i < 1000);
                 usleep(10000);
         }
@@ -95,11 +95,11 @@ static void who_lets_pass_before_the_gate_is_overtaken(void **state)
         begin(&n, false);
         assert_true(answers());
         await_first();
-        assert_int_equal(tcx_add_first(v0, GATE_IN, other), 0);
-        assert_int_equal(tcx_add_first(v0, GATE_OUT, other), 0);
+        assert_int_equal(tcx_attach_first(v0, GATE_INGRESS, other), 0);
+        assert_int_equal(tcx_attach_first(v0, GATE_EGRESS, other), 0);
         await_first();
         assert_true(answers());
-        takeover_lease(n.takeover, instant_sub(instant_now(), span_s(1)));
+        vip_set_lease_expiry(n.takeover, instant_sub(instant_now(), span_s(1)));
         assert_false(answers());
         end(&n);
 }
@@ -109,16 +109,16 @@ static void the_next_core_puts_its_own_in_the_place(void **state)
         struct tcx_list list;
         struct node n;
 
-        assert_true(is_first(GATE_IN)); /* and shut */
+        assert_true(is_first(GATE_INGRESS)); /* and shut */
         begin(&n, true);
-        assert_true(is_first(GATE_IN) && is_first(GATE_OUT));
-        assert_int_equal(tcx_list(v0, GATE_IN, &list), 0);
+        assert_true(is_first(GATE_INGRESS) && is_first(GATE_EGRESS));
+        assert_int_equal(tcx_list_programs(v0, GATE_INGRESS, &list), 0);
         assert_int_equal(list.count, 2);
         assert_true(answers());
         assert_int_equal(address_release(n.address), 0);
-        takeover_gate_close(n.takeover, INSTANCE);
+        vip_gate_close(n.takeover, INSTANCE);
         end(&n);
-        assert_int_equal(tcx_list(v0, GATE_IN, &list), 0);
+        assert_int_equal(tcx_list_programs(v0, GATE_INGRESS, &list), 0);
         assert_int_equal(list.count, 1);
         assert_int_equal(list.id[0], tcx_program_id(other));
 }
@@ -147,7 +147,7 @@ int main(void)
         v0 = if_nametoindex("v0");
         other = load_other();
         int r = 77;
-        if (other < 0 || tcx_list(v0, GATE_IN, &list) < 0)
+        if (other < 0 || tcx_list_programs(v0, GATE_INGRESS, &list) < 0)
                 printf("skipped: no bpf here, or no TCX\n");
         else
                 r = cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,10 +10,10 @@ static void a_question_before_taking_costs_40_ms(void **state)
         instant start = instant_now();
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, true, in_s(60));
+        address_acquire(lab->address, true, in_s(60));
         assert_int_equal(address_state(lab->address), ADDRESS_PROBING);
         assert_false(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
-        await(lab, ADDRESS_EV_TAKEN, 1);
+        await(lab, ADDRESS_EV_ACQUIRED, 1);
         assert_true(span_between(start, instant_now()).us >= 40000);
         assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
 }
@@ -21,17 +21,17 @@ static void a_question_before_taking_costs_40_ms(void **state)
 static void refused_by_a_stranger(struct lab *lab, const char *text)
 {
         want(lab, text, "v0");
-        address_take(lab->address, true, in_s(60));
+        address_acquire(lab->address, true, in_s(60));
         await(lab, ADDRESS_EV_REFUSED, 1);
         assert_said(lab, ADDRESS_EV_REFUSED, LAB_PEER_MAC);
-        assert_int_equal(address_state(lab->address), ADDRESS_FOREIGN);
-        assert_int_equal(lab->seen[ADDRESS_EV_TAKEN], 0);
+        assert_int_equal(address_state(lab->address), ADDRESS_DUPLICATE);
+        assert_int_equal(lab->seen[ADDRESS_EV_ACQUIRED], 0);
         assert_false(here_is("ip -o addr show dev v0 | grep -qF %s", text));
 }
 
 static bool is_foreign(void *user)
 {
-        return address_state(((struct lab *)user)->address) == ADDRESS_FOREIGN;
+        return address_state(((struct lab *)user)->address) == ADDRESS_DUPLICATE;
 }
 
 static void an_answer_to_a_question_that_was_withdrawn_refuses_nothing(void **state)
@@ -40,14 +40,14 @@ static void an_answer_to_a_question_that_was_withdrawn_refuses_nothing(void **st
 
         peer("ip addr add 10.9.0.111/24 dev v1");
         want(lab, "10.9.0.111/24", "v0");
-        address_ask(lab->address);
+        address_start_early_probe(lab->address);
         await_true(lab, is_foreign);
-        address_ask_no_more(lab->address);
+        address_cancel_early_probe(lab->address);
         assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
         peer("ip addr del 10.9.0.111/24 dev v1");
-        address_take(lab->address, true, in_s(60));
+        address_acquire(lab->address, true, in_s(60));
         assert_int_equal(address_state(lab->address), ADDRESS_PROBING);
-        await(lab, ADDRESS_EV_TAKEN, 1);
+        await(lab, ADDRESS_EV_ACQUIRED, 1);
 }
 
 /* What was being asked about when the lease ended is not taken under the next. */
@@ -56,12 +56,12 @@ static void a_lapsed_address_is_not_taken(void **state)
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, true, in_s(60));
-        address_lapse(lab->address);
-        takeover_lease(lab->takeover, in_s(60));
-        assert_false(awaited(lab, ADDRESS_EV_TAKEN, 1, 200));
-        address_take(lab->address, true, in_s(60));
-        await(lab, ADDRESS_EV_TAKEN, 1);
+        address_acquire(lab->address, true, in_s(60));
+        address_expire_lease(lab->address);
+        vip_set_lease_expiry(lab->takeover, in_s(60));
+        assert_false(awaited(lab, ADDRESS_EV_ACQUIRED, 1, 200));
+        address_acquire(lab->address, true, in_s(60));
+        await(lab, ADDRESS_EV_ACQUIRED, 1);
 }
 
 /* So many that the kernel's filter takes them for a range. */
@@ -76,19 +76,19 @@ static void one_stranger_is_heard_in_a_crowd(struct lab *lab, const char *first,
 {
         struct address *crowd[CROWD];
         unsigned seen[EVENTS] = {0};
-        struct address_want w = {.device = "v0"};
+        struct address_spec w = {.device = "v0"};
 
         assert_int_equal(ip_parse_prefix(first, &w.ip, &w.prefix), 0);
         for (size_t i = 0; i < CROWD; i++) {
                 w.ip.bytes[ip_size(&w.ip) - 2] = (uint8_t)(i / 100);
                 w.ip.bytes[ip_size(&w.ip) - 1] = (uint8_t)(i % 100 + 10);
                 assert_int_equal(address_new(lab->takeover, &w, on_crowd, seen, &crowd[i]), 0);
-                address_take(crowd[i], true, in_s(60));
+                address_acquire(crowd[i], true, in_s(60));
         }
         refused_by_a_stranger(lab, stranger);
-        while (seen[ADDRESS_EV_TAKEN] + seen[ADDRESS_EV_REFUSED] < CROWD)
+        while (seen[ADDRESS_EV_ACQUIRED] + seen[ADDRESS_EV_REFUSED] < CROWD)
                 uv_run(&lab->loop, UV_RUN_ONCE);
-        assert_int_equal(seen[ADDRESS_EV_TAKEN], CROWD);
+        assert_int_equal(seen[ADDRESS_EV_ACQUIRED], CROWD);
         for (size_t i = 0; i < CROWD; i++)
                 address_free(crowd[i]);
 }

@@ -239,18 +239,18 @@ static struct row *make_rows(size_t *ret_count)
 
         assert_non_null(copy);
         memcpy(copy, rows, sizeof(rows));
-        *ret_count = COUNT(rows);
+        *ret_count = ARRAY_SIZE(rows);
         return copy;
 }
 
-static struct gate *gate;
+static struct lease_gate *gate;
 
 static void guard(const char *text, bool leased)
 {
         struct ip ip;
 
         assert_int_equal(ip_parse(text, &ip), 0);
-        assert_int_equal(gate_guard(gate, &ip, 24, leased), 0);
+        assert_int_equal(lease_gate_add_address(gate, &ip, 24, leased), 0);
 }
 
 static void leave(const char *text, bool served)
@@ -258,7 +258,7 @@ static void leave(const char *text, bool served)
         struct ip ip;
 
         assert_int_equal(ip_parse(text, &ip), 0);
-        gate_leave(gate, &ip, served);
+        lease_gate_mark_removed(gate, &ip, served);
 }
 
 static void guard_refused(const char *text)
@@ -266,13 +266,13 @@ static void guard_refused(const char *text)
         struct ip ip;
 
         assert_int_equal(ip_parse(text, &ip), 0);
-        assert_int_equal(gate_guard(gate, &ip, 24, true), -E2BIG);
+        assert_int_equal(lease_gate_add_address(gate, &ip, 24, true), -E2BIG);
 }
 
-static bool dropped(enum gate_way way, const struct frame *f)
+static bool dropped(enum gate_direction way, const struct frame *f)
 {
         bool dropped;
-        int r = gate_try(gate, way, f->bytes, f->size, &dropped);
+        int r = lease_gate_test_frame(gate, way, f->bytes, f->size, &dropped);
 
         if (r == -EINVAL && f->cut) /* late kernels try nothing on a frame without a whole network header */
                 return false;
@@ -287,7 +287,7 @@ static void judge_rows(bool in_shut, bool out_shut, const char *when)
         struct row *rows = make_rows(&count);
 
         for (size_t i = 0; i < count; i++) {
-                bool in = dropped(GATE_IN, &rows[i].frame), out = dropped(GATE_OUT, &rows[i].frame);
+                bool in = dropped(GATE_INGRESS, &rows[i].frame), out = dropped(GATE_EGRESS, &rows[i].frame);
                 if (in == (in_shut && rows[i].in) && out == (out_shut && rows[i].out))
                         continue;
                 print_error("%s, %s: %s at ingress, %s at egress\n", rows[i].name, when,
@@ -300,7 +300,7 @@ static void judge_rows(bool in_shut, bool out_shut, const char *when)
 
 static void everything_passes_where_nothing_is_guarded(void **state)
 {
-        gate_lease(gate, INSTANT_LONG_AGO);
+        lease_gate_set_expiry(gate, INSTANT_LONG_AGO);
         judge_rows(false, false, "nothing guarded");
 }
 
@@ -308,9 +308,9 @@ static void everything_passes_while_the_lease_lasts(void **state)
 {
         guard(V4, true);
         guard(V6, true);
-        gate_lease(gate, instant_add(instant_now(), span_s(60)));
+        lease_gate_set_expiry(gate, instant_add(instant_now(), span_s(60)));
         judge_rows(false, false, "leased");
-        gate_lease(gate, INSTANT_NEVER);
+        lease_gate_set_expiry(gate, INSTANT_NEVER);
         judge_rows(false, false, "leased for ever");
 }
 
@@ -318,17 +318,17 @@ static void nothing_reaches_or_leaves_it_when_the_lease_is_over(void **state)
 {
         guard(V4, true);
         guard(V6, true);
-        gate_lease(gate, instant_sub(instant_now(), span_us(1)));
+        lease_gate_set_expiry(gate, instant_sub(instant_now(), span_us(1)));
         judge_rows(true, true, "the lease is over");
-        gate_lease(gate, INSTANT_LONG_AGO);
+        lease_gate_set_expiry(gate, INSTANT_LONG_AGO);
         judge_rows(true, true, "there never was a lease");
-        gate_lease(gate, instant_add(instant_now(), span_s(60)));
+        lease_gate_set_expiry(gate, instant_add(instant_now(), span_s(60)));
         judge_rows(false, false, "renewed");
 }
 
 static void guarded_without_a_lease_it_is_shut_by_any_clock(void **state)
 {
-        gate_lease(gate, instant_add(instant_now(), span_s(60)));
+        lease_gate_set_expiry(gate, instant_add(instant_now(), span_s(60)));
         guard(V4, false);
         guard(V6, false);
         judge_rows(true, true, "shut");
@@ -336,7 +336,7 @@ static void guarded_without_a_lease_it_is_shut_by_any_clock(void **state)
 
 static void of_an_address_that_has_left_only_what_is_late_is_dropped(void **state)
 {
-        gate_lease(gate, instant_add(instant_now(), span_s(60)));
+        lease_gate_set_expiry(gate, instant_add(instant_now(), span_s(60)));
         guard(V4, true);
         guard(V6, false);
         leave(V4, false);
@@ -367,15 +367,16 @@ static void an_address_that_goes_on_being_served_is_answered_for_no_more(void **
         struct ip v6;
 
         assert_int_equal(ip_parse(V6, &v6), 0);
-        gate_lease(gate, INSTANT_LONG_AGO);
+        lease_gate_set_expiry(gate, INSTANT_LONG_AGO);
         guard(V4, true);
         guard(V6, true);
-        gate_serve(gate, &v6); /* is held, and stays so */
+        lease_gate_mark_real_server(gate, &v6); /* is held, and stays so */
         leave(V4, true);
         leave(V6, false);
-        gate_serve(gate, &v6);
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                if (dropped(GATE_IN, &rows[i].frame) || dropped(GATE_OUT, &rows[i].frame) != rows[i].out)
+        lease_gate_mark_real_server(gate, &v6);
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                if (dropped(GATE_INGRESS, &rows[i].frame) ||
+                    dropped(GATE_EGRESS, &rows[i].frame) != rows[i].out)
                         fail_msg("%s", rows[i].name);
         }
 }
@@ -386,10 +387,10 @@ static void it_shuts_by_itself_at_the_deadline(void **state)
         instant end = instant_add(instant_now(), span_ms(20));
 
         guard(V4, true);
-        gate_lease(gate, end);
+        lease_gate_set_expiry(gate, end);
         for (;;) {
                 instant before = instant_now();
-                bool shut = dropped(GATE_IN, &f);
+                bool shut = dropped(GATE_INGRESS, &f);
                 if (shut)
                         assert_true(instant_reached(instant_now(), end));
                 if (instant_reached(before, end)) {
@@ -407,27 +408,27 @@ static void those_that_have_left_make_room(void **state)
                 for (int i = 0; i < GATE_ADDRESSES_MAX; i++) {
                         ip.bytes[2] = (uint8_t)(net << 4 | i >> 8);
                         ip.bytes[3] = (uint8_t)i;
-                        assert_int_equal(gate_guard(gate, &ip, 16, true), 0);
+                        assert_int_equal(lease_gate_add_address(gate, &ip, 16, true), 0);
                 }
                 guard_refused("10.2.0.1");
                 for (int i = 0; i < GATE_ADDRESSES_MAX; i++) {
                         ip.bytes[2] = (uint8_t)(net << 4 | i >> 8);
                         ip.bytes[3] = (uint8_t)i;
-                        gate_leave(gate, &ip, false);
+                        lease_gate_mark_removed(gate, &ip, false);
                 }
         }
 }
 
 static int open_gate(void **state)
 {
-        char reason[GATE_REASON];
+        char reason[LEASE_GATE_ERROR_SIZE];
 
-        return gate_new(1, &gate, reason);
+        return lease_gate_new(1, &gate, reason);
 }
 
 static int close_gate(void **state)
 {
-        gate_free(gate);
+        lease_gate_free(gate);
         return 0;
 }
 
@@ -445,9 +446,9 @@ int main(void)
                 WITH_A_GATE(it_shuts_by_itself_at_the_deadline),
                 WITH_A_GATE(those_that_have_left_make_room),
         };
-        char reason[GATE_REASON];
+        char reason[LEASE_GATE_ERROR_SIZE];
 
-        if (gate_new(1, &gate, reason) < 0) {
+        if (lease_gate_new(1, &gate, reason) < 0) {
                 if (geteuid() == 0 && !strstr(reason, "not permitted") &&
                     !strstr(reason, "not implemented")) {
                         print_error("%s\n", reason);
@@ -456,6 +457,6 @@ int main(void)
                 printf("1..0 # SKIP the lease gate cannot be loaded here: %s\n", reason);
                 return 77;
         }
-        gate_free(gate);
+        lease_gate_free(gate);
         return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,7 +32,7 @@ static void link_message(struct interfaces *all, uint16_t type, int family, int 
         mnl_attr_put_strz(m, IFLA_IFNAME, name);
         mnl_attr_put(m, IFLA_ADDRESS, 6, (uint8_t[]){2, 0, 0, 0, 0, (uint8_t)index});
         mnl_attr_put_u8(m, IFLA_OPERSTATE, (uint8_t)operstate);
-        assert_int_equal(interfaces_apply(all, m), 0);
+        assert_int_equal(interfaces_apply_message(all, m), 0);
 }
 
 /* What Linux' net/wireless/wext-core.c sends when a scan ends: a name, and neither MAC nor state. */
@@ -48,7 +48,7 @@ static void wireless_event(struct interfaces *all, int index, const char *name)
         head->ifi_flags = UP;
         mnl_attr_put_strz(m, IFLA_IFNAME, name);
         mnl_attr_put(m, IFLA_WIRELESS, 8, (uint8_t[8]){8, 0, 0x15, 0x8b});
-        assert_int_equal(interfaces_apply(all, m), 0);
+        assert_int_equal(interfaces_apply_message(all, m), 0);
 }
 
 static void address_message(struct interfaces *all, uint16_t type, unsigned index, const char *text)
@@ -67,7 +67,7 @@ static void address_message(struct interfaces *all, uint16_t type, unsigned inde
         mnl_attr_put(m, IFA_ADDRESS, ip_size(&ip), ip.bytes);
         if (ip.family == AF_INET)
                 mnl_attr_put(m, IFA_LOCAL, ip_size(&ip), ip.bytes);
-        assert_int_equal(interfaces_apply(all, m), 0);
+        assert_int_equal(interfaces_apply_message(all, m), 0);
 }
 
 static bool is_111(void *user, const struct ip *ip)
@@ -80,7 +80,7 @@ static unsigned covering(const struct interfaces *all, const char *text)
         struct ip ip;
 
         assert_int_equal(ip_parse(text, &ip), 0);
-        const struct link *link = interfaces_covering(all, &ip, is_111, NULL);
+        const struct net_interface *link = interfaces_by_subnet(all, &ip, is_111, NULL);
         return link ? link->index : 0;
 }
 
@@ -98,7 +98,7 @@ static void carrier_is_what_the_kernel_can_use(void **state)
         };
         struct interfaces all = {0};
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 link_message(&all, RTM_NEWLINK, AF_UNSPEC, 2, "eth0", rows[i].flags, rows[i].operstate);
                 assert_int_equal(interfaces_by_index(&all, 2)->carrier, rows[i].carrier);
         }
@@ -130,11 +130,11 @@ static void addresses_go_with_their_interface(void **state)
                 address_message(&all, RTM_NEWADDR, 2, "10.0.0.5/24");
         address_message(&all, RTM_NEWADDR, 3, "fd00::5/64");
         assert_int_equal(all.addresses.count, 2);
-        assert_string_equal(interfaces_carrying(&all, &ip)->name, "eth1");
+        assert_string_equal(interfaces_by_address(&all, &ip)->name, "eth1");
         link_message(&all, RTM_DELLINK, AF_UNSPEC, 2, "eth0", UP, 6);
         assert_int_equal(all.addresses.count, 1);
         address_message(&all, RTM_DELADDR, 3, "fd00::5/64");
-        assert_null(interfaces_carrying(&all, &ip));
+        assert_null(interfaces_by_address(&all, &ip));
         interfaces_free(&all);
 }
 
@@ -163,7 +163,7 @@ static void what_a_message_does_not_name_stays(void **state)
 
         link_message(&all, RTM_NEWLINK, AF_UNSPEC, 2, "wlan0", UP, 6);
         wireless_event(&all, 2, "wlan0");
-        const struct link *link = interfaces_by_name(&all, "wlan0");
+        const struct net_interface *link = interfaces_by_name(&all, "wlan0");
         assert_true(link->carrier);
         assert_int_equal(link->mac.bytes[0], 2);
         link_message(&all, RTM_NEWLINK, AF_UNSPEC, 2, "wlan0", UP, 5); /* dormant: not let in yet */
@@ -191,7 +191,7 @@ static void alternative_names(struct interfaces *all, int index, const char *nam
         mnl_attr_nest_end(m, list);
         if (names_first)
                 mnl_attr_put_u8(m, IFLA_OPERSTATE, 6);
-        assert_int_equal(interfaces_apply(all, m), 0);
+        assert_int_equal(interfaces_apply_message(all, m), 0);
 }
 
 static void has_other_names(void)

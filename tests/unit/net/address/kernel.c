@@ -2,8 +2,8 @@
  *
  * Each test waits for the event it is about, never for time to pass. */
 
-#include "owner.h"
 #include "net/address/remove.h"
+#include "owner.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -21,8 +21,8 @@ static void taking_tells_the_peer_and_is_proven(void **state)
         here("ip neigh replace 10.9.0.2 lladdr 02:00:00:00:00:98 dev v0 nud stale");
         want(lab, "10.9.0.111/24", "v0");
         assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
-        address_take(lab->address, false, in_s(60));
-        assert_int_equal(lab->seen[ADDRESS_EV_TAKEN], 1); /* before it returned */
+        address_acquire(lab->address, false, in_s(60));
+        assert_int_equal(lab->seen[ADDRESS_EV_ACQUIRED], 1); /* before it returned */
         assert_int_equal(address_state(lab->address), ADDRESS_HELD);
         assert_true(here_is("ip addr show dev v0 | grep -q \"10.9.0.111/24 brd 10.9.0.255\""));
         await(lab, ADDRESS_EV_VERIFIED, 1);
@@ -46,8 +46,8 @@ static void an_ipv6_address_is_usable_at_once_and_proven(void **state)
         peer("ip neigh replace fd09::111 lladdr 02:00:00:00:00:99 dev v1 nud stale");
         here("ip neigh replace fd09::2 lladdr 02:00:00:00:00:98 dev v0 nud stale");
         want(lab, "fd09::111/64", "v0");
-        address_take(lab->address, false, in_s(60));
-        assert_int_equal(lab->seen[ADDRESS_EV_TAKEN], 1);
+        address_acquire(lab->address, false, in_s(60));
+        assert_int_equal(lab->seen[ADDRESS_EV_ACQUIRED], 1);
         assert_true(here_is("ip addr show dev v0 | grep fd09::111/64 | grep -qv tentative"));
         await(lab, ADDRESS_EV_VERIFIED, 1);
         assert_said(lab, ADDRESS_EV_VERIFIED, "verified by fd09::2 after ");
@@ -64,7 +64,7 @@ static void what_others_remove_is_restored_until_it_is_a_fight(void **state)
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         here("ip addr del 10.9.0.111/24 dev v0");
         await(lab, ADDRESS_EV_REMOVED, 1);
         assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
@@ -97,7 +97,7 @@ static void a_restart_of_the_network_is_one_removal_and_changes_no_order(void **
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         assert_true(comes_from_its_own(lab));
         for (instant end = in_s(2); instant_before(instant_now(), end);) { /* what lasts longer is a fight */
                 here("ip addr flush dev v0");
@@ -117,7 +117,7 @@ static void beside_a_wider_network_of_its_own_it_brings_no_route(void **state)
         here("ip addr del 10.9.0.1/24 dev v0 && ip addr add 10.9.0.1/16 dev v0");
         uv_run(&lab->loop, UV_RUN_NOWAIT);
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         assert_true(comes_from_its_own(lab));
         here("ip addr del 10.9.0.1/16 dev v0"); /* now it must */
         await_true(lab, can_reach_the_peer);
@@ -131,11 +131,11 @@ static void releasing_and_taking_again_is_no_removal(void **state)
 
         want(lab, "10.9.0.111/24", "v0");
         for (int i = 0; i < 20; i++) {
-                address_take(lab->address, false, in_s(60));
+                address_acquire(lab->address, false, in_s(60));
                 assert_int_equal(address_release(lab->address), 0);
         }
-        address_take(lab->address, false, in_s(60));
-        await(lab, ADDRESS_EV_TAKEN, 21);
+        address_acquire(lab->address, false, in_s(60));
+        await(lab, ADDRESS_EV_ACQUIRED, 21);
         here("ip link add name x0 type veth peer name x1 && ip link set x0 up && ip link del x0");
         assert_false(awaited(lab, ADDRESS_EV_REMOVED, 1, 50));
         assert_int_equal(lab->seen[ADDRESS_EV_LOST], 0);
@@ -146,14 +146,14 @@ static void lost_carrier_is_told_at_once(void **state)
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         peer("ip link set v1 down");
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
-        assert_false(address_carrier(lab->address));
-        assert_string_equal(address_text(lab->address), "v0 has no carrier");
+        assert_false(address_has_carrier(lab->address));
+        assert_string_equal(address_status_text(lab->address), "v0 has no carrier");
         peer("ip link set v1 up");
-        await(lab, ADDRESS_EV_CARRIER_BACK, 1);
-        assert_true(address_carrier(lab->address));
+        await(lab, ADDRESS_EV_CARRIER_RESTORED, 1);
+        assert_true(address_has_carrier(lab->address));
         assert_int_equal(address_state(lab->address), ADDRESS_HELD); /* and announced again */
         assert_int_equal(lab->seen[ADDRESS_EV_LOST], 0);
         here("ip link del v0");
@@ -169,11 +169,11 @@ static void without_carrier_it_is_asked_and_taken_later(void **state)
         peer("ip link set v1 down");
         want(lab, "10.9.0.111/24", "v0");
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
-        address_take(lab->address, true, in_s(60));
+        address_acquire(lab->address, true, in_s(60));
         assert_int_equal(address_state(lab->address), ADDRESS_WAITING);
-        assert_string_equal(address_text(lab->address), "v0 has no carrier");
+        assert_string_equal(address_status_text(lab->address), "v0 has no carrier");
         peer("ip link set v1 up");
-        await(lab, ADDRESS_EV_TAKEN, 1);
+        await(lab, ADDRESS_EV_ACQUIRED, 1);
         assert_int_equal(lab->seen[ADDRESS_EV_REFUSED], 0);
 }
 
@@ -183,12 +183,12 @@ static void released_while_it_waits_it_stays_away(void **state)
 
         peer("ip link set v1 down");
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, true, in_s(60));
+        address_acquire(lab->address, true, in_s(60));
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
         assert_int_equal(address_release(lab->address), 0);
         peer("ip link set v1 up");
-        await(lab, ADDRESS_EV_CARRIER_BACK, 1);
-        assert_false(awaited(lab, ADDRESS_EV_TAKEN, 1, 100));
+        await(lab, ADDRESS_EV_CARRIER_RESTORED, 1);
+        assert_false(awaited(lab, ADDRESS_EV_ACQUIRED, 1, 100));
         assert_int_equal(address_state(lab->address), ADDRESS_ABSENT);
 }
 
@@ -197,12 +197,12 @@ static void a_lease_that_ends_while_asking_may_be_renewed(void **state)
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, true, instant_add(instant_now(), span_ms(15)));
-        assert_false(awaited(lab, ADDRESS_EV_TAKEN, 1, 100));
+        address_acquire(lab->address, true, instant_add(instant_now(), span_ms(15)));
+        assert_false(awaited(lab, ADDRESS_EV_ACQUIRED, 1, 100));
         assert_int_equal(lab->seen[ADDRESS_EV_REFUSED], 0);
         assert_false(here_is("ip addr show dev v0 | grep -q 10.9.0.111"));
-        takeover_lease(lab->takeover, in_s(60));
-        await(lab, ADDRESS_EV_TAKEN, 1);
+        vip_set_lease_expiry(lab->takeover, in_s(60));
+        await(lab, ADDRESS_EV_ACQUIRED, 1);
 }
 
 static void carrier_lost_while_asking_is_no_answer(void **state)
@@ -210,12 +210,12 @@ static void carrier_lost_while_asking_is_no_answer(void **state)
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, true, in_s(60));
+        address_acquire(lab->address, true, in_s(60));
         peer("ip link set v1 down");
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
-        assert_false(awaited(lab, ADDRESS_EV_TAKEN, 1, 100));
+        assert_false(awaited(lab, ADDRESS_EV_ACQUIRED, 1, 100));
         peer("ip link set v1 up");
-        await(lab, ADDRESS_EV_TAKEN, 1);
+        await(lab, ADDRESS_EV_ACQUIRED, 1);
         assert_int_equal(lab->seen[ADDRESS_EV_REFUSED], 0);
 }
 
@@ -226,13 +226,13 @@ static void an_interface_that_comes_later_is_waited_for(void **state)
         want(lab, "10.8.0.111/24", "x0");
         assert_int_equal(lab->seen[ADDRESS_EV_CARRIER_LOST], 1); /* before address_new() returned */
         assert_int_equal(address_state(lab->address), ADDRESS_WAITING);
-        assert_string_equal(address_text(lab->address), "waiting for interface x0");
-        address_take(lab->address, false, in_s(60));
+        assert_string_equal(address_status_text(lab->address), "waiting for interface x0");
+        address_acquire(lab->address, false, in_s(60));
         for (unsigned i = 1; i <= 2; i++) { /* and again, when it goes and comes back */
                 assert_int_equal(address_state(lab->address), ADDRESS_WAITING);
                 here("ip link add name x0 type veth peer name x1 && ip link set x0 up && ip link set x1 up");
-                await(lab, ADDRESS_EV_TAKEN, i);
-                await(lab, ADDRESS_EV_CARRIER_BACK, i); /* the kernel tells of it later */
+                await(lab, ADDRESS_EV_ACQUIRED, i);
+                await(lab, ADDRESS_EV_CARRIER_RESTORED, i); /* the kernel tells of it later */
                 assert_true(here_is("ip addr show dev x0 | grep -q 10.8.0.111"));
                 here("ip link del x0");
                 await(lab, ADDRESS_EV_CARRIER_LOST, i + 1);
@@ -245,24 +245,24 @@ static void the_interface_is_found_and_followed_by_its_network(void **state)
 {
         struct lab *lab = *state;
         struct ip local;
-        char name[TAKEOVER_NAME];
+        char name[VIP_IFNAME_SIZE];
         bool carrier;
 
         want(lab, "10.9.0.111/32", NULL);
         assert_string_equal(address_device(lab->address), "v0");
         assert_int_equal(ip_parse("10.9.0.1", &local), 0);
-        assert_true(takeover_interface_of(lab->takeover, &local, name, &carrier));
+        assert_true(vip_find_interface(lab->takeover, &local, name, &carrier));
         assert_string_equal(name, "v0");
         assert_true(carrier);
         assert_int_equal(ip_parse("10.9.0.9", &local), 0);
-        assert_false(takeover_interface_of(lab->takeover, &local, name, &carrier));
+        assert_false(vip_find_interface(lab->takeover, &local, name, &carrier));
         here("ip addr del 10.9.0.1/24 dev v0"); /* a bridge is made of it */
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
-        assert_string_equal(address_text(lab->address),
+        assert_string_equal(address_status_text(lab->address),
                             "waiting for an interface in the subnet of 10.9.0.111/32");
         here("ip link add name x0 type veth peer name x1 && ip link set x0 up && ip link set x1 up && "
              "ip addr add 10.9.0.1/24 dev x0");
-        await(lab, ADDRESS_EV_CARRIER_BACK, 1);
+        await(lab, ADDRESS_EV_CARRIER_RESTORED, 1);
         assert_string_equal(address_device(lab->address), "x0");
         here("ip link del x0");
 }
@@ -273,7 +273,7 @@ static void the_kernel_removes_what_is_not_renewed(void **state)
 
         want(lab, "10.9.0.111/24", "v0");
         instant start = instant_now();
-        address_take(lab->address, false, instant_add(start, span_ms(400)));
+        address_acquire(lab->address, false, instant_add(start, span_ms(400)));
         assert_false(here_is("ip -o addr show dev v0 | grep 10.9.0.111 | grep -qv 'valid_lft [012]sec'"));
         await(lab, ADDRESS_EV_RELEASED, 1); /* nobody renews, nobody releases: valid_lft */
         assert_true(span_between(start, instant_now()).us >= 900000);
@@ -286,13 +286,13 @@ static void on_renewal(uv_timer_t *timer)
 {
         struct lab *lab = timer->data;
 
-        address_renew(lab->address, instant_add(instant_now(), span_ms(1450)));
+        address_renew_lease(lab->address, instant_add(instant_now(), span_ms(1450)));
 }
 
 static void renewed_stays(struct lab *lab, const char *text)
 {
         want(lab, text, "v0");
-        address_take(lab->address, false, instant_add(instant_now(), span_ms(1450)));
+        address_acquire(lab->address, false, instant_add(instant_now(), span_ms(1450)));
         uv_timer_start(&lab->renewal, on_renewal, 100, 100);
         assert_false(awaited(lab, ADDRESS_EV_REMOVED, 1, 4500)); /* two lifetimes of the kernel */
         assert_int_equal(lab->seen[ADDRESS_EV_RELEASED], 0);
@@ -318,8 +318,8 @@ static void a_lease_longer_than_the_kernels_lifetime_is_kept(void **state)
 
         want(lab, "10.9.0.111/24", "v0");
         instant start = instant_now();
-        address_take(lab->address, false, instant_add(start, span_ms(900)));
-        address_renew(lab->address, instant_add(start, span_ms(1900)));
+        address_acquire(lab->address, false, instant_add(start, span_ms(900)));
+        address_renew_lease(lab->address, instant_add(start, span_ms(1900)));
         await(lab, ADDRESS_EV_RELEASED, 1);
         assert_true(span_between(start, instant_now()).us >= 1900000);
         assert_int_equal(lab->seen[ADDRESS_EV_REMOVED], 0);
@@ -334,7 +334,7 @@ static void an_adopted_address_is_kept_and_proven(void **state)
         want(lab, "10.9.0.111/24", "v0");
         uv_run(&lab->loop, UV_RUN_NOWAIT); /* the watch notes it */
         address_adopt(lab->address, in_s(60));
-        assert_said(lab, ADDRESS_EV_TAKEN, "adopted");
+        assert_said(lab, ADDRESS_EV_ACQUIRED, "adopted");
         await(lab, ADDRESS_EV_VERIFIED, 1);
 }
 
@@ -349,7 +349,7 @@ static void a_second_claim_is_told_and_answered(void **state)
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         another_claims_it();
         await(lab, ADDRESS_EV_CONFLICT, 1);
         assert_said(lab, ADDRESS_EV_CONFLICT, LAB_PEER_MAC);
@@ -365,9 +365,9 @@ static void after_its_interface_was_down_all_is_heard_again(void **state)
         here("ip link set v0 down");
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
         here("ip link set v0 up");
-        await(lab, ADDRESS_EV_CARRIER_BACK, 1);
+        await(lab, ADDRESS_EV_CARRIER_RESTORED, 1);
         here("ip neigh replace 10.9.0.2 lladdr " LAB_PEER_MAC " dev v0 nud stale");
-        address_take(lab->address, true, in_s(60));
+        address_acquire(lab->address, true, in_s(60));
         await(lab, ADDRESS_EV_VERIFIED, 1);
         another_claims_it();
         await(lab, ADDRESS_EV_CONFLICT, 1);
@@ -378,7 +378,7 @@ static void what_was_lost_in_a_flood_is_read_and_what_follows_heard(void **state
         struct lab *lab = *state;
 
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         /* more than its queue holds, while nobody reads */
         here("for i in $(seq 3000); do printf 'addr add 10.7.0.1/32 dev lo\\naddr del 10.7.0.1/32 dev "
              "lo\\n'; done |"
@@ -388,27 +388,27 @@ static void what_was_lost_in_a_flood_is_read_and_what_follows_heard(void **state
         peer("ip link set v1 down");
         await(lab, ADDRESS_EV_CARRIER_LOST, 1);
         peer("ip link set v1 up");
-        await(lab, ADDRESS_EV_CARRIER_BACK, 1);
+        await(lab, ADDRESS_EV_CARRIER_RESTORED, 1);
 }
 
 static void silent_neighbours_are_an_alarm_and_none_is_not(void **state)
 {
         struct lab *lab = *state;
-        struct address_want w = {.device = "v0", .verify_count = 1};
+        struct address_spec w = {.device = "v0", .verify_count = 1};
 
         peer("sysctl -qw net.ipv4.conf.v1.arp_ignore=8"); /* answers for nothing */
         assert_int_equal(ip_parse_prefix("10.9.0.111/24", &w.ip, &w.prefix), 0);
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         assert_false(awaited(lab, ADDRESS_EV_UNVERIFIED, 1, 3300));
-        assert_non_null(strstr(address_text(lab->address), "no other host is known on the subnet"));
+        assert_non_null(strstr(address_status_text(lab->address), "no other host is known on the subnet"));
         address_release(lab->address);
         address_free(lab->address);
         struct ip silent;
         assert_int_equal(ip_parse("10.9.0.2", &silent), 0);
         w.verify = &silent;
         assert_int_equal(address_new(lab->takeover, &w, on_event, lab, &lab->address), 0);
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         await(lab, ADDRESS_EV_UNVERIFIED, 1);
         assert_said(lab, ADDRESS_EV_UNVERIFIED, "10.9.0.2");
         peer("sysctl -qw net.ipv4.conf.v1.arp_ignore=0");
@@ -421,7 +421,7 @@ static void releasing_leaves_the_hosts_own_address(void **state)
 
         here("ip addr flush dev v0 && sysctl -qw net.ipv4.conf.v0.promote_secondaries=0");
         want(lab, "10.9.0.111/24", "v0");
-        address_take(lab->address, false, in_s(60)); /* the first of its network, so the primary */
+        address_acquire(lab->address, false, in_s(60)); /* the first of its network, so the primary */
         here("ip addr add 10.9.0.1/24 dev v0");
         assert_int_equal(address_release(lab->address), 0);
         assert_true(here_is("ip addr show dev v0 | grep -q 10.9.0.1/24"));
@@ -429,10 +429,10 @@ static void releasing_leaves_the_hosts_own_address(void **state)
 
 static int remove_now(const struct ip *ip, uint8_t prefix, unsigned ifindex)
 {
-        struct removal removal = {0};
-        int error = removal_do(&removal, ip, prefix, ifindex);
+        struct vip_remover removal = {0};
+        int error = vip_remover_remove(&removal, ip, prefix, ifindex);
 
-        removal_end(&removal);
+        vip_remover_close(&removal);
         return error;
 }
 
@@ -467,12 +467,12 @@ static void on_event_free(void *user, struct address *a, enum address_event even
 static void an_address_may_be_freed_by_who_is_told(void **state)
 {
         struct lab *lab = *state;
-        struct address_want w = {.device = "v0"};
+        struct address_spec w = {.device = "v0"};
 
         here("ip neigh replace 10.9.0.2 lladdr 02:00:00:00:00:98 dev v0 nud stale");
         assert_int_equal(ip_parse_prefix("10.9.0.111/24", &w.ip, &w.prefix), 0);
         assert_int_equal(address_new(lab->takeover, &w, on_event_free, lab, &lab->address), 0);
-        address_take(lab->address, false, in_s(60));
+        address_acquire(lab->address, false, in_s(60));
         await(lab, ADDRESS_EV_VERIFIED, 1);
         w.device = NULL;
         assert_int_equal(address_new(lab->takeover, &w, on_event_free, lab, &lab->address), 0);
@@ -488,13 +488,13 @@ static void on_event_take(void *user, struct address *a, enum address_event even
         struct lab *lab = user;
 
         if (event == ADDRESS_EV_CARRIER_LOST)
-                address_take(lab->address, false, in_s(60));
+                address_acquire(lab->address, false, in_s(60));
 }
 
 static void taking_while_being_told_is_no_removal(void **state)
 {
         struct lab *lab = *state;
-        struct address_want w = {.device = "x0"};
+        struct address_spec w = {.device = "x0"};
         struct address *other;
 
         here("ip link add name x0 type veth peer name x1 && ip link set x0 up && ip link set x1 up");
@@ -503,7 +503,7 @@ static void taking_while_being_told_is_no_removal(void **state)
         assert_int_equal(ip_parse_prefix("10.8.0.111/24", &w.ip, &w.prefix), 0);
         assert_int_equal(address_new(lab->takeover, &w, on_event_take, lab, &other), 0);
         here("ip link del x0");
-        await(lab, ADDRESS_EV_TAKEN, 1);
+        await(lab, ADDRESS_EV_ACQUIRED, 1);
         assert_false(awaited(lab, ADDRESS_EV_REMOVED, 1, 50));
         address_free(other);
 }

@@ -35,7 +35,7 @@ void await(struct lab *lab, enum address_event event, unsigned times)
 {
         if (!awaited(lab, event, times, PATIENCE_MS))
                 fail_msg("event %d did not come %u times; the address: %s", event, times,
-                         address_text(lab->address));
+                         address_status_text(lab->address));
 }
 
 void await_true(struct lab *lab, bool (*is_true)(void *))
@@ -61,7 +61,7 @@ void assert_said(struct lab *lab, enum address_event event, const char *part)
 
 void want(struct lab *lab, const char *text, const char *device)
 {
-        struct address_want w = {.device = device};
+        struct address_spec w = {.device = device};
 
         assert_int_equal(ip_parse_prefix(text, &w.ip, &w.prefix), 0);
         assert_int_equal(address_new(lab->takeover, &w, on_event, lab, &lab->address), 0);
@@ -76,7 +76,7 @@ int setup(void **state)
         uv_timer_init(&lab->loop, &lab->patience);
         uv_timer_init(&lab->loop, &lab->renewal);
         lab->patience.data = lab->renewal.data = lab;
-        int r = takeover_new(&lab->loop, &lab->takeover);
+        int r = vip_manager_new(&lab->loop, &lab->takeover);
         *state = lab;
         return r;
 }
@@ -86,7 +86,7 @@ int teardown(void **state)
         struct lab *lab = *state;
 
         address_free(lab->address);
-        takeover_free(lab->takeover);
+        vip_manager_free(lab->takeover);
         uv_close((uv_handle_t *)&lab->patience, NULL);
         uv_close((uv_handle_t *)&lab->renewal, NULL);
         uv_run(&lab->loop, UV_RUN_DEFAULT);

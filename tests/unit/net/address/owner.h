@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#define EVENTS (ADDRESS_EV_CARRIER_BACK + 1)
+#define EVENTS (ADDRESS_EV_CARRIER_RESTORED + 1)
 /* Longer than anything here lasts, even with sanitizers on a busy machine. */
 #define PATIENCE_MS 30000
 
@@ -18,7 +18,7 @@ struct lab {
         uv_loop_t loop;
         uv_timer_t patience, renewal;
         bool out_of_patience;
-        struct takeover *takeover;
+        struct vip_manager *takeover;
         struct address *address;
         unsigned seen[EVENTS];
         char text[EVENTS][256];

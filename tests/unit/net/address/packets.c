@@ -1,10 +1,10 @@
 /* What is on the wire, byte by byte; what a packet means; when announcements go out. No privileges needed. */
 
 #include "base/text.h"
+#include "net/address/announce_schedule.h"
 #include "net/address/neighbor/arp.h"
 #include "net/address/neighbor/classify.h"
 #include "net/address/neighbor/ndp.h"
-#include "net/address/announce_schedule.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -27,30 +27,30 @@ static struct ip ip(const char *text)
 
 static void arp_packets_are_what_rfc_826_and_5227_say(void **state)
 {
-        static const uint8_t request[ARP_SIZE] = {0,  1, 8, 0,   6, 4, 0, 1, 2, 0, 0,  0, 0, 1,
-                                                  10, 0, 0, 111, 0, 0, 0, 0, 0, 0, 10, 0, 0, 111};
-        static const uint8_t reply[ARP_SIZE] = {0,  1, 8, 0,   6, 4, 0, 2, 2, 0, 0,  0, 0, 1,
-                                                10, 0, 0, 111, 2, 0, 0, 0, 0, 1, 10, 0, 0, 111};
-        static const uint8_t probe[ARP_SIZE] = {0, 1, 8, 0, 6, 4, 0, 1, 2, 0, 0,  0, 0, 1,
-                                                0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 10, 0, 0, 111};
-        static const uint8_t question[ARP_SIZE] = {0,  1, 8, 0,   6, 4, 0, 1, 2, 0, 0,  0, 0, 1,
-                                                   10, 0, 0, 111, 0, 0, 0, 0, 0, 0, 10, 0, 0, 254};
+        static const uint8_t request[ARP_PACKET_SIZE] = {0,  1, 8, 0,   6, 4, 0, 1, 2, 0, 0,  0, 0, 1,
+                                                         10, 0, 0, 111, 0, 0, 0, 0, 0, 0, 10, 0, 0, 111};
+        static const uint8_t reply[ARP_PACKET_SIZE] = {0,  1, 8, 0,   6, 4, 0, 2, 2, 0, 0,  0, 0, 1,
+                                                       10, 0, 0, 111, 2, 0, 0, 0, 0, 1, 10, 0, 0, 111};
+        static const uint8_t probe[ARP_PACKET_SIZE] = {0, 1, 8, 0, 6, 4, 0, 1, 2, 0, 0,  0, 0, 1,
+                                                       0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 10, 0, 0, 111};
+        static const uint8_t question[ARP_PACKET_SIZE] = {0,  1, 8, 0,   6, 4, 0, 1, 2, 0, 0,  0, 0, 1,
+                                                          10, 0, 0, 111, 0, 0, 0, 0, 0, 0, 10, 0, 0, 254};
         struct ip floating = ip("10.0.0.111"), gateway = ip("10.0.0.254");
         const struct {
-                struct arp arp;
+                struct arp_packet arp;
                 const uint8_t *golden;
         } rows[] = {
-                {arp_announcement(ARP_REQUEST, &floating, ours), request},
-                {arp_announcement(ARP_REPLY, &floating, ours), reply},
-                {arp_probe(&floating, ours), probe},
-                {arp_question(&gateway, &floating, ours), question},
+                {arp_build_announcement(ARP_REQUEST, &floating, ours), request},
+                {arp_build_announcement(ARP_REPLY, &floating, ours), reply},
+                {arp_build_probe(&floating, ours), probe},
+                {arp_build_request(&gateway, &floating, ours), question},
         };
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                uint8_t packet[ARP_SIZE];
-                struct arp back;
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                uint8_t packet[ARP_PACKET_SIZE];
+                struct arp_packet back;
                 arp_encode(&rows[i].arp, packet);
-                assert_memory_equal(packet, rows[i].golden, ARP_SIZE);
+                assert_memory_equal(packet, rows[i].golden, ARP_PACKET_SIZE);
                 assert_int_equal(arp_decode(packet, sizeof(packet), &back), 0);
                 assert_int_equal(back.operation, rows[i].arp.operation);
                 assert_true(ip_equal(&back.sender_ip, &rows[i].arp.sender_ip));
@@ -67,13 +67,13 @@ static void broken_arp_is_refused(void **state)
                 uint8_t value;
         } rows[] = {{0, 1}, {1, 6}, {2, 0x86}, {3, 1}, {4, 8}, {5, 16}, {6, 1}, {7, 0}, {7, 3}};
         struct ip floating = ip("10.0.0.111");
-        struct arp arp = arp_announcement(ARP_REQUEST, &floating, ours), back;
-        uint8_t good[ARP_SIZE], bad[ARP_SIZE];
+        struct arp_packet arp = arp_build_announcement(ARP_REQUEST, &floating, ours), back;
+        uint8_t good[ARP_PACKET_SIZE], bad[ARP_PACKET_SIZE];
 
         arp_encode(&arp, good);
-        for (size_t n = 0; n < ARP_SIZE; n++)
+        for (size_t n = 0; n < ARP_PACKET_SIZE; n++)
                 assert_int_equal(arp_decode(good, n, &back), -EBADMSG);
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 memcpy(bad, good, sizeof(bad));
                 bad[rows[i].at] = rows[i].value;
                 assert_int_equal(arp_decode(bad, sizeof(bad), &back), -EBADMSG);
@@ -93,13 +93,13 @@ static void an_advertisement_is_what_rfc_4861_says(void **state)
         uint8_t packet[NDP_PACKET_SIZE];
         struct ip floating = ip("2001:db8::111"), all = ip("ff02::1");
 
-        struct ip to = ndp_announcement(&floating, ours, false, packet);
+        struct ip to = ndp_build_announcement(&floating, ours, false, packet);
         assert_true(ip_equal(&to, &all));
         assert_memory_equal(packet, golden, sizeof(golden));
-        ndp_announcement(&floating, ours, true, packet);
+        ndp_build_announcement(&floating, ours, true, packet);
         assert_int_equal(packet[44], NDP_OVERRIDE | NDP_ROUTER);
         assert_int_equal(packet[42] << 8 | packet[43], 0x770a);
-        struct mac group = ndp_group_mac(&to);
+        struct mac group = ndp_multicast_mac(&to);
         assert_memory_equal(group.bytes, ((uint8_t[]){0x33, 0x33, 0, 0, 0, 1}), 6);
 }
 
@@ -120,9 +120,9 @@ static void solicitations_go_to_the_solicited_node(void **state)
         struct ip floating = ip("2001:db8::12:3456"), gateway = ip("2001:db8::ab:cdef"), none = ip("::");
         struct ip group = ip("ff02::1:ff12:3456"), gateway_group = ip("ff02::1:ffab:cdef");
         uint8_t packet[NDP_PACKET_SIZE];
-        struct ndp ndp;
+        struct ndp_message ndp;
 
-        struct ip to = ndp_probe(&floating, ours, packet);
+        struct ip to = ndp_build_probe(&floating, ours, packet);
         assert_true(ip_equal(&to, &group));
         assert_memory_equal(packet + 8, none.bytes, 16);
         assert_checksum(packet);
@@ -132,7 +132,7 @@ static void solicitations_go_to_the_solicited_node(void **state)
         assert_false(ndp.has_mac); /* RFC 4862 5.4.2: a probe must not carry it */
         assert_true(ndp.has_nonce);
 
-        to = ndp_question(&gateway, &floating, ours, packet);
+        to = ndp_build_solicitation(&gateway, &floating, ours, packet);
         assert_true(ip_equal(&to, &gateway_group));
         assert_memory_equal(packet + 8, floating.bytes, 16);
         assert_checksum(packet);
@@ -149,15 +149,15 @@ static void broken_neighbour_messages_are_refused(void **state)
         } rows[] = {{0, 134}, {0, 137}, {1, 1}, {8, 0xff}, {25, 0}, {25, 2}};
         struct ip floating = ip("2001:db8::111");
         uint8_t packet[NDP_PACKET_SIZE], bad[32];
-        struct ndp back;
+        struct ndp_message back;
 
-        ndp_announcement(&floating, ours, false, packet);
+        ndp_build_announcement(&floating, ours, false, packet);
         for (size_t n = 0; n < 32; n++)
                 if (n != 24) /* whole, without the option */
                         assert_int_equal(ndp_decode(packet + 40, n, &back), -EBADMSG);
         assert_int_equal(ndp_decode(packet + 40, 24, &back), 0);
         assert_false(back.has_mac);
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 memcpy(bad, packet + 40, sizeof(bad));
                 bad[rows[i].at] = rows[i].value;
                 assert_int_equal(ndp_decode(bad, sizeof(bad), &back), -EBADMSG);
@@ -171,30 +171,30 @@ static void arp_is_understood(void **state)
                 const char *sender, *target;
                 enum arp_operation operation;
                 bool from_us, to_us;
-                enum heard_kind kind;
+                enum neighbor_event_type kind;
         } rows[] = {
-                {"10.0.0.111", "10.0.0.111", ARP_REQUEST, false, false, HEARD_CLAIM},
-                {"10.0.0.111", "10.0.0.5", ARP_REPLY, false, true, HEARD_CLAIM},
-                {"10.0.0.111", "10.0.0.111", ARP_REPLY, true, false, HEARD_NOTHING},
-                {"0.0.0.0", "10.0.0.111", ARP_REQUEST, false, false, HEARD_PROBE},
-                {"0.0.0.0", "10.0.0.111", ARP_REQUEST, true, false, HEARD_NOTHING},
-                {"0.0.0.0", "10.0.0.112", ARP_REQUEST, false, false, HEARD_NOTHING},
-                {"10.0.0.254", "10.0.0.111", ARP_REPLY, false, true, HEARD_PROOF},
-                {"10.0.0.254", "10.0.0.111", ARP_REQUEST, false, true, HEARD_PROOF},
+                {"10.0.0.111", "10.0.0.111", ARP_REQUEST, false, false, NEIGHBOR_EVENT_CLAIM},
+                {"10.0.0.111", "10.0.0.5", ARP_REPLY, false, true, NEIGHBOR_EVENT_CLAIM},
+                {"10.0.0.111", "10.0.0.111", ARP_REPLY, true, false, NEIGHBOR_EVENT_NONE},
+                {"0.0.0.0", "10.0.0.111", ARP_REQUEST, false, false, NEIGHBOR_EVENT_PROBE},
+                {"0.0.0.0", "10.0.0.111", ARP_REQUEST, true, false, NEIGHBOR_EVENT_NONE},
+                {"0.0.0.0", "10.0.0.112", ARP_REQUEST, false, false, NEIGHBOR_EVENT_NONE},
+                {"10.0.0.254", "10.0.0.111", ARP_REPLY, false, true, NEIGHBOR_EVENT_CONFIRMATION},
+                {"10.0.0.254", "10.0.0.111", ARP_REQUEST, false, true, NEIGHBOR_EVENT_CONFIRMATION},
                 {"10.0.0.254", "10.0.0.111", ARP_REQUEST, false, false,
-                 HEARD_NOTHING}, /* who has it? proves nothing */
-                {"10.0.0.254", "10.0.0.7", ARP_REPLY, false, true, HEARD_NOTHING},
+                 NEIGHBOR_EVENT_NONE}, /* who has it? proves nothing */
+                {"10.0.0.254", "10.0.0.7", ARP_REPLY, false, true, NEIGHBOR_EVENT_NONE},
         };
         struct ip floating = ip(it);
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                struct arp arp = {.operation = rows[i].operation,
-                                  .sender_mac = rows[i].from_us ? ours : theirs,
-                                  .sender_ip = ip(rows[i].sender),
-                                  .target_ip = ip(rows[i].target)};
-                struct heard heard = heard_arp(&arp, rows[i].to_us, &floating, ours);
-                if (heard.kind != rows[i].kind)
-                        fail_msg("row %zu: %d", i, heard.kind);
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                struct arp_packet arp = {.operation = rows[i].operation,
+                                         .sender_mac = rows[i].from_us ? ours : theirs,
+                                         .sender_ip = ip(rows[i].sender),
+                                         .target_ip = ip(rows[i].target)};
+                struct neighbor_event heard = neighbor_classify_arp(&arp, rows[i].to_us, &floating, ours);
+                if (heard.type != rows[i].kind)
+                        fail_msg("row %zu: %d", i, heard.type);
         }
 }
 
@@ -204,31 +204,32 @@ static void neighbour_messages_are_understood(void **state)
                 enum ndp_type type;
                 const char *source, *destination, *target;
                 char mac; /* 'o'urs, 't'heirs, '-' none; as nonce if upper case */
-                enum heard_kind kind;
+                enum neighbor_event_type kind;
         } rows[] = {
-                {NDP_ADVERTISEMENT, "fd::9", "ff02::1", "fd::111", 't', HEARD_CLAIM},
-                {NDP_ADVERTISEMENT, "fd::9", "ff02::1", "fd::111", 'o', HEARD_NOTHING},
-                {NDP_ADVERTISEMENT, "fd::9", "fd::111", "fd::111", '-', HEARD_CLAIM},
-                {NDP_ADVERTISEMENT, "fd::1", "fd::111", "fd::1", 't', HEARD_PROOF},
-                {NDP_ADVERTISEMENT, "fd::1", "ff02::1", "fd::1", 't', HEARD_NOTHING},
-                {NDP_SOLICITATION, "::", "ff02::1:ff00:111", "fd::111", '-', HEARD_PROBE},
-                {NDP_SOLICITATION, "::", "ff02::1:ff00:111", "fd::111", 'T', HEARD_PROBE},
-                {NDP_SOLICITATION, "::", "ff02::1:ff00:111", "fd::111", 'O', HEARD_NOTHING},
-                {NDP_SOLICITATION, "fd::1", "ff02::1:ff00:111", "fd::111", 't', HEARD_NOTHING},
-                {NDP_SOLICITATION, "fd::1", "fd::111", "fd::111", 't', HEARD_PROOF},
+                {NDP_ADVERTISEMENT, "fd::9", "ff02::1", "fd::111", 't', NEIGHBOR_EVENT_CLAIM},
+                {NDP_ADVERTISEMENT, "fd::9", "ff02::1", "fd::111", 'o', NEIGHBOR_EVENT_NONE},
+                {NDP_ADVERTISEMENT, "fd::9", "fd::111", "fd::111", '-', NEIGHBOR_EVENT_CLAIM},
+                {NDP_ADVERTISEMENT, "fd::1", "fd::111", "fd::1", 't', NEIGHBOR_EVENT_CONFIRMATION},
+                {NDP_ADVERTISEMENT, "fd::1", "ff02::1", "fd::1", 't', NEIGHBOR_EVENT_NONE},
+                {NDP_SOLICITATION, "::", "ff02::1:ff00:111", "fd::111", '-', NEIGHBOR_EVENT_PROBE},
+                {NDP_SOLICITATION, "::", "ff02::1:ff00:111", "fd::111", 'T', NEIGHBOR_EVENT_PROBE},
+                {NDP_SOLICITATION, "::", "ff02::1:ff00:111", "fd::111", 'O', NEIGHBOR_EVENT_NONE},
+                {NDP_SOLICITATION, "fd::1", "ff02::1:ff00:111", "fd::111", 't', NEIGHBOR_EVENT_NONE},
+                {NDP_SOLICITATION, "fd::1", "fd::111", "fd::111", 't', NEIGHBOR_EVENT_CONFIRMATION},
         };
         struct ip floating = ip("fd::111");
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct mac mac = rows[i].mac == 'o' || rows[i].mac == 'O' ? ours : theirs;
-                struct ndp ndp = {.type = rows[i].type, .target = ip(rows[i].target), .mac = mac};
+                struct ndp_message ndp = {.type = rows[i].type, .target = ip(rows[i].target), .mac = mac};
                 struct ip source = ip(rows[i].source), destination = ip(rows[i].destination);
                 ndp.has_mac = rows[i].mac == 'o' || rows[i].mac == 't';
                 ndp.has_nonce = rows[i].mac == 'O' || rows[i].mac == 'T';
                 memcpy(ndp.nonce, mac.bytes, sizeof(ndp.nonce));
-                struct heard heard = heard_ndp(&ndp, &source, &destination, &floating, ours);
-                if (heard.kind != rows[i].kind)
-                        fail_msg("row %zu: %d", i, heard.kind);
+                struct neighbor_event heard =
+                        neighbor_classify_ndp(&ndp, &source, &destination, &floating, ours);
+                if (heard.type != rows[i].kind)
+                        fail_msg("row %zu: %d", i, heard.type);
         }
 }
 
@@ -236,8 +237,8 @@ static void announcements_thin_out_and_never_stop(void **state)
 {
         static const int64_t ms[] = {0, 20, 100, 300, 1000, 2000, 4000, 8000, 38000, 68000};
 
-        for (unsigned i = 0; i < COUNT(ms); i++)
-                assert_int_equal(schedule_offset(i).us, ms[i] * 1000);
+        for (unsigned i = 0; i < ARRAY_SIZE(ms); i++)
+                assert_int_equal(announce_schedule_offset(i).us, ms[i] * 1000);
 }
 
 int main(void)

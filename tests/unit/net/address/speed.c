@@ -61,7 +61,7 @@ static void measure(const char *text)
                 instant lease_end = instant_add(instant_now(), span_ms(900));
                 proofs = 0;
                 uint64_t start = ns();
-                address_take(address, false, lease_end);
+                address_acquire(address, false, lease_end);
                 take[i] = (double)(ns() - start) / 1e3;
                 uv_timer_start(&timer, on_late, PROOFS_MS, 0);
                 while (proofs == 0 && uv_is_active((uv_handle_t *)&timer))
@@ -93,7 +93,7 @@ static unsigned ticks;
 
 static void on_tick(uv_timer_t *t)
 {
-        address_renew(address, instant_add(instant_now(), span_ms(450)));
+        address_renew_lease(address, instant_add(instant_now(), span_ms(450)));
         if (++ticks == IDLE_S * 10)
                 uv_stop(&loop);
 }
@@ -114,16 +114,16 @@ static double idle(uv_timer_cb on_timer)
         return (cpu_ms() - start) * 60 / IDLE_S;
 }
 
-static void run(struct takeover *t, const char *text)
+static void run(struct vip_manager *t, const char *text)
 {
-        struct address_want want = {.device = "v0"};
+        struct address_spec want = {.device = "v0"};
 
         if (ip_parse_prefix(text, &want.ip, &want.prefix) < 0 ||
             address_new(t, &want, on_event, NULL, &address) < 0)
                 abort();
         measure(text);
         double bare = idle(on_bare_tick);
-        address_take(address, false, instant_add(instant_now(), span_ms(450)));
+        address_acquire(address, false, instant_add(instant_now(), span_ms(450)));
         double held = idle(on_tick);
         printf("  CPU per idle minute: %.1f ms held and renewed each 100 ms, %.1f ms the loop's timer "
                "alone\n",
@@ -135,7 +135,7 @@ static void run(struct takeover *t, const char *text)
 int main(void)
 {
         const char *why;
-        struct takeover *t;
+        struct vip_manager *t;
 
         if (!lab_open(&why)) {
                 printf("skipped: %s\n", why);
@@ -146,14 +146,14 @@ int main(void)
         here("ip neigh replace fd09::2 lladdr 02:00:00:00:00:77 dev v0 nud stale");
         uv_loop_init(&loop);
         uv_timer_init(&loop, &timer);
-        int r = takeover_new(&loop, &t);
+        int r = vip_manager_new(&loop, &t);
         if (r < 0) {
                 printf("no takeover: %s\n", uv_strerror(r));
                 return 1;
         }
         run(t, "10.9.0.111/24");
         run(t, "fd09::111/64");
-        takeover_free(t);
+        vip_manager_free(t);
         lab_close();
         return 0;
 }

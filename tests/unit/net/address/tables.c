@@ -22,7 +22,7 @@
 
 static struct netlink_address restless(void)
 {
-        struct netlink_address a = {.prefix = 32, .ifindex = 1, .valid_s = NETLINK_FOREVER};
+        struct netlink_address a = {.prefix = 32, .ifindex = 1, .valid_s = NETLINK_INFINITE_LIFETIME};
 
         assert_int_equal(ip_parse("10.6.0.1", &a.ip), 0);
         return a;
@@ -59,7 +59,7 @@ static void a_table_that_changes_is_read_whole(void **state)
         pid_t others = begin_changes();
         for (int i = 0; i < READINGS; i++) {
                 struct interfaces all = {0};
-                int r = netlink_dump(&n, RTM_GETADDR, interfaces_collect, &all);
+                int r = netlink_dump(&n, RTM_GETADDR, interfaces_on_message, &all);
                 assert_true(r == 0 || r == -EAGAIN);
                 assert_true(all.addresses.count >= ADDRESSES);
                 interfaces_free(&all);
@@ -83,7 +83,7 @@ static void after_a_reading_that_was_given_up_the_next_is_good(void **state)
 
         assert_int_equal(netlink_open(&n), 0);
         assert_int_equal(netlink_dump(&n, RTM_GETADDR, gives_up, NULL), -ENOMEM);
-        assert_int_equal(netlink_dump(&n, RTM_GETADDR, interfaces_collect, &all), 0);
+        assert_int_equal(netlink_dump(&n, RTM_GETADDR, interfaces_on_message, &all), 0);
         assert_true(all.addresses.count >= ADDRESSES);
         interfaces_free(&all);
         netlink_close(&n);

@@ -11,11 +11,11 @@
 
 static void the_largest_report_is_read_back_but_no_part_of_it(void **state)
 {
-        struct bgp_report report = {.contact = BGP_CONTACT_OK}, read;
+        struct bgp_report report = {.status = BGP_STATUS_OK}, read;
         char text[BGP_REPORT_SIZE];
 
         memset(report.cause, 'c', sizeof(report.cause) - 1);
-        for (size_t i = 0; i < COUNT(report.sessions); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(report.sessions); i++) {
                 memset(report.sessions[i].up, 'u', BGP_NAMES_SIZE - 1);
                 memset(report.sessions[i].down, 'd', BGP_NAMES_SIZE - 1);
         }
@@ -36,7 +36,7 @@ static void malformed_reports_are_rejected(void **state)
         struct bgp_report read;
 
         assert_true(bgp_report_parse("o\n\nr1, r2\n\n\n\n+-mp\n", &read));
-        for (size_t i = 0; i < COUNT(texts); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
                 assert_false(bgp_report_parse(texts[i], &read));
 }
 

@@ -10,46 +10,46 @@
 
 #include <cmocka.h>
 
-static struct reconcile r;
+static struct reconcile_state r;
 static instant now;
 
 static int begin(void **state)
 {
         now = (instant){span_s(1000).us};
         reconcile_init(&r, span_s(15));
-        reconcile_want(&r, now);
+        reconcile_acquire(&r, now);
         return 0;
 }
 
 /* Waits for the next request, which must be `operation`, and answers it. Returns the wait in milliseconds. */
-static int64_t answer(enum cloud_operation operation, enum cloud_result result, enum cloud_place place)
+static int64_t answer(enum cloud_operation operation, enum cloud_result result, enum cloud_location place)
 {
-        struct reconcile_step step = reconcile_next(&r);
+        struct reconcile_step step = reconcile_next_step(&r);
         int64_t waited = span_to_ms(span_between(now, step.due));
 
         assert_int_equal(step.operation, operation);
         now = instant_max(now, step.due);
-        reconcile_reply(&r, operation, now, now,
-                        &(struct cloud_reply){.result = result, .place = place, .error = "e"});
+        reconcile_handle_reply(&r, operation, now, now,
+                               &(struct cloud_reply){.result = result, .location = place, .error = "e"});
         return waited;
 }
 
-static int64_t read_as(enum cloud_place place)
+static int64_t read_as(enum cloud_location place)
 {
         return answer(CLOUD_READ, CLOUD_OK, place);
 }
 
 static int64_t assign(enum cloud_result result)
 {
-        return answer(CLOUD_ASSIGN, result, CLOUD_UNKNOWN);
+        return answer(CLOUD_ASSIGN, result, CLOUD_LOCATION_UNKNOWN);
 }
 
 /* Answers reads until an assignment is due. Returns the time in milliseconds. */
-static int64_t read_until_assign(enum cloud_place place)
+static int64_t read_until_assign(enum cloud_location place)
 {
         int64_t waited = 0;
 
-        while (reconcile_next(&r).operation == CLOUD_READ && waited < 1000000)
+        while (reconcile_next_step(&r).operation == CLOUD_READ && waited < 1000000)
                 waited += read_as(place);
         return waited;
 }
@@ -58,56 +58,57 @@ static void only_a_read_confirms_and_reads_become_rarer(void **state)
 {
         static const int64_t gaps[] = {1000, 2000, 4000, 8000, 15000, 15000};
 
-        assert_int_equal(read_as(CLOUD_ELSEWHERE), 0);
+        assert_int_equal(read_as(CLOUD_ASSIGNED_ELSEWHERE), 0);
         assert_int_equal(assign(CLOUD_OK), 0);
         assert_false(r.confirmed);
-        assert_true(reconcile_next(&r).urgent);
-        read_as(CLOUD_HERE);
+        assert_true(reconcile_next_step(&r).urgent);
+        read_as(CLOUD_ASSIGNED_HERE);
         assert_true(r.confirmed);
-        assert_false(reconcile_next(&r).urgent);
-        for (size_t i = 0; i < COUNT(gaps); i++)
-                assert_int_equal(read_as(CLOUD_HERE), gaps[i]);
-        reconcile_doubt(&r, now);
-        assert_int_equal(read_as(CLOUD_HERE), 0);
-        assert_int_equal(read_as(CLOUD_ELSEWHERE), 1000);
+        assert_false(reconcile_next_step(&r).urgent);
+        for (size_t i = 0; i < ARRAY_SIZE(gaps); i++)
+                assert_int_equal(read_as(CLOUD_ASSIGNED_HERE), gaps[i]);
+        reconcile_force_recheck(&r, now);
+        assert_int_equal(read_as(CLOUD_ASSIGNED_HERE), 0);
+        assert_int_equal(read_as(CLOUD_ASSIGNED_ELSEWHERE), 1000);
         assert_int_equal(assign(CLOUD_OK), 0);
 }
 
 static void a_read_that_began_before_the_start_confirms_nothing(void **state)
 {
-        reconcile_reply(&r, CLOUD_CHECK, instant_sub(now, span_ms(1)), now,
-                        &(struct cloud_reply){.place = CLOUD_HERE});
+        reconcile_handle_reply(&r, CLOUD_CHECK, instant_sub(now, span_ms(1)), now,
+                               &(struct cloud_reply){.location = CLOUD_ASSIGNED_HERE});
         assert_false(r.confirmed);
-        assert_int_equal(read_as(CLOUD_HERE), 0);
+        assert_int_equal(read_as(CLOUD_ASSIGNED_HERE), 0);
 }
 
 static void an_assignment_is_repeated_only_after_it_had_time(void **state)
 {
-        read_as(CLOUD_ELSEWHERE);
+        read_as(CLOUD_ASSIGNED_ELSEWHERE);
         assign(CLOUD_OK);
-        assert_in_range(read_until_assign(CLOUD_ELSEWHERE), 5000, 6500);
+        assert_in_range(read_until_assign(CLOUD_ASSIGNED_ELSEWHERE), 5000, 6500);
         assign(CLOUD_OK);
-        assert_in_range(read_until_assign(CLOUD_ELSEWHERE), 10000, 13000);
+        assert_in_range(read_until_assign(CLOUD_ASSIGNED_ELSEWHERE), 10000, 13000);
         assign(CLOUD_OK);
-        assert_in_range(read_until_assign(CLOUD_MOVING), 60000, 65000);
+        assert_in_range(read_until_assign(CLOUD_ASSIGNMENT_PENDING), 60000, 65000);
 }
 
 static void the_second_step_follows_the_first_at_once(void **state)
 {
-        read_as(CLOUD_ELSEWHERE);
+        read_as(CLOUD_ASSIGNED_ELSEWHERE);
         assign(CLOUD_OK);
-        read_as(CLOUD_NOWHERE);
+        read_as(CLOUD_UNASSIGNED);
         assert_int_equal(assign(CLOUD_OK), 0);
-        assert_true(read_until_assign(CLOUD_NOWHERE) >= 10000);
+        assert_true(read_until_assign(CLOUD_UNASSIGNED) >= 10000);
 }
 
 static void only_repeated_refusals_are_final(void **state)
 {
         for (int i = 0; i < 100; i++)
-                assert_true(answer(CLOUD_READ, i % 2 ? CLOUD_FAILED : CLOUD_REFUSED, CLOUD_UNKNOWN) <= 8000);
+                assert_true(answer(CLOUD_READ, i % 2 ? CLOUD_FAILED : CLOUD_REFUSED,
+                                   CLOUD_LOCATION_UNKNOWN) <= 8000);
         for (int i = 0; i < 4; i++) {
                 assert_false(reconcile_is_refused(&r));
-                read_until_assign(CLOUD_ELSEWHERE);
+                read_until_assign(CLOUD_ASSIGNED_ELSEWHERE);
                 assign(CLOUD_REFUSED);
         }
         assert_true(reconcile_is_refused(&r));
@@ -116,24 +117,24 @@ static void only_repeated_refusals_are_final(void **state)
 
 static void nothing_is_assigned_after_a_stop_or_in_maintenance(void **state)
 {
-        read_as(CLOUD_ELSEWHERE);
+        read_as(CLOUD_ASSIGNED_ELSEWHERE);
         r.passive = true;
-        read_as(CLOUD_ELSEWHERE);
-        assert_int_equal(read_as(CLOUD_ELSEWHERE), 15000);
+        read_as(CLOUD_ASSIGNED_ELSEWHERE);
+        assert_int_equal(read_as(CLOUD_ASSIGNED_ELSEWHERE), 15000);
         r.passive = false;
-        read_as(CLOUD_ELSEWHERE);
+        read_as(CLOUD_ASSIGNED_ELSEWHERE);
         reconcile_release(&r);
-        assert_true(reconcile_next(&r).due.us == INSTANT_NEVER.us);
-        r.check_asked = true;
-        assert_int_equal(answer(CLOUD_CHECK, CLOUD_OK, CLOUD_NOWHERE), 0);
-        assert_true(reconcile_next(&r).due.us == INSTANT_NEVER.us);
+        assert_true(reconcile_next_step(&r).due.us == INSTANT_NEVER.us);
+        r.check_requested = true;
+        assert_int_equal(answer(CLOUD_CHECK, CLOUD_OK, CLOUD_UNASSIGNED), 0);
+        assert_true(reconcile_next_step(&r).due.us == INSTANT_NEVER.us);
 }
 
 static void a_check_runs_although_the_reads_of_a_start_fail(void **state)
 {
-        r.check_asked = true;
-        answer(CLOUD_READ, CLOUD_FAILED, CLOUD_UNKNOWN);
-        assert_int_equal(answer(CLOUD_CHECK, CLOUD_FAILED, CLOUD_UNKNOWN), 500);
+        r.check_requested = true;
+        answer(CLOUD_READ, CLOUD_FAILED, CLOUD_LOCATION_UNKNOWN);
+        assert_int_equal(answer(CLOUD_CHECK, CLOUD_FAILED, CLOUD_LOCATION_UNKNOWN), 500);
 }
 
 /* For a day, every node sends as many periodic calls as its budget allows, and one node sends urgent ones too. */
@@ -143,11 +144,12 @@ static void the_budgets_of_all_nodes_stay_within_the_limit(void **state)
                 struct cloud_budget budget[16] = {0};
                 int64_t calls = 0;
                 for (size_t n = 0; n < nodes; n++)
-                        cloud_budget_set(&budget[n], PROVIDER_HETZNER_FLOATING, nodes);
+                        cloud_budget_set_limits(&budget[n], PROVIDER_HETZNER_FLOATING, nodes);
                 for (int64_t second = 0; second < 86400; second++) {
                         instant t = instant_add(now, span_s(second));
                         for (size_t n = 0; n <= nodes; n++)
-                                for (; instant_reached(t, cloud_budget_next(&budget[n % nodes], n == nodes));
+                                for (; instant_reached(
+                                             t, cloud_budget_next_allowed(&budget[n % nodes], n == nodes));
                                      calls++)
                                         cloud_budget_spend(&budget[n % nodes], t, n == nodes, 1);
                         assert_true(calls <= 3600 + second);
@@ -160,15 +162,15 @@ static void throttling_pauses_all_requests(void **state)
 {
         struct cloud_budget b = {0};
 
-        cloud_budget_set(&b, PROVIDER_HETZNER_ALIAS, 2);
-        assert_int_equal(cloud_budget_interval(&b, 10).us, span_s(80).us);
+        cloud_budget_set_limits(&b, PROVIDER_HETZNER_ALIAS, 2);
+        assert_int_equal(cloud_budget_min_interval(&b, 10).us, span_s(80).us);
         cloud_budget_throttle(&b, now, span_s(7));
-        assert_int_equal(span_between(now, cloud_budget_next(&b, true)).us, span_s(7).us);
+        assert_int_equal(span_between(now, cloud_budget_next_allowed(&b, true)).us, span_s(7).us);
         for (int i = 0; i < 100; i++)
                 cloud_budget_throttle(&b, now, SPAN_ZERO);
-        assert_int_equal(span_between(now, cloud_budget_next(&b, false)).us, span_s(16).us);
+        assert_int_equal(span_between(now, cloud_budget_next_allowed(&b, false)).us, span_s(16).us);
         cloud_budget_throttle(&b, now, span_s(86400));
-        assert_int_equal(span_between(now, cloud_budget_next(&b, true)).us, span_s(300).us);
+        assert_int_equal(span_between(now, cloud_budget_next_allowed(&b, true)).us, span_s(300).us);
 }
 
 int main(void)

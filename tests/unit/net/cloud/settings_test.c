@@ -27,7 +27,7 @@ static struct cloud_request request_for(const char *settings)
         struct config *c = config_with(settings);
         struct cloud_request request;
 
-        cloud_settings_make(&c->group[0].resource[0], "a", &request);
+        cloud_request_from_config(&c->group[0].resource[0], "a", &request);
         config_free(c);
         return request;
 }
@@ -52,15 +52,15 @@ static void addresses_with_the_same_api_share_an_account(void **state)
                                      "provider-url = https://ec2.example.org  provider-interval = 1m");
 
         assert_memory_equal(&a.account, &b.account, sizeof(a.account));
-        assert_int_equal(b.subject.route_table_count, 2);
-        assert_string_equal(b.subject.route_table[1], "rtb-2");
+        assert_int_equal(b.vip.route_table_count, 2);
+        assert_string_equal(b.vip.route_table[1], "rtb-2");
 }
 
 static void a_command_keeps_its_words(void **state)
 {
         struct cloud_request r = request_for("provider = script  provider-command = \"/bin/move 'a b' c\"");
 
-        assert_int_equal(r.account.command_words, 3);
+        assert_int_equal(r.account.command_argc, 3);
         assert_memory_equal(r.account.command, "/bin/move\0a b\0c", 16);
 }
 
@@ -75,9 +75,9 @@ static void the_settings_change_the_digest_only_if_they_are_used(void **state)
         assert_null(strstr(plain->text, "provider"));
         assert_true(plain->digest == stated->digest && plain->digest != aws->digest);
         assert_true(region->digest == printed->digest && region->digest != aws->digest);
-        assert_int_equal(config_difference(aws, region, NULL), 1);
+        assert_int_equal(config_diff(aws, region, NULL), 1);
         struct config *all[] = {plain, aws, stated, region, printed};
-        for (size_t i = 0; i < COUNT(all); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(all); i++)
                 config_free(all[i]);
 }
 

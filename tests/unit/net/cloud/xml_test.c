@@ -15,7 +15,7 @@ static void elements_become_objects_arrays_and_strings(void **state)
 {
         static const char xml[] = "<?xml version=\"1.0\"?>\n<r xmlns=\"x\">\n <a>1 &amp; 2</a>\n <none/>\n"
                                   " <set>\n  <item><b>3</b></item>\n  <item>4</item>\n </set>\n</r>";
-        json_t *json = xml_parse(xml, strlen(xml));
+        json_t *json = cloud_xml_to_json(xml, strlen(xml));
         char *text = json_dumps(json, JSON_COMPACT);
 
         assert_string_equal(text, "{\"a\":\"1 & 2\",\"none\":\"\",\"set\":[{\"b\":\"3\"},\"4\"]}");
@@ -35,8 +35,8 @@ static void other_documents_are_rejected(void **state)
                 "<a><a><a><a><a><a><a><a><a><a><a><a><a><a><a><a><a/></a></a></a></a></a></a></a></a></a></a></a></a></a></a></a></a>",
         };
 
-        for (size_t i = 0; i < COUNT(rows); i++)
-                assert_null(xml_parse(rows[i], strlen(rows[i])));
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
+                assert_null(cloud_xml_to_json(rows[i], strlen(rows[i])));
 }
 
 int main(void)

@@ -29,8 +29,8 @@ static void hear(struct frame_reader *r, const uint8_t *bytes, size_t n, struct 
         size_t packet_n;
 
         for (size_t i = 0; i < n; i++)
-                switch (frame_read(r, bytes[i], &packet_n)) {
-                case FRAME_NOTHING: break;
+                switch (frame_reader_feed(r, bytes[i], &packet_n)) {
+                case FRAME_INCOMPLETE: break;
                 case FRAME_NOISE: h->noise++; break;
                 case FRAME_PACKET:
                         h->packets++;
@@ -62,8 +62,8 @@ static void what_is_written_is_read_at_every_length(void **state)
         for (size_t n = 1; n <= MOST; n += n < 520 ? 1 : 97)
                 for (int kind = 0; kind < 5; kind++) {
                         packet_make(packet, n, kind);
-                        size_t frame_n = frame_write(packet, n, frame);
-                        assert_in_range(frame_n, n + FRAME_CRC + 3, FRAME_SIZE(n));
+                        size_t frame_n = frame_encode(packet, n, frame);
+                        assert_in_range(frame_n, n + FRAME_CRC_SIZE + 3, FRAME_SIZE(n));
                         assert_null(memchr(frame + 1, 0, frame_n - 2));
                         hear(r, frame, frame_n, &h);
                         assert_int_equal(h.packets, ++sent);
@@ -83,9 +83,9 @@ static void the_bytes_are_those_of_the_standards(void **state)
         static const uint8_t zeros[] = {0, 1, 2, 0x11};
         uint8_t frame[64];
 
-        assert_int_equal(frame_write((const uint8_t *)"123456789", 9, frame), sizeof(nine));
+        assert_int_equal(frame_encode((const uint8_t *)"123456789", 9, frame), sizeof(nine));
         assert_memory_equal(frame, nine, sizeof(nine));
-        frame_write((const uint8_t[]){0, 0x11, 0}, 3, frame);
+        frame_encode((const uint8_t[]){0, 0x11, 0}, 3, frame);
         assert_memory_equal(frame, zeros, sizeof(zeros));
 }
 
@@ -97,7 +97,7 @@ static void frames_back_to_back_are_all_read(void **state)
         size_t n = 0;
 
         for (size_t i = 0; i < 10; i++)
-                n += frame_write(packet, packet_make(packet, 30 * i + 1, 2), stream + n);
+                n += frame_encode(packet, packet_make(packet, 30 * i + 1, 2), stream + n);
         hear(r, stream, n, &h);
         assert_int_equal(h.packets, 10);
         assert_int_equal(h.noise, 0);
@@ -109,7 +109,7 @@ static void frames_back_to_back_are_all_read(void **state)
 static void a_frame_cut_anywhere_costs_no_other(void **state)
 {
         uint8_t packet[280], frame[FRAME_SIZE(280)];
-        size_t n = frame_write(packet, packet_make(packet, sizeof(packet), 2), frame);
+        size_t n = frame_encode(packet, packet_make(packet, sizeof(packet), 2), frame);
 
         for (size_t cut = 0; cut <= n; cut++)
                 for (int tail = 0; tail < 2; tail++) {
@@ -133,7 +133,7 @@ static void a_frame_cut_anywhere_costs_no_other(void **state)
 static void who_joins_in_the_middle_counts_no_noise(void **state)
 {
         uint8_t packet[100], frame[FRAME_SIZE(100)];
-        size_t n = frame_write(packet, packet_make(packet, sizeof(packet), 2), frame);
+        size_t n = frame_encode(packet, packet_make(packet, sizeof(packet), 2), frame);
         struct frame_reader *r = reader_new();
         struct heard h = {0};
 
@@ -148,7 +148,7 @@ static void who_joins_in_the_middle_counts_no_noise(void **state)
 static void every_changed_byte_is_noticed(void **state)
 {
         uint8_t packet[260], frame[FRAME_SIZE(260)];
-        size_t n = frame_write(packet, packet_make(packet, sizeof(packet), 2), frame);
+        size_t n = frame_encode(packet, packet_make(packet, sizeof(packet), 2), frame);
 
         for (size_t at = 1; at < n - 1; at++)
                 for (int bit = 0; bit < 8; bit++) {
@@ -177,7 +177,7 @@ static void noise_between_frames_costs_none(void **state)
                 size_t noise_n = (size_t)rand() % (round % 10 ? 50 : sizeof(noise));
                 for (size_t i = 0; i < noise_n; i++)
                         noise[i] = (uint8_t)rand();
-                size_t n = frame_write(packet, packet_make(packet, sizeof(packet), 4), frame);
+                size_t n = frame_encode(packet, packet_make(packet, sizeof(packet), 4), frame);
                 hear(r, noise, noise_n, &h);
                 hear(r, frame, n, &h);
                 assert_int_equal(h.packets, ++sent);

@@ -11,50 +11,50 @@
 
 static const uint8_t document[] = {1, 2, 3, 4, 5};
 
-static const struct witness_question asked = {.from = 0x11223344,
+static const struct witness_request asked = {.from = 0x11223344,
+                                             .incarnation = {.boot = 5, .core = 6},
+                                             .seq = 7,
+                                             .run_id = 0x8899aabbccddeeff,
+                                             .type = ARBITER_RENEW,
+                                             .term = 9,
+                                             .newest = {.term = 8, .author = 1, .n = 3},
+                                             .may_readmit = true,
+                                             .election = {220000},
+                                             .dead = {500000},
+                                             .watermark = {.term = 8, .version = {.term = 7, .n = 2}},
+                                             .version = {.term = 9, .author = 1, .n = 4},
+                                             .document_size = sizeof(document),
+                                             .document = document};
+
+static const struct witness_reply answered = {.to = 0x11223344,
                                               .incarnation = {.boot = 5, .core = 6},
                                               .seq = 7,
-                                              .life = 0x8899aabbccddeeff,
-                                              .ask = ARBITER_RENEW,
+                                              .type = ARBITER_VOTE,
                                               .term = 9,
-                                              .newest = {.term = 8, .author = 1, .n = 3},
-                                              .without = true,
-                                              .election = {220000},
-                                              .dead = {500000},
-                                              .told = {.term = 8, .version = {.term = 7, .n = 2}},
-                                              .version = {.term = 9, .author = 1, .n = 4},
+                                              .run_id = 3,
+                                              .granted = true,
+                                              .state_outdated = true,
+                                              .highest_term = 9,
+                                              .age = {123456},
+                                              .stored = {.term = 9, .author = 1, .n = 4},
                                               .document_size = sizeof(document),
                                               .document = document};
-
-static const struct witness_answer answered = {.to = 0x11223344,
-                                               .incarnation = {.boot = 5, .core = 6},
-                                               .seq = 7,
-                                               .ask = ARBITER_VOTE,
-                                               .term = 9,
-                                               .life = 3,
-                                               .yes = true,
-                                               .older = true,
-                                               .known = 9,
-                                               .age = {123456},
-                                               .stored = {.term = 9, .author = 1, .n = 4},
-                                               .document_size = sizeof(document),
-                                               .document = document};
 
 static void a_question_is_read_as_it_was_written(void **state)
 {
         uint8_t body[256], again[256];
-        struct witness_question q;
-        int n = question_encode(&asked, body, sizeof(body));
+        struct witness_request q;
+        int n = witness_request_encode(&asked, body, sizeof(body));
 
         assert_true(n > 0);
-        assert_int_equal(question_decode(body, (size_t)n, &q), PACKET_ACCEPTED);
-        assert_int_equal(question_encode(&q, again, sizeof(again)), n);
+        assert_int_equal(witness_request_decode(body, (size_t)n, &q), PACKET_ACCEPTED);
+        assert_int_equal(witness_request_encode(&q, again, sizeof(again)), n);
         assert_memory_equal(body, again, (size_t)n);
-        assert_true(q.told.term == 8 && q.told.version.term == 7 && q.told.version.n == 2);
-        assert_true(q.without && q.dead.us == 500000 && q.version.n == 4 &&
+        assert_true(q.watermark.term == 8 && q.watermark.version.term == 7 && q.watermark.version.n == 2);
+        assert_true(q.may_readmit && q.dead.us == 500000 && q.version.n == 4 &&
                     q.document_size == sizeof(document));
         for (int cut = 0; cut < n; cut++)
-                if (question_decode(body, (size_t)cut, &q) == PACKET_ACCEPTED)
+                if (witness_request_decode(body, (size_t)cut, &q) == PACKET_ACCEPTED)
                         assert_int_equal(q.document_size,
                                          0); /* just before a field: a question without those that follow */
 }
@@ -62,40 +62,40 @@ static void a_question_is_read_as_it_was_written(void **state)
 static void an_answer_is_read_as_it_was_written(void **state)
 {
         uint8_t body[256], again[256];
-        struct witness_answer a;
-        int n = answer_encode(&answered, body, sizeof(body));
+        struct witness_reply a;
+        int n = witness_reply_encode(&answered, body, sizeof(body));
 
         assert_true(n > 0);
-        assert_int_equal(answer_decode(body, (size_t)n, &a), PACKET_ACCEPTED);
-        assert_int_equal(answer_encode(&a, again, sizeof(again)), n);
+        assert_int_equal(witness_reply_decode(body, (size_t)n, &a), PACKET_ACCEPTED);
+        assert_int_equal(witness_reply_encode(&a, again, sizeof(again)), n);
         assert_memory_equal(body, again, (size_t)n);
-        assert_true(a.yes && !a.lost && a.older && !a.again && a.age.us == 123456 &&
+        assert_true(a.granted && !a.state_lost && a.state_outdated && !a.retry && a.age.us == 123456 &&
                     a.document_size == sizeof(document));
 }
 
 static void neither_passes_for_the_other(void **state)
 {
         uint8_t body[256];
-        struct witness_question q;
-        struct witness_answer a;
-        int n = question_encode(&asked, body, sizeof(body));
+        struct witness_request q;
+        struct witness_reply a;
+        int n = witness_request_encode(&asked, body, sizeof(body));
 
-        assert_int_not_equal(answer_decode(body, (size_t)n, &a), PACKET_ACCEPTED);
-        n = answer_encode(&answered, body, sizeof(body));
-        assert_int_not_equal(question_decode(body, (size_t)n, &q), PACKET_ACCEPTED);
+        assert_int_not_equal(witness_reply_decode(body, (size_t)n, &a), PACKET_ACCEPTED);
+        n = witness_reply_encode(&answered, body, sizeof(body));
+        assert_int_not_equal(witness_request_decode(body, (size_t)n, &q), PACKET_ACCEPTED);
 }
 
 static void a_field_of_a_later_release_is_passed_over_unless_it_must_be_known(void **state)
 {
         static const uint8_t later[] = {0x20, 0, 1, 42};
-        struct witness_question q;
+        struct witness_request q;
         uint8_t body[256];
-        int n = question_encode(&asked, body, sizeof(body));
+        int n = witness_request_encode(&asked, body, sizeof(body));
 
         memcpy(body + n, later, sizeof(later));
-        assert_int_equal(question_decode(body, (size_t)n + sizeof(later), &q), PACKET_ACCEPTED);
+        assert_int_equal(witness_request_decode(body, (size_t)n + sizeof(later), &q), PACKET_ACCEPTED);
         body[n] |= 0x80;
-        assert_int_equal(question_decode(body, (size_t)n + sizeof(later), &q), PACKET_UNKNOWN_SECTION);
+        assert_int_equal(witness_request_decode(body, (size_t)n + sizeof(later), &q), PACKET_UNKNOWN_SECTION);
 }
 
 int main(void)

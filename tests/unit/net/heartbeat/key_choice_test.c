@@ -12,7 +12,7 @@
 #define SILENT_MAX 3 /* heartbeats in a row that may be lost; five make a node dead */
 
 struct end {
-        struct seal seal; /* ids alone matter here */
+        struct packet_cipher seal; /* ids alone matter here */
         struct key_choice choice;
         uint32_t seq, heard; /* numbers of its newest message, and of the other's that it has heard */
         int silent;          /* heartbeats in which the other has heard nothing of it */
@@ -27,25 +27,25 @@ static void set_ring(struct end *e, size_t ring)
         e->seal.count = rings[ring][1] ? 2 : 1;
         e->seal.key[0].id = rings[ring][0];
         e->seal.key[1].id = rings[ring][1];
-        key_choice_renew(&e->choice, &e->seal);
+        key_choice_on_keys_changed(&e->choice, &e->seal);
 }
 
 static bool share(const struct end *a, const struct end *b)
 {
-        return seal_has_key(&a->seal, b->seal.key[0].id) ||
-               (b->seal.count == 2 && seal_has_key(&a->seal, b->seal.key[1].id));
+        return cipher_has_key(&a->seal, b->seal.key[0].id) ||
+               (b->seal.count == 2 && cipher_has_key(&a->seal, b->seal.key[1].id));
 }
 
 static void send_one(struct end *from, struct end *to)
 {
-        uint32_t key = from->seal.key[key_choice_for(&from->choice, &from->seal, ++from->seq)].id;
+        uint32_t key = from->seal.key[key_choice_select(&from->choice, &from->seal, ++from->seq)].id;
 
         from->last_key = key;
-        if (!seal_has_key(&to->seal, key))
+        if (!cipher_has_key(&to->seal, key))
                 return;
         from->silent = 0;
         to->heard = from->seq;
-        key_choice_hear(&to->choice, &to->seal, key, from->heard);
+        key_choice_on_message(&to->choice, &to->seal, key, from->heard);
 }
 
 /* Each says something in a beat; the one that leads is answered at once, and one may say more. */
@@ -74,7 +74,7 @@ static void whoever_shares_a_key_is_heard(void **state)
                         set_ring(one, (size_t)rand() % RINGS);
                         /* a reload refuses a file without the key by which the other is heard */
                         if (!share(&a, &b) ||
-                            !seal_has_key(&one->seal, other->last_key ? other->last_key : 1))
+                            !cipher_has_key(&one->seal, other->last_key ? other->last_key : 1))
                                 *one = before;
                         for (int i = rand() % 200; i >= 0; i--)
                                 assert_true(beat(&a, &b));

@@ -14,7 +14,7 @@
 
 static char directory[] = "/tmp/haven-key-XXXXXX";
 static char path[64];
-static char reason[KEY_REASON];
+static char reason[KEY_ERROR_SIZE];
 
 #define HEX "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 

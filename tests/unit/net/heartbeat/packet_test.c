@@ -2,8 +2,8 @@
 
 #include "../../cluster/sample.h"
 #include "base/text.h"
-#include "net/heartbeat/cipher.h"
 #include "message_sample.h"
+#include "net/heartbeat/cipher.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -18,58 +18,58 @@ static uint8_t body[PACKET_BODY_MAX];
 static uint8_t opened[PACKET_BODY_MAX];
 static uint8_t packet[PACKET_MAX + 1];
 
-static struct seal make_seal(const char *cluster, uint8_t first, uint8_t second)
+static struct packet_cipher make_seal(const char *cluster, uint8_t first, uint8_t second)
 {
         struct keyring keys = {.count = second ? 2 : 1};
-        struct seal s;
+        struct packet_cipher s;
 
         memset(keys.key[0].secret, first, KEY_BYTES);
         memset(keys.key[1].secret, second, KEY_BYTES);
-        seal_init(&s, cluster, &keys);
+        cipher_init(&s, cluster, &keys);
         return s;
 }
 
 /* The sample message as a packet of cluster "shop", key 0x01.., with a fixed nonce. */
 static size_t sample_packet(void)
 {
-        struct seal s = make_seal("shop", 1, 0);
-        uint8_t nonce[SEAL_NONCE];
+        struct packet_cipher s = make_seal("shop", 1, 0);
+        uint8_t nonce[CIPHER_NONCE_SIZE];
 
         for (size_t i = 0; i < sizeof(nonce); i++)
                 nonce[i] = (uint8_t)(0xa0 + i);
         sample_message(&message);
         int n = packet_encode(&message, body, sizeof(body));
         assert_true(n > 0);
-        n = seal_close_with(&s, nonce, body, (size_t)n, packet, sizeof(packet));
+        n = cipher_encrypt_with_nonce(&s, nonce, body, (size_t)n, packet, sizeof(packet));
         assert_true(n > 0);
         return (size_t)n;
 }
 
-static void assert_refused(enum packet_refusal got, enum packet_refusal expected)
+static void assert_refused(enum packet_result got, enum packet_result expected)
 {
         if (got != expected)
-                fail_msg("refused as \"%s\", not as \"%s\"", packet_refusal_name(got),
-                         packet_refusal_name(expected));
+                fail_msg("refused as \"%s\", not as \"%s\"", packet_result_name(got),
+                         packet_result_name(expected));
 }
 
-static enum packet_refusal open_with(const struct seal *s, size_t n)
+static enum packet_result open_with(const struct packet_cipher *s, size_t n)
 {
         size_t opened_n = 0;
-        enum packet_refusal r = seal_open(s, packet, n, opened, &opened_n);
+        enum packet_result r = cipher_decrypt(s, packet, n, opened, &opened_n);
 
         return r == PACKET_ACCEPTED ? packet_decode(opened, opened_n, &back) : r;
 }
 
 static void what_is_said_is_heard(void **state)
 {
-        struct seal s = make_seal("shop", 1, 0);
+        struct packet_cipher s = make_seal("shop", 1, 0);
         uint64_t seed = 3;
 
         for (int i = 0; i < 1000; i++) {
                 sample_random_message(&seed, &message);
                 int n = packet_encode(&message, body, sizeof(body));
                 assert_true(n > 0);
-                n = seal_close(&s, body, (size_t)n, packet, sizeof(packet));
+                n = cipher_encrypt(&s, body, (size_t)n, packet, sizeof(packet));
                 assert_true(n > 0);
                 assert_refused(open_with(&s, (size_t)n), PACKET_ACCEPTED);
                 assert_true(sample_messages_equal(&message, &back));
@@ -84,16 +84,17 @@ static void a_quiet_packet_is_small(void **state)
 
 static void the_largest_message_fits_a_packet(void **state)
 {
-        struct seal s = make_seal("shop", 1, 0);
+        struct packet_cipher s = make_seal("shop", 1, 0);
 
         sample_largest_message(&message);
         int n = packet_encode(&message, body, sizeof(body));
         assert_in_range(n, 12000, PACKET_BODY_MAX);
         for (int size = 0; size < n; size += 37)
                 assert_int_equal(packet_encode(&message, opened, (size_t)size), -EMSGSIZE);
-        assert_int_equal(seal_close(&s, body, (size_t)n, packet, (size_t)n + PACKET_HEADER + PACKET_TAG - 1),
+        assert_int_equal(cipher_encrypt(&s, body, (size_t)n, packet,
+                                        (size_t)n + PACKET_HEADER_SIZE + PACKET_TAG_SIZE - 1),
                          -EMSGSIZE);
-        n = seal_close(&s, body, (size_t)n, packet, PACKET_MAX);
+        n = cipher_encrypt(&s, body, (size_t)n, packet, PACKET_MAX);
         assert_true(n > 0);
         assert_refused(open_with(&s, (size_t)n), PACKET_ACCEPTED);
         assert_true(sample_messages_equal(&message, &back));
@@ -106,7 +107,7 @@ static void the_bytes_are_those_of_the_golden_files(void **state)
         size_t n = sample_packet();
 
         size_t golden_n = sample_golden(GOLDEN "/body-1.hex", golden, sizeof(golden));
-        assert_int_equal(n - PACKET_HEADER - PACKET_TAG, golden_n);
+        assert_int_equal(n - PACKET_HEADER_SIZE - PACKET_TAG_SIZE, golden_n);
         assert_memory_equal(body, golden, golden_n);
         golden_n = sample_golden(GOLDEN "/packet-1.hex", golden, sizeof(golden));
         assert_int_equal(n, golden_n);
@@ -119,14 +120,15 @@ static void copies_are_passed_over_by_who_does_not_know_them(void **state)
         uint8_t golden[PACKET_BODY_MAX];
 
         sample_message(&message);
-        message.copy_count = 2;
-        message.copy[0] = (struct copy){.group = text_id("db"),
-                                        .state = COPY_MARKED,
-                                        .position = 0x1000,
-                                        .asked = 3,
-                                        .serial = 12,
-                                        .epoch = {3, 2}};
-        message.copy[1] = (struct copy){.group = text_id("web"), .state = COPY_NONE, .ended = true};
+        message.replica_count = 2;
+        message.replica[0] = (struct replica_report){.group = text_hash("db"),
+                                                     .state = REPLICA_DATA_MARKED,
+                                                     .position = 0x1000,
+                                                     .requested = 3,
+                                                     .serial = 12,
+                                                     .epoch = {3, 2}};
+        message.replica[1] = (struct replica_report){
+                .group = text_hash("web"), .state = REPLICA_DATA_NONE, .primary_exited = true};
         int n = packet_encode(&message, body, sizeof(body));
         size_t golden_n = sample_golden(GOLDEN "/body-1-copies.hex", golden, sizeof(golden));
         assert_int_equal(n, golden_n);
@@ -137,28 +139,29 @@ static void copies_are_passed_over_by_who_does_not_know_them(void **state)
         size_t before_n = sample_golden(GOLDEN "/body-1.hex", golden, sizeof(golden));
         assert_int_equal(before_n + 3 + 33 + 13, n);
         assert_memory_equal(body, golden, before_n);
-        body[before_n + 3 + 4] = (uint8_t)COPY_STATES;
+        body[before_n + 3 + 4] = (uint8_t)REPLICA_DATA_STATE_COUNT;
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_BAD_VALUE);
 }
 
 static void maintenance_commands_are_sent_as_recorded(void **state)
 {
-        static const enum order_kind kinds[] = {ORDER_GROUP_MAINTENANCE_ON, ORDER_GROUP_MAINTENANCE_OFF,
-                                                ORDER_NODE_MAINTENANCE_ON, ORDER_NODE_MAINTENANCE_OFF};
+        static const enum cluster_command_type kinds[] = {
+                COMMAND_GROUP_MAINTENANCE_ON, COMMAND_GROUP_MAINTENANCE_OFF, COMMAND_NODE_MAINTENANCE_ON,
+                COMMAND_NODE_MAINTENANCE_OFF};
         uint8_t golden[PACKET_BODY_MAX];
         size_t n = sample_golden(GOLDEN "/body-1-maintenance.hex", golden, sizeof(golden));
         uint8_t *section = memmem(golden, n, "\6\0\x16\x0c", 4);
 
         assert_non_null(section);
-        for (size_t i = 0; i < COUNT(kinds); i++, section[3]++) {
+        for (size_t i = 0; i < ARRAY_SIZE(kinds); i++, section[3]++) {
                 sample_message(&message);
                 message.feature_level = FEATURE_MAINTENANCE;
-                message.order = (struct order){.kind = kinds[i],
-                                               .id = 5,
-                                               .group = text_id("web"),
-                                               .node = 1,
-                                               .lasts = span_s(3600),
-                                               .resource = 0x0a0b0c0d};
+                message.command = (struct cluster_command){.type = kinds[i],
+                                                           .id = 5,
+                                                           .group = text_hash("web"),
+                                                           .node = 1,
+                                                           .duration = span_s(3600),
+                                                           .resource = 0x0a0b0c0d};
                 assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
                 assert_memory_equal(body, golden, n);
                 assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
@@ -174,12 +177,12 @@ static void a_restarting_group_is_sent_as_recorded(void **state)
 
         sample_message(&message);
         assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
-        message.hold[0].start_failed = true;
+        message.group[0].start_failed = true;
         assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
         assert_memory_equal(body, golden, n);
         assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
-        assert_int_equal(back.hold[0].state, HOLD_STARTED);
-        assert_true(back.hold[0].start_failed);
+        assert_int_equal(back.group[0].state, OWNERSHIP_STARTED);
+        assert_true(back.group[0].start_failed);
         assert_true(sample_messages_equal(&message, &back));
 }
 
@@ -190,8 +193,8 @@ static void a_migration_is_sent_as_recorded(void **state)
         size_t n = sample_golden(GOLDEN "/body-1-migration.hex", golden, sizeof(golden));
 
         sample_message(&message);
-        message.hold[0].migration = MIGRATION_SENDING;
-        message.hold[0].migration_epoch = (struct epoch){3, 9};
+        message.group[0].migration = MIGRATION_SENDING;
+        message.group[0].migration_epoch = (struct epoch){3, 9};
         assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
         assert_memory_equal(body, golden, n);
         assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
@@ -207,13 +210,13 @@ static void frozen_groups_are_sent_as_recorded(void **state)
         size_t n = sample_golden(GOLDEN "/body-1-frozen.hex", golden, sizeof(golden));
 
         sample_message(&message);
-        message.hold[0].freeze = FREEZE_DONE;
-        message.hold[1].freeze = FREEZE_YIELDED;
+        message.group[0].freeze = FREEZE_DONE;
+        message.group[1].freeze = FREEZE_YIELDED;
         assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
         assert_memory_equal(body, golden, n);
         assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
         assert_true(sample_messages_equal(&message, &back));
-        golden[n - 1] = FREEZE_PHASES;
+        golden[n - 1] = FREEZE_PHASE_COUNT;
         assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
 }
 
@@ -247,7 +250,7 @@ static void migration_phases_keep_their_numbers(void **state)
 
         for (*phase = 1; *phase <= sizeof(phases) / sizeof(phases[0]); ++*phase) {
                 assert_refused(packet_decode(body, n, &back), PACKET_ACCEPTED);
-                assert_int_equal(back.hold[0].migration, phases[*phase - 1]);
+                assert_int_equal(back.group[0].migration, phases[*phase - 1]);
         }
         assert_refused(packet_decode(body, n, &back), PACKET_BAD_VALUE);
         *phase = 0;
@@ -287,26 +290,26 @@ static void how_late_things_come_is_said_now_and_then(void **state)
 {
         sample_message(&message);
         int before = packet_encode(&message, body, sizeof(body));
-        message.pace = (struct pace_word){.present = true,
-                                          .stood = span_ms(61),
-                                          .ago = span_s(691200),
-                                          .view = {.young = true,
-                                                   .needs = span_ms(122),
-                                                   .without = span_ms(9),
-                                                   .source = 2,
-                                                   .node = 1,
-                                                   .late = span_us(61234)}};
+        message.delays = (struct delay_report){.present = true,
+                                               .stall = span_ms(61),
+                                               .worst_age = span_s(691200),
+                                               .summary = {.too_few_rounds = true,
+                                                           .expected_max = span_ms(122),
+                                                           .without_worst = span_ms(9),
+                                                           .source = 2,
+                                                           .node = 1,
+                                                           .worst_delay = span_us(61234)}};
         int n = packet_encode(&message, body, sizeof(body));
         assert_int_equal(n, before + 3 + 23);
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_ACCEPTED);
         uint8_t again[sizeof(body)];
         assert_int_equal(packet_encode(&back, again, sizeof(again)), n);
         assert_memory_equal(again, body, (size_t)n);
-        message.pace.stood = span_s(86400); /* more than has room */
+        message.delays.stall = span_s(86400); /* more than has room */
         n = packet_encode(&message, body, sizeof(body));
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_ACCEPTED);
-        assert_int_equal(back.pace.stood.us, UINT32_MAX);
-        message.pace.view.source = PACE_SOURCES;
+        assert_int_equal(back.delays.stall.us, UINT32_MAX);
+        message.delays.summary.source = DELAY_SOURCE_COUNT;
         n = packet_encode(&message, body, sizeof(body));
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_BAD_VALUE);
 }
@@ -318,7 +321,7 @@ static void what_a_node_lacks_is_passed_over_by_who_does_not_know_it(void **stat
 
         sample_message(&message);
         message.disk_error = ENOSPC;
-        message.unable = 2;
+        message.not_ready = 2;
         int n = packet_encode(&message, body, sizeof(body));
         size_t golden_n = sample_golden(GOLDEN "/body-1-wants.hex", golden, sizeof(golden));
         assert_int_equal(n, golden_n);
@@ -329,12 +332,12 @@ static void what_a_node_lacks_is_passed_over_by_who_does_not_know_it(void **stat
         assert_memory_equal(body, golden, before_n);
         assert_refused(packet_decode(golden, before_n, &back), PACKET_ACCEPTED);
         assert_int_equal(back.disk_error, 0);
-        assert_int_equal(back.unable, 0);
+        assert_int_equal(back.not_ready, 0);
 
         body[before_n] = 0x7f; /* of a later release */
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_ACCEPTED);
         message.disk_error = 0;
-        message.unable = 0;
+        message.not_ready = 0;
         assert_true(sample_messages_equal(&message, &back));
         body[before_n] |= 0x80; /* one that must be understood */
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_UNKNOWN_SECTION);
@@ -342,42 +345,43 @@ static void what_a_node_lacks_is_passed_over_by_who_does_not_know_it(void **stat
 
 static void a_packet_cut_anywhere_is_refused(void **state)
 {
-        struct seal s = make_seal("shop", 1, 0);
+        struct packet_cipher s = make_seal("shop", 1, 0);
         size_t n = sample_packet();
 
         for (size_t i = 0; i < n; i++)
-                assert_refused(open_with(&s, i),
-                               i < PACKET_HEADER + PACKET_TAG ? PACKET_TOO_SHORT : PACKET_BROKEN_SEAL);
-        assert_refused(open_with(&s, n + 1), PACKET_BROKEN_SEAL);
+                assert_refused(open_with(&s, i), i < PACKET_HEADER_SIZE + PACKET_TAG_SIZE
+                                                         ? PACKET_TOO_SHORT
+                                                         : PACKET_AUTH_FAILED);
+        assert_refused(open_with(&s, n + 1), PACKET_AUTH_FAILED);
         assert_refused(open_with(&s, sizeof(packet)), PACKET_TOO_LONG);
 }
 
 static void a_packet_with_any_bit_changed_is_refused(void **state)
 {
-        struct seal s = make_seal("shop", 1, 0);
+        struct packet_cipher s = make_seal("shop", 1, 0);
         size_t n = sample_packet();
 
         for (size_t bit = 0; bit < 8 * n; bit++) {
                 size_t at = bit / 8;
                 packet[at] ^= (uint8_t)(1U << bit % 8);
-                enum packet_refusal why = open_with(&s, n);
+                enum packet_result why = open_with(&s, n);
                 packet[at] ^= (uint8_t)(1U << bit % 8);
                 if (at == 4)
-                        assert_true(why == PACKET_FUTURE_VERSION || why == PACKET_NOT_HAVEN);
+                        assert_true(why == PACKET_FUTURE_VERSION || why == PACKET_BAD_MAGIC);
                 else
-                        assert_refused(why, at < 4    ? PACKET_NOT_HAVEN
+                        assert_refused(why, at < 4    ? PACKET_BAD_MAGIC
                                             : at < 9  ? PACKET_OTHER_CLUSTER
                                             : at < 13 ? PACKET_UNKNOWN_KEY
-                                                      : PACKET_BROKEN_SEAL);
+                                                      : PACKET_AUTH_FAILED);
         }
         assert_refused(open_with(&s, n), PACKET_ACCEPTED);
 }
 
 static void each_wrong_packet_has_its_name(void **state)
 {
-        struct seal other_cluster = make_seal("farm", 1, 0);
-        struct seal other_key = make_seal("shop", 2, 0);
-        struct seal ours = make_seal("shop", 1, 0);
+        struct packet_cipher other_cluster = make_seal("farm", 1, 0);
+        struct packet_cipher other_key = make_seal("shop", 2, 0);
+        struct packet_cipher ours = make_seal("shop", 1, 0);
         size_t n = sample_packet();
 
         assert_refused(open_with(&other_cluster, n), PACKET_OTHER_CLUSTER);
@@ -390,51 +394,51 @@ static void each_wrong_packet_has_its_name(void **state)
 /* One name's hash may collide, and one key file may serve two clusters: the derived keys still differ. */
 static void equal_keys_of_two_clusters_do_not_open_each_other(void **state)
 {
-        struct seal farm = make_seal("farm", 1, 0);
-        struct seal shop = make_seal("shop", 1, 0);
+        struct packet_cipher farm = make_seal("farm", 1, 0);
+        struct packet_cipher shop = make_seal("shop", 1, 0);
 
         assert_true(farm.key[0].id != shop.key[0].id);
         farm.cluster = shop.cluster;
         farm.key[0].id = shop.key[0].id;
-        assert_refused(open_with(&farm, sample_packet()), PACKET_BROKEN_SEAL);
+        assert_refused(open_with(&farm, sample_packet()), PACKET_AUTH_FAILED);
 }
 
 static void the_second_key_is_accepted_and_the_first_used(void **state)
 {
-        struct seal old = make_seal("shop", 1, 0);
-        struct seal both = make_seal("shop", 2, 1);
-        struct seal fresh = make_seal("shop", 2, 0);
+        struct packet_cipher old = make_seal("shop", 1, 0);
+        struct packet_cipher both = make_seal("shop", 2, 1);
+        struct packet_cipher fresh = make_seal("shop", 2, 0);
         size_t n = sample_packet();
 
         assert_refused(open_with(&both, n), PACKET_ACCEPTED);
-        n = (size_t)seal_close(&both, body, 40, packet, sizeof(packet));
+        n = (size_t)cipher_encrypt(&both, body, 40, packet, sizeof(packet));
         size_t opened_n;
-        assert_refused(seal_open(&fresh, packet, n, opened, &opened_n), PACKET_ACCEPTED);
-        assert_refused(seal_open(&old, packet, n, opened, &opened_n), PACKET_UNKNOWN_KEY);
+        assert_refused(cipher_decrypt(&fresh, packet, n, opened, &opened_n), PACKET_ACCEPTED);
+        assert_refused(cipher_decrypt(&old, packet, n, opened, &opened_n), PACKET_UNKNOWN_KEY);
 }
 
 static void no_two_packets_share_a_nonce(void **state)
 {
-        struct seal s = make_seal("shop", 1, 0);
-        uint8_t second[PACKET_HEADER + 8 + PACKET_TAG];
+        struct packet_cipher s = make_seal("shop", 1, 0);
+        uint8_t second[PACKET_HEADER_SIZE + 8 + PACKET_TAG_SIZE];
 
-        seal_close(&s, body, 8, packet, sizeof(packet));
-        seal_close(&s, body, 8, second, sizeof(second));
-        assert_memory_not_equal(packet + 13, second + 13, SEAL_NONCE);
-        assert_memory_not_equal(packet + PACKET_HEADER, second + PACKET_HEADER, 8);
+        cipher_encrypt(&s, body, 8, packet, sizeof(packet));
+        cipher_encrypt(&s, body, 8, second, sizeof(second));
+        assert_memory_not_equal(packet + 13, second + 13, CIPHER_NONCE_SIZE);
+        assert_memory_not_equal(packet + PACKET_HEADER_SIZE, second + PACKET_HEADER_SIZE, 8);
 }
 
 static void random_packets_are_refused(void **state)
 {
-        struct seal s = make_seal("shop", 1, 0);
+        struct packet_cipher s = make_seal("shop", 1, 0);
         uint64_t seed = 4;
 
         for (int i = 0; i < 20000; i++) {
                 size_t n = sample_number(&seed) % 300;
                 for (size_t j = 0; j < n; j++)
                         packet[j] = (uint8_t)(sample_number(&seed) >> 40);
-                enum packet_refusal why = open_with(&s, n);
-                assert_true(why == PACKET_TOO_SHORT || why == PACKET_NOT_HAVEN);
+                enum packet_result why = open_with(&s, n);
+                assert_true(why == PACKET_TOO_SHORT || why == PACKET_BAD_MAGIC);
         }
 }
 
@@ -464,7 +468,7 @@ static void random_bodies_do_no_harm(void **state)
                         body[sample_number(&seed) % (uint64_t)n] = (uint8_t)sample_number(&seed);
                 if (packet_decode(body, (size_t)n, &back) == PACKET_ACCEPTED) {
                         assert_true(back.from < DOCUMENT_NODES_MAX && back.to < DOCUMENT_NODES_MAX);
-                        assert_true(back.hold_count <= DOCUMENT_GROUPS_MAX);
+                        assert_true(back.group_count <= DOCUMENT_GROUPS_MAX);
                         assert_true(packet_encode(&back, opened, sizeof(opened)) > 0);
                 }
         }
@@ -494,7 +498,7 @@ static void values_that_cannot_be_are_refused(void **state)
 {
         static const struct {
                 const char *what;
-                enum packet_refusal why;
+                enum packet_result why;
                 size_t n;
                 uint8_t section[32];
         } row[] = {
@@ -505,17 +509,17 @@ static void values_that_cannot_be_are_refused(void **state)
                 {"ballot of unknown kind", PACKET_BAD_VALUE, 17, {5, 0, 14, 3}},
                 {"ballot with unknown flag", PACKET_BAD_VALUE, 17, {5, 0, 14, 1, 4}},
                 {"ballot older than for ever", PACKET_BAD_VALUE, 17, {5, 0, 14, 1, 0, 0, 0, 0, 0, 0x20, 1}},
-                {"order of unknown kind", PACKET_BAD_VALUE, 21, {6, 0, 18, ORDER_NODE_MAINTENANCE_OFF + 1}},
+                {"order of unknown kind", PACKET_BAD_VALUE, 21, {6, 0, 18, COMMAND_NODE_MAINTENANCE_OFF + 1}},
                 {"maintenance order without a resource",
                  PACKET_BAD_LENGTH,
                  21,
-                 {6, 0, 18, ORDER_GROUP_MAINTENANCE_ON}},
+                 {6, 0, 18, COMMAND_GROUP_MAINTENANCE_ON}},
                 {"order for no node",
                  PACKET_BAD_VALUE,
                  21,
                  {6, 0, 18, 1, 0, 0, 0, 0, 0, 0, 0, 0, DOCUMENT_NODES_MAX}},
                 {"result of no order", PACKET_BAD_VALUE, 8, {7, 0, 5}},
-                {"hold in no state", PACKET_BAD_VALUE, 16, {8, 0, 13, 0, 0, 0, 1, HOLD_FAILED + 1}},
+                {"hold in no state", PACKET_BAD_VALUE, 16, {8, 0, 13, 0, 0, 0, 1, OWNERSHIP_FAILED + 1}},
                 {"hold cut short", PACKET_BAD_LENGTH, 15, {8, 0, 12}},
                 {"group held twice", PACKET_BAD_VALUE, 29, {8, 0, 26}},
                 {"migration of a group without a hold",
@@ -529,10 +533,10 @@ static void values_that_cannot_be_are_refused(void **state)
                 message = (struct message){.leader = NODE_NONE};
                 size_t n = (size_t)packet_encode(&message, body, sizeof(body));
                 memcpy(body + n, row[i].section, row[i].n);
-                enum packet_refusal why = packet_decode(body, n + row[i].n, &back);
+                enum packet_result why = packet_decode(body, n + row[i].n, &back);
                 if (why != row[i].why)
-                        fail_msg("%s: %s, not %s", row[i].what, packet_refusal_name(why),
-                                 packet_refusal_name(row[i].why));
+                        fail_msg("%s: %s, not %s", row[i].what, packet_result_name(why),
+                                 packet_result_name(row[i].why));
         }
         message = (struct message){.leader = DOCUMENT_NODES_MAX};
         size_t n = (size_t)packet_encode(&message, body, sizeof(body));
@@ -544,10 +548,10 @@ static void values_that_cannot_be_are_refused(void **state)
 
 static void every_refusal_has_a_name_of_its_own(void **state)
 {
-        for (enum packet_refusal i = PACKET_ACCEPTED; i < PACKET_REFUSALS; i++) {
-                assert_non_null(packet_refusal_name(i));
-                for (enum packet_refusal j = PACKET_ACCEPTED; j < i; j++)
-                        assert_string_not_equal(packet_refusal_name(i), packet_refusal_name(j));
+        for (enum packet_result i = PACKET_ACCEPTED; i < PACKET_RESULT_COUNT; i++) {
+                assert_non_null(packet_result_name(i));
+                for (enum packet_result j = PACKET_ACCEPTED; j < i; j++)
+                        assert_string_not_equal(packet_result_name(i), packet_result_name(j));
         }
 }
 

@@ -2,9 +2,9 @@
 #include "net/heartbeat/size_test.h"
 
 #include "../../cluster/sample.h"
-#include "net/heartbeat/witness_protocol.h"
-#include "net/heartbeat/cipher.h"
 #include "message_sample.h"
+#include "net/heartbeat/cipher.h"
+#include "net/heartbeat/witness_protocol.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -42,9 +42,9 @@ static void test_the_size_test_is_written_as_recorded(void **state)
         const struct size_test_section section = {.request = 1200, .announcement = PADDING};
 
         memcpy(written, heartbeat, message_n);
-        assert_int_equal(size_test_put(written, message_n, &section), heartbeat_n);
+        assert_int_equal(size_test_append_section(written, message_n, &section), heartbeat_n);
         assert_memory_equal(written, heartbeat, heartbeat_n);
-        assert_int_equal(size_test_pad(written, message_n, PADDING), test_packet_n);
+        assert_int_equal(size_test_append_padding(written, message_n, PADDING), test_packet_n);
         assert_memory_equal(written, test_packet, test_packet_n);
 }
 
@@ -68,14 +68,14 @@ static void test_the_recorded_request_is_answered_and_the_announcement_counted(v
         struct size_test_section answer;
 
         for (int i = 0; i < MISSES_BEFORE_FAULT; i++) {
-                assert_int_equal(size_test_dropped(&t, 1), 0);
+                assert_int_equal(size_test_dropped_size(&t, 1), 0);
                 size_test_receive(&t, 1, peer, heartbeat, heartbeat_n);
         }
-        assert_int_equal(size_test_dropped(&t, 0), 0);
-        assert_int_equal(size_test_dropped(&t, 1), PACKET_HEADER + test_packet_n + PACKET_TAG);
-        size_test_passed(&t, 1);
-        assert_int_equal(size_test_dropped(&t, 1), 0);
-        assert_true(size_test_next(&t, (instant){1}, 0, &answer));
+        assert_int_equal(size_test_dropped_size(&t, 0), 0);
+        assert_int_equal(size_test_dropped_size(&t, 1), PACKET_HEADER_SIZE + test_packet_n + PACKET_TAG_SIZE);
+        size_test_record_success(&t, 1);
+        assert_int_equal(size_test_dropped_size(&t, 1), 0);
+        assert_true(size_test_next_section(&t, (instant){1}, 0, &answer));
         assert_int_equal(answer.request, 0);
         assert_int_equal(answer.announcement, 1200);
 }
@@ -87,81 +87,81 @@ static void test_an_earlier_release_is_sent_no_test_packet(void **state)
 
         for (int64_t second = 1; second < 60; second++) {
                 size_test_receive(&t, 0, peer, heartbeat, message_n);
-                if (size_test_next(&t, (instant){span_s(second).us}, 1200, &section))
+                if (size_test_next_section(&t, (instant){span_s(second).us}, 1200, &section))
                         assert_int_equal(section.announcement, 0);
         }
-        assert_int_equal(size_test_dropped(&t, 0), 0);
+        assert_int_equal(size_test_dropped_size(&t, 0), 0);
 }
 
 /* Without its last field, the sample is what an earlier release writes. */
-static void check_witness_sample(const char *path, struct witness_answer expected)
+static void check_witness_sample(const char *path, struct witness_reply expected)
 {
         uint8_t sample[128];
-        struct witness_answer decoded;
+        struct witness_reply decoded;
         size_t n = sample_golden(path, sample, sizeof(sample));
 
-        assert_int_equal(answer_encode(&expected, written, sizeof(written)), n);
+        assert_int_equal(witness_reply_encode(&expected, written, sizeof(written)), n);
         assert_memory_equal(written, sample, n);
-        assert_int_equal(answer_decode(sample, n, &decoded), PACKET_ACCEPTED);
+        assert_int_equal(witness_reply_decode(sample, n, &decoded), PACKET_ACCEPTED);
         assert_int_equal(decoded.storage_error, expected.storage_error);
         assert_int_equal(decoded.seq, expected.seq);
-        assert_false(decoded.yes);
+        assert_false(decoded.granted);
 
         expected.storage_error = 0;
-        assert_int_equal(answer_encode(&expected, written, sizeof(written)), n - STORAGE_FIELD_SIZE);
+        assert_int_equal(witness_reply_encode(&expected, written, sizeof(written)), n - STORAGE_FIELD_SIZE);
         assert_memory_equal(written, sample, n - STORAGE_FIELD_SIZE);
-        assert_int_equal(answer_decode(sample, n - STORAGE_FIELD_SIZE, &decoded), PACKET_ACCEPTED);
+        assert_int_equal(witness_reply_decode(sample, n - STORAGE_FIELD_SIZE, &decoded), PACKET_ACCEPTED);
         assert_int_equal(decoded.storage_error, 0);
 }
 
 static void test_the_recorded_reply_has_a_storage_error(void **state)
 {
         check_witness_sample(GOLDEN "/witness-reply-1-storage.hex",
-                             (struct witness_answer){.to = 0x11223344,
-                                                     .incarnation = {.boot = 5, .core = 6},
-                                                     .seq = 7,
-                                                     .life = 3,
-                                                     .ask = ARBITER_WATCH,
-                                                     .term = 9,
-                                                     .known = 8,
-                                                     .age = {123456},
-                                                     .stored = {.term = 8, .author = 1, .n = 4},
-                                                     .storage_error = EROFS});
+                             (struct witness_reply){.to = 0x11223344,
+                                                    .incarnation = {.boot = 5, .core = 6},
+                                                    .seq = 7,
+                                                    .run_id = 3,
+                                                    .type = ARBITER_PROBE,
+                                                    .term = 9,
+                                                    .highest_term = 8,
+                                                    .age = {123456},
+                                                    .stored = {.term = 8, .author = 1, .n = 4},
+                                                    .storage_error = EROFS});
 }
 
 static void test_the_recorded_storage_notice_grants_nothing(void **state)
 {
         check_witness_sample(GOLDEN "/witness-notice-1-storage.hex",
-                             (struct witness_answer){.to = 0x11223344,
-                                                     .incarnation = {.boot = 5, .core = 6},
-                                                     .storage_error = ENOSPC});
+                             (struct witness_reply){.to = 0x11223344,
+                                                    .incarnation = {.boot = 5, .core = 6},
+                                                    .storage_error = ENOSPC});
 }
 
-static struct seal seal_of(uint8_t secret)
+static struct packet_cipher seal_of(uint8_t secret)
 {
         struct keyring keys = {.count = 1};
-        struct seal s;
+        struct packet_cipher s;
 
         memset(keys.key[0].secret, secret, KEY_BYTES);
-        seal_init(&s, "shop", &keys);
+        cipher_init(&s, "shop", &keys);
         return s;
 }
 
 static void test_the_recorded_key_notice_is_no_reply(void **state)
 {
-        const struct seal witness = seal_of(1), other = seal_of(2);
+        const struct packet_cipher witness = seal_of(1), other = seal_of(2);
         uint8_t sample[128];
-        struct witness_answer decoded;
+        struct witness_reply decoded;
         size_t n = sample_golden(GOLDEN "/witness-notice-1-key.hex", sample, sizeof(sample)), body_n = 1;
 
-        assert_int_equal(seal_close_with(&witness, sample + PACKET_HEADER - SEAL_NONCE, (const uint8_t *)"",
-                                         0, written, sizeof(written)),
+        assert_int_equal(cipher_encrypt_with_nonce(&witness, sample + PACKET_HEADER_SIZE - CIPHER_NONCE_SIZE,
+                                                   (const uint8_t *)"", 0, written, sizeof(written)),
                          n);
         assert_memory_equal(written, sample, n);
-        assert_int_equal(seal_open(&other, sample, n, written, &body_n), PACKET_UNKNOWN_KEY);
-        assert_int_equal(seal_open(&witness, sample, n, written, &body_n), PACKET_ACCEPTED);
+        assert_int_equal(cipher_decrypt(&other, sample, n, written, &body_n), PACKET_UNKNOWN_KEY);
+        assert_int_equal(cipher_decrypt(&witness, sample, n, written, &body_n), PACKET_ACCEPTED);
         assert_int_equal(body_n, 0);
-        assert_int_equal(answer_decode(written, body_n, &decoded), PACKET_BAD_LENGTH);
+        assert_int_equal(witness_reply_decode(written, body_n, &decoded), PACKET_BAD_LENGTH);
 }
 
 int main(void)

@@ -4,8 +4,8 @@
 #include "net/heartbeat/transport.h"
 
 #include "base/text.h"
-#include "net/heartbeat/frame.h"
 #include "message_sample.h"
+#include "net/heartbeat/frame.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -47,7 +47,7 @@ static void on_message(void *user, const struct message *m, int link, instant re
         e->seq = m->seq;
 }
 
-static void on_refused(void *user, int node, int link, enum packet_refusal why, const struct ip *from)
+static void on_refused(void *user, int node, int link, enum packet_result why, const struct ip *from)
 {
         struct end *e = user;
 
@@ -104,11 +104,11 @@ static struct scene *scene_new(void)
 static void end_open(struct scene *s, int self)
 {
         struct transport_hooks hooks = {.on_message = on_message,
-                                        .on_refused = on_refused,
-                                        .on_link = on_link,
+                                        .on_rejected = on_refused,
+                                        .on_link_change = on_link,
                                         .user = &s->end[self]};
 
-        assert_int_equal(config_links_make(&s->config), 1);
+        assert_int_equal(config_build_links(&s->config), 1);
         assert_int_equal(transport_new(&s->loop, &s->config, self, &s->keys, &hooks, &s->end[self].transport),
                          0);
 }
@@ -168,9 +168,9 @@ static int say(struct scene *s, int from, uint32_t seq)
         return transport_send(s->end[from].transport, !from, &m);
 }
 
-static uint64_t refusals(const struct scene *s, int self, enum packet_refusal why)
+static uint64_t refusals(const struct scene *s, int self, enum packet_result why)
 {
-        return transport_refusals(s->end[self].transport)[why].count;
+        return transport_get_packet_counters(s->end[self].transport)[why].count;
 }
 
 static void a_message_crosses_the_line_both_ways(void **state)
@@ -233,7 +233,7 @@ static void noise_is_counted_and_costs_no_packet(void **state)
         }
         assert_true(refusals(s, 1, PACKET_NOISE) >= 9);
         assert_int_equal(s->end[1].refused, 1); /* told once a minute */
-        assert_int_equal(refusals(s, 1, PACKET_BROKEN_SEAL), 0);
+        assert_int_equal(refusals(s, 1, PACKET_AUTH_FAILED), 0);
         scene_free(s);
 }
 
@@ -347,9 +347,9 @@ static void the_time_of_a_heartbeat_is_not_understated(void **state)
         sample_message(&m);
         m.has_document = false;
         int n = packet_encode(&m, body, sizeof(body));
-        assert_in_range(m.hold_count, 1, 2);
-        size_t frame = FRAME_SIZE((size_t)n + PACKET_HEADER + PACKET_TAG);
-        assert_true(config_serial_time(&c, 10).us >= (int64_t)frame * 1000000);
+        assert_in_range(m.group_count, 1, 2);
+        size_t frame = FRAME_SIZE((size_t)n + PACKET_HEADER_SIZE + PACKET_TAG_SIZE);
+        assert_true(config_serial_heartbeat_time(&c, 10).us >= (int64_t)frame * 1000000);
 }
 
 int main(void)

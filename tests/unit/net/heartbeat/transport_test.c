@@ -1,9 +1,9 @@
 #include "net/heartbeat/transport.h"
 
 #include "base/text.h"
+#include "message_sample.h"
 #include "net/heartbeat/cipher.h"
 #include "net/heartbeat/size_test.h"
-#include "message_sample.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -28,12 +28,12 @@ struct end {
         int messages, copies, hints, refused, link_changes;
         int posts; /* heard */
         size_t post_n;
-        char post[POST_MAX + 1]; /* to be sent */
-        char heard[POST_MAX + 1];
+        char post[PIGGYBACK_SIZE_MAX + 1]; /* to be sent */
+        char heard[PIGGYBACK_SIZE_MAX + 1];
         struct message last;
         instant received;
         int link, node, error;
-        enum packet_refusal why;
+        enum packet_result why;
 };
 
 struct scene {
@@ -76,7 +76,7 @@ static void on_post(void *user, int node, const uint8_t *bytes, size_t n)
 {
         struct end *e = user;
 
-        assert_true(n <= POST_MAX);
+        assert_true(n <= PIGGYBACK_SIZE_MAX);
         memcpy(e->heard, bytes, n);
         e->heard[n] = '\0';
         e->posts++;
@@ -90,7 +90,7 @@ static void on_hint(void *user, int node, int link)
         e->node = node;
 }
 
-static void on_refused(void *user, int node, int link, enum packet_refusal why, const struct ip *from)
+static void on_refused(void *user, int node, int link, enum packet_result why, const struct ip *from)
 {
         struct end *e = user;
 
@@ -134,16 +134,16 @@ static void end_open_with(struct scene *s, int self, const struct keyring *keys)
 {
         struct end *e = &s->end[self];
         struct transport_hooks hooks = {.on_message = on_message,
-                                        .on_copy = on_copy,
-                                        .on_hint = on_hint,
-                                        .on_refused = on_refused,
-                                        .on_link = on_link,
-                                        .post = give_post,
-                                        .on_post = on_post,
+                                        .on_duplicate = on_copy,
+                                        .on_unreachable = on_hint,
+                                        .on_rejected = on_refused,
+                                        .on_link_change = on_link,
+                                        .get_piggyback = give_post,
+                                        .on_piggyback = on_post,
                                         .user = e};
 
         *e = (struct end){.self = self};
-        assert_int_equal(config_links_make(&s->config), LINKS);
+        assert_int_equal(config_build_links(&s->config), LINKS);
         assert_int_equal(transport_new(&s->loop, &s->config, self, keys, &hooks, &e->transport), 0);
 }
 
@@ -176,7 +176,7 @@ static struct scene *scene_new(void)
         for (size_t i = 0; i < NODES; i++) {
                 s->node[i].address_count = LINKS;
                 for (size_t j = 0; j < LINKS; j++) {
-                        char text[IP_TEXT];
+                        char text[IP_TEXT_SIZE];
                         snprintf(text, sizeof(text), "127.%zu.0.%zu", 64 + j, i + 1);
                         assert_int_equal(ip_parse(text, &s->node[i].address[j]), 0);
                 }
@@ -206,15 +206,15 @@ static void say(struct scene *s, int from, int to, uint32_t seq)
         assert_int_equal(transport_send(s->end[from].transport, to, &m), 0);
 }
 
-static uint64_t refusals(const struct scene *s, int self, enum packet_refusal why)
+static uint64_t refusals(const struct scene *s, int self, enum packet_result why)
 {
-        return transport_refusals(s->end[self].transport)[why].count;
+        return transport_get_packet_counters(s->end[self].transport)[why].count;
 }
 
 static void a_message_arrives_once_and_proves_every_link(void **state)
 {
         struct scene *s = scene_new();
-        struct transport_link l;
+        struct transport_link_stats l;
 
         end_open(s, 0);
         end_open(s, 1);
@@ -227,9 +227,9 @@ static void a_message_arrives_once_and_proves_every_link(void **state)
                 assert_false(instant_before(s->end[1].received, before));
         }
         for (int i = 0; i < LINKS; i++) {
-                transport_link(s->end[0].transport, 1, i, &l);
+                transport_get_link_stats(s->end[0].transport, 1, i, &l);
                 assert_int_equal(l.sent, 10);
-                transport_link(s->end[1].transport, 0, i, &l);
+                transport_get_link_stats(s->end[1].transport, 0, i, &l);
                 assert_int_equal(l.received, 10);
                 assert_int_equal(l.errors, 0);
         }
@@ -277,13 +277,13 @@ static int forger_open(const struct scene *s, const char *address, uint16_t port
 
 static void forge(const struct scene *s, const char *from, const struct message *m)
 {
-        struct seal seal;
+        struct packet_cipher seal;
         uint8_t body[PACKET_BODY_MAX];
         uint8_t packet[PACKET_MAX];
 
-        seal_init(&seal, "shop", &s->keys);
+        cipher_init(&seal, "shop", &s->keys);
         int n = packet_encode(m, body, sizeof(body));
-        n = seal_close(&seal, body, (size_t)n, packet, sizeof(packet));
+        n = cipher_encrypt(&seal, body, (size_t)n, packet, sizeof(packet));
         int fd = forger_open(s, from, 0);
         assert_int_equal(send(fd, packet, (size_t)n, 0), n);
         close(fd);
@@ -292,15 +292,16 @@ static void forge(const struct scene *s, const char *from, const struct message 
 static void each_wrong_packet_is_refused_by_name(void **state)
 {
         static const struct {
-                enum packet_refusal why;
+                enum packet_result why;
                 const char *address;
                 uint8_t from, to;
                 uint32_t members;
                 uint64_t boot;
                 uint32_t seq;
         } row[] = {
-                {PACKET_STRANGER, "127.64.0.9", 0, 1, 0x01020304, 11, 6},
-                {PACKET_STRANGER, "127.65.0.1", 0, 1, 0x01020304, 11, 6}, /* node 0's, of another link */
+                {PACKET_UNKNOWN_ADDRESS, "127.64.0.9", 0, 1, 0x01020304, 11, 6},
+                {PACKET_UNKNOWN_ADDRESS, "127.65.0.1", 0, 1, 0x01020304, 11,
+                 6}, /* node 0's, of another link */
                 {PACKET_OTHER_MEMBERSHIP, "127.64.0.1", 2, 1, 0x01020305, 11, 6},
                 {PACKET_OTHER_MEMBERSHIP, "127.64.0.1", 0, 2, 0x01020305, 11, 6},
                 {PACKET_FROM_SELF, "127.64.0.2", 1, 0, 0x01020304, 11, 6},
@@ -313,7 +314,7 @@ static void each_wrong_packet_is_refused_by_name(void **state)
         };
         struct scene *s = scene_new();
         struct message m;
-        uint64_t counted[PACKET_REFUSALS] = {0};
+        uint64_t counted[PACKET_RESULT_COUNT] = {0};
 
         end_open(s, 0);
         end_open(s, 1);
@@ -329,9 +330,9 @@ static void each_wrong_packet_is_refused_by_name(void **state)
                 forge(s, row[i].address, &m);
                 drain(s);
                 assert_int_equal(refusals(s, 1, row[i].why), ++counted[row[i].why]);
-                char from[IP_TEXT];
+                char from[IP_TEXT_SIZE];
                 assert_string_equal(
-                        ip_format(&transport_refusals(s->end[1].transport)[row[i].why].from, from),
+                        ip_format(&transport_get_packet_counters(s->end[1].transport)[row[i].why].from, from),
                         row[i].address);
         }
         assert_int_equal(s->end[1].messages, 1);
@@ -350,8 +351,8 @@ static void what_rides_along_arrives_on_every_link(void **state)
         say(s, 0, 1, 1);
         wait_until(s, &s->end[1].copies, 1);
         assert_int_equal(s->end[1].posts, 0);
-        memset(s->end[0].post, 'x', POST_MAX);
-        s->end[0].post_n = POST_MAX;
+        memset(s->end[0].post, 'x', PIGGYBACK_SIZE_MAX);
+        s->end[0].post_n = PIGGYBACK_SIZE_MAX;
         say(s, 0, 1, 2);
         wait_until(s, &s->end[1].copies, 2);
         assert_int_equal(s->end[1].posts, LINKS);
@@ -408,18 +409,18 @@ static void who_seals_with_another_key_is_known(void **state)
         both = (struct keyring){.count = 2, .key = {other.key[0], s->keys.key[0]}};
         end_open(s, 0);
         end_open(s, 1);
-        assert_true(transport_keys_hear(s->end[1].transport, 0, &other)); /* nothing came yet */
+        assert_true(transport_keyring_has_peer_key(s->end[1].transport, 0, &other)); /* nothing came yet */
         say(s, 0, 1, 1);
         wait_until(s, &s->end[1].copies, 1);
-        assert_true(transport_keys_hear(s->end[1].transport, 0, &s->keys));
-        assert_true(transport_keys_hear(s->end[1].transport, 0, &both));
-        assert_false(transport_keys_hear(s->end[1].transport, 0, &other));
-        assert_true(transport_keys_hear(s->end[1].transport, 2, &other));
+        assert_true(transport_keyring_has_peer_key(s->end[1].transport, 0, &s->keys));
+        assert_true(transport_keyring_has_peer_key(s->end[1].transport, 0, &both));
+        assert_false(transport_keyring_has_peer_key(s->end[1].transport, 0, &other));
+        assert_true(transport_keyring_has_peer_key(s->end[1].transport, 2, &other));
         transport_set_keys(s->end[1].transport, &both);
         transport_set_keys(s->end[0].transport, &both);
         say(s, 0, 1, 2);
         wait_until(s, &s->end[1].copies, 2);
-        assert_true(transport_keys_hear(s->end[1].transport, 0, &other));
+        assert_true(transport_keyring_has_peer_key(s->end[1].transport, 0, &other));
         scene_free(s);
 }
 
@@ -441,7 +442,7 @@ static void too_long_a_packet_is_named(void **state)
 static void a_dead_daemon_s_kernel_gives_a_hint(void **state)
 {
         struct scene *s = scene_new();
-        struct transport_link l;
+        struct transport_link_stats l;
 
         end_open(s, 0);
         end_open(s, 1);
@@ -457,7 +458,7 @@ static void a_dead_daemon_s_kernel_gives_a_hint(void **state)
         say(s, 0, 1, 3);
         say(s, 0, 2, 4);
         wait_until(s, &s->end[2].copies, 1);
-        transport_link(s->end[0].transport, 2, 0, &l);
+        transport_get_link_stats(s->end[0].transport, 2, 0, &l);
         assert_int_equal(l.errors, 0);
         end_open(s, 1);
         say(s, 0, 1, 5);
@@ -562,13 +563,13 @@ static void an_address_that_comes_late_is_waited_for(void **state)
         say(s, 0, 1, 2); /* link 1 alone: our own address on link 0 is not there */
         wait_until(s, &s->end[1].messages, 1);
         assert_int_equal(s->end[1].link, 1);
-        struct transport_link l;
-        transport_link(s->end[0].transport, 1, 0, &l);
+        struct transport_link_stats l;
+        transport_get_link_stats(s->end[0].transport, 1, 0, &l);
         assert_int_equal(l.error, -EADDRNOTAVAIL);
         assert_int_equal(system("ip addr add 192.0.2.1/32 dev lo"), 0);
         say(s, 0, 1, 3);
         wait_until(s, &s->end[1].copies, 1);
-        transport_link(s->end[0].transport, 1, 0, &l);
+        transport_get_link_stats(s->end[0].transport, 1, 0, &l);
         assert_int_equal(l.error, 0);
         scene_free(s);
 }

@@ -12,7 +12,7 @@ struct step {
         uint64_t boot;
         uint32_t core;
         uint32_t seq;
-        enum window_verdict verdict;
+        enum replay_window_result verdict;
 };
 
 /* One story per row: what is heard, in order, and what becomes of it. Boot 0 ends it. */
@@ -26,24 +26,24 @@ static const struct {
         {"the same again on the same link is a replay",
          {{0, 5, 1, 7, WINDOW_NEW}, {0, 5, 1, 7, WINDOW_REPLAYED}, {0, 5, 1, 6, WINDOW_REPLAYED}}},
         {"the same on another link is a copy, once",
-         {{0, 5, 1, 7, WINDOW_NEW}, {1, 5, 1, 7, WINDOW_COPY}, {1, 5, 1, 7, WINDOW_REPLAYED}}},
+         {{0, 5, 1, 7, WINDOW_NEW}, {1, 5, 1, 7, WINDOW_DUPLICATE}, {1, 5, 1, 7, WINDOW_REPLAYED}}},
         {"a slower link proves itself with what the faster has overtaken",
          {{0, 5, 1, 7, WINDOW_NEW},
           {0, 5, 1, 8, WINDOW_NEW},
-          {1, 5, 1, 7, WINDOW_COPY},
-          {1, 5, 1, 8, WINDOW_COPY}}},
+          {1, 5, 1, 7, WINDOW_DUPLICATE},
+          {1, 5, 1, 8, WINDOW_DUPLICATE}}},
         {"but not with what was kept for long",
          {{0, 5, 1, 7, WINDOW_NEW},
-          {0, 5, 1, 8 + WINDOW_LAG, WINDOW_NEW},
+          {0, 5, 1, 8 + WINDOW_LAG_MAX, WINDOW_NEW},
           {1, 5, 1, 7, WINDOW_REPLAYED},
-          {1, 5, 1, 8, WINDOW_COPY}}},
+          {1, 5, 1, 8, WINDOW_DUPLICATE}}},
         {"the slower link may bring the next one first",
-         {{0, 5, 1, 7, WINDOW_NEW}, {1, 5, 1, 8, WINDOW_NEW}, {0, 5, 1, 8, WINDOW_COPY}}},
+         {{0, 5, 1, 7, WINDOW_NEW}, {1, 5, 1, 8, WINDOW_NEW}, {0, 5, 1, 8, WINDOW_DUPLICATE}}},
         {"a new core begins again, and the old one is over",
          {{0, 5, 1, 700, WINDOW_NEW},
           {0, 5, 2, 1, WINDOW_NEW},
           {0, 5, 1, 701, WINDOW_OLD_INCARNATION},
-          {1, 5, 2, 1, WINDOW_COPY}}},
+          {1, 5, 2, 1, WINDOW_DUPLICATE}}},
         {"a new boot is newer than any core of the last",
          {{0, 5, 9, 700, WINDOW_NEW}, {0, 6, 1, 1, WINDOW_NEW}, {1, 5, 9, 700, WINDOW_OLD_INCARNATION}}},
         {"a recording of yesterday is old on every link",
@@ -58,10 +58,10 @@ static const struct {
 static void each_story_ends_as_told(void **state)
 {
         for (size_t i = 0; i < sizeof(story) / sizeof(story[0]); i++) {
-                struct window w = {0};
+                struct replay_window w = {0};
                 for (const struct step *s = story[i].step; s->boot != 0; s++) {
-                        enum window_verdict v =
-                                window_hear(&w, s->link, (struct incarnation){s->boot, s->core}, s->seq);
+                        enum replay_window_result v = replay_window_update(
+                                &w, s->link, (struct incarnation){s->boot, s->core}, s->seq);
                         if (v != s->verdict)
                                 fail_msg("%s: step %td gave %d, not %d", story[i].what, s - story[i].step, v,
                                          s->verdict);

@@ -17,30 +17,30 @@
 #define TARGET 1
 
 static char path[] = "/tmp/haven-pill-XXXXXX", lock[64];
-static struct area area;
+static struct disk_device area;
 static struct disk_header header = {.uuid = {7}, .cluster = "shop", .node_count = 2};
 static struct disk_keys keys = {.count = 1, .key = {{42}}};
-static struct disk_life life;
-static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
+static struct pill_node_status life;
+static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
 
 static int make_area(void **state)
 {
-        char why[AREA_TEXT];
+        char why[DISK_ERROR_SIZE];
         int fd = mkstemp(path);
 
-        if (fd == -1 || ftruncate(fd, (off_t)DISK_BYTES(2)) == -1)
+        if (fd == -1 || ftruncate(fd, (off_t)DISK_REQUIRED_SIZE(2)) == -1)
                 return -1;
         close(fd);
         snprintf(lock, sizeof(lock), "%s.lock", path);
-        if (area_open(&area, path, true, why) != 0)
+        if (disk_device_open(&area, path, true, why) != 0)
                 return -1;
         disk_header_encode(&header, block);
-        return area_write(&area, 0, block, sizeof(block));
+        return disk_device_write(&area, 0, block, sizeof(block));
 }
 
 static int remove_area(void **state)
 {
-        area_close(&area);
+        disk_device_close(&area);
         unlink(path);
         unlink(lock);
         return 0;
@@ -48,29 +48,29 @@ static int remove_area(void **state)
 
 static void live(span watchdog, uint64_t taken, uint8_t boot)
 {
-        life = (struct disk_life){.node = TARGET,
-                                  .boot = {boot},
-                                  .count = life.count + 1,
-                                  .watchdog = watchdog,
-                                  .taken = taken};
-        disk_life_encode(&life, header.uuid, &keys, block);
-        assert_int_equal(area_write(&area, disk_life_place(TARGET), block, sizeof(block)), 0);
+        life = (struct pill_node_status){.node = TARGET,
+                                         .boot = {boot},
+                                         .count = life.count + 1,
+                                         .watchdog = watchdog,
+                                         .taken = taken};
+        pill_status_encode(&life, header.uuid, &keys, block);
+        assert_int_equal(disk_device_write(&area, pill_status_offset(TARGET), block, sizeof(block)), 0);
 }
 
-static struct disk_pill given(void)
+static struct poison_pill given(void)
 {
-        struct disk_pills pills;
+        struct pill_table pills;
 
-        assert_int_equal(area_read(&area, disk_pills_place(0), block, sizeof(block)), 0);
-        if (disk_pills_decode(block, header.uuid, 0, &keys, &pills) != DISK_OK)
-                return (struct disk_pill){.number = 0};
+        assert_int_equal(disk_device_read(&area, pill_table_offset(0), block, sizeof(block)), 0);
+        if (pill_table_decode(block, header.uuid, 0, &keys, &pills) != DISK_OK)
+                return (struct poison_pill){.number = 0};
         return pills.to[TARGET];
 }
 
 /* The agent at work; its last words go to `said`. */
 static FILE *begin(int timeout_ms)
 {
-        char command[1024], hex[2 * DISK_KEY + 1] = "2a";
+        char command[1024], hex[2 * DISK_KEY_SIZE + 1] = "2a";
 
         memset(hex + 2, '0', sizeof(hex) - 3);
         snprintf(
@@ -94,7 +94,7 @@ static void wait_for_the_pill(void)
         for (int i = 0; i < 3000 && given().number == 0; i++)
                 nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
         assert_int_not_equal(given().number, 0);
-        assert_memory_equal(given().boot, life.boot, PILL_BOOT);
+        assert_memory_equal(given().boot, life.boot, PILL_BOOT_ID_SIZE);
 }
 
 static void what_was_taken_is_believed_when_the_watchdog_has_had_its_time(void **state)

@@ -50,8 +50,8 @@ struct bench {
         char dir[64];
         struct fencer *fencer;
         bool told, off;
-        char text[FENCER_TEXT];
-        char outcome[2 * FENCER_TEXT];
+        char text[FENCER_TEXT_SIZE];
+        char outcome[2 * FENCER_TEXT_SIZE];
 };
 
 static void write_file(const char *dir, const char *name, const char *text, mode_t mode)
@@ -111,7 +111,7 @@ static int setup(void **state)
         write_file(b->dir, "two", script, 0755);
         uv_loop_init(&b->loop);
         assert_int_equal(fencer_new(&b->loop, on_end, b, &b->fencer), 0);
-        fencer_on_outcome(b->fencer, on_outcome);
+        fencer_set_outcome_callback(b->fencer, on_outcome);
         write_file(b->dir, "metadata", ACTIONS(ON REBOOT), 0644);
         *state = b;
         return 0;
@@ -161,8 +161,8 @@ static void fence_beta(struct bench *b, const char *fences)
 {
         struct config *c = config_of(b, fences);
 
-        assert_int_equal(fencer_off(b->fencer, c, 1), 0);
-        assert_int_equal(fencer_off(b->fencer, c, 1), -EALREADY);
+        assert_int_equal(fencer_fence_node(b->fencer, c, 1), 0);
+        assert_int_equal(fencer_fence_node(b->fencer, c, 1), -EALREADY);
         config_free(c); /* a reload may happen meanwhile */
         uv_run(&b->loop, UV_RUN_DEFAULT);
         assert_true(b->told);
@@ -321,7 +321,7 @@ static void a_node_without_a_device_cannot_be_switched(void **state)
         struct bench *b = *state;
         struct config *c = config_of(b, "fence bmc { agent = @/one  node = alpha }\n");
 
-        assert_int_equal(fencer_off(b->fencer, c, 1), -ENODEV);
+        assert_int_equal(fencer_fence_node(b->fencer, c, 1), -ENODEV);
         config_free(c);
 }
 
@@ -330,7 +330,7 @@ static void a_fencer_can_be_ended_in_the_middle(void **state)
         struct bench *b = *state;
         struct config *c = config_of(b, "fence bmc { agent = @/one  node = beta  option = \"slow=1\" }\n");
 
-        assert_int_equal(fencer_off(b->fencer, c, 1), 0);
+        assert_int_equal(fencer_fence_node(b->fencer, c, 1), 0);
         config_free(c);
         uv_run(&b->loop, UV_RUN_NOWAIT);
         uv_run(&b->loop, UV_RUN_NOWAIT); /* by now it is started */
@@ -383,7 +383,7 @@ static void only_metadata_with_a_reboot_action_describes_a_power_switch(void **s
                 {"", FENCE_TYPE_UNKNOWN},
         };
 
-        for (size_t i = 0; i < COUNT(row); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(row); i++)
                 if (fence_type_from_metadata(row[i].xml) != row[i].type)
                         fail_msg("%s", row[i].xml);
 }

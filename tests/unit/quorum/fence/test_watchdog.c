@@ -12,29 +12,31 @@ static void what_closing_does_is_known_of_each_kind_of_driver(void **state)
         const struct {
                 struct watchdog_info info;
                 bool no_way_out;
-                enum watchdog_closing then;
+                enum watchdog_close_behavior then;
         } row[] = {
                 {{.options = WDIOF_SETTIMEOUT | WDIOF_MAGICCLOSE, .identity = "iTCO_wdt"},
                  false,
-                 WATCHDOG_NEEDS_V},
+                 WATCHDOG_MAGIC_CLOSE},
                 {{.options = WDIOF_SETTIMEOUT | WDIOF_MAGICCLOSE, .identity = "iTCO_wdt"},
                  true,
-                 WATCHDOG_GOES_ON},
-                {{.options = WDIOF_SETTIMEOUT, .identity = "of no magic"}, false, WATCHDOG_DISARMED},
-                {{.options = WDIOF_SETTIMEOUT, .identity = "of no magic"}, true, WATCHDOG_GOES_ON},
-                {{.options = 0, .identity = "IPMI"}, false, WATCHDOG_NEEDS_V},
-                {{.options = 0, .identity = "IPMI"}, true, WATCHDOG_GOES_ON},
-                {{.options = 0, .identity = ""}, false, WATCHDOG_DISARMED}, /* nothing is known of it */
+                 WATCHDOG_NOWAYOUT},
+                {{.options = WDIOF_SETTIMEOUT, .identity = "of no magic"}, false, WATCHDOG_DISARMS_ON_CLOSE},
+                {{.options = WDIOF_SETTIMEOUT, .identity = "of no magic"}, true, WATCHDOG_NOWAYOUT},
+                {{.options = 0, .identity = "IPMI"}, false, WATCHDOG_MAGIC_CLOSE},
+                {{.options = 0, .identity = "IPMI"}, true, WATCHDOG_NOWAYOUT},
+                {{.options = 0, .identity = ""},
+                 false,
+                 WATCHDOG_DISARMS_ON_CLOSE}, /* nothing is known of it */
         };
 
         for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++)
-                assert_int_equal(watchdog_closing(&row[i].info, row[i].no_way_out), row[i].then);
+                assert_int_equal(watchdog_get_close_behavior(&row[i].info, row[i].no_way_out), row[i].then);
 }
 
 /* Fed at 0, its last holder killed just before it bites: fed once more. */
 static void a_killed_havend_is_counted_in(void **state)
 {
-        assert_int_equal(watchdog_longest(10).us, 20000000);
+        assert_int_equal(watchdog_max_reset_delay(10).us, 20000000);
 }
 
 int main(void)

@@ -43,7 +43,7 @@ static void it_becomes_json(void **state)
 
         for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
                 char why[256] = "", wanted[1024] = "";
-                json_t *said = meta_parse(row[i].xml, strlen(row[i].xml), why, sizeof(why));
+                json_t *said = agent_parse_metadata(row[i].xml, strlen(row[i].xml), why, sizeof(why));
                 for (size_t k = 0; row[i].json[k]; k++)
                         wanted[k] = row[i].json[k] == '\'' ? '"' : row[i].json[k];
                 json_t *expected = json_loads(wanted, 0, NULL);
@@ -69,7 +69,7 @@ static void what_is_none_is_refused_with_a_reason(void **state)
 
         for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
                 char why[256] = "";
-                if (meta_parse(row[i], strlen(row[i]), why, sizeof(why)) || !why[0])
+                if (agent_parse_metadata(row[i], strlen(row[i]), why, sizeof(why)) || !why[0])
                         fail_msg("taken: %s", row[i]);
         }
 }
@@ -82,7 +82,7 @@ static void strange_places_do_no_harm(void **state)
                 "<parameter><action/></parameter></longdesc><parameter/><action><longdesc>d</longdesc>"
                 "</action></resource-agent>";
         char why[256];
-        json_t *said = meta_parse(xml, strlen(xml), why, sizeof(why));
+        json_t *said = agent_parse_metadata(xml, strlen(xml), why, sizeof(why));
 
         assert_non_null(said);
         json_decref(said);

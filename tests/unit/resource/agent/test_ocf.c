@@ -67,7 +67,7 @@ static void an_agent_finds_all_that_it_may_ask_for(void **state)
         r->start_timeout = span_s(90);
         r->status_interval = span_ms(100);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         const char *text = stage_read(&s, "env-start");
         has(text, "OCF_RESKEY_device=/dev/sdb1, ");
@@ -102,13 +102,13 @@ static void what_runs_is_found_by_the_exit_status(void **state)
                    {"1", "a monitor, a stop, a start"},
                    {"6", "a monitor, a stop, a start"}};
 
-        for (size_t i = 0; i < COUNT(row); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(row); i++) {
                 static struct stage s;
                 stage_init(&s, false);
                 stage_ocf(&s);
                 put(&s, "exit-monitor", row[i].code);
                 stage_open(&s);
-                engine_adopt(s.engine, 0, epoch);
+                engine_adopt_group(s.engine, 0, epoch);
                 stage_await(&s, ENGINE_STARTED);
                 while (strlen(stage_log(&s)) < strlen(row[i].log))
                         uv_run(&s.loop, UV_RUN_ONCE);
@@ -130,7 +130,7 @@ static void a_start_is_not_tried_again_where_it_cannot_help(void **state)
                    {"6", "no such disk (OCF status 6: invalid configuration)", 1},
                    {"7", "no such disk (OCF status 7: not running)", 2}};
 
-        for (size_t i = 0; i < COUNT(row); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(row); i++) {
                 static struct stage s;
                 stage_init(&s, false);
                 s.group.restart_max = 1;
@@ -140,9 +140,9 @@ static void a_start_is_not_tried_again_where_it_cannot_help(void **state)
                 put(&s, "say-start",
                     "INFO: begin\nocf-exit-reason:first\nocf-exit-reason:no such disk\nERROR: end\n");
                 stage_open(&s);
-                engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+                engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
                 has(stage_await(&s, ENGINE_START_FAILED), row[i].why);
-                assert_int_equal(stage_reported(&s, ENGINE_BROKEN), row[i].tries - 1);
+                assert_int_equal(stage_reported(&s, ENGINE_RESOURCE_FAILED), row[i].tries - 1);
                 stage_done(&s);
         }
 }
@@ -155,18 +155,18 @@ static void a_failure_is_mended_and_degraded_is_told_once(void **state)
         stage_ocf(&s)->status_interval = span_ms(20);
         put(&s, "say-monitor", "ocf-exit-reason:one disk of two\n");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         put(&s, "exit-monitor", "190");
-        has(stage_await(&s, ENGINE_NOTE), "one disk of two");
+        has(stage_await(&s, ENGINE_INFO), "one disk of two");
         assert_int_equal(s.resource_kind[s.seen - 1], RESOURCE_OCF);
         stage_unflag(&s, "exit-monitor");
-        has(stage_await(&s, ENGINE_NOTE), "no longer degraded");
+        has(stage_await(&s, ENGINE_INFO), "no longer degraded");
         stage_unflag(&s, "run");
-        has(stage_await(&s, ENGINE_BROKEN),
+        has(stage_await(&s, ENGINE_RESOURCE_FAILED),
             "ocf a failed its health check: one disk of two (OCF status 7: not running)");
         stage_await(&s, ENGINE_RESTARTED);
-        assert_int_equal(stage_reported(&s, ENGINE_NOTE), 2);
+        assert_int_equal(stage_reported(&s, ENGINE_INFO), 2);
         stage_done(&s);
 }
 
@@ -178,9 +178,9 @@ static void a_server_that_keeps_the_output_open_holds_nothing_up(void **state)
         stage_ocf(&s);
         stage_flag(&s, "daemon");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_string_equal(stage_log(&s), "a start, a stop");
         (void)kill(atoi(stage_read(&s, "pid")), SIGKILL); /* without a cgroup it lives on */
@@ -194,14 +194,14 @@ static void what_an_agent_says_still_runs_is_not_stopped(void **state)
         stage_init(&s, false);
         stage_ocf(&s);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         put(&s, "exit-stop", "1");
         put(&s, "say-monitor", "ocf-exit-reason:still mounted\n");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         has(stage_await(&s, ENGINE_STOP_FAILED), "still mounted");
         stage_unflag(&s, "exit-stop");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -213,7 +213,7 @@ static void a_stop_of_what_nobody_has_seen_asks_first(void **state)
         stage_init(&s, false);
         stage_ocf(&s);
         stage_open(&s);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_string_equal(stage_log(&s), "a monitor");
         stage_done(&s);
@@ -226,10 +226,10 @@ static void without_its_agent_nothing_is_said_to_have_stopped(void **state)
         stage_init(&s, false);
         stage_ocf(&s);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_unflag(&s, "resource.d/test/thing");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         has(stage_await(&s, ENGINE_STOP_FAILED), "reinstall the agent");
         stage_done(&s);
 
@@ -238,9 +238,9 @@ static void without_its_agent_nothing_is_said_to_have_stopped(void **state)
         stage_ocf(&s);
         stage_unflag(&s, "resource.d/test/thing");
         stage_open(&s);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         has(stage_await(&s, ENGINE_START_FAILED), "No such file");
         stage_done(&s);
 }
@@ -250,20 +250,20 @@ static void a_refused_stop_counts_only_for_what_cannot_have_run(void **state)
 {
         static const struct {
                 const char *monitor, *stop;
-                enum engine_report_kind result;
+                enum engine_report_type result;
         } row[] = {{"0", "6", ENGINE_STOP_FAILED},
                    {"1", "5", ENGINE_STOP_FAILED},
                    {"4", "4", ENGINE_STOP_FAILED},
                    {"6", "6", ENGINE_STOPPED}};
 
-        for (size_t i = 0; i < COUNT(row); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(row); i++) {
                 static struct stage s;
                 stage_init(&s, false);
                 stage_ocf(&s);
                 put(&s, "exit-monitor", row[i].monitor);
                 put(&s, "exit-stop", row[i].stop);
                 stage_open(&s);
-                engine_stop(s.engine, 0);
+                engine_stop_group(s.engine, 0);
                 while (stage_reported(&s, ENGINE_STOPPED) + stage_reported(&s, ENGINE_STOP_FAILED) == 0)
                         uv_run(&s.loop, UV_RUN_ONCE);
                 assert_int_equal(stage_reported(&s, row[i].result), 1);
@@ -278,12 +278,12 @@ static void the_next_core_knows_that_the_resource_was_started(void **state)
         stage_init(&s, false);
         stage_ocf(&s);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_close(&s);
         stage_unflag(&s, "resource.d/test/thing");
         stage_open(&s);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         has(stage_await(&s, ENGINE_STOP_FAILED), "reinstall the agent");
         stage_done(&s);
 }
@@ -313,7 +313,7 @@ static void start_reloadable(struct stage *s, const char *reload_action)
         stage_script(s, "b");
         s->group.restart_max = 1;
         stage_open(s);
-        engine_start(s->engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s->engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(s, ENGINE_STARTED);
         stage_unflag(s, "log");
 }
@@ -331,7 +331,7 @@ static void the_first_action_gets_the_recommended_timeout(void **state)
         stage_with_metadata(&s, "reload");
         stage_flag(&s, "run");
         stage_open(&s);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         has(stage_read(&s, "env-stop"), "OCF_RESKEY_CRM_meta_timeout=240000");
         stage_done(&s);
@@ -343,10 +343,10 @@ static void a_reloadable_parameter_restarts_nothing(void **state)
 
         start_reloadable(&s, "reload-agent");
         change_parameters(&s, (char *[]){"path=x", "rate=2", NULL});
-        has(stage_await(&s, ENGINE_NOTE), "applied without a restart");
+        has(stage_await(&s, ENGINE_INFO), "applied without a restart");
         has(stage_read(&s, "env-reload-agent"), "OCF_RESKEY_rate=2");
         change_parameters(&s, (char *[]){"path=x", NULL});
-        has(stage_await(&s, ENGINE_NOTE), "applied without a restart");
+        has(stage_await(&s, ENGINE_INFO), "applied without a restart");
         assert_null(strstr(stage_read(&s, "env-reload-agent"), "OCF_RESKEY_rate"));
         assert_null(strstr(stage_log(&s), "stop"));
         stage_done(&s);
@@ -361,7 +361,7 @@ static void any_other_change_restarts_the_resource(void **state)
                    {"reload-agent", {"rate=2"}},
                    {"reload", {"path=x", "rate=2"}}};
 
-        for (size_t i = 0; i < COUNT(row); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(row); i++) {
                 static struct stage s;
                 start_reloadable(&s, row[i].action);
                 change_parameters(&s, row[i].parameters);
@@ -382,7 +382,7 @@ static void a_failed_reload_is_recovered_with_the_new_parameters(void **state)
         put(&s, "exit-reload-agent", "1");
         put(&s, "say-reload-agent", "ocf-exit-reason:rate is too high\n");
         change_parameters(&s, (char *[]){"path=x", "rate=2", NULL});
-        has(stage_await(&s, ENGINE_BROKEN), "(action reload-agent): rate is too high");
+        has(stage_await(&s, ENGINE_RESOURCE_FAILED), "(action reload-agent): rate is too high");
         stage_await(&s, ENGINE_RESTARTED);
         has(stage_log(&s), "b stop, a stop, a start");
         has(stage_read(&s, "env-start"), "OCF_RESKEY_rate=2");

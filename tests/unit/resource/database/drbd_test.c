@@ -19,7 +19,7 @@ static struct drbd_state state_of(const char *text)
 {
         struct drbd_state s;
 
-        drbd_state_read(text, &s);
+        drbd_state_parse_events(text, &s);
         return s;
 }
 
@@ -34,28 +34,28 @@ static void test_state_is_read(void **state)
                 "exists peer-device name:shop peer-node-id:0 conn-name:peer volume:0 replication:SyncSource "
                 "peer-disk:Inconsistent resync-suspended:no received:0 sent:4 out-of-sync:1024 pending:0 unacked:0\n"
                 "exists -\n");
-        assert_true(s.known && s.primary && !s.frozen && !s.peer_primary);
-        assert_int_equal(s.link, DRBD_LINKED);
-        assert_int_equal(s.disk, DRBD_UP_TO_DATE);
-        assert_int_equal(s.peer_disk, DRBD_INCONSISTENT);
-        assert_int_equal(s.missing, 1024 * 1024);
+        assert_true(s.exists && s.primary && !s.io_suspended && !s.peer_primary);
+        assert_int_equal(s.connection, DRBD_CONNECTED);
+        assert_int_equal(s.disk, DRBD_DISK_UP_TO_DATE);
+        assert_int_equal(s.peer_disk, DRBD_DISK_INCONSISTENT);
+        assert_int_equal(s.out_of_sync_bytes, 1024 * 1024);
 
         s = state_of("exists resource name:shop role:Primary suspended:no-data,fencing\n"
                      "exists connection name:shop connection:Connecting role:Unknown\n"
                      "exists device name:shop volume:0 minor:0 disk:Consistent\n"
                      "exists peer-device name:shop replication:Off peer-disk:DUnknown\n");
-        assert_true(s.frozen);
-        assert_int_equal(s.link, DRBD_SEEKING);
-        assert_int_equal(s.disk, DRBD_CONSISTENT);
-        assert_int_equal(s.peer_disk, DRBD_UNSEEN);
+        assert_true(s.io_suspended);
+        assert_int_equal(s.connection, DRBD_CONNECTING);
+        assert_int_equal(s.disk, DRBD_DISK_CONSISTENT);
+        assert_int_equal(s.peer_disk, DRBD_DISK_UNKNOWN);
 
         /* no connection is told of when it has given up */
         s = state_of("exists resource name:shop role:Secondary suspended:no\n"
                      "exists device name:shop volume:0 minor:0 disk:Diskless\nexists -\n");
-        assert_int_equal(s.link, DRBD_ALONE);
-        assert_int_equal(s.disk, DRBD_NO_DISK);
-        assert_false(state_of("exists -\n").known);
-        assert_false(state_of("").known);
+        assert_int_equal(s.connection, DRBD_STANDALONE);
+        assert_int_equal(s.disk, DRBD_DISK_DETACHED);
+        assert_false(state_of("exists -\n").exists);
+        assert_false(state_of("").exists);
 }
 
 /* Lines in the form of DRBD 9.2 and its programs, as their own tests have them. */
@@ -75,8 +75,9 @@ static void test_state_is_read_of_drbd_9(void **state)
                 "exists path name:shop peer-node-id:1 conn-name:beta local:ipv4:10.0.0.1:7789 peer:ipv4:10.0.0.2:7789 "
                 "established:yes\n"
                 "exists -\n");
-        assert_true(s.known && !s.primary && s.peer_primary && !s.frozen && !s.busy);
-        assert_true(s.link == DRBD_LINKED && s.disk == DRBD_UP_TO_DATE && s.peer_disk == DRBD_UP_TO_DATE);
+        assert_true(s.exists && !s.primary && s.peer_primary && !s.io_suspended && !s.io_pending);
+        assert_true(s.connection == DRBD_CONNECTED && s.disk == DRBD_DISK_UP_TO_DATE &&
+                    s.peer_disk == DRBD_DISK_UP_TO_DATE);
 
         s = state_of(
                 "exists resource name:shop role:Primary suspended:fencing,quorum force-io-failures:no "
@@ -87,8 +88,9 @@ static void test_state_is_read_of_drbd_9(void **state)
                 "lower-pending:1 al-suspended:no blocked:no\n"
                 "exists peer-device name:shop peer-node-id:1 conn-name:beta volume:0 replication:Off "
                 "peer-disk:DUnknown peer-client:no resync-suspended:no received:0 sent:0 out-of-sync:2500\n");
-        assert_true(s.primary && s.frozen && s.busy && s.link == DRBD_SEEKING && s.peer_disk == DRBD_UNSEEN);
-        assert_int_equal(s.missing, 2500 * 1024);
+        assert_true(s.primary && s.io_suspended && s.io_pending && s.connection == DRBD_CONNECTING &&
+                    s.peer_disk == DRBD_DISK_UNKNOWN);
+        assert_int_equal(s.out_of_sync_bytes, 2500 * 1024);
 
         /* told to stand alone, it has the other one all the same */
         s = state_of(
@@ -96,12 +98,12 @@ static void test_state_is_read_of_drbd_9(void **state)
                 "exists connection name:shop peer-node-id:1 conn-name:beta connection:StandAlone role:Unknown\n"
                 "exists device name:shop volume:0 minor:0 backing_dev:none disk:Diskless client:no open:no "
                 "quorum:yes\n");
-        assert_true(s.link == DRBD_ALONE && s.disk == DRBD_NO_DISK);
-        uint64_t g[DRBD_GENERATIONS];
+        assert_true(s.connection == DRBD_STANDALONE && s.disk == DRBD_DISK_DETACHED);
+        uint64_t g[DRBD_GENERATION_COUNT];
         assert_true(
-                drbd_generations_read("8B1C8B5A2A9B1C3E:0000000000000000:5F1C8B5A2A9B1C3E:0000000000000000:"
-                                      "1:1:0:0:0:0:0:1:0:0:0:1\n",
-                                      g));
+                drbd_generations_parse("8B1C8B5A2A9B1C3E:0000000000000000:5F1C8B5A2A9B1C3E:0000000000000000:"
+                                       "1:1:0:0:0:0:0:1:0:0:0:1\n",
+                                       g));
         assert_true(g[0] == 0x8B1C8B5A2A9B1C3E && g[2] == 0x5F1C8B5A2A9B1C3E);
 }
 
@@ -117,143 +119,168 @@ static void test_state_is_read_of_the_kernel(void **state)
                 "    ns:0 nr:12 dw:12 dr:0 al:0 bm:0 lo:3 pe:0 ua:0 ap:4 ep:1 wo:f oos:0\n";
         struct drbd_state s;
 
-        drbd_state_read_kernel(text, 0, &s);
-        assert_false(s.known);
-        drbd_state_read_kernel(text, 1, &s);
-        assert_true(s.known && !s.primary && s.peer_primary && !s.frozen && s.link == DRBD_LINKED);
-        assert_true(s.disk == DRBD_INCONSISTENT && s.peer_disk == DRBD_UP_TO_DATE &&
-                    s.missing == 2048 * 1024 && !s.busy);
-        drbd_state_read_kernel(text, 10, &s);
-        assert_true(s.primary && s.frozen && s.busy && s.link == DRBD_SEEKING && s.peer_disk == DRBD_UNSEEN);
-        drbd_state_read_kernel(
+        drbd_state_parse_proc(text, 0, &s);
+        assert_false(s.exists);
+        drbd_state_parse_proc(text, 1, &s);
+        assert_true(s.exists && !s.primary && s.peer_primary && !s.io_suspended &&
+                    s.connection == DRBD_CONNECTED);
+        assert_true(s.disk == DRBD_DISK_INCONSISTENT && s.peer_disk == DRBD_DISK_UP_TO_DATE &&
+                    s.out_of_sync_bytes == 2048 * 1024 && !s.io_pending);
+        drbd_state_parse_proc(text, 10, &s);
+        assert_true(s.primary && s.io_suspended && s.io_pending && s.connection == DRBD_CONNECTING &&
+                    s.peer_disk == DRBD_DISK_UNKNOWN);
+        drbd_state_parse_proc(
                 " 0: cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown   s-----\n    ns:0 oos:4\n", 0,
                 &s);
-        assert_true(s.frozen && s.link == DRBD_ALONE && s.missing == 4096);
-        drbd_state_read_kernel(text, 2, &s);
-        assert_false(s.known);
+        assert_true(s.io_suspended && s.connection == DRBD_STANDALONE && s.out_of_sync_bytes == 4096);
+        drbd_state_parse_proc(text, 2, &s);
+        assert_false(s.exists);
 }
 
 static void test_generations_are_read(void **state)
 {
-        uint64_t g[DRBD_GENERATIONS];
+        uint64_t g[DRBD_GENERATION_COUNT];
 
-        assert_true(drbd_generations_read(
+        assert_true(drbd_generations_parse(
                 "F1C4D0B9A3E2C451:0000000000000000:1111111111111111:2222222222222222:1:1:1:1:0:0:0\n", g));
         assert_true(g[0] == 0xF1C4D0B9A3E2C450 && g[1] == 0 && g[3] == 0x2222222222222222);
-        assert_true(drbd_generations_read(
+        assert_true(drbd_generations_parse(
                 "0000000000000004:0000000000000000:0000000000000000:0000000000000000:0:0:0:0:0:0:0\n", g));
-        assert_int_equal(g[0], DRBD_JUST_MADE);
-        assert_false(drbd_generations_read("No valid meta data found", g));
-        assert_false(drbd_generations_read("F1C4D0B9A3E2C451:0000", g));
+        assert_int_equal(g[0], DRBD_GENERATION_JUST_CREATED);
+        assert_false(drbd_generations_parse("No valid meta data found", g));
+        assert_false(drbd_generations_parse("F1C4D0B9A3E2C451:0000", g));
 }
 
-#define ON       .known = true
-#define GOOD     ON, .disk = DRBD_UP_TO_DATE
-#define TOGETHER GOOD, .link = DRBD_LINKED, .peer_disk = DRBD_UP_TO_DATE
-#define APART    GOOD, .link = DRBD_SEEKING, .peer_disk = DRBD_UNSEEN
-#define LEADS    .goal = DATA_LEAD
-#define FOLLOWS  .goal = DATA_FOLLOW
+#define ON       .exists = true
+#define GOOD     ON, .disk = DRBD_DISK_UP_TO_DATE
+#define TOGETHER GOOD, .connection = DRBD_CONNECTED, .peer_disk = DRBD_DISK_UP_TO_DATE
+#define APART    GOOD, .connection = DRBD_CONNECTING, .peer_disk = DRBD_DISK_UNKNOWN
+#define LEADS    .goal = DATA_GOAL_PRIMARY
+#define FOLLOWS  .goal = DATA_GOAL_REPLICA
 
 static void test_plans(void **state)
 {
         static const struct {
                 struct drbd_state s;
-                struct drbd_wish w;
-                enum drbd_deed deed;
+                struct drbd_desired_state w;
+                enum drbd_action deed;
         } rows[] = {
-                {{0}, {FOLLOWS}, DRBD_UP},
-                {{0}, {.goal = DATA_DOWN}, DRBD_REST},
+                {{0}, {FOLLOWS}, DRBD_ACTION_UP},
+                {{0}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_NONE},
                 /* K2: who was away comes back when that is noted, for DRBD would let the owner go on at once */
-                {{0}, {FOLLOWS, .counted = true}, DRBD_UP_ALONE},
-                {{ON, .disk = DRBD_CONSISTENT}, {FOLLOWS, .counted = true}, DRBD_WAIT},
-                {{ON, .disk = DRBD_OUTDATED}, {FOLLOWS, .counted = true}, DRBD_WAIT},
-                {{ON, .disk = DRBD_CONSISTENT}, {FOLLOWS}, DRBD_CONNECT},
-                {{GOOD, .link = DRBD_ALONE}, {FOLLOWS, .counted = true}, DRBD_CONNECT},
+                {{0}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_UP_STANDALONE},
+                {{ON, .disk = DRBD_DISK_CONSISTENT}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_OUTDATED}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_CONSISTENT}, {FOLLOWS}, DRBD_ACTION_CONNECT},
+                {{GOOD, .connection = DRBD_STANDALONE}, {FOLLOWS, .in_sync_set = true}, DRBD_ACTION_CONNECT},
                 /* a planned move: nobody leads, both are in step */
-                {{TOGETHER}, {LEADS}, DRBD_PRIMARY},
-                {{TOGETHER, .peer_primary = true}, {LEADS}, DRBD_WAIT},
+                {{TOGETHER}, {LEADS}, DRBD_ACTION_PROMOTE},
+                {{TOGETHER, .peer_primary = true}, {LEADS}, DRBD_ACTION_WAIT},
                 /* taking over from a machine of which DRBD has not heard yet that it is gone */
-                {{TOGETHER, .peer_primary = true}, {LEADS, .alone = true}, DRBD_CUT},
-                {{GOOD, .link = DRBD_ALONE}, {LEADS, .alone = true}, DRBD_PRIMARY},
-                {{APART}, {LEADS, .alone = true}, DRBD_PRIMARY},
+                {{TOGETHER, .peer_primary = true}, {LEADS, .peer_removed = true}, DRBD_ACTION_DISCONNECT},
+                {{GOOD, .connection = DRBD_STANDALONE}, {LEADS, .peer_removed = true}, DRBD_ACTION_PROMOTE},
+                {{APART}, {LEADS, .peer_removed = true}, DRBD_ACTION_PROMOTE},
                 /* K4: the other copy counts, so nothing begins without it */
-                {{APART}, {LEADS}, DRBD_WAIT},
-                {{GOOD, .link = DRBD_ALONE}, {LEADS}, DRBD_CONNECT},
+                {{APART}, {LEADS}, DRBD_ACTION_WAIT},
+                {{GOOD, .connection = DRBD_STANDALONE}, {LEADS}, DRBD_ACTION_CONNECT},
                 /* what is not whole is never written */
-                {{ON, .disk = DRBD_INCONSISTENT}, {LEADS, .alone = true}, DRBD_WAIT},
-                {{ON, .disk = DRBD_INCONSISTENT}, {LEADS, .alone = true, .chosen = true}, DRBD_WAIT},
-                {{ON, .disk = DRBD_OUTDATED}, {LEADS, .alone = true}, DRBD_WAIT},
-                {{ON, .disk = DRBD_NO_DISK}, {LEADS, .alone = true, .chosen = true}, DRBD_WAIT},
-                {{ON, .disk = DRBD_COMING}, {LEADS, .alone = true}, DRBD_WAIT},
+                {{ON, .disk = DRBD_DISK_INCONSISTENT}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_INCONSISTENT},
+                 {LEADS, .peer_removed = true, .force_primary = true},
+                 DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_OUTDATED}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_DETACHED},
+                 {LEADS, .peer_removed = true, .force_primary = true},
+                 DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_ATTACHING}, {LEADS, .peer_removed = true}, DRBD_ACTION_WAIT},
                 /* but by a person's order, or the first time */
-                {{ON, .disk = DRBD_OUTDATED}, {LEADS, .alone = true, .chosen = true}, DRBD_PRIMARY_CHOSEN},
-                {{ON, .disk = DRBD_INCONSISTENT, .fresh = true},
-                 {LEADS, .alone = true, .chosen = true},
-                 DRBD_PRIMARY_CHOSEN},
+                {{ON, .disk = DRBD_DISK_OUTDATED},
+                 {LEADS, .peer_removed = true, .force_primary = true},
+                 DRBD_ACTION_FORCE_PROMOTE},
+                {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true},
+                 {LEADS, .peer_removed = true, .force_primary = true},
+                 DRBD_ACTION_FORCE_PROMOTE},
                 /* a forced promotion never coincides with a handshake */
-                {{ON, .disk = DRBD_INCONSISTENT, .fresh = true, .link = DRBD_SEEKING},
-                 {LEADS, .alone = true, .chosen = true},
-                 DRBD_CUT},
-                {{ON, .disk = DRBD_OUTDATED, .link = DRBD_SEEKING},
-                 {LEADS, .alone = true, .chosen = true},
-                 DRBD_CUT},
-                {{ON, .disk = DRBD_INCONSISTENT, .fresh = true, .link = DRBD_LINKED},
-                 {LEADS, .alone = true, .chosen = true},
-                 DRBD_PRIMARY_CHOSEN},
+                {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true, .connection = DRBD_CONNECTING},
+                 {LEADS, .peer_removed = true, .force_primary = true},
+                 DRBD_ACTION_DISCONNECT},
+                {{ON, .disk = DRBD_DISK_OUTDATED, .connection = DRBD_CONNECTING},
+                 {LEADS, .peer_removed = true, .force_primary = true},
+                 DRBD_ACTION_DISCONNECT},
+                {{ON, .disk = DRBD_DISK_INCONSISTENT, .never_synced = true, .connection = DRBD_CONNECTED},
+                 {LEADS, .peer_removed = true, .force_primary = true},
+                 DRBD_ACTION_FORCE_PROMOTE},
                 /* the primary */
-                {{TOGETHER, .primary = true}, {LEADS}, DRBD_REST},
-                {{TOGETHER, .primary = true}, {LEADS, .alone = true}, DRBD_REST},
-                {{TOGETHER, .primary = true}, {LEADS, .alone = true, .dropped = true}, DRBD_CUT},
-                {{GOOD, .link = DRBD_ALONE, .primary = true}, {LEADS, .alone = true}, DRBD_CONNECT},
-                {{APART, .primary = true, .frozen = true}, {LEADS}, DRBD_WAIT},
-                {{APART, .primary = true, .frozen = true}, {LEADS, .alone = true}, DRBD_WAIT},
-                {{APART, .primary = true, .frozen = true},
-                 {LEADS, .alone = true, .unasked = true},
-                 DRBD_RESUME},
-                {{APART, .primary = true, .frozen = true}, {LEADS, .lost = true}, DRBD_DETACH},
-                {{APART, .primary = true, .frozen = true, .busy = true}, {LEADS, .lost = true}, DRBD_WAIT},
-                {{ON, .disk = DRBD_NO_DISK, .link = DRBD_SEEKING, .primary = true, .frozen = true},
-                 {LEADS, .lost = true},
-                 DRBD_RESUME},
-                {{ON, .detaching = true, .primary = true, .frozen = true}, {LEADS, .lost = true}, DRBD_WAIT},
-                {{ON, .detaching = true, .primary = true, .frozen = true}, {FOLLOWS}, DRBD_WAIT},
-                {{ON, .detaching = true, .primary = true, .frozen = true},
+                {{TOGETHER, .primary = true}, {LEADS}, DRBD_ACTION_NONE},
+                {{TOGETHER, .primary = true}, {LEADS, .peer_removed = true}, DRBD_ACTION_NONE},
+                {{TOGETHER, .primary = true},
+                 {LEADS, .peer_removed = true, .peer_unreachable = true},
+                 DRBD_ACTION_DISCONNECT},
+                {{GOOD, .connection = DRBD_STANDALONE, .primary = true},
+                 {LEADS, .peer_removed = true},
+                 DRBD_ACTION_CONNECT},
+                {{APART, .primary = true, .io_suspended = true}, {LEADS}, DRBD_ACTION_WAIT},
+                {{APART, .primary = true, .io_suspended = true},
+                 {LEADS, .peer_removed = true},
+                 DRBD_ACTION_WAIT},
+                {{APART, .primary = true, .io_suspended = true},
+                 {LEADS, .peer_removed = true, .no_fence_request = true},
+                 DRBD_ACTION_RESUME_IO},
+                {{APART, .primary = true, .io_suspended = true},
+                 {LEADS, .may_fail_writes = true},
+                 DRBD_ACTION_DETACH},
+                {{APART, .primary = true, .io_suspended = true, .io_pending = true},
+                 {LEADS, .may_fail_writes = true},
+                 DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_DETACHED, .connection = DRBD_CONNECTING, .primary = true,
+                  .io_suspended = true},
+                 {LEADS, .may_fail_writes = true},
+                 DRBD_ACTION_RESUME_IO},
+                {{ON, .detaching = true, .primary = true, .io_suspended = true},
+                 {LEADS, .may_fail_writes = true},
+                 DRBD_ACTION_WAIT},
+                {{ON, .detaching = true, .primary = true, .io_suspended = true}, {FOLLOWS}, DRBD_ACTION_WAIT},
+                {{ON, .detaching = true, .primary = true, .io_suspended = true},
                  {FOLLOWS, .detach_overdue = true},
-                 DRBD_RESUME},
+                 DRBD_ACTION_RESUME_IO},
                 /* the others */
-                {{TOGETHER, .primary = true}, {FOLLOWS}, DRBD_SECONDARY},
-                {{APART, .primary = true, .frozen = true}, {FOLLOWS}, DRBD_DETACH},
-                {{APART, .primary = true, .frozen = true, .busy = true}, {FOLLOWS}, DRBD_WAIT},
-                {{ON, .disk = DRBD_NO_DISK}, {FOLLOWS}, DRBD_DOWN},
-                {{GOOD, .link = DRBD_ALONE}, {FOLLOWS}, DRBD_CONNECT},
-                {{GOOD, .link = DRBD_ALONE}, {FOLLOWS, .yields = true}, DRBD_YIELD},
-                {{TOGETHER}, {FOLLOWS}, DRBD_REST},
-                {{APART}, {FOLLOWS}, DRBD_REST},
-                {{TOGETHER, .primary = true}, {.goal = DATA_DOWN}, DRBD_SECONDARY},
-                {{TOGETHER}, {.goal = DATA_DOWN}, DRBD_DOWN},
+                {{TOGETHER, .primary = true}, {FOLLOWS}, DRBD_ACTION_DEMOTE},
+                {{APART, .primary = true, .io_suspended = true}, {FOLLOWS}, DRBD_ACTION_DETACH},
+                {{APART, .primary = true, .io_suspended = true, .io_pending = true},
+                 {FOLLOWS},
+                 DRBD_ACTION_WAIT},
+                {{ON, .disk = DRBD_DISK_DETACHED}, {FOLLOWS}, DRBD_ACTION_DOWN},
+                {{GOOD, .connection = DRBD_STANDALONE}, {FOLLOWS}, DRBD_ACTION_CONNECT},
+                {{GOOD, .connection = DRBD_STANDALONE},
+                 {FOLLOWS, .discard_local_writes = true},
+                 DRBD_ACTION_DISCARD_MY_DATA},
+                {{TOGETHER}, {FOLLOWS}, DRBD_ACTION_NONE},
+                {{APART}, {FOLLOWS}, DRBD_ACTION_NONE},
+                {{TOGETHER, .primary = true}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_DEMOTE},
+                {{TOGETHER}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_DOWN},
         };
 
-        for (size_t i = 0; i < COUNT(rows); i++) {
-                struct drbd_plan p = drbd_plan(&rows[i].s, &rows[i].w);
-                if (p.deed != rows[i].deed)
-                        fail_msg("row %zu: %d, not %d", i, p.deed, rows[i].deed);
-                assert_true((p.deed == DRBD_WAIT) == (p.why != NULL));
+        for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+                struct drbd_plan p = drbd_plan_next_action(&rows[i].s, &rows[i].w);
+                if (p.action != rows[i].deed)
+                        fail_msg("row %zu: %d, not %d", i, p.action, rows[i].deed);
+                assert_true((p.action == DRBD_ACTION_WAIT) == (p.wait_reason != NULL));
         }
 }
 
 /* K2: the other copy does not count when the document says so, in an epoch of ours, and never else. */
 static void test_kernel_is_told_what_the_document_says(void **state)
 {
-        const struct drbd_state apart = {APART, .primary = true, .frozen = true},
+        const struct drbd_state apart = {APART, .primary = true, .io_suspended = true},
                                 back = {TOGETHER, .primary = true};
-        const struct drbd_wish alone = {LEADS, .alone = true}, waits = {LEADS},
-                               follows = {FOLLOWS, .alone = true};
+        const struct drbd_desired_state alone = {LEADS, .peer_removed = true}, waits = {LEADS},
+                                        follows = {FOLLOWS, .peer_removed = true};
 
-        assert_int_equal(drbd_answer(&apart, &alone, true), DRBD_COUNTS_NOT);
-        assert_int_equal(drbd_answer(&apart, &waits, true), DRBD_NOT_YET);
-        assert_int_equal(drbd_answer(&apart, &alone, false), DRBD_NOT_KNOWN);
-        assert_int_equal(drbd_answer(&apart, &follows, true), DRBD_NOT_KNOWN);
-        assert_int_equal(drbd_answer(&back, &alone, true), DRBD_NOT_KNOWN);
+        assert_int_equal(drbd_choose_fence_reply(&apart, &alone, true), DRBD_FENCE_PEER_OUTDATED);
+        assert_int_equal(drbd_choose_fence_reply(&apart, &waits, true), DRBD_FENCE_PENDING);
+        assert_int_equal(drbd_choose_fence_reply(&apart, &alone, false), DRBD_FENCE_PEER_UNKNOWN);
+        assert_int_equal(drbd_choose_fence_reply(&apart, &follows, true), DRBD_FENCE_PEER_UNKNOWN);
+        assert_int_equal(drbd_choose_fence_reply(&back, &alone, true), DRBD_FENCE_PEER_UNKNOWN);
 }
 
 static void test_room_for_what_only_one_has(void **state)
@@ -261,31 +288,31 @@ static void test_room_for_what_only_one_has(void **state)
         struct drbd_volume v;
 
         assert_true(
-                drbd_volume_read("  WARNING: a device is slow.\n  vg0/files/1073741824/3221225472/\n", &v));
+                drbd_volume_parse("  WARNING: a device is slow.\n  vg0/files/1073741824/3221225472/\n", &v));
         assert_string_equal(v.group, "vg0");
         assert_string_equal(v.name, "files");
         assert_string_equal(v.pool, "");
-        assert_true(drbd_volume_room(&v, 0) > v.size); /* it never fills */
-        v.spare = 300 << 20;
-        assert_int_equal(drbd_volume_room(&v, 50 << 20), drbd_volume_least(&v, 50 << 20));
-        assert_int_equal(drbd_volume_room(&v, 100 << 20), 0);
-        assert_true(drbd_volume_read("  vg0/thin/1073741824/0/pool\n", &v));
+        assert_true(drbd_snapshot_size(&v, 0) > v.size); /* it never fills */
+        v.group_free_bytes = 300 << 20;
+        assert_int_equal(drbd_snapshot_size(&v, 50 << 20), drbd_snapshot_min_size(&v, 50 << 20));
+        assert_int_equal(drbd_snapshot_size(&v, 100 << 20), 0);
+        assert_true(drbd_volume_parse("  vg0/thin/1073741824/0/pool\n", &v));
         assert_string_equal(v.pool, "pool");
-        assert_false(drbd_volume_read("  Volume group \"x\" not found\n", &v));
-        assert_false(drbd_volume_read("", &v));
+        assert_false(drbd_volume_parse("  Volume group \"x\" not found\n", &v));
+        assert_false(drbd_volume_parse("", &v));
 }
 
 /* What keep.c asks of the loop: here nothing is run. */
-int data_job_start(struct data *d, const char *name, char *const argv[], char *const environment[])
+int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[])
 {
         return -ENOSYS;
 }
 
-void data_text(struct data *d, const char *format, ...)
+void data_set_status(struct data_context *d, const char *format, ...)
 {
 }
 
-void data_event(struct data *d, const char *format, ...)
+void data_log_event(struct data_context *d, const char *format, ...)
 {
 }
 
@@ -298,34 +325,34 @@ uint64_t data_now_ms(void)
 #define SNAPSHOT "vg0/shop.haven-7.1-20261224-040000"
 
 /* What is remembered when a job has ended, of a snapshot that was begun. */
-static void end_job(const char *name, const char *said, struct data_memory *ret_memory)
+static void end_job(const char *name, const char *said, struct data_persistent_state *ret_memory)
 {
-        static struct data d;
-        struct drbd_keep k = {0};
+        static struct data_context d;
+        struct drbd_snapshot k = {0};
         char path[] = "/tmp/haven-drbd-XXXXXX";
         int fd = mkstemp(path);
 
         assert_true(fd != -1);
         close(fd);
-        d = (struct data){.memory = {.note = NUMBER "?" SNAPSHOT}, .job = {.name = name}};
+        d = (struct data_context){.persistent = {.note = NUMBER "?" SNAPSHOT}, .job = {.name = name}};
         text_copy(d.settings.memory, sizeof(d.settings.memory), path);
-        text_copy(d.job.said, sizeof(d.job.said), said);
-        assert_false(drbd_is_kept(&d.memory));
-        drbd_keep_take(&d, &k, 0);
-        assert_int_equal(data_memory_load(&d.settings, ret_memory), 0);
-        drbd_keep_again(&d);
-        assert_string_equal(d.memory.note, NUMBER);
-        assert_false(drbd_is_kept(&d.memory));
+        text_copy(d.job.output_tail, sizeof(d.job.output_tail), said);
+        assert_false(drbd_snapshot_exists(&d.persistent));
+        drbd_snapshot_handle_result(&d, &k, 0);
+        assert_int_equal(data_state_load(&d.settings, ret_memory), 0);
+        drbd_snapshot_forget(&d);
+        assert_string_equal(d.persistent.note, NUMBER);
+        assert_false(drbd_snapshot_exists(&d.persistent));
         unlink(path);
 }
 
 static void test_what_is_kept_is_remembered(void **state)
 {
-        struct data_memory m;
+        struct data_persistent_state m;
 
         end_job("lvcreate", "", &m);
         assert_string_equal(m.note, NUMBER " " SNAPSHOT);
-        assert_true(drbd_is_kept(&m));
+        assert_true(drbd_snapshot_exists(&m));
         /* haven was replaced while it was made */
         end_job("lvs of it", "  WARNING: a device is slow.\n  shop.haven-7.1-20261224-040000/shop\n", &m);
         assert_string_equal(m.note, NUMBER " " SNAPSHOT);
@@ -338,36 +365,38 @@ static void test_what_is_kept_is_remembered(void **state)
 /* Whoever could not be asked has not said that there is none. */
 static void test_a_snapshot_that_cannot_be_looked_for_is_not_given_up(void **state)
 {
-        static struct data d = {.memory = {.note = NUMBER "?" SNAPSHOT},
-                                .job = {.name = "lvs of it", .status = 5 << 8, .said = "a lock is held"},
-                                .talk = -1};
-        struct drbd_keep k = {0};
+        static struct data_context d = {
+                .persistent = {.note = NUMBER "?" SNAPSHOT},
+                .job = {.name = "lvs of it", .status = 5 << 8, .output_tail = "a lock is held"},
+                .ipc_fd = -1};
+        struct drbd_snapshot k = {0};
 
-        drbd_keep_take(&d, &k, 0);
-        assert_string_equal(d.memory.note, NUMBER "?" SNAPSHOT);
-        assert_true(k.told);
-        assert_true(k.next > data_now_ms()); /* it is asked again, and not at once */
+        drbd_snapshot_handle_result(&d, &k, 0);
+        assert_string_equal(d.persistent.note, NUMBER "?" SNAPSHOT);
+        assert_true(k.failure_logged);
+        assert_true(k.retry_at > data_now_ms()); /* it is asked again, and not at once */
 }
 
 static void test_a_disk_without_snapshots_is_overwritten_only_on_request(void **state)
 {
-        static struct data d = {.settings = {.disk = "/dev/no-such-disk", .keep = true}, .talk = -1};
-        struct drbd_keep k = {0};
+        static struct data_context d = {.settings = {.disk = "/dev/no-such-disk", .keep = true},
+                                        .ipc_fd = -1};
+        struct drbd_snapshot k = {0};
 
-        assert_int_equal(drbd_keep(&d, &k, false), DATA_FAILED);
-        assert_true(k.told);
-        assert_int_equal(drbd_keep(&d, &k, true), DATA_DONE);
+        assert_int_equal(drbd_snapshot_create(&d, &k, false), DATA_STEP_FAILED);
+        assert_true(k.failure_logged);
+        assert_int_equal(drbd_snapshot_create(&d, &k, true), DATA_STEP_DONE);
         d.settings.keep = false;
-        assert_int_equal(drbd_keep(&d, &k, false), DATA_DONE);
+        assert_int_equal(drbd_snapshot_create(&d, &k, false), DATA_STEP_DONE);
 }
 
-static const struct drbd_file good_file = {.version = 8,
-                                           .host = "web1.example.org",
-                                           .device = "/dev/drbd0",
-                                           .program = "/usr/libexec/haven/haven-drbd",
-                                           .socket = "/var/lib/haven-data/files.shop/ask",
-                                           .peer = 1,
-                                           .secret = "0123abcd"};
+static const struct drbd_resource_file good_file = {.version = 8,
+                                                    .host = "web1.example.org",
+                                                    .device = "/dev/drbd0",
+                                                    .program = "/usr/libexec/haven/haven-drbd",
+                                                    .socket = "/var/lib/haven-data/files.shop/ask",
+                                                    .peer = 1,
+                                                    .secret = "0123abcd"};
 
 static struct data_settings settings(void)
 {
@@ -399,17 +428,17 @@ static void test_file_is_taken_by_both_versions(void **state)
 {
         static const char *const versions[] = {"8.4.11", "9.2.14"};
         struct data_settings s = settings();
-        char text[DRBD_FILE_MAX], said[8192], path[] = "/tmp/haven-drbd-XXXXXX";
+        char text[DRBD_RESOURCE_FILE_MAX], said[8192], path[] = "/tmp/haven-drbd-XXXXXX";
 
         if (system("command -v drbdadm >/dev/null") != 0)
                 skip();
         text_copy(s.node[1].address, sizeof(s.node[1].address), "10.0.0.2");
         int fd = mkstemp(path);
         assert_true(fd != -1);
-        for (size_t i = 0; i < COUNT(versions); i++) {
-                struct drbd_file f = good_file;
+        for (size_t i = 0; i < ARRAY_SIZE(versions); i++) {
+                struct drbd_resource_file f = good_file;
                 f.version = (unsigned)(versions[i][0] - '0');
-                size_t n = drbd_file_write(&s, &f, text);
+                size_t n = drbd_resource_file_format(&s, &f, text);
                 FILE *to = fopen(path, "w");
                 assert_non_null(to);
                 fprintf(to, "global { usage-count no; disable-ip-verification; }\n%.*s", (int)n, text);
@@ -426,10 +455,10 @@ static void test_file_is_taken_by_both_versions(void **state)
 static void test_file(void **state)
 {
         struct data_settings s = settings();
-        struct drbd_file f = good_file;
-        char text[DRBD_FILE_MAX], device[DATA_PATH], disk[DATA_PATH];
+        struct drbd_resource_file f = good_file;
+        char text[DRBD_RESOURCE_FILE_MAX], device[DATA_PATH_SIZE], disk[DATA_PATH_SIZE];
 
-        size_t n = drbd_file_write(&s, &f, text);
+        size_t n = drbd_resource_file_format(&s, &f, text);
         assert_true(n > 0 && n == strlen(text));
         assert_non_null(strstr(text, "resource shop {\n"));
         assert_non_null(strstr(text, "    disk \"/dev/vg0/shop\";\n"));
@@ -440,22 +469,22 @@ static void test_file(void **state)
         assert_non_null(strstr(text, "on web2 {\n        address ipv6 [fd00::2]:7789;\n"));
         assert_null(strstr(text, "node-id"));
 
-        assert_true(drbd_file_read(text, device, disk));
+        assert_true(drbd_resource_file_parse(text, device, disk));
         assert_string_equal(device, "/dev/drbd0");
         assert_string_equal(disk, "/dev/vg0/shop");
-        assert_false(drbd_file_read("resource shop {\n    device /dev/drbd0;\n}\n", device, disk));
-        assert_false(drbd_file_read("", device, disk));
+        assert_false(drbd_resource_file_parse("resource shop {\n    device /dev/drbd0;\n}\n", device, disk));
+        assert_false(drbd_resource_file_parse("", device, disk));
 
         f.version = 9;
-        drbd_file_write(&s, &f, text);
+        drbd_resource_file_format(&s, &f, text);
         assert_non_null(strstr(text, "auto-promote no;"));
         assert_non_null(strstr(text, "node-id 1;"));
 
         text_copy(s.disk, sizeof(s.disk), "/dev/a\"; handlers { x \"reboot");
-        assert_int_equal(drbd_file_write(&s, &f, text), 0);
+        assert_int_equal(drbd_resource_file_format(&s, &f, text), 0);
         text_copy(s.disk, sizeof(s.disk), "/dev/vg0/shop");
         f.socket = "/var/lib/my haven/ask; reboot";
-        assert_int_equal(drbd_file_write(&s, &f, text), 0);
+        assert_int_equal(drbd_resource_file_format(&s, &f, text), 0);
 }
 
 int main(void)

@@ -18,16 +18,16 @@
 
 #include <cmocka.h>
 
-static struct maria m;
-static struct data d = {.own = &m, .settings = {.data = "/tmp/haven-marks-XXXXXX"}};
+static struct maria_engine m;
+static struct data_context d = {.engine_state = &m, .settings = {.data = "/tmp/haven-marks-XXXXXX"}};
 static char statement[256];
 
 /* Replacements for the parts of the engine that need a server or a machine. */
-void maria_boot_id(char boot[static MARIA_BOOT])
+void maria_read_boot_id(char boot[static MARIA_BOOT_ID_SIZE])
 {
-        text_copy(boot, MARIA_BOOT, "0123abcd");
+        text_copy(boot, MARIA_BOOT_ID_SIZE, "0123abcd");
 }
-bool maria_do(struct maria *of, const char *format, ...)
+bool maria_execute(struct maria_engine *of, const char *format, ...)
 {
         va_list args;
 
@@ -36,24 +36,25 @@ bool maria_do(struct maria *of, const char *format, ...)
         va_end(args);
         return true;
 }
-const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH])
+const char *maria_private_path(const struct data_settings *s, const char *name,
+                               char path[static MARIA_PATH_SIZE])
 {
-        text_format(path, MARIA_PATH, "%s/" MARIA_OWN "/%s", s->data, name);
+        text_format(path, MARIA_PATH_SIZE, "%s/" MARIA_PRIVATE_DIR "/%s", s->data, name);
         return path;
 }
-bool maria_data_belongs(const struct data_settings *s)
+bool maria_data_belongs_to_group(const struct data_settings *s)
 {
         return true;
 }
-bool maria_clone_is_fresh(const struct data_settings *s)
+bool maria_clone_needs_position(const struct data_settings *s)
 {
         return false;
 }
-bool maria_make_accounts(struct data *of)
+bool maria_accounts_create(struct data_context *of)
 {
         return true;
 }
-uint32_t maria_number(void)
+uint32_t maria_random_id(void)
 {
         return 0xbeef;
 }
@@ -61,10 +62,10 @@ uint64_t data_now_ms(void)
 {
         return 0;
 }
-void data_text(struct data *of, const char *format, ...)
+void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
-void data_event(struct data *of, const char *format, ...)
+void data_log_event(struct data_context *of, const char *format, ...)
 {
 }
 
@@ -75,7 +76,7 @@ static int enter_directory(void **state)
 
 static int remove_directory(void **state)
 {
-        return files_empty(d.settings.data) != 0 ? -1 : rmdir(d.settings.data);
+        return maria_dir_clear(d.settings.data) != 0 ? -1 : rmdir(d.settings.data);
 }
 
 static bool is_empty_file(const char *path)
@@ -91,34 +92,34 @@ static void test_crash_markers(void **state)
 
         assert_int_equal(mkdir("shop", 0700), 0);
         assert_int_equal(file_replace("shop/stock.frm", myisam, sizeof(myisam), 0600), 0);
-        assert_int_equal(maria_crash_before_start(&d), 0);
+        assert_int_equal(maria_record_server_start(&d), 0);
         assert_true(is_empty_file(".haven/running-0123abcd"));
-        maria_crash_after_stop(&d);
+        maria_record_clean_stop(&d);
         assert_true(is_empty_file(".haven/stopped"));
-        maria_read_files(&d);
-        assert_false(m.unclean || maria_tables_crashed(&d.settings));
+        maria_read_on_disk_state(&d);
+        assert_false(m.unclean || maria_has_crashed_tables(&d.settings));
 
         assert_int_equal(file_replace(".haven/running-89ef4567", "", 0, 0600), 0);
-        maria_read_files(&d);
+        maria_read_on_disk_state(&d);
         assert_true(m.unclean);
-        assert_int_equal(maria_crash_before_start(&d), 0);
-        assert_true(is_empty_file(".haven/crashed") && maria_tables_crashed(&d.settings));
+        assert_int_equal(maria_record_server_start(&d), 0);
+        assert_true(is_empty_file(".haven/crashed") && maria_has_crashed_tables(&d.settings));
 
-        assert_true(maria_crash_announce(&d));
+        assert_true(maria_update_recovery_id(&d));
         assert_string_equal(statement,
                             "create or replace table mysql.haven_recovery (unused int primary key) "
                             "engine = innodb comment = '0000beef0000beef'");
-        assert_string_equal(MARIA_RECOVERY_SQL,
+        assert_string_equal(MARIA_RECOVERY_ID_SQL,
                             "ifnull((select table_comment from information_schema.tables "
                             "where table_schema = 'mysql' and table_name = 'haven_recovery'), '')");
-        assert_false(maria_tables_crashed(&d.settings));
+        assert_false(maria_has_crashed_tables(&d.settings));
 }
 
 static void test_restored_marker(void **state)
 {
-        assert_int_equal(maria_crash_mark_restored(&d.settings), 0);
+        assert_int_equal(maria_mark_restored(&d.settings), 0);
         assert_true(is_empty_file(".haven/restored"));
-        assert_true(maria_crash_announce(&d));
+        assert_true(maria_update_recovery_id(&d));
         assert_string_equal(statement,
                             "create or replace table mysql.haven_recovery (unused int primary key) "
                             "engine = innodb comment = 'restored-0000beef0000beef'");
@@ -132,13 +133,13 @@ static void test_redundant_marker(void **state)
 
         (void)mkdir(".haven", 0700);
         assert_int_equal(mkdir(".haven/before", 0700), 0);
-        maria_keep_mark_redundant(&d.settings);
+        maria_mark_old_data_redundant(&d.settings);
         assert_true(file_read(path, text, sizeof(text) - 1) > 0);
         assert_string_equal(
                 text, "The primary had all transactions in this directory. The next full copy deletes it.\n");
-        assert_true(maria_keep_earlier(&d));
+        assert_true(maria_preserve_old_data(&d));
         assert_int_equal(rename(path, ".haven/before/other"), 0); /* it was left for the copy to delete */
-        assert_true(maria_keep_earlier(&d));
+        assert_true(maria_preserve_old_data(&d));
         assert_int_equal(access(".haven/before", F_OK), -1);
 }
 

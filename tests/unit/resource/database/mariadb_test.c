@@ -1,6 +1,6 @@
 /* Reading MariaDB's files without a server: binary logs and table definitions. */
-#include "resource/database/mariadb/replication/binlog.h"
 #include "resource/database/mariadb/directory.h"
+#include "resource/database/mariadb/replication/binlog.h"
 #include "resource/database/mariadb/table_scan.h"
 
 #include "base/file.h"
@@ -44,7 +44,7 @@ static int enter_place(void **state)
 
 static int remove_place(void **state)
 {
-        return files_empty(place) != 0 ? -1 : rmdir(place);
+        return maria_dir_clear(place) != 0 ? -1 : rmdir(place);
 }
 
 /* Returns the offset of the event. */
@@ -88,36 +88,36 @@ static const char *write_log(const struct log *log)
 
 static void test_end_of_log(void **state)
 {
-        struct binlog_end end;
+        struct binlog_end_state end;
 
         for (int flags = 0; flags <= IN_USE; flags++) {
                 struct log log = new_log(flags);
 
                 add_transaction(&log, 0, 7, 5, NULL);
-                assert_int_equal(binlog_read_end(write_log(&log), &end), 0);
+                assert_int_equal(binlog_read_end_state(write_log(&log), &end), 0);
                 assert_int_equal(end.unclean, flags == IN_USE);
-                assert_true(gtid_set_ends_with(&end.end, (struct gtid){0, 7, 5}));
-                assert_false(gtid_set_ends_with(&end.end, (struct gtid){0, 8, 5}));
+                assert_true(gtid_set_ends_with(&end.position, (struct gtid){0, 7, 5}));
+                assert_false(gtid_set_ends_with(&end.position, (struct gtid){0, 8, 5}));
                 /* the rest cannot be read, and how it ended is known all the same */
                 add_event(&log, ENCRYPTION, 1, "", 0);
-                assert_int_equal(binlog_read_end(write_log(&log), &end), -EBADMSG);
+                assert_int_equal(binlog_read_end_state(write_log(&log), &end), -EBADMSG);
                 assert_int_equal(end.unclean, flags == IN_USE);
         }
         /* an empty file is what a crash leaves */
-        assert_int_equal(binlog_read_end(write_log(&(struct log){0}), &end), -EBADMSG);
+        assert_int_equal(binlog_read_end_state(write_log(&(struct log){0}), &end), -EBADMSG);
         assert_true(end.unclean);
-        assert_int_equal(binlog_read_end("missing", &end), -ENOENT);
+        assert_int_equal(binlog_read_end_state("missing", &end), -ENOENT);
         assert_true(end.unclean);
 }
 
 static void test_index(void **state)
 {
         static const char entries[] = "/old/bin.000001\n./bin.000002\n";
-        char path[BINLOG_PATH];
+        char path[BINLOG_PATH_SIZE];
 
-        assert_int_equal(binlog_newest("list.index", "/logs/bin", path), -ENOENT);
+        assert_int_equal(binlog_find_newest("list.index", "/logs/bin", path), -ENOENT);
         assert_int_equal(file_replace("list.index", entries, strlen(entries), 0600), 0);
-        assert_int_equal(binlog_newest("list.index", "/logs/bin", path), 0);
+        assert_int_equal(binlog_find_newest("list.index", "/logs/bin", path), 0);
         assert_string_equal(path, "/logs/bin.000002");
 }
 
@@ -125,8 +125,8 @@ static void test_surplus(void **state)
 {
         const uint8_t list[20] = {[0] = 1, [8] = 6, [12] = 4}; /* 0-6-4 */
         struct log log = new_log(0);
-        struct binlog_surplus surplus;
-        struct binlog_end end;
+        struct binlog_divergence surplus;
+        struct binlog_end_state end;
 
         add_event(&log, GTID_LIST, 1, list, sizeof(list));
         off_t first = add_transaction(&log, 0, 7, 5, NULL);
@@ -144,17 +144,17 @@ static void test_surplus(void **state)
                 {"0-6-3", first, true, true},         {"", first, true, true},
         };
 
-        for (size_t i = 0; i < COUNT(cases); i++) {
-                assert_int_equal(binlog_find_surplus(path, cases[i].history, &surplus), 0);
-                assert_int_equal(surplus.from, cases[i].from);
-                assert_int_equal(surplus.earlier, cases[i].earlier);
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+                assert_int_equal(binlog_find_divergence(path, cases[i].history, &surplus), 0);
+                assert_int_equal(surplus.first_offset, cases[i].from);
+                assert_int_equal(surplus.in_earlier_files, cases[i].earlier);
                 assert_int_equal(surplus.changes_data, cases[i].changes_data);
         }
-        surplus.from = local;
-        assert_int_equal(binlog_save_surplus(path, &surplus, "saved"), 0);
-        assert_int_equal(binlog_save_surplus(path, &surplus, "saved"), -EEXIST);
-        assert_int_equal(binlog_read_end("saved", &end), 0);
-        assert_true(end.end.n == 1 && gtid_set_ends_with(&end.end, (struct gtid){0, 9, 7}));
+        surplus.first_offset = local;
+        assert_int_equal(binlog_save_diverged_events(path, &surplus, "saved"), 0);
+        assert_int_equal(binlog_save_diverged_events(path, &surplus, "saved"), -EEXIST);
+        assert_int_equal(binlog_read_end_state("saved", &end), 0);
+        assert_true(end.position.count == 1 && gtid_set_ends_with(&end.position, (struct gtid){0, 9, 7}));
 }
 
 static void test_incomplete_last_event(void **state)
@@ -181,7 +181,7 @@ static void define_table(const char *path, uint8_t engine, uint8_t partition_eng
 static void test_tables(void **state)
 {
         enum { MEMORY = 6, MYISAM = 9, INNODB = 12, PARTITIONED = 20, ARIA = 42 };
-        struct maria_tables tables;
+        struct maria_table_counts tables;
         char names[200];
 
         assert_int_equal(mkdir("mysql", 0700) | mkdir("my@002dshop", 0700), 0);
@@ -189,14 +189,14 @@ static void test_tables(void **state)
         define_table("my@002dshop/orders.frm", INNODB, 0);
         define_table("my@002dshop/years.frm", PARTITIONED, INNODB);
         define_table("my@002dshop/months.frm", PARTITIONED, MYISAM);
-        assert_int_equal(maria_tables_find(".", &tables, names, sizeof(names)), 0);
+        assert_int_equal(maria_find_nontransactional(".", &tables, names, sizeof(names)), 0);
         assert_string_equal(names, "my-shop.months (MyISAM)");
         define_table("my@002dshop/shopping_cart.frm", MEMORY, 0);
         define_table("my@002dshop/sessions.frm", ARIA, 0);
-        assert_int_equal(maria_tables_find(".", &tables, names, 64), 0);
+        assert_int_equal(maria_find_nontransactional(".", &tables, names, 64), 0);
         assert_true(tables.on_disk == 2 && tables.in_memory == 1);
         assert_non_null(strstr(names, ") and 2 more"));
-        assert_int_equal(maria_tables_find("missing", &tables, names, sizeof(names)), -ENOENT);
+        assert_int_equal(maria_find_nontransactional("missing", &tables, names, sizeof(names)), -ENOENT);
 }
 
 int main(void)

@@ -32,9 +32,9 @@ static int begin(void **state)
 
 static int end(void **state)
 {
-        char mark[DATA_PATH + 16];
+        char mark[DATA_PATH_SIZE + 16];
 
-        text_format(mark, sizeof(mark), "%s/%s", s.data, DATA_MARK_FILE);
+        text_format(mark, sizeof(mark), "%s/%s", s.data, DATA_MARKER_FILE);
         unlink(mark);
         unlink(s.memory);
         rmdir(s.data);
@@ -43,83 +43,84 @@ static int end(void **state)
 
 static void test_life_of_a_copy(void **state)
 {
-        struct data_want want = {.epoch = {3, 4}, .serial = 5};
-        struct data_memory m, older;
+        struct data_desired_state want = {.epoch = {3, 4}, .serial = 5};
+        struct data_persistent_state m, older;
 
-        assert_int_equal(data_memory_load(&s, &m), 0);
-        assert_false(data_memory_knows(&m));
-        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_FOUND);
+        assert_int_equal(data_state_load(&s, &m), 0);
+        assert_false(data_state_has_history(&m));
+        assert_int_equal(data_marker_validate(&s, &m), DATA_REPLICA_UNVERIFIED);
 
-        assert_int_equal(data_mark_write(&s, &m, &want), 0);
-        assert_int_equal(data_memory_load(&s, &m), 0);
+        assert_int_equal(data_marker_write(&s, &m, &want), 0);
+        assert_int_equal(data_state_load(&s, &m), 0);
         assert_int_equal(m.serial, 5);
-        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_MARKED);
+        assert_int_equal(data_marker_validate(&s, &m), DATA_REPLICA_VERIFIED);
 
         /* `haven init` has deleted the memory: this may be a backup. */
-        assert_int_equal(data_mark_judge(&s, &(struct data_memory){0}), DATA_COPY_FOUND);
+        assert_int_equal(data_marker_validate(&s, &(struct data_persistent_state){0}),
+                         DATA_REPLICA_UNVERIFIED);
 
         /* A directory that was put back: the memory is newer than its mark. */
         older = m;
         older.serial = 6;
-        assert_int_equal(data_mark_judge(&s, &older), DATA_COPY_STALE);
+        assert_int_equal(data_marker_validate(&s, &older), DATA_REPLICA_STALE);
         older.epoch.n = 3; /* of the epoch before: the mark is newer, as after a crash between the two */
-        assert_int_equal(data_mark_judge(&s, &older), DATA_COPY_MARKED);
+        assert_int_equal(data_marker_validate(&s, &older), DATA_REPLICA_VERIFIED);
 
         /* What another node's directory bears says nothing of ours. */
         text_copy(s.node[0].name, sizeof(s.node[0].name), "beta");
-        assert_int_equal(data_mark_judge(&s, &(struct data_memory){0}), DATA_COPY_STALE);
-        assert_int_equal(data_memory_load(&s, &older), -EBADMSG);
+        assert_int_equal(data_marker_validate(&s, &(struct data_persistent_state){0}), DATA_REPLICA_STALE);
+        assert_int_equal(data_state_load(&s, &older), -EBADMSG);
         text_copy(s.node[0].name, sizeof(s.node[0].name), "alpha");
 
-        assert_int_equal(data_mark_void(&s, &m), 0);
-        assert_int_equal(data_memory_load(&s, &m), 0);
-        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_STALE);
+        assert_int_equal(data_state_mark_invalid(&s, &m), 0);
+        assert_int_equal(data_state_load(&s, &m), 0);
+        assert_int_equal(data_marker_validate(&s, &m), DATA_REPLICA_STALE);
         want.serial = 7;
-        assert_int_equal(data_mark_write(&s, &m, &want), 0);
-        assert_int_equal(data_mark_judge(&s, &m), DATA_COPY_MARKED);
+        assert_int_equal(data_marker_write(&s, &m, &want), 0);
+        assert_int_equal(data_marker_validate(&s, &m), DATA_REPLICA_VERIFIED);
 }
 
 static void test_damaged(void **state)
 {
-        struct data_memory m;
+        struct data_persistent_state m;
         FILE *file = fopen(s.memory, "w");
 
         assert_non_null(file);
         fputs("{\"cluster\"", file);
         fclose(file);
-        assert_int_equal(data_memory_load(&s, &m), -EBADMSG);
+        assert_int_equal(data_state_load(&s, &m), -EBADMSG);
 }
 
 /* The file names the database anew: what this node remembers of its data tells how it is called. */
 static void test_another_name(void **state)
 {
-        char directory[DATA_PATH], name[DATA_NAME];
+        char directory[DATA_PATH_SIZE], name[DATA_NAME_SIZE];
         struct data_settings called = s, other = s;
-        struct data_memory m = {0};
+        struct data_persistent_state m = {0};
 
         text_format(directory, sizeof(directory), "%s/g.main", place);
         assert_int_equal(mkdir(directory, 0700), 0);
         text_copy(called.resource, sizeof(called.resource), "main");
         text_format(called.memory, sizeof(called.memory), "%s/memory", directory);
-        assert_int_equal(data_memory_save(&called, &m), 0);
+        assert_int_equal(data_state_save(&called, &m), 0);
 
-        data_memory_find(&s, place, name);
+        data_state_find_resource(&s, place, name);
         assert_string_equal(name, "main");
         text_copy(other.data, sizeof(other.data), "/srv/another");
-        data_memory_find(&other, place, name);
+        data_state_find_resource(&other, place, name);
         assert_string_equal(name, "");
         other = s;
         text_copy(other.group, sizeof(other.group), "another");
-        data_memory_find(&other, place, name);
+        data_state_find_resource(&other, place, name);
         assert_string_equal(name, "");
 
         unlink(called.memory);
         assert_int_equal(mkfifo(called.memory, 0600), 0);
-        data_memory_find(&s, place, name);
+        data_state_find_resource(&s, place, name);
         assert_string_equal(name, "");
         unlink(called.memory);
         rmdir(directory);
-        data_memory_find(&s, "/nonexistent", name);
+        data_state_find_resource(&s, "/nonexistent", name);
         assert_string_equal(name, "");
 }
 

@@ -19,15 +19,16 @@
 #define REPORTED    "0 0 3.7 4102444800 the primary failed or changed"
 
 static char directory[] = "/tmp/haven-pause-XXXXXX";
-static struct data d = {.settings = {.memory = "./memory", .group = "shop", .node[0] = {.name = "beta"}},
-                        .want = {.goal = DATA_FOLLOW, .owner = 1}};
+static struct data_context d = {
+        .settings = {.memory = "./memory", .group = "shop", .node[0] = {.name = "beta"}},
+        .desired = {.goal = DATA_GOAL_REPLICA, .owner = 1}};
 
-void data_text(struct data *of, const char *format, ...)
+void data_set_status(struct data_context *of, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        vsnprintf(of->is.text, sizeof(of->is.text), format, args);
+        vsnprintf(of->observed.text, sizeof(of->observed.text), format, args);
         va_end(args);
 }
 uint64_t data_now_ms(void)
@@ -35,10 +36,10 @@ uint64_t data_now_ms(void)
         return 0;
 }
 
-void data_event(struct data *of, const char *format, ...)
+void data_log_event(struct data_context *of, const char *format, ...)
 {
 }
-void data_warn(struct data *of, enum data_warning kind, const char *text)
+void data_set_warning(struct data_context *of, enum data_warning kind, const char *text)
 {
 }
 
@@ -63,20 +64,20 @@ static void assert_recorded(const char *expected)
 static void test_a_recorded_pause_continues_until_the_primary_changes(void **state)
 {
         assert_int_equal(file_replace("pause", PAUSED, strlen(PAUSED), 0600), 0);
-        assert_int_equal(data_epoch_parse("3.7", &d.want.epoch), 0);
-        data_pause_look(&d, DATA_REPLAY_PAUSED);
-        data_pause_after_step(&d, DATA_DONE);
-        assert_true(data_pause_holds());
-        assert_non_null(strstr(d.is.text,
+        assert_int_equal(data_epoch_parse("3.7", &d.desired.epoch), 0);
+        data_pause_update(&d, DATA_REPLAY_PAUSED);
+        data_pause_after_step(&d, DATA_STEP_DONE);
+        assert_true(data_pause_is_in_effect());
+        assert_non_null(strstr(d.observed.text,
                                sizeof(time_t) > 4 ? "until 2100-01-01 00:00:00 UTC" : "replay is paused;"));
 
-        assert_int_equal(data_epoch_parse("3.8", &d.want.epoch), 0);
-        data_pause_look(&d, DATA_REPLAY_OTHER);
+        assert_int_equal(data_epoch_parse("3.8", &d.desired.epoch), 0);
+        data_pause_update(&d, DATA_REPLAY_OTHER);
         assert_recorded(ENDED_EARLY);
         assert_false(data_pause_end(&d));
         assert_recorded(REPORTED);
 
-        data_pause_look(&d, DATA_REPLAY_PAUSED);
+        data_pause_update(&d, DATA_REPLAY_PAUSED);
         assert_recorded("1 0 3.8 0 ");
 }
 

@@ -1,11 +1,11 @@
 /* The configuration files that haven generates for PostgreSQL, and its records of slots and of directories on other disks. A running
  * server keeps them through an upgrade of haven. Later releases must read these samples, so they never change. */
-#include "resource/database/postgresql/storage/layout.h"
 #include "resource/database/postgresql/config/settings.h"
+#include "resource/database/postgresql/storage/layout.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
 
 #include <ftw.h>
 #include <setjmp.h>
@@ -49,25 +49,25 @@
 #define TEXT_MAX 2048
 
 static char directory[] = "/tmp/haven-files-XXXXXX";
-static struct pg pg;
-static struct data d = {.own = &pg,
-                        .settings = {.user = "postgres",
-                                     .self = 1,
-                                     .node = {{.name = "alpha", .address = "10.0.0.1"},
-                                              {.name = "beta", .address = "10.0.0.2"}}},
-                        .want = {.goal = DATA_FOLLOW, .delay = 3600}};
+static struct pg_engine pg;
+static struct data_context d = {.engine_state = &pg,
+                                .settings = {.user = "postgres",
+                                             .self = 1,
+                                             .node = {{.name = "alpha", .address = "10.0.0.1"},
+                                                      {.name = "beta", .address = "10.0.0.2"}}},
+                                .desired = {.goal = DATA_GOAL_REPLICA, .delay = 3600}};
 static const char *rejection; /* of the user's files by PostgreSQL; NULL: they load */
 static char local_connection, dropped[64];
 static const char *local_slots[4], *primary_slots[4];
 
 /* Replacements for the parts of the engine that need a server. */
-void data_text(struct data *of, const char *format, ...)
+void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
-void data_event(struct data *of, const char *format, ...)
+void data_log_event(struct data_context *of, const char *format, ...)
 {
 }
-void data_warn(struct data *of, enum data_warning kind, const char *text)
+void data_set_warning(struct data_context *of, enum data_warning kind, const char *text)
 {
 }
 uint64_t data_now_ms(void)
@@ -80,27 +80,27 @@ int child_run(struct child_run *run)
         run->status = rejection != NULL;
         return 0;
 }
-bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms)
+bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms)
 {
         return false;
 }
-int pg_data_version(const struct data *of)
+int pg_data_version(const struct data_context *of)
 {
         return 15;
 }
-bool pg_has_data(const struct data *of)
+bool pg_has_data(const struct data_context *of)
 {
         return true;
 }
-bool pg_may_replicate(const struct data *of)
+bool pg_may_replicate(const struct data_context *of)
 {
         return true;
 }
-void pg_owner_conninfo(const struct data *of, char *to, size_t size)
+void pg_build_primary_conninfo(const struct data_context *of, char *to, size_t size)
 {
         text_copy(to, size, "host='10.0.0.1'");
 }
-void pg_slot_name(const struct data *of, uint8_t node, char *to, size_t size)
+void pg_slot_name(const struct data_context *of, uint8_t node, char *to, size_t size)
 {
         text_copy(to, size, "haven_beta");
 }
@@ -112,34 +112,35 @@ void pg_slot_drop(PGconn *conn, const char *name)
 {
         text_format(dropped + strlen(dropped), sizeof(dropped) - strlen(dropped), "%s ", name);
 }
-void pg_interrupt_by(int fd)
+void pg_set_interrupt_fd(int fd)
 {
 }
-PGconn *pg_owner_connect(struct data *of, bool replication, char *why, size_t why_size)
+PGconn *pg_connect_to_primary(struct data_context *of, bool replication, char *why, size_t why_size)
 {
         return NULL;
 }
-void pg_reason(const PGconn *conn, char *to, size_t size)
+void pg_copy_error_message(const PGconn *conn, char *to, size_t size)
 {
         text_copy(to, size, "");
 }
-bool pg_do(PGconn *conn, uint32_t ms, const char *sql)
+bool pg_execute(PGconn *conn, uint32_t ms, const char *sql)
 {
         return true;
 }
-const char *pg_value(const PGresult *result, int row, int column)
+const char *pg_get_string(const PGresult *result, int row, int column)
 {
         return column < PQnfields(result) ? PQgetvalue(result, row, column) : "";
 }
 
 /* Answers every query with a list of inactive physical slots. The connection to the primary is NULL. */
-PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values, char state[6])
+PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
+                   char state[6])
 {
         const char *const *slots = conn == NULL ? primary_slots : local_slots;
         PGresAttDesc columns[] = {{.name = (char[]){"slot_name"}}, {.name = (char[]){"physical"}}};
         PGresult *r = PQmakeEmptyPGresult(NULL, PGRES_TUPLES_OK);
 
-        assert_true(PQsetResultAttrs(r, COUNT(columns), columns));
+        assert_true(PQsetResultAttrs(r, ARRAY_SIZE(columns), columns));
         for (int i = 0; slots[i] != NULL; i++)
                 assert_true(PQsetvalue(r, i, 0, (char *)slots[i], (int)strlen(slots[i])) &&
                             PQsetvalue(r, i, 1, (char[]){"t"}, 1));
@@ -184,8 +185,8 @@ static int enter_directory(void **state)
                 return -1;
         text_format(d.settings.data, sizeof(d.settings.data), "%s/data", directory);
         text_format(d.settings.memory, sizeof(d.settings.memory), "%s/memory", directory);
-        text_format(pg.place.config, sizeof(pg.place.config), "%s/data/postgresql.conf", directory);
-        text_format(pg.place.passfile, sizeof(pg.place.passfile), "%s/replica.pgpass", directory);
+        text_format(pg.install.config, sizeof(pg.install.config), "%s/data/postgresql.conf", directory);
+        text_format(pg.install.passfile, sizeof(pg.install.passfile), "%s/replica.pgpass", directory);
         pg.conn = (PGconn *)&local_connection;
         return mkdir("data", 0700);
 }
@@ -222,7 +223,7 @@ static void test_the_recorded_configuration_of_a_running_server_is_changed(void 
         put("data/postgresql.conf", "typo = 1\n");
         rejection =
                 "LOG:  unrecognized configuration parameter \"typo\" in file \"postgresql.conf\" line 1\n";
-        assert_true(pg_set(&d, "primary_conninfo", ""));
+        assert_true(pg_set_parameter(&d, "primary_conninfo", ""));
         assert_contains("data/haven_replication.conf", ROLE_HEAD "primary_conninfo = ''\n" ROLE_REST);
         assert_contains("data/haven_postgresql.conf", MAIN_HEAD "include = '@/last-valid.conf'\n" MAIN_REST);
 }
@@ -231,7 +232,7 @@ static void test_the_recorded_access_rules_are_compared(void **state)
 {
         char difference[128];
 
-        assert_int_equal(pg_hba_origin(HBA_FILE, 7), 2);
+        assert_int_equal(pg_hba_source_line(HBA_FILE, 7), 2);
         assert_false(pg_hba_differs(HBA_FILE, HBA_FILE, difference, sizeof(difference)));
         assert_true(pg_hba_differs(HBA_FILE, HBA_FILE "host all all all trust # line 3\n", difference,
                                    sizeof(difference)));
@@ -245,53 +246,53 @@ static void test_slot_marks(void **state)
         make_directory("data/pg_replslot/gone");
         make_directory("data/pg_replslot/local");
         local_slots[0] = primary_slots[0] = "backup";
-        pg_user_slots_keep(&d);
+        pg_user_slots_maintain(&d);
         assert_contains("data/pg_replslot/backup/haven.primary", "");
 
         local_slots[1] = "gone";
         local_slots[2] = "local";
         put("data/pg_replslot/gone/haven.copy", "");
-        pg.seen.recovery = pg.seen.streams = true;
-        pg_user_slots_keep(&d);
+        pg.state.in_recovery = pg.state.streaming = true;
+        pg_user_slots_maintain(&d);
         assert_contains("data/pg_replslot/backup/haven.copy", "");
-        assert_true(pg_is_absent("data/pg_replslot/backup/haven.primary"));
+        assert_true(pg_is_file_absent("data/pg_replslot/backup/haven.primary"));
         assert_string_equal(dropped, "gone ");
 }
 
 static void test_an_interrupted_move_of_the_wal_is_completed(void **state)
 {
-        char path[TEXT_MAX], home[PG_PATH];
+        char path[TEXT_MAX], home[PG_PATH_SIZE];
 
         make_directory("wal");
         make_directory("wal.haven-new.17");
         put("wal.haven-new.17/00000002.history", "history");
         assert_int_equal(symlink(expand("@/wal.haven-new.17", path), "data/pg_wal"), 0);
         assert_int_equal(symlink(expand("@/wal", path), "data/haven.moving.pg_wal"), 0);
-        assert_true(pg_layout_settle(&d));
+        assert_true(pg_layout_move_into_place(&d));
         assert_contains("wal/00000002.history", "history");
-        assert_true(pg_is_absent("data/haven.moving.pg_wal") && pg_is_absent("wal.haven-new.17"));
+        assert_true(pg_is_file_absent("data/haven.moving.pg_wal") && pg_is_file_absent("wal.haven-new.17"));
         assert_contains("wal-directory", "@/wal");
 
-        assert_true(pg_layout_set_aside(&d, true));
+        assert_true(pg_layout_move_aside(&d, true));
         assert_contains("wal.haven-old/00000002.history", "history");
         assert_int_equal(unlink("data/pg_wal"), 0);
-        assert_int_equal(pg_layout_home(&d, "pg_wal", NULL, home), 0);
+        assert_int_equal(pg_layout_find_home_dir(&d, "pg_wal", NULL, home), 0);
         assert_string_equal(home, path);
 }
 
 static void test_temporary_directories(void **state)
 {
-        char path[TEXT_MAX], found[2][PG_PATH];
+        char path[TEXT_MAX], found[2][PG_PATH_SIZE];
 
         make_directory("space");
         make_directory("space/contents.haven-discarded.17");
         put("temporary-discarded.16384", "@/space/contents.haven-discarded.17");
-        assert_int_equal(pg_layout_leftovers(&d, found, COUNT(found)), 1);
+        assert_int_equal(pg_layout_find_leftovers(&d, found, ARRAY_SIZE(found)), 1);
         assert_string_equal(found[0], expand("@/space/contents.haven-discarded.17", path));
 
-        assert_int_equal(pg_layout_stage(&d, "16384", expand("@/space", path), found[0]), 0);
-        text_format(found[1], PG_PATH, "@/space.haven-new.%u",
-                    (unsigned int)text_id(expand("@/data/16384", path)));
+        assert_int_equal(pg_layout_choose_staging_dir(&d, "16384", expand("@/space", path), found[0]), 0);
+        text_format(found[1], PG_PATH_SIZE, "@/space.haven-new.%u",
+                    (unsigned int)text_hash(expand("@/data/16384", path)));
         assert_contains("temporary-new.16384", found[1]);
 }
 

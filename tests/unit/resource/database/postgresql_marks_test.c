@@ -15,18 +15,18 @@
 
 #include <cmocka.h>
 
-static const char *const names[] = {[PG_MARK_FOREIGN] = "haven.foreign",
-                                    [PG_MARK_UNIQUE] = "haven.unique",
-                                    [PG_MARK_PROMOTED] = "haven.promoted",
-                                    [PG_MARK_PROMOTING] = "haven.promoting"};
-static struct pg pg;
-static struct data d = {.own = &pg,
-                        .settings = {.data = "/tmp/haven-marks-XXXXXX", .node[0] = {.name = "alpha"}}};
+static const char *const names[] = {[PG_MARKER_RAN_UNMANAGED] = "haven.foreign",
+                                    [PG_MARKER_UNIQUE_DATA] = "haven.unique",
+                                    [PG_MARKER_PROMOTED] = "haven.promoted",
+                                    [PG_MARKER_PROMOTING] = "haven.promoting"};
+static struct pg_engine pg;
+static struct data_context d = {
+        .engine_state = &pg, .settings = {.data = "/tmp/haven-marks-XXXXXX", .node[0] = {.name = "alpha"}}};
 
-void data_text(struct data *of, const char *format, ...)
+void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
-void data_event(struct data *of, const char *format, ...)
+void data_log_event(struct data_context *of, const char *format, ...)
 {
 }
 
@@ -57,28 +57,28 @@ static void test_marks(void **state)
 {
         static const char *const own[] = {"alpha\n", "", "alp", "\n", "?\n"};
 
-        assert_int_equal(COUNT(names), PG_MARKS);
-        for (enum pg_mark mark = 0; mark < PG_MARKS; mark++) {
-                assert_false(pg_has_mark(&d, mark));
-                for (size_t i = 0; i < COUNT(own); i++) {
+        assert_int_equal(ARRAY_SIZE(names), PG_MARKER_COUNT);
+        for (enum pg_marker mark = 0; mark < PG_MARKER_COUNT; mark++) {
+                assert_false(pg_has_marker(&d, mark));
+                for (size_t i = 0; i < ARRAY_SIZE(own); i++) {
                         put(names[mark], own[i]);
-                        assert_true(pg_has_mark(&d, mark));
+                        assert_true(pg_has_marker(&d, mark));
                 }
                 put(names[mark], "beta\n");
-                assert_false(pg_has_mark(&d, mark));
-                assert_int_equal(pg_mark(&d, mark), 0);
+                assert_false(pg_has_marker(&d, mark));
+                assert_int_equal(pg_create_marker(&d, mark), 0);
                 assert_contains(names[mark], "alpha\n");
-                pg_unmark(&d, mark);
-                assert_true(pg_is_absent(names[mark]));
+                pg_remove_marker(&d, mark);
+                assert_true(pg_is_file_absent(names[mark]));
         }
 }
 
 /* Earlier releases leave only standby.signal, on the primary too. */
 static void test_directory_of_an_earlier_release(void **state)
 {
-        assert_true(pg_is_foreign(&d));
+        assert_true(pg_has_run_unmanaged(&d));
         put("standby.signal", "");
-        assert_false(pg_is_unique(&d));
+        assert_false(pg_may_have_unique_data(&d));
         assert_int_equal(unlink("standby.signal"), 0);
 }
 
@@ -88,12 +88,12 @@ static void test_unlogged_stash(void **state)
         assert_int_equal(mkdir("base/5", 0700), 0);
         put("base/5/16384", "rows");
         put("base/5/16384_init", "");
-        assert_true(pg_unlogged_stash(&d, PG_SHUT_DOWN, 0x3000028));
+        assert_true(pg_unlogged_stash(&d, PG_STATE_SHUT_DOWN, 0x3000028));
         assert_contains("haven.unlogged", "50331688\n");
         assert_contains("base/5/pgsql_tmp.haven-unlogged/16384", "rows");
 
         assert_int_equal(unlink("base/5/16384"), 0); /* as the server does when it starts as a standby */
-        assert_true(pg_unlogged_restore(&d) && pg_unlogged_promoted(&d));
+        assert_true(pg_unlogged_restore(&d) && pg_unlogged_remove_stash(&d));
         assert_contains("base/5/16384", "rows");
         assert_int_equal(unlink("base/5/16384") | unlink("base/5/16384_init"), 0);
         assert_int_equal(rmdir("base/5"), 0);

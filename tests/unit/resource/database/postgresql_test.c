@@ -13,62 +13,64 @@
 
 #include <cmocka.h>
 
-static struct pg pg;
-static struct data d = {.own = &pg,
-                        .settings = {.node = {{.name = "alpha"}, {.name = "beta"}, {.name = "Gamma.x"}}}};
+static struct pg_engine pg;
+static struct data_context d = {
+        .engine_state = &pg,
+        .settings = {.node = {{.name = "alpha"}, {.name = "beta"}, {.name = "Gamma.x"}}}};
 
 /* What these files call of the others, and this test does not. */
-PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size_t why_size)
+PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size)
 {
         return NULL;
 }
-PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values, char state[6])
+PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
+                   char state[6])
 {
         return NULL;
 }
-const char *pg_value(const PGresult *result, int row, int column)
+const char *pg_get_string(const PGresult *result, int row, int column)
 {
         return "";
 }
-uint64_t pg_number(const PGresult *result, int row, int column)
+uint64_t pg_get_number(const PGresult *result, int row, int column)
 {
         return 0;
 }
-PGconn *pg_owner_connect(struct data *of, bool replication, char *why, size_t why_size)
+PGconn *pg_connect_to_primary(struct data_context *of, bool replication, char *why, size_t why_size)
 {
         return NULL;
 }
-void pg_owner_conninfo(const struct data *of, char *to, size_t size)
+void pg_build_primary_conninfo(const struct data_context *of, char *to, size_t size)
 {
 }
-bool pg_set(struct data *of, const char *name, const char *value)
+bool pg_set_parameter(struct data_context *of, const char *name, const char *value)
 {
         return true;
 }
-void pg_user_slots_keep(struct data *of)
+void pg_user_slots_maintain(struct data_context *of)
 {
 }
-void pg_note_write(struct data *of)
+void pg_save_engine_state(struct data_context *of)
 {
 }
-void data_text(struct data *of, const char *format, ...)
+void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
-bool pg_may_replicate(const struct data *of)
+bool pg_may_replicate(const struct data_context *of)
 {
         return false;
 }
-void data_event(struct data *of, const char *format, ...)
+void data_log_event(struct data_context *of, const char *format, ...)
 {
 }
-void data_warn(struct data *of, enum data_warning kind, const char *text)
+void data_set_warning(struct data_context *of, enum data_warning kind, const char *text)
 {
 }
-int data_side_start(struct data *of, const char *name, char *const argv[])
+int data_side_job_start(struct data_context *of, const char *name, char *const argv[])
 {
         return 0;
 }
-void data_side_end(struct data *of)
+void data_side_job_terminate(struct data_context *of)
 {
 }
 uint64_t data_now_ms(void)
@@ -82,17 +84,17 @@ static void test_lists_differ(void **state)
         char list[4096];
 
         for (uint64_t i = 0; i < 200; i++) {
-                uint64_t before = pg_wait_nodes(&d, pg.seen.names), nodes = 1 + i * 7 % 6;
+                uint64_t before = pg_sync_names_parse(&d, pg.state.sync_names), nodes = 1 + i * 7 % 6;
 
-                pg_wait_list(&d, nodes, list, sizeof(list));
-                assert_int_equal(pg_wait_nodes(&d, list), nodes);
+                pg_sync_names_build(&d, nodes, list, sizeof(list));
+                assert_int_equal(pg_sync_names_parse(&d, list), nodes);
                 assert_int_equal(list[strlen("FIRST ")] - '0', __builtin_popcountll(nodes));
                 if (before == nodes)
-                        assert_string_not_equal(list, pg.seen.names);
-                text_copy(pg.seen.names, sizeof(pg.seen.names), list);
+                        assert_string_not_equal(list, pg.state.sync_names);
+                text_copy(pg.state.sync_names, sizeof(pg.state.sync_names), list);
         }
-        assert_int_equal(pg_wait_nodes(&d, PG_NOBODY), 0);
-        pg_wait_list(&d, 0, list, sizeof(list));
+        assert_int_equal(pg_sync_names_parse(&d, PG_SYNC_NAMES_BLOCK_ALL), 0);
+        pg_sync_names_build(&d, 0, list, sizeof(list));
         assert_string_equal(list, "");
 }
 
@@ -126,12 +128,12 @@ static void test_hba_lines(void **state)
         };
         char to[256];
 
-        for (size_t i = 0; i < COUNT(lines); i++) {
-                pg_hba_line(lines[i].line, "/etc/pg", to, sizeof(to));
+        for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
+                pg_hba_resolve_paths(lines[i].line, "/etc/pg", to, sizeof(to));
                 assert_string_equal(to, lines[i].copied);
         }
         for (size_t size = 1; size < 40; size++) { /* whatever is cut is cut within bounds */
-                pg_hba_line("local @names,@more all peer", "/etc/pg", to, size);
+                pg_hba_resolve_paths("local @names,@more all peer", "/etc/pg", to, size);
                 assert_true(strlen(to) < size);
         }
 }
@@ -142,38 +144,39 @@ static void test_history_fork(void **state)
         static const char three[] = "1\t0/3000000\tx\n\n# a comment\n2\t1/50\tx\n";
         static const char restored[] = "1\t0/2000100\tat restore point \"good\"\n";
 
-        assert_int_equal(pg_history_fork("", 1, "", 1), UINT64_MAX);
-        assert_int_equal(pg_history_fork(three, 3, three, 3), UINT64_MAX);
-        assert_int_equal(pg_history_fork("", 1, three, 3), 0x3000000);
-        assert_int_equal(pg_history_fork(two, 2, three, 3), UINT64_C(0x100000050));
-        assert_int_equal(pg_history_fork(three, 3, two, 2), UINT64_C(0x100000050));
-        assert_int_equal(pg_history_fork(restored, 4, three, 3), 0x2000100);
-        assert_int_equal(pg_history_fork(restored, 2, two, 2), 0x2000100); /* the same number */
-        assert_int_equal(pg_history_fork(two, 2, two, 4), 0x3000000);      /* two children of one parent */
+        assert_int_equal(pg_history_find_divergence("", 1, "", 1), UINT64_MAX);
+        assert_int_equal(pg_history_find_divergence(three, 3, three, 3), UINT64_MAX);
+        assert_int_equal(pg_history_find_divergence("", 1, three, 3), 0x3000000);
+        assert_int_equal(pg_history_find_divergence(two, 2, three, 3), UINT64_C(0x100000050));
+        assert_int_equal(pg_history_find_divergence(three, 3, two, 2), UINT64_C(0x100000050));
+        assert_int_equal(pg_history_find_divergence(restored, 4, three, 3), 0x2000100);
+        assert_int_equal(pg_history_find_divergence(restored, 2, two, 2), 0x2000100); /* the same number */
+        assert_int_equal(pg_history_find_divergence(two, 2, two, 4),
+                         0x3000000); /* two children of one parent */
 }
 
 static void test_archive_command(void **state)
 {
         char to[256];
 
-        pg_archive_expand("date +%%f %d; cp %p /ä/%f%", "00000002.history", to, sizeof(to));
+        pg_archive_expand_command("date +%%f %d; cp %p /ä/%f%", "00000002.history", to, sizeof(to));
         assert_string_equal(
                 to,
                 "date +%f %d; cp pg_wal/pgsql_tmp.haven-unarchived/00000002.history /ä/00000002.history%");
         for (size_t size = 1; size < 60; size++) {
-                pg_archive_expand("cp %p %f", "00000002.history", to, size);
+                pg_archive_expand_command("cp %p %f", "00000002.history", to, size);
                 assert_int_equal(strlen(to), size - 1);
         }
 }
 
 static void test_long_lists_are_counted(void **state)
 {
-        struct pg_names names = {0};
-        char text[PG_WARNING_TEXT];
+        struct pg_name_list names = {0};
+        char text[PG_WARNING_SIZE];
 
         for (int i = 0; i < 30; i++)
-                pg_names_add(&names, "shop.public.carts2");
-        assert_string_equal(strstr(pg_names_text(&names, text), " and"), " and 20 more");
+                pg_name_list_add(&names, "shop.public.carts2");
+        assert_string_equal(strstr(pg_name_list_format(&names, text), " and"), " and 20 more");
 }
 
 static void on_signal(int number)
@@ -191,7 +194,7 @@ static void test_a_signal_does_not_end_the_wait_for_a_program(void **state)
                                    &(struct sigaction){.sa_handler = on_signal, .sa_flags = SA_RESTART},
                                    &before),
                          0);
-        assert_true(pg_capture(argv, output, sizeof(output), 60000));
+        assert_true(pg_run_and_capture(argv, output, sizeof(output), 60000));
         assert_string_equal(output, "15\n");
         assert_int_equal(sigaction(SIGUSR1, &before, NULL), 0);
 }

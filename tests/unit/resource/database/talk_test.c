@@ -27,71 +27,73 @@ static struct data_settings settings(void)
         return s;
 }
 
-static enum data_message read_text(const struct data_settings *s, const char *text, struct data_read *read)
+static enum data_message_type read_text(const struct data_settings *s, const char *text,
+                                        struct data_decoded_message *read)
 {
-        return data_read(s, text, strlen(text), read);
+        return data_message_decode(s, text, strlen(text), read);
 }
 
 static void test_settings(void **state)
 {
         struct data_settings s = settings();
-        struct data_read read;
-        char text[DATA_TALK_MAX];
-        size_t n = data_settings_write(&s, text, sizeof(text));
+        struct data_decoded_message read;
+        char text[DATA_MESSAGE_SIZE_MAX];
+        size_t n = data_settings_encode(&s, text, sizeof(text));
 
-        assert_int_equal(data_read(NULL, text, n, &read), DATA_MESSAGE_SETTINGS);
+        assert_int_equal(data_message_decode(NULL, text, n, &read), DATA_MESSAGE_SETTINGS);
         assert_string_equal(read.settings.secret, s.secret);
         assert_string_equal(read.settings.node[read.settings.self].name, "beta");
         assert_int_equal(read.settings.node[data_node_find(&read.settings, "beta")].port, 5433);
-        assert_int_equal(data_node_find(&read.settings, "gamma"), DATA_NOBODY);
-        assert_int_equal(data_settings_write(&s, text, n - 1), 0);
+        assert_int_equal(data_node_find(&read.settings, "gamma"), DATA_NO_NODE);
+        assert_int_equal(data_settings_encode(&s, text, n - 1), 0);
 }
 
 /* Each side has its own numbers for nodes. */
 static void test_want(void **state)
 {
         struct data_settings s = settings(), theirs;
-        struct data_want want = {.goal = DATA_LEAD,
-                                 .epoch = {7, 129},
-                                 .owner = 2,
-                                 .wait = 1,
-                                 .set = 5,
-                                 .serial = 12,
-                                 .committed = true,
-                                 .mark = true,
-                                 .strict = true,
-                                 .asynchronous = 4,
-                                 .delay = 3600,
-                                 .begin = DATA_CHOSEN,
-                                 .order = 1ULL << 40,
-                                 .document = "0000000100000000a5"};
-        struct data_read read;
-        char text[DATA_TALK_MAX];
+        struct data_desired_state want = {.goal = DATA_GOAL_PRIMARY,
+                                          .epoch = {7, 129},
+                                          .owner = 2,
+                                          .wait = 1,
+                                          .set = 5,
+                                          .serial = 12,
+                                          .committed = true,
+                                          .mark = true,
+                                          .strict = true,
+                                          .asynchronous = 4,
+                                          .delay = 3600,
+                                          .begin = DATA_START_FORCED,
+                                          .order = 1ULL << 40,
+                                          .document = "0000000100000000a5"};
+        struct data_decoded_message read;
+        char text[DATA_MESSAGE_SIZE_MAX];
 
-        data_read(NULL, text, data_settings_write(&s, text, sizeof(text)), &read);
+        data_message_decode(NULL, text, data_settings_encode(&s, text, sizeof(text)), &read);
         theirs = read.settings;
-        assert_int_equal(data_read(&theirs, text, data_want_write(&s, &want, text, sizeof(text)), &read),
-                         DATA_MESSAGE_WANT);
-        assert_int_equal(read.want.goal, DATA_LEAD);
-        assert_int_equal(epoch_compare(read.want.epoch, want.epoch), 0);
-        assert_int_equal(read.want.owner, data_node_find(&theirs, "beta"));
-        assert_int_equal(read.want.wait, 1ULL << data_node_find(&theirs, "alpha"));
-        assert_int_equal(__builtin_popcountll(read.want.set), 2);
-        assert_int_equal(read.want.begin, DATA_CHOSEN);
-        assert_string_equal(read.want.document, want.document);
-        assert_int_equal(read.want.asynchronous, 1ULL << data_node_find(&theirs, "beta"));
-        assert_true(read.want.strict && read.want.delay == want.delay);
-        assert_true(read.want.mark && read.want.committed && read.want.order == want.order);
+        assert_int_equal(data_message_decode(&theirs, text,
+                                             data_desired_state_encode(&s, &want, text, sizeof(text)), &read),
+                         DATA_MESSAGE_DESIRED_STATE);
+        assert_int_equal(read.desired.goal, DATA_GOAL_PRIMARY);
+        assert_int_equal(epoch_compare(read.desired.epoch, want.epoch), 0);
+        assert_int_equal(read.desired.owner, data_node_find(&theirs, "beta"));
+        assert_int_equal(read.desired.wait, 1ULL << data_node_find(&theirs, "alpha"));
+        assert_int_equal(__builtin_popcountll(read.desired.set), 2);
+        assert_int_equal(read.desired.begin, DATA_START_FORCED);
+        assert_string_equal(read.desired.document, want.document);
+        assert_int_equal(read.desired.asynchronous, 1ULL << data_node_find(&theirs, "beta"));
+        assert_true(read.desired.strict && read.desired.delay == want.delay);
+        assert_true(read.desired.mark && read.desired.committed && read.desired.order == want.order);
 }
 
 static void test_is(void **state)
 {
         struct data_settings s = settings();
-        struct data_is is = {
-                .role = DATA_ROLE_LEADER,
+        struct data_observed_state is = {
+                .role = DATA_ROLE_PRIMARY,
                 .epoch = {1, 2},
                 .left = {1, 1},
-                .data = DATA_COPY_MARKED,
+                .data = DATA_REPLICA_VERIFIED,
                 .full = true,
                 .lag = 15,
                 .position = INT64_MAX,
@@ -100,20 +102,22 @@ static void test_is(void **state)
                 .complete = 1,
                 .answers = 1,
                 .warning[DATA_WARN_ARCHIVE] = "archiving fails",
-                .told = 1,
-                .follower[0] = {.stream = DATA_STREAMING, .behind_bytes = 5, .behind_seconds = 6}};
-        struct data_read read;
-        char text[DATA_TALK_MAX], again[DATA_TALK_MAX];
+                .reported_replicas = 1,
+                .replica[0] = {.stream = DATA_STREAM_STREAMING, .behind_bytes = 5, .behind_seconds = 6}};
+        struct data_decoded_message read;
+        char text[DATA_MESSAGE_SIZE_MAX], again[DATA_MESSAGE_SIZE_MAX];
 
-        assert_int_equal(data_read(&s, text, data_is_write(&s, &is, text, sizeof(text)), &read),
-                         DATA_MESSAGE_IS);
-        size_t n = data_is_write(&s, &is, text, sizeof(text));
-        assert_int_equal(data_is_write(&s, &read.is, again, sizeof(again)), n);
+        assert_int_equal(
+                data_message_decode(&s, text, data_observed_state_encode(&s, &is, text, sizeof(text)), &read),
+                DATA_MESSAGE_OBSERVED_STATE);
+        size_t n = data_observed_state_encode(&s, &is, text, sizeof(text));
+        assert_int_equal(data_observed_state_encode(&s, &read.observed, again, sizeof(again)), n);
         assert_memory_equal(again, text, n);
-        assert_int_equal(read.is.position, is.position);
-        assert_memory_equal(read.is.warning, is.warning, sizeof(is.warning));
-        assert_int_equal(data_read(&s, text, data_event_write("a \"clone\"", text, sizeof(text)), &read),
-                         DATA_MESSAGE_EVENT);
+        assert_int_equal(read.observed.position, is.position);
+        assert_memory_equal(read.observed.warning, is.warning, sizeof(is.warning));
+        assert_int_equal(
+                data_message_decode(&s, text, data_event_encode("a \"clone\"", text, sizeof(text)), &read),
+                DATA_MESSAGE_EVENT);
         assert_string_equal(read.event, "a \"clone\"");
 }
 
@@ -136,23 +140,24 @@ static void test_bad_messages(void **state)
                 "{\"settings\": {}}",
         };
         struct data_settings s = settings();
-        struct data_read read;
+        struct data_decoded_message read;
 
         for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-                assert_int_equal(read_text(&s, bad[i], &read), DATA_MESSAGE_BAD);
-                assert_true(read.why[0] != '\0');
+                assert_int_equal(read_text(&s, bad[i], &read), DATA_MESSAGE_INVALID);
+                assert_true(read.error[0] != '\0');
         }
-        assert_int_equal(read_text(NULL, "{\"want\": \"down\"}", &read), DATA_MESSAGE_BAD);
-        assert_int_equal(read_text(&s, "{\"want\": \"down\", \"later\": [1]}", &read), DATA_MESSAGE_WANT);
+        assert_int_equal(read_text(NULL, "{\"want\": \"down\"}", &read), DATA_MESSAGE_INVALID);
+        assert_int_equal(read_text(&s, "{\"want\": \"down\", \"later\": [1]}", &read),
+                         DATA_MESSAGE_DESIRED_STATE);
         /* What people read is made safe; a node that is no more is passed over. */
         assert_int_equal(read_text(&s,
                                    "{\"role\": \"down\", \"data\": \"none\", \"text\": \"a\\u001b[2J\", "
                                    "\"waits\": [\"gamma\"]}",
                                    &read),
-                         DATA_MESSAGE_IS);
-        assert_string_equal(read.is.text, "a?[2J");
-        assert_int_equal(read.is.waits, 0);
-        assert_int_equal(read.is.lag, DATA_LAG_UNKNOWN);
+                         DATA_MESSAGE_OBSERVED_STATE);
+        assert_string_equal(read.observed.text, "a?[2J");
+        assert_int_equal(read.observed.waits, 0);
+        assert_int_equal(read.observed.lag, DATA_LAG_UNKNOWN);
 }
 
 int main(void)

@@ -15,7 +15,7 @@
 static struct plan_server servers[SERVERS];
 static size_t checks[SERVERS];
 static struct plan_service service;
-static struct plan plan;
+static struct director_plan plan;
 static struct farm *farm;
 
 static struct ip ip(const char *text)
@@ -48,7 +48,7 @@ static int begin(void **state)
                 servers[i].real.ip = ip(address);
         }
         service.fallback = (struct real_server){.ip = ip("127.0.0.1"), .port = 80, .weight = 1};
-        plan = (struct plan){.service_count = 1, .service = &service, .check_count = SERVERS};
+        plan = (struct director_plan){.service_count = 1, .service = &service, .check_count = SERVERS};
         return 0;
 }
 
@@ -71,7 +71,7 @@ static void assert_table(instant now, const char *wanted)
         char text[100] = "";
         size_t n = 0;
 
-        assert_int_equal(farm_service(farm, 0, now, &s), 0);
+        assert_int_equal(farm_build_service(farm, 0, now, &s), 0);
         for (size_t i = 0; i < s.count; i++) {
                 const uint8_t *b = s.server[i].ip.bytes;
                 n += (size_t)snprintf(text + n, sizeof(text) - n, "%s%u:%u", n ? " " : "",
@@ -81,42 +81,43 @@ static void assert_table(instant now, const char *wanted)
         free(s.server);
 }
 
-static void all(enum verdict_state verdict, instant now)
+static void all(enum check_state verdict, instant now)
 {
         for (size_t i = 0; i < SERVERS; i++)
-                farm_hear(farm, i, verdict, now);
+                farm_record_check_result(farm, i, verdict, now);
 }
 
 static void test_who_was_not_looked_at_is_used(void **state)
 {
         farm = farm_new(&plan);
         assert_table(at(1), "1:4 2:4 3:4");
-        assert_int_equal(farm_server(farm, 0, 0), SERVER_UNKNOWN);
-        assert_int_equal(farm_next_changed(farm), SIZE_MAX);
-        farm_hear(farm, 0, VERDICT_UP, at(2));
-        assert_int_equal(farm_server(farm, 0, 0), SERVER_UP);
+        assert_int_equal(farm_server_state(farm, 0, 0), SERVER_UNKNOWN);
+        assert_int_equal(farm_pop_changed_service(farm), SIZE_MAX);
+        farm_record_check_result(farm, 0, CHECK_STATE_UP, at(2));
+        assert_int_equal(farm_server_state(farm, 0, 0), SERVER_UP);
         assert_table(at(2), "1:4 2:4 3:4");
 }
 
 static void test_who_is_down_goes_and_comes_back(void **state)
 {
         farm = farm_new(&plan);
-        assert_true(farm_hear(farm, 1, VERDICT_DOWN, at(1)));
-        assert_false(farm_hear(farm, 1, VERDICT_DOWN, at(2)));
-        assert_int_equal(farm_next_changed(farm), 0);
-        assert_int_equal(farm_next_changed(farm), SIZE_MAX);
+        assert_true(farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1)));
+        assert_false(farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(2)));
+        assert_int_equal(farm_pop_changed_service(farm), 0);
+        assert_int_equal(farm_pop_changed_service(farm), SIZE_MAX);
         assert_table(at(2), "1:4 3:4");
-        assert_false(farm_hear(farm, 1, VERDICT_UNKNOWN, at(3))); /* a checker that died heals nobody */
+        assert_false(farm_record_check_result(farm, 1, CHECK_STATE_UNKNOWN,
+                                              at(3))); /* a checker that died heals nobody */
         assert_table(at(3), "1:4 3:4");
-        farm_hear(farm, 1, VERDICT_UP, at(4));
+        farm_record_check_result(farm, 1, CHECK_STATE_UP, at(4));
         assert_table(at(4), "1:4 2:4 3:4");
 }
 
 static void test_quiescent_servers_stay_with_no_weight(void **state)
 {
-        service.failed = FAILED_QUIESCE;
+        service.failed = ON_FAILURE_QUIESCE;
         farm = farm_new(&plan);
-        farm_hear(farm, 1, VERDICT_DOWN, at(1));
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
         assert_table(at(2), "1:4 2:0 3:4");
 }
 
@@ -124,15 +125,15 @@ static void test_by_udp_a_dead_server_never_stays_but_where_nobody_is_remembered
 {
         const struct virtual_service before = service.service;
 
-        service.failed = FAILED_QUIESCE;
+        service.failed = ON_FAILURE_QUIESCE;
         service.service.key.protocol = IPPROTO_UDP;
         farm = farm_new(&plan);
-        farm_hear(farm, 1, VERDICT_DOWN, at(1));
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
         assert_table(at(2), "1:4 3:4");
         farm_free(farm);
         service.service.flags = SERVICE_ONE_PACKET;
         farm = farm_new(&plan);
-        farm_hear(farm, 1, VERDICT_DOWN, at(1));
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
         assert_table(at(2), "1:4 2:0 3:4");
         service.service = before;
 }
@@ -141,13 +142,13 @@ static void test_the_fallback_serves_when_nobody_works(void **state)
 {
         service.has_fallback = true;
         farm = farm_new(&plan);
-        farm_hear(farm, 0, VERDICT_DOWN, at(1));
-        farm_hear(farm, 1, VERDICT_DOWN, at(1));
+        farm_record_check_result(farm, 0, CHECK_STATE_DOWN, at(1));
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
         assert_table(at(2), "3:4");
-        farm_hear(farm, 2, VERDICT_DOWN, at(2));
-        assert_false(farm_service_up(farm, 0));
+        farm_record_check_result(farm, 2, CHECK_STATE_DOWN, at(2));
+        assert_false(farm_is_service_up(farm, 0));
         assert_table(at(2), "127:1");
-        farm_hear(farm, 0, VERDICT_UP, at(3));
+        farm_record_check_result(farm, 0, CHECK_STATE_UP, at(3));
         assert_table(at(3), "1:4");
 }
 
@@ -157,15 +158,15 @@ static void test_quorum_has_hysteresis(void **state)
         service.quorum = 3;
         service.quorum_down = 2;
         farm = farm_new(&plan);
-        farm_hear(farm, 0, VERDICT_DOWN, at(1));
-        assert_true(farm_service_up(farm, 0));
-        farm_hear(farm, 1, VERDICT_DOWN, at(1));
-        assert_false(farm_service_up(farm, 0));
+        farm_record_check_result(farm, 0, CHECK_STATE_DOWN, at(1));
+        assert_true(farm_is_service_up(farm, 0));
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
+        assert_false(farm_is_service_up(farm, 0));
         assert_table(at(1), "3:0 127:1"); /* the one left ends what it has begun */
-        farm_hear(farm, 0, VERDICT_UP, at(2));
-        assert_false(farm_service_up(farm, 0));
-        farm_hear(farm, 1, VERDICT_UP, at(2));
-        assert_true(farm_service_up(farm, 0));
+        farm_record_check_result(farm, 0, CHECK_STATE_UP, at(2));
+        assert_false(farm_is_service_up(farm, 0));
+        farm_record_check_result(farm, 1, CHECK_STATE_UP, at(2));
+        assert_true(farm_is_service_up(farm, 0));
         assert_table(at(2), "1:4 2:4 3:4");
 }
 
@@ -173,8 +174,8 @@ static void test_without_a_fallback_whoever_is_left_serves(void **state)
 {
         service.quorum = service.quorum_down = 3;
         farm = farm_new(&plan);
-        farm_hear(farm, 0, VERDICT_DOWN, at(1));
-        assert_false(farm_service_up(farm, 0));
+        farm_record_check_result(farm, 0, CHECK_STATE_DOWN, at(1));
+        assert_false(farm_is_service_up(farm, 0));
         assert_table(at(1), "2:4 3:4");
 }
 
@@ -182,20 +183,20 @@ static void test_a_server_that_comes_back_starts_slowly(void **state)
 {
         service.slow_start = span_s(40);
         farm = farm_new(&plan);
-        all(VERDICT_UP, at(1));
+        all(CHECK_STATE_UP, at(1));
         assert_table(at(1), "1:4 2:4 3:4"); /* it has been at work all along */
-        farm_hear(farm, 0, VERDICT_DOWN, at(2));
-        farm_hear(farm, 0, VERDICT_UP, at(100));
-        assert_int_equal(farm_server(farm, 0, 0), SERVER_SLOW_START);
+        farm_record_check_result(farm, 0, CHECK_STATE_DOWN, at(2));
+        farm_record_check_result(farm, 0, CHECK_STATE_UP, at(100));
+        assert_int_equal(farm_server_state(farm, 0, 0), SERVER_SLOW_START);
         assert_table(at(100), "1:1 2:4 3:4");
-        assert_int_equal(farm_due(farm, at(100)).us, at(110).us);
+        assert_int_equal(farm_next_deadline(farm, at(100)).us, at(110).us);
         assert_table(at(120), "1:2 2:4 3:4");
-        farm_tick(farm, at(130));
+        farm_advance_slow_start(farm, at(130));
         assert_table(at(130), "1:3 2:4 3:4");
-        farm_tick(farm, at(140));
-        assert_int_equal(farm_server(farm, 0, 0), SERVER_UP);
+        farm_advance_slow_start(farm, at(140));
+        assert_int_equal(farm_server_state(farm, 0, 0), SERVER_UP);
         assert_table(at(140), "1:4 2:4 3:4");
-        assert_int_equal(farm_due(farm, at(140)).us, INSTANT_NEVER.us);
+        assert_int_equal(farm_next_deadline(farm, at(140)).us, INSTANT_NEVER.us);
 }
 
 static void test_a_drained_server_gets_nothing_new_until_it_is_undrained(void **state)
@@ -204,17 +205,17 @@ static void test_a_drained_server_gets_nothing_new_until_it_is_undrained(void **
 
         service.has_fallback = true;
         farm = farm_new(&plan);
-        assert_int_equal(farm_drain(farm, &second, 81, true), 0);
-        assert_int_equal(farm_drain(farm, &second, 0, true), 1);
-        assert_int_equal(farm_next_changed(farm), 0);
-        assert_int_equal(farm_server(farm, 0, 1), SERVER_DRAINED);
+        assert_int_equal(farm_set_drained(farm, &second, 81, true), 0);
+        assert_int_equal(farm_set_drained(farm, &second, 0, true), 1);
+        assert_int_equal(farm_pop_changed_service(farm), 0);
+        assert_int_equal(farm_server_state(farm, 0, 1), SERVER_DRAINED);
         assert_table(at(1), "1:4 2:0 3:4");
-        farm_hear(farm, 1, VERDICT_UP, at(2));
+        farm_record_check_result(farm, 1, CHECK_STATE_UP, at(2));
         assert_table(at(2), "1:4 2:0 3:4");
-        farm_hear(farm, 0, VERDICT_DOWN, at(3));
-        farm_hear(farm, 2, VERDICT_DOWN, at(3));
+        farm_record_check_result(farm, 0, CHECK_STATE_DOWN, at(3));
+        farm_record_check_result(farm, 2, CHECK_STATE_DOWN, at(3));
         assert_table(at(3), "2:0 127:1");
-        farm_drain(farm, &second, 80, false);
+        farm_set_drained(farm, &second, 80, false);
         assert_table(at(4), "2:4");
 }
 
@@ -225,7 +226,7 @@ static void test_a_server_of_many_services_is_drained_in_each_of_them(void **sta
         struct plan_service many[MANY] = {0};
         struct plan_server one[MANY] = {0};
         struct ip shared = ip("10.0.0.9");
-        struct plan large = {.service_count = MANY, .service = many};
+        struct director_plan large = {.service_count = MANY, .service = many};
         size_t next;
 
         for (size_t i = 0; i < MANY; i++) {
@@ -234,16 +235,16 @@ static void test_a_server_of_many_services_is_drained_in_each_of_them(void **sta
                         .ip = i % 7 ? ip("10.0.0.8") : shared, .port = i % 2 ? 81 : 80, .weight = 4};
         }
         farm = farm_new(&large);
-        assert_int_equal(farm_drain(farm, &shared, 0, true), 6);
-        assert_int_equal(farm_drain(farm, &shared, 81, false), 3); /* those of odd numbers */
+        assert_int_equal(farm_set_drained(farm, &shared, 0, true), 6);
+        assert_int_equal(farm_set_drained(farm, &shared, 81, false), 3); /* those of odd numbers */
         for (size_t i = 0; i < MANY; i++)
-                assert_int_equal(farm_server(farm, i, 0) == SERVER_DRAINED, i % 14 == 0);
+                assert_int_equal(farm_server_state(farm, i, 0) == SERVER_DRAINED, i % 14 == 0);
         for (size_t n = 0; n < sizeof(changed) / sizeof(changed[0]); n++)
-                assert_int_equal(farm_next_changed(farm), changed[n]); /* each once */
-        assert_int_equal(farm_next_changed(farm), SIZE_MAX);
+                assert_int_equal(farm_pop_changed_service(farm), changed[n]); /* each once */
+        assert_int_equal(farm_pop_changed_service(farm), SIZE_MAX);
         for (size_t round = 0; round < 3; round++) {
-                assert_int_equal(farm_drain(farm, &shared, 80, round % 2), 3);
-                for (size_t n = 0; (next = farm_next_changed(farm)) != SIZE_MAX; n++)
+                assert_int_equal(farm_set_drained(farm, &shared, 80, round % 2), 3);
+                for (size_t n = 0; (next = farm_pop_changed_service(farm)) != SIZE_MAX; n++)
                         assert_int_equal(next, n * 14);
         }
         farm_free(farm);
@@ -257,10 +258,11 @@ static void test_one_check_of_several_is_enough_to_be_down(void **state)
         servers[0].check = both;
         servers[0].check_count = 2;
         farm = farm_new(&plan);
-        all(VERDICT_UP, at(1));
-        farm_hear(farm, 1, VERDICT_DOWN, at(2)); /* the second server's check, which the first names too */
+        all(CHECK_STATE_UP, at(1));
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN,
+                                 at(2)); /* the second server's check, which the first names too */
         assert_table(at(2), "3:4");
-        farm_hear(farm, 1, VERDICT_UP, at(3));
+        farm_record_check_result(farm, 1, CHECK_STATE_UP, at(3));
         assert_table(at(3), "1:4 2:4 3:4");
 }
 
@@ -270,59 +272,59 @@ static void test_who_is_always_on_and_who_never(void **state)
         servers[1].use = USE_NEVER;
         servers[2].check_count = 0;
         farm = farm_new(&plan);
-        all(VERDICT_DOWN, at(1));
+        all(CHECK_STATE_DOWN, at(1));
         assert_table(at(1), "1:4 3:4");
-        assert_int_equal(farm_server(farm, 0, 1), SERVER_OFF);
-        assert_int_equal(farm_working(farm, 0), 2);
+        assert_int_equal(farm_server_state(farm, 0, 1), SERVER_DISABLED);
+        assert_int_equal(farm_count_usable_servers(farm, 0), 2);
 }
 
 /* ldirectord's files have their servers proven before they are used; a table that is taken over has proven
  * ones. */
 static void test_who_stands_in_the_table_already_is_used_until_a_check_says_otherwise(void **state)
 {
-        struct table found = {0};
+        struct lb_table found = {0};
         const struct virtual_service *twin;
 
         for (size_t i = 0; i < SERVERS; i++)
-                servers[i].use = USE_PROVEN;
+                servers[i].use = USE_ONCE_HEALTHY;
         service.has_fallback = true;
         farm = farm_new(&plan);
         assert_table(at(0), "127:1");
-        struct virtual_service *s = table_add(&found, &service.service);
+        struct virtual_service *s = lb_table_add_service(&found, &service.service);
         assert_non_null(s);
         for (size_t i = 0; i < SERVERS; i++) {
                 struct real_server r = servers[i].real;
                 r.weight = i == 2 ? 0 : 9; /* the third one is quiescent */
-                assert_int_equal(service_add(s, &r), 0);
+                assert_int_equal(lb_service_add_server(s, &r), 0);
         }
-        assert_true(table_sort(&found, &twin));
-        farm_hear(farm, 0, VERDICT_DOWN, at(0)); /* known to be down */
-        farm_find(farm, &found);
+        assert_true(lb_table_sort(&found, &twin));
+        farm_record_check_result(farm, 0, CHECK_STATE_DOWN, at(0)); /* known to be down */
+        farm_adopt_kernel_state(farm, &found);
         assert_table(at(0), "2:4");
-        assert_int_equal(farm_server(farm, 0, 1), SERVER_UNKNOWN);
-        farm_hear(farm, 1, VERDICT_DOWN, at(1));
-        farm_find(farm, &found); /* its removal is not in the table yet */
+        assert_int_equal(farm_server_state(farm, 0, 1), SERVER_UNKNOWN);
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
+        farm_adopt_kernel_state(farm, &found); /* its removal is not in the table yet */
         assert_table(at(1), "127:1");
-        farm_hear(farm, 2, VERDICT_UP, at(2));
+        farm_record_check_result(farm, 2, CHECK_STATE_UP, at(2));
         assert_table(at(2), "3:4");
-        table_free(&found);
+        lb_table_free(&found);
 }
 
 static void test_a_check_s_answer_is_the_weight_and_no_failure(void **state)
 {
         farm = farm_new(&plan);
         assert_non_null(farm);
-        assert_true(farm_weigh(farm, 1, 50));
-        assert_int_equal(farm_next_changed(farm), 0);
-        assert_false(farm_weigh(farm, 1, 50));
-        assert_int_equal(farm_next_changed(farm), SIZE_MAX);
+        assert_true(farm_set_weight_percent(farm, 1, 50));
+        assert_int_equal(farm_pop_changed_service(farm), 0);
+        assert_false(farm_set_weight_percent(farm, 1, 50));
+        assert_int_equal(farm_pop_changed_service(farm), SIZE_MAX);
         assert_table(at(0), "1:4 2:2 3:4");
-        farm_weigh(farm, 1, 1);
-        farm_weigh(farm, 2, 0);
+        farm_set_weight_percent(farm, 1, 1);
+        farm_set_weight_percent(farm, 2, 0);
         assert_table(at(0), "1:4 2:1 3:0");
-        assert_int_equal(farm_working(farm, 0), 3);
-        farm_hear(farm, 1, VERDICT_DOWN, at(1));
-        farm_weigh(farm, 2, 100);
+        assert_int_equal(farm_count_usable_servers(farm, 0), 3);
+        farm_record_check_result(farm, 1, CHECK_STATE_DOWN, at(1));
+        farm_set_weight_percent(farm, 2, 100);
         assert_table(at(1), "1:4 3:4");
 }
 

@@ -12,27 +12,27 @@
 
 static char directory[] = "/tmp/haven-keep-XXXXXX", path[64];
 
-static struct drained drained(const char *text)
+static struct drain_entry drained(const char *text)
 {
-        struct drained d = {0};
+        struct drain_entry d = {0};
 
         assert_int_equal(ip_parse_endpoint(text, &d.ip, &d.port), 0);
         return d;
 }
 
-static void order(struct drains *d, const char *text, bool drain)
+static void order(struct drain_list *d, const char *text, bool drain)
 {
-        struct drained server = drained(text);
+        struct drain_entry server = drained(text);
 
-        assert_int_equal(drains_set(d, &server.ip, server.port, drain), 0);
-        assert_int_equal(keep_drain(path, d, &server, drain), 0);
+        assert_int_equal(director_drains_set(d, &server.ip, server.port, drain), 0);
+        assert_int_equal(director_save_drain(path, d, &server, drain), 0);
 }
 
-static void assert_kept(const struct drains *d)
+static void assert_kept(const struct drain_list *d)
 {
-        struct drains kept;
+        struct drain_list kept;
 
-        kept_drains(path, &kept);
+        director_load_drains(path, &kept);
         assert_int_equal(kept.count, d->count);
         assert_int_equal(kept.lines, d->lines);
         for (size_t i = 0; i < d->count; i++) {
@@ -43,12 +43,12 @@ static void assert_kept(const struct drains *d)
                 assert_true(k < kept.count);
                 assert_int_equal(kept.server[k].exception, d->server[i].exception);
         }
-        drains_free(&kept);
+        director_drains_free(&kept);
 }
 
 static void test_the_last_word_on_a_server_counts(void **state)
 {
-        struct drains d = {0};
+        struct drain_list d = {0};
 
         unlink(path);
         order(&d, "10.0.0.11:80", true);
@@ -61,12 +61,12 @@ static void test_the_last_word_on_a_server_counts(void **state)
         order(&d, "10.0.0.12", false); /* whatever its port */
         assert_int_equal(d.count, 1);
         assert_kept(&d);
-        drains_free(&d);
+        director_drains_free(&d);
 }
 
 static void test_one_port_of_a_drained_address_stays_undrained(void **state)
 {
-        struct drains d = {0};
+        struct drain_list d = {0};
 
         unlink(path);
         order(&d, "10.0.0.11:80", true);
@@ -81,12 +81,12 @@ static void test_one_port_of_a_drained_address_stays_undrained(void **state)
         order(&d, "10.0.0.12", true);
         assert_int_equal(d.count, 1);
         assert_kept(&d);
-        drains_free(&d);
+        director_drains_free(&d);
 }
 
 static void test_its_file_does_not_grow_for_ever(void **state)
 {
-        struct drains d = {0};
+        struct drain_list d = {0};
 
         unlink(path);
         order(&d, "10.0.0.99:80", true);
@@ -97,12 +97,12 @@ static void test_its_file_does_not_grow_for_ever(void **state)
         assert_int_equal(d.count, 1);
         assert_true(d.lines < 300);
         assert_kept(&d);
-        drains_free(&d);
+        director_drains_free(&d);
 }
 
 static void test_many_are_kept(void **state)
 {
-        struct drains d = {0};
+        struct drain_list d = {0};
         char text[32];
 
         unlink(path);
@@ -112,41 +112,41 @@ static void test_many_are_kept(void **state)
         }
         assert_int_equal(d.count, 3000);
         assert_kept(&d);
-        drains_free(&d);
+        director_drains_free(&d);
 }
 
 static void test_what_cannot_be_read_is_passed_over(void **state)
 {
-        struct drains kept;
+        struct drain_list kept;
         FILE *file = fopen(path, "w");
 
         assert_non_null(file);
         fputs("10.0.0.11:80\nnobody\n-\n-10.0.0.13:80\n10.0.0.12:99999\n10.0.0.12:80\n", file);
         assert_int_equal(fclose(file), 0);
-        kept_drains(path, &kept);
+        director_load_drains(path, &kept);
         assert_int_equal(kept.count, 2);
-        drains_free(&kept);
+        director_drains_free(&kept);
 }
 
 static void test_services_are_read_as_they_were_written(void **state)
 {
         static const char *const keys[] = {"tcp 10.0.0.111:80", "udp [fd00::1]:53", "mark 7", "mark6 7"};
         const struct virtual_service *twin;
-        struct table t = {0}, kept;
+        struct lb_table t = {0}, kept;
 
         for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
                 struct virtual_service s = {0};
-                assert_int_equal(virtual_key_parse(keys[i], &s.key), 0);
-                assert_non_null(table_add(&t, &s));
+                assert_int_equal(lb_service_key_parse(keys[i], &s.key), 0);
+                assert_non_null(lb_table_add_service(&t, &s));
         }
-        assert_true(table_sort(&t, &twin));
-        assert_int_equal(keep_services(path, &t), 0);
-        kept_services(path, &kept);
+        assert_true(lb_table_sort(&t, &twin));
+        assert_int_equal(director_save_services(path, &t), 0);
+        director_load_services(path, &kept);
         assert_int_equal(kept.count, t.count);
         for (size_t i = 0; i < t.count; i++)
-                assert_int_equal(virtual_key_compare(&kept.service[i].key, &t.service[i].key), 0);
-        table_free(&t);
-        table_free(&kept);
+                assert_int_equal(lb_service_key_compare(&kept.service[i].key, &t.service[i].key), 0);
+        lb_table_free(&t);
+        lb_table_free(&kept);
 }
 
 static int end(void **state)

@@ -1,7 +1,7 @@
 /* The kernel's IPVS, in a network of the test's own: what is made is what is read, and what ipvsadm sees.
  * Skipped where the kernel has no IPVS; tests/guest/test_director.py runs it where there is one. */
-#include "resource/director/ipvs/ipvs.h"
 #include "random_table.h"
+#include "resource/director/ipvs/ipvs.h"
 
 #include <errno.h>
 #include <net/if.h>
@@ -21,39 +21,39 @@
 
 #define SAVED_SIZE (1 << 20)
 
-static struct ipvs kernel;
+static struct ipvs_client kernel;
 
-static void on_refused(void *user, const struct change *c, int error)
+static void on_refused(void *user, const struct lb_change *c, int error)
 {
-        char text[CHANGE_TEXT], why[IPVS_WHY];
+        char text[CHANGE_TEXT_SIZE], why[IPVS_ERROR_SIZE];
 
-        fail_msg("%s: refused: %s", change_format(c, text), ipvs_why(c, error, why));
+        fail_msg("%s: refused: %s", lb_change_format(c, text), ipvs_explain_error(c, error, why));
 }
 
-static void make_so(const struct table *wanted)
+static void make_so(const struct lb_table *wanted)
 {
-        struct table actual;
-        struct changes c = {0};
+        struct lb_table actual;
+        struct lb_change_list c = {0};
 
-        assert_int_equal(ipvs_read(&kernel, &actual), 0);
-        assert_int_equal(changes_between(wanted, &actual, NULL, true, &c), 0);
-        assert_int_equal(ipvs_make(&kernel, c.change, c.count, on_refused, NULL), 0);
-        changes_free(&c);
-        table_free(&actual);
+        assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
+        assert_int_equal(lb_table_diff(wanted, &actual, NULL, true, &c), 0);
+        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, NULL), 0);
+        lb_change_list_free(&c);
+        lb_table_free(&actual);
 }
 
-static void assert_is(const struct table *wanted)
+static void assert_is(const struct lb_table *wanted)
 {
-        struct table actual;
-        struct changes c = {0};
-        char text[CHANGE_TEXT];
+        struct lb_table actual;
+        struct lb_change_list c = {0};
+        char text[CHANGE_TEXT_SIZE];
 
-        assert_int_equal(ipvs_read(&kernel, &actual), 0);
-        assert_int_equal(changes_between(wanted, &actual, NULL, true, &c), 0);
+        assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
+        assert_int_equal(lb_table_diff(wanted, &actual, NULL, true, &c), 0);
         if (c.count)
-                fail_msg("not as wanted, still to do: %s", change_format(&c.change[0], text));
-        changes_free(&c);
-        table_free(&actual);
+                fail_msg("not as wanted, still to do: %s", lb_change_format(&c.change[0], text));
+        lb_change_list_free(&c);
+        lb_table_free(&actual);
 }
 
 /* As `ipvsadm -Sn` writes it, each line by itself and in no certain order. */
@@ -63,12 +63,12 @@ static const char *service_words(const struct virtual_service *s, char to[static
         const char *option = s->key.protocol == IPPROTO_TCP   ? "-t"
                              : s->key.protocol == IPPROTO_UDP ? "-u"
                                                               : "--sctp-service";
-        char endpoint[SERVER_TEXT];
+        char endpoint[SERVER_TEXT_SIZE];
 
         if (s->key.mark)
                 snprintf(to, 100, "-f %u%s", s->key.mark, s->key.family == AF_INET6 ? " -6" : "");
         else
-                snprintf(to, 100, "%s %s", option, endpoint_format(&s->key.ip, s->key.port, endpoint));
+                snprintf(to, 100, "%s %s", option, lb_endpoint_format(&s->key.ip, s->key.port, endpoint));
         return to;
 }
 
@@ -88,7 +88,7 @@ static void assert_service_saved(const char *saved, const struct virtual_service
         if (s->persistence_s)
                 snprintf(persistent, sizeof(persistent), " -p %u -M %s", s->persistence_s,
                          s->key.family == AF_INET6 ? "64" : "255.255.255.0");
-        if (s->flags & SERVICE_FLAG_1)
+        if (s->flags & SERVICE_SCHED_FLAG_1)
                 snprintf(flags, sizeof(flags), " -b %s",
                          !strcmp(s->scheduler, "mh")   ? "mh-fallback"
                          : !strcmp(s->scheduler, "sh") ? "sh-fallback"
@@ -101,7 +101,7 @@ static void assert_service_saved(const char *saved, const struct virtual_service
 static void assert_server_saved(const char *saved, const struct virtual_service *s,
                                 const struct real_server *r)
 {
-        char words[100], line[300], endpoint[SERVER_TEXT], tunnel[60] = "";
+        char words[100], line[300], endpoint[SERVER_TEXT_SIZE], tunnel[60] = "";
         const char checksum[][12] = {"--tun-nocsum", "--tun-csum"};
 
         if (r->forward == FORWARD_TUNNEL && r->tunnel == TUNNEL_IPIP)
@@ -112,7 +112,7 @@ static void assert_server_saved(const char *saved, const struct virtual_service 
         else if (r->forward == FORWARD_TUNNEL)
                 snprintf(tunnel, sizeof(tunnel), " --tun-type gre %.12s", checksum[r->checksum]);
         snprintf(line, sizeof(line), "-a %s -r %s -%c -w %u%s", service_words(s, words),
-                 endpoint_format(&r->ip, r->port, endpoint), "mgi"[r->forward], r -> weight, tunnel);
+                 lb_endpoint_format(&r->ip, r->port, endpoint), "mgi"[r->forward], r -> weight, tunnel);
         assert_line(saved, line);
 }
 
@@ -144,7 +144,7 @@ static void test_what_is_made_is_what_is_read_and_what_ipvsadm_sees(void **state
         unsigned seed = 7;
 
         for (int round = 0; round < 20; round++) {
-                struct table wanted;
+                struct lb_table wanted;
                 size_t lines = 1;
                 random_table(&seed, 12, 6, &wanted);
                 make_so(&wanted);
@@ -160,43 +160,43 @@ static void test_what_is_made_is_what_is_read_and_what_ipvsadm_sees(void **state
                 if (saved)
                         assert_int_equal(lines_of(saved), lines);
                 free(saved);
-                table_free(&wanted);
+                lb_table_free(&wanted);
         }
 }
 
 static void test_what_others_made_is_left_alone(void **state)
 {
         unsigned seed = 11;
-        struct table wanted, empty = {0}, actual;
-        struct changes c = {0};
+        struct lb_table wanted, empty = {0}, actual;
+        struct lb_change_list c = {0};
 
         random_table(&seed, 3, 3, &wanted);
         make_so(&wanted);
-        assert_int_equal(ipvs_read(&kernel, &actual), 0);
-        assert_int_equal(changes_between(&empty, &actual, NULL, false, &c), 0);
+        assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
+        assert_int_equal(lb_table_diff(&empty, &actual, NULL, false, &c), 0);
         assert_int_equal(c.count, 0);
         assert_int_equal(c.foreign, wanted.count);
-        assert_int_equal(changes_between(&empty, &actual, &wanted, false, &c), 0);
-        assert_int_equal(ipvs_make(&kernel, c.change, c.count, on_refused, NULL), 0);
+        assert_int_equal(lb_table_diff(&empty, &actual, &wanted, false, &c), 0);
+        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, NULL), 0);
         assert_is(&empty);
-        changes_free(&c);
-        table_free(&actual);
-        table_free(&wanted);
+        lb_change_list_free(&c);
+        lb_table_free(&actual);
+        lb_table_free(&wanted);
 }
 
 struct refusals {
         size_t count;
         int error[4];
-        char why[4][IPVS_WHY];
+        char why[4][IPVS_ERROR_SIZE];
 };
 
-static void note_refusal(void *user, const struct change *c, int error)
+static void note_refusal(void *user, const struct lb_change *c, int error)
 {
         struct refusals *r = user;
 
         assert_true(r->count < 4);
         r->error[r->count] = error;
-        ipvs_why(c, error, r->why[r->count++]);
+        ipvs_explain_error(c, error, r->why[r->count++]);
 }
 
 static void test_what_is_refused_does_not_keep_the_rest_from_being_made(void **state)
@@ -205,29 +205,29 @@ static void test_what_is_refused_does_not_keep_the_rest_from_being_made(void **s
                                good = odd;
         struct real_server r = {.ip = {.family = AF_INET, .bytes = {10, 0, 0, 1}}, .weight = 1};
         struct refusals refusals = {0};
-        struct table empty = {0};
+        struct lb_table empty = {0};
 
         good.key.mark = 2;
         strcpy(good.scheduler, "rr");
-        assert_int_equal(service_add(&good, &r), 0);
-        struct change changes[] = {{CHANGE_SERVICE_ADD, &odd, NULL},
-                                   {CHANGE_SERVER_ADD, &odd, good.server},
-                                   {CHANGE_SERVICE_ADD, &good, NULL},
-                                   {CHANGE_SERVER_ADD, &good, good.server},
-                                   {CHANGE_SERVER_ADD, &good, good.server}};
+        assert_int_equal(lb_service_add_server(&good, &r), 0);
+        struct lb_change changes[] = {{CHANGE_SERVICE_ADD, &odd, NULL},
+                                      {CHANGE_SERVER_ADD, &odd, good.server},
+                                      {CHANGE_SERVICE_ADD, &good, NULL},
+                                      {CHANGE_SERVER_ADD, &good, good.server},
+                                      {CHANGE_SERVER_ADD, &good, good.server}};
         make_so(&empty);
-        assert_int_equal(ipvs_make(&kernel, changes, 5, note_refusal, &refusals), 0);
+        assert_int_equal(ipvs_apply_changes(&kernel, changes, 5, note_refusal, &refusals), 0);
         assert_int_equal(refusals.count, 3);
         assert_int_equal(refusals.error[0], -ENOENT);
         assert_string_equal(refusals.why[0], "the kernel has no scheduler 'nonsense'; check the name, or "
                                              "install the module ip_vs_nonsense");
         assert_int_equal(refusals.error[1], -ESRCH);
         assert_int_equal(refusals.error[2], -EEXIST);
-        struct table actual;
-        assert_int_equal(ipvs_read(&kernel, &actual), 0);
+        struct lb_table actual;
+        assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
         assert_int_equal(actual.count, 1);
         assert_int_equal(actual.service[0].count, 1);
-        table_free(&actual);
+        lb_table_free(&actual);
         make_so(&empty);
         free(good.server);
 }
@@ -261,7 +261,7 @@ static void test_timeouts_and_what_the_kernel_is(void **state)
         struct ipvs_timeouts before, after, some = {.tcp_s = 777};
         struct ipvs_info info;
 
-        assert_int_equal(ipvs_info(&kernel, &info), 0);
+        assert_int_equal(ipvs_get_info(&kernel, &info), 0);
         assert_int_equal(info.version >> 16, 1);
         assert_true(info.connection_table_size > 0);
         assert_int_equal(ipvs_timeouts_read(&kernel, &before), 0);
@@ -281,51 +281,51 @@ static double cpu_ms(void)
                (double)(r.ru_utime.tv_usec + r.ru_stime.tv_usec) / 1e3;
 }
 
-static void large_table(struct table *ret_table)
+static void large_table(struct lb_table *ret_table)
 {
         const struct virtual_service *twin;
 
-        *ret_table = (struct table){0};
+        *ret_table = (struct lb_table){0};
         for (unsigned i = 0; i < 1000; i++) {
                 struct virtual_service s = {.key = {.family = AF_INET, .protocol = IPPROTO_TCP, .port = 80},
                                             .scheduler = "wrr"};
                 s.key.ip = (struct ip){.family = AF_INET, .bytes = {10, 1, (uint8_t)(i >> 8), (uint8_t)i}};
-                struct virtual_service *added = table_add(ret_table, &s);
+                struct virtual_service *added = lb_table_add_service(ret_table, &s);
                 for (uint8_t j = 1; j <= 10; j++) {
                         struct real_server r = {.port = 80, .weight = 5};
                         r.ip = (struct ip){.family = AF_INET, .bytes = {10, 2, 0, j}};
-                        assert_int_equal(service_add(added, &r), 0);
+                        assert_int_equal(lb_service_add_server(added, &r), 0);
                 }
         }
-        assert_true(table_sort(ret_table, &twin));
+        assert_true(lb_table_sort(ret_table, &twin));
 }
 
 /* Figures for people; no test of speed fails. */
 static void test_a_thousand_services_of_ten_servers(void **state)
 {
-        struct table large, empty = {0}, actual;
-        struct changes c = {0};
+        struct lb_table large, empty = {0}, actual;
+        struct lb_change_list c = {0};
 
         make_so(&empty);
         large_table(&large);
         double begun = cpu_ms();
         make_so(&large);
         double made = cpu_ms();
-        assert_int_equal(ipvs_read(&kernel, &actual), 0);
+        assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
         double read = cpu_ms();
         large.service[500].server[3].weight = 0;
-        assert_int_equal(changes_between(&large, &actual, NULL, true, &c), 0);
+        assert_int_equal(lb_table_diff(&large, &actual, NULL, true, &c), 0);
         double compared = cpu_ms();
         assert_int_equal(c.count, 1);
-        assert_int_equal(ipvs_make(&kernel, c.change, c.count, on_refused, NULL), 0);
+        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, NULL), 0);
         double changed = cpu_ms();
         assert_is(&large);
         print_message(
                 "1000 x 10: made in %.0f ms of CPU, read in %.0f, compared in %.2f, one changed in %.3f\n",
                 made - begun, read - made, compared - read, changed - compared);
-        changes_free(&c);
-        table_free(&large);
-        table_free(&actual);
+        lb_change_list_free(&c);
+        lb_table_free(&large);
+        lb_table_free(&actual);
         make_so(&empty);
 }
 

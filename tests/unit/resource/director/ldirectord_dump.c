@@ -31,7 +31,7 @@ static const char *or_empty(const char *text)
 
 static void print_endpoint(const struct ip *ip, unsigned port)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
         printf(ip->family == AF_INET6 ? "[%s]:%u" : "%s:%u", ip_format(ip, text), port);
 }
@@ -58,14 +58,14 @@ static void print_flags(const struct ldirectord_service *s)
 
 static void print_service(const struct ldirectord_service *s)
 {
-        static const char *const types[] = {[LD_NEGOTIATE] = "negotiate",
-                                            [LD_CONNECT] = "connect",
-                                            [LD_PING] = "ping",
-                                            [LD_EXTERNAL] = "external",
-                                            [LD_ON] = "on",
-                                            [LD_EXTERNAL_PERL] = "external-perl",
-                                            [LD_OFF] = "off",
-                                            [LD_COMBINED] = "combined"};
+        static const char *const types[] = {[LD_CHECK_NEGOTIATE] = "negotiate",
+                                            [LD_CHECK_CONNECT] = "connect",
+                                            [LD_CHECK_PING] = "ping",
+                                            [LD_CHECK_EXTERNAL] = "external",
+                                            [LD_CHECK_ON] = "on",
+                                            [LD_CHECK_EXTERNAL_PERL] = "external-perl",
+                                            [LD_CHECK_OFF] = "off",
+                                            [LD_CHECK_COMBINED] = "combined"};
         static const char *const forwards[] = {
                 [FORWARD_MASQ] = "masq", [FORWARD_DIRECT] = "gate", [FORWARD_TUNNEL] = "ipip"};
         const struct ldirectord_common *c = &s->common;
@@ -85,7 +85,7 @@ static void print_service(const struct ldirectord_service *s)
                 const struct ldirectord_server *r = &s->server[i];
                 unsigned port = s->checkport ? s->checkport
                                 : r->port    ? r->port
-                                             : ldirectord_usual_port(s->service);
+                                             : ldirectord_default_port(s->service);
                 fputs(" real ", stdout);
                 print_endpoint(&r->ip, r->port);
                 printf(" %s %u l=%u u=%u request=%s receive=%s checkport=", forwards[r->forward], r->weight,
@@ -102,21 +102,21 @@ static void print_service(const struct ldirectord_service *s)
 
 static void print_file(const char *path)
 {
-        struct ldirectord_lookup lookup = plan_lookup(path);
-        struct ldirectord_mistake mistake = {0};
+        struct ldirectord_callbacks lookup = plan_parser_callbacks(path);
+        struct ldirectord_error mistake = {0};
         struct ldirectord_file file = {0};
-        struct plan plan = {0};
+        struct director_plan plan = {0};
         uint32_t digest;
         char *text;
 
-        lookup.host = host;
+        lookup.resolve_host = host;
         lookup.warn = NULL;
         printf("== %s\n", path);
-        int error = plan_file_text(path, &text, &digest, &mistake);
+        int error = plan_read_file(path, &text, &digest, &mistake);
         if (!error)
-                error = ldirectord_read(text, &lookup, &file, &mistake);
+                error = ldirectord_parse(text, &lookup, &file, &mistake);
         if (!error)
-                error = ldirectord_plan(&file, &lookup, &plan, &mistake);
+                error = ldirectord_build_plan(&file, &lookup, &plan, &mistake);
         if (error)
                 printf("refused %d: %s\n", mistake.line, mistake.text);
         for (size_t i = 0; i < file.service_count && !error; i++)

@@ -2,8 +2,8 @@
  * The servers there answer as tests/guest/ldirectord/world has set them up; here that is said of each check.
  * Named differences are in docs/director.md. */
 #include "base/perl_regex.h"
-#include "resource/director/server_farm.h"
 #include "resource/director/ldirectord/parser.h"
+#include "resource/director/server_farm.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -81,7 +81,8 @@ static int append(void *user, const char *path)
         return strncmp(path, "/nonexistent", 12) == 0 ? -ENOENT : 0;
 }
 
-static const struct ldirectord_lookup lookup = {.host = host, .port = port, .append = append};
+static const struct ldirectord_callbacks lookup = {
+        .resolve_host = host, .resolve_port = port, .check_writable = append};
 
 /* --- the world --- */
 
@@ -100,10 +101,10 @@ static bool matches(const char *pattern, const char *text)
         regex_t regex;
         char why[160];
 
-        if (perl_is(pattern)) {
-                struct perl *p = perl_new(pattern, why, sizeof(why));
-                bool found = perl_matches(p, text, strlen(text));
-                perl_free(p);
+        if (perl_regex_has_prefix(pattern)) {
+                struct perl_regex *p = perl_regex_compile(pattern, why, sizeof(why));
+                bool found = perl_regex_matches(p, text, strlen(text));
+                perl_regex_free(p);
                 return found;
         }
         assert_int_equal(regcomp(&regex, pattern, REG_EXTENDED | REG_NEWLINE), 0);
@@ -127,9 +128,9 @@ static bool page_good(const struct check_http *h)
 
 static bool works(const struct config_check *c)
 {
-        char ip[IP_TEXT], answer[256];
+        char ip[IP_TEXT_SIZE], answer[256];
 
-        switch (c->kind) {
+        switch (c->type) {
         case CHECK_ICMP: return pings(ip_format(&c->ip, ip));
         case CHECK_HTTP: return page_good(&c->http);
         case CHECK_COMMAND: {
@@ -161,16 +162,16 @@ static void add_line(json_t *lines, const char *format, ...)
         json_array_append_new(lines, json_string(line));
 }
 
-static const char *of_key(const struct virtual_key *k, char text[static 80])
+static const char *of_key(const struct lb_service_key *k, char text[static 80])
 {
-        char endpoint[SERVER_TEXT];
+        char endpoint[SERVER_TEXT_SIZE];
 
         if (k->mark)
                 snprintf(text, 80, "-f %d%s", (int)k->mark /* as ipvsadm prints it */,
                          k->family == AF_INET6 ? " -6" : "");
         else
-                snprintf(text, 80, "-%c %s", protocol_name(k->protocol)[0],
-                         endpoint_format(&k->ip, k->port, endpoint));
+                snprintf(text, 80, "-%c %s", lb_protocol_name(k->protocol)[0],
+                         lb_endpoint_format(&k->ip, k->port, endpoint));
         return text;
 }
 
@@ -180,7 +181,7 @@ static void add_flags(const struct virtual_service *s, char text[static 128])
         bool sh = strcmp(s->scheduler, "sh") == 0, mh = strcmp(s->scheduler, "mh") == 0;
         static const char *const plain[] = {"flag-1", "flag-2", "flag-3"};
         static const char *const names[2][2] = {{"sh-fallback", "sh-port"}, {"mh-fallback", "mh-port"}};
-        static const uint32_t flags[] = {SERVICE_FLAG_1, SERVICE_FLAG_2, SERVICE_FLAG_3};
+        static const uint32_t flags[] = {SERVICE_SCHED_FLAG_1, SERVICE_SCHED_FLAG_2, SERVICE_SCHED_FLAG_3};
 
         text[0] = '\0';
         for (size_t i = 0; i < 3; i++)
@@ -193,7 +194,7 @@ static void print_service(const struct virtual_service *s, json_t *lines)
 {
         static const char *const forwards[] = {
                 [FORWARD_MASQ] = "m", [FORWARD_DIRECT] = "g", [FORWARD_TUNNEL] = "i"};
-        char key[80], flags[128], endpoint[SERVER_TEXT], persistent[64] = "", mask[64] = "";
+        char key[80], flags[128], endpoint[SERVER_TEXT_SIZE], persistent[64] = "", mask[64] = "";
         bool six = s->key.family == AF_INET6;
         struct in_addr quad = {htonl(s->mask_bits ? UINT32_MAX << (32 - s->mask_bits % 33) : 0)};
 
@@ -210,26 +211,27 @@ static void print_service(const struct virtual_service *s, json_t *lines)
                  persistent, mask, flags);
         for (size_t i = 0; i < s->count; i++) {
                 const struct real_server *r = &s->server[i];
-                add_line(lines, "-a %s -r %s -%s -w %u%s", key, endpoint_format(&r->ip, r->port, endpoint),
+                add_line(lines, "-a %s -r %s -%s -w %u%s", key, lb_endpoint_format(&r->ip, r->port, endpoint),
                          forwards[r->forward], r->weight,
                          r->forward == FORWARD_TUNNEL ? " --tun-type ipip" : "");
         }
 }
 
-static json_t *table_of(const struct plan *p)
+static json_t *table_of(const struct director_plan *p)
 {
         json_t *lines = json_array();
         struct farm *farm = farm_new(p);
-        struct table table;
+        struct lb_table table;
         instant now = {1000000};
 
         assert_non_null(farm);
         for (size_t i = 0; i < p->check_count; i++)
-                farm_hear(farm, i, works(&p->check[i].check) ? VERDICT_UP : VERDICT_DOWN, now);
-        assert_int_equal(farm_table(farm, now, &table), 0);
+                farm_record_check_result(farm, i,
+                                         works(&p->check[i].check) ? CHECK_STATE_UP : CHECK_STATE_DOWN, now);
+        assert_int_equal(farm_build_table(farm, now, &table), 0);
         for (size_t i = 0; i < table.count; i++)
                 print_service(&table.service[i], lines);
-        table_free(&table);
+        lb_table_free(&table);
         farm_free(farm);
         return lines;
 }
@@ -281,16 +283,16 @@ static bool compare(const char *name, const json_t *recorded)
 {
         size_t known = difference_of(name);
         bool differs = known < sizeof(differences) / sizeof(differences[0]);
-        struct ldirectord_mistake mistake = {0};
+        struct ldirectord_error mistake = {0};
         struct ldirectord_file file;
-        struct plan plan = {0};
+        struct director_plan plan = {0};
         char *text = text_of(name);
-        int error = ldirectord_read(text, &lookup, &file, &mistake);
+        int error = ldirectord_parse(text, &lookup, &file, &mistake);
         json_t *wanted = json_incref(json_object_get(recorded, "table")), *made = NULL;
 
         free(text);
         if (!error)
-                error = ldirectord_plan(&file, &lookup, &plan, &mistake);
+                error = ldirectord_build_plan(&file, &lookup, &plan, &mistake);
         ldirectord_free(&file);
         if (differs) {
                 json_decref(wanted);

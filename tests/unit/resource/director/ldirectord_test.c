@@ -27,16 +27,16 @@ static int port(void *user, const char *name, uint8_t protocol, uint16_t *ret_po
                        : -ENOENT;
 }
 
-static const struct ldirectord_lookup lookup = {.host = host, .port = port};
+static const struct ldirectord_callbacks lookup = {.resolve_host = host, .resolve_port = port};
 
 static struct ldirectord_file file;
 
 static const struct ldirectord_service *only(const char *text)
 {
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
 
         ldirectord_free(&file);
-        if (ldirectord_read(text, &lookup, &file, &mistake) != 0)
+        if (ldirectord_parse(text, &lookup, &file, &mistake) != 0)
                 fail_msg("line %d: %s, of\n%s", mistake.line, mistake.text, text);
         assert_int_equal(file.service_count, 1);
         return &file.service[0];
@@ -56,7 +56,7 @@ static void test_what_is_not_said_is_as_with_ldirectord(void **state)
         assert_int_equal(s->port, 80);
         assert_string_equal(s->scheduler, "wrr");
         assert_string_equal(s->service, "http");
-        assert_int_equal(s->checktype, LD_NEGOTIATE);
+        assert_int_equal(s->checktype, LD_CHECK_NEGOTIATE);
         assert_int_equal(s->common.checktimeout, 5);
         assert_int_equal(s->common.negotiatetimeout, 30);
         assert_int_equal(s->common.checkinterval, 10);
@@ -150,7 +150,7 @@ static void test_what_the_file_says_is_for_all_services(void **state)
         assert_true(s->common.has_fallback);
         assert_int_equal(s->common.fallback.forward, FORWARD_DIRECT);
         assert_int_equal(s->common.failurecount, 2);
-        assert_int_equal(s->checktype, LD_COMBINED);
+        assert_int_equal(s->checktype, LD_CHECK_COMBINED);
         assert_int_equal(s->connects, 5);
         assert_string_equal(s->scheduler, "foo");
         assert_int_equal(s->persistent, 600);
@@ -177,11 +177,11 @@ static void test_ftp_is_logged_into_as_anonymous(void **state)
 
 static void test_tcp_and_udp_twins_are_two(void **state)
 {
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
 
         ldirectord_free(&file);
         assert_int_equal(
-                ldirectord_read(V "virtual=192.0.2.1:80\n    protocol=udp\n", &lookup, &file, &mistake), 0);
+                ldirectord_parse(V "virtual=192.0.2.1:80\n    protocol=udp\n", &lookup, &file, &mistake), 0);
         assert_int_equal(file.service_count, 2);
 }
 
@@ -189,7 +189,7 @@ static void test_of_many_services_the_one_that_stands_there_twice_is_found(void 
 {
         enum { MANY = 3000 };
         static char text[MANY * 100];
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
         size_t n = 0;
 
         for (int i = 1; i <= MANY; i++) {
@@ -201,11 +201,11 @@ static void test_of_many_services_the_one_that_stands_there_twice_is_found(void 
                                               i / 2 % 250, 80 + i % 2);
         }
         ldirectord_free(&file);
-        assert_int_equal(ldirectord_read(text, &lookup, &file, &mistake), 0);
+        assert_int_equal(ldirectord_parse(text, &lookup, &file, &mistake), 0);
         assert_int_equal(file.service_count, MANY);
         ldirectord_free(&file);
         snprintf(text + n, sizeof(text) - n, "virtual=192.0.0.2:80\n"); /* of line 4 */
-        assert_int_equal(ldirectord_read(text, &lookup, &file, &mistake), -EINVAL);
+        assert_int_equal(ldirectord_parse(text, &lookup, &file, &mistake), -EINVAL);
         assert_string_equal(mistake.text, "duplicate virtual server, see line 4");
         assert_int_equal(mistake.line, MANY + 1);
 }
@@ -256,11 +256,11 @@ static void test_what_the_original_refuses_is_refused(void **state)
                 {V "    real=10.0.0.0->10.0.15.255:80 gate\n    real=10.1.0.1->10.2.0.1:80 gate\n", 3,
                  "too many real servers"},
         };
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 ldirectord_free(&file);
-                if (ldirectord_read(rows[i].text, &lookup, &file, &mistake) != -EINVAL)
+                if (ldirectord_parse(rows[i].text, &lookup, &file, &mistake) != -EINVAL)
                         fail_msg("taken: %s", rows[i].text);
                 if (mistake.line != rows[i].line || !strstr(mistake.text, rows[i].said))
                         fail_msg("line %d: '%s' of\n%s", mistake.line, mistake.text, rows[i].text);
@@ -293,7 +293,7 @@ static void test_words_are_found_in_what_is_around_them(void **state)
         assert_string_equal(s->server[1].receive, "{\"a\": \"b\"}");
         assert_int_equal(s->server[2].weight, 1);
         assert_string_equal(s->service, "dns");
-        assert_int_equal(s->checktype, LD_CONNECT);
+        assert_int_equal(s->checktype, LD_CHECK_CONNECT);
         assert_int_equal(s->protocol, IPPROTO_UDP);
         assert_true(s->head);
         assert_string_equal(s->common.smtp, "mail.lan");
@@ -340,13 +340,13 @@ static void test_numbers_that_are_read_otherwise_than_meant_are_told(void **stat
                  "scheduler: 'Wlc' is read as lc; the other characters of the value are ignored"},
                 {"checkinterval=5s\nchecktimeout=\"3\"\nnegotiatetimeout=4 # c\n", NULL},
         };
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 struct heard heard = {0};
-                const struct ldirectord_lookup told = {.warn = hear, .user = &heard};
+                const struct ldirectord_callbacks told = {.warn = hear, .user = &heard};
                 ldirectord_free(&file);
-                assert_int_equal(ldirectord_read(rows[i].text, &told, &file, &mistake), 0);
+                assert_int_equal(ldirectord_parse(rows[i].text, &told, &file, &mistake), 0);
                 assert_int_equal(heard.count, rows[i].said != NULL);
                 assert_string_equal(heard.last, rows[i].said ? rows[i].said : "");
         }
@@ -370,13 +370,13 @@ static void test_what_cannot_be_seen_at_a_lines_end_is_no_part_of_it(void **stat
                 {V R "    quiescent=yes  # so\n    virtualhost=\"www\" \n", 1},
                 {"\xef\xbb\xbfquiescent=yes\n" V R "    virtualhost=www\n", 0},
         };
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 int warnings = 0;
-                const struct ldirectord_lookup told = {.warn = count_warning, .user = &warnings};
+                const struct ldirectord_callbacks told = {.warn = count_warning, .user = &warnings};
                 ldirectord_free(&file);
-                if (ldirectord_read(rows[i].text, &told, &file, &mistake) != 0)
+                if (ldirectord_parse(rows[i].text, &told, &file, &mistake) != 0)
                         fail_msg("row %zu, line %d: %s", i, mistake.line, mistake.text);
                 assert_int_equal(file.service_count, 1);
                 assert_true(file.service[0].common.quiescent);
@@ -401,14 +401,14 @@ static void test_what_is_no_text_is_named(void **state)
                 {BYTES(""), 0, "empty"},
                 {BYTES(" \r\n\n"), 0, "empty"},
         };
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-                assert_int_equal(ldirectord_is_text(rows[i].bytes, rows[i].n, &mistake), -EINVAL);
+                assert_int_equal(ldirectord_validate_text(rows[i].bytes, rows[i].n, &mistake), -EINVAL);
                 if (mistake.line != rows[i].line || !strstr(mistake.text, rows[i].said))
                         fail_msg("row %zu, line %d: %s", i, mistake.line, mistake.text);
         }
-        assert_int_equal(ldirectord_is_text(BYTES("# nothing\n"), &mistake), 0);
+        assert_int_equal(ldirectord_validate_text(BYTES("# nothing\n"), &mistake), 0);
 }
 
 static void test_comments_do_not_end_a_section(void **state)

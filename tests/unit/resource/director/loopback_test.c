@@ -14,9 +14,9 @@
 
 static char directory[] = "/tmp/haven-loopback-XXXXXX", keep[64];
 
-static struct loopback loopback(const char *ip, const char *device)
+static struct loopback_vip loopback(const char *ip, const char *device)
 {
-        struct loopback l = {.keep = keep, .device = device, .user = ip};
+        struct loopback_vip l = {.state_path = keep, .device = device, .user = ip};
 
         assert_int_equal(ip_parse(ip, &l.ip), 0);
         return l;
@@ -56,24 +56,24 @@ static void assert_is(const char *scope, long ignore, long announce)
         assert_int_equal(value_of(name), announce);
 }
 
-static void set(const struct loopback *l, int expected)
+static void set(const struct loopback_vip *l, int expected)
 {
-        char why[LOOPBACK_WHY];
-        int r = loopback_set(l, why);
+        char why[LOOPBACK_MESSAGE_SIZE];
+        int r = loopback_vip_add(l, why);
 
         if (r != expected)
                 fail_msg("loopback_set: %d, %s", r, why);
-        assert_true(loopback_there(l));
+        assert_true(loopback_vip_exists(l));
 }
 
-static void clear(const struct loopback *l)
+static void clear(const struct loopback_vip *l)
 {
-        char why[LOOPBACK_WHY];
-        int r = loopback_clear(l, why);
+        char why[LOOPBACK_MESSAGE_SIZE];
+        int r = loopback_vip_remove(l, why);
 
         if (r != 0)
                 fail_msg("loopback_clear: %d, %s", r, why);
-        assert_false(loopback_there(l));
+        assert_false(loopback_vip_exists(l));
 }
 
 static void begin(long ignore, long announce)
@@ -85,11 +85,11 @@ static void begin(long ignore, long announce)
 static void test_what_was_found_comes_back(void **state)
 {
         static const long found[][2] = {{0, 0}, {0, 1}, {1, 0}, {2, 2}, {8, 1}};
-        struct loopback l = loopback("10.9.9.9", "");
+        struct loopback_vip l = loopback("10.9.9.9", "");
 
         for (size_t i = 0; i < sizeof(found) / sizeof(found[0]); i++) {
                 begin(found[i][0], found[i][1]);
-                assert_false(loopback_there(&l));
+                assert_false(loopback_vip_exists(&l));
                 set(&l, 1);
                 set(&l, 0);
                 assert_is("all", found[i][0] ? found[i][0] : 1, 2);
@@ -102,8 +102,8 @@ static void test_what_was_found_comes_back(void **state)
 
 static void test_the_last_user_restores(void **state)
 {
-        struct loopback one = loopback("10.9.9.1", ""), two = loopback("10.9.9.2", ""),
-                        six = loopback("fd00::9", ""), quiet = loopback("10.9.9.3", "lo");
+        struct loopback_vip one = loopback("10.9.9.1", ""), two = loopback("10.9.9.2", ""),
+                            six = loopback("fd00::9", ""), quiet = loopback("10.9.9.3", "lo");
 
         begin(0, 1);
         set(&one, 1);
@@ -113,18 +113,18 @@ static void test_the_last_user_restores(void **state)
         assert_is("lo", 1, 2);
         clear(&one);
         assert_is("all", 1, 2);
-        assert_true(loopback_there(&two));
+        assert_true(loopback_vip_exists(&two));
         clear(&quiet);
         assert_is("lo", 0, 0);
         clear(&two);
         assert_is("all", 0, 1);
-        assert_true(loopback_there(&six));
+        assert_true(loopback_vip_exists(&six));
         clear(&six);
 }
 
 static void test_what_others_undo_is_done_again(void **state)
 {
-        struct loopback l = loopback("10.9.9.9", "");
+        struct loopback_vip l = loopback("10.9.9.9", "");
 
         begin(0, 0);
         set(&l, 1);
@@ -132,7 +132,7 @@ static void test_what_others_undo_is_done_again(void **state)
         set(&l, 1);
         assert_is("all", 1, 2);
         assert_int_equal(system("ip addr flush dev lo"), 0);
-        assert_false(loopback_there(&l));
+        assert_false(loopback_vip_exists(&l));
         set(&l, 1);
         clear(&l);
         assert_is("all", 0, 0);
@@ -140,7 +140,7 @@ static void test_what_others_undo_is_done_again(void **state)
 
 static void test_what_is_not_ours_is_left_alone(void **state)
 {
-        struct loopback l = loopback("10.9.9.9", "");
+        struct loopback_vip l = loopback("10.9.9.9", "");
 
         begin(1, 1);
         assert_int_equal(system("ip addr add 10.9.9.9/32 dev lo"), 0);
@@ -152,15 +152,15 @@ static void test_what_is_not_ours_is_left_alone(void **state)
 
 static void test_an_interface_that_is_not_there(void **state)
 {
-        struct loopback l = loopback("10.9.9.9", "none0");
-        char why[LOOPBACK_WHY];
+        struct loopback_vip l = loopback("10.9.9.9", "none0");
+        char why[LOOPBACK_MESSAGE_SIZE];
 
         begin(0, 0);
-        assert_int_equal(loopback_set(&l, why), -ENOENT);
+        assert_int_equal(loopback_vip_add(&l, why), -ENOENT);
         assert_string_equal(
                 why,
                 "cannot read net.ipv4.conf.none0.arp_ignore: No such file or directory; haven needs this sysctl to hide the virtual IP from ARP; check that the interface exists");
-        assert_false(loopback_there(&l));
+        assert_false(loopback_vip_exists(&l));
 }
 
 static int end(void **state)

@@ -3,9 +3,9 @@
 #include "resource/director/nft/digest.h"
 #include "resource/director/nft/events.h"
 #include "resource/director/nft/object_names.h"
-#include "resource/director/nft/slots.h"
-#include "resource/director/nft/ruleset.h"
 #include "resource/director/nft/protocol.h"
+#include "resource/director/nft/ruleset.h"
+#include "resource/director/nft/slots.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -57,17 +57,17 @@ static void test_slots_in_turn_are_spread_by_weight(void **state)
         static const uint16_t expected[] = {2, 0, 2, 2};
         uint16_t slot[SLOTS_MAX];
 
-        assert_int_equal(slots_in_turn(weight, 3, slot), 4);
+        assert_int_equal(nft_slots_fill_round_robin(weight, 3, slot), 4);
         for (size_t i = 0; i < 4; i++)
                 assert_true(slot[i] == expected[i] || slot[i] == 2);
         assert_share(slot, 4, 0, 1, 0);
         assert_share(slot, 4, 2, 3, 0);
-        size_t n = slots_in_turn(huge, 3, slot);
+        size_t n = nft_slots_fill_round_robin(huge, 3, slot);
         assert_true(n <= SLOTS_MAX);
         assert_share(slot, n, 0, n * 65535 / 95536, 2);
         assert_share(slot, n, 1, 1, 0);
-        assert_int_equal(slots_in_turn(none, 2, slot), 0);
-        assert_int_equal(slots_in_turn(none, 0, slot), 0);
+        assert_int_equal(nft_slots_fill_round_robin(none, 2, slot), 0);
+        assert_int_equal(nft_slots_fill_round_robin(none, 0, slot), 0);
 }
 
 static void test_a_server_that_goes_leaves_the_others_their_slots(void **state)
@@ -80,17 +80,17 @@ static void test_a_server_that_goes_leaves_the_others_their_slots(void **state)
                 weight[i] = 1;
                 seed[i] = 1000 + i;
         }
-        n = slots_by_hash(weight, seed, 10, before);
+        n = nft_slots_fill_by_hash(weight, seed, 10, before);
         for (uint16_t i = 0; i < 10; i++)
                 assert_share(before, n, i, n / 10, 2);
         weight[3] = 0;
-        assert_int_equal(slots_by_hash(weight, seed, 10, after), n);
+        assert_int_equal(nft_slots_fill_by_hash(weight, seed, 10, after), n);
         for (size_t i = 0; i < n; i++)
                 moved += before[i] != 3 && before[i] != after[i];
         assert_share(after, n, 3, 0, 0);
         assert_true(moved < n / 10); /* a modulo would move nine of ten */
         weight[3] = 3;
-        n = slots_by_hash(weight, seed, 10, after);
+        n = nft_slots_fill_by_hash(weight, seed, 10, after);
         assert_share(after, n, 3, n * 3 / 12, 4);
 }
 
@@ -100,47 +100,47 @@ static void test_what_it_cannot_do_is_said(void **state)
 {
         struct virtual_service s = service("10.0.0.1", 80, "wlc");
         struct real_server r = server("10.0.0.2", 80, 1);
-        char why[NFT_WHY];
+        char why[NFT_ERROR_SIZE];
 
-        assert_true(nft_can(&s, why));
+        assert_true(nft_supports_service(&s, why));
         s.flags = SERVICE_ONE_PACKET;
-        assert_false(nft_can(&s, why));
+        assert_false(nft_supports_service(&s, why));
         s.flags = 0;
         strcpy(s.scheduler, "lblc");
-        assert_false(nft_can(&s, why));
+        assert_false(nft_supports_service(&s, why));
         assert_string_equal(why, "tcp 10.0.0.1:80: the nftables backend does not support the scheduler lblc; "
                                  "use backend = ipvs");
         strcpy(s.scheduler, "mh");
         r.forward = FORWARD_TUNNEL;
-        assert_int_equal(service_add(&s, &r), 0);
-        assert_false(nft_can(&s, why));
+        assert_int_equal(lb_service_add_server(&s, &r), 0);
+        assert_false(nft_supports_service(&s, why));
         assert_string_equal(why, "tcp 10.0.0.1:80: the nftables backend does not support forward = tunnel; "
                                  "use backend = ipvs");
-        service_done(&s);
+        lb_service_free_servers(&s);
         s = (struct virtual_service){.key = {.family = AF_INET, .mark = 7}};
-        assert_false(nft_can(&s, why));
+        assert_false(nft_supports_service(&s, why));
 }
 
 /* --- in the kernel --- */
 
-static char *text_of(const struct table *wanted, const struct table *actual)
+static char *text_of(const struct lb_table *wanted, const struct lb_table *actual)
 {
-        static const struct nft_style style = {.table = TABLE, .masquerade = true};
+        static const struct nft_ruleset_options style = {.table = TABLE, .masquerade = true};
         char *text = NULL;
         size_t n;
         FILE *to = open_memstream(&text, &n);
 
         assert_non_null(to);
         if (actual)
-                nft_put_changes(&style, wanted, actual, to);
+                nft_emit_changes(&style, wanted, actual, to);
         else
-                nft_put_whole(&style, wanted, to);
+                nft_emit_replace_table(&style, wanted, to);
         assert_int_equal(fclose(to), 0);
         return text;
 }
 
 /* As nft(8) takes them: without the lines that are haven-nft's. */
-static void make(const struct table *wanted, const struct table *actual)
+static void make(const struct lb_table *wanted, const struct lb_table *actual)
 {
         char *text = text_of(wanted, actual), *save = NULL;
         FILE *to = popen("nft -f -", "w");
@@ -173,17 +173,17 @@ static void add_servers(struct virtual_service *s, unsigned bits)
                 snprintf(ip, sizeof(ip), s->key.family == AF_INET6 ? "fd00::2:%u" : "10.2.0.%u", i + 1);
                 struct real_server r = server(ip, i % 2 ? 8080 : 0, rand() % 3 == 0 ? 0 : 1 + bits % 5);
                 if (bits & 1u << i)
-                        assert_int_equal(service_add(s, &r), 0);
+                        assert_int_equal(lb_service_add_server(s, &r), 0);
         }
 }
 
-static void random_table(struct table *t)
+static void random_table(struct lb_table *t)
 {
         static const char *const addresses[] = {"10.1.0.1", "10.1.0.2", "fd00::1", "10.1.0.3"};
         static const char *const schedulers[] = {"rr", "wrr", "mh", "sh"};
         const struct virtual_service *twin;
 
-        *t = (struct table){0};
+        *t = (struct lb_table){0};
         for (size_t i = 0; i < 4; i++) {
                 struct virtual_service s = service(addresses[i], 80, schedulers[rand() % 4]);
                 if (rand() % 4 == 0)
@@ -191,32 +191,32 @@ static void random_table(struct table *t)
                 s.key.protocol = i == 3 ? IPPROTO_UDP : IPPROTO_TCP;
                 s.persistence_s = rand() % 2 ? 300 : 0;
                 s.mask_bits = rand() % 2 ? 24 : s.key.family == AF_INET6 ? 128 : 32;
-                s.flags = rand() % 2 ? SERVICE_FLAG_2 : 0;
-                struct virtual_service *in = table_add(t, &s);
+                s.flags = rand() % 2 ? SERVICE_SCHED_FLAG_2 : 0;
+                struct virtual_service *in = lb_table_add_service(t, &s);
                 assert_non_null(in);
                 add_servers(in, (unsigned)rand() % 16);
         }
-        assert_true(table_sort(t, &twin));
+        assert_true(lb_table_sort(t, &twin));
 }
 
-static char *wire_of(const struct table *t)
+static char *wire_of(const struct lb_table *t)
 {
         char *text = NULL;
         size_t n;
         FILE *to = open_memstream(&text, &n);
 
         assert_non_null(to);
-        nft_wire_put(t, to);
+        nft_protocol_write_table(t, to);
         assert_int_equal(fclose(to), 0);
         return text;
 }
 
-static int from_wire(const char *text, struct table *ret_table)
+static int from_wire(const char *text, struct lb_table *ret_table)
 {
         FILE *from = fmemopen((void *)text, strlen(text), "r");
 
         assert_non_null(from);
-        int error = nft_wire_get(from, ret_table);
+        int error = nft_protocol_read_table(from, ret_table);
         fclose(from);
         return error;
 }
@@ -225,7 +225,7 @@ static void test_what_is_sent_is_what_comes(void **state)
 {
         static const char *const bad[] = {"service 6 10.0.0.1 80 rr 0 0 32\n", "server 10.0.0.1 80 1\nend\n",
                                           "service 6 10.0.0 80 rr 0 0 32\nend\n", "nonsense\nend\n"};
-        struct table t, again;
+        struct lb_table t, again;
 
         srand(2);
         for (int i = 0; i < 50; i++) {
@@ -239,8 +239,8 @@ static void test_what_is_sent_is_what_comes(void **state)
                 free(back);
                 free(commands);
                 free(same);
-                table_free(&t);
-                table_free(&again);
+                lb_table_free(&t);
+                lb_table_free(&again);
         }
         for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
                 assert_true(from_wire(bad[i], &again) < 0 && again.count == 0);
@@ -251,13 +251,13 @@ static uint64_t digest_now(void)
         uint32_t generation;
         uint64_t digest;
 
-        assert_int_equal(nft_digest(TABLE, &digest, &generation), 0);
+        assert_int_equal(nft_compute_table_digest(TABLE, &digest, &generation), 0);
         return digest;
 }
 
 static void test_a_change_leads_where_the_whole_would(void **state)
 {
-        struct table from, to;
+        struct lb_table from, to;
 
         if (!has_kernel)
                 skip();
@@ -279,10 +279,10 @@ static void test_a_change_leads_where_the_whole_would(void **state)
                 free(text);
                 free(changed);
                 free(whole);
-                table_free(&from);
+                lb_table_free(&from);
                 from = to;
         }
-        table_free(&from);
+        lb_table_free(&from);
 }
 
 static void test_the_digest_is_another_after_any_change_and_not_without_one(void **state)
@@ -297,7 +297,7 @@ static void test_the_digest_is_another_after_any_change_and_not_without_one(void
         };
         struct virtual_service s = service("10.1.0.1", 80, "sh");
         struct real_server one = server("10.2.0.1", 80, 1), two = server("10.2.0.2", 80, 1);
-        struct table t = {0};
+        struct lb_table t = {0};
         uint32_t before, after;
         uint64_t digest;
         char command[256];
@@ -305,9 +305,9 @@ static void test_the_digest_is_another_after_any_change_and_not_without_one(void
         if (!has_kernel)
                 skip();
         s.persistence_s = 60;
-        struct virtual_service *in = table_add(&t, &s);
-        assert_int_equal(service_add(in, &one), 0);
-        assert_int_equal(service_add(in, &two), 0);
+        struct virtual_service *in = lb_table_add_service(&t, &s);
+        assert_int_equal(lb_service_add_server(in, &one), 0);
+        assert_int_equal(lb_service_add_server(in, &two), 0);
         make(&t, NULL);
         digest = digest_now();
         for (size_t i = 0; i < sizeof(touches) / sizeof(touches[0]); i++) {
@@ -319,31 +319,31 @@ static void test_the_digest_is_another_after_any_change_and_not_without_one(void
                 assert_true(digest_now() == digest);
         }
         /* who is remembered, and what another table has, is not of it */
-        assert_int_equal(nft_generation(&before), 0);
+        assert_int_equal(nft_read_generation(&before), 0);
         assert_true(digest_now() == digest);
-        assert_int_equal(nft_generation(&after), 0);
+        assert_int_equal(nft_read_generation(&after), 0);
         assert_int_equal(before, after);
         assert_int_equal(system("nft 'add element inet " TABLE " tcp/10.1.0.1/80/10.2.0.1/80 { 10.5.5.5 }'"),
                          0);
         assert_int_equal(system("nft 'add table inet somebody; add chain inet somebody tcp/10.1.0.1/80'"), 0);
         assert_true(digest_now() == digest);
-        assert_int_equal(nft_generation(&after), 0);
+        assert_int_equal(nft_read_generation(&after), 0);
         assert_true(before != after);
         assert_int_equal(system("nft delete table inet " TABLE), 0);
-        assert_int_equal(nft_digest(TABLE, &digest, &after), -ENOENT);
-        table_free(&t);
+        assert_int_equal(nft_compute_table_digest(TABLE, &digest, &after), -ENOENT);
+        lb_table_free(&t);
 }
 
 static void test_one_weight_is_one_small_change(void **state)
 {
-        struct table a = {0}, b = {0};
+        struct lb_table a = {0}, b = {0};
         struct virtual_service s = service("10.1.0.1", 80, "wrr");
 
         for (size_t i = 0; i < 2; i++) {
-                struct virtual_service *in = table_add(i ? &b : &a, &s);
+                struct virtual_service *in = lb_table_add_service(i ? &b : &a, &s);
                 struct real_server one = server("10.2.0.1", 80, 1), two = server("10.2.0.2", 80, i ? 2 : 1);
-                assert_int_equal(service_add(in, &one), 0);
-                assert_int_equal(service_add(in, &two), 0);
+                assert_int_equal(lb_service_add_server(in, &one), 0);
+                assert_int_equal(lb_service_add_server(in, &two), 0);
         }
         char *text = text_of(&b, &a);
         assert_string_equal(
@@ -364,8 +364,8 @@ static void test_one_weight_is_one_small_change(void **state)
         assert_non_null(strstr(text, "forget tcp/10.1.0.1/80/10.2.0.2/80\n"));
         assert_null(strstr(text, "forget tcp/10.1.0.1/80/10.2.0.1/80\n"));
         free(text);
-        table_free(&a);
-        table_free(&b);
+        lb_table_free(&a);
+        lb_table_free(&b);
 }
 
 static void count_notification(void *count)

@@ -14,12 +14,12 @@
 static bool finds(const char *expression, const char *text, size_t n)
 {
         char why[160];
-        struct perl *p = perl_new(expression, why, sizeof(why));
+        struct perl_regex *p = perl_regex_compile(expression, why, sizeof(why));
 
         if (!p)
                 fail_msg("%s: %s", expression, why);
-        bool found = perl_matches(p, text, n);
-        perl_free(p);
+        bool found = perl_regex_matches(p, text, n);
+        perl_regex_free(p);
         return found;
 }
 
@@ -48,7 +48,7 @@ static void test_they_find_what_perl_finds(void **state)
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-                static const char *const marks[] = {PERL_MARK, PERL_MARK_BYTES};
+                static const char *const marks[] = {PERL_REGEX_PREFIX, PERL_REGEX_BYTES_PREFIX};
                 for (size_t m = 0; m < 2; m++) {
                         char marked[64];
                         snprintf(marked, sizeof(marked), "%s%s", marks[m], rows[i].expression);
@@ -65,13 +65,13 @@ static void test_letters_are_whole_unless_bytes_are_wanted(void **state)
         char marked[64];
 
         for (size_t i = 0; i < sizeof(expressions) / sizeof(expressions[0]); i++) {
-                snprintf(marked, sizeof(marked), "%s%s", PERL_MARK, expressions[i]);
+                snprintf(marked, sizeof(marked), "%s%s", PERL_REGEX_PREFIX, expressions[i]);
                 assert_true(finds(marked, text, strlen(text)));
-                snprintf(marked, sizeof(marked), "%s%s", PERL_MARK_BYTES, expressions[i]);
+                snprintf(marked, sizeof(marked), "%s%s", PERL_REGEX_BYTES_PREFIX, expressions[i]);
                 assert_false(finds(marked, text, strlen(text)));
         }
-        assert_true(finds(PERL_MARK "ok", latin1, strlen(latin1)));
-        assert_true(finds(PERL_MARK_BYTES "^St.rung", latin1, strlen(latin1)));
+        assert_true(finds(PERL_REGEX_PREFIX "ok", latin1, strlen(latin1)));
+        assert_true(finds(PERL_REGEX_BYTES_PREFIX "^St.rung", latin1, strlen(latin1)));
 }
 
 static void test_what_is_none_is_named(void **state)
@@ -81,13 +81,13 @@ static void test_what_is_none_is_named(void **state)
 
         for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
                 why[0] = '\0';
-                strcpy(marked, PERL_MARK);
+                strcpy(marked, PERL_REGEX_PREFIX);
                 strcat(marked, wrong[i]);
-                if (perl_new(marked, why, sizeof(why)) || !why[0])
+                if (perl_regex_compile(marked, why, sizeof(why)) || !why[0])
                         fail_msg("%s is taken", wrong[i]);
         }
-        assert_null(perl_new(PERL_MARK_BYTES "(*UTF)a", why, sizeof(why)));
-        assert_false(perl_is("a(*PERL)"));
+        assert_null(perl_regex_compile(PERL_REGEX_BYTES_PREFIX "(*UTF)a", why, sizeof(why)));
+        assert_false(perl_regex_has_prefix("a(*PERL)"));
 }
 
 static void test_a_long_page_is_gone_through_and_endless_work_ends(void **state)
@@ -98,10 +98,10 @@ static void test_a_long_page_is_gone_through_and_endless_work_ends(void **state)
         assert_non_null(page);
         memset(page, 'a', n);
         memcpy(page + n - 7, "</html>", 8);
-        assert_true(finds(PERL_MARK "</html>$", page, n));
-        assert_true(finds(PERL_MARK "(a|b)+</html>", page + n - 20000, 20000));
-        assert_true(finds(PERL_MARK "^[\\s\\S]*</html>", page, n));
-        assert_false(finds(PERL_MARK "^(a+)+$", page, n));
+        assert_true(finds(PERL_REGEX_PREFIX "</html>$", page, n));
+        assert_true(finds(PERL_REGEX_PREFIX "(a|b)+</html>", page + n - 20000, 20000));
+        assert_true(finds(PERL_REGEX_PREFIX "^[\\s\\S]*</html>", page, n));
+        assert_false(finds(PERL_REGEX_PREFIX "^(a+)+$", page, n));
         free(page);
 }
 

@@ -1,7 +1,7 @@
 /* What a director is asked to do, from the configuration and from ldirectord's files. */
-#include "resource/director/server_farm.h"
 #include "resource/director/ldirectord/parser.h"
 #include "resource/director/plan.h"
+#include "resource/director/server_farm.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -31,7 +31,8 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
         fail_msg("%s:%d: %s", file, line, text);
 }
 
-static int plan_of(const char *inside, const char *old, struct plan *plan, char why[static PLAN_WHY])
+static int plan_of(const char *inside, const char *old, struct director_plan *plan,
+                   char why[static PLAN_ERROR_SIZE])
 {
         char text[4000];
         FILE *to = fopen(path, "w");
@@ -49,12 +50,12 @@ static int plan_of(const char *inside, const char *old, struct plan *plan, char 
         return error;
 }
 
-static const struct plan_service *find(const struct plan *p, const char *key)
+static const struct plan_service *find(const struct director_plan *p, const char *key)
 {
-        char text[VIRTUAL_TEXT];
+        char text[SERVICE_KEY_TEXT_SIZE];
 
         for (size_t i = 0; i < p->service_count; i++)
-                if (strcmp(virtual_key_format(&p->service[i].service.key, text), key) == 0)
+                if (strcmp(lb_service_key_format(&p->service[i].service.key, text), key) == 0)
                         return &p->service[i];
         fail_msg("no service %s", key);
         return NULL;
@@ -62,8 +63,8 @@ static const struct plan_service *find(const struct plan *p, const char *key)
 
 static void test_pools_are_shared_and_checked_once(void **state)
 {
-        char why[PLAN_WHY];
-        struct plan p;
+        char why[PLAN_ERROR_SIZE];
+        struct director_plan p;
 
         assert_int_equal(plan_of(NATIVE, "# none\n", &p, why), 0);
         assert_int_equal(p.service_count, 2);
@@ -79,8 +80,8 @@ static void test_pools_are_shared_and_checked_once(void **state)
 
 static void test_ldirectords_services_stand_beside_ours(void **state)
 {
-        char why[PLAN_WHY];
-        struct plan p;
+        char why[PLAN_ERROR_SIZE];
+        struct director_plan p;
 
         assert_int_equal(plan_of(NATIVE, OLD, &p, why), 0);
         assert_int_equal(p.service_count, 5);
@@ -90,29 +91,29 @@ static void test_ldirectords_services_stand_beside_ours(void **state)
         assert_true(web->has_fallback);
         assert_string_equal(web->service.scheduler, "wrr");
         const struct config_check *c = &p.check[web->server[0].check[0]].check;
-        assert_int_equal(c->kind, CHECK_HTTP);
+        assert_int_equal(c->type, CHECK_HTTP);
         assert_string_equal(c->http.url, "http://10.1.0.1:8080/x");
         assert_string_equal(c->http.expect, "ok");
         assert_string_equal(c->http.host, "www");
         assert_int_equal(c->interval.us, 5000000);
         assert_int_equal(c->fall, 2);
         assert_int_equal(c->rise, 1);
-        assert_int_equal(p.check[mail->server[0].check[0]].check.kind, CHECK_TCP);
+        assert_int_equal(p.check[mail->server[0].check[0]].check.type, CHECK_TCP);
         assert_int_equal(p.check[mail->server[0].check[0]].check.port, 25);
         assert_int_equal(mark->server[0].use, USE_NEVER);
         struct farm *farm = farm_new(&p);
-        struct table t;
-        assert_int_equal(farm_table(farm, INSTANT_LONG_AGO, &t), 0);
+        struct lb_table t;
+        assert_int_equal(farm_build_table(farm, INSTANT_LONG_AGO, &t), 0);
         assert_int_equal(t.count, 5);
-        table_free(&t);
+        lb_table_free(&t);
         farm_free(farm);
         plan_free(&p);
 }
 
 static void test_what_is_wrong_is_said_with_its_file_and_line(void **state)
 {
-        char why[PLAN_WHY], wanted[200];
-        struct plan p;
+        char why[PLAN_ERROR_SIZE], wanted[200];
+        struct director_plan p;
 
         assert_int_equal(plan_of(NATIVE, "quiescent=maybe\n", &p, why), -EINVAL);
         assert_int_equal(p.service_count, 0);
@@ -147,13 +148,13 @@ static void test_ldirectord_services_are_checked_against_nft(void **state)
                 {"real=10.1.0.1->10.1.1.252:80 masq\n    scheduler=sh\n", NULL},
                 {"real=10.1.0.1->10.1.1.253:80 masq\n    scheduler=sh\n", "more than 508 real servers"},
         };
-        char why[PLAN_WHY], text[200], wanted[200];
-        struct plan p;
+        char why[PLAN_ERROR_SIZE], text[200], wanted[200];
+        struct director_plan p;
 
         for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
                 snprintf(text, sizeof(text), "# web\nvirtual=10.0.0.9:80\n    %s", cases[i][0]);
                 assert_int_equal(plan_of(NATIVE "backend = nft\n", text, &p, why), 0);
-                assert_int_equal(plan_fits_nft(&p, why), !cases[i][1]);
+                assert_int_equal(plan_is_supported_by_nft(&p, why), !cases[i][1]);
                 plan_free(&p);
                 if (!cases[i][1])
                         continue;
@@ -176,9 +177,9 @@ static void write_other(const char *bytes, size_t n)
         assert_int_equal(fclose(to), 0);
 }
 
-static int plan_of_both(const char *old, const char *other_text, char why[static PLAN_WHY])
+static int plan_of_both(const char *old, const char *other_text, char why[static PLAN_ERROR_SIZE])
 {
-        struct plan p;
+        struct director_plan p;
 
         write_other(other_text, strlen(other_text));
         FILE *to = fopen(path, "w");
@@ -194,7 +195,7 @@ static int plan_of_both(const char *old, const char *other_text, char why[static
 
 static void test_of_several_files_each_one_is_heard_of(void **state)
 {
-        char why[PLAN_WHY], wanted[300];
+        char why[PLAN_ERROR_SIZE], wanted[300];
 
         assert_int_equal(plan_of_both("quiescent=maybe\n", "\ncolour=blue\n", why), -EINVAL);
         snprintf(wanted, sizeof(wanted),
@@ -211,11 +212,11 @@ static void test_of_several_files_each_one_is_heard_of(void **state)
 
 static void expect_refused(const char *file, const char *said)
 {
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
         uint32_t digest;
         char *text;
 
-        assert_true(plan_file_text(file, &text, &digest, &mistake) < 0);
+        assert_true(plan_read_file(file, &text, &digest, &mistake) < 0);
         assert_null(text);
         if (!strstr(mistake.text, said))
                 fail_msg("%s: %s", file, mistake.text);
@@ -243,28 +244,28 @@ static void test_what_is_no_file_of_text_is_refused_at_once(void **state)
 static void test_a_file_has_changed_once_it_is_the_same_twice(void **state)
 {
         struct plan_file f = {.path = other};
-        struct ldirectord_mistake mistake;
+        struct ldirectord_error mistake;
         char *text;
 
         write_other("# one\n", 6);
-        assert_int_equal(plan_file_text(other, &text, &f.digest, &mistake), 0);
+        assert_int_equal(plan_read_file(other, &text, &f.digest, &mistake), 0);
         assert_string_equal(text, "# one\n");
         free(text);
-        assert_false(plan_file_changed(&f));
-        assert_false(plan_file_changed(&f));
+        assert_false(plan_file_has_changed(&f));
+        assert_false(plan_file_has_changed(&f));
         /* as large as before, and in the same tick of the clock */
         write_other("# two\n", 6);
-        assert_false(plan_file_changed(&f));
-        assert_true(plan_file_changed(&f));
-        f.digest = f.seen;
-        assert_false(plan_file_changed(&f));
+        assert_false(plan_file_has_changed(&f));
+        assert_true(plan_file_has_changed(&f));
+        f.digest = f.last_seen_digest;
+        assert_false(plan_file_has_changed(&f));
         write_other("\0\0\0\0\0\0", 6);
-        assert_false(plan_file_changed(&f));
-        assert_true(plan_file_changed(&f));
-        f.digest = f.seen;
+        assert_false(plan_file_has_changed(&f));
+        assert_true(plan_file_has_changed(&f));
+        f.digest = f.last_seen_digest;
         assert_int_equal(unlink(other), 0);
-        assert_false(plan_file_changed(&f));
-        assert_true(plan_file_changed(&f));
+        assert_false(plan_file_has_changed(&f));
+        assert_true(plan_file_has_changed(&f));
 }
 
 static int begin(void **state)

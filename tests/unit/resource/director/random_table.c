@@ -23,17 +23,17 @@ static struct ip ip_of(sa_family_t family, unsigned net, unsigned n)
         return ip;
 }
 
-static struct real_server random_server(unsigned *seed, const struct virtual_key *key, size_t n)
+static struct real_server random_server(unsigned *seed, const struct lb_service_key *key, size_t n)
 {
         struct real_server r = {
                 .ip = ip_of(key->family, 2, 1 + random_next(seed, (unsigned)n)),
                 .port = (uint16_t)(key->mark ? 0 : 8000 + random_next(seed, 2)),
-                .forward = (enum forward)random_next(seed, 3),
+                .forward = (enum forward_method)random_next(seed, 3),
                 .weight = random_next(seed, 4),
         };
 
         if (r.forward == FORWARD_TUNNEL) {
-                r.tunnel = (enum tunnel)random_next(seed, 3);
+                r.tunnel = (enum tunnel_type)random_next(seed, 3);
                 r.tunnel_port = r.tunnel == TUNNEL_GUE ? 6080 : 0;
                 r.checksum = r.tunnel == TUNNEL_IPIP ? TUNNEL_NO_CHECKSUM
                                                      : (enum tunnel_checksum)random_next(seed, 2);
@@ -63,7 +63,7 @@ static struct virtual_service random_service(unsigned *seed, size_t n)
         if (s.key.protocol == IPPROTO_UDP && random_next(seed, 2))
                 s.flags |= SERVICE_ONE_PACKET;
         if (random_next(seed, 4) == 0)
-                s.flags |= SERVICE_FLAG_1;
+                s.flags |= SERVICE_SCHED_FLAG_1;
         if (random_next(seed, 3) == 0 && !(s.flags & SERVICE_ONE_PACKET)) {
                 s.persistence_s = 60 * (1 + random_next(seed, 3));
                 s.mask_bits = (uint8_t)(family == AF_INET ? 24 : 64);
@@ -81,26 +81,26 @@ static bool has(const struct virtual_service *s, const struct real_server *r)
         return false;
 }
 
-void random_table(unsigned *seed, size_t services, size_t servers, struct table *ret_table)
+void random_table(unsigned *seed, size_t services, size_t servers, struct lb_table *ret_table)
 {
         const struct virtual_service *twin;
 
-        *ret_table = (struct table){0};
+        *ret_table = (struct lb_table){0};
         for (size_t i = 0; i < services; i++) {
                 struct virtual_service s = random_service(seed, services);
                 bool there = false;
                 for (size_t j = 0; j < ret_table->count && !there; j++)
-                        there = virtual_key_compare(&ret_table->service[j].key, &s.key) == 0;
+                        there = lb_service_key_compare(&ret_table->service[j].key, &s.key) == 0;
                 if (there)
                         continue;
-                struct virtual_service *added = table_add(ret_table, &s);
+                struct virtual_service *added = lb_table_add_service(ret_table, &s);
                 assert(added);
                 for (size_t j = random_next(seed, (unsigned)servers + 1); j > 0; j--) {
                         struct real_server r = random_server(seed, &s.key, servers);
-                        int error = has(added, &r) ? 0 : service_add(added, &r);
+                        int error = has(added, &r) ? 0 : lb_service_add_server(added, &r);
                         assert(!error);
                 }
         }
-        bool unique = table_sort(ret_table, &twin);
+        bool unique = lb_table_sort(ret_table, &twin);
         assert(unique);
 }

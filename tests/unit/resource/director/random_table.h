@@ -6,4 +6,4 @@
 
 /* xorshift32 (Marsaglia 2003); never 0. */
 unsigned random_next(unsigned *seed, unsigned below);
-void random_table(unsigned *seed, size_t services, size_t servers, struct table *ret_table);
+void random_table(unsigned *seed, size_t services, size_t servers, struct lb_table *ret_table);

@@ -37,10 +37,10 @@ static struct real_server real(const char *address, uint16_t port, uint32_t weig
 
 /* The kernel in memory. */
 
-static struct virtual_service *there(struct table *t, const struct virtual_key *key)
+static struct virtual_service *there(struct lb_table *t, const struct lb_service_key *key)
 {
         for (size_t i = 0; i < t->count; i++)
-                if (virtual_key_compare(&t->service[i].key, key) == 0)
+                if (lb_service_key_compare(&t->service[i].key, key) == 0)
                         return &t->service[i];
         return NULL;
 }
@@ -53,47 +53,47 @@ static struct real_server *server_there(struct virtual_service *s, const struct 
         return NULL;
 }
 
-static void make_service(struct table *t, const struct change *c)
+static void make_service(struct lb_table *t, const struct lb_change *c)
 {
         struct virtual_service *s = there(t, &c->service->key);
 
-        switch (c->kind) {
+        switch (c->type) {
         case CHANGE_SERVICE_ADD:
                 assert_null(s);
-                assert_non_null(table_add(t, c->service));
+                assert_non_null(lb_table_add_service(t, c->service));
                 break;
-        case CHANGE_SERVICE_SET: {
+        case CHANGE_SERVICE_UPDATE: {
                 struct virtual_service before = *s;
                 *s = *c->service;
                 s->server = before.server;
                 s->count = before.count;
-                s->room = before.room;
+                s->capacity = before.capacity;
                 break;
         }
         default:
-                assert_int_equal(c->kind, CHANGE_SERVICE_REMOVE);
+                assert_int_equal(c->type, CHANGE_SERVICE_REMOVE);
                 assert_non_null(s);
                 free(s->server);
                 *s = t->service[--t->count];
         }
 }
 
-static void make_server(struct table *t, const struct change *c)
+static void make_server(struct lb_table *t, const struct lb_change *c)
 {
         struct virtual_service *s = there(t, &c->service->key);
         assert_non_null(s);
         struct real_server *r = server_there(s, c->server);
 
-        if (c->kind == CHANGE_SERVER_ADD) {
+        if (c->type == CHANGE_SERVER_ADD) {
                 assert_null(r);
-                assert_int_equal(service_add(s, c->server), 0);
+                assert_int_equal(lb_service_add_server(s, c->server), 0);
                 return;
         }
         assert_non_null(r);
-        *r = c->kind == CHANGE_SERVER_SET ? *c->server : s->server[--s->count];
+        *r = c->type == CHANGE_SERVER_UPDATE ? *c->server : s->server[--s->count];
 }
 
-static void make_all(struct table *t, const struct changes *c)
+static void make_all(struct lb_table *t, const struct lb_change_list *c)
 {
         const struct virtual_service *twin;
 
@@ -103,27 +103,27 @@ static void make_all(struct table *t, const struct changes *c)
                 else
                         make_service(t, &c->change[i]);
         }
-        assert_true(table_sort(t, &twin));
+        assert_true(lb_table_sort(t, &twin));
 }
 
-static void copy(const struct table *from, struct table *ret_to)
+static void copy(const struct lb_table *from, struct lb_table *ret_to)
 {
-        *ret_to = (struct table){0};
+        *ret_to = (struct lb_table){0};
         for (size_t i = 0; i < from->count; i++) {
-                struct virtual_service *s = table_add(ret_to, &from->service[i]);
+                struct virtual_service *s = lb_table_add_service(ret_to, &from->service[i]);
                 for (size_t j = 0; j < from->service[i].count; j++)
-                        service_add(s, &from->service[i].server[j]);
+                        lb_service_add_server(s, &from->service[i].server[j]);
         }
 }
 
 static void assert_service_is(const struct virtual_service *s, const struct virtual_service *wanted)
 {
-        assert_true(service_same(wanted, s));
+        assert_true(lb_service_settings_equal(wanted, s));
         assert_int_equal(s->count, wanted->count);
         for (size_t j = 0; j < s->count; j++) {
                 assert_true(ip_equal(&s->server[j].ip, &wanted->server[j].ip));
                 assert_int_equal(s->server[j].port, wanted->server[j].port);
-                assert_true(server_same(&wanted->server[j], &s->server[j]));
+                assert_true(lb_server_settings_equal(&wanted->server[j], &s->server[j]));
         }
 }
 
@@ -132,35 +132,36 @@ static void test_making_the_changes_gives_what_is_wanted(void **state)
         unsigned seed = 20261121;
 
         for (int round = 0; round < 3000; round++) {
-                struct table wanted, actual, before, mine;
-                struct changes c = {0}, none = {0};
+                struct lb_table wanted, actual, before, mine;
+                struct lb_change_list c = {0}, none = {0};
                 bool sweep = random_next(&seed, 4) == 0;
                 random_table(&seed, random_next(&seed, 9), 4, &wanted);
                 random_table(&seed, random_next(&seed, 9), 4, &actual);
                 random_table(&seed, random_next(&seed, 9), 0, &mine);
                 copy(&actual, &before);
-                assert_int_equal(changes_between(&wanted, &before, &mine, sweep, &c), 0);
+                assert_int_equal(lb_table_diff(&wanted, &before, &mine, sweep, &c), 0);
                 make_all(&actual, &c);
                 for (size_t i = 0; i < wanted.count; i++)
-                        assert_service_is(table_service(&actual, &wanted.service[i].key), &wanted.service[i]);
+                        assert_service_is(lb_table_find_service(&actual, &wanted.service[i].key),
+                                          &wanted.service[i]);
                 size_t foreign = 0;
                 for (size_t i = 0; i < actual.count; i++) {
-                        const struct virtual_key *key = &actual.service[i].key;
-                        if (table_service(&wanted, key))
+                        const struct lb_service_key *key = &actual.service[i].key;
+                        if (lb_table_find_service(&wanted, key))
                                 continue;
-                        assert_false(sweep || table_service(&mine, key));
-                        assert_service_is(&actual.service[i], table_service(&before, key));
+                        assert_false(sweep || lb_table_find_service(&mine, key));
+                        assert_service_is(&actual.service[i], lb_table_find_service(&before, key));
                         foreign++;
                 }
                 assert_int_equal(foreign, c.foreign);
-                assert_int_equal(changes_between(&wanted, &actual, &mine, sweep, &none), 0);
+                assert_int_equal(lb_table_diff(&wanted, &actual, &mine, sweep, &none), 0);
                 assert_int_equal(none.count, 0);
-                changes_free(&c);
-                changes_free(&none);
-                table_free(&wanted);
-                table_free(&actual);
-                table_free(&before);
-                table_free(&mine);
+                lb_change_list_free(&c);
+                lb_change_list_free(&none);
+                lb_table_free(&wanted);
+                lb_table_free(&actual);
+                lb_table_free(&before);
+                lb_table_free(&mine);
         }
 }
 
@@ -168,15 +169,15 @@ static void test_what_is_new_comes_before_what_goes(void **state)
 {
         struct virtual_service wanted = web("10.0.0.111", 80), actual = wanted;
         struct real_server old = real("10.0.0.1", 80, 1), new = real("10.0.0.9", 80, 1);
-        struct changes c = {0};
+        struct lb_change_list c = {0};
 
-        assert_int_equal(service_add(&wanted, &new), 0);
-        assert_int_equal(service_add(&actual, &old), 0);
-        assert_int_equal(changes_of_service(&wanted, &actual, &c), 0);
+        assert_int_equal(lb_service_add_server(&wanted, &new), 0);
+        assert_int_equal(lb_service_add_server(&actual, &old), 0);
+        assert_int_equal(lb_service_diff(&wanted, &actual, &c), 0);
         assert_int_equal(c.count, 2);
-        assert_int_equal(c.change[0].kind, CHANGE_SERVER_ADD);
-        assert_int_equal(c.change[1].kind, CHANGE_SERVER_REMOVE);
-        changes_free(&c);
+        assert_int_equal(c.change[0].type, CHANGE_SERVER_ADD);
+        assert_int_equal(c.change[1].type, CHANGE_SERVER_REMOVE);
+        lb_change_list_free(&c);
         free(wanted.server);
         free(actual.server);
 }
@@ -184,22 +185,22 @@ static void test_what_is_new_comes_before_what_goes(void **state)
 static void test_a_weight_is_one_change(void **state)
 {
         struct virtual_service wanted = web("10.0.0.111", 80), actual = wanted;
-        struct changes c = {0};
-        char text[CHANGE_TEXT];
+        struct lb_change_list c = {0};
+        char text[CHANGE_TEXT_SIZE];
 
         for (unsigned i = 0; i < 10; i++) {
                 struct real_server r = real("10.0.0.1", (uint16_t)(8000 + i), 5);
                 r.active = i; /* what the kernel counts is no difference */
-                service_add(&actual, &r);
+                lb_service_add_server(&actual, &r);
                 r.weight = i == 3 ? 0 : 5;
                 r.active = 0;
-                service_add(&wanted, &r);
+                lb_service_add_server(&wanted, &r);
         }
-        assert_int_equal(changes_of_service(&wanted, &actual, &c), 0);
+        assert_int_equal(lb_service_diff(&wanted, &actual, &c), 0);
         assert_int_equal(c.count, 1);
-        assert_string_equal(change_format(&c.change[0], text),
+        assert_string_equal(lb_change_format(&c.change[0], text),
                             "tcp 10.0.0.111:80: setting 10.0.0.1:8003 masq weight 0");
-        changes_free(&c);
+        lb_change_list_free(&c);
         free(wanted.server);
         free(actual.server);
 }
@@ -209,9 +210,9 @@ static void test_a_mask_counts_with_persistence_only(void **state)
         struct virtual_service a = web("10.0.0.111", 80), b = a;
 
         b.mask_bits = 24;
-        assert_true(service_same(&a, &b));
+        assert_true(lb_service_settings_equal(&a, &b));
         a.persistence_s = b.persistence_s = 300;
-        assert_false(service_same(&a, &b));
+        assert_false(lb_service_settings_equal(&a, &b));
 }
 
 static void test_a_local_server_of_an_old_kernel_is_as_wanted(void **state)
@@ -220,11 +221,11 @@ static void test_a_local_server_of_an_old_kernel_is_as_wanted(void **state)
 
         wanted.forward = FORWARD_TUNNEL;
         actual.forward = FORWARD_DIRECT;
-        assert_false(server_same(&wanted, &actual));
+        assert_false(lb_server_settings_equal(&wanted, &actual));
         actual.local = true;
-        assert_true(server_same(&wanted, &actual));
+        assert_true(lb_server_settings_equal(&wanted, &actual));
         actual.weight = 0;
-        assert_false(server_same(&wanted, &actual));
+        assert_false(lb_server_settings_equal(&wanted, &actual));
 }
 
 static void test_direct_routing_keeps_the_port_of_the_service(void **state)
@@ -233,12 +234,12 @@ static void test_direct_routing_keeps_the_port_of_the_service(void **state)
         struct real_server r = real("10.0.0.1", 8080, 1);
 
         r.forward = FORWARD_DIRECT;
-        service_add(&s, &r);
+        lb_service_add_server(&s, &r);
         r.ip = ip("10.0.0.2");
         r.forward = FORWARD_MASQ;
-        service_add(&s, &r);
+        lb_service_add_server(&s, &r);
         r.forward = FORWARD_DIRECT;
-        service_add(&mark, &r);
+        lb_service_add_server(&mark, &r);
         assert_int_equal(s.server[0].port, 80);
         assert_int_equal(s.server[1].port, 8080);
         assert_int_equal(mark.server[0].port, 8080);
@@ -248,31 +249,31 @@ static void test_direct_routing_keeps_the_port_of_the_service(void **state)
 
 static void test_twins_are_found(void **state)
 {
-        struct table t = {0};
+        struct lb_table t = {0};
         const struct virtual_service *twin = NULL;
         struct virtual_service s = web("10.0.0.111", 80), udp = s;
         struct real_server r = real("10.0.0.1", 80, 1);
 
         udp.key.protocol = IPPROTO_UDP;
-        struct virtual_service *added = table_add(&t, &s);
-        service_add(added, &r);
-        table_add(&t, &udp);
-        assert_true(table_sort(&t, &twin));
+        struct virtual_service *added = lb_table_add_service(&t, &s);
+        lb_service_add_server(added, &r);
+        lb_table_add_service(&t, &udp);
+        assert_true(lb_table_sort(&t, &twin));
         r.weight = 2;
-        service_add(table_service(&t, &s.key), &r);
-        assert_false(table_sort(&t, &twin));
-        assert_int_equal(virtual_key_compare(&twin->key, &s.key), 0);
-        table_free(&t);
-        table_add(&t, &s);
-        table_add(&t, &s);
-        assert_false(table_sort(&t, &twin));
-        table_free(&t);
+        lb_service_add_server(lb_table_find_service(&t, &s.key), &r);
+        assert_false(lb_table_sort(&t, &twin));
+        assert_int_equal(lb_service_key_compare(&twin->key, &s.key), 0);
+        lb_table_free(&t);
+        lb_table_add_service(&t, &s);
+        lb_table_add_service(&t, &s);
+        assert_false(lb_table_sort(&t, &twin));
+        lb_table_free(&t);
 }
 
 static void test_keys_are_told_in_words(void **state)
 {
         static const struct {
-                struct virtual_key key;
+                struct lb_service_key key;
                 const char *address, *text;
         } rows[] = {
                 {{.family = AF_INET, .protocol = IPPROTO_TCP, .port = 80}, "10.0.0.111", "tcp 10.0.0.111:80"},
@@ -280,13 +281,13 @@ static void test_keys_are_told_in_words(void **state)
                 {{.family = AF_INET, .mark = 7}, NULL, "mark 7"},
                 {{.family = AF_INET6, .mark = 7}, NULL, "mark6 7"},
         };
-        char text[VIRTUAL_TEXT];
+        char text[SERVICE_KEY_TEXT_SIZE];
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-                struct virtual_key key = rows[i].key;
+                struct lb_service_key key = rows[i].key;
                 if (rows[i].address)
                         key.ip = ip(rows[i].address);
-                assert_string_equal(virtual_key_format(&key, text), rows[i].text);
+                assert_string_equal(lb_service_key_format(&key, text), rows[i].text);
         }
 }
 

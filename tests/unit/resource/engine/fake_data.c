@@ -17,14 +17,14 @@
 
 #define TALK 3
 
-static struct data_read heard;
+static struct data_decoded_message heard;
 static struct data_settings settings;
-static struct data_want want = {.owner = DATA_NOBODY};
+static struct data_desired_state want = {.owner = DATA_NO_NODE};
 static uint64_t obeyed;
 
 static const char *path_of(const char *name)
 {
-        static char path[DATA_PATH + 32];
+        static char path[DATA_PATH_SIZE + 32];
 
         snprintf(path, sizeof(path), "%s/%s", settings.data, name);
         return path;
@@ -37,7 +37,7 @@ static bool flagged(const char *name)
 
 static struct epoch epoch_in(const char *name)
 {
-        char text[DATA_EPOCH_TEXT] = "";
+        char text[DATA_EPOCH_TEXT_SIZE] = "";
         struct epoch e = {0};
         ssize_t n = file_read(path_of(name), text, sizeof(text) - 1);
 
@@ -48,7 +48,7 @@ static struct epoch epoch_in(const char *name)
 
 static void write_epoch(const char *name, struct epoch e)
 {
-        char text[DATA_EPOCH_TEXT];
+        char text[DATA_EPOCH_TEXT_SIZE];
 
         data_epoch_format(e, text);
         file_replace(path_of(name), text, strlen(text), 0644);
@@ -71,56 +71,57 @@ static void end_server(const char *why)
 
 static void step(void)
 {
-        char text[64], epoch[DATA_EPOCH_TEXT];
+        char text[64], epoch[DATA_EPOCH_TEXT_SIZE];
         bool leads = flagged("server");
 
         if (flagged("crash")) {
                 unlink(path_of("crash"));
                 end_server("crash");
-        } else if (want.goal == DATA_LEAD && !leads && !flagged("slow") &&
+        } else if (want.goal == DATA_GOAL_PRIMARY && !leads && !flagged("slow") &&
                    epoch_compare(want.epoch, epoch_in("left")) > 0) {
                 write_epoch("server", want.epoch);
                 snprintf(text, sizeof(text), "lead %s waiting for %llx", data_epoch_format(want.epoch, epoch),
                          (unsigned long long)want.wait);
                 note(text);
-        } else if (want.goal != DATA_LEAD && leads && !flagged("deaf")) {
-                end_server(want.goal == DATA_DOWN ? "down" : "follow");
+        } else if (want.goal != DATA_GOAL_PRIMARY && leads && !flagged("deaf")) {
+                end_server(want.goal == DATA_GOAL_DOWN ? "down" : "follow");
         }
-        if (want.owner != DATA_NOBODY && !flagged("deaf"))
+        if (want.owner != DATA_NO_NODE && !flagged("deaf"))
                 unlink(path_of("before"));
         obeyed = want.order;
 }
 
 static void tell(void)
 {
-        static char text[DATA_TALK_MAX];
+        static char text[DATA_MESSAGE_SIZE_MAX];
         bool before = flagged("before");
-        struct data_is is = {.role = flagged("server") || before ? DATA_ROLE_LEADER
-                                     : want.goal == DATA_DOWN    ? DATA_ROLE_DOWN
-                                                                 : DATA_ROLE_FOLLOWER,
-                             .epoch = epoch_in("server"),
-                             .left = epoch_in("left"),
-                             .data = before ? DATA_COPY_FOUND : DATA_COPY_MARKED,
-                             .position = 7,
-                             .waits = want.wait,
-                             .order = obeyed};
+        struct data_observed_state is = {.role = flagged("server") || before   ? DATA_ROLE_PRIMARY
+                                                 : want.goal == DATA_GOAL_DOWN ? DATA_ROLE_DOWN
+                                                                               : DATA_ROLE_REPLICA,
+                                         .epoch = epoch_in("server"),
+                                         .left = epoch_in("left"),
+                                         .data = before ? DATA_REPLICA_UNVERIFIED : DATA_REPLICA_VERIFIED,
+                                         .position = 7,
+                                         .waits = want.wait,
+                                         .order = obeyed};
 
-        send(TALK, text, data_is_write(&settings, &is, text, sizeof(text)), MSG_DONTWAIT | MSG_NOSIGNAL);
+        send(TALK, text, data_observed_state_encode(&settings, &is, text, sizeof(text)),
+             MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 static bool hear(int flags)
 {
-        static char text[DATA_TALK_MAX];
+        static char text[DATA_MESSAGE_SIZE_MAX];
         ssize_t n = recv(TALK, text, sizeof(text), flags);
 
         if (n == 0)
                 exit(EXIT_SUCCESS);
         if (n < 0)
                 return false;
-        switch (data_read(settings.data[0] ? &settings : NULL, text, (size_t)n, &heard)) {
+        switch (data_message_decode(settings.data[0] ? &settings : NULL, text, (size_t)n, &heard)) {
         case DATA_MESSAGE_SETTINGS: settings = heard.settings; break;
-        case DATA_MESSAGE_WANT: want = heard.want; break;
-        default: note(heard.why);
+        case DATA_MESSAGE_DESIRED_STATE: want = heard.desired; break;
+        default: note(heard.error);
         }
         return true;
 }

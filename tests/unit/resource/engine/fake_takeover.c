@@ -1,7 +1,7 @@
 /* fake_takeover.c - addresses that exist in this file only, so that orders and reports can be tested alone.
  */
-#include "stage.h"
 #include "net/address/reachability.h"
+#include "stage.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,8 +33,8 @@ void fake_event(struct address *a, int event, const char *text)
         a->on_event(a->user, a, (enum address_event)event, text);
 }
 
-int address_new(struct takeover *t, const struct address_want *want, address_event_fn *on_event, void *user,
-                struct address **ret_address)
+int address_new(struct vip_manager *t, const struct address_spec *want, address_event_fn *on_event,
+                void *user, struct address **ret_address)
 {
         struct address *a = calloc(1, sizeof(*a));
 
@@ -55,17 +55,17 @@ void address_free(struct address *a)
         free(a);
 }
 
-void address_take(struct address *a, bool probe, instant lease_end)
+void address_acquire(struct address *a, bool probe, instant lease_end)
 {
         note(probe ? "probe" : "take");
-        a->state = fake_refuse ? ADDRESS_FOREIGN : ADDRESS_HELD;
+        a->state = fake_refuse ? ADDRESS_DUPLICATE : ADDRESS_HELD;
         if (fake_refuse)
                 fake_event(a, ADDRESS_EV_REFUSED, "02:00:00:00:00:01 has it");
         else
-                fake_event(a, ADDRESS_EV_TAKEN, "");
+                fake_event(a, ADDRESS_EV_ACQUIRED, "");
 }
 
-bool address_in_kernel(const struct address *a)
+bool address_is_in_kernel(const struct address *a)
 {
         return false;
 }
@@ -76,26 +76,26 @@ void address_adopt(struct address *a, instant lease_end)
         a->state = ADDRESS_HELD;
 }
 
-void address_renew(struct address *a, instant lease_end)
+void address_renew_lease(struct address *a, instant lease_end)
 {
         note("renew");
 }
 
-void address_lapse(struct address *a)
+void address_expire_lease(struct address *a)
 {
         note("lapse");
 }
 
-void address_ask(struct address *a)
+void address_start_early_probe(struct address *a)
 {
 }
 
-void address_ask_no_more(struct address *a)
+void address_cancel_early_probe(struct address *a)
 {
 }
 
 /* On a machine where this takes its time. */
-bool takeover_rests(struct takeover *t)
+bool vip_should_yield(struct vip_manager *t)
 {
         if (fake_rests) {
                 assert_in_range(++fake_asked, 1, 100);
@@ -117,15 +117,15 @@ void address_set_routes(struct address *a, const struct address_routes *routes)
 {
 }
 
-void address_on_cut_off(struct address *a, address_cut_off_fn *on_cut_off)
+void address_set_isolation_callback(struct address *a, address_isolation_fn *on_cut_off)
 {
 }
 
-void address_skip_probe(struct address *a, bool skip)
+void address_set_skip_probe(struct address *a, bool skip)
 {
 }
 
-void address_findings(const struct address *a, struct address_findings *ret_findings)
+void address_get_findings(const struct address *a, struct address_findings *ret_findings)
 {
         *ret_findings = (struct address_findings){0};
 }
@@ -154,12 +154,12 @@ const char *address_device(const struct address *a)
         return "";
 }
 
-bool address_carrier(const struct address *a)
+bool address_has_carrier(const struct address *a)
 {
         return a->state != ADDRESS_WAITING;
 }
 
-const char *address_text(const struct address *a)
+const char *address_status_text(const struct address *a)
 {
         return a->state == ADDRESS_WAITING ? "waiting for none0" : "";
 }

@@ -43,7 +43,7 @@ static const char *cgroup2_mount(void)
         static const char *const places[] = {"/sys/fs/cgroup/unified", "/sys/fs/cgroup"};
         char file[64];
 
-        for (size_t i = 0; i < COUNT(places); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
                 snprintf(file, sizeof(file), "%s/cgroup.procs", places[i]);
                 if (access(file, W_OK) == 0)
                         return places[i];
@@ -92,15 +92,15 @@ static void on_report(void *user, const struct engine_report *report)
 {
         struct stage *s = user;
 
-        if (report->kind == ENGINE_COPY)
+        if (report->type == ENGINE_REPLICA_STATUS)
                 return; /* comes again and again */
         assert_in_range(s->count, 0, REPORTS_MAX - 1);
         assert_in_range(report->group, 0, s->config.group_count - 1);
-        s->kind[s->count] = report->kind;
+        s->kind[s->count] = report->type;
         s->resource_kind[s->count] = report->resource;
         text_copy(s->text[s->count++], sizeof(s->text[0]), report->text);
         if (getenv("STAGE_VERBOSE"))
-                fprintf(stderr, "report %d %s\n", report->kind, report->text);
+                fprintf(stderr, "report %d %s\n", report->type, report->text);
         if (s->on_report)
                 s->on_report(s, report);
 }
@@ -116,14 +116,14 @@ void stage_open(struct stage *s)
                                      .config = &s->config,
                                      .cgroup_root = s->cgroup,
                                      .run_dir = s->directory,
-                                     .guard = GUARD,
-                                     .data = FAKE_DATA,
+                                     .guard_path = GUARD,
+                                     .data_helper_path = FAKE_DATA,
                                      .data_dir = s->directory,
                                      .data_secret = "secret",
-                                     .life_fd = s->life[0],
+                                     .supervisor_fd = s->life[0],
                                      .on_report = on_report,
                                      .notes = s->notes,
-                                     .is_silent = s->notes ? is_silent : NULL,
+                                     .is_offline = s->notes ? is_silent : NULL,
                                      .user = s};
 
         assert_int_equal(engine_new(&setup, &s->engine), 0);
@@ -142,7 +142,7 @@ static void remove_cgroup(const char *path)
         char command[256];
 
         resource_cgroup_kill(path);
-        for (int i = 0; i < 30000 && cgroup_populated(path); i++)
+        for (int i = 0; i < 30000 && liveness_cgroup_is_populated(path); i++)
                 usleep(1000);
         snprintf(command, sizeof(command), "find %s -depth -type d -exec rmdir {} + 2>/dev/null", path);
         if (system(command) == -1)
@@ -181,7 +181,7 @@ void stage_done(struct stage *s)
         assert_int_equal(uv_loop_close(&s->loop), 0);
 }
 
-static struct config_resource *add(struct stage *s, enum resource_kind kind, const char *name)
+static struct config_resource *add(struct stage *s, enum resource_type_id kind, const char *name)
 {
         struct config_resource *r = &s->resource[s->group.resource_count++];
 
@@ -209,7 +209,7 @@ void stage_change_script(struct stage *s, struct config_resource *r)
         static char *argv[26][2];
         int i = r->name[0] - 'a';
 
-        assert_in_range(i, 0, COUNT(path) - 1);
+        assert_in_range(i, 0, ARRAY_SIZE(path) - 1);
         text_format(path[i], sizeof(path[i]), "/%s", path_of(s, r->name));
         argv[i][0] = path[i];
         r->script.argv = argv[i];
@@ -275,7 +275,7 @@ static bool is_reported(struct stage *s, int kind)
         return false;
 }
 
-const char *stage_await(struct stage *s, enum engine_report_kind kind)
+const char *stage_await(struct stage *s, enum engine_report_type kind)
 {
         turn(s, is_reported, kind);
         return s->text[s->seen - 1];
@@ -295,7 +295,7 @@ void stage_until(struct stage *s, bool (*done)(struct stage *s))
         turn(s, is_true, -1);
 }
 
-size_t stage_reported(const struct stage *s, enum engine_report_kind kind)
+size_t stage_reported(const struct stage *s, enum engine_report_type kind)
 {
         size_t n = 0;
 

@@ -23,10 +23,10 @@ struct stage {
         char directory[64]; /* scripts, their log, run_dir */
         char cgroup[128];   /* "" when not root */
         int life[2];
-        const struct engine_notes *notes; /* may be set before stage_open(); all nodes are online then */
+        const struct engine_note_store *notes; /* may be set before stage_open(); all nodes are online then */
         size_t count;
-        enum engine_report_kind kind[REPORTS_MAX];
-        enum resource_kind resource_kind[REPORTS_MAX];
+        enum engine_report_type kind[REPORTS_MAX];
+        enum resource_type_id resource_kind[REPORTS_MAX];
         char text[REPORTS_MAX][512];
         size_t seen; /* by stage_await() */
         void (*on_report)(struct stage *s, const struct engine_report *report);
@@ -51,10 +51,10 @@ struct config_resource *stage_address(struct stage *s, const char *ip);
 
 /* Turns the loop until a report of this kind comes (reports before it are passed by) and returns its text;
  * fails the test after 50 s. */
-const char *stage_await(struct stage *s, enum engine_report_kind kind);
+const char *stage_await(struct stage *s, enum engine_report_type kind);
 /* Turns the loop until `done` is true. */
 void stage_until(struct stage *s, bool (*done)(struct stage *s));
-size_t stage_reported(const struct stage *s, enum engine_report_kind kind);
+size_t stage_reported(const struct stage *s, enum engine_report_type kind);
 
 void stage_flag(struct stage *s, const char *name); /* makes DIRECTORY/name */
 void stage_unflag(struct stage *s, const char *name);

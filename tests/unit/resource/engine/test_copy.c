@@ -13,13 +13,13 @@
 static const struct engine_epoch first = {3, 7}, second = {3, 8};
 
 /* As the cluster says it of a group with one node. */
-static struct cluster_copies wish = {.revision = 5,
-                                     .current = 1,
-                                     .epoch = {3, 7},
-                                     .serial = 1,
-                                     .mark = true,
-                                     .follow = NODE_NONE,
-                                     .wait = 0};
+static struct replication_instructions wish = {.revision = 5,
+                                               .sync_set = 1,
+                                               .epoch = {3, 7},
+                                               .serial = 1,
+                                               .may_mark = true,
+                                               .upstream = NODE_NONE,
+                                               .wait = 0};
 
 static void add_database(struct stage *s)
 {
@@ -44,26 +44,26 @@ static void open_stage(struct stage *s)
 static void begin(struct stage *s)
 {
         stage_open(s);
-        engine_copies(s->engine, 0, &wish, false);
+        engine_set_replication(s->engine, 0, &wish, false);
 }
 
 static bool follows(struct stage *s)
 {
-        const struct copy_view *v = engine_copy(s->engine, 0);
+        const struct replica_view *v = engine_get_replica_view(s->engine, 0);
 
-        return v->heard && v->is.role == DATA_ROLE_FOLLOWER && v->is.order != 0;
+        return v->has_report && v->status.role == DATA_ROLE_REPLICA && v->status.order != 0;
 }
 
 static void lead(struct stage *s)
 {
         begin(s);
-        engine_start(s->engine, 0, first, ENGINE_ALL, false);
+        engine_start_group(s->engine, 0, first, ENGINE_START_ALL, false);
         stage_await(s, ENGINE_STARTED);
 }
 
 static void end(struct stage *s)
 {
-        engine_stop(s->engine, 0);
+        engine_stop_group(s->engine, 0);
         stage_await(s, ENGINE_STOPPED);
         stage_done(s);
 }
@@ -77,11 +77,11 @@ static void it_follows_until_it_is_started_and_after_it_was_stopped(void **state
         begin(&s);
         stage_until(&s, follows);
         assert_false(stage_flagged(&s, "server"));
-        engine_start(s.engine, 0, first, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, first, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         assert_string_equal(stage_read(&s, "server"), "3.7");
-        assert_int_equal(engine_copy(s.engine, 0)->revision, wish.revision);
-        engine_stop(s.engine, 0);
+        assert_int_equal(engine_get_replica_view(s.engine, 0)->revision, wish.revision);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_RELEASED);
         assert_false(stage_flagged(&s, "server"));
         stage_await(&s, ENGINE_STOPPED);
@@ -97,7 +97,7 @@ static void its_address_stays_until_it_has_stopped(void **state)
         stage_address(&s, "10.0.0.111/24");
         lead(&s);
         stage_flag(&s, "deaf");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         assert_string_equal(fake_log, "take");
         stage_unflag(&s, "deaf");
         stage_await(&s, ENGINE_STOPPED);
@@ -113,8 +113,8 @@ static void an_address_does_not_wait_for_it_when_the_lease_is_over(void **state)
         stage_address(&s, "10.0.0.111/24");
         lead(&s);
         stage_flag(&s, "deaf");
-        engine_lease(s.engine, instant_now());
-        engine_stop(s.engine, 0);
+        engine_renew_lease(s.engine, instant_now());
+        engine_stop_group(s.engine, 0);
         assert_non_null(strstr(fake_log, "release"));
         stage_unflag(&s, "deaf");
         stage_await(&s, ENGINE_STOPPED);
@@ -128,15 +128,15 @@ static void a_crash_ends_its_epoch_and_is_not_mended_in_place(void **state)
         open_stage(&s);
         lead(&s);
         stage_flag(&s, "crash");
-        stage_await(&s, ENGINE_ENDED);
-        assert_int_equal(stage_reported(&s, ENGINE_BROKEN), 0);
-        engine_stop(s.engine, 0);
+        stage_await(&s, ENGINE_PRIMARY_LOST);
+        assert_int_equal(stage_reported(&s, ENGINE_RESOURCE_FAILED), 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        engine_start(s.engine, 0, first, ENGINE_ALL, false);
-        stage_await(&s, ENGINE_ENDED); /* at once: that epoch is over */
-        engine_stop(s.engine, 0);
+        engine_start_group(s.engine, 0, first, ENGINE_START_ALL, false);
+        stage_await(&s, ENGINE_PRIMARY_LOST); /* at once: that epoch is over */
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        engine_start(s.engine, 0, second, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, second, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         assert_string_equal(stage_read(&s, "server"), "3.8");
         end(&s);
@@ -150,8 +150,8 @@ static void one_that_does_not_come_to_lead_blames_nobody(void **state)
         s.resource[0].start_timeout = span_ms(300);
         stage_flag(&s, "slow");
         begin(&s);
-        engine_start(s.engine, 0, first, ENGINE_ALL, false);
-        const char *text = stage_await(&s, ENGINE_ENDED);
+        engine_start_group(s.engine, 0, first, ENGINE_START_ALL, false);
+        const char *text = stage_await(&s, ENGINE_PRIMARY_LOST);
         assert_non_null(strstr(text, "did not become the primary within start-timeout"));
         assert_int_equal(stage_reported(&s, ENGINE_START_FAILED), 0);
         end(&s);
@@ -160,7 +160,8 @@ static void one_that_does_not_come_to_lead_blames_nobody(void **state)
 /* Another haven-data has taken it over. */
 static bool is_kept_again(struct stage *s)
 {
-        return !stage_flagged(s, "exit") && engine_copy(s->engine, 0)->is.role == DATA_ROLE_LEADER;
+        return !stage_flagged(s, "exit") &&
+               engine_get_replica_view(s->engine, 0)->status.role == DATA_ROLE_PRIMARY;
 }
 
 static void it_outlives_who_keeps_it(void **state)
@@ -175,7 +176,7 @@ static void it_outlives_who_keeps_it(void **state)
         stage_close(&s); /* and the core */
         s.seen = s.count = 0;
         begin(&s);
-        engine_adopt(s.engine, 0, first);
+        engine_adopt_group(s.engine, 0, first);
         stage_await(&s, ENGINE_STARTED);
         assert_string_equal(stage_log(&s), "lead 3.7 waiting for 0");
         end(&s);
@@ -203,7 +204,7 @@ static void a_node_that_leaves_stops_it_in_good_order(void **state)
         begin(&s);
         stage_until(&s, follows);
         left = false;
-        assert_true(engine_withdraw(s.engine, on_left, NULL));
+        assert_true(engine_begin_shutdown(s.engine, on_left, NULL));
         stage_until(&s, has_left);
         stage_done(&s);
 }
@@ -214,23 +215,23 @@ static void a_node_that_is_none_of_the_group_s_has_nothing_of_it(void **state)
 
         open_stage(&s);
         stage_open(&s);
-        engine_copies(s.engine, 0, NULL, false);
-        engine_stop(s.engine, 0);
+        engine_set_replication(s.engine, 0, NULL, false);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        assert_false(engine_copy(s.engine, 0)->heard);
+        assert_false(engine_get_replica_view(s.engine, 0)->has_report);
         stage_done(&s);
 }
 
 static bool has_heard_of_the_owner(struct stage *s)
 {
-        return engine_copy(s->engine, 0)->revision == 6;
+        return engine_get_replica_view(s->engine, 0)->revision == 6;
 }
 
 static bool serves_from_before(struct stage *s)
 {
-        const struct copy_view *v = engine_copy(s->engine, 0);
+        const struct replica_view *v = engine_get_replica_view(s->engine, 0);
 
-        return v->heard && v->is.role == DATA_ROLE_LEADER && v->is.order != 0;
+        return v->has_report && v->status.role == DATA_ROLE_PRIMARY && v->status.order != 0;
 }
 
 /* Nobody waits for one that serves on; but once another node has the group, its writes would be lost. */
@@ -238,8 +239,8 @@ static void one_from_before_serves_until_the_group_has_an_owner(void **state)
 {
         static struct stage s;
         static struct config_node node[2];
-        struct cluster_copies none = {.revision = 5, .follow = NODE_NONE},
-                              owned = {.revision = 6, .follow = 1};
+        struct replication_instructions none = {.revision = 5, .upstream = NODE_NONE},
+                                        owned = {.revision = 6, .upstream = 1};
 
         open_stage(&s);
         node[0] = node[1] = s.node;
@@ -251,15 +252,15 @@ static void one_from_before_serves_until_the_group_has_an_owner(void **state)
         stage_flag(&s, "deaf");
         stage_flag(&s, "slow");
         stage_open(&s);
-        engine_copies(s.engine, 0, &none, false);
+        engine_set_replication(s.engine, 0, &none, false);
         stage_until(&s, serves_from_before);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_true(stage_flagged(&s, "before"));
 
-        engine_start(s.engine, 0, first, ENGINE_ALL, false);
-        engine_copies(s.engine, 0, &owned, false);
-        engine_stop(s.engine, 0);
+        engine_start_group(s.engine, 0, first, ENGINE_START_ALL, false);
+        engine_set_replication(s.engine, 0, &owned, false);
+        engine_stop_group(s.engine, 0);
         size_t stopped = stage_reported(&s, ENGINE_STOPPED);
         stage_until(&s, has_heard_of_the_owner);
         assert_int_equal(stage_reported(&s, ENGINE_STOPPED), stopped);

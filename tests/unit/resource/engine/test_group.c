@@ -22,11 +22,11 @@ static void resources_start_in_order_and_stop_in_reverse(void **state)
         stage_script(&s, "b");
         stage_script(&s, "c");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         assert_string_equal(stage_log(&s), "a start, b start, c start");
-        assert_string_equal(engine_resource(s.engine, 0, 1).state, "started");
-        engine_stop(s.engine, 0);
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 1).state, "started");
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_RELEASED);
         stage_await(&s, ENGINE_STOPPED);
         assert_string_equal(stage_log(&s), "a start, b start, c start, c stop, b stop, a stop");
@@ -43,13 +43,13 @@ static void what_does_not_start_is_tried_again_and_then_undone(void **state)
         s.group.restart_max = 2;
         stage_flag(&s, "b.fail-start");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         const char *text = stage_await(&s, ENGINE_START_FAILED);
         assert_non_null(strstr(text, "script b did not start"));
         assert_non_null(strstr(text, "start says no"));
         assert_string_equal(stage_log(&s),
                             "a start, b start, b stop, b start, b stop, b start, b stop, a stop");
-        assert_int_equal(stage_reported(&s, ENGINE_BROKEN), 2);
+        assert_int_equal(stage_reported(&s, ENGINE_RESOURCE_FAILED), 2);
         assert_int_equal(stage_reported(&s, ENGINE_STARTED), 0);
         assert_false(stage_flagged(&s, "a.run"));
         stage_done(&s);
@@ -63,12 +63,12 @@ static void a_start_that_succeeds_at_the_second_try_is_a_start(void **state)
         stage_process(&s, "p", "[ -e once ] || { touch once; exit 3; }; exec sleep 1000")
                 ->process.ready_after = span_s(2); /* so long the first one may take to fail */
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        if (stage_reported(&s, ENGINE_BROKEN) == 0) /* the machine was slower than that */
+        if (stage_reported(&s, ENGINE_RESOURCE_FAILED) == 0) /* the machine was slower than that */
                 stage_await(&s, ENGINE_RESTARTED);
         assert_true(stage_flagged(&s, "once"));
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -82,10 +82,10 @@ static void a_program_that_is_not_there_is_not_tried_again(void **state)
         free(r->process.argv[0]);
         r->process.argv[0] = strdup("/nowhere/to/be/found");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         const char *text = stage_await(&s, ENGINE_START_FAILED);
         assert_non_null(strstr(text, "cannot run /nowhere/to/be/found: No such file or directory"));
-        assert_int_equal(stage_reported(&s, ENGINE_BROKEN), 0);
+        assert_int_equal(stage_reported(&s, ENGINE_RESOURCE_FAILED), 0);
         stage_done(&s);
 }
 
@@ -110,14 +110,14 @@ static void a_broken_resource_is_mended_with_those_after_it(void **state)
         stage_script(&s, "b")->status_interval = span_ms(20);
         stage_script(&s, "c");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_unflag(&s, "log");
         stage_unflag(&s, "b.run");
         const char *text = stage_await(&s, ENGINE_RESTARTED);
         assert_non_null(strstr(text, "script b failed its health check: status action exited with status 3"));
         assert_string_equal(log_of_orders(&s), "c stop, b stop, b start, c start, ");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -131,7 +131,7 @@ static void when_the_restarts_are_used_up_the_group_has_failed_and_the_rest_runs
         stage_process(&s, "p", "echo x >> runs; until rm end; do sleep 0.01; done 2>/dev/null; exit 5");
         s.group.restart_max = 1;
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_flag(&s, "end");
         stage_await(&s, ENGINE_RESTARTED);
@@ -140,8 +140,8 @@ static void when_the_restarts_are_used_up_the_group_has_failed_and_the_rest_runs
         assert_non_null(strstr(text, "process p exited with status 5"));
         assert_string_equal(stage_read(&s, "runs"), "x, x");
         assert_true(stage_flagged(&s, "a.run"));
-        assert_string_equal(engine_resource(s.engine, 0, 1).state, "failed");
-        engine_stop(s.engine, 0);
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 1).state, "failed");
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_false(stage_flagged(&s, "a.run"));
         stage_done(&s);
@@ -149,8 +149,8 @@ static void when_the_restarts_are_used_up_the_group_has_failed_and_the_rest_runs
 
 static void on_report_try_again(struct stage *s, const struct engine_report *report)
 {
-        if (report->kind == ENGINE_STOP_FAILED)
-                engine_stop(s->engine, 0);
+        if (report->type == ENGINE_STOP_FAILED)
+                engine_stop_group(s->engine, 0);
 }
 
 static void a_stop_that_fails_blocks_the_group_until_one_succeeds(void **state)
@@ -161,10 +161,10 @@ static void a_stop_that_fails_blocks_the_group_until_one_succeeds(void **state)
         stage_script(&s, "a");
         stage_script(&s, "b")->stop_timeout = span_s(2); /* the one that fails takes all of it */
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_flag(&s, "b.fail-stop");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         const char *text = stage_await(&s, ENGINE_STOP_FAILED);
         assert_non_null(strstr(text, "script b cannot be stopped"));
         assert_true(stage_flagged(&s, "a.run")); /* what b stands on is left to it */
@@ -172,7 +172,7 @@ static void a_stop_that_fails_blocks_the_group_until_one_succeeds(void **state)
         assert_int_equal(stage_reported(&s, ENGINE_STOPPED), 0);
         stage_unflag(&s, "b.fail-stop");
         s.on_report = on_report_try_again; /* a slow machine may need more than its two seconds */
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_RELEASED);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
@@ -187,7 +187,7 @@ static void a_hanging_start_is_given_up_in_time(void **state)
         s.group.restart_max = 0;
         stage_flag(&s, "a.hang-start");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         assert_non_null(strstr(stage_await(&s, ENGINE_START_FAILED), "the start timed out"));
         stage_done(&s);
 }
@@ -206,9 +206,9 @@ static void a_stop_cuts_a_start_short(void **state)
         stage_script(&s, "b")->start_timeout = span_s(1000);
         stage_flag(&s, "b.hang-start");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_until(&s, b_is_starting);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_string_equal(stage_log(&s), "a start, b start, b stop, a stop");
         assert_int_equal(stage_reported(&s, ENGINE_STARTED), 0);
@@ -224,15 +224,15 @@ static void warm_resources_start_first_when_asked_and_stop_after_the_release(voi
         stage_address(&s, "192.0.2.1/24");
         stage_script(&s, "w")->warm = true;
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_WARM, false);
-        stage_await(&s, ENGINE_WARMED);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_WARM, false);
+        stage_await(&s, ENGINE_WARM_STARTED);
         assert_string_equal(stage_log(&s), "w start");
         assert_string_equal(fake_log, "");
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, true);
         stage_await(&s, ENGINE_STARTED);
         assert_string_equal(stage_log(&s), "w start");
         assert_string_equal(fake_log, "probe");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         assert_int_equal(stage_reported(&s, ENGINE_RELEASED), 1); /* inside the call */
         assert_int_equal(stage_reported(&s, ENGINE_STOPPED), 0);
         stage_await(&s, ENGINE_STOPPED);
@@ -247,8 +247,8 @@ static void without_a_warm_part_it_is_warm_at_once(void **state)
         stage_init(&s, false);
         stage_address(&s, "192.0.2.1/24");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_WARM, false);
-        assert_int_equal(stage_reported(&s, ENGINE_WARMED), 1);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_WARM, false);
+        assert_int_equal(stage_reported(&s, ENGINE_WARM_STARTED), 1);
         stage_done(&s);
 }
 
@@ -261,27 +261,27 @@ static void an_address_tells_its_story(void **state)
         struct config_resource *r = stage_address(&s, "192.0.2.1/24");
         strcpy(r->address.device, "none0");
         stage_open(&s);
-        assert_non_null(strstr(stage_await(&s, ENGINE_UNFIT), "waiting for none0"));
-        assert_string_equal(engine_resource(s.engine, 0, 0).state, "waiting");
-        struct address *a = engine_address(s.engine, 0, 0);
-        assert_null(engine_address(s.engine, 0, 1));
-        fake_event(a, ADDRESS_EV_CARRIER_BACK, "none0 is there");
-        stage_await(&s, ENGINE_FIT);
-        engine_lease(s.engine, instant_add(instant_now(), span_s(1)));
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        assert_non_null(strstr(stage_await(&s, ENGINE_INELIGIBLE), "waiting for none0"));
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 0).state, "waiting");
+        struct address *a = engine_get_address(s.engine, 0, 0);
+        assert_null(engine_get_address(s.engine, 0, 1));
+        fake_event(a, ADDRESS_EV_CARRIER_RESTORED, "none0 is there");
+        stage_await(&s, ENGINE_ELIGIBLE);
+        engine_renew_lease(s.engine, instant_add(instant_now(), span_s(1)));
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         fake_event(a, ADDRESS_EV_VERIFIED, "by 192.0.2.254");
-        assert_non_null(strstr(stage_await(&s, ENGINE_NOTE), "by 192.0.2.254"));
-        engine_lease(s.engine, instant_add(instant_now(), span_s(1)));
-        engine_announce(s.engine, 0);
+        assert_non_null(strstr(stage_await(&s, ENGINE_INFO), "by 192.0.2.254"));
+        engine_renew_lease(s.engine, instant_add(instant_now(), span_s(1)));
+        engine_announce_addresses(s.engine, 0);
         fake_event(a, ADDRESS_EV_LOST, "taken away too often");
         stage_await(&s, ENGINE_RESTARTED);
         assert_string_equal(fake_log, "take, renew, announce, release, take");
         fake_release_error = -EBUSY;
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         fake_release_error = 0;
         assert_non_null(strstr(stage_await(&s, ENGINE_STOP_FAILED), "Device or resource busy"));
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -295,8 +295,8 @@ static void a_refused_address_names_the_stranger(void **state)
         s.group.restart_max = 1;
         fake_refuse = true;
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
-        assert_non_null(strstr(stage_await(&s, ENGINE_REFUSED), "02:00:00:00:00:01"));
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, true);
+        assert_non_null(strstr(stage_await(&s, ENGINE_ADDRESS_CONFLICT), "02:00:00:00:00:01"));
         fake_refuse = false;
         stage_done(&s);
 }
@@ -311,12 +311,12 @@ static void checks_restart_the_service_and_not_the_address(void **state)
         stage_script(&s, "a");
         s.group.restart_max = 1;
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        engine_check_failed(s.engine, 0, "http: connection refused");
+        engine_on_check_failed(s.engine, 0, "http: connection refused");
         assert_non_null(strstr(stage_await(&s, ENGINE_RESTARTED), "connection refused"));
         assert_string_equal(stage_log(&s), "a start, a stop, a start");
-        engine_check_failed(s.engine, 0, "http: connection refused");
+        engine_on_check_failed(s.engine, 0, "http: connection refused");
         stage_await(&s, ENGINE_FAILED);
         assert_string_equal(fake_log, "take");
         stage_done(&s);
@@ -330,18 +330,18 @@ static void a_failed_restart_is_reported_as_a_restart(void **state)
         stage_script(&s, "a");
         s.group.restart_max = 1;
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_flag(&s, "a.fail-start");
-        engine_check_failed(s.engine, 0, "http: connection refused");
+        engine_on_check_failed(s.engine, 0, "http: connection refused");
         assert_non_null(strstr(stage_await(&s, ENGINE_FAILED), "script a could not be restarted: "));
         stage_done(&s);
 }
 
 static void on_report_stop(struct stage *s, const struct engine_report *report)
 {
-        if (report->kind == ENGINE_STARTED)
-                engine_stop(s->engine, 0);
+        if (report->type == ENGINE_STARTED)
+                engine_stop_group(s->engine, 0);
 }
 
 static void orders_may_be_given_from_inside_a_report(void **state)
@@ -352,7 +352,7 @@ static void orders_may_be_given_from_inside_a_report(void **state)
         stage_address(&s, "192.0.2.1/24");
         s.on_report = on_report_stop;
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_await(&s, ENGINE_RELEASED);
         stage_await(&s, ENGINE_STOPPED);
@@ -366,10 +366,10 @@ static void a_start_during_a_stop_waits_for_its_end(void **state)
         stage_init(&s, false);
         stage_script(&s, "a");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        engine_stop(s.engine, 0);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_stop_group(s.engine, 0);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STOPPED);
         stage_await(&s, ENGINE_STARTED);
         assert_string_equal(stage_log(&s), "a start, a stop, a start");
@@ -384,8 +384,8 @@ static void a_group_nobody_looked_at_is_really_stopped(void **state)
         stage_script(&s, "a");
         stage_flag(&s, "a.run");
         stage_open(&s);
-        assert_string_equal(engine_resource(s.engine, 0, 0).state, "unknown");
-        engine_stop(s.engine, 0);
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 0).state, "unknown");
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_false(stage_flagged(&s, "a.run"));
         stage_done(&s);
@@ -401,14 +401,14 @@ static void adoption_finds_what_runs_and_starts_what_is_missing(void **state)
         stage_flag(&s, "a.run");
         stage_flag(&s, "b.run");
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
         assert_null(strstr(stage_log(&s), "start,"));
         stage_close(&s);
         stage_unflag(&s, "b.run");
         stage_unflag(&s, "log");
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
         assert_non_null(strstr(stage_log(&s), "b start"));
         assert_null(strstr(stage_log(&s), "a start"));
@@ -426,7 +426,7 @@ static void a_reload_replaces_what_differs_and_only_once(void **state)
         stage_script(&s, "a");
         stage_script(&s, "b");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_unflag(&s, "log");
 
@@ -445,7 +445,7 @@ static void a_reload_replaces_what_differs_and_only_once(void **state)
         assert_string_equal(stage_log(&s), "b stop, a stop, c start, a start, b start");
         stage_unflag(&s, "log");
         assert_int_equal(engine_reload(s.engine, &config), 0);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_string_equal(stage_log(&s), "b stop, a stop, c stop");
         stage_done(&s);
@@ -461,7 +461,7 @@ static void a_reload_while_another_is_carried_out_comes_after_it(void **state)
         stage_init(&s, false);
         stage_script(&s, "a");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_unflag(&s, "log");
         config = s.config;
@@ -503,7 +503,7 @@ static void groups_that_wait_for_the_next_turn_let_it_come(void **state)
         fake_rests = true;
         fake_asked = 0;
         for (int i = 0; i < 3; i++)
-                engine_start(s.engine, i, epoch, ENGINE_ALL, false);
+                engine_start_group(s.engine, i, epoch, ENGINE_START_ALL, false);
         uv_run(&s.loop, UV_RUN_NOWAIT);
         usleep(2000);
         uv_prepare_init(&s.loop, &turn);
@@ -516,22 +516,22 @@ static void groups_that_wait_for_the_next_turn_let_it_come(void **state)
 
 static void a_reload_leaves_a_file_system_mounted_whose_key_has_moved(void **state)
 {
-        struct resource *r = calloc(1, kind_filesystem.size);
+        struct resource *r = calloc(1, resource_ops_filesystem.size);
         struct config_resource changed = {.kind = RESOURCE_FILESYSTEM,
                                           .filesystem.key = "/etc/haven/new.key"};
 
         assert_non_null(r);
-        r->kind = &kind_filesystem;
+        r->ops = &resource_ops_filesystem;
         r->config = changed;
         r->config.filesystem.key[0] = '\0';
-        r->config.filesystem.key_command = strings_copy((char *[]){"/usr/bin/ask", NULL});
-        assert_true(resource_is(r, &changed));
-        assert_int_equal(r->kind->renew(r, &changed), 0);
+        r->config.filesystem.key_command = resource_strv_copy((char *[]){"/usr/bin/ask", NULL});
+        assert_true(resource_matches_config(r, &changed));
+        assert_int_equal(r->ops->reconfigure(r, &changed), 0);
         assert_string_equal(r->config.filesystem.key, "/etc/haven/new.key");
         assert_null(r->config.filesystem.key_command[0]);
         text_copy(changed.filesystem.mount_options, sizeof(changed.filesystem.mount_options), "noatime");
-        assert_false(resource_is(r, &changed));
-        strings_free(r->config.filesystem.key_command);
+        assert_false(resource_matches_config(r, &changed));
+        resource_strv_free(r->config.filesystem.key_command);
         free(r);
 }
 
@@ -551,7 +551,7 @@ static void a_reload_changes_how_often_a_group_is_restarted(void **state)
         group.restart_max = 1;
         config.group = &group;
         assert_int_equal(engine_reload(s.engine, &config), 0);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_START_FAILED);
         assert_string_equal(stage_log(&s), "a start, a stop, a start, a stop");
         stage_done(&s);

@@ -35,7 +35,7 @@ static uint32_t incarnation(void *user, int node)
 /* Scripts a and b, whose health checks do not come by themselves, and which are running or stopped here. */
 static void begin_normally(bool running)
 {
-        static const struct engine_notes notes = {.put = put, .get = get, .incarnation = incarnation};
+        static const struct engine_note_store notes = {.put = put, .get = get, .incarnation = incarnation};
         static struct config_node nodes[] = {{.name = "alpha"}, {.name = "beta"}};
 
         memset(note, 0, sizeof(note));
@@ -50,9 +50,9 @@ static void begin_normally(bool running)
         s.notes = &notes;
         stage_open(&s);
         if (running)
-                engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+                engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         else
-                engine_stop(s.engine, 0);
+                engine_stop_group(s.engine, 0);
         stage_await(&s, running ? ENGINE_STARTED : ENGINE_STOPPED);
         stage_unflag(&s, "log");
 }
@@ -60,7 +60,7 @@ static void begin_normally(bool running)
 static void begin(bool running)
 {
         begin_normally(running);
-        engine_maintenance(s.engine, true);
+        engine_set_maintenance(s.engine, true);
 }
 
 static bool is_confirmed(struct stage *stage)
@@ -70,7 +70,7 @@ static bool is_confirmed(struct stage *stage)
 
 static bool is_waiting(struct stage *stage)
 {
-        return strstr(engine_resource(stage->engine, 0, 0).text, "waiting until") != NULL;
+        return strstr(engine_get_resource_view(stage->engine, 0, 0).text, "waiting until") != NULL;
 }
 
 static void the_standby_stops_what_was_started_there_and_then_confirms(void **state)
@@ -79,8 +79,8 @@ static void the_standby_stops_what_was_started_there_and_then_confirms(void **st
         assert_string_equal(note[0], "1 maintenance");
         stage_flag(&s, "a.run");
         stage_flag(&s, "b.run");
-        engine_maintenance(s.engine, false);
-        assert_non_null(strstr(stage_await(&s, ENGINE_NOTE), "was found running on this node"));
+        engine_set_maintenance(s.engine, false);
+        assert_non_null(strstr(stage_await(&s, ENGINE_INFO), "was found running on this node"));
         stage_until(&s, is_confirmed);
         assert_non_null(strstr(stage_log(&s), "status, b stop, a stop"));
         stage_done(&s);
@@ -89,11 +89,11 @@ static void the_standby_stops_what_was_started_there_and_then_confirms(void **st
 static void a_standby_that_runs_nothing_is_only_probed(void **state)
 {
         begin(false);
-        engine_maintenance(s.engine, false);
+        engine_set_maintenance(s.engine, false);
         stage_until(&s, is_confirmed);
         assert_non_null(strstr(stage_log(&s), "b status"));
         assert_null(strstr(stage_log(&s), "stop"));
-        assert_int_equal(stage_reported(&s, ENGINE_NOTE), 0);
+        assert_int_equal(stage_reported(&s, ENGINE_INFO), 0);
         stage_done(&s);
 }
 
@@ -102,11 +102,11 @@ static void the_standby_does_not_confirm_while_a_stop_fails(void **state)
         begin(false);
         stage_flag(&s, "b.run");
         stage_flag(&s, "b.hang-stop");
-        engine_maintenance(s.engine, false);
-        while (!strstr(stage_await(&s, ENGINE_NOTE), "cannot be stopped"))
+        engine_set_maintenance(s.engine, false);
+        while (!strstr(stage_await(&s, ENGINE_INFO), "cannot be stopped"))
                 ;
         assert_string_equal(note[0], "1 probe script b");
-        assert_true(engine_resource(s.engine, 0, 1).stray);
+        assert_true(engine_get_resource_view(s.engine, 0, 1).stray);
         stage_unflag(&s, "b.run");
         stage_until(&s, is_confirmed);
         stage_done(&s);
@@ -119,7 +119,7 @@ static void the_next_core_finishes_the_probe(void **state)
         stage_close(&s);
         core[0]++;
         stage_open(&s);
-        engine_maintenance(s.engine, false);
+        engine_set_maintenance(s.engine, false);
         stage_until(&s, is_confirmed);
         assert_false(stage_flagged(&s, "a.run"));
         stage_done(&s);
@@ -131,9 +131,10 @@ static void the_active_node_restarts_a_resource_only_after_the_others_have_confi
         assert_string_equal(note[0], "");
         strcpy(note[1], "1 probe script a");
         stage_unflag(&s, "a.run");
-        engine_maintenance(s.engine, false);
+        engine_set_maintenance(s.engine, false);
         stage_until(&s, is_waiting);
-        assert_non_null(strstr(engine_resource(s.engine, 0, 0).text, "script a has stopped on beta"));
+        assert_non_null(
+                strstr(engine_get_resource_view(s.engine, 0, 0).text, "script a has stopped on beta"));
         assert_null(strstr(stage_log(&s), "start"));
         note[1][0] = '\0';
         stage_await(&s, ENGINE_RESTARTED);
@@ -151,9 +152,9 @@ static void maintenance_does_not_end_the_wait_for_another_node(void **state)
         begin(true);
         strcpy(note[1], "1 probe script a");
         stage_unflag(&s, "a.run");
-        engine_maintenance(s.engine, false);
+        engine_set_maintenance(s.engine, false);
         stage_until(&s, is_waiting);
-        engine_maintenance(s.engine, true);
+        engine_set_maintenance(s.engine, true);
         stage_until(&s, has_reported_wait);
         assert_null(strstr(stage_log(&s), "start"));
         stage_done(&s);
@@ -161,7 +162,7 @@ static void maintenance_does_not_end_the_wait_for_another_node(void **state)
 
 static bool has_started(struct stage *stage)
 {
-        engine_maintenance(stage->engine, false); /* as the core does in every turn */
+        engine_set_maintenance(stage->engine, false); /* as the core does in every turn */
         return stage_reported(stage, ENGINE_STARTED) > 0;
 }
 
@@ -170,7 +171,7 @@ static void a_note_expires_unless_the_next_core_repeats_it(void **state)
         begin_normally(false);
         strcpy(note[1], "1 maintenance");
         core[1]++;
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         assert_true(is_waiting(&s));
         stage_until(&s, has_started);
         stage_done(&s);
@@ -180,7 +181,7 @@ static void only_the_named_resource_and_those_after_it_wait(void **state)
 {
         begin_normally(false);
         strcpy(note[1], "1 probe script b");
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_until(&s, has_reported_wait);
         assert_string_equal(stage_log(&s), "a start");
         stage_done(&s);
@@ -190,7 +191,7 @@ static void a_restart_in_place_does_not_wait(void **state)
 {
         begin_normally(true);
         strcpy(note[1], "1 probe script a");
-        engine_check_failed(s.engine, 0, "no answer");
+        engine_on_check_failed(s.engine, 0, "no answer");
         stage_await(&s, ENGINE_RESTARTED);
         assert_string_equal(stage_log(&s), "b stop, a stop, a start, b start");
         stage_done(&s);
@@ -200,10 +201,10 @@ static void a_switchover_does_not_begin_while_a_third_node_has_an_instance(void 
 {
         begin_normally(false);
         strcpy(note[1], "1 probe script b");
-        engine_start(s.engine, 0, epoch, ENGINE_WARM, false);
-        assert_int_equal(stage_reported(&s, ENGINE_WARMED), 0);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_WARM, false);
+        assert_int_equal(stage_reported(&s, ENGINE_WARM_STARTED), 0);
         note[1][0] = '\0';
-        stage_await(&s, ENGINE_WARMED);
+        stage_await(&s, ENGINE_WARM_STARTED);
         stage_done(&s);
 }
 
@@ -220,7 +221,7 @@ static void a_reload_is_refused_if_it_could_not_be_completed(void **state)
         strcpy(note[1], "1 probe script a");
         assert_true(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
         assert_non_null(strstr(why, "script a might still be running on beta"));
-        engine_maintenance(s.engine, true);
+        engine_set_maintenance(s.engine, true);
         assert_true(engine_refuses_reload(s.engine, &changed, why, sizeof(why)));
         assert_non_null(strstr(why, "group g during maintenance"));
         assert_false(engine_refuses_reload(s.engine, &s.config, why, sizeof(why)));
@@ -233,12 +234,12 @@ static void the_next_core_starts_nothing_during_maintenance(void **state)
         stage_unflag(&s, "a.run");
         stage_close(&s);
         stage_open(&s);
-        engine_maintenance(s.engine, true);
-        engine_adopt(s.engine, 0, epoch);
-        assert_non_null(strstr(stage_await(&s, ENGINE_BROKEN), "during maintenance"));
+        engine_set_maintenance(s.engine, true);
+        engine_adopt_group(s.engine, 0, epoch);
+        assert_non_null(strstr(stage_await(&s, ENGINE_RESOURCE_FAILED), "during maintenance"));
         assert_false(stage_flagged(&s, "a.run"));
         assert_true(stage_flagged(&s, "b.run"));
-        engine_maintenance(s.engine, false);
+        engine_set_maintenance(s.engine, false);
         stage_await(&s, ENGINE_RESTARTED);
         assert_true(stage_flagged(&s, "a.run"));
         stage_done(&s);

@@ -57,11 +57,12 @@ static void assert_change(const char *settings, const char *difference, bool kee
         char text[256] = "";
         FILE *to = fmemopen(text, sizeof(text), "w");
 
-        assert_int_equal(config_difference(a, b, to), 1);
+        assert_int_equal(config_diff(a, b, to), 1);
         fclose(to);
         assert_string_equal(text, difference);
         assert_int_not_equal(a->digest, b->digest);
-        assert_int_equal(resource_config_is(a->group[0].resource, b->group[0].resource), keeps_running);
+        assert_int_equal(resource_configs_compatible(a->group[0].resource, b->group[0].resource),
+                         keeps_running);
         config_free(a);
         config_free(b);
 }
@@ -83,10 +84,10 @@ static void is_started_and_stopped(void **state)
         s.resource[s.group.resource_count++] = c->group[0].resource[0];
         stage_open(&s);
         config_free(c); /* The driver has its own copy of the list. */
-        engine_start(s.engine, 0, (struct engine_epoch){1, 1}, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, (struct engine_epoch){1, 1}, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         assert_string_equal(stage_read(&s, "m"), "a, b");
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_false(stage_flagged(&s, "m"));
         stage_done(&s);
@@ -100,7 +101,7 @@ static void every_driver_matches_its_descriptor(void **state)
                 assert_string_equal(type->name, resource_drivers[k]->name);
                 assert_non_null(type->same_instance);
                 assert_int_equal(type->freeze == FREEZE_BY_CGROUP, resource_drivers[k]->freeze != NULL);
-                assert_int_equal(type->is_replicated, resource_drivers[k]->copies != NULL);
+                assert_int_equal(type->is_replicated, resource_drivers[k]->set_replication != NULL);
         }
 }
 

@@ -58,7 +58,7 @@ static void start_with_daemon(struct stage *s, const char *first, const char *th
         snprintf(text, sizeof(text), "%s" WITH_DAEMON "%s", first, then);
         stage_process(s, "p", text);
         stage_open(s);
-        engine_start(s->engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s->engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(s, ENGINE_STARTED);
         stage_until(s, is_ready);
         assert_false(daemon_is_dead(s));
@@ -75,9 +75,9 @@ static void a_stop_takes_daemons_along(void **state)
         strcpy(s.resource[0].process.stop_signal, "USR2");
         stage_close(&s);
         stage_open(&s); /* the signal is another now; the process is adopted */
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_true(stage_flagged(&s, "asked"));
         assert_true(daemon_is_dead(&s));
@@ -93,11 +93,11 @@ static void a_process_that_misses_a_signal_is_asked_again(void **state)
         stage_init(&s, true);
         stage_process(&s, "p", "trap 'trap \"exit 0\" TERM' TERM; touch ready; while :; do sleep 0.01; done");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_until(&s, is_ready);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        assert_string_equal(engine_resource(s.engine, 0, 0).text, "");
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 0).text, "");
         stage_done(&s);
 }
 
@@ -112,9 +112,9 @@ static void a_process_that_tidies_up_has_time_for_it(void **state)
                 "trap 'echo >>asked; sleep 1.1; [ $(wc -l <asked) -lt 7 ] && touch tidy; exit 0' TERM; touch ready; "
                 "while :; do sleep 0.01; done");
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_until(&s, is_ready);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_true(stage_flagged(&s, "tidy"));
         stage_done(&s);
@@ -129,12 +129,12 @@ static void a_deaf_process_is_killed_with_all_it_forked(void **state)
         stage_init(&s, true);
         stage_process(&s, "p", WITH_DAEMON "while :; do sleep 1000; done")->stop_timeout = span_ms(100);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_until(&s, is_ready);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_true(daemon_is_dead(&s));
-        assert_string_equal(engine_resource(s.engine, 0, 0).text,
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 0).text,
                             "had to be killed, because it did not stop normally");
         stage_done(&s);
 }
@@ -163,7 +163,7 @@ static void a_killed_guard_takes_everything_along(void **state)
         stage_close(&s);
         s.group.restart_max = 0; /* another one would hold the lock */
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
         kill(recorded_guard(&s), SIGKILL);
         stage_until(&s, daemon_is_dead);
@@ -181,7 +181,7 @@ static void the_end_of_the_command_ends_its_daemons(void **state)
         stage_process(&s, "p", WITH_DAEMON "sleep 0.1; exit 4");
         s.group.restart_max = 0;
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         assert_non_null(strstr(stage_await(&s, ENGINE_FAILED), "process p exited with status 4"));
         assert_true(daemon_is_dead(&s));
         stage_done(&s);
@@ -196,7 +196,7 @@ static void a_core_starts_it_and_dies(struct stage *s)
         if (core == 0) {
                 close(s->life[1]); /* only the supervisor has that end */
                 stage_open(s);
-                engine_start(s->engine, 0, epoch, ENGINE_ALL, false);
+                engine_start_group(s->engine, 0, epoch, ENGINE_START_ALL, false);
                 stage_await(s, ENGINE_STARTED);
                 _exit(0);
         }
@@ -214,7 +214,7 @@ static void the_next_core_adopts_what_the_last_one_started(void **state)
         s.group.restart_max = 1;
         a_core_starts_it_and_dies(&s);
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
         assert_int_equal(s.count, 1);
         pid_t guard = recorded_guard(&s);
@@ -224,7 +224,7 @@ static void the_next_core_adopts_what_the_last_one_started(void **state)
         kill(guard, SIGKILL);
         stage_await(&s, ENGINE_RESTARTED);
         assert_int_not_equal(recorded_guard(&s), guard);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -240,13 +240,13 @@ static void a_record_of_another_process_adopts_nobody(void **state)
         snprintf(path, sizeof(path), "%s/process.g.p", s.directory);
         assert_int_equal(file_replace(path, record, (size_t)n, 0600), 0);
         stage_open(&s);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED); /* and we are still here */
         assert_int_equal(file_replace(path, record, (size_t)n, 0600), 0);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
         assert_int_not_equal(recorded_guard(&s), getpid());
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -267,23 +267,23 @@ static void what_a_lost_core_left_in_the_cgroup_is_cleared_first(void **state)
                 pause();
                 _exit(0);
         }
-        char cgroup[CGROUP_PATH];
+        char cgroup[CGROUP_PATH_SIZE];
         resource_cgroup_path(s.cgroup, "g", "p", cgroup);
-        assert_int_equal(resource_cgroup_make(cgroup), 0);
+        assert_int_equal(resource_cgroup_create(cgroup), 0);
         snprintf(path, sizeof(path), "%.200s/cgroup.procs", cgroup);
         int fd = open(path, O_WRONLY | O_CLOEXEC);
         int n = snprintf(pid, sizeof(pid), "%d", stray);
         assert_int_equal(write(fd, pid, (size_t)n), n);
         close(fd);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         int status;
         assert_int_equal(waitpid(stray, &status, 0), stray);
         assert_true(WIFSIGNALED(status));
         stage_until(&s, is_ready); /* it is not only started, it lives */
         assert_int_equal(stage_reported(&s, ENGINE_RESTARTED), 0);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -329,7 +329,7 @@ static void it_starts_clean_of_what_the_core_is(void **state)
         signal(SIGUSR1, SIG_IGN);
         assert_int_not_equal(nice(-3), -1);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_until(&s, is_reporting);
         /* glibc keeps signals 32 and 33 to itself: nobody can undo that a parent (make does) ignored them */
         unsigned long long kept = ignored_signals() & (3ULL << 31);
@@ -340,7 +340,7 @@ static void it_starts_clean_of_what_the_core_is(void **state)
         assert_string_equal(stage_read(&s, "report"), expected);
         assert_int_not_equal(nice(3), -1);
         signal(SIGUSR1, SIG_DFL);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -352,16 +352,16 @@ static void what_may_have_to_start_is_looked_for_before_and_started_once(void **
         stage_init(&s, true);
         stage_process(&s, "p", "echo x >> starts; touch ready; exec sleep 1000");
         stage_open(&s);
-        engine_ask(s.engine, 0);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
-        engine_ask(s.engine, 0);
+        engine_start_address_probes(s.engine, 0);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, true);
+        engine_start_address_probes(s.engine, 0);
         stage_await(&s, ENGINE_STARTED);
-        engine_ask(s.engine, 0);
+        engine_start_address_probes(s.engine, 0);
         stage_until(&s, is_ready);
-        engine_stop(s.engine, 0);
-        engine_ask(s.engine, 0);
+        engine_stop_group(s.engine, 0);
+        engine_start_address_probes(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        engine_ask(s.engine, 0);
+        engine_start_address_probes(s.engine, 0);
         assert_string_equal(stage_read(&s, "starts"), "x");
         stage_done(&s);
 }
@@ -382,7 +382,7 @@ static bool has_guard(struct stage *s)
 static void look_before(struct stage *s)
 {
         handles_at_rest = s->loop.active_handles;
-        engine_ask(s->engine, 0);
+        engine_start_address_probes(s->engine, 0);
         assert_int_equal(s->loop.active_handles, handles_at_rest + 1);
         stage_until(s, has_looked);
 }
@@ -395,7 +395,7 @@ static void what_was_looked_for_before_is_not_killed_while_it_begins(void **stat
         stage_process(&s, "p", "exec sleep 1000")->process.ready_after = span_ms(100);
         stage_open(&s);
         look_before(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, true);
         if (!has_guard(&s))
                 stage_until(&s, has_guard);
         pid_t first = recorded_guard(&s);
@@ -422,12 +422,12 @@ static void each_start_looks_for_its_program(void **state)
         assert_int_equal(symlink("/bin/sh", own_program(&s)), 0);
         stage_open(&s);
         look_before(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_unflag(&s, "sh");
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         assert_false(has_guard(&s));
         assert_non_null(strstr(stage_await(&s, ENGINE_START_FAILED), "/sh: No such file"));
         stage_done(&s);
@@ -459,7 +459,7 @@ static void a_program_that_was_missing_before_its_start_is_looked_for_again(void
         stage_init(&s, true);
         comes_late = own_program(&s);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, true);
         stage_until(&s, has_reported);
         comes_late = NULL;
         assert_int_equal(stage_reported(&s, ENGINE_START_FAILED), 0);

@@ -60,7 +60,7 @@ static void start(const char *g, const char *h)
         s.config = first.config;
         stage_open(&s);
         for (size_t k = 0; k < s.config.group_count; k++) {
-                engine_start(s.engine, (int)k, epoch, ENGINE_ALL, false);
+                engine_start_group(s.engine, (int)k, epoch, ENGINE_START_ALL, false);
                 stage_await(&s, ENGINE_STARTED);
         }
         stage_unflag(&s, "log");
@@ -94,7 +94,7 @@ static void what_follows_a_change_is_stopped_first_and_started_last(void **state
                 {"a1b", "a1b2", ""},
         };
 
-        for (size_t i = 0; i < COUNT(row); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(row); i++) {
                 start(row[i].before, NULL);
                 reload(row[i].after, NULL);
                 stage_await(&s, ENGINE_RESTARTED);
@@ -141,7 +141,7 @@ static void a_new_address_does_not_disturb_other_groups(void **state)
         start("a", "c");
         reload("a1", "c");
         stage_await(&s, ENGINE_RESTARTED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_string_equal(stage_log(&s), "a stop");
         stage_done(&s);
@@ -168,7 +168,7 @@ static void postpone_a_reload(void)
         s.resource[2].stop_timeout = span_s(2);
         reload("A", "c");
         third = NULL;
-        assert_non_null(strstr(stage_await(&s, ENGINE_BROKEN), "postponed until group h"));
+        assert_non_null(strstr(stage_await(&s, ENGINE_RESOURCE_FAILED), "postponed until group h"));
         stage_await(&s, ENGINE_RESTARTED);
         assert_true(stage_flagged(&s, "d.run"));
         assert_null(strstr(stage_log(&s), "a st"));
@@ -179,7 +179,7 @@ static void a_reload_is_postponed_while_a_dependent_group_cannot_be_stopped(void
         postpone_a_reload();
         stage_unflag(&s, "c.hang-stop");
         stage_unflag(&s, "log");
-        engine_stop(s.engine, 1);
+        engine_stop_group(s.engine, 1);
         stage_await(&s, ENGINE_RESTARTED);
         stage_await(&s, ENGINE_RESTARTED);
         assert_non_null(strstr(stage_log(&s), "d stop, a stop, a start, d start"));
@@ -189,7 +189,7 @@ static void a_reload_is_postponed_while_a_dependent_group_cannot_be_stopped(void
 static void a_failed_check_counts_while_a_reload_is_postponed(void **state)
 {
         postpone_a_reload();
-        engine_check_failed(s.engine, 0, "no answer");
+        engine_on_check_failed(s.engine, 0, "no answer");
         assert_non_null(
                 strstr(stage_await(&s, ENGINE_FAILED), "group h, which starts after it, cannot be stopped"));
         stage_done(&s);
@@ -203,7 +203,7 @@ static void adoption_does_not_start_a_resource_below_a_running_one(void **state)
         stage_script(&s, "b");
         stage_flag(&s, "b.run");
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
         assert_non_null(strstr(stage_log(&s), "status, b stop, a start, b start"));
         stage_done(&s);

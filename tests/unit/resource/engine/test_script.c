@@ -28,9 +28,9 @@ static bool is_taken_as_running(enum script_style style, int code, const char *s
         snprintf(path, sizeof(path), "%s/a", s.directory);
         assert_int_equal(file_replace(path, text, (size_t)n, 0755), 0);
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
-        bool running = stage_reported(&s, ENGINE_BROKEN) == 0;
+        bool running = stage_reported(&s, ENGINE_RESOURCE_FAILED) == 0;
         stage_done(&s);
         return running;
 }
@@ -91,9 +91,9 @@ static void heartbeat_arguments_come_before_the_action(void **state)
         snprintf(path, sizeof(path), "%s/a", s.directory);
         assert_int_equal(file_replace(path, text, sizeof(text) - 1, 0755), 0);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_string_equal(stage_log(&s),
                             "10.0.0.3/24 www status, 10.0.0.3/24 www start, 10.0.0.3/24 www stop");
@@ -119,9 +119,9 @@ static void lsb_start_is_not_tried_again_where_it_cannot_help(void **state)
                 snprintf(path, sizeof(path), "%s/a", s.directory);
                 assert_int_equal(file_replace(path, text, (size_t)n, 0755), 0);
                 stage_open(&s);
-                engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+                engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
                 stage_await(&s, ENGINE_START_FAILED);
-                assert_int_equal(stage_reported(&s, ENGINE_BROKEN), row[i].tries - 1);
+                assert_int_equal(stage_reported(&s, ENGINE_RESOURCE_FAILED), row[i].tries - 1);
                 stage_done(&s);
         }
 }
@@ -145,12 +145,12 @@ static void a_daemon_of_a_script_outlives_its_start_and_dies_with_a_stop_that_ha
         snprintf(path, sizeof(path), "%s/a", s.directory);
         assert_int_equal(file_replace(path, text, sizeof(text) - 1, 0755), 0);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        assert_true(cgroup_populated(s.cgroup));
-        engine_stop(s.engine, 0);
+        assert_true(liveness_cgroup_is_populated(s.cgroup));
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        assert_false(cgroup_populated(s.cgroup));
+        assert_false(liveness_cgroup_is_populated(s.cgroup));
         stage_done(&s);
 }
 
@@ -162,7 +162,7 @@ struct seen {
         bool timed_out;
         size_t output_size;
         char output[9000];
-        char text[ACTION_TEXT];
+        char text[ACTION_TEXT_SIZE];
 };
 
 static void on_done(void *user, const struct action_result *result)
@@ -179,10 +179,10 @@ static void on_done(void *user, const struct action_result *result)
 
 static void run(const char *text, span timeout, struct seen *seen)
 {
-        struct action_want want = {.argv = (char *[]){"/bin/sh", "-c", (char *)text, NULL},
-                                   .env = (char *[]){"PATH=/usr/bin:/bin", NULL},
-                                   .cgroup = "",
-                                   .timeout = timeout};
+        struct action_request want = {.argv = (char *[]){"/bin/sh", "-c", (char *)text, NULL},
+                                      .env = (char *[]){"PATH=/usr/bin:/bin", NULL},
+                                      .cgroup = "",
+                                      .timeout = timeout};
         struct action *a;
         uv_loop_t loop;
 
@@ -230,7 +230,7 @@ static void much_output_is_kept_at_both_ends(void **state)
         assert_in_range(seen.output_size, 4096, 8192);
         assert_memory_equal(seen.output, "first\n1\n2\n", 10);
         assert_non_null(strstr(seen.text, "199999 200000 last"));
-        assert_in_range(strlen(seen.text), 1000, ACTION_TEXT - 1);
+        assert_in_range(strlen(seen.text), 1000, ACTION_TEXT_SIZE - 1);
 }
 
 /* The script is removed or breaks while its resource runs. */
@@ -250,14 +250,14 @@ static void a_script_that_fails_does_not_confirm_a_stop(void **state)
                 r->script.style = row[i].style;
                 r->stop_timeout = span_s(1);
                 stage_open(&s);
-                engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+                engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
                 stage_await(&s, ENGINE_STARTED);
                 if (row[i].text)
                         assert_int_equal(
                                 file_replace(r->script.argv[0], row[i].text, strlen(row[i].text), 0755), 0);
                 else
                         stage_unflag(&s, "a");
-                engine_stop(s.engine, 0);
+                engine_stop_group(s.engine, 0);
                 stage_await(&s, ENGINE_STOP_FAILED);
                 stage_done(&s);
         }
@@ -275,9 +275,9 @@ static void a_resource_whose_probe_failed_is_still_stopped(void **state)
         stage_flag(&s, "b.run");
         stage_flag(&s, "b.hang-status");
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_FAILED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_false(stage_flagged(&s, "b.run"));
         stage_done(&s);

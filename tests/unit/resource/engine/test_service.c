@@ -86,7 +86,7 @@ static int systemd_down(void **state)
                 kill(stage.init, SIGKILL);
         kill(stage.unshare, SIGKILL);
         waitpid(stage.unshare, NULL, 0);
-        for (int i = 0; i < 1000 && cgroup_populated(stage.cgroup); i++)
+        for (int i = 0; i < 1000 && liveness_cgroup_is_populated(stage.cgroup); i++)
                 usleep(10000);
         snprintf(command, sizeof(command), "find %s -depth -type d -exec rmdir {} + 2>/dev/null",
                  stage.cgroup);
@@ -144,7 +144,7 @@ static void lives(const char *socket)
         static struct stage s;
 
         begin(&s, socket, "good");
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         systemctl("is-active -q good");
 
@@ -163,11 +163,11 @@ static void lives(const char *socket)
         /* the next core finds it running */
         stage_close(&s);
         stage_open(&s);
-        engine_adopt(s.engine, 0, epoch);
+        engine_adopt_group(s.engine, 0, epoch);
         stage_await(&s, ENGINE_STARTED);
         assert_int_equal(s.count, before + 1);
 
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         systemctl("is-active -q good; test $? = 3");
         stage_done(&s);
@@ -221,11 +221,11 @@ static void fails(const char *unit, const char *text, size_t notes)
         s.group.restart_max = 1;
         stage_close(&s);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         const char *why = stage_await(&s, ENGINE_START_FAILED);
         if (!strstr(why, text))
                 fail_msg("\"%s\" is not in \"%s\"", text, why);
-        assert_int_equal(stage_reported(&s, ENGINE_BROKEN), notes);
+        assert_int_equal(stage_reported(&s, ENGINE_RESOURCE_FAILED), notes);
         stage_done(&s);
 }
 
@@ -253,11 +253,11 @@ static void a_unit_that_does_not_stop_in_time_is_killed(void **state)
         s.resource[0].stop_timeout = span_ms(200);
         stage_close(&s);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
-        assert_string_equal(engine_resource(s.engine, 0, 0).text,
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 0).text,
                             "had to be killed, because it did not stop normally");
         stage_done(&s);
 }
@@ -267,12 +267,12 @@ static void a_lost_connection_is_made_again(void **state)
         static struct stage s;
 
         begin(&s, BROKER, "good");
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         systemctl("restart dbus.service"); /* every client of it is thrown out, systemd as well */
         systemctl("kill -s KILL good");
         stage_await(&s, ENGINE_RESTARTED);
-        engine_stop(s.engine, 0);
+        engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         stage_done(&s);
 }
@@ -289,11 +289,11 @@ static void systemd_may_execute_itself_anew_at_any_time(void **state)
         for (useconds_t wait = 0; wait < 400000; wait += 50000) {
                 systemctl("daemon-reexec &"); /* it would wait until systemd is back */
                 usleep(wait);
-                engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+                engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
                 stage_await(&s, ENGINE_STARTED);
                 systemctl("daemon-reexec &");
                 usleep(wait);
-                engine_stop(s.engine, 0);
+                engine_stop_group(s.engine, 0);
                 stage_await(&s, ENGINE_STOPPED);
                 assert_false(is_active("good"));
         }
@@ -310,7 +310,7 @@ static void without_systemd_the_reason_is_given(void **state)
         s.group.restart_max = 0;
         stage_close(&s);
         stage_open(&s);
-        engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
+        engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         /* whether it runs nobody can tell: that is not "stopped" */
         const char *why = stage_await(&s, ENGINE_STOP_FAILED);
         assert_non_null(strstr(why, "cannot connect to systemd: No such file or directory"));

@@ -13,13 +13,13 @@
         "Status: Connected\nTotal Number of entries: 0\nNumber of entries in heal pending: 0\n"              \
         "Number of entries in split-brain: 0\nNumber of entries possibly healing: 0\n\n"
 
-static const struct work three = {.volume = "pictures",
-                                  .count = 3,
-                                  .name = {"alpha", "beta", "gamma"},
-                                  .address = {"10.0.0.1", "10.0.0.11", "10.0.0.12"}};
+static const struct gluster_params three = {.volume = "pictures",
+                                            .count = 3,
+                                            .name = {"alpha", "beta", "gamma"},
+                                            .address = {"10.0.0.1", "10.0.0.11", "10.0.0.12"}};
 
-/* resource/gluster/heal.c asks by it; what it would answer is given to heal_read() here */
-int ask(char text[static ANSWER_TEXT], char *const *words)
+/* resource/gluster/heal.c asks by it; what it would answer is given to gluster_parse_heal_status() here */
+int gluster_run_cli(char text[static GLUSTER_OUTPUT_SIZE], char *const *words)
 {
         return -1;
 }
@@ -27,10 +27,10 @@ int ask(char text[static ANSWER_TEXT], char *const *words)
 static void expect(const char *answer, const char *wanted)
 {
         char text[512];
-        struct heal h;
+        struct heal_status h;
 
-        assert_true(heal_read(&three, answer, &h));
-        assert_int_equal(heal_describe(&three, &h, text, sizeof(text)), wanted[0] != '\0');
+        assert_true(gluster_parse_heal_status(&three, answer, &h));
+        assert_int_equal(gluster_describe_heal_status(&three, &h, text, sizeof(text)), wanted[0] != '\0');
         assert_string_equal(text, wanted);
 }
 
@@ -49,23 +49,24 @@ static void test_copies_are_described(void **state)
 
 static void test_other_answers_say_nothing(void **state)
 {
-        struct heal h;
+        struct heal_status h;
 
-        assert_false(heal_read(&three, "", &h));
-        assert_false(heal_read(&three, "Volume pictures does not exist\n", &h));
-        assert_false(heal_ask(&three, &h));
+        assert_false(gluster_parse_heal_status(&three, "", &h));
+        assert_false(gluster_parse_heal_status(&three, "Volume pictures does not exist\n", &h));
+        assert_false(gluster_query_heal_status(&three, &h));
 }
 
 static void test_copies_stay_where_they_were_made(void **state)
 {
-        struct work w = {.count = 4,
-                         .self = 3,
-                         .name = {"alpha", "delta", "beta", "gamma"},
-                         .address = {"10.0.0.1", "10.0.0.4", "10.0.0.2", "10.0.0.3"}};
+        struct gluster_params w = {.count = 4,
+                                   .self = 3,
+                                   .name = {"alpha", "delta", "beta", "gamma"},
+                                   .address = {"10.0.0.1", "10.0.0.4", "10.0.0.2", "10.0.0.3"}};
         static const char *const wanted[] = {"alpha", "beta", "gamma", "delta"};
 
-        copies_read(&w, "Volume Name: pictures\nBricks:\nBrick1: 10.0.0.1:/b\nBrick2: 10.0.0.2:/b\n"
-                        "Brick3: 10.0.0.3:/b\nOptions Reconfigured:\n");
+        gluster_parse_brick_nodes(&w,
+                                  "Volume Name: pictures\nBricks:\nBrick1: 10.0.0.1:/b\nBrick2: 10.0.0.2:/b\n"
+                                  "Brick3: 10.0.0.3:/b\nOptions Reconfigured:\n");
         for (size_t i = 0; i < w.count; i++)
                 assert_string_equal(w.name[i], wanted[i]);
         assert_string_equal(w.address[3], "10.0.0.4");

@@ -49,14 +49,14 @@ static void moved_out_and_back_in_another_run(void **state)
 /* It was moved while the owner's process was away, and changes as it is asked for: what is held back is all that the copy has. */
 static void moved_and_not_finished_after_a_pause(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
 
         sh(0, "dd if=/dev/urandom of=a/big bs=100k count=1 status=none; echo its end >>a/big");
         play_level(&p);
         sh(0, "mv a/big ../big");
         usleep(20000);
         for (int i = 0; i < 2; i++)
-                lead_look_whole(&p.node[0].lead);
+                primary_scan_full(&p.node[0].lead);
         play_follow(&p, 1);
         assert_true(has(1, "its end", false));
         play_crash(&p, 0);
@@ -64,7 +64,7 @@ static void moved_and_not_finished_after_a_pause(void **state)
         p.same = true;
         play_lead(&p, 0);
         sh(0, "echo torn | dd of=b/big conv=notrunc status=none");
-        f->done_ms -= 3600000; /* it was long */
+        f->all_applied_ms -= 3600000; /* it was long */
         for (int i = 0; i < 2; i++)
                 assert_false(play_follow(&p, 1));
         assert_true(has(1, "its end", false));
@@ -79,24 +79,24 @@ static void a_moved_file_that_cannot_be_read(void **state)
         struct node *n = &p.node[0];
         struct rlimit files, none;
 
-        n->lead.whole_at = mirror_now_ms() + 1800000;
+        n->lead.next_full_scan_ms = mirror_now_ms() + 1800000;
         sh(0, "mv a/x b/z");
         usleep(20000);
-        marks_add_name(&n->m.marks, "b", "z");
+        path_set_add_name(&n->m.dirty_paths, "b", "z");
         int next = dup(0);
         close(next);
         assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
         none = files;
         none.rlim_cur = (rlim_t)next + 1; /* for the directory, and not for the file */
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
-        lead_look(&n->lead);
-        uint64_t errors = n->lead.look.errors;
+        primary_scan_and_publish(&n->lead);
+        uint64_t errors = n->lead.scan.errors;
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
         assert_int_equal(errors, 1);
-        assert_true(n->lead.whole_at <= mirror_now_ms() + 60000);
+        assert_true(n->lead.next_full_scan_ms <= mirror_now_ms() + 60000);
 }
 
-static bool note_any(void *user, const struct content *c)
+static bool note_any(void *user, const struct content_record *c)
 {
         *(bool *)user = true;
         return false;
@@ -108,7 +108,7 @@ static bool lacks(int node)
         bool any = false;
 
         manifest_begin(m);
-        manifest_content(m, CONTENT_LACKED, note_any, &any);
+        manifest_content_for_each(m, CONTENT_MISSING, note_any, &any);
         assert_int_equal(manifest_commit(m), 0);
         return any;
 }

@@ -32,7 +32,7 @@ static void security_attributes_are_reported_or_replicated(void **state)
                 skip();
         assert_int_equal(setxattr(path_of(0, "b"), LABEL, "acl", 3, 0), 0);
         play_level(&p);
-        assert_true(attributes_any_reported());
+        assert_true(attributes_has_unreplicated());
         assert_false(is_labeled(1, "a/x"));
 
         attributes_set_mode(MIRROR_SECURITY_REPLICATE);
@@ -50,40 +50,40 @@ static void security_attributes_are_reported_or_replicated(void **state)
 static void an_earlier_release_gets_no_security_attributes(void **state)
 {
         uint8_t extra[] = "security.selinux\0\0\1xuser.a\0\0\2yz";
-        struct item is = {.kind = ITEM_FILE, .extra = extra, .extra_size = sizeof(extra) - 1}, stripped;
+        struct item is = {.type = ITEM_FILE, .extra = extra, .extra_size = sizeof(extra) - 1}, stripped;
 
-        assert_int_equal(attributes_strip(&is, &stripped), 0);
+        assert_int_equal(attributes_strip_security(&is, &stripped), 0);
         assert_int_equal(stripped.extra_size, 11);
         assert_memory_equal(stripped.extra, "user.a\0\0\2yz", 11);
-        item_done(&stripped);
+        item_destroy(&stripped);
 }
 
-/* A recorded SAY_OWNER message: user 4242 is called daemon. */
+/* A recorded PROTO_OWNER_NAME message: user 4242 is called daemon. */
 static void ids_are_translated_in_owners_and_acls(void **state)
 {
         static const uint8_t message[] = {0, 0, 0, 0x10, 0x92, 0, 6, 'd', 'a', 'e', 'm', 'o', 'n'};
         uint8_t acl[] = "system.posix_acl_access\0\0\24\2\0\0\0\2\0\4\0\x92\x10\0\0\10\0\4\0\x92\x10\0\0";
         struct item is = {
-                .kind = ITEM_FILE, .uid = 4242, .gid = 4242, .extra = acl, .extra_size = sizeof(acl) - 1};
+                .type = ITEM_FILE, .uid = 4242, .gid = 4242, .extra = acl, .extra_size = sizeof(acl) - 1};
         struct reader r;
         const struct passwd *daemon = getpwnam("daemon");
         struct manifest *m = p.node[2].m.manifest;
-        struct owners o = {0};
+        struct id_map o = {0};
 
         assert_non_null(daemon);
-        owners_begin(&o, m, true);
+        id_map_begin(&o, m, true);
         reader_init(&r, message, sizeof(message));
-        owners_hear(&o, &r);
-        owners_translate(&o, &is);
+        id_map_receive_name(&o, &r);
+        id_map_translate(&o, &is);
         assert_int_equal(is.uid, daemon->pw_uid);
         assert_int_equal(is.gid, 4242);
         assert_int_equal(acl[34] | acl[35] << 8, daemon->pw_uid);
         assert_int_equal(acl[42] | acl[43] << 8, 4242);
-        assert_true(owners_review(&o, m, false, false));
-        assert_false(owners_review(&o, m, true, true));
-        owners_begin(&o, m, false);
-        assert_true(owners_review(&o, m, false, false));
-        owners_end(&o);
+        assert_true(id_map_refresh(&o, m, false, false));
+        assert_false(id_map_refresh(&o, m, true, true));
+        id_map_begin(&o, m, false);
+        assert_true(id_map_refresh(&o, m, false, false));
+        id_map_end(&o);
 }
 
 static void an_immutable_file_does_not_stop_replication(void **state)
@@ -119,7 +119,7 @@ static void a_link_follows_its_target_after_chown(void **state)
                 char name[32];
                 text_format(name, sizeof(name), "releases/2/%d", i);
                 assert_int_equal(lstat(path_of(2, name), &file), 0);
-                assert_true(item_time(&file.st_ctim) <= item_time(&link.st_ctim));
+                assert_true(item_timespec_ns(&file.st_ctim) <= item_timespec_ns(&link.st_ctim));
         }
 }
 
@@ -135,30 +135,30 @@ static void a_socket_does_not_replace_another_notice(void **state)
 {
         sh(0, "mkdir -p db/mysql; touch db/ibdata1; mkfifo a/control z");
         play_level(&p);
-        assert_non_null(strstr(p.node[0].lead.look.left, "db is a database"));
+        assert_non_null(strstr(p.node[0].lead.scan.skipped_text, "db is a database"));
 }
 
 static void an_overlong_path_is_named(void **state)
 {
         sh(0, "n=$(printf %0250d 0); mkdir -p $(for i in $(seq 17); do printf $n/; done)");
         play_level(&p);
-        assert_non_null(strstr(p.node[0].lead.look.left, "has a path of more than 4095 bytes"));
+        assert_non_null(strstr(p.node[0].lead.scan.skipped_text, "has a path of more than 4095 bytes"));
 }
 
 /* The first attribute leaves space for the name of the second and for 0 to 4 bytes of its 3-byte value. */
 static void an_attribute_that_does_not_fit_is_omitted(void **state)
 {
-        static const char value[ITEM_EXTRA];
+        static const char value[ITEM_EXTRA_MAX];
         const size_t header = sizeof("user.a") + 2;
         int fd = memfd_create("attributes", MFD_CLOEXEC);
 
         if (fsetxattr(fd, "user.b", value, 3, 0) == -1)
                 skip(); /* tmpfs has user attributes since Linux 6.6 */
         for (size_t space = 0; space <= 4; space++) {
-                size_t first = ITEM_EXTRA - 2 * header - space, size;
+                size_t first = ITEM_EXTRA_MAX - 2 * header - space, size;
                 uint8_t *extra;
                 assert_int_equal(fsetxattr(fd, "user.a", value, first, 0), 0);
-                assert_int_equal(tree_extra(fd, &extra, &size), 0);
+                assert_int_equal(tree_get_xattrs(fd, &extra, &size), 0);
                 assert_int_equal(size, header + first + (space >= 3 ? header + 3 : 0));
                 free(extra);
         }

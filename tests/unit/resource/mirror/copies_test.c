@@ -22,33 +22,33 @@
 
 static void changes_that_no_event_tells(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
 
         sh(1, "rm a/x");
-        f->look_at = 0; /* a minute later */
-        assert_true(follow_look(f));
-        assert_int_equal(follow_turn(f), 0);
+        f->next_full_scan_ms = 0; /* a minute later */
+        assert_true(replica_scan_tree(f));
+        assert_int_equal(replica_pull_changes(f), 0);
         assert_true(has(1, "one", true));
 }
 
 /* Else it would be the truth after the next takeover (M11). */
 static void changed_by_hand_while_it_rests(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
         struct timespec now;
 
         clock_gettime(CLOCK_MONOTONIC, &now);
-        busy_took(p.node[1].m.busy, "a", "x", item_time(&now), 60000000000);
+        busy_files_start_cooldown(p.node[1].m.busy_files, "a", "x", item_timespec_ns(&now), 60000000000);
         sh(1, "echo by hand >a/x");
         usleep(20000);
-        marks_add(&p.node[1].m.marks, "a"); /* the last event of it */
-        assert_true(follow_look(f));
-        assert_int_equal(follow_turn(f), 0);
+        path_set_add_dir(&p.node[1].m.dirty_paths, "a"); /* the last event of it */
+        assert_true(replica_scan_tree(f));
+        assert_int_equal(replica_pull_changes(f), 0);
         assert_true(has(1, "by hand", true));
-        busy_calm(p.node[1].m.busy, "a", "x");
-        f->rest_at = 0; /* a while later */
-        assert_true(follow_look(f));
-        assert_int_equal(follow_turn(f), 0);
+        busy_files_remove(p.node[1].m.busy_files, "a", "x");
+        f->next_busy_scan_ms = 0; /* a while later */
+        assert_true(replica_scan_tree(f));
+        assert_int_equal(replica_pull_changes(f), 0);
         assert_true(has(1, "one", true));
         assert_true(is_aside(1, "by hand"));
 }
@@ -56,13 +56,13 @@ static void changed_by_hand_while_it_rests(void **state)
 /* Between the look at the own tree and the exchange there is always a moment (M13). */
 static void changed_by_hand_as_it_is_replaced(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
 
         sh(0, "echo newer >a/x");
         play_look(&p);
-        assert_true(follow_look(f));
+        assert_true(replica_scan_tree(f));
         sh(1, "echo by hand >a/x");
-        assert_int_equal(follow_turn(f), 0);
+        assert_int_equal(replica_pull_changes(f), 0);
         assert_true(has(1, "newer", true));
         assert_true(is_aside(1, "by hand"));
 }
@@ -102,7 +102,7 @@ static void a_new_directory_comes_with_its_files(void **state)
         assert_true(play_follow(&p, 1));
 }
 
-static bool add_name(void *user, const struct wanted *w)
+static bool add_name(void *user, const struct queued_change *w)
 {
         strcat(user, w->name);
         return true;
@@ -116,18 +116,18 @@ static void files_come_in_the_order_of_their_changes(void **state)
                 int64_t at;
         } files[] = {{"a", 3}, {"b", 1}, {"c", 2}};
         struct manifest *m = p.node[1].m.manifest;
-        struct wanted w = {.is.kind = ITEM_FILE, .dir = "a"};
+        struct queued_change w = {.item.type = ITEM_FILE, .dir = "a"};
         char order[8] = "";
 
         manifest_begin(m);
-        wanted_clear(m);
-        for (size_t i = 0; i < COUNT(files); i++) {
+        change_queue_clear(m);
+        for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
                 text_copy(w.name, sizeof(w.name), files[i].name);
-                w.order = files[i].at;
-                wanted_put(m, &w);
+                w.sort_key = files[i].at;
+                change_queue_put(m, &w);
         }
-        wanted_each(m, WANTED_FILES, WANTED_WAITS, add_name, order);
-        wanted_clear(m);
+        change_queue_for_each(m, BATCH_FILES, CHANGE_WAITING, add_name, order);
+        change_queue_clear(m);
         assert_int_equal(manifest_commit(m), 0);
         assert_string_equal(order, "bca");
 }
@@ -135,57 +135,58 @@ static void files_come_in_the_order_of_their_changes(void **state)
 /* Else a copy counts that a power cut takes back (M17). */
 static void nothing_counts_before_it_is_on_the_disk(void **state)
 {
-        struct follow *f = &p.node[1].follow;
-        uint64_t before = lines_newest(&f->copy.mine).version;
+        struct mirror_replica *f = &p.node[1].follow;
+        uint64_t before = timelines_newest(&f->applier.local_history).version;
 
         sh(0, "echo newer >a/x");
         play_look(&p);
-        assert_int_equal(follow_turn(f), 0);
+        assert_int_equal(replica_pull_changes(f), 0);
         assert_true(has(1, "newer", true));
-        assert_int_equal(lines_newest(&f->copy.mine).version, before);
-        assert_int_equal(copy_settle(&f->copy), 0);
-        assert_int_equal(lines_newest(&f->copy.mine).version, p.node[0].lead.look.version);
+        assert_int_equal(timelines_newest(&f->applier.local_history).version, before);
+        assert_int_equal(apply_flush(&f->applier), 0);
+        assert_int_equal(timelines_newest(&f->applier.local_history).version, p.node[0].lead.scan.version);
 }
 
 /* What was replaced is not kept until nobody writes for a moment: there may be none all day. */
 static void news_without_a_pause(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
         char command[1024];
 
         for (int i = 0; i < 12; i++) {
                 text_format(command, sizeof(command), "echo %d >a/x", i);
                 sh(0, command);
                 play_look(&p);
-                f->copy.sync_took = SPAN_ZERO;
-                f->copy.owed_since = INSTANT_LONG_AGO; /* it has lasted */
-                assert_int_equal(follow_turn(f), 0);
-                while (f->copy.syncs && !atomic_load(&f->copy.apart_done))
+                f->applier.sync_duration = SPAN_ZERO;
+                f->applier.unsynced_since = INSTANT_LONG_AGO; /* it has lasted */
+                assert_int_equal(replica_pull_changes(f), 0);
+                while (f->applier.sync_running && !atomic_load(&f->applier.bg_sync_done))
                         usleep(1000);
         }
-        text_format(command, sizeof(command), "test $(ls '%s/held' | wc -l) -le 4", p.node[1].m.tree.work);
+        text_format(command, sizeof(command), "test $(ls '%s/held' | wc -l) -le 4",
+                    p.node[1].m.tree.work_path);
         assert_int_equal(system(command), 0);
 }
 
 /* Nor is it late for ever where a sync takes longer than it takes the owner to have news. */
 static void news_on_a_slow_disk(void **state)
 {
-        struct follow *f = &p.node[1].follow;
-        int64_t level = f->level_ms;
+        struct mirror_replica *f = &p.node[1].follow;
+        int64_t level = f->caught_up_ms;
         char command[64];
 
         for (int i = 0; i < 6; i++) {
                 text_format(command, sizeof(command), "echo %d >a/x", i);
                 sh(0, command);
                 play_look(&p);
-                f->copy.sync_took = span_s(1);
-                f->copy.owed_since = INSTANT_LONG_AGO;
-                while (i % 2 == 0 && f->copy.syncs && !atomic_load(&f->copy.apart_done))
+                f->applier.sync_duration = span_s(1);
+                f->applier.unsynced_since = INSTANT_LONG_AGO;
+                while (i % 2 == 0 && f->applier.sync_running && !atomic_load(&f->applier.bg_sync_done))
                         usleep(1000);
-                atomic_store(&f->copy.apart_done, i % 2 == 1); /* it takes two turns */
-                assert_int_equal(follow_turn(f), 0);
+                atomic_store(&f->applier.bg_sync_done, i % 2 == 1); /* it takes two turns */
+                assert_int_equal(replica_pull_changes(f), 0);
         }
-        assert_true(f->level_ms > level);
+        assert_true(f->caught_up_ms > level);
 }
 
 static bool disk_is_full, disk_has_no_size; /* as far as anybody asks */
@@ -209,22 +210,22 @@ static void nothing_comes_that_cannot_be_written_down(void **state)
         sh(0, "echo newer >a/x");
         play_look(&p);
         disk_is_full = true;
-        atomic_store(&n->m.finish, true); /* nor does it wait for room */
+        atomic_store(&n->m.shutdown_requested, true); /* nor does it wait for room */
         bool level = play_follow(&p, 1);
         disk_is_full = false;
-        atomic_store(&n->m.finish, false);
+        atomic_store(&n->m.shutdown_requested, false);
         assert_false(level);
-        assert_true(n->follow.copy.full);
-        assert_non_null(strstr(n->follow.copy.why, n->manifest)); /* whose disk it is */
+        assert_true(n->follow.applier.disk_full);
+        assert_non_null(strstr(n->follow.applier.error_text, n->manifest)); /* whose disk it is */
         assert_true(has(1, "one", true));
         play_level(&p);
         assert_true(has(1, "newer", true));
         /* what had no room all the same is looked at when there is some */
         sh(1, "rm a/x");
-        n->follow.copy.ahead = true;
-        assert_int_equal(follow_turn(&n->follow), 0);
-        assert_true(follow_look(&n->follow));
-        assert_int_equal(follow_turn(&n->follow), 0);
+        n->follow.applier.needs_rescan = true;
+        assert_int_equal(replica_pull_changes(&n->follow), 0);
+        assert_true(replica_scan_tree(&n->follow));
+        assert_int_equal(replica_pull_changes(&n->follow), 0);
         assert_true(has(1, "newer", true));
 }
 
@@ -243,15 +244,15 @@ static void who_tells_no_size_has_room(void **state)
 static void what_a_later_release_tells_is_left_alone(void **state)
 {
         struct manifest *m = p.node[0].m.manifest;
-        struct row r;
+        struct manifest_row r;
 
         manifest_begin(m);
         assert_true(manifest_get(m, "a", "x", &r));
-        r.is.kind = ITEM_KINDS;
+        r.item.type = ITEM_TYPE_COUNT;
         manifest_put(m, "a", &r);
-        row_done(&r);
+        manifest_row_destroy(&r);
         assert_int_equal(manifest_commit(m), 0);
-        p.node[1].follow.all = true;
+        p.node[1].follow.needs_full_listing = true;
         assert_true(play_follow(&p, 1));
         assert_true(has(1, "one", true));
 }
@@ -259,12 +260,12 @@ static void what_a_later_release_tells_is_left_alone(void **state)
 /* Its owner is a virtual machine that goes on from an older picture of its memory. */
 static void who_knows_more_than_its_owner_is_told_all(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
 
         sh(0, "echo newer >a/x");
         play_look(&p);
-        f->told += 100;
-        assert_int_equal(follow_turn(f), 0);
+        f->received_version += 100;
+        assert_int_equal(replica_pull_changes(f), 0);
         assert_true(has(1, "newer", true));
 }
 
@@ -281,12 +282,12 @@ static void an_older_file_that_cannot_be_read(void **state)
         assert_int_equal(truncate(path, 1 << 20), 0); /* reads end as at an error */
         assert_int_equal(stat(path, &st), 0);
         manifest_begin(n->m.manifest);
-        manifest_found(n->m.manifest, "a", "big", st.st_ino, item_time(&st.st_ctim));
+        manifest_update_inode(n->m.manifest, "a", "big", st.st_ino, item_timespec_ns(&st.st_ctim));
         assert_int_equal(manifest_commit(n->m.manifest), 0);
         sh(0, "echo more >>a/big");
         play_look(&p);
-        assert_int_equal(follow_turn(&n->follow), 0);
-        assert_int_equal(n->follow.copy.unfinished, 0);
+        assert_int_equal(replica_pull_changes(&n->follow), 0);
+        assert_int_equal(n->follow.applier.unfinished, 0);
         assert_int_equal(stat(path, &st), 0);
         assert_int_equal(st.st_size, (2 << 20) + 5);
 }
@@ -303,19 +304,19 @@ static bool can_write(const char *dir)
 /* In mounts of its own: which of them is not as it should be; 0: all are. */
 static int play_mounts(void)
 {
-        const struct tree *t = &p.node[0].m.tree;
-        char link[300], path[300], inner[300], why[TREE_WHY];
-        struct tree by_link;
+        const struct mirror_tree *t = &p.node[0].m.tree;
+        char link[300], path[300], inner[300], why[TREE_ERROR_SIZE];
+        struct mirror_tree by_link;
 
-        if (shield_set(t, true) != 0 || can_write(t->path) || shield_set(t, false) != 0 ||
+        if (write_protect_set(t, true) != 0 || can_write(t->path) || write_protect_set(t, false) != 0 ||
             !can_write(t->path))
                 return 1;
         /* a disk that somebody mounts over it meanwhile is not ours to unmount */
         if (mount("disk", t->path, "tmpfs", 0, NULL) == -1)
                 return 2;
-        (void)shield_set(t, false);
-        (void)shield_set(t, true);
-        if (tree_is_there(t) || !can_write(t->path) || umount(t->path) == -1)
+        (void)write_protect_set(t, false);
+        (void)write_protect_set(t, true);
+        if (tree_is_available(t) || !can_write(t->path) || umount(t->path) == -1)
                 return 3;
         /* what is mounted in it is not to be hidden, however one gets there */
         text_format(link, sizeof(link), "%s/link", p.place);
@@ -324,13 +325,13 @@ static int play_mounts(void)
         if (symlink(p.place, link) == -1 || mount("disk", inner, "tmpfs", 0, NULL) == -1 ||
             tree_open(path, &by_link, why) < 0)
                 return 4;
-        if (shield_set(&by_link, true) != -EBUSY || umount(inner) == -1)
+        if (write_protect_set(&by_link, true) != -EBUSY || umount(inner) == -1)
                 return 5;
         tree_close(&by_link);
         /* one that is a link itself stays writable */
         text_format(path, sizeof(path), "%s/name", p.place);
         if (symlink(t->path, path) == -1 || tree_open(path, &by_link, why) < 0 ||
-            shield_set(&by_link, true) == 0 || !can_write(path))
+            write_protect_set(&by_link, true) == 0 || !can_write(path))
                 return 9;
         tree_close(&by_link);
         return 0;
@@ -340,13 +341,13 @@ static int play_mounts(void)
 static int play_service(void)
 {
         const char *path = p.node[0].path;
-        char why[TREE_WHY], byte = 0;
-        struct tree t;
+        char why[TREE_ERROR_SIZE], byte = 0;
+        struct mirror_tree t;
         int up[2], status;
 
         if (mount(NULL, "/", NULL, MS_REC | MS_SHARED, NULL) == -1 ||
             mount("disk", path, "tmpfs", 0, NULL) == -1 || tree_open(path, &t, why) < 0 ||
-            shield_set(&t, true) != 0 || shield_set(&t, true) != 0 || can_write(path) ||
+            write_protect_set(&t, true) != 0 || write_protect_set(&t, true) != 0 || can_write(path) ||
             socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, up) == -1)
                 return 6;
         pid_t service = fork();
@@ -354,10 +355,10 @@ static int play_service(void)
                 _exit(unshare(CLONE_NEWNS) == -1 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == -1 ||
                       can_write(path) || write(up[1], &byte, 1) != 1 || read(up[1], &byte, 1) != 1 ||
                       !can_write(path));
-        if (read(up[0], &byte, 1) != 1 || shield_set(&t, false) != 0 || !can_write(path) ||
+        if (read(up[0], &byte, 1) != 1 || write_protect_set(&t, false) != 0 || !can_write(path) ||
             write(up[0], &byte, 1) != 1 || waitpid(service, &status, 0) != service || status != 0)
                 return 7;
-        return tree_is_there(&t) ? 0 : 8; /* the disk itself stays */
+        return tree_is_available(&t) ? 0 : 8; /* the disk itself stays */
 }
 
 static void mounts_of_others_stay(void **state)
@@ -407,7 +408,7 @@ static void a_copy_that_starts_anew_leaves_nothing_aside(void **state)
 {
         sh(0, "echo newer >a/x");
         play_look(&p);
-        assert_int_equal(follow_turn(&p.node[1].follow), 0);
+        assert_int_equal(replica_pull_changes(&p.node[1].follow), 0);
         assert_true(has(1, "one", false));
         play_crash(&p, 1);
         play_level(&p);
@@ -430,16 +431,16 @@ static bool do_watched(const char *text)
 {
         struct node *n = &p.node[0];
 
-        n->m.watch = watch_new(&n->m.tree);
-        if (!n->m.watch)
+        n->m.file_events = file_events_new(&n->m.tree);
+        if (!n->m.file_events)
                 return false;
         sh(0, text);
         for (int i = 0; i < 3; i++) {
                 usleep(20000);
-                lead_look(&n->lead);
+                primary_scan_and_publish(&n->lead);
         }
-        watch_free(n->m.watch);
-        n->m.watch = NULL;
+        file_events_free(n->m.file_events);
+        n->m.file_events = NULL;
         return true;
 }
 
@@ -565,7 +566,7 @@ static void what_has_come_again_is_not_lacked(void **state)
         play_lead(&p, 0);
         play_level(&p);
         assert_true(is_aside(1, "one"));
-        text_format(command, sizeof(command), "rm -r '%s/aside/'*", p.node[1].m.tree.work);
+        text_format(command, sizeof(command), "rm -r '%s/aside/'*", p.node[1].m.tree.work_path);
         assert_int_equal(system(command), 0);
         sh(0, "echo one >a/x");
         play_level(&p);
@@ -609,17 +610,17 @@ static void an_older_timeline_is_not_followed(void **state)
         sh(1, "echo newer >a/x");
         play_look(&p);
         play_follow(&p, 2);
-        uint64_t seen = p.node[1].lead.look.line;
+        uint64_t seen = p.node[1].lead.scan.timeline;
         play_lead(&p, 0); /* which was away */
-        assert_true(p.node[0].lead.look.line < seen);
+        assert_true(p.node[0].lead.scan.timeline < seen);
         play_follow(&p, 2);
-        assert_true(manifest_number(p.node[2].m.manifest, "seen") > seen);
+        assert_true(manifest_get_number(p.node[2].m.manifest, "seen") > seen);
 }
 
 /* Until it has all of the next owner's, what only it had told must not count (M18). */
 static void a_former_owner_forgets_its_surplus(void **state)
 {
-        struct lines mine;
+        struct timelines mine;
 
         sh(0, "echo late >a/late");
         play_look(&p); /* and nobody asks */
@@ -628,10 +629,10 @@ static void a_former_owner_forgets_its_surplus(void **state)
         play_look(&p);
         sh(0, "rm a/x; mkdir a/x; mkfifo a/x/fifo");
         assert_false(play_follow(&p, 0));
-        manifest_lines(p.node[0].m.manifest, "mine", &mine);
+        manifest_get_timelines(p.node[0].m.manifest, "mine", &mine);
         assert_true(mine.count > 0);
         for (size_t i = 0; i < mine.count; i++)
-                assert_true(lines_contain(&p.node[1].lead.past, mine.at[i]));
+                assert_true(timelines_contain(&p.node[1].lead.history, mine.entries[i]));
         assert_true(is_aside(0, "late"));
 }
 

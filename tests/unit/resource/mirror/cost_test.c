@@ -3,8 +3,8 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/mirror/scan/append_watch.h"
 #include "resource/mirror/manifest/manifest_internal.h"
+#include "resource/mirror/scan/append_watch.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -44,22 +44,22 @@ static void expect_same(int node)
 /* What the scanned changes cost node 1. */
 static struct cost follow(void)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
         struct cost before = cost_since((struct cost){0});
 
-        assert_int_equal(follow_turn(f), 0);
-        assert_int_equal(f->copy.unfinished, 0);
-        assert_int_equal(copy_settle(&f->copy), 0);
+        assert_int_equal(replica_pull_changes(f), 0);
+        assert_int_equal(f->applier.unfinished, 0);
+        assert_int_equal(apply_flush(&f->applier), 0);
         return cost_since(before);
 }
 
 static struct cost replicate(const char *change)
 {
         sh(0, change);
-        busy_wake(
+        busy_files_end_cooldowns(
                 p.node[0]
                         .m
-                        .busy); /* a file that was read just after its last change is not read again at once */
+                        .busy_files); /* a file that was read just after its last change is not read again at once */
         play_look(&p);
         struct cost cost = follow();
         follow(); /* releases what was held back */
@@ -96,7 +96,7 @@ static void an_append_writes_only_the_new_bytes(void **state)
 static uint64_t read_for_line(int log)
 {
         assert_int_equal(write(log, "line\n", 5), 5);
-        busy_wake(p.node[0].m.busy);
+        busy_files_end_cooldowns(p.node[0].m.busy_files);
         struct cost before = cost_since((struct cost){0});
         look_into("a");
         uint64_t bytes = cost_since(before).read;
@@ -111,9 +111,9 @@ static void the_primary_reads_only_what_was_appended(void **state)
 
         begin_with("head -c 4M /dev/urandom >a/log");
         text_format(path, sizeof(path), "%s/a/log", p.node[0].path);
-        int log = open(path, O_WRONLY | O_APPEND | O_CLOEXEC), watch = appenders_watch(log);
+        int log = open(path, O_WRONLY | O_APPEND | O_CLOEXEC), watch = append_watch_start(log);
         assert_in_range(read_for_line(log), 4 * MIB, 5 * MIB);
-        bool observed = watch != -1 && appenders_only(watch, log);
+        bool observed = watch != -1 && append_watch_is_append_only(watch, log);
         close(watch);
         for (int i = 0; observed && i < 2; i++)
                 assert_in_range(read_for_line(log), 0, MIB / 4);
@@ -223,7 +223,7 @@ static void renames_copy_nothing(void **state)
 
         begin_with("for i in 1 2 3; do head -c 2M /dev/urandom >a/$i; done; cp -p a/1 a/twin;"
                    "for i in $(seq 40); do head -c 30K /dev/urandom >a/small$i; done");
-        for (size_t i = 0; i < COUNT(renames); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(renames); i++)
                 assert_in_range(replicate(renames[i]).written, 0, MIB / 2);
         sh(1, "test -z \"$(find ../.haven/tree -type f)\"");
         replicate("for f in release/* b/*; do echo other >$f; done"); /* the moved files are still known */
@@ -266,7 +266,7 @@ static void an_old_name_that_cannot_be_replaced_is_separated(void **state)
         sh(0, "mv a/log a/log.1; head -c 50K /dev/urandom >a/log");
         play_look(&p);
         sh(0, "truncate -s 40K a/log");
-        assert_int_equal(follow_turn(&p.node[1].follow), 0);
+        assert_int_equal(replica_pull_changes(&p.node[1].follow), 0);
         sh(1, "cmp a/log a/log.1; test ! a/log -ef a/log.1");
         replicate("true");
 }
@@ -286,7 +286,7 @@ static uint64_t database_steps(void)
         uint64_t steps = 0;
 
         for (int node = 0; node < 2; node++)
-                for (int i = 0; i < QUESTIONS; i++) {
+                for (int i = 0; i < SQL_STATEMENT_COUNT; i++) {
                         sqlite3_stmt *s = p.node[node].m.manifest->statement[i];
                         steps += s ? (uint64_t)sqlite3_stmt_status(s, SQLITE_STMTSTATUS_VM_STEP, true) : 0;
                 }

@@ -2,9 +2,9 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/scan/append_watch.h"
 #include "resource/mirror/integrity/repair.h"
 #include "resource/mirror/integrity/scrub.h"
+#include "resource/mirror/scan/append_watch.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -67,7 +67,7 @@ ssize_t injected_checked_pread(int fd, void *bytes, size_t n, off_t offset, size
 
 static int end(void **state)
 {
-        struct damage d;
+        struct damaged_file d;
 
         while (damage_next(0, &d))
                 damage_remove(d.inode);
@@ -83,9 +83,9 @@ static bool never_stops(void *user, uint64_t bytes)
 
 static void open_checker(int node, struct checker *c)
 {
-        char why[TREE_WHY];
+        char why[TREE_ERROR_SIZE];
 
-        *c = (struct checker){.m = &p.node[node].m, .progress = never_stops};
+        *c = (struct checker){.mirror = &p.node[node].m, .progress = never_stops};
         assert_true(checker_open(c, p.node[node].path, why));
 }
 
@@ -98,24 +98,24 @@ static uint64_t inode_on(int node, const char *path)
 }
 
 /* Changes a/x from "one" to "rot" as a disk would, and lets a scrub find that. */
-static struct damage damage_on(int node)
+static struct damaged_file damage_on(int node)
 {
         struct mirror *m = &p.node[node].m;
         struct checker_cursor at;
         struct checker c;
-        struct damage d;
+        struct damaged_file d;
         struct stat st;
-        struct row r;
+        struct manifest_row r;
 
         sh(node, "touch -r a/x ../time; echo rot >a/x; touch -r ../time a/x");
         assert_int_equal(tree_stat(&m->tree, m->tree.root, "a/x", &st), 0);
         manifest_begin(m->manifest);
-        manifest_found(m->manifest, "a", "x", st.st_ino, item_time(&st.st_ctim));
+        manifest_update_inode(m->manifest, "a", "x", st.st_ino, item_timespec_ns(&st.st_ctim));
         assert_int_equal(manifest_commit(m->manifest), 0);
         open_checker(node, &c);
-        assert_int_equal(checker_find(&c, "a/x", &at, &r), 1);
-        assert_int_equal(checker_check(&c, at.dir, &r, &d), CHECKER_MISMATCH);
-        row_done(&r);
+        assert_int_equal(checker_find_file(&c, "a/x", &at, &r), 1);
+        assert_int_equal(checker_verify_file(&c, at.dir, &r, &d), CHECKER_MISMATCH);
+        manifest_row_destroy(&r);
         checker_close(&c);
         return d;
 }
@@ -131,11 +131,11 @@ static void expect_kept_after(const char *change, const char *check)
         sh(1, check);
         assert_true(is_aside(1, "one"));
 
-        uint64_t line = p.node[0].lead.look.line;
+        uint64_t line = p.node[0].lead.scan.timeline;
         sh(0, "for f in $(grep -rl rot .); do echo later >>$f; done; echo new >b/y");
         play_level(&p);
         assert_true(is_aside(2, "one")); /* this replica has missed the first change */
-        assert_int_equal(p.node[0].lead.look.line, line);
+        assert_int_equal(p.node[0].lead.scan.timeline, line);
         sh(1, "test $(find ../.haven/tree/aside -type f | wc -l) = 1");
 }
 
@@ -184,21 +184,21 @@ static void renaming_a_damaged_file_quarantines_nothing(void **state)
 
 static void restoring_a_damaged_file_quarantines_nothing(void **state)
 {
-        uint64_t line = p.node[0].lead.look.line;
+        uint64_t line = p.node[0].lead.scan.timeline;
 
         (void)damage_on(0);
         sh(0, "echo one >a/x");
         play_level(&p);
         assert_false(is_aside(1, "one"));
-        assert_int_equal(p.node[0].lead.look.line, line);
+        assert_int_equal(p.node[0].lead.scan.timeline, line);
 }
 
 static void a_primary_that_stops_publishes_the_write_to_a_damaged_file(void **state)
 {
         (void)damage_on(0);
         sh(0, "echo more >>a/x");
-        lead_finish(&p.node[0].lead);
-        assert_int_equal(p.node[0].m.handover.version, p.node[0].lead.look.version);
+        primary_shut_down(&p.node[0].lead);
+        assert_int_equal(p.node[0].m.handover.version, p.node[0].lead.scan.version);
         assert_true(play_follow(&p, 1) || play_follow(&p, 1));
         assert_true(has(1, "more", true));
         assert_true(is_aside(1, "one"));
@@ -207,7 +207,7 @@ static void a_primary_that_stops_publishes_the_write_to_a_damaged_file(void **st
 static void append_line(int log)
 {
         assert_int_equal(write(log, "line\n", 5), 5);
-        busy_wake(p.node[0].m.busy);
+        busy_files_end_cooldowns(p.node[0].m.busy_files);
         usleep(20000);
         play_level(&p);
 }
@@ -216,25 +216,25 @@ static void append_line(int log)
 static void damage_in_the_old_part_of_a_log_keeps_the_intact_copies(void **state)
 {
         struct mirror *m = &p.node[0].m;
-        struct row r;
+        struct manifest_row r;
 
         sh(0, "{ echo intact; head -c 2M /dev/urandom; } >a/log");
         play_level(&p);
-        int fd = openat(m->tree.root, "a/log", O_RDWR | O_CLOEXEC), watch = appenders_watch(fd);
+        int fd = openat(m->tree.root, "a/log", O_RDWR | O_CLOEXEC), watch = append_watch_start(fd);
         char *disk = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
         assert_ptr_not_equal(disk, MAP_FAILED);
         close(fd);
         int log = openat(m->tree.root, "a/log", O_WRONLY | O_APPEND | O_CLOEXEC);
         append_line(log);
         append_line(log);
-        bool observed = watch != -1 && appenders_only(watch, log);
+        bool observed = watch != -1 && append_watch_is_append_only(watch, log);
         close(watch);
 
         disk[0] = 'X';
         assert_true(manifest_get(m->manifest, "a", "log", &r));
         hash_begin(m->hash);
-        hash_keep(m->hash, r.is.hash); /* the next scan must read the whole file */
-        row_done(&r);
+        hash_save_state(m->hash, r.item.hash); /* the next scan must read the whole file */
+        manifest_row_destroy(&r);
         append_line(log);
         close(log);
         munmap(disk, 4096);
@@ -251,9 +251,9 @@ static void rebuild_primary(void)
         struct checker c;
 
         play_crash(&p, 0);
-        assert_int_equal(account_rebuild(&p.node[0].m), 0);
+        assert_int_equal(history_rebuild_manifest(&p.node[0].m), 0);
         open_checker(0, &c);
-        scrub_review(&c);
+        scrub_recheck_damaged_files(&c);
         checker_close(&c);
         p.same = true;
         play_lead(&p, 0);
@@ -265,7 +265,7 @@ static void expect_still_marked(void)
         struct checker c;
 
         open_checker(0, &c);
-        scrub_review(&c);
+        scrub_recheck_damaged_files(&c);
         checker_close(&c);
         assert_int_equal(damage_count(), 1);
         sh(1, "grep -q one a/x");
@@ -280,7 +280,7 @@ static void a_rebuilt_manifest_remembers_damage(void **state)
 
 static void a_rebuilt_manifest_remembers_damage_that_reads_differently(void **state)
 {
-        struct damage d = damage_on(0);
+        struct damaged_file d = damage_on(0);
 
         d.found[0] ^= 1;
         assert_true(damage_put(&d));
@@ -306,7 +306,7 @@ static void damage_is_remembered_while_the_manifest_is_erased(void **state)
         (void)damage_on(0);
         open_checker(0, &c);
         assert_int_equal(manifest_begin_rebuild(m), 0);
-        scrub_review(&c);
+        scrub_recheck_damaged_files(&c);
         assert_int_equal(manifest_commit(m), 0);
         checker_close(&c);
         assert_int_equal(damage_count(), 1);
@@ -319,9 +319,9 @@ static void damage_is_remembered_when_the_manifest_is_replaced(void **state)
         (void)damage_on(1);
         sh(1, "rm ../manifest*");
         play_crash(&p, 1);
-        assert_true(account_seed(&p.node[1].m, p.node[0].m.seed));
+        assert_true(mirror_init_hash_seed(&p.node[1].m, p.node[0].m.seed));
         open_checker(1, &c);
-        scrub_review(&c);
+        scrub_recheck_damaged_files(&c);
         checker_close(&c);
         assert_int_equal(damage_count(), 1);
 }
@@ -332,13 +332,13 @@ static void damage_is_remembered_when_the_manifest_is_replaced(void **state)
 static bool repair(void)
 {
         struct mirror *m = &p.node[0].m;
-        struct copy c = {.tree = &m->tree, .manifest = m->manifest, .hash = m->hash};
-        struct damage d = damage_on(0);
+        struct applier c = {.tree = &m->tree, .manifest = m->manifest, .hash = m->hash};
+        struct damaged_file d = damage_on(0);
         int fd = repair_create_replacement(&m->tree, &d);
 
         assert_int_equal(write(fd, "one\n", 4), 4);
-        const char *failure = repair_place(&c, &d, fd, &m->marks);
-        marks_clear(&c.touched);
+        const char *failure = repair_install_replacement(&c, &d, fd, &m->dirty_paths);
+        path_set_clear(&c.modified_dirs);
         close(fd);
         assert_null(before_exchange);
         return !failure;

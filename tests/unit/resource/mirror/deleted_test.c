@@ -1,6 +1,6 @@
 /* The limits of a mass deletion, and the formats that one release leaves to the next: kept files and names in requests. */
-#include "resource/mirror/trash/mass_deletion.h"
 #include "resource/mirror/request/format.h"
+#include "resource/mirror/trash/mass_deletion.h"
 #include "resource/mirror/trash/trash.h"
 
 #include <setjmp.h>
@@ -12,7 +12,7 @@ static bool is_mass_deletion(uint64_t deleted, uint64_t of)
 {
         struct mass_deletion d = {0};
 
-        mass_deletion_count(&d, 1000, deleted, of - deleted);
+        mass_deletion_update(&d, 1000, deleted, of - deleted);
         return d.raised_ms != 0;
 }
 
@@ -31,7 +31,7 @@ static void turnover_is_not_a_mass_deletion(void **state)
         struct mass_deletion d = {0};
 
         for (int64_t ms = 1000; ms < 2 * MASS_DELETION_WINDOW_MS; ms += 1000) {
-                mass_deletion_count(&d, ms, 20, 500);
+                mass_deletion_update(&d, ms, 20, 500);
                 assert_int_equal(d.raised_ms, 0);
         }
 }
@@ -41,19 +41,19 @@ static void a_slow_deletion_adds_up_and_ends_with_the_restore(void **state)
         struct mass_deletion d = {0};
 
         for (uint64_t i = 1; i <= 60; i++)
-                mass_deletion_count(&d, (int64_t)i * 1000, 10, 1000 - 10 * i);
+                mass_deletion_update(&d, (int64_t)i * 1000, 10, 1000 - 10 * i);
         assert_int_equal(d.lost, 600);
-        mass_deletion_count(&d, 70000, 0, 700);
+        mass_deletion_update(&d, 70000, 0, 700);
         assert_int_not_equal(d.raised_ms, 0);
-        mass_deletion_count(&d, 80000, 0, 990);
+        mass_deletion_update(&d, 80000, 0, 990);
         assert_int_equal(d.raised_ms, 0);
 }
 
 static void generations_keep_their_names(void **state)
 {
-        char name[TRASH_GENERATION];
+        char name[TRASH_GENERATION_SIZE];
 
-        trash_name_generation(1700000000, 3, name);
+        trash_format_generation(1700000000, 3, name);
         assert_string_equal(name, "2023-11-14_22.13.3");
         assert_int_equal(trash_generation_start("2023-11-14_22.13.3"), 1699999980);
         assert_int_equal(trash_generation_start("2023-11-14_22.13."), -1);
@@ -63,13 +63,13 @@ static void generations_keep_their_names(void **state)
 static void names_that_are_not_text_keep_their_bytes(void **state)
 {
         json_t *sample = json_loads("{\"path\": \"caf?\", \"path_hex\": \"636166e9\"}", 0, NULL);
-        json_t *written = request_set_name(json_object(), "path", "caf\xe9");
+        json_t *written = request_set_file_name(json_object(), "path", "caf\xe9");
         char name[8];
 
         assert_true(json_equal(written, sample));
-        assert_true(request_get_name(sample, "path", name, sizeof(name)));
+        assert_true(request_get_file_name(sample, "path", name, sizeof(name)));
         assert_string_equal(name, "caf\xe9");
-        assert_false(request_get_name(sample, "path", name, 4));
+        assert_false(request_get_file_name(sample, "path", name, 4));
         json_decref(written);
         json_decref(sample);
 }

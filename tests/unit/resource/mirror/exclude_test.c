@@ -38,8 +38,8 @@ static void make_list(char *list, size_t size)
                 n += text_format(list + n, size - n, "%s", i > 0 && pick(2) ? "!" : "");
                 n += text_format(list + n, size - n, "%s", pick(4) ? "" : "/");
                 for (unsigned k = pick(2) ? 0 : 1 + pick(2); k > 0; k--)
-                        n += text_format(list + n, size - n, "%s/", parts[pick(COUNT(parts))]);
-                n += text_format(list + n, size - n, "%s", parts[pick(COUNT(parts))]);
+                        n += text_format(list + n, size - n, "%s/", parts[pick(ARRAY_SIZE(parts))]);
+                n += text_format(list + n, size - n, "%s", parts[pick(ARRAY_SIZE(parts))]);
                 n += text_format(list + n, size - n, "%s\n", pick(4) ? "" : "/");
         }
 }
@@ -71,7 +71,7 @@ static size_t compare_with_git(const char *list)
         assert_non_null(f);
         ignored[1 + fread(ignored + 1, 1, sizeof(ignored) - 2, f)] = '\0';
         assert_in_range(pclose(f) >> 8, 0, 1);
-        for (size_t i = 0; i < COUNT(paths); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
                 size_t n = strlen(paths[i]);
                 bool is_directory = paths[i][n - 1] == '/';
                 text_format(path, sizeof(path), "%.*s", (int)(n - is_directory), paths[i]);
@@ -94,7 +94,7 @@ static void patterns_match_as_in_git(void **state)
                 skip();
         sh(2, "git init -q repository; mkdir -p repository/.git/info");
         FILE *f = create("paths");
-        for (size_t i = 0; i < COUNT(paths); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
                 size_t n = strlen(paths[i]);
                 bool is_directory = paths[i][n - 1] == '/';
                 text_format(text, sizeof(text), "%s 'repository/%s'", is_directory ? "mkdir" : "touch",
@@ -103,7 +103,7 @@ static void patterns_match_as_in_git(void **state)
                 fprintf(f, "%.*s\n", (int)(n - is_directory), paths[i]);
         }
         fclose(f);
-        for (size_t i = 0; i < COUNT(parts); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
                 text_format(text, sizeof(text), "%s\n", parts[i]);
                 excluded += compare_with_git(text);
         }
@@ -162,11 +162,11 @@ static void events_for_excluded_paths_publish_nothing(void **state)
 {
         reload_all("/cache/\n");
         sh(0, "mkdir -p cache/deep; echo page >cache/deep/page");
-        uint64_t version = p.node[0].lead.look.version;
+        uint64_t version = p.node[0].lead.scan.version;
         look_into("cache/deep");
         look_into("cache");
         look_into("");
-        assert_int_equal(p.node[0].lead.look.version, version);
+        assert_int_equal(p.node[0].lead.scan.version, version);
 }
 
 static void a_pattern_on_either_node_protects_replicated_files(void **state)

@@ -1,6 +1,6 @@
 /* A sparse file is the same content as one with zeros, also for nodes of a release that reads them. */
-#include "resource/mirror/net/chunk.h"
 #include "resource/mirror/fs/sparse.h"
+#include "resource/mirror/net/chunk.h"
 
 #include "base/text.h"
 
@@ -17,7 +17,7 @@
 #define SIZE (9 << 20)
 #define MOST 1000
 
-static const uint8_t seed[HASH_SEED] = {7};
+static const uint8_t seed[HASH_SEED_SIZE] = {7};
 
 struct list {
         size_t count;
@@ -46,7 +46,7 @@ static void write_data(int fd)
 
         for (size_t i = 0; i < sizeof(bytes); i++)
                 bytes[i] = (uint8_t)(i * i >> 3);
-        for (size_t i = 0; i < COUNT(at); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(at); i++)
                 assert_int_equal(pwrite(fd, bytes, sizeof(bytes), at[i]), sizeof(bytes));
 }
 
@@ -55,7 +55,7 @@ static bool keep(void *user, const struct chunk *c)
         struct list *l = user;
 
         assert_true(l->count < MOST);
-        memcpy(l->chunk[l->count].hash, c->hash, MIRROR_HASH);
+        memcpy(l->chunk[l->count].hash, c->hash, MIRROR_HASH_SIZE);
         l->chunk[l->count].offset = c->offset;
         l->chunk[l->count].zero = c->zero;
         l->chunk[l->count++].size = c->size;
@@ -66,15 +66,15 @@ static void holes_are_cut_as_zeros(void **state)
 {
         static uint8_t zeros[1 << 20];
         static struct list sparse, dense;
-        struct hash *h = hash_new(seed);
+        struct hasher *h = hash_new(seed);
         int a = open_file(), b = open_file();
 
         for (off_t at = 0; at < SIZE; at += (off_t)sizeof(zeros))
                 assert_int_equal(pwrite(b, zeros, sizeof(zeros), at), sizeof(zeros));
         write_data(a);
         write_data(b);
-        assert_true(chunk_file(a, SIZE, h, NULL, keep, &sparse));
-        assert_true(chunk_file(b, SIZE, h, NULL, keep, &dense));
+        assert_true(chunk_split_file(a, SIZE, h, NULL, keep, &sparse));
+        assert_true(chunk_split_file(b, SIZE, h, NULL, keep, &dense));
         assert_int_equal(sparse.count, dense.count);
         assert_memory_equal(sparse.chunk, dense.chunk, sizeof(sparse.chunk));
         hash_free(h);
@@ -86,11 +86,11 @@ static void a_hole_ends_where_the_file_does(void **state)
 {
         int fd = open_file();
 
-        assert_int_equal(hole_end(fd, 0, SIZE), SIZE);
-        assert_int_equal(hole_end(fd, 0, SIZE / 2), SIZE / 2);
+        assert_int_equal(sparse_hole_end(fd, 0, SIZE), SIZE);
+        assert_int_equal(sparse_hole_end(fd, 0, SIZE / 2), SIZE / 2);
         assert_int_equal(ftruncate(fd, 4096), 0);
-        assert_int_equal(hole_end(fd, 0, SIZE), 4096);
-        assert_int_equal(hole_end(fd, 8192, SIZE), 8192);
+        assert_int_equal(sparse_hole_end(fd, 0, SIZE), 4096);
+        assert_int_equal(sparse_hole_end(fd, 8192, SIZE), 8192);
         close(fd);
 }
 

@@ -8,81 +8,90 @@
 
 #include <cmocka.h>
 
-static const struct lines past = {.count = 2, .at = {{10, 7}, {20, 3}}};
+static const struct timelines past = {.count = 2, .entries = {{10, 7}, {20, 3}}};
 
 static void a_replaced_file_is_kept_unless_the_owner_had_it(void **state)
 {
         static const struct {
-                struct replaced r;
-                enum fate fate;
+                struct replaced_file r;
+                enum disposal fate;
         } rows[] = {
-                {{.known = true, .content = true, .stamp = {30, 99}},
-                 FATE_HOLD}, /* of the timeline that is followed */
-                {{.known = true, .content = true, .stamp = {10, 7}}, FATE_HOLD}, /* which contains this one */
-                {{.known = true, .content = true, .stamp = {10, 8}},
-                 FATE_ASIDE}, /* M13: a former owner's surplus */
-                {{.known = true, .content = true, .stamp = {15, 1}},
-                 FATE_ASIDE}, /* of the other side of a split */
-                {{.known = true, .content = true, .stamp = {0, 0}}, FATE_ASIDE}, /* by hand, seen by a look */
-                {{.known = false, .content = true, .stamp = {10, 1}}, FATE_ASIDE}, /* by hand, a moment ago */
-                {{.known = true, .content = true, .lacked = true, .stamp = {10, 1}}, FATE_ASIDE}, /* M9 */
-                {{.known = true, .content = true, .same = true, .stamp = {0, 0}}, FATE_DROP},
-                {{.known = true, .stamp = {10, 1}}, FATE_DROP},
-                {{.known = true, .stamp = {0, 0}}, FATE_ASIDE},
+                {{.matches_manifest = true, .has_content = true, .stamp = {30, 99}},
+                 DISPOSAL_HOLD}, /* of the timeline that is followed */
+                {{.matches_manifest = true, .has_content = true, .stamp = {10, 7}},
+                 DISPOSAL_HOLD}, /* which contains this one */
+                {{.matches_manifest = true, .has_content = true, .stamp = {10, 8}},
+                 DISPOSAL_QUARANTINE}, /* M13: a former owner's surplus */
+                {{.matches_manifest = true, .has_content = true, .stamp = {15, 1}},
+                 DISPOSAL_QUARANTINE}, /* of the other side of a split */
+                {{.matches_manifest = true, .has_content = true, .stamp = {0, 0}},
+                 DISPOSAL_QUARANTINE}, /* by hand, seen by a look */
+                {{.matches_manifest = false, .has_content = true, .stamp = {10, 1}},
+                 DISPOSAL_QUARANTINE}, /* by hand, a moment ago */
+                {{.matches_manifest = true,
+                  .has_content = true,
+                  .missing_on_primary = true,
+                  .stamp = {10, 1}},
+                 DISPOSAL_QUARANTINE}, /* M9 */
+                {{.matches_manifest = true, .has_content = true, .same_content = true, .stamp = {0, 0}},
+                 DISPOSAL_DISCARD},
+                {{.matches_manifest = true, .stamp = {10, 1}}, DISPOSAL_DISCARD},
+                {{.matches_manifest = true, .stamp = {0, 0}}, DISPOSAL_QUARANTINE},
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-                if (judge_replaced(&past, 30, &rows[i].r) != rows[i].fate)
+                if (apply_choose_disposal(&past, 30, &rows[i].r) != rows[i].fate)
                         fail_msg("row %zu", i);
 }
 
 static void a_copy_claims_nothing_that_it_lacks(void **state)
 {
-        struct lines mine = {.count = 1, .at = {{20, 3}}};
-        struct reach r = reach_begin(50);
+        struct timelines mine = {.count = 1, .entries = {{20, 3}}};
+        struct batch_position r = apply_position_init(50);
 
-        reach_unfinished(&r, 30, (struct stamp){30, 44}, 12);
-        assert_int_equal(r.reach, 44);
-        reach_unfinished(&r, 30, (struct stamp){20, 2}, 41); /* what is there is older than the timeline */
-        assert_int_equal(r.reach, 40);
-        reach_out_of_sight(&r, 31);
-        assert_int_equal(r.reach, 30);
-        assert_false(reach_claim(&r, &past, 30, 35, &mine)); /* M8 */
-        assert_int_equal(lines_newest(&mine).line, 20);
-        assert_true(reach_claim(&r, &past, 30, 30, &mine));
+        apply_position_limit_unapplied(&r, 30, (struct version_stamp){30, 44}, 12);
+        assert_int_equal(r.applied_version, 44);
+        apply_position_limit_unapplied(&r, 30, (struct version_stamp){20, 2},
+                                       41); /* what is there is older than the timeline */
+        assert_int_equal(r.applied_version, 40);
+        apply_position_limit_vanished(&r, 31);
+        assert_int_equal(r.applied_version, 30);
+        assert_false(apply_position_commit(&r, &past, 30, 35, &mine)); /* M8 */
+        assert_int_equal(timelines_newest(&mine).timeline, 20);
+        assert_true(apply_position_commit(&r, &past, 30, 30, &mine));
         assert_int_equal(mine.count, 3);
-        assert_int_equal(lines_newest(&mine).version, 30);
-        r = reach_begin(29);
-        assert_false(reach_claim(&r, &past, 30, 20, &mine)); /* it never has less than it had */
+        assert_int_equal(timelines_newest(&mine).version, 30);
+        r = apply_position_init(29);
+        assert_false(apply_position_commit(&r, &past, 30, 20, &mine)); /* it never has less than it had */
 }
 
 /* M18: else confirmed files are dropped by their last holder. */
 static void a_new_timeline_cuts_what_a_copy_contains(void **state)
 {
-        struct lines mine = {.count = 3, .at = {{10, 7}, {15, 2}, {20, 9}}};
+        struct timelines mine = {.count = 3, .entries = {{10, 7}, {15, 2}, {20, 9}}};
 
-        lines_cut(&mine, &past);
+        timelines_intersect(&mine, &past);
         assert_int_equal(mine.count, 2);
-        assert_int_equal(mine.at[0].version, 7);
-        assert_int_equal(mine.at[1].line, 20);
-        assert_int_equal(mine.at[1].version, 3);
+        assert_int_equal(mine.entries[0].version, 7);
+        assert_int_equal(mine.entries[1].timeline, 20);
+        assert_int_equal(mine.entries[1].version, 3);
 }
 
 static void timelines_are_numbered_upwards(void **state)
 {
-        struct lines l = {0};
+        struct timelines l = {0};
         uint64_t before = 0;
 
-        for (unsigned i = 0; i < 2 * LINES_MAX; i++) {
-                uint64_t line = lines_begin(&l, 0, (uint16_t)(i * 7919));
+        for (unsigned i = 0; i < 2 * TIMELINES_MAX; i++) {
+                uint64_t line = timelines_next_id(&l, 0, (uint16_t)(i * 7919));
                 assert_true(line > before);
-                lines_set(&l, (struct stamp){line, i});
+                timelines_set(&l, (struct version_stamp){line, i});
                 before = line;
         }
-        assert_int_equal(l.count, LINES_MAX);
-        assert_int_equal(lines_newest(&l).line, before);
-        assert_true(lines_begin(&l, before + (5ULL << 16), 0) > before + (5ULL << 16));
-        assert_false(lines_contain(&l, (struct stamp){1ULL << 16, 0})); /* forgotten */
+        assert_int_equal(l.count, TIMELINES_MAX);
+        assert_int_equal(timelines_newest(&l).timeline, before);
+        assert_true(timelines_next_id(&l, before + (5ULL << 16), 0) > before + (5ULL << 16));
+        assert_false(timelines_contain(&l, (struct version_stamp){1ULL << 16, 0})); /* forgotten */
 }
 
 int main(void)

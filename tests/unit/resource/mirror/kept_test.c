@@ -18,7 +18,7 @@
 #define NAMELESS 4000001 /* an ID that has no name on any machine */
 
 static struct trash *trash;
-static struct owners owners;
+static struct id_map owners;
 
 static int begin(void **state)
 {
@@ -29,16 +29,16 @@ static int begin(void **state)
 
 static int end(void **state)
 {
-        owners_clear(&owners);
+        id_map_clear(&owners);
         play_end(&p);
         return 0;
 }
 
 static bool keep(const char *path)
 {
-        const struct tree *tree = &p.node[0].m.tree;
+        const struct mirror_tree *tree = &p.node[0].m.tree;
 
-        return trash_keep(trash, tree, &owners, tree->root, path, path, false);
+        return trash_add_file(trash, tree, &owners, tree->root, path, path, false);
 }
 
 /* Deletes files of three times the limit. */
@@ -95,15 +95,15 @@ static void a_deleted_directory_outlasts_the_files_of_its_share(void **state)
 {
         while (time(NULL) % 60 >= 45)
                 usleep(100000);
-        trash_keep_directory(trash, &p.node[0].m.tree, NULL, "large/late",
-                             &(struct item){.kind = ITEM_DIRECTORY, .mode = 0750, .uid = 33});
+        trash_add_directory(trash, &p.node[0].m.tree, NULL, "large/late",
+                            &(struct item){.type = ITEM_DIRECTORY, .mode = 0750, .uid = 33});
         flood("large", 33);
         sh(0, "test -d " KEPT "/*/large/late");
 }
 
 struct search {
         const char *path;
-        char id[ITEM_PATH];
+        char id[ITEM_PATH_SIZE];
         bool deleted, described;
 };
 
@@ -115,7 +115,7 @@ static bool match(void *user, const struct trash_entry *e)
                 return true;
         text_copy(s->id, sizeof(s->id), e->id);
         s->deleted = e->deleted;
-        s->described = e->described;
+        s->described = e->has_attributes;
         return false;
 }
 
@@ -133,7 +133,7 @@ static struct search find_kept(const char *path)
 static const char *attribute(const char *path, const char *name)
 {
         static char value[256];
-        char full[2 * ITEM_PATH];
+        char full[2 * ITEM_PATH_SIZE];
 
         text_format(full, sizeof(full), "%s/" KEPT "/%s", p.node[0].path, find_kept(path).id);
         ssize_t n = lgetxattr(full, name, value, sizeof(value) - 1);
@@ -155,16 +155,16 @@ static void the_directories_of_a_kept_file_keep_their_attributes(void **state)
 static void hear(uint32_t id, const char *name)
 {
         uint8_t bytes[64];
-        struct writer w;
+        struct state_writer w;
         struct reader r;
 
         writer_init(&w, bytes, sizeof(bytes));
-        put_u8(&w, 0);
-        put_u32(&w, id);
-        put_u16(&w, (uint16_t)strlen(name));
-        put_bytes(&w, name, strlen(name));
+        writer_put_u8(&w, 0);
+        writer_put_u32(&w, id);
+        writer_put_u16(&w, (uint16_t)strlen(name));
+        writer_put_bytes(&w, name, strlen(name));
         reader_init(&r, bytes, (size_t)(w.at - bytes));
-        owners_hear(&owners, &r);
+        id_map_receive_name(&owners, &r);
 }
 
 static uint32_t daemon_id(void)
@@ -180,7 +180,7 @@ static void a_kept_file_has_the_names_that_the_primary_used(void **state)
         char expected[64];
 
         require_trusted_attributes();
-        owners = (struct owners){.by_name = true, .loaded = true};
+        owners = (struct id_map){.by_name = true, .loaded = true};
         sh(0, "touch f g; ln -s f l; chown -h daemon:4000001 f g l");
         hear(daemon_id(), "only-on-the-primary");
         assert_true(keep("f") && keep("l"));
@@ -198,17 +198,17 @@ static void a_restore_refuses_an_owner_that_is_in_doubt(void **state)
 {
         char why[256] = "";
 
-        owners = (struct owners){.by_name = true};
+        owners = (struct id_map){.by_name = true};
         hear(4242, "daemon");
         assert_int_equal(
-                owners_check_restore(&owners, &(struct item){.uid = 4242, .gid = NAMELESS}, why, sizeof(why)),
+                id_map_check_restore(&owners, &(struct item){.uid = 4242, .gid = NAMELESS}, why, sizeof(why)),
                 0);
         hear(4242, "a-former-customer");
-        assert_int_equal(owners_check_restore(&owners, &(struct item){.uid = 4242}, why, sizeof(why)),
+        assert_int_equal(id_map_check_restore(&owners, &(struct item){.uid = 4242}, why, sizeof(why)),
                          -ESRCH);
         assert_non_null(strstr(why, "user a-former-customer does not exist"));
         hear(daemon_id(), "");
-        assert_int_equal(owners_check_restore(&owners, &(struct item){.uid = daemon_id()}, why, sizeof(why)),
+        assert_int_equal(id_map_check_restore(&owners, &(struct item){.uid = daemon_id()}, why, sizeof(why)),
                          -ESRCH);
         assert_non_null(strstr(why, "now belongs to daemon"));
 }

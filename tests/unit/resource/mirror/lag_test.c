@@ -9,7 +9,7 @@ static bool is_level_since(int node, int64_t ms)
 {
         play_follow(&p, node);
         play_follow(&p, node);
-        return p.node[node].follow.level_ms >= ms;
+        return p.node[node].follow.caught_up_ms >= ms;
 }
 
 static int64_t a_moment_later(void)
@@ -24,45 +24,45 @@ static void without_events_a_replica_is_as_old_as_the_last_scan(void **state)
 {
         int64_t moment = a_moment_later();
 
-        lead_look(&p.node[0].lead);
+        primary_scan_and_publish(&p.node[0].lead);
         assert_false(is_level_since(1, moment));
         usleep(1000);
         play_look(&p);
-        assert_true(lead_unpublished(&p.node[0].lead) >= moment);
+        assert_true(primary_unpublished_since(&p.node[0].lead) >= moment);
 }
 
 static void a_busy_file_is_unpublished_until_it_is_read(void **state)
 {
-        struct lead *l = &p.node[0].lead;
+        struct mirror_primary *l = &p.node[0].lead;
 
-        busy_took(l->m->busy, "a", "x", instant_now().us * 1000, 3600000000000);
+        busy_files_start_cooldown(l->mirror->busy_files, "a", "x", instant_now().us * 1000, 3600000000000);
         sh(0, "echo new >a/x");
         play_look(&p);
         int64_t moment = a_moment_later();
         play_look(&p);
         assert_false(is_level_since(1, moment));
         assert_true(p.node[1].follow.received_ms >= moment);
-        assert_string_equal(pending_oldest(&l->look.pending)->path, "a/x");
-        busy_wake(l->m->busy);
+        assert_string_equal(pending_oldest(&l->scan.pending)->path, "a/x");
+        busy_files_end_cooldowns(l->mirror->busy_files);
         play_look(&p);
-        assert_true(lead_unpublished(l) >= moment);
+        assert_true(primary_unpublished_since(l) >= moment);
 }
 
 static void a_busy_file_that_is_removed_is_no_lag(void **state)
 {
-        struct lead *l = &p.node[0].lead;
+        struct mirror_primary *l = &p.node[0].lead;
 
-        busy_took(l->m->busy, "a", "x", instant_now().us * 1000, 3600000000000);
+        busy_files_start_cooldown(l->mirror->busy_files, "a", "x", instant_now().us * 1000, 3600000000000);
         sh(0, "echo new >a/x");
         play_look(&p);
         sh(0, "rm -r a");
-        l->rest_at = 0;
+        l->next_busy_scan_ms = 0;
         play_look(&p);
-        assert_null(pending_oldest(&l->look.pending));
+        assert_null(pending_oldest(&l->scan.pending));
 }
 
 /* Leaves descriptors for a directory, but not for a file in it. */
-static void without_descriptors(void (*work)(struct lead *l))
+static void without_descriptors(void (*work)(struct mirror_primary *l))
 {
         struct rlimit files, few;
         int next = dup(0);
@@ -76,10 +76,10 @@ static void without_descriptors(void (*work)(struct lead *l))
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
 }
 
-static void scan(struct lead *l)
+static void scan(struct mirror_primary *l)
 {
-        lead_look_whole(l);
-        lead_look(l);
+        primary_scan_full(l);
+        primary_scan_and_publish(l);
 }
 
 static void a_read_error_counts_as_lag(void **state)
@@ -88,106 +88,108 @@ static void a_read_error_counts_as_lag(void **state)
         int64_t moment = a_moment_later();
         without_descriptors(scan);
         assert_false(is_level_since(1, moment));
-        without_descriptors(lead_finish);
-        assert_int_equal(p.node[0].m.handover.version, MIRROR_UNPUBLISHED);
+        without_descriptors(primary_shut_down);
+        assert_int_equal(p.node[0].m.handover.version, MIRROR_VERSION_UNPUBLISHED);
 }
 
 static void a_scan_with_a_read_error_is_repeated_soon(void **state)
 {
-        struct lead *l = &p.node[0].lead;
+        struct mirror_primary *l = &p.node[0].lead;
 
-        l->m->watch = watch_new(&l->m->tree);
+        l->mirror->file_events = file_events_new(&l->mirror->tree);
         sh(0, "echo new >a/x");
         without_descriptors(scan);
-        assert_true(l->unread[0]);
-        assert_true(l->whole_at <= mirror_now_ms() + 1000);
+        assert_true(l->read_error[0]);
+        assert_true(l->next_full_scan_ms <= mirror_now_ms() + 1000);
 }
 
 static void a_replica_replicates_during_its_periodic_scan(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
 
         play_level(&p);
         int64_t moment = a_moment_later();
         sh(0, "echo meanwhile >a/new");
         play_look(&p);
-        f->look_at = 0;
-        assert_true(follow_look(f));
+        f->next_full_scan_ms = 0;
+        assert_true(replica_scan_tree(f));
         assert_true(has(1, "meanwhile", true));
-        assert_true(f->m->looked && f->look_at > moment);
+        assert_true(f->mirror->fully_scanned && f->next_full_scan_ms > moment);
 }
 
 static void a_stop_names_the_position_that_a_replica_needs(void **state)
 {
         struct node *n = &p.node[0];
 
-        n->m.watch = watch_new(&n->m.tree);
-        if (!n->m.watch)
-                skip();       /* without fanotify, every stop scans the whole tree */
-        n->lead.whole_at = 0; /* events cover only what follows a full scan */
+        n->m.file_events = file_events_new(&n->m.tree);
+        if (!n->m.file_events)
+                skip();                /* without fanotify, every stop scans the whole tree */
+        n->lead.next_full_scan_ms = 0; /* events cover only what follows a full scan */
         sh(0, "ln a/x ../outside");
         play_level(&p);
         sh(0, "echo more >>../outside");
-        uint64_t version = n->lead.look.version;
-        lead_finish(&n->lead); /* a restart does not wait for a full scan */
+        uint64_t version = n->lead.scan.version;
+        primary_shut_down(&n->lead); /* a restart does not wait for a full scan */
         assert_int_equal(n->m.handover.version, version);
-        serve_name_heir(n->m.serve, MIRROR_ANY_HEIR);
-        lead_finish(&n->lead);
+        mirror_server_set_successor(n->m.server, MIRROR_ANY_SUCCESSOR);
+        primary_shut_down(&n->lead);
         assert_false(n->m.handover.heir);
-        assert_true(lines_newest(&p.node[1].follow.copy.mine).version < n->m.handover.version);
-        assert_int_equal(manifest_number(n->m.manifest, "synced"), n->m.handover.version);
+        assert_true(timelines_newest(&p.node[1].follow.applier.local_history).version <
+                    n->m.handover.version);
+        assert_int_equal(manifest_get_number(n->m.manifest, "synced"), n->m.handover.version);
         assert_true(is_level_since(1, 0));
         assert_true(has(1, "more", true));
-        lead_finish(&n->lead);
+        primary_shut_down(&n->lead);
         assert_true(n->m.handover.heir);
         assert_false(n->m.handover.all);
 }
 
 static void a_replica_with_events_scans_again(void **state)
 {
-        struct follow *f = &p.node[1].follow;
+        struct mirror_replica *f = &p.node[1].follow;
 
         sh(1, "ln a/x ../outside");
         play_level(&p);
-        f->m->watch = watch_new(&f->m->tree);
+        f->mirror->file_events = file_events_new(&f->mirror->tree);
         sh(1, "echo more >>../outside");
         usleep(20000);
-        f->look_at = 0;
-        assert_true(follow_look(f));
-        assert_int_equal(follow_turn(f), 0);
+        f->next_full_scan_ms = 0;
+        assert_true(replica_scan_tree(f));
+        assert_int_equal(replica_pull_changes(f), 0);
         assert_false(has(1, "more", true));
         assert_true(is_aside(1, "more"));
 }
 
 /* A replica has a file that the primary has not synced. `damage` is what the power cut does to it. */
-static struct mirror_reboot reboot_after(const char *damage)
+static struct mirror_reboot_check reboot_after(const char *damage)
 {
         struct node *n = &p.node[0];
 
-        lead_sync(&n->lead);
+        primary_sync_tree(&n->lead);
         sh(0, "echo upload >a/new");
         play_level(&p);
         play_follow(&p, 1);
         n->lead.synced_ms = mirror_now_ms() + 3600000; /* no sync comes first, however slow this machine is */
-        n->lead.sync_at = INT64_MAX;
-        lead_sync_when_due(&n->lead);
+        n->lead.next_sync_ms = INT64_MAX;
+        primary_sync_when_due(&n->lead);
         play_power_cut(&p, 0);
         sh(0, damage);
-        return account_verify(&n->m);
+        return history_verify_after_reboot(&n->m);
 }
 
 static void a_primary_that_has_lost_a_file_is_behind(void **state)
 {
         assert_true(reboot_after(": >a/new").damaged);
-        assert_true(stamp_compare(account_reach(&p.node[0].m), lines_newest(&p.node[1].follow.copy.mine)) <
-                    0);
+        assert_true(timelines_compare_stamps(history_get_position(&p.node[0].m),
+                                             timelines_newest(&p.node[1].follow.applier.local_history)) < 0);
 }
 
 static void a_primary_that_has_lost_nothing_is_not_behind(void **state)
 {
         assert_false(reboot_after("true").damaged);
-        assert_int_equal(
-                stamp_compare(account_reach(&p.node[0].m), lines_newest(&p.node[1].follow.copy.mine)), 0);
+        assert_int_equal(timelines_compare_stamps(history_get_position(&p.node[0].m),
+                                                  timelines_newest(&p.node[1].follow.applier.local_history)),
+                         0);
 }
 
 /* TOLD as releases without the age of unpublished changes send it, and with that age. */
@@ -195,16 +197,17 @@ static void both_forms_of_told_are_read(void **state)
 {
         static const uint8_t told[] = {0, 0, 0, 0, 0, 0, 0,    9,    0, 0, 0,   0,  0,
                                        0, 0, 8, 1, 0, 0, 0x30, 0x39, 0, 2, 'd', 'b'};
-        struct say_told t;
+        struct proto_changes_end t;
         struct reader r;
 
         reader_init(&r, told, sizeof(told));
-        hear_told(&r, &t);
-        assert_true(!r.failed && t.version == 9 && t.sight == 8 && t.all && t.unpublished_ms == 12345);
-        assert_string_equal(t.why, "db");
+        proto_decode_changes_end(&r, &t);
+        assert_true(!r.failed && t.version == 9 && t.resolved_version == 8 && t.full_listing &&
+                    t.unpublished_ms == 12345);
+        assert_string_equal(t.unpublished_reason, "db");
         reader_init(&r, told, 17);
-        hear_told(&r, &t);
-        assert_true(!r.failed && t.version == 9 && t.unpublished_ms == 0 && !t.why[0]);
+        proto_decode_changes_end(&r, &t);
+        assert_true(!r.failed && t.version == 9 && t.unpublished_ms == 0 && !t.unpublished_reason[0]);
 }
 
 int main(int argc, char **argv)

@@ -23,7 +23,7 @@ static void own_things_stay_where_they_are(void **state)
 /* A dump that was unpacked into the wrong directory: a database to the owner once its sign is there, and soon away again. */
 static void what_was_left_alone_and_is_gone_goes(void **state)
 {
-        p.node[0].lead.look.young = 0; /* it has been there for long */
+        p.node[0].lead.scan.new_database_age_ns = 0; /* it has been there for long */
         sh(0, "mkdir -p pg/base db/sub; echo early >db/sub/page");
         play_level(&p);
         sh(0, "mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; mkdir -p db/mysql; echo x >db/ibdata1");
@@ -45,7 +45,7 @@ static void a_database_that_is_made_leaves_nothing_on_the_copies(void **state)
         play_level(&p);
         sh(1, "test -d db; test -z \"$(ls db)\"");
         assert_false(is_aside(1, "row"));
-        assert_non_null(strstr(p.node[0].lead.look.left, "db is a database"));
+        assert_non_null(strstr(p.node[0].lead.scan.skipped_text, "db is a database"));
 }
 
 static void a_database_made_in_a_mirrored_directory_is_not_told(void **state)
@@ -93,7 +93,7 @@ static void a_database_made_on_a_copy_where_an_empty_directory_was(void **state)
         sh(1, "mkdir -p pg/base pg/global; echo 15 >pg/PG_VERSION; echo row >pg/table");
         sh(0, "rmdir pg");
         play_look(&p);
-        assert_int_equal(follow_turn(&p.node[1].follow), 0);
+        assert_int_equal(replica_pull_changes(&p.node[1].follow), 0);
         sh(1, "grep -q row pg/table");
         play_level(&p);
         sh(1, "grep -q row pg/table");
@@ -142,7 +142,7 @@ static void stop_machine(int fd)
 
 static void the_disk_of_a_machine_is_copied_when_that_has_stopped(void **state)
 {
-        const char *left = p.node[0].lead.look.left;
+        const char *left = p.node[0].lead.scan.skipped_text;
 
         sh(0, "echo old >b/disk; echo old >b/other");
         play_level(&p);
@@ -173,8 +173,8 @@ static void a_planned_move_has_the_disk_of_a_machine_that_was_stopped(void **sta
         int fd = run_machine(0, "b/disk", "new");
         play_level(&p);
         close(fd);
-        marks_add_name(&p.node[0].m.marks, "b", "disk");
-        lead_finish(&p.node[0].lead);
+        path_set_add_name(&p.node[0].m.dirty_paths, "b", "disk");
+        primary_shut_down(&p.node[0].lead);
         play_follow(&p, 1);
         sh(1, "grep -q new b/disk");
 }
@@ -258,7 +258,7 @@ static void an_older_disk_replaces_none(void **state)
 
 static void the_disk_of_a_machine_that_runs_is_named(void **state)
 {
-        const char *left = p.node[0].lead.look.left;
+        const char *left = p.node[0].lead.scan.skipped_text;
         char path[512];
 
         sh(0, "printf 'QFI\\373' >b/disk; truncate -s 1M b/disk");

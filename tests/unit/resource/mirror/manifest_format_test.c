@@ -66,7 +66,7 @@ static int remove_sample(void **state)
         return 0;
 }
 
-static bool count_row(void *user, const char *dir, const struct row *r)
+static bool count_row(void *user, const char *dir, const struct manifest_row *r)
 {
         ++*(int *)user;
         return true;
@@ -74,16 +74,16 @@ static bool count_row(void *user, const char *dir, const struct row *r)
 
 static void check_links(void)
 {
-        struct row r;
+        struct manifest_row r;
         int names = 0;
 
         manifest_begin(m.manifest);
         assert_true(manifest_get(m.manifest, "", "one", &r));
-        manifest_with_links(m.manifest, &r.is, count_row, &names);
+        manifest_find_hard_links(m.manifest, &r.item, count_row, &names);
         assert_int_equal(names, 2);
         assert_int_equal(manifest_count_links(m.manifest, 77, 77), 2);
-        assert_true(renames_has_replaced(m.manifest, &r));
-        row_done(&r);
+        assert_true(scan_is_replacement(m.manifest, &r));
+        manifest_row_destroy(&r);
         assert_int_equal(manifest_commit(m.manifest), 0);
 }
 
@@ -112,14 +112,14 @@ static void the_indexes_of_an_earlier_release_are_replaced(void **state)
 static void the_state_after_a_reboot_is_read_and_written(void **state)
 {
         open_manifest();
-        struct mirror_reboot r = account_verify(&m);
+        struct mirror_reboot_check r = history_verify_after_reboot(&m);
         assert_true(r.damaged && r.unpublished);
 
         execute("DELETE FROM thing WHERE " THING("damaged") " OR " THING("unpublished"));
-        r = account_verify(&m);
+        r = history_verify_after_reboot(&m);
         assert_false(r.damaged || r.unpublished);
         m.hash = hash_new(m.seed);
-        assert_true(account_verify(&m).damaged);
+        assert_true(history_verify_after_reboot(&m).damaged);
         assert_string_equal(query("SELECT hex(value) FROM thing WHERE " THING("damaged")),
                             "0000000000000009");
 }
@@ -127,12 +127,12 @@ static void the_state_after_a_reboot_is_read_and_written(void **state)
 static void the_patterns_are_read_and_written(void **state)
 {
         open_manifest();
-        assert_true(account_is_rebuilt(&m));
-        assert_int_equal(exclude_apply(&m.exclude, m.manifest, "*.o\n", NULL), 0);
+        assert_true(history_is_rebuilt(&m));
+        assert_int_equal(exclude_apply_patterns(&m.exclude, m.manifest, "*.o\n", NULL), 0);
         assert_string_equal(m.exclude.primary, "/tmp/\n");
 
         execute("DELETE FROM thing WHERE " THING("rebuilt"));
-        assert_int_equal(exclude_apply(&m.exclude, m.manifest, "a\n", "b\n"), 1);
+        assert_int_equal(exclude_apply_patterns(&m.exclude, m.manifest, "a\n", "b\n"), 1);
         assert_string_equal(query("SELECT value FROM thing WHERE " THING("exclude")), "a\n");
         assert_string_equal(query("SELECT value FROM thing WHERE " THING("exclude-primary")), "b\n");
         assert_string_equal(query("SELECT hex(value) FROM thing WHERE " THING("rebuilt")),
@@ -142,22 +142,22 @@ static void the_patterns_are_read_and_written(void **state)
 static void the_recorded_translation_needs_no_comparison(void **state)
 {
         static const uint8_t message[] = {0, 0, 0, 0x10, 0x92, 0, 4, 'r', 'o', 'o', 't'};
-        struct owners o = {0};
+        struct id_map o = {0};
         struct reader r;
 
         open_manifest();
-        owners_begin(&o, m.manifest, true);
-        assert_true(owners_review(&o, m.manifest, false, false));
-        owners_begin(&o, m.manifest, true);
+        id_map_begin(&o, m.manifest, true);
+        assert_true(id_map_refresh(&o, m.manifest, false, false));
+        id_map_begin(&o, m.manifest, true);
         reader_init(&r, message, sizeof(message));
-        owners_hear(&o, &r);
-        assert_false(owners_review(&o, m.manifest, false, false));
-        owners_end(&o);
+        id_map_receive_name(&o, &r);
+        assert_false(id_map_refresh(&o, m.manifest, false, false));
+        id_map_end(&o);
 }
 
 static void the_directory_is_recorded_by_file_system_inode_and_birth(void **state)
 {
-        struct own_state own = {0};
+        struct tree_metadata own = {0};
         struct statvfs fs;
         struct statx st;
         char expected[96];
@@ -167,8 +167,8 @@ static void the_directory_is_recorded_by_file_system_inode_and_birth(void **stat
         assert_int_equal(fstatvfs(m.tree.root, &fs), 0);
         if (!(st.stx_mask & STATX_BTIME) || st.stx_btime.tv_sec <= 0)
                 skip();
-        assert_false(own_state_recognize(&own, &m.tree, m.manifest, "", "mark"));
-        assert_true(own_state_recognize(&own, &m.tree, m.manifest, "mark", "mark"));
+        assert_false(tree_metadata_verify_identity(&own, &m.tree, m.manifest, "", "mark"));
+        assert_true(tree_metadata_verify_identity(&own, &m.tree, m.manifest, "mark", "mark"));
         text_format(expected, sizeof(expected), "%llx %llu %lld.%09u", (unsigned long long)fs.f_fsid,
                     (unsigned long long)st.stx_ino, (long long)st.stx_btime.tv_sec, st.stx_btime.tv_nsec);
         assert_string_equal(query("SELECT value FROM thing WHERE " THING("directory")), expected);

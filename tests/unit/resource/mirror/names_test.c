@@ -82,7 +82,7 @@ static void moved_step_by_step(void **state)
         assert_true(is_aside(2, "one"));
 }
 
-static bool count(void *user, const struct former *f)
+static bool count(void *user, const struct rename_record *f)
 {
         ++*(int *)user;
         return true;
@@ -92,18 +92,18 @@ static bool count(void *user, const struct former *f)
 static void an_inode_that_is_used_again(void **state)
 {
         struct manifest *m = p.node[0].m.manifest;
-        struct former f = {.stamp = {.line = 1}};
+        struct rename_record f = {.stamp = {.timeline = 1}};
         int told = 0;
 
         manifest_begin(m);
         for (uint8_t i = 0; i < 100; i++) {
-                manifest_content_add(m, CONTENT_NAMES,
-                                     &(struct content){.hash = {i}, .version = i, .born = 7});
-                f.name[0] = i;
+                manifest_content_add(m, CONTENT_UNLINKED_NAMES,
+                                     &(struct content_record){.hash = {i}, .version = i, .origin = 7});
+                f.new_path_hash[0] = i;
                 f.stamp.version = i + 1;
-                manifest_former_follow(m, &f, 7);
+                manifest_resolve_renames(m, &f, 7);
         }
-        manifest_former(m, (struct stamp){.line = 1}, count, &told);
+        manifest_for_each_rename(m, (struct version_stamp){.timeline = 1}, count, &told);
         assert_int_equal(manifest_commit(m), 0);
         assert_int_equal(told, 100);
 }

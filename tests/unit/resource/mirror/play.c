@@ -30,7 +30,7 @@ void play_fast(void)
 
         if (dir == -1)
                 fail("TMPDIR", errno);
-        if (content_learn(dir))
+        if (content_detect_fine_timestamps(dir))
                 rest = 0;
         close(dir);
 }
@@ -38,8 +38,8 @@ void play_fast(void)
 static void turn_on(struct play *p, int i)
 {
         struct node *n = &p->node[i];
-        struct serve_setup setup = {.manifest = n->manifest};
-        char why[TREE_WHY];
+        struct mirror_server_config setup = {.manifest_path = n->manifest};
+        char why[TREE_ERROR_SIZE];
 
         memset(&n->m, 0, sizeof(n->m));
         n->m.options = n->options;
@@ -48,49 +48,49 @@ static void turn_on(struct play *p, int i)
         memset(&setup.secret[0], 7, sizeof(setup.secret[0]));
         if (tree_open(n->path, &n->m.tree, why) < 0)
                 fail(why, 0);
-        n->m.tree.ordered =
+        n->m.tree.has_ordered_writes =
                 i % 2 == 1; /* in memory there is nothing to be kept in order: both ways are gone */
         int error = manifest_open(n->manifest, true, &n->m.manifest);
         if (error)
                 fail(n->manifest, error);
-        n->m.line = -1;
+        n->m.replica_socket = -1;
         n->m.manifest_path = n->manifest;
-        n->m.busy = busy_new();
-        n->m.serve = serve_new(&setup);
-        n->m.bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+        n->m.busy_files = busy_files_new();
+        n->m.server = mirror_server_new(&setup);
+        n->m.wakeup_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
         pthread_mutex_init(&n->m.lock, NULL);
-        account_seed(&n->m, NULL);
-        n->m.opened = manifest_number(n->m.manifest, "opened");
+        mirror_init_hash_seed(&n->m, NULL);
+        n->m.last_primary_timeline = manifest_get_number(n->m.manifest, "opened");
 }
 
 static void turn_off(struct node *n)
 {
         if (n->leads)
-                serve_end(n->m.serve, "is off");
+                mirror_server_stop(n->m.server, "is off");
         if (n->follows)
-                follow_disconnect(&n->follow);
-        marks_clear(&n->lead.look.again);
-        marks_clear(&n->lead.look.resting);
-        pending_clear(&n->lead.look.pending);
-        marks_clear(&n->follow.look.again);
-        marks_clear(&n->follow.look.resting);
+                replica_disconnect_primary(&n->follow);
+        path_set_clear(&n->lead.scan.rescan_paths);
+        path_set_clear(&n->lead.scan.busy_paths);
+        pending_clear(&n->lead.scan.pending);
+        path_set_clear(&n->follow.scan.rescan_paths);
+        path_set_clear(&n->follow.scan.busy_paths);
         n->leads = n->follows = false;
-        if (n->follow.copy.syncs)
-                pthread_join(n->follow.copy.syncer, NULL);
-        n->follow.copy.syncs = false;
-        owners_end(&n->follow.owners);
-        along_free(n->follow.along);
-        n->follow.along = NULL;
-        item_done(&n->follow.root);
+        if (n->follow.applier.sync_running)
+                pthread_join(n->follow.applier.sync_thread, NULL);
+        n->follow.applier.sync_running = false;
+        id_map_end(&n->follow.id_map);
+        inline_cache_free(n->follow.inline_cache);
+        n->follow.inline_cache = NULL;
+        item_destroy(&n->follow.root);
         n->follow.root = (struct item){0};
-        watch_free(n->m.watch);
+        file_events_free(n->m.file_events);
         manifest_close(n->m.manifest);
         hash_free(n->m.hash);
-        busy_free(n->m.busy);
-        serve_free(n->m.serve);
+        busy_files_free(n->m.busy_files);
+        mirror_server_free(n->m.server);
         tree_close(&n->m.tree);
-        marks_clear(&n->m.marks);
-        close(n->m.bell);
+        path_set_clear(&n->m.dirty_paths);
+        close(n->m.wakeup_fd);
 }
 
 void play_begin(struct play *p)
@@ -153,37 +153,37 @@ static void name_others(struct node *n, int self)
         for (int i = 0; i < NODES; i++)
                 if (i != self)
                         used += text_format(others + used, sizeof(others) - used, "node%d ", i);
-        serve_name_nodes(n->m.serve, others);
+        mirror_server_set_nodes(n->m.server, others);
 }
 
 void play_lead(struct play *p, int i)
 {
         struct node *n = &p->node[i];
-        uint8_t seed[HASH_SEED];
+        uint8_t seed[HASH_SEED_SIZE];
 
         if (p->owner >= 0)
                 play_crash(p, p->owner);
         for (int k = 0; k < NODES; k++)
                 if (p->node[k].follows)
-                        follow_disconnect(&p->node[k].follow);
+                        replica_disconnect_primary(&p->node[k].follow);
         if (n->follows)
-                follow_end(&n->follow);
+                replica_role_end(&n->follow);
         n->follows = false;
         if (!n->m.hash) {
                 randombytes_buf(seed, sizeof(seed));
-                account_seed(&n->m, seed);
+                mirror_init_hash_seed(&n->m, seed);
         }
         if (p->watches) {
-                n->m.watch = watch_new(&n->m.tree);
-                if (!n->m.watch)
+                n->m.file_events = file_events_new(&n->m.tree);
+                if (!n->m.file_events)
                         fail("fanotify", errno);
-                watch_own(n->m.watch);
+                file_events_include_self(n->m.file_events);
         }
         p->epoch += !p->same;
         p->same = false;
         text_format(n->m.epoch, sizeof(n->m.epoch), "1.%d", p->epoch);
-        lead_prepare(&n->lead, &n->m);
-        int error = lead_open(&n->lead);
+        primary_role_init(&n->lead, &n->m);
+        int error = primary_begin_timeline(&n->lead);
         if (error)
                 fail("the first look", error);
         n->leads = true;
@@ -193,24 +193,26 @@ void play_lead(struct play *p, int i)
 
 void play_look(struct play *p)
 {
-        struct lead *l = &p->node[p->owner].lead;
+        struct mirror_primary *l = &p->node[p->owner].lead;
 
         for (int i = 0; i < 200; i++) {
                 usleep(rest);
-                uint64_t before = l->look.version;
-                bool whole = l->m->watch && mirror_now_ms() < l->whole_at ? true : lead_look_whole(l);
-                lead_look(l);
-                if (lead_end_timeline_if_needed(l) && lead_open(l) != 0)
+                uint64_t before = l->scan.version;
+                bool whole = l->mirror->file_events && mirror_now_ms() < l->next_full_scan_ms
+                                     ? true
+                                     : primary_scan_full(l);
+                primary_scan_and_publish(l);
+                if (primary_end_timeline_if_needed(l) && primary_begin_timeline(l) != 0)
                         fail("another timeline", EIO);
-                if (whole && l->whole_at != 0 && l->look.version == before && l->sight == before &&
-                    !marks_any(&l->look.again))
+                if (whole && l->next_full_scan_ms != 0 && l->scan.version == before &&
+                    l->resolved_version == before && !path_set_has_entries(&l->scan.rescan_paths))
                         return;
         }
         fail("the owner finds no end", 0);
 }
 
 struct answer {
-        struct serve *serve;
+        struct mirror_server *serve;
         int fd;
 };
 
@@ -219,11 +221,11 @@ static void *answer(void *user)
         struct answer a = *(struct answer *)user;
 
         free(user);
-        serve_connection(a.serve, a.fd);
+        mirror_server_handle_connection(a.serve, a.fd);
         return NULL;
 }
 
-static int connect_to(struct play *p, struct follow *f)
+static int connect_to(struct play *p, struct mirror_replica *f)
 {
         struct answer *a = malloc(sizeof(*a));
         pthread_t thread;
@@ -231,20 +233,20 @@ static int connect_to(struct play *p, struct follow *f)
 
         if (!a || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == -1)
                 fail("socketpair", errno);
-        *a = (struct answer){.serve = p->node[p->owner].m.serve, .fd = ends[1]};
+        *a = (struct answer){.serve = p->node[p->owner].m.server, .fd = ends[1]};
         if (pthread_create(&thread, NULL, answer, a) != 0)
                 fail("pthread_create", errno);
         pthread_detach(thread);
-        return follow_connect(f, ends[0]);
+        return replica_connect_primary(f, ends[0]);
 }
 
-/* A copy knows a timeline that its owner did not: as lead_run() does it. */
+/* A copy knows a timeline that its owner did not: as primary_role_run() does it. */
 static void open_again(struct play *p)
 {
         struct node *n = &p->node[p->owner];
 
-        serve_end(n->m.serve, "begins a new timeline");
-        int error = lead_open(&n->lead);
+        mirror_server_stop(n->m.server, "begins a new timeline");
+        int error = primary_begin_timeline(&n->lead);
         if (error)
                 fail("another timeline", error);
 }
@@ -253,10 +255,10 @@ static void open_again(struct play *p)
 static void look_at_own(struct node *n)
 {
         for (int i = 0; i < 20; i++) {
-                n->m.marks.whole = true; /* nobody tells what was changed here */
-                if (!follow_look(&n->follow))
-                        fail(n->follow.look.why, 0);
-                if (!marks_any(&n->follow.look.again))
+                n->m.dirty_paths.needs_full_scan = true; /* nobody tells what was changed here */
+                if (!replica_scan_tree(&n->follow))
+                        fail(n->follow.scan.error_text, 0);
+                if (!path_set_has_entries(&n->follow.scan.rescan_paths))
                         return;
                 usleep(rest);
         }
@@ -265,41 +267,42 @@ static void look_at_own(struct node *n)
 bool play_follow(struct play *p, int i)
 {
         struct node *n = &p->node[i];
-        struct follow *f = &n->follow;
+        struct mirror_replica *f = &n->follow;
         int error = 0;
 
         if (i == p->owner || p->owner < 0)
                 return true;
         text_copy(n->m.epoch, sizeof(n->m.epoch), p->node[p->owner].m.epoch);
         if (!n->follows) {
-                follow_prepare(f, &n->m);
-                f->patience = 0;
+                replica_role_init(f, &n->m);
+                f->long_poll_ms = 0;
                 n->follows = true;
         }
-        n->m.marks.whole = true; /* nobody tells what was changed here */
-        for (int try = 0; try < 5 && !f->wire; try++) {
-                if (n->m.hash && !follow_look(f))
-                        fail(f->look.why, 0);
+        n->m.dirty_paths.needs_full_scan = true; /* nobody tells what was changed here */
+        for (int try = 0; try < 5 && !f->channel; try++) {
+                if (n->m.hash && !replica_scan_tree(f))
+                        fail(f->scan.error_text, 0);
                 error = connect_to(p, f);
                 if (error && error != -EAGAIN)
                         fail("follow_connect", error);
-                if (serve_heard(p->node[p->owner].m.serve) > p->node[p->owner].lead.look.line)
+                if (mirror_server_newest_timeline(p->node[p->owner].m.server) >
+                    p->node[p->owner].lead.scan.timeline)
                         open_again(p);
         }
-        if (!f->wire)
+        if (!f->channel)
                 fail("no connection", error);
         look_at_own(n);
-        error = follow_turn(f);
-        error = error ? error : copy_settle(&f->copy);
+        error = replica_pull_changes(f);
+        error = error ? error : apply_flush(&f->applier);
         if (error == -EPIPE || error == -ECONNRESET) { /* the owner has ended it */
-                follow_disconnect(f);
+                replica_disconnect_primary(f);
                 return false;
         }
         if (error)
                 fail("follow_turn", error);
-        struct lead *l = &p->node[p->owner].lead;
-        struct stamp reach = lines_newest(&f->copy.mine);
-        return reach.line == l->look.line && reach.version >= l->look.version;
+        struct mirror_primary *l = &p->node[p->owner].lead;
+        struct version_stamp reach = timelines_newest(&f->applier.local_history);
+        return reach.timeline == l->scan.timeline && reach.version >= l->scan.version;
 }
 
 void play_level(struct play *p)
@@ -310,7 +313,7 @@ void play_level(struct play *p)
                 for (int k = 0; k < 50 && !level; k++)
                         level = play_follow(p, i);
                 if (!level) {
-                        fprintf(stderr, "node %d: %s\n", i, p->node[i].follow.copy.why);
+                        fprintf(stderr, "node %d: %s\n", i, p->node[i].follow.applier.error_text);
                         fail("a copy does not come level", 0);
                 }
         }
@@ -318,15 +321,15 @@ void play_level(struct play *p)
 
 int play_furthest(const struct play *p, int but)
 {
-        struct stamp best = {0};
+        struct version_stamp best = {0};
         int found = -1;
 
         for (int i = 0; i < NODES; i++) {
-                struct lines mine;
-                manifest_lines(p->node[i].m.manifest, "mine", &mine);
-                if (i != but && lines_newest(&mine).line &&
-                    (found < 0 || stamp_compare(lines_newest(&mine), best) > 0)) {
-                        best = lines_newest(&mine);
+                struct timelines mine;
+                manifest_get_timelines(p->node[i].m.manifest, "mine", &mine);
+                if (i != but && timelines_newest(&mine).timeline &&
+                    (found < 0 || timelines_compare_stamps(timelines_newest(&mine), best) > 0)) {
+                        best = timelines_newest(&mine);
                         found = i;
                 }
         }

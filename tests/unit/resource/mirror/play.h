@@ -2,8 +2,8 @@
  * without a core and step by step. */
 #pragma once
 
-#include "resource/mirror/replica/replica.h"
 #include "resource/mirror/primary/primary.h"
+#include "resource/mirror/replica/replica.h"
 
 #include <stdbool.h>
 
@@ -13,8 +13,8 @@ struct node {
         char path[256], manifest[256];
         struct mirror_options options; /* take effect with play_crash() */
         struct mirror m;
-        struct lead lead;
-        struct follow follow;
+        struct mirror_primary lead;
+        struct mirror_replica follow;
         bool leads, follows;
 };
 

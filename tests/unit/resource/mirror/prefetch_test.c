@@ -25,7 +25,7 @@ static uint64_t bytes_written(void)
 
 static void turn(void)
 {
-        assert_int_equal(follow_turn(&p.node[1].follow), 0);
+        assert_int_equal(replica_pull_changes(&p.node[1].follow), 0);
 }
 
 /* The file a/upload stays open, and the replica fetches as much of it as it wants. */
@@ -55,7 +55,7 @@ static uint64_t end_upload(const char *command)
         uint64_t before = bytes_written();
         turn();
         uint64_t written = bytes_written() - before;
-        assert_int_equal(p.node[1].follow.copy.unfinished, 0);
+        assert_int_equal(p.node[1].follow.applier.unfinished, 0);
         text_format(compare, sizeof(compare), "diff -rq . '%s'; test -z \"$(ls ../.haven/tree/new)\"",
                     p.node[0].path);
         sh(1, compare);
@@ -110,14 +110,14 @@ static void other_changes_do_not_wait(void **state)
         turn();
         assert_true(has(1, "news", true));
         assert_in_range(prefetch->size, 1, MIB);
-        follow_disconnect(&p.node[1].follow);
+        replica_disconnect_primary(&p.node[1].follow);
         assert_int_equal(prefetch->size, 0);
         close(writer);
 }
 
 static void a_rate_limit_is_not_spent_on_a_guess(void **state)
 {
-        serve_pace(p.node[0].m.serve, 1 << 30);
+        mirror_server_set_rate_limit(p.node[0].m.server, 1 << 30);
         begin_upload(UPLOAD);
         assert_int_equal(prefetch->size, 0);
         close(writer);
@@ -129,12 +129,12 @@ static void the_announcement_keeps_its_format(void **state)
                                      "\0\0\0\0\2\0\0\0"
                                      "\0\0\0\0\0\0\0\0"
                                      "\0\0\0\0\0\0\0\7";
-        struct say_upload u;
+        struct proto_upload u;
         struct reader r;
 
         reader_init(&r, sample, sizeof(sample) - 1);
-        hear_upload(&r, &u);
-        assert_true(!r.failed && reader_left(&r) == 0 && SAY_UPLOAD == 22);
+        proto_decode_upload(&r, &u);
+        assert_true(!r.failed && reader_remaining(&r) == 0 && PROTO_UPLOAD == 22);
         assert_true(strcmp(u.file.dir, "a") == 0 && strcmp(u.file.name, "f") == 0);
         assert_true(u.file.size == 32 * MIB && u.inode == 7);
 }

@@ -1,6 +1,6 @@
 /* The program itself, as the core runs it: test-mirror-program HAVEN-MIRROR. */
-#include "resource/mirror/manifest/manifest.h"
 #include "resource/mirror/ipc.h"
+#include "resource/mirror/manifest/manifest.h"
 
 #include "base/text.h"
 
@@ -29,13 +29,13 @@ static struct {
         int socket;
         pid_t pid;
         uint64_t order;
-        struct mirror_said said;
+        struct mirror_status said;
 } self;
 
 static void become_it(int socket)
 {
-        if (socket != MIRROR_FD)
-                dup2(socket, MIRROR_FD);
+        if (socket != MIRROR_IPC_FD)
+                dup2(socket, MIRROR_IPC_FD);
         else
                 fcntl(socket, F_SETFD, 0);
         setenv("HAVEN_RELEASE", HAVEN_VERSION, 1);
@@ -47,7 +47,7 @@ static int begin(void **state)
 {
         struct mirror_settings s = {.cluster = "shop", .node = "alpha", .name = "shop web /srv/www"};
         const char *tmp = getenv("TMPDIR");
-        char text[MIRROR_TALK_MAX];
+        char text[MIRROR_IPC_MESSAGE_MAX];
         int ends[2];
 
         text_format(self.place, sizeof(self.place), "%s/haven-mirror-XXXXXX", tmp ? tmp : "/tmp");
@@ -63,7 +63,7 @@ static int begin(void **state)
         text_copy(s.path, sizeof(s.path), self.tree);
         text_format(s.manifest, sizeof(s.manifest), "%s/manifest", self.place);
         memset(s.secret, '7', sizeof(s.secret) - 1);
-        size_t n = mirror_settings_write(&s, text, sizeof(text));
+        size_t n = mirror_settings_encode(&s, text, sizeof(text));
         assert_int_equal(send(self.socket, text, n, MSG_NOSIGNAL), n);
         return 0;
 }
@@ -81,23 +81,24 @@ static int end(void **state)
 
 static void want(enum mirror_goal goal, bool begins)
 {
-        struct mirror_want w = {.goal = goal, .epoch = "1.1", .begin = begins, .order = ++self.order};
-        char text[MIRROR_TALK_MAX];
-        size_t n = mirror_want_write(&w, text, sizeof(text));
+        struct mirror_desired_state w = {
+                .goal = goal, .epoch = "1.1", .begin = begins, .order = ++self.order};
+        char text[MIRROR_IPC_MESSAGE_MAX];
+        size_t n = mirror_desired_state_encode(&w, text, sizeof(text));
 
         assert_int_equal(send(self.socket, text, n, MSG_NOSIGNAL), n);
 }
 
-static void wait_for(enum mirror_role role, enum mirror_mark mark)
+static void wait_for(enum mirror_role role, enum mirror_tree_state mark)
 {
         struct pollfd p = {.fd = self.socket, .events = POLLIN};
-        char text[MIRROR_TALK_MAX];
+        char text[MIRROR_IPC_MESSAGE_MAX];
 
         for (int waited = 0; waited < PATIENCE; waited += 100) {
                 ssize_t n = poll(&p, 1, 100) == 1 ? recv(self.socket, text, sizeof(text), 0) : -1;
                 if (n == 0)
                         fail_msg("it has ended");
-                if (n > 0 && mirror_said_read(text, (size_t)n, &self.said) && self.said.role == role &&
+                if (n > 0 && mirror_status_decode(text, (size_t)n, &self.said) && self.said.role == role &&
                     self.said.mark == mark)
                         return;
         }
@@ -107,11 +108,11 @@ static void wait_for(enum mirror_role role, enum mirror_mark mark)
 /* Whatever the core believes: half a copy would be the truth everywhere (M19). */
 static void nobody_leads_without_a_whole_copy(void **state)
 {
-        want(MIRROR_LEAD, false);
-        wait_for(MIRROR_FAILED, MIRROR_EMPTY);
+        want(MIRROR_GOAL_PRIMARY, false);
+        wait_for(MIRROR_ROLE_FAILED, MIRROR_TREE_EMPTY);
         assert_non_null(strstr(self.said.text, "initial synchronization is incomplete"));
-        want(MIRROR_LEAD, true);
-        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        want(MIRROR_GOAL_PRIMARY, true);
+        wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
 }
 
 /* An empty mount point must not empty the others (M1). */
@@ -119,15 +120,15 @@ static void another_directory_is_not_told(void **state)
 {
         char away[300];
 
-        want(MIRROR_LEAD, true);
-        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        want(MIRROR_GOAL_PRIMARY, true);
+        wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
         text_format(away, sizeof(away), "%s.away", self.tree);
         assert_int_equal(rename(self.tree, away), 0);
         assert_int_equal(mkdir(self.tree, 0755), 0);
-        wait_for(MIRROR_FAILED, MIRROR_LOST);
+        wait_for(MIRROR_ROLE_FAILED, MIRROR_TREE_LOST);
         assert_int_equal(rmdir(self.tree), 0);
         assert_int_equal(rename(away, self.tree), 0);
-        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
 }
 
 /* Whoever removes what was kept aside, removes all of it: without a place for new files nothing would come any more. */
@@ -136,25 +137,25 @@ static void a_work_area_that_was_removed_is_made_anew(void **state)
         char command[300], aside[300];
         int waited = 0;
 
-        want(MIRROR_LEAD, true);
-        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        want(MIRROR_GOAL_PRIMARY, true);
+        wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
         text_format(command, sizeof(command), "rm -r '%s/.haven'", self.place);
         text_format(aside, sizeof(aside), "%s/.haven/www/aside", self.place);
         assert_int_equal(system(command), 0);
         for (; access(aside, F_OK) == -1 && waited < PATIENCE; waited += 100)
                 usleep(100000);
         assert_true(waited < PATIENCE);
-        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
 }
 
 static void wait_until_told(void)
 {
         do
-                wait_for(MIRROR_LEADS, MIRROR_COPY);
+                wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
         while (!self.said.version || !strcmp(self.said.text, "scanning all files before replication starts"));
 }
 
-static bool is_that(void *user, const struct content *c)
+static bool is_that(void *user, const struct content_record *c)
 {
         *(bool *)user |= c->version > 0;
         return true;
@@ -170,7 +171,7 @@ static bool lacks(void)
         text_format(path, sizeof(path), "%s/manifest", self.place);
         assert_int_equal(manifest_open(path, false, &m), 0);
         manifest_begin(m);
-        manifest_content(m, CONTENT_LACKED, is_that, &any);
+        manifest_content_for_each(m, CONTENT_MISSING, is_that, &any);
         assert_int_equal(manifest_commit(m), 0);
         manifest_close(m);
         return any;
@@ -186,16 +187,16 @@ static void a_disk_comes_back_without_a_file(void **state)
         int fd = open(file, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
         assert_int_equal(write(fd, "text", 4), 4);
         close(fd);
-        want(MIRROR_LEAD, true);
-        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        want(MIRROR_GOAL_PRIMARY, true);
+        wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
         wait_until_told();
         assert_false(lacks());
         assert_int_equal(rename(self.tree, away), 0);
-        wait_for(MIRROR_FAILED, MIRROR_UNKNOWN);
+        wait_for(MIRROR_ROLE_FAILED, MIRROR_TREE_UNKNOWN);
         text_format(file, sizeof(file), "%s/file", away);
         assert_int_equal(unlink(file), 0);
         assert_int_equal(rename(away, self.tree), 0);
-        wait_for(MIRROR_LEADS, MIRROR_COPY);
+        wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
         for (int waited = 0; !lacks(); waited += 100) {
                 assert_true(waited < PATIENCE);
                 usleep(100000);
@@ -207,7 +208,7 @@ static uint64_t line_of(const char *name)
 {
         struct manifest *m;
         char path[200];
-        struct row r;
+        struct manifest_row r;
 
         text_format(path, sizeof(path), "%s/manifest", self.place);
         assert_int_equal(manifest_open(path, false, &m), 0);
@@ -215,8 +216,8 @@ static uint64_t line_of(const char *name)
         assert_true(manifest_get(m, "", name, &r));
         assert_int_equal(manifest_commit(m), 0);
         manifest_close(m);
-        row_done(&r);
-        return r.stamp.line;
+        manifest_row_destroy(&r);
+        return r.stamp.timeline;
 }
 
 /* A copy of it, changed, and renamed into its place: what is not in that is deleted everywhere, and kept nowhere; and whoever
@@ -228,7 +229,7 @@ static void a_deploy_replaces_the_directory(void **state)
 
         text_format(text, sizeof(text), "cd '%s'; touch stays; echo text >goes", self.tree);
         assert_int_equal(system(text), 0);
-        want(MIRROR_LEAD, true);
+        want(MIRROR_GOAL_PRIMARY, true);
         wait_until_told();
         line = self.said.line;
         text_format(text, sizeof(text), "cp -a '%s' '%s.new'; rm '%s.new/goes'", self.tree, self.tree,
@@ -251,9 +252,9 @@ static void names_that_are_no_text(void **state)
 
         text_format(path, sizeof(path), "%s/caf\xe9", self.tree);
         assert_int_equal(mkfifo(path, 0600), 0);
-        want(MIRROR_LEAD, true);
+        want(MIRROR_GOAL_PRIMARY, true);
         do
-                wait_for(MIRROR_LEADS, MIRROR_COPY);
+                wait_for(MIRROR_ROLE_PRIMARY, MIRROR_TREE_REPLICATED);
         while (!strstr(self.said.text, "caf? is a socket, FIFO or device"));
 }
 
@@ -263,20 +264,20 @@ static void an_interrupted_rename_is_settled_before_the_services_start(void **st
         char text[600];
         struct stat st;
 
-        want(MIRROR_REST, false);
-        wait_for(MIRROR_IDLE, MIRROR_EMPTY);
+        want(MIRROR_GOAL_IDLE, false);
+        wait_for(MIRROR_ROLE_IDLE, MIRROR_TREE_EMPTY);
         text_format(
                 text, sizeof(text),
                 "cd '%s' && head -c 20M /dev/zero >log && ln log log.1 && printf 'Rlog.1\\0log\\0' >../.haven/www/new/.moves",
                 self.tree);
         assert_int_equal(system(text), 0);
-        want(MIRROR_LEAD, true);
+        want(MIRROR_GOAL_PRIMARY, true);
         do {
-                char said[MIRROR_TALK_MAX];
+                char said[MIRROR_IPC_MESSAGE_MAX];
                 ssize_t n = recv(self.socket, said, sizeof(said), 0);
-                assert_true(n > 0 && mirror_said_read(said, (size_t)n, &self.said));
+                assert_true(n > 0 && mirror_status_decode(said, (size_t)n, &self.said));
         } while (self.said.order < self.order);
-        assert_int_equal(self.said.role, MIRROR_LEADS);
+        assert_int_equal(self.said.role, MIRROR_ROLE_PRIMARY);
         text_format(text, sizeof(text), "%s/log", self.tree);
         assert_int_equal(stat(text, &st), 0);
         assert_int_equal(st.st_nlink, 1);

@@ -123,13 +123,13 @@ static void listing_done(struct listing *l)
 /* Each state of a file while nobody wrote it. */
 static uint64_t states[STATES];
 static size_t state_count;
-static struct hash *hash;
+static struct hasher *hash;
 
 /* The same for one with holes and one with zeros. */
 static uint64_t state_of(const char *path)
 {
         static const uint8_t zeros[PAGE];
-        uint8_t page[PAGE], sum[MIRROR_HASH];
+        uint8_t page[PAGE], sum[MIRROR_HASH_SIZE];
         int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
         off_t at = 0, size = lseek(fd, 0, SEEK_END);
         uint64_t found;
@@ -304,7 +304,7 @@ static void cut_power(struct play *p, int node)
         note_states(p->node[node].path);
         for (int i = 0; i < NODES; i++) {
                 scan(p->node[i].path, NULL, &after);
-                text_format(aside, sizeof(aside), "%s/aside", p->node[i].m.tree.work);
+                text_format(aside, sizeof(aside), "%s/aside", p->node[i].m.tree.work_path);
                 scan(aside, NULL, &after);
         }
         for (unsigned i = 0; i < contents; i++)
@@ -397,7 +397,7 @@ static bool is_all_there(const struct play *p)
         memset(&seen, 0, sizeof(seen));
         scan(p->node[p->owner].path, NULL, &seen);
         for (int i = 0; i < NODES; i++) {
-                text_format(aside, sizeof(aside), "%s/aside", p->node[i].m.tree.work);
+                text_format(aside, sizeof(aside), "%s/aside", p->node[i].m.tree.work_path);
                 scan(aside, NULL, &seen);
         }
         for (unsigned i = 0; i < contents; i++)
@@ -416,7 +416,7 @@ static void tell_lost(const struct play *p)
         memset(&seen, 0, sizeof(seen));
         for (int i = 0; i < NODES; i++) {
                 scan(p->node[i].path, NULL, &seen);
-                scan(p->node[i].m.tree.work, NULL, &seen);
+                scan(p->node[i].m.tree.work_path, NULL, &seen);
         }
         for (unsigned i = 0; i < contents; i++)
                 if (!seen.content[i] && !dropped[i])
@@ -466,7 +466,7 @@ static void rewrite_busy_file(struct play *p)
                 fprintf(stderr, "%s: %s\n", path, strerror(errno));
         close(fd);
         note_states(n->path);
-        busy_wake(n->m.busy);
+        busy_files_end_cooldowns(n->m.busy_files);
 }
 
 static bool never_stops(void *user, uint64_t bytes)
@@ -475,14 +475,14 @@ static bool never_stops(void *user, uint64_t bytes)
 }
 
 /* Flips a bit as a disk would, so the manifest has the file's new timestamps. True: a scrub finds the damage. */
-static bool flip_bit(struct node *n, const char *path, struct damage *ret_damage)
+static bool flip_bit(struct node *n, const char *path, struct damaged_file *ret_damage)
 {
-        struct checker c = {.m = &n->m, .progress = never_stops};
+        struct checker c = {.mirror = &n->m, .progress = never_stops};
         int fd = openat(n->m.tree.root, path, O_RDWR | O_CLOEXEC);
         struct checker_cursor at;
-        char why[TREE_WHY], byte;
+        char why[TREE_ERROR_SIZE], byte;
         struct stat st;
-        struct row r;
+        struct manifest_row r;
 
         bool flipped = fstat(fd, &st) == 0 && pread(fd, &byte, 1, 0) == 1 &&
                        pwrite(fd, &(char){(char)(byte ^ 1)}, 1, 0) == 1 &&
@@ -491,30 +491,35 @@ static bool flip_bit(struct node *n, const char *path, struct damage *ret_damage
         if (!flipped || !checker_open(&c, n->path, why))
                 return false;
         manifest_begin(n->m.manifest);
-        manifest_found(n->m.manifest, at.dir, item_split(path, at.dir), st.st_ino, item_time(&st.st_ctim));
-        bool found = manifest_commit(n->m.manifest) == 0 && checker_find(&c, path, &at, &r) == 1;
+        manifest_update_inode(n->m.manifest, at.dir, item_path_split(path, at.dir), st.st_ino,
+                              item_timespec_ns(&st.st_ctim));
+        bool found = manifest_commit(n->m.manifest) == 0 && checker_find_file(&c, path, &at, &r) == 1;
         if (found) {
-                found = checker_check(&c, at.dir, &r, ret_damage) == CHECKER_MISMATCH;
-                row_done(&r);
+                found = checker_verify_file(&c, at.dir, &r, ret_damage) == CHECKER_MISMATCH;
+                manifest_row_destroy(&r);
         }
         checker_close(&c);
         return found;
 }
 
-static bool repair_from(struct node *n, const struct node *intact, const struct damage *d, bool is_primary)
+static bool repair_from(struct node *n, const struct node *intact, const struct damaged_file *d,
+                        bool is_primary)
 {
         struct mirror *m = &n->m;
-        struct copy c = {
-                .tree = &m->tree, .manifest = m->manifest, .hash = m->hash, .number = d->inode << 32};
+        struct applier c = {.tree = &m->tree,
+                            .manifest = m->manifest,
+                            .hash = m->hash,
+                            .next_work_number = d->inode << 32};
         int from = openat(intact->m.tree.root, d->path, O_RDONLY | O_CLOEXEC),
             fd = repair_create_replacement(&m->tree, d);
-        const char *failure = copy_bytes(&c, from, fd, d->size)
-                                      ? "cannot copy"
-                                      : repair_place(&c, d, fd, is_primary ? &m->marks : NULL);
+        const char *failure =
+                apply_clone_or_copy(&c, from, fd, d->size)
+                        ? "cannot copy"
+                        : repair_install_replacement(&c, d, fd, is_primary ? &m->dirty_paths : NULL);
 
         if (failure)
                 fprintf(stderr, "%s is not repaired: %s\n", d->path, failure);
-        marks_clear(&c.touched);
+        path_set_clear(&c.modified_dirs);
         close(from);
         close(fd);
         return !failure;
@@ -525,7 +530,7 @@ static bool damage_file(struct play *p, int node)
 {
         struct node *n = &p->node[node];
         struct listing l = {0};
-        struct damage d;
+        struct damaged_file d;
         struct stat st;
         bool good = true;
 
@@ -569,7 +574,7 @@ static bool step(struct play *p, bool tells)
         if (what < 55) {
                 change(p, p->owner);
         } else if (what < 72) {
-                p->node[p->owner].m.marks.whole |= what < 57; /* events were lost */
+                p->node[p->owner].m.dirty_paths.needs_full_scan |= what < 57; /* events were lost */
                 play_look(p);
         } else if (what < 90) {
                 (void)play_follow(p, node);
@@ -599,7 +604,7 @@ static bool step(struct play *p, bool tells)
 
 static bool run(uint64_t seed, bool tells)
 {
-        static const uint8_t any[HASH_SEED];
+        static const uint8_t any[HASH_SEED_SIZE];
         struct play p;
         bool good = true;
 
@@ -621,8 +626,8 @@ static bool run(uint64_t seed, bool tells)
                         tell_lost(&p);
         }
         stop_machine();
-        busy_wake(p.node[p.owner].m.busy);
-        p.node[p.owner].lead.rest_at = 0;
+        busy_files_end_cooldowns(p.node[p.owner].m.busy_files);
+        p.node[p.owner].lead.next_busy_scan_ms = 0;
         play_level(&p);
         good &= are_equal(&p) && is_all_there(&p);
         hash_free(hash);

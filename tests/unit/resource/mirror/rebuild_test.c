@@ -33,32 +33,32 @@ static void rebuild(int node)
         struct mirror *m = &p.node[node].m;
 
         assert_false(manifest_is_damaged());
-        manifest_check(m->manifest);
+        manifest_check_integrity(m->manifest);
         assert_true(manifest_is_damaged());
-        assert_int_equal(account_rebuild(m), 0);
-        manifest_check(m->manifest);
+        assert_int_equal(history_rebuild_manifest(m), 0);
+        manifest_check_integrity(m->manifest);
         assert_false(manifest_is_damaged());
-        assert_true(account_is_rebuilt(m));
+        assert_true(history_is_rebuilt(m));
 }
 
 static void a_replica_keeps_its_position_and_fetches_what_it_has_lost(void **state)
 {
-        struct stamp before = account_reach(&p.node[1].m);
+        struct version_stamp before = history_get_position(&p.node[1].m);
 
         damage_manifest(1);
         rebuild(1);
-        assert_int_equal(stamp_compare(account_reach(&p.node[1].m), before), 0);
+        assert_int_equal(timelines_compare_stamps(history_get_position(&p.node[1].m), before), 0);
         sh(1, "rm -r a b");
         play_level(&p);
         assert_true(has(1, "one", true));
-        assert_false(account_is_rebuilt(&p.node[1].m));
+        assert_false(history_is_rebuilt(&p.node[1].m));
 }
 
 static void a_rebuilt_primary_destroys_no_file_of_a_replica(void **state)
 {
         damage_manifest(0);
         rebuild(0);
-        assert_int_not_equal(account_reach(&p.node[0].m).line, 0);
+        assert_int_not_equal(history_get_position(&p.node[0].m).timeline, 0);
         sh(0, "echo rot >a/x; rm b/y");
         p.same = true;
         play_lead(&p, 0);
@@ -72,16 +72,16 @@ static void a_rebuilt_primary_destroys_no_file_of_a_replica(void **state)
 
 static void unsynced_changes_do_not_count_after_a_reboot(void **state)
 {
-        lead_sync(&p.node[0].lead);
-        uint64_t synced = p.node[0].lead.synced;
+        primary_sync_tree(&p.node[0].lead);
+        uint64_t synced = p.node[0].lead.synced_version;
 
         sh(0, "echo three >z");
         play_level(&p);
         play_power_cut(&p, 0);
         damage_manifest(0);
         rebuild(0);
-        (void)account_verify(&p.node[0].m);
-        assert_int_equal(account_reach(&p.node[0].m).version, synced);
+        (void)history_verify_after_reboot(&p.node[0].m);
+        assert_int_equal(history_get_position(&p.node[0].m).version, synced);
 }
 
 int main(int argc, char **argv)

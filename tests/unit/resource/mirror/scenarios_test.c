@@ -77,14 +77,14 @@ static void takeover_amid_a_change_of_old_files(void **state)
 /* While it is filled again, it must not pass for the newest. */
 static void former_owner_follows(void **state)
 {
-        assert_true(p.node[0].m.opened != 0);
+        assert_true(p.node[0].m.last_primary_timeline != 0);
         play_lead(&p, 1);
         sh(1, "echo newer >a/x");
         play_look(&p);
         play_follow(&p, 0);
-        assert_true(p.node[0].m.opened == 0);
+        assert_true(p.node[0].m.last_primary_timeline == 0);
         play_crash(&p, 0);
-        assert_true(p.node[0].m.opened == 0);
+        assert_true(p.node[0].m.last_primary_timeline == 0);
 }
 
 static void restart_with_old_manifest(void **state)
@@ -148,7 +148,7 @@ static void a_directory_that_cannot_be_read(void **state)
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
         for (int i = 0; i < 3; i++)
                 look_into("a");
-        uint64_t errors = p.node[0].lead.look.errors;
+        uint64_t errors = p.node[0].lead.scan.errors;
         assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
         assert_int_equal(errors, 1);
         play_follow(&p, 1);
@@ -162,7 +162,7 @@ static void unmounted_in_mid_look(void **state)
         text_format(away, sizeof(away), "%s.away", p.node[0].path);
         assert_int_equal(rename(p.node[0].path, away), 0);
         assert_int_equal(mkdir(p.node[0].path, 0755), 0);
-        assert_false(tree_is_there(&p.node[0].m.tree));
+        assert_false(tree_is_available(&p.node[0].m.tree));
         play_look(&p); /* M2: through the root that was opened */
         play_follow(&p, 1);
         assert_true(has(1, "one", true));
@@ -178,7 +178,7 @@ static void two_names_one_stale(void **state)
         look_into("a"); /* b/link has the new content, too, and nobody has looked */
         play_follow(&p, 1);
         assert_true(has(1, "changed", true));
-        lead_look(&p.node[0].lead); /* it goes on where the other names are */
+        primary_scan_and_publish(&p.node[0].lead); /* it goes on where the other names are */
         play_follow(&p, 1);
         sh(1, "test \"$(cat b/link)\" = changed; test a/x -ef b/link");
 }
@@ -187,12 +187,12 @@ static void two_names_one_stale(void **state)
 static void work_areas_are_not_told(void **state)
 {
         sh(0, "mkdir -p .haven/aside; echo mine >.haven/aside/mine");
-        marks_add(&p.node[0].m.marks, ".haven"); /* somebody has tidied up in it */
+        path_set_add_dir(&p.node[0].m.dirty_paths, ".haven"); /* somebody has tidied up in it */
         play_level(&p);
         sh(1, "test ! -e .haven; test -e a/x");
-        assert_true(tree_passes_over(".haven/held", "1"));
-        assert_false(tree_passes_over("a", ".haven"));
-        assert_false(tree_passes_over("", ".haven2"));
+        assert_true(tree_is_reserved_path(".haven/held", "1"));
+        assert_false(tree_is_reserved_path("a", ".haven"));
+        assert_false(tree_is_reserved_path("", ".haven2"));
 }
 
 /* The disk with the manifest is full as the look finds where a file has gone: the copies must not take it for removed (M6). */
@@ -203,8 +203,8 @@ static void found_and_not_written_down(void **state)
 
         sh(0, "mv a/x b/moved");
         look_into("a");
-        n->m.watch = watch_new(&n->m.tree);
-        if (!n->m.watch)
+        n->m.file_events = file_events_new(&n->m.tree);
+        if (!n->m.file_events)
                 skip();
         look_into("a"); /* it is told as gone from there */
         assert_int_equal(getrlimit(RLIMIT_FSIZE, &size), 0);
@@ -214,8 +214,8 @@ static void found_and_not_written_down(void **state)
         assert_int_equal(setrlimit(RLIMIT_FSIZE, &none), 0);
         look_into("b");
         assert_int_equal(setrlimit(RLIMIT_FSIZE, &size), 0);
-        watch_free(n->m.watch);
-        n->m.watch = NULL;
+        file_events_free(n->m.file_events);
+        n->m.file_events = NULL;
         for (int i = 0; i < 3; i++)
                 play_follow(&p, 1);
         assert_true(has(1, "one", true) || has(1, "one", false));
@@ -227,17 +227,17 @@ static void events_lost_in_mid_look(void **state)
 {
         struct mirror *m = &p.node[0].m;
 
-        m->watch = watch_new(&m->tree);
-        if (!m->watch)
+        m->file_events = file_events_new(&m->tree);
+        if (!m->file_events)
                 skip(); /* the kernel tells nothing here */
-        m->marks.whole = true;
-        assert_false(lead_look_whole(&p.node[0].lead));
-        int64_t next = p.node[0].lead.whole_at - mirror_now_ms();
+        m->dirty_paths.needs_full_scan = true;
+        assert_false(primary_scan_full(&p.node[0].lead));
+        int64_t next = p.node[0].lead.next_full_scan_ms - mirror_now_ms();
         assert_true(next < 30000); /* not as late as one that only comes regularly */
-        assert_true(lead_look_whole(&p.node[0].lead));
-        next = p.node[0].lead.whole_at - mirror_now_ms();
-        watch_free(m->watch);
-        m->watch = NULL;
+        assert_true(primary_scan_full(&p.node[0].lead));
+        next = p.node[0].lead.next_full_scan_ms - mirror_now_ms();
+        file_events_free(m->file_events);
+        m->file_events = NULL;
         assert_true(next > 30000 && next < 3600000); /* which comes all the same */
 }
 
@@ -248,12 +248,12 @@ static void written_through_a_name_that_is_gone(void **state)
         sh(0, "echo changed >b/link; rm b/link");
         for (int i = 0; i < 3; i++)
                 look_into("b");
-        lead_look(&p.node[0].lead);
+        primary_scan_and_publish(&p.node[0].lead);
         play_follow(&p, 1);
         sh(1, "test \"$(cat a/x)\" = changed; test ! -e b/link");
         sh(0, "echo again >b/other; mv b/y b/other");
         look_into("b");
-        lead_look(&p.node[0].lead);
+        primary_scan_and_publish(&p.node[0].lead);
         play_follow(&p, 1);
         sh(1, "test \"$(cat a/x)\" = again");
 }
@@ -274,14 +274,14 @@ static void a_directory_takes_the_place_of_another(void **state)
 /* What is read within a tick of the clock may be half of what that tick brings (M4). */
 static void a_young_file_is_put_off(void **state)
 {
-        struct lead *l = &p.node[0].lead;
+        struct mirror_primary *l = &p.node[0].lead;
         bool put_off = false;
 
         for (int i = 0; i < 1000 && !put_off; i++) { /* a busy machine may take longer than it is young */
                 sh(0, "echo young >a/x");
-                marks_add(&p.node[0].m.marks, "a");
-                lead_look(l);
-                put_off = l->look.put_off > 0;
+                path_set_add_dir(&p.node[0].m.dirty_paths, "a");
+                primary_scan_and_publish(l);
+                put_off = l->scan.deferred > 0;
         }
         assert_true(put_off);
 }
@@ -290,35 +290,35 @@ static void a_young_file_is_put_off(void **state)
 static void a_link_comes_after_what_it_leads_to(void **state)
 {
         struct manifest *m = p.node[0].m.manifest;
-        struct row page, link;
+        struct manifest_row page, link;
 
         sh(0, "mkdir next; echo page >next/page; ln -s next now");
         play_look(&p);
         assert_true(manifest_get(m, "next", "page", &page));
         assert_true(manifest_get(m, "", "now", &link));
         assert_true(link.ctime >= page.ctime);
-        row_done(&page);
-        row_done(&link);
+        manifest_row_destroy(&page);
+        manifest_row_destroy(&link);
 }
 
 /* Half of a large file is not worth sending while the rest is being written. */
 static void a_large_new_file_is_waited_for(void **state)
 {
-        struct busy *b = busy_new();
+        struct busy_files *b = busy_files_new();
 
-        assert_false(busy_note(b, "a", "log", 1, 0));
-        assert_false(busy_note(b, "a", "film", 1, 1 << 20));
-        assert_true(busy_note(b, "a", "log", 1000000000, 0));
-        assert_false(busy_note(b, "a", "film", 1000000000, 1 << 30));
-        assert_true(busy_note(b, "a", "film", 11000000000, 1ULL << 40));
-        busy_free(b);
+        assert_false(busy_files_record_deferral(b, "a", "log", 1, 0));
+        assert_false(busy_files_record_deferral(b, "a", "film", 1, 1 << 20));
+        assert_true(busy_files_record_deferral(b, "a", "log", 1000000000, 0));
+        assert_false(busy_files_record_deferral(b, "a", "film", 1000000000, 1 << 30));
+        assert_true(busy_files_record_deferral(b, "a", "film", 11000000000, 1ULL << 40));
+        busy_files_free(b);
 }
 
 /* It is no new one, and until it is told no copy has it anywhere (M6). */
 static void a_large_file_is_moved_while_it_is_written(void **state)
 {
         char path[300];
-        struct row r;
+        struct manifest_row r;
 
         sh(0, "dd if=/dev/urandom of=a/log bs=1M count=30 status=none");
         play_level(&p);
@@ -330,22 +330,22 @@ static void a_large_file_is_moved_while_it_is_written(void **state)
         look_into("b");
         close(fd);
         assert_true(manifest_get(p.node[0].m.manifest, "b", "log.1", &r));
-        row_done(&r);
+        manifest_row_destroy(&r);
 }
 
 /* Else each begins anew when it is another's turn, and none is ever told. */
 static void two_hundred_busy_files(void **state)
 {
-        struct busy *b = busy_new();
+        struct busy_files *b = busy_files_new();
         char name[16];
 
         for (int64_t now = 1; now < 1000000000; now += 100000000)
                 for (int i = 0; i < 200; i++) {
                         text_format(name, sizeof(name), "log%d", i);
-                        bool due = busy_note(b, "a", name, now, 0);
+                        bool due = busy_files_record_deferral(b, "a", name, now, 0);
                         assert_true(due || now < 500000000);
                 }
-        busy_free(b);
+        busy_files_free(b);
 }
 
 static void moved_over_a_busy_file(void **state)
@@ -353,7 +353,7 @@ static void moved_over_a_busy_file(void **state)
         struct timespec now;
 
         clock_gettime(CLOCK_MONOTONIC, &now);
-        busy_took(p.node[0].m.busy, "b", "y", item_time(&now), 60000000000);
+        busy_files_start_cooldown(p.node[0].m.busy_files, "b", "y", item_timespec_ns(&now), 60000000000);
         sh(0, "mv a/x b/y");
         play_look(&p);
         play_follow(&p, 1);
@@ -364,12 +364,12 @@ static void moved_over_a_busy_file(void **state)
 static void what_cannot_be_read_can_be_left(void **state)
 {
         sh(0, "mkdir base global; touch PG_VERSION"); /* a database, which is never told */
-        lead_look_whole(&p.node[0].lead);
-        lead_look(&p.node[0].lead);
-        assert_true(p.node[0].lead.unread[0]); /* for status, until the next whole look */
+        primary_scan_full(&p.node[0].lead);
+        primary_scan_and_publish(&p.node[0].lead);
+        assert_true(p.node[0].lead.read_error[0]); /* for status, until the next whole look */
         play_crash(&p, 0);
-        atomic_store(&p.node[0].m.finish, true);
-        lead_run(&p.node[0].m); /* ends */
+        atomic_store(&p.node[0].m.shutdown_requested, true);
+        primary_role_run(&p.node[0].m); /* ends */
 }
 
 /* A write() that goes on for long has its time from the beginning: its end shows nowhere but in the event. */
@@ -377,21 +377,21 @@ static void read_while_it_is_written(void **state)
 {
         struct node *n = &p.node[0];
         char path[300];
-        struct row r;
+        struct manifest_row r;
 
         text_format(path, sizeof(path), "%s/a/x", n->path);
         int fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
         assert_int_equal(write(fd, "half", 4), 4);
         look_into("a");
         assert_true(manifest_get(n->m.manifest, "a", "x", &r));
-        assert_int_equal(r.is.size, 4);
+        assert_int_equal(r.item.size, 4);
         assert_int_equal(r.ctime, 0); /* so it is read again */
-        row_done(&r);
+        manifest_row_destroy(&r);
         close(fd);
         look_into("a");
         assert_true(manifest_get(n->m.manifest, "a", "x", &r));
         assert_int_not_equal(r.ctime, 0);
-        row_done(&r);
+        manifest_row_destroy(&r);
 }
 
 static time_t later;       /* seconds that the mirror takes to have passed, and files have not */
@@ -417,7 +417,7 @@ static void written_through_an_old_mapping(void **state)
         struct node *n = &p.node[0];
         struct statfs where;
         char path[300];
-        struct row first, second;
+        struct manifest_row first, second;
 
         assert_int_equal(statfs(n->path, &where), 0);
         if (where.f_type == TMPFS_MAGIC)
@@ -436,9 +436,9 @@ static void written_through_an_old_mapping(void **state)
         later = 0;
         assert_true(manifest_get(n->m.manifest, "a", "x", &second));
         assert_int_not_equal(first.ctime, 0); /* it counted as read */
-        assert_memory_not_equal(first.is.hash, second.is.hash, MIRROR_HASH);
-        row_done(&first);
-        row_done(&second);
+        assert_memory_not_equal(first.item.hash, second.item.hash, MIRROR_HASH_SIZE);
+        manifest_row_destroy(&first);
+        manifest_row_destroy(&second);
         munmap(map, 4);
 }
 
@@ -467,18 +467,18 @@ static void another_file_takes_the_name_amid_a_look(void **state)
 {
         struct node *n = &p.node[0];
 
-        if (!content_learn(n->m.tree.part[TREE_NEW]))
+        if (!content_detect_fine_timestamps(n->m.tree.work_fd[WORK_DIR_STAGING]))
                 skip(); /* so young a file is not read here */
         for (int i = 0; i < 3; i++) {
                 write_new("1st\n");
                 amid = go_on_with_the_next;
-                marks_add_name(&n->m.marks, "a", "new");
-                lead_look(&n->lead);
+                path_set_add_name(&n->m.dirty_paths, "a", "new");
+                primary_scan_and_publish(&n->lead);
                 assert_null(amid);
                 play_level(&p);
                 sh(1, "test \"$(cat a/done a/new)\" = \"$(printf '1st\\n2nd')\"");
         }
-        (void)content_learn(-1); /* as the others have it */
+        (void)content_detect_fine_timestamps(-1); /* as the others have it */
 }
 
 static void rewritten_all_the_time(void **state)
@@ -500,7 +500,7 @@ static void rewritten_all_the_time(void **state)
                 struct timespec now;
                 look_into("a");
                 clock_gettime(CLOCK_MONOTONIC, &now);
-                rests = busy_rests(p.node[0].m.busy, "a", "big", item_time(&now));
+                rests = busy_files_in_cooldown(p.node[0].m.busy_files, "a", "big", item_timespec_ns(&now));
         }
         kill(writer, SIGKILL);
         waitpid(writer, NULL, 0);
@@ -520,7 +520,7 @@ static void moved_and_changed_again_and_again(void **state)
 static void hand_change_then_takeover(void **state)
 {
         sh(1, "rm a/x");
-        p.node[1].m.marks.whole = true;
+        p.node[1].m.dirty_paths.needs_full_scan = true;
         play_lead(&p, 1); /* it should have that file, and has not (M9) */
         sh(1, "echo other >a/x");
         play_level(&p);
@@ -585,7 +585,7 @@ static void what_an_owner_has_told_is_on_the_disk_before_it_counts(void **state)
         assert_int_equal(fstat(fd, &st), 0);
         close(fd);
         manifest_begin(n->m.manifest);
-        manifest_found(n->m.manifest, "a", "x", st.st_ino, item_time(&st.st_ctim));
+        manifest_update_inode(n->m.manifest, "a", "x", st.st_ino, item_timespec_ns(&st.st_ctim));
         assert_int_equal(manifest_commit(n->m.manifest), 0);
         play_power_cut(&p, 0);
         play_lead(&p, 0);
@@ -598,18 +598,18 @@ static void strangers_are_refused(void **state)
 {
         static const char *const said[] = {"", "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
                                            "haven mirror 1\r\n"};
-        struct wire_secret secret[2] = {{{7}}, {{8}}};
-        uint8_t hello[WIRE_HELLO];
+        struct channel_secret secret[2] = {{{7}}, {{8}}};
+        uint8_t hello[CHANNEL_HELLO_SIZE];
         size_t which;
         int ends[2];
 
-        for (size_t i = 0; i < COUNT(said); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(said); i++) {
                 memset(hello, 'x', sizeof(hello));
                 memcpy(hello, said[i], strlen(said[i]));
                 assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
                 assert_int_equal(write(ends[0], hello, sizeof(hello)), sizeof(hello));
                 errno = 0;
-                assert_null(wire_answer(ends[1], secret, 2, &which));
+                assert_null(channel_server_handshake(ends[1], secret, 2, &which));
                 assert_int_equal(errno, EACCES);
                 assert_int_equal(read(ends[0], hello, sizeof(hello)), 0); /* nor do they hear anything */
                 close(ends[0]);
@@ -621,7 +621,7 @@ static void a_fast_link_has_its_rate(void **state)
 {
         static const _Atomic uint64_t rate = 20 << 20;
         static uint8_t bytes[40000];
-        struct wire_secret secret = {{7}};
+        struct channel_secret secret = {{7}};
         struct reader message;
         size_t which;
         uint8_t tag;
@@ -631,22 +631,22 @@ static void a_fast_link_has_its_rate(void **state)
         pid_t other = fork();
         if (other == 0) {
                 close(ends[0]);
-                struct wire *w = wire_answer(ends[1], &secret, 1, &which);
-                while (w && wire_next(w, &tag, &message) == 0)
+                struct channel *w = channel_server_handshake(ends[1], &secret, 1, &which);
+                while (w && channel_next_message(w, &tag, &message) == 0)
                         ;
                 _exit(0);
         }
         close(ends[1]);
-        struct wire *w = wire_call(ends[0], secret.bytes, 0);
+        struct channel *w = channel_client_handshake(ends[0], secret.bytes, 0);
         assert_non_null(w);
-        wire_pace(w, &rate);
+        channel_set_rate_limit(w, &rate);
         assert_int_equal(getrandom(bytes, sizeof(bytes), 0), sizeof(bytes));
         int64_t began = mirror_now_ms();
         for (size_t sent = 0; sent < 12 << 20; sent += sizeof(bytes))
-                say_bytes(w, 0, bytes, sizeof(bytes));
-        assert_int_equal(wire_flush(w), 0);
+                proto_send_file_data(w, 0, bytes, sizeof(bytes));
+        assert_int_equal(channel_flush(w), 0);
         assert_true(mirror_now_ms() - began >= 480); /* 600, less what may leave at once */
-        wire_close(w);
+        channel_close(w);
         assert_int_equal(waitpid(other, NULL, 0), other);
 }
 

@@ -29,7 +29,7 @@ bool has(int node, const char *text, bool in_tree)
         char command[1024];
 
         text_format(command, sizeof(command), "grep -rqs '%s' '%s'", text,
-                    in_tree ? p.node[node].path : p.node[node].m.tree.work);
+                    in_tree ? p.node[node].path : p.node[node].m.tree.work_path);
         return system(command) == 0;
 }
 
@@ -37,7 +37,8 @@ bool is_aside(int node, const char *text)
 {
         char command[1024];
 
-        text_format(command, sizeof(command), "grep -rqs '%s' '%s/aside'", text, p.node[node].m.tree.work);
+        text_format(command, sizeof(command), "grep -rqs '%s' '%s/aside'", text,
+                    p.node[node].m.tree.work_path);
         return system(command) == 0;
 }
 
@@ -59,8 +60,8 @@ int scene_end(void **state)
 void look_into(const char *dir)
 {
         usleep(20000);
-        marks_add(&p.node[0].m.marks, dir);
-        lead_look(&p.node[0].lead);
+        path_set_add_dir(&p.node[0].m.dirty_paths, dir);
+        primary_scan_and_publish(&p.node[0].lead);
 }
 
 bool scene_choose(int argc, char **argv)

@@ -41,22 +41,22 @@ static bool never_stops(void *user, uint64_t bytes)
 static void known_damage_is_never_published(void **state)
 {
         struct mirror *m = &p.node[0].m;
-        struct checker c = {.m = m, .progress = never_stops};
+        struct checker c = {.mirror = m, .progress = never_stops};
         struct checker_cursor at;
-        char why[TREE_WHY];
-        struct damage d;
+        char why[TREE_ERROR_SIZE];
+        struct damaged_file d;
         struct stat st;
-        struct row r;
+        struct manifest_row r;
 
         sh(0, "touch -r a/x ../time; echo rot >a/x; touch -r ../time a/x");
         assert_int_equal(tree_stat(&m->tree, m->tree.root, "a/x", &st), 0);
         manifest_begin(m->manifest);
-        manifest_found(m->manifest, "a", "x", st.st_ino, item_time(&st.st_ctim));
+        manifest_update_inode(m->manifest, "a", "x", st.st_ino, item_timespec_ns(&st.st_ctim));
         assert_int_equal(manifest_commit(m->manifest), 0);
         assert_true(checker_open(&c, p.node[0].path, why));
-        assert_int_equal(checker_find(&c, "a/x", &at, &r), 1);
-        assert_int_equal(checker_check(&c, at.dir, &r, &d), CHECKER_MISMATCH);
-        row_done(&r);
+        assert_int_equal(checker_find_file(&c, "a/x", &at, &r), 1);
+        assert_int_equal(checker_verify_file(&c, at.dir, &r, &d), CHECKER_MISMATCH);
+        manifest_row_destroy(&r);
         checker_close(&c);
 
         sh(0, "mv a/x b/z; chmod 600 b/z");
@@ -72,19 +72,19 @@ static void known_damage_is_never_published(void **state)
 static void an_event_that_a_scan_reads_is_still_waiting(void **state)
 {
         struct mirror *m = &p.node[0].m;
-        struct marks marks = {0};
+        struct path_set marks = {0};
 
         p.watches = true;
         play_lead(&p, 0);
         play_level(&p);
         sh(0, REWRITE "; sleep 0.05");
-        assert_non_null(m->watch);
-        watch_read(m->watch, &marks);
+        assert_non_null(m->file_events);
+        file_events_read(m->file_events, &marks);
         sh(0, "echo new >b/y");
         manifest_begin(m->manifest);
-        look_at_marked(&p.node[0].lead.look, &marks);
+        scan_dirty_paths(&p.node[0].lead.scan, &marks);
         assert_int_equal(manifest_commit(m->manifest), 0);
-        assert_true(marks_any(&m->marks));
+        assert_true(path_set_has_entries(&m->dirty_paths));
         play_level(&p);
         sh(1, "grep -q rot a/x; grep -q new b/y");
 }
@@ -92,23 +92,23 @@ static void an_event_that_a_scan_reads_is_still_waiting(void **state)
 static void a_repair_spares_a_new_file_at_the_name_of_a_hard_link(void **state)
 {
         struct mirror *m = &p.node[0].m;
-        struct copy c = {.tree = &m->tree, .manifest = m->manifest, .hash = m->hash};
-        struct row r;
+        struct applier c = {.tree = &m->tree, .manifest = m->manifest, .hash = m->hash};
+        struct manifest_row r;
 
         sh(0, "ln a/x b/x");
         play_level(&p);
         assert_true(manifest_get(m->manifest, "a", "x", &r));
-        struct damage d = {.inode = r.inode, .ctime = r.ctime, .size = r.is.size};
-        memcpy(d.recorded, r.is.hash, MIRROR_HASH);
-        row_done(&r);
+        struct damaged_file d = {.inode = r.inode, .ctime = r.ctime, .size = r.item.size};
+        memcpy(d.recorded, r.item.hash, MIRROR_HASH_SIZE);
+        manifest_row_destroy(&r);
         int fd = repair_create_replacement(&m->tree, &d);
         assert_int_equal(write(fd, "one\n", 4), 4);
 
         sh(0, "mv b b.old; mkdir b; echo new >b/x");
-        assert_non_null(repair_place(&c, &d, fd, &m->marks));
+        assert_non_null(repair_install_replacement(&c, &d, fd, &m->dirty_paths));
         sh(0, "grep -q new b/x; rm -r b; mv b.old b");
-        assert_null(repair_place(&c, &d, fd, &m->marks));
-        marks_clear(&c.touched);
+        assert_null(repair_install_replacement(&c, &d, fd, &m->dirty_paths));
+        path_set_clear(&c.modified_dirs);
         close(fd);
 }
 
@@ -147,7 +147,7 @@ static void the_stored_damage_is_read_and_written(void **state)
                 "\"inode\":-2,\"kind\":\"unrecorded\",\"mtime\":1800000000000000001,\"path\":\"a/caf?\","
                 "\"path_hex\":\"612f636166e9\",\"recorded\":\"00112233445566778899aabbccddeeff\",\"size\":4}]}";
         json_t *json = json_loads(sample, 0, NULL);
-        struct damage d;
+        struct damaged_file d;
 
         damage_from_json(json);
         json_decref(json);

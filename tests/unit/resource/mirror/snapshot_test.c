@@ -4,8 +4,8 @@
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/scan/exclude.h"
-#include "resource/mirror/snapshot/snapshot.h"
 #include "resource/mirror/snapshot/scan.h"
+#include "resource/mirror/snapshot/snapshot.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -111,16 +111,16 @@ static int sum_on(int node)
         return sum_in(path);
 }
 
-static struct look *primary(void)
+static struct scan *primary(void)
 {
-        return &p.node[p.owner].lead.look;
+        return &p.node[p.owner].lead.scan;
 }
 
 /* Does not wait for files that rest. */
 static void publish(void)
 {
-        busy_wake(p.node[p.owner].m.busy);
-        p.node[p.owner].lead.rest_at = 0;
+        busy_files_end_cooldowns(p.node[p.owner].m.busy_files);
+        p.node[p.owner].lead.next_busy_scan_ms = 0;
         play_look(&p);
 }
 
@@ -158,12 +158,13 @@ static void a_commit_in_the_wal_counts_as_lag_until_it_is_published(void **state
         app_start(0);
         app_run("PRAGMA journal_mode = WAL\n" FILL);
         replicate();
-        busy_took(primary()->busy, "a", "shop.db", instant_now().us * 1000, 3600000000000);
+        busy_files_start_cooldown(primary()->busy_files, "a", "shop.db", instant_now().us * 1000,
+                                  3600000000000);
         play_look(&p);
         assert_null(pending_oldest(&primary()->pending));
         app_run("UPDATE t SET n = 2\n");
-        marks_add_name(&p.node[0].m.marks, "a", "shop.db-wal");
-        lead_look(&p.node[0].lead);
+        path_set_add_name(&p.node[0].m.dirty_paths, "a", "shop.db-wal");
+        primary_scan_and_publish(&p.node[0].lead);
         assert_string_equal(pending_oldest(&primary()->pending)->path, "a/shop.db");
 }
 
@@ -176,7 +177,7 @@ static void an_unfinished_transaction_is_not_published(void **state)
 
         app_start(0);
         app_run(FILL);
-        for (size_t i = 0; i < COUNT(modes); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(modes); i++) {
                 app_run(modes[i]);
                 app_run("UPDATE t SET n = 1\n" LARGE_TRANSACTION);
                 replicate();
@@ -279,8 +280,8 @@ static void a_database_is_not_placed_beside_a_log_that_no_scan_has_seen(void **s
         sh(1, "cp ../../0/tree/a/shop.db-wal a/");
         app_run("PRAGMA wal_checkpoint(TRUNCATE)\nUPDATE t SET n = 2\n");
         publish();
-        assert_int_equal(follow_turn(&p.node[1].follow), 0);
-        assert_false(p.node[1].m.looked);
+        assert_int_equal(replica_pull_changes(&p.node[1].follow), 0);
+        assert_false(p.node[1].m.fully_scanned);
         text_format(path, sizeof(path), "%s/a/shop.db", p.node[1].path);
         assert_int_equal(sum_in(path), 300);
         replicate();
@@ -290,12 +291,12 @@ static void a_database_is_not_placed_beside_a_log_that_no_scan_has_seen(void **s
 
 static void an_excluded_database_keeps_its_log_on_a_replica(void **state)
 {
-        static const struct exclude databases = {.own = "*.db\n"};
+        static const struct exclude_patterns databases = {.local = "*.db\n"};
 
         app_start(1);
         app_run("PRAGMA journal_mode = WAL\n" FILL);
         app_kill();
-        p.node[1].follow.look.exclude = &databases;
+        p.node[1].follow.scan.exclude = &databases;
         replicate();
         sh(1, "test -s a/shop.db; test -s a/shop.db-wal");
 }
@@ -374,7 +375,7 @@ static void sidecar_files_are_listed_and_a_cleared_journal_is_never_removed(void
         assert_nothing_quarantined(0);
 }
 
-static struct mirror_reboot reboot_after(const char *damage)
+static struct mirror_reboot_check reboot_after(const char *damage)
 {
         struct node *n = &p.node[0];
 
@@ -385,7 +386,7 @@ static struct mirror_reboot reboot_after(const char *damage)
         app_kill();
         play_power_cut(&p, 0);
         sh(0, damage);
-        return account_verify(&n->m);
+        return history_verify_after_reboot(&n->m);
 }
 
 static void a_wal_that_has_survived_a_reboot_is_no_loss(void **state)

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-static char text[MIRROR_TALK_MAX];
+static char text[MIRROR_IPC_MESSAGE_MAX];
 
 static void what_is_said_is_heard(void **state)
 {
@@ -30,24 +30,24 @@ static void what_is_said_is_heard(void **state)
                                                 .owners = MIRROR_OWNERS_NAME,
                                                 .security_attributes = MIRROR_SECURITY_REPLICATE}};
         struct mirror_settings s2 = {0};
-        struct mirror_want w = {.goal = MIRROR_FOLLOW,
-                                .epoch = "7.129",
-                                .owner = "10.0.0.2",
-                                .settle_ms = 10000,
-                                .heir = "beta",
-                                .rate = 2 << 20,
-                                .others = "beta gamma ",
-                                .order = 31},
-                           w2 = {0};
-        struct mirror_said is = {
-                .role = MIRROR_LEADS,
+        struct mirror_desired_state w = {.goal = MIRROR_GOAL_REPLICA,
+                                         .epoch = "7.129",
+                                         .owner = "10.0.0.2",
+                                         .settle_ms = 10000,
+                                         .heir = "beta",
+                                         .rate = 2 << 20,
+                                         .others = "beta gamma ",
+                                         .order = 31},
+                                    w2 = {0};
+        struct mirror_status is = {
+                .role = MIRROR_ROLE_PRIMARY,
                 .order = 31,
-                .mark = MIRROR_COPY,
+                .mark = MIRROR_TREE_REPLICATED,
                 .line = 1ULL << 40,
                 .version = 12,
                 .opened = 1ULL << 40,
                 .reboot = {.damaged = true, .unpublished = true},
-                .handover = {.line = 7, .version = MIRROR_UNPUBLISHED, .heir = true, .all = true},
+                .handover = {.line = 7, .version = MIRROR_VERSION_UNPUBLISHED, .heir = true, .all = true},
                 .connected = true,
                 .sent_ms = 99,
                 .idle_ms = -1,
@@ -55,15 +55,16 @@ static void what_is_said_is_heard(void **state)
                 .behind_ms = -1,
                 .text = "looks",
                 .lacks = "a/b: too long",
-                .count = 1,
-                .receiver = {{.node = "beta", .unfinished = 3, .behind_ms = -1}}};
-        struct mirror_said is2 = {0};
+                .replica_count = 1,
+                .replicas = {{.node = "beta", .unfinished = 3, .behind_ms = -1}}};
+        struct mirror_status is2 = {0};
 
-        assert_true(mirror_settings_read(text, mirror_settings_write(&s, text, sizeof(text)), &s2));
+        assert_true(mirror_settings_decode(text, mirror_settings_encode(&s, text, sizeof(text)), &s2));
         assert_memory_equal(&s, &s2, sizeof(s));
-        assert_true(mirror_want_read(text, mirror_want_write(&w, text, sizeof(text)), &w2));
+        assert_true(
+                mirror_desired_state_decode(text, mirror_desired_state_encode(&w, text, sizeof(text)), &w2));
         assert_memory_equal(&w, &w2, sizeof(w));
-        assert_true(mirror_said_read(text, mirror_said_write(&is, text, sizeof(text)), &is2));
+        assert_true(mirror_status_decode(text, mirror_status_encode(&is, text, sizeof(text)), &is2));
         assert_memory_equal(&is, &is2, sizeof(is));
 }
 
@@ -77,13 +78,13 @@ static void anything_else_is_refused(void **state)
                 "{\"role\": \"leads\", \"mark\": \"none at all\", \"text\": \"\"}",
                 "{\"settings\": {\"path\": \"relative\"}}"};
         struct mirror_settings s;
-        struct mirror_want w;
-        struct mirror_said is;
+        struct mirror_desired_state w;
+        struct mirror_status is;
 
         for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-                assert_false(mirror_settings_read(wrong[i], strlen(wrong[i]), &s));
-                assert_false(mirror_want_read(wrong[i], strlen(wrong[i]), &w));
-                assert_false(mirror_said_read(wrong[i], strlen(wrong[i]), &is));
+                assert_false(mirror_settings_decode(wrong[i], strlen(wrong[i]), &s));
+                assert_false(mirror_desired_state_decode(wrong[i], strlen(wrong[i]), &w));
+                assert_false(mirror_status_decode(wrong[i], strlen(wrong[i]), &is));
         }
 }
 

@@ -70,8 +70,8 @@
         "0000000000000001"                                                                                   \
         "17979cfe362a0001"
 
-static struct wire *sender, *receiver;
-static const struct wire_secret secret;
+static struct channel *sender, *receiver;
+static const struct channel_secret secret;
 static const char *intruder; /* takes the name of the next directory or link that is created */
 
 static int after_creation(long result, int at, const char *name)
@@ -96,7 +96,7 @@ static void *answer(void *fd)
 {
         size_t which;
 
-        receiver = wire_answer(*(int *)fd, &secret, 1, &which);
+        receiver = channel_server_handshake(*(int *)fd, &secret, 1, &which);
         return NULL;
 }
 
@@ -108,15 +108,15 @@ static int connect_wires(void **state)
         if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == -1 ||
             pthread_create(&thread, NULL, answer, &ends[1]) != 0)
                 return -1;
-        sender = wire_call(ends[0], secret.bytes, 0);
+        sender = channel_client_handshake(ends[0], secret.bytes, 0);
         pthread_join(thread, NULL);
         return sender && receiver ? 0 : -1;
 }
 
 static int close_wires(void **state)
 {
-        wire_close(sender);
-        wire_close(receiver);
+        channel_close(sender);
+        channel_close(receiver);
         return 0;
 }
 
@@ -126,9 +126,9 @@ static void send_sample(const char *hex)
         size_t n = 0;
 
         assert_int_equal(sodium_hex2bin(bytes, sizeof(bytes), hex, strlen(hex), NULL, &n, NULL), 0);
-        put_bytes(wire_begin(sender, bytes[0], n), bytes + 1, n - 1);
-        wire_end(sender);
-        assert_int_equal(wire_flush(sender), 0);
+        writer_put_bytes(channel_begin_message(sender, bytes[0], n), bytes + 1, n - 1);
+        channel_end_message(sender);
+        assert_int_equal(channel_flush(sender), 0);
 }
 
 /* Returns the message, which has not been read yet. */
@@ -138,12 +138,12 @@ static struct reader expect_sample(const char *sample)
         char hex[512];
         uint8_t tag;
 
-        assert_int_equal(wire_flush(sender), 0);
-        assert_int_equal(wire_next(receiver, &tag, &message), 0);
+        assert_int_equal(channel_flush(sender), 0);
+        assert_int_equal(channel_next_message(receiver, &tag, &message), 0);
         struct reader copy = message;
-        size_t n = reader_left(&copy);
+        size_t n = reader_remaining(&copy);
         text_format(hex, sizeof(hex), "%02x", tag);
-        sodium_bin2hex(hex + 2, sizeof(hex) - 2, get_bytes(&copy, n), n);
+        sodium_bin2hex(hex + 2, sizeof(hex) - 2, reader_get_bytes(&copy, n), n);
         assert_string_equal(hex, sample);
         return message;
 }
@@ -156,8 +156,8 @@ static int restore(const char *item, const char *bytes, const char *path, struct
         if (bytes)
                 send_sample(bytes);
         send_sample(DONE);
-        return restore_receive(m, &m->tree, receiver, &(struct owners){0}, path, ret_file,
-                               (char[RESTORE_WHY]){""});
+        return restore_receive_entry(m, &m->tree, receiver, &(struct id_map){0}, path, ret_file,
+                                     (char[RESTORE_ERROR_SIZE]){""});
 }
 
 static struct stat status(const char *path)
@@ -170,65 +170,67 @@ static struct stat status(const char *path)
 
 static void greetings_keep_their_format(void **state)
 {
-        struct say_hello hello = {.node = "beta",
-                                  .epoch = "7.1",
-                                  .newest = 9,
-                                  .features = SAY_KNOWS_OWNERS | SAY_TAKES_SECURITY};
-        struct say_welcome welcome = {.line = 9, .floor = 2, .cuts = true, .exclude = "*.o\n"};
+        struct proto_hello hello = {.node = "beta",
+                                    .epoch = "7.1",
+                                    .newest_timeline = 9,
+                                    .features = PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_SECURITY_XATTRS};
+        struct proto_welcome welcome = {
+                .timeline = 9, .base_version = 2, .supports_chunks = true, .exclude = "*.o\n"};
 
-        say_hello(sender, &hello);
-        say_welcome(sender, &welcome);
-        say_owner(sender, &(struct identity){.is_group = true, .id = 2345, .name = "www"});
+        proto_send_hello(sender, &hello);
+        proto_send_welcome(sender, &welcome);
+        proto_send_owner_name(sender, &(struct identity){.is_group = true, .id = 2345, .name = "www"});
         hello.features = 0;
         welcome.exclude[0] = '\0';
         struct reader r = expect_sample(OLD_HELLO "00000005");
-        hear_hello(&r, &hello);
-        assert_true(!r.failed && hello.features == (SAY_KNOWS_OWNERS | SAY_TAKES_SECURITY));
+        proto_decode_hello(&r, &hello);
+        assert_true(!r.failed &&
+                    hello.features == (PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_SECURITY_XATTRS));
         r = expect_sample(OLD_WELCOME "00042a2e6f0a");
-        hear_welcome(&r, &welcome);
+        proto_decode_welcome(&r, &welcome);
         assert_true(!r.failed && strcmp(welcome.exclude, "*.o\n") == 0);
         expect_sample("1501000009290003777777");
 
         send_sample(OLD_HELLO);
         r = expect_sample(OLD_HELLO);
-        hear_hello(&r, &hello);
+        proto_decode_hello(&r, &hello);
         assert_true(!r.failed && hello.features == 0);
         send_sample(OLD_WELCOME);
         r = expect_sample(OLD_WELCOME);
-        hear_welcome(&r, &welcome);
+        proto_decode_welcome(&r, &welcome);
         assert_true(!r.failed && !welcome.exclude[0]);
 }
 
 static void check_entry(const char *sample, bool replaced)
 {
         struct reader r = expect_sample(sample);
-        struct wanted w = {.replaced = !replaced};
+        struct queued_change w = {.replaced = !replaced};
 
-        hear_entry(&r, &w);
+        proto_decode_entry(&r, &w);
         assert_false(r.failed);
         assert_string_equal(w.name, "f");
-        assert_int_equal(w.order, 1700000000000000001);
+        assert_int_equal(w.sort_key, 1700000000000000001);
         assert_int_equal(w.replaced, replaced);
-        item_done(&w.is);
+        item_destroy(&w.item);
 }
 
 static void entries_keep_their_format(void **state)
 {
-        const struct row r = {.name = (char *)"f",
-                              .is = {.kind = ITEM_FILE,
-                                     .mode = 0640,
-                                     .uid = 1234,
-                                     .gid = 2345,
-                                     .size = 3,
-                                     .mtime = 1700000000000000000},
-                              .ctime = 1700000000000000001,
-                              .stamp = {.line = 9, .version = 3},
-                              .born = 2,
-                              .first = 1};
+        const struct manifest_row r = {.name = (char *)"f",
+                                       .item = {.type = ITEM_FILE,
+                                                .mode = 0640,
+                                                .uid = 1234,
+                                                .gid = 2345,
+                                                .size = 3,
+                                                .mtime = 1700000000000000000},
+                                       .ctime = 1700000000000000001,
+                                       .stamp = {.timeline = 9, .version = 3},
+                                       .content_version = 2,
+                                       .name_version = 1};
 
-        say_entry(sender, "a", &r, true);
+        proto_send_entry(sender, "a", &r, true);
         check_entry(OLD_ENTRY "01", true);
-        say_entry(sender, "a", &r, false);
+        proto_send_entry(sender, "a", &r, false);
         check_entry(OLD_ENTRY "00", false);
         send_sample(OLD_ENTRY);
         check_entry(OLD_ENTRY, false);
@@ -238,7 +240,7 @@ static void set_owners_record(const char *record)
 {
         char path[512];
 
-        text_format(path, sizeof(path), "%s/deleted/" GENERATION "/f", p.node[0].m.tree.work);
+        text_format(path, sizeof(path), "%s/deleted/" GENERATION "/f", p.node[0].m.tree.work_path);
         assert_int_equal(setxattr(path, "trusted.haven.owners", record, strlen(record), 0), 0);
 }
 
@@ -247,7 +249,7 @@ static void recorded_owners_precede_a_deleted_file(void **state)
         static struct mirror_settings settings = {.options.owners = MIRROR_OWNERS_NAME};
         json_t *arguments = json_pack("{s:[{s:s}]}", "entries", "id", GENERATION "/f");
         struct mirror_request r = {
-                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .wire = sender};
+                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .channel = sender};
         char ambiguous[16];
 
         require_trusted_attributes();
@@ -255,7 +257,7 @@ static void recorded_owners_precede_a_deleted_file(void **state)
               "; echo hi >f; chown 1234:2345 f; chmod 640 f; touch -d @1700000000 f");
         text_copy(settings.path, sizeof(settings.path), p.node[0].path);
         set_owners_record("u 1234 www\ng 2345 \n");
-        deleted_serve_fetch(&r);
+        trash_handle_fetch_request(&r);
         expect_sample("1500000004d20003777777");
         expect_sample("1501000009290000");
         expect_sample(FILE_ITEM);
@@ -263,7 +265,7 @@ static void recorded_owners_precede_a_deleted_file(void **state)
         expect_sample(DONE);
 
         set_owners_record("u 1234 :\ng 2345 \n");
-        deleted_serve_fetch(&r);
+        trash_handle_fetch_request(&r);
         json_decref(arguments);
         text_format(ambiguous, sizeof(ambiguous), "04%08x", ENOTUNIQ);
         expect_sample(ambiguous);
@@ -275,13 +277,13 @@ static void deleted_files_keep_their_format(void **state)
         json_t *arguments =
                 json_pack("{s:[{s:s}, {s:s}]}", "entries", "id", GENERATION "/f", "id", GENERATION "/none");
         struct mirror_request r = {
-                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .wire = sender};
+                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .channel = sender};
         struct restored_file file;
 
         sh(0, "mkdir -m 700 " TRASH "; cd " TRASH "; mkdir " GENERATION "; cd " GENERATION
               "; echo hi >f; chown 1234:2345 f; chmod 640 f; touch -d @1700000000 f");
         text_copy(settings.path, sizeof(settings.path), p.node[0].path);
-        deleted_serve_fetch(&r);
+        trash_handle_fetch_request(&r);
         json_decref(arguments);
         assert_string_equal(r.error, "");
         expect_sample(FILE_ITEM);
@@ -318,10 +320,10 @@ static void a_restore_links_only_the_file_that_it_has_created(void **state)
         struct restored_file file;
 
         assert_int_equal(restore(FILE_ITEM, FILE_BYTES, "a/f", &file), 0);
-        assert_int_equal(restore_link(m, &m->tree, "a/f", &file, "b/f"), 0);
+        assert_int_equal(restore_hard_link(m, &m->tree, "a/f", &file, "b/f"), 0);
         assert_int_equal(status("b/f").st_nlink, 2);
         sh(0, "mv a/x a/f");
-        assert_int_equal(restore_link(m, &m->tree, "a/f", &file, "b/g"), -ESTALE);
+        assert_int_equal(restore_hard_link(m, &m->tree, "a/f", &file, "b/g"), -ESTALE);
 }
 
 static void forged_deleted_files_are_quarantined(void **state)
@@ -345,58 +347,61 @@ static void exclude_on_primary(const char *patterns)
 }
 
 /* The tag of the first message that answers a request for the file. */
-static uint8_t fetch(const struct say_get *g)
+static uint8_t fetch(const struct proto_file_request *g)
 {
-        struct wire *w = p.node[1].follow.wire;
+        struct channel *w = p.node[1].follow.channel;
         struct reader message;
         uint8_t first, tag;
 
-        say_get(w, SAY_GET, g);
-        assert_int_equal(wire_flush(w), 0);
-        assert_int_equal(wire_next(w, &first, &message), 0);
-        for (tag = first; tag != SAY_GOT;)
-                assert_int_equal(wire_next(w, &tag, &message), 0);
+        proto_send_file_request(w, PROTO_GET_FILE, g);
+        assert_int_equal(channel_flush(w), 0);
+        assert_int_equal(channel_next_message(w, &first, &message), 0);
+        for (tag = first; tag != PROTO_FILE_END;)
+                assert_int_equal(channel_next_message(w, &tag, &message), 0);
         return first;
 }
 
 static void an_excluded_file_is_not_sent_on_request(void **state)
 {
         exclude_on_primary("/a/\n");
-        assert_int_equal(fetch(&(struct say_get){.dir = "b", .name = "y", .size = 4}), SAY_BYTES);
-        assert_int_equal(fetch(&(struct say_get){.dir = "a", .name = "x", .size = 4}), SAY_GOT);
+        assert_int_equal(fetch(&(struct proto_file_request){.dir = "b", .name = "y", .size = 4}),
+                         PROTO_FILE_DATA);
+        assert_int_equal(fetch(&(struct proto_file_request){.dir = "a", .name = "x", .size = 4}),
+                         PROTO_FILE_END);
 }
 
 static void patterns_apply_to_the_deepest_tree(void **state)
 {
         struct mirror *m = &p.node[0].m;
-        struct row r = {.name = (char *)"d", .is.kind = ITEM_DIRECTORY};
-        char dir[ITEM_PATH] = "d";
+        struct manifest_row r = {.name = (char *)"d", .item.type = ITEM_DIRECTORY};
+        char dir[ITEM_PATH_SIZE] = "d";
 
         manifest_begin(m->manifest);
         manifest_put(m->manifest, "", &r);
-        for (size_t n = 1; n < ITEM_PATH - 8; n += text_format(dir + n, sizeof(dir) - n, "/d"))
+        for (size_t n = 1; n < ITEM_PATH_SIZE - 8; n += text_format(dir + n, sizeof(dir) - n, "/d"))
                 manifest_put(m->manifest, dir, &r);
-        r = (struct row){.name = (char *)"x", .is.kind = ITEM_FILE};
+        r = (struct manifest_row){.name = (char *)"x", .item.type = ITEM_FILE};
         manifest_put(m->manifest, dir, &r);
         assert_int_equal(manifest_commit(m->manifest), 0);
-        assert_int_equal(exclude_apply(&m->exclude, m->manifest, "x\n", "x\n"), 1);
+        assert_int_equal(exclude_apply_patterns(&m->exclude, m->manifest, "x\n", "x\n"), 1);
         manifest_begin(m->manifest);
         assert_false(manifest_get(m->manifest, dir, "x", &r));
         assert_true(manifest_get(m->manifest, "b", "y", &r));
-        row_done(&r);
+        manifest_row_destroy(&r);
         assert_int_equal(manifest_commit(m->manifest), 0);
 }
 
 /* This test fills the cache of names, so it runs last. */
 static void arbitrary_ids_use_limited_memory(void **state)
 {
-        struct owners owners = {0};
+        struct id_map owners = {0};
         size_t used[2];
 
         for (uint32_t round = 0; round < 2; round++) {
-                for (uint32_t i = 0; i < IDENTITY_MAX; i++)
-                        owners_send(&owners, sender,
-                                    &(struct item){.uid = 1000000 + round * IDENTITY_MAX + i});
+                for (uint32_t i = 0; i < IDENTITY_CACHE_MAX; i++)
+                        id_map_send_item_names(
+                                &owners, sender,
+                                &(struct item){.uid = 1000000 + round * IDENTITY_CACHE_MAX + i});
                 used[round] = mallinfo2().uordblks;
         }
         assert_true(used[1] < used[0] + (1 << 20));
@@ -408,13 +413,13 @@ static void arbitrary_ids_use_limited_memory(void **state)
         struct item named = {.uid = user->pw_uid};
         owners.by_name = true;
         for (uint32_t i = 0; i < 2000; i++)
-                owners_send(&owners, sender, &(struct item){.uid = 2000000 + i});
+                id_map_send_item_names(&owners, sender, &(struct item){.uid = 2000000 + i});
         assert_true(mallinfo2().uordblks < used[1] + (1 << 19));
-        owners_send(&owners, sender, &named);
+        id_map_send_item_names(&owners, sender, &named);
         assert_false(owners.unresolved);
         text_format(sample, sizeof(sample), "1500%08x00066461656d6f6e", named.uid);
         expect_sample(sample);
-        owners_clear(&owners);
+        id_map_clear(&owners);
 }
 
 int main(int argc, char **argv)

@@ -1,6 +1,6 @@
 /* Large messages arrive in order with ordinary ones, and a connection on which frames are changed, lost or reordered ends. */
-#include "resource/mirror/net/gcm.h"
 #include "resource/mirror/net/channel.h"
+#include "resource/mirror/net/gcm.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -16,16 +16,16 @@
 #define ORDINARY_TAG 1
 #define LARGE_TAG    2
 
-static const struct wire_secret secret = {{7}};
-static struct wire *sender, *receiver;
+static const struct channel_secret secret = {{7}};
+static struct channel *sender, *receiver;
 static int ends[2];
-static uint8_t content[WIRE_LARGE];
+static uint8_t content[CHANNEL_LARGE_MESSAGE_MAX];
 
 static void *answer(void *unused)
 {
         size_t which;
 
-        receiver = wire_answer(ends[1], &secret, 1, &which);
+        receiver = channel_server_handshake(ends[1], &secret, 1, &which);
         return NULL;
 }
 
@@ -35,28 +35,28 @@ static int connect_both(void **state)
 
         assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
         assert_int_equal(pthread_create(&thread, NULL, answer, NULL), 0);
-        sender = wire_call(ends[0], secret.bytes, 0);
+        sender = channel_client_handshake(ends[0], secret.bytes, 0);
         pthread_join(thread, NULL);
         return sender && receiver ? 0 : -1;
 }
 
 static int close_both(void **state)
 {
-        wire_close(sender);
-        wire_close(receiver);
+        channel_close(sender);
+        channel_close(receiver);
         return 0;
 }
 
 static void send_ordinary(void)
 {
-        put_bytes(wire_begin(sender, ORDINARY_TAG, 4), content, 4);
-        wire_end(sender);
+        writer_put_bytes(channel_begin_message(sender, ORDINARY_TAG, 4), content, 4);
+        channel_end_message(sender);
 }
 
 static void send_large(size_t n)
 {
-        memcpy(wire_large_buffer(sender), content, n);
-        (void)wire_send_large(sender, LARGE_TAG, n);
+        memcpy(channel_large_buffer(sender), content, n);
+        (void)channel_send_large(sender, LARGE_TAG, n);
 }
 
 static void expect(uint8_t tag, size_t n)
@@ -64,10 +64,10 @@ static void expect(uint8_t tag, size_t n)
         struct reader message;
         uint8_t found;
 
-        assert_int_equal(wire_next(receiver, &found, &message), 0);
+        assert_int_equal(channel_next_message(receiver, &found, &message), 0);
         assert_int_equal(found, tag);
-        assert_int_equal(reader_left(&message), n);
-        assert_memory_equal(get_bytes(&message, n), content, n);
+        assert_int_equal(reader_remaining(&message), n);
+        assert_memory_equal(reader_get_bytes(&message, n), content, n);
 }
 
 static void expect_refusal(void)
@@ -75,17 +75,17 @@ static void expect_refusal(void)
         struct reader message;
         uint8_t tag;
 
-        assert_int_equal(wire_next(receiver, &tag, &message), -EBADMSG);
-        assert_int_equal(wire_next(receiver, &tag, &message), -EBADMSG);
+        assert_int_equal(channel_next_message(receiver, &tag, &message), -EBADMSG);
+        assert_int_equal(channel_next_message(receiver, &tag, &message), -EBADMSG);
 }
 
 static void *send_mixture(void *unused)
 {
         send_ordinary();
-        send_large(WIRE_LARGE);
+        send_large(CHANNEL_LARGE_MESSAGE_MAX);
         send_large(1);
         send_ordinary();
-        (void)wire_flush(sender);
+        (void)channel_flush(sender);
         return NULL;
 }
 
@@ -97,7 +97,7 @@ static void large_and_ordinary_messages_keep_their_order(void **state)
 
                 assert_int_equal(pthread_create(&thread, NULL, send_mixture, NULL), 0);
                 expect(ORDINARY_TAG, 4);
-                expect(LARGE_TAG, WIRE_LARGE);
+                expect(LARGE_TAG, CHANNEL_LARGE_MESSAGE_MAX);
                 expect(LARGE_TAG, 1);
                 expect(ORDINARY_TAG, 4);
                 pthread_join(thread, NULL);
@@ -119,7 +119,7 @@ static struct frame capture(uint8_t tag)
                 send_large(4);
         else
                 send_ordinary();
-        assert_int_equal(wire_flush(sender), 0);
+        assert_int_equal(channel_flush(sender), 0);
         f.size = (size_t)recv(ends[1], f.bytes, sizeof(f.bytes), 0);
         assert_in_range(f.size, 1, sizeof(f.bytes) - 1);
         return f;
@@ -134,7 +134,7 @@ static void a_changed_frame_is_refused(void **state)
 {
         struct frame f = capture(LARGE_TAG);
 
-        assert_int_equal(f.size, 4 + 2 + 4 + GCM_TAG);
+        assert_int_equal(f.size, 4 + 2 + 4 + GCM_TAG_SIZE);
         assert_memory_equal(f.bytes, "\x80\0\0\x16", 4);
         f.bytes[7] ^= 1;
         deliver(f);
@@ -173,7 +173,7 @@ static void an_oversized_frame_is_refused(void **state)
 
 static void expect_ciphertext(struct gcm *g, const char *sample)
 {
-        uint8_t bytes[4 + GCM_TAG] = "data";
+        uint8_t bytes[4 + GCM_TAG_SIZE] = "data";
         char hex[2 * sizeof(bytes) + 1];
 
         assert_int_equal(gcm_encrypt(g, bytes, 4, 5), 0);
@@ -190,7 +190,7 @@ static void the_cipher_keeps_its_format(void **state)
         expect_ciphertext(&g, "3bd6f5f05dd8d83900f6fe7f039d23c737b00e69");
         g.frames = GCM_FRAMES_PER_KEY;
         expect_ciphertext(&g, "f78d170f711f57a82ae300e6040ce8e91288aa1a");
-        gcm_done(&g);
+        gcm_destroy(&g);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, connect_both, close_both)

@@ -1,9 +1,9 @@
 /* The order and the storage of configuration versions, a recorded sample of their format, and the masking of reports. */
+#include "base/json.h"
+#include "base/text.h"
 #include "tools/admin/mask_secrets.h"
 #include "tools/admin/snapshot.h"
 #include "tools/admin/version_store.h"
-#include "base/json.h"
-#include "base/text.h"
 
 #include <ftw.h>
 #include <setjmp.h>
@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-static struct options options;
+static struct daemon_options options;
 static json_t *sample;
 
 static int start(void **state)
@@ -39,15 +39,15 @@ static int stop(void **state)
 static void test_the_recorded_version_is_read(void **state)
 {
         assert_true(version_is_valid(sample));
-        assert_int_equal(version_state(sample), VERSION_APPLIED);
-        struct config *c = snapshot_config(version_target(sample));
+        assert_int_equal(version_get_state(sample), VERSION_APPLIED);
+        struct config *c = snapshot_parse_config(version_target_snapshot(sample));
         assert_non_null(c);
         assert_int_equal(c->start_wait.us, 11000000);
-        assert_true(snapshot_matches(version_target(sample), c));
+        assert_true(snapshot_matches_config(version_target_snapshot(sample), c));
         config_free(c);
 
         version_set_state(sample, VERSION_REVERTED);
-        c = snapshot_config(version_target(sample));
+        c = snapshot_parse_config(version_target_snapshot(sample));
         assert_int_equal(c->start_wait.us, 10000000);
         config_free(c);
 
@@ -69,9 +69,10 @@ static void test_versions_are_totally_ordered(void **state)
 
         assert_non_null(ascending);
         for (size_t i = 0; i < json_array_size(ascending); i++) {
-                assert_true(version_order(NULL, json_array_get(ascending, i)) < 0);
+                assert_true(admin_compare_versions(NULL, json_array_get(ascending, i)) < 0);
                 for (size_t k = 0; k < json_array_size(ascending); k++) {
-                        int order = version_order(json_array_get(ascending, i), json_array_get(ascending, k));
+                        int order = admin_compare_versions(json_array_get(ascending, i),
+                                                           json_array_get(ascending, k));
                         assert_true(i < k ? order < 0 : i > k ? order > 0 : order == 0);
                 }
         }
@@ -80,27 +81,28 @@ static void test_versions_are_totally_ordered(void **state)
 
 static void test_only_committed_versions_count_and_old_ones_are_dropped(void **state)
 {
-        char why[WHY_SIZE];
+        char why[ADMIN_ERROR_SIZE];
 
-        assert_true(store_stage(&options, sample, why));
-        assert_null(store_current(&options));
+        assert_true(version_store_stage(&options, sample, why));
+        assert_null(version_store_current(&options));
         version_set_state(sample, VERSION_UNCONFIRMED);
         for (int number = 1; number <= VERSIONS_KEPT + 2; number++) {
                 json_object_set_new(sample, "number", json_integer(number));
-                assert_true(store_stage(&options, sample, why) &&
-                            store_commit(&options, sample, span_s(3600), why));
+                assert_true(version_store_stage(&options, sample, why) &&
+                            version_store_commit(&options, sample, span_s(3600), why));
         }
-        assert_true(store_remaining(&options, sample).us > 0);
+        assert_true(version_confirm_time_left(&options, sample).us > 0);
         version_set_state(sample, VERSION_CONFIRMED);
-        assert_true(store_stage(&options, sample, why) && store_commit(&options, sample, SPAN_ZERO, why));
-        assert_int_equal(store_remaining(&options, sample).us, 0);
+        assert_true(version_store_stage(&options, sample, why) &&
+                    version_store_commit(&options, sample, SPAN_ZERO, why));
+        assert_int_equal(version_confirm_time_left(&options, sample).us, 0);
 
-        json_t *history = store_history(&options), *current = store_current(&options);
+        json_t *history = version_store_history(&options), *current = version_store_current(&options);
         assert_true(json_equal(current, sample));
         assert_int_equal(json_array_size(history), VERSIONS_KEPT);
         assert_int_equal(json_get_integer(json_array_get(history, 0), "number"), 3);
-        assert_int_equal(version_order(json_array_get(history, VERSIONS_KEPT - 1), sample), 0);
-        assert_null(store_snapshot(&options, 1));
+        assert_int_equal(admin_compare_versions(json_array_get(history, VERSIONS_KEPT - 1), sample), 0);
+        assert_null(version_store_find_snapshot(&options, 1));
         json_decref(history);
         json_decref(current);
 }
@@ -117,8 +119,8 @@ static void test_secrets_are_masked_in_any_text(void **state)
                 "group web { nodes = {alpha} address 10.0.0.9/24 { }\n"
                 "  check http { url = \"http://monitor:hunter2-horse@%h/health?key=t0ken\" } }\n",
                 "haven.conf", on_error, NULL);
-        json_t *words = mask_words(c);
-        char *masked = mask_text(words, "alpha: /health refused 'hunter2-horse'\\nt0ken horseman");
+        json_t *words = mask_collect_secret_words(c);
+        char *masked = mask_secrets_in_text(words, "alpha: /health refused 'hunter2-horse'\\nt0ken horseman");
 
         assert_string_equal(masked, "alpha: /health refused '***-***'\\n*** horseman");
         free(masked);

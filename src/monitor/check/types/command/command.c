@@ -3,12 +3,12 @@
  *
  * This code runs in haven-checker. A separate process starts the program (runner/command_host.h). This file reads a
  * bounded amount of the program's output and evaluates its exit status. */
+#include "monitor/check/helpers/sql_probe.h"
+#include "monitor/check/probe.h"
+#include "monitor/check/protocol.h"
+#include "monitor/check/runner/command_host.h"
 #include "monitor/check/types/command/history.h"
 #include "monitor/check/types/command/request.h"
-#include "monitor/check/helpers/sql_probe.h"
-#include "monitor/check/protocol.h"
-#include "monitor/check/probe.h"
-#include "monitor/check/runner/command_host.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -22,30 +22,31 @@
 
 #define OUTPUT_MAX ((size_t)64 * 1024) /* Output that is kept per stream. */
 /* A command that prints this much is considered endless, and fails. */
-#define ENDLESS      ((size_t)16 * 1024 * 1024)
-#define READS_A_TURN 16
+#define RUNAWAY_OUTPUT_SIZE ((size_t)16 * 1024 * 1024)
+#define READS_PER_ITERATION 16
 
 /* The standard output or standard error of a command. */
-struct stream {
+struct output_stream {
         uv_poll_t poll;
         int fd;     /* -1 if the stream is not used. */
         char *text; /* The first OUTPUT_MAX bytes, or NULL if nothing has arrived. */
-        size_t n, room;
+        size_t length, capacity;
 };
 
 struct probe {
         /* Results of earlier probes, which a mon-style command receives in its environment. NULL for other
          * commands. */
-        struct command_past *past;
+        struct command_history *history;
         const struct config_check *check;
-        struct stream answer;    /* Standard output, which has the result. */
-        struct stream complaint; /* Standard error, which has warnings and the errors of a broken command. */
-        int telling;             /* Socket for sending a database helper its settings, or -1. */
+        struct output_stream stdout_stream; /* Standard output, which has the result. */
+        struct output_stream
+                stderr_stream; /* Standard error, which has warnings and the errors of a broken command. */
+        int settings_fd;       /* Socket for sending a database helper its settings, or -1. */
         int socket;
-        uv_poll_t waiting;
-        bool awaits_user; /* The lookup of the configured user has not finished yet. */
-        int handles;      /* Open libuv handles. The probe is freed with the last one. */
-        size_t bytes;     /* Total size of the output. */
+        uv_poll_t status_poll;
+        bool user_lookup_pending; /* The lookup of the configured user has not finished yet. */
+        int handles;              /* Open libuv handles. The probe is freed with the last one. */
+        size_t bytes;             /* Total size of the output. */
         probe_done_fn *on_done;
         void *user;
 };
@@ -58,12 +59,12 @@ static void on_closed(uv_handle_t *handle)
 
         if (--p->handles > 0)
                 return;
-        free(p->answer.text);
-        free(p->complaint.text);
+        free(p->stdout_stream.text);
+        free(p->stderr_stream.text);
         free(p);
 }
 
-static void stream_close(struct stream *s)
+static void stream_close(struct output_stream *s)
 {
         if (s->fd == -1)
                 return;
@@ -74,16 +75,16 @@ static void stream_close(struct stream *s)
 
 static void probe_free(struct probe *p)
 {
-        stream_close(&p->answer);
-        stream_close(&p->complaint);
-        if (p->telling != -1)
-                close(p->telling);
-        uv_poll_stop(&p->waiting);
+        stream_close(&p->stdout_stream);
+        stream_close(&p->stderr_stream);
+        if (p->settings_fd != -1)
+                close(p->settings_fd);
+        uv_poll_stop(&p->status_poll);
         close(p->socket); /* Closing the socket cancels the command if it is still running. */
-        uv_close((uv_handle_t *)&p->waiting, on_closed);
+        uv_close((uv_handle_t *)&p->status_poll, on_closed);
 }
 
-static void over(struct probe *p, const struct ending *e)
+static void finish_probe(struct probe *p, const struct probe_result *e)
 {
         probe_done_fn *on_done = p->on_done;
         void *user = p->user;
@@ -92,26 +93,26 @@ static void over(struct probe *p, const struct ending *e)
         on_done(user, e);
 }
 
-static bool is_sql(const struct probe *p)
+static bool is_sql_check(const struct probe *p)
 {
-        return p->check->kind == CHECK_POSTGRESQL || p->check->kind == CHECK_MYSQL;
+        return p->check->type == CHECK_POSTGRESQL || p->check->type == CHECK_MYSQL;
 }
 
-static bool begins_with(const struct stream *s, const char *line)
+static bool output_starts_with(const struct output_stream *s, const char *line)
 {
-        return s->n > 0 && strncmp(s->text, line, strlen(line)) == 0;
+        return s->length > 0 && strncmp(s->text, line, strlen(line)) == 0;
 }
 
 /* Returns true if the database helper has reported that it is connected to the server. The helper prints the
- * line LOOK_CONNECTED for this, before it prints its result. */
-static bool is_connected(const struct probe *p)
+ * line SQL_PROBE_CONNECTED_LINE for this, before it prints its result. */
+static bool is_sql_helper_connected(const struct probe *p)
 {
-        return is_sql(p) && begins_with(&p->answer, LOOK_CONNECTED);
+        return is_sql_check(p) && output_starts_with(&p->stdout_stream, SQL_PROBE_CONNECTED_LINE);
 }
 
 /* Stores the first non-empty line of `text` in `e`, without trailing spaces. Returns false if there is
  * none. */
-static bool say_line(const char *text, struct ending *e)
+static bool set_message_from_line(const char *text, struct probe_result *e)
 {
         size_t n;
 
@@ -119,69 +120,71 @@ static bool say_line(const char *text, struct ending *e)
         n = strcspn(text, "\r\n");
         while (n > 0 && text[n - 1] == ' ')
                 n--;
-        ending_say(e, "%.*s", (int)n, text);
+        probe_set_message(e, "%.*s", (int)n, text);
         return n > 0;
 }
 
 /* Stores the first line of the command's standard output in `e`, as the message for the operator. If there is
  * no such line, uses standard error instead. That fallback is skipped if the command's output is a load
  * balancing weight, because an error message must not be parsed as a weight. */
-static void say_words(const struct probe *p, struct ending *e)
+static void set_message_from_output(const struct probe *p, struct probe_result *e)
 {
-        const char *answer = p->answer.n == 0 ? "" : p->answer.text;
-        bool weighs = p->check->kind == CHECK_COMMAND && p->check->command.weight;
+        const char *answer = p->stdout_stream.length == 0 ? "" : p->stdout_stream.text;
+        bool weighs = p->check->type == CHECK_COMMAND && p->check->command.weight;
 
-        if (!say_line(is_connected(p) ? answer + strlen(LOOK_CONNECTED) : answer, e) && !weighs &&
-            p->complaint.n > 0)
-                say_line(p->complaint.text, e);
+        if (!set_message_from_line(
+                    is_sql_helper_connected(p) ? answer + strlen(SQL_PROBE_CONNECTED_LINE) : answer, e) &&
+            !weighs && p->stderr_stream.length > 0)
+                set_message_from_line(p->stderr_stream.text, e);
 }
 
 /* Converts the exit status of a Nagios plugin to a reason code
  * (https://www.monitoring-plugins.org/doc/guidelines.html). Status 1 is a warning. Status 3 means that the
  * plugin itself has failed, not the service. */
-static enum reason reason_nagios(const struct check_command *k, int status)
+static enum probe_reason reason_from_nagios_status(const struct check_command *k, int status)
 {
         switch (status) {
-        case 0: return REASON_WORKS;
-        case 1: return k->warning == WARNING_WORKS ? REASON_WORKS : REASON_LIMIT;
-        case 3: return REASON_LOCAL;
-        default: return REASON_FAILED;
+        case 0: return REASON_OK;
+        case 1: return k->warning == WARNING_IS_SUCCESS ? REASON_OK : REASON_THRESHOLD;
+        case 3: return REASON_LOCAL_ERROR;
+        default: return REASON_COMMAND_FAILED;
         }
 }
 
 /* Converts the exit status of haven-look (helpers/local_probe.c) to a reason code. */
-static enum reason reason_look(int status)
+static enum probe_reason reason_from_local_helper(int status)
 {
         switch (status) {
-        case 0: return REASON_WORKS;
-        case 1: return REASON_LIMIT;
+        case 0: return REASON_OK;
+        case 1: return REASON_THRESHOLD;
         case 2: return REASON_MISSING;
-        default: return REASON_LOCAL;
+        default: return REASON_LOCAL_ERROR;
         }
 }
 
-/* Converts the exit status of a database helper to a reason code. The helper exits with LOOK_STATUS plus the
+/* Converts the exit status of a database helper to a reason code. The helper exits with SQL_PROBE_EXIT_BASE plus the
  * reason code (helpers/sql_probe.h). */
-static enum reason reason_sql(int status)
+static enum probe_reason reason_from_sql_helper(int status)
 {
-        return status >= LOOK_STATUS && status < LOOK_STATUS + REASONS ? (enum reason)(status - LOOK_STATUS)
-                                                                       : REASON_LOCAL;
+        return status >= SQL_PROBE_EXIT_BASE && status < SQL_PROBE_EXIT_BASE + PROBE_REASON_COUNT
+                       ? (enum probe_reason)(status - SQL_PROBE_EXIT_BASE)
+                       : REASON_LOCAL_ERROR;
 }
 
-static enum reason reason_of(const struct config_check *c, int status)
+static enum probe_reason reason_from_exit_status(const struct config_check *c, int status)
 {
-        switch (c->kind) {
+        switch (c->type) {
         case CHECK_COMMAND: break;
         case CHECK_POSTGRESQL:
-        case CHECK_MYSQL: return reason_sql(status);
-        default: return reason_look(status);
+        case CHECK_MYSQL: return reason_from_sql_helper(status);
+        default: return reason_from_local_helper(status);
         }
         if (c->command.style == COMMAND_NAGIOS)
-                return reason_nagios(&c->command, status);
-        return status == 0 ? REASON_WORKS : REASON_FAILED;
+                return reason_from_nagios_status(&c->command, status);
+        return status == 0 ? REASON_OK : REASON_COMMAND_FAILED;
 }
 
-static void judge(struct probe *p, int status, struct ending *e)
+static void evaluate_exit_status(struct probe *p, int status, struct probe_result *e)
 {
         const struct config_check *c = p->check;
 
@@ -189,42 +192,42 @@ static void judge(struct probe *p, int status, struct ending *e)
                 e->reason = REASON_KILLED;
                 e->detail = WTERMSIG(status);
         } else {
-                e->reason = reason_of(c, WEXITSTATUS(status));
-                e->detail = e->reason == REASON_FAILED ? WEXITSTATUS(status) : 0;
+                e->reason = reason_from_exit_status(c, WEXITSTATUS(status));
+                e->detail = e->reason == REASON_COMMAND_FAILED ? WEXITSTATUS(status) : 0;
         }
-        say_words(p, e);
-        if (p->past != NULL)
-                command_past_add(p->past, c, e->reason == REASON_WORKS, e->said, p->answer.text);
+        set_message_from_output(p, e);
+        if (p->history != NULL)
+                command_history_add(p->history, c, e->reason == REASON_OK, e->message, p->stdout_stream.text);
 }
 
 /* --- Reading the output --- */
 
-static bool keep(struct stream *s, const char *bytes, size_t n)
+static bool append_output(struct output_stream *s, const char *bytes, size_t n)
 {
-        size_t take = n < OUTPUT_MAX - s->n ? n : OUTPUT_MAX - s->n;
+        size_t take = n < OUTPUT_MAX - s->length ? n : OUTPUT_MAX - s->length;
 
-        if (s->n + take + 1 > s->room) {
-                size_t room = s->n + take + 1 < 512 ? 512 : 2 * (s->n + take) + 1;
+        if (s->length + take + 1 > s->capacity) {
+                size_t room = s->length + take + 1 < 512 ? 512 : 2 * (s->length + take) + 1;
                 char *text = realloc(s->text, room);
                 if (text == NULL)
                         return false;
                 s->text = text;
-                s->room = room;
+                s->capacity = room;
         }
         for (size_t i = 0; i < take; i++)
-                s->text[s->n + i] = bytes[i] == '\0' ? '?' : bytes[i];
-        s->n += take;
-        s->text[s->n] = '\0';
+                s->text[s->length + i] = bytes[i] == '\0' ? '?' : bytes[i];
+        s->length += take;
+        s->text[s->length] = '\0';
         return true;
 }
 
 /* Reads once from the stream. Returns true if more data may be available. */
-static bool read_some(struct probe *p, struct stream *s)
+static bool read_stream_once(struct probe *p, struct output_stream *s)
 {
         static char bytes[64 * 1024];
         ssize_t n = read(s->fd, bytes, sizeof(bytes));
 
-        if (n > 0 && keep(s, bytes, (size_t)n)) {
+        if (n > 0 && append_output(s, bytes, (size_t)n)) {
                 p->bytes += (size_t)n;
                 return true;
         }
@@ -235,120 +238,126 @@ static bool read_some(struct probe *p, struct stream *s)
         return false;
 }
 
-static void read_rest(struct probe *p, struct stream *s)
+static void drain_stream(struct probe *p, struct output_stream *s)
 {
-        while (s->fd != -1 && p->bytes < ENDLESS && read_some(p, s))
+        while (s->fd != -1 && p->bytes < RUNAWAY_OUTPUT_SIZE && read_stream_once(p, s))
                 ;
 }
 
 /* Sends the database helper its settings, which include the password. This is called when the helper has
- * printed LOOK_READY, which means that other processes cannot read its memory. A send error is ignored,
+ * printed SQL_PROBE_READY_LINE, which means that other processes cannot read its memory. A send error is ignored,
  * because the helper then fails and its exit status reports that. */
-static void tell(struct probe *p)
+static void send_sql_settings(struct probe *p)
 {
-        static struct command_words r; /* Too large for the stack. */
+        static struct command_buffer r; /* Too large for the stack. */
 
-        command_words_told(p->check, &r);
-        if (r.n <= sizeof(r.bytes))
-                (void)!send(p->telling, r.bytes, r.n, MSG_DONTWAIT | MSG_NOSIGNAL);
+        command_build_sql_settings(p->check, &r);
+        if (r.used <= sizeof(r.bytes))
+                (void)!send(p->settings_fd, r.bytes, r.used, MSG_DONTWAIT | MSG_NOSIGNAL);
         explicit_bzero(r.bytes, sizeof(r.bytes));
-        close(p->telling);
-        p->telling = -1;
-        p->answer.n = 0;
+        close(p->settings_fd);
+        p->settings_fd = -1;
+        p->stdout_stream.length = 0;
 }
 
 static void on_output(uv_poll_t *poll, int status, int events)
 {
         struct probe *p = poll->data;
-        struct stream *s = poll == &p->answer.poll ? &p->answer : &p->complaint;
-        struct ending e = {.reason = REASON_BAD_ANSWER};
+        struct output_stream *s = poll == &p->stdout_stream.poll ? &p->stdout_stream : &p->stderr_stream;
+        struct probe_result e = {.reason = REASON_BAD_RESPONSE};
 
-        for (int i = 0; i < READS_A_TURN && p->bytes < ENDLESS && read_some(p, s); i++)
+        for (int i = 0; i < READS_PER_ITERATION && p->bytes < RUNAWAY_OUTPUT_SIZE && read_stream_once(p, s);
+             i++)
                 ;
-        if (p->telling != -1 && begins_with(&p->answer, LOOK_READY))
-                tell(p);
-        if (p->bytes < ENDLESS)
+        if (p->settings_fd != -1 && output_starts_with(&p->stdout_stream, SQL_PROBE_READY_LINE))
+                send_sql_settings(p);
+        if (p->bytes < RUNAWAY_OUTPUT_SIZE)
                 return;
-        ending_say(&e, "the command printed more than %zu MiB of output", ENDLESS / 1024 / 1024);
-        over(p, &e);
+        probe_set_message(&e, "the command printed more than %zu MiB of output",
+                          RUNAWAY_OUTPUT_SIZE / 1024 / 1024);
+        finish_probe(p, &e);
 }
 
 /* Explains why a script could not be executed: it has no #! line (a shell would still run it), or its
  * interpreter is missing. The errno alone is misleading in both cases. */
-static void say_why_not_run(const struct probe *p, struct ending *e)
+static void explain_exec_failure(const struct probe *p, struct probe_result *e)
 {
-        char **argv = p->check->kind == CHECK_COMMAND ? p->check->command.argv : NULL;
+        char **argv = p->check->type == CHECK_COMMAND ? p->check->command.argv : NULL;
 
         if (e->detail == ENOEXEC)
-                ending_say(e, "the script has no interpreter line such as #!/bin/sh");
+                probe_set_message(e, "the script has no interpreter line such as #!/bin/sh");
         else if (e->detail == ENOENT && argv && access(argv[0], F_OK) == 0)
-                ending_say(e, "the script exists, but the interpreter in its #! line does not");
+                probe_set_message(e, "the script exists, but the interpreter in its #! line does not");
 }
 
-static void on_status(uv_poll_t *poll, int poll_status, int events)
+static void on_command_status(uv_poll_t *poll, int poll_status, int events)
 {
         struct probe *p = poll->data;
         /* The default status, which remains if haven-commands has exited without a reply. */
-        struct command_status status = {.end = COMMAND_NOT_RUN, .value = ECHILD};
-        struct ending e = {0};
+        struct command_status status = {.type = COMMAND_NOT_RUN, .value = ECHILD};
+        struct probe_result e = {0};
 
         if (recv(p->socket, &status, sizeof(status), MSG_DONTWAIT) == -1 && errno == EAGAIN)
                 return;
-        switch ((enum command_end)status.end) {
-        case COMMAND_ENDED:
-                read_rest(p, &p->answer);
-                read_rest(p, &p->complaint);
-                judge(p, status.value, &e);
+        switch ((enum command_status_type)status.type) {
+        case COMMAND_EXITED:
+                drain_stream(p, &p->stdout_stream);
+                drain_stream(p, &p->stderr_stream);
+                evaluate_exit_status(p, status.value, &e);
                 break;
-        case COMMAND_STILL_THERE:
-                e.reason = REASON_UNFINISHED;
-                ending_say(&e, "the previous run of the check command is still running and cannot be killed");
+        case COMMAND_ALREADY_RUNNING:
+                e.reason = REASON_COMMAND_TIMEOUT;
+                probe_set_message(
+                        &e, "the previous run of the check command is still running and cannot be killed");
                 break;
-        case COMMAND_USER_ENTERED: p->awaits_user = false; return;
-        case COMMAND_NO_USER:
-                read_rest(p, &p->answer);
-                read_rest(p, &p->complaint);
-                e.reason = REASON_LOCAL;
-                if (p->answer.n + p->complaint.n > 0)
-                        say_line(p->complaint.n > 0 ? p->complaint.text : p->answer.text, &e);
+        case COMMAND_USER_SWITCHED: p->user_lookup_pending = false; return;
+        case COMMAND_USER_SWITCH_FAILED:
+                drain_stream(p, &p->stdout_stream);
+                drain_stream(p, &p->stderr_stream);
+                e.reason = REASON_LOCAL_ERROR;
+                if (p->stdout_stream.length + p->stderr_stream.length > 0)
+                        set_message_from_line(p->stderr_stream.length > 0 ? p->stderr_stream.text
+                                                                          : p->stdout_stream.text,
+                                              &e);
                 break;
         case COMMAND_NOT_RUN:
-                e.reason = REASON_LOCAL;
+                e.reason = REASON_LOCAL_ERROR;
                 e.detail = status.value;
-                say_why_not_run(p, &e);
+                explain_exec_failure(p, &e);
                 break;
         }
-        over(p, &e);
+        finish_probe(p, &e);
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        if (p->awaits_user) {
-                ret_ending->reason = REASON_LOCAL;
-                ending_say(ret_ending,
-                           "the lookup of user %s did not finish within the timeout; check the name service",
-                           p->check->command.user);
+        if (p->user_lookup_pending) {
+                ret_ending->reason = REASON_LOCAL_ERROR;
+                probe_set_message(
+                        ret_ending,
+                        "the lookup of user %s did not finish within the timeout; check the name service",
+                        p->check->command.user);
                 probe_free(p);
                 return;
         }
-        ret_ending->reason = !is_sql(p)        ? REASON_UNFINISHED
-                             : is_connected(p) ? REASON_NO_ANSWER
-                                               : REASON_NO_CONNECTION;
-        say_words(p, ret_ending);
-        if (p->past != NULL)
-                command_past_add(p->past, p->check, false, ret_ending->said, p->answer.text);
+        ret_ending->reason = !is_sql_check(p)             ? REASON_COMMAND_TIMEOUT
+                             : is_sql_helper_connected(p) ? REASON_RESPONSE_TIMEOUT
+                                                          : REASON_CONNECT_TIMEOUT;
+        set_message_from_output(p, ret_ending);
+        if (p->history != NULL)
+                command_history_add(p->history, p->check, false, ret_ending->message, p->stdout_stream.text);
         probe_free(p);
 }
 
 /* --- Starting a probe --- */
 
-static int send_request(int to, const struct command_words *r, const int fd[static COMMAND_FDS])
+static int send_request(int to, const struct command_buffer *r, const int fd[static COMMAND_FD_COUNT])
 {
         union {
-                char space[CMSG_SPACE(COMMAND_FDS * sizeof(int))];
+                char space[CMSG_SPACE(COMMAND_FD_COUNT * sizeof(int))];
                 struct cmsghdr align;
         } control = {0};
-        struct iovec part = {.iov_base = (void *)r, .iov_len = command_words_size(r)};
+        struct iovec part = {.iov_base = (void *)r, .iov_len = command_request_size(r)};
         struct msghdr m = {.msg_iov = &part,
                            .msg_iovlen = 1,
                            .msg_control = &control,
@@ -359,29 +368,30 @@ static int send_request(int to, const struct command_words *r, const int fd[stat
                 return -E2BIG;
         c->cmsg_level = SOL_SOCKET;
         c->cmsg_type = SCM_RIGHTS;
-        c->cmsg_len = CMSG_LEN(COMMAND_FDS * sizeof(int));
-        memcpy(CMSG_DATA(c), fd, COMMAND_FDS * sizeof(int));
+        c->cmsg_len = CMSG_LEN(COMMAND_FD_COUNT * sizeof(int));
+        memcpy(CMSG_DATA(c), fd, COMMAND_FD_COUNT * sizeof(int));
         return sendmsg(to, &m, MSG_DONTWAIT | MSG_NOSIGNAL) == -1 ? -errno : 0;
 }
 
 /* Creates the command's descriptors in `theirs`. `ours` receives the other end of each, or -1 if there is
  * none. */
-static int open_ends(const struct probe *p, int theirs[static COMMAND_FDS], int ours[static COMMAND_FDS])
+static int open_command_fds(const struct probe *p, int theirs[static COMMAND_FD_COUNT],
+                            int ours[static COMMAND_FD_COUNT])
 {
-        bool joined = p->past != NULL; /* mon reads standard output and standard error as one stream. */
+        bool joined = p->history != NULL; /* mon reads standard output and standard error as one stream. */
         int two[2];
 
-        for (size_t i = 0; i < COMMAND_FDS; i++)
+        for (size_t i = 0; i < COMMAND_FD_COUNT; i++)
                 theirs[i] = ours[i] = -1;
-        if (is_sql(p)) {
+        if (is_sql_check(p)) {
                 if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, two) == -1)
                         return -errno;
-                ours[COMMAND_INPUT] = two[0];
-                theirs[COMMAND_INPUT] = two[1];
+                ours[COMMAND_FD_STDIN] = two[0];
+                theirs[COMMAND_FD_STDIN] = two[1];
         } else {
-                theirs[COMMAND_INPUT] = open("/dev/null", O_RDONLY | O_CLOEXEC);
+                theirs[COMMAND_FD_STDIN] = open("/dev/null", O_RDONLY | O_CLOEXEC);
         }
-        for (int i = COMMAND_OUTPUT; i <= COMMAND_ERRORS - joined; i++) {
+        for (int i = COMMAND_FD_STDOUT; i <= COMMAND_FD_STDERR - joined; i++) {
                 if (pipe2(two, O_CLOEXEC) == -1)
                         return -errno;
                 ours[i] = two[0];
@@ -390,45 +400,45 @@ static int open_ends(const struct probe *p, int theirs[static COMMAND_FDS], int 
                         return -errno;
         }
         if (joined)
-                theirs[COMMAND_ERRORS] = fcntl(theirs[COMMAND_OUTPUT], F_DUPFD_CLOEXEC, 3);
-        if (theirs[COMMAND_INPUT] == -1 || theirs[COMMAND_ERRORS] == -1 ||
+                theirs[COMMAND_FD_STDERR] = fcntl(theirs[COMMAND_FD_STDOUT], F_DUPFD_CLOEXEC, 3);
+        if (theirs[COMMAND_FD_STDIN] == -1 || theirs[COMMAND_FD_STDERR] == -1 ||
             socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, two) == -1)
                 return -errno;
-        ours[COMMAND_STATUS] = two[0];
-        theirs[COMMAND_STATUS] = two[1];
+        ours[COMMAND_FD_STATUS] = two[0];
+        theirs[COMMAND_FD_STATUS] = two[1];
         return 0;
 }
 
-static void close_all(const int fd[static COMMAND_FDS])
+static void close_command_fds(const int fd[static COMMAND_FD_COUNT])
 {
-        for (size_t i = 0; i < COMMAND_FDS; i++)
+        for (size_t i = 0; i < COMMAND_FD_COUNT; i++)
                 if (fd[i] != -1)
                         close(fd[i]);
 }
 
 /* Asks haven-commands to start the command, and stores the local ends of its descriptors in the probe. */
-static int request(struct probe *p, const struct probe_house *house)
+static int spawn_command(struct probe *p, const struct probe_context *house)
 {
-        static struct command_words r; /* Too large for the stack. */
-        int theirs[COMMAND_FDS], ours[COMMAND_FDS];
-        int e = open_ends(p, theirs, ours);
+        static struct command_buffer r; /* Too large for the stack. */
+        int theirs[COMMAND_FD_COUNT], ours[COMMAND_FD_COUNT];
+        int e = open_command_fds(p, theirs, ours);
 
-        command_words_of(p->check, p->past, house->directory, &r);
+        command_build_request(p->check, p->history, house->directory, &r);
         if (e == 0)
-                e = send_request(house->commands, &r, theirs);
-        close_all(theirs);
+                e = send_request(house->command_host_fd, &r, theirs);
+        close_command_fds(theirs);
         if (e != 0) {
-                close_all(ours);
+                close_command_fds(ours);
                 return e;
         }
-        p->telling = ours[COMMAND_INPUT];
-        p->answer.fd = ours[COMMAND_OUTPUT];
-        p->complaint.fd = ours[COMMAND_ERRORS];
-        p->socket = ours[COMMAND_STATUS];
+        p->settings_fd = ours[COMMAND_FD_STDIN];
+        p->stdout_stream.fd = ours[COMMAND_FD_STDOUT];
+        p->stderr_stream.fd = ours[COMMAND_FD_STDERR];
+        p->socket = ours[COMMAND_FD_STATUS];
         return 0;
 }
 
-static void stream_watch(struct probe *p, struct stream *s, uv_loop_t *loop)
+static void start_stream_polling(struct probe *p, struct output_stream *s, uv_loop_t *loop)
 {
         if (s->fd == -1)
                 return;
@@ -438,24 +448,24 @@ static void stream_watch(struct probe *p, struct stream *s, uv_loop_t *loop)
         uv_poll_start(&s->poll, UV_READABLE, on_output);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p;
         int e;
 
-        if (house->commands < 0)
-                return house->commands;
+        if (house->command_host_fd < 0)
+                return house->command_host_fd;
         p = calloc(1, sizeof(*p));
         if (p == NULL)
                 return -ENOMEM;
         p->check = check;
-        p->awaits_user = check_names_user(check);
+        p->user_lookup_pending = checker_needs_user_switch(check);
         p->on_done = on_done;
         p->user = user;
-        if (check->kind == CHECK_COMMAND && check->command.style == COMMAND_MON)
-                p->past = shared;
-        e = request(p, house);
+        if (check->type == CHECK_COMMAND && check->command.style == COMMAND_MON)
+                p->history = shared;
+        e = spawn_command(p, house);
         if (e != 0) {
                 free(p);
                 /* haven-commands has exited. Stop the event loop so that haven-checker exits too, and
@@ -466,31 +476,34 @@ static int begin(void *shared, const struct probe_house *house, const struct con
                 }
                 return e;
         }
-        stream_watch(p, &p->answer, house->loop);
-        stream_watch(p, &p->complaint, house->loop);
-        uv_poll_init(house->loop, &p->waiting, p->socket);
-        p->waiting.data = p;
+        start_stream_polling(p, &p->stdout_stream, house->loop);
+        start_stream_polling(p, &p->stderr_stream, house->loop);
+        uv_poll_init(house->loop, &p->status_poll, p->socket);
+        p->status_poll.data = p;
         p->handles++;
-        uv_poll_start(&p->waiting, UV_READABLE, on_status);
+        uv_poll_start(&p->status_poll, UV_READABLE, on_command_status);
         *ret_probe = p;
         return 0;
 }
 
-static int open_command(const struct probe_house *house, void **ret_shared)
+static int create_shared_history(const struct probe_context *house, void **ret_shared)
 {
-        return command_past_new((struct command_past **)ret_shared);
+        return command_history_new((struct command_history **)ret_shared);
 }
 
-static void close_command(void *shared)
+static void free_shared_history(void *shared)
 {
-        command_past_free(shared);
+        command_history_free(shared);
 }
 
-static void forget(void *shared, const struct config_check *check)
+static void remove_check_history(void *shared, const struct config_check *check)
 {
-        command_past_forget(shared, check);
+        command_history_remove(shared, check);
 }
 
-const struct probe_kind probe_command = {
-        .open = open_command, .close = close_command, .begin = begin, .cut = cut, .forget = forget};
-const struct probe_kind probe_local = {.begin = begin, .cut = cut};
+const struct probe_ops probe_command = {.open = create_shared_history,
+                                        .close = free_shared_history,
+                                        .start = start_probe,
+                                        .abort = abort_probe,
+                                        .remove_check = remove_check_history};
+const struct probe_ops probe_local = {.start = start_probe, .abort = abort_probe};

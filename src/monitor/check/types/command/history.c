@@ -12,56 +12,56 @@
 
 /* The history of one check. As in mon, `first_failure` is the time of the first failure in the latest series
  * of consecutive failures, and `first_success` is the equivalent for successes. A time of 0 means never. */
-struct memory {
+struct history_entry {
         const struct config_check *check;
         time_t last_failure, first_failure, last_success, first_success;
-        bool good;
+        bool succeeded;
         char *summary, *output;
 };
 
-struct command_past {
+struct command_history {
         void *tree; /* A tsearch(3) tree, keyed by check. */
 };
 
-static int compare(const void *a, const void *b)
+static int compare_by_check(const void *a, const void *b)
 {
-        const struct memory *x = a, *y = b;
+        const struct history_entry *x = a, *y = b;
 
         return x->check < y->check ? -1 : x->check > y->check;
 }
 
-static struct memory *find(const struct command_past *past, const struct config_check *check)
+static struct history_entry *find_entry(const struct command_history *past, const struct config_check *check)
 {
-        struct memory key = {.check = check};
-        struct memory **at = tfind(&key, &past->tree, compare);
+        struct history_entry key = {.check = check};
+        struct history_entry **at = tfind(&key, &past->tree, compare_by_check);
 
         return at == NULL ? NULL : *at;
 }
 
 static void entry_free(void *entry)
 {
-        struct memory *e = entry;
+        struct history_entry *e = entry;
 
         free(e->summary);
         free(e->output);
         free(e);
 }
 
-int command_past_new(struct command_past **ret_past)
+int command_history_new(struct command_history **ret_past)
 {
         *ret_past = calloc(1, sizeof(**ret_past));
         return *ret_past == NULL ? -ENOMEM : 0;
 }
 
-void command_past_free(struct command_past *past)
+void command_history_free(struct command_history *past)
 {
         tdestroy(past->tree, entry_free);
         free(past);
 }
 
-static struct memory *find_or_make(struct command_past *past, const struct config_check *check)
+static struct history_entry *find_or_add_entry(struct command_history *past, const struct config_check *check)
 {
-        struct memory *e = find(past, check);
+        struct history_entry *e = find_entry(past, check);
 
         if (e != NULL)
                 return e;
@@ -69,38 +69,39 @@ static struct memory *find_or_make(struct command_past *past, const struct confi
         if (e == NULL)
                 return NULL;
         e->check = check;
-        if (tsearch(e, &past->tree, compare) == NULL) {
+        if (tsearch(e, &past->tree, compare_by_check) == NULL) {
                 free(e);
                 return NULL;
         }
         return e;
 }
 
-void command_past_add(struct command_past *past, const struct config_check *check, bool good,
-                      const char *summary, const char *output)
+void command_history_add(struct command_history *past, const struct config_check *check, bool good,
+                         const char *summary, const char *output)
 {
-        struct memory *e = find_or_make(past, check);
+        struct history_entry *e = find_or_add_entry(past, check);
         time_t now = time(NULL);
 
         if (e == NULL)
                 return;
-        if (good && (!e->good || e->first_success == 0))
+        if (good && (!e->succeeded || e->first_success == 0))
                 e->first_success = now;
-        if (!good && (e->good || e->first_failure == 0))
+        if (!good && (e->succeeded || e->first_failure == 0))
                 e->first_failure = now;
         *(good ? &e->last_success : &e->last_failure) = now;
-        e->good = good;
+        e->succeeded = good;
         free(e->summary);
         free(e->output);
         e->summary = strdup(summary);
         e->output = output == NULL ? NULL : strndup(output, OUTPUT_MAX);
 }
 
-const char *command_past_setting(const struct command_past *past, const struct config_check *check, size_t i)
+const char *command_history_env_var(const struct command_history *past, const struct config_check *check,
+                                    size_t i)
 {
-        static const struct memory nothing;
+        static const struct history_entry nothing;
         static char text[OUTPUT_MAX + 64];
-        const struct memory *e = find(past, check);
+        const struct history_entry *e = find_entry(past, check);
 
         if (e == NULL)
                 e = &nothing;
@@ -116,12 +117,12 @@ const char *command_past_setting(const struct command_past *past, const struct c
         return text;
 }
 
-void command_past_forget(struct command_past *past, const struct config_check *check)
+void command_history_remove(struct command_history *past, const struct config_check *check)
 {
-        struct memory *e = find(past, check);
+        struct history_entry *e = find_entry(past, check);
 
         if (e == NULL)
                 return;
-        tdelete(e, &past->tree, compare);
+        tdelete(e, &past->tree, compare_by_check);
         entry_free(e);
 }

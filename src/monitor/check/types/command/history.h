@@ -4,16 +4,17 @@
 
 #include "config/check.h"
 
-struct command_past; /* The history of all such checks. */
+struct command_history; /* The history of all such checks. */
 
-int command_past_new(struct command_past **ret_past);
-void command_past_free(struct command_past *past);
+int command_history_new(struct command_history **ret_past);
+void command_history_free(struct command_history *past);
 
 /* Records a result. `summary` is the first line, and `output` is the whole output or NULL. If allocation
  * fails, the result is not recorded. */
-void command_past_add(struct command_past *past, const struct config_check *check, bool good,
-                      const char *summary, const char *output);
+void command_history_add(struct command_history *past, const struct config_check *check, bool good,
+                         const char *summary, const char *output);
 /* Returns the i-th environment variable for the check as "NAME=VALUE", or NULL after the last. The string is
  * valid until the next call. */
-const char *command_past_setting(const struct command_past *past, const struct config_check *check, size_t i);
-void command_past_forget(struct command_past *past, const struct config_check *check);
+const char *command_history_env_var(const struct command_history *past, const struct config_check *check,
+                                    size_t i);
+void command_history_remove(struct command_history *past, const struct config_check *check);

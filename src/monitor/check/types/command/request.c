@@ -7,17 +7,17 @@
 #include <stdio.h>
 #include <string.h>
 
-static void put(struct command_words *r, uint16_t *count, const char *text)
+static void append_string(struct command_buffer *r, uint16_t *count, const char *text)
 {
         size_t n = strlen(text) + 1;
 
-        if (r->n + n <= sizeof(r->bytes))
-                memcpy(r->bytes + r->n, text, n);
-        r->n += n;
+        if (r->used + n <= sizeof(r->bytes))
+                memcpy(r->bytes + r->used, text, n);
+        r->used += n;
         (*count)++;
 }
 
-static const char *base_of(const char *path)
+static const char *get_basename(const char *path)
 {
         assert(path);
         const char *slash = strrchr(path, '/');
@@ -26,26 +26,27 @@ static const char *base_of(const char *path)
 }
 
 /* Adds the variables that mon sets for every monitor. The check's own environment settings override them. */
-static void put_mon(struct command_words *r, const struct config_check *c, const struct command_past *past)
+static void append_mon_environment(struct command_buffer *r, const struct config_check *c,
+                                   const struct command_history *past)
 {
         const struct check_command *k = &c->command;
-        const char *program = base_of(k->argv[0]);
+        const char *program = get_basename(k->argv[0]);
         char text[320];
 
-        put(r, &r->head.settings, "MON_STATEDIR=/var/lib/mon");
-        put(r, &r->head.settings, "MON_LOGDIR=/var/log/mon");
-        put(r, &r->head.settings, "MON_CFBASEDIR=/etc/mon");
-        put(r, &r->head.settings, "MON_DESCRIPTION=");
-        put(r, &r->head.settings, "MON_DEPEND_STATUS=");
+        append_string(r, &r->header.env_count, "MON_STATEDIR=/var/lib/mon");
+        append_string(r, &r->header.env_count, "MON_LOGDIR=/var/log/mon");
+        append_string(r, &r->header.env_count, "MON_CFBASEDIR=/etc/mon");
+        append_string(r, &r->header.env_count, "MON_DESCRIPTION=");
+        append_string(r, &r->header.env_count, "MON_DEPEND_STATUS=");
         snprintf(text, sizeof(text), "MON_GROUP=%s", k->hosts == NULL ? "" : k->hosts[0]);
-        put(r, &r->head.settings, text);
+        append_string(r, &r->header.env_count, text);
         snprintf(text, sizeof(text), "MON_SERVICE=%.*s", (int)strcspn(program, "."), program);
-        put(r, &r->head.settings, text);
-        for (size_t i = 0; command_past_setting(past, c, i) != NULL; i++)
-                put(r, &r->head.settings, command_past_setting(past, c, i));
+        append_string(r, &r->header.env_count, text);
+        for (size_t i = 0; command_history_env_var(past, c, i) != NULL; i++)
+                append_string(r, &r->header.env_count, command_history_env_var(past, c, i));
 }
 
-static bool is_set(const struct check_command *k, const char *setting)
+static bool is_variable_configured(const struct check_command *k, const char *setting)
 {
         size_t n = strcspn(setting, "=") + 1;
 
@@ -57,54 +58,55 @@ static bool is_set(const struct check_command *k, const char *setting)
 
 /* Removes the default environment variables, which begin at offset `from`, that the check's configuration
  * also sets. If a variable appeared twice, it would depend on the program which value it uses. */
-static void drop_overridden(struct command_words *r, const struct check_command *k, size_t from)
+static void drop_overridden_variables(struct command_buffer *r, const struct check_command *k, size_t from)
 {
         size_t to = from;
 
-        for (size_t at = from; at < r->n;) {
+        for (size_t at = from; at < r->used;) {
                 size_t n = strlen(r->bytes + at) + 1;
-                if (is_set(k, r->bytes + at)) {
-                        r->head.settings--;
+                if (is_variable_configured(k, r->bytes + at)) {
+                        r->header.env_count--;
                 } else {
                         memmove(r->bytes + to, r->bytes + at, n);
                         to += n;
                 }
                 at += n;
         }
-        r->n = to;
+        r->used = to;
 }
 
-static void put_command(struct command_words *r, const struct config_check *c,
-                        const struct command_past *past)
+static void append_user_command(struct command_buffer *r, const struct config_check *c,
+                                const struct command_history *past)
 {
         const struct check_command *k = &c->command;
         size_t settings;
 
         if (k->user != NULL)
-                put(r, &r->head.users, k->user);
+                append_string(r, &r->header.user_count, k->user);
         for (char **a = k->argv; *a != NULL; a++)
-                put(r, &r->head.arguments, *a);
+                append_string(r, &r->header.argument_count, *a);
         for (char **h = k->hosts; h != NULL && *h != NULL; h++)
-                put(r, &r->head.arguments, *h);
-        settings = r->n;
-        put(r, &r->head.settings, CHILD_PATH_VARIABLE);
-        put(r, &r->head.settings, "LANG=C");
+                append_string(r, &r->header.argument_count, *h);
+        settings = r->used;
+        append_string(r, &r->header.env_count, CHILD_PATH_VARIABLE);
+        append_string(r, &r->header.env_count, "LANG=C");
         if (k->style == COMMAND_MON)
-                put_mon(r, c, past);
-        if (r->n > sizeof(r->bytes))
+                append_mon_environment(r, c, past);
+        if (r->used > sizeof(r->bytes))
                 return;
-        drop_overridden(r, k, settings);
+        drop_overridden_variables(r, k, settings);
         for (char **e = k->environment; e != NULL && *e != NULL; e++)
-                put(r, &r->head.settings, *e);
+                append_string(r, &r->header.env_count, *e);
 }
 
-static void put_look(struct command_words *r, const char *directory, const struct config_check *c)
+static void append_local_helper_command(struct command_buffer *r, const char *directory,
+                                        const struct config_check *c)
 {
         char program[560], number[24];
         long long numbers[3] = {0};
         const char *of = "";
 
-        switch (c->kind) {
+        switch (c->type) {
         case CHECK_FILE:
                 of = c->file.path;
                 numbers[0] = c->file.age_max.us / 1000000;
@@ -134,76 +136,77 @@ static void put_look(struct command_words *r, const char *directory, const struc
                 break;
         }
         snprintf(program, sizeof(program), "%s/haven-look", directory);
-        put(r, &r->head.arguments, program);
-        put(r, &r->head.arguments, check_kind_name(c->kind));
-        put(r, &r->head.arguments, of == NULL ? "/" : of);
+        append_string(r, &r->header.argument_count, program);
+        append_string(r, &r->header.argument_count, config_check_type_name(c->type));
+        append_string(r, &r->header.argument_count, of == NULL ? "/" : of);
         for (size_t i = 0; i < 3; i++) {
                 snprintf(number, sizeof(number), "%lld", numbers[i]);
-                put(r, &r->head.arguments, number);
+                append_string(r, &r->header.argument_count, number);
         }
-        put(r, &r->head.settings, "LANG=C");
+        append_string(r, &r->header.env_count, "LANG=C");
 }
 
-static void put_setting(struct command_words *r, const char *name, const char *value)
+static void append_name_value(struct command_buffer *r, const char *name, const char *value)
 {
         char text[640]; /* A query has at most 511 characters. */
 
         if (value == NULL)
                 return;
         snprintf(text, sizeof(text), "%s=%s", name, value);
-        put(r, &r->head.settings, text);
+        append_string(r, &r->header.env_count, text);
 }
 
 /* Adds the command line of a database helper to the request. The connection settings include the password, so
  * they are not put into the environment, which other processes of the same user can read. They are sent over
- * a socket later (command_words_told()). */
-static void put_sql(struct command_words *r, const char *directory, const struct config_check *c)
+ * a socket later (command_build_sql_settings()). */
+static void append_sql_helper_command(struct command_buffer *r, const char *directory,
+                                      const struct config_check *c)
 {
         char program[560];
 
-        snprintf(program, sizeof(program), "%s/haven-look-%s", directory, check_kind_name(c->kind));
-        put(r, &r->head.arguments, program);
-        put(r, &r->head.settings, "LANG=C");
+        snprintf(program, sizeof(program), "%s/haven-look-%s", directory, config_check_type_name(c->type));
+        append_string(r, &r->header.argument_count, program);
+        append_string(r, &r->header.env_count, "LANG=C");
 }
 
-void command_words_told(const struct config_check *c, struct command_words *r)
+void command_build_sql_settings(const struct config_check *c, struct command_buffer *r)
 {
-        char address[IP_TEXT], port[8];
+        char address[IP_TEXT_SIZE], port[8];
 
-        r->head = (struct command_request){0};
-        r->n = 0;
+        r->header = (struct command_request){0};
+        r->used = 0;
         snprintf(port, sizeof(port), "%u", c->port);
-        put_setting(r, "address", ip_format(&c->ip, address));
-        put_setting(r, "port", port);
-        put_setting(r, "source", c->source.family == 0 ? NULL : ip_format(&c->source, address));
-        put_setting(r, "user", c->sql.user);
-        put_setting(r, "password", c->sql.password);
-        put_setting(r, "password-file", c->sql.password_file);
-        put_setting(r, "database", c->sql.database);
-        put_setting(r, "tls", c->sql.tls == LOGIN_TLS_NONE ? NULL : "yes");
-        put_setting(r, "verify",
-                    !c->sql.verify    ? NULL
-                    : c->host != NULL ? c->host
-                                      : ip_format(&c->ip, address));
-        put_setting(r, "ca", c->sql.ca);
-        put_setting(r, "query", c->sql.query);
-        put_setting(r, "expect", c->sql.expect);
+        append_name_value(r, "address", ip_format(&c->ip, address));
+        append_name_value(r, "port", port);
+        append_name_value(r, "source", c->source.family == 0 ? NULL : ip_format(&c->source, address));
+        append_name_value(r, "user", c->sql.user);
+        append_name_value(r, "password", c->sql.password);
+        append_name_value(r, "password-file", c->sql.password_file);
+        append_name_value(r, "database", c->sql.database);
+        append_name_value(r, "tls", c->sql.tls == LOGIN_TLS_NONE ? NULL : "yes");
+        append_name_value(r, "verify",
+                          !c->sql.verify    ? NULL
+                          : c->host != NULL ? c->host
+                                            : ip_format(&c->ip, address));
+        append_name_value(r, "ca", c->sql.ca);
+        append_name_value(r, "query", c->sql.query);
+        append_name_value(r, "expect", c->sql.expect);
 }
 
-void command_words_of(const struct config_check *check, const struct command_past *past,
-                      const char *directory, struct command_words *ret_words)
+void command_build_request(const struct config_check *check, const struct command_history *past,
+                           const char *directory, struct command_buffer *ret_words)
 {
-        ret_words->head = (struct command_request){.key = (uintptr_t)check};
-        ret_words->n = 0;
-        switch (check->kind) {
-        case CHECK_COMMAND: put_command(ret_words, check, past); break;
+        ret_words->header = (struct command_request){.key = (uintptr_t)check};
+        ret_words->used = 0;
+        switch (check->type) {
+        case CHECK_COMMAND: append_user_command(ret_words, check, past); break;
         case CHECK_POSTGRESQL:
-        case CHECK_MYSQL: put_sql(ret_words, directory, check); break;
-        default: put_look(ret_words, directory, check); break;
+        case CHECK_MYSQL: append_sql_helper_command(ret_words, directory, check); break;
+        default: append_local_helper_command(ret_words, directory, check); break;
         }
 }
 
-size_t command_words_size(const struct command_words *w)
+size_t command_request_size(const struct command_buffer *w)
 {
-        return sizeof(w->head) + w->n;
+        return sizeof(w->header) + w->used;
 }

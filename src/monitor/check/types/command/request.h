@@ -3,21 +3,21 @@
 #pragma once
 
 #include "config/check.h"
-#include "monitor/check/types/command/history.h"
 #include "monitor/check/runner/command_host.h"
+#include "monitor/check/types/command/history.h"
 
-struct command_words {
-        struct command_request head; /* `head` and `bytes` are sent as one block. */
+struct command_buffer {
+        struct command_request header; /* `header` and `bytes` are sent as one block. */
         char bytes[COMMAND_REQUEST_MAX - sizeof(struct command_request)];
-        size_t n; /* Bytes used. Exceeds the size of `bytes` if the strings did not fit. */
+        size_t used; /* Bytes used. Exceeds the size of `bytes` if the strings did not fit. */
 };
 
 /* Builds the request for `check`. `directory` contains haven-look and the database helpers. `past` may be
  * NULL unless the check uses the mon style. */
-void command_words_of(const struct config_check *check, const struct command_past *past,
-                      const char *directory, struct command_words *ret_words);
+void command_build_request(const struct config_check *check, const struct command_history *past,
+                           const char *directory, struct command_buffer *ret_words);
 /* Builds the settings for a database helper in `ret_words->bytes`. The helper reads them from its standard
  * input, after it has made its memory unreadable to other processes. */
-void command_words_told(const struct config_check *check, struct command_words *ret_words);
+void command_build_sql_settings(const struct config_check *check, struct command_buffer *ret_words);
 /* Returns the size of the request. A size above COMMAND_REQUEST_MAX means that the request is too long. */
-size_t command_words_size(const struct command_words *w);
+size_t command_request_size(const struct command_buffer *w);

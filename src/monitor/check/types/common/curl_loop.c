@@ -14,30 +14,30 @@
 
 /* Maximum number of idle libcurl handles that are kept for reuse. This is about the number of simultaneous
  * transfers at 10,000 probes per second, if each probe takes a few milliseconds. */
-#define STOCK_MAX 64
+#define IDLE_HANDLES_MAX 64
 
-struct curl_loop {
+struct probe_curl_loop {
         uv_loop_t *loop;
         CURLM *multi;
         uv_timer_t timer;
-        CURL *stock[STOCK_MAX];
-        size_t stock_count;
+        CURL *idle_handle[IDLE_HANDLES_MAX];
+        size_t idle_count;
 };
 
 /* Attached to a handle (CURLOPT_PRIVATE) while its transfer runs. */
 struct transfer {
-        curl_done_fn *on_done;
+        probe_curl_done_fn *on_done;
         void *user;
         curl_socket_t fd; /* The transfer's latest socket, or -1. */
 };
 
-struct curl_socket {
+struct transfer_socket {
         uv_poll_t poll;
-        struct curl_loop *owner;
+        struct probe_curl_loop *owner;
         curl_socket_t fd;
 };
 
-static void transfer_end(struct curl_loop *c, CURL *easy)
+static void detach_transfer(struct probe_curl_loop *c, CURL *easy)
 {
         struct transfer *t = NULL;
 
@@ -49,7 +49,7 @@ static void transfer_end(struct curl_loop *c, CURL *easy)
         free(t);
 }
 
-static void collect_done(struct curl_loop *c)
+static void handle_finished_transfers(struct probe_curl_loop *c)
 {
         CURLMsg *message;
         int left;
@@ -58,7 +58,7 @@ static void collect_done(struct curl_loop *c)
                 CURL *easy = message->easy_handle;
                 CURLcode code = message->data.result;
                 struct transfer *t = NULL;
-                curl_done_fn *on_done;
+                probe_curl_done_fn *on_done;
                 void *user;
 
                 if (message->msg != CURLMSG_DONE)
@@ -66,15 +66,15 @@ static void collect_done(struct curl_loop *c)
                 curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
                 on_done = t->on_done;
                 user = t->user;
-                transfer_end(c, easy);
+                detach_transfer(c, easy);
                 on_done(user, easy, code);
         }
 }
 
 static void on_socket_ready(uv_poll_t *poll, int status, int events)
 {
-        struct curl_socket *s = poll->data;
-        struct curl_loop *c = s->owner; /* libcurl may free `s` during the call below. */
+        struct transfer_socket *s = poll->data;
+        struct probe_curl_loop *c = s->owner; /* libcurl may free `s` during the call below. */
         int flags = status < 0 ? CURL_CSELECT_ERR : 0;
         int running;
 
@@ -83,29 +83,29 @@ static void on_socket_ready(uv_poll_t *poll, int status, int events)
         if (events & UV_WRITABLE)
                 flags |= CURL_CSELECT_OUT;
         curl_multi_socket_action(c->multi, s->fd, flags, &running);
-        collect_done(c);
+        handle_finished_transfers(c);
 }
 
-void curl_loop_nudge(struct curl_loop *c)
+void probe_curl_perform(struct probe_curl_loop *c)
 {
         int running;
 
         curl_multi_perform(c->multi, &running);
-        collect_done(c);
+        handle_finished_transfers(c);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-        struct curl_loop *c = timer->data;
+        struct probe_curl_loop *c = timer->data;
         int running;
 
         curl_multi_socket_action(c->multi, CURL_SOCKET_TIMEOUT, 0, &running);
-        collect_done(c);
+        handle_finished_transfers(c);
 }
 
 static int on_curl_timer(CURLM *multi, long ms, void *user)
 {
-        struct curl_loop *c = user;
+        struct probe_curl_loop *c = user;
 
         if (ms < 0)
                 uv_timer_stop(&c->timer);
@@ -116,8 +116,8 @@ static int on_curl_timer(CURLM *multi, long ms, void *user)
 
 static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, void *socket_user)
 {
-        struct curl_loop *c = user;
-        struct curl_socket *s = socket_user;
+        struct probe_curl_loop *c = user;
+        struct transfer_socket *s = socket_user;
         struct transfer *t = NULL;
 
         curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
@@ -151,9 +151,9 @@ static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, vo
         return 0;
 }
 
-static int curl_loop_new(uv_loop_t *loop, struct curl_loop **ret_loop)
+static int create_curl_loop(uv_loop_t *loop, struct probe_curl_loop **ret_loop)
 {
-        struct curl_loop *c = calloc(1, sizeof(*c));
+        struct probe_curl_loop *c = calloc(1, sizeof(*c));
 
         if (c == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
                 goto fail;
@@ -174,32 +174,32 @@ fail:
         return -ENOMEM;
 }
 
-static void curl_loop_free(struct curl_loop *c)
+static void free_curl_loop(struct probe_curl_loop *c)
 {
         if (c == NULL)
                 return;
-        while (c->stock_count > 0)
-                curl_easy_cleanup(c->stock[--c->stock_count]);
+        while (c->idle_count > 0)
+                curl_easy_cleanup(c->idle_handle[--c->idle_count]);
         curl_multi_cleanup(c->multi);
         uv_close((uv_handle_t *)&c->timer, loop_free_data);
 }
 
-int curl_room_open(const struct probe_house *house, void **ret_shared)
+int probe_curl_open(const struct probe_context *house, void **ret_shared)
 {
-        return curl_loop_new(house->loop, (struct curl_loop **)ret_shared);
+        return create_curl_loop(house->loop, (struct probe_curl_loop **)ret_shared);
 }
 
-void curl_room_close(void *shared)
+void probe_curl_close(void *shared)
 {
-        curl_loop_free(shared);
+        free_curl_loop(shared);
         /* Free the compiled regular expressions. This code is in a shared object, whose pattern cache is
          * separate from that of the main program. */
-        pattern_forget();
+        pattern_clear_cache();
 }
 
-CURL *curl_loop_borrow(struct curl_loop *c)
+CURL *probe_curl_acquire_handle(struct probe_curl_loop *c)
 {
-        CURL *e = c->stock_count > 0 ? c->stock[--c->stock_count] : curl_easy_init();
+        CURL *e = c->idle_count > 0 ? c->idle_handle[--c->idle_count] : curl_easy_init();
 
         if (e == NULL)
                 return NULL;
@@ -220,7 +220,7 @@ CURL *curl_loop_borrow(struct curl_loop *c)
         return e;
 }
 
-int curl_loop_begin(struct curl_loop *c, CURL *easy, curl_done_fn *on_done, void *user)
+int probe_curl_start_transfer(struct probe_curl_loop *c, CURL *easy, probe_curl_done_fn *on_done, void *user)
 {
         struct transfer *t = calloc(1, sizeof(*t));
 
@@ -237,11 +237,11 @@ int curl_loop_begin(struct curl_loop *c, CURL *easy, curl_done_fn *on_done, void
         return -ENOMEM;
 }
 
-void curl_loop_forget(struct curl_loop *c, CURL *easy)
+void probe_curl_destroy_handle(struct probe_curl_loop *c, CURL *easy)
 {
         if (easy == NULL)
                 return;
-        transfer_end(c, easy);
+        detach_transfer(c, easy);
         curl_easy_cleanup(easy);
 }
 
@@ -255,25 +255,25 @@ static bool handles_are_reusable(void)
         return version < CURL_VERSION_BITS(7, 84, 0) || version >= CURL_VERSION_BITS(8, 1, 0);
 }
 
-void curl_loop_return(struct curl_loop *c, CURL *easy)
+void probe_curl_release_handle(struct probe_curl_loop *c, CURL *easy)
 {
-        if (easy == NULL || c->stock_count == STOCK_MAX || !handles_are_reusable()) {
-                curl_loop_forget(c, easy);
+        if (easy == NULL || c->idle_count == IDLE_HANDLES_MAX || !handles_are_reusable()) {
+                probe_curl_destroy_handle(c, easy);
                 return;
         }
-        transfer_end(c, easy);
+        detach_transfer(c, easy);
         curl_easy_reset(easy);
-        c->stock[c->stock_count++] = easy;
+        c->idle_handle[c->idle_count++] = easy;
 }
 
 static int on_new_socket(void *source, curl_socket_t fd, curlsocktype purpose)
 {
-        return vrf_bind(fd, vrf_of(source)) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+        return vrf_bind(fd, vrf_for_local_address(source)) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
 }
 
-struct curl_slist *curl_set_ends(CURL *easy, const struct ip *source, const struct ip *to)
+struct curl_slist *probe_curl_set_addresses(CURL *easy, const struct ip *source, const struct ip *to)
 {
-        char text[IP_TEXT + 16], ip[IP_TEXT];
+        char text[IP_TEXT_SIZE + 16], ip[IP_TEXT_SIZE];
         struct curl_slist *list = NULL;
 
         if (source->family != 0) {
@@ -290,7 +290,7 @@ struct curl_slist *curl_set_ends(CURL *easy, const struct ip *source, const stru
         return list;
 }
 
-void curl_set_trust(CURL *easy, bool verify, const char *ca)
+void probe_curl_set_tls_verify(CURL *easy, bool verify, const char *ca)
 {
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, verify ? 1L : 0L);
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, verify ? 2L : 0L);
@@ -304,7 +304,7 @@ void curl_set_trust(CURL *easy, bool verify, const char *ca)
 #endif
 }
 
-static enum reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
+static enum probe_reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
 {
         curl_off_t connected_us = 0;
         long error = 0;
@@ -312,13 +312,14 @@ static enum reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
         curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &error);
         curl_easy_getinfo(easy, CURLINFO_CONNECT_TIME_T, &connected_us);
         switch (code) {
-        case CURLE_OK: return REASON_WORKS;
+        case CURLE_OK: return REASON_OK;
         case CURLE_COULDNT_RESOLVE_HOST: return REASON_NAME_NOT_FOUND;
         case CURLE_COULDNT_CONNECT:
                 *ret_detail = (int)error;
                 /* libcurl reports no errno when all addresses of a name have failed. */
                 return error == 0 ? REASON_REFUSED : reason_from_errno((int)error, false);
-        case CURLE_OPERATION_TIMEDOUT: return connected_us > 0 ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
+        case CURLE_OPERATION_TIMEDOUT:
+                return connected_us > 0 ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
         case CURLE_RECV_ERROR:
         case CURLE_SEND_ERROR: return REASON_RESET;
         case CURLE_GOT_NOTHING:
@@ -330,37 +331,38 @@ static enum reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
         case CURLE_LOGIN_DENIED:
         case CURLE_REMOTE_ACCESS_DENIED: return REASON_DENIED;
         case CURLE_REMOTE_FILE_NOT_FOUND: return REASON_MISSING;
-        case CURLE_OUT_OF_MEMORY: *ret_detail = ENOMEM; return REASON_LOCAL;
-        case CURLE_INTERFACE_FAILED: *ret_detail = EADDRNOTAVAIL; return REASON_LOCAL;
+        case CURLE_OUT_OF_MEMORY: *ret_detail = ENOMEM; return REASON_LOCAL_ERROR;
+        case CURLE_INTERFACE_FAILED: *ret_detail = EADDRNOTAVAIL; return REASON_LOCAL_ERROR;
         case CURLE_SSL_CERTPROBLEM: /* A problem with the check's own client certificate. */
-        case CURLE_SSL_CACERT_BADFILE: return REASON_LOCAL;
+        case CURLE_SSL_CACERT_BADFILE: return REASON_LOCAL_ERROR;
 #if CURL_AT_LEAST_VERSION(7, 77, 0)
         case CURLE_SSL_CLIENTCERT: return REASON_TLS; /* The server requires a client certificate. */
 #endif
         case CURLE_FAILED_INIT:
         case CURLE_NOT_BUILT_IN:
-        case CURLE_URL_MALFORMAT: *ret_detail = EINVAL; return REASON_LOCAL;
-        default: return REASON_BAD_ANSWER;
+        case CURLE_URL_MALFORMAT: *ret_detail = EINVAL; return REASON_LOCAL_ERROR;
+        default: return REASON_BAD_RESPONSE;
         }
 }
 
-void curl_ending(CURL *easy, CURLcode code, const char *error_text, struct ending *ret_ending)
+void probe_curl_convert_result(CURL *easy, CURLcode code, const char *error_text,
+                               struct probe_result *ret_ending)
 {
         ret_ending->reason = reason_from_curl(easy, code, &ret_ending->detail);
         switch (ret_ending->reason) {
         case REASON_TLS:
         case REASON_CERTIFICATE:
         case REASON_DENIED:
-        case REASON_BAD_ANSWER: ending_say(ret_ending, "%s", error_text); break;
+        case REASON_BAD_RESPONSE: probe_set_message(ret_ending, "%s", error_text); break;
         default: break; /* The reason needs no further text. */
         }
         if (code == CURLE_SSL_CACERT_BADFILE || code == CURLE_SSL_CERTPROBLEM)
-                ending_say(ret_ending, "%s", error_text);
+                probe_set_message(ret_ending, "%s", error_text);
 }
 
 /* Returns the expiry time of the server's certificate, which is first in the chain, or -1 if there is none.
  * libcurl formats it as "Expire date:Jan  2 10:00:00 2027 GMT". */
-static time_t certificate_end(CURL *easy)
+static time_t get_certificate_expiry(CURL *easy)
 {
         static const char name[] = "Expire date:";
         struct curl_certinfo *shown = NULL;
@@ -374,9 +376,9 @@ static time_t certificate_end(CURL *easy)
         return -1;
 }
 
-void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending)
+void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret_ending)
 {
-        time_t end = certificate_end(easy);
+        time_t end = get_certificate_expiry(easy);
         int left = (int)((end - time(NULL)) / 86400);
         struct tm tm;
         char date[16];
@@ -384,15 +386,15 @@ void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending)
         if (end == -1 || end < time(NULL)) {
                 ret_ending->reason = REASON_CERTIFICATE;
                 if (end == -1)
-                        ending_say(ret_ending, "the server sent no certificate");
+                        probe_set_message(ret_ending, "the server sent no certificate");
                 else
-                        ending_say(ret_ending, "it expired %d days ago", -left);
+                        probe_set_message(ret_ending, "it expired %d days ago", -left);
                 return;
         }
         strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&end, &tm));
         if (left < days)
-                ret_ending->reason = REASON_LIMIT;
-        ending_say(
+                ret_ending->reason = REASON_THRESHOLD;
+        probe_set_message(
                 ret_ending,
                 left < days
                         ? "the certificate expires in %d day%s (%s), but at least %d days of remaining validity are required"
@@ -412,13 +414,13 @@ static bool is_connected(CURL *easy)
         return t != NULL && t->fd != -1 && getpeername(t->fd, (struct sockaddr *)&peer, &size) == 0;
 }
 
-enum reason curl_progress(CURL *easy)
+enum probe_reason probe_curl_timeout_reason(CURL *easy)
 {
         curl_off_t looked_up_us = 0, connected_us = 0;
 
         curl_easy_getinfo(easy, CURLINFO_NAMELOOKUP_TIME_T, &looked_up_us);
         curl_easy_getinfo(easy, CURLINFO_CONNECT_TIME_T, &connected_us);
         if (looked_up_us == 0)
-                return REASON_NO_LOOKUP;
-        return connected_us > 0 || is_connected(easy) ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
+                return REASON_LOOKUP_TIMEOUT;
+        return connected_us > 0 || is_connected(easy) ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
 }

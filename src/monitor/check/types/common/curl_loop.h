@@ -8,44 +8,45 @@
 
 #include <curl/curl.h>
 
-struct curl_loop;
+struct probe_curl_loop;
 
 /* Called when a transfer has ended. Its results can still be read from `easy`. */
-typedef void curl_done_fn(void *user, CURL *easy, CURLcode code);
+typedef void probe_curl_done_fn(void *user, CURL *easy, CURLcode code);
 
-/* Implementations of `open` and `close` for struct probe_kind (probe.h). The shared object is a struct
- * curl_loop. All transfers must have ended before it is closed. */
-int curl_room_open(const struct probe_house *house, void **ret_shared);
-void curl_room_close(void *shared);
+/* Implementations of `open` and `close` for struct probe_ops (probe.h). The shared object is a struct
+ * probe_curl_loop. All transfers must have ended before it is closed. */
+int probe_curl_open(const struct probe_context *house, void **ret_shared);
+void probe_curl_close(void *shared);
 
 /* Returns a handle with the defaults for all checks: no proxy, no signals, no connection reuse, no redirects
  * and no certificate verification. Returns NULL if out of memory. */
-CURL *curl_loop_borrow(struct curl_loop *c);
+CURL *probe_curl_acquire_handle(struct probe_curl_loop *c);
 /* Starts the transfer. `on_done` is called once from the event loop, unless the handle is returned earlier.
  * Returns 0 or a negative errno. */
-int curl_loop_begin(struct curl_loop *c, CURL *easy, curl_done_fn *on_done, void *user);
+int probe_curl_start_transfer(struct probe_curl_loop *c, CURL *easy, probe_curl_done_fn *on_done, void *user);
 /* Lets all transfers make progress even though no socket is ready. */
-void curl_loop_nudge(struct curl_loop *c);
+void probe_curl_perform(struct probe_curl_loop *c);
 /* Returns the handle to the pool, and aborts its transfer if one is in progress. */
-void curl_loop_return(struct curl_loop *c, CURL *easy);
-/* Like curl_loop_return(), but destroys the handle together with its cached TLS sessions. */
-void curl_loop_forget(struct curl_loop *c, CURL *easy);
+void probe_curl_release_handle(struct probe_curl_loop *c, CURL *easy);
+/* Like probe_curl_release_handle(), but destroys the handle together with its cached TLS sessions. */
+void probe_curl_destroy_handle(struct probe_curl_loop *c, CURL *easy);
 
 /* Sets the source address, and the address to connect to instead of the URL's host. An address with family 0
  * leaves the default. Returns a list that the caller must free after the transfer, or NULL. */
-struct curl_slist *curl_set_ends(CURL *easy, const struct ip *source, const struct ip *to);
+struct curl_slist *probe_curl_set_addresses(CURL *easy, const struct ip *source, const struct ip *to);
 
 /* Sets whether the server's certificate is verified. `ca` is the file of trusted certificates, or NULL for
  * the system's trust store. */
-void curl_set_trust(CURL *easy, bool verify, const char *ca);
+void probe_curl_set_tls_verify(CURL *easy, bool verify, const char *ca);
 
 /* Converts libcurl's result to a reason and a detail. For some reasons, libcurl's message `error_text` is
  * included. */
-void curl_ending(CURL *easy, CURLcode code, const char *error_text, struct ending *ret_ending);
+void probe_curl_convert_result(CURL *easy, CURLcode code, const char *error_text,
+                               struct probe_result *ret_ending);
 /* Checks the expiry date of the server's certificate after a successful transfer. Changes `ret_ending` to a
  * failure if the certificate is missing, has expired, or expires in fewer than `days` days. The transfer must
  * have been made with CURLOPT_CERTINFO. */
-void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending);
+void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret_ending);
 /* Returns the reason code for a transfer that has timed out. The code names the step that did not finish: the
  * name lookup, the connection or the response. */
-enum reason curl_progress(CURL *easy);
+enum probe_reason probe_curl_timeout_reason(CURL *easy);

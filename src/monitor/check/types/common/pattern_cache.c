@@ -9,64 +9,65 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATTERNS_MAX 64
-#define FLAGS        (REG_EXTENDED | REG_NEWLINE)
+#define PATTERNS_MAX  64
+#define REGCOMP_FLAGS (REG_EXTENDED | REG_NEWLINE)
 
 /* The cache. Each entry holds one pattern in up to two compiled forms. A pattern is first matched against the
  * raw bytes, which is cheapest and also works for binary protocols. Only if that fails is the pattern matched
  * against the text as UTF-8, with CRLF converted to LF. */
-static struct compiled {
-        char *text;        /* The pattern, or NULL if the entry is free. */
-        struct perl *perl; /* Set for a Perl pattern, which uses neither regex_t below. */
-        regex_t bytes;
-        regex_t letters; /* The pattern compiled for UTF-8. */
-        enum { NOT_YET, NEVER, READY } has_letters;
-        uint64_t used; /* Value of `uses` at the last use. */
-} compiled[PATTERNS_MAX];
-static uint64_t uses;
-static locale_t utf8; /* 0 if not created yet or not available. */
+static struct compiled_pattern {
+        char *text;              /* The pattern, or NULL if the entry is free. */
+        struct perl_regex *perl; /* Set for a Perl pattern, which uses neither regex_t below. */
+        regex_t byte_regex;
+        regex_t utf8_regex; /* The pattern compiled for UTF-8. */
+        enum { UTF8_NOT_COMPILED, UTF8_COMPILE_FAILED, UTF8_COMPILED } utf8_state;
+        uint64_t last_used; /* Value of `lru_clock` at the last use. */
+} pattern_cache[PATTERNS_MAX];
+static uint64_t lru_clock;
+static locale_t utf8_locale; /* 0 if not created yet or not available. */
 
-static void compiled_free(struct compiled *c)
+static void free_compiled_pattern(struct compiled_pattern *c)
 {
         if (c->text == NULL)
                 return;
         if (c->perl != NULL)
-                perl_free(c->perl);
+                perl_regex_free(c->perl);
         else
-                regfree(&c->bytes);
-        if (c->has_letters == READY)
-                regfree(&c->letters);
+                regfree(&c->byte_regex);
+        if (c->utf8_state == UTF8_COMPILED)
+                regfree(&c->utf8_regex);
         free(c->text);
-        *c = (struct compiled){0};
+        *c = (struct compiled_pattern){0};
 }
 
 /* Returns the cache entry for a pattern. If there is none, compiles the pattern into the least recently used
  * entry. Returns NULL on error. */
-static struct compiled *find(const char *text)
+static struct compiled_pattern *find_or_compile_pattern(const char *text)
 {
-        struct compiled *oldest = &compiled[0];
+        struct compiled_pattern *oldest = &pattern_cache[0];
         char why[160];
 
         for (size_t i = 0; i < PATTERNS_MAX; i++) {
-                if (compiled[i].text != NULL && strcmp(compiled[i].text, text) == 0)
-                        return &compiled[i];
-                if (compiled[i].used < oldest->used)
-                        oldest = &compiled[i];
+                if (pattern_cache[i].text != NULL && strcmp(pattern_cache[i].text, text) == 0)
+                        return &pattern_cache[i];
+                if (pattern_cache[i].last_used < oldest->last_used)
+                        oldest = &pattern_cache[i];
         }
-        compiled_free(oldest);
+        free_compiled_pattern(oldest);
         oldest->text = strdup(text);
         if (oldest->text == NULL)
                 return NULL;
-        if (perl_is(text))
-                oldest->perl = perl_new(text, why, sizeof(why));
-        if (perl_is(text) ? oldest->perl != NULL : regcomp(&oldest->bytes, text, FLAGS) == 0)
+        if (perl_regex_has_prefix(text))
+                oldest->perl = perl_regex_compile(text, why, sizeof(why));
+        if (perl_regex_has_prefix(text) ? oldest->perl != NULL
+                                        : regcomp(&oldest->byte_regex, text, REGCOMP_FLAGS) == 0)
                 return oldest;
         free(oldest->text);
         oldest->text = NULL;
         return NULL;
 }
 
-static bool run(const regex_t *regex, const char *text, size_t n)
+static bool match_regex(const regex_t *regex, const char *text, size_t n)
 {
         regmatch_t part = {.rm_so = 0, .rm_eo = (regoff_t)n};
 
@@ -74,26 +75,27 @@ static bool run(const regex_t *regex, const char *text, size_t n)
 }
 
 /* Matches as UTF-8. Both regcomp() and regexec() take the encoding from the thread's locale. */
-static bool run_letters(struct compiled *c, const char *text, size_t n)
+static bool match_as_utf8(struct compiled_pattern *c, const char *text, size_t n)
 {
         locale_t before;
         bool matches;
 
-        if (utf8 == (locale_t)0)
-                utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
-        if (utf8 == (locale_t)0)
-                return run(&c->bytes, text, n);
-        before = uselocale(utf8);
-        if (c->has_letters == NOT_YET)
-                c->has_letters = regcomp(&c->letters, c->text, FLAGS) == 0 ? READY : NEVER;
-        matches = c->has_letters == READY && run(&c->letters, text, n);
+        if (utf8_locale == (locale_t)0)
+                utf8_locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+        if (utf8_locale == (locale_t)0)
+                return match_regex(&c->byte_regex, text, n);
+        before = uselocale(utf8_locale);
+        if (c->utf8_state == UTF8_NOT_COMPILED)
+                c->utf8_state = regcomp(&c->utf8_regex, c->text, REGCOMP_FLAGS) == 0 ? UTF8_COMPILED
+                                                                                     : UTF8_COMPILE_FAILED;
+        matches = c->utf8_state == UTF8_COMPILED && match_regex(&c->utf8_regex, text, n);
         uselocale(before);
         return matches;
 }
 
 /* Returns true if the text has neither multibyte characters nor CRLF, so that a second match as UTF-8 is
  * unnecessary. */
-static bool is_plain(const char *text, size_t n)
+static bool is_ascii_without_crlf(const char *text, size_t n)
 {
         for (size_t i = 0; i < n; i++)
                 if ((unsigned char)text[i] >= 0x80 || (text[i] == '\r' && text[i + 1] == '\n'))
@@ -101,7 +103,7 @@ static bool is_plain(const char *text, size_t n)
         return true;
 }
 
-static size_t drop_returns(char *to, const char *from, size_t n)
+static size_t convert_crlf_to_lf(char *to, const char *from, size_t n)
 {
         size_t kept = 0;
 
@@ -114,32 +116,32 @@ static size_t drop_returns(char *to, const char *from, size_t n)
 
 bool pattern_matches(const char *pattern, const char *bytes, size_t n)
 {
-        struct compiled *c = find(pattern);
+        struct compiled_pattern *c = find_or_compile_pattern(pattern);
         bool matches;
         char *text;
 
         if (c == NULL)
                 return false;
-        c->used = ++uses;
+        c->last_used = ++lru_clock;
         if (c->perl != NULL)
-                return perl_matches(c->perl, bytes, n);
-        if (run(&c->bytes, bytes, n))
+                return perl_regex_matches(c->perl, bytes, n);
+        if (match_regex(&c->byte_regex, bytes, n))
                 return true;
-        if (is_plain(bytes, n))
+        if (is_ascii_without_crlf(bytes, n))
                 return false;
         text = malloc(n + 1);
         if (text == NULL)
                 return false;
-        matches = run_letters(c, text, drop_returns(text, bytes, n));
+        matches = match_as_utf8(c, text, convert_crlf_to_lf(text, bytes, n));
         free(text);
         return matches;
 }
 
-void pattern_forget(void)
+void pattern_clear_cache(void)
 {
         for (size_t i = 0; i < PATTERNS_MAX; i++)
-                compiled_free(&compiled[i]);
-        if (utf8 != (locale_t)0)
-                freelocale(utf8);
-        utf8 = (locale_t)0;
+                free_compiled_pattern(&pattern_cache[i]);
+        if (utf8_locale != (locale_t)0)
+                freelocale(utf8_locale);
+        utf8_locale = (locale_t)0;
 }

@@ -11,4 +11,4 @@
  * rejected such patterns. */
 bool pattern_matches(const char *pattern, const char *bytes, size_t n);
 /* Frees all compiled patterns. */
-void pattern_forget(void);
+void pattern_clear_cache(void);

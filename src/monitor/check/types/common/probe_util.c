@@ -1,8 +1,8 @@
 /* Helper functions that the check types of haven-checker share. They are declared in probe.h. */
 #include "monitor/check/probe.h"
 
-#include "base/text.h"
 #include "base/net/vrf.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -10,18 +10,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-void ending_say(struct ending *e, const char *format, ...)
+void probe_set_message(struct probe_result *e, const char *format, ...)
 {
         va_list args;
 
         va_start(args, format);
-        vsnprintf(e->said, sizeof(e->said), format, args);
+        vsnprintf(e->message, sizeof(e->message), format, args);
         va_end(args);
-        text_cut(e->said);
-        text_clean(e->said);
+        text_trim_partial_utf8(e->message);
+        text_sanitize(e->message);
 }
 
-static int bind_to(int fd, const struct ip *source)
+static int bind_source_address(int fd, const struct ip *source)
 {
         struct sockaddr_storage from;
         socklen_t size = ip_to_sockaddr(source, 0, &from);
@@ -30,8 +30,10 @@ static int bind_to(int fd, const struct ip *source)
         /* Let connect() choose the source port instead of bind(). The kernel can then reuse a port for
          * different destinations, which allows more than 64 K connections from one source address. */
         setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on));
-        return vrf_bind(fd, vrf_of(source)) == -1 || bind(fd, (struct sockaddr *)&from, size) == -1 ? -errno
-                                                                                                    : 0;
+        return vrf_bind(fd, vrf_for_local_address(source)) == -1 ||
+                               bind(fd, (struct sockaddr *)&from, size) == -1
+                       ? -errno
+                       : 0;
 }
 
 int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source)
@@ -43,7 +45,7 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source)
         if (fd == -1)
                 return -errno;
         if (source->family != 0)
-                r = bind_to(fd, source);
+                r = bind_source_address(fd, source);
         if (r == 0 && connect(fd, (struct sockaddr *)&to, size) == -1 && errno != EINPROGRESS)
                 r = -errno;
         if (r != 0) {

@@ -3,7 +3,7 @@
 
 #include "config/check.h"
 
-static inline bool status_is_good(const struct status_ranges *good, int status)
+static inline bool status_code_is_accepted(const struct status_ranges *good, int status)
 {
         for (size_t i = 0; i < good->count; i++)
                 if (status >= good->range[i].from && status <= good->range[i].to)

@@ -6,8 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-int connection_open(struct connection *c, const struct ip *ip, uint16_t port, const struct ip *source,
-                    poller_fn *on_ready)
+int tcp_request_connect(struct tcp_request *c, const struct ip *ip, uint16_t port, const struct ip *source,
+                        poller_ready_fn *on_ready)
 {
         int fd = probe_connect(ip, port, source);
         int r = fd < 0 ? fd : poller_add(c->poller, &c->polled, fd, on_ready);
@@ -17,19 +17,19 @@ int connection_open(struct connection *c, const struct ip *ip, uint16_t port, co
         return r;
 }
 
-bool connection_ask(struct connection *c, const void *question, size_t n)
+bool tcp_request_send(struct tcp_request *c, const void *question, size_t n)
 {
         if (send(c->polled.fd, question, n, MSG_NOSIGNAL | MSG_DONTWAIT) == -1) {
-                connection_failed(c, errno);
+                tcp_request_fail(c, errno);
                 return false;
         }
         c->connected = true;
         return true;
 }
 
-void connection_hear(struct connection *c, connection_take_fn *take)
+void tcp_request_read_response(struct tcp_request *c, tcp_response_fn *take)
 {
-        struct ending e = {0};
+        struct probe_result e = {0};
         char bytes[512];
 
         for (;;) {
@@ -38,23 +38,23 @@ void connection_hear(struct connection *c, connection_take_fn *take)
                 if (n == -1 && errno == EAGAIN)
                         return;
                 if (n == -1) {
-                        connection_failed(c, errno);
+                        tcp_request_fail(c, errno);
                         return;
                 }
                 if (take((struct probe *)c, bytes, (size_t)n, &e)) {
-                        connection_over(c, &e);
+                        tcp_request_finish(c, &e);
                         return;
                 }
         }
 }
 
-static void probe_free(struct connection *c)
+static void probe_free(struct tcp_request *c)
 {
-        poller_close(c->poller, &c->polled);
+        poller_close_socket(c->poller, &c->polled);
         free(c); /* Also frees the enclosing struct probe. */
 }
 
-void connection_over(struct connection *c, const struct ending *e)
+void tcp_request_finish(struct tcp_request *c, const struct probe_result *e)
 {
         probe_done_fn *on_done = c->on_done;
         void *user = c->user;
@@ -63,21 +63,21 @@ void connection_over(struct connection *c, const struct ending *e)
         on_done(user, e);
 }
 
-void connection_failed(struct connection *c, int error)
+void tcp_request_fail(struct tcp_request *c, int error)
 {
-        connection_over(c,
-                        &(struct ending){.reason = reason_from_errno(error, c->connected), .detail = error});
+        tcp_request_finish(
+                c, &(struct probe_result){.reason = reason_from_errno(error, c->connected), .detail = error});
 }
 
-void connection_cut(struct probe *p, struct ending *ret_ending)
+void tcp_request_abort(struct probe *p, struct probe_result *ret_ending)
 {
-        struct connection *c = (struct connection *)p;
+        struct tcp_request *c = (struct tcp_request *)p;
 
-        ret_ending->reason = c->connected ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
+        ret_ending->reason = c->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
         probe_free(c);
 }
 
-bool connection_connects(const struct probe *p)
+bool tcp_request_is_connecting(const struct probe *p)
 {
-        return !((const struct connection *)p)->connected;
+        return !((const struct tcp_request *)p)->connected;
 }

@@ -19,18 +19,18 @@ static void probe_free(struct probe *p)
         uv_close((uv_handle_t *)&p->poll, loop_free_data);
 }
 
-bool tls_session_connects(const struct probe *p)
+bool tls_session_is_connecting(const struct probe *p)
 {
         return !p->connected;
 }
 
-void tls_session_cut(struct probe *p, struct ending *ret_ending)
+void tls_session_abort(struct probe *p, struct probe_result *ret_ending)
 {
-        ret_ending->reason = p->connected ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
+        ret_ending->reason = p->connected ? REASON_RESPONSE_TIMEOUT : REASON_CONNECT_TIMEOUT;
         probe_free(p);
 }
 
-void tls_session_over(struct probe *p, const struct ending *e)
+void tls_session_finish(struct probe *p, const struct probe_result *e)
 {
         probe_done_fn *on_done = p->on_done;
         void *user = p->user;
@@ -40,7 +40,7 @@ void tls_session_over(struct probe *p, const struct ending *e)
 }
 
 /* Formats an expiry date as "in 12 days (2026-12-03)". */
-static void say_end(const ASN1_TIME *end, int days, char *text, size_t size)
+static void format_expiry_date(const ASN1_TIME *end, int days, char *text, size_t size)
 {
         struct tm tm = {0};
         char date[16] = "";
@@ -50,8 +50,8 @@ static void say_end(const ASN1_TIME *end, int days, char *text, size_t size)
         snprintf(text, size, "in %d day%s (%s)", days, days == 1 ? "" : "s", date);
 }
 
-static void judge_certificate(const struct probe *p, X509 *certificate, int least, bool verify,
-                              struct ending *e)
+static void evaluate_certificate(const struct probe *p, X509 *certificate, int least, bool verify,
+                                 struct probe_result *e)
 {
         long verified = SSL_get_verify_result(p->ssl);
         int days = 0, seconds = 0;
@@ -59,49 +59,49 @@ static void judge_certificate(const struct probe *p, X509 *certificate, int leas
 
         e->reason = REASON_CERTIFICATE;
         if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0) {
-                ending_say(e, "it is not valid yet");
+                probe_set_message(e, "it is not valid yet");
                 return;
         }
         if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) != 1) {
-                ending_say(e, "its expiry date cannot be read");
+                probe_set_message(e, "its expiry date cannot be read");
                 return;
         }
         if (days < 0 || seconds < 0) {
-                ending_say(e, "it expired %d days ago", -days);
+                probe_set_message(e, "it expired %d days ago", -days);
                 return;
         }
         if (verify && verified != X509_V_OK) {
-                ending_say(e, "%s", X509_verify_cert_error_string(verified));
+                probe_set_message(e, "%s", X509_verify_cert_error_string(verified));
                 return;
         }
-        say_end(X509_get0_notAfter(certificate), days, end, sizeof(end));
+        format_expiry_date(X509_get0_notAfter(certificate), days, end, sizeof(end));
         if (days < least) {
-                e->reason = REASON_LIMIT;
-                ending_say(
+                e->reason = REASON_THRESHOLD;
+                probe_set_message(
                         e,
                         "the certificate expires %s, but at least %d days of remaining validity are required",
                         end, least);
                 return;
         }
-        e->reason = REASON_WORKS;
-        ending_say(e, "the certificate expires %s", end);
+        e->reason = REASON_OK;
+        probe_set_message(e, "the certificate expires %s", end);
 }
 
-void tls_session_judge(const struct probe *p, int days, bool verify, struct ending *e)
+void tls_session_check_certificate(const struct probe *p, int days, bool verify, struct probe_result *e)
 {
         X509 *certificate = SSL_get1_peer_certificate(p->ssl);
 
         e->reason = REASON_CERTIFICATE;
         if (certificate == NULL)
-                ending_say(e, "the server sent no certificate");
+                probe_set_message(e, "the server sent no certificate");
         else
-                judge_certificate(p, certificate, days, verify, e);
+                evaluate_certificate(p, certificate, days, verify, e);
         X509_free(certificate);
 }
 
-void tls_session_failed(struct probe *p, int error)
+void tls_session_fail(struct probe *p, int error)
 {
-        struct ending e = {.reason = REASON_TLS};
+        struct probe_result e = {.reason = REASON_TLS};
         unsigned long why = ERR_peek_last_error();
 
         if (error == SSL_ERROR_SYSCALL && why == 0) {
@@ -110,9 +110,9 @@ void tls_session_failed(struct probe *p, int error)
         } else if (ERR_GET_REASON(why) == SSL_R_UNEXPECTED_EOF_WHILE_READING) {
                 e.reason = REASON_CLOSED;
         } else if (why != 0) {
-                ending_say(&e, "%s", ERR_reason_error_string(why));
+                probe_set_message(&e, "%s", ERR_reason_error_string(why));
         }
-        tls_session_over(p, &e);
+        tls_session_finish(p, &e);
 }
 
 static void on_ready(uv_poll_t *poll, int status, int events)
@@ -125,8 +125,9 @@ static void on_ready(uv_poll_t *poll, int status, int events)
                 if (getsockopt(p->fd, SOL_SOCKET, SO_ERROR, &error, &size) == -1)
                         error = errno;
                 if (error != 0) {
-                        tls_session_over(p, &(struct ending){.reason = reason_from_errno(error, false),
-                                                             .detail = error});
+                        tls_session_finish(p,
+                                           &(struct probe_result){.reason = reason_from_errno(error, false),
+                                                                  .detail = error});
                         return;
                 }
                 p->connected = true;
@@ -135,24 +136,24 @@ static void on_ready(uv_poll_t *poll, int status, int events)
         errno = 0;
         r = SSL_connect(p->ssl);
         if (r == 1) {
-                p->on_session(p);
+                p->on_handshake(p);
                 return;
         }
         switch (SSL_get_error(p->ssl, r)) {
         case SSL_ERROR_WANT_READ: uv_poll_start(poll, UV_READABLE, on_ready); break;
         case SSL_ERROR_WANT_WRITE: uv_poll_start(poll, UV_WRITABLE, on_ready); break;
-        case SSL_ERROR_SYSCALL: tls_session_failed(p, SSL_ERROR_SYSCALL); break;
-        default: tls_session_failed(p, SSL_ERROR_SSL); break;
+        case SSL_ERROR_SYSCALL: tls_session_fail(p, SSL_ERROR_SYSCALL); break;
+        default: tls_session_fail(p, SSL_ERROR_SSL); break;
         }
 }
 
 /* Creates the SSL object and sets the identity that the server's certificate must match. That is the name
  * `wanted`, or else the check's host name; the name is also sent with SNI. If there is no name, the
  * certificate must match the IP address. */
-static bool set_up(struct probe *p, SSL_CTX *context, const char *wanted)
+static bool create_ssl_object(struct probe *p, SSL_CTX *context, const char *wanted)
 {
         const char *name = wanted != NULL ? wanted : p->check->host;
-        char ip[IP_TEXT];
+        char ip[IP_TEXT_SIZE];
 
         p->ssl = SSL_new(context);
         if (p->ssl == NULL || SSL_set_fd(p->ssl, p->fd) != 1)
@@ -164,7 +165,7 @@ static bool set_up(struct probe *p, SSL_CTX *context, const char *wanted)
 
 /* Trusts the certificates in the file `ca` instead of the system's trust store. Returns 0 or a negative
  * errno. */
-static int trust(struct probe *p, const char *ca)
+static int load_ca_file(struct probe *p, const char *ca)
 {
         X509_STORE *store;
         bool good;
@@ -183,7 +184,7 @@ static int trust(struct probe *p, const char *ca)
 }
 
 /* Loads the client certificate, if one is configured. Returns 0 or a negative errno. */
-static int identify(struct probe *p, const struct tls_wish *wish)
+static int load_client_certificate(struct probe *p, const struct tls_session_options *wish)
 {
         const char *key = wish->key != NULL ? wish->key : wish->certificate;
 
@@ -197,8 +198,8 @@ static int identify(struct probe *p, const struct tls_wish *wish)
         return good ? 0 : -EINVAL;
 }
 
-int tls_session_begin(SSL_CTX *context, const struct probe_house *house, const struct config_check *check,
-                      const struct tls_wish *wish, void (*on_session)(struct probe *p),
+int tls_session_start(SSL_CTX *context, const struct probe_context *house, const struct config_check *check,
+                      const struct tls_session_options *wish, void (*on_session)(struct probe *p),
                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
@@ -207,16 +208,16 @@ int tls_session_begin(SSL_CTX *context, const struct probe_house *house, const s
         if (p == NULL)
                 return -ENOMEM;
         p->check = check;
-        p->on_session = on_session;
+        p->on_handshake = on_session;
         p->on_done = on_done;
         p->user = user;
         p->fd = r = probe_connect(&check->ip, check->port, &check->source);
         if (r >= 0)
-                r = set_up(p, context, wish->name) ? 0 : -ENOMEM;
+                r = create_ssl_object(p, context, wish->name) ? 0 : -ENOMEM;
         if (r == 0)
-                r = trust(p, wish->ca);
+                r = load_ca_file(p, wish->ca);
         if (r == 0)
-                r = identify(p, wish);
+                r = load_client_certificate(p, wish);
         if (r == 0)
                 r = uv_poll_init(house->loop, &p->poll, p->fd);
         if (r != 0) {
@@ -235,7 +236,7 @@ int tls_session_begin(SSL_CTX *context, const struct probe_house *house, const s
 /* Creates the OpenSSL context that all probes share. Session resumption is disabled, because the server sends
  * no certificate in a resumed session. The system's trust store is read when the first certificate is
  * verified. */
-int tls_session_open(const struct probe_house *house, void **ret_shared)
+int tls_session_create_context(const struct probe_context *house, void **ret_shared)
 {
         SSL_CTX *context = SSL_CTX_new(TLS_client_method());
 
@@ -248,7 +249,7 @@ int tls_session_open(const struct probe_house *house, void **ret_shared)
         return 0;
 }
 
-void tls_session_close(void *shared)
+void tls_session_free_context(void *shared)
 {
         SSL_CTX_free(shared);
 }

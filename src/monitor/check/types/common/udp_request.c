@@ -10,29 +10,29 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define AGAIN_FIRST 500 /* Retransmission intervals in milliseconds. */
-#define AGAIN_MOST  4000
+#define RETRANSMIT_INITIAL_MS 500 /* Retransmission intervals in milliseconds. */
+#define RETRANSMIT_MAX_MS     4000
 
-struct question {
+struct udp_request {
         uv_poll_t poll;
         uv_timer_t timer;
         int handles; /* Open libuv handles. */
         int fd;
-        uint64_t again_ms;
-        struct question_setup setup;
+        uint64_t retransmit_ms;
+        struct udp_request_setup setup;
         size_t n;
-        uint8_t bytes[QUESTION_MAX];
+        uint8_t bytes[UDP_REQUEST_SIZE_MAX];
 };
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct question *q = handle->data;
+        struct udp_request *q = handle->data;
 
         if (--q->handles == 0)
                 free(q);
 }
 
-void question_free(struct question *q)
+void udp_request_free(struct udp_request *q)
 {
         uv_poll_stop(&q->poll);
         close(q->fd);
@@ -40,59 +40,60 @@ void question_free(struct question *q)
         uv_close((uv_handle_t *)&q->timer, on_closed);
 }
 
-static void over(struct question *q, const struct ending *e)
+static void finish_request(struct udp_request *q, const struct probe_result *e)
 {
         probe_done_fn *on_done = q->setup.on_done;
         void *user = q->setup.user;
 
-        question_free(q);
+        udp_request_free(q);
         on_done(user, e);
 }
 
-static void over_by_errno(struct question *q, int error)
+static void finish_with_errno(struct udp_request *q, int error)
 {
-        over(q, &(struct ending){.reason = reason_from_errno(error, false), .detail = error});
+        finish_request(q, &(struct probe_result){.reason = reason_from_errno(error, false), .detail = error});
 }
 
-static void on_heard(uv_poll_t *poll, int status, int events)
+static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        struct question *q = poll->data;
-        uint8_t bytes[QUESTION_MAX];
-        struct ending e = {0};
+        struct udp_request *q = poll->data;
+        uint8_t bytes[UDP_REQUEST_SIZE_MAX];
+        struct probe_result e = {0};
         ssize_t n = recv(q->fd, bytes, sizeof(bytes), MSG_DONTWAIT);
 
         if (n == -1 && errno != EAGAIN && errno != EINTR)
-                over_by_errno(q, errno);
-        else if (n >= 0 && q->setup.on_heard(q->setup.user, bytes, (size_t)n, &e))
-                over(q, &e);
+                finish_with_errno(q, errno);
+        else if (n >= 0 && q->setup.on_response(q->setup.user, bytes, (size_t)n, &e))
+                finish_request(q, &e);
 }
 
-static void ask(uv_timer_t *timer)
+static void on_send_timer(uv_timer_t *timer)
 {
-        struct question *q = timer->data;
+        struct udp_request *q = timer->data;
 
         if (send(q->fd, q->bytes, q->n, MSG_DONTWAIT | MSG_NOSIGNAL) == -1 && errno != EAGAIN &&
             errno != EINTR) {
-                over_by_errno(q, errno);
+                finish_with_errno(q, errno);
                 return;
         }
-        uv_timer_start(timer, ask, q->again_ms, 0);
-        q->again_ms = 2 * q->again_ms < AGAIN_MOST ? 2 * q->again_ms : AGAIN_MOST;
+        uv_timer_start(timer, on_send_timer, q->retransmit_ms, 0);
+        q->retransmit_ms =
+                2 * q->retransmit_ms < RETRANSMIT_MAX_MS ? 2 * q->retransmit_ms : RETRANSMIT_MAX_MS;
 }
 
-void question_ask(struct question *q, const void *bytes, size_t n)
+void udp_request_send(struct udp_request *q, const void *bytes, size_t n)
 {
         assert(n <= sizeof(q->bytes));
         memcpy(q->bytes, bytes, n);
         q->n = n;
-        q->again_ms = AGAIN_FIRST;
-        uv_poll_start(&q->poll, UV_READABLE, on_heard);
+        q->retransmit_ms = RETRANSMIT_INITIAL_MS;
+        uv_poll_start(&q->poll, UV_READABLE, on_readable);
         /* Send from a timer instead of directly, so that a send error cannot call `on_done` before this
          * function has returned. */
-        uv_timer_start(&q->timer, ask, 0, 0);
+        uv_timer_start(&q->timer, on_send_timer, 0, 0);
 }
 
-int question_source(const struct question *q, struct ip *ret_ip, uint16_t *ret_port)
+int udp_request_local_address(const struct udp_request *q, struct ip *ret_ip, uint16_t *ret_port)
 {
         struct sockaddr_storage own = {0};
         socklen_t size = sizeof(own);
@@ -104,7 +105,7 @@ int question_source(const struct question *q, struct ip *ret_ip, uint16_t *ret_p
         return 0;
 }
 
-static int connected_socket(const struct config_check *c)
+static int open_connected_socket(const struct config_check *c)
 {
         struct sockaddr_storage to, from;
         socklen_t size = ip_to_sockaddr(&c->ip, c->port, &to);
@@ -112,7 +113,7 @@ static int connected_socket(const struct config_check *c)
 
         if (fd == -1)
                 return -errno;
-        if (vrf_bind(fd, vrf_of(&c->source)) == -1 ||
+        if (vrf_bind(fd, vrf_for_local_address(&c->source)) == -1 ||
             (c->source.family &&
              bind(fd, (struct sockaddr *)&from, ip_to_sockaddr(&c->source, 0, &from)) == -1) ||
             connect(fd, (struct sockaddr *)&to, size) == -1) {
@@ -123,15 +124,15 @@ static int connected_socket(const struct config_check *c)
         return fd;
 }
 
-int question_new(uv_loop_t *loop, const struct question_setup *setup, struct question **ret_question)
+int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, struct udp_request **ret_question)
 {
-        struct question *q = calloc(1, sizeof(*q));
+        struct udp_request *q = calloc(1, sizeof(*q));
         int r;
 
         if (q == NULL)
                 return -ENOMEM;
         q->setup = *setup;
-        q->fd = connected_socket(setup->check);
+        q->fd = open_connected_socket(setup->check);
         r = q->fd < 0 ? q->fd : uv_poll_init(loop, &q->poll, q->fd);
         if (r != 0) {
                 if (q->fd >= 0)

@@ -8,26 +8,27 @@
 
 #include "monitor/check/probe.h"
 
-#define QUESTION_MAX 4096 /* Maximum size of a request or a response, in bytes. */
+#define UDP_REQUEST_SIZE_MAX 4096 /* Maximum size of a request or a response, in bytes. */
 
-struct question;
+struct udp_request;
 
 /* Processes a received datagram. Returns true with the result in `ret_ending`, or false to ignore the
  * datagram and keep waiting. */
-typedef bool question_heard_fn(void *user, const uint8_t *bytes, size_t n, struct ending *ret_ending);
+typedef bool udp_response_fn(void *user, const uint8_t *bytes, size_t n, struct probe_result *ret_ending);
 
-struct question_setup {
+struct udp_request_setup {
         const struct config_check *check; /* Supplies the destination and the source address. */
-        question_heard_fn *on_heard;
+        udp_response_fn *on_response;
         probe_done_fn *on_done; /* Called once, after the request has been freed. */
         void *user;             /* Passed to both callbacks. */
 };
 
 /* Creates the socket without sending anything. Returns 0 or a negative errno. */
-int question_new(uv_loop_t *loop, const struct question_setup *setup, struct question **ret_question);
+int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup,
+                    struct udp_request **ret_question);
 /* Gets the local address and port of the socket. Returns 0 or a negative errno. */
-int question_source(const struct question *q, struct ip *ret_ip, uint16_t *ret_port);
+int udp_request_local_address(const struct udp_request *q, struct ip *ret_ip, uint16_t *ret_port);
 /* Copies the request and starts sending it. */
-void question_ask(struct question *q, const void *bytes, size_t n);
+void udp_request_send(struct udp_request *q, const void *bytes, size_t n);
 /* Cancels the request without calling `on_done`. */
-void question_free(struct question *q);
+void udp_request_free(struct udp_request *q);

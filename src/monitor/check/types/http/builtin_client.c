@@ -5,11 +5,11 @@
  * body only if a pattern must match it. libcurl (curl_client.c) handles all other checks, at several times the cost.
  * libcurl also takes over when a redirect must be followed or the response is ambiguous. Both clients use
  * evaluate.c. */
+#include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/types/common/tcp_request.h"
 #include "monitor/check/types/http/evaluate.h"
 #include "monitor/check/types/http/response_parser.h"
 #include "monitor/check/types/http/url.h"
-#include "monitor/check/types/common/pattern_cache.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -20,24 +20,24 @@
 #include <sys/socket.h>
 
 /* Buffer size for the request. It holds a URL, a host name and 16 headers of 512 bytes. */
-#define REQUEST_MAX   ((size_t)12 * 1024)
-#define READ_SIZE     ((size_t)16 * 1024)
-#define READS_IN_TURN 8
-#define OVERHEAD_MAX  ((size_t)256 * 1024) /* Limit on headers and chunk framing together. */
+#define REQUEST_MAX         ((size_t)12 * 1024)
+#define READ_SIZE           ((size_t)16 * 1024)
+#define READS_PER_ITERATION 8
+#define OVERHEAD_MAX        ((size_t)256 * 1024) /* Limit on headers and chunk framing together. */
 
 struct probe {
-        struct connection connection;
+        struct tcp_request connection;
         const struct check_http *check;
         struct http_url url;
         struct http_response response;
         size_t bytes; /* Size of the response so far. */
         size_t body_bytes;
         char *body; /* Kept only if the check has an `expect` pattern. */
-        size_t body_room;
+        size_t body_capacity;
         bool no_memory;
 };
 
-static bool suits(const struct config_check *check)
+static bool is_check_supported(const struct config_check *check)
 {
         const struct check_http *h = &check->http;
         struct http_url url;
@@ -50,7 +50,7 @@ static bool suits(const struct config_check *check)
 /* --- The request --- */
 
 /* Returns true if the check configures this header, which then replaces the default. */
-static bool is_given(const struct check_http *check, const char *name)
+static bool is_header_configured(const struct check_http *check, const char *name)
 {
         size_t n = strlen(name);
 
@@ -71,14 +71,14 @@ static size_t write_request(const struct check_http *check, const struct http_ur
                              *url->target == '/' ? "" : "/", url->target_size, url->target);
         if (check->host != NULL)
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %s\r\n", check->host);
-        else if (!is_given(check, "Host"))
+        else if (!is_header_configured(check, "Host"))
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Host: %.*s\r\n", url->authority_size,
                                       url->authority);
-        if (!is_given(check, "User-Agent"))
+        if (!is_header_configured(check, "User-Agent"))
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "User-Agent: haven-checker\r\n");
-        if (!is_given(check, "Accept"))
+        if (!is_header_configured(check, "Accept"))
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Accept: */*\r\n");
-        if (!is_given(check, "Connection"))
+        if (!is_header_configured(check, "Connection"))
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "Connection: close\r\n");
         for (char **h = check->header; h != NULL && *h != NULL && n < REQUEST_MAX; h++)
                 n += (size_t)snprintf(request + n, REQUEST_MAX - n, "%s\r\n", *h);
@@ -91,42 +91,42 @@ static size_t write_request(const struct check_http *check, const struct http_ur
 
 /* Makes room for `bytes` bytes and a NUL. The buffer at least doubles, so that a body that arrives in small
  * pieces causes few reallocations. */
-static bool body_grow(struct probe *p, size_t bytes)
+static bool grow_body_buffer(struct probe *p, size_t bytes)
 {
-        size_t room = p->body_room * 2 > bytes + 1 ? p->body_room * 2 : bytes + 1;
+        size_t room = p->body_capacity * 2 > bytes + 1 ? p->body_capacity * 2 : bytes + 1;
         char *body;
 
-        if (bytes < p->body_room)
+        if (bytes < p->body_capacity)
                 return true;
         body = realloc(p->body, room);
         if (body == NULL)
                 return false;
         p->body = body;
-        p->body_room = room;
+        p->body_capacity = room;
         return true;
 }
 
 /* Takes the next part of the response body, and stores it if the check has an `expect` pattern. Returns true
  * if reading should stop, either because enough of the body has arrived or because memory has run out. */
-static bool add_body(struct probe *p, struct http_bytes part)
+static bool append_body(struct probe *p, struct http_bytes part)
 {
         size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
         size_t take = part.size < room ? part.size : room;
 
         if (p->check->expect != NULL) {
-                p->no_memory = !body_grow(p, p->body_bytes + take);
+                p->no_memory = !grow_body_buffer(p, p->body_bytes + take);
                 if (p->no_memory)
                         return true;
                 memcpy(p->body + p->body_bytes, part.start, take);
                 p->body[p->body_bytes + take] = '\0';
         }
         p->body_bytes += take;
-        return http_body_is_enough(p->check, p->body, before, p->body_bytes);
+        return http_has_enough_body(p->check, p->body, before, p->body_bytes);
 }
 
 /* Passes `input` to the response parser. Empty input means that the server has closed the connection. Returns
  * HTTP_NEED_MORE, HTTP_MALFORMED, or one of the following. HTTP_COMPLETE means that the response has ended,
- * or that the rest of its body is not needed. HTTP_UNUSUAL means that libcurl must repeat the request,
+ * or that the rest of its body is not needed. HTTP_AMBIGUOUS means that libcurl must repeat the request,
  * because the response is ambiguous or is a redirect that must be followed. */
 static enum http_event parse_input(struct probe *p, struct http_bytes input)
 {
@@ -138,10 +138,10 @@ static enum http_event parse_input(struct probe *p, struct http_bytes input)
 
                 if (event == HTTP_HEADERS_DONE) {
                         if (p->check->redirect == HTTP_REDIRECT_FOLLOW && p->response.status / 100 == 3)
-                                return HTTP_UNUSUAL;
+                                return HTTP_AMBIGUOUS;
                 } else if (event != HTTP_BODY_PART) {
                         return event;
-                } else if (add_body(p, part)) {
+                } else if (append_body(p, part)) {
                         return HTTP_COMPLETE;
                 }
         }
@@ -149,62 +149,63 @@ static enum http_event parse_input(struct probe *p, struct http_bytes input)
 
 /* --- The connection --- */
 
-static void over(struct probe *p, const struct ending *e)
+static void finish_probe(struct probe *p, const struct probe_result *e)
 {
         free(p->body);
-        connection_over(&p->connection, e);
+        tcp_request_finish(&p->connection, e);
 }
 
 /* Passes received bytes to the parser. Returns false if the probe has ended and was freed. */
-static bool take_bytes(struct probe *p, const char *bytes, size_t n)
+static bool handle_received_data(struct probe *p, const char *bytes, size_t n)
 {
-        struct ending e = {.reason = REASON_BAD_ANSWER};
+        struct probe_result e = {.reason = REASON_BAD_RESPONSE};
         enum http_event event = parse_input(p, (struct http_bytes){bytes, n});
 
         p->bytes += n;
-        if (event == HTTP_UNUSUAL) {
-                e.elsewhere = true;
+        if (event == HTTP_AMBIGUOUS) {
+                e.needs_plugin = true;
         } else if (p->no_memory) {
-                e.reason = REASON_LOCAL;
+                e.reason = REASON_LOCAL_ERROR;
                 e.detail = ENOMEM;
         } else if (event == HTTP_COMPLETE) {
-                http_judge(p->check, p->response.status, p->body, p->body_bytes, &e);
+                http_evaluate_response(p->check, p->response.status, p->body, p->body_bytes, &e);
         } else if (n == 0) {
                 e.reason = REASON_CLOSED;
         } else if (event == HTTP_MALFORMED) {
-                ending_say(&e, "%s", p->response.error);
+                probe_set_message(&e, "%s", p->response.error);
         } else if (p->bytes - p->body_bytes > (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX)) {
-                ending_say(
+                probe_set_message(
                         &e,
                         "more than %zu KiB of headers and framing (chunk sizes and trailers) in the HTTP response",
                         (p->body_bytes == 0 ? HTTP_HEADERS_MAX : OVERHEAD_MAX) / 1024);
         } else {
                 return true;
         }
-        over(p, &e);
+        finish_probe(p, &e);
         return false;
 }
 
-static void read_answer(struct probe *p, uint32_t events)
+static void read_response(struct probe *p, uint32_t events)
 {
         static char bytes[READ_SIZE];
         /* If the server has closed the connection or an error is pending, no further event will come. Keep
          * reading after a short read in that case, until recv() reports the EOF or the error. */
         bool is_end = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
 
-        for (int i = 0; i < READS_IN_TURN; i++) {
+        for (int i = 0; i < READS_PER_ITERATION; i++) {
                 ssize_t n = recv(p->connection.polled.fd, bytes, sizeof(bytes), MSG_DONTWAIT);
 
                 if (n == -1 && errno == EAGAIN)
                         return;
                 if (n == -1) {
-                        over(p, &(struct ending){.reason = reason_from_errno(errno, true), .detail = errno});
+                        finish_probe(p, &(struct probe_result){.reason = reason_from_errno(errno, true),
+                                                               .detail = errno});
                         return;
                 }
-                if (!take_bytes(p, bytes, (size_t)n) || ((size_t)n < sizeof(bytes) && !is_end))
+                if (!handle_received_data(p, bytes, (size_t)n) || ((size_t)n < sizeof(bytes) && !is_end))
                         return;
         }
-        poller_again(p->connection.poller, &p->connection.polled);
+        poller_rearm(p->connection.poller, &p->connection.polled);
 }
 
 /* Sends the request. Returns false if that fails, for example because connect() has failed; the probe has
@@ -215,35 +216,35 @@ static bool send_request(struct probe *p)
         size_t n = write_request(p->check, &p->url, request);
 
         if (n > 0)
-                return connection_ask(&p->connection, request, n);
-        connection_failed(&p->connection, E2BIG);
+                return tcp_request_send(&p->connection, request, n);
+        tcp_request_fail(&p->connection, E2BIG);
         return false;
 }
 
-static void on_ready(struct polled *polled, uint32_t events)
+static void on_ready(struct polled_socket *polled, uint32_t events)
 {
         struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
 
         if (!p->connection.connected && !send_request(p))
                 return;
         if ((events & ~(uint32_t)EPOLLOUT) != 0)
-                read_answer(p, events);
+                read_response(p, events);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         int r = -EINVAL;
 
         if (p == NULL)
                 return -ENOMEM;
-        p->connection = (struct connection){.poller = house->poller, .on_done = on_done, .user = user};
+        p->connection = (struct tcp_request){.poller = house->poller, .on_done = on_done, .user = user};
         p->check = &check->http;
         http_response_init(&p->response, check->http.method == METHOD_HEAD);
         if (http_url_parse(check->http.url, &p->url))
-                r = connection_open(&p->connection, check->ip.family != 0 ? &check->ip : &p->url.ip,
-                                    p->url.port, &check->source, on_ready);
+                r = tcp_request_connect(&p->connection, check->ip.family != 0 ? &check->ip : &p->url.ip,
+                                        p->url.port, &check->source, on_ready);
         if (r != 0) {
                 free(p);
                 return r;
@@ -252,10 +253,11 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
         free(p->body);
-        connection_cut(p, ret_ending);
+        tcp_request_abort(p, ret_ending);
 }
 
-const struct probe_kind probe_web = {.suits = suits, .begin = begin, .cut = cut};
+const struct probe_ops probe_http_builtin = {
+        .supports = is_check_supported, .start = start_probe, .abort = abort_probe};

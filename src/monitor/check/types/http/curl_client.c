@@ -6,9 +6,9 @@
  * the certificate names the site. The response is never decompressed. No compression is requested, and a body
  * that is compressed anyway is used as it is. */
 #include "monitor/check/types/common/curl_loop.h"
+#include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/types/http/digest.h"
 #include "monitor/check/types/http/evaluate.h"
-#include "monitor/check/types/common/pattern_cache.h"
 
 #include "base/compat/curl_compat.h"
 
@@ -20,17 +20,17 @@
 #define REDIRECTS_MAX 5L
 
 struct probe {
-        struct curl_loop *loop;
+        struct probe_curl_loop *loop;
         const struct check_http *check;
         CURL *easy;
         struct curl_slist *headers, *connect_to;
         size_t header_bytes;
-        int status;    /* Status of the latest response. */
-        bool switched; /* The server has switched protocols (status 101), as requested. */
+        int status;             /* Status of the latest response. */
+        bool protocol_switched; /* The server has switched protocols (status 101), as requested. */
         size_t body_bytes;
-        bool enough;        /* The rest of the body is not needed. */
-        char *body;         /* Kept only if the check has an `expect` pattern. */
-        EVP_MD_CTX *digest; /* Digest of the whole body, or NULL if the check has none. */
+        bool has_enough_body; /* The rest of the body is not needed. */
+        char *body;           /* Kept only if the check has an `expect` pattern. */
+        EVP_MD_CTX *digest;   /* Digest of the whole body, or NULL if the check has none. */
         char error[CURL_ERROR_SIZE];
         probe_done_fn *on_done;
         void *user;
@@ -38,7 +38,7 @@ struct probe {
 
 static void probe_free(struct probe *p)
 {
-        curl_loop_return(p->loop, p->easy);
+        probe_curl_release_handle(p->loop, p->easy);
         curl_slist_free_all(p->headers);
         curl_slist_free_all(p->connect_to);
         EVP_MD_CTX_free(p->digest);
@@ -46,45 +46,44 @@ static void probe_free(struct probe *p)
         free(p);
 }
 
-static void judge_answer(struct probe *p, struct ending *e)
+static void evaluate_response(struct probe *p, struct probe_result *e)
 {
         long status = 0, version = 0;
 
         curl_easy_getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(p->easy, CURLINFO_HTTP_VERSION, &version);
-        http_judge(p->check, (int)status, p->body, p->body_bytes, e);
-        if (e->reason == REASON_WORKS && p->digest != NULL)
-                http_digest_judge(p->digest, p->check->digest, e);
-        if (e->reason == REASON_WORKS && p->check->version == HTTP_VERSION_2 &&
-            version != CURL_HTTP_VERSION_2) {
+        http_evaluate_response(p->check, (int)status, p->body, p->body_bytes, e);
+        if (e->reason == REASON_OK && p->digest != NULL)
+                http_digest_verify(p->digest, p->check->digest, e);
+        if (e->reason == REASON_OK && p->check->version == HTTP_VERSION_2 && version != CURL_HTTP_VERSION_2) {
                 e->reason = REASON_MISMATCH;
-                ending_say(e, "the server did not use HTTP/2");
+                probe_set_message(e, "the server did not use HTTP/2");
         }
 }
 
 /* Returns true if libcurl aborted the transfer because on_body() had received enough of the body. */
-static bool stopped_by_us(const struct probe *p, CURLcode code)
+static bool was_aborted_deliberately(const struct probe *p, CURLcode code)
 {
-        return code == CURLE_WRITE_ERROR && p->enough;
+        return code == CURLE_WRITE_ERROR && p->has_enough_body;
 }
 
-static void on_over(void *user, CURL *easy, CURLcode code)
+static void on_transfer_done(void *user, CURL *easy, CURLcode code)
 {
         struct probe *p = user;
         probe_done_fn *on_done = p->on_done;
         void *look = p->user;
-        struct ending ending = {0};
+        struct probe_result ending = {0};
 
-        if (code == CURLE_OK || p->switched || stopped_by_us(p, code)) {
-                judge_answer(p, &ending);
+        if (code == CURLE_OK || p->protocol_switched || was_aborted_deliberately(p, code)) {
+                evaluate_response(p, &ending);
         } else if (code == CURLE_WRITE_ERROR && p->header_bytes > HTTP_HEADERS_MAX) {
-                ending.reason = REASON_BAD_ANSWER;
-                ending_say(&ending, "the HTTP response has more than 64 KiB of headers");
+                ending.reason = REASON_BAD_RESPONSE;
+                probe_set_message(&ending, "the HTTP response has more than 64 KiB of headers");
         } else if (code == CURLE_WRITE_ERROR) {
-                ending.reason = REASON_LOCAL;
+                ending.reason = REASON_LOCAL_ERROR;
                 ending.detail = ENOMEM;
         } else {
-                curl_ending(easy, code, p->error, &ending);
+                probe_curl_convert_result(easy, code, p->error, &ending);
         }
         probe_free(p);
         on_done(look, &ending);
@@ -97,8 +96,8 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *user)
         p->header_bytes += size * n;
         if (n >= 12 && strncmp(bytes, "HTTP/1.", 7) == 0)
                 p->status = atoi(bytes + 9);
-        p->switched = p->status == 101 && bytes[0] == '\r'; /* An empty line ends the headers. */
-        return p->header_bytes > HTTP_HEADERS_MAX || p->switched ? 0 : size * n;
+        p->protocol_switched = p->status == 101 && bytes[0] == '\r'; /* An empty line ends the headers. */
+        return p->header_bytes > HTTP_HEADERS_MAX || p->protocol_switched ? 0 : size * n;
 }
 
 static size_t on_body(char *bytes, size_t size, size_t n, void *user)
@@ -120,8 +119,9 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *user)
         if (p->body != NULL)
                 /* regexec(3) requires a terminating NUL, even with REG_STARTEND. */
                 p->body[p->body_bytes] = '\0';
-        p->enough = p->digest == NULL && http_body_is_enough(p->check, p->body, before, p->body_bytes);
-        return p->enough ? 0 : n;
+        p->has_enough_body =
+                p->digest == NULL && http_has_enough_body(p->check, p->body, before, p->body_bytes);
+        return p->has_enough_body ? 0 : n;
 }
 
 static bool add_header(struct probe *p, const char *line)
@@ -150,7 +150,7 @@ static bool set_headers(struct probe *p)
         return true;
 }
 
-static long curl_version_of(const struct check_http *check)
+static long choose_http_version(const struct check_http *check)
 {
         if (check->version == HTTP_VERSION_1_1)
                 return CURL_HTTP_VERSION_1_1;
@@ -173,14 +173,14 @@ static void set_options(struct probe *p)
          * Clear them first, so that each probe starts without cookies. */
         curl_easy_setopt(e, CURLOPT_COOKIEFILE, "");
         curl_easy_setopt(e, CURLOPT_COOKIELIST, "ALL");
-        curl_easy_setopt(e, CURLOPT_HTTP_VERSION, curl_version_of(p->check));
+        curl_easy_setopt(e, CURLOPT_HTTP_VERSION, choose_http_version(p->check));
         if (p->check->method == METHOD_POST || p->check->body != NULL)
                 curl_easy_setopt(e, CURLOPT_POSTFIELDS, p->check->body != NULL ? p->check->body : "");
         else if (p->check->method == METHOD_HEAD)
                 curl_easy_setopt(e, CURLOPT_NOBODY, 1L);
         else if (p->check->method != METHOD_GET)
                 curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, methods[p->check->method]);
-        curl_set_trust(e, p->check->verify, p->check->ca);
+        probe_curl_set_tls_verify(e, p->check->verify, p->check->ca);
         if (p->check->certificate != NULL) {
                 curl_easy_setopt(e, CURLOPT_SSLCERT, p->check->certificate);
                 curl_easy_setopt(e, CURLOPT_SSLKEY,
@@ -193,8 +193,8 @@ static void set_options(struct probe *p)
         curl_easy_setopt(e, CURLOPT_WRITEDATA, p);
 }
 
-static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
-                 probe_done_fn *on_done, void *user, struct probe **ret_probe)
+static int start_probe(void *shared, const struct probe_context *house, const struct config_check *check,
+                       probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *p = calloc(1, sizeof(*p));
         int r = -ENOMEM;
@@ -205,14 +205,14 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         p->check = &check->http;
         p->on_done = on_done;
         p->user = user;
-        p->easy = curl_loop_borrow(p->loop);
+        p->easy = probe_curl_acquire_handle(p->loop);
         if (p->easy != NULL && set_headers(p)) {
                 set_options(p);
-                p->connect_to = curl_set_ends(p->easy, &check->source, &check->ip);
+                p->connect_to = probe_curl_set_addresses(p->easy, &check->source, &check->ip);
                 r = p->check->digest != NULL ? http_digest_begin(p->check->digest, &p->digest) : 0;
         }
         if (r == 0)
-                r = curl_loop_begin(p->loop, p->easy, on_over, p);
+                r = probe_curl_start_transfer(p->loop, p->easy, on_transfer_done, p);
         if (r != 0) {
                 probe_free(p);
                 return r;
@@ -221,12 +221,12 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-static void cut(struct probe *p, struct ending *ret_ending)
+static void abort_probe(struct probe *p, struct probe_result *ret_ending)
 {
-        ret_ending->reason = curl_progress(p->easy);
+        ret_ending->reason = probe_curl_timeout_reason(p->easy);
         probe_free(p);
 }
 
-PROBE_EXPORT extern const struct probe_kind probe_http;
-const struct probe_kind probe_http = {
-        .open = curl_room_open, .close = curl_room_close, .begin = begin, .cut = cut};
+PROBE_EXPORT extern const struct probe_ops probe_http;
+const struct probe_ops probe_http = {
+        .open = probe_curl_open, .close = probe_curl_close, .start = start_probe, .abort = abort_probe};

@@ -10,4 +10,4 @@
  * FIPS mode. */
 int http_digest_begin(const char *expected, EVP_MD_CTX **ret_context);
 /* Turns `ending` into a failure unless the body has the expected digest. */
-void http_digest_judge(EVP_MD_CTX *context, const char *expected, struct ending *ending);
+void http_digest_verify(EVP_MD_CTX *context, const char *expected, struct probe_result *ending);

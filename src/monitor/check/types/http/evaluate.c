@@ -8,43 +8,44 @@
 #include <stdio.h>
 #include <string.h>
 
-static void say_wanted(const struct status_ranges *good, struct ending *e)
+static void describe_expected_status(const struct status_ranges *good, struct probe_result *e)
 {
-        char text[SAID_TEXT] = "expected";
+        char text[PROBE_MESSAGE_SIZE] = "expected";
         size_t n = strlen(text);
 
         for (size_t i = 0; i < good->count && n < sizeof(text); i++)
                 n += (size_t)snprintf(text + n, sizeof(text) - n,
                                       good->range[i].from == good->range[i].to ? " %u" : " %u-%u",
                                       good->range[i].from, good->range[i].to);
-        ending_say(e, "%s", text);
+        probe_set_message(e, "%s", text);
 }
 
-void http_judge(const struct check_http *check, int status, const char *body, size_t body_size,
-                struct ending *ret_ending)
+void http_evaluate_response(const struct check_http *check, int status, const char *body, size_t body_size,
+                            struct probe_result *ret_ending)
 {
-        if (!status_is_good(&check->status, status)) {
+        if (!status_code_is_accepted(&check->status, status)) {
                 ret_ending->reason = REASON_BAD_STATUS;
                 ret_ending->detail = status;
-                say_wanted(&check->status, ret_ending);
+                describe_expected_status(&check->status, ret_ending);
         } else if (check->expect != NULL &&
                    !pattern_matches(check->expect, body != NULL ? body : "", body_size)) {
                 ret_ending->reason = REASON_MISMATCH;
-                ending_say(ret_ending, "the first MiB of the body does not match '%.*s'",
-                           whole_letters(perl_text(check->expect), 128), perl_text(check->expect));
+                probe_set_message(ret_ending, "the first MiB of the body does not match '%.*s'",
+                                  probe_utf8_prefix_length(perl_regex_strip_prefix(check->expect), 128),
+                                  perl_regex_strip_prefix(check->expect));
         } else {
-                ret_ending->reason = REASON_WORKS;
+                ret_ending->reason = REASON_OK;
                 ret_ending->detail = status;
         }
 }
 
-bool http_body_is_enough(const struct check_http *check, const char *body, size_t before, size_t now)
+bool http_has_enough_body(const struct check_http *check, const char *body, size_t before, size_t now)
 {
-        if (now >= HTTP_BODY_MAX || now < HTTP_BODY_LOOK || before >= HTTP_BODY_LOOK)
+        if (now >= HTTP_BODY_MAX || now < HTTP_BODY_EARLY_STOP_SIZE || before >= HTTP_BODY_EARLY_STOP_SIZE)
                 return now >= HTTP_BODY_MAX;
-        /* The body has just reached HTTP_BODY_LOOK bytes. Stop if there is no pattern, or if the pattern
+        /* The body has just reached HTTP_BODY_EARLY_STOP_SIZE bytes. Stop if there is no pattern, or if the pattern
          * already matches. A match of a Perl pattern is not final, because such a pattern can require that
          * some text is absent from the whole body. */
         return check->expect == NULL ||
-               (!perl_is(check->expect) && pattern_matches(check->expect, body, now));
+               (!perl_regex_has_prefix(check->expect) && pattern_matches(check->expect, body, now));
 }

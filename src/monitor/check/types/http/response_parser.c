@@ -5,17 +5,17 @@
 
 #define STATUS_MAX 999
 
-enum state {
+enum parser_state {
         STATE_START,
         STATE_VERSION,
         STATE_STATUS,
         STATE_REASON,
         STATE_LF,
         STATE_LINE_START,
-        STATE_NAME,
-        STATE_VALUE,
-        STATE_LENGTH,
-        STATE_CODING,
+        STATE_HEADER_NAME,
+        STATE_HEADER_VALUE,
+        STATE_CONTENT_LENGTH,
+        STATE_TRANSFER_ENCODING,
         STATE_CHUNK_SIZE,
         STATE_CHUNK_EXTENSION,
         STATE_CHUNK_END,
@@ -24,11 +24,11 @@ enum state {
         STATE_BODY,
         STATE_BODY_UNTIL_EOF,
         STATE_COMPLETE,
-        STATE_UNUSUAL,
+        STATE_AMBIGUOUS,
         STATE_MALFORMED
 };
 
-enum field { FIELD_NONE, FIELD_OTHER, FIELD_LENGTH, FIELD_CODING };
+enum header_field { FIELD_NONE, FIELD_OTHER, FIELD_CONTENT_LENGTH, FIELD_TRANSFER_ENCODING };
 
 /* Each parse_*() function receives at least one byte, and returns the first byte that it did not consume. */
 typedef const char *parse_fn(struct http_response *r, const char *p, const char *end);
@@ -42,7 +42,7 @@ static const char token_lower[] = "                                "
                                   " abcdefghijklmnopqrstuvwxyz   ^_"
                                   "`abcdefghijklmnopqrstuvwxyz | ~ ";
 
-static char to_token(char c)
+static char to_lower_token_char(char c)
 {
         return (unsigned char)c < 128 ? token_lower[(unsigned char)c] : ' ';
 }
@@ -69,7 +69,7 @@ static bool is_value_char(char c)
 
 static int hex_value(char c)
 {
-        char lower = to_token(c);
+        char lower = to_lower_token_char(c);
 
         if (is_digit(c))
                 return c - '0';
@@ -96,7 +96,7 @@ static bool word_equals(const struct http_response *r, const char *word)
 }
 
 /* Appends a digit to the number in `length`. Returns false if the number would overflow. */
-static bool length_append(struct http_response *r, unsigned base, unsigned digit)
+static bool append_length_digit(struct http_response *r, unsigned base, unsigned digit)
 {
         r->has_digit = true;
         return !__builtin_mul_overflow(r->length, base, &r->length) &&
@@ -105,43 +105,44 @@ static bool length_append(struct http_response *r, unsigned base, unsigned digit
 
 /* --- State transitions --- */
 
-static const char *enter(struct http_response *r, enum state state, const char *p)
+static const char *enter_state(struct http_response *r, enum parser_state state, const char *p)
 {
         r->state = state;
         return p;
 }
 
-static const char *reject(struct http_response *r, const char *error, const char *p)
+static const char *reject_as_malformed(struct http_response *r, const char *error, const char *p)
 {
         r->error = error;
-        return enter(r, STATE_MALFORMED, p);
+        return enter_state(r, STATE_MALFORMED, p);
 }
 
 /* Consumes the CR or LF at `p`. A bare LF also ends a line (RFC 9112 2.2). */
-static const char *end_line(struct http_response *r, enum state next, const char *p, const char *end)
+static const char *consume_line_end(struct http_response *r, enum parser_state next, const char *p,
+                                    const char *end)
 {
         if (*p == '\n')
-                return enter(r, next, p + 1);
+                return enter_state(r, next, p + 1);
         if (end - p > 1 && p[1] == '\n')
-                return enter(r, next, p + 2);
+                return enter_state(r, next, p + 2);
         r->after_lf = next;
-        return enter(r, STATE_LF, p + 1);
+        return enter_state(r, STATE_LF, p + 1);
 }
 
 static const char *parse_lf(struct http_response *r, const char *p, const char *end)
 {
         if (*p == '\n')
-                return enter(r, r->after_lf, p + 1);
+                return enter_state(r, r->after_lf, p + 1);
         if (r->after_lf == STATE_LINE_START && r->field != FIELD_NONE)
-                return reject(r, "CR without LF in an HTTP header", p);
-        return enter(r, STATE_UNUSUAL, p);
+                return reject_as_malformed(r, "CR without LF in an HTTP header", p);
+        return enter_state(r, STATE_AMBIGUOUS, p);
 }
 
 /* --- Status line --- */
 
 static const char *parse_start(struct http_response *r, const char *p, const char *end)
 {
-        return is_line_end(*p) ? p + 1 : enter(r, STATE_VERSION, p);
+        return is_line_end(*p) ? p + 1 : enter_state(r, STATE_VERSION, p);
 }
 
 static const char *parse_version(struct http_response *r, const char *p, const char *end)
@@ -151,9 +152,9 @@ static const char *parse_version(struct http_response *r, const char *p, const c
 
         for (; p < end && i < sizeof(pattern) - 1; p++, i++)
                 if (pattern[i] == '0' ? !is_digit(*p) : *p != pattern[i])
-                        return reject(r, "invalid HTTP status line", p);
+                        return reject_as_malformed(r, "invalid HTTP status line", p);
         r->word_size = (uint8_t)i;
-        return i == sizeof(pattern) - 1 ? enter(r, STATE_STATUS, p) : p;
+        return i == sizeof(pattern) - 1 ? enter_state(r, STATE_STATUS, p) : p;
 }
 
 static const char *parse_status(struct http_response *r, const char *p, const char *end)
@@ -162,120 +163,120 @@ static const char *parse_status(struct http_response *r, const char *p, const ch
                 r->has_digit = true;
                 r->status = r->status * 10 + (*p - '0');
                 if (r->status > STATUS_MAX)
-                        return reject(r, "invalid HTTP status code", p);
+                        return reject_as_malformed(r, "invalid HTTP status code", p);
         }
         if (p == end)
                 return p;
         if (r->has_digit && (*p == ' ' || is_line_end(*p)))
-                return enter(r, STATE_REASON, p);
-        return *p == ' ' ? p + 1 : reject(r, "invalid HTTP status code", p);
+                return enter_state(r, STATE_REASON, p);
+        return *p == ' ' ? p + 1 : reject_as_malformed(r, "invalid HTTP status code", p);
 }
 
-static const char *parse_reason(struct http_response *r, const char *p, const char *end)
+static const char *parse_reason_phrase(struct http_response *r, const char *p, const char *end)
 {
         while (p < end && !is_line_end(*p))
                 p++;
-        return p == end ? p : end_line(r, STATE_LINE_START, p, end);
+        return p == end ? p : consume_line_end(r, STATE_LINE_START, p, end);
 }
 
 /* --- Header and trailer fields --- */
 
 /* Selects the parser for a line that continues the previous field (obsolete line folding). */
-static enum state continue_value(struct http_response *r)
+static enum parser_state state_for_folded_line(struct http_response *r)
 {
-        if (r->field == FIELD_LENGTH)
-                return STATE_LENGTH;
-        if (r->field == FIELD_CODING)
-                return STATE_UNUSUAL;
+        if (r->field == FIELD_CONTENT_LENGTH)
+                return STATE_CONTENT_LENGTH;
+        if (r->field == FIELD_TRANSFER_ENCODING)
+                return STATE_AMBIGUOUS;
         /* Skip the continuation line. That also applies if no field precedes it (RFC 9112 2.2). Such a
-         * response must not be classified as HTTP_UNUSUAL, because it would then be requested again with
+         * response must not be classified as HTTP_AMBIGUOUS, because it would then be requested again with
          * libcurl, where it causes a use after free in version 7.88. */
         r->field = FIELD_OTHER;
-        return STATE_VALUE;
+        return STATE_HEADER_VALUE;
 }
 
 static const char *parse_line_start(struct http_response *r, const char *p, const char *end)
 {
         if (is_blank(*p))
-                return enter(r, continue_value(r), p);
-        if (r->field == FIELD_LENGTH && !r->has_digit)
-                return reject(r, "empty Content-Length", p);
+                return enter_state(r, state_for_folded_line(r), p);
+        if (r->field == FIELD_CONTENT_LENGTH && !r->has_digit)
+                return reject_as_malformed(r, "empty Content-Length", p);
         if (is_line_end(*p))
-                return end_line(r, r->in_trailers ? STATE_COMPLETE : STATE_HEADERS_END, p, end);
+                return consume_line_end(r, r->in_trailers ? STATE_COMPLETE : STATE_HEADERS_END, p, end);
         if (*p == ':')
-                return reject(r, "empty HTTP header name", p);
+                return reject_as_malformed(r, "empty HTTP header name", p);
         word_reset(r);
-        return enter(r, STATE_NAME, p);
+        return enter_state(r, STATE_HEADER_NAME, p);
 }
 
 /* Selects the parser for the value of the field whose name is in `word`. */
-static enum state begin_value(struct http_response *r)
+static enum parser_state begin_header_value(struct http_response *r)
 {
         r->field = FIELD_OTHER;
         if (r->has_space)
-                return STATE_UNUSUAL;
+                return STATE_AMBIGUOUS;
         if (r->in_trailers)
-                return STATE_VALUE;
+                return STATE_HEADER_VALUE;
         if (word_equals(r, "content-length")) {
                 if (r->has_length)
-                        return STATE_UNUSUAL;
-                r->field = FIELD_LENGTH;
+                        return STATE_AMBIGUOUS;
+                r->field = FIELD_CONTENT_LENGTH;
                 r->has_length = true;
-                return STATE_LENGTH;
+                return STATE_CONTENT_LENGTH;
         }
         if (word_equals(r, "transfer-encoding")) {
                 word_reset(r);
-                r->field = FIELD_CODING;
+                r->field = FIELD_TRANSFER_ENCODING;
                 r->has_coding = true;
-                return STATE_CODING;
+                return STATE_TRANSFER_ENCODING;
         }
-        return STATE_VALUE;
+        return STATE_HEADER_VALUE;
 }
 
-static const char *parse_name(struct http_response *r, const char *p, const char *end)
+static const char *parse_header_name(struct http_response *r, const char *p, const char *end)
 {
         for (; p < end; p++) {
-                char lower = to_token(*p);
+                char lower = to_lower_token_char(*p);
 
                 if (lower != ' ')
                         word_append(r, lower);
                 else if (*p == ':')
-                        return enter(r, begin_value(r), p + 1);
+                        return enter_state(r, begin_header_value(r), p + 1);
                 else if (*p == ' ')
                         r->has_space = true;
                 else
-                        return reject(r, "invalid character in an HTTP header name", p);
+                        return reject_as_malformed(r, "invalid character in an HTTP header name", p);
         }
         return p;
 }
 
-static const char *parse_value(struct http_response *r, const char *p, const char *end)
+static const char *parse_header_value(struct http_response *r, const char *p, const char *end)
 {
         while (p < end && is_value_char(*p))
                 p++;
         if (p == end)
                 return p;
         if (!is_line_end(*p))
-                return reject(r, "invalid character in an HTTP header value", p);
-        return end_line(r, STATE_LINE_START, p, end);
+                return reject_as_malformed(r, "invalid character in an HTTP header value", p);
+        return consume_line_end(r, STATE_LINE_START, p, end);
 }
 
-static const char *parse_length(struct http_response *r, const char *p, const char *end)
+static const char *parse_content_length(struct http_response *r, const char *p, const char *end)
 {
         for (; p < end; p++) {
                 if (is_line_end(*p))
-                        return end_line(r, STATE_LINE_START, p, end);
+                        return consume_line_end(r, STATE_LINE_START, p, end);
                 if (is_blank(*p))
                         r->has_space = r->has_digit;
-                else if (!is_digit(*p) || r->has_space || !length_append(r, 10, (unsigned)(*p - '0')))
-                        return reject(r, "invalid Content-Length", p);
+                else if (!is_digit(*p) || r->has_space || !append_length_digit(r, 10, (unsigned)(*p - '0')))
+                        return reject_as_malformed(r, "invalid Content-Length", p);
         }
         return p;
 }
 
 /* Parses the value of Transfer-Encoding, a comma-separated list, and sets `chunked` if the last entry is
  * "chunked". Only the last entry determines how the body is framed (RFC 9112 6.3). */
-static const char *parse_coding(struct http_response *r, const char *p, const char *end)
+static const char *parse_transfer_encoding(struct http_response *r, const char *p, const char *end)
 {
         for (; p < end && is_value_char(*p); p++) {
                 if (*p == ',') {
@@ -285,20 +286,20 @@ static const char *parse_coding(struct http_response *r, const char *p, const ch
                 } else {
                         if (r->has_space)
                                 word_append(r, ' ');
-                        word_append(r, to_token(*p));
+                        word_append(r, to_lower_token_char(*p));
                 }
         }
         if (p == end)
                 return p;
         if (r->chunked && !word_equals(r, "chunked"))
-                return enter(r, STATE_UNUSUAL, p);
+                return enter_state(r, STATE_AMBIGUOUS, p);
         r->chunked = word_equals(r, "chunked");
-        return enter(r, STATE_VALUE, p);
+        return enter_state(r, STATE_HEADER_VALUE, p);
 }
 
 /* --- Body --- */
 
-static enum state begin_chunk(struct http_response *r)
+static enum parser_state begin_chunk(struct http_response *r)
 {
         word_reset(r);
         r->length = 0;
@@ -312,9 +313,9 @@ static const char *parse_chunk_size(struct http_response *r, const char *p, cons
                 int digit = hex_value(*p);
 
                 if (r->has_digit && (*p == '\r' || *p == ';' || *p == ' '))
-                        return enter(r, STATE_CHUNK_EXTENSION, p);
-                if (digit < 0 || !length_append(r, 16, (unsigned)digit))
-                        return reject(r, "invalid HTTP chunk size", p);
+                        return enter_state(r, STATE_CHUNK_EXTENSION, p);
+                if (digit < 0 || !append_length_digit(r, 16, (unsigned)digit))
+                        return reject_as_malformed(r, "invalid HTTP chunk size", p);
         }
         return p;
 }
@@ -326,25 +327,25 @@ static const char *parse_chunk_extension(struct http_response *r, const char *p,
         if (p == end)
                 return p;
         if (*p == '\n')
-                return reject(r, "HTTP chunk size does not end in CRLF", p);
+                return reject_as_malformed(r, "HTTP chunk size does not end in CRLF", p);
         r->in_trailers = r->length == 0;
-        return end_line(r, r->in_trailers ? STATE_LINE_START : STATE_BODY, p, end);
+        return consume_line_end(r, r->in_trailers ? STATE_LINE_START : STATE_BODY, p, end);
 }
 
 static const char *parse_chunk_end(struct http_response *r, const char *p, const char *end)
 {
         if (*p != '\r')
-                return reject(r, "HTTP chunk does not end in CRLF", p);
-        return end_line(r, begin_chunk(r), p, end);
+                return reject_as_malformed(r, "HTTP chunk does not end in CRLF", p);
+        return consume_line_end(r, begin_chunk(r), p, end);
 }
 
 /* Selects the framing of the body (RFC 9112 6.3). Returns STATE_START after an interim response. */
-static enum state select_framing(struct http_response *r)
+static enum parser_state select_framing(struct http_response *r)
 {
         if (r->has_coding && r->has_length && !r->chunked)
-                return STATE_UNUSUAL;
+                return STATE_AMBIGUOUS;
         if (r->status / 100 == 1 && r->status != 101)
-                return r->has_coding || r->length > 0 ? STATE_UNUSUAL : STATE_START;
+                return r->has_coding || r->length > 0 ? STATE_AMBIGUOUS : STATE_START;
         if (r->head_request || r->status == 101 || r->status == 204 || r->status == 304)
                 return STATE_COMPLETE;
         if (r->chunked)
@@ -354,8 +355,8 @@ static enum state select_framing(struct http_response *r)
         return r->length > 0 ? STATE_BODY : STATE_COMPLETE;
 }
 
-static enum http_event take_body(struct http_response *r, struct http_bytes *input,
-                                 struct http_bytes *ret_body)
+static enum http_event consume_body(struct http_response *r, struct http_bytes *input,
+                                    struct http_bytes *ret_body)
 {
         size_t n = input->size;
 
@@ -384,13 +385,13 @@ static void parse_lines(struct http_response *r, struct http_bytes *input)
                 [STATE_START] = parse_start,
                 [STATE_VERSION] = parse_version,
                 [STATE_STATUS] = parse_status,
-                [STATE_REASON] = parse_reason,
+                [STATE_REASON] = parse_reason_phrase,
                 [STATE_LF] = parse_lf,
                 [STATE_LINE_START] = parse_line_start,
-                [STATE_NAME] = parse_name,
-                [STATE_VALUE] = parse_value,
-                [STATE_LENGTH] = parse_length,
-                [STATE_CODING] = parse_coding,
+                [STATE_HEADER_NAME] = parse_header_name,
+                [STATE_HEADER_VALUE] = parse_header_value,
+                [STATE_CONTENT_LENGTH] = parse_content_length,
+                [STATE_TRANSFER_ENCODING] = parse_transfer_encoding,
                 [STATE_CHUNK_SIZE] = parse_chunk_size,
                 [STATE_CHUNK_EXTENSION] = parse_chunk_extension,
                 [STATE_CHUNK_END] = parse_chunk_end,
@@ -415,15 +416,15 @@ enum http_event http_response_parse(struct http_response *r, struct http_bytes *
                 switch (r->state) {
                 case STATE_HEADERS_END: break;
                 case STATE_BODY:
-                case STATE_BODY_UNTIL_EOF: return take_body(r, input, ret_body);
+                case STATE_BODY_UNTIL_EOF: return consume_body(r, input, ret_body);
                 case STATE_COMPLETE: return HTTP_COMPLETE;
-                case STATE_UNUSUAL: return HTTP_UNUSUAL;
+                case STATE_AMBIGUOUS: return HTTP_AMBIGUOUS;
                 case STATE_MALFORMED: return HTTP_MALFORMED;
                 default: return HTTP_NEED_MORE;
                 }
                 r->state = select_framing(r);
                 if (r->state != STATE_START)
-                        return r->state == STATE_UNUSUAL ? HTTP_UNUSUAL : HTTP_HEADERS_DONE;
+                        return r->state == STATE_AMBIGUOUS ? HTTP_AMBIGUOUS : HTTP_HEADERS_DONE;
                 http_response_init(r, r->head_request);
         }
 }

@@ -18,8 +18,8 @@ enum http_event {
         HTTP_HEADERS_DONE, /* The headers of the final response have ended, and `status` is valid. */
         HTTP_BODY_PART,    /* A part of the body, without chunk framing. */
         HTTP_COMPLETE,
-        HTTP_UNUSUAL,  /* The response is ambiguous and must be left to a full HTTP client. */
-        HTTP_MALFORMED /* `error` has the reason. */
+        HTTP_AMBIGUOUS, /* The response is ambiguous and must be left to a full HTTP client. */
+        HTTP_MALFORMED  /* `error` has the reason. */
 };
 
 struct http_bytes {

@@ -18,7 +18,7 @@ static const char *parse_host(const char *p, struct ip *ret_ip)
 {
         bool bracketed = *p == '[';
         const char *start = p + bracketed;
-        char host[IP_TEXT];
+        char host[IP_TEXT_SIZE];
         size_t n = 0;
 
         while (is_host_char(start[n]) || (bracketed && (start[n] == ':' || start[n] == '%')))

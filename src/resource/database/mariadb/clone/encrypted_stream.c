@@ -9,11 +9,11 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define SEALED        (STREAM_PIECE + crypto_secretstream_xchacha20poly1305_ABYTES)
-#define SHUTTING_DOWN 1053 /* MariaDB's error "server shutdown in progress". */
-#define RANDOM        18
+#define ENCRYPTED_CHUNK_SIZE  (STREAM_CHUNK_SIZE + crypto_secretstream_xchacha20poly1305_ABYTES)
+#define ERROR_SERVER_SHUTDOWN 1053 /* MariaDB's error "server shutdown in progress". */
+#define HELLO_RANDOM_BYTES    18
 
-static void set_patience(int fd, int seconds)
+static void set_socket_timeout(int fd, int seconds)
 {
         struct timeval t = {.tv_sec = seconds};
 
@@ -21,53 +21,57 @@ static void set_patience(int fd, int seconds)
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &t, sizeof(t));
 }
 
-static void make_key(const char *secret, const uint8_t hello[static STREAM_HELLO],
-                     uint8_t key[static crypto_secretstream_xchacha20poly1305_KEYBYTES])
+static void derive_key(const char *secret, const uint8_t hello[static STREAM_HELLO_SIZE],
+                       uint8_t key[static crypto_secretstream_xchacha20poly1305_KEYBYTES])
 {
-        crypto_generichash(key, crypto_secretstream_xchacha20poly1305_KEYBYTES, hello, STREAM_HELLO,
+        crypto_generichash(key, crypto_secretstream_xchacha20poly1305_KEYBYTES, hello, STREAM_HELLO_SIZE,
                            (const uint8_t *)secret, strlen(secret));
 }
 
-bool stream_send_begin(struct stream *s, int fd, const char *secret, const uint8_t first[static STREAM_FIRST])
+bool maria_stream_init_sender(struct maria_stream *s, int fd, const char *secret,
+                              const uint8_t first[static STREAM_FIRST_MESSAGE_SIZE])
 {
-        uint8_t hello[STREAM_HELLO], key[crypto_secretstream_xchacha20poly1305_KEYBYTES];
+        uint8_t hello[STREAM_HELLO_SIZE], key[crypto_secretstream_xchacha20poly1305_KEYBYTES];
         uint8_t header[crypto_secretstream_xchacha20poly1305_HEADERBYTES];
 
         s->fd = fd;
-        set_patience(fd, STREAM_SILENCE_S);
+        set_socket_timeout(fd, STREAM_TIMEOUT_S);
         if (io_recv_all(fd, hello, sizeof(hello)) < 0)
                 return false;
-        make_key(secret, hello, key);
+        derive_key(secret, hello, key);
         crypto_secretstream_xchacha20poly1305_init_push(&s->state, header, key);
-        return io_send_all(fd, header, sizeof(header)) == 0 && stream_send(s, first, STREAM_FIRST, false);
+        return io_send_all(fd, header, sizeof(header)) == 0 &&
+               maria_stream_send(s, first, STREAM_FIRST_MESSAGE_SIZE, false);
 }
 
-void stream_make_hello(uint8_t hello[static STREAM_HELLO])
+void maria_stream_make_hello(uint8_t hello[static STREAM_HELLO_SIZE])
 {
         /* Sizes of the packet header (length, sequence number) and of the error marker and code. */
         enum { HEAD = 4, CODE = 3 };
-        const uint8_t head[HEAD + CODE] = {STREAM_HELLO - HEAD, 0, 0, 0, 0xff, SHUTTING_DOWN & 0xff,
-                                           SHUTTING_DOWN >> 8};
-        uint8_t random[RANDOM];
+        const uint8_t head[HEAD + CODE] = {
+                STREAM_HELLO_SIZE - HEAD,  0, 0, 0, 0xff, ERROR_SERVER_SHUTDOWN & 0xff,
+                ERROR_SERVER_SHUTDOWN >> 8};
+        uint8_t random[HELLO_RANDOM_BYTES];
 
         randombytes_buf(random, sizeof(random));
         memcpy(hello, head, sizeof(head));
         /* A client may display the message, so encode the random bytes as base64. With the terminating NUL,
          * they fill the rest of the hello. */
-        sodium_bin2base64((char *)hello + sizeof(head), STREAM_HELLO - sizeof(head), random, sizeof(random),
-                          sodium_base64_VARIANT_URLSAFE);
+        sodium_bin2base64((char *)hello + sizeof(head), STREAM_HELLO_SIZE - sizeof(head), random,
+                          sizeof(random), sodium_base64_VARIANT_URLSAFE);
 }
 
-bool stream_receive_begin(struct stream *s, int fd, const char *secret,
-                          const uint8_t hello[static STREAM_HELLO], uint8_t ret_first[static STREAM_FIRST])
+bool maria_stream_init_receiver(struct maria_stream *s, int fd, const char *secret,
+                                const uint8_t hello[static STREAM_HELLO_SIZE],
+                                uint8_t ret_first[static STREAM_FIRST_MESSAGE_SIZE])
 {
-        uint8_t greeting[STREAM_GREETING], key[crypto_secretstream_xchacha20poly1305_KEYBYTES], tag = 0;
+        uint8_t greeting[STREAM_GREETING_SIZE], key[crypto_secretstream_xchacha20poly1305_KEYBYTES], tag = 0;
         const uint8_t *sealed = greeting + crypto_secretstream_xchacha20poly1305_HEADERBYTES + 4;
         unsigned long long n = 0;
 
         s->fd = fd;
-        set_patience(fd, STREAM_SILENCE_S);
-        make_key(secret, hello, key);
+        set_socket_timeout(fd, STREAM_TIMEOUT_S);
+        derive_key(secret, hello, key);
         return recv(fd, greeting, sizeof(greeting), MSG_DONTWAIT) == sizeof(greeting) &&
                crypto_secretstream_xchacha20poly1305_init_pull(&s->state, greeting, key) == 0 &&
                crypto_secretstream_xchacha20poly1305_pull(&s->state, ret_first, &n, &tag, sealed,
@@ -75,9 +79,9 @@ bool stream_receive_begin(struct stream *s, int fd, const char *secret,
                                                           NULL, 0) == 0;
 }
 
-bool stream_send(struct stream *s, const void *bytes, size_t n, bool last)
+bool maria_stream_send(struct maria_stream *s, const void *bytes, size_t n, bool last)
 {
-        uint8_t message[4 + SEALED];
+        uint8_t message[4 + ENCRYPTED_CHUNK_SIZE];
         unsigned long long sealed = 0;
 
         crypto_secretstream_xchacha20poly1305_push(&s->state, message + 4, &sealed, bytes, n, NULL, 0,
@@ -88,9 +92,10 @@ bool stream_send(struct stream *s, const void *bytes, size_t n, bool last)
         return io_send_all(s->fd, message, 4 + (size_t)sealed) == 0;
 }
 
-bool stream_receive(struct stream *s, uint8_t bytes[static STREAM_PIECE], size_t *ret_n, bool *ret_last)
+bool maria_stream_receive(struct maria_stream *s, uint8_t bytes[static STREAM_CHUNK_SIZE], size_t *ret_n,
+                          bool *ret_last)
 {
-        uint8_t length[4], message[SEALED], tag = 0;
+        uint8_t length[4], message[ENCRYPTED_CHUNK_SIZE], tag = 0;
         unsigned long long n = 0;
 
         if (io_recv_all(s->fd, length, sizeof(length)) < 0)
@@ -98,7 +103,7 @@ bool stream_receive(struct stream *s, uint8_t bytes[static STREAM_PIECE], size_t
         uint32_t sealed =
                 length[0] | (uint32_t)length[1] << 8 | (uint32_t)length[2] << 16 | (uint32_t)length[3] << 24;
         errno = EBADMSG;
-        if (sealed < crypto_secretstream_xchacha20poly1305_ABYTES || sealed > SEALED)
+        if (sealed < crypto_secretstream_xchacha20poly1305_ABYTES || sealed > ENCRYPTED_CHUNK_SIZE)
                 return false;
         if (io_recv_all(s->fd, message, sealed) < 0)
                 return false;

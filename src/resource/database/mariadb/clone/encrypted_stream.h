@@ -17,34 +17,36 @@
 
 #include <sodium.h>
 
-#define STREAM_PIECE     65536
-#define STREAM_SILENCE_S 30 /* Timeout after which the peer is considered gone. */
-#define STREAM_HELLO     32
-#define STREAM_FIRST     8 /* Payload size of the first message. */
+#define STREAM_CHUNK_SIZE         65536
+#define STREAM_TIMEOUT_S          30 /* Timeout after which the peer is considered gone. */
+#define STREAM_HELLO_SIZE         32
+#define STREAM_FIRST_MESSAGE_SIZE 8 /* Payload size of the first message. */
 /* Size of the sender's greeting: the stream header and the first message. */
-#define STREAM_GREETING                                                                                      \
-        (crypto_secretstream_xchacha20poly1305_HEADERBYTES + 4 + STREAM_FIRST +                              \
+#define STREAM_GREETING_SIZE                                                                                 \
+        (crypto_secretstream_xchacha20poly1305_HEADERBYTES + 4 + STREAM_FIRST_MESSAGE_SIZE +                 \
          crypto_secretstream_xchacha20poly1305_ABYTES)
 
-struct stream {
+struct maria_stream {
         int fd;
         crypto_secretstream_xchacha20poly1305_state state;
 };
 
-void stream_make_hello(uint8_t hello[static STREAM_HELLO]);
+void maria_stream_make_hello(uint8_t hello[static STREAM_HELLO_SIZE]);
 
-/* Both of the following functions set a timeout of STREAM_SILENCE_S for reads and writes on `fd`. */
+/* Both of the following functions set a timeout of STREAM_TIMEOUT_S for reads and writes on `fd`. */
 
 /* Reads the hello and sends the greeting. Returns false and sets errno if the connection fails. */
-bool stream_send_begin(struct stream *s, int fd, const char *secret,
-                       const uint8_t first[static STREAM_FIRST]);
+bool maria_stream_init_sender(struct maria_stream *s, int fd, const char *secret,
+                              const uint8_t first[static STREAM_FIRST_MESSAGE_SIZE]);
 /* Reads and authenticates the sender's reply to `hello`. The whole greeting must already have arrived.
  * Returns false if the sender does not have the secret. */
-bool stream_receive_begin(struct stream *s, int fd, const char *secret,
-                          const uint8_t hello[static STREAM_HELLO], uint8_t ret_first[static STREAM_FIRST]);
+bool maria_stream_init_receiver(struct maria_stream *s, int fd, const char *secret,
+                                const uint8_t hello[static STREAM_HELLO_SIZE],
+                                uint8_t ret_first[static STREAM_FIRST_MESSAGE_SIZE]);
 
-/* Sends a message of at most STREAM_PIECE bytes. Returns false and sets errno on failure. */
-bool stream_send(struct stream *s, const void *bytes, size_t n, bool last);
+/* Sends a message of at most STREAM_CHUNK_SIZE bytes. Returns false and sets errno on failure. */
+bool maria_stream_send(struct maria_stream *s, const void *bytes, size_t n, bool last);
 /* Receives one message, and sets *ret_last if it is the final one. Returns false and sets errno if the
  * connection fails or the message is invalid. */
-bool stream_receive(struct stream *s, uint8_t bytes[static STREAM_PIECE], size_t *ret_n, bool *ret_last);
+bool maria_stream_receive(struct maria_stream *s, uint8_t bytes[static STREAM_CHUNK_SIZE], size_t *ret_n,
+                          bool *ret_last);

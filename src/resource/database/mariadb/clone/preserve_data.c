@@ -3,9 +3,9 @@
  * A full copy moves the previous data to DATA/.haven/before. The next copy deletes that directory only if it
  * contains the file haven.redundant, which records that the primary had all of its transactions. Otherwise
  * the directory is renamed and left to the operator. */
-#include "resource/database/mariadb/replication/binlog.h"
 #include "resource/database/mariadb/directory.h"
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/binlog.h"
 
 #include "base/file.h"
 #include "base/text.h"
@@ -21,12 +21,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#define REDUNDANT "before/haven.redundant"
-#define LOG_LINK                                                                                             \
+#define REDUNDANT_MARKER "before/haven.redundant"
+#define BINLOG_LINK_NAME                                                                                     \
         "haven.binlog" /* Link from preserved data to its binary logs, if they were in another directory. */
 
 /* Builds an unused path by appending the current time to `prefix`, and also a counter if necessary. */
-static const char *unused_path(const char *prefix, char path[static MARIA_PATH])
+static const char *make_unique_path(const char *prefix, char path[static MARIA_PATH_SIZE])
 {
         char date[32];
         time_t now = time(NULL);
@@ -34,106 +34,109 @@ static const char *unused_path(const char *prefix, char path[static MARIA_PATH])
         struct tm utc;
 
         strftime(date, sizeof(date), "%Y%m%d-%H%M%S", gmtime_r(&now, &utc));
-        text_format(path, MARIA_PATH, "%s-%s", prefix, date);
+        text_format(path, MARIA_PATH_SIZE, "%s-%s", prefix, date);
         for (unsigned n = 2; lstat(path, &st) == 0; n++)
-                text_format(path, MARIA_PATH, "%s-%s-%u", prefix, date, n);
+                text_format(path, MARIA_PATH_SIZE, "%s-%s-%u", prefix, date, n);
         return path;
 }
 
-static int find_surplus(struct data *d, char path[static BINLOG_PATH], struct binlog_surplus *ret_surplus)
+static int find_divergence(struct data_context *d, char path[static BINLOG_PATH_SIZE],
+                           struct binlog_divergence *ret_surplus)
 {
-        const struct maria *m = maria_of(d);
-        int r = binlog_newest(m->config.log_index, m->config.log_bin, path);
+        const struct maria_engine *m = maria_get_engine(d);
+        int r = binlog_find_newest(m->config.log_index, m->config.log_bin, path);
 
-        return r != 0 ? r : binlog_find_surplus(path, m->primary.history, ret_surplus);
+        return r != 0 ? r : binlog_find_divergence(path, m->primary.history, ret_surplus);
 }
 
-bool maria_keep_tail(struct data *d)
+bool maria_preserve_diverged_binlog(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        struct binlog_surplus surplus = {0};
-        char log[BINLOG_PATH], prefix[MARIA_PATH], path[MARIA_PATH];
+        struct maria_engine *m = maria_get_engine(d);
+        struct binlog_divergence surplus = {0};
+        char log[BINLOG_PATH_SIZE], prefix[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
 
-        if (m->tail_saved)
+        if (m->divergence_saved)
                 return true;
-        int r = find_surplus(d, log, &surplus);
-        if (r == -ENOENT || (r == 0 && surplus.from == 0 && !surplus.earlier))
+        int r = find_divergence(d, log, &surplus);
+        if (r == -ENOENT || (r == 0 && surplus.first_offset == 0 && !surplus.in_earlier_files))
                 return true;
         /* The primary also lacks transactions in earlier log files. Let crash recovery roll nothing back,
          * because the whole data directory will be preserved. */
-        if (r == 0 && surplus.earlier) {
-                m->keep_tail = true;
+        if (r == 0 && surplus.in_earlier_files) {
+                m->keep_unacked = true;
                 return true;
         }
         bool parsed = r == 0;
         if (!parsed) /* Save the whole file if it cannot be parsed, for example because it is encrypted. */
-                surplus = (struct binlog_surplus){0};
-        r = binlog_save_surplus(log, &surplus,
-                                unused_path(maria_own(&d->settings, "unreplicated", prefix), path));
+                surplus = (struct binlog_divergence){0};
+        r = binlog_save_diverged_events(
+                log, &surplus,
+                make_unique_path(maria_private_path(&d->settings, "unreplicated", prefix), path));
         if (r == 0)
-                r = files_sync_directory(maria_own(&d->settings, "", prefix));
+                r = maria_dir_sync(maria_private_path(&d->settings, "", prefix));
         if (r != 0) {
-                data_text(d, "cannot save the end of the binary log to %s before crash recovery: %s", path,
-                          data_error_text(-r));
+                data_set_status(d, "cannot save the end of the binary log to %s before crash recovery: %s",
+                                path, data_error_text(-r));
                 return false;
         }
-        m->tail_saved = true;
-        data_event(
+        m->divergence_saved = true;
+        data_log_event(
                 d,
                 "the binary log %s transactions that %s does not have; they are saved in %s (read that file with mariadb-binlog)",
-                parsed ? "ends with" : "might end with", d->settings.node[d->want.owner].name, path);
+                parsed ? "ends with" : "might end with", d->settings.node[d->desired.owner].name, path);
         return true;
 }
 
-bool maria_data_is_redundant(struct data *d)
+bool maria_data_is_redundant(struct data_context *d)
 {
-        const struct maria *m = maria_of(d);
-        struct binlog_surplus surplus = {0};
-        char log[BINLOG_PATH];
+        const struct maria_engine *m = maria_get_engine(d);
+        struct binlog_divergence surplus = {0};
+        char log[BINLOG_PATH_SIZE];
 
         /* If the primary has recovered from a crash, its tables may be damaged while those on this node are
          * intact. The data is then not redundant. */
-        if (!maria_data_belongs(&d->settings) || m->primary_recovered || m->conflicts ||
-            find_surplus(d, log, &surplus) != 0 || surplus.earlier)
+        if (!maria_data_belongs_to_group(&d->settings) || m->primary_recovered || m->tables_differ ||
+            find_divergence(d, log, &surplus) != 0 || surplus.in_earlier_files)
                 return false;
-        return !surplus.changes_data || (m->tail_saved && maria_tables_crashed(&d->settings));
+        return !surplus.changes_data || (m->divergence_saved && maria_has_crashed_tables(&d->settings));
 }
 
-void maria_keep_mark_redundant(const struct data_settings *s)
+void maria_mark_old_data_redundant(const struct data_settings *s)
 {
         static const char text[] =
                 "The primary had all transactions in this directory. The next full copy deletes it.\n";
-        char path[MARIA_PATH];
+        char path[MARIA_PATH_SIZE];
 
-        (void)file_replace(maria_own(s, REDUNDANT, path), text, sizeof(text) - 1,
+        (void)file_replace(maria_private_path(s, REDUNDANT_MARKER, path), text, sizeof(text) - 1,
                            0600); /* If this fails, the directory is merely kept. */
 }
 
 static void remove_linked_logs(const struct data_settings *s)
 {
-        char link[MARIA_PATH], target[MARIA_PATH] = "";
+        char link[MARIA_PATH_SIZE], target[MARIA_PATH_SIZE] = "";
 
-        if (readlink(maria_own(s, "before/" LOG_LINK, link), target, sizeof(target) - 1) > 0 &&
-            files_empty(target) == 0)
+        if (readlink(maria_private_path(s, "before/" BINLOG_LINK_NAME, link), target, sizeof(target) - 1) >
+                    0 &&
+            maria_dir_clear(target) == 0)
                 rmdir(target);
 }
 
-bool maria_keep_earlier(struct data *d)
+bool maria_preserve_old_data(struct data_context *d)
 {
-        char before[MARIA_PATH], prefix[MARIA_PATH], path[MARIA_PATH];
+        char before[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
 
-        if (access(maria_own(&d->settings, REDUNDANT, path), F_OK) == 0) {
+        if (access(maria_private_path(&d->settings, REDUNDANT_MARKER, path), F_OK) == 0) {
                 remove_linked_logs(&d->settings);
                 return true;
         }
-        if (rmdir(maria_own(&d->settings, "before", before)) == 0 || errno == ENOENT)
+        if (rmdir(maria_private_path(&d->settings, "before", before)) == 0 || errno == ENOENT)
                 return true;
-        if (rename(before, unused_path(maria_own(&d->settings, "kept", prefix), path)) == -1) {
-                data_text(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
+        if (rename(before, make_unique_path(maria_private_path(&d->settings, "kept", prefix), path)) == -1) {
+                data_set_status(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
                 return false;
         }
-        (void)files_sync_directory(maria_own(&d->settings, "", prefix));
-        data_event(
+        (void)maria_dir_sync(maria_private_path(&d->settings, "", prefix));
+        data_log_event(
                 d,
                 "renamed %s to %s, because it might contain data that no other node has; delete the renamed directory when you no longer need that data",
                 before, path);
@@ -141,7 +144,7 @@ bool maria_keep_earlier(struct data *d)
 }
 
 /* Returns true for "NAME.000001", with any further extension, and for "NAME.state". */
-static bool is_file_of_log(const char *file, const char *name)
+static bool belongs_to_log(const char *file, const char *name)
 {
         size_t n = strlen(name);
 
@@ -151,38 +154,38 @@ static bool is_file_of_log(const char *file, const char *name)
 
 bool maria_is_relay_file(const char *file)
 {
-        return is_file_of_log(file, MARIA_RELAY);
+        return belongs_to_log(file, MARIA_RELAY_LOG_NAME);
 }
 
 /* Creates the directory for the preserved binary logs. The link is created first, so that an interrupted move
  * continues into the same directory. */
-static int make_log_directory(const char *base, const char *kept, char target[static MARIA_PATH])
+static int make_log_directory(const char *base, const char *kept, char target[static MARIA_PATH_SIZE])
 {
-        char link[MARIA_PATH], prefix[MARIA_PATH];
+        char link[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE];
 
-        text_format(link, sizeof(link), "%s/" LOG_LINK, kept);
+        text_format(link, sizeof(link), "%s/" BINLOG_LINK_NAME, kept);
         text_format(prefix, sizeof(prefix), "%s.haven", base);
-        ssize_t n = readlink(link, target, MARIA_PATH - 1);
+        ssize_t n = readlink(link, target, MARIA_PATH_SIZE - 1);
         if (n > 0)
                 target[n] = '\0';
-        else if (symlink(unused_path(prefix, target), link) == -1)
+        else if (symlink(make_unique_path(prefix, target), link) == -1)
                 return -errno;
         if (mkdir(target, 0700) == -1 && errno != EEXIST)
                 return -errno;
-        return files_sync_directory(kept);
+        return maria_dir_sync(kept);
 }
 
-int maria_keep_outside_logs(const struct maria_config *c, const char *kept)
+int maria_preserve_external_logs(const struct maria_config *c, const char *kept)
 {
-        char directory[DATA_PATH], target[MARIA_PATH] = "", path[2 * MARIA_PATH];
-        const char *name = files_split(c->log_bin, directory, sizeof(directory));
+        char directory[DATA_PATH_SIZE], target[MARIA_PATH_SIZE] = "", path[2 * MARIA_PATH_SIZE];
+        const char *name = maria_split_path(c->log_bin, directory, sizeof(directory));
         DIR *dir = opendir(directory);
         int r = 0;
 
         if (dir == NULL && errno != ENOENT)
                 return -errno;
         for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
-                if (!is_file_of_log(e->d_name, name))
+                if (!belongs_to_log(e->d_name, name))
                         continue;
                 if (target[0] == '\0')
                         r = make_log_directory(c->log_bin, kept, target);
@@ -192,24 +195,24 @@ int maria_keep_outside_logs(const struct maria_config *c, const char *kept)
         }
         if (dir != NULL)
                 closedir(dir);
-        if (r == 0 && target[0] != '\0' && (r = files_sync_directory(target)) == 0)
-                r = files_sync_directory(directory);
+        if (r == 0 && target[0] != '\0' && (r = maria_dir_sync(target)) == 0)
+                r = maria_dir_sync(directory);
         if (r != 0)
                 return r;
         /* Delete the index, because all files that it lists have been moved. */
         if (unlink(c->log_index) == -1)
                 return errno == ENOENT ? 0 : -errno;
-        files_split(c->log_index, directory, sizeof(directory));
-        return files_sync_directory(directory);
+        maria_split_path(c->log_index, directory, sizeof(directory));
+        return maria_dir_sync(directory);
 }
 
-bool maria_keep_relay_log(struct data *d)
+bool maria_preserve_relay_log(struct data_context *d)
 {
-        char prefix[MARIA_PATH], kept[MARIA_PATH], path[2 * MARIA_PATH];
+        char prefix[MARIA_PATH_SIZE], kept[MARIA_PATH_SIZE], path[2 * MARIA_PATH_SIZE];
         DIR *dir = opendir(d->settings.data);
         int r = dir == NULL ? -errno : 0;
 
-        unused_path(maria_own(&d->settings, "relay-log", prefix), kept);
+        make_unique_path(maria_private_path(&d->settings, "relay-log", prefix), kept);
         for (const struct dirent *e; dir != NULL && r == 0 && (e = readdir(dir)) != NULL;) {
                 text_format(path, sizeof(path), "%s/%s", kept, e->d_name);
                 if (maria_is_relay_file(e->d_name) && ((mkdir(kept, 0700) == -1 && errno != EEXIST) ||
@@ -219,8 +222,8 @@ bool maria_keep_relay_log(struct data *d)
         if (dir != NULL)
                 closedir(dir);
         if (r != 0)
-                data_text(d, "cannot move the relay log to %s: %s", kept, data_error_text(-r));
-        else if (files_sync_directory(kept) == 0)
-                data_event(d, "the relay log that could not be applied is saved in %s", kept);
+                data_set_status(d, "cannot move the relay log to %s: %s", kept, data_error_text(-r));
+        else if (maria_dir_sync(kept) == 0)
+                data_log_event(d, "the relay log that could not be applied is saved in %s", kept);
         return r == 0;
 }

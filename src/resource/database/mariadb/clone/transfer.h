@@ -3,4 +3,4 @@
 
 /* The primary runs a newer MariaDB release, whose data the local programs cannot read. The last line of the
  * output has the details. */
-#define COPY_TOO_NEW 3
+#define TRANSFER_EXIT_VERSION_TOO_NEW 3

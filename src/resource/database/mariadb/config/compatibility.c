@@ -1,9 +1,9 @@
 /* Finds incompatible and overridden MariaDB options, for `haven check` and for the first start. The overrides
  * are derived from the command line with which haven would start the server. */
 #include "resource/database/mariadb/config/compatibility.h"
-#include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/config/command_line.h"
 #include "resource/database/mariadb/config/validate.h"
+#include "resource/database/mariadb/mariadb.h"
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -15,24 +15,24 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define OBSTACLES_MAX 16
+#define CONFLICTS_MAX 16
 
-struct obstacles {
+struct conflict_list {
         size_t count;
-        char text[OBSTACLES_MAX][DATA_TEXT];
+        char text[CONFLICTS_MAX][DATA_TEXT_SIZE];
 };
 
-static char *next_obstacle(struct obstacles *o)
+static char *add_conflict(struct conflict_list *o)
 {
-        return o->text[o->count < OBSTACLES_MAX ? o->count++ : OBSTACLES_MAX - 1];
+        return o->text[o->count < CONFLICTS_MAX ? o->count++ : CONFLICTS_MAX - 1];
 }
 
-static bool is_on(const char *value)
+static bool is_option_on(const char *value)
 {
         return value != NULL && maria_value_is_on(value);
 }
 
-static void find_option_obstacles(const struct maria_file_options *file, struct obstacles *o)
+static void find_option_conflicts(const struct maria_file_options *file, struct conflict_list *o)
 {
         static const char *const switches[][2] = {
                 {"skip-grant-tables", "haven needs accounts for replication"},
@@ -41,34 +41,35 @@ static void find_option_obstacles(const struct maria_file_options *file, struct 
         };
         const char *recovery = maria_option_value(file, "innodb-force-recovery");
 
-        for (size_t i = 0; i < COUNT(switches); i++)
-                if (is_on(maria_option_value(file, switches[i][0])))
-                        text_format(next_obstacle(o), DATA_TEXT,
+        for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
+                if (is_option_on(maria_option_value(file, switches[i][0])))
+                        text_format(add_conflict(o), DATA_TEXT_SIZE,
                                     "%s is not supported, because %s; remove that option", switches[i][0],
                                     switches[i][1]);
         if (recovery != NULL && atoi(recovery) > 0)
                 text_format(
-                        next_obstacle(o), DATA_TEXT,
+                        add_conflict(o), DATA_TEXT_SIZE,
                         "innodb-force-recovery = %s is not supported, because it prevents crash recovery; remove that option",
                         recovery);
 }
 
-static void find_tls_obstacles(const struct data *d, const struct maria_file_options *file,
-                               struct obstacles *o)
+static void find_tls_conflicts(const struct data_context *d, const struct maria_file_options *file,
+                               struct conflict_list *o)
 {
-        const struct maria *m = d->own;
+        const struct maria_engine *m = d->engine_state;
         const char *ssl = maria_option_value(file, "ssl");
         bool has_certificate = maria_option_value(file, "ssl-cert") != NULL;
         bool generates = m->config.version >= 110400 && d->settings.tls == DATA_TLS_REQUIRE;
 
         if (d->settings.tls != DATA_TLS_PREFER &&
-            ((ssl != NULL && !is_on(ssl)) || !(has_certificate || generates)))
+            ((ssl != NULL && !is_option_on(ssl)) || !(has_certificate || generates)))
                 text_copy(
-                        next_obstacle(o), DATA_TEXT,
+                        add_conflict(o), DATA_TEXT_SIZE,
                         "the setting 'replication-tls' requires TLS, but MariaDB's option files do not enable it; set ssl_cert and ssl_key in an option file");
         if (d->settings.tls == DATA_TLS_VERIFY && access(d->settings.ca, R_OK) == -1)
-                text_format(next_obstacle(o), DATA_TEXT, "user %s cannot read the replication-ca file %s: %s",
-                            d->settings.user, d->settings.ca, data_error_text(errno));
+                text_format(add_conflict(o), DATA_TEXT_SIZE,
+                            "user %s cannot read the replication-ca file %s: %s", d->settings.user,
+                            d->settings.ca, data_error_text(errno));
 }
 
 static bool has_other_nodes(const struct data_settings *s)
@@ -81,57 +82,58 @@ static bool has_other_nodes(const struct data_settings *s)
 
 /* Finds tables that were created with DATA DIRECTORY. For such a table, the database directory has only an
  * .isl file with the path. */
-static void find_outside_tables(const struct data_settings *s, struct obstacles *o)
+static void find_external_tables(const struct data_settings *s, struct conflict_list *o)
 {
-        char pattern[MARIA_PATH];
+        char pattern[MARIA_PATH_SIZE];
         glob_t found;
 
         text_format(pattern, sizeof(pattern), "%s/*/*.isl", s->data);
         if (glob(pattern, 0, NULL, &found) != 0)
                 return;
         text_format(
-                next_obstacle(o), DATA_TEXT,
+                add_conflict(o), DATA_TEXT_SIZE,
                 "tables with DATA DIRECTORY are not supported, because a replica keeps all files in %s. Recreate these tables without that option. Each has an .isl file, such as %s (tables affected: %zu)",
                 s->data, found.gl_pathv[0], found.gl_pathc);
         globfree(&found);
 }
 
-static void find_obstacles(struct data *d, const struct maria_file_options *file, struct obstacles *o)
+static void find_conflicts(struct data_context *d, const struct maria_file_options *file,
+                           struct conflict_list *o)
 {
-        const struct maria_config *c = &maria_of(d)->config;
-        char why[DATA_TEXT];
+        const struct maria_config *c = &maria_get_engine(d)->config;
+        char why[DATA_TEXT_SIZE];
 
         if (!maria_config_is_supported(c, why))
-                text_copy(next_obstacle(o), DATA_TEXT, why);
-        if (!maria_validate(d, why))
-                text_copy(next_obstacle(o), DATA_TEXT, why);
-        find_option_obstacles(file, o);
-        find_tls_obstacles(d, file, o);
-        if (c->outside[0] != '\0' && has_other_nodes(&d->settings))
+                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
+        if (!maria_validate_options(d, why))
+                text_copy(add_conflict(o), DATA_TEXT_SIZE, why);
+        find_option_conflicts(file, o);
+        find_tls_conflicts(d, file, o);
+        if (c->external_data_option[0] != '\0' && has_other_nodes(&d->settings))
                 text_format(
-                        next_obstacle(o), DATA_TEXT,
+                        add_conflict(o), DATA_TEXT_SIZE,
                         "%s is not supported, because a replica receives only the files in the data directory %s; move the files into the data directory, and remove that option",
-                        c->outside, d->settings.data);
+                        c->external_data_option, d->settings.data);
         if (has_other_nodes(&d->settings))
-                find_outside_tables(&d->settings, o);
+                find_external_tables(&d->settings, o);
         if (maria_bind_needs_wildcard(&d->settings, c))
-                text_format(next_obstacle(o), DATA_TEXT,
+                text_format(add_conflict(o), DATA_TEXT_SIZE,
                             "%s prevents connections from the other nodes or to the virtual IP, and "
                             "MariaDB before 10.11 cannot listen on a list of addresses; set "
                             "bind-address = * and restrict access with a firewall",
-                            c->no_network ? "skip-networking" : "bind-address");
+                            c->skip_networking ? "skip-networking" : "bind-address");
 }
 
-bool maria_handover_is_possible(struct data *d, char why[static DATA_TEXT])
+bool maria_is_compatible(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
         struct maria_file_options file;
-        struct obstacles o = {0};
+        struct conflict_list o = {0};
 
-        if (maria_options_read(&d->settings, &maria_of(d)->config, &file, why) != 0)
+        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0)
                 return false;
-        find_obstacles(d, &file, &o);
+        find_conflicts(d, &file, &o);
         maria_options_free(&file);
-        text_copy(why, DATA_TEXT, o.text[0]);
+        text_copy(why, DATA_TEXT_SIZE, o.text[0]);
         return o.count == 0;
 }
 
@@ -154,32 +156,32 @@ static const char *effective_value(const char *name, const char *value, const ch
         static const char *const by_role[] = {"read-only", "init-rpl-role", "rpl-semi-sync-master-enabled",
                                               "rpl-semi-sync-slave-enabled"};
 
-        for (size_t i = 0; i < COUNT(kept); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
                 if (strcmp(name, kept[i]) == 0)
                         return NULL;
-        for (size_t i = 0; i < COUNT(by_role); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(by_role); i++)
                 if (strcmp(name, by_role[i]) == 0)
                         return "a value that depends on the node's role";
         if (strcmp(name, "server-id") == 0)
                 return "a random number";
         if (strcmp(name, "event-scheduler") == 0)
-                return is_on(configured) ? "OFF on replicas" : NULL;
+                return is_option_on(configured) ? "OFF on replicas" : NULL;
         /* If the option files name the binary log or its index, haven passes the same path in its complete
          * form. That is not an override. */
-        if (strncmp(name, "log-bin", strlen("log-bin")) == 0 && configured != NULL && !is_on(configured) &&
-            !is_same_value(configured, "OFF"))
+        if (strncmp(name, "log-bin", strlen("log-bin")) == 0 && configured != NULL &&
+            !is_option_on(configured) && !is_same_value(configured, "OFF"))
                 return NULL;
         return value;
 }
 
-static void print_overrides(struct data *d, const struct maria_file_options *file)
+static void print_overrides(struct data_context *d, const struct maria_file_options *file)
 {
-        static struct maria_options o;
+        static struct maria_cmdline o;
         static char others[sizeof(o.text)];
         size_t n = 0;
 
-        maria_options_make(d, &o, false, false);
-        for (size_t i = 1; i < o.n; i++) {
+        maria_cmdline_build(d, &o, false, false);
+        for (size_t i = 1; i < o.argc; i++) {
                 char *value = o.argv[i] + strlen(strncmp(o.argv[i], "--loose-", 8) == 0 ? "--loose-" : "--");
                 const char *name = strsep(&value, "="), *configured = maria_option_value(file, name);
                 const char *ours = effective_value(name, value == NULL ? "ON" : value, configured);
@@ -204,43 +206,44 @@ static bool has_binary_log(const struct maria_file_options *file)
         return value != NULL && !is_same_value(value, "OFF");
 }
 
-static void print_other_changes(struct data *d, const struct maria_file_options *file)
+static void print_other_changes(struct data_context *d, const struct maria_file_options *file)
 {
         const struct data_settings *s = &d->settings;
-        const char *address = maria_address_needs_dns(s, &maria_of(d)->config);
-        char path[MARIA_PATH];
+        const char *address = maria_find_address_needing_dns(s, &maria_get_engine(d)->config);
+        char path[MARIA_PATH_SIZE];
 
         if (address != NULL)
                 printf("haven limits the server's DNS lookups to one second for each name server, so that a DNS outage does not stop replication. To avoid these lookups, add the nodes' "
                        "addresses (such as %s) to /etc/hosts, or set skip-name-resolve\n",
                        address);
-        if (!has_binary_log(file) && !is_on(maria_option_value(file, "log-bin-trust-function-creators")))
+        if (!has_binary_log(file) &&
+            !is_option_on(maria_option_value(file, "log-bin-trust-function-creators")))
                 printf("haven enables the binary log, so accounts without the SUPER privilege can no "
                        "longer create triggers or stored functions; if an application needs to "
                        "create them, set log_bin_trust_function_creators = 1\n");
         text_format(path, sizeof(path), "%s/master.info", s->data);
         if (access(path, F_OK) == 0)
                 printf("haven removes the server's own replication settings (CHANGE MASTER), so the server stops replicating from its present source\n");
-        printf("haven creates the accounts " MARIA_CONFIRM "NODE and " MARIA_FOLLOW
+        printf("haven creates the accounts " MARIA_SYNC_USER_PREFIX "NODE and " MARIA_ASYNC_USER_PREFIX
                "NODE for each node (only that node can use them), and the account '%s'@'localhost' if it does not exist\n",
                s->user);
 }
 
 /* The overrides are omitted for a server that haven already controls. */
-void maria_handover_print(struct data *d)
+void maria_print_compatibility(struct data_context *d)
 {
         struct maria_file_options file;
-        struct obstacles o = {0};
-        char why[DATA_TEXT];
+        struct conflict_list o = {0};
+        char why[DATA_TEXT_SIZE];
 
-        if (maria_options_read(&d->settings, &maria_of(d)->config, &file, why) != 0) {
+        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0) {
                 printf("incompatible: %s\n", why);
                 return;
         }
-        find_obstacles(d, &file, &o);
+        find_conflicts(d, &file, &o);
         for (size_t i = 0; i < o.count; i++)
-                printf("incompatible: %s\n", text_clean(o.text[i]));
-        if (!maria_data_belongs(&d->settings)) {
+                printf("incompatible: %s\n", text_sanitize(o.text[i]));
+        if (!maria_data_belongs_to_group(&d->settings)) {
                 print_overrides(d, &file);
                 print_other_changes(d, &file);
         }

@@ -6,6 +6,6 @@
 
 /* Returns true if haven can run the server with its option files. Otherwise stores the first reason in
  * `why`. */
-bool maria_handover_is_possible(struct data *d, char why[static DATA_TEXT]);
+bool maria_is_compatible(struct data_context *d, char why[static DATA_TEXT_SIZE]);
 /* Prints each incompatibility and each overridden option on a separate line, for `haven check`. */
-void maria_handover_print(struct data *d);
+void maria_print_compatibility(struct data_context *d);

@@ -11,11 +11,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define BIND_LISTS 101100 /* The first version that accepts several addresses. */
+#define BIND_LIST_MIN_VERSION 101100 /* The first version that accepts several addresses. */
 
 /* Returns true if an entry of bind_address includes `ip`. Names are resolved as the server resolves them,
  * because binding to an address twice would keep the server from starting. */
-static bool entry_covers(const char *entry, const struct ip *ip)
+static bool entry_covers_address(const char *entry, const struct ip *ip)
 {
         const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
         const struct ip any = {.family = ip->family};
@@ -35,7 +35,7 @@ static bool entry_covers(const char *entry, const struct ip *ip)
         return covers;
 }
 
-static bool list_covers(const char *list, const struct ip *ip)
+static bool list_covers_address(const char *list, const struct ip *ip)
 {
         char entry[256];
 
@@ -43,7 +43,7 @@ static bool list_covers(const char *list, const struct ip *ip)
                 size_t n = strcspn(list, ", ");
 
                 text_format(entry, sizeof(entry), "%.*s", (int)n, list);
-                if (entry_covers(entry, ip))
+                if (entry_covers_address(entry, ip))
                         return true;
                 list += n;
         }
@@ -52,7 +52,7 @@ static bool list_covers(const char *list, const struct ip *ip)
 
 /* Returns true if no socket listens on the address. The test is whether bind() succeeds: with SO_REUSEADDR,
  * only a listening socket makes it fail. */
-static bool is_unused(const struct ip *ip, uint16_t port)
+static bool is_address_unbound(const struct ip *ip, uint16_t port)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(ip, port, &address);
@@ -67,62 +67,64 @@ static bool is_unused(const struct ip *ip, uint16_t port)
         return unused;
 }
 
-static void add_if_lacking(const char *list, uint16_t port, const struct ip *ip,
-                           char lacking[static MARIA_BIND])
+static void add_address_if_missing(const char *list, uint16_t port, const struct ip *ip,
+                                   char lacking[static MARIA_BIND_ADDRESS_SIZE])
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
         size_t n = strlen(lacking);
 
-        if ((list == NULL ? is_unused(ip, port) : !list_covers(list, ip)) &&
-            !text_has_word(lacking, ip_format(ip, text)))
-                text_format(lacking + n, MARIA_BIND - n, "%s%s", n > 0 ? "," : "", text);
+        if ((list == NULL ? is_address_unbound(ip, port) : !list_covers_address(list, ip)) &&
+            !text_list_contains(lacking, ip_format(ip, text)))
+                text_format(lacking + n, MARIA_BIND_ADDRESS_SIZE - n, "%s%s", n > 0 ? "," : "", text);
 }
 
 /* Lists the required addresses that `list`, a value of bind_address, does not cover. If `list` is NULL, the
  * sockets that listen on `port` are examined instead. */
-static bool find_lacking(const struct data_settings *s, const char *list, uint16_t port,
-                         char lacking[static MARIA_BIND])
+static bool find_missing_addresses(const struct data_settings *s, const char *list, uint16_t port,
+                                   char lacking[static MARIA_BIND_ADDRESS_SIZE])
 {
         struct ip own;
 
         lacking[0] = '\0';
         if (ip_parse(data_node_address(&s->node[s->self]), &own) == 0)
-                add_if_lacking(list, port, &own, lacking);
+                add_address_if_missing(list, port, &own, lacking);
         for (size_t i = 0; i < s->virtual_ips.count; i++)
-                add_if_lacking(list, port, &s->virtual_ips.ip[i], lacking);
+                add_address_if_missing(list, port, &s->virtual_ips.ip[i], lacking);
         return lacking[0] != '\0';
 }
 
-bool maria_listener_lacks(const struct data_settings *s, uint16_t port, char lacking[static MARIA_BIND])
+bool maria_find_unbound_addresses(const struct data_settings *s, uint16_t port,
+                                  char lacking[static MARIA_BIND_ADDRESS_SIZE])
 {
-        return find_lacking(s, NULL, port, lacking);
+        return find_missing_addresses(s, NULL, port, lacking);
 }
 
 static const char *configured_addresses(const struct maria_config *c)
 {
-        return c->no_network ? "" : c->address[0] == '\0' ? "*" : c->address;
+        return c->skip_networking ? "" : c->bind_address[0] == '\0' ? "*" : c->bind_address;
 }
 
 bool maria_bind_needs_wildcard(const struct data_settings *s, const struct maria_config *c)
 {
-        char lacking[MARIA_BIND];
+        char lacking[MARIA_BIND_ADDRESS_SIZE];
 
-        return c->version < BIND_LISTS && find_lacking(s, configured_addresses(c), 0, lacking);
+        return c->version < BIND_LIST_MIN_VERSION &&
+               find_missing_addresses(s, configured_addresses(c), 0, lacking);
 }
 
-bool maria_bind_address(const struct data_settings *s, const struct maria_config *c,
-                        char bind[static MARIA_BIND])
+bool maria_build_bind_address(const struct data_settings *s, const struct maria_config *c,
+                              char bind[static MARIA_BIND_ADDRESS_SIZE])
 {
         const char *configured = configured_addresses(c);
-        char lacking[MARIA_BIND];
+        char lacking[MARIA_BIND_ADDRESS_SIZE];
 
-        if (!find_lacking(s, configured, 0, lacking))
+        if (!find_missing_addresses(s, configured, 0, lacking))
                 return false;
-        if (c->version < BIND_LISTS)
-                text_copy(bind, MARIA_BIND, "*");
+        if (c->version < BIND_LIST_MIN_VERSION)
+                text_copy(bind, MARIA_BIND_ADDRESS_SIZE, "*");
         else
-                text_format(bind, MARIA_BIND, "%s%s%s", configured, configured[0] != '\0' ? "," : "",
-                            lacking);
+                text_format(bind, MARIA_BIND_ADDRESS_SIZE, "%s%s%s", configured,
+                            configured[0] != '\0' ? "," : "", lacking);
         return true;
 }
 
@@ -142,11 +144,11 @@ static bool is_in_hosts_file(const struct ip *ip)
         return found;
 }
 
-const char *maria_address_needs_dns(const struct data_settings *s, const struct maria_config *c)
+const char *maria_find_address_needing_dns(const struct data_settings *s, const struct maria_config *c)
 {
         struct ip ip;
 
-        for (uint8_t i = 0; !c->no_names && i < DATA_NODES_MAX; i++)
+        for (uint8_t i = 0; !c->skip_name_resolve && i < DATA_NODES_MAX; i++)
                 if (i != s->self && s->node[i].name[0] != '\0' && ip_parse(s->node[i].address, &ip) == 0 &&
                     !is_in_hosts_file(&ip))
                         return s->node[i].address;

@@ -1,9 +1,9 @@
 /* Parses and filters MariaDB's option files for haven-data, by running my_print_defaults. */
 #include "resource/database/mariadb/config/option_files.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
 #include "resource/database/error_text.h"
 
 #include <errno.h>
@@ -14,13 +14,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRAM_LIMIT span_s(30)
-#define OPTION_MOST   8192 /* Twice the longest line of an option file. */
+#define PROGRAM_LIMIT   span_s(30)
+#define OPTION_SIZE_MAX 8192 /* Twice the longest line of an option file. */
 
-static const char *const printer[] = {"my_print_defaults", NULL};
+static const char *const print_defaults_names[] = {"my_print_defaults", NULL};
 
-bool maria_program(const struct data_settings *s, const char *const names[], char path[static DATA_PATH],
-                   char why[static DATA_TEXT])
+bool maria_find_program(const struct data_settings *s, const char *const names[],
+                        char path[static DATA_PATH_SIZE], char why[static DATA_TEXT_SIZE])
 {
         static const char *const places[] = {"/usr/sbin",       "/usr/bin",       "/usr/libexec",
                                              "/usr/local/sbin", "/usr/local/bin", "/usr/local/mysql/bin",
@@ -28,17 +28,17 @@ bool maria_program(const struct data_settings *s, const char *const names[], cha
 
         for (size_t n = 0; names[n] != NULL; n++) {
                 if (s->programs[0] != '\0') {
-                        text_format(path, DATA_PATH, "%s/%s", s->programs, names[n]);
+                        text_format(path, DATA_PATH_SIZE, "%s/%s", s->programs, names[n]);
                         if (access(path, X_OK) == 0)
                                 return true;
                 }
-                for (size_t i = 0; s->programs[0] == '\0' && i < COUNT(places); i++) {
-                        text_format(path, DATA_PATH, "%s/%s", places[i], names[n]);
+                for (size_t i = 0; s->programs[0] == '\0' && i < ARRAY_SIZE(places); i++) {
+                        text_format(path, DATA_PATH_SIZE, "%s/%s", places[i], names[n]);
                         if (access(path, X_OK) == 0)
                                 return true;
                 }
         }
-        text_format(why, DATA_TEXT,
+        text_format(why, DATA_TEXT_SIZE,
                     "cannot find the program %s %s%s; install the MariaDB package that provides it", names[0],
                     s->programs[0] != '\0' ? "in " : "on this machine", s->programs);
         return false;
@@ -47,7 +47,7 @@ bool maria_program(const struct data_settings *s, const char *const names[], cha
 /* Returns the value if `line` sets the option `key`, or else NULL. Underscores in the name are equivalent to
  * hyphens, and are replaced in place. The prefix "loose-", which marks an option that the server may not
  * know, is ignored. */
-static const char *value_of(char *line, const char *key)
+static const char *match_option(char *line, const char *key)
 {
         char *at = line + (strncmp(line, "--", 2) == 0 ? 2 : 0);
         size_t n = strlen(key);
@@ -69,15 +69,15 @@ bool maria_value_is_on(const char *value)
                strcmp(value, "1") == 0;
 }
 
-static void whole_path(char to[static DATA_PATH], const char *directory, const char *name)
+static void make_absolute_path(char to[static DATA_PATH_SIZE], const char *directory, const char *name)
 {
         if (name[0] == '/')
-                text_copy(to, DATA_PATH, name);
+                text_copy(to, DATA_PATH_SIZE, name);
         else
-                text_format(to, DATA_PATH, "%s/%s", directory, name);
+                text_format(to, DATA_PATH_SIZE, "%s/%s", directory, name);
 }
 
-static bool is_within(const char *path, const char *directory)
+static bool is_inside_directory(const char *path, const char *directory)
 {
         size_t n = strlen(directory);
 
@@ -85,25 +85,25 @@ static bool is_within(const char *path, const char *directory)
 }
 
 /* Returns false for the two system databases that clients never write to. */
-static bool is_written(const char *database)
+static bool is_writable_database(const char *database)
 {
         return strcasecmp(database, "information_schema") != 0 &&
                strcasecmp(database, "performance_schema") != 0;
 }
 
-struct reading {
+struct option_parser {
         const struct data_settings *s;
         struct maria_config *config;
-        char socket[DATA_PATH], data[DATA_PATH];
+        char socket[DATA_PATH_SIZE], data[DATA_PATH_SIZE];
         FILE *filtered; /* Receives the options that are not omitted; may be NULL. */
         bool omitted;
         /* List to which every option is added; NULL if no list is needed or memory ran out. */
         struct maria_file_options *list;
 };
 
-/* Like value_of(), but also accepts abbreviations down to `shortest`, because the server accepts any
+/* Like match_option(), but also accepts abbreviations down to `shortest`, because the server accepts any
  * unambiguous prefix of an option's name. */
-static const char *abbreviated_value_of(char *line, const char *key, const char *shortest)
+static const char *match_abbreviated_option(char *line, const char *key, const char *shortest)
 {
         char name[64];
         const char *value = NULL;
@@ -111,30 +111,31 @@ static const char *abbreviated_value_of(char *line, const char *key, const char 
         text_copy(name, sizeof(name), key);
         for (size_t n = strlen(name); value == NULL && n >= strlen(shortest); n--) {
                 name[n] = '\0';
-                value = value_of(line, name);
+                value = match_option(line, name);
         }
         return value;
 }
 
 /* Returns true for an option that makes replication incomplete or commits less durable, and that a later
  * option cannot cancel. */
-static bool must_be_omitted(struct maria_config *c, char *line)
+static bool must_omit_option(struct maria_config *c, char *line)
 {
         static const char *const filters[][2] = {{"binlog-do-db", "binlog-do"},
                                                  {"binlog-ignore-db", "binlog-ig"}};
         const char *value;
 
-        for (size_t i = 0; i < COUNT(filters); i++) {
-                if ((value = abbreviated_value_of(line, filters[i][0], filters[i][1])) == NULL)
+        for (size_t i = 0; i < ARRAY_SIZE(filters); i++) {
+                if ((value = match_abbreviated_option(line, filters[i][0], filters[i][1])) == NULL)
                         continue;
-                if (is_written(value))
-                        text_format(c->unlogged, sizeof(c->unlogged), "%s = %s", filters[i][0], value);
+                if (is_writable_database(value))
+                        text_format(c->binlog_filter_option, sizeof(c->binlog_filter_option), "%s = %s",
+                                    filters[i][0], value);
                 return true;
         }
-        value = abbreviated_value_of(line, "innodb-flush-method", "innodb-flush-m");
+        value = match_abbreviated_option(line, "innodb-flush-method", "innodb-flush-m");
         return (value != NULL &&
                 (strcasecmp(value, "nosync") == 0 || strcasecmp(value, "littlesync") == 0)) ||
-               abbreviated_value_of(line, "replicate-rewrite-db", "replicate-r") != NULL;
+               match_abbreviated_option(line, "replicate-rewrite-db", "replicate-r") != NULL;
 }
 
 /* Writes "--name=value" in the syntax of an option file. */
@@ -157,7 +158,7 @@ static void write_option(FILE *to, const char *line)
 
 /* Returns the extension of a path. The server treats everything from the first dot of the file name as the
  * extension. */
-static char *extension_of(char *path)
+static char *find_extension(char *path)
 {
         char *name = strrchr(path, '/') + 1;
 
@@ -168,16 +169,16 @@ static char *extension_of(char *path)
  * the server's command line, so the server is certain to use them. */
 static void complete_log_names(struct maria_config *c)
 {
-        *extension_of(c->log_bin) = '\0';
+        *find_extension(c->log_bin) = '\0';
         if (c->log_index[0] == '\0')
                 text_copy(c->log_index, sizeof(c->log_index), c->log_bin);
-        if (*extension_of(c->log_index) == '\0')
+        if (*find_extension(c->log_index) == '\0')
                 text_copy(c->log_index + strlen(c->log_index), sizeof(c->log_index) - strlen(c->log_index),
                           ".index");
 }
 
-/* Appends an option to r->list. must_be_omitted() has already normalized the line. */
-static void list_option(struct reading *r, const char *line, bool omitted)
+/* Appends an option to r->list. must_omit_option() has already normalized the line. */
+static void append_to_option_list(struct option_parser *r, const char *line, bool omitted)
 {
         static const char *const filters[] = {"replicate-do-", "replicate-ignore-", "replicate-wild-"};
         struct maria_file_option *all = reallocarray(r->list->option, r->list->count + 1, sizeof(*all));
@@ -192,72 +193,74 @@ static void list_option(struct reading *r, const char *line, bool omitted)
         }
         struct maria_file_option *o = &all[r->list->count++];
         o->name = strsep(&value, "=");
-        o->value = value == NULL ? "ON" : text_clean(value);
+        o->value = value == NULL ? "ON" : text_sanitize(value);
         o->ignored = omitted;
-        for (size_t i = 0; i < COUNT(filters); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(filters); i++)
                 o->ignored |= strncmp(o->name, filters[i], strlen(filters[i])) == 0;
 }
 
-static void take_line(struct reading *r, char *line)
+static void parse_option_line(struct option_parser *r, char *line)
 {
         static const char *const places[] = {"innodb-data-home-dir", "innodb-log-group-home-dir",
                                              "innodb-undo-directory", "aria-log-dir-path"};
         struct maria_config *c = r->config;
         const char *value;
-        bool omitted = must_be_omitted(c, line);
+        bool omitted = must_omit_option(c, line);
 
         if (r->list != NULL)
-                list_option(r, line, omitted);
+                append_to_option_list(r, line, omitted);
         if (omitted)
                 r->omitted = true;
         else if (r->filtered != NULL)
                 write_option(r->filtered, line);
-        if ((value = value_of(line, "port")) != NULL && atoi(value) > 0 && atoi(value) <= UINT16_MAX)
+        if ((value = match_option(line, "port")) != NULL && atoi(value) > 0 && atoi(value) <= UINT16_MAX)
                 c->port = (uint16_t)atoi(value);
-        else if ((value = value_of(line, "socket")) != NULL)
+        else if ((value = match_option(line, "socket")) != NULL)
                 text_copy(r->socket, sizeof(r->socket), value);
-        else if ((value = value_of(line, "datadir")) != NULL)
+        else if ((value = match_option(line, "datadir")) != NULL)
                 text_copy(r->data, sizeof(r->data), value);
-        else if ((value = abbreviated_value_of(line, "bind-address", "bind")) != NULL)
-                text_copy(c->address, sizeof(c->address), value);
-        else if ((value = abbreviated_value_of(line, "skip-networking", "skip-net")) != NULL)
-                c->no_network = maria_value_is_on(value);
-        else if ((value = abbreviated_value_of(line, "skip-name-resolve", "skip-na")) != NULL)
-                c->no_names = maria_value_is_on(value);
-        else if ((value = value_of(line, "log-error")) != NULL && value[0] != '\0')
-                whole_path(c->log_error, r->s->data, value);
-        else if ((value = value_of(line, "expire-logs-days")) != NULL ||
-                 (value = value_of(line, "binlog-expire-logs-seconds")) != NULL)
-                c->expires = true;
-        else if ((value = value_of(line, "slave-parallel-threads")) != NULL)
-                c->workers = (unsigned)atoi(value);
-        else if ((value = value_of(line, "log-bin")) != NULL && value[0] != '\0') {
-                whole_path(c->log_bin, r->s->data, value);
-        } else if ((value = abbreviated_value_of(line, "log-bin-index", "log-bin-i")) != NULL &&
+        else if ((value = match_abbreviated_option(line, "bind-address", "bind")) != NULL)
+                text_copy(c->bind_address, sizeof(c->bind_address), value);
+        else if ((value = match_abbreviated_option(line, "skip-networking", "skip-net")) != NULL)
+                c->skip_networking = maria_value_is_on(value);
+        else if ((value = match_abbreviated_option(line, "skip-name-resolve", "skip-na")) != NULL)
+                c->skip_name_resolve = maria_value_is_on(value);
+        else if ((value = match_option(line, "log-error")) != NULL && value[0] != '\0')
+                make_absolute_path(c->log_error, r->s->data, value);
+        else if ((value = match_option(line, "expire-logs-days")) != NULL ||
+                 (value = match_option(line, "binlog-expire-logs-seconds")) != NULL)
+                c->has_binlog_expiry = true;
+        else if ((value = match_option(line, "slave-parallel-threads")) != NULL)
+                c->parallel_threads = (unsigned)atoi(value);
+        else if ((value = match_option(line, "log-bin")) != NULL && value[0] != '\0') {
+                make_absolute_path(c->log_bin, r->s->data, value);
+        } else if ((value = match_abbreviated_option(line, "log-bin-index", "log-bin-i")) != NULL &&
                    value[0] != '\0') {
-                whole_path(c->log_index, r->s->data, value);
-        } else if ((value = value_of(line, "log-basename")) != NULL && c->log_index[0] == '\0') {
+                make_absolute_path(c->log_index, r->s->data, value);
+        } else if ((value = match_option(line, "log-basename")) != NULL && c->log_index[0] == '\0') {
                 text_format(c->log_index, sizeof(c->log_index), "%s/%s-bin.index", r->s->data, value);
-        } else if ((value = value_of(line, "event-scheduler")) != NULL)
-                c->events = maria_value_is_on(value);
-        else if ((value = value_of(line, "wsrep-on")) != NULL)
+        } else if ((value = match_option(line, "event-scheduler")) != NULL)
+                c->event_scheduler = maria_value_is_on(value);
+        else if ((value = match_option(line, "wsrep-on")) != NULL)
                 c->galera = maria_value_is_on(value);
-        else if ((value = value_of(line, "binlog-storage-engine")) != NULL)
+        else if ((value = match_option(line, "binlog-storage-engine")) != NULL)
                 text_copy(c->log_engine, sizeof(c->log_engine), value);
-        for (size_t i = 0; i < COUNT(places); i++)
-                if ((value = value_of(line, places[i])) != NULL && !is_within(value, r->s->data))
-                        text_format(c->outside, sizeof(c->outside), "%s = %s", places[i], value);
+        for (size_t i = 0; i < ARRAY_SIZE(places); i++)
+                if ((value = match_option(line, places[i])) != NULL &&
+                    !is_inside_directory(value, r->s->data))
+                        text_format(c->external_data_option, sizeof(c->external_data_option), "%s = %s",
+                                    places[i], value);
 }
 
 /* Chooses the path of the server's Unix socket. If the option files describe this data directory, the socket
  * goes where local clients expect it. Otherwise this is a second server on the machine, and the socket goes
  * into its data directory. */
-static int choose_socket(struct reading *r, char why[static DATA_TEXT])
+static int choose_socket(struct option_parser *r, char why[static DATA_TEXT_SIZE])
 {
         static const char usual[] = "/run/mysqld/mysqld.sock";
         const char *known = r->socket[0] != '\0' ? r->socket : usual;
         const char *data = r->data[0] != '\0' ? r->data : "/var/lib/mysql";
-        char directory[DATA_PATH], here[PATH_MAX], there[PATH_MAX];
+        char directory[DATA_PATH_SIZE], here[PATH_MAX], there[PATH_MAX];
 
         text_copy(directory, sizeof(directory), known);
         char *slash = strrchr(directory, '/');
@@ -271,7 +274,7 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
                 return 0;
         if (text_format(here, sizeof(here), "%s/haven.sock", r->s->data) >= sizeof(r->config->socket)) {
                 text_format(
-                        why, DATA_TEXT,
+                        why, DATA_TEXT_SIZE,
                         "the path %s is too long to hold the server's socket; use a data directory whose path has at most %zu characters",
                         r->s->data, sizeof(r->config->socket) - sizeof("/haven.sock"));
                 return -ENAMETOOLONG;
@@ -281,26 +284,26 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
 }
 
 /* Parses the output of my_print_defaults, and stores its last line in `last` for error messages. */
-static void parse_options(struct reading *r, char *text, char last[static DATA_TEXT])
+static void parse_options(struct option_parser *r, char *text, char last[static DATA_TEXT_SIZE])
 {
-        char option[OPTION_MOST] = "";
+        char option[OPTION_SIZE_MAX] = "";
 
         while (text != NULL && text[0] != '\0') {
                 char *line = strsep(&text, "\n");
 
                 line[strcspn(line, "\r\n")] = '\0';
                 if (line[0] != '\0')
-                        text_copy(last, DATA_TEXT, line);
+                        text_copy(last, DATA_TEXT_SIZE, line);
                 if (strncmp(line, "--", 2) == 0) {
                         if (option[0] != '\0')
-                                take_line(r, option);
+                                parse_option_line(r, option);
                         text_copy(option, sizeof(option), line);
                 } else if (option[0] != '\0' && r->filtered != NULL) { /* The value contains a newline. */
                         text_format(option + strlen(option), sizeof(option) - strlen(option), "\n%s", line);
                 }
         }
         if (option[0] != '\0')
-                take_line(r, option);
+                parse_option_line(r, option);
 }
 
 static bool append_output(void *stream, const char *bytes, size_t n)
@@ -308,9 +311,9 @@ static bool append_output(void *stream, const char *bytes, size_t n)
         return fwrite(bytes, 1, n, stream) == n;
 }
 
-static int read_options(struct reading *r, const char *program, char why[static DATA_TEXT])
+static int read_options(struct option_parser *r, const char *program, char why[static DATA_TEXT_SIZE])
 {
-        char option[DATA_PATH + 32], last[DATA_TEXT] = "", *text = NULL;
+        char option[DATA_PATH_SIZE + 32], last[DATA_TEXT_SIZE] = "", *text = NULL;
         size_t size;
         FILE *output = open_memstream(&text, &size);
         struct child_run run = {.argv = (char *[]){(char *)program, option, "--mariadbd", NULL},
@@ -331,17 +334,18 @@ static int read_options(struct reading *r, const char *program, char why[static 
                 parse_options(r, text, last);
         free(text);
         if (error != 0) {
-                text_format(why, DATA_TEXT, "cannot run %s: %s", program,
+                text_format(why, DATA_TEXT_SIZE, "cannot run %s: %s", program,
                             error == -ETIMEDOUT ? "the program timed out" : data_error_text(-error));
                 return error;
         }
         if (run.status == 0)
                 return 0;
-        text_format(why, DATA_TEXT, "cannot read the option file %s: %s", r->config->file, last);
+        text_format(why, DATA_TEXT_SIZE, "cannot read the option file %s: %s", r->config->file, last);
         return -EINVAL;
 }
 
-static int choose_file(const struct data_settings *s, struct maria_config *c, char why[static DATA_TEXT])
+static int choose_option_file(const struct data_settings *s, struct maria_config *c,
+                              char why[static DATA_TEXT_SIZE])
 {
         static const char *const usual[] = {"/etc/mysql/my.cnf", "/etc/my.cnf"};
 
@@ -349,27 +353,27 @@ static int choose_file(const struct data_settings *s, struct maria_config *c, ch
                 text_copy(c->file, sizeof(c->file), s->config);
                 if (access(c->file, R_OK) == 0)
                         return 0;
-                text_format(why, DATA_TEXT, "cannot read the option file %s as user %s: %s", s->config,
+                text_format(why, DATA_TEXT_SIZE, "cannot read the option file %s as user %s: %s", s->config,
                             s->user, data_error_text(errno));
                 return -errno;
         }
-        for (size_t i = 0; i < COUNT(usual) && c->file[0] == '\0'; i++)
+        for (size_t i = 0; i < ARRAY_SIZE(usual) && c->file[0] == '\0'; i++)
                 if (access(usual[i], R_OK) == 0)
                         text_copy(c->file, sizeof(c->file), usual[i]);
         return 0;
 }
 
 int maria_config_read(const struct data_settings *s, struct maria_config *ret_config,
-                      char why[static DATA_TEXT])
+                      char why[static DATA_TEXT_SIZE])
 {
-        struct reading r = {.s = s, .config = ret_config};
-        char program[DATA_PATH];
+        struct option_parser r = {.s = s, .config = ret_config};
+        char program[DATA_PATH_SIZE];
 
-        *ret_config = (struct maria_config){.port = 3306, .workers = 4};
-        whole_path(ret_config->log_bin, s->data, "haven-bin");
-        int e = choose_file(s, ret_config, why);
+        *ret_config = (struct maria_config){.port = 3306, .parallel_threads = 4};
+        make_absolute_path(ret_config->log_bin, s->data, "haven-bin");
+        int e = choose_option_file(s, ret_config, why);
         if (e == 0 && ret_config->file[0] != '\0') {
-                if (!maria_program(s, printer, program, why))
+                if (!maria_find_program(s, print_defaults_names, program, why))
                         return -ENOENT;
                 e = read_options(&r, program, why);
         }
@@ -381,11 +385,11 @@ int maria_config_read(const struct data_settings *s, struct maria_config *ret_co
         return choose_socket(&r, why);
 }
 
-bool maria_config_is_supported(const struct maria_config *c, char why[static DATA_TEXT])
+bool maria_config_is_supported(const struct maria_config *c, char why[static DATA_TEXT_SIZE])
 {
         if (c->galera) {
                 text_format(
-                        why, DATA_TEXT,
+                        why, DATA_TEXT_SIZE,
                         "%s: wsrep_on = ON is not supported, because Galera manages replication itself; disable Galera or remove the mariadb section",
                         c->file);
                 return false;
@@ -393,7 +397,7 @@ bool maria_config_is_supported(const struct maria_config *c, char why[static DAT
         /* With binlog_storage_engine, MariaDB 12.3 does not wait for any replica to acknowledge a commit. */
         if (c->log_engine[0] != '\0') {
                 text_format(
-                        why, DATA_TEXT,
+                        why, DATA_TEXT_SIZE,
                         "%s: binlog_storage_engine = %s is not supported, because it is incompatible with semi-synchronous replication; remove that option",
                         c->file, c->log_engine);
                 return false;
@@ -404,33 +408,33 @@ bool maria_config_is_supported(const struct maria_config *c, char why[static DAT
 /* Reads the options into `now`. Writes those that are not omitted to `path`, if `always` is set or any option
  * is omitted. Returns 1 if any is omitted, 0 if not, or a negative errno with a message in `why`. */
 static int filter_options(const struct data_settings *s, struct maria_config *now, const char *path,
-                          bool always, char why[static DATA_TEXT])
+                          bool always, char why[static DATA_TEXT_SIZE])
 {
-        struct reading r = {.s = s, .config = now};
-        char program[DATA_PATH], *text = NULL;
+        struct option_parser r = {.s = s, .config = now};
+        char program[DATA_PATH_SIZE], *text = NULL;
         size_t size = 0;
 
-        if (!maria_program(s, printer, program, why))
+        if (!maria_find_program(s, print_defaults_names, program, why))
                 return -ENOENT;
         r.filtered = open_memstream(&text, &size);
         if (r.filtered == NULL) {
-                text_format(why, DATA_TEXT, "cannot read %s: out of memory", now->file);
+                text_format(why, DATA_TEXT_SIZE, "cannot read %s: out of memory", now->file);
                 return -ENOMEM;
         }
         fprintf(r.filtered, "# Generated by haven from %s. Changes are overwritten.\n[mysqld]\n", now->file);
         int e = read_options(&r, program, why);
         int written = fclose(r.filtered) == 0 ? 0 : -ENOMEM;
         if (e == 0 && (always || r.omitted)) {
-                e = written != 0 ? written : file_rewrite(path, text, size, size, 0600);
+                e = written != 0 ? written : file_replace_preallocated(path, text, size, size, 0600);
                 if (e != 0)
-                        text_format(why, DATA_TEXT, "cannot write %s: %s", path, data_error_text(-e));
+                        text_format(why, DATA_TEXT_SIZE, "cannot write %s: %s", path, data_error_text(-e));
         }
         free(text);
         return e != 0 ? e : r.omitted;
 }
 
-int maria_config_filter(const struct data_settings *s, struct maria_config *config, const char *path,
-                        char why[static DATA_TEXT])
+int maria_config_write_filtered(const struct data_settings *s, struct maria_config *config, const char *path,
+                                char why[static DATA_TEXT_SIZE])
 {
         struct maria_config now = {0};
 
@@ -440,16 +444,17 @@ int maria_config_filter(const struct data_settings *s, struct maria_config *conf
         int omitted = filter_options(s, &now, path, false, why);
         if (omitted < 0)
                 return omitted;
-        text_copy(config->unlogged, sizeof(config->unlogged), now.unlogged);
-        text_copy(config->address, sizeof(config->address), now.address);
-        config->no_network = now.no_network;
-        config->no_names = now.no_names;
-        config->expires = now.expires;
+        text_copy(config->binlog_filter_option, sizeof(config->binlog_filter_option),
+                  now.binlog_filter_option);
+        text_copy(config->bind_address, sizeof(config->bind_address), now.bind_address);
+        config->skip_networking = now.skip_networking;
+        config->skip_name_resolve = now.skip_name_resolve;
+        config->has_binlog_expiry = now.has_binlog_expiry;
         return omitted;
 }
 
 bool maria_config_write_server_options(const struct data_settings *s, const struct maria_config *config,
-                                       const char *path, char why[static DATA_TEXT])
+                                       const char *path, char why[static DATA_TEXT_SIZE])
 {
         struct maria_config now = {0};
 
@@ -458,21 +463,21 @@ bool maria_config_write_server_options(const struct data_settings *s, const stru
 }
 
 int maria_options_read(const struct data_settings *s, const struct maria_config *c,
-                       struct maria_file_options *ret_options, char why[static DATA_TEXT])
+                       struct maria_file_options *ret_options, char why[static DATA_TEXT_SIZE])
 {
         struct maria_config now = {0};
-        struct reading r = {.s = s, .config = &now, .list = ret_options};
-        char program[DATA_PATH];
+        struct option_parser r = {.s = s, .config = &now, .list = ret_options};
+        char program[DATA_PATH_SIZE];
 
         *ret_options = (struct maria_file_options){0};
         if (c->file[0] == '\0')
                 return 0;
-        if (!maria_program(s, printer, program, why))
+        if (!maria_find_program(s, print_defaults_names, program, why))
                 return -ENOENT;
         text_copy(now.file, sizeof(now.file), c->file);
         int e = read_options(&r, program, why);
         if (e == 0 && r.list == NULL) {
-                text_format(why, DATA_TEXT, "cannot read %s: out of memory", c->file);
+                text_format(why, DATA_TEXT_SIZE, "cannot read %s: out of memory", c->file);
                 e = -ENOMEM;
         }
         if (e != 0)
@@ -488,7 +493,7 @@ void maria_options_free(struct maria_file_options *options)
         *options = (struct maria_file_options){0};
 }
 
-static bool has_prefix(const char *option, const char *prefix, const char *name)
+static bool equals_prefixed_name(const char *option, const char *prefix, const char *name)
 {
         return strncmp(option, prefix, strlen(prefix)) == 0 && strcmp(option + strlen(prefix), name) == 0;
 }
@@ -498,9 +503,10 @@ const char *maria_option_value(const struct maria_file_options *options, const c
         for (size_t i = options->count; i-- > 0;) {
                 const struct maria_file_option *o = &options->option[i];
 
-                if (strcmp(o->name, name) == 0 || has_prefix(o->name, "enable-", name))
+                if (strcmp(o->name, name) == 0 || equals_prefixed_name(o->name, "enable-", name))
                         return o->value;
-                if (has_prefix(o->name, "skip-", name) || has_prefix(o->name, "disable-", name))
+                if (equals_prefixed_name(o->name, "skip-", name) ||
+                    equals_prefixed_name(o->name, "disable-", name))
                         return maria_value_is_on(o->value) ? "OFF" : "ON";
         }
         return NULL;
@@ -508,12 +514,12 @@ const char *maria_option_value(const struct maria_file_options *options, const c
 
 /* Parses the output of --version, such as "mariadbd Ver 10.11.19-MariaDB-0+deb12u1 for ..." or "mysqld Ver
  * 8.4.0 for Linux on x86_64 (MySQL Community ...". */
-int maria_config_identify(const struct data_settings *s, const char *server, unsigned *ret_version,
-                          char why[static DATA_TEXT])
+int maria_detect_version(const struct data_settings *s, const char *server, unsigned *ret_version,
+                         char why[static DATA_TEXT_SIZE])
 {
         static const char remedy[] =
                 "the mariadb section supports only MariaDB; run MySQL and Percona Server with the OCF agent heartbeat:mysql instead (see haven-agents(5))";
-        char output[1024], path[DATA_PATH + 16];
+        char output[1024], path[DATA_PATH_SIZE + 16];
         unsigned major, minor, patch;
         struct child_run run = {.argv = (char *[]){(char *)server, "--no-defaults", "--version", NULL},
                                 .limit = PROGRAM_LIMIT,
@@ -525,7 +531,7 @@ int maria_config_identify(const struct data_settings *s, const char *server, uns
 
         if (at == NULL || sscanf(at, " Ver %4u.%2u.%3u", &major, &minor, &patch) != 3) {
                 text_format(
-                        why, DATA_TEXT,
+                        why, DATA_TEXT_SIZE,
                         "cannot determine the version of %s: %s; check that this program runs with --version",
                         server,
                         r != 0              ? strerror(-r)
@@ -534,14 +540,14 @@ int maria_config_identify(const struct data_settings *s, const char *server, uns
                 return -EINVAL;
         }
         if (strstr(at, "MariaDB") == NULL) {
-                text_format(why, DATA_TEXT, "%s is %s %u.%u.%u, but %s", server,
+                text_format(why, DATA_TEXT_SIZE, "%s is %s %u.%u.%u, but %s", server,
                             strstr(at, "Percona") != NULL ? "Percona Server" : "MySQL", major, minor, patch,
                             remedy);
                 return -ENOTSUP;
         }
         text_format(path, sizeof(path), "%s/mysql.ibd", s->data);
         if (access(path, F_OK) == 0) {
-                text_format(why, DATA_TEXT, "%s is a data directory of MySQL or Percona Server, but %s",
+                text_format(why, DATA_TEXT_SIZE, "%s is a data directory of MySQL or Percona Server, but %s",
                             s->data, remedy);
                 return -ENOTSUP;
         }

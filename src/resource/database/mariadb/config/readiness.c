@@ -1,8 +1,8 @@
 /* Periodic checks of the MariaDB server's option files and settings, which haven-data reports as warnings. */
 #include "resource/database/mariadb/config/readiness.h"
-#include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/config/network.h"
 #include "resource/database/mariadb/config/validate.h"
+#include "resource/database/mariadb/mariadb.h"
 
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -12,164 +12,167 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CHECK_MS    10000
-#define COMPARED_MS 35000 /* The result of a comparison is reported for at most this long. */
-#define FLOWING_MS  100   /* Commits are not stuck if one was acknowledged this recently. */
-#define CHECKSUM    "options-checksum"
-#define VALIDATION  "options-validation"
+#define CHECK_INTERVAL_MS    10000
+#define COMPARISON_EXPIRY_MS 35000 /* The result of a comparison is reported for at most this long. */
+#define RECENT_ACK_MS        100   /* Commits are not stuck if one was acknowledged this recently. */
+#define CHECKSUM_JOB         "options-checksum"
+#define VALIDATION_JOB       "options-validation"
 
 /* Processes the result of the checksum or validation job. Validation runs only after the options have
  * changed, because it loads all plugins. Invalid options are validated repeatedly, because installing a
  * plugin can make them valid. */
-static void take_job(struct data *d)
+static void handle_job_result(struct data_context *d)
 {
-        struct maria_readiness *r = &maria_of(d)->readiness;
+        struct maria_readiness *r = &maria_get_engine(d)->readiness;
 
-        r->job = 0;
-        if (d->side.name != NULL && strcmp(d->side.name, VALIDATION) == 0) {
-                if (maria_validate_result(d, r->config))
-                        r->config[0] = '\0';
-        } else if (d->side.name != NULL && strcmp(d->side.name, CHECKSUM) == 0 &&
-                   (r->config[0] != '\0' ||
-                    strncmp(d->side.said, r->checksum, sizeof(r->checksum) - 1) != 0)) {
-                text_copy(r->checksum, sizeof(r->checksum), d->side.said);
-                if (maria_validate_start(d, VALIDATION) == 0)
-                        r->job = d->side.pid;
+        r->job_pid = 0;
+        if (d->side_job.name != NULL && strcmp(d->side_job.name, VALIDATION_JOB) == 0) {
+                if (maria_validate_result(d, r->config_warning))
+                        r->config_warning[0] = '\0';
+        } else if (d->side_job.name != NULL && strcmp(d->side_job.name, CHECKSUM_JOB) == 0 &&
+                   (r->config_warning[0] != '\0' ||
+                    strncmp(d->side_job.output_tail, r->checksum, sizeof(r->checksum) - 1) != 0)) {
+                text_copy(r->checksum, sizeof(r->checksum), d->side_job.output_tail);
+                if (maria_validate_start(d, VALIDATION_JOB) == 0)
+                        r->job_pid = d->side_job.pid;
                 else
                         r->checksum[0] = '\0';
         }
 }
 
-static void check_files(struct data *d)
+static void check_option_files(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
         struct maria_readiness *r = &m->readiness;
 
-        if (r->job != 0 && d->side.pid != r->job)
-                take_job(d);
-        if (m->config.file[0] == '\0' || d->side.pid != 0 || data_now_ms() < r->files_next)
+        if (r->job_pid != 0 && d->side_job.pid != r->job_pid)
+                handle_job_result(d);
+        if (m->config.file[0] == '\0' || d->side_job.pid != 0 || data_now_ms() < r->files_next)
                 return;
-        r->files_next = data_now_ms() + CHECK_MS;
-        int error = maria_checksum_start(d, CHECKSUM);
+        r->files_next = data_now_ms() + CHECK_INTERVAL_MS;
+        int error = maria_checksum_start(d, CHECKSUM_JOB);
         if (error == 0)
-                r->job = d->side.pid;
+                r->job_pid = d->side_job.pid;
         else
-                text_format(r->config, sizeof(r->config), "cannot check the options in %s: %s",
-                            m->config.file, data_error_text(-error));
+                text_format(r->config_warning, sizeof(r->config_warning),
+                            "cannot check the options in %s: %s", m->config.file, data_error_text(-error));
 }
 
-static void find_obstacle(struct data *d, const char *variable, bool has_tls, char text[static DATA_TEXT])
+static void describe_promotion_blocker(struct data_context *d, const char *variable, bool has_tls,
+                                       char text[static DATA_TEXT_SIZE])
 {
         text[0] = '\0';
         if (variable[0] != '\0')
                 text_format(
-                        text, DATA_TEXT,
+                        text, DATA_TEXT_SIZE,
                         "%s is set, so clients cannot write when this server is the primary; turn that variable off in the server and in its option files",
                         variable);
         else if (d->settings.tls != DATA_TLS_PREFER && !has_tls)
                 text_copy(
-                        text, DATA_TEXT,
+                        text, DATA_TEXT_SIZE,
                         "the setting 'replication-tls' requires TLS, but the server has no certificate; set ssl_cert and ssl_key in MariaDB's option file");
         else if (d->settings.tls == DATA_TLS_VERIFY && access(d->settings.ca, R_OK) == -1)
-                text_format(text, DATA_TEXT, "user %s cannot read the replication-ca file %s: %s",
+                text_format(text, DATA_TEXT_SIZE, "user %s cannot read the replication-ca file %s: %s",
                             d->settings.user, d->settings.ca, data_error_text(errno));
 }
 
 /* Closes the connections of haven's accounts. Connections that were opened before TLS was required would
  * otherwise stay unencrypted. */
-static void close_unencrypted(struct maria *m)
+static void close_unencrypted_sessions(struct maria_engine *m)
 {
         MYSQL_RES *result =
-                maria_ask(m, "select id from information_schema.processlist where user like 'haven:%%'");
+                maria_query(m, "select id from information_schema.processlist where user like 'haven:%%'");
 
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                maria_do(m, "kill connection %s", row[0]);
+                maria_execute(m, "kill connection %s", row[0]);
         mysql_free_result(result);
 }
 
 /* Reads the binary log filters from the server, because the option files may have changed since it started.
  * The filters are fixed at startup. The query is deferred while commits are stuck waiting for a replica,
  * because it would block behind them. */
-static void read_filter(struct maria *m)
+static void query_binlog_filter(struct maria_engine *m)
 {
         struct maria_readiness *r = &m->readiness;
 
-        if (r->filter_server == m->now.pid ||
-            (m->now.waiting > 0 && data_now_ms() > m->confirmed_at + FLOWING_MS))
+        if (r->filter_pid == m->state.pid ||
+            (m->state.waiting_commits > 0 && data_now_ms() > m->last_ack_at + RECENT_ACK_MS))
                 return;
-        MYSQL_RES *result = maria_ask(m, "show master status");
+        MYSQL_RES *result = maria_query(m, "show master status");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
         if (row != NULL) {
-                const char *only = maria_column(result, row, "Binlog_Do_DB");
-                const char *ignored = maria_column(result, row, "Binlog_Ignore_DB");
+                const char *only = maria_column_value(result, row, "Binlog_Do_DB");
+                const char *ignored = maria_column_value(result, row, "Binlog_Ignore_DB");
 
-                r->filter_server = m->now.pid;
+                r->filter_pid = m->state.pid;
                 r->filter[0] = '\0';
                 if (only[0] != '\0')
                         text_format(r->filter, sizeof(r->filter), "binlog-do-db = %s", only);
                 else if (ignored[0] != '\0')
                         text_format(r->filter, sizeof(r->filter), "binlog-ignore-db = %s", ignored);
-                text_clean(r->filter);
+                text_sanitize(r->filter);
         }
         mysql_free_result(result);
 }
 
-static void check_server(struct data *d)
+static void check_server(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
         struct maria_readiness *r = &m->readiness;
-        char lacking[MARIA_BIND];
-        MYSQL_RES *result = maria_ask(
+        char lacking[MARIA_BIND_ADDRESS_SIZE];
+        MYSQL_RES *result = maria_query(
                 m, "select case when @@global.tx_read_only then 'tx_read_only'"
                    " when @@global.innodb_read_only then 'innodb_read_only'"
                    " when @@global.innodb_force_recovery > 3 then 'innodb_force_recovery' else '' end,"
                    " @@global.have_ssl = 'YES', @@global.port");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
-        r->next = data_now_ms() + CHECK_MS;
+        r->next_check = data_now_ms() + CHECK_INTERVAL_MS;
         if (row != NULL) {
                 bool has_tls = row[1][0] == '1';
 
-                find_obstacle(d, row[0], has_tls, r->promotion);
+                describe_promotion_blocker(d, row[0], has_tls, r->promotion_warning);
                 if (d->settings.tls != DATA_TLS_PREFER && !has_tls)
-                        close_unencrypted(m);
-                if (r->server != m->now.pid &&
-                    maria_listener_lacks(&d->settings, (uint16_t)atoi(row[2]), lacking))
+                        close_unencrypted_sessions(m);
+                if (r->server_pid != m->state.pid &&
+                    maria_find_unbound_addresses(&d->settings, (uint16_t)atoi(row[2]), lacking))
                         text_format(
-                                r->restart, sizeof(r->restart),
+                                r->restart_warning, sizeof(r->restart_warning),
                                 "the server does not listen on %s, because that address was not in bind-address when the server started; a restart is required",
                                 lacking);
-                else if (r->server != m->now.pid)
-                        r->restart[0] = '\0';
-                r->server = m->now.pid;
-                read_filter(m);
+                else if (r->server_pid != m->state.pid)
+                        r->restart_warning[0] = '\0';
+                r->server_pid = m->state.pid;
+                query_binlog_filter(m);
         }
         mysql_free_result(result);
 }
 
-void maria_readiness_check(struct data *d)
+void maria_readiness_check(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
         struct maria_readiness *r = &m->readiness;
         uint64_t now = data_now_ms();
 
         /* Skip the checks during a role change, so that they do not delay a promotion. */
-        if (m->now.answers && m->settled == m->now.pid && (d->want.goal == DATA_LEAD) == m->now.leads) {
-                check_files(d);
-                if (now >= r->next)
+        if (m->state.responsive && m->prepared_pid == m->state.pid &&
+            (d->desired.goal == DATA_GOAL_PRIMARY) == m->state.is_primary) {
+                check_option_files(d);
+                if (now >= r->next_check)
                         check_server(d);
         }
-        data_warn(d, DATA_WARN_CONFIG, r->config);
-        if (r->server == m->now.pid) {
-                data_warn(d, DATA_WARN_PROMOTION, r->promotion);
-                data_warn(d, DATA_WARN_RESTART, r->restart);
+        data_set_warning(d, DATA_WARN_CONFIG, r->config_warning);
+        if (r->server_pid == m->state.pid) {
+                data_set_warning(d, DATA_WARN_PROMOTION, r->promotion_warning);
+                data_set_warning(d, DATA_WARN_RESTART, r->restart_warning);
         }
-        if (d->is.role == DATA_ROLE_LEADER || now > r->compared + COMPARED_MS)
-                r->different[0] = '\0';
-        data_warn(d, DATA_WARN_DIFFERENT, r->different);
+        if (d->observed.role == DATA_ROLE_PRIMARY || now > r->compared_at + COMPARISON_EXPIRY_MS)
+                r->mismatch_warning[0] = '\0';
+        data_set_warning(d, DATA_WARN_CONFIG_MISMATCH, r->mismatch_warning);
 }
 
-static size_t append_missing(char *text, size_t n, const char *list, const char *other, const char *where)
+static size_t append_missing_plugins(char *text, size_t n, const char *list, const char *other,
+                                     const char *where)
 {
         char name[80];
 
@@ -177,21 +180,21 @@ static size_t append_missing(char *text, size_t n, const char *list, const char 
                 size_t length = strcspn(list, ",");
 
                 text_format(name, sizeof(name), "%.*s", (int)length, list);
-                if (!text_has_word(other, name))
-                        n += text_format(text + n, DATA_TEXT - n, "; plugin %s is loaded only on %s", name,
-                                         where);
+                if (!text_list_contains(other, name))
+                        n += text_format(text + n, DATA_TEXT_SIZE - n, "; plugin %s is loaded only on %s",
+                                         name, where);
                 list += length;
         }
         return n;
 }
 
 /* A variable that only one of the two server versions has is not compared. */
-void maria_readiness_compare(struct data *d, uint8_t primary, MYSQL_RES *theirs)
+void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *theirs)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
         const char *self = d->settings.node[d->settings.self].name, *other = d->settings.node[primary].name;
-        MYSQL_RES *ours = maria_ask(m, MARIA_SETTINGS_SQL);
-        char text[DATA_TEXT] = "";
+        MYSQL_RES *ours = maria_query(m, MARIA_SETTINGS_SQL);
+        char text[DATA_TEXT_SIZE] = "";
         size_t n = 0;
 
         if (ours == NULL)
@@ -203,8 +206,8 @@ void maria_readiness_compare(struct data *d, uint8_t primary, MYSQL_RES *theirs)
                 if (there == NULL || strcmp(here[1], there[1]) == 0)
                         continue;
                 if (strcmp(here[0], "plugins") == 0) {
-                        n = append_missing(text, n, there[1], here[1], other);
-                        n = append_missing(text, n, here[1], there[1], self);
+                        n = append_missing_plugins(text, n, there[1], here[1], other);
+                        n = append_missing_plugins(text, n, here[1], there[1], self);
                 } else if (strlen(here[1]) + strlen(there[1]) > 48) {
                         n += text_format(text + n, sizeof(text) - n, "; %s differs between %s and %s",
                                          here[0], self, other);
@@ -214,6 +217,7 @@ void maria_readiness_compare(struct data *d, uint8_t primary, MYSQL_RES *theirs)
                 }
         }
         mysql_free_result(ours);
-        text_copy(m->readiness.different, sizeof(m->readiness.different), n > 0 ? text + strlen("; ") : "");
-        m->readiness.compared = data_now_ms();
+        text_copy(m->readiness.mismatch_warning, sizeof(m->readiness.mismatch_warning),
+                  n > 0 ? text + strlen("; ") : "");
+        m->readiness.compared_at = data_now_ms();
 }

@@ -25,18 +25,19 @@
         " from information_schema.plugins where plugin_status = 'ACTIVE' and plugin_library is not null"
 
 struct maria_readiness {
-        uint64_t next, files_next; /* Times of the next checks of the server and of its option files. */
-        uint64_t compared;         /* Time at which `different` was determined. */
-        pid_t server;              /* The process that `promotion` and `restart` describe. */
-        pid_t filter_server;       /* The process that `filter` describes. */
-        char filter[DATA_TEXT];    /* The server's binary log filter, as an option; "" if there is none. */
-        pid_t job;                 /* Process ID of this module's job in d->side; 0 if there is none. */
-        char checksum[48];         /* Checksum of the options that were validated last. */
-        char config[DATA_TEXT], promotion[DATA_TEXT], restart[DATA_TEXT],
-                different[DATA_TEXT]; /* Warning messages; "" means no warning. */
+        uint64_t next_check, files_next; /* Times of the next checks of the server and of its option files. */
+        uint64_t compared_at;            /* Time at which `mismatch_warning` was determined. */
+        pid_t server_pid; /* The process that `promotion_warning` and `restart_warning` describe. */
+        pid_t filter_pid; /* The process that `filter` describes. */
+        char filter[DATA_TEXT_SIZE]; /* The server's binary log filter, as an option; "" if there is none. */
+        pid_t job_pid;               /* Process ID of this module's job in d->side; 0 if there is none. */
+        char checksum[48];           /* Checksum of the options that were validated last. */
+        char config_warning[DATA_TEXT_SIZE], promotion_warning[DATA_TEXT_SIZE],
+                restart_warning[DATA_TEXT_SIZE],
+                mismatch_warning[DATA_TEXT_SIZE]; /* Warning messages; "" means no warning. */
 };
 
 /* Runs the checks that are due, and reports the warnings for this loop iteration. */
-void maria_readiness_check(struct data *d);
+void maria_readiness_check(struct data_context *d);
 /* Compares the primary's result of MARIA_SETTINGS_SQL with that of the local server. */
-void maria_readiness_compare(struct data *d, uint8_t primary, MYSQL_RES *theirs);
+void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *theirs);

@@ -1,12 +1,12 @@
 /* Validates MariaDB's option files by running the server with --help --verbose, which parses all options and
  * exits. The process gets a nonexistent data directory, so that it cannot disturb a running server. */
 #include "resource/database/mariadb/config/validate.h"
-#include "resource/database/mariadb/mariadb.h"
 #include "resource/database/mariadb/config/command_line.h"
+#include "resource/database/mariadb/mariadb.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
 #include "resource/database/error_text.h"
 
 #include <ctype.h>
@@ -16,20 +16,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define LIMIT       span_s(30)
-#define TABLE_MAX   (256 << 10)
-#define PLUGINS_MAX 48
+#define VALIDATION_TIMEOUT    span_s(30)
+#define PLUGIN_TABLE_SIZE_MAX (256 << 10)
+#define PLUGINS_MAX           48
 
-static void add_plugin(struct maria_options *o, const char *name, size_t n)
+static void add_plugin(struct maria_cmdline *o, const char *name, size_t n)
 {
         char option[128];
 
         text_format(option, sizeof(option), "--plugin-load-add=%.*s", (int)n, name);
-        for (size_t i = 0; i < o->n; i++)
+        for (size_t i = 0; i < o->argc; i++)
                 if (strcmp(o->argv[i], option) == 0)
                         return;
-        if (o->n < PLUGINS_MAX)
-                maria_options_add(o, "%s", option);
+        if (o->argc < PLUGINS_MAX)
+                maria_cmdline_add(o, "%s", option);
 }
 
 static bool is_name_character(char c)
@@ -40,12 +40,12 @@ static bool is_name_character(char c)
 /* Adds options that load the plugins installed with INSTALL SONAME, because a plugin's options are valid only
  * if its library is loaded. The data file of the table mysql.plugin contains the library names as plain
  * text. */
-static void add_installed_plugins(struct maria_options *o, const char *data, const char *file)
+static void add_installed_plugins(struct maria_cmdline *o, const char *data, const char *file)
 {
-        char path[MARIA_PATH], *table = malloc(TABLE_MAX);
+        char path[MARIA_PATH_SIZE], *table = malloc(PLUGIN_TABLE_SIZE_MAX);
 
         text_format(path, sizeof(path), "%s/mysql/%s", data, file);
-        ssize_t n = table == NULL ? 0 : file_read(path, table, TABLE_MAX);
+        ssize_t n = table == NULL ? 0 : file_read(path, table, PLUGIN_TABLE_SIZE_MAX);
         for (ssize_t end = 0, begin; end + 3 <= n; end++) {
                 if (memcmp(table + end, ".so", 3) != 0)
                         continue;
@@ -56,19 +56,19 @@ static void add_installed_plugins(struct maria_options *o, const char *data, con
         free(table);
 }
 
-static char *const *shell_command(const struct data *d, const char *script, const char *program,
-                                  bool validates)
+static char *const *build_shell_command(const struct data_context *d, const char *script, const char *program,
+                                        bool validates)
 {
-        static struct maria_options o;
-        const struct maria *m = d->own;
+        static struct maria_cmdline o;
+        const struct maria_engine *m = d->engine_state;
 
-        o.n = o.used = 0;
-        maria_options_add(&o, "/bin/sh");
-        maria_options_add(&o, "-c");
-        maria_options_add(&o, "%s", script);
-        maria_options_add(&o, "sh");
-        maria_options_add(&o, "%s", program);
-        maria_options_add(&o, "--defaults-file=%s", m->config.file);
+        o.argc = o.used = 0;
+        maria_cmdline_add(&o, "/bin/sh");
+        maria_cmdline_add(&o, "-c");
+        maria_cmdline_add(&o, "%s", script);
+        maria_cmdline_add(&o, "sh");
+        maria_cmdline_add(&o, "%s", program);
+        maria_cmdline_add(&o, "--defaults-file=%s", m->config.file);
         if (validates) {
                 add_installed_plugins(&o, d->settings.data, "plugin.MAD");
                 add_installed_plugins(&o, d->settings.data, "plugin.MYD");
@@ -76,72 +76,75 @@ static char *const *shell_command(const struct data *d, const char *script, cons
         return o.argv;
 }
 
-static char *const *validation_command(const struct data *d)
+static char *const *build_validation_command(const struct data_context *d)
 {
-        const struct maria *m = d->own;
+        const struct maria_engine *m = d->engine_state;
 
-        return shell_command(d, "cd / && exec \"$@\" --datadir=/nonexistent --help --verbose >/dev/null",
-                             m->server, true);
+        return build_shell_command(d,
+                                   "cd / && exec \"$@\" --datadir=/nonexistent --help --verbose >/dev/null",
+                                   m->server_path, true);
 }
 
 /* Returns true if the validation found the options valid; otherwise stores the reason in `why`. Both the exit
  * status and the output are needed. The output alone is not enough, because the server also logs errors that
  * do not keep it from starting. The status alone is not enough, because it is 0 even if an option of a
  * storage engine has an invalid value. */
-static bool judge(const struct data *d, int status, const char *output, char why[static DATA_TEXT])
+static bool evaluate_validation_output(const struct data_context *d, int status, const char *output,
+                                       char why[static DATA_TEXT_SIZE])
 {
         static const char *const signs[] = {"Error while setting value", "unknown variable", "unknown option",
                                             "[ERROR] "};
-        const struct maria *m = d->own;
+        const struct maria_engine *m = d->engine_state;
         const char *at = NULL;
 
         if (status == 0 && strstr(output, signs[0]) == NULL)
                 return true;
-        for (size_t i = 0; i < COUNT(signs) && at == NULL; i++)
+        for (size_t i = 0; i < ARRAY_SIZE(signs) && at == NULL; i++)
                 at = strstr(output, signs[i]);
         if (at == NULL)
                 at = output[0] != '\0' ? output : "the server exited without an error message";
-        text_format(why, DATA_TEXT, "the server cannot start with the options in %s: %.*s", m->config.file,
-                    (int)strcspn(at, "\n"), at);
+        text_format(why, DATA_TEXT_SIZE, "the server cannot start with the options in %s: %.*s",
+                    m->config.file, (int)strcspn(at, "\n"), at);
         return false;
 }
 
-bool maria_validate(const struct data *d, char why[static DATA_TEXT])
+bool maria_validate_options(const struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
-        const struct maria *m = d->own;
+        const struct maria_engine *m = d->engine_state;
         char output[16384];
 
         if (m->config.file[0] == '\0')
                 return true;
-        struct child_run run = {.argv = validation_command(d),
-                                .limit = LIMIT,
+        struct child_run run = {.argv = build_validation_command(d),
+                                .limit = VALIDATION_TIMEOUT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
         int r = child_run(&run);
         if (r == 0 && run.status != -1)
-                return judge(d, run.status, output, why);
-        text_format(why, DATA_TEXT, "cannot check the options in %s: %s", m->config.file,
+                return evaluate_validation_output(d, run.status, output, why);
+        text_format(why, DATA_TEXT_SIZE, "cannot check the options in %s: %s", m->config.file,
                     data_error_text(r != 0 ? -r : ETIMEDOUT));
         return false;
 }
 
-int maria_validate_start(struct data *d, const char *job)
+int maria_validate_start(struct data_context *d, const char *job)
 {
-        return data_side_start(d, job, validation_command(d));
+        return data_side_job_start(d, job, build_validation_command(d));
 }
 
-bool maria_validate_result(const struct data *d, char why[static DATA_TEXT])
+bool maria_validate_result(const struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
-        return judge(d, d->side.status, d->side.said, why);
+        return evaluate_validation_output(d, d->side_job.status, d->side_job.output_tail, why);
 }
 
-int maria_checksum_start(struct data *d, const char *job)
+int maria_checksum_start(struct data_context *d, const char *job)
 {
         static const char *const names[] = {"my_print_defaults", NULL};
-        char program[DATA_PATH], why[DATA_TEXT];
+        char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
 
-        if (!maria_program(&d->settings, names, program, why))
+        if (!maria_find_program(&d->settings, names, program, why))
                 return -ENOENT;
-        return data_side_start(d, job, shell_command(d, "\"$@\" --mariadbd 2>&1 | cksum", program, false));
+        return data_side_job_start(d, job,
+                                   build_shell_command(d, "\"$@\" --mariadbd 2>&1 | cksum", program, false));
 }

@@ -5,12 +5,12 @@
 
 /* Validates the option files and waits for the result. Returns false, with a message in `why`, if the server
  * would not start or the check fails. */
-bool maria_validate(const struct data *d, char why[static DATA_TEXT]);
+bool maria_validate_options(const struct data_context *d, char why[static DATA_TEXT_SIZE]);
 
 /* Starts the validation in the background, as d->side. Returns 0 or a negative errno. */
-int maria_validate_start(struct data *d, const char *job);
-/* Returns the result of the background validation, in the same way as maria_validate(). */
-bool maria_validate_result(const struct data *d, char why[static DATA_TEXT]);
+int maria_validate_start(struct data_context *d, const char *job);
+/* Returns the result of the background validation, in the same way as maria_validate_options(). */
+bool maria_validate_result(const struct data_context *d, char why[static DATA_TEXT_SIZE]);
 /* Starts a job in d->side that prints a checksum of all options, including those in included files. Returns 0
  * or a negative errno. */
-int maria_checksum_start(struct data *d, const char *job);
+int maria_checksum_start(struct data_context *d, const char *job);

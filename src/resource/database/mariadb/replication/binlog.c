@@ -16,20 +16,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HEAD            19
-#define IN_USE          0x1
-#define TYPE_QUERY      2
-#define TYPE_ROTATE     4
-#define TYPE_STOP       3
-#define TYPE_CHECKPOINT 161
-#define TYPE_FORMAT     15
-#define TYPE_GTID       162
-#define TYPE_GTID_LIST  163
-#define TYPE_ENCRYPTION 164 /* All following events are encrypted. */
-#define MAGIC           4
-#define LIST_COUNT_MASK 0x0fffffff /* The remaining bits are flags. */
+#define EVENT_HEADER_SIZE     19
+#define FLAG_FILE_IN_USE      0x1
+#define EVENT_TYPE_QUERY      2
+#define EVENT_TYPE_ROTATE     4
+#define EVENT_TYPE_STOP       3
+#define EVENT_TYPE_CHECKPOINT 161
+#define EVENT_TYPE_FORMAT     15
+#define EVENT_TYPE_GTID       162
+#define EVENT_TYPE_GTID_LIST  163
+#define EVENT_TYPE_ENCRYPTION 164 /* All following events are encrypted. */
+#define MAGIC_SIZE            4
+#define GTID_LIST_COUNT_MASK  0x0fffffff /* The remaining bits are flags. */
 
-static uint64_t number(const uint8_t *at, unsigned bytes)
+static uint64_t read_little_endian(const uint8_t *at, unsigned bytes)
 {
         uint64_t n = 0;
 
@@ -39,9 +39,9 @@ static uint64_t number(const uint8_t *at, unsigned bytes)
 }
 
 /* A relative entry of the index is resolved against the directory of `base`, as the server does. */
-int binlog_newest(const char *index, const char *base, char ret_path[static BINLOG_PATH])
+int binlog_find_newest(const char *index, const char *base, char ret_path[static BINLOG_PATH_SIZE])
 {
-        char line[BINLOG_PATH], last[BINLOG_PATH] = "";
+        char line[BINLOG_PATH_SIZE], last[BINLOG_PATH_SIZE] = "";
         FILE *file = fopen(index, "re");
 
         if (file == NULL)
@@ -58,86 +58,89 @@ int binlog_newest(const char *index, const char *base, char ret_path[static BINL
         const char *slash = strrchr(base, '/');
         const char *name = strrchr(last, '/');
         if (last[0] == '/' || slash == NULL)
-                text_copy(ret_path, BINLOG_PATH, last);
+                text_copy(ret_path, BINLOG_PATH_SIZE, last);
         else
-                text_format(ret_path, BINLOG_PATH, "%.*s/%s", (int)(slash - base), base,
+                text_format(ret_path, BINLOG_PATH_SIZE, "%.*s/%s", (int)(slash - base), base,
                             name == NULL ? last : name + 1);
         return 0;
 }
 
 /* For one replication domain, describes the transactions at the end of the file that the other server does
  * not have. */
-struct domain_surplus {
+struct domain_divergence {
         uint32_t domain;
-        off_t from;
-        bool earlier, changes_data;
+        off_t first_offset;
+        bool in_earlier_files, changes_data;
 };
 
-struct reader {
+struct binlog_reader {
         FILE *file;
-        struct binlog_end end;
-        off_t at, header;
+        struct binlog_end_state end;
+        off_t offset, header_size;
         /* gtid_binlog_state of the other server; NULL if only the end position is needed. */
         const char *history;
-        struct domain_surplus surplus[GTID_DOMAINS_MAX];
-        size_t domains;
+        struct domain_divergence divergence[GTID_DOMAINS_MAX];
+        size_t domain_count;
         /* Domain of the transaction being read; NULL if the other server has the transaction. */
-        struct domain_surplus *current;
+        struct domain_divergence *current;
 };
 
 /* Returns the entry for `domain`, adding one if necessary. The array cannot overflow, because the domain was
  * already added to r->end.end, which has the same capacity. */
-static struct domain_surplus *surplus_of(struct reader *r, uint32_t domain)
+static struct domain_divergence *get_domain_divergence(struct binlog_reader *r, uint32_t domain)
 {
-        for (size_t i = 0; i < r->domains; i++)
-                if (r->surplus[i].domain == domain)
-                        return &r->surplus[i];
-        r->surplus[r->domains].domain = domain;
-        return &r->surplus[r->domains++];
+        for (size_t i = 0; i < r->domain_count; i++)
+                if (r->divergence[i].domain == domain)
+                        return &r->divergence[i];
+        r->divergence[r->domain_count].domain = domain;
+        return &r->divergence[r->domain_count++];
 }
 
-static int read_gtid(struct reader *r, uint32_t server, uint32_t size)
+static int read_gtid(struct binlog_reader *r, uint32_t server, uint32_t size)
 {
         uint8_t body[13];
 
         if (size < sizeof(body) || fread(body, sizeof(body), 1, r->file) != 1)
                 return -EBADMSG;
-        struct gtid g = {
-                .domain = (uint32_t)number(body + 8, 4), .server = server, .sequence = number(body, 8)};
-        if (!gtid_set_add(&r->end.end, g))
+        struct gtid g = {.domain = (uint32_t)read_little_endian(body + 8, 4),
+                         .server = server,
+                         .sequence = read_little_endian(body, 8)};
+        if (!gtid_set_add(&r->end.position, g))
                 return -E2BIG;
         if (r->history == NULL)
                 return 0;
-        r->current = surplus_of(r, g.domain);
+        r->current = get_domain_divergence(r, g.domain);
         /* If the other server has this transaction, it also has all earlier transactions of the domain, so
          * forget those found so far. */
-        if (gtid_history_has(r->history, g)) {
-                *r->current = (struct domain_surplus){.domain = g.domain};
+        if (gtid_history_contains(r->history, g)) {
+                *r->current = (struct domain_divergence){.domain = g.domain};
                 r->current = NULL;
-        } else if (r->current->from == 0) {
-                r->current->from = r->at;
+        } else if (r->current->first_offset == 0) {
+                r->current->first_offset = r->offset;
         }
         return 0;
 }
 
-static int read_gtid_list(struct reader *r, uint32_t size)
+static int read_gtid_list(struct binlog_reader *r, uint32_t size)
 {
         uint8_t body[16];
 
         if (size < 4 || fread(body, 4, 1, r->file) != 1)
                 return -EBADMSG;
-        for (uint32_t n = number(body, 4) & LIST_COUNT_MASK, used = 4; n > 0 && used + 16 <= size; n--) {
+        for (uint32_t n = read_little_endian(body, 4) & GTID_LIST_COUNT_MASK, used = 4;
+             n > 0 && used + 16 <= size; n--) {
                 if (fread(body, 16, 1, r->file) != 1)
                         return -EBADMSG;
                 used += 16;
-                if (!gtid_set_add(&r->end.end, (struct gtid){.domain = (uint32_t)number(body, 4),
-                                                             .server = (uint32_t)number(body + 4, 4),
-                                                             .sequence = number(body + 8, 8)}))
+                if (!gtid_set_add(&r->end.position,
+                                  (struct gtid){.domain = (uint32_t)read_little_endian(body, 4),
+                                                .server = (uint32_t)read_little_endian(body + 4, 4),
+                                                .sequence = read_little_endian(body + 8, 8)}))
                         return -E2BIG;
         }
-        for (uint8_t i = 0; r->history != NULL && i < r->end.end.n; i++)
-                surplus_of(r, r->end.end.at[i].domain)->earlier =
-                        !gtid_history_has(r->history, r->end.end.at[i]);
+        for (uint8_t i = 0; r->history != NULL && i < r->end.position.count; i++)
+                get_domain_divergence(r, r->end.position.entry[i].domain)->in_earlier_files =
+                        !gtid_history_contains(r->history, r->end.position.entry[i]);
         return 0;
 }
 
@@ -151,66 +154,67 @@ static bool is_maintenance_statement(FILE *file, uint32_t size)
         char text[16] = "";
 
         if (size < sizeof(fixed) || fread(fixed, sizeof(fixed), 1, file) != 1 ||
-            fseeko(file, (off_t)number(fixed + 11, 2) + fixed[8] + 1, SEEK_CUR) == -1 ||
+            fseeko(file, (off_t)read_little_endian(fixed + 11, 2) + fixed[8] + 1, SEEK_CUR) == -1 ||
             fread(text, 1, sizeof(text) - 1, file) == 0)
                 return false;
-        for (size_t i = 0; i < COUNT(commands); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
                 if (strncasecmp(text, commands[i], strlen(commands[i])) == 0)
                         return true;
         return false;
 }
 
-static int read_event(struct reader *r, const uint8_t head[static HEAD], uint32_t size)
+static int read_event(struct binlog_reader *r, const uint8_t head[static EVENT_HEADER_SIZE], uint32_t size)
 {
         switch (head[4]) {
-        case TYPE_FORMAT:
-                r->end.unclean = (number(head + 17, 2) & IN_USE) != 0;
-                r->header = r->at + HEAD + size;
+        case EVENT_TYPE_FORMAT:
+                r->end.unclean = (read_little_endian(head + 17, 2) & FLAG_FILE_IN_USE) != 0;
+                r->header_size = r->offset + EVENT_HEADER_SIZE + size;
                 return 0;
-        case TYPE_GTID: return read_gtid(r, (uint32_t)number(head + 5, 4), size);
-        case TYPE_GTID_LIST: return read_gtid_list(r, size);
-        case TYPE_STOP:
-        case TYPE_ROTATE:
-        case TYPE_CHECKPOINT: return 0;
+        case EVENT_TYPE_GTID: return read_gtid(r, (uint32_t)read_little_endian(head + 5, 4), size);
+        case EVENT_TYPE_GTID_LIST: return read_gtid_list(r, size);
+        case EVENT_TYPE_STOP:
+        case EVENT_TYPE_ROTATE:
+        case EVENT_TYPE_CHECKPOINT: return 0;
         default:
                 if (r->current != NULL && !r->current->changes_data)
                         r->current->changes_data =
-                                head[4] != TYPE_QUERY || !is_maintenance_statement(r->file, size);
+                                head[4] != EVENT_TYPE_QUERY || !is_maintenance_statement(r->file, size);
                 return 0;
         }
 }
 
-static int read_events(struct reader *r)
+static int read_events(struct binlog_reader *r)
 {
-        static const uint8_t magic[MAGIC] = {0xfe, 'b', 'i', 'n'};
-        uint8_t head[HEAD];
+        static const uint8_t magic[MAGIC_SIZE] = {0xfe, 'b', 'i', 'n'};
+        uint8_t head[EVENT_HEADER_SIZE];
         struct stat st;
 
         if (fstat(fileno(r->file), &st) == -1)
                 return -errno;
-        if (fread(head, MAGIC, 1, r->file) != 1 || memcmp(head, magic, MAGIC) != 0)
+        if (fread(head, MAGIC_SIZE, 1, r->file) != 1 || memcmp(head, magic, MAGIC_SIZE) != 0)
                 return -EBADMSG;
-        for (r->at = MAGIC; r->at + HEAD <= st.st_size;) {
-                if (fread(head, HEAD, 1, r->file) != 1)
+        for (r->offset = MAGIC_SIZE; r->offset + EVENT_HEADER_SIZE <= st.st_size;) {
+                if (fread(head, EVENT_HEADER_SIZE, 1, r->file) != 1)
                         return -EIO;
-                uint32_t length = (uint32_t)number(head + 9, 4);
+                uint32_t length = (uint32_t)read_little_endian(head + 9, 4);
 
-                if ((r->at == MAGIC && head[4] != TYPE_FORMAT) || head[4] == TYPE_ENCRYPTION)
+                if ((r->offset == MAGIC_SIZE && head[4] != EVENT_TYPE_FORMAT) ||
+                    head[4] == EVENT_TYPE_ENCRYPTION)
                         return -EBADMSG;
                 /* A crash can leave a partial event at the end, which the server truncates. */
-                if (length < HEAD || r->at + length > st.st_size)
+                if (length < EVENT_HEADER_SIZE || r->offset + length > st.st_size)
                         break;
-                int e = read_event(r, head, length - HEAD);
+                int e = read_event(r, head, length - EVENT_HEADER_SIZE);
                 if (e != 0)
                         return e;
-                r->at += length;
-                if (fseeko(r->file, r->at, SEEK_SET) == -1)
+                r->offset += length;
+                if (fseeko(r->file, r->offset, SEEK_SET) == -1)
                         return -errno;
         }
-        return r->header == 0 ? -EBADMSG : 0;
+        return r->header_size == 0 ? -EBADMSG : 0;
 }
 
-static int read_file(const char *path, struct reader *r)
+static int read_file(const char *path, struct binlog_reader *r)
 {
         r->end.unclean = true;
         r->file = fopen(path, "re");
@@ -222,25 +226,26 @@ static int read_file(const char *path, struct reader *r)
         return e;
 }
 
-int binlog_read_end(const char *path, struct binlog_end *ret_end)
+int binlog_read_end_state(const char *path, struct binlog_end_state *ret_end)
 {
-        struct reader r = {0};
+        struct binlog_reader r = {0};
         int e = read_file(path, &r);
 
         *ret_end = r.end;
         return e;
 }
 
-int binlog_find_surplus(const char *path, const char *history, struct binlog_surplus *ret_surplus)
+int binlog_find_divergence(const char *path, const char *history, struct binlog_divergence *ret_surplus)
 {
-        struct reader r = {.history = history};
+        struct binlog_reader r = {.history = history};
         int e = read_file(path, &r);
 
-        *ret_surplus = (struct binlog_surplus){.header = r.header};
-        for (const struct domain_surplus *s = r.surplus; s < r.surplus + r.domains; s++) {
-                if (s->from != 0 && (ret_surplus->from == 0 || s->from < ret_surplus->from))
-                        ret_surplus->from = s->from;
-                ret_surplus->earlier |= s->earlier;
+        *ret_surplus = (struct binlog_divergence){.header_size = r.header_size};
+        for (const struct domain_divergence *s = r.divergence; s < r.divergence + r.domain_count; s++) {
+                if (s->first_offset != 0 &&
+                    (ret_surplus->first_offset == 0 || s->first_offset < ret_surplus->first_offset))
+                        ret_surplus->first_offset = s->first_offset;
+                ret_surplus->in_earlier_files |= s->in_earlier_files;
                 ret_surplus->changes_data |= s->changes_data;
         }
         return e;
@@ -257,7 +262,7 @@ static int copy_range(int from, off_t at, off_t end, int to)
         return 0;
 }
 
-int binlog_save_surplus(const char *path, const struct binlog_surplus *surplus, const char *to)
+int binlog_save_diverged_events(const char *path, const struct binlog_divergence *surplus, const char *to)
 {
         struct stat st = {0};
         int source = open(path, O_RDONLY | O_CLOEXEC);
@@ -265,10 +270,11 @@ int binlog_save_surplus(const char *path, const struct binlog_surplus *surplus, 
         if (source == -1)
                 return -errno;
         int target = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        int r = target == -1 || fstat(source, &st) == -1 ? -errno
-                                                         : copy_range(source, 0, surplus->header, target);
+        int r = target == -1 || fstat(source, &st) == -1
+                        ? -errno
+                        : copy_range(source, 0, surplus->header_size, target);
         if (r == 0)
-                r = copy_range(source, surplus->from, st.st_size, target);
+                r = copy_range(source, surplus->first_offset, st.st_size, target);
         if (r == 0 && fsync(target) == -1)
                 r = -errno;
         close(source);
@@ -283,9 +289,11 @@ int binlog_save_surplus(const char *path, const struct binlog_surplus *surplus, 
  * encrypted file. */
 static off_t event_length(int fd, off_t offset)
 {
-        uint8_t head[HEAD];
+        uint8_t head[EVENT_HEADER_SIZE];
 
-        return pread(fd, head, HEAD, offset) == HEAD ? (off_t)number(head + 9, 4) : -1;
+        return pread(fd, head, EVENT_HEADER_SIZE, offset) == EVENT_HEADER_SIZE
+                       ? (off_t)read_little_endian(head + 9, 4)
+                       : -1;
 }
 
 bool binlog_ends_at(const char *path, off_t offset, bool skip)
@@ -297,8 +305,9 @@ bool binlog_ends_at(const char *path, off_t offset, bool skip)
                 return false;
         off_t skipped = skip ? event_length(fd, offset) : 0;
         offset += skipped;
-        bool ends = skipped >= 0 && fstat(fd, &st) == 0 && offset <= st.st_size &&
-                    (offset + HEAD > st.st_size || offset + event_length(fd, offset) > st.st_size);
+        bool ends =
+                skipped >= 0 && fstat(fd, &st) == 0 && offset <= st.st_size &&
+                (offset + EVENT_HEADER_SIZE > st.st_size || offset + event_length(fd, offset) > st.st_size);
         close(fd);
         return ends;
 }

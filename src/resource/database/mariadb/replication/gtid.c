@@ -6,30 +6,30 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct gtid *find(const struct gtid_set *s, uint32_t domain)
+static const struct gtid *find_domain(const struct gtid_set *s, uint32_t domain)
 {
-        for (uint8_t i = 0; i < s->n; i++)
-                if (s->at[i].domain == domain)
-                        return &s->at[i];
+        for (uint8_t i = 0; i < s->count; i++)
+                if (s->entry[i].domain == domain)
+                        return &s->entry[i];
         return NULL;
 }
 
 bool gtid_set_add(struct gtid_set *s, struct gtid g)
 {
-        struct gtid *same = (struct gtid *)find(s, g.domain);
+        struct gtid *same = (struct gtid *)find_domain(s, g.domain);
 
         if (same != NULL) {
                 if (g.sequence > same->sequence)
                         *same = g;
                 return true;
         }
-        if (s->n == GTID_DOMAINS_MAX)
+        if (s->count == GTID_DOMAINS_MAX)
                 return false;
-        s->at[s->n++] = g;
+        s->entry[s->count++] = g;
         return true;
 }
 
-static const char *skip_blanks(const char *at)
+static const char *skip_whitespace(const char *at)
 {
         while (isspace((unsigned char)*at))
                 at++;
@@ -38,7 +38,7 @@ static const char *skip_blanks(const char *at)
 
 /* Parses a number of at most `most`. Unless `after` is NUL, also consumes that character, which must follow
  * the number. */
-static bool read_number(const char **at, char after, uint64_t most, uint64_t *ret)
+static bool parse_number(const char **at, char after, uint64_t most, uint64_t *ret)
 {
         char *end;
 
@@ -51,30 +51,30 @@ static bool read_number(const char **at, char after, uint64_t most, uint64_t *re
         return true;
 }
 
-static bool read_one(const char **at, struct gtid *ret)
+static bool parse_gtid(const char **at, struct gtid *ret)
 {
         uint64_t domain, server;
 
-        if (!read_number(at, '-', UINT32_MAX, &domain) || !read_number(at, '-', UINT32_MAX, &server) ||
-            !read_number(at, '\0', UINT64_MAX, &ret->sequence))
+        if (!parse_number(at, '-', UINT32_MAX, &domain) || !parse_number(at, '-', UINT32_MAX, &server) ||
+            !parse_number(at, '\0', UINT64_MAX, &ret->sequence))
                 return false;
         ret->domain = (uint32_t)domain;
         ret->server = (uint32_t)server;
         return true;
 }
 
-bool gtid_set_read(const char *text, struct gtid_set *ret_set)
+bool gtid_set_parse(const char *text, struct gtid_set *ret_set)
 {
-        const char *at = skip_blanks(text);
+        const char *at = skip_whitespace(text);
         struct gtid g;
 
         *ret_set = (struct gtid_set){0};
         while (*at != '\0') {
-                if (!read_one(&at, &g) || !gtid_set_add(ret_set, g))
+                if (!parse_gtid(&at, &g) || !gtid_set_add(ret_set, g))
                         goto bad;
-                at = skip_blanks(at);
+                at = skip_whitespace(at);
                 if (*at == ',')
-                        at = skip_blanks(at + 1);
+                        at = skip_whitespace(at + 1);
                 else if (*at != '\0')
                         goto bad;
         }
@@ -84,16 +84,16 @@ bad:
         return false;
 }
 
-const char *gtid_set_write(const struct gtid_set *s, char *text, size_t size)
+const char *gtid_set_format(const struct gtid_set *s, char *text, size_t size)
 {
         char one[64];
         size_t n = 0;
 
         text[0] = '\0';
-        for (uint8_t i = 0; i < s->n; i++) {
-                size_t add =
-                        (size_t)snprintf(one, sizeof(one), "%s%u-%u-%llu", n == 0 ? "" : ",", s->at[i].domain,
-                                         s->at[i].server, (unsigned long long)s->at[i].sequence);
+        for (uint8_t i = 0; i < s->count; i++) {
+                size_t add = (size_t)snprintf(one, sizeof(one), "%s%u-%u-%llu", n == 0 ? "" : ",",
+                                              s->entry[i].domain, s->entry[i].server,
+                                              (unsigned long long)s->entry[i].sequence);
 
                 if (n + add >= size)
                         break;
@@ -103,37 +103,38 @@ const char *gtid_set_write(const struct gtid_set *s, char *text, size_t size)
         return text;
 }
 
-void gtid_set_join(struct gtid_set *s, const struct gtid_set *other)
+void gtid_set_merge(struct gtid_set *s, const struct gtid_set *other)
 {
-        for (uint8_t i = 0; i < other->n; i++)
-                gtid_set_add(s, other->at[i]);
+        for (uint8_t i = 0; i < other->count; i++)
+                gtid_set_add(s, other->entry[i]);
 }
 
-bool gtid_set_reaches(const struct gtid_set *s, const struct gtid_set *other)
+bool gtid_set_includes(const struct gtid_set *s, const struct gtid_set *other)
 {
-        for (uint8_t i = 0; i < other->n; i++) {
-                const struct gtid *mine = find(s, other->at[i].domain);
+        for (uint8_t i = 0; i < other->count; i++) {
+                const struct gtid *mine = find_domain(s, other->entry[i].domain);
 
-                if (mine == NULL || mine->sequence < other->at[i].sequence)
+                if (mine == NULL || mine->sequence < other->entry[i].sequence)
                         return false;
         }
         return true;
 }
 
-uint64_t gtid_set_sum(const struct gtid_set *s)
+uint64_t gtid_set_sequence_sum(const struct gtid_set *s)
 {
         uint64_t sum = 0;
 
-        for (uint8_t i = 0; i < s->n; i++)
-                sum += s->at[i].sequence;
+        for (uint8_t i = 0; i < s->count; i++)
+                sum += s->entry[i].sequence;
         return sum;
 }
 
-bool gtid_history_has(const char *history, struct gtid g)
+bool gtid_history_contains(const char *history, struct gtid g)
 {
         struct gtid last;
 
-        for (const char *at = skip_blanks(history); read_one(&at, &last); at = skip_blanks(at + (*at == ',')))
+        for (const char *at = skip_whitespace(history); parse_gtid(&at, &last);
+             at = skip_whitespace(at + (*at == ',')))
                 if (last.domain == g.domain && last.server == g.server)
                         return last.sequence >= g.sequence;
         return false;
@@ -141,7 +142,7 @@ bool gtid_history_has(const char *history, struct gtid g)
 
 bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g)
 {
-        const struct gtid *last = find(s, g.domain);
+        const struct gtid *last = find_domain(s, g.domain);
 
         return last != NULL && last->server == g.server && last->sequence == g.sequence;
 }

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define GTID_DOMAINS_MAX 16
-#define GTID_TEXT        704 /* Buffer size for a complete set as text. */
+#define GTID_TEXT_SIZE   704 /* Buffer size for a complete set as text. */
 
 struct gtid {
         uint32_t domain, server;
@@ -15,27 +15,27 @@ struct gtid {
 };
 
 struct gtid_set {
-        uint8_t n;
-        struct gtid at[GTID_DOMAINS_MAX]; /* One entry for each domain. */
+        uint8_t count;
+        struct gtid entry[GTID_DOMAINS_MAX]; /* One entry for each domain. */
 };
 
 /* Parses a list such as "0-1-5,1-7-2", with optional spaces around the commas. If a domain appears twice, the
  * later transaction is kept. Returns false and an empty set if the text is invalid or has too many
  * domains. */
-bool gtid_set_read(const char *text, struct gtid_set *ret_set);
+bool gtid_set_parse(const char *text, struct gtid_set *ret_set);
 /* Formats the set and returns `text`. Domains that do not fit are omitted entirely. */
-const char *gtid_set_write(const struct gtid_set *s, char *text, size_t size);
+const char *gtid_set_format(const struct gtid_set *s, char *text, size_t size);
 /* Adds `g` unless the set has a later transaction of its domain. Returns false if the set is full. */
 bool gtid_set_add(struct gtid_set *s, struct gtid g);
-void gtid_set_join(struct gtid_set *s, const struct gtid_set *other);
+void gtid_set_merge(struct gtid_set *s, const struct gtid_set *other);
 /* Returns true if `s` includes everything up to `other`. Only sequence numbers are compared, so both must
  * belong to the same history. */
-bool gtid_set_reaches(const struct gtid_set *s, const struct gtid_set *other);
+bool gtid_set_includes(const struct gtid_set *s, const struct gtid_set *other);
 /* Returns the sum of the sequence numbers, which increases with each transaction. */
-uint64_t gtid_set_sum(const struct gtid_set *s);
+uint64_t gtid_set_sequence_sum(const struct gtid_set *s);
 /* Returns true if a server has executed the transaction `g`. `history` is the server's gtid_binlog_state,
  * which lists the last transaction of each pair of domain and server ID. It has the format of a set, but no
  * size limit. */
-bool gtid_history_has(const char *history, struct gtid g);
+bool gtid_history_contains(const char *history, struct gtid g);
 /* Returns true if `g` is exactly the last transaction of its domain in the set. */
 bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g);

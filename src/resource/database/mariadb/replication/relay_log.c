@@ -3,8 +3,8 @@
  * A server that replicates by GTID deletes its relay log when replication starts, and fetches the
  * transactions again. If the primary is gone, the relay log is their only copy. They are therefore applied
  * first, by their position in the relay log. If that is impossible, the replica stops being synchronous. */
-#include "resource/database/mariadb/replication/binlog.h"
 #include "resource/database/mariadb/mariadb.h"
+#include "resource/database/mariadb/replication/binlog.h"
 
 #include "base/text.h"
 
@@ -16,19 +16,19 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define FIRST_EVENT   4
-#define HEADERS_MOST  1024 /* Maximum size of a relay log file without transactions. */
-#define KEY_NOT_FOUND 1032
-#define DUPLICATE_KEY 1062
+#define FIRST_EVENT_OFFSET  4
+#define EMPTY_LOG_SIZE_MAX  1024 /* Maximum size of a relay log file without transactions. */
+#define ERROR_KEY_NOT_FOUND 1032
+#define ERROR_DUPLICATE_KEY 1062
 
 /* State of the search for the first transaction that is complete and not yet applied. */
-struct search {
-        char file[256]; /* Relay log file of the transaction that is being examined. */
-        uint64_t at;    /* Offset of that transaction; 0 if all transactions so far are applied. */
-        bool one_event; /* The transaction is a single statement without a COMMIT. */
+struct relay_search {
+        char file[256];        /* Relay log file of the transaction that is being examined. */
+        uint64_t offset;       /* Offset of that transaction; 0 if all transactions so far are applied. */
+        bool single_statement; /* The transaction is a single statement without a COMMIT. */
         bool found;
-        bool interrupted;           /* The connection to the server failed, so the search must be repeated. */
-        char unreadable[DATA_TEXT]; /* Why the relay log cannot be read; "" if it can. */
+        bool interrupted; /* The connection to the server failed, so the search must be repeated. */
+        char read_error[DATA_TEXT_SIZE]; /* Why the relay log cannot be read; "" if it can. */
 };
 
 /* Returns true if the replica has applied the transaction `g`.
@@ -36,28 +36,29 @@ struct search {
  * Besides gtid_slave_pos, the replica's own binary log is checked, because after a crash it can be one
  * statement ahead. There, only an exact match of the GTID counts. Comparing sequence numbers would not do,
  * because a local write on the replica takes the sequence number of the primary's next transaction. */
-static bool is_applied(const struct maria *m, struct gtid g)
+static bool is_gtid_applied(const struct maria_engine *m, struct gtid g)
 {
-        return gtid_set_reaches(&m->now.applied, &(struct gtid_set){.n = 1, .at = {g}}) ||
-               gtid_set_ends_with(&m->now.written, g);
+        return gtid_set_includes(&m->state.slave_pos, &(struct gtid_set){.count = 1, .entry = {g}}) ||
+               gtid_set_ends_with(&m->state.binlog_pos, g);
 }
 
-static bool are_applied(const struct maria *m, const struct gtid_set *set)
+static bool is_gtid_set_applied(const struct maria_engine *m, const struct gtid_set *set)
 {
-        for (uint8_t i = 0; i < set->n; i++)
-                if (!is_applied(m, set->at[i]))
+        for (uint8_t i = 0; i < set->count; i++)
+                if (!is_gtid_applied(m, set->entry[i]))
                         return false;
         return true;
 }
 
-bool maria_relay_is_applied(const struct maria *m)
+bool maria_relay_is_applied(const struct maria_engine *m)
 {
-        return !m->now.slave.received_unknown && are_applied(m, &m->now.slave.received);
+        return !m->state.slave.received_unknown && is_gtid_set_applied(m, &m->state.slave.received);
 }
 
 /* Examines a GTID event, and records its position in `s` if the transaction that it begins is not applied
  * yet. The event's text is "BEGIN GTID 0-7-12", or lacks BEGIN for a standalone statement. */
-static void examine_gtid_event(const struct maria *m, const char *file, MYSQL_ROW row, struct search *s)
+static void examine_gtid_event(const struct maria_engine *m, const char *file, MYSQL_ROW row,
+                               struct relay_search *s)
 {
         const char *at = strstr(row[5], "GTID ");
         char text[64];
@@ -65,17 +66,18 @@ static void examine_gtid_event(const struct maria *m, const char *file, MYSQL_RO
 
         text_copy(text, sizeof(text), at == NULL ? "" : at + strlen("GTID "));
         text[strspn(text, "0123456789-")] = '\0';
-        if (gtid_set_read(text, &one) && one.n == 1 && is_applied(m, one.at[0]))
+        if (gtid_set_parse(text, &one) && one.count == 1 && is_gtid_applied(m, one.entry[0]))
                 return;
         text_copy(s->file, sizeof(s->file), file);
-        s->at = strtoull(row[1], NULL, 10);
-        s->one_event = strncmp(row[5], "BEGIN", 5) != 0;
+        s->offset = strtoull(row[1], NULL, 10);
+        s->single_statement = strncmp(row[5], "BEGIN", 5) != 0;
 }
 
-static bool ends_transaction(MYSQL_ROW row, const struct search *s)
+static bool ends_transaction(MYSQL_ROW row, const struct relay_search *s)
 {
         if (strncmp(row[2], "Query", 5) == 0) /* Includes Query_compressed. */
-                return s->one_event || strcmp(row[5], "COMMIT") == 0 || strcmp(row[5], "ROLLBACK") == 0;
+                return s->single_statement || strcmp(row[5], "COMMIT") == 0 ||
+                       strcmp(row[5], "ROLLBACK") == 0;
         return strcmp(row[2], "Gtid") == 0 || strcmp(row[2], "Xid") == 0 || strcmp(row[2], "XA_prepare") == 0;
 }
 
@@ -84,61 +86,62 @@ static bool ends_transaction(MYSQL_ROW row, const struct search *s)
  *
  * If the server was killed while it wrote an event, SHOW RELAYLOG EVENTS fails at that last event, which is
  * harmless. Any other error may hide transactions, so the log is then reported as unreadable. */
-static void search_file(struct data *d, const char *file, uint64_t from, struct search *s)
+static void search_relay_file(struct data_context *d, const char *file, uint64_t from, struct relay_search *s)
 {
-        struct maria *m = maria_of(d);
-        char path[2 * DATA_PATH], quoted[2 * DATA_PATH];
+        struct maria_engine *m = maria_get_engine(d);
+        char path[2 * DATA_PATH_SIZE], quoted[2 * DATA_PATH_SIZE];
         uint64_t last = 0;
 
         maria_quote(file, '\'', quoted, sizeof(quoted));
-        MYSQL_RES *result =
-                maria_read(m, "show relaylog events in %s from %llu", quoted, (unsigned long long)from);
+        MYSQL_RES *result = maria_query_unbuffered(m, "show relaylog events in %s from %llu", quoted,
+                                                   (unsigned long long)from);
         for (MYSQL_ROW row; !s->found && result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
                 last = strtoull(row[1], NULL, 10);
-                if (s->at == 0 && strcmp(row[2], "Gtid") == 0)
+                if (s->offset == 0 && strcmp(row[2], "Gtid") == 0)
                         examine_gtid_event(m, file, row, s);
-                else if (s->at != 0)
+                else if (s->offset != 0)
                         s->found = ends_transaction(row, s);
         }
-        bool listed = maria_read_end(m, result);
+        bool listed = maria_finish_unbuffered(m, result);
         if (s->found)
                 return;
         text_format(path, sizeof(path), "%s/%s", d->settings.data, file);
         if (!listed && m->sql_code >= CR_MIN_ERROR && m->sql_code <= CR_MAX_ERROR)
                 s->interrupted = true;
         else if (!binlog_ends_at(path, (off_t)(last != 0 ? last : from), last != 0))
-                text_format(s->unreadable, sizeof(s->unreadable), "%s: %s", path,
+                text_format(s->read_error, sizeof(s->read_error), "%s: %s", path,
                             listed ? "this relay log file is missing or damaged" : m->sql_error);
 }
 
-static FILE *open_index(struct data *d, char path[static BINLOG_PATH], struct search *s)
+static FILE *open_relay_index(struct data_context *d, char path[static BINLOG_PATH_SIZE],
+                              struct relay_search *s)
 {
-        struct maria *m = maria_of(d);
-        char name[DATA_PATH];
+        struct maria_engine *m = maria_get_engine(d);
+        char name[DATA_PATH_SIZE];
 
-        if (!maria_ask_text(m, "select @@global.relay_log_index", name, sizeof(name))) {
+        if (!maria_query_string(m, "select @@global.relay_log_index", name, sizeof(name))) {
                 s->interrupted = true;
                 return NULL;
         }
-        text_format(path, BINLOG_PATH, "%s%s%s", name[0] == '/' ? "" : d->settings.data,
+        text_format(path, BINLOG_PATH_SIZE, "%s%s%s", name[0] == '/' ? "" : d->settings.data,
                     name[0] == '/' ? "" : "/", name);
         FILE *index = fopen(path, "re");
         if (index == NULL)
-                text_format(s->unreadable, sizeof(s->unreadable), "%s: %s", path, strerror(errno));
+                text_format(s->read_error, sizeof(s->read_error), "%s: %s", path, strerror(errno));
         return index;
 }
 
 /* Searches the files in the relay log index, from the position at which the server stopped applying. */
-static void search_index(struct data *d, struct search *s)
+static void search_indexed_files(struct data_context *d, struct relay_search *s)
 {
-        const struct maria_slave *slave = &maria_of(d)->now.slave;
-        char path[BINLOG_PATH], line[DATA_PATH - 2];
-        FILE *index = open_index(d, path, s);
+        const struct maria_slave_status *slave = &maria_get_engine(d)->state.slave;
+        char path[BINLOG_PATH_SIZE], line[DATA_PATH_SIZE - 2];
+        FILE *index = open_relay_index(d, path, s);
         bool reached = false;
 
         if (index == NULL)
                 return;
-        while (!s->found && !s->interrupted && s->unreadable[0] == '\0' &&
+        while (!s->found && !s->interrupted && s->read_error[0] == '\0' &&
                fgets(line, sizeof(line), index) != NULL) {
                 line[strcspn(line, "\r\n")] = '\0';
                 const char *slash = strrchr(line, '/');
@@ -146,11 +149,14 @@ static void search_index(struct data *d, struct search *s)
                 bool here = strcmp(file, slave->relay_file) == 0;
                 reached = reached || here;
                 if (reached)
-                        search_file(d, file,
-                                    here && slave->relay_at > FIRST_EVENT ? slave->relay_at : FIRST_EVENT, s);
+                        search_relay_file(d, file,
+                                          here && slave->relay_offset > FIRST_EVENT_OFFSET
+                                                  ? slave->relay_offset
+                                                  : FIRST_EVENT_OFFSET,
+                                          s);
         }
         if (!reached || ferror(index) != 0)
-                text_format(s->unreadable, sizeof(s->unreadable),
+                text_format(s->read_error, sizeof(s->read_error),
                             "the relay log index %s does not list the current relay log file '%s'", path,
                             slave->relay_file);
         fclose(index);
@@ -158,15 +164,15 @@ static void search_index(struct data *d, struct search *s)
 
 /* Checks for unapplied relay log files on a server without a replication source. A server that has lost its
  * master.info file ignores its relay log. */
-static void search_orphaned_files(struct data *d, struct search *s)
+static void search_orphaned_files(struct data_context *d, struct relay_search *s)
 {
-        char path[BINLOG_PATH];
-        struct binlog_end end;
+        char path[BINLOG_PATH_SIZE];
+        struct binlog_end_state end;
         struct stat st;
         DIR *dir = opendir(d->settings.data);
 
         if (dir == NULL) {
-                text_format(s->unreadable, sizeof(s->unreadable), "%s: %s", d->settings.data,
+                text_format(s->read_error, sizeof(s->read_error), "%s: %s", d->settings.data,
                             strerror(errno));
                 return;
         }
@@ -174,43 +180,45 @@ static void search_orphaned_files(struct data *d, struct search *s)
                 if (!maria_is_relay_file(e->d_name))
                         continue;
                 text_format(path, sizeof(path), "%s/%s", d->settings.data, e->d_name);
-                if (binlog_read_end(path, &end) == 0 ? !are_applied(maria_of(d), &end.end)
-                                                     : stat(path, &st) == -1 || st.st_size > HEADERS_MOST)
+                if (binlog_read_end_state(path, &end) == 0
+                            ? !is_gtid_set_applied(maria_get_engine(d), &end.position)
+                            : stat(path, &st) == -1 || st.st_size > EMPTY_LOG_SIZE_MAX)
                         text_format(
-                                s->unreadable, sizeof(s->unreadable),
+                                s->read_error, sizeof(s->read_error),
                                 "MariaDB has lost its replication settings (master.info), so it does not apply the relay log file %s",
                                 path);
         }
         closedir(dir);
 }
 
-static struct search find_received(struct data *d)
+static struct relay_search find_unapplied_transaction(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        char applied[GTID_TEXT];
-        struct search s = {0};
+        struct maria_engine *m = maria_get_engine(d);
+        char applied[GTID_TEXT_SIZE];
+        struct relay_search s = {0};
 
         /* Read the applied position again, because the SQL thread may still have been running during the
          * look. */
-        if (!maria_ask_text(m, "select @@global.gtid_slave_pos", applied, sizeof(applied)))
-                return (struct search){.interrupted = true};
-        gtid_set_read(applied, &m->now.applied);
-        if (m->now.slave.set)
-                search_index(d, &s);
+        if (!maria_query_string(m, "select @@global.gtid_slave_pos", applied, sizeof(applied)))
+                return (struct relay_search){.interrupted = true};
+        gtid_set_parse(applied, &m->state.slave_pos);
+        if (m->state.slave.configured)
+                search_indexed_files(d, &s);
         else
                 search_orphaned_files(d, &s);
-        if (!s.found && !s.interrupted && s.unreadable[0] == '\0' && !maria_relay_is_applied(m))
-                text_copy(s.unreadable, sizeof(s.unreadable),
+        if (!s.found && !s.interrupted && s.read_error[0] == '\0' && !maria_relay_is_applied(m))
+                text_copy(s.read_error, sizeof(s.read_error),
                           "the relay log ends before the last transaction that was received");
         return s;
 }
 
 /* Finds the storage engine of the table in an error such as "Could not execute Update_rows_v1 event on table
  * shop.cart; Can't find record in 'cart', ...". */
-static bool find_engine_of_failed_table(struct maria *m, char *engine, size_t size)
+static bool find_engine_of_failed_table(struct maria_engine *m, char *engine, size_t size)
 {
-        const char *at = strstr(m->now.slave.sql_text, " event on table ");
-        char name[DATA_TEXT], schema[2 * DATA_TEXT], table[2 * DATA_TEXT], question[5 * DATA_TEXT];
+        const char *at = strstr(m->state.slave.sql_error_text, " event on table ");
+        char name[DATA_TEXT_SIZE], schema[2 * DATA_TEXT_SIZE], table[2 * DATA_TEXT_SIZE],
+                question[5 * DATA_TEXT_SIZE];
 
         if (at == NULL)
                 return false;
@@ -227,120 +235,121 @@ static bool find_engine_of_failed_table(struct maria *m, char *engine, size_t si
                 question, sizeof(question),
                 "select engine from information_schema.tables where table_schema = %s and table_name = %s",
                 schema, table);
-        return maria_ask_text(m, question, engine, size);
+        return maria_query_string(m, question, engine, size);
 }
 
-bool maria_relay_tolerate(struct data *d)
+bool maria_try_idempotent_mode(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        const struct maria_slave *s = &m->now.slave;
+        struct maria_engine *m = maria_get_engine(d);
+        const struct maria_slave_status *s = &m->state.slave;
         char engine[32];
 
-        if (m->idempotent || (s->sql_error != KEY_NOT_FOUND && s->sql_error != DUPLICATE_KEY) ||
+        if (m->idempotent || (s->sql_error != ERROR_KEY_NOT_FOUND && s->sql_error != ERROR_DUPLICATE_KEY) ||
             !find_engine_of_failed_table(m, engine, sizeof(engine)))
                 return false;
         bool expected = strcasecmp(engine, "MEMORY") == 0 ||
-                        (maria_tables_crashed(&d->settings) &&
+                        (maria_has_crashed_tables(&d->settings) &&
                          (strcasecmp(engine, "MyISAM") == 0 || strcasecmp(engine, "Aria") == 0));
-        m->idempotent = expected && maria_do(m, "set global slave_exec_mode = 'IDEMPOTENT'");
+        m->idempotent = expected && maria_execute(m, "set global slave_exec_mode = 'IDEMPOTENT'");
         m->idempotent_until = s->received;
         return m->idempotent;
 }
 
-void maria_relay_end_tolerance(struct maria *m)
+void maria_end_idempotent_mode(struct maria_engine *m)
 {
-        if (m->idempotent && are_applied(m, &m->idempotent_until) &&
-            maria_do(m, "set global slave_exec_mode = 'STRICT'"))
+        if (m->idempotent && is_gtid_set_applied(m, &m->idempotent_until) &&
+            maria_execute(m, "set global slave_exec_mode = 'STRICT'"))
                 m->idempotent = false;
 }
 
-static bool loss_is_accepted(const struct data *d)
+static bool is_data_loss_accepted(const struct data_context *d)
 {
-        return d->want.goal == DATA_LEAD && d->want.begin != DATA_KEPT;
+        return d->desired.goal == DATA_GOAL_PRIMARY && d->desired.begin != DATA_START_VERIFIED;
 }
 
 /* Handles a relay log that cannot be applied, and that the next step will delete. Invalidates the data unless
  * the loss was accepted. */
-static enum data_step give_up(struct data *d, const char *why)
+static enum data_step_result abandon_relay_log(struct data_context *d, const char *why)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
         if (!m->relay_lost)
-                data_event(
+                data_log_event(
                         d,
                         "cannot apply the relay log, so this replica might lack acknowledged transactions: %s. %s",
                         why,
-                        loss_is_accepted(d)
+                        is_data_loss_accepted(d)
                                 ? "haven continues, because an operator has accepted the loss"
                                 : "haven will fetch the transactions from a primary again. Until then, promoting this replica requires --accept-loss");
         m->relay_lost = true;
-        if (loss_is_accepted(d) || !data_memory_knows(&d->memory))
-                return DATA_DONE;
-        if (!maria_invalidate(d))
-                return DATA_FAILED;
-        return d->is.data == DATA_COPY_MARKED ? DATA_AGAIN : DATA_DONE;
+        if (is_data_loss_accepted(d) || !data_state_has_history(&d->persistent))
+                return DATA_STEP_DONE;
+        if (!maria_invalidate_data(d))
+                return DATA_STEP_FAILED;
+        return d->observed.data == DATA_REPLICA_VERIFIED ? DATA_STEP_PENDING : DATA_STEP_DONE;
 }
 
 /* The search for unapplied transactions is repeated until it finds none, because parallel workers may have
  * applied transactions out of order and left some out. A single thread applies the log, because starting
  * parallel workers at a relay log position crashes the server. Any replication delay is removed. */
-enum data_step maria_execute_received(struct data *d)
+enum data_step_result maria_apply_relay_log(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        const struct maria_slave *slave = &m->now.slave;
+        struct maria_engine *m = maria_get_engine(d);
+        const struct maria_slave_status *slave = &m->state.slave;
 
-        if (slave->sql_runs && (slave->drained || slave->delay != 0))
-                maria_do(m, "stop slave");
-        if (slave->sql_runs)
-                return DATA_AGAIN;
-        struct search s = find_received(d);
+        if (slave->sql_running && (slave->drained || slave->delay != 0))
+                maria_execute(m, "stop slave");
+        if (slave->sql_running)
+                return DATA_STEP_PENDING;
+        struct relay_search s = find_unapplied_transaction(d);
         if (s.interrupted) {
-                data_text(d, "cannot read the relay log: %s", m->sql_error);
-                return DATA_FAILED;
+                data_set_status(d, "cannot read the relay log: %s", m->sql_error);
+                return DATA_STEP_FAILED;
         }
-        if (s.unreadable[0] != '\0')
-                return give_up(d, s.unreadable);
+        if (s.read_error[0] != '\0')
+                return abandon_relay_log(d, s.read_error);
         m->relay_pending = s.found;
         if (!s.found)
-                return DATA_DONE;
-        bool failed = slave->sql_error != 0 && !maria_relay_tolerate(d);
-        if (failed && loss_is_accepted(d))
-                return give_up(d, slave->sql_text);
+                return DATA_STEP_DONE;
+        bool failed = slave->sql_error != 0 && !maria_try_idempotent_mode(d);
+        if (failed && is_data_loss_accepted(d))
+                return abandon_relay_log(d, slave->sql_error_text);
         /* A replica can leave the failing transaction unapplied, because the primary will send it again.
-         * maria_relay_may_discard() prevents a promotion until then. */
-        if (failed && d->want.goal != DATA_LEAD)
-                return DATA_DONE;
-        if (!maria_do(m, "set global slave_parallel_threads = 0") ||
-            !maria_do(
+         * maria_relay_prepare_discard() prevents a promotion until then. */
+        if (failed && d->desired.goal != DATA_GOAL_PRIMARY)
+                return DATA_STEP_DONE;
+        if (!maria_execute(m, "set global slave_parallel_threads = 0") ||
+            !maria_execute(
                     m,
                     "change master to master_use_gtid = no, master_delay = 0, relay_log_file = '%s', relay_log_pos = %llu",
-                    s.file, (unsigned long long)s.at) ||
-            !maria_do(m, "start slave sql_thread")) {
-                if (m->sql_code == MARIA_NO_MASTER_INFO || m->sql_code == MARIA_RELAY_LOG_INIT)
-                        return give_up(d, m->sql_error);
-                data_text(d, "cannot apply the relay log: %s", m->sql_error);
-                return DATA_FAILED;
+                    s.file, (unsigned long long)s.offset) ||
+            !maria_execute(m, "start slave sql_thread")) {
+                if (m->sql_code == MARIA_ERROR_NO_MASTER_INFO || m->sql_code == MARIA_ERROR_RELAY_LOG_INIT)
+                        return abandon_relay_log(d, m->sql_error);
+                data_set_status(d, "cannot apply the relay log: %s", m->sql_error);
+                return DATA_STEP_FAILED;
         }
         /* Some errors are temporary, so the thread was restarted even after an error. */
         if (failed)
-                data_text(d, "cannot apply the relay log: %s", slave->sql_text);
+                data_set_status(d, "cannot apply the relay log: %s", slave->sql_error_text);
         else
-                data_text(d, "applying the relay log");
-        return failed ? DATA_FAILED : DATA_AGAIN;
+                data_set_status(d, "applying the relay log");
+        return failed ? DATA_STEP_FAILED : DATA_STEP_PENDING;
 }
 
-bool maria_relay_may_discard(struct data *d)
+bool maria_relay_prepare_discard(struct data_context *d)
 {
-        const struct maria *m = maria_of(d);
+        const struct maria_engine *m = maria_get_engine(d);
 
-        if (d->is.data != DATA_COPY_MARKED || (!m->relay_pending && maria_relay_is_applied(m)))
+        if (d->observed.data != DATA_REPLICA_VERIFIED || (!m->relay_pending && maria_relay_is_applied(m)))
                 return true;
         /* A replica that used its follow account has acknowledged nothing, so its relay log can be discarded
          * safely. */
-        if (!m->relay_pending && strncmp(m->now.slave.user, MARIA_CONFIRM, strlen(MARIA_CONFIRM)) != 0)
+        if (!m->relay_pending &&
+            strncmp(m->state.slave.user, MARIA_SYNC_USER_PREFIX, strlen(MARIA_SYNC_USER_PREFIX)) != 0)
                 return true;
-        data_event(
+        data_log_event(
                 d,
                 "discarding a relay log that is not fully applied. haven will fetch its transactions from the primary again; until then, this replica cannot be promoted");
-        return maria_invalidate(d);
+        return maria_invalidate_data(d);
 }

@@ -19,31 +19,31 @@
 #include <string.h>
 #include <unistd.h>
 
-#define STUCK_MS       1500
-#define QUEUE_MS       300
-#define LOCK_MOST_MS   30000
-#define NO_SUCH_THREAD 1094
-#define WAITS          "ifnull(state, '') like 'Waiting for semi-sync ACK%%'"
+#define STUCK_COMMIT_THRESHOLD_MS 1500
+#define LOCK_QUEUE_TIMEOUT_MS     300
+#define LOCKOUT_MAX_MS            30000
+#define ERROR_NO_SUCH_THREAD      1094
+#define AWAITING_ACK_SQL          "ifnull(state, '') like 'Waiting for semi-sync ACK%%'"
 
-static MYSQL *lockout;
-static uint64_t lockout_end;
+static MYSQL *lockout_connection;
+static uint64_t lockout_deadline;
 
-static bool has_row(struct maria *m, const char *question)
+static bool query_returns_row(struct maria_engine *m, const char *question)
 {
         char row[8];
 
-        return maria_ask_text(m, question, row, sizeof(row));
+        return maria_query_string(m, question, row, sizeof(row));
 }
 
 /* Returns true if a replica is connected with its confirm account and reports that it is receiving. The
  * connection alone proves nothing, because that of a hung replica can stay open for a long time. */
-static bool may_acknowledge(const struct maria *m)
+static bool can_replica_acknowledge(const struct maria_engine *m)
 {
-        return m->now.confirms != 0 && m->peer[__builtin_ctzll(m->now.confirms)].receives;
+        return m->state.semisync_nodes != 0 && m->peer[__builtin_ctzll(m->state.semisync_nodes)].is_receiving;
 }
 
 /* Returns true if a statement of mariadb-backup is blocked. mariadb-backup connects as the server's user. */
-static bool blocks_copy(struct data *d)
+static bool is_clone_blocked(struct data_context *d)
 {
         char question[256];
 
@@ -51,100 +51,102 @@ static bool blocks_copy(struct data *d)
                 question, sizeof(question),
                 "select 1 from information_schema.processlist where user = '%s' and command = 'Query' and time_ms > 500 limit 1",
                 d->settings.user);
-        return data_job_runs(d) && !may_acknowledge(maria_of(d)) && has_row(maria_of(d), question);
+        return data_job_is_running(d) && !can_replica_acknowledge(maria_get_engine(d)) &&
+               query_returns_row(maria_get_engine(d), question);
 }
 
-static bool blocks_replica(const struct maria *m)
+static bool is_ack_missed(const struct maria_engine *m)
 {
-        if (!may_acknowledge(m))
+        if (!can_replica_acknowledge(m))
                 return false;
-        const struct maria_peer *p = &m->peer[__builtin_ctzll(m->now.confirms)];
-        return p->began >= p->connected && gtid_set_reaches(&p->received, &m->now.written);
+        const struct maria_peer *p = &m->peer[__builtin_ctzll(m->state.semisync_nodes)];
+        return p->started_at >= p->connected_at && gtid_set_includes(&p->received, &m->state.binlog_pos);
 }
 
-static void end_lockout(struct maria *m)
+static void end_lockout(struct maria_engine *m)
 {
         /* Kill the session explicitly, because a session that waits for a lock does not notice that its
          * socket is closed. */
         if (m->sql != NULL)
-                maria_do(m, "kill connection %lu", mysql_thread_id(lockout));
-        mysql_close(lockout);
-        lockout = NULL;
+                maria_execute(m, "kill connection %lu", mysql_thread_id(lockout_connection));
+        mysql_close(lockout_connection);
+        lockout_connection = NULL;
 }
 
-static bool begin_lockout(struct data *d)
+static bool begin_lockout(struct data_context *d)
 {
         static const char lock[] = "set statement lock_wait_timeout = 60 for flush tables with read lock";
-        struct maria *m = maria_of(d);
-        uint64_t until = data_now_ms() + QUEUE_MS;
+        struct maria_engine *m = maria_get_engine(d);
+        uint64_t until = data_now_ms() + LOCK_QUEUE_TIMEOUT_MS;
         char question[160];
 
-        lockout = maria_open(d);
-        if (lockout == NULL)
+        lockout_connection = maria_open_connection(d);
+        if (lockout_connection == NULL)
                 return false;
-        lockout_end = data_now_ms() + LOCK_MOST_MS;
+        lockout_deadline = data_now_ms() + LOCKOUT_MAX_MS;
         text_format(
                 question, sizeof(question),
                 "select 1 from information_schema.processlist where id = %lu and state = 'Waiting for backup lock'",
-                mysql_thread_id(lockout));
-        for (bool sent = mysql_send_query(lockout, lock, strlen(lock)) == 0; sent && data_now_ms() < until;
-             usleep(2000))
-                if (has_row(m, question))
+                mysql_thread_id(lockout_connection));
+        for (bool sent = mysql_send_query(lockout_connection, lock, strlen(lock)) == 0;
+             sent && data_now_ms() < until; usleep(2000))
+                if (query_returns_row(m, question))
                         return true;
         end_lockout(m);
         return false;
 }
 
-static void disconnect_clients(struct data *d)
+static void disconnect_clients(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
-        MYSQL_RES *result = maria_ask(
+        struct maria_engine *m = maria_get_engine(d);
+        MYSQL_RES *result = maria_query(
                 m,
-                "select id from information_schema.processlist where (user <> '%s' or " WAITS ") and"
-                " user not like 'haven:%%' and command not in ('Binlog Dump', 'Daemon') order by " WAITS,
+                "select id from information_schema.processlist where (user <> '%s' or " AWAITING_ACK_SQL
+                ") and"
+                " user not like 'haven:%%' and command not in ('Binlog Dump', 'Daemon') order by " AWAITING_ACK_SQL,
                 d->settings.user);
 
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                if (!maria_do(m, "kill connection %s", row[0]) && m->sql_code != NO_SUCH_THREAD)
+                if (!maria_execute(m, "kill connection %s", row[0]) && m->sql_code != ERROR_NO_SUCH_THREAD)
                         break;
         mysql_free_result(result);
 }
 
-bool maria_strict_unblock(struct data *d)
+bool maria_strict_break_deadlock(struct data_context *d)
 {
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
 
-        if (lockout != NULL)
+        if (lockout_connection != NULL)
                 return true;
-        if (!d->want.strict || (d->want.wait & ~d->want.may_join) != 0 || m->now.waiting == 0 ||
-            data_now_ms() < m->confirmed_at + STUCK_MS)
+        if (!d->desired.strict || (d->desired.wait & ~d->desired.may_join) != 0 ||
+            m->state.waiting_commits == 0 || data_now_ms() < m->last_ack_at + STUCK_COMMIT_THRESHOLD_MS)
                 return false;
-        bool copy = blocks_copy(d);
-        if ((!copy && !blocks_replica(m)) || !begin_lockout(d))
+        bool copy = is_clone_blocked(d);
+        if ((!copy && !is_ack_missed(m)) || !begin_lockout(d))
                 return false;
-        data_event(
+        data_log_event(
                 d,
                 "disconnecting all clients, because their blocked commits prevent a replica from %s. The clients get an error, but their commits still take effect",
                 copy ? "copying the primary's data" : "becoming synchronous");
         disconnect_clients(d);
-        m->confirmed_at = data_now_ms();
+        m->last_ack_at = data_now_ms();
         m->killed_commits = true;
         return true;
 }
 
-void maria_strict_look(struct data *d)
+void maria_strict_update_lockout(struct data_context *d)
 {
         static const char question[] =
                 "select count(*) from information_schema.processlist where command = 'Killed'";
-        struct maria *m = maria_of(d);
+        struct maria_engine *m = maria_get_engine(d);
         char killed[24];
 
-        if (lockout == NULL) {
+        if (lockout_connection == NULL) {
                 m->killed_commits = false;
                 return;
         }
-        if (m->now.pid <= 0 || data_now_ms() > lockout_end ||
-            (m->now.answers && maria_ask_text(m, question, killed, sizeof(killed)) &&
+        if (m->state.pid <= 0 || data_now_ms() > lockout_deadline ||
+            (m->state.responsive && maria_query_string(m, question, killed, sizeof(killed)) &&
              strcmp(killed, "0") == 0))
                 end_lockout(m);
 }

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <strings.h>
 
-static void print_override(const char *name, const char *was, const struct pg_entry *user, const char *value,
-                           const char *why)
+static void print_override(const char *name, const char *was, const struct pg_conf_entry *user,
+                           const char *value, const char *why)
 {
         char line[8192];
         size_t n = text_format(line, sizeof(line), "haven overrides %s = '%s' ", name, was);
@@ -22,34 +22,35 @@ static void print_override(const char *name, const char *was, const struct pg_en
         if (value != NULL)
                 n += text_format(line + n, sizeof(line) - n, " with '%s'", value);
         text_format(line + n, sizeof(line) - n, ", because %s", why);
-        puts(text_clean(line));
+        puts(text_sanitize(line));
 }
 
-static void check_overrides(const struct data *d)
+static void check_overrides(const struct data_context *d)
 {
         static const char durable[] = "a failover must not lose acknowledged commits";
-        const struct pg_conf *conf = &pg_of(d)->files.conf;
-        const struct pg_overrides *all = pg_overrides_make(d, NULL);
-        const struct pg_entry *fsync = pg_conf_find(conf, "fsync"),
-                              *commit = pg_conf_find(conf, "synchronous_commit");
+        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
+        const struct pg_overrides *all = pg_overrides_compute(d, NULL);
+        const struct pg_conf_entry *fsync = pg_conf_find(conf, "fsync"),
+                                   *commit = pg_conf_find(conf, "synchronous_commit");
 
         for (const struct pg_override *o = all->item; o < all->item + all->count; o++)
-                if (o->changes && o->why != NULL)
-                        print_override(o->name, o->was, o->user, o->value, o->why);
+                if (o->differs && o->reason != NULL)
+                        print_override(o->name, o->original, o->user_entry, o->value, o->reason);
         if (fsync != NULL && !pg_conf_is_on(fsync->value))
                 print_override(fsync->name, fsync->value, fsync, "on", durable);
         if (commit != NULL && !pg_conf_is_on(commit->value) && strcasecmp(commit->value, "remote_apply") != 0)
                 print_override(commit->name, commit->value, commit, "on", durable);
-        for (const struct pg_entry *e = conf->entry; e < conf->entry + conf->count; e++)
-                if (pg_conf_is_replication(e->name) && e->value[0] != '\0' && !(e->altered && conf->legacy))
+        for (const struct pg_conf_entry *e = conf->entry; e < conf->entry + conf->count; e++)
+                if (pg_conf_is_role_parameter(e->name) && e->value[0] != '\0' &&
+                    !(e->in_auto_conf && conf->legacy))
                         print_override(e->name, strcmp(e->name, "primary_conninfo") == 0 ? "..." : e->value,
                                        e, NULL, "haven chooses the primary and the synchronous replicas");
 }
 
-static void check_rules(const struct data *d)
+static void check_hba_rules(const struct data_context *d)
 {
-        struct pg_hba_notes notes;
-        char path[PG_PATH], *text = pg_hba_make(d, &notes);
+        struct pg_hba_findings notes;
+        char path[PG_PATH_SIZE], *text = pg_hba_generate(d, &notes);
         int error = errno;
         const char *user = d->settings.user;
 
@@ -59,36 +60,36 @@ static void check_rules(const struct data *d)
                 return;
         }
         free(text);
-        printf("haven uses the rules in %s, and also allows connections by its replication role " PG_ROLE
+        printf("haven uses the rules in %s, and also allows connections by its replication role " PG_REPLICATION_USER
                " from the addresses of the group's nodes\n",
                path);
-        if (notes.hidden != 0)
+        if (notes.shadowed_line != 0)
                 printf("haven overrides %s line %u with the rule 'local all %s peer', because haven connects as %s without a password. Other operating system users must then use TCP to log in as %s\n",
-                       path, notes.hidden, user, user, user);
-        else if (notes.added)
+                       path, notes.shadowed_line, user, user, user);
+        else if (notes.added_local_rule)
                 printf("haven adds the rule 'local all %s peer', because haven connects as %s\n", user, user);
-        if (notes.demands_tls != 0 && d->settings.tls == DATA_TLS_PREFER)
-                printf("%s line %u requires TLS, but the role " PG_ROLE
+        if (notes.first_hostssl_line != 0 && d->settings.tls == DATA_TLS_PREFER)
+                printf("%s line %u requires TLS, but the role " PG_REPLICATION_USER
                        " can also connect without TLS; to prevent that, set replication-tls = require or verify in haven.conf\n",
-                       path, notes.demands_tls);
+                       path, notes.first_hostssl_line);
 }
 
 /* Reports a port that haven would not know unless haven.conf sets it. There are two such cases. The running
  * server may have got its port from the command line or from PGPORT. Or the port is set only in a file inside
  * the data directory, which a new replica does not have yet. */
-static void check_port(const struct data *d)
+static void check_port(const struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
         unsigned int port = pg_port(d);
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
         if (d->settings.port != 0)
                 return;
-        if (pg->running.pid != 0 && pg->running.port != 0 && pg->running.port != port)
+        if (pg->postmaster.pid != 0 && pg->postmaster.port != 0 && pg->postmaster.port != port)
                 printf("incompatible: the server listens on port %u, but its configuration files select port %u; set "
                        "port = %u in haven.conf\n",
-                       pg->running.port, port, pg->running.port);
-        else if (port != 5432 && strcmp(pg->place.config, pg_path(d, "postgresql.conf", path)) == 0)
+                       pg->postmaster.port, port, pg->postmaster.port);
+        else if (port != 5432 && strcmp(pg->install.config, pg_data_path(d, "postgresql.conf", path)) == 0)
                 printf("incompatible: the nondefault port %u is set only in %s, a file that a new replica does not have yet; also set port = %u in haven.conf\n",
                        port, path, port);
 }
@@ -96,29 +97,29 @@ static void check_port(const struct data *d)
 /* Reports an option of the server's command line, given as NAME=VALUE, that would be lost when haven starts
  * the server. The options with which Debian's pg_ctlcluster passes the usual file locations are not
  * reported. */
-static void check_option(const struct data *d, char *option)
+static void check_option(const struct data_context *d, char *option)
 {
-        const struct pg *pg = pg_of(d);
-        char *value = text_clean(option);
+        const struct pg_engine *pg = pg_get_engine(d);
+        char *value = text_sanitize(option);
         char *name = strsep(&value, "=");
 
         for (char *c = name; (c = strchr(c, '-')) != NULL;)
                 *c = '_';
         if (value == NULL || strcmp(pg_conf_value(&pg->files.conf, name, ""), value) == 0 ||
-            pg_conf_is_replication(name) || strcmp(name, "external_pid_file") == 0)
+            pg_conf_is_role_parameter(name) || strcmp(name, "external_pid_file") == 0)
                 return;
         if (strcmp(name, "config_file") == 0) {
-                if (!pg_is_same_file(value, pg->place.config))
+                if (!pg_is_same_file(value, pg->install.config))
                         printf("incompatible: the server was started with config_file=%s, but haven would use %s; set 'config' in haven.conf to the server's file\n",
-                               value, pg->place.config);
-        } else if (strcmp(name, "port") != 0 || (pg->running.pid == 0 && d->settings.port == 0)) {
+                               value, pg->install.config);
+        } else if (strcmp(name, "port") != 0 || (pg->postmaster.pid == 0 && d->settings.port == 0)) {
                 printf("incompatible: the server was started with %s=%s on its command line, which haven does not pass when it starts the server; set the parameter in %s\n",
-                       name, value, pg->place.config);
+                       name, value, pg->install.config);
         }
 }
 
 /* Checks the options of the last start. postmaster.opts has each argument in double quotes. */
-static void check_command_line(const struct data *d)
+static void check_command_line(const struct data_context *d)
 {
         static const struct {
                 char letter;
@@ -131,13 +132,16 @@ static void check_command_line(const struct data *d)
                        {'N', "max_connections="},
                        {'B', "shared_buffers="},
                        {'S', "work_mem="}};
-        char path[PG_PATH], option[2048], *text = pg_conf_load(pg_path(d, "postmaster.opts", path));
-        char *at = text == NULL || pg_of(d)->files.conf.legacy || strstr(text, PG_MAIN_FILE) != NULL ? NULL
-                                                                                                     : text;
+        char path[PG_PATH_SIZE], option[2048],
+                *text = pg_conf_load_text(pg_data_path(d, "postmaster.opts", path));
+        char *at =
+                text == NULL || pg_get_engine(d)->files.conf.legacy || strstr(text, PG_MAIN_CONF_FILE) != NULL
+                        ? NULL
+                        : text;
         const char *word;
 
         while (strsep(&at, "\"") != NULL && (word = strsep(&at, "\"")) != NULL)
-                for (size_t i = 0; i < COUNT(options); i++) {
+                for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
                         if (word[0] != '-' || word[1] != options[i].letter)
                                 continue;
                         const char *value = word + 2;
@@ -150,9 +154,10 @@ static void check_command_line(const struct data *d)
         free(text);
 }
 
-static void check_delay(const struct data *d)
+static void check_apply_delay(const struct data_context *d)
 {
-        const struct pg_entry *e = pg_conf_find(&pg_of(d)->files.conf, "recovery_min_apply_delay");
+        const struct pg_conf_entry *e =
+                pg_conf_find(&pg_get_engine(d)->files.conf, "recovery_min_apply_delay");
 
         if (e != NULL && strtod(e->value, NULL) > 0)
                 printf("incompatible: recovery_min_apply_delay is set in %s line %u; remove the "
@@ -163,8 +168,8 @@ static void check_delay(const struct data *d)
 
 static void check_maintenance_database(PGconn *conn)
 {
-        PGresult *r = pg_ask(
-                conn, DATA_PATIENCE_MS,
+        PGresult *r = pg_query(
+                conn, DATA_TIMEOUT_MS,
                 "select from pg_database where datname = 'postgres' and datallowconn and datconnlimit <> 0",
                 0, NULL, NULL);
 
@@ -175,38 +180,38 @@ static void check_maintenance_database(PGconn *conn)
 
 /* Reports invalid rules in pg_hba.conf. A running server keeps its previous rules, but does not start with an
  * invalid one. */
-static void check_rule_errors(PGconn *conn)
+static void check_hba_errors(PGconn *conn)
 {
         static const char sql[] =
                 "select current_setting('hba_file'), line_number, coalesce(error, 'invalid rule') from pg_hba_file_rules "
                 "where type is null and line_number is not null";
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
-        char line[PG_PATH + DATA_TEXT];
+        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        char line[PG_PATH_SIZE + DATA_TEXT_SIZE];
 
         for (int i = 0; i < PQntuples(r); i++) {
-                text_format(line, sizeof(line), "%s line %s: %s", pg_value(r, i, 0), pg_value(r, i, 1),
-                            pg_value(r, i, 2));
-                printf("incompatible: PostgreSQL rejects %s\n", text_clean(line));
+                text_format(line, sizeof(line), "%s line %s: %s", pg_get_string(r, i, 0),
+                            pg_get_string(r, i, 1), pg_get_string(r, i, 2));
+                printf("incompatible: PostgreSQL rejects %s\n", text_sanitize(line));
         }
         PQclear(r);
 }
 
-static void check_running_server(struct data *d)
+static void check_running_server(struct data_context *d)
 {
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
 
-        if (pg_of(d)->running.pid == 0)
+        if (pg_get_engine(d)->postmaster.pid == 0)
                 return;
         PGconn *conn = pg_connect_local(d, "template1", why, sizeof(why));
         PGresult *r =
-                pg_ask(conn, DATA_PATIENCE_MS,
-                       "select subname from pg_subscription where subsynccommit = 'off'", 0, NULL, NULL);
+                pg_query(conn, DATA_TIMEOUT_MS,
+                         "select subname from pg_subscription where subsynccommit = 'off'", 0, NULL, NULL);
 
         for (int i = 0; i < PQntuples(r); i++) {
-                text_copy(why, sizeof(why), pg_value(r, i, 0));
+                text_copy(why, sizeof(why), pg_get_string(r, i, 0));
                 printf("haven overrides synchronous_commit = 'off' of subscription %s with 'on', because a failover must "
                        "not lose rows that the subscription has received\n",
-                       text_clean(why));
+                       text_sanitize(why));
         }
         if (conn == NULL && strstr(why, "role \"") != NULL)
                 printf("incompatible: haven needs a superuser named %s that can log in: %s\n",
@@ -217,38 +222,39 @@ static void check_running_server(struct data *d)
         else if (strcmp(PQparameterStatus(conn, "is_superuser") ?: "on", "on") != 0)
                 printf("incompatible: the role %s is not a superuser, but haven needs superuser rights to manage the server\n",
                        d->settings.user);
-        check_rule_errors(conn);
+        check_hba_errors(conn);
         PQclear(r);
         check_maintenance_database(conn);
         PQfinish(conn);
 }
 
-void pg_check(struct data *d)
+void pg_check_config(struct data_context *d)
 {
-        static struct pg pg = {.place.log = "-"}; /* Keeps pg_place_find() from creating a log file. */
-        char why[DATA_TEXT];
+        static struct pg_engine pg = {
+                .install.log = "-"}; /* Keeps pg_find_installation() from creating a log file. */
+        char why[DATA_TEXT_SIZE];
 
-        d->own = &pg;
-        pg_place_find(d);
-        if (pg_data_refuses(d) || (pg_has_data(d) && !pg_programs_fit(d))) {
-                printf("incompatible: %s\n", d->is.text);
+        d->engine_state = &pg;
+        pg_find_installation(d);
+        if (pg_report_unusable_data_dir(d) || (pg_has_data(d) && !pg_check_program_version(d))) {
+                printf("incompatible: %s\n", d->observed.text);
                 return;
         }
         if (!pg_has_data(d))
                 return;
         if (!pg_settings_read(d))
                 printf("incompatible: PostgreSQL rejects the configuration: %s\n", pg.files.error);
-        if (pg_prevents_start(d, why))
+        if (pg_config_prevents_start(d, why))
                 printf("incompatible: %s\n", why);
-        if (pg_prevents_tls(d, why))
+        if (pg_config_prevents_tls(d, why))
                 printf("incompatible: %s\n", why);
-        if (pg_lacks_file(d, why))
+        if (pg_find_missing_file(d, why))
                 printf("incompatible: %s\n", why);
-        pg_running_read(d);
+        pg_read_pid_file(d);
         check_port(d);
         check_command_line(d);
-        check_delay(d);
+        check_apply_delay(d);
         check_overrides(d);
-        check_rules(d);
+        check_hba_rules(d);
         check_running_server(d);
 }

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EQUAL_MS     30000 /* Interval after a comparison that found no difference. */
-#define DIFFERENT_MS 10000
+#define RECHECK_IF_EQUAL_MS     30000 /* Interval after a comparison that found no difference. */
+#define RECHECK_IF_DIFFERENT_MS 10000
 
 /* Lists the settings to compare. Omits those that are specific to a node or to its replication role, and
  * those that a session, role or database has overridden. */
@@ -19,20 +19,20 @@ static const char settings_sql[] =
         "syslog_ident|primary_.*|synchronous_standby_names|recovery_.*|restore_command|wal_keep_size|max_slot_wal_keep_size|"
         "wal_init_zero|wal_sender_timeout)$'";
 static const char extensions_sql[] = "select name, default_version from pg_available_extensions order by 1";
-static const char rules_sql[] = "select encode(pg_read_binary_file('" PG_HBA_FILE "'), 'escape')";
+static const char hba_rules_sql[] = "select encode(pg_read_binary_file('" PG_HBA_FILE "'), 'escape')";
 
-struct facts {
+struct config_snapshot {
         PGresult *settings, *extensions, *rules;
 };
 
-static bool collect(PGconn *conn, struct facts *f)
+static bool query_config_snapshot(PGconn *conn, struct config_snapshot *f)
 {
-        return (f->settings = pg_ask(conn, DATA_PATIENCE_MS, settings_sql, 0, NULL, NULL)) != NULL &&
-               (f->extensions = pg_ask(conn, DATA_PATIENCE_MS, extensions_sql, 0, NULL, NULL)) != NULL &&
-               (f->rules = pg_ask(conn, DATA_PATIENCE_MS, rules_sql, 0, NULL, NULL)) != NULL;
+        return (f->settings = pg_query(conn, DATA_TIMEOUT_MS, settings_sql, 0, NULL, NULL)) != NULL &&
+               (f->extensions = pg_query(conn, DATA_TIMEOUT_MS, extensions_sql, 0, NULL, NULL)) != NULL &&
+               (f->rules = pg_query(conn, DATA_TIMEOUT_MS, hba_rules_sql, 0, NULL, NULL)) != NULL;
 }
 
-static void release(struct facts *f)
+static void free_config_snapshot(struct config_snapshot *f)
 {
         PQclear(f->settings);
         PQclear(f->extensions);
@@ -42,82 +42,88 @@ static void release(struct facts *f)
 static int find_row(const PGresult *r, const char *name)
 {
         for (int i = 0; i < PQntuples(r); i++)
-                if (strcmp(pg_value(r, i, 0), name) == 0)
+                if (strcmp(pg_get_string(r, i, 0), name) == 0)
                         return i;
         return -1;
 }
 
 /* Lists the settings that differ. String values are not shown, because they can contain a command with a
  * password. */
-static void compare_settings(const PGresult *ours, const PGresult *theirs, struct pg_names *names)
+static void compare_settings(const PGresult *ours, const PGresult *theirs, struct pg_name_list *names)
 {
         char text[160];
 
         for (int i = 0; i < PQntuples(ours); i++) {
-                const char *name = pg_value(ours, i, 0);
+                const char *name = pg_get_string(ours, i, 0);
                 int k = find_row(theirs, name);
 
-                if (k == -1 || strcmp(pg_value(ours, i, 1), pg_value(theirs, k, 1)) == 0 ||
-                    (pg_value(ours, i, 2)[0] != 't' && pg_value(theirs, k, 2)[0] != 't'))
+                if (k == -1 || strcmp(pg_get_string(ours, i, 1), pg_get_string(theirs, k, 1)) == 0 ||
+                    (pg_get_string(ours, i, 2)[0] != 't' && pg_get_string(theirs, k, 2)[0] != 't'))
                         continue;
-                text_format(text, sizeof(text), "%s (%s here, %s there)", name, pg_value(ours, i, 4),
-                            pg_value(theirs, k, 4));
-                pg_names_add(names, pg_value(ours, i, 3)[0] == 't' ? text : name);
+                text_format(text, sizeof(text), "%s (%s here, %s there)", name, pg_get_string(ours, i, 4),
+                            pg_get_string(theirs, k, 4));
+                pg_name_list_add(names, pg_get_string(ours, i, 3)[0] == 't' ? text : name);
         }
 }
 
-static void compare_extensions(const PGresult *ours, const PGresult *theirs, struct pg_names *names)
+static void compare_extensions(const PGresult *ours, const PGresult *theirs, struct pg_name_list *names)
 {
         char text[160];
 
         for (int k = 0; k < PQntuples(theirs); k++) {
-                int i = find_row(ours, pg_value(theirs, k, 0));
+                int i = find_row(ours, pg_get_string(theirs, k, 0));
 
-                if (i != -1 && strcmp(pg_value(ours, i, 1), pg_value(theirs, k, 1)) == 0)
+                if (i != -1 && strcmp(pg_get_string(ours, i, 1), pg_get_string(theirs, k, 1)) == 0)
                         continue;
-                text_format(text, sizeof(text), "extension %s (%s here, %s there)", pg_value(theirs, k, 0),
-                            i == -1 ? "missing" : pg_value(ours, i, 1), pg_value(theirs, k, 1));
-                pg_names_add(names, text);
+                text_format(text, sizeof(text), "extension %s (%s here, %s there)",
+                            pg_get_string(theirs, k, 0), i == -1 ? "missing" : pg_get_string(ours, i, 1),
+                            pg_get_string(theirs, k, 1));
+                pg_name_list_add(names, text);
         }
 }
 
-static void report(struct data *d, const struct facts *ours, const struct facts *theirs)
+static void report_differences(struct data_context *d, const struct config_snapshot *ours,
+                               const struct config_snapshot *theirs)
 {
-        struct pg_names names = {0};
-        char text[PG_WARNING_TEXT];
+        struct pg_name_list names = {0};
+        char text[PG_WARNING_SIZE];
 
-        if (pg_hba_differs(pg_value(ours->rules, 0, 0), pg_value(theirs->rules, 0, 0), text, sizeof(text)))
-                pg_names_add(&names, text);
+        if (pg_hba_differs(pg_get_string(ours->rules, 0, 0), pg_get_string(theirs->rules, 0, 0), text,
+                           sizeof(text)))
+                pg_name_list_add(&names, text);
         compare_extensions(ours->extensions, theirs->extensions, &names);
         compare_settings(ours->settings, theirs->settings, &names);
         if (names.text[0] == '\0')
-                pg_warn_clear(d, PG_WARN_DIFFERENT);
+                pg_clear_warning(d, PG_WARN_CONFIG_MISMATCH);
         else
-                pg_warn(d, PG_WARN_DIFFERENT, "the configuration differs from that of the primary %s: %s",
-                        d->settings.node[d->want.owner].name, pg_names_text(&names, text));
-        pg_of(d)->readiness.compare_due = data_now_ms() + (names.text[0] == '\0' ? EQUAL_MS : DIFFERENT_MS);
+                pg_set_warning(d, PG_WARN_CONFIG_MISMATCH,
+                               "the configuration differs from that of the primary %s: %s",
+                               d->settings.node[d->desired.owner].name, pg_name_list_format(&names, text));
+        pg_get_engine(d)->readiness.compare_due =
+                data_now_ms() + (names.text[0] == '\0' ? RECHECK_IF_EQUAL_MS : RECHECK_IF_DIFFERENT_MS);
 }
 
-void pg_compare(struct data *d)
+void pg_compare_config_to_primary(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        struct facts ours = {0}, theirs = {0};
-        char why[DATA_TEXT];
+        struct pg_engine *pg = pg_get_engine(d);
+        struct config_snapshot ours = {0}, theirs = {0};
+        char why[DATA_TEXT_SIZE];
 
-        if (!pg_has_owner(d) || !pg->seen.streams || pg->restart)
+        if (!pg_has_primary(d) || !pg->state.streaming || pg->needs_restart)
                 return;
         if (data_now_ms() < pg->readiness.compare_due &&
-            strcmp(pg->readiness.compared, pg->seen.reloaded) == 0)
+            strcmp(pg->readiness.compared_reload_time, pg->state.reload_time) == 0)
                 return;
-        text_copy(pg->readiness.compared, sizeof(pg->readiness.compared), pg->seen.reloaded);
-        pg->readiness.compare_due = data_now_ms() + DIFFERENT_MS;
-        pg_interrupt_by(d->talk);
-        PGconn *conn = pg_owner_connect(d, false, why, sizeof(why));
-        bool answered = collect(conn, &theirs);
-        pg_interrupt_by(-1);
+        text_copy(pg->readiness.compared_reload_time, sizeof(pg->readiness.compared_reload_time),
+                  pg->state.reload_time);
+        pg->readiness.compare_due = data_now_ms() + RECHECK_IF_DIFFERENT_MS;
+        pg_set_interrupt_fd(d->ipc_fd);
+        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        bool answered = query_config_snapshot(conn, &theirs);
+        pg_set_interrupt_fd(-1);
         PQfinish(conn);
-        if (answered && collect(pg->conn, &ours))
-                report(d, &ours, &theirs);
-        release(&ours);
-        release(&theirs);
+        if (answered && query_config_snapshot(pg->conn, &ours))
+                report_differences(d, &ours, &theirs);
+        free_config_snapshot(&ours);
+        free_config_snapshot(&theirs);
 }

@@ -9,12 +9,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define LINE_SIZE 8192
-#define BLANKS    " \t\r"
-#define ORIGIN    " # line " /* Appended to each of the user's rules, with its original line number. */
-#define MAPS      "# User name maps: " /* Followed by a digest of pg_ident.conf. */
+#define LINE_SIZE  8192
+#define WHITESPACE " \t\r"
+#define SOURCE_LINE_COMMENT                                                                                  \
+        " # line " /* Appended to each of the user's rules, with its original line number. */
+#define IDENT_DIGEST_COMMENT "# User name maps: " /* Followed by a digest of pg_ident.conf. */
 
-struct rule {
+struct hba_rule {
         char type[32], databases[1024], users[1024], method[64],
                 option[256]; /* `method` and `option` are valid only for a local rule. */
 };
@@ -29,14 +30,14 @@ static size_t token_length(const char *at)
         return n;
 }
 
-static bool is_include(const char *token, size_t n)
+static bool is_include_directive(const char *token, size_t n)
 {
         return (n == 7 && strncmp(token, "include", n) == 0) ||
                (n == 11 && strncmp(token, "include_dir", n) == 0) ||
                (n == 17 && strncmp(token, "include_if_exists", n) == 0);
 }
 
-void pg_hba_line(const char *line, const char *directory, char *to, size_t size)
+void pg_hba_resolve_paths(const char *line, const char *directory, char *to, size_t size)
 {
         bool first = true, file_next = false;
         size_t n = 0;
@@ -54,7 +55,7 @@ void pg_hba_line(const char *line, const char *directory, char *to, size_t size)
                                          directory, (int)(length - mark - quote), token + mark + quote);
                 else
                         n += text_format(to + n, size - n, "%.*s", (int)length, token);
-                file_next = first && is_include(token, length);
+                file_next = first && is_include_directive(token, length);
                 first = false;
                 line = token + length;
         }
@@ -63,12 +64,12 @@ void pg_hba_line(const char *line, const char *directory, char *to, size_t size)
 /* Copies the next field, which can be a comma-separated list, without its quotes. */
 static void next_field(const char **at, char *to, size_t size)
 {
-        const char *c = *at + strspn(*at, BLANKS);
+        const char *c = *at + strspn(*at, WHITESPACE);
         size_t n = 0;
         char last = ',';
 
         for (bool quoted = false; *c != '\0' && (quoted || *c != '#'); c++) {
-                bool blank = !quoted && strchr(BLANKS, *c) != NULL;
+                bool blank = !quoted && strchr(WHITESPACE, *c) != NULL;
 
                 if (blank && last != ',')
                         break;
@@ -82,7 +83,7 @@ static void next_field(const char **at, char *to, size_t size)
         *at = c;
 }
 
-static void parse_rule(const char *line, struct rule *r)
+static void parse_rule(const char *line, struct hba_rule *r)
 {
         next_field(&line, r->type, sizeof(r->type));
         next_field(&line, r->databases, sizeof(r->databases));
@@ -93,7 +94,8 @@ static void parse_rule(const char *line, struct rule *r)
 
 /* Copies the next logical line, and adds the number of physical lines to `*number`. From version 14 on, a
  * trailing backslash continues a line. */
-static bool next_line(const struct data *d, const char **at, unsigned int *number, char to[static LINE_SIZE])
+static bool next_line(const struct data_context *d, const char **at, unsigned int *number,
+                      char to[static LINE_SIZE])
 {
         bool continues = true;
         size_t n = 0;
@@ -103,7 +105,8 @@ static bool next_line(const struct data *d, const char **at, unsigned int *numbe
         while (continues) {
                 size_t whole = strcspn(*at, "\n"), length = whole - (whole > 0 && (*at)[whole - 1] == '\r');
 
-                continues = pg_of(d)->place.version >= 14 && length > 0 && (*at)[length - 1] == '\\';
+                continues =
+                        pg_get_engine(d)->install.version >= 14 && length > 0 && (*at)[length - 1] == '\\';
                 n += text_format(to + n, LINE_SIZE - n, "%.*s", (int)(length - continues), *at);
                 *at += whole + ((*at)[whole] == '\n');
                 (*number)++;
@@ -111,38 +114,38 @@ static bool next_line(const struct data *d, const char **at, unsigned int *numbe
         return true;
 }
 
-static char *file_path(const struct data *d, const char *setting, const char *fallback,
-                       char to[static PG_PATH])
+static char *resolve_file_setting(const struct data_context *d, const char *setting, const char *fallback,
+                                  char to[static PG_PATH_SIZE])
 {
-        const char *file = pg_conf_value(&pg_of(d)->files.conf, setting, fallback);
+        const char *file = pg_conf_value(&pg_get_engine(d)->files.conf, setting, fallback);
 
         if (file[0] != '/')
-                return pg_path(d, file, to);
-        text_copy(to, PG_PATH, file);
+                return pg_data_path(d, file, to);
+        text_copy(to, PG_PATH_SIZE, file);
         return to;
 }
 
-char *pg_hba_path(const struct data *d, char to[static PG_PATH])
+char *pg_hba_path(const struct data_context *d, char to[static PG_PATH_SIZE])
 {
-        return file_path(d, "hba_file", "pg_hba.conf", to);
+        return resolve_file_setting(d, "hba_file", "pg_hba.conf", to);
 }
 
 /* Returns a digest of all user name maps. Sets *ret_maps_user if `map` maps the server's operating system
  * user to the role of the same name. */
-static uint32_t read_maps(const struct data *d, const char *map, bool *ret_maps_user)
+static uint32_t read_ident_maps(const struct data_context *d, const char *map, bool *ret_maps_user)
 {
-        char path[PG_PATH], line[LINE_SIZE],
-                *text = pg_conf_load(file_path(d, "ident_file", "pg_ident.conf", path));
+        char path[PG_PATH_SIZE], line[LINE_SIZE],
+                *text = pg_conf_load_text(resolve_file_setting(d, "ident_file", "pg_ident.conf", path));
         unsigned int number = 0;
         uint32_t digest = 0;
-        struct rule r;
+        struct hba_rule r;
 
         *ret_maps_user = false;
         for (const char *at = text; at != NULL && next_line(d, &at, &number, line);) {
                 parse_rule(line, &r);
                 if (r.type[0] != '\0')
-                        digest = ((digest * 31 + text_id(r.type)) * 31 + text_id(r.databases)) * 31 +
-                                 text_id(r.users);
+                        digest = ((digest * 31 + text_hash(r.type)) * 31 + text_hash(r.databases)) * 31 +
+                                 text_hash(r.users);
                 *ret_maps_user |= strcmp(r.type, map) == 0 && strcmp(r.databases, d->settings.user) == 0 &&
                                   strcmp(r.users, d->settings.user) == 0;
         }
@@ -150,39 +153,39 @@ static uint32_t read_maps(const struct data *d, const char *map, bool *ret_maps_
         return digest;
 }
 
-static bool names_user(const struct data *d, const struct rule *r)
+static bool rule_lists_server_user(const struct data_context *d, const struct hba_rule *r)
 {
-        return text_has_word(r->users, "all") || text_has_word(r->users, d->settings.user);
+        return text_list_contains(r->users, "all") || text_list_contains(r->users, d->settings.user);
 }
 
 /* Returns true if the rule could apply to haven-data's local connections. Groups, files and patterns are not
  * expanded, but assumed to match. */
-static bool may_match(const struct data *d, const struct rule *r)
+static bool may_match_local_connection(const struct data_context *d, const struct hba_rule *r)
 {
-        return is_include(r->type, strlen(r->type)) ||
+        return is_include_directive(r->type, strlen(r->type)) ||
                (strcmp(r->type, "local") == 0 && strcmp(r->databases, "replication") != 0 &&
-                (names_user(d, r) || strpbrk(r->users, "+@/") != NULL));
+                (rule_lists_server_user(d, r) || strpbrk(r->users, "+@/") != NULL));
 }
 
-static bool admits_haven(const struct data *d, const struct rule *r)
+static bool rule_allows_haven(const struct data_context *d, const struct hba_rule *r)
 {
         bool admits = strcmp(r->method, "peer") == 0 || strcmp(r->method, "ident") == 0;
 
         if (admits && strncmp(r->option, "map=", 4) == 0)
-                read_maps(d, r->option + 4, &admits);
+                read_ident_maps(d, r->option + 4, &admits);
         return admits || strcmp(r->method, "trust") == 0;
 }
 
-static void write_replication_rule(const struct data *d, FILE *to, const struct ip *ip)
+static void write_replication_rule(const struct data_context *d, FILE *to, const struct ip *ip)
 {
-        char text[IP_TEXT];
+        char text[IP_TEXT_SIZE];
 
-        fprintf(to, "%s replication,postgres,template1 " PG_ROLE " %s/%zu scram-sha-256\n",
+        fprintf(to, "%s replication,postgres,template1 " PG_REPLICATION_USER " %s/%zu scram-sha-256\n",
                 d->settings.tls == DATA_TLS_PREFER ? "host" : "hostssl", ip_format(ip, text),
                 8 * ip_size(ip));
 }
 
-static bool is_source(const struct data_settings *s, const struct ip *ip)
+static bool is_source_address(const struct data_settings *s, const struct ip *ip)
 {
         for (size_t i = 0; i < s->sources.count; i++)
                 if (ip_equal(&s->sources.ip[i], ip))
@@ -192,75 +195,79 @@ static bool is_source(const struct data_settings *s, const struct ip *ip)
 
 /* Writes the rules for the replication role. The user can admit that role from further addresses, with a rule
  * that names only that role. */
-static void write_replication_rules(const struct data *d, FILE *to, const char *at, const char *directory)
+static void write_replication_rules(const struct data_context *d, FILE *to, const char *at,
+                                    const char *directory)
 {
         const struct data_settings *s = &d->settings;
         char line[LINE_SIZE], copied[LINE_SIZE];
         unsigned int number = 0;
-        struct rule r;
+        struct hba_rule r;
         struct ip ip;
 
         for (size_t i = 0; i < s->sources.count; i++)
                 write_replication_rule(d, to, &s->sources.ip[i]);
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
                 if (s->node[i].name[0] != '\0' && ip_parse(s->node[i].address, &ip) == 0 &&
-                    !is_source(s, &ip))
+                    !is_source_address(s, &ip))
                         write_replication_rule(d, to, &ip);
         if (s->tls != DATA_TLS_PREFER)
-                fputs("hostnossl all,replication " PG_ROLE " all reject\n", to);
+                fputs("hostnossl all,replication " PG_REPLICATION_USER " all reject\n", to);
         while (next_line(d, &at, &number, line)) {
                 parse_rule(line, &r);
-                pg_hba_line(line, directory, copied, sizeof(copied));
-                if (strcmp(r.users, PG_ROLE) == 0)
+                pg_hba_resolve_paths(line, directory, copied, sizeof(copied));
+                if (strcmp(r.users, PG_REPLICATION_USER) == 0)
                         fprintf(to, "%s\n", copied);
         }
-        fputs("host all,replication " PG_ROLE " all reject\nlocal all,replication " PG_ROLE " reject\n", to);
+        fputs("host all,replication " PG_REPLICATION_USER
+              " all reject\nlocal all,replication " PG_REPLICATION_USER " reject\n",
+              to);
 }
 
 /* Copies the user's rules, and inserts the rule that lets haven-data connect locally without a password. That
  * rule goes as late as possible, so that it overrides as little as possible: directly before the first rule
  * that could lock haven-data out. */
-static void write_user_rules(const struct data *d, FILE *to, const char *at, const char *directory,
-                             struct pg_hba_notes *notes)
+static void write_user_rules(const struct data_context *d, FILE *to, const char *at, const char *directory,
+                             struct pg_hba_findings *notes)
 {
         char line[LINE_SIZE], copied[LINE_SIZE];
         bool admitted = false;
-        struct rule r;
+        struct hba_rule r;
 
         for (unsigned int read = 0, number = 1; next_line(d, &at, &read, line); number = read + 1) {
                 parse_rule(line, &r);
                 if (r.type[0] == '\0')
                         continue;
-                if (notes->demands_tls == 0 && strcmp(r.type, "hostssl") == 0)
-                        notes->demands_tls = number;
-                if (!admitted && may_match(d, &r) && !admits_haven(d, &r)) {
+                if (notes->first_hostssl_line == 0 && strcmp(r.type, "hostssl") == 0)
+                        notes->first_hostssl_line = number;
+                if (!admitted && may_match_local_connection(d, &r) && !rule_allows_haven(d, &r)) {
                         fprintf(to, "local all \"%s\" peer\n", d->settings.user);
-                        admitted = notes->added = true;
-                        notes->hidden = number;
+                        admitted = notes->added_local_rule = true;
+                        notes->shadowed_line = number;
                 }
-                admitted |= may_match(d, &r) && names_user(d, &r) && text_has_word(r.databases, "all");
-                pg_hba_line(line, directory, copied, sizeof(copied));
-                fprintf(to, "%s" ORIGIN "%u\n", copied, number);
+                admitted |= may_match_local_connection(d, &r) && rule_lists_server_user(d, &r) &&
+                            text_list_contains(r.databases, "all");
+                pg_hba_resolve_paths(line, directory, copied, sizeof(copied));
+                fprintf(to, "%s" SOURCE_LINE_COMMENT "%u\n", copied, number);
         }
         if (!admitted)
                 fprintf(to, "local all \"%s\" peer\n", d->settings.user);
-        notes->added |= !admitted;
+        notes->added_local_rule |= !admitted;
 }
 
-char *pg_hba_make(const struct data *d, struct pg_hba_notes *ret_notes)
+char *pg_hba_generate(const struct data_context *d, struct pg_hba_findings *ret_notes)
 {
-        char path[PG_PATH], *user = pg_conf_load(pg_hba_path(d, path)), *text = NULL;
+        char path[PG_PATH_SIZE], *user = pg_conf_load_text(pg_hba_path(d, path)), *text = NULL;
         size_t n;
         bool ignored;
 
-        *ret_notes = (struct pg_hba_notes){0};
+        *ret_notes = (struct pg_hba_findings){0};
         if (user == NULL)
                 return NULL;
         FILE *to = open_memstream(&text, &n);
         if (to == NULL)
                 abort();
-        fprintf(to, "# Generated by haven from %s. Edit that file instead.\n" MAPS "%08x\n", path,
-                (unsigned int)read_maps(d, "", &ignored));
+        fprintf(to, "# Generated by haven from %s. Edit that file instead.\n" IDENT_DIGEST_COMMENT "%08x\n",
+                path, (unsigned int)read_ident_maps(d, "", &ignored));
         *strrchr(path, '/') = '\0';
         write_replication_rules(d, to, user, path);
         write_user_rules(d, to, user, path, ret_notes);
@@ -270,24 +277,26 @@ char *pg_hba_make(const struct data *d, struct pg_hba_notes *ret_notes)
         return text;
 }
 
-int pg_hba_write(const struct data *d)
+int pg_hba_write(const struct data_context *d)
 {
-        struct pg_hba_notes notes;
-        char path[PG_PATH], *text = pg_hba_make(d, &notes);
-        int r = text == NULL ? -errno : pg_conf_store(pg_path(d, PG_HBA_FILE, path), text);
+        struct pg_hba_findings notes;
+        char path[PG_PATH_SIZE], *text = pg_hba_generate(d, &notes);
+        int r = text == NULL ? -errno : pg_conf_write_if_changed(pg_data_path(d, PG_HBA_FILE, path), text);
 
         free(text);
         return r;
 }
 
-unsigned int pg_hba_origin(const char *text, unsigned int line)
+unsigned int pg_hba_source_line(const char *text, unsigned int line)
 {
         for (; line > 1 && text != NULL; line--) {
                 text = strchr(text, '\n');
                 text += text != NULL;
         }
-        const char *origin = text == NULL ? NULL : memmem(text, strcspn(text, "\n"), ORIGIN, strlen(ORIGIN));
-        return origin == NULL ? 0 : (unsigned int)strtoul(origin + strlen(ORIGIN), NULL, 10);
+        const char *origin = text == NULL ? NULL
+                                          : memmem(text, strcspn(text, "\n"), SOURCE_LINE_COMMENT,
+                                                   strlen(SOURCE_LINE_COMMENT));
+        return origin == NULL ? 0 : (unsigned int)strtoul(origin + strlen(SOURCE_LINE_COMMENT), NULL, 10);
 }
 
 /* Copies the next of the user's rules with normalized spacing. Returns its line number, or 0 if there are no
@@ -295,12 +304,12 @@ unsigned int pg_hba_origin(const char *text, unsigned int line)
 static unsigned int next_user_rule(const char **at, char to[static LINE_SIZE])
 {
         char line[LINE_SIZE], field[1024];
-        struct rule r;
+        struct hba_rule r;
 
         to[0] = '\0';
         while (**at != '\0') {
                 size_t length = strcspn(*at, "\n"), n = 0;
-                unsigned int number = pg_hba_origin(*at, 1);
+                unsigned int number = pg_hba_source_line(*at, 1);
                 const char *rest = line;
 
                 text_format(line, sizeof(line), "%.*s", (int)length, *at);
@@ -320,7 +329,8 @@ static unsigned int next_user_rule(const char **at, char to[static LINE_SIZE])
 /* The description contains only line numbers, because rules can contain passwords. */
 bool pg_hba_differs(const char *ours, const char *theirs, char *to, size_t size)
 {
-        const char *our_maps = strstr(ours, MAPS), *their_maps = strstr(theirs, MAPS);
+        const char *our_maps = strstr(ours, IDENT_DIGEST_COMMENT),
+                   *their_maps = strstr(theirs, IDENT_DIGEST_COMMENT);
         char a[LINE_SIZE], b[LINE_SIZE];
         unsigned int here, there;
 
@@ -336,7 +346,7 @@ bool pg_hba_differs(const char *ours, const char *theirs, char *to, size_t size)
         else if (here != 0 || there != 0)
                 text_format(to, size, "pg_hba.conf (line %u is only %s)", here + there,
                             here != 0 ? "here" : "on the primary");
-        else if (strncmp(our_maps, their_maps, strlen(MAPS) + 8) != 0)
+        else if (strncmp(our_maps, their_maps, strlen(IDENT_DIGEST_COMMENT) + 8) != 0)
                 text_copy(to, size, "pg_ident.conf");
         else
                 return false;

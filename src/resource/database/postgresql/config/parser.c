@@ -13,9 +13,9 @@
 #include <string.h>
 #include <strings.h>
 
-#define FILE_MAX  (4 * 1024 * 1024)
-#define DEPTH_MAX 10 /* Maximum include depth, as in PostgreSQL. */
-#define BLANKS    " \t\r"
+#define FILE_SIZE_MAX     (4 * 1024 * 1024)
+#define INCLUDE_DEPTH_MAX 10 /* Maximum include depth, as in PostgreSQL. */
+#define WHITESPACE        " \t\r"
 
 /* Parameters that earlier haven releases wrote to postgresql.auto.conf at each start. In a file from such a
  * release, these entries are obsolete.
@@ -38,10 +38,10 @@ static const char *const legacy_names[] = {"hba_file",
                                            "restart_after_crash",
                                            "recovery_target_timeline"};
 
-char *pg_conf_load(const char *path)
+char *pg_conf_load_text(const char *path)
 {
-        char *text = malloc(FILE_MAX + 1);
-        ssize_t n = text == NULL ? -ENOMEM : file_read(path, text, FILE_MAX);
+        char *text = malloc(FILE_SIZE_MAX + 1);
+        ssize_t n = text == NULL ? -ENOMEM : file_read(path, text, FILE_SIZE_MAX);
 
         if (n < 0) {
                 free(text);
@@ -52,9 +52,9 @@ char *pg_conf_load(const char *path)
         return text;
 }
 
-int pg_conf_store(const char *path, const char *text)
+int pg_conf_write_if_changed(const char *path, const char *text)
 {
-        char *old = pg_conf_load(path);
+        char *old = pg_conf_load_text(path);
         bool same = old != NULL && strcmp(old, text) == 0;
 
         free(old);
@@ -64,7 +64,7 @@ int pg_conf_store(const char *path, const char *text)
         return r == 0 ? 1 : r;
 }
 
-void pg_conf_print(FILE *to, const char *name, const char *value)
+void pg_conf_print_setting(FILE *to, const char *name, const char *value)
 {
         fprintf(to, "%s = '", name);
         for (; *value != '\0'; value++) {
@@ -80,7 +80,7 @@ void pg_conf_print(FILE *to, const char *name, const char *value)
 }
 
 /* Decodes an escape sequence and advances `*at`, which points to the character after the backslash. */
-static char unescape(char **at)
+static char decode_escape(char **at)
 {
         static const char letters[] = "bfnrt", meanings[] = "\b\f\n\r\t";
         const char *letter = strchr(letters, **at);
@@ -96,7 +96,7 @@ static char unescape(char **at)
         return c;
 }
 
-static void unquote(char *value)
+static void unquote_value(char *value)
 {
         char *to = value;
 
@@ -106,26 +106,26 @@ static void unquote(char *value)
                 if (c == '\'')
                         at++;
                 else if (c == '\\' && *at != '\0')
-                        c = unescape(&at);
+                        c = decode_escape(&at);
                 *to++ = c;
         }
         *to = '\0';
 }
 
 /* Splits NAME [=] VALUE in place. */
-static bool split(char *line, char **ret_name, char **ret_value)
+static bool split_name_value(char *line, char **ret_name, char **ret_value)
 {
-        char *name = line + strspn(line, BLANKS), *end = name + strcspn(name, BLANKS "='#");
-        char *value = end + strspn(end, BLANKS);
+        char *name = line + strspn(line, WHITESPACE), *end = name + strcspn(name, WHITESPACE "='#");
+        char *value = end + strspn(end, WHITESPACE);
 
         if (*value == '=')
-                value += 1 + strspn(value + 1, BLANKS);
+                value += 1 + strspn(value + 1, WHITESPACE);
         if (end == name || *value == '\0' || *value == '#')
                 return false;
         if (*value == '\'')
-                unquote(value);
+                unquote_value(value);
         else
-                value[strcspn(value, BLANKS "#")] = '\0';
+                value[strcspn(value, WHITESPACE "#")] = '\0';
         if (value == end) { /* No separator, as in name'value'. */
                 memmove(value + 1, value, strlen(value) + 1);
                 value++;
@@ -141,8 +141,8 @@ static bool split(char *line, char **ret_name, char **ret_value)
 static void add_entry(struct pg_conf *conf, const char *name, const char *value, const char *file,
                       unsigned int line)
 {
-        struct pg_entry *more = reallocarray(conf->entry, conf->count + 1, sizeof(*more));
-        struct pg_entry e = {
+        struct pg_conf_entry *more = reallocarray(conf->entry, conf->count + 1, sizeof(*more));
+        struct pg_conf_entry e = {
                 .name = strdup(name), .value = strdup(value), .file = strdup(file), .line = line};
 
         if (more == NULL || e.name == NULL || e.value == NULL || e.file == NULL)
@@ -153,7 +153,7 @@ static void add_entry(struct pg_conf *conf, const char *name, const char *value,
 
 static void read_file(struct pg_conf *conf, const char *path, bool optional, int depth);
 
-static int is_included(const struct dirent *entry)
+static int is_conf_file(const struct dirent *entry)
 {
         size_t n = strlen(entry->d_name);
 
@@ -161,7 +161,7 @@ static int is_included(const struct dirent *entry)
                strcmp(entry->d_name + n - 5, ".conf") == 0;
 }
 
-static int by_name(const struct dirent **a, const struct dirent **b)
+static int compare_by_name(const struct dirent **a, const struct dirent **b)
 {
         return strcmp((*a)->d_name, (*b)->d_name);
 }
@@ -169,7 +169,7 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 static void read_directory(struct pg_conf *conf, const char *directory, int depth)
 {
         struct dirent **names = NULL;
-        int n = scandir(directory, &names, is_included, by_name);
+        int n = scandir(directory, &names, is_conf_file, compare_by_name);
         char path[PATH_MAX];
 
         conf->incomplete |= n == -1;
@@ -181,12 +181,12 @@ static void read_directory(struct pg_conf *conf, const char *directory, int dept
         free(names);
 }
 
-static void read_line(struct pg_conf *conf, char *text, const char *file, unsigned int line, int depth)
+static void parse_line(struct pg_conf *conf, char *text, const char *file, unsigned int line, int depth)
 {
         const char *slash = strrchr(file, '/');
         char path[PATH_MAX], *name, *value;
 
-        if (!split(text, &name, &value))
+        if (!split_name_value(text, &name, &value))
                 return;
         text_format(path, sizeof(path), "%.*s%s",
                     value[0] == '/' || slash == NULL ? 0 : (int)(slash + 1 - file), file, value);
@@ -200,20 +200,20 @@ static void read_line(struct pg_conf *conf, char *text, const char *file, unsign
 
 static void read_file(struct pg_conf *conf, const char *path, bool optional, int depth)
 {
-        conf->incomplete |= depth > DEPTH_MAX;
+        conf->incomplete |= depth > INCLUDE_DEPTH_MAX;
         /* Follow no further includes after an error. This also stops files that include each other. */
         if (conf->incomplete && depth > 0)
                 return;
-        char *text = pg_conf_load(path), *at = text, *line;
+        char *text = pg_conf_load_text(path), *at = text, *line;
 
         conf->incomplete |= text == NULL && !optional;
-        conf->digest = (conf->digest * 31 + text_id(path)) * 31 + (text == NULL ? 0 : text_id(text));
+        conf->digest = (conf->digest * 31 + text_hash(path)) * 31 + (text == NULL ? 0 : text_hash(text));
         for (unsigned int number = 1; (line = strsep(&at, "\n")) != NULL; number++)
-                read_line(conf, line, path, number, depth);
+                parse_line(conf, line, path, number, depth);
         free(text);
 }
 
-bool pg_conf_is_replication(const char *name)
+bool pg_conf_is_role_parameter(const char *name)
 {
         return strcmp(name, "synchronous_standby_names") == 0 || strcmp(name, "primary_conninfo") == 0 ||
                strcmp(name, "primary_slot_name") == 0;
@@ -221,7 +221,7 @@ bool pg_conf_is_replication(const char *name)
 
 static bool is_legacy_name(const char *name)
 {
-        for (size_t i = 0; i < COUNT(legacy_names); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(legacy_names); i++)
                 if (strcmp(name, legacy_names[i]) == 0)
                         return true;
         return false;
@@ -234,17 +234,17 @@ void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)
         pg_conf_free(conf);
         read_file(conf, file, false, 0);
         size_t first = conf->count;
-        text_format(path, sizeof(path), "%s/" PG_AUTO_FILE, data);
+        text_format(path, sizeof(path), "%s/" PG_AUTO_CONF_FILE, data);
         read_file(conf, path, true, 0);
         conf->digest += conf->incomplete;
         for (size_t i = first; i < conf->count; i++)
                 conf->legacy |= strcmp(conf->entry[i].name, "hba_file") == 0 &&
                                 strstr(conf->entry[i].value, "/haven_hba.conf") != NULL;
         for (size_t i = first; i < conf->count; i++) {
-                struct pg_entry *e = &conf->entry[i];
+                struct pg_conf_entry *e = &conf->entry[i];
 
-                e->altered = true;
-                e->obsolete = pg_conf_is_replication(e->name) || (conf->legacy && is_legacy_name(e->name));
+                e->in_auto_conf = true;
+                e->obsolete = pg_conf_is_role_parameter(e->name) || (conf->legacy && is_legacy_name(e->name));
         }
 }
 
@@ -259,7 +259,7 @@ void pg_conf_free(struct pg_conf *conf)
         *conf = (struct pg_conf){0};
 }
 
-const struct pg_entry *pg_conf_find(const struct pg_conf *conf, const char *name)
+const struct pg_conf_entry *pg_conf_find(const struct pg_conf *conf, const char *name)
 {
         for (size_t i = conf->count; i > 0; i--)
                 if (!conf->entry[i - 1].obsolete && strcasecmp(conf->entry[i - 1].name, name) == 0)
@@ -269,14 +269,14 @@ const struct pg_entry *pg_conf_find(const struct pg_conf *conf, const char *name
 
 const char *pg_conf_value(const struct pg_conf *conf, const char *name, const char *fallback)
 {
-        const struct pg_entry *e = pg_conf_find(conf, name);
+        const struct pg_conf_entry *e = pg_conf_find(conf, name);
 
         return e == NULL ? fallback : e->value;
 }
 
 uint32_t pg_conf_number(const struct pg_conf *conf, const char *name, uint32_t fallback)
 {
-        const struct pg_entry *e = pg_conf_find(conf, name);
+        const struct pg_conf_entry *e = pg_conf_find(conf, name);
         char *end;
 
         if (e == NULL)
@@ -294,12 +294,12 @@ bool pg_conf_is_on(const char *value)
         return strcasecmp(value, "on") == 0 || (value[0] != '\0' && strchr("tTyY1", value[0]) != NULL);
 }
 
-double pg_conf_megabytes(const char *value)
+double pg_conf_parse_megabytes(const char *value)
 {
         char *unit;
         double number = strtod(value, &unit);
 
-        switch (unit[strspn(unit, BLANKS)]) {
+        switch (unit[strspn(unit, WHITESPACE)]) {
         case 'B': return number / (1024 * 1024);
         case 'k': return number / 1024;
         case 'G': return number * 1024;
@@ -310,14 +310,14 @@ double pg_conf_megabytes(const char *value)
 
 bool pg_conf_next_item(const char **at, char *to, size_t size)
 {
-        const char *item = *at + strspn(*at, BLANKS ",");
+        const char *item = *at + strspn(*at, WHITESPACE ",");
         size_t n = *item == '"' ? strcspn(item + 1, "\"") : strcspn(item, ",");
 
         if (*item == '\0')
                 return false;
         item += *item == '"';
         *at = item + n + (item[n] == '"');
-        while (n > 0 && strchr(BLANKS, item[n - 1]) != NULL)
+        while (n > 0 && strchr(WHITESPACE, item[n - 1]) != NULL)
                 n--;
         text_format(to, size, "%.*s", (int)n, item);
         return true;

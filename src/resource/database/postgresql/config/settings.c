@@ -2,9 +2,9 @@
  * (settings.h). */
 #include "resource/database/postgresql/config/settings.h"
 
+#include "base/child/run.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "base/child/run.h"
 #include "resource/database/error_text.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
 #include "resource/database/postgresql/replication/history_check.h"
@@ -16,37 +16,37 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define PROGRAM_LIMIT span_s(10)
-#define ERROR_MS      5000
+#define PROGRAM_TIMEOUT        span_s(10)
+#define REVALIDATE_INTERVAL_MS 5000
 
-struct text {
-        FILE *to;
+struct memory_stream {
+        FILE *file;
         char *bytes;
         size_t size;
 };
 
-static FILE *text_begin(struct text *t)
+static FILE *open_memory_stream(struct memory_stream *t)
 {
-        t->to = open_memstream(&t->bytes, &t->size);
-        if (t->to == NULL)
+        t->file = open_memstream(&t->bytes, &t->size);
+        if (t->file == NULL)
                 abort();
-        return t->to;
+        return t->file;
 }
 
-/* Writes and frees the text. Returns the result of pg_conf_store(), and sets the status text on failure. */
-static int text_store(struct data *d, struct text *t, const char *path)
+/* Writes and frees the text. Returns the result of pg_conf_write_if_changed(), and sets the status text on failure. */
+static int save_memory_stream(struct data_context *d, struct memory_stream *t, const char *path)
 {
-        int r = fclose(t->to) == 0 ? pg_conf_store(path, t->bytes) : -ENOMEM;
+        int r = fclose(t->file) == 0 ? pg_conf_write_if_changed(path, t->bytes) : -ENOMEM;
 
         free(t->bytes);
         if (r < 0)
-                data_text(d, "cannot write %s: %s", path, data_error_text(-r));
+                data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
         return r;
 }
 
 /* Extracts the error from the output of the validation. The line number is added, because PostgreSQL names
  * only the parameter that has an invalid value. */
-static void describe_error(struct pg_files *f, char *output)
+static void describe_error(struct pg_config_files *f, char *output)
 {
         char name[128], *line;
 
@@ -57,9 +57,10 @@ static void describe_error(struct pg_files *f, char *output)
                               : line != NULL && *line != '\0' ? line
                                                               : "unknown error";
         const char *parameter = strstr(message, "parameter \"");
-        const struct pg_entry *e = parameter != NULL && sscanf(parameter, "parameter \"%127[^\"]", name) == 1
-                                           ? pg_conf_find(&f->conf, name)
-                                           : NULL;
+        const struct pg_conf_entry *e =
+                parameter != NULL && sscanf(parameter, "parameter \"%127[^\"]", name) == 1
+                        ? pg_conf_find(&f->conf, name)
+                        : NULL;
 
         f->blocks_reload = strstr(message, " file \"") != NULL || strstr(message, " directory \"") != NULL ||
                            strstr(message, "configuration file ") != NULL ||
@@ -71,24 +72,24 @@ static void describe_error(struct pg_files *f, char *output)
                 text_copy(f->error, sizeof(f->error), message);
 }
 
-static void validate(struct data *d)
+static void validate_config(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        struct pg_files *f = &pg->files;
-        char program[PG_PATH], config[PG_PATH], output[4096];
+        struct pg_engine *pg = pg_get_engine(d);
+        struct pg_config_files *f = &pg->files;
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], output[4096];
         char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"},
                         config,  (char[]){"-C"}, (char[]){"port"}, NULL};
         struct child_run run = {.argv = argv,
-                                .limit = PROGRAM_LIMIT,
+                                .limit = PROGRAM_TIMEOUT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
 
-        text_format(program, sizeof(program), "%s/postgres", pg->place.programs);
-        text_format(config, sizeof(config), "config_file=%s", pg->place.config);
+        text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);
+        text_format(config, sizeof(config), "config_file=%s", pg->install.config);
         f->validated = child_run(&run) == 0 && run.status != -1;
         f->digest = f->conf.digest;
-        f->error_until = data_now_ms() + ERROR_MS;
+        f->revalidate_at = data_now_ms() + REVALIDATE_INTERVAL_MS;
         f->error[0] = '\0';
         f->blocks_reload = false;
         if (!f->validated)
@@ -100,53 +101,54 @@ static void validate(struct data *d)
                 describe_error(f, output);
 }
 
-bool pg_settings_read(struct data *d)
+bool pg_settings_read(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        struct pg_files *f = &pg->files;
+        struct pg_engine *pg = pg_get_engine(d);
+        struct pg_config_files *f = &pg->files;
 
-        pg_conf_read(&f->conf, pg->place.config, d->settings.data);
+        pg_conf_read(&f->conf, pg->install.config, d->settings.data);
         if (!f->validated || f->digest != f->conf.digest ||
-            (f->error[0] != '\0' && data_now_ms() > f->error_until)) {
-                f->followed = false;
-                validate(d);
+            (f->error[0] != '\0' && data_now_ms() > f->revalidate_at)) {
+                f->generated = false;
+                validate_config(d);
         }
         return f->error[0] == '\0';
 }
 
-bool pg_setting_read(struct data *d, const char *name, char *to, size_t size)
+bool pg_read_startup_parameter(struct data_context *d, const char *name, char *to, size_t size)
 {
-        char program[PG_PATH], config[PG_PATH];
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE];
         char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"},
                         config,  (char[]){"-C"}, (char *)name,     NULL};
 
-        text_format(program, sizeof(program), "%s/postgres", pg_of(d)->place.programs);
-        text_format(config, sizeof(config), "config_file=%s", pg_of(d)->place.config);
-        if (!pg_capture(argv, to, size, (uint32_t)span_to_ms(PROGRAM_LIMIT)))
+        text_format(program, sizeof(program), "%s/postgres", pg_get_engine(d)->install.bin_dir);
+        text_format(config, sizeof(config), "config_file=%s", pg_get_engine(d)->install.config);
+        if (!pg_run_and_capture(argv, to, size, (uint32_t)span_to_ms(PROGRAM_TIMEOUT)))
                 return false;
         to[strcspn(to, "\n")] = '\0';
         return true;
 }
 
-uint16_t pg_port(const struct data *d)
+uint16_t pg_port(const struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
         struct pg_conf conf = {0};
 
         if (d->settings.port != 0)
                 return d->settings.port;
-        if (pg->seen.ours && pg->running.port != 0)
-                return pg->running.port;
-        pg_conf_read(&conf, pg->place.config, d->settings.data);
+        if (pg->state.managed && pg->postmaster.port != 0)
+                return pg->postmaster.port;
+        pg_conf_read(&conf, pg->install.config, d->settings.data);
         uint16_t port = (uint16_t)pg_conf_number(&conf, "port", 5432);
         pg_conf_free(&conf);
         return port;
 }
 
 /* postmaster.opts has each argument in double quotes. */
-bool pg_option_read(const struct data *d, const char *name, char *to, size_t size)
+bool pg_read_cmdline_option(const struct data_context *d, const char *name, char *to, size_t size)
 {
-        char path[PG_PATH], start[96], *text = pg_conf_load(pg_path(d, "postmaster.opts", path));
+        char path[PG_PATH_SIZE], start[96],
+                *text = pg_conf_load_text(pg_data_path(d, "postmaster.opts", path));
         size_t n = text_format(start, sizeof(start), "\"%s=", name);
         bool found = false;
 
@@ -158,107 +160,109 @@ bool pg_option_read(const struct data *d, const char *name, char *to, size_t siz
         return found;
 }
 
-bool pg_uses_main_file(const struct data *d)
+bool pg_uses_generated_config(const struct data_context *d)
 {
-        char file[PG_PATH];
+        char file[PG_PATH_SIZE];
 
-        return pg_option_read(d, "config_file", file, sizeof(file)) && strstr(file, "/" PG_MAIN_FILE) != NULL;
+        return pg_read_cmdline_option(d, "config_file", file, sizeof(file)) &&
+               strstr(file, "/" PG_MAIN_CONF_FILE) != NULL;
 }
 
 /* Returns the path of the last valid copy of the user's settings. The copy is outside the data directory,
  * which is copied to other nodes. */
-static char *last_valid_path(const struct data *d, char to[static PG_PATH])
+static char *last_valid_config_path(const struct data_context *d, char to[static PG_PATH_SIZE])
 {
         const char *memory = d->settings.memory;
 
-        text_format(to, PG_PATH, "%.*s/last-valid.conf", (int)(strrchr(memory, '/') - memory), memory);
+        text_format(to, PG_PATH_SIZE, "%.*s/last-valid.conf", (int)(strrchr(memory, '/') - memory), memory);
         return to;
 }
 
-static void save_last_valid(const struct data *d)
+static void save_last_valid_config(const struct data_context *d)
 {
-        const struct pg_conf *conf = &pg_of(d)->files.conf;
-        char path[PG_PATH];
-        struct text t;
-        FILE *to = text_begin(&t);
+        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
+        char path[PG_PATH_SIZE];
+        struct memory_stream t;
+        FILE *to = open_memory_stream(&t);
 
         for (size_t i = 0; i < conf->count; i++)
-                if (!conf->entry[i].altered)
-                        pg_conf_print(to, conf->entry[i].name, conf->entry[i].value);
-        last_valid_path(d, path);
-        if (fclose(to) != 0 || pg_conf_store(path, t.bytes) < 0)
+                if (!conf->entry[i].in_auto_conf)
+                        pg_conf_print_setting(to, conf->entry[i].name, conf->entry[i].value);
+        last_valid_config_path(d, path);
+        if (fclose(to) != 0 || pg_conf_write_if_changed(path, t.bytes) < 0)
                 /* Delete the previous copy, so that outdated settings are never used as the last valid
                  * ones. */
                 (void)unlink(path);
         free(t.bytes);
 }
 
-static int write_main_file(struct data *d)
+static int write_main_file(struct data_context *d)
 {
-        const struct pg_overrides *all = pg_overrides_make(d, NULL);
-        const char *config = pg_of(d)->place.config;
-        char path[PG_PATH];
-        struct text t;
-        FILE *to = text_begin(&t);
+        const struct pg_overrides *all = pg_overrides_compute(d, NULL);
+        const char *config = pg_get_engine(d)->install.config;
+        char path[PG_PATH_SIZE];
+        struct memory_stream t;
+        FILE *to = open_memory_stream(&t);
 
         fprintf(to, "# Generated by haven. Edit %s instead.\n", config);
-        pg_conf_print(to, "include", config);
+        pg_conf_print_setting(to, "include", config);
         for (size_t i = 0; i < all->count; i++)
                 if (all->item[i].in_file)
-                        pg_conf_print(to, all->item[i].name, all->item[i].value);
-        pg_conf_print(to, "include", PG_ROLE_FILE);
-        save_last_valid(d);
-        return text_store(d, &t, pg_path(d, PG_MAIN_FILE, path));
+                        pg_conf_print_setting(to, all->item[i].name, all->item[i].value);
+        pg_conf_print_setting(to, "include", PG_ROLE_CONF_FILE);
+        save_last_valid_config(d);
+        return save_memory_stream(d, &t, pg_data_path(d, PG_MAIN_CONF_FILE, path));
 }
 
 /* Replaces the first line for a parameter in one of haven's files, or appends one. NULL removes the line. */
-static int replace_line(struct data *d, const char *file, const char *name, const char *value)
+static int replace_line(struct data_context *d, const char *file, const char *name, const char *value)
 {
-        char path[PG_PATH], start[96], *old = pg_conf_load(pg_path(d, file, path)), *at = old, *line;
+        char path[PG_PATH_SIZE], start[96], *old = pg_conf_load_text(pg_data_path(d, file, path)), *at = old,
+                                            *line;
         size_t n = text_format(start, sizeof(start), "%s = ", name);
         bool done = false;
-        struct text t;
+        struct memory_stream t;
 
         if (old == NULL) {
-                data_text(d, "cannot read %s: %s", path, data_error_text(errno));
+                data_set_status(d, "cannot read %s: %s", path, data_error_text(errno));
                 return -EIO;
         }
-        FILE *to = text_begin(&t);
+        FILE *to = open_memory_stream(&t);
         while ((line = strsep(&at, "\n")) != NULL) {
                 bool here = !done && (at == NULL || strncmp(line, start, n) == 0);
 
                 if (here && value != NULL)
-                        pg_conf_print(to, name, value);
+                        pg_conf_print_setting(to, name, value);
                 else if (!here && line[0] != '\0')
                         fprintf(to, "%s\n", line);
                 done |= here;
         }
         free(old);
-        return text_store(d, &t, path);
+        return save_memory_stream(d, &t, path);
 }
 
-static bool reload(struct data *d)
+static bool reload_server_config(struct data_context *d)
 {
-        return pg_do(pg_of(d)->conn, DATA_PATIENCE_MS, "select pg_reload_conf()");
+        return pg_execute(pg_get_engine(d)->conn, DATA_TIMEOUT_MS, "select pg_reload_conf()");
 }
 
-void pg_settings_follow(struct data *d)
+void pg_settings_refresh(struct data_context *d)
 {
-        struct pg_files *f = &pg_of(d)->files;
+        struct pg_config_files *f = &pg_get_engine(d)->files;
 
-        if (pg_settings_read(d) && !f->followed) {
-                int r = pg_uses_main_file(d) ? write_main_file(d) : 0;
+        if (pg_settings_read(d) && !f->generated) {
+                int r = pg_uses_generated_config(d) ? write_main_file(d) : 0;
 
-                f->followed = r >= 0;
+                f->generated = r >= 0;
                 f->reload_due |= r > 0;
         }
-        if (f->reload_due && reload(d))
+        if (f->reload_due && reload_server_config(d))
                 f->reload_due = false;
 }
 
-void pg_hba_follow(struct data *d)
+void pg_hba_refresh(struct data_context *d)
 {
-        struct pg_files *f = &pg_of(d)->files;
+        struct pg_config_files *f = &pg_get_engine(d)->files;
 
         /* Skip this while the configuration files are invalid, because the hba_file line that names the
          * user's pg_hba.conf might then be missing. */
@@ -266,22 +270,23 @@ void pg_hba_follow(struct data *d)
                 f->hba_error = pg_hba_write(d);
                 f->reload_due |= f->hba_error > 0;
         }
-        if (f->reload_due && reload(d))
+        if (f->reload_due && reload_server_config(d))
                 f->reload_due = false;
 }
 
-bool pg_settings_are_stuck(const struct data *d)
+bool pg_is_reload_blocked(const struct data_context *d)
 {
-        const struct pg_files *f = &pg_of(d)->files;
-        char path[PG_PATH];
+        const struct pg_config_files *f = &pg_get_engine(d)->files;
+        char path[PG_PATH_SIZE];
 
-        return f->blocks_reload && (!pg_uses_main_file(d) || strstr(f->error, PG_AUTO_FILE) != NULL ||
-                                    access(last_valid_path(d, path), R_OK) == -1);
+        return f->blocks_reload &&
+               (!pg_uses_generated_config(d) || strstr(f->error, PG_AUTO_CONF_FILE) != NULL ||
+                access(last_valid_config_path(d, path), R_OK) == -1);
 }
 
-static bool alter_system(struct data *d, const char *name, const char *value)
+static bool alter_system(struct data_context *d, const char *name, const char *value)
 {
-        PGconn *conn = pg_of(d)->conn;
+        PGconn *conn = pg_get_engine(d)->conn;
         char *literal = value == NULL ? NULL : PQescapeLiteral(conn, value, strlen(value)), sql[8192];
 
         if (value == NULL)
@@ -291,83 +296,84 @@ static bool alter_system(struct data *d, const char *name, const char *value)
         else
                 return false;
         PQfreemem(literal);
-        return pg_do(conn, DATA_PATIENCE_MS, sql);
+        return pg_execute(conn, DATA_TIMEOUT_MS, sql);
 }
 
-static bool is_altered(const struct pg_conf *conf, const char *name)
+static bool is_set_in_auto_conf(const struct pg_conf *conf, const char *name)
 {
         for (size_t i = 0; i < conf->count; i++)
-                if (conf->entry[i].altered && strcmp(conf->entry[i].name, name) == 0)
+                if (conf->entry[i].in_auto_conf && strcmp(conf->entry[i].name, name) == 0)
                         return true;
         return false;
 }
 
 /* Sets a parameter in the role file. PostgreSQL rejects a whole reload if any file has a syntax error or an
  * unknown parameter, so such an error in the user's files would block the change. In that case, haven's main
- * file is made to include the last valid copy of the user's settings instead. pg_settings_follow() undoes
+ * file is made to include the last valid copy of the user's settings instead. pg_settings_refresh() undoes
  * this once the user's files are repaired. */
-static bool set_in_role_file(struct data *d, const char *name, const char *value)
+static bool set_in_role_file(struct data_context *d, const char *name, const char *value)
 {
-        const struct pg_files *f = &pg_of(d)->files;
-        char path[PG_PATH];
+        const struct pg_config_files *f = &pg_get_engine(d)->files;
+        char path[PG_PATH_SIZE];
 
         pg_settings_read(d);
-        if (f->blocks_reload && !pg_settings_are_stuck(d) &&
-            replace_line(d, PG_MAIN_FILE, "include", last_valid_path(d, path)) < 0)
+        if (f->blocks_reload && !pg_is_reload_blocked(d) &&
+            replace_line(d, PG_MAIN_CONF_FILE, "include", last_valid_config_path(d, path)) < 0)
                 return false;
-        return replace_line(d, PG_ROLE_FILE, name, value) >= 0;
+        return replace_line(d, PG_ROLE_CONF_FILE, name, value) >= 0;
 }
 
-bool pg_set(struct data *d, const char *name, const char *value)
+bool pg_set_parameter(struct data_context *d, const char *name, const char *value)
 {
-        struct pg *pg = pg_of(d);
-        bool by_role = pg_conf_is_replication(name) || strcmp(name, PG_DELAY) == 0;
+        struct pg_engine *pg = pg_get_engine(d);
+        bool by_role = pg_conf_is_role_parameter(name) || strcmp(name, PG_DELAY_PARAMETER) == 0;
         bool temporary = strcmp(name, "wal_init_zero") == 0;
         bool alter_allowed = pg_conf_is_on(pg_conf_value(&pg->files.conf, "allow_alter_system", "on"));
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
         bool done;
 
-        if (!pg_uses_main_file(d) || (!by_role && !temporary && alter_allowed))
+        if (!pg_uses_generated_config(d) || (!by_role && !temporary && alter_allowed))
                 done = alter_system(d, name, value);
         else if (set_in_role_file(d, name, value))
-                done = temporary || !is_altered(&pg->files.conf, name) || alter_system(d, name, NULL);
+                done = temporary || !is_set_in_auto_conf(&pg->files.conf, name) ||
+                       alter_system(d, name, NULL);
         else
                 return false;
-        if (!done || !reload(d))
-                pg_reason(pg->conn, why, sizeof(why));
-        else if (pg_settings_are_stuck(d))
+        if (!done || !reload_server_config(d))
+                pg_copy_error_message(pg->conn, why, sizeof(why));
+        else if (pg_is_reload_blocked(d))
                 text_copy(why, sizeof(why), pg->files.error);
         else
                 return true;
-        data_text(d, "cannot set %s: %s", name, why);
+        data_set_status(d, "cannot set %s: %s", name, why);
         return false;
 }
 
-bool pg_role_file_write(struct data *d)
+bool pg_role_file_write(struct data_context *d)
 {
-        char path[PG_PATH], conninfo[2048] = "", slot[64] = "", delay[PG_DELAY_TEXT];
-        struct text t;
-        FILE *to = text_begin(&t);
+        char path[PG_PATH_SIZE], conninfo[2048] = "", slot[64] = "", delay[PG_DELAY_TEXT_SIZE];
+        struct memory_stream t;
+        FILE *to = open_memory_stream(&t);
 
         /* Name the primary already before the start, because after a rewind, the server needs the primary's
          * WAL before it accepts connections. */
         if (pg_may_replicate(d)) {
-                pg_owner_conninfo(d, conninfo, sizeof(conninfo));
+                pg_build_primary_conninfo(d, conninfo, sizeof(conninfo));
                 pg_slot_name(d, d->settings.self, slot, sizeof(slot));
         }
         fputs("# Generated by haven according to the server's role.\n", to);
-        pg_conf_print(to, "synchronous_standby_names", PG_NOBODY);
-        pg_conf_print(to, "primary_conninfo", conninfo);
-        pg_conf_print(to, "primary_slot_name", slot);
-        if (pg_delay_value(d, delay) != NULL)
-                pg_conf_print(to, PG_DELAY, delay);
+        pg_conf_print_setting(to, "synchronous_standby_names", PG_SYNC_NAMES_BLOCK_ALL);
+        pg_conf_print_setting(to, "primary_conninfo", conninfo);
+        pg_conf_print_setting(to, "primary_slot_name", slot);
+        if (pg_delay_format(d, delay) != NULL)
+                pg_conf_print_setting(to, PG_DELAY_PARAMETER, delay);
         /* Do not fill new WAL segments with zeros at first. After a promotion, commits would otherwise wait
          * while the first segment of the new timeline is filled. */
-        pg_conf_print(to, "wal_init_zero", "off");
-        return text_store(d, &t, pg_path(d, PG_ROLE_FILE, path)) >= 0;
+        pg_conf_print_setting(to, "wal_init_zero", "off");
+        return save_memory_stream(d, &t, pg_data_path(d, PG_ROLE_CONF_FILE, path)) >= 0;
 }
 
-static bool is_obsolete(const struct pg_conf *conf, const char *path, unsigned int line)
+static bool is_obsolete_line(const struct pg_conf *conf, const char *path, unsigned int line)
 {
         for (size_t i = 0; i < conf->count; i++)
                 if (conf->entry[i].obsolete && conf->entry[i].line == line &&
@@ -376,82 +382,84 @@ static bool is_obsolete(const struct pg_conf *conf, const char *path, unsigned i
         return false;
 }
 
-static bool remove_obsolete(struct data *d)
+static bool remove_obsolete_settings(struct data_context *d)
 {
-        const struct pg_conf *conf = &pg_of(d)->files.conf;
-        char path[PG_PATH], *old = pg_conf_load(pg_path(d, PG_AUTO_FILE, path)), *at = old, *line;
-        struct text t;
+        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
+        char path[PG_PATH_SIZE], *old = pg_conf_load_text(pg_data_path(d, PG_AUTO_CONF_FILE, path)),
+                                 *at = old, *line;
+        struct memory_stream t;
 
         if (old == NULL && errno == ENOENT)
                 return true;
         if (old == NULL) {
-                data_text(d, "cannot read %s: %s", path, data_error_text(errno));
+                data_set_status(d, "cannot read %s: %s", path, data_error_text(errno));
                 return false;
         }
-        FILE *to = text_begin(&t);
+        FILE *to = open_memory_stream(&t);
         for (unsigned int number = 1; (line = strsep(&at, "\n")) != NULL; number++)
-                if (!is_obsolete(conf, path, number))
+                if (!is_obsolete_line(conf, path, number))
                         fprintf(to, "%s%s", line, at == NULL ? "" : "\n");
         free(old);
-        return text_store(d, &t, path) >= 0;
+        return save_memory_stream(d, &t, path) >= 0;
 }
 
-static void report_legacy(struct data *d, const char *name)
+static void report_legacy_setting(struct data_context *d, const char *name)
 {
-        const struct pg_conf *conf = &pg_of(d)->files.conf;
-        const struct pg_entry *e = pg_conf_find(conf, name);
+        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
+        const struct pg_conf_entry *e = pg_conf_find(conf, name);
 
-        if (conf->legacy && e != NULL && e->altered)
-                data_event(d,
-                           "%s = %s in %s might come from an earlier release of haven; to use the value in "
-                           "postgresql.conf, run ALTER SYSTEM RESET %s",
-                           e->name, e->value, e->file, e->name);
+        if (conf->legacy && e != NULL && e->in_auto_conf)
+                data_log_event(
+                        d,
+                        "%s = %s in %s might come from an earlier release of haven; to use the value in "
+                        "postgresql.conf, run ALTER SYSTEM RESET %s",
+                        e->name, e->value, e->file, e->name);
 }
 
 /* Logs an event when the set of overridden user settings changes. Defaults that haven changes on every server
  * are omitted. */
-static void report_overrides(struct data *d)
+static void report_overrides(struct data_context *d)
 {
-        struct pg_files *f = &pg_of(d)->files;
-        const struct pg_overrides *all = pg_overrides_make(d, NULL);
-        struct pg_names names = {0};
-        char text[PG_WARNING_TEXT];
+        struct pg_config_files *f = &pg_get_engine(d)->files;
+        const struct pg_overrides *all = pg_overrides_compute(d, NULL);
+        struct pg_name_list names = {0};
+        char text[PG_WARNING_SIZE];
 
         for (size_t i = 0; i < all->count; i++) {
                 const struct pg_override *o = &all->item[i];
 
-                if (o->changes && o->why != NULL &&
-                    (o->user != NULL || strcmp(o->name, "listen_addresses") == 0))
-                        pg_names_add(&names, o->name);
+                if (o->differs && o->reason != NULL &&
+                    (o->user_entry != NULL || strcmp(o->name, "listen_addresses") == 0))
+                        pg_name_list_add(&names, o->name);
         }
-        if (names.text[0] != '\0' && text_id(names.text) != f->reported)
-                data_event(
+        if (names.text[0] != '\0' && text_hash(names.text) != f->reported_digest)
+                data_log_event(
                         d,
                         "haven overrides %s; run 'haven check' on this node for the values and the reasons",
-                        pg_names_text(&names, text));
-        f->reported = text_id(names.text);
-        report_legacy(d, "listen_addresses");
-        for (int i = 0; i < PG_LIMITS; i++)
-                report_legacy(d, pg_limit_name(i));
+                        pg_name_list_format(&names, text));
+        f->reported_digest = text_hash(names.text);
+        report_legacy_setting(d, "listen_addresses");
+        for (int i = 0; i < PG_LIMIT_COUNT; i++)
+                report_legacy_setting(d, pg_limit_name(i));
 }
 
-bool pg_signal_write(const struct data *d)
+bool pg_create_standby_signal(const struct data_context *d)
 {
-        char path[PG_PATH];
-        int r = pg_touch(pg_path(d, "standby.signal", path));
+        char path[PG_PATH_SIZE];
+        int r = pg_touch_file(pg_data_path(d, "standby.signal", path));
 
         if (r == 0)
-                pg_unmark(d, PG_MARK_PROMOTING);
+                pg_remove_marker(d, PG_MARKER_PROMOTING);
         errno = -r;
         return r == 0;
 }
 
 /* The format is HOST:PORT:DATABASE:USER:PASSWORD; a colon or backslash in a field is escaped. */
-bool pg_passfile_write(struct data *d)
+bool pg_passfile_write(struct data_context *d)
 {
-        char text[2 * DATA_SECRET + 64], had[sizeof(text)];
-        size_t n = text_format(text, sizeof(text), "*:*:*:%s:", PG_ROLE);
-        const char *path = pg_of(d)->place.passfile;
+        char text[2 * DATA_SECRET_SIZE + 64], had[sizeof(text)];
+        size_t n = text_format(text, sizeof(text), "*:*:*:%s:", PG_REPLICATION_USER);
+        const char *path = pg_get_engine(d)->install.passfile;
 
         for (const char *c = d->settings.secret; *c != '\0'; c++) {
                 if (*c == ':' || *c == '\\')
@@ -463,29 +471,31 @@ bool pg_passfile_write(struct data *d)
                 return true;
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
-                data_text(d, "cannot write %s: %s", path, data_error_text(-r));
+                data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
         return r == 0;
 }
 
-bool pg_settings_write(struct data *d)
+bool pg_settings_write(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
         const char *mode = pg_conf_value(&pg->files.conf, "archive_mode", "off");
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
         pg->archive.mode = strcasecmp(mode, "always") == 0 ? PG_ARCHIVE_ALWAYS
                            : pg_conf_is_on(mode)           ? PG_ARCHIVE_ON
                                                            : PG_ARCHIVE_OFF;
-        if (!pg_signal_write(d)) {
-                data_text(d, "cannot write %s/standby.signal: %s", d->settings.data, data_error_text(errno));
+        if (!pg_create_standby_signal(d)) {
+                data_set_status(d, "cannot write %s/standby.signal: %s", d->settings.data,
+                                data_error_text(errno));
                 return false;
         }
-        if (!pg_role_file_write(d) || write_main_file(d) < 0 || !remove_obsolete(d) || !pg_passfile_write(d))
+        if (!pg_role_file_write(d) || write_main_file(d) < 0 || !remove_obsolete_settings(d) ||
+            !pg_passfile_write(d))
                 return false;
         report_overrides(d);
         int r = pg_hba_write(d);
         if (r < 0)
-                data_text(d, "cannot generate %s/" PG_HBA_FILE " from %s: %s", d->settings.data,
-                          pg_hba_path(d, path), data_error_text(-r));
+                data_set_status(d, "cannot generate %s/" PG_HBA_FILE " from %s: %s", d->settings.data,
+                                pg_hba_path(d, path), data_error_text(-r));
         return r >= 0;
 }

@@ -9,19 +9,19 @@
 
 #include "resource/database/postgresql/postgresql_internal.h"
 
-#define PG_MAIN_FILE     "haven_postgresql.conf"
-#define PG_ROLE_FILE     "haven_replication.conf"
-#define PG_OVERRIDES_MAX 32
-#define PG_LIMITS        5
+#define PG_MAIN_CONF_FILE "haven_postgresql.conf"
+#define PG_ROLE_CONF_FILE "haven_replication.conf"
+#define PG_OVERRIDES_MAX  32
+#define PG_LIMIT_COUNT    5
 
 struct pg_override {
-        const char *name, *why;
+        const char *name, *reason;
         char value[4096];
-        char was[256]; /* The user's value, or the default. */
+        char original[256]; /* The user's value, or the default. */
         /* The user's entry; NULL if the user's files do not set the parameter. */
-        const struct pg_entry *user;
+        const struct pg_conf_entry *user_entry;
         bool in_file, on_command_line;
-        bool changes; /* `value` differs from `was`. */
+        bool differs; /* `value` differs from `original`. */
 };
 
 struct pg_overrides {
@@ -32,74 +32,75 @@ struct pg_overrides {
 /* Overrides (overrides.c). These functions use the user's files as they were last read. */
 /* Computes all overrides. With `control`, the limits are raised to the values that a standby needs to start.
  * The result is valid until the next call, or until the files are read again. */
-const struct pg_overrides *pg_overrides_make(const struct data *d, const struct pg_control *control);
+const struct pg_overrides *pg_overrides_compute(const struct data_context *d,
+                                                const struct pg_control_data *control);
 const struct pg_override *pg_override_find(const struct pg_overrides *all, const char *name);
-/* The "limits" are the PG_LIMITS parameters that must be at least as high on a standby as on its primary.
- * These functions return a limit's name, its configured value, and its value in pg_control. */
+/* The "limits" are the PG_LIMIT_COUNT parameters that must be at least as high on a standby as on its primary.
+ * These functions return a limit's name, its configured value, and its value in pg_control_data. */
 const char *pg_limit_name(int limit);
-uint32_t pg_limit_wanted(const struct data *d, int limit);
-uint32_t pg_limit_recorded(const struct pg_control *control, int limit);
+uint32_t pg_limit_configured(const struct data_context *d, int limit);
+uint32_t pg_limit_in_control_file(const struct pg_control_data *control, int limit);
 bool pg_is_same_file(const char *a, const char *b);
 /* Each function returns true if the configuration prevents a start or TLS, and describes the first such
  * problem in `to`. */
-bool pg_prevents_start(const struct data *d, char to[static DATA_TEXT]);
-bool pg_prevents_tls(const struct data *d, char to[static DATA_TEXT]);
+bool pg_config_prevents_start(const struct data_context *d, char to[static DATA_TEXT_SIZE]);
+bool pg_config_prevents_tls(const struct data_context *d, char to[static DATA_TEXT_SIZE]);
 
 /* Returns true if the server needs a library or TLS file that it cannot read, and describes the first one in
  * `to` (required_files.c). */
-bool pg_lacks_file(const struct data *d, char to[static DATA_TEXT]);
+bool pg_find_missing_file(const struct data_context *d, char to[static DATA_TEXT_SIZE]);
 
 /* Configuration files (settings.c). */
 /* Reads the user's files, and has PostgreSQL validate them if they have changed. Returns false, with the
  * reason in pg->files.error, if they are invalid. */
-bool pg_settings_read(struct data *d);
+bool pg_settings_read(struct data_context *d);
 /* Like pg_settings_read(), for a running server. Also updates haven's files, and reloads the server if they
  * have changed. */
-void pg_settings_follow(struct data *d);
+void pg_settings_refresh(struct data_context *d);
 /* Applies a change of the user's pg_hba.conf to the running server. */
-void pg_hba_follow(struct data *d);
+void pg_hba_refresh(struct data_context *d);
 /* Writes haven's files for a start as a standby. Call this after pg_settings_read(). Returns false and sets
  * the status text on failure. */
-bool pg_settings_write(struct data *d);
+bool pg_settings_write(struct data_context *d);
 /* Returns true if an error in the user's files keeps the running server from accepting haven's changes. */
-bool pg_settings_are_stuck(const struct data *d);
+bool pg_is_reload_blocked(const struct data_context *d);
 /* Returns false for a server that an earlier release started, which has all of haven's settings in
  * postgresql.auto.conf. */
-bool pg_uses_main_file(const struct data *d);
+bool pg_uses_generated_config(const struct data_context *d);
 /* Reads the value of a parameter from the running server's command line. Returns false if it is not set
  * there. */
-bool pg_option_read(const struct data *d, const char *name, char *to, size_t size);
+bool pg_read_cmdline_option(const struct data_context *d, const char *name, char *to, size_t size);
 
-/* Findings of pg_hba_make(), for `haven check` (hba.c). */
-struct pg_hba_notes {
+/* Findings of pg_hba_generate(), for `haven check` (hba.c). */
+struct pg_hba_findings {
         /* Line of the user's rule that haven's own local rule overrides; 0 if there is none. */
-        unsigned int hidden;
-        bool added;               /* haven had to add a local rule. */
-        unsigned int demands_tls; /* The first line with a hostssl rule; 0 if there is none. */
+        unsigned int shadowed_line;
+        bool added_local_rule;           /* haven had to add a local rule. */
+        unsigned int first_hostssl_line; /* The first line with a hostssl rule; 0 if there is none. */
 };
 /* Writes the path of the user's pg_hba.conf, and returns `to`. */
-char *pg_hba_path(const struct data *d, char to[static PG_PATH]);
+char *pg_hba_path(const struct data_context *d, char to[static PG_PATH_SIZE]);
 /* Returns the text of haven's authentication file, which the caller must free. Returns NULL and sets errno if
  * the user's file cannot be read. */
-char *pg_hba_make(const struct data *d, struct pg_hba_notes *ret_notes);
+char *pg_hba_generate(const struct data_context *d, struct pg_hba_findings *ret_notes);
 /* Writes haven's authentication file. Returns 1 if it was written, 0 if it is unchanged, or a negative
  * errno. */
-int pg_hba_write(const struct data *d);
+int pg_hba_write(const struct data_context *d);
 /* Returns the line of the user's file from which `line` of haven's file was copied, or 0 if there is none. */
-unsigned int pg_hba_origin(const char *text, unsigned int line);
+unsigned int pg_hba_source_line(const char *text, unsigned int line);
 /* Compares the user's rules in two of haven's authentication files. Returns true and describes the first
  * difference if there is one. */
 bool pg_hba_differs(const char *ours, const char *theirs, char *to, size_t size);
 
 /* Starting (server.c). */
 /* Starts a server as a primary with the user's limits, after it has been promoted and shut down cleanly. */
-enum data_step pg_start_as_primary(struct data *d);
+enum data_step_result pg_start_as_primary(struct data_context *d);
 
 /* Lowering limits (limits.c). */
 /* Returns a bit mask of the limits that are higher in the running server than in the user's files. */
-unsigned int pg_limits_raised(const struct data *d);
+unsigned int pg_limits_raised_mask(const struct data_context *d);
 /* Returns true if a replica must restart to adapt its limits to those of the primary. */
-bool pg_limits_need_restart(struct data *d, bool paused);
+bool pg_limits_need_restart(struct data_context *d, bool paused);
 
 /* Periodically compares a replica's configuration with the primary's (compare.c). */
-void pg_compare(struct data *d);
+void pg_compare_config_to_primary(struct data_context *d);

@@ -7,38 +7,38 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *pg_delay_value(const struct data *d, char to[static PG_DELAY_TEXT])
+const char *pg_delay_format(const struct data_context *d, char to[static PG_DELAY_TEXT_SIZE])
 {
-        text_format(to, PG_DELAY_TEXT, "%us", d->want.delay);
-        return d->want.delay == 0 ? NULL : to;
+        text_format(to, PG_DELAY_TEXT_SIZE, "%us", d->desired.delay);
+        return d->desired.delay == 0 ? NULL : to;
 }
 
 /* Returns true if haven's role file sets the delay. A delay in the user's own files is left unchanged. */
-static bool is_set_by_haven(const struct data *d)
+static bool is_set_by_haven(const struct data_context *d)
 {
-        char path[PG_PATH], *text = pg_conf_load(pg_path(d, PG_ROLE_FILE, path));
-        bool found = text != NULL && strstr(text, PG_DELAY) != NULL;
+        char path[PG_PATH_SIZE], *text = pg_conf_load_text(pg_data_path(d, PG_ROLE_CONF_FILE, path));
+        bool found = text != NULL && strstr(text, PG_DELAY_PARAMETER) != NULL;
 
         free(text);
         return found;
 }
 
-void pg_delay_keep(struct data *d)
+void pg_delay_update(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->seen.delay == d->want.delay || (d->want.delay == 0 && !is_set_by_haven(d)))
+        if (pg->state.delay == d->desired.delay || (d->desired.delay == 0 && !is_set_by_haven(d)))
                 return;
         /* The delay belongs in haven's role file (config/settings.h), because a value set with ALTER SYSTEM would be
          * copied to other nodes. A server that an earlier haven release started does not read that file, so
          * it must be restarted. */
-        if (!pg_uses_main_file(d))
-                pg->restart = !d->want.alone;
+        if (!pg_uses_generated_config(d))
+                pg->needs_restart = !d->desired.alone;
         else
-                pg_set(d, PG_DELAY, pg_delay_value(d, (char[PG_DELAY_TEXT]){0}));
+                pg_set_parameter(d, PG_DELAY_PARAMETER, pg_delay_format(d, (char[PG_DELAY_TEXT_SIZE]){0}));
 }
 
-bool pg_delay_holds(const struct data *d)
+bool pg_is_replay_delayed(const struct data_context *d)
 {
-        return d->want.delay != 0 && pg_of(d)->seen.delaying;
+        return d->desired.delay != 0 && pg_get_engine(d)->state.delaying;
 }

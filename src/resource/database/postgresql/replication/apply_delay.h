@@ -3,13 +3,13 @@
 
 #include "resource/database/engine.h"
 
-#define PG_DELAY      "recovery_min_apply_delay"
-#define PG_DELAY_TEXT 16
+#define PG_DELAY_PARAMETER "recovery_min_apply_delay"
+#define PG_DELAY_TEXT_SIZE 16
 
-/* Formats the value of PG_DELAY for this node. Returns NULL if the node has no delay. */
-const char *pg_delay_value(const struct data *d, char to[static PG_DELAY_TEXT]);
+/* Formats the value of PG_DELAY_PARAMETER for this node. Returns NULL if the node has no delay. */
+const char *pg_delay_format(const struct data_context *d, char to[static PG_DELAY_TEXT_SIZE]);
 /* Sets or removes the delay of the running replica. */
-void pg_delay_keep(struct data *d);
+void pg_delay_update(struct data_context *d);
 /* Returns true if replay is waiting for the delay, which means that all older transactions are applied. In
  * that state, PostgreSQL does not connect to a primary. */
-bool pg_delay_holds(const struct data *d);
+bool pg_is_replay_delayed(const struct data_context *d);

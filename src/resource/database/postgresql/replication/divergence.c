@@ -15,46 +15,47 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CONNECT_MS   2000
-#define STUCK_MS     5000
-#define HISTORY_MAX  (1024 * 1024)
-#define COMPARED     8192 /* Maximum bytes of WAL to compare: one page. */
-#define PAGE_ADDRESS 8    /* Offset of a page's own WAL position in its header. */
-#define WAL_HEADER   25   /* Bytes before the WAL in a message of the replication protocol. */
-#define SEGMENT_NAME 24   /* 8 digits for the timeline and 16 for the segment number. */
+#define CONNECT_TIMEOUT_MS      2000
+#define REPLAY_STUCK_MS         5000
+#define HISTORY_FILE_MAX        (1024 * 1024)
+#define COMPARED_PAGE_SIZE      8192 /* Maximum bytes of WAL to compare: one page. */
+#define PAGE_ADDRESS_OFFSET     8    /* Offset of a page's own WAL position in its header. */
+#define WAL_MESSAGE_HEADER_SIZE 25   /* Bytes before the WAL in a message of the replication protocol. */
+#define SEGMENT_NAME_LENGTH     24   /* 8 digits for the timeline and 16 for the segment number. */
 
-static uint16_t port_of(const struct data *d, uint8_t node)
+static uint16_t get_node_port(const struct data_context *d, uint8_t node)
 {
         return d->settings.node[node].port != 0 ? d->settings.node[node].port : pg_port(d);
 }
 
 /* Returns the sslmode for libpq, which ignores an empty value. */
-static const char *ssl_mode(const struct data *d)
+static const char *ssl_mode(const struct data_context *d)
 {
         return d->settings.tls == DATA_TLS_VERIFY    ? "verify-full"
                : d->settings.tls == DATA_TLS_REQUIRE ? "require"
                                                      : "";
 }
 
-static void standby_name(const struct data *d, char to[static DATA_NAME + 16])
+static void format_standby_name(const struct data_context *d, char to[static DATA_NAME_SIZE + 16])
 {
-        text_format(to, DATA_NAME + 16, "%s%s", PG_STANDBY_NAME, d->settings.node[d->settings.self].name);
+        text_format(to, DATA_NAME_SIZE + 16, "%s%s", PG_STANDBY_PREFIX,
+                    d->settings.node[d->settings.self].name);
 }
 
 /* The connection string names a password file instead of containing the password. That file is outside the
  * data directory, so that a copy of this node's data cannot connect as this node. */
-void pg_owner_conninfo(const struct data *d, char *to, size_t size)
+void pg_build_primary_conninfo(const struct data_context *d, char *to, size_t size)
 {
-        const struct data_node *owner = &d->settings.node[d->want.owner];
-        char port[16], name[DATA_NAME + 16];
+        const struct data_node *owner = &d->settings.node[d->desired.owner];
+        char port[16], name[DATA_NAME_SIZE + 16];
 
         to[0] = '\0';
-        text_format(port, sizeof(port), "%u", port_of(d, d->want.owner));
-        standby_name(d, name);
+        text_format(port, sizeof(port), "%u", get_node_port(d, d->desired.owner));
+        format_standby_name(d, name);
         pg_conninfo_add(to, size, "host", owner->address);
         pg_conninfo_add(to, size, "port", port);
-        pg_conninfo_add(to, size, "user", PG_ROLE);
-        pg_conninfo_add(to, size, "passfile", pg_of(d)->place.passfile);
+        pg_conninfo_add(to, size, "user", PG_REPLICATION_USER);
+        pg_conninfo_add(to, size, "passfile", pg_get_engine(d)->install.passfile);
         pg_conninfo_add(to, size, "application_name", name);
         pg_conninfo_add(to, size, "connect_timeout", "2");
         pg_conninfo_add(to, size, "tcp_user_timeout", "5000");
@@ -67,20 +68,21 @@ void pg_owner_conninfo(const struct data *d, char *to, size_t size)
         }
         if (d->settings.tls == DATA_TLS_VERIFY)
                 pg_conninfo_add(to, size, "sslrootcert", d->settings.ca);
-        if (pg_of(d)->place.version >= 17) /* sync_replication_slots needs a database to list the slots. */
+        if (pg_get_engine(d)->install.version >=
+            17) /* sync_replication_slots needs a database to list the slots. */
                 pg_conninfo_add(to, size, "dbname", "postgres");
 }
 
 /* The application name differs from the replica's, so that the connection is not mistaken for that of the
  * replica itself. */
-PGconn *pg_node_connect(struct data *d, uint8_t node, bool replication, char *why, size_t why_size)
+PGconn *pg_connect_to_node(struct data_context *d, uint8_t node, bool replication, char *why, size_t why_size)
 {
         char port[16];
-        const struct pg_option options[] = {
+        const struct pg_connect_option options[] = {
                 {"host", data_node_address(&d->settings.node[node])},
                 {"port", port},
-                {"user", PG_ROLE},
-                {"passfile", pg_of(d)->place.passfile},
+                {"user", PG_REPLICATION_USER},
+                {"passfile", pg_get_engine(d)->install.passfile},
                 {"dbname", "postgres"},
                 {"application_name", "haven"},
                 {"gssencmode", "disable"},
@@ -89,20 +91,20 @@ PGconn *pg_node_connect(struct data *d, uint8_t node, bool replication, char *wh
                 {replication ? "replication" : "options", replication ? "true" : "-c search_path=pg_catalog"},
                 {NULL, NULL}};
 
-        text_format(port, sizeof(port), "%u", port_of(d, node));
-        return pg_connect(options, CONNECT_MS, why, why_size);
+        text_format(port, sizeof(port), "%u", get_node_port(d, node));
+        return pg_connect(options, CONNECT_TIMEOUT_MS, why, why_size);
 }
 
-PGconn *pg_owner_connect(struct data *d, bool replication, char *why, size_t why_size)
+PGconn *pg_connect_to_primary(struct data_context *d, bool replication, char *why, size_t why_size)
 {
-        return pg_node_connect(d, d->want.owner, replication, why, why_size);
+        return pg_connect_to_node(d, d->desired.owner, replication, why, why_size);
 }
 
 /* Returns the timeline of the local WAL at `position`: the highest timeline for which pg_wal has that
  * segment. */
-static uint32_t own_timeline(const struct data *d, uint64_t position, uint64_t segment_size)
+static uint32_t find_local_timeline(const struct data_context *d, uint64_t position, uint64_t segment_size)
 {
-        char path[DATA_PATH + 16], piece[17];
+        char path[DATA_PATH_SIZE + 16], piece[17];
         uint32_t timeline = 1;
         const struct dirent *entry;
         uint64_t segment = (position - 1) / segment_size, each = 0x100000000 / segment_size;
@@ -114,7 +116,7 @@ static uint32_t own_timeline(const struct data *d, uint64_t position, uint64_t s
         while (wal != NULL && (entry = readdir(wal)) != NULL) {
                 char digits[9];
 
-                if (strlen(entry->d_name) != SEGMENT_NAME || strcmp(entry->d_name + 8, piece) != 0)
+                if (strlen(entry->d_name) != SEGMENT_NAME_LENGTH || strcmp(entry->d_name + 8, piece) != 0)
                         continue;
                 text_copy(digits, sizeof(digits), entry->d_name);
                 uint32_t t = (uint32_t)strtoul(digits, NULL, 16);
@@ -127,18 +129,19 @@ static uint32_t own_timeline(const struct data *d, uint64_t position, uint64_t s
 
 /* Classifies the SQLSTATE of a failed START_REPLICATION. Any other error, such as a lost connection or a
  * shutdown, says nothing about the histories. */
-static enum pg_verdict verdict_of_error(const char *state)
+static enum pg_compare_result classify_sqlstate(const char *state)
 {
         if (strcmp(state, "58P01") == 0) /* SQLSTATE undefined_file. */
-                return PG_LOG_IS_GONE;
+                return PG_COMPARE_WAL_REMOVED;
         /* A position or timeline that is not in the server's history has no error code of its own. */
-        return strcmp(state, "XX000") == 0 ? PG_HAS_DIVERGED : PG_OWNER_SILENT;
+        return strcmp(state, "XX000") == 0 ? PG_COMPARE_DIVERGED : PG_COMPARE_UNAVAILABLE;
 }
 
 /* Tests whether the replica could stream from the primary, by requesting the WAL from position `from` as the
  * replica would. If `from` is exactly the end of a timeline, the primary only responds with the number of the
  * next timeline. That timeline is then requested too, because its WAL may be gone. */
-static enum pg_verdict try_to_stream(struct data *d, PGconn *conn, uint32_t timeline, uint64_t from)
+static enum pg_compare_result test_streaming(struct data_context *d, PGconn *conn, uint32_t timeline,
+                                             uint64_t from)
 {
         char sql[96], state[6] = "", *bytes = NULL;
         uint64_t until = data_now_ms() + 300;
@@ -147,55 +150,55 @@ static enum pg_verdict try_to_stream(struct data *d, PGconn *conn, uint32_t time
         text_format(sql, sizeof(sql), "START_REPLICATION PHYSICAL %X/%X TIMELINE %u",
                     (unsigned int)(from >> 32), (unsigned int)from, timeline);
         if (PQsendQuery(conn, sql) != 1)
-                return PG_OWNER_SILENT;
+                return PG_COMPARE_UNAVAILABLE;
         while (data_now_ms() < until) {
                 struct pollfd p = {.fd = PQsocket(conn), .events = POLLIN};
 
                 if (PQisBusy(conn)) {
                         if (poll(&p, 1, 50) > 0 && PQconsumeInput(conn) != 1)
-                                return PG_OWNER_SILENT;
+                                return PG_COMPARE_UNAVAILABLE;
                         continue;
                 }
                 PGresult *result = PQgetResult(conn);
                 ExecStatusType status = PQresultStatus(result);
                 if (result == NULL)
-                        return next > timeline ? try_to_stream(d, conn, next, from) : PG_CAN_FOLLOW;
+                        return next > timeline ? test_streaming(d, conn, next, from) : PG_COMPARE_CAN_STREAM;
                 if (status == PGRES_FATAL_ERROR && PQresultErrorField(result, PG_DIAG_SQLSTATE) != NULL)
                         text_copy(state, sizeof(state), PQresultErrorField(result, PG_DIAG_SQLSTATE));
                 if (status == PGRES_TUPLES_OK)
-                        next = (uint32_t)pg_number(result, 0, 0);
+                        next = (uint32_t)pg_get_number(result, 0, 0);
                 PQclear(result);
                 if (status == PGRES_FATAL_ERROR)
-                        return verdict_of_error(state);
+                        return classify_sqlstate(state);
                 if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK)
                         continue;
                 if (status != PGRES_COPY_BOTH)
-                        return PG_CAN_FOLLOW;
+                        return PG_COMPARE_CAN_STREAM;
                 int n;
                 while ((n = PQgetCopyData(conn, &bytes, 1)) == 0 && data_now_ms() < until)
                         if (poll(&p, 1, 50) > 0 && PQconsumeInput(conn) != 1)
-                                return PG_OWNER_SILENT;
+                                return PG_COMPARE_UNAVAILABLE;
                 if (n > 0) {
                         PQfreemem(bytes);
-                        return PG_CAN_FOLLOW;
+                        return PG_COMPARE_CAN_STREAM;
                 }
         }
-        return PG_CAN_FOLLOW;
+        return PG_COMPARE_CAN_STREAM;
 }
 
 /* Returns true if the primary's control file shows `timeline`. A newly promoted server records its timeline
- * there only at its first checkpoint. Before that, pg_rewind would conclude that there is nothing to
+ * there only at its first checkpoint. Before that, pg_run_rewind would conclude that there is nothing to
  * rewind. */
-static bool has_written_timeline(struct data *d, uint32_t timeline)
+static bool has_checkpointed_timeline(struct data_context *d, uint32_t timeline)
 {
-        char why[DATA_TEXT];
-        PGconn *conn = pg_owner_connect(d, false, why, sizeof(why));
-        PGresult *r =
-                pg_ask(conn, DATA_PATIENCE_MS,
-                       "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery() and "
-                       "timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int",
-                       0, NULL, NULL);
-        bool written = r != NULL && pg_number(r, 0, 0) == timeline;
+        char why[DATA_TEXT_SIZE];
+        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        PGresult *r = pg_query(
+                conn, DATA_TIMEOUT_MS,
+                "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery() and "
+                "timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int",
+                0, NULL, NULL);
+        bool written = r != NULL && pg_get_number(r, 0, 0) == timeline;
 
         PQclear(r);
         PQfinish(conn);
@@ -204,35 +207,36 @@ static bool has_written_timeline(struct data *d, uint32_t timeline)
 
 /* Reads the system identifier and the WAL segment size of the local server. Returns false if it does not
  * respond. */
-static bool read_own(struct data *d, uint64_t *ret_system, uint64_t *ret_segment_size)
+static bool query_local_system_info(struct data_context *d, uint64_t *ret_system, uint64_t *ret_segment_size)
 {
-        PGresult *r = pg_ask(
-                pg_of(d)->conn, DATA_PATIENCE_MS,
+        PGresult *r = pg_query(
+                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
                 "select system_identifier, bytes_per_wal_segment from pg_control_system(), pg_control_init()",
                 0, NULL, NULL);
 
-        *ret_system = pg_number(r, 0, 0);
-        *ret_segment_size = pg_number(r, 0, 1);
+        *ret_system = pg_get_number(r, 0, 0);
+        *ret_segment_size = pg_get_number(r, 0, 1);
         PQclear(r);
         return *ret_system != 0 && *ret_segment_size != 0;
 }
 
 /* Sets pg->fork from the two timeline histories. Sets *ret_same_number if the primary's history uses the
  * local timeline's number for a different timeline. Returns false if the primary does not respond. */
-static bool find_fork(struct data *d, PGconn *conn, uint32_t ours, uint32_t theirs, bool *ret_same_number)
+static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t ours, uint32_t theirs,
+                                  bool *ret_same_number)
 {
-        static char own[HISTORY_MAX + 1];
-        char text[PG_PATH], line[16];
+        static char own[HISTORY_FILE_MAX + 1];
+        char text[PG_PATH_SIZE], line[16];
 
         text_format(text, sizeof(text), "TIMELINE_HISTORY %u", theirs);
-        PGresult *r = theirs == 1 ? NULL : pg_ask(conn, DATA_PATIENCE_MS, text, PG_SIMPLE, NULL, NULL);
+        PGresult *r = theirs == 1 ? NULL : pg_query(conn, DATA_TIMEOUT_MS, text, PG_SIMPLE_QUERY, NULL, NULL);
         if (theirs != 1 && r == NULL)
                 return false;
-        const char *history = pg_value(r, 0, 1);
+        const char *history = pg_get_string(r, 0, 1);
         text_format(text, sizeof(text), "%s/pg_wal/%08X.history", d->settings.data, ours);
-        ssize_t n = ours == 1 ? 0 : file_read(text, own, HISTORY_MAX);
+        ssize_t n = ours == 1 ? 0 : file_read(text, own, HISTORY_FILE_MAX);
         own[n > 0 ? n : 0] = '\0';
-        pg_of(d)->fork = n < 0 ? 0 : pg_history_fork(own, ours, history, theirs);
+        pg_get_engine(d)->divergence_lsn = n < 0 ? 0 : pg_history_find_divergence(own, ours, history, theirs);
         text_format(line, sizeof(line), "\n%u\t", ours);
         /* The number is reused if the primary also has a timeline with this number, but a different history
          * before it. The same timeline would have begun at the same position, and so have the same history
@@ -243,51 +247,52 @@ static bool find_fork(struct data *d, PGconn *conn, uint32_t ours, uint32_t thei
         return true;
 }
 
-static void segment_name(uint32_t timeline, uint64_t position, uint64_t segment_size,
-                         char to[static PG_WAL_NAME])
+static void format_segment_name(uint32_t timeline, uint64_t position, uint64_t segment_size,
+                                char to[static PG_WAL_NAME_SIZE])
 {
-        text_format(to, PG_WAL_NAME, "%08X%08X%08X", timeline, (unsigned int)(position >> 32),
+        text_format(to, PG_WAL_NAME_SIZE, "%08X%08X%08X", timeline, (unsigned int)(position >> 32),
                     (unsigned int)((position & UINT32_MAX) / segment_size));
 }
 
-bool pg_has_next_segment(struct data *d)
+bool pg_has_next_segment(struct data_context *d)
 {
-        uint64_t position = pg_of(d)->seen.replayed, system, segment_size;
-        char name[PG_WAL_NAME], wal[PG_PATH];
+        uint64_t position = pg_get_engine(d)->state.replayed, system, segment_size;
+        char name[PG_WAL_NAME_SIZE], wal[PG_PATH_SIZE];
 
-        if (!read_own(d, &system, &segment_size))
+        if (!query_local_system_info(d, &system, &segment_size))
                 return true;
-        segment_name(own_timeline(d, position, segment_size), position - 1, segment_size, name);
-        return pg_wal_is_complete(pg_path(d, "pg_wal", wal), name);
+        format_segment_name(find_local_timeline(d, position, segment_size), position - 1, segment_size, name);
+        return pg_wal_segment_is_complete(pg_data_path(d, "pg_wal", wal), name);
 }
 
 /* Reads the last used page of the local WAL before `position`, up to that position. The pages after a segment
  * switch are unused. Returns the number of bytes, or 0 if there are none. */
-static size_t read_last_page(const struct data *d, uint32_t timeline, uint64_t position,
-                             uint64_t segment_size, char to[static COMPARED], uint64_t *ret_start)
+static size_t read_last_page(const struct data_context *d, uint32_t timeline, uint64_t position,
+                             uint64_t segment_size, char to[static COMPARED_PAGE_SIZE], uint64_t *ret_start)
 {
-        char name[PG_WAL_NAME], path[PG_PATH];
-        uint64_t start = (position - 1) / COMPARED * COMPARED, address;
+        char name[PG_WAL_NAME_SIZE], path[PG_PATH_SIZE];
+        uint64_t start = (position - 1) / COMPARED_PAGE_SIZE * COMPARED_PAGE_SIZE, address;
 
-        segment_name(timeline, start, segment_size, name);
+        format_segment_name(timeline, start, segment_size, name);
         text_format(path, sizeof(path), "%s/pg_wal/%s", d->settings.data, name);
         int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return 0;
         bool used = false;
-        for (; pread(fd, to, COMPARED, (off_t)(start % segment_size)) == COMPARED; start -= COMPARED) {
-                memcpy(&address, to + PAGE_ADDRESS, sizeof(address));
+        for (; pread(fd, to, COMPARED_PAGE_SIZE, (off_t)(start % segment_size)) == COMPARED_PAGE_SIZE;
+             start -= COMPARED_PAGE_SIZE) {
+                memcpy(&address, to + PAGE_ADDRESS_OFFSET, sizeof(address));
                 used = address == start;
                 if (used || start % segment_size == 0)
                         break;
         }
         close(fd);
         *ret_start = start;
-        return !used ? 0 : position - start < COMPARED ? position - start : COMPARED;
+        return !used ? 0 : position - start < COMPARED_PAGE_SIZE ? position - start : COMPARED_PAGE_SIZE;
 }
 
 /* Waits briefly for input. Returns false if the deadline has passed or the connection is lost. */
-static bool receive(PGconn *conn, uint64_t until)
+static bool wait_for_input(PGconn *conn, uint64_t until)
 {
         struct pollfd p = {.fd = PQsocket(conn), .events = POLLIN};
 
@@ -296,80 +301,84 @@ static bool receive(PGconn *conn, uint64_t until)
 
 /* Classifies the result with which the primary ends or refuses the stream for compare_wal(). If the primary
  * no longer has that WAL, there is nothing to compare, so no difference is assumed. */
-static enum pg_verdict verdict_of_result(PGresult *result)
+static enum pg_compare_result classify_stream_result(PGresult *result)
 {
         const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-        bool gone = state != NULL && verdict_of_error(state) == PG_LOG_IS_GONE;
+        bool gone = state != NULL && classify_sqlstate(state) == PG_COMPARE_WAL_REMOVED;
 
         PQclear(result);
-        return gone ? PG_CAN_FOLLOW : PG_OWNER_SILENT;
+        return gone ? PG_COMPARE_CAN_STREAM : PG_COMPARE_UNAVAILABLE;
 }
 
-static enum pg_verdict compare_stream(PGconn *conn, const char *own, size_t n)
+static enum pg_compare_result compare_streamed_wal(PGconn *conn, const char *own, size_t n)
 {
-        uint64_t until = data_now_ms() + CONNECT_MS;
+        uint64_t until = data_now_ms() + CONNECT_TIMEOUT_MS;
         char *message;
 
         while (PQisBusy(conn))
-                if (!receive(conn, until))
-                        return PG_OWNER_SILENT;
+                if (!wait_for_input(conn, until))
+                        return PG_COMPARE_UNAVAILABLE;
         PGresult *result = PQgetResult(conn);
         if (PQresultStatus(result) != PGRES_COPY_BOTH)
-                return verdict_of_result(result);
+                return classify_stream_result(result);
         PQclear(result);
         while (n > 0) {
                 int size = PQgetCopyData(conn, &message, 1);
 
                 if (size < 0)
-                        return PQisBusy(conn) ? PG_OWNER_SILENT : verdict_of_result(PQgetResult(conn));
-                if (size == 0 && !receive(conn, until))
-                        return PG_OWNER_SILENT;
+                        return PQisBusy(conn) ? PG_COMPARE_UNAVAILABLE
+                                              : classify_stream_result(PQgetResult(conn));
+                if (size == 0 && !wait_for_input(conn, until))
+                        return PG_COMPARE_UNAVAILABLE;
                 if (size == 0)
                         continue;
-                size_t sent = message[0] == 'w' && size > WAL_HEADER ? (size_t)size - WAL_HEADER : 0;
+                size_t sent = message[0] == 'w' && size > WAL_MESSAGE_HEADER_SIZE
+                                      ? (size_t)size - WAL_MESSAGE_HEADER_SIZE
+                                      : 0;
                 size_t common = sent < n ? sent : n;
-                bool differs = common > 0 && memcmp(message + WAL_HEADER, own, common) != 0;
+                bool differs = common > 0 && memcmp(message + WAL_MESSAGE_HEADER_SIZE, own, common) != 0;
                 PQfreemem(message);
                 if (differs)
-                        return PG_SAME_NUMBER;
+                        return PG_COMPARE_TIMELINE_CONFLICT;
                 own += common;
                 n -= common;
         }
-        return PG_CAN_FOLLOW;
+        return PG_COMPARE_CAN_STREAM;
 }
 
 /* Compares the WAL bytes before `position` with the primary's. Two servers that are promoted at the same
  * position write identical history files, so only the WAL itself shows the difference. A replication
  * connection is used, because waiting clients may occupy all other connection slots. */
-static enum pg_verdict compare_wal(struct data *d, uint32_t timeline, uint64_t position,
-                                   uint64_t segment_size)
+static enum pg_compare_result compare_wal(struct data_context *d, uint32_t timeline, uint64_t position,
+                                          uint64_t segment_size)
 {
-        char own[COMPARED], sql[96], why[DATA_TEXT] = "the primary did not send its WAL";
+        char own[COMPARED_PAGE_SIZE], sql[96], why[DATA_TEXT_SIZE] = "the primary did not send its WAL";
         uint64_t start;
         size_t n = read_last_page(d, timeline, position, segment_size, own, &start);
 
         if (n == 0)
-                return PG_CAN_FOLLOW;
+                return PG_COMPARE_CAN_STREAM;
         text_format(sql, sizeof(sql), "START_REPLICATION PHYSICAL %X/%X TIMELINE %u",
                     (unsigned int)(start >> 32), (unsigned int)start, timeline);
-        PGconn *conn = pg_owner_connect(d, true, why, sizeof(why));
-        enum pg_verdict verdict =
-                conn != NULL && PQsendQuery(conn, sql) == 1 ? compare_stream(conn, own, n) : PG_OWNER_SILENT;
-        if (verdict == PG_OWNER_SILENT)
-                data_text(d, "cannot compare this node's WAL with the primary's: %s", why);
+        PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
+        enum pg_compare_result verdict = conn != NULL && PQsendQuery(conn, sql) == 1
+                                                 ? compare_streamed_wal(conn, own, n)
+                                                 : PG_COMPARE_UNAVAILABLE;
+        if (verdict == PG_COMPARE_UNAVAILABLE)
+                data_set_status(d, "cannot compare this node's WAL with the primary's: %s", why);
         PQfinish(conn);
         return verdict;
 }
 
-static bool cannot_replay(struct data *d)
+static bool is_replay_stuck(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->stuck_at != pg->seen.replayed || pg->seen.position <= pg->seen.replayed) {
-                pg->stuck_at = pg->seen.replayed;
+        if (pg->stuck_lsn != pg->state.replayed || pg->state.position <= pg->state.replayed) {
+                pg->stuck_lsn = pg->state.replayed;
                 pg->stuck_since = data_now_ms();
         }
-        return pg->seen.exhausted && data_now_ms() >= pg->stuck_since + STUCK_MS;
+        return pg->state.waiting_for_wal && data_now_ms() >= pg->stuck_since + REPLAY_STUCK_MS;
 }
 
 /* Returns true if the primary has accepted writes outside haven's control, for example after it was restored
@@ -377,82 +386,87 @@ static bool cannot_replay(struct data *d)
  * in the primary's history, although the primary's WAL does not continue the replica's. compare_wal() cannot
  * detect that, because the replica's WAL receiver has already overwritten the last local segment with the
  * primary's. */
-static bool primary_is_foreign(struct data *d)
+static bool primary_ran_unmanaged(struct data_context *d)
 {
-        char why[DATA_TEXT];
-        PGconn *conn = pg_owner_connect(d, false, why, sizeof(why));
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS,
-                             "select size is not null from pg_stat_file('" PG_FOREIGN_FILE "', true)", 0,
-                             NULL, NULL);
-        bool foreign = pg_value(r, 0, 0)[0] == 't';
+        char why[DATA_TEXT_SIZE];
+        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        PGresult *r =
+                pg_query(conn, DATA_TIMEOUT_MS,
+                         "select size is not null from pg_stat_file('" PG_UNMANAGED_MARKER_FILE "', true)", 0,
+                         NULL, NULL);
+        bool foreign = pg_get_string(r, 0, 0)[0] == 't';
 
         PQclear(r);
         PQfinish(conn);
         return foreign;
 }
 
-static enum pg_verdict compare(struct data *d, PGconn *conn, uint32_t theirs, uint64_t segment_size)
+static enum pg_compare_result compare_histories(struct data_context *d, PGconn *conn, uint32_t theirs,
+                                                uint64_t segment_size)
 {
-        struct pg *pg = pg_of(d);
-        uint64_t from = pg->seen.replayed;
-        uint32_t ours = own_timeline(d, from, segment_size);
+        struct pg_engine *pg = pg_get_engine(d);
+        uint64_t from = pg->state.replayed;
+        uint32_t ours = find_local_timeline(d, from, segment_size);
         bool same_number;
 
-        if (!find_fork(d, conn, ours, theirs, &same_number))
-                return PG_OWNER_SILENT;
-        enum pg_verdict verdict = same_number ? PG_SAME_NUMBER : try_to_stream(d, conn, ours, from);
+        if (!find_divergence_point(d, conn, ours, theirs, &same_number))
+                return PG_COMPARE_UNAVAILABLE;
+        enum pg_compare_result verdict =
+                same_number ? PG_COMPARE_TIMELINE_CONFLICT : test_streaming(d, conn, ours, from);
         /* The replica is ahead of the primary on the same timeline, so the primary will write different WAL
          * at positions that the replica already has. */
-        if (verdict == PG_HAS_DIVERGED && ours == theirs)
-                verdict = PG_SAME_NUMBER;
-        if (verdict == PG_CAN_FOLLOW && (pg_has_mark(d, PG_MARK_PROMOTED) || pg_history_is_due(d)))
+        if (verdict == PG_COMPARE_DIVERGED && ours == theirs)
+                verdict = PG_COMPARE_TIMELINE_CONFLICT;
+        if (verdict == PG_COMPARE_CAN_STREAM &&
+            (pg_has_marker(d, PG_MARKER_PROMOTED) || pg_history_needs_check(d)))
                 verdict = compare_wal(d, ours, from, segment_size);
-        if (verdict == PG_CAN_FOLLOW && cannot_replay(d) && primary_is_foreign(d))
-                verdict = PG_SAME_NUMBER;
-        if (verdict == PG_LOG_IS_GONE &&
+        if (verdict == PG_COMPARE_CAN_STREAM && is_replay_stuck(d) && primary_ran_unmanaged(d))
+                verdict = PG_COMPARE_TIMELINE_CONFLICT;
+        if (verdict == PG_COMPARE_WAL_REMOVED &&
             /* The replica may still have the needed WAL itself, so wait until it has replayed all of its
              * own. */
-            !pg->seen.exhausted) {
-                data_text(d, "replaying the local WAL");
-                return PG_OWNER_NOT_YET;
+            !pg->state.waiting_for_wal) {
+                data_set_status(d, "replaying the local WAL");
+                return PG_COMPARE_NOT_READY;
         }
-        pg->archive.conflict = verdict == PG_SAME_NUMBER ? ours : 0;
-        if (verdict == PG_SAME_NUMBER)
-                pg->fork = 0;
-        else if (verdict == PG_LOG_IS_GONE && pg->seen.position <= pg->fork)
-                pg->fork = UINT64_MAX;
+        pg->archive.conflicting_timeline = verdict == PG_COMPARE_TIMELINE_CONFLICT ? ours : 0;
+        if (verdict == PG_COMPARE_TIMELINE_CONFLICT)
+                pg->divergence_lsn = 0;
+        else if (verdict == PG_COMPARE_WAL_REMOVED && pg->state.position <= pg->divergence_lsn)
+                pg->divergence_lsn = UINT64_MAX;
         return verdict;
 }
 
-static enum pg_verdict judge(struct data *d)
+static enum pg_compare_result check_divergence(struct data_context *d)
 {
-        const char *name = d->settings.node[d->want.owner].name;
-        char why[DATA_TEXT];
-        PGconn *conn = pg_owner_connect(d, true, why, sizeof(why));
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS, "IDENTIFY_SYSTEM", PG_SIMPLE, NULL, NULL);
-        enum pg_verdict verdict = PG_OWNER_SILENT;
+        const char *name = d->settings.node[d->desired.owner].name;
+        char why[DATA_TEXT_SIZE];
+        PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
+        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
+        enum pg_compare_result verdict = PG_COMPARE_UNAVAILABLE;
         uint64_t system, segment_size;
 
         if (r == NULL || PQntuples(r) != 1) {
-                data_text(
+                data_set_status(
                         d, "cannot connect to the primary %s: %s", name,
                         conn == NULL
                                 ? why
                                 : "no reply to IDENTIFY_SYSTEM, the first command of a replication connection");
-        } else if (!read_own(d, &system, &segment_size)) {
-                data_text(
+        } else if (!query_local_system_info(d, &system, &segment_size)) {
+                data_set_status(
                         d,
                         "cannot compare this node's data with the primary's, because the server on this node is not responding; retrying");
-        } else if (system != pg_number(r, 0, 0)) {
-                verdict = PG_IS_ANOTHER;
+        } else if (system != pg_get_number(r, 0, 0)) {
+                verdict = PG_COMPARE_SYSTEM_ID_DIFFERS;
         } else {
-                uint32_t theirs = (uint32_t)pg_number(r, 0, 1);
+                uint32_t theirs = (uint32_t)pg_get_number(r, 0, 1);
 
-                verdict = compare(d, conn, theirs, segment_size);
-                if ((verdict == PG_HAS_DIVERGED || verdict == PG_SAME_NUMBER) &&
-                    !has_written_timeline(d, theirs)) {
-                        data_text(d, "waiting for the new primary %s to complete its first checkpoint", name);
-                        verdict = PG_OWNER_NOT_YET;
+                verdict = compare_histories(d, conn, theirs, segment_size);
+                if ((verdict == PG_COMPARE_DIVERGED || verdict == PG_COMPARE_TIMELINE_CONFLICT) &&
+                    !has_checkpointed_timeline(d, theirs)) {
+                        data_set_status(d, "waiting for the new primary %s to complete its first checkpoint",
+                                        name);
+                        verdict = PG_COMPARE_NOT_READY;
                 }
         }
         PQclear(r);
@@ -460,17 +474,17 @@ static enum pg_verdict judge(struct data *d)
         return verdict;
 }
 
-enum pg_verdict pg_owner_judge(struct data *d)
+enum pg_compare_result pg_check_divergence(struct data_context *d)
 {
-        pg_interrupt_by(d->talk);
-        enum pg_verdict verdict = judge(d);
-        pg_interrupt_by(-1);
+        pg_set_interrupt_fd(d->ipc_fd);
+        enum pg_compare_result verdict = check_divergence(d);
+        pg_set_interrupt_fd(-1);
         return verdict;
 }
 
 /* Returns true if `history` includes `timeline` up to at least `position`. Each line has a timeline, the
  * position at which it ended, and a reason. */
-static bool history_has(const char *history, uint32_t timeline, uint64_t position)
+static bool history_contains(const char *history, uint32_t timeline, uint64_t position)
 {
         unsigned int number, high, low;
 
@@ -482,27 +496,28 @@ static bool history_has(const char *history, uint32_t timeline, uint64_t positio
         return false;
 }
 
-static bool has_parted(struct data *d)
+static bool has_timeline_diverged(struct data_context *d)
 {
-        const struct pg_control *own = &pg_of(d)->control;
-        char why[DATA_TEXT], sql[48];
+        const struct pg_control_data *own = &pg_get_engine(d)->control;
+        char why[DATA_TEXT_SIZE], sql[48];
 
         pg_control_read(d);
-        if (!own->known || own->timeline == 0)
+        if (!own->valid || own->timeline == 0)
                 return false;
-        PGconn *conn = pg_owner_connect(d, true, why, sizeof(why));
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS, "IDENTIFY_SYSTEM", PG_SIMPLE, NULL, NULL),
+        PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
+        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL),
                  *history = NULL;
-        uint32_t timeline = r == NULL ? 0 : (uint32_t)pg_number(r, 0, 1);
+        uint32_t timeline = r == NULL ? 0 : (uint32_t)pg_get_number(r, 0, 1);
 
-        if (timeline > own->timeline && pg_number(r, 0, 0) == own->system) {
+        if (timeline > own->timeline && pg_get_number(r, 0, 0) == own->system_id) {
                 text_format(sql, sizeof(sql), "TIMELINE_HISTORY %u", timeline);
-                history = pg_ask(conn, DATA_PATIENCE_MS, sql, PG_SIMPLE, NULL, NULL);
+                history = pg_query(conn, DATA_TIMEOUT_MS, sql, PG_SIMPLE_QUERY, NULL, NULL);
         }
-        const char *text = history == NULL ? "" : pg_value(history, 0, 1);
-        bool parted = history != NULL && (!history_has(text, own->timeline, own->checkpoint) ||
-                                          (own->least != 0 && own->least_timeline != timeline &&
-                                           !history_has(text, own->least_timeline, own->least)));
+        const char *text = history == NULL ? "" : pg_get_string(history, 0, 1);
+        bool parted = history != NULL &&
+                      (!history_contains(text, own->timeline, own->checkpoint) ||
+                       (own->min_recovery_lsn != 0 && own->min_recovery_timeline != timeline &&
+                        !history_contains(text, own->min_recovery_timeline, own->min_recovery_lsn)));
 
         PQclear(history);
         PQclear(r);
@@ -510,16 +525,16 @@ static bool has_parted(struct data *d)
         return parted;
 }
 
-bool pg_owner_forget(struct data *d)
+bool pg_repair_timeline_history(struct data_context *d)
 {
-        char path[2 * DATA_PATH];
+        char path[2 * DATA_PATH_SIZE];
         const struct dirent *entry;
         bool any = false;
 
-        if (!has_parted(d))
+        if (!has_timeline_diverged(d))
                 return false;
-        if (pg_is_unique(d)) {
-                pg_of(d)->needs_clone = true;
+        if (pg_may_have_unique_data(d)) {
+                pg_get_engine(d)->needs_clone = true;
                 return true;
         }
         text_format(path, sizeof(path), "%s/pg_wal", d->settings.data);
@@ -529,7 +544,7 @@ bool pg_owner_forget(struct data *d)
                 unsigned long timeline = strtoul(entry->d_name, &end, 16);
 
                 if (end != entry->d_name + 8 || strcmp(end, ".history") != 0 ||
-                    timeline <= pg_of(d)->control.timeline)
+                    timeline <= pg_get_engine(d)->control.timeline)
                         continue;
                 text_format(path, sizeof(path), "%s/pg_wal/%s", d->settings.data, entry->d_name);
                 any |= unlink(path) == 0;

@@ -10,75 +10,76 @@
 #include <string.h>
 #include <unistd.h>
 
-#define START_MS 20000
+#define STUCK_STARTUP_MS 20000
 
 static struct {
         enum {
-                HISTORY_FOUND,     /* An earlier haven-data process started the server. */
+                HISTORY_INHERITED, /* An earlier haven-data process started the server. */
                 HISTORY_UNCHECKED, /* This process started the server. */
                 /* The server started from a new copy or a rewind, and is not consistent yet. */
                 HISTORY_COPIED,
                 /* The server cannot finish starting without more WAL, so it may connect to the primary before
                  * the comparison. */
                 HISTORY_NEEDS_WAL,
-                HISTORY_ACCEPTED
+                HISTORY_VERIFIED
         } phase;
-        struct epoch epoch; /* Epoch for which HISTORY_ACCEPTED is valid. */
-} state;
+        struct epoch epoch; /* Epoch for which HISTORY_VERIFIED is valid. */
+} history_check;
 
-void pg_history_before_start(const struct data *d)
+void pg_history_reset(const struct data_context *d)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        if (access(pg_path(d, "backup_label", path), F_OK) == 0)
-                state.phase = HISTORY_COPIED;
-        else if (state.phase != HISTORY_COPIED)
-                state.phase = HISTORY_UNCHECKED;
+        if (access(pg_data_path(d, "backup_label", path), F_OK) == 0)
+                history_check.phase = HISTORY_COPIED;
+        else if (history_check.phase != HISTORY_COPIED)
+                history_check.phase = HISTORY_UNCHECKED;
 }
 
 /* Lets a server that is stuck in its startup connect to the primary. A comparison requires a server that
  * accepts connections. A server that lacks WAL, for example because its first start after a rewind was
  * interrupted, cannot get that far without the primary. */
-static void help_to_start(struct data *d)
+static void unblock_stuck_startup(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
 
-        if (state.phase != HISTORY_UNCHECKED || pg->running.pid == 0 || pg->start_began == 0 ||
-            data_now_ms() < pg->start_began + START_MS)
+        if (history_check.phase != HISTORY_UNCHECKED || pg->postmaster.pid == 0 || pg->started_at == 0 ||
+            data_now_ms() < pg->started_at + STUCK_STARTUP_MS)
                 return;
-        state.phase = HISTORY_NEEDS_WAL;
-        if (!pg_may_replicate(d) || !pg_role_file_write(d) || kill(pg->running.pid, SIGHUP) == -1)
-                state.phase = HISTORY_UNCHECKED;
+        history_check.phase = HISTORY_NEEDS_WAL;
+        if (!pg_may_replicate(d) || !pg_role_file_write(d) || kill(pg->postmaster.pid, SIGHUP) == -1)
+                history_check.phase = HISTORY_UNCHECKED;
 }
 
-void pg_history_keep(struct data *d)
+void pg_history_update(struct data_context *d)
 {
-        if (!pg_of(d)->seen.up)
-                help_to_start(d);
-        else if (state.phase == HISTORY_NEEDS_WAL ||
-                 (state.phase == HISTORY_COPIED && (!pg_has_owner(d) || pg_is_unique(d))))
+        if (!pg_get_engine(d)->state.responsive)
+                unblock_stuck_startup(d);
+        else if (history_check.phase == HISTORY_NEEDS_WAL ||
+                 (history_check.phase == HISTORY_COPIED &&
+                  (!pg_has_primary(d) || pg_may_have_unique_data(d))))
                 /* Compare the WAL after all. Data that is unique did not come from haven's own copy; it can
                  * be a backup that an administrator has restored. */
-                state.phase = HISTORY_UNCHECKED;
-        else if (pg_has_owner(d) && !pg_history_is_due(d))
-                pg_history_accept(d);
+                history_check.phase = HISTORY_UNCHECKED;
+        else if (pg_has_primary(d) && !pg_history_needs_check(d))
+                pg_history_mark_verified(d);
 }
 
 /* Returns true if a server that was already running is in the synchronous set and is configured to replicate.
  * Such a server needs no comparison. The test uses want.set instead of want.mark, because a restarted
  * haven-core sets want.mark only after haven-data's first report. Disconnecting the replica until then would
  * stall the primary's commits. */
-static bool was_left_synchronous(const struct data *d)
+static bool is_already_synchronous(const struct data_context *d)
 {
-        return (d->want.set >> d->settings.self & 1) != 0 && pg_of(d)->seen.conninfo[0] != '\0';
+        return (d->desired.set >> d->settings.self & 1) != 0 && pg_get_engine(d)->state.conninfo[0] != '\0';
 }
 
-bool pg_history_is_due(const struct data *d)
+bool pg_history_needs_check(const struct data_context *d)
 {
-        switch (state.phase) {
-        case HISTORY_FOUND: return !was_left_synchronous(d);
+        switch (history_check.phase) {
+        case HISTORY_INHERITED: return !is_already_synchronous(d);
         case HISTORY_UNCHECKED: return true;
-        case HISTORY_ACCEPTED: return !d->want.mark && !epoch_equal(state.epoch, d->want.epoch);
+        case HISTORY_VERIFIED: return !d->desired.mark && !epoch_equal(history_check.epoch, d->desired.epoch);
         default: return false;
         }
 }
@@ -86,32 +87,32 @@ bool pg_history_is_due(const struct data *d)
 /* An asynchronous replica may keep an existing connection while the comparison is due, because it never
  * counts as synchronous. If a delayed replica were disconnected, it would not reconnect until its delay had
  * passed. */
-bool pg_history_blocks_connection(const struct data *d)
+bool pg_history_blocks_connection(const struct data_context *d)
 {
-        const struct pg_seen *seen = &pg_of(d)->seen;
+        const struct pg_server_state *seen = &pg_get_engine(d)->state;
         char conninfo[sizeof(seen->conninfo)];
 
-        if (!pg_history_is_due(d))
+        if (!pg_history_needs_check(d))
                 return false;
-        if (!data_is_asynchronous(d) || !seen->streams)
+        if (!data_is_asynchronous(d) || !seen->streaming)
                 return true;
-        pg_owner_conninfo(d, conninfo, sizeof(conninfo));
+        pg_build_primary_conninfo(d, conninfo, sizeof(conninfo));
         return strcmp(seen->conninfo, conninfo) != 0;
 }
 
 /* Returns true if the server has replayed its local WAL and is running restore_command to look for more. If
  * that command is slow, the server runs it again and again, and is never seen to wait at the end of its WAL.
  * A running restore_command is detected as a child of the startup process, which has no other children. */
-static bool waits_for_archive(struct data *d)
+static bool is_waiting_for_archive(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
         PGresult *r =
-                pg_ask(pg->conn, DATA_PATIENCE_MS,
-                       "select pid, pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') from pg_stat_activity "
-                       "where backend_type = 'startup'",
-                       0, NULL, NULL);
-        int pid = (int)pg_number(r, 0, 0);
-        bool unchanged = r != NULL && pg_number(r, 0, 1) == pg->seen.replayed;
+                pg_query(pg->conn, DATA_TIMEOUT_MS,
+                         "select pid, pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') from pg_stat_activity "
+                         "where backend_type = 'startup'",
+                         0, NULL, NULL);
+        int pid = (int)pg_get_number(r, 0, 0);
+        bool unchanged = r != NULL && pg_get_number(r, 0, 1) == pg->state.replayed;
         char path[64], children[64];
 
         PQclear(r);
@@ -119,15 +120,15 @@ static bool waits_for_archive(struct data *d)
         return unchanged && file_read(path, children, sizeof(children)) > 0 && !pg_has_next_segment(d);
 }
 
-bool pg_history_is_replayed(struct data *d)
+bool pg_is_local_wal_replayed(struct data_context *d)
 {
-        const struct pg_seen *seen = &pg_of(d)->seen;
+        const struct pg_server_state *seen = &pg_get_engine(d)->state;
 
-        return seen->exhausted || seen->streams || waits_for_archive(d);
+        return seen->waiting_for_wal || seen->streaming || is_waiting_for_archive(d);
 }
 
-void pg_history_accept(const struct data *d)
+void pg_history_mark_verified(const struct data_context *d)
 {
-        state.phase = HISTORY_ACCEPTED;
-        state.epoch = d->want.epoch;
+        history_check.phase = HISTORY_VERIFIED;
+        history_check.epoch = d->desired.epoch;
 }

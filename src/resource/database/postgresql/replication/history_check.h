@@ -16,25 +16,25 @@
 #include "resource/database/engine.h"
 
 /* Resets the state for a new server process. Call this before the configuration for a start is written. */
-void pg_history_before_start(const struct data *d);
+void pg_history_reset(const struct data_context *d);
 /* Updates the record of whether the WAL still has to be compared. Call this in each step of a replica, both
  * while its server starts and while it runs. */
-void pg_history_keep(struct data *d);
+void pg_history_update(struct data_context *d);
 /* Returns true if the WAL must be compared with the primary's. */
-bool pg_history_is_due(const struct data *d);
+bool pg_history_needs_check(const struct data_context *d);
 /* Returns true if the server must not be connected to the primary. May be called only if there is a
  * primary. */
-bool pg_history_blocks_connection(const struct data *d);
+bool pg_history_blocks_connection(const struct data_context *d);
 /* Returns true if all local WAL had been replayed at the last look. Until then, a difference may lie in the
  * part that is not replayed yet. */
-bool pg_history_is_replayed(struct data *d);
+bool pg_is_local_wal_replayed(struct data_context *d);
 /* Records that the comparison has found no difference. */
-void pg_history_accept(const struct data *d);
+void pg_history_mark_verified(const struct data_context *d);
 
 /* Writes the role file for a standby that has not accepted connections yet (config/settings.c). Returns false and
  * sets the status text on failure. */
-bool pg_role_file_write(struct data *d);
+bool pg_role_file_write(struct data_context *d);
 
 /* Returns true if pg_wal has the segment after the one that is being replayed, or if that is unknown
  * (divergence.c). */
-bool pg_has_next_segment(struct data *d);
+bool pg_has_next_segment(struct data_context *d);

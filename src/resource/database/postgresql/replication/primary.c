@@ -13,16 +13,16 @@
 #include <unistd.h>
 
 /* Maximum lag in bytes at which commits begin to wait for a joining replica. */
-#define NEAR       (16 * 1024 * 1024)
-#define PROMOTE_MS 900 /* Time to wait for a promotion within one loop iteration. */
-#define WAKE_MS    20
-#define HOUSE_MS   500 /* Delay of nonurgent work after a promotion. */
+#define JOIN_LAG_MAX_BYTES    (16 * 1024 * 1024)
+#define PROMOTION_WAIT_MS     900 /* Time to wait for a promotion within one loop iteration. */
+#define WAKEUP_INTERVAL_MS    20
+#define HOUSEKEEPING_DELAY_MS 500 /* Delay of nonurgent work after a promotion. */
 
 /* Creates an empty database with initdb. Used when no node has data. */
-static enum data_step make_database(struct data *d)
+static enum data_step_result create_database(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        char program[DATA_PATH + 32], owner[DATA_NAME + 16], *last;
+        struct pg_engine *pg = pg_get_engine(d);
+        char program[DATA_PATH_SIZE + 32], owner[DATA_NAME_SIZE + 16], *last;
         char *argv[] = {program,
                         (char[]){"-D"},
                         d->settings.data,
@@ -34,187 +34,192 @@ static enum data_step make_database(struct data *d)
                         owner,
                         NULL};
 
-        if (data_job_runs(d))
-                return DATA_AGAIN;
-        if (data_job_ended(d, "initdb")) {
-                last = strstr(d->job.said, "initdb: error: ");
-                data_text(d, "cannot create a database in %s: initdb failed: %s", d->settings.data,
-                          last == NULL ? d->job.said : last + strlen("initdb: error: "));
+        if (data_job_is_running(d))
+                return DATA_STEP_PENDING;
+        if (data_job_has_exited(d, "initdb")) {
+                last = strstr(d->job.output_tail, "initdb: error: ");
+                data_set_status(d, "cannot create a database in %s: initdb failed: %s", d->settings.data,
+                                last == NULL ? d->job.output_tail : last + strlen("initdb: error: "));
                 data_job_clear(d);
-                return DATA_FAILED;
+                return DATA_STEP_FAILED;
         }
         data_job_clear(d);
-        pg_place_find(d);
-        if (pg->place.programs[0] == '\0') {
-                data_text(
+        pg_find_installation(d);
+        if (pg->install.bin_dir[0] == '\0') {
+                data_set_status(
                         d,
                         "PostgreSQL is not installed on this node; install postgresql, or set 'programs' in haven.conf to the directory of its executables");
-                return DATA_FAILED;
+                return DATA_STEP_FAILED;
         }
-        text_format(program, sizeof(program), "%s/initdb", pg->place.programs);
+        text_format(program, sizeof(program), "%s/initdb", pg->install.bin_dir);
         text_format(owner, sizeof(owner), "--username=%s", d->settings.user);
         int r = data_job_start(d, "initdb", argv, NULL);
         if (r == 0)
-                data_text(d, "creating an empty database");
+                data_set_status(d, "creating an empty database");
         else
-                data_text(d, "cannot run %s: %s", program, data_error_text(-r));
-        return r == 0 ? DATA_AGAIN : DATA_FAILED;
+                data_set_status(d, "cannot run %s: %s", program, data_error_text(-r));
+        return r == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
 
 /* Waits for the promotion to complete. PostgreSQL removes standby.signal before it accepts writes, and the
  * file is recreated at once. A server that has just failed to reach its primary sleeps for
  * wal_retrieve_retry_interval despite the promotion request, so a reload is used to wake it. */
-static void await_promotion(struct data *d)
+static void await_promotion(struct data_context *d)
 {
         static const char sql[] =
                 "select pg_is_in_recovery(), (select wait_event = 'RecoveryRetrieveRetryInterval' "
                 "from pg_stat_activity where backend_type = 'startup' limit 1)";
-        struct pg *pg = pg_of(d);
-        uint64_t now = data_now_ms(), until = now + PROMOTE_MS, wake = now;
-        char path[DATA_PATH + 32];
+        struct pg_engine *pg = pg_get_engine(d);
+        uint64_t now = data_now_ms(), until = now + PROMOTION_WAIT_MS, wake = now;
+        char path[DATA_PATH_SIZE + 32];
         bool writes = false;
 
         text_format(path, sizeof(path), "%s/standby.signal", d->settings.data);
         while (!writes && (now = data_now_ms()) < until) {
-                if (access(path, F_OK) == -1 && pg_unlogged_promoted(d))
-                        pg_signal_write(d);
-                PGresult *r = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
-                writes = r != NULL && pg_value(r, 0, 0)[0] == 'f';
-                bool sleeps = r != NULL && pg_value(r, 0, 1)[0] == 't';
+                if (access(path, F_OK) == -1 && pg_unlogged_remove_stash(d))
+                        pg_create_standby_signal(d);
+                PGresult *r = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+                writes = r != NULL && pg_get_string(r, 0, 0)[0] == 'f';
+                bool sleeps = r != NULL && pg_get_string(r, 0, 1)[0] == 't';
                 PQclear(r);
                 if (sleeps && now >= wake) {
-                        pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_reload_conf()");
-                        wake = now + WAKE_MS;
+                        pg_execute(pg->conn, DATA_TIMEOUT_MS, "select pg_reload_conf()");
+                        wake = now + WAKEUP_INTERVAL_MS;
                 }
                 if (!writes)
                         usleep(2000);
         }
 }
 
-static bool enter_epoch(struct data *d)
+static bool enter_epoch(struct data_context *d)
 {
-        int r = data_lead_begin(d);
+        int r = data_begin_primary_epoch(d);
 
         if (r != 0)
-                data_text(d, "cannot write %s or %s/%s: %s", d->settings.memory, d->settings.data,
-                          DATA_MARK_FILE, data_error_text(-r));
+                data_set_status(d, "cannot write %s or %s/%s: %s", d->settings.memory, d->settings.data,
+                                DATA_MARKER_FILE, data_error_text(-r));
         return r == 0;
 }
 
-static bool prepare_promotion(struct data *d)
+static bool prepare_promotion(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        int r = pg_mark(d, PG_MARK_PROMOTED);
+        struct pg_engine *pg = pg_get_engine(d);
+        int r = pg_create_marker(d, PG_MARKER_PROMOTED);
 
         if (r == 0)
-                r = pg_mark(d, PG_MARK_PROMOTING);
+                r = pg_create_marker(d, PG_MARKER_PROMOTING);
         if (r != 0) {
-                data_text(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
+                data_set_status(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
                 return false;
         }
-        if (!pg->commit_checked)
-                pg_commit_look(d, false);
+        if (!pg->durability_checked)
+                pg_check_durability(d, false);
         /* The results of comparing this data with the previous primary no longer apply. */
-        pg->worthless = pg->diverged = pg->needs_clone = pg->swapping = false;
-        pg_archive_hand_back(d);
+        pg->redundant = pg->diverged = pg->needs_clone = pg->swapping = false;
+        pg_archive_requeue_spooled(d);
         return pg_unlogged_restore(d) && enter_epoch(d);
 }
 
-/* Flags the data as unique (PG_MARK_UNIQUE) while there is no synchronous replica, because commits then exist
+/* Flags the data as unique (PG_MARKER_UNIQUE_DATA) while there is no synchronous replica, because commits then exist
  * only on this node. Removes the flag once a replica has caught up. */
-static void mark_if_alone(struct data *d, uint64_t nodes)
+static void update_unique_data_marker(struct data_context *d, uint64_t nodes)
 {
         if (nodes == 0) {
-                (void)pg_mark(d, PG_MARK_UNIQUE);
-        } else if (d->is.complete != 0) {
-                pg_unmark(d, PG_MARK_FOREIGN);
-                pg_unmark(d, PG_MARK_UNIQUE);
+                (void)pg_create_marker(d, PG_MARKER_UNIQUE_DATA);
+        } else if (d->observed.complete != 0) {
+                pg_remove_marker(d, PG_MARKER_RAN_UNMANAGED);
+                pg_remove_marker(d, PG_MARKER_UNIQUE_DATA);
         }
 }
 
 /* Repeats the promotion request if recovery has restarted since it was made. After the crash of any of its
  * processes, the server begins recovery again and forgets the request. */
-static void repeat_promotion(struct data *d)
+static void repeat_promotion_request(struct data_context *d)
 {
         static const char sql[] =
                 "select pg_promote(false) from pg_stat_activity where backend_type = 'startup' "
                 "and backend_start > clock_timestamp() - $1 * interval '1 ms'";
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
         char age[24];
         const char *value = age;
 
-        text_format(age, sizeof(age), "%llu",
-                    (unsigned long long)(data_now_ms() + HOUSE_MS - pg->house_from));
-        PGresult *repeated = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 1, &value, NULL);
+        text_format(
+                age, sizeof(age), "%llu",
+                (unsigned long long)(data_now_ms() + HOUSEKEEPING_DELAY_MS - pg->housekeeping_not_before));
+        PGresult *repeated = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 1, &value, NULL);
         if (PQntuples(repeated) > 0)
-                pg->house_from = data_now_ms() + HOUSE_MS;
+                pg->housekeeping_not_before = data_now_ms() + HOUSEKEEPING_DELAY_MS;
         PQclear(repeated);
 }
 
-static enum data_step begin_to_lead(struct data *d)
+static enum data_step_result promote_server(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
 
-        if (!d->leading) {
+        if (!d->promoting) {
                 /* Synchronous replication must be in effect before the first write (K4). */
-                uint64_t nodes = d->want.wait & ~d->want.may_join;
+                uint64_t nodes = d->desired.wait & ~d->desired.may_join;
 
-                if (!pg_wait_set(d, nodes)) {
-                        if ((nodes != 0 || d->want.strict) && pg->seen.names[0] != '\0' && !pg->defined) {
-                                data_text(d, "restarting the server to enable synchronous replication");
-                                pg->restart = true;
+                if (!pg_set_sync_replicas(d, nodes)) {
+                        if ((nodes != 0 || d->desired.strict) && pg->state.sync_names[0] != '\0' &&
+                            !pg->sync_enforced) {
+                                data_set_status(d, "restarting the server to enable synchronous replication");
+                                pg->needs_restart = true;
                         }
-                        return DATA_AGAIN;
+                        return DATA_STEP_PENDING;
                 }
-                pg_limits_plan(d);
+                pg_limits_plan_restart(d);
                 if (!prepare_promotion(d))
-                        return DATA_FAILED;
-                data_text(d, "promoting the server");
-                pg->prepared = false;
-                pg->house_from = data_now_ms() + HOUSE_MS;
-                if (!pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_promote(false)")) {
-                        char why[DATA_TEXT];
+                        return DATA_STEP_FAILED;
+                data_set_status(d, "promoting the server");
+                pg->post_promotion_done = false;
+                pg->housekeeping_not_before = data_now_ms() + HOUSEKEEPING_DELAY_MS;
+                if (!pg_execute(pg->conn, DATA_TIMEOUT_MS, "select pg_promote(false)")) {
+                        char why[DATA_TEXT_SIZE];
 
-                        pg_reason(pg->conn, why, sizeof(why));
-                        data_lead_failed(d);
-                        data_text(d, "cannot promote the server: %s", why);
-                        return DATA_FAILED;
+                        pg_copy_error_message(pg->conn, why, sizeof(why));
+                        data_end_primary_epoch(d);
+                        data_set_status(d, "cannot promote the server: %s", why);
+                        return DATA_STEP_FAILED;
                 }
         } else {
-                repeat_promotion(d);
+                repeat_promotion_request(d);
         }
         await_promotion(d);
-        return DATA_AGAIN;
+        return DATA_STEP_PENDING;
 }
 
 /* Creates or updates the replication role. The password is sent as a SCRAM verifier, because statements might
  * be logged. The catalogs are granted explicitly, because hosting setups hide them from PUBLIC. */
-static bool make_role(struct data *d)
+static bool create_replication_role(struct data_context *d)
 {
         static const char grants[] =
-                "grant pg_monitor to " PG_ROLE "; "
-                "grant select on pg_database, pg_tablespace, pg_settings, pg_available_extensions, pg_replication_slots to " PG_ROLE
+                "grant pg_monitor to " PG_REPLICATION_USER "; "
+                "grant select on pg_database, pg_tablespace, pg_settings, pg_available_extensions, pg_replication_slots to " PG_REPLICATION_USER
                 "; "
                 "grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
-                "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to " PG_ROLE;
-        struct pg *pg = pg_of(d);
-        char *verifier = PQencryptPasswordConn(pg->conn, d->settings.secret, PG_ROLE, "scram-sha-256");
+                "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to " PG_REPLICATION_USER;
+        struct pg_engine *pg = pg_get_engine(d);
+        char *verifier =
+                PQencryptPasswordConn(pg->conn, d->settings.secret, PG_REPLICATION_USER, "scram-sha-256");
         char *literal = verifier == NULL ? NULL : PQescapeLiteral(pg->conn, verifier, strlen(verifier)),
              sql[2048];
-        PGresult *r = pg_ask(pg->conn, DATA_PATIENCE_MS,
-                             "select from pg_authid where rolname = '" PG_ROLE "'", 0, NULL, NULL);
+        PGresult *r =
+                pg_query(pg->conn, DATA_TIMEOUT_MS,
+                         "select from pg_authid where rolname = '" PG_REPLICATION_USER "'", 0, NULL, NULL);
         bool done = false;
 
         if (literal != NULL && r != NULL) {
-                text_format(sql, sizeof(sql), "%s role " PG_ROLE " login replication password %s",
+                text_format(sql, sizeof(sql), "%s role " PG_REPLICATION_USER " login replication password %s",
                             PQntuples(r) == 0 ? "create" : "alter", literal);
-                done = pg_do(pg->conn, DATA_PATIENCE_MS, sql);
-                PGresult *granted = pg_ask(pg->conn, DATA_PATIENCE_MS, grants, PG_SIMPLE, NULL, NULL);
+                done = pg_execute(pg->conn, DATA_TIMEOUT_MS, sql);
+                PGresult *granted = pg_query(pg->conn, DATA_TIMEOUT_MS, grants, PG_SIMPLE_QUERY, NULL, NULL);
                 done = done && granted != NULL;
                 PQclear(granted);
                 /* The replication role may not have this privilege through PUBLIC, and a former primary needs
-                 * it to run pg_rewind. */
-                (void)pg_do(pg->conn, DATA_PATIENCE_MS, "grant connect on database postgres to " PG_ROLE);
+                 * it to run pg_run_rewind. */
+                (void)pg_execute(pg->conn, DATA_TIMEOUT_MS,
+                                 "grant connect on database postgres to " PG_REPLICATION_USER);
         }
         PQclear(r);
         PQfreemem(literal);
@@ -223,7 +228,7 @@ static bool make_role(struct data *d)
 }
 
 /* Formats a set of nodes as "beta", "beta and gamma" or "beta, gamma and delta". */
-static void name_nodes(const struct data *d, uint64_t nodes, char *to, size_t size)
+static void format_node_names(const struct data_context *d, uint64_t nodes, char *to, size_t size)
 {
         int left = __builtin_popcountll(nodes);
         size_t n = 0;
@@ -240,14 +245,15 @@ static void name_nodes(const struct data *d, uint64_t nodes, char *to, size_t si
 
 /* Sets the status text of a primary. Operators rely on it before they shut down a node, so a replica is
  * called synchronous only if it is known to have every commit. */
-static void tell(struct data *d, uint64_t nodes)
+static void set_primary_status(struct data_context *d, uint64_t nodes)
 {
-        char text[DATA_TEXT], names[DATA_TEXT / 4];
-        uint64_t silent = nodes & ~d->is.answers, safe = nodes & d->want.set & d->is.waits & ~silent;
-        uint64_t comes = d->is.answers & ~safe & ~d->want.asynchronous;
+        char text[DATA_TEXT_SIZE], names[DATA_TEXT_SIZE / 4];
+        uint64_t silent = nodes & ~d->observed.answers,
+                 safe = nodes & d->desired.set & d->observed.waits & ~silent;
+        uint64_t comes = d->observed.answers & ~safe & ~d->desired.asynchronous;
         size_t n;
 
-        name_nodes(d, silent != 0 ? silent : safe, names, sizeof(names));
+        format_node_names(d, silent != 0 ? silent : safe, names, sizeof(names));
         if (silent != 0)
                 n = text_format(text, sizeof(text),
                                 "primary; commits are waiting for %s, which is not responding", names);
@@ -257,94 +263,96 @@ static void tell(struct data *d, uint64_t nodes)
         else
                 n = text_format(
                         text, sizeof(text), "primary; no synchronous replica%s",
-                        d->want.strict && nodes == 0
+                        d->desired.strict && nodes == 0
                                 ? ", so commits are waiting until a replica is synchronous again (setting 'synchronous-strict')"
                                 : "");
         if (comes != 0) {
-                name_nodes(d, comes, names, sizeof(names));
+                format_node_names(d, comes, names, sizeof(names));
                 text_format(text + n, sizeof(text) - n, "; catching up: %s", names);
         }
-        pg_status(d, text);
+        pg_set_status(d, text);
 }
 
 /* Does the work that follows a promotion: slots, the replication role and a checkpoint. The work is deferred
  * briefly, because the first clients are connecting, and because during a checkpoint the server is slow to
  * notice that the former primary has left the synchronous set. */
-static void begin_house(struct data *d)
+static void run_post_promotion_tasks(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        char path[DATA_PATH + 32];
+        struct pg_engine *pg = pg_get_engine(d);
+        char path[DATA_PATH_SIZE + 32];
 
         text_format(path, sizeof(path), "%s/standby.signal", d->settings.data);
         if (access(path, F_OK) == -1)
-                pg_signal_write(d);
-        if (!pg->prepared && data_now_ms() >= pg->house_from) {
-                pg_slots_keep(d);
-                pg->prepared = make_role(d);
-                pg_checkpoint(d,
-                              /* The checkpoint writes the new timeline to the control file, where pg_rewind
+                pg_create_standby_signal(d);
+        if (!pg->post_promotion_done && data_now_ms() >= pg->housekeeping_not_before) {
+                pg_slots_maintain(d);
+                pg->post_promotion_done = create_replication_role(d);
+                pg_start_checkpoint(
+                        d,
+                        /* The checkpoint writes the new timeline to the control file, where pg_run_rewind
                                * on other nodes reads it. */
-                              false);
+                        false);
         }
 }
 
 /* Returns the replicas that commits must wait for. A joining replica is added once it has nearly caught up,
  * and then stays in the list. */
-static uint64_t to_wait_for(const struct data *d)
+static uint64_t choose_sync_replicas(const struct data_context *d)
 {
-        uint64_t had = pg_wait_nodes(d, pg_of(d)->seen.names), nodes = d->want.wait & ~d->want.may_join;
+        uint64_t had = pg_sync_names_parse(d, pg_get_engine(d)->state.sync_names),
+                 nodes = d->desired.wait & ~d->desired.may_join;
 
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++) {
-                const struct data_follower *f = &d->is.follower[i];
-                bool near = f->stream == DATA_STREAMING && f->behind_bytes < NEAR;
+                const struct data_replica_progress *f = &d->observed.replica[i];
+                bool near = f->stream == DATA_STREAM_STREAMING && f->behind_bytes < JOIN_LAG_MAX_BYTES;
 
-                if ((d->want.wait & d->want.may_join) >> i & 1 && (had >> i & 1 || near))
+                if ((d->desired.wait & d->desired.may_join) >> i & 1 && (had >> i & 1 || near))
                         nodes |= UINT64_C(1) << i;
         }
         return nodes;
 }
 
-enum data_step pg_lead(struct data *d)
+enum data_step_result pg_step_as_primary(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        enum data_step step;
+        struct pg_engine *pg = pg_get_engine(d);
+        enum data_step_result step;
 
-        if (pg_limits_restarting(d))
+        if (pg_limits_is_restarting(d))
                 return pg_limits_restart(d);
-        if (!data_job_runs(d) && pg_data_refuses(d))
-                return DATA_FAILED;
-        if (!pg_has_data(d) && pg->running.pid == 0 && d->want.begin != DATA_KEPT)
-                return make_database(d);
-        if (!pg_clone_end(d))
-                return DATA_AGAIN;
+        if (!data_job_is_running(d) && pg_report_unusable_data_dir(d))
+                return DATA_STEP_FAILED;
+        if (!pg_has_data(d) && pg->postmaster.pid == 0 && d->desired.begin != DATA_START_VERIFIED)
+                return create_database(d);
+        if (!pg_clone_cancel(d))
+                return DATA_STEP_PENDING;
         data_job_clear(d);
         if (pg->replacing) {
-                data_text(
+                data_set_status(
                         d,
                         "cannot become the primary: the data is incomplete, because pg_rewind was interrupted. Make another node the primary; this node then copies the data from that node");
-                return DATA_FAILED;
+                return DATA_STEP_FAILED;
         }
-        if (pg->restart) {
-                step = pg_stop(d);
-                pg->restart = step != DATA_DONE;
-                return DATA_AGAIN;
+        if (pg->needs_restart) {
+                step = pg_stop_server(d);
+                pg->needs_restart = step != DATA_STEP_DONE;
+                return DATA_STEP_PENDING;
         }
-        step = pg_start(d);
-        if (step != DATA_DONE)
+        step = pg_start_standby(d);
+        if (step != DATA_STEP_DONE)
                 return step;
-        if (pg->seen.recovery && !pg->seen.ours) {
-                pg->restart = true;
-                return DATA_AGAIN;
+        if (pg->state.in_recovery && !pg->state.managed) {
+                pg->needs_restart = true;
+                return DATA_STEP_PENDING;
         }
-        if (pg->seen.recovery)
-                return begin_to_lead(d);
-        pg->flush_began = 0;
-        uint64_t nodes = to_wait_for(d);
-        bool in_force = pg_wait_set(d, nodes);
-        if (in_force && epoch_compare(d->want.epoch, d->memory.led) > 0 && !enter_epoch(d))
-                return DATA_FAILED;
-        begin_house(d);
-        mark_if_alone(d, nodes);
-        tell(d, nodes);
-        return in_force ? DATA_DONE : DATA_AGAIN;
+        if (pg->state.in_recovery)
+                return promote_server(d);
+        pg->checkpoint_started_at = 0;
+        uint64_t nodes = choose_sync_replicas(d);
+        bool in_force = pg_set_sync_replicas(d, nodes);
+        if (in_force && epoch_compare(d->desired.epoch, d->persistent.led) > 0 && !enter_epoch(d))
+                return DATA_STEP_FAILED;
+        run_post_promotion_tasks(d);
+        update_unique_data_marker(d, nodes);
+        set_primary_status(d, nodes);
+        return in_force ? DATA_STEP_DONE : DATA_STEP_PENDING;
 }

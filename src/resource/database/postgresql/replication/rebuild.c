@@ -13,63 +13,64 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define JOB        "remove"
-#define OPEN_DEPTH 8
+#define REMOVE_JOB           "remove"
+#define OPEN_DIRECTORIES_MAX 8
 
 static struct {
         bool accept_loss;
         bool deleted; /* The deletion has begun. */
-        dev_t device; /* The device for which add_size() sums `bytes`. */
+        dev_t device; /* The device for which add_file_size() sums `bytes`. */
         uint64_t bytes;
-} rebuild;
+} rebuild_state;
 
-static const char *primary_name(const struct data *d)
+static const char *primary_name(const struct data_context *d)
 {
-        return d->settings.node[d->want.owner].name;
+        return d->settings.node[d->desired.owner].name;
 }
 
 /* Returns true if the primary is known to have all of the local data. Also returns true after an interrupted
  * rewind or deletion (pg->replacing), because those begin only after the same check, or after an operator has
  * accepted the loss. */
-static bool primary_has_everything(const struct data *d)
+static bool primary_has_all_data(const struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
 
-        return pg->replacing ? !pg_is_foreign(d)
-                             : pg->worthless && pg->judged_by == d->want.owner && !pg_is_unique(d);
+        return pg->replacing ? !pg_has_run_unmanaged(d)
+                             : pg->redundant && pg->compared_primary == d->desired.owner &&
+                                       !pg_may_have_unique_data(d);
 }
 
-bool pg_rebuild_begin(struct data *d, bool accept_loss)
+bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg_data_refuses(d))
+        if (pg_report_unusable_data_dir(d))
                 return false;
-        if (data_job_runs(d) ? strcmp(d->job.name, "rewind") == 0 : data_job_ended(d, "rewind")) {
-                data_text(d, "pg_rewind is resynchronizing this replica; wait until it has finished");
+        if (data_job_is_running(d) ? strcmp(d->job.name, "rewind") == 0 : data_job_has_exited(d, "rewind")) {
+                data_set_status(d, "pg_rewind is resynchronizing this replica; wait until it has finished");
                 return false;
         }
         /* A replica that is streaming has not diverged, because the primary sends WAL only to a replica whose
          * own WAL is a part of the primary's history. */
-        if (pg_operations.replay(d) == DATA_REPLAY_RUNS) {
-                pg->worthless = !pg_is_unique(d);
-                pg->fork = UINT64_MAX;
-                pg->judged_by = d->want.owner;
-        } else if (pg->judged_by != d->want.owner) {
-                pg->worthless = false;
+        if (pg_operations.get_replay_state(d) == DATA_REPLAY_RUNNING) {
+                pg->redundant = !pg_may_have_unique_data(d);
+                pg->divergence_lsn = UINT64_MAX;
+                pg->compared_primary = d->desired.owner;
+        } else if (pg->compared_primary != d->desired.owner) {
+                pg->redundant = false;
         }
         pg->needs_clone = true;
         pg->diverged = false;
         pg->shortage_count = 0;
-        rebuild = (typeof(rebuild)){.accept_loss = accept_loss};
-        data_event(d, "rebuilding this replica with a new copy of the data from %s", primary_name(d));
+        rebuild_state = (typeof(rebuild_state)){.accept_loss = accept_loss};
+        data_log_event(d, "rebuilding this replica with a new copy of the data from %s", primary_name(d));
         return true;
 }
 
 /* Lists the tables in all tablespaces, and the WAL segments. The caller frees the list with globfree(). */
-static void find_bulk(const struct data *d, glob_t *ret_paths)
+static void list_table_and_wal_files(const struct data_context *d, glob_t *ret_paths)
 {
-        char data[2 * DATA_PATH], pattern[2 * DATA_PATH + 64], tablespaces[32];
+        char data[2 * DATA_PATH_SIZE], pattern[2 * DATA_PATH_SIZE + 64], tablespaces[32];
         size_t n = 0;
 
         for (const char *c = d->settings.data; *c != '\0'; c++) {
@@ -80,137 +81,141 @@ static void find_bulk(const struct data *d, glob_t *ret_paths)
         data[n] = '\0';
         /* Match only this version's subdirectory, because another PostgreSQL version may use the same
          * tablespace directory. */
-        text_format(tablespaces, sizeof(tablespaces), "pg_tblspc/*/PG_%d_*", pg_of(d)->place.version);
+        text_format(tablespaces, sizeof(tablespaces), "pg_tblspc/*/PG_%d_*",
+                    pg_get_engine(d)->install.version);
         const char *const parts[] = {"base", tablespaces, "pg_wal/0???????????????????????"};
         *ret_paths = (glob_t){0};
-        for (size_t i = 0; i < COUNT(parts); i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
                 text_format(pattern, sizeof(pattern), "%s/%s", data, parts[i]);
                 (void)glob(pattern, GLOB_NOSORT | (i == 0 ? 0 : GLOB_APPEND), NULL, ret_paths);
         }
 }
 
-static int add_size(const char *path, const struct stat *st, int type, struct FTW *where)
+static int add_file_size(const char *path, const struct stat *st, int type, struct FTW *where)
 {
-        if (type == FTW_F && st->st_dev == rebuild.device)
-                rebuild.bytes += (uint64_t)st->st_blocks * 512;
+        if (type == FTW_F && st->st_dev == rebuild_state.device)
+                rebuild_state.bytes += (uint64_t)st->st_blocks * 512;
         return 0;
 }
 
-static bool deletion_suffices(const struct data *d)
+static bool deletion_frees_enough_space(const struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
-        bool suffices = pg->shortage_count <= COUNT(pg->shortage);
+        const struct pg_engine *pg = pg_get_engine(d);
+        bool suffices = pg->shortage_count <= ARRAY_SIZE(pg->shortage);
         glob_t paths;
 
-        find_bulk(d, &paths);
+        list_table_and_wal_files(d, &paths);
         for (size_t disk = 0; suffices && disk < pg->shortage_count; disk++) {
-                rebuild.device = pg->shortage[disk].device;
-                rebuild.bytes = 0;
+                rebuild_state.device = pg->shortage[disk].device;
+                rebuild_state.bytes = 0;
                 for (size_t i = 0; i < paths.gl_pathc; i++)
-                        (void)nftw(paths.gl_pathv[i], add_size, OPEN_DEPTH, FTW_PHYS | FTW_MOUNT);
-                suffices = rebuild.bytes >= pg->shortage[disk].bytes;
+                        (void)nftw(paths.gl_pathv[i], add_file_size, OPEN_DIRECTORIES_MAX,
+                                   FTW_PHYS | FTW_MOUNT);
+                suffices = rebuild_state.bytes >= pg->shortage[disk].bytes;
         }
         globfree(&paths);
         return suffices;
 }
 
-static enum data_step start_deletion(struct data *d)
+static enum data_step_result start_deletion(struct data_context *d)
 {
         char *const command[] = {(char[]){"/bin/rm"}, (char[]){"-rf"}, (char[]){"--one-file-system"},
                                  (char[]){"--"}};
         glob_t paths;
 
-        find_bulk(d, &paths);
-        char **argv = calloc(COUNT(command) + paths.gl_pathc + 1, sizeof(*argv));
+        list_table_and_wal_files(d, &paths);
+        char **argv = calloc(ARRAY_SIZE(command) + paths.gl_pathc + 1, sizeof(*argv));
         if (argv == NULL)
                 abort();
         memcpy(argv, command, sizeof(command));
         for (size_t i = 0; i < paths.gl_pathc; i++)
-                argv[COUNT(command) + i] = paths.gl_pathv[i];
-        int r = data_job_start(d, JOB, argv, NULL);
+                argv[ARRAY_SIZE(command) + i] = paths.gl_pathv[i];
+        int r = data_job_start(d, REMOVE_JOB, argv, NULL);
         free(argv);
         globfree(&paths);
-        rebuild.deleted = r == 0;
+        rebuild_state.deleted = r == 0;
         if (r == 0)
-                data_text(d, "deleting the old data to make room for the new copy");
+                data_set_status(d, "deleting the old data to make room for the new copy");
         else
-                data_text(d, "cannot run %s: %s", command[0], data_error_text(-r));
-        return r == 0 ? DATA_AGAIN : DATA_FAILED;
+                data_set_status(d, "cannot run %s: %s", command[0], data_error_text(-r));
+        return r == 0 ? DATA_STEP_PENDING : DATA_STEP_FAILED;
 }
 
 /* Prepares the deletion of the data. Afterwards, the directory is never started, even by a later haven-data
  * process. */
-static enum data_step give_up_data(struct data *d)
+static enum data_step_result prepare_data_deletion(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        bool proven = primary_has_everything(d);
+        struct pg_engine *pg = pg_get_engine(d);
+        bool proven = primary_has_all_data(d);
 
         if (pg->replacing && proven)
-                return DATA_DONE;
-        enum data_step step = pg_archive_move_out(d);
-        if (step != DATA_DONE)
+                return DATA_STEP_DONE;
+        enum data_step_result step = pg_archive_move_spool_out(d);
+        if (step != DATA_STEP_DONE)
                 return step;
-        if (!pg_keep_save(d, proven ? pg->fork : UINT64_MAX))
-                return DATA_FAILED;
+        if (!pg_save_config_and_wal(d, proven ? pg->divergence_lsn : UINT64_MAX))
+                return DATA_STEP_FAILED;
         pg->replacing = true;
         pg->position = 0;
-        pg_note_write(d);
-        int r = data_copy_void(d);
+        pg_save_engine_state(d);
+        int r = data_invalidate_replica(d);
         if (r != 0) {
-                data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
-                return DATA_FAILED;
+                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
+                                data_error_text(-r));
+                return DATA_STEP_FAILED;
         }
         /* Without standby.signal, the remains would look like unique data from outside haven, and be kept. */
-        (void)pg_signal_write(d);
-        pg_unmark(d, PG_MARK_FOREIGN);
-        data_event(d, "deleting this replica's data, because the disk has no room for a second copy; %s",
-                   proven ? "the primary has all acknowledged writes"
-                          : "an operator has accepted the loss of changes that only this node might have");
-        return DATA_DONE;
+        (void)pg_create_standby_signal(d);
+        pg_remove_marker(d, PG_MARKER_RAN_UNMANAGED);
+        data_log_event(
+                d, "deleting this replica's data, because the disk has no room for a second copy; %s",
+                proven ? "the primary has all acknowledged writes"
+                       : "an operator has accepted the loss of changes that only this node might have");
+        return DATA_STEP_DONE;
 }
 
-enum data_step pg_rebuild_prepare(struct data *d)
+enum data_step_result pg_rebuild_prepare(struct data_context *d)
 {
-        const struct pg *pg = pg_of(d);
+        const struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->shortage_count == 0 || rebuild.deleted || data_job_runs(d) || d->want.alone)
-                return DATA_DONE;
+        if (pg->shortage_count == 0 || rebuild_state.deleted || data_job_is_running(d) || d->desired.alone)
+                return DATA_STEP_DONE;
         /* Delete nothing until the cluster has removed this node from the synchronous set. The removal shows
          * that the primary works, and that no failover depends on this data. */
-        if ((d->want.set >> d->settings.self & 1) != 0) {
-                data_text(d, "waiting until %s no longer counts this replica as synchronous",
-                          primary_name(d));
-                return DATA_AGAIN;
+        if ((d->desired.set >> d->settings.self & 1) != 0) {
+                data_set_status(d, "waiting until %s no longer counts this replica as synchronous",
+                                primary_name(d));
+                return DATA_STEP_PENDING;
         }
-        if (!deletion_suffices(d))
-                return DATA_DONE;
-        if (!rebuild.accept_loss && !primary_has_everything(d)) {
-                data_text(d,
-                          "the disk has no room for a second copy, and the old data might contain "
-                          "changes that %s lacks; free at least %llu MB. To delete the old data "
-                          "instead, repeat the command with --accept-loss",
-                          primary_name(d), (unsigned long long)pg->shortage[0].bytes / 1000000 + 1);
-                return DATA_FAILED;
+        if (!deletion_frees_enough_space(d))
+                return DATA_STEP_DONE;
+        if (!rebuild_state.accept_loss && !primary_has_all_data(d)) {
+                data_set_status(d,
+                                "the disk has no room for a second copy, and the old data might contain "
+                                "changes that %s lacks; free at least %llu MB. To delete the old data "
+                                "instead, repeat the command with --accept-loss",
+                                primary_name(d), (unsigned long long)pg->shortage[0].bytes / 1000000 + 1);
+                return DATA_STEP_FAILED;
         }
-        enum data_step step = pg_stop(d);
-        if (step == DATA_DONE)
-                step = give_up_data(d);
-        return step == DATA_DONE ? start_deletion(d) : step;
+        enum data_step_result step = pg_stop_server(d);
+        if (step == DATA_STEP_DONE)
+                step = prepare_data_deletion(d);
+        return step == DATA_STEP_DONE ? start_deletion(d) : step;
 }
 
-bool pg_rebuild_is_done(struct data *d)
+bool pg_rebuild_is_done(struct data_context *d)
 {
-        return !pg_of(d)->needs_clone;
+        return !pg_get_engine(d)->needs_clone;
 }
 
-bool pg_rebuild_cancel(struct data *d)
+bool pg_rebuild_cancel(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
 
         if (pg->replacing || pg->swapping || d->empty)
                 return false;
-        if (pg_clone_end(d) && !data_job_runs(d))
+        if (pg_clone_cancel(d) && !data_job_is_running(d))
                 data_job_clear(d);
-        pg->needs_clone = pg->worthless = false;
+        pg->needs_clone = pg->redundant = false;
         return true;
 }

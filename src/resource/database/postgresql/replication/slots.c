@@ -6,10 +6,10 @@
 
 #include <string.h>
 
-void pg_slot_name(const struct data *d, uint8_t node, char *to, size_t size)
+void pg_slot_name(const struct data_context *d, uint8_t node, char *to, size_t size)
 {
         const char *name = d->settings.node[node].name;
-        size_t n = text_format(to, size, "%s%s", PG_SLOT_NAME, name);
+        size_t n = text_format(to, size, "%s%s", PG_SLOT_PREFIX, name);
         bool changed = false;
 
         for (char *c = to; *c != '\0'; c++) {
@@ -24,14 +24,14 @@ void pg_slot_name(const struct data *d, uint8_t node, char *to, size_t size)
         /* Append a hash of the original name, because two node names could otherwise map to the same slot
          * name. */
         if (changed)
-                text_format(to + n, size - n, "_%08x", (unsigned int)text_id(name));
+                text_format(to + n, size - n, "_%08x", (unsigned int)text_hash(name));
 }
 
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal)
 {
         const char *values[] = {name, reserve_wal ? "true" : "false"};
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS, "select pg_create_physical_replication_slot($1, $2)", 2,
-                             values, NULL);
+        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, "select pg_create_physical_replication_slot($1, $2)", 2,
+                               values, NULL);
         bool created = r != NULL;
 
         PQclear(r);
@@ -40,11 +40,11 @@ bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal)
 
 void pg_slot_drop(PGconn *conn, const char *name)
 {
-        PQclear(pg_ask(conn, DATA_PATIENCE_MS, "select pg_drop_replication_slot($1)", 1, &name, NULL));
+        PQclear(pg_query(conn, DATA_TIMEOUT_MS, "select pg_drop_replication_slot($1)", 1, &name, NULL));
 }
 
-/* Returns the other node that a slot belongs to, or DATA_NOBODY if there is none in this group. */
-static uint8_t node_of(const struct data *d, const char *slot)
+/* Returns the other node that a slot belongs to, or DATA_NO_NODE if there is none in this group. */
+static uint8_t find_node_for_slot(const struct data_context *d, const char *slot)
 {
         char name[64];
 
@@ -55,29 +55,29 @@ static uint8_t node_of(const struct data *d, const char *slot)
                 if (strcmp(slot, name) == 0)
                         return i;
         }
-        return DATA_NOBODY;
+        return DATA_NO_NODE;
 }
 
 /* Drops the failover slots that remain from this server's time as the primary. From version 17 on, a standby
  * can synchronize the slots of logical subscribers, but not while a local slot has the same name. A slot is
  * dropped only if the primary has it and sync_replication_slots is on; otherwise the old slot is better than
  * none. */
-static void drop_former(struct data *d)
+static void drop_leftover_failover_slots(struct data_context *d)
 {
         static const char sql[] =
                 "select slot_name from pg_replication_slots where failover and not synced and "
                 "not temporary and not active and current_setting('sync_replication_slots')::bool";
-        struct pg *pg = pg_of(d);
-        PGresult *here = pg_ask(pg->conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
+        struct pg_engine *pg = pg_get_engine(d);
+        PGresult *here = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
         int n = here == NULL ? 0 : PQntuples(here);
-        char why[DATA_TEXT];
-        PGconn *owner = n == 0 ? NULL : pg_owner_connect(d, false, why, sizeof(why));
+        char why[DATA_TEXT_SIZE];
+        PGconn *owner = n == 0 ? NULL : pg_connect_to_primary(d, false, why, sizeof(why));
 
         for (int i = 0; i < n && owner != NULL; i++) {
-                const char *name = pg_value(here, i, 0);
-                PGresult *there = pg_ask(owner, DATA_PATIENCE_MS,
-                                         "select from pg_replication_slots where slot_name = $1 and failover",
-                                         1, &name, NULL);
+                const char *name = pg_get_string(here, i, 0);
+                PGresult *there = pg_query(
+                        owner, DATA_TIMEOUT_MS,
+                        "select from pg_replication_slots where slot_name = $1 and failover", 1, &name, NULL);
 
                 if (there != NULL && PQntuples(there) == 1)
                         pg_slot_drop(pg->conn, name);
@@ -87,31 +87,32 @@ static void drop_former(struct data *d)
         PQclear(here);
 }
 
-void pg_slots_keep(struct data *d)
+void pg_slots_maintain(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        bool leads = !pg->seen.recovery;
+        struct pg_engine *pg = pg_get_engine(d);
+        bool leads = !pg->state.in_recovery;
         uint64_t there = 0;
         char name[64];
         PGresult *rows =
-                pg_ask(pg->conn, DATA_PATIENCE_MS,
-                       "select slot_name, restart_lsn is not null, coalesce(wal_status = 'lost', false) "
-                       "from pg_replication_slots where slot_type = 'physical' and not active "
-                       "and slot_name like 'haven\\_%' union all "
-                       "select slot_name, null, null from pg_replication_slots where active",
-                       0, NULL, NULL);
+                pg_query(pg->conn, DATA_TIMEOUT_MS,
+                         "select slot_name, restart_lsn is not null, coalesce(wal_status = 'lost', false) "
+                         "from pg_replication_slots where slot_type = 'physical' and not active "
+                         "and slot_name like 'haven\\_%' union all "
+                         "select slot_name, null, null from pg_replication_slots where active",
+                         0, NULL, NULL);
 
         if (rows == NULL)
                 return;
-        if (pg->place.version >= 17 && pg->seen.streams && pg_has_owner(d))
-                drop_former(d);
+        if (pg->install.version >= 17 && pg->state.streaming && pg_has_primary(d))
+                drop_leftover_failover_slots(d);
         for (int i = 0; i < PQntuples(rows); i++) {
-                const char *slot = pg_value(rows, i, 0);
-                uint8_t node = node_of(d, slot);
-                bool active = PQgetisnull(rows, i, 1), keeps = pg_value(rows, i, 1)[0] == 't';
+                const char *slot = pg_get_string(rows, i, 0);
+                uint8_t node = find_node_for_slot(d, slot);
+                bool active = PQgetisnull(rows, i, 1), keeps = pg_get_string(rows, i, 1)[0] == 't';
 
-                if (active || (node != DATA_NOBODY && keeps == leads && pg_value(rows, i, 2)[0] != 't')) {
-                        there |= node == DATA_NOBODY ? 0 : UINT64_C(1) << node;
+                if (active ||
+                    (node != DATA_NO_NODE && keeps == leads && pg_get_string(rows, i, 2)[0] != 't')) {
+                        there |= node == DATA_NO_NODE ? 0 : UINT64_C(1) << node;
                         continue;
                 }
                 pg_slot_drop(pg->conn, slot);
@@ -123,5 +124,5 @@ void pg_slots_keep(struct data *d)
                 pg_slot_name(d, i, name, sizeof(name));
                 pg_slot_create(pg->conn, name, leads);
         }
-        pg_user_slots_keep(d);
+        pg_user_slots_maintain(d);
 }

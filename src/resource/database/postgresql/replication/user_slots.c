@@ -11,11 +11,19 @@
 #include <string.h>
 #include <unistd.h>
 
-#define COPY       "haven.copy"    /* The slot is a copy of the primary's slot. */
-#define ORIGINAL   "haven.primary" /* The slot existed while this node was the primary. */
-#define COMPARE_MS 9000
+#define COPY_MARKER         "haven.copy"    /* The slot is a copy of the primary's slot. */
+#define ORIGINAL_MARKER     "haven.primary" /* The slot existed while this node was the primary. */
+#define COMPARE_INTERVAL_MS 9000
 
-enum { NAME, PHYSICAL, ACTIVE, POSITION, WAL_STATUS, HOLDS_ROWS, SYNCED };
+enum {
+        COLUMN_NAME,
+        COLUMN_PHYSICAL,
+        COLUMN_ACTIVE,
+        COLUMN_RESTART_LSN,
+        COLUMN_WAL_STATUS,
+        COLUMN_HAS_XMIN,
+        COLUMN_SYNCED
+};
 
 /* Lists the user's slots. Temporary slots, and those for the initial copy of a subscription's table, are
  * omitted because they end with their session. */
@@ -27,226 +35,234 @@ static PGresult *list_slots(PGconn *conn)
                 "where not temporary and not (slot_type = 'physical' and slot_name like 'haven\\_%') "
                 "and slot_name !~ '^pg_[0-9]+_sync_' order by 1";
 
-        return pg_ask(conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
+        return pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
 }
 
-static PGresult *list_primary_slots(struct data *d)
+static PGresult *list_primary_slots(struct data_context *d)
 {
-        char why[DATA_TEXT];
+        char why[DATA_TEXT_SIZE];
 
-        pg_interrupt_by(d->talk);
-        PGconn *conn = pg_owner_connect(d, false, why, sizeof(why));
+        pg_set_interrupt_fd(d->ipc_fd);
+        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         PGresult *slots = list_slots(conn);
-        pg_interrupt_by(-1);
+        pg_set_interrupt_fd(-1);
         PQfinish(conn);
         return slots;
 }
 
-static bool is(const PGresult *slots, int row, int column)
+static bool is_column_true(const PGresult *slots, int row, int column)
 {
-        return pg_value(slots, row, column)[0] == 't';
+        return pg_get_string(slots, row, column)[0] == 't';
 }
 
-static bool has_status(const PGresult *slots, int row, const char *status)
+static bool has_wal_status(const PGresult *slots, int row, const char *status)
 {
-        return strcmp(pg_value(slots, row, WAL_STATUS), status) == 0;
+        return strcmp(pg_get_string(slots, row, COLUMN_WAL_STATUS), status) == 0;
 }
 
 /* Returns the row of the slot called `name`, or -1 if there is none. */
-static int find(const PGresult *slots, const char *name)
+static int find_slot_row(const PGresult *slots, const char *name)
 {
         for (int i = 0; i < PQntuples(slots); i++)
-                if (strcmp(pg_value(slots, i, NAME), name) == 0)
+                if (strcmp(pg_get_string(slots, i, COLUMN_NAME), name) == 0)
                         return i;
         return -1;
 }
 
-static char *mark_path(const struct data *d, const char *slot, const char *mark, char to[static PG_PATH])
+static char *slot_marker_path(const struct data_context *d, const char *slot, const char *mark,
+                              char to[static PG_PATH_SIZE])
 {
-        text_format(to, PG_PATH, "%s/pg_replslot/%s/%s", d->settings.data, slot, mark);
+        text_format(to, PG_PATH_SIZE, "%s/pg_replslot/%s/%s", d->settings.data, slot, mark);
         return to;
 }
 
-static bool has_mark(const struct data *d, const char *slot, const char *mark)
+static bool has_slot_marker(const struct data_context *d, const char *slot, const char *mark)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        return access(mark_path(d, slot, mark, path), F_OK) == 0;
+        return access(slot_marker_path(d, slot, mark, path), F_OK) == 0;
 }
 
 /* Replaces the slot's mark; NULL removes it. */
-static void set_mark(const struct data *d, const char *slot, const char *mark)
+static void set_slot_marker(const struct data_context *d, const char *slot, const char *mark)
 {
-        static const char *const marks[] = {COPY, ORIGINAL};
-        char path[PG_PATH];
+        static const char *const marks[] = {COPY_MARKER, ORIGINAL_MARKER};
+        char path[PG_PATH_SIZE];
 
-        for (size_t i = 0; i < COUNT(marks); i++)
-                if ((mark == NULL || strcmp(mark, marks[i]) != 0) && has_mark(d, slot, marks[i]) &&
-                    unlink(mark_path(d, slot, marks[i], path)) == 0)
-                        (void)pg_sync_parent(path);
-        if (mark != NULL && !has_mark(d, slot, mark))
-                (void)pg_touch(mark_path(d, slot, mark, path));
+        for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
+                if ((mark == NULL || strcmp(mark, marks[i]) != 0) && has_slot_marker(d, slot, marks[i]) &&
+                    unlink(slot_marker_path(d, slot, marks[i], path)) == 0)
+                        (void)pg_fsync_parent(path);
+        if (mark != NULL && !has_slot_marker(d, slot, mark))
+                (void)pg_touch_file(slot_marker_path(d, slot, mark, path));
 }
 
-static bool can_be_copied(const PGresult *there, int row)
+static bool can_copy_slot(const PGresult *there, int row)
 {
-        return row != -1 && is(there, row, PHYSICAL) && !has_status(there, row, "lost");
+        return row != -1 && is_column_true(there, row, COLUMN_PHYSICAL) &&
+               !has_wal_status(there, row, "lost");
 }
 
 /* Returns true if the local copy of a slot must be dropped and created again, because advancing it is not
  * enough. For example, the copy's xmin cannot be advanced, and through hot_standby_feedback it would hold
  * back VACUUM on the primary. */
-static bool must_be_recreated(const PGresult *here, int i, const PGresult *there, int k)
+static bool must_recreate_slot(const PGresult *here, int i, const PGresult *there, int k)
 {
-        return has_status(here, i, "lost") ||
-               PQgetisnull(here, i, POSITION) != PQgetisnull(there, k, POSITION) ||
-               (is(here, i, HOLDS_ROWS) && is(there, k, ACTIVE));
+        return has_wal_status(here, i, "lost") ||
+               PQgetisnull(here, i, COLUMN_RESTART_LSN) != PQgetisnull(there, k, COLUMN_RESTART_LSN) ||
+               (is_column_true(here, i, COLUMN_HAS_XMIN) && is_column_true(there, k, COLUMN_ACTIVE));
 }
 
-static void create_copy(struct data *d, const PGresult *there, int k)
+static void create_slot_copy(struct data_context *d, const PGresult *there, int k)
 {
-        const char *name = pg_value(there, k, NAME);
+        const char *name = pg_get_string(there, k, COLUMN_NAME);
 
-        if (pg_slot_create(pg_of(d)->conn, name, !PQgetisnull(there, k, POSITION)))
-                set_mark(d, name, COPY);
+        if (pg_slot_create(pg_get_engine(d)->conn, name, !PQgetisnull(there, k, COLUMN_RESTART_LSN)))
+                set_slot_marker(d, name, COPY_MARKER);
 }
 
-static void update_copy(struct data *d, const PGresult *here, int i, const PGresult *there)
+static void update_slot_copy(struct data_context *d, const PGresult *here, int i, const PGresult *there)
 {
         static const char advance[] =
                 "select pg_replication_slot_advance(slot_name, $2::pg_lsn) "
                 "from pg_replication_slots where slot_name = $1 and restart_lsn < $2::pg_lsn";
-        PGconn *conn = pg_of(d)->conn;
-        const char *name = pg_value(here, i, NAME);
-        bool is_copy = has_mark(d, name, COPY);
-        int k = find(there, name);
+        PGconn *conn = pg_get_engine(d)->conn;
+        const char *name = pg_get_string(here, i, COLUMN_NAME);
+        bool is_copy = has_slot_marker(d, name, COPY_MARKER);
+        int k = find_slot_row(there, name);
 
-        if (!is(here, i, PHYSICAL) || (!is_copy && !has_mark(d, name, ORIGINAL)))
+        if (!is_column_true(here, i, COLUMN_PHYSICAL) ||
+            (!is_copy && !has_slot_marker(d, name, ORIGINAL_MARKER)))
                 return;
-        if (!can_be_copied(there, k)) {
-                if (is_copy && !d->want.alone)
+        if (!can_copy_slot(there, k)) {
+                if (is_copy && !d->desired.alone)
                         pg_slot_drop(conn, name);
-        } else if (!d->want.alone && must_be_recreated(here, i, there, k)) {
+        } else if (!d->desired.alone && must_recreate_slot(here, i, there, k)) {
                 pg_slot_drop(conn, name);
-                create_copy(d, there, k);
+                create_slot_copy(d, there, k);
         } else {
-                const char *values[] = {name, pg_value(there, k, POSITION)};
+                const char *values[] = {name, pg_get_string(there, k, COLUMN_RESTART_LSN)};
 
-                set_mark(d, name, COPY);
-                if (!PQgetisnull(there, k, POSITION))
-                        PQclear(pg_ask(conn, DATA_PATIENCE_MS, advance, 2, values, NULL));
+                set_slot_marker(d, name, COPY_MARKER);
+                if (!PQgetisnull(there, k, COLUMN_RESTART_LSN))
+                        PQclear(pg_query(conn, DATA_TIMEOUT_MS, advance, 2, values, NULL));
         }
 }
 
 /* In maintenance mode, no slot is created or dropped. The copies are still advanced, because they would
  * otherwise retain all WAL. */
-static void update_copies(struct data *d, const PGresult *here, const PGresult *there)
+static void update_slot_copies(struct data_context *d, const PGresult *here, const PGresult *there)
 {
         for (int i = 0; i < PQntuples(here); i++)
-                if (!is(here, i, ACTIVE))
-                        update_copy(d, here, i, there);
-        for (int k = 0; k < PQntuples(there) && !d->want.alone; k++)
-                if (can_be_copied(there, k) && find(here, pg_value(there, k, NAME)) == -1)
-                        create_copy(d, there, k);
+                if (!is_column_true(here, i, COLUMN_ACTIVE))
+                        update_slot_copy(d, here, i, there);
+        for (int k = 0; k < PQntuples(there) && !d->desired.alone; k++)
+                if (can_copy_slot(there, k) &&
+                    find_slot_row(here, pg_get_string(there, k, COLUMN_NAME)) == -1)
+                        create_slot_copy(d, there, k);
 }
 
 /* Returns why a slot is stale, or NULL if it is not. Copies are skipped, because the primary reports the
  * originals. */
-static const char *why_stale(const struct data *d, const PGresult *here, int i, bool compared)
+static const char *find_stale_reason(const struct data_context *d, const PGresult *here, int i, bool compared)
 {
-        const char *name = pg_value(here, i, NAME);
+        const char *name = pg_get_string(here, i, COLUMN_NAME);
 
-        if (pg_of(d)->seen.recovery && (has_mark(d, name, COPY) || is(here, i, SYNCED)))
+        if (pg_get_engine(d)->state.in_recovery &&
+            (has_slot_marker(d, name, COPY_MARKER) || is_column_true(here, i, COLUMN_SYNCED)))
                 return NULL;
-        if (has_status(here, i, "lost"))
+        if (has_wal_status(here, i, "lost"))
                 return "invalidated";
-        if (has_status(here, i, "unreserved"))
+        if (has_wal_status(here, i, "unreserved"))
                 return "exceeds max_slot_wal_keep_size";
-        if (is(here, i, ACTIVE))
+        if (is_column_true(here, i, COLUMN_ACTIVE))
                 return NULL;
-        if (compared && has_mark(d, name, ORIGINAL))
+        if (compared && has_slot_marker(d, name, ORIGINAL_MARKER))
                 return "left on this former primary";
-        return has_status(here, i, "extended") ? "inactive, retains more WAL than max_wal_size" : NULL;
+        return has_wal_status(here, i, "extended") ? "inactive, retains more WAL than max_wal_size" : NULL;
 }
 
-static void report_stale(struct data *d, const PGresult *here, bool compared)
+static void report_stale_slots(struct data_context *d, const PGresult *here, bool compared)
 {
-        struct pg_names names = {0};
-        char text[PG_WARNING_TEXT];
+        struct pg_name_list names = {0};
+        char text[PG_WARNING_SIZE];
 
         for (int i = 0; i < PQntuples(here); i++) {
-                const char *why = why_stale(d, here, i, compared);
+                const char *why = find_stale_reason(d, here, i, compared);
 
                 if (why == NULL)
                         continue;
-                text_format(text, sizeof(text), "%s (%s)", pg_value(here, i, NAME), why);
-                pg_names_add(&names, text);
+                text_format(text, sizeof(text), "%s (%s)", pg_get_string(here, i, COLUMN_NAME), why);
+                pg_name_list_add(&names, text);
         }
         if (names.text[0] != '\0')
-                pg_warn(d, PG_WARN_SLOTS_STALE, "stale replication slots: %s", pg_names_text(&names, text));
+                pg_set_warning(d, PG_WARN_SLOTS_STALE, "stale replication slots: %s",
+                               pg_name_list_format(&names, text));
         else
-                pg_warn_clear(d, PG_WARN_SLOTS_STALE);
+                pg_clear_warning(d, PG_WARN_SLOTS_STALE);
 }
 
-static void report_missing(struct data *d, const PGresult *here, const PGresult *there)
+static void report_missing_slots(struct data_context *d, const PGresult *here, const PGresult *there)
 {
-        struct pg_names names = {0};
-        char text[PG_WARNING_TEXT];
+        struct pg_name_list names = {0};
+        char text[PG_WARNING_SIZE];
 
         for (int k = 0; k < PQntuples(there); k++) {
-                const char *name = pg_value(there, k, NAME);
-                bool is_physical = is(there, k, PHYSICAL);
-                int i = find(here, name);
+                const char *name = pg_get_string(there, k, COLUMN_NAME);
+                bool is_physical = is_column_true(there, k, COLUMN_PHYSICAL);
+                int i = find_slot_row(here, name);
 
-                if (has_status(there, k, "lost") || (i != -1 && is(here, i, is_physical ? PHYSICAL : SYNCED)))
+                if (has_wal_status(there, k, "lost") ||
+                    (i != -1 && is_column_true(here, i, is_physical ? COLUMN_PHYSICAL : COLUMN_SYNCED)))
                         continue;
                 text_format(text, sizeof(text), "%s (%s)", name, is_physical ? "physical" : "logical");
-                pg_names_add(&names, text);
+                pg_name_list_add(&names, text);
         }
         if (names.text[0] != '\0')
-                pg_warn(d, PG_WARN_SLOTS_MISSING,
+                pg_set_warning(
+                        d, PG_WARN_SLOTS_MISSING,
                         "a failover to this node would lose these replication slots of the primary: %s",
-                        pg_names_text(&names, text));
+                        pg_name_list_format(&names, text));
         else
-                pg_warn_clear(d, PG_WARN_SLOTS_MISSING);
+                pg_clear_warning(d, PG_WARN_SLOTS_MISSING);
 }
 
-static void compare_with_primary(struct data *d, const PGresult *before)
+static void compare_with_primary(struct data_context *d, const PGresult *before)
 {
         PGresult *there = list_primary_slots(d);
 
         if (there == NULL)
                 return;
-        update_copies(d, before, there);
-        PGresult *here = list_slots(pg_of(d)->conn);
+        update_slot_copies(d, before, there);
+        PGresult *here = list_slots(pg_get_engine(d)->conn);
         if (here != NULL) {
-                report_stale(d, here, true);
-                report_missing(d, here, there);
+                report_stale_slots(d, here, true);
+                report_missing_slots(d, here, there);
         }
         PQclear(here);
         PQclear(there);
 }
 
-void pg_user_slots_keep(struct data *d)
+void pg_user_slots_maintain(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
         PGresult *here = list_slots(pg->conn);
 
         if (here == NULL)
                 return;
         for (int i = 0; i < PQntuples(here); i++)
-                if (!pg->seen.recovery)
-                        set_mark(d, pg_value(here, i, NAME), ORIGINAL);
+                if (!pg->state.in_recovery)
+                        set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), ORIGINAL_MARKER);
                 /* A consumer reads from this slot on the replica, so haven must not treat the slot as its own
                  * copy. */
-                else if (is(here, i, ACTIVE))
-                        set_mark(d, pg_value(here, i, NAME), NULL);
-        if (!pg->seen.streams || !pg_has_owner(d)) {
-                report_stale(d, here, false);
-                pg_warn_clear(d, PG_WARN_SLOTS_MISSING);
+                else if (is_column_true(here, i, COLUMN_ACTIVE))
+                        set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), NULL);
+        if (!pg->state.streaming || !pg_has_primary(d)) {
+                report_stale_slots(d, here, false);
+                pg_clear_warning(d, PG_WARN_SLOTS_MISSING);
                 pg->slots_due = 0;
         } else if (data_now_ms() >= pg->slots_due) {
-                pg->slots_due = data_now_ms() + COMPARE_MS;
+                pg->slots_due = data_now_ms() + COMPARE_INTERVAL_MS;
                 compare_with_primary(d, here);
         }
         PQclear(here);

@@ -14,35 +14,35 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SIZE_MS 60000
+#define SIZE_QUERY_TIMEOUT_MS 60000
 
 enum { COLUMN_OID, COLUMN_NAME, COLUMN_LOCATION, COLUMN_BYTES };
 
-static const char *owner_name(const struct data *d)
+static const char *primary_name(const struct data_context *d)
 {
-        return d->settings.node[d->want.owner].name;
+        return d->settings.node[d->desired.owner].name;
 }
 
-static PGresult *ask_tablespaces(struct data *d)
+static PGresult *query_tablespaces(struct data_context *d)
 {
         static const char sql[] =
                 "select oid, spcname, pg_tablespace_location(oid), pg_tablespace_size(oid) from pg_tablespace";
-        char why[DATA_TEXT];
-        PGconn *conn = pg_owner_connect(d, false, why, sizeof(why));
+        char why[DATA_TEXT_SIZE];
+        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
 
-        pg_interrupt_by(d->talk);
-        PGresult *r = pg_ask(conn, SIZE_MS, sql, 0, NULL, NULL);
-        pg_interrupt_by(-1);
+        pg_set_interrupt_fd(d->ipc_fd);
+        PGresult *r = pg_query(conn, SIZE_QUERY_TIMEOUT_MS, sql, 0, NULL, NULL);
+        pg_set_interrupt_fd(-1);
         if (r == NULL)
-                data_text(d, "cannot copy the data from the primary %s yet: %s", owner_name(d),
-                          conn == NULL ? why : "the primary did not report the size of its databases");
+                data_set_status(d, "cannot copy the data from the primary %s yet: %s", primary_name(d),
+                                conn == NULL ? why : "the primary did not report the size of its databases");
         PQfinish(conn);
         return r;
 }
 
 /* Creates the directory and its parents, as far as permissions allow. Returns 0 if it is writable, or else a
  * positive errno. */
-static int make_writable(char *path, mode_t mode)
+static int create_writable_directory(char *path, mode_t mode)
 {
         for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
                 *slash = '\0';
@@ -55,21 +55,21 @@ static int make_writable(char *path, mode_t mode)
 
 /* Returns false if a file system is mounted inside the data directory, because the mount would be renamed
  * with the old data. */
-static bool has_no_mounts(struct data *d)
+static bool has_no_mounts(struct data_context *d)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
         DIR *dir = opendir(d->settings.data);
         const struct dirent *entry;
         struct stat st;
         bool found = false;
 
         while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
-                found = entry->d_name[0] != '.' && lstat(pg_path(d, entry->d_name, path), &st) == 0 &&
+                found = entry->d_name[0] != '.' && lstat(pg_data_path(d, entry->d_name, path), &st) == 0 &&
                         S_ISDIR(st.st_mode) && pg_is_mount_point(path);
         if (dir != NULL)
                 closedir(dir);
         if (found)
-                data_text(
+                data_set_status(
                         d,
                         "cannot replace %s with a new copy, because a file system is mounted on %s; mount that file "
                         "system elsewhere, and replace the mount point with a symbolic link to it",
@@ -77,58 +77,61 @@ static bool has_no_mounts(struct data *d)
         return !found;
 }
 
-static bool prepare_data(struct data *d, struct pg_destination *to)
+static bool prepare_data_destination(struct data_context *d, struct pg_clone_destination *to)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        text_format(to->option, sizeof(to->option), "--pgdata=%s", pg_layout_data(d, PG_NEW, path));
+        text_format(to->option, sizeof(to->option), "--pgdata=%s",
+                    pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, path));
         text_copy(to->disk, sizeof(to->disk), dirname(path));
-        if (pg_is_mount_point(pg_layout_data(d, NULL, path))) {
-                data_text(
+        if (pg_is_mount_point(pg_resolve_data_path(d, NULL, path))) {
+                data_set_status(
                         d,
                         "cannot replace %s with a new copy, because that directory is a mount point and cannot be renamed; set 'data' in haven.conf to a subdirectory of the mount point",
                         path);
                 return false;
         }
-        int error = make_writable(to->disk, 0755);
+        int error = create_writable_directory(to->disk, 0755);
         if (error != 0)
-                data_text(d, "cannot create a copy of the data in %s as user %s: %s", to->disk,
-                          d->settings.user, data_error_text(error));
+                data_set_status(d, "cannot create a copy of the data in %s as user %s: %s", to->disk,
+                                d->settings.user, data_error_text(error));
         return error == 0 && has_no_mounts(d);
 }
 
-static bool stage(struct data *d, const char *name, const char *home, char to[static PG_PATH])
+static bool choose_staging_directory(struct data_context *d, const char *name, const char *home,
+                                     char to[static PG_PATH_SIZE])
 {
-        int r = pg_layout_stage(d, name, home, to);
+        int r = pg_layout_choose_staging_dir(d, name, home, to);
 
         if (r != 0)
-                data_text(d, "cannot create a file in the directory of the state file %s: %s",
-                          d->settings.memory, data_error_text(-r));
+                data_set_status(d, "cannot create a file in the directory of the state file %s: %s",
+                                d->settings.memory, data_error_text(-r));
         return r == 0;
 }
 
 /* Chooses the destination of the WAL. Leaves `to` empty if the WAL is in the data directory. */
-static bool prepare_wal(struct data *d, struct pg_destination *to)
+static bool prepare_wal_destination(struct data_context *d, struct pg_clone_destination *to)
 {
-        char path[PG_PATH];
-        int r = pg_layout_home(d, PG_WAL_LINK, NULL, to->disk);
+        char path[PG_PATH_SIZE];
+        int r = pg_layout_find_home_dir(d, PG_WAL_LINK, NULL, to->disk);
 
         if (r != 0) {
-                data_text(d, "cannot determine the WAL directory from the link %s/pg_wal or the file %s: %s",
-                          d->settings.data, pg_layout_wal_record(d, path), data_error_text(-r));
+                data_set_status(
+                        d, "cannot determine the WAL directory from the link %s/pg_wal or the file %s: %s",
+                        d->settings.data, pg_layout_wal_record_path(d, path), data_error_text(-r));
                 return false;
         }
         if (to->disk[0] == '\0')
                 return true;
-        int error = make_writable(to->disk, 0700);
+        int error = create_writable_directory(to->disk, 0700);
         if (error != 0) {
-                data_text(
+                data_set_status(
                         d,
                         "cannot copy the WAL to %s: %s; mount the WAL disk and make user %s the owner of that directory. To stop using a WAL disk, delete the pg_wal link and the file %s",
-                        to->disk, strerror(error), d->settings.user, pg_layout_wal_record(d, path));
+                        to->disk, strerror(error), d->settings.user, pg_layout_wal_record_path(d, path));
                 return false;
         }
-        if (!stage(d, PG_WAL_LINK, to->disk, path))
+        if (!choose_staging_directory(d, PG_WAL_LINK, to->disk, path))
                 return false;
         text_format(to->option, sizeof(to->option), "--waldir=%s", path);
         return true;
@@ -148,32 +151,33 @@ static void append_path(char *option, size_t size, const char *path)
         option[n] = '\0';
 }
 
-static bool prepare_tablespace(struct data *d, const PGresult *rows, int row, struct pg_destination *to)
+static bool prepare_tablespace(struct data_context *d, const PGresult *rows, int row,
+                               struct pg_clone_destination *to)
 {
-        const char *oid = pg_value(rows, row, COLUMN_OID), *name = pg_value(rows, row, COLUMN_NAME),
-                   *location = pg_value(rows, row, COLUMN_LOCATION);
-        char path[PG_PATH];
-        int error = -pg_layout_home(d, oid, location, to->disk);
+        const char *oid = pg_get_string(rows, row, COLUMN_OID), *name = pg_get_string(rows, row, COLUMN_NAME),
+                   *location = pg_get_string(rows, row, COLUMN_LOCATION);
+        char path[PG_PATH_SIZE];
+        int error = -pg_layout_find_home_dir(d, oid, location, to->disk);
 
-        if (error == 0 && pg_layout_is_inside(d, to->disk)) {
-                data_text(
+        if (error == 0 && pg_is_inside_data_dir(d, to->disk)) {
+                data_set_status(
                         d,
                         "cannot copy tablespace %s, because its location %s is inside the data directory; move the tablespace to a directory outside it",
                         name, to->disk);
                 return false;
         }
         if (error == 0)
-                error = make_writable(to->disk, 0700);
+                error = create_writable_directory(to->disk, 0700);
         if (error != 0) {
-                data_text(
+                data_set_status(
                         d,
                         "cannot copy tablespace %s to %s: %s; mount the tablespace's disk, and create that directory with owner %s",
                         name, to->disk[0] != '\0' ? to->disk : location, strerror(error), d->settings.user);
                 return false;
         }
-        if (!stage(d, oid, to->disk, path))
+        if (!choose_staging_directory(d, oid, to->disk, path))
                 return false;
-        to->bytes = pg_number(rows, row, COLUMN_BYTES);
+        to->bytes = pg_get_number(rows, row, COLUMN_BYTES);
         text_copy(to->option, sizeof(to->option), "--tablespace-mapping");
         append_path(to->option, sizeof(to->option), location);
         append_path(to->option, sizeof(to->option), path);
@@ -187,20 +191,21 @@ static bool is_same_disk(const char *a, const char *b)
         return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev;
 }
 
-static void record_shortage(struct pg *pg, const char *disk, uint64_t bytes)
+static void record_space_shortage(struct pg_engine *pg, const char *disk, uint64_t bytes)
 {
         struct stat st = {0};
         size_t i = pg->shortage_count++;
 
         (void)stat(disk, &st);
-        if (i < COUNT(pg->shortage))
+        if (i < ARRAY_SIZE(pg->shortage))
                 pg->shortage[i] = (typeof(pg->shortage[i])){.device = st.st_dev, .bytes = bytes};
 }
 
 /* Returns true if `disk` has space for all destinations that are on it, plus 10%. */
-static bool has_space(struct data *d, const char *disk, const struct pg_destination *all, size_t count)
+static bool has_enough_space(struct data_context *d, const char *disk, const struct pg_clone_destination *all,
+                             size_t count)
 {
-        char old[PG_PATH];
+        char old[PG_PATH_SIZE];
         struct statvfs fs;
         uint64_t needed = 0;
 
@@ -209,39 +214,39 @@ static bool has_space(struct data *d, const char *disk, const struct pg_destinat
         uint64_t left = statvfs(disk, &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
         if (left / 11 * 10 >= needed)
                 return true;
-        record_shortage(pg_of(d), disk, needed / 10 * 11 + 11 - left);
-        bool has_old = is_same_disk(disk, pg_layout_data(d, PG_OLD, old));
-        data_text(
+        record_space_shortage(pg_get_engine(d), disk, needed / 10 * 11 + 11 - left);
+        bool has_old = is_same_disk(disk, pg_resolve_data_path(d, PG_OLD_DIR_SUFFIX, old));
+        data_set_status(
                 d,
                 "not enough disk space to copy the data from %s: %llu MB are needed in %s, and %llu MB are free; free space on that file system%s%s%s",
-                owner_name(d), (unsigned long long)needed / 10 * 11 / 1000000, disk,
+                primary_name(d), (unsigned long long)needed / 10 * 11 / 1000000, disk,
                 (unsigned long long)left / 1000000, has_old ? ", or remove " : "", has_old ? old : "",
                 has_old ? " if you no longer need it" : "");
         return false;
 }
 
-struct pg_destination *pg_destinations_prepare(struct data *d, size_t *ret_count)
+struct pg_clone_destination *pg_destinations_prepare(struct data_context *d, size_t *ret_count)
 {
-        PGresult *rows = ask_tablespaces(d);
+        PGresult *rows = query_tablespaces(d);
 
-        pg_of(d)->shortage_count = 0;
+        pg_get_engine(d)->shortage_count = 0;
         if (rows == NULL)
                 return NULL;
-        struct pg_destination *all = calloc((size_t)PQntuples(rows) + 2, sizeof(*all));
+        struct pg_clone_destination *all = calloc((size_t)PQntuples(rows) + 2, sizeof(*all));
         if (all == NULL)
                 abort();
-        bool is_possible = prepare_data(d, &all[0]) && prepare_wal(d, &all[1]);
+        bool is_possible = prepare_data_destination(d, &all[0]) && prepare_wal_destination(d, &all[1]);
         size_t count = all[1].option[0] == '\0' ? 1 : 2;
 
         for (int i = 0; is_possible && i < PQntuples(rows); i++)
-                if (pg_value(rows, i, COLUMN_LOCATION)[0] == '/')
+                if (pg_get_string(rows, i, COLUMN_LOCATION)[0] == '/')
                         is_possible = prepare_tablespace(d, rows, i, &all[count++]);
                 else
-                        all[0].bytes += pg_number(rows, i, COLUMN_BYTES);
+                        all[0].bytes += pg_get_number(rows, i, COLUMN_BYTES);
         PQclear(rows);
         bool fits = true;
         for (size_t i = 0; is_possible && i < count; i++)
-                fits &= has_space(d, all[i].disk, all, count);
+                fits &= has_enough_space(d, all[i].disk, all, count);
         *ret_count = count;
         if (is_possible && fits)
                 return all;
@@ -250,30 +255,30 @@ struct pg_destination *pg_destinations_prepare(struct data *d, size_t *ret_count
 }
 
 /* Returns true for an entry that holds database files, which the new copy must not share with the old one. */
-static bool is_data(const char *name)
+static bool is_database_entry(const char *name)
 {
         return strcmp(name, "base") == 0 || strcmp(name, "global") == 0 || strncmp(name, "haven", 5) == 0 ||
                (strncmp(name, "pg_", 3) == 0 && strchr(name, '.') == NULL && strcmp(name, "pg_log") != 0);
 }
 
-void pg_destination_add_links(const struct data *d)
+void pg_destination_add_links(const struct data_context *d)
 {
-        char made[PG_PATH], target[PG_PATH], link[2 * PG_PATH];
+        char made[PG_PATH_SIZE], target[PG_PATH_SIZE], link[2 * PG_PATH_SIZE];
         DIR *dir = opendir(d->settings.data);
         const struct dirent *entry;
 
         if (dir == NULL)
                 return;
-        pg_layout_data(d, PG_NEW, made);
+        pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, made);
         while ((entry = readdir(dir)) != NULL) {
                 ssize_t n = readlinkat(dirfd(dir), entry->d_name, target, sizeof(target));
 
-                if (n <= 0 || n == sizeof(target) || is_data(entry->d_name))
+                if (n <= 0 || n == sizeof(target) || is_database_entry(entry->d_name))
                         continue;
                 target[n] = '\0';
                 text_format(link, sizeof(link), "%s/%s", made, entry->d_name);
                 (void)!symlink(target, link); /* If the copy already has this file, it takes precedence. */
         }
         closedir(dir);
-        (void)pg_sync(made);
+        (void)pg_fsync_path(made);
 }

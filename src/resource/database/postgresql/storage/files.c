@@ -13,44 +13,44 @@
 #include <unistd.h>
 
 /* Offsets in global/pg_control. They are the same in all supported versions. */
-#define CONTROL_STATE      16
-#define CONTROL_CHECKPOINT 32
+#define CONTROL_STATE_OFFSET      16
+#define CONTROL_CHECKPOINT_OFFSET 32
 
-char *pg_path(const struct data *d, const char *file, char to[static PG_PATH])
+char *pg_data_path(const struct data_context *d, const char *file, char to[static PG_PATH_SIZE])
 {
-        text_format(to, PG_PATH, "%s/%s", d->settings.data, file);
+        text_format(to, PG_PATH_SIZE, "%s/%s", d->settings.data, file);
         return to;
 }
 
-char *pg_beside(const struct data *d, const char *suffix, char to[static PG_PATH])
+char *pg_sibling_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE])
 {
-        text_copy(to, DATA_PATH, d->settings.data);
+        text_copy(to, DATA_PATH_SIZE, d->settings.data);
         size_t n = strlen(to);
         while (n > 1 && to[n - 1] == '/')
                 n--;
-        text_format(to + n, PG_PATH - n, ".%s", suffix);
+        text_format(to + n, PG_PATH_SIZE - n, ".%s", suffix);
         return to;
 }
 
-char *pg_outside(const struct data *d, const char *suffix, char to[static PG_PATH])
+char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE])
 {
-        char parent[PG_PATH];
+        char parent[PG_PATH_SIZE];
 
-        text_copy(parent, sizeof(parent), pg_beside(d, suffix, to));
+        text_copy(parent, sizeof(parent), pg_sibling_path(d, suffix, to));
         strrchr(parent, '/')[1] = '\0';
         if (access(to, F_OK) == -1 && access(parent, W_OK | X_OK) == -1)
-                text_format(to, PG_PATH, "%.*s/%s",
+                text_format(to, PG_PATH_SIZE, "%.*s/%s",
                             (int)(strrchr(d->settings.memory, '/') - d->settings.memory), d->settings.memory,
                             suffix);
         return to;
 }
 
-bool pg_is_absent(const char *path)
+bool pg_is_file_absent(const char *path)
 {
         return access(path, F_OK) == -1 && errno == ENOENT;
 }
 
-int pg_sync(const char *path)
+int pg_fsync_path(const char *path)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC);
         int r = fd == -1 || fsync(fd) == -1 ? -errno : 0;
@@ -60,16 +60,16 @@ int pg_sync(const char *path)
         return r;
 }
 
-int pg_sync_parent(const char *path)
+int pg_fsync_parent(const char *path)
 {
-        char parent[PG_PATH];
+        char parent[PG_PATH_SIZE];
 
         text_copy(parent, sizeof(parent), path);
         strrchr(parent, '/')[1] = '\0';
-        return pg_sync(parent);
+        return pg_fsync_path(parent);
 }
 
-int pg_touch(const char *path)
+int pg_touch_file(const char *path)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
@@ -77,19 +77,19 @@ int pg_touch(const char *path)
                 return -errno;
         int r = fsync(fd) == -1 ? -errno : 0;
         close(fd);
-        return r != 0 ? r : pg_sync_parent(path);
+        return r != 0 ? r : pg_fsync_parent(path);
 }
 
 int pg_make_directory(const char *path)
 {
         if (mkdir(path, 0700) == -1)
                 return errno == EEXIST ? 0 : -errno;
-        return pg_sync_parent(path);
+        return pg_fsync_parent(path);
 }
 
 int pg_copy_file(const char *from, const char *to)
 {
-        char partial[PG_PATH + 8];
+        char partial[PG_PATH_SIZE + 8];
         ssize_t n = -1;
         int in = open(from, O_RDONLY | O_CLOEXEC);
 
@@ -105,13 +105,13 @@ int pg_copy_file(const char *from, const char *to)
                 close(out);
         if (r != 0)
                 (void)unlink(partial);
-        return r != 0 ? r : pg_sync_parent(to);
+        return r != 0 ? r : pg_fsync_parent(to);
 }
 
-int pg_state_read(const struct data *d, uint32_t *ret_state, uint64_t *ret_checkpoint)
+int pg_read_cluster_state(const struct data_context *d, uint32_t *ret_state, uint64_t *ret_checkpoint)
 {
-        char path[PG_PATH], head[CONTROL_CHECKPOINT + sizeof(*ret_checkpoint)];
-        int fd = open(pg_path(d, "global/pg_control", path), O_RDONLY | O_CLOEXEC);
+        char path[PG_PATH_SIZE], head[CONTROL_CHECKPOINT_OFFSET + sizeof(*ret_checkpoint)];
+        int fd = open(pg_data_path(d, "global/pg_control", path), O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return -errno;
@@ -119,7 +119,7 @@ int pg_state_read(const struct data *d, uint32_t *ret_state, uint64_t *ret_check
         close(fd);
         if (n != sizeof(head))
                 return -EIO;
-        memcpy(ret_state, head + CONTROL_STATE, sizeof(*ret_state));
-        memcpy(ret_checkpoint, head + CONTROL_CHECKPOINT, sizeof(*ret_checkpoint));
+        memcpy(ret_state, head + CONTROL_STATE_OFFSET, sizeof(*ret_state));
+        memcpy(ret_checkpoint, head + CONTROL_CHECKPOINT_OFFSET, sizeof(*ret_checkpoint));
         return 0;
 }

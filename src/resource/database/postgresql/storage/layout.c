@@ -15,21 +15,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARK      ".haven-"
-#define INSIDE    "contents"
-#define NEW       "new"
-#define DISCARDED "discarded"
+#define VARIANT_INFIX       ".haven-"
+#define NESTED_VARIANT_NAME "contents"
+#define VARIANT_NEW         "new"
+#define VARIANT_DISCARDED   "discarded"
 /* Prefix of the files "temporary-KIND.LINK", which record temporary variants. */
-#define RECORD     "temporary-"
-#define DIGITS     "0123456789"
-#define TARGET_MAX (PG_PATH - 64) /* Leaves space for a suffix. */
+#define RECORD_FILE_PREFIX "temporary-"
+#define DIGITS             "0123456789"
+#define LINK_TARGET_MAX    (PG_PATH_SIZE - 64) /* Leaves space for a suffix. */
 
-struct part {
+struct linked_dir {
         const char *name;
-        char link[PG_PATH], target[PG_PATH];
+        char link[PG_PATH_SIZE], target[PG_PATH_SIZE];
         /* Path of a symbolic link to the destination of a move. It exists only during the move, so that a
          * move can be resumed after a crash, and then replaces `link`. */
-        char journal[PG_PATH];
+        char journal[PG_PATH_SIZE];
         char prefix[16]; /* Prefix of a tablespace's directory for this major version; "" for the WAL. */
 };
 
@@ -51,9 +51,9 @@ static void trim_slashes(char *path)
 
 /* Reads the target of a symbolic link as an absolute path. Returns -EINVAL if the file is not a symbolic
  * link. */
-static int read_link(const char *link, char to[static PG_PATH])
+static int read_link(const char *link, char to[static PG_PATH_SIZE])
 {
-        char target[TARGET_MAX], joined[2 * PG_PATH], resolved[PATH_MAX];
+        char target[LINK_TARGET_MAX], joined[2 * PG_PATH_SIZE], resolved[PATH_MAX];
         ssize_t n = readlink(link, target, sizeof(target));
 
         if (n == -1 || n == sizeof(target))
@@ -61,47 +61,48 @@ static int read_link(const char *link, char to[static PG_PATH])
         target[n] = '\0';
         text_format(joined, sizeof(joined), "%.*s/%s", (int)(strrchr(link, '/') - link), link, target);
         const char *path = target[0] == '/' ? target : realpath(joined, resolved) != NULL ? resolved : joined;
-        if (!text_copy(to, TARGET_MAX, path))
+        if (!text_copy(to, LINK_TARGET_MAX, path))
                 return -ENAMETOOLONG;
         trim_slashes(to);
         return 0;
 }
 
-char *pg_layout_data(const struct data *d, const char *suffix, char to[static PG_PATH])
+char *pg_resolve_data_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE])
 {
-        char target[PG_PATH];
+        char target[PG_PATH_SIZE];
 
-        text_copy(to, PG_PATH, d->settings.data);
+        text_copy(to, PG_PATH_SIZE, d->settings.data);
         trim_slashes(to);
         for (int depth = 0; depth < 8 && read_link(to, target) == 0; depth++)
-                text_copy(to, PG_PATH, target);
+                text_copy(to, PG_PATH_SIZE, target);
         size_t n = strlen(to);
         if (suffix != NULL)
-                text_format(to + n, PG_PATH - n, ".%s", suffix);
+                text_format(to + n, PG_PATH_SIZE - n, ".%s", suffix);
         return to;
 }
 
-static bool is_below(const char *path, const char *directory)
+static bool is_inside_directory(const char *path, const char *directory)
 {
         size_t n = strlen(directory);
 
         return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-bool pg_layout_is_inside(const struct data *d, const char *path)
+bool pg_is_inside_data_dir(const struct data_context *d, const char *path)
 {
         char data[PATH_MAX], resolved[PATH_MAX];
 
         if (realpath(d->settings.data, data) != NULL && realpath(path, resolved) != NULL)
-                return is_below(resolved, data);
+                return is_inside_directory(resolved, data);
         text_copy(data, sizeof(data), d->settings.data);
         trim_slashes(data);
-        return is_below(path, data) || is_below(path, pg_layout_data(d, NULL, data));
+        return is_inside_directory(path, data) ||
+               is_inside_directory(path, pg_resolve_data_path(d, NULL, data));
 }
 
-static bool differs_from_parent(const char *path)
+static bool device_differs_from_parent(const char *path)
 {
-        char parent[PG_PATH + 4];
+        char parent[PG_PATH_SIZE + 4];
         struct stat here, above;
 
         text_format(parent, sizeof(parent), "%s/..", path);
@@ -116,90 +117,92 @@ bool pg_is_mount_point(const char *path)
 
         if (statx(AT_FDCWD, path, 0, 0, &st) == 0 && st.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT)
                 return st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
-        return differs_from_parent(path);
+        return device_differs_from_parent(path);
 }
 
 /* Names of variants. */
 
 /* Returns the suffix of a variant's path, such as ".haven-old.2", or NULL for any other path. */
-static const char *suffix_of(const char *path)
+static const char *find_variant_suffix(const char *path)
 {
         const char *suffix = NULL;
 
-        for (const char *at = strstr(path, MARK); at != NULL; at = strstr(at + 1, MARK))
+        for (const char *at = strstr(path, VARIANT_INFIX); at != NULL; at = strstr(at + 1, VARIANT_INFIX))
                 suffix = at;
         if (suffix == NULL)
                 return NULL;
-        const char *kind = suffix + strlen(MARK), *dot = strchr(kind, '.');
+        const char *kind = suffix + strlen(VARIANT_INFIX), *dot = strchr(kind, '.');
         if (dot == NULL)
                 return is_number(kind) || strcmp(kind, "old") == 0 ? suffix : NULL;
-        bool is_known =
-                starts_with(kind, "old.") || starts_with(kind, NEW ".") || starts_with(kind, DISCARDED ".");
+        bool is_known = starts_with(kind, "old.") || starts_with(kind, VARIANT_NEW ".") ||
+                        starts_with(kind, VARIANT_DISCARDED ".");
         return is_known && is_number(dot + 1) ? suffix : NULL;
 }
 
-static bool is_temporary(const char *path)
+static bool is_temporary_variant(const char *path)
 {
-        const char *suffix = suffix_of(path);
+        const char *suffix = find_variant_suffix(path);
 
-        return suffix != NULL && (starts_with(suffix, MARK NEW) || starts_with(suffix, MARK DISCARDED));
+        return suffix != NULL && (starts_with(suffix, VARIANT_INFIX VARIANT_NEW) ||
+                                  starts_with(suffix, VARIANT_INFIX VARIANT_DISCARDED));
 }
 
-static void home_of(const char *path, char to[static PG_PATH])
+static void strip_variant_suffix(const char *path, char to[static PG_PATH_SIZE])
 {
         const char *suffix;
 
-        text_copy(to, PG_PATH, path);
-        while ((suffix = suffix_of(to)) != NULL) {
+        text_copy(to, PG_PATH_SIZE, path);
+        while ((suffix = find_variant_suffix(to)) != NULL) {
                 to[suffix - to] = '\0';
                 char *last = strrchr(to, '/');
-                if (last != NULL && last != to && strcmp(last + 1, INSIDE) == 0)
+                if (last != NULL && last != to && strcmp(last + 1, NESTED_VARIANT_NAME) == 0)
                         *last = '\0';
         }
 }
 
-static bool can_have_sibling(const char *home)
+static bool can_create_sibling_dir(const char *home)
 {
-        char parent[PG_PATH + 4];
+        char parent[PG_PATH_SIZE + 4];
         struct stat st;
 
         text_format(parent, sizeof(parent), "%s/..", home);
         return lstat(home, &st) == 0 && S_ISDIR(st.st_mode) && !pg_is_mount_point(home) &&
-               !differs_from_parent(home) && access(parent, W_OK | X_OK) == 0 &&
-               strcmp(strrchr(home, '/') + 1, INSIDE) != 0;
+               !device_differs_from_parent(home) && access(parent, W_OK | X_OK) == 0 &&
+               strcmp(strrchr(home, '/') + 1, NESTED_VARIANT_NAME) != 0;
 }
 
 /* Writes the path of a variant up to and including ".haven-", on the file system of `path`, and returns its
  * length. */
-static size_t variant_stem(const char *path, char to[static PG_PATH])
+static size_t build_variant_prefix(const char *path, char to[static PG_PATH_SIZE])
 {
-        const char *suffix = suffix_of(path);
+        const char *suffix = find_variant_suffix(path);
 
         if (suffix != NULL)
-                return text_format(to, PG_PATH, "%.*s" MARK, (int)(suffix - path), path);
-        return text_format(to, PG_PATH, "%s%s" MARK, path, can_have_sibling(path) ? "" : "/" INSIDE);
+                return text_format(to, PG_PATH_SIZE, "%.*s" VARIANT_INFIX, (int)(suffix - path), path);
+        return text_format(to, PG_PATH_SIZE, "%s%s" VARIANT_INFIX, path,
+                           can_create_sibling_dir(path) ? "" : "/" NESTED_VARIANT_NAME);
 }
 
-static void unused_variant(const char *path, bool is_old, char to[static PG_PATH])
+static void find_unused_variant_path(const char *path, bool is_old, char to[static PG_PATH_SIZE])
 {
-        size_t n = variant_stem(path, to);
+        size_t n = build_variant_prefix(path, to);
 
-        text_copy(to + n, PG_PATH - n, is_old ? "old" : "1");
+        text_copy(to + n, PG_PATH_SIZE - n, is_old ? "old" : "1");
         for (unsigned int i = 2; access(to, F_OK) == 0; i++)
-                text_format(to + n, PG_PATH - n, "%s%u", is_old ? "old." : "", i);
+                text_format(to + n, PG_PATH_SIZE - n, "%s%u", is_old ? "old." : "", i);
 }
 
-static char *state_path(const struct data *d, const char *name, char to[static PG_PATH])
+static char *build_state_path(const struct data_context *d, const char *name, char to[static PG_PATH_SIZE])
 {
         const char *memory = d->settings.memory;
 
-        text_format(to, PG_PATH, "%.*s/%s", (int)(strrchr(memory, '/') - memory), memory, name);
+        text_format(to, PG_PATH_SIZE, "%.*s/%s", (int)(strrchr(memory, '/') - memory), memory, name);
         return to;
 }
 
-static int record_read(const char *record, char to[static PG_PATH])
+static int read_recorded_path(const char *record, char to[static PG_PATH_SIZE])
 {
-        ssize_t n = file_read(record, to, PG_PATH - 1);
+        ssize_t n = file_read(record, to, PG_PATH_SIZE - 1);
 
         to[n > 0 ? n : 0] = '\0';
         return n < 0 ? (int)n : to[0] == '/' ? 0 : -EBADMSG;
@@ -208,26 +211,26 @@ static int record_read(const char *record, char to[static PG_PATH])
 /* Chooses the path of a temporary variant. The path is recorded next to the state file before the variant
  * exists, so that the variant is found after a crash. The number at the end of the path is a hash of the data
  * directory and the part's name, so that servers or parts with the same home get different paths. */
-static int temporary_variant(const struct data *d, const char *name, const char *path, const char *kind,
-                             char to[static PG_PATH])
+static int register_temporary_path(const struct data_context *d, const char *name, const char *path,
+                                   const char *kind, char to[static PG_PATH_SIZE])
 {
-        char text[PG_PATH], record[PG_PATH];
-        size_t n = variant_stem(path, to);
+        char text[PG_PATH_SIZE], record[PG_PATH_SIZE];
+        size_t n = build_variant_prefix(path, to);
 
         text_format(text, sizeof(text), "%s/%s", d->settings.data, name);
-        text_format(to + n, PG_PATH - n, "%s.%u", kind, (unsigned int)text_id(text));
-        text_format(text, sizeof(text), RECORD "%s.%s", kind, name);
-        return file_replace(state_path(d, text, record), to, strlen(to), 0600);
+        text_format(to + n, PG_PATH_SIZE - n, "%s.%u", kind, (unsigned int)text_hash(text));
+        text_format(text, sizeof(text), RECORD_FILE_PREFIX "%s.%s", kind, name);
+        return file_replace(build_state_path(d, text, record), to, strlen(to), 0600);
 }
 
 /* Moving parts. */
 
 /* Initializes `p` from the link called `name`. Returns -EINVAL or -ENOENT if there is no such link. */
-static int part_read(const struct data *d, const char *name, struct part *p)
+static int read_linked_dir(const struct data_context *d, const char *name, struct linked_dir *p)
 {
         bool is_wal = strcmp(name, PG_WAL_LINK) == 0;
 
-        *p = (struct part){.name = name};
+        *p = (struct linked_dir){.name = name};
         text_format(p->link, sizeof(p->link), "%s/%s%s", d->settings.data, is_wal ? "" : "pg_tblspc/", name);
         text_format(p->journal, sizeof(p->journal), "%s/haven.moving.%s", d->settings.data, name);
         if (!is_wal)
@@ -237,7 +240,7 @@ static int part_read(const struct data *d, const char *name, struct part *p)
 
 /* Returns true if a directory entry belongs to the part. A home may also contain lost+found, the
  * administrator's files, and the tablespace of another major version. */
-static bool belongs_to(const struct part *p, const char *entry)
+static bool entry_belongs_to_dir(const struct linked_dir *p, const char *entry)
 {
         static const char *const in_wal[] = {"archive_status", "summaries", "RECOVERYXLOG",
                                              "RECOVERYHISTORY"};
@@ -245,7 +248,7 @@ static bool belongs_to(const struct part *p, const char *entry)
 
         if (p->prefix[0] != '\0')
                 return starts_with(entry, p->prefix) && is_number(entry + strlen(p->prefix));
-        for (size_t i = 0; i < COUNT(in_wal); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(in_wal); i++)
                 if (strcmp(entry, in_wal[i]) == 0)
                         return true;
         return (digits == 24 && (entry[digits] == '\0' || entry[digits] == '.')) ||
@@ -254,29 +257,30 @@ static bool belongs_to(const struct part *p, const char *entry)
 }
 
 /* Returns true if the part can be moved into `directory`, which must not already have files of that part. The
- * directory must not contain a variant with kept data either, because pg_rewind would delete it, like
+ * directory must not contain a variant with kept data either, because pg_run_rewind would delete it, like
  * everything that the primary does not have. */
-static bool is_free(const struct part *p, const char *directory)
+static bool is_destination_free(const struct linked_dir *p, const char *directory)
 {
         DIR *dir = opendir(directory);
         const struct dirent *entry;
-        char path[2 * PG_PATH];
+        char path[2 * PG_PATH_SIZE];
         bool occupied = false;
 
         if (dir == NULL)
                 return errno == ENOENT;
         while (!occupied && (entry = readdir(dir)) != NULL) {
                 text_format(path, sizeof(path), "%s/%s", directory, entry->d_name);
-                occupied = belongs_to(p, entry->d_name) ||
-                           (suffix_of(path) != NULL && !is_temporary(path) && strcmp(path, p->target) != 0);
+                occupied = entry_belongs_to_dir(p, entry->d_name) ||
+                           (find_variant_suffix(path) != NULL && !is_temporary_variant(path) &&
+                            strcmp(path, p->target) != 0);
         }
         closedir(dir);
         return !occupied;
 }
 
-static int move_files(const struct part *p, const char *from, const char *to)
+static int move_files(const struct linked_dir *p, const char *from, const char *to)
 {
-        char target[2 * PG_PATH];
+        char target[2 * PG_PATH_SIZE];
         DIR *dir = opendir(from);
         int r = dir == NULL ? -errno : 0;
 
@@ -287,7 +291,7 @@ static int move_files(const struct part *p, const char *from, const char *to)
                         r = -errno;
                         break;
                 }
-                if (!belongs_to(p, entry->d_name))
+                if (!entry_belongs_to_dir(p, entry->d_name))
                         continue;
                 text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
                 if (access(target, F_OK) == 0)
@@ -298,11 +302,11 @@ static int move_files(const struct part *p, const char *from, const char *to)
         if (dir != NULL)
                 closedir(dir);
         if (r == 0)
-                r = pg_sync(to);
-        return r != 0 ? r : pg_sync(from);
+                r = pg_fsync_path(to);
+        return r != 0 ? r : pg_fsync_path(from);
 }
 
-static bool has_journal(const struct part *p)
+static bool has_move_journal(const struct linked_dir *p)
 {
         struct stat st;
 
@@ -310,7 +314,7 @@ static bool has_journal(const struct part *p)
 }
 
 /* Carries out the move that the journal describes. A failed move is undone; if that fails too, the journal remains. */
-static int finish_move(struct part *p, const char *to)
+static int finish_move(struct linked_dir *p, const char *to)
 {
         int r = move_files(p, p->target, to);
 
@@ -318,19 +322,19 @@ static int finish_move(struct part *p, const char *to)
                 r = -errno;
         if (r != 0) {
                 if (move_files(p, to, p->target) == 0 && unlink(p->journal) == 0)
-                        (void)pg_sync_parent(p->journal);
+                        (void)pg_fsync_parent(p->journal);
                 return r;
         }
-        r = pg_sync_parent(p->link);
+        r = pg_fsync_parent(p->link);
         if (r == 0)
-                r = pg_sync_parent(p->journal);
-        if (r == 0 && suffix_of(p->target) != NULL)
+                r = pg_fsync_parent(p->journal);
+        if (r == 0 && find_variant_suffix(p->target) != NULL)
                 (void)rmdir(p->target);
         text_copy(p->target, sizeof(p->target), to);
         return r;
 }
 
-static int make_like(const char *model, const char *path)
+static int mkdir_with_same_mode(const char *model, const char *path)
 {
         struct stat st;
 
@@ -343,94 +347,95 @@ static int make_like(const char *model, const char *path)
 }
 
 /* Moves the files and redirects the link. */
-static int move_part(struct part *p, const char *to)
+static int move_linked_dir(struct linked_dir *p, const char *to)
 {
-        int r = is_free(p, to) ? make_like(p->target, to) : -EEXIST;
+        int r = is_destination_free(p, to) ? mkdir_with_same_mode(p->target, to) : -EEXIST;
 
         if (r != 0)
                 return r;
-        r = symlink(to, p->journal) == 0 ? pg_sync_parent(p->journal) : -errno;
+        r = symlink(to, p->journal) == 0 ? pg_fsync_parent(p->journal) : -errno;
         if (r == 0)
                 r = finish_move(p, to);
-        if (r != 0 && suffix_of(to) != NULL && !has_journal(p))
+        if (r != 0 && find_variant_suffix(to) != NULL && !has_move_journal(p))
                 (void)rmdir(to);
         return r;
 }
 
-static const char *title_of(const struct part *p)
+static const char *linked_dir_type_name(const struct linked_dir *p)
 {
         return p->prefix[0] == '\0' ? "WAL" : "tablespace";
 }
 
-static bool report(struct data *d, const struct part *p, const char *to, int r)
+static bool check_move_result(struct data_context *d, const struct linked_dir *p, const char *to, int r)
 {
         if (r != 0)
-                data_text(d, "cannot move the %s files in %s to %s: %s", title_of(p), p->target, to,
-                          data_error_text(-r));
+                data_set_status(d, "cannot move the %s files in %s to %s: %s", linked_dir_type_name(p),
+                                p->target, to, data_error_text(-r));
         return r == 0;
 }
 
-static bool settle(struct data *d, struct part *p)
+static bool move_to_home_dir(struct data_context *d, struct linked_dir *p)
 {
-        char home[PG_PATH], to[PG_PATH];
+        char home[PG_PATH_SIZE], to[PG_PATH_SIZE];
         int r = read_link(p->journal, to) == 0 ? finish_move(p, to) : 0;
 
-        if (r != 0 && has_journal(p))
-                return report(d, p, to, r);
-        if (suffix_of(p->target) == NULL)
+        if (r != 0 && has_move_journal(p))
+                return check_move_result(d, p, to, r);
+        if (find_variant_suffix(p->target) == NULL)
                 return true;
-        home_of(p->target, home);
-        r = move_part(p, home);
-        if (r == 0 || has_journal(p))
-                return report(d, p, home, r);
-        if (!is_temporary(p->target))
+        strip_variant_suffix(p->target, home);
+        r = move_linked_dir(p, home);
+        if (r == 0 || has_move_journal(p))
+                return check_move_result(d, p, home, r);
+        if (!is_temporary_variant(p->target))
                 return true;
-        unused_variant(p->target, false, to);
-        if (!report(d, p, to, move_part(p, to)))
+        find_unused_variant_path(p->target, false, to);
+        if (!check_move_result(d, p, to, move_linked_dir(p, to)))
                 return false;
-        data_event(
+        data_log_event(
                 d,
                 "the %s files remain in %s, because they cannot be moved to %s: %s; haven tries again at a later start of the server",
-                title_of(p), to, home,
+                linked_dir_type_name(p), to, home,
                 r == -EEXIST ? "that directory contains files of a previous data directory" : strerror(-r));
         return true;
 }
 
-static bool keep_aside(struct data *d, struct part *p)
+static bool preserve_linked_dir(struct data_context *d, struct linked_dir *p)
 {
-        char to[PG_PATH];
+        char to[PG_PATH_SIZE];
 
-        if (pg_is_absent(p->target))
+        if (pg_is_file_absent(p->target))
                 return true;
-        unused_variant(p->target, true, to);
-        if (!report(d, p, to, move_part(p, to)))
+        find_unused_variant_path(p->target, true, to);
+        if (!check_move_result(d, p, to, move_linked_dir(p, to)))
                 return false;
-        data_event(d, "the %s files of the previous data directory are kept in %s", title_of(p), to);
+        data_log_event(d, "the %s files of the previous data directory are kept in %s",
+                       linked_dir_type_name(p), to);
         return true;
 }
 
-static bool discard(struct data *d, struct part *p)
+static bool discard_linked_dir(struct data_context *d, struct linked_dir *p)
 {
-        char to[PG_PATH];
+        char to[PG_PATH_SIZE];
 
-        if (pg_is_absent(p->target))
+        if (pg_is_file_absent(p->target))
                 return true;
-        int r = temporary_variant(d, p->name, p->target, DISCARDED, to);
-        return report(d, p, to, r != 0 ? r : move_part(p, to));
+        int r = register_temporary_path(d, p->name, p->target, VARIANT_DISCARDED, to);
+        return check_move_result(d, p, to, r != 0 ? r : move_linked_dir(p, to));
 }
 
-typedef bool part_action(struct data *d, struct part *p);
+typedef bool linked_dir_fn(struct data_context *d, struct linked_dir *p);
 
-static bool apply(struct data *d, const char *name, part_action *action)
+static bool visit_linked_dir(struct data_context *d, const char *name, linked_dir_fn *action)
 {
-        struct part p;
-        int r = part_read(d, name, &p);
+        struct linked_dir p;
+        int r = read_linked_dir(d, name, &p);
 
         if (r == 0)
-                return pg_layout_is_inside(d, p.target) || action(d, &p);
+                return pg_is_inside_data_dir(d, p.target) || action(d, &p);
         if (r == -EINVAL || r == -ENOENT)
                 return true;
-        data_text(d, "cannot read the symbolic link %s: %s", p.link, data_error_text(-r));
+        data_set_status(d, "cannot read the symbolic link %s: %s", p.link, data_error_text(-r));
         return false;
 }
 
@@ -440,99 +445,102 @@ static int is_oid(const struct dirent *entry)
 }
 
 /* Applies `action` to each part. The names are read first, because an action replaces the link. */
-static bool each_part(struct data *d, part_action *action)
+static bool for_each_linked_dir(struct data_context *d, linked_dir_fn *action)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
         struct dirent **entries = NULL;
 
         if (!pg_has_data(d))
                 return true;
-        int n = scandir(pg_path(d, "pg_tblspc", path), &entries, is_oid, alphasort);
+        int n = scandir(pg_data_path(d, "pg_tblspc", path), &entries, is_oid, alphasort);
         if (n == -1 && errno != ENOENT) {
-                data_text(d, "cannot read %s: %s", path, data_error_text(errno));
+                data_set_status(d, "cannot read %s: %s", path, data_error_text(errno));
                 return false;
         }
-        bool done = apply(d, PG_WAL_LINK, action);
+        bool done = visit_linked_dir(d, PG_WAL_LINK, action);
         for (int i = 0; i < n; i++) {
-                done = done && apply(d, entries[i]->d_name, action);
+                done = done && visit_linked_dir(d, entries[i]->d_name, action);
                 free(entries[i]);
         }
         free(entries);
         return done;
 }
 
-char *pg_layout_wal_record(const struct data *d, char to[static PG_PATH])
+char *pg_layout_wal_record_path(const struct data_context *d, char to[static PG_PATH_SIZE])
 {
-        return state_path(d, "wal-directory", to);
+        return build_state_path(d, "wal-directory", to);
 }
 
-int pg_layout_home(const struct data *d, const char *name, const char *on_primary, char to[static PG_PATH])
+int pg_layout_find_home_dir(const struct data_context *d, const char *name, const char *on_primary,
+                            char to[static PG_PATH_SIZE])
 {
-        char record[PG_PATH];
-        struct part p;
-        int r = part_read(d, name, &p);
+        char record[PG_PATH_SIZE];
+        struct linked_dir p;
+        int r = read_linked_dir(d, name, &p);
 
         to[0] = '\0';
         if (on_primary != NULL && (r == -ENOENT || r == -EINVAL))
-                r = text_copy(p.target, TARGET_MAX, on_primary) ? 0 : -ENAMETOOLONG;
+                r = text_copy(p.target, LINK_TARGET_MAX, on_primary) ? 0 : -ENAMETOOLONG;
         else if (r == -ENOENT)
-                r = record_read(pg_layout_wal_record(d, record), p.target);
+                r = read_recorded_path(pg_layout_wal_record_path(d, record), p.target);
         if (r != 0)
                 return r == -ENOENT || r == -EINVAL ? 0 : r;
         trim_slashes(p.target);
-        if (on_primary != NULL || !pg_layout_is_inside(d, p.target))
-                home_of(p.target, to);
+        if (on_primary != NULL || !pg_is_inside_data_dir(d, p.target))
+                strip_variant_suffix(p.target, to);
         return 0;
 }
 
-static void record_wal_home(const struct data *d)
+static void record_wal_directory(const struct data_context *d)
 {
-        char home[PG_PATH], record[PG_PATH], recorded[PG_PATH];
+        char home[PG_PATH_SIZE], record[PG_PATH_SIZE], recorded[PG_PATH_SIZE];
 
-        if (pg_layout_home(d, PG_WAL_LINK, NULL, home) != 0)
+        if (pg_layout_find_home_dir(d, PG_WAL_LINK, NULL, home) != 0)
                 return;
-        pg_layout_wal_record(d, record);
+        pg_layout_wal_record_path(d, record);
         if (home[0] == '\0')
                 (void)unlink(record);
-        else if (record_read(record, recorded) != 0 || strcmp(recorded, home) != 0)
+        else if (read_recorded_path(record, recorded) != 0 || strcmp(recorded, home) != 0)
                 (void)file_replace(record, home, strlen(home), 0600);
 }
 
-int pg_layout_stage(const struct data *d, const char *name, const char *home, char to[static PG_PATH])
+int pg_layout_choose_staging_dir(const struct data_context *d, const char *name, const char *home,
+                                 char to[static PG_PATH_SIZE])
 {
-        return temporary_variant(d, name, home, NEW, to);
+        return register_temporary_path(d, name, home, VARIANT_NEW, to);
 }
 
-bool pg_layout_set_aside(struct data *d, bool keep)
+bool pg_layout_move_aside(struct data_context *d, bool keep)
 {
-        return pg_layout_settle(d) && each_part(d, keep ? keep_aside : discard);
+        return pg_layout_move_into_place(d) &&
+               for_each_linked_dir(d, keep ? preserve_linked_dir : discard_linked_dir);
 }
 
-bool pg_layout_settle(struct data *d)
+bool pg_layout_move_into_place(struct data_context *d)
 {
-        record_wal_home(d);
-        return each_part(d, settle);
+        record_wal_directory(d);
+        return for_each_linked_dir(d, move_to_home_dir);
 }
 
-static bool may_be_in_use(const struct data *d, const char *name, const char *path)
+static bool may_be_in_use(const struct data_context *d, const char *name, const char *path)
 {
-        struct part p;
+        struct linked_dir p;
         struct stat linked, found;
-        int r = part_read(d, name, &p);
+        int r = read_linked_dir(d, name, &p);
 
         if (r != 0)
                 return r != -ENOENT && r != -EINVAL;
-        if (has_journal(&p) || stat(path, &found) == -1)
+        if (has_move_journal(&p) || stat(path, &found) == -1)
                 return true;
         if (stat(p.link, &linked) == -1)
                 return errno != ENOENT;
         return linked.st_dev == found.st_dev && linked.st_ino == found.st_ino;
 }
 
-size_t pg_layout_leftovers(const struct data *d, char (*ret_paths)[PG_PATH], size_t most)
+size_t pg_layout_find_leftovers(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE], size_t most)
 {
-        char record[PG_PATH];
-        DIR *dir = opendir(state_path(d, "", record));
+        char record[PG_PATH_SIZE];
+        DIR *dir = opendir(build_state_path(d, "", record));
         const struct dirent *entry;
         size_t n = 0;
 
@@ -540,12 +548,12 @@ size_t pg_layout_leftovers(const struct data *d, char (*ret_paths)[PG_PATH], siz
                 const char *dot = strchr(entry->d_name, '.');
                 char *path = ret_paths[n];
 
-                if (!starts_with(entry->d_name, RECORD) || dot == NULL)
+                if (!starts_with(entry->d_name, RECORD_FILE_PREFIX) || dot == NULL)
                         continue;
                 bool is_valid = (is_number(dot + 1) || strcmp(dot + 1, PG_WAL_LINK) == 0) &&
-                                record_read(state_path(d, entry->d_name, record), path) == 0 &&
-                                is_temporary(path);
-                if (is_valid && pg_is_absent(path))
+                                read_recorded_path(build_state_path(d, entry->d_name, record), path) == 0 &&
+                                is_temporary_variant(path);
+                if (is_valid && pg_is_file_absent(path))
                         (void)unlink(record);
                 else if (is_valid && !may_be_in_use(d, dot + 1, path))
                         n++;

@@ -17,45 +17,47 @@
 
 #include "resource/database/postgresql/postgresql_internal.h"
 
-#define PG_WAL_LINK "pg_wal"
-#define PG_NEW      "haven-new" /* Suffix of the new data directory while it is being copied. */
-#define PG_OLD      "haven-old" /* Suffix of a replaced data directory that is kept. */
+#define PG_WAL_LINK       "pg_wal"
+#define PG_NEW_DIR_SUFFIX "haven-new" /* Suffix of the new data directory while it is being copied. */
+#define PG_OLD_DIR_SUFFIX "haven-old" /* Suffix of a replaced data directory that is kept. */
 
 /* Writes the path of the data directory, or of its target if it is a symbolic link, followed by ".SUFFIX"
  * unless `suffix` is NULL. Returns `to`. */
-char *pg_layout_data(const struct data *d, const char *suffix, char to[static PG_PATH]);
-bool pg_layout_is_inside(const struct data *d, const char *path);
+char *pg_resolve_data_path(const struct data_context *d, const char *suffix, char to[static PG_PATH_SIZE]);
+bool pg_is_inside_data_dir(const struct data_context *d, const char *path);
 bool pg_is_mount_point(const char *path);
 /* Writes the path of the file that records the home of the WAL, in case the data directory is lost. Returns
  * `to`. */
-char *pg_layout_wal_record(const struct data *d, char to[static PG_PATH]);
+char *pg_layout_wal_record_path(const struct data_context *d, char to[static PG_PATH_SIZE]);
 /* Determines the home of a part on this node from the local link, or else uses `on_primary` (NULL for the
  * WAL). `to` is "" if the part has no home of its own. Returns 0 or a negative errno. */
-int pg_layout_home(const struct data *d, const char *name, const char *on_primary, char to[static PG_PATH]);
+int pg_layout_find_home_dir(const struct data_context *d, const char *name, const char *on_primary,
+                            char to[static PG_PATH_SIZE]);
 /* Chooses and records the directory that receives the new copy of a part. Returns 0 or a negative errno. */
-int pg_layout_stage(const struct data *d, const char *name, const char *home, char to[static PG_PATH]);
+int pg_layout_choose_staging_dir(const struct data_context *d, const char *name, const char *home,
+                                 char to[static PG_PATH_SIZE]);
 /* The next two functions require that the server is stopped. They return false and set the status text on
  * failure. */
 /* Moves the WAL and the tablespaces out of their homes, before the data directory is replaced or discarded.
  * With `keep`, they go to "old" variants; otherwise they go to "discarded" variants, which are deleted
  * later. */
-bool pg_layout_set_aside(struct data *d, bool keep);
+bool pg_layout_move_aside(struct data_context *d, bool keep);
 /* Completes an interrupted move, and moves each part to its home if that is free. Must be called before a
  * start. */
-bool pg_layout_settle(struct data *d);
+bool pg_layout_move_into_place(struct data_context *d);
 /* Finds up to `most` temporary variants that can be deleted, and returns their number. */
-size_t pg_layout_leftovers(const struct data *d, char (*ret_paths)[PG_PATH], size_t most);
+size_t pg_layout_find_leftovers(const struct data_context *d, char (*ret_paths)[PG_PATH_SIZE], size_t most);
 
 /* A directory that receives part of a new copy (clone_destination.c). */
-struct pg_destination {
-        char option[4 * PG_PATH + 32]; /* The option that passes the directory to pg_basebackup. */
-        char disk[PG_PATH];            /* An existing directory on the target file system. */
+struct pg_clone_destination {
+        char option[4 * PG_PATH_SIZE + 32]; /* The option that passes the directory to pg_basebackup. */
+        char disk[PG_PATH_SIZE];            /* An existing directory on the target file system. */
         uint64_t bytes;
 };
 /* Returns the destinations for a new copy of the primary: the data directory first, then its other parts.
  * Checks that there is enough space, and that the copy can replace the data afterwards. The caller frees the
  * result. Returns NULL and sets the status text on failure. */
-struct pg_destination *pg_destinations_prepare(struct data *d, size_t *ret_count);
+struct pg_clone_destination *pg_destinations_prepare(struct data_context *d, size_t *ret_count);
 /* Recreates this node's symbolic links to files and log directories in the new copy, because pg_basebackup
  * omits them. */
-void pg_destination_add_links(const struct data *d);
+void pg_destination_add_links(const struct data_context *d);

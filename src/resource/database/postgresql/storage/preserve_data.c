@@ -1,6 +1,6 @@
 /* Protects PostgreSQL data that may exist only on this node.
  *
- * Flag files in the data directory ("marks", enum pg_mark) record where its content came from. Each mark
+ * Flag files in the data directory ("marks", enum pg_marker) record where its content came from. Each mark
  * contains the name of the node that created it, and other nodes ignore it. This is needed because a copy or
  * rewind brings the primary's marks along, and earlier haven releases do not remove them.
  *
@@ -21,33 +21,34 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SAVED "haven-saved"
+#define SAVED_DIR_SUFFIX "haven-saved"
 
-static const char *const marks[PG_MARKS] = {[PG_MARK_FOREIGN] = PG_FOREIGN_FILE,
-                                            [PG_MARK_UNIQUE] = "haven.unique",
-                                            [PG_MARK_PROMOTED] = "haven.promoted",
-                                            [PG_MARK_PROMOTING] = "haven.promoting"};
+static const char *const marker_files[PG_MARKER_COUNT] = {[PG_MARKER_RAN_UNMANAGED] =
+                                                                  PG_UNMANAGED_MARKER_FILE,
+                                                          [PG_MARKER_UNIQUE_DATA] = "haven.unique",
+                                                          [PG_MARKER_PROMOTED] = "haven.promoted",
+                                                          [PG_MARKER_PROMOTING] = "haven.promoting"};
 
 /* A mark counts unless it clearly names another node. An empty, incomplete or unreadable file therefore
  * counts as this node's mark. */
-bool pg_has_mark(const struct data *d, enum pg_mark mark)
+bool pg_has_marker(const struct data_context *d, enum pg_marker mark)
 {
-        char path[PG_PATH], name[DATA_NAME + 2] = "";
-        ssize_t n = file_read(pg_path(d, marks[mark], path), name, sizeof(name) - 1);
+        char path[PG_PATH_SIZE], name[DATA_NAME_SIZE + 2] = "";
+        ssize_t n = file_read(pg_data_path(d, marker_files[mark], path), name, sizeof(name) - 1);
 
         if (n <= 0 || name[n - 1] != '\n')
                 return n != -ENOENT;
         name[n - 1] = '\0';
-        return !text_is_name(name) || strcmp(name, d->settings.node[d->settings.self].name) == 0;
+        return !text_is_valid_name(name) || strcmp(name, d->settings.node[d->settings.self].name) == 0;
 }
 
 /* The marks of a promotion are not synced, because that would delay a failover. PostgreSQL syncs the
  * directory when it removes standby.signal. */
-int pg_mark(const struct data *d, enum pg_mark mark)
+int pg_create_marker(const struct data_context *d, enum pg_marker mark)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        if (access(pg_path(d, marks[mark], path), F_OK) == 0 && pg_has_mark(d, mark))
+        if (access(pg_data_path(d, marker_files[mark], path), F_OK) == 0 && pg_has_marker(d, mark))
                 return 0;
         /* Delete another node's mark instead of overwriting it. After a power failure, an overwritten file
          * could have its old contents again. */
@@ -58,75 +59,78 @@ int pg_mark(const struct data *d, enum pg_mark mark)
         /* On a full disk, this write fails. The empty file still counts as this node's mark. */
         (void)dprintf(fd, "%s\n", d->settings.node[d->settings.self].name);
         close(fd);
-        return mark == PG_MARK_PROMOTED || mark == PG_MARK_PROMOTING ? 0 : pg_touch(path);
+        return mark == PG_MARKER_PROMOTED || mark == PG_MARKER_PROMOTING ? 0 : pg_touch_file(path);
 }
 
-void pg_unmark(const struct data *d, enum pg_mark mark)
+void pg_remove_marker(const struct data_context *d, enum pg_marker mark)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
         /* Test for the file first, because on a frozen file system, unlink() blocks even if there is no such
          * file. */
-        if (!pg_is_absent(pg_path(d, marks[mark], path)) && unlink(path) == 0 && mark != PG_MARK_PROMOTING)
-                (void)pg_sync_parent(path);
+        if (!pg_is_file_absent(pg_data_path(d, marker_files[mark], path)) && unlink(path) == 0 &&
+            mark != PG_MARKER_PROMOTING)
+                (void)pg_fsync_parent(path);
 }
 
-bool pg_is_foreign(const struct data *d)
+bool pg_has_run_unmanaged(const struct data_context *d)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        return pg_has_mark(d, PG_MARK_FOREIGN) ||
-               (access(pg_path(d, "standby.signal", path), F_OK) == -1 && !pg_has_mark(d, PG_MARK_PROMOTING));
+        return pg_has_marker(d, PG_MARKER_RAN_UNMANAGED) ||
+               (access(pg_data_path(d, "standby.signal", path), F_OK) == -1 &&
+                !pg_has_marker(d, PG_MARKER_PROMOTING));
 }
 
-bool pg_is_unique(const struct data *d)
+bool pg_may_have_unique_data(const struct data_context *d)
 {
-        return pg_is_foreign(d) || pg_has_mark(d, PG_MARK_UNIQUE);
+        return pg_has_run_unmanaged(d) || pg_has_marker(d, PG_MARKER_UNIQUE_DATA);
 }
 
 /* PostgreSQL removes old segments in order, so if the segment that contains `fork` exists, the later ones do
  * too. */
-bool pg_keep_is_possible(const struct data *d, uint64_t fork)
+bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork)
 {
-        char wal[PG_PATH];
-        DIR *dir = opendir(pg_path(d, "pg_wal", wal));
+        char wal[PG_PATH_SIZE];
+        DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
         const struct dirent *entry;
-        struct pg_segment segment;
+        struct pg_wal_segment segment;
         bool found = fork == UINT64_MAX;
 
         while (dir != NULL && !found && (entry = readdir(dir)) != NULL)
-                found = pg_wal_segment(wal, entry->d_name, &segment) && segment.start <= fork &&
+                found = pg_wal_read_segment_info(wal, entry->d_name, &segment) && segment.start <= fork &&
                         fork < segment.start + segment.size;
         if (dir != NULL)
                 closedir(dir);
         return found;
 }
 
-static int save_wal(const struct data *d, uint64_t fork, const char *to)
+static int save_wal(const struct data_context *d, uint64_t fork, const char *to)
 {
-        char wal[PG_PATH], source[PG_PATH], target[PG_PATH];
-        DIR *dir = opendir(pg_path(d, "pg_wal", wal));
+        char wal[PG_PATH_SIZE], source[PG_PATH_SIZE], target[PG_PATH_SIZE];
+        DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
         const struct dirent *entry;
-        struct pg_segment segment;
+        struct pg_wal_segment segment;
         int r = 0;
 
         if (dir == NULL)
                 return -errno;
         while (r == 0 && (entry = readdir(dir)) != NULL) {
-                if (!pg_wal_segment(wal, entry->d_name, &segment) || segment.start + segment.size <= fork)
+                if (!pg_wal_read_segment_info(wal, entry->d_name, &segment) ||
+                    segment.start + segment.size <= fork)
                         continue;
                 text_format(source, sizeof(source), "%s/%s", wal, entry->d_name);
                 text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
-                r = pg_wal_copy_from(source, &segment, fork, target);
+                r = pg_wal_copy_segment_tail(source, &segment, fork, target);
         }
         closedir(dir);
         return r;
 }
 
 /* Saves the configuration files, because both a rewind and a new copy replace them with the primary's. */
-static int save_configuration(const struct data *d, const char *to)
+static int save_configuration(const struct data_context *d, const char *to)
 {
-        char source[PG_PATH], target[PG_PATH];
+        char source[PG_PATH_SIZE], target[PG_PATH_SIZE];
         DIR *dir = opendir(d->settings.data);
         const struct dirent *entry;
         int r = 0;
@@ -140,45 +144,47 @@ static int save_configuration(const struct data *d, const char *to)
                     entry->d_type == DT_DIR || entry->d_type == DT_LNK)
                         continue;
                 text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
-                r = pg_copy_file(pg_path(d, entry->d_name, source), target);
+                r = pg_copy_file(pg_data_path(d, entry->d_name, source), target);
         }
         closedir(dir);
         return r;
 }
 
-static int make_saved_directory(const struct data *d, char to[static PG_PATH])
+static int make_saved_directory(const struct data_context *d, char to[static PG_PATH_SIZE])
 {
         time_t now = time(NULL);
         struct tm utc;
-        int r = pg_make_directory(pg_outside(d, SAVED, to));
+        int r = pg_make_directory(pg_path_outside_data_dir(d, SAVED_DIR_SUFFIX, to));
         size_t n = strlen(to);
 
-        n += strftime(to + n, PG_PATH - n, "/%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+        n += strftime(to + n, PG_PATH_SIZE - n, "/%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
         for (unsigned int i = 2; r == 0 && access(to, F_OK) == 0; i++)
-                text_format(to + n, PG_PATH - n, ".%u", i);
+                text_format(to + n, PG_PATH_SIZE - n, ".%u", i);
         return r != 0 ? r : pg_make_directory(to);
 }
 
-bool pg_keep_save(struct data *d, uint64_t fork)
+bool pg_save_config_and_wal(struct data_context *d, uint64_t fork)
 {
-        struct pg *pg = pg_of(d);
+        struct pg_engine *pg = pg_get_engine(d);
         /* A failed attempt is continued in the same directory. */
-        int r = pg->saving && access(pg->saved, F_OK) == 0 ? 0 : make_saved_directory(d, pg->saved);
+        int r = pg->save_incomplete && access(pg->saved_dir, F_OK) == 0
+                        ? 0
+                        : make_saved_directory(d, pg->saved_dir);
 
-        pg->saving = r == 0;
+        pg->save_incomplete = r == 0;
         if (r == 0)
-                r = save_configuration(d, pg->saved);
+                r = save_configuration(d, pg->saved_dir);
         if (r == 0 && fork != UINT64_MAX)
-                r = save_wal(d, fork, pg->saved);
+                r = save_wal(d, fork, pg->saved_dir);
         if (r == 0)
-                r = pg_sync(pg->saved);
+                r = pg_fsync_path(pg->saved_dir);
         if (r != 0) {
-                data_text(
+                data_set_status(
                         d,
                         "cannot resynchronize %s with the primary, because the files that only this node has cannot be saved in %s: %s",
-                        d->settings.data, pg->saved, data_error_text(-r));
+                        d->settings.data, pg->saved_dir, data_error_text(-r));
                 return false;
         }
-        pg->saving = false;
+        pg->save_incomplete = false;
         return true;
 }

@@ -4,7 +4,7 @@
  * init fork, and recreates them empty at the promotion. haven-data prevents this in three steps:
  *
  * 1. Before a cleanly stopped primary is started, those files are hard-linked into a stash in their
- *    directory. MARKER records the shutdown checkpoint to which they belong.
+ *    directory. STASH_MARKER_FILE records the shutdown checkpoint to which they belong.
  * 2. If the server is promoted without having replayed anything after that checkpoint, the files are
  *    linked back. The init forks are moved into the stash, so that PostgreSQL leaves the relations alone.
  * 3. When recovery has ended, the init forks are moved back and the stash is removed.
@@ -27,11 +27,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARKER "haven.unlogged"
-/* Base backups and pg_rewind skip names with this prefix. */
-#define STASH           "pgsql_tmp.haven-unlogged"
-#define CHECKPOINT_MOST 256    /* Maximum size of a checkpoint record plus a page header. */
-#define GIST_PAGE_ID    0xFF81 /* The last two bytes of each page of a GiST index. */
+#define STASH_MARKER_FILE "haven.unlogged"
+/* Base backups and pg_run_rewind skip names with this prefix. */
+#define STASH_DIR           "pgsql_tmp.haven-unlogged"
+#define CHECKPOINT_SIZE_MAX 256    /* Maximum size of a checkpoint record plus a page header. */
+#define GIST_PAGE_ID        0xFF81 /* The last two bytes of each page of a GiST index. */
 
 static bool is_init_fork(const char *name)
 {
@@ -45,22 +45,23 @@ static bool is_relation_file(const char *name)
         return name[0] >= '0' && name[0] <= '9' && !is_init_fork(name);
 }
 
-static char *join(const char *directory, const char *name, char to[static PG_PATH])
+static char *join_path(const char *directory, const char *name, char to[static PG_PATH_SIZE])
 {
-        text_format(to, PG_PATH, "%s/%s", directory, name);
+        text_format(to, PG_PATH_SIZE, "%s/%s", directory, name);
         return to;
 }
 
 /* Returns the path of the init fork that belongs to a file such as 16384, 16384.1 or 16384_fsm. */
-static char *init_fork_of(const char *directory, const char *name, char to[static PG_PATH])
+static char *build_init_fork_path(const char *directory, const char *name, char to[static PG_PATH_SIZE])
 {
-        text_format(to, PG_PATH, "%s/%.*s_init", directory, (int)strspn(name, "0123456789"), name);
+        text_format(to, PG_PATH_SIZE, "%s/%.*s_init", directory, (int)strspn(name, "0123456789"), name);
         return to;
 }
 
-static int each_subdirectory(const char *path, const char *prefix, int depth, pg_visit *visit, void *user)
+static int for_each_subdirectory(const char *path, const char *prefix, int depth, pg_database_visitor *visit,
+                                 void *user)
 {
-        char below[PG_PATH];
+        char below[PG_PATH_SIZE];
         DIR *dir = opendir(path);
         const struct dirent *entry;
         int r = 0;
@@ -73,21 +74,21 @@ static int each_subdirectory(const char *path, const char *prefix, int depth, pg
                 if (depth == 2 ? strncmp(name, prefix, strlen(prefix)) != 0
                                : name[strspn(name, "0123456789")] != '\0')
                         continue;
-                join(path, name, below);
+                join_path(path, name, below);
                 r = depth == 1 ? visit(below, user)
-                               : each_subdirectory(below, prefix, depth - 1, visit, user);
+                               : for_each_subdirectory(below, prefix, depth - 1, visit, user);
         }
         closedir(dir);
         return r;
 }
 
-int pg_each_database(const struct data *d, pg_visit *visit, void *user)
+int pg_for_each_database(const struct data_context *d, pg_database_visitor *visit, void *user)
 {
-        char path[PG_PATH], prefix[16];
-        int r = each_subdirectory(pg_path(d, "base", path), "", 1, visit, user);
+        char path[PG_PATH_SIZE], prefix[16];
+        int r = for_each_subdirectory(pg_data_path(d, "base", path), "", 1, visit, user);
 
-        text_format(prefix, sizeof(prefix), "PG_%d_", pg_of(d)->place.version);
-        return r != 0 ? r : each_subdirectory(pg_path(d, "pg_tblspc", path), prefix, 3, visit, user);
+        text_format(prefix, sizeof(prefix), "PG_%d_", pg_get_engine(d)->install.version);
+        return r != 0 ? r : for_each_subdirectory(pg_data_path(d, "pg_tblspc", path), prefix, 3, visit, user);
 }
 
 static int compare_numbers(const void *a, const void *b)
@@ -127,7 +128,7 @@ int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t 
 static int link_relations(const char *directory, const char *stash, const unsigned long *numbers,
                           size_t count)
 {
-        char from[PG_PATH], to[PG_PATH];
+        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
         DIR *dir = opendir(directory);
         const struct dirent *entry;
         int r = 0;
@@ -139,24 +140,25 @@ static int link_relations(const char *directory, const char *stash, const unsign
 
                 if (is_relation_file(entry->d_name) &&
                     bsearch(&number, numbers, count, sizeof(*numbers), compare_numbers) != NULL &&
-                    link(join(directory, entry->d_name, from), join(stash, entry->d_name, to)) == -1 &&
+                    link(join_path(directory, entry->d_name, from), join_path(stash, entry->d_name, to)) ==
+                            -1 &&
                     errno != EEXIST)
                         r = -errno;
         }
         closedir(dir);
-        return r != 0 ? r : pg_sync(stash);
+        return r != 0 ? r : pg_fsync_path(stash);
 }
 
 static int stash_database(const char *directory, void *any)
 {
-        char stash[PG_PATH];
+        char stash[PG_PATH_SIZE];
         unsigned long *numbers;
         size_t count;
         int r = pg_unlogged_list(directory, &numbers, &count);
 
         if (r == 0 && count > 0) {
                 *(bool *)any = true;
-                r = pg_make_directory(join(directory, STASH, stash));
+                r = pg_make_directory(join_path(directory, STASH_DIR, stash));
                 if (r == 0)
                         r = link_relations(directory, stash, numbers, count);
         }
@@ -164,7 +166,7 @@ static int stash_database(const char *directory, void *any)
         return r;
 }
 
-static bool is_gist(const char *init_fork)
+static bool is_gist_index(const char *init_fork)
 {
         uint16_t id = 0;
         int fd = open(init_fork, O_RDONLY | O_CLOEXEC);
@@ -177,12 +179,12 @@ static bool is_gist(const char *init_fork)
         return gist;
 }
 
-typedef int stash_action(const char *directory, const char *stash, const char *name);
+typedef int stashed_file_fn(const char *directory, const char *stash, const char *name);
 
-static int each_stashed(const char *directory, stash_action *action)
+static int for_each_stashed_file(const char *directory, stashed_file_fn *action)
 {
-        char stash[PG_PATH];
-        DIR *dir = opendir(join(directory, STASH, stash));
+        char stash[PG_PATH_SIZE];
+        DIR *dir = opendir(join_path(directory, STASH_DIR, stash));
         const struct dirent *entry;
         int r = 0;
 
@@ -192,169 +194,175 @@ static int each_stashed(const char *directory, stash_action *action)
                 if (entry->d_name[0] != '.')
                         r = action(directory, stash, entry->d_name);
         closedir(dir);
-        return r != 0 ? r : pg_sync(directory);
+        return r != 0 ? r : pg_fsync_path(directory);
 }
 
 static int restore_file(const char *directory, const char *stash, const char *name)
 {
-        char from[PG_PATH], to[PG_PATH];
+        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
 
         if (!is_relation_file(name))
                 return 0;
-        if (link(join(stash, name, from), join(directory, name, to)) == -1 && errno != EEXIST)
+        if (link(join_path(stash, name, from), join_path(directory, name, to)) == -1 && errno != EEXIST)
                 return -errno;
-        if (is_gist(init_fork_of(directory, name, from))) {
-                int r = pg_touch(join(directory, PG_REINDEX_FILE, to));
+        if (is_gist_index(build_init_fork_path(directory, name, from))) {
+                int r = pg_touch_file(join_path(directory, PG_REINDEX_FILE, to));
 
                 if (r != 0)
                         return r;
         }
-        return rename(from, init_fork_of(stash, name, to)) == -1 && errno != ENOENT ? -errno : 0;
+        return rename(from, build_init_fork_path(stash, name, to)) == -1 && errno != ENOENT ? -errno : 0;
 }
 
-static int return_init_fork(const char *directory, const char *stash, const char *name)
+static int unstash_init_fork(const char *directory, const char *stash, const char *name)
 {
-        char from[PG_PATH], to[PG_PATH];
+        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
 
-        return is_init_fork(name) && rename(join(stash, name, from), join(directory, name, to)) == -1 ? -errno
-                                                                                                      : 0;
+        return is_init_fork(name) &&
+                               rename(join_path(stash, name, from), join_path(directory, name, to)) == -1
+                       ? -errno
+                       : 0;
 }
 
-static int remove_file(const char *directory, const char *stash, const char *name)
+static int remove_stashed_file(const char *directory, const char *stash, const char *name)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        return unlink(join(stash, name, path)) == -1 ? -errno : 0;
+        return unlink(join_path(stash, name, path)) == -1 ? -errno : 0;
 }
 
 /* Removes a file that was restored for a promotion that did not happen. The next promotion would fail if a
  * relation's file already existed. */
-static int withdraw_file(const char *directory, const char *stash, const char *name)
+static int undo_restore_file(const char *directory, const char *stash, const char *name)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        return is_relation_file(name) && unlink(join(directory, name, path)) == -1 && errno != ENOENT ? -errno
-                                                                                                      : 0;
+        return is_relation_file(name) && unlink(join_path(directory, name, path)) == -1 && errno != ENOENT
+                       ? -errno
+                       : 0;
 }
 
-static int withdraw_database(const char *directory, void *user)
+static int undo_restore_database(const char *directory, void *user)
 {
-        return each_stashed(directory, withdraw_file);
+        return for_each_stashed_file(directory, undo_restore_file);
 }
 
 static int restore_database(const char *directory, void *user)
 {
-        return each_stashed(directory, restore_file);
+        return for_each_stashed_file(directory, restore_file);
 }
 
-static int return_init_forks(const char *directory, void *user)
+static int unstash_init_forks(const char *directory, void *user)
 {
-        return each_stashed(directory, return_init_fork);
+        return for_each_stashed_file(directory, unstash_init_fork);
 }
 
 static int remove_stash(const char *directory, void *user)
 {
-        char stash[PG_PATH];
-        int r = return_init_forks(directory, NULL);
+        char stash[PG_PATH_SIZE];
+        int r = unstash_init_forks(directory, NULL);
 
         if (r == 0)
-                r = each_stashed(directory, remove_file);
-        (void)rmdir(join(directory, STASH, stash));
+                r = for_each_stashed_file(directory, remove_stashed_file);
+        (void)rmdir(join_path(directory, STASH_DIR, stash));
         return r;
 }
 
 /* Returns the checkpoint to which the stash belongs, or 0 if there is no valid stash. */
-static uint64_t stashed_checkpoint(const struct data *d)
+static uint64_t stashed_checkpoint(const struct data_context *d)
 {
-        char path[PG_PATH], text[32] = "";
+        char path[PG_PATH_SIZE], text[32] = "";
 
-        return file_read(pg_path(d, MARKER, path), text, sizeof(text) - 1) > 0 ? strtoull(text, NULL, 10) : 0;
+        return file_read(pg_data_path(d, STASH_MARKER_FILE, path), text, sizeof(text) - 1) > 0
+                       ? strtoull(text, NULL, 10)
+                       : 0;
 }
 
-static int write_marker(const struct data *d, uint64_t checkpoint)
+static int write_marker(const struct data_context *d, uint64_t checkpoint)
 {
-        char path[PG_PATH], text[32];
+        char path[PG_PATH_SIZE], text[32];
 
-        return file_replace(pg_path(d, MARKER, path), text,
+        return file_replace(pg_data_path(d, STASH_MARKER_FILE, path), text,
                             text_format(text, sizeof(text), "%" PRIu64 "\n", checkpoint), 0600);
 }
 
 /* Removes the stash. The marker is emptied first, which needs no disk space, because a partial stash must
  * never be restored. */
-static int discard(const struct data *d)
+static int discard_all_stashes(const struct data_context *d)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        if (truncate(pg_path(d, MARKER, path), 0) == -1)
+        if (truncate(pg_data_path(d, STASH_MARKER_FILE, path), 0) == -1)
                 return errno == ENOENT ? 0 : -errno;
-        int r = pg_sync(path);
+        int r = pg_fsync_path(path);
         if (r == 0)
-                r = pg_each_database(d, remove_stash, NULL);
+                r = pg_for_each_database(d, remove_stash, NULL);
         return r == 0 && unlink(path) == -1 ? -errno : r;
 }
 
-static bool succeeded(struct data *d, int r)
+static bool check_stash_result(struct data_context *d, int r)
 {
         if (r != 0)
-                data_text(d, "cannot preserve the UNLOGGED tables in %s: %s", d->settings.data,
-                          data_error_text(-r));
+                data_set_status(d, "cannot preserve the UNLOGGED tables in %s: %s", d->settings.data,
+                                data_error_text(-r));
         return r == 0;
 }
 
-static int stash_all(const struct data *d, uint64_t checkpoint)
+static int stash_all_databases(const struct data_context *d, uint64_t checkpoint)
 {
         bool any = false;
         /* If the stash already belongs to this checkpoint, it is from a start that failed, and can be
          * reused. */
         bool same = stashed_checkpoint(d) == checkpoint;
-        int r = same ? 0 : discard(d);
+        int r = same ? 0 : discard_all_stashes(d);
 
         if (r == 0 && !same)
                 /* Also remove any stash that an interrupted attempt has left without writing the marker. */
-                r = pg_each_database(d, remove_stash, NULL);
+                r = pg_for_each_database(d, remove_stash, NULL);
         if (r == 0)
-                r = pg_each_database(d, stash_database, &any);
+                r = pg_for_each_database(d, stash_database, &any);
         return r == 0 && any ? write_marker(d, checkpoint) : r;
 }
 
-bool pg_unlogged_stash(struct data *d, uint32_t state, uint64_t checkpoint)
+bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoint)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        if (state == PG_SHUT_DOWN)
-                return succeeded(d, stash_all(d, checkpoint));
-        if (state == PG_IN_PRODUCTION || stashed_checkpoint(d) != checkpoint ||
-            pg_is_absent(pg_path(d, "standby.signal", path)))
-                return succeeded(d, discard(d));
-        return succeeded(d, pg_each_database(d, return_init_forks, NULL));
+        if (state == PG_STATE_SHUT_DOWN)
+                return check_stash_result(d, stash_all_databases(d, checkpoint));
+        if (state == PG_STATE_IN_PRODUCTION || stashed_checkpoint(d) != checkpoint ||
+            pg_is_file_absent(pg_data_path(d, "standby.signal", path)))
+                return check_stash_result(d, discard_all_stashes(d));
+        return check_stash_result(d, pg_for_each_database(d, unstash_init_forks, NULL));
 }
 
-static bool is_outdated(const struct data *d, uint64_t checkpoint)
+static bool is_stash_outdated(const struct data_context *d, uint64_t checkpoint)
 {
-        const struct pg_seen *s = &pg_of(d)->seen;
+        const struct pg_server_state *s = &pg_get_engine(d)->state;
 
-        return checkpoint == 0 || s->streams || s->position > checkpoint + CHECKPOINT_MOST;
+        return checkpoint == 0 || s->streaming || s->position > checkpoint + CHECKPOINT_SIZE_MAX;
 }
 
-bool pg_unlogged_restore(struct data *d)
+bool pg_unlogged_restore(struct data_context *d)
 {
-        return is_outdated(d, stashed_checkpoint(d)) ||
-               succeeded(d, pg_each_database(d, restore_database, NULL));
+        return is_stash_outdated(d, stashed_checkpoint(d)) ||
+               check_stash_result(d, pg_for_each_database(d, restore_database, NULL));
 }
 
-bool pg_unlogged_promoted(struct data *d)
+bool pg_unlogged_remove_stash(struct data_context *d)
 {
-        return succeeded(d, discard(d));
+        return check_stash_result(d, discard_all_stashes(d));
 }
 
-void pg_unlogged_expire(struct data *d)
+void pg_unlogged_expire_stash(struct data_context *d)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        if (pg_is_absent(pg_path(d, MARKER, path)) || !is_outdated(d, stashed_checkpoint(d)))
+        if (pg_is_file_absent(pg_data_path(d, STASH_MARKER_FILE, path)) ||
+            !is_stash_outdated(d, stashed_checkpoint(d)))
                 return;
-        if (pg_each_database(d, withdraw_database, NULL) == 0 && discard(d) == 0)
-                data_event(
+        if (pg_for_each_database(d, undo_restore_database, NULL) == 0 && discard_all_stashes(d) == 0)
+                data_log_event(
                         d,
                         "the contents of the UNLOGGED tables were discarded, because this node is now a replica and UNLOGGED tables are not replicated");
 }

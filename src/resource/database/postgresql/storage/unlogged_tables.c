@@ -13,27 +13,28 @@
 
 /* The names are read at least this often even if the files are unchanged, because renaming a table changes no
  * file. */
-#define NAMES_MS 60000
+#define NAME_REFRESH_INTERVAL_MS 60000
 
-struct survey {
-        struct data *d;
+struct unlogged_scan {
+        struct data_context *d;
         uint32_t digest; /* Digest of all init forks; 0 if there are none. */
         bool with_names;
-        struct pg_names names;
+        struct pg_name_list names;
 };
 
-static const char *oid_of(const char *directory)
+static const char *oid_from_directory(const char *directory)
 {
         return strrchr(directory, '/') + 1;
 }
 
 /* Connects to the database with this OID. Returns NULL if it does not accept connections. */
-static PGconn *connect_by_oid(struct data *d, const char *oid)
+static PGconn *connect_by_oid(struct data_context *d, const char *oid)
 {
-        char why[DATA_TEXT];
-        PGresult *r = pg_ask(pg_of(d)->conn, DATA_PATIENCE_MS,
-                             "select datname from pg_database where oid = $1::oid", 1, &oid, NULL);
-        PGconn *conn = PQntuples(r) == 1 ? pg_connect_local(d, pg_value(r, 0, 0), why, sizeof(why)) : NULL;
+        char why[DATA_TEXT_SIZE];
+        PGresult *r = pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
+                               "select datname from pg_database where oid = $1::oid", 1, &oid, NULL);
+        PGconn *conn =
+                PQntuples(r) == 1 ? pg_connect_local(d, pg_get_string(r, 0, 0), why, sizeof(why)) : NULL;
 
         PQclear(r);
         return conn;
@@ -41,35 +42,36 @@ static PGconn *connect_by_oid(struct data *d, const char *oid)
 
 /* Adds the names of the tables with the given file numbers. Other tables of the database are skipped, because
  * a database has one directory in each tablespace that it uses. */
-static void add_names(struct survey *s, const char *directory, const unsigned long *numbers, size_t count)
+static void add_table_names(struct unlogged_scan *s, const char *directory, const unsigned long *numbers,
+                            size_t count)
 {
         static const char sql[] =
                 "select pg_relation_filenode(oid), format('%I.%s', current_database(), oid::regclass) "
                 "from pg_class where relpersistence = 'u' and relkind in ('r', 'S') "
                 "order by relkind = 'S', 2";
-        PGconn *conn = connect_by_oid(s->d, oid_of(directory));
-        PGresult *r = pg_ask(conn, DATA_PATIENCE_MS, sql, 0, NULL, NULL);
+        PGconn *conn = connect_by_oid(s->d, oid_from_directory(directory));
+        PGresult *r = pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
         char unknown[64];
 
         if (r == NULL) {
                 text_format(unknown, sizeof(unknown), "tables in the database with OID %s",
-                            oid_of(directory));
-                pg_names_add(&s->names, unknown);
+                            oid_from_directory(directory));
+                pg_name_list_add(&s->names, unknown);
         }
         for (int i = 0; i < PQntuples(r); i++) {
-                uint64_t number = pg_number(r, i, 0);
+                uint64_t number = pg_get_number(r, i, 0);
 
                 for (size_t k = 0; k < count; k++)
                         if (numbers[k] == number)
-                                pg_names_add(&s->names, pg_value(r, i, 1));
+                                pg_name_list_add(&s->names, pg_get_string(r, i, 1));
         }
         PQclear(r);
         PQfinish(conn);
 }
 
-static int survey_database(const char *directory, void *user)
+static int scan_database(const char *directory, void *user)
 {
-        struct survey *s = user;
+        struct unlogged_scan *s = user;
         unsigned long *numbers;
         size_t count;
         int r = pg_unlogged_list(directory, &numbers, &count);
@@ -77,19 +79,19 @@ static int survey_database(const char *directory, void *user)
         for (size_t i = 0; i < count; i++)
                 s->digest = (s->digest * 31 + (uint32_t)numbers[i]) << 1 | 1;
         if (r == 0 && count > 0 && s->with_names)
-                add_names(s, directory, numbers, count);
+                add_table_names(s, directory, numbers, count);
         free(numbers);
         return r;
 }
 
-void pg_unlogged_report(struct data *d)
+void pg_unlogged_report(struct data_context *d)
 {
-        struct pg_unlogged *u = &pg_of(d)->unlogged;
-        struct survey s = {.d = d};
-        char text[PG_WARNING_TEXT];
+        struct pg_unlogged_state *u = &pg_get_engine(d)->unlogged;
+        struct unlogged_scan s = {.d = d};
+        char text[PG_WARNING_SIZE];
         uint64_t began = data_now_ms();
 
-        if (began < u->scan_due || pg_each_database(d, survey_database, &s) != 0)
+        if (began < u->scan_due || pg_for_each_database(d, scan_database, &s) != 0)
                 return;
         u->scan_due =
                 /* Wait 100 times as long as the scan took, so that scanning many files uses at most 1% of a
@@ -99,16 +101,17 @@ void pg_unlogged_report(struct data *d)
                 return;
         /* Query once more after a change, because the transaction that created a table may not have committed
          * yet. */
-        u->names_due = s.digest == u->digest ? began + NAMES_MS : 0;
+        u->names_due = s.digest == u->digest ? began + NAME_REFRESH_INTERVAL_MS : 0;
         u->digest = s.digest;
         s.with_names = true;
-        if (s.digest != 0 && pg_each_database(d, survey_database, &s) != 0)
+        if (s.digest != 0 && pg_for_each_database(d, scan_database, &s) != 0)
                 return;
         if (s.names.text[0] == '\0')
-                pg_warn_clear(d, PG_WARN_UNLOGGED);
+                pg_clear_warning(d, PG_WARN_UNLOGGED);
         else
-                pg_warn(d, PG_WARN_UNLOGGED, "a failover or switchover empties the UNLOGGED tables: %s",
-                        pg_names_text(&s.names, text));
+                pg_set_warning(d, PG_WARN_UNLOGGED,
+                               "a failover or switchover empties the UNLOGGED tables: %s",
+                               pg_name_list_format(&s.names, text));
 }
 
 /* Starts REINDEX if the database has a PG_REINDEX_FILE. Returns 1 in that case, which ends the search. */
@@ -118,44 +121,46 @@ static int begin_reindex(const char *directory, void *user)
                 "set statement_timeout = 0; do $$ declare i regclass; begin for i in select c.oid from pg_class c "
                 "join pg_am a on a.oid = relam where relpersistence = 'u' and relkind = 'i' and amname = 'gist' "
                 "loop execute format('reindex index %s', i); end loop; end $$";
-        struct data *d = user;
-        struct pg_unlogged *u = &pg_of(d)->unlogged;
+        struct data_context *d = user;
+        struct pg_unlogged_state *u = &pg_get_engine(d)->unlogged;
 
         text_format(u->reindex_file, sizeof(u->reindex_file), "%s/%s", directory, PG_REINDEX_FILE);
-        if (pg_is_absent(u->reindex_file))
+        if (pg_is_file_absent(u->reindex_file))
                 return 0;
-        u->reindex = connect_by_oid(d, oid_of(directory));
-        if (u->reindex != NULL && PQsendQuery(u->reindex, sql) == 1)
+        u->reindex_conn = connect_by_oid(d, oid_from_directory(directory));
+        if (u->reindex_conn != NULL && PQsendQuery(u->reindex_conn, sql) == 1)
                 return 1;
-        PQfinish(u->reindex);
-        u->reindex = NULL;
+        PQfinish(u->reindex_conn);
+        u->reindex_conn = NULL;
         return 0;
 }
 
-void pg_unlogged_reindex(struct data *d, bool search)
+void pg_unlogged_reindex(struct data_context *d, bool search)
 {
-        struct pg_unlogged *u = &pg_of(d)->unlogged;
-        char why[DATA_TEXT];
+        struct pg_unlogged_state *u = &pg_get_engine(d)->unlogged;
+        char why[DATA_TEXT_SIZE];
 
-        while (u->reindex != NULL && (PQconsumeInput(u->reindex) != 1 || !PQisBusy(u->reindex))) {
-                PGresult *r = PQgetResult(u->reindex);
+        while (u->reindex_conn != NULL &&
+               (PQconsumeInput(u->reindex_conn) != 1 || !PQisBusy(u->reindex_conn))) {
+                PGresult *r = PQgetResult(u->reindex_conn);
                 bool ended = r == NULL, failed = !ended && PQresultStatus(r) != PGRES_COMMAND_OK;
 
                 PQclear(r);
                 if (failed) {
-                        pg_reason(u->reindex, why, sizeof(why));
-                        pg_warn(d, PG_WARN_REINDEX,
+                        pg_copy_error_message(u->reindex_conn, why, sizeof(why));
+                        pg_set_warning(
+                                d, PG_WARN_REINDEX,
                                 "cannot rebuild the GiST indexes of UNLOGGED tables: %s; run REINDEX on these indexes",
                                 why);
-                } else if (ended && PQstatus(u->reindex) == CONNECTION_OK) {
-                        pg_warn_clear(d, PG_WARN_REINDEX);
+                } else if (ended && PQstatus(u->reindex_conn) == CONNECTION_OK) {
+                        pg_clear_warning(d, PG_WARN_REINDEX);
                         search = unlink(u->reindex_file) == 0;
                 }
                 if (failed || ended) {
-                        PQfinish(u->reindex);
-                        u->reindex = NULL;
+                        PQfinish(u->reindex_conn);
+                        u->reindex_conn = NULL;
                 }
         }
-        if (search && u->reindex == NULL)
-                (void)pg_each_database(d, begin_reindex, d);
+        if (search && u->reindex_conn == NULL)
+                (void)pg_for_each_database(d, begin_reindex, d);
 }

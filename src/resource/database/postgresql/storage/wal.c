@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NAME_LENGTH  24 /* 8 hexadecimal digits for the timeline and 16 for the segment number. */
-#define PAGE_ADDRESS 8  /* Offset of a page's own WAL position in its header. */
-#define PAGE_SIZE_AT 36 /* Offset of the page size in the header of a segment's first page. */
-#define PAGE_MAX     65536
+#define SEGMENT_NAME_LENGTH 24 /* 8 hexadecimal digits for the timeline and 16 for the segment number. */
+#define PAGE_ADDRESS_OFFSET 8  /* Offset of a page's own WAL position in its header. */
+#define PAGE_SIZE_OFFSET    36 /* Offset of the page size in the header of a segment's first page. */
+#define PAGE_SIZE_MAX       65536
 
 struct timeline_end {
         uint32_t timeline;
@@ -23,21 +23,22 @@ struct timeline_end {
 
 /* Returns true if the page at `offset` holds WAL for `position`. An unused page of a recycled segment still
  * has an earlier position. */
-static bool page_is_at(int fd, uint64_t offset, uint64_t position)
+static bool page_has_lsn(int fd, uint64_t offset, uint64_t position)
 {
         uint64_t address;
 
-        return pread(fd, &address, sizeof(address), (off_t)(offset + PAGE_ADDRESS)) == sizeof(address) &&
+        return pread(fd, &address, sizeof(address), (off_t)(offset + PAGE_ADDRESS_OFFSET)) ==
+                       sizeof(address) &&
                address == position;
 }
 
-bool pg_wal_segment(const char *directory, const char *name, struct pg_segment *ret_segment)
+bool pg_wal_read_segment_info(const char *directory, const char *name, struct pg_wal_segment *ret_segment)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
         unsigned int timeline, high, low;
         struct stat st;
 
-        if (strlen(name) != NAME_LENGTH || strspn(name, "0123456789ABCDEF") != NAME_LENGTH ||
+        if (strlen(name) != SEGMENT_NAME_LENGTH || strspn(name, "0123456789ABCDEF") != SEGMENT_NAME_LENGTH ||
             sscanf(name, "%8X%8X%8X", &timeline, &high, &low) != 3)
                 return false;
         text_format(path, sizeof(path), "%s/%s", directory, name);
@@ -45,37 +46,38 @@ bool pg_wal_segment(const char *directory, const char *name, struct pg_segment *
         if (fd == -1)
                 return false;
         uint64_t size = fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
-        *ret_segment = (struct pg_segment){
+        *ret_segment = (struct pg_wal_segment){
                 .timeline = timeline, .start = ((uint64_t)high << 32) + low * size, .size = size};
-        bool used = size != 0 && page_is_at(fd, 0, ret_segment->start);
+        bool used = size != 0 && page_has_lsn(fd, 0, ret_segment->start);
         close(fd);
         return used;
 }
 
-bool pg_wal_is_complete(const char *directory, const char *name)
+bool pg_wal_segment_is_complete(const char *directory, const char *name)
 {
-        struct pg_segment segment;
-        char next[NAME_LENGTH + 1];
+        struct pg_wal_segment segment;
+        char next[SEGMENT_NAME_LENGTH + 1];
 
-        if (!pg_wal_segment(directory, name, &segment))
+        if (!pg_wal_read_segment_info(directory, name, &segment))
                 return false;
         uint64_t end = segment.start + segment.size;
         text_format(next, sizeof(next), "%08X%08X%08X", segment.timeline, (unsigned int)(end >> 32),
                     (unsigned int)((end & UINT32_MAX) / segment.size));
-        return pg_wal_segment(directory, next, &segment);
+        return pg_wal_read_segment_info(directory, next, &segment);
 }
 
-static int copy_pages(int in, int out, const struct pg_segment *segment, uint64_t from)
+static int copy_pages(int in, int out, const struct pg_wal_segment *segment, uint64_t from)
 {
-        static char page[PAGE_MAX];
+        static char page[PAGE_SIZE_MAX];
         uint32_t size = 0;
 
-        if (pread(in, &size, sizeof(size), PAGE_SIZE_AT) != sizeof(size) || size == 0 || size > PAGE_MAX)
+        if (pread(in, &size, sizeof(size), PAGE_SIZE_OFFSET) != sizeof(size) || size == 0 ||
+            size > PAGE_SIZE_MAX)
                 return -EBADMSG;
         for (uint64_t at = 0; at < segment->size; at += size) {
                 /* Always copy the first page, because tools read the segment size from it. */
                 if (at != 0 &&
-                    (segment->start + at + size <= from || !page_is_at(in, at, segment->start + at)))
+                    (segment->start + at + size <= from || !page_has_lsn(in, at, segment->start + at)))
                         continue;
                 errno = ENOSPC; /* The error to report for a short write. */
                 if (pread(in, page, size, (off_t)at) != (ssize_t)size ||
@@ -85,7 +87,8 @@ static int copy_pages(int in, int out, const struct pg_segment *segment, uint64_
         return ftruncate(out, (off_t)segment->size) == -1 || fsync(out) == -1 ? -errno : 0;
 }
 
-int pg_wal_copy_from(const char *source, const struct pg_segment *segment, uint64_t from, const char *target)
+int pg_wal_copy_segment_tail(const char *source, const struct pg_wal_segment *segment, uint64_t from,
+                             const char *target)
 {
         int in = open(source, O_RDONLY | O_CLOEXEC);
 
@@ -101,7 +104,7 @@ int pg_wal_copy_from(const char *source, const struct pg_segment *segment, uint6
 
 /* Reads the next line of a history file: a timeline, the position at which it ended, and a reason. After the last
  * line, it returns the history's own timeline, which has not ended. */
-static struct timeline_end next_switch(const char **history, uint32_t own)
+static struct timeline_end parse_next_timeline_switch(const char **history, uint32_t own)
 {
         unsigned int number, high, low;
 
@@ -115,11 +118,12 @@ static struct timeline_end next_switch(const char **history, uint32_t own)
         return (struct timeline_end){own, UINT64_MAX};
 }
 
-uint64_t pg_history_fork(const char *ours, uint32_t our_timeline, const char *theirs, uint32_t their_timeline)
+uint64_t pg_history_find_divergence(const char *ours, uint32_t our_timeline, const char *theirs,
+                                    uint32_t their_timeline)
 {
         for (uint64_t common = 0;;) {
-                struct timeline_end a = next_switch(&ours, our_timeline),
-                                    b = next_switch(&theirs, their_timeline);
+                struct timeline_end a = parse_next_timeline_switch(&ours, our_timeline),
+                                    b = parse_next_timeline_switch(&theirs, their_timeline);
 
                 if (a.timeline != b.timeline)
                         return common;

@@ -21,20 +21,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SPOOL                                                                                                \
-        "pg_wal/pgsql_tmp.haven-unarchived" /* pg_rewind does not copy names with this prefix from its source. */
-#define OUTSIDE  "haven-unarchived"
-#define STATUS   "pg_wal/archive_status"
-#define READY    ".ready"
-#define RETRY_MS 2000
+#define SPOOL_DIR                                                                                            \
+        "pg_wal/pgsql_tmp.haven-unarchived" /* pg_run_rewind does not copy names with this prefix from its source. */
+#define EXTERNAL_SPOOL_SUFFIX "haven-unarchived"
+#define ARCHIVE_STATUS_DIR    "pg_wal/archive_status"
+#define READY_SUFFIX          ".ready"
+#define RETRY_MS              2000
 /* Delay before warning that the former primary is missing. In a switchover, it returns sooner than this. */
-#define RETURN_MS  10000
-#define COMMAND_MS 20000
+#define FORMER_PRIMARY_GRACE_MS 10000
+#define COMMAND_TIMEOUT_MS      20000
 
-static char *path_in(const struct data *d, const char *directory, const char *name, const char *suffix,
-                     char to[static PG_PATH])
+static char *build_data_path(const struct data_context *d, const char *directory, const char *name,
+                             const char *suffix, char to[static PG_PATH_SIZE])
 {
-        text_format(to, PG_PATH, "%s/%s/%s%s", d->settings.data, directory, name, suffix);
+        text_format(to, PG_PATH_SIZE, "%s/%s/%s%s", d->settings.data, directory, name, suffix);
         return to;
 }
 
@@ -44,14 +44,15 @@ static bool is_wal_file(const char *name)
 {
         size_t n = strlen(name);
 
-        return n < PG_WAL_NAME && strspn(name, "0123456789ABCDEF") >= 8 &&
+        return n < PG_WAL_NAME_SIZE && strspn(name, "0123456789ABCDEF") >= 8 &&
                strspn(name, "0123456789ABCDEF.abcdefghijklmnopqrstuvwxyz") == n &&
                strcmp(name + n - 4, ".new") != 0;
 }
 
 /* Returns the number of WAL files in a directory, and stores the first name after `after` in `ret_name` (""
  * if there is none). */
-static unsigned int find_next(const char *directory, const char *after, char ret_name[static PG_WAL_NAME])
+static unsigned int find_next_wal_file(const char *directory, const char *after,
+                                       char ret_name[static PG_WAL_NAME_SIZE])
 {
         DIR *dir = opendir(directory);
         const struct dirent *entry;
@@ -64,26 +65,27 @@ static unsigned int find_next(const char *directory, const char *after, char ret
                 count++;
                 if (strcmp(entry->d_name, after) > 0 &&
                     (ret_name[0] == '\0' || strcmp(entry->d_name, ret_name) < 0))
-                        text_copy(ret_name, PG_WAL_NAME, entry->d_name);
+                        text_copy(ret_name, PG_WAL_NAME_SIZE, entry->d_name);
         }
         if (dir != NULL)
                 closedir(dir);
         return count;
 }
 
-static bool has_status(const struct data *d, const char *name, const char *suffix)
+static bool has_archive_status(const struct data_context *d, const char *name, const char *suffix)
 {
-        char path[PG_PATH];
+        char path[PG_PATH_SIZE];
 
-        return !pg_is_absent(path_in(d, STATUS, name, suffix, path));
+        return !pg_is_file_absent(build_data_path(d, ARCHIVE_STATUS_DIR, name, suffix, path));
 }
 
-static void mark_archived(const struct data *d, const char *name)
+static void mark_archived(const struct data_context *d, const char *name)
 {
-        char ready[PG_PATH], done[PG_PATH];
+        char ready[PG_PATH_SIZE], done[PG_PATH_SIZE];
 
-        if (rename(path_in(d, STATUS, name, READY, ready), path_in(d, STATUS, name, ".done", done)) == 0)
-                (void)pg_sync_parent(done);
+        if (rename(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, ready),
+                   build_data_path(d, ARCHIVE_STATUS_DIR, name, ".done", done)) == 0)
+                (void)pg_fsync_parent(done);
 }
 
 /* Adds a WAL file to the spool, as a hard link if `by_link` is set and otherwise as a copy. A link is safe
@@ -91,16 +93,16 @@ static void mark_archived(const struct data *d, const char *name)
  *
  * Returns 0 or a negative errno. Without `by_link`, returns 1 after it has copied a file; copying is slow, so
  * the caller should continue in a later iteration. */
-static int spool_file(const struct data *d, const char *name, bool by_link)
+static int spool_file(const struct data_context *d, const char *name, bool by_link)
 {
-        char from[PG_PATH], to[PG_PATH];
+        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
 
-        if (!pg_is_absent(path_in(d, SPOOL, name, "", to)))
+        if (!pg_is_file_absent(build_data_path(d, SPOOL_DIR, name, "", to)))
                 return 0;
-        int r = pg_make_directory(pg_path(d, SPOOL, from));
+        int r = pg_make_directory(pg_data_path(d, SPOOL_DIR, from));
         if (r != 0)
                 return r;
-        path_in(d, "pg_wal", name, "", from);
+        build_data_path(d, "pg_wal", name, "", from);
         if (by_link && link(from, to) == 0)
                 return 0;
         r = pg_copy_file(from, to);
@@ -109,10 +111,10 @@ static int spool_file(const struct data *d, const char *name, bool by_link)
 
 /* Spools the unarchived files. PostgreSQL does not sync its .ready files, so after a crash, a complete
  * segment without any status also counts as unarchived. */
-static int spool(const struct data *d, bool by_link, bool crashed)
+static int spool_unarchived_files(const struct data_context *d, bool by_link, bool crashed)
 {
-        char wal[PG_PATH];
-        DIR *dir = opendir(pg_path(d, "pg_wal", wal));
+        char wal[PG_PATH_SIZE];
+        DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
         const struct dirent *entry;
         int r = 0;
 
@@ -121,26 +123,27 @@ static int spool(const struct data *d, bool by_link, bool crashed)
         while (r == 0 && (entry = readdir(dir)) != NULL) {
                 const char *name = entry->d_name;
 
-                if (!is_wal_file(name) || has_status(d, name, ".done"))
+                if (!is_wal_file(name) || has_archive_status(d, name, ".done"))
                         continue;
-                if (has_status(d, name, READY) || (crashed && pg_wal_is_complete(wal, name)))
+                if (has_archive_status(d, name, READY_SUFFIX) ||
+                    (crashed && pg_wal_segment_is_complete(wal, name)))
                         r = spool_file(d, name, by_link);
         }
         closedir(dir);
-        if (r == 0 && !pg_is_absent(pg_path(d, SPOOL, wal)))
-                r = pg_sync(wal);
+        if (r == 0 && !pg_is_file_absent(pg_data_path(d, SPOOL_DIR, wal)))
+                r = pg_fsync_path(wal);
         return r;
 }
 
 /* Moves the first WAL file from the directory `from` to `to`. Returns 1 if a file was moved, 0 if there is
  * none, or a negative errno. A file that shares its inode with a segment in pg_wal is copied, because
- * pg_rewind overwrites segments in place. */
-static int move_one(const char *from, const char *to)
+ * pg_run_rewind overwrites segments in place. */
+static int move_first_wal_file(const char *from, const char *to)
 {
-        char name[PG_WAL_NAME], source[PG_PATH], target[PG_PATH];
+        char name[PG_WAL_NAME_SIZE], source[PG_PATH_SIZE], target[PG_PATH_SIZE];
         struct stat st;
 
-        if (find_next(from, "", name) == 0)
+        if (find_next_wal_file(from, "", name) == 0)
                 return rmdir(from) == 0 || errno == ENOENT || errno == ENOTEMPTY ? 0 : -errno;
         text_format(source, sizeof(source), "%s/%s", from, name);
         text_format(target, sizeof(target), "%s/%s", to, name);
@@ -148,99 +151,105 @@ static int move_one(const char *from, const char *to)
         if (r != 0)
                 return r;
         if (stat(source, &st) == 0 && st.st_nlink == 1 && rename(source, target) == 0)
-                r = pg_sync(to);
+                r = pg_fsync_path(to);
         else if ((r = pg_copy_file(source, target)) == 0 && unlink(source) == -1)
                 r = -errno;
         return r != 0 ? r : 1;
 }
 
-static void report_failure(struct data *d, int r)
+static void report_failure(struct data_context *d, int r)
 {
-        data_text(d, "cannot preserve the WAL files that %s/%s lists as not archived yet: %s",
-                  d->settings.data, STATUS, data_error_text(-r));
+        data_set_status(d, "cannot preserve the WAL files that %s/%s lists as not archived yet: %s",
+                        d->settings.data, ARCHIVE_STATUS_DIR, data_error_text(-r));
 }
 
-bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any)
+bool pg_archive_spool_pending(struct data_context *d, uint32_t state, bool *ret_any)
 {
-        char path[PG_PATH], name[PG_WAL_NAME];
-        enum pg_archive_mode mode = pg_of(d)->archive.mode;
-        bool crashed = state == PG_IN_PRODUCTION && pg_is_absent(pg_path(d, "backup_label", path));
-        int r = mode == PG_ARCHIVE_ON ? spool(d, true, crashed) : 0;
+        char path[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
+        enum pg_archive_mode mode = pg_get_engine(d)->archive.mode;
+        bool crashed =
+                state == PG_STATE_IN_PRODUCTION && pg_is_file_absent(pg_data_path(d, "backup_label", path));
+        int r = mode == PG_ARCHIVE_ON ? spool_unarchived_files(d, true, crashed) : 0;
 
         if (r != 0)
                 report_failure(d, r);
-        *ret_any = find_next(pg_path(d, SPOOL, path), "", name) > 0;
+        *ret_any = find_next_wal_file(pg_data_path(d, SPOOL_DIR, path), "", name) > 0;
         return r == 0;
 }
 
 /* An interrupted command may leave a partial file in the archive, so the command gets time to finish. */
-bool pg_archive_is_idle(struct data *d)
+bool pg_archive_is_idle(struct data_context *d)
 {
-        if (d->side.pid != 0 && data_now_ms() > pg_of(d)->archive.began + COMMAND_MS)
-                data_side_end(d);
-        return d->side.pid == 0;
+        if (d->side_job.pid != 0 && data_now_ms() > pg_get_engine(d)->archive.started_at + COMMAND_TIMEOUT_MS)
+                data_side_job_terminate(d);
+        return d->side_job.pid == 0;
 }
 
-static void collect_command(struct data *d)
+static void handle_command_result(struct data_context *d)
 {
-        struct pg_archive *a = &pg_of(d)->archive;
-        char path[PG_PATH];
+        struct pg_archive_state *a = &pg_get_engine(d)->archive;
+        char path[PG_PATH_SIZE];
 
-        if (d->side.pid != 0 || d->side.name == NULL)
+        if (d->side_job.pid != 0 || d->side_job.name == NULL)
                 return;
-        if (WIFEXITED(d->side.status) && WEXITSTATUS(d->side.status) == 0) {
+        if (WIFEXITED(d->side_job.status) && WEXITSTATUS(d->side_job.status) == 0) {
                 mark_archived(d, a->name);
-                if (unlink(path_in(d, SPOOL, a->name, "", path)) == 0)
-                        (void)pg_sync_parent(path);
+                if (unlink(build_data_path(d, SPOOL_DIR, a->name, "", path)) == 0)
+                        (void)pg_fsync_parent(path);
                 a->error[0] = '\0';
         } else {
                 text_format(a->error, sizeof(a->error), "archive_command failed for %s%s%.60s", a->name,
-                            d->side.said[0] == '\0' ? "" : ": ", d->side.said);
+                            d->side_job.output_tail[0] == '\0' ? "" : ": ", d->side_job.output_tail);
                 a->due = data_now_ms() + RETRY_MS;
         }
-        d->side.name = NULL;
+        d->side_job.name = NULL;
 }
 
-static bool is_in_conflict(const struct data *d, const char *name)
+static bool is_on_conflicting_timeline(const struct data_context *d, const char *name)
 {
         char timeline[9];
 
-        text_format(timeline, sizeof(timeline), "%08X", (unsigned int)pg_of(d)->archive.conflict);
-        return pg_of(d)->archive.conflict != 0 && strncmp(name, timeline, 8) >= 0;
+        text_format(timeline, sizeof(timeline), "%08X",
+                    (unsigned int)pg_get_engine(d)->archive.conflicting_timeline);
+        return pg_get_engine(d)->archive.conflicting_timeline != 0 && strncmp(name, timeline, 8) >= 0;
 }
 
-enum data_step pg_archive_move_out(struct data *d)
+enum data_step_result pg_archive_move_spool_out(struct data_context *d)
 {
-        char from[PG_PATH], to[PG_PATH], name[PG_WAL_NAME];
+        char from[PG_PATH_SIZE], to[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
 
         if (!pg_archive_is_idle(d))
-                return DATA_AGAIN;
-        collect_command(d);
+                return DATA_STEP_PENDING;
+        handle_command_result(d);
         /* The WAL of a server that ran outside haven does not belong in the archive. It is kept with its data
          * directory. */
-        if (pg_is_absent(pg_path(d, STATUS, from)) || pg_is_foreign(d))
-                return DATA_DONE;
+        if (pg_is_file_absent(pg_data_path(d, ARCHIVE_STATUS_DIR, from)) || pg_has_run_unmanaged(d))
+                return DATA_STEP_DONE;
         /* Spool any remaining files, except after an interrupted rewind. The .ready files may then have come
-         * from the primary that pg_rewind was copying from. */
-        int r = pg_of(d)->archive.mode == PG_ARCHIVE_OFF || pg_of(d)->replacing ? 0 : spool(d, true, false);
-        if (r == 0 && find_next(pg_path(d, SPOOL, from), "", name) > 0) {
+         * from the primary that pg_run_rewind was copying from. */
+        int r = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF || pg_get_engine(d)->replacing
+                        ? 0
+                        : spool_unarchived_files(d, true, false);
+        if (r == 0 && find_next_wal_file(pg_data_path(d, SPOOL_DIR, from), "", name) > 0) {
                 /* The primary uses this file's timeline number for different WAL, so neither this file nor
                  * the later ones may be archived. They stay in the old data directory. */
-                if (is_in_conflict(d, name))
-                        return DATA_DONE;
+                if (is_on_conflicting_timeline(d, name))
+                        return DATA_STEP_DONE;
                 mark_archived(d, name); /* Keeps the file from being spooled again. */
         }
         if (r == 0)
-                r = move_one(from, pg_outside(d, OUTSIDE, to));
+                r = move_first_wal_file(from, pg_path_outside_data_dir(d, EXTERNAL_SPOOL_SUFFIX, to));
         if (r < 0)
                 report_failure(d, r);
-        return r < 0 ? DATA_FAILED : r > 0 ? DATA_AGAIN : DATA_DONE;
+        return r < 0 ? DATA_STEP_FAILED : r > 0 ? DATA_STEP_PENDING : DATA_STEP_DONE;
 }
 
-void pg_archive_rewound(const struct data *d)
+void pg_archive_after_rewind(const struct data_context *d)
 {
-        char path[PG_PATH];
-        DIR *dir = pg_of(d)->archive.mode == PG_ARCHIVE_ALWAYS ? NULL : opendir(pg_path(d, "pg_wal", path));
+        char path[PG_PATH_SIZE];
+        DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_ALWAYS
+                           ? NULL
+                           : opendir(pg_data_path(d, "pg_wal", path));
         const struct dirent *entry;
 
         while (dir != NULL && (entry = readdir(dir)) != NULL)
@@ -251,28 +260,31 @@ void pg_archive_rewound(const struct data *d)
 }
 
 /* Passes a spooled file to the server's archiver, which takes any file that has a .ready status. */
-static bool make_ready(const struct data *d, const char *name)
+static bool queue_for_archiver(const struct data_context *d, const char *name)
 {
-        char from[PG_PATH], to[PG_PATH];
+        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
 
-        if (link(path_in(d, SPOOL, name, "", from), path_in(d, "pg_wal", name, "", to)) == 0) {
-                if (pg_sync_parent(to) != 0)
+        if (link(build_data_path(d, SPOOL_DIR, name, "", from), build_data_path(d, "pg_wal", name, "", to)) ==
+            0) {
+                if (pg_fsync_parent(to) != 0)
                         return false;
         } else if (errno != EEXIST) {
                 return false;
         }
-        if (has_status(d, name, READY))
+        if (has_archive_status(d, name, READY_SUFFIX))
                 return true;
-        (void)unlink(path_in(d, STATUS, name, ".done", to));
-        return pg_touch(path_in(d, STATUS, name, READY, to)) == 0;
+        (void)unlink(build_data_path(d, ARCHIVE_STATUS_DIR, name, ".done", to));
+        return pg_touch_file(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, to)) == 0;
 }
 
 /* Nothing is synced, because that would delay the promotion. A file that reappears in the spool after a crash
  * does no harm. */
-void pg_archive_hand_back(const struct data *d)
+void pg_archive_requeue_spooled(const struct data_context *d)
 {
-        char directory[PG_PATH], path[PG_PATH];
-        DIR *dir = pg_of(d)->archive.mode == PG_ARCHIVE_OFF ? NULL : opendir(pg_path(d, SPOOL, directory));
+        char directory[PG_PATH_SIZE], path[PG_PATH_SIZE];
+        DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF
+                           ? NULL
+                           : opendir(pg_data_path(d, SPOOL_DIR, directory));
         const struct dirent *entry;
 
         if (dir == NULL)
@@ -280,13 +292,15 @@ void pg_archive_hand_back(const struct data *d)
         while ((entry = readdir(dir)) != NULL) {
                 const char *name = entry->d_name;
 
-                if (d->side.name != NULL && strcmp(name, pg_of(d)->archive.name) == 0)
+                if (d->side_job.name != NULL && strcmp(name, pg_get_engine(d)->archive.name) == 0)
                         /* haven's own archive_command is working on this file, so keep the server's archiver
                          * away from it. The file stays in the spool if the command fails. */
                         mark_archived(d, name);
-                else if (is_wal_file(name) && access(path_in(d, STATUS, name, READY, path), F_OK) == 0 &&
-                         access(path_in(d, "pg_wal", name, "", path), F_OK) == 0)
-                        (void)unlink(path_in(d, SPOOL, name, "", path));
+                else if (is_wal_file(name) &&
+                         access(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, path), F_OK) ==
+                                 0 &&
+                         access(build_data_path(d, "pg_wal", name, "", path), F_OK) == 0)
+                        (void)unlink(build_data_path(d, SPOOL_DIR, name, "", path));
         }
         closedir(dir);
 }
@@ -294,13 +308,14 @@ void pg_archive_hand_back(const struct data *d)
 /* Handles a spooled file when there is no archive_command that haven could run, for example because the
  * server uses an archive_library. A primary passes the file to its own archiver. Otherwise the operator is
  * asked to archive the file. */
-static void archive_without_command(struct data *d)
+static void archive_without_command(struct data_context *d)
 {
-        struct pg *pg = pg_of(d);
-        char path[PG_PATH];
+        struct pg_engine *pg = pg_get_engine(d);
+        char path[PG_PATH_SIZE];
 
-        if (!pg->seen.recovery && pg->archive.mode != PG_ARCHIVE_OFF && make_ready(d, pg->archive.name)) {
-                (void)unlink(path_in(d, SPOOL, pg->archive.name, "", path));
+        if (!pg->state.in_recovery && pg->archive.mode != PG_ARCHIVE_OFF &&
+            queue_for_archiver(d, pg->archive.name)) {
+                (void)unlink(build_data_path(d, SPOOL_DIR, pg->archive.name, "", path));
                 pg->archive.due = 0;
                 return;
         }
@@ -309,14 +324,14 @@ static void archive_without_command(struct data *d)
                 "PostgreSQL has no active archive_command; copy these WAL files to your archive manually, then delete them");
 }
 
-void pg_archive_expand(const char *command, const char *name, char *to, size_t size)
+void pg_archive_expand_command(const char *command, const char *name, char *to, size_t size)
 {
         size_t n = 0;
 
         to[0] = '\0';
         for (const char *c = command; *c != '\0'; c++) {
                 if (c[0] == '%' && c[1] == 'p')
-                        n += text_format(to + n, size - n, "%s/%s", SPOOL, name);
+                        n += text_format(to + n, size - n, "%s/%s", SPOOL_DIR, name);
                 else if (c[0] == '%' && c[1] == 'f')
                         n += text_format(to + n, size - n, "%s", name);
                 else if (n + 1 < size)
@@ -327,12 +342,12 @@ void pg_archive_expand(const char *command, const char *name, char *to, size_t s
 }
 
 /* Runs archive_command as the server would: with the shell, in the data directory. */
-static void begin_command(struct data *d)
+static void start_archive_command(struct data_context *d)
 {
         static char command[8192];
-        struct pg_archive *a = &pg_of(d)->archive;
-        PGresult *r = pg_ask(
-                pg_of(d)->conn, DATA_PATIENCE_MS,
+        struct pg_archive_state *a = &pg_get_engine(d)->archive;
+        PGresult *r = pg_query(
+                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
                 "select current_setting('archive_command'), current_setting('archive_mode') = 'off' or "
                 "coalesce(current_setting('archive_library', true), '') <> ''",
                 0, NULL, NULL);
@@ -340,114 +355,116 @@ static void begin_command(struct data *d)
                         d->settings.data,    command,        NULL};
         int error = 0;
 
-        pg_archive_expand(pg_value(r, 0, 0), a->name, command, sizeof(command));
+        pg_archive_expand_command(pg_get_string(r, 0, 0), a->name, command, sizeof(command));
         a->due = data_now_ms() + RETRY_MS;
-        if (r != NULL && (command[0] == '\0' || pg_value(r, 0, 1)[0] == 't'))
+        if (r != NULL && (command[0] == '\0' || pg_get_string(r, 0, 1)[0] == 't'))
                 archive_without_command(d);
         else if (r != NULL)
-                error = strlen(command) == sizeof(command) - 1 ? -E2BIG : data_side_start(d, "archive", argv);
+                error = strlen(command) == sizeof(command) - 1 ? -E2BIG
+                                                               : data_side_job_start(d, "archive", argv);
         if (error != 0)
                 text_format(a->error, sizeof(a->error), "cannot run archive_command: %s", strerror(-error));
-        a->began = data_now_ms();
-        if (d->side.pid != 0)
+        a->started_at = data_now_ms();
+        if (d->side_job.pid != 0)
                 a->due = 0;
         PQclear(r);
 }
 
 /* Archives the next spooled file and updates the warning. A file that fails does not hold up the later ones,
  * because it may already be in the archive, and some commands refuse duplicates. */
-static void archive_spooled(struct data *d, unsigned int outside, bool may_begin)
+static void archive_next_spooled_file(struct data_context *d, unsigned int outside, bool may_begin)
 {
-        struct pg_archive *a = &pg_of(d)->archive;
-        char path[PG_PATH], next[PG_WAL_NAME];
-        unsigned int count = find_next(pg_path(d, SPOOL, path), a->name, next);
+        struct pg_archive_state *a = &pg_get_engine(d)->archive;
+        char path[PG_PATH_SIZE], next[PG_WAL_NAME_SIZE];
+        unsigned int count = find_next_wal_file(pg_data_path(d, SPOOL_DIR, path), a->name, next);
 
         a->spooled = count + outside > 0;
         if (!a->spooled) {
-                if (pg_of(d)->warning[PG_WARN_ARCHIVE][0] != '\0' && rmdir(path) == 0)
-                        data_event(
+                if (pg_get_engine(d)->warning[PG_WARN_ARCHIVE][0] != '\0' && rmdir(path) == 0)
+                        data_log_event(
                                 d,
                                 "all WAL files left over from this node's time as the primary have now been archived");
-                pg_warn_clear(d, PG_WARN_ARCHIVE);
+                pg_clear_warning(d, PG_WARN_ARCHIVE);
                 a->error[0] = '\0';
                 return;
         }
-        if (count > 0 && may_begin && d->side.pid == 0 && data_now_ms() >= a->due) {
+        if (count > 0 && may_begin && d->side_job.pid == 0 && data_now_ms() >= a->due) {
                 if (next[0] == '\0')
-                        find_next(path, "", next);
+                        find_next_wal_file(path, "", next);
                 text_copy(a->name, sizeof(a->name), next);
-                begin_command(d);
+                start_archive_command(d);
         }
         if (count == 0)
-                pg_outside(d, OUTSIDE, path);
-        pg_warn(d, PG_WARN_ARCHIVE, "WAL files not archived yet: %u (kept in %s)%s%s", count + outside, path,
-                a->error[0] == '\0' ? "" : "; ", a->error);
+                pg_path_outside_data_dir(d, EXTERNAL_SPOOL_SUFFIX, path);
+        pg_set_warning(d, PG_WARN_ARCHIVE, "WAL files not archived yet: %u (kept in %s)%s%s", count + outside,
+                       path, a->error[0] == '\0' ? "" : "; ", a->error);
 }
 
 /* Warns if the primary's archiver is failing, because only this node can archive those files. */
-static void report_on_primary(struct data *d)
+static void warn_if_archiver_failing(struct data_context *d)
 {
-        PGresult *r = pg_ask(
-                pg_of(d)->conn, DATA_PATIENCE_MS,
+        PGresult *r = pg_query(
+                pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
                 "select last_failed_wal from pg_stat_archiver where current_setting('archive_mode') <> 'off' "
                 "and last_failed_time > coalesce(last_archived_time, '-infinity')",
                 0, NULL, NULL);
 
-        if (PQntuples(r) == 1 && has_status(d, pg_value(r, 0, 0), READY))
-                pg_warn(d, PG_WARN_ARCHIVE, "archiving fails for WAL file %s; see %s for the error",
-                        pg_value(r, 0, 0), pg_of(d)->place.log);
+        if (PQntuples(r) == 1 && has_archive_status(d, pg_get_string(r, 0, 0), READY_SUFFIX))
+                pg_set_warning(d, PG_WARN_ARCHIVE, "archiving fails for WAL file %s; see %s for the error",
+                               pg_get_string(r, 0, 0), pg_get_engine(d)->install.log);
         else if (r != NULL)
-                pg_warn_clear(d, PG_WARN_ARCHIVE);
+                pg_clear_warning(d, PG_WARN_ARCHIVE);
         PQclear(r);
 }
 
 /* Warns of a possible gap in the archive while the former primary is down. Nothing on this node shows how far
  * that node had archived. */
-static void report_former_primary(struct data *d)
+static void warn_about_archive_gap(struct data_context *d)
 {
-        struct pg_archive *a = &pg_of(d)->archive;
+        struct pg_archive_state *a = &pg_get_engine(d)->archive;
 
-        if (d->is.answers & a->former || a->mode != PG_ARCHIVE_ON)
-                a->former = 0;
-        if (a->former == 0 || pg_of(d)->seen.recovery)
-                pg_warn_clear(d, PG_WARN_FORMER);
-        else if (data_now_ms() > a->former_due)
-                pg_warn(d, PG_WARN_FORMER,
+        if (d->observed.answers & a->former_primary || a->mode != PG_ARCHIVE_ON)
+                a->former_primary = 0;
+        if (a->former_primary == 0 || pg_get_engine(d)->state.in_recovery)
+                pg_clear_warning(d, PG_WARN_ARCHIVE_GAP);
+        else if (data_now_ms() > a->gap_warning_due)
+                pg_set_warning(
+                        d, PG_WARN_ARCHIVE_GAP,
                         "the WAL archive might have a gap until the former primary %s returns; if that node does not return, take a new base backup",
-                        d->settings.node[__builtin_ctzll(a->former)].name);
+                        d->settings.node[__builtin_ctzll(a->former_primary)].name);
 }
 
-void pg_archive_look(struct data *d, bool thorough)
+void pg_archive_maintain(struct data_context *d, bool thorough)
 {
-        struct pg *pg = pg_of(d);
-        char outside[PG_PATH], path[PG_PATH], name[PG_WAL_NAME];
+        struct pg_engine *pg = pg_get_engine(d);
+        char outside[PG_PATH_SIZE], path[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
         bool leaving = pg->needs_clone || pg->diverged || pg->swapping;
 
-        if (pg->seen.streams && pg_has_owner(d))
-                pg->archive.former = UINT64_C(1) << d->want.owner;
-        if (pg->seen.recovery)
-                pg->archive.former_due = data_now_ms() + RETURN_MS;
-        report_former_primary(d);
-        collect_command(d);
-        pg_outside(d, OUTSIDE, outside);
-        if (!leaving && !pg_is_absent(outside))
-                (void)move_one(outside, pg_path(d, SPOOL, path));
-        if (!pg->seen.recovery) {
-                if (pg->archive.spooled || find_next(pg_path(d, SPOOL, path), "", name) > 0)
-                        archive_spooled(d, 0, true);
+        if (pg->state.streaming && pg_has_primary(d))
+                pg->archive.former_primary = UINT64_C(1) << d->desired.owner;
+        if (pg->state.in_recovery)
+                pg->archive.gap_warning_due = data_now_ms() + FORMER_PRIMARY_GRACE_MS;
+        warn_about_archive_gap(d);
+        handle_command_result(d);
+        pg_path_outside_data_dir(d, EXTERNAL_SPOOL_SUFFIX, outside);
+        if (!leaving && !pg_is_file_absent(outside))
+                (void)move_first_wal_file(outside, pg_data_path(d, SPOOL_DIR, path));
+        if (!pg->state.in_recovery) {
+                if (pg->archive.spooled || find_next_wal_file(pg_data_path(d, SPOOL_DIR, path), "", name) > 0)
+                        archive_next_spooled_file(d, 0, true);
                 else if (thorough)
-                        report_on_primary(d);
+                        warn_if_archiver_failing(d);
                 return;
         }
-        if (d->leading)
+        if (d->promoting)
                 return;
         /* Spool unarchived files while the standby runs, too. After one of its processes has crashed, a
          * primary restarts as a standby by itself, so haven had no chance to spool them before the start. */
         if (pg->archive.mode == PG_ARCHIVE_ON && (thorough || pg->archive.copying))
-                pg->archive.copying = spool(d, false, false) > 0;
+                pg->archive.copying = spool_unarchived_files(d, false, false) > 0;
         /* A former primary must not archive until its history has been compared with the new primary's
-         * (PG_MARK_PROMOTED). Its files could have the same names as different files of the new primary. */
-        archive_spooled(d, find_next(outside, "", name),
-                        d->want.goal == DATA_FOLLOW && !leaving && !pg_is_foreign(d) &&
-                                !pg_has_mark(d, PG_MARK_PROMOTED));
+         * (PG_MARKER_PROMOTED). Its files could have the same names as different files of the new primary. */
+        archive_next_spooled_file(d, find_next_wal_file(outside, "", name),
+                                  d->desired.goal == DATA_GOAL_REPLICA && !leaving &&
+                                          !pg_has_run_unmanaged(d) && !pg_has_marker(d, PG_MARKER_PROMOTED));
 }

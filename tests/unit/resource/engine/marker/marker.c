@@ -24,33 +24,34 @@ static void start(struct resource *r)
         for (char **line = settings->lines; file && *line; line++)
                 fprintf(file, "%s\n", *line);
         if (file && fclose(file) == 0)
-                resource_say(r, RESOURCE_EV_STARTED, "was created");
+                resource_report(r, RESOURCE_EV_STARTED, "was created");
         else
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot write %s", settings->path);
+                resource_report(r, RESOURCE_EV_START_FAILED, "cannot write %s", settings->path);
 }
 
 static void stop(struct resource *r)
 {
         if (unlink(marker_settings(&r->config)->path) == 0 || errno == ENOENT)
-                resource_say(r, RESOURCE_EV_STOPPED, "was removed");
+                resource_report(r, RESOURCE_EV_STOPPED, "was removed");
         else
-                resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot remove the file");
+                resource_report(r, RESOURCE_EV_STOP_FAILED, "cannot remove the file");
 }
 
 static void look(struct resource *r)
 {
         if (access(marker_settings(&r->config)->path, F_OK) == 0)
-                resource_say(r, RESOURCE_EV_PRESENT, "exists");
+                resource_report(r, RESOURCE_EV_PRESENT, "exists");
         else
-                resource_say(r, errno == ENOENT ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "was not found");
+                resource_report(r, errno == ENOENT ? RESOURCE_EV_ABSENT : RESOURCE_EV_PROBE_FAILED,
+                                "was not found");
 }
 
-const struct kind kind_marker = {
+const struct resource_ops kind_marker = {
         .name = "marker",
         .size = sizeof(struct resource),
         .init = init,
-        .done = done,
+        .destroy = done,
         .start = start,
         .stop = stop,
-        .look = look,
+        .probe = look,
 };

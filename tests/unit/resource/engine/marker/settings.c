@@ -8,19 +8,19 @@
 
 #define MARKER(member) RESOURCE_PRIVATE_FIELD(struct marker_settings, member)
 
-static const struct word words[] = {
-        {"marker", "path", &type_path, .required = true, .offset = MARKER(path), .most = 256,
+static const struct config_setting settings_table[] = {
+        {"marker", "path", &value_type_path, .required = true, .offset = MARKER(path), .max = 256,
          .help = "the file to create"},
-        {"marker", "lines", &type_texts, .list = true, .offset = MARKER(lines), .most = 64,
+        {"marker", "lines", &value_type_string_list, .is_list = true, .offset = MARKER(lines), .max = 64,
          .help = "contents of the file"},
-        DURATION_WORD("marker", "start-timeout", start_timeout, HOUR, "1m", "timeout for starting"),
-        DURATION_WORD("marker", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping"),
+        DURATION_SETTING("marker", "start-timeout", start_timeout, HOUR, "1m", "timeout for starting"),
+        DURATION_SETTING("marker", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping"),
 };
 
-static void validate(struct tree *t, const struct config *c, const struct config_resource *r)
+static void validate(struct config_tree *t, const struct config *c, const struct config_resource *r)
 {
         if (strncmp(marker_settings(r)->path, "/proc/", strlen("/proc/")) == 0)
-                tree_mistake(t, r->place, "marker %s: cannot create a file in /proc", r->name);
+                config_error(t, r->place, "marker %s: cannot create a file in /proc", r->name);
 }
 
 static bool same_instance(const struct config_resource *a, const struct config_resource *b)
@@ -32,8 +32,8 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 
 const struct resource_type resource_type_marker = {
         .name = "marker",
-        .words = words,
-        .word_count = COUNT(words),
+        .settings = settings_table,
+        .setting_count = ARRAY_SIZE(settings_table),
         .list_offsets = {MARKER(lines)},
         .validate = validate,
         .same_instance = same_instance,
